@@ -8,13 +8,19 @@ const files = testFiles()
 
 // No test pulls an image or downloads a release from outside of this computer. Nothing listens at
 // the mirror, so quorate compiles.
-const env = { QUORATE_REGISTRIES: 'localhost,127.0.0.1', QUORATE_RELEASES_URL: 'http://127.0.0.1:1' }
+const env = {
+  QUORATE_REGISTRIES: 'localhost,127.0.0.1',
+  QUORATE_RELEASES_URL: 'http://127.0.0.1:1',
+}
 
 /** Each user has their own directory, because others could not write to that of root. */
 const basePath = createBasePath(`${import.meta.dirname}/.quorate/commands-${userInfo().uid}`)
 const baseSystemOnly = { env: { ...env, PATH: basePath } }
 
-/** Limits on time only end a test that hangs, so they allow for a slow and busy computer. Speed is measured in bench/. */
+/**
+ * Limits on time only end a test that hangs, so they allow for a slow and busy computer. Speed is
+ * measured in bench/.
+ */
 const project = (name: string, limitMs: number, more = {}) => ({
   test: {
     name,
@@ -29,18 +35,22 @@ const project = (name: string, limitMs: number, more = {}) => ({
 
 const compiled = { setupFiles: 'test/compile.ts' }
 
-/** Saves a third of the CPU time. A test must not replace a module (vi.mock) or leave it changed. */
+/**
+ * Saves a third of the CPU time. A test must not replace a module (vi.mock) or leave it changed.
+ */
 const sharedModules = { isolate: false, setupFiles: 'test/fresh-subject.ts' }
 
 /** Their subject has short timers on the real clock, which other tests would delay. */
 const timed = { fileParallelism: false }
 
 /** Virtual machines without hardware support are many times slower. */
-const limitMsOn = (name: string): number => (name.startsWith('vm') || name === 'whole-drill' ? 120 : 20) * minute
+const limitMsOn = (name: string): number =>
+  (name.startsWith('vm') || name === 'whole-drill' ? 120 : 20) * minute
 
 export default defineConfig({
   test: {
-    // Keeps compiled modules for the next run. Each user has their own folder, because others could not write to that of root.
+    // Keeps compiled modules for the next run. Each user has their own directory, because others
+    // could not write to that of root.
     experimental: { fsModuleCache: true, fsModuleCachePath: `.quorate/modules-${userInfo().uid}` },
     // Most of the time, a test waits: for a process, a timer or a deadline.
     maxWorkers: 3 * availableParallelism(),
@@ -50,13 +60,16 @@ export default defineConfig({
       project('system', 2 * minute, sharedModules),
       project('system-timed', 2 * minute, timed),
       project('package', 10 * minute),
-      // Four files at a time: most of the time they wait for a fault to be detected or for a lease to expire.
+      // Four files at a time: most of the time they wait for a fault to be detected or for a lease
+      // to expire.
       project('real', 8 * minute, { ...compiled, maxWorkers: 4, sequence: { groupOrder: 1 } }),
       // They download from Debian's archive, whose content changes.
       project('debian', 15 * minute, compiled),
       project('s3', 4 * minute, compiled),
       // One cluster at a time, because two would delay each other on a small computer.
-      ...machineProjects.map((name) => project(name, limitMsOn(name), { ...compiled, fileParallelism: false })),
+      ...machineProjects.map((name) =>
+        project(name, limitMsOn(name), { ...compiled, fileParallelism: false }),
+      ),
     ],
   },
 })

@@ -21,9 +21,11 @@ const { values, note } = collect()
 
 const fill = async ({ connections }: Session): Promise<void> => {
   if (!connections) throw new Error('there are no credentials')
+
   const api = connections.endpoint
   const data = { text: 'x'.repeat(1000) }
   let next = 0
+
   const create = async (): Promise<void> => {
     while (next < objects) {
       const object: KubernetesObject = {
@@ -32,35 +34,47 @@ const fill = async ({ connections }: Session): Promise<void> => {
         metadata: { name: `object-${next++}`, namespace: 'default' },
         data,
       }
+
       await api.create(object, { deadlineMs: 30_000 })
     }
   }
+
   await Promise.all(Array.from({ length: atOnce }, create))
 }
 
 await withScratch(name, async ({ root, withCluster }) => {
   const text = initText({ name, controlPlanes: 3, workers: 2, balancers: 2, zones: 3 })
-  const folder = join(root, 'backups')
+  const directory = join(root, 'backups')
   await withCluster(text, async (file) => {
     await measure(['up', file])
     const options = { emit: () => {}, signal: new AbortController().signal }
     await withReader(file, options, async (session, { lab }) => {
       await fill(session)
       for (let round = 0; round < rounds; round++) {
-        const work = () => measure(['backup', 'create', file, '--to', folder])
+        const work = () => measure(['backup', 'create', file, '--to', directory])
         const { result, felt } = await measureDuring(await measuredCluster(session, lab), work)
         note('backup create', result.ms / 1000)
+
         note(
           'backup create: requests that failed',
-          felt.some((one) => one.total > 0) ? felt.reduce((sum, one) => sum + one.failed, 0) : Number.NaN,
+          felt.some((one) => one.total > 0)
+            ? felt.reduce((sum, one) => sum + one.failed, 0)
+            : Number.NaN,
         )
       }
     })
-    const latest = join(folder, readdirSync(folder).sort().at(-1) ?? '')
+
+    const latest = join(directory, readdirSync(directory).sort().at(-1) ?? '')
     for (let round = 0; round < rounds; round++) {
-      note('restore of a running cluster', (await measure(['restore', latest, '--yes', name])).ms / 1000)
+      note(
+        'restore of a running cluster',
+        (await measure(['restore', latest, '--yes', name])).ms / 1000,
+      )
       await measure(['down', file])
-      note('restore on empty machines', (await measure(['restore', latest, '--yes', name])).ms / 1000)
+      note(
+        'restore on empty machines',
+        (await measure(['restore', latest, '--yes', name])).ms / 1000,
+      )
     }
   })
 })
@@ -71,4 +85,8 @@ const goals: Readonly<Record<string, number>> = {
   'restore of a running cluster': 40,
   'restore on empty machines': 40,
 }
-report('Backup and restore of a cluster with 10,000 objects: 3 control planes, 2 balancers, 2 workers', figuresOf(values, goals))
+
+report(
+  'Backup and restore of a cluster with 10,000 objects: 3 control planes, 2 balancers, 2 workers',
+  figuresOf(values, goals),
+)

@@ -7,32 +7,66 @@ import { columns, notMeasured } from './support/figures.js'
 import { withScratch } from './support/scratch.js'
 import { countFrom } from './support/settings.js'
 
-// Outages of new connections with each kind of balancer, for the same faults and on the same machines, except for those that a balancer
-// needs itself.
+// Outages of new connections with each kind of balancer, for the same faults and on the same
+// machines, except for those that a balancer needs itself.
 const repeat = countFrom('QUORATE_BENCH_REPEAT', 1)
 const kinds: BalancerKind[] = ['haproxy-keepalived', 'nginx-keepalived', 'node-local']
-const faults = ['apiserver-kill', 'apiserver-freeze', 'proxy-kill', 'proxy-freeze', 'holder-power', 'control-plane-power', 'zone-power']
+
+const faults = [
+  'apiserver-kill',
+  'apiserver-freeze',
+  'proxy-kill',
+  'proxy-freeze',
+  'holder-power',
+  'control-plane-power',
+  'zone-power',
+]
 
 const found = new Map<BalancerKind, Map<string, Row>>()
+
 await withScratch('balancers', async ({ root, withCluster }) => {
   for (const kind of kinds) {
     console.error(`${kind}: building the cluster`)
-    const text = initText({ name: kind, controlPlanes: 3, workers: 2, balancers: 2, zones: 3 }, kind)
+    const text = initText(
+      { name: kind, controlPlanes: 3, workers: 2, balancers: 2, zones: 3 },
+      kind,
+    )
     const runs = await withCluster(text, async (file) => {
       await quorate(['up', file])
       return await drill(file, faults, repeat, join(root, `${kind}-drill`))
     })
-    found.set(kind, new Map(faults.flatMap((id) => rowOf(id, runs) ?? []).map((row) => [row.fault, row])))
+
+    found.set(
+      kind,
+      new Map(faults.flatMap((id) => rowOf(id, runs) ?? []).map((row) => [row.fault, row])),
+    )
   }
 })
 
-const cell = (row: Row | undefined): string => (row ? `${inWords(row.span)} / ${inWords(row.longest)}` : '-')
-console.error('\nSpan from first to last failure / longest run of failures, milliseconds, new connections')
-columns([['fault', ...kinds], ...faults.map((id) => [id, ...kinds.map((kind) => cell(found.get(kind)?.get(id)))])])
+const cell = (row: Row | undefined): string =>
+  row ? `${inWords(row.span)} / ${inWords(row.longest)}` : '-'
+
+console.error(
+  '\nSpan from first to last failure / longest run of failures, milliseconds, new connections',
+)
+
+columns([
+  ['fault', ...kinds],
+  ...faults.map((id) => [id, ...kinds.map((kind) => cell(found.get(kind)?.get(id)))]),
+])
+
 /** With a proxy on each node, no machine holds a virtual IP. */
-const applies = (kind: BalancerKind, id: string): boolean => kind !== 'node-local' || !/^(holder|proxy)-/.test(id)
-for (const kind of kinds) for (const id of faults) if (applies(kind, id) && !found.get(kind)?.has(id)) notMeasured(`${id} with ${kind}`)
-const rows = kinds.flatMap((kind) => [...(found.get(kind)?.values() ?? [])].map((row) => ({ balancer: kind, ...row })))
+const applies = (kind: BalancerKind, id: string): boolean =>
+  kind !== 'node-local' || !/^(holder|proxy)-/.test(id)
+
+for (const kind of kinds)
+  for (const id of faults)
+    if (applies(kind, id) && !found.get(kind)?.has(id)) notMeasured(`${id} with ${kind}`)
+
+const rows = kinds.flatMap((kind) =>
+  [...(found.get(kind)?.values() ?? [])].map((row) => ({ balancer: kind, ...row })),
+)
+
 console.log(
   JSON.stringify(
     {

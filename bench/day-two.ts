@@ -12,20 +12,26 @@ import { onMachinesOf } from './support/on-machines.js'
 import { withScratch } from './support/scratch.js'
 import { chosenFrom, countFrom } from './support/settings.js'
 
-// Changes of a cluster that serves users: an upgrade to the next minor version, a reboot of all machines, a new machine for a control
-// plane that was lost with its disk, and new certificate authorities. Clients measure each one. Then a recovery without a quorum.
+// Changes of a cluster that serves users: an upgrade to the next minor version, a reboot of all
+// machines, a new machine for a control plane that was lost with its disk, and new certificate
+// authorities. Clients measure each one. Then a recovery without a quorum.
 //   QUORATE_BENCH_ROUNDS=3   so often each
 //   QUORATE_BENCH_ONLY=upgrade,reboot,replace   only these
 //   QUORATE_BENCH_WORKERS=12   so many workers
 const rounds = countFrom('QUORATE_BENCH_ROUNDS', 1)
 const only = chosenFrom(['replace', 'reboot', 'upgrade', 'rotate-ca', 'recover'])
-const isWanted = (name: string): boolean => only.includes(name)
+const isDesired = (name: string): boolean => only.includes(name)
 const workers = countFrom('QUORATE_BENCH_WORKERS', 2)
 const from = knownVersions.at(-2)
-const text = initText({ name: 'day-two', controlPlanes: 3, workers, balancers: 2, zones: 3 }).replace(
-  /kubernetesVersion: .*/,
-  `kubernetesVersion: ${from}`,
-)
+
+const text = initText({
+  name: 'day-two',
+  controlPlanes: 3,
+  workers,
+  balancers: 2,
+  zones: 3,
+}).replace(/kubernetesVersion: .*/, `kubernetesVersion: ${from}`)
+
 const lost = 'cp-2'
 
 const { values, note } = collect()
@@ -37,43 +43,68 @@ const showFailures = (change: string, events: readonly Event[]): void => {
     if (event.type === 'step.started') running.add(event.step)
     if (event.type === 'step.done') running.delete(event.step)
     if (event.type === 'clients.sampled' && event.recent.failed > 0)
-      console.error(`${event.at} ${change}: ${event.recent.failed} requests failed during ${[...running].join(', ')}`)
+      console.error(
+        `${event.at} ${change}: ${event.recent.failed} requests failed during ${[...running].join(', ')}`,
+      )
   }
 }
 
 /** Runs a change, and notes what its clients measured. */
-const withClients = async (change: string, args: readonly string[]): Promise<{ ms: number; events: Event[] }> => {
+const withClients = async (
+  change: string,
+  args: readonly string[],
+): Promise<{ ms: number; events: Event[] }> => {
   const { ms, out } = await measure([...args, '-o', 'events'], 600_000)
   const events = out
     .trim()
     .split('\n')
     .map((line) => JSON.parse(line) as Event)
+
   showFailures(change, events)
-  const clients = sumOfClients(events.flatMap((event) => (event.type === 'clients.measured' ? event.clients : [])))
-  const of = (name: string): ClientFigures | undefined => clients.find((one) => one.name === name && one.requests > 0)
-  note(`${change}: requests that failed twice`, of('new connection, one retry')?.failed ?? Number.NaN)
+  const clients = sumOfClients(
+    events.flatMap((event) => (event.type === 'clients.measured' ? event.clients : [])),
+  )
+  const of = (name: string): ClientFigures | undefined =>
+    clients.find((client) => client.name === name && client.requests > 0)
+
+  note(
+    `${change}: requests that failed twice`,
+    of('new connection, one retry')?.failed ?? Number.NaN,
+  )
   note(`${change}: longest time without a write`, (of('writes')?.longestMs ?? Number.NaN) / 1000)
+
   return { ms, events }
 }
 
-const changed = async (verb: string, args: readonly string[]): Promise<void> => note(verb, (await withClients(verb, args)).ms / 1000)
+const changed = async (verb: string, args: readonly string[]): Promise<void> =>
+  note(verb, (await withClients(verb, args)).ms / 1000)
 
-/** Deletes a machine with its disk, and replaces it. The time starts when the new machine responds over SSH. */
+/**
+ * Deletes a machine with its disk, and replaces it. The time starts when the new machine responds
+ * over SSH.
+ */
 const replaced = async (file: string): Promise<void> => {
   const { cluster } = loadCluster(text, file)
   if (!cluster) throw new Error('the file does not load')
+
   const lab = openLab(cluster, stateRoot())
   await lab.remove(lost)
   await lab.fleet.close()
+
   const { events } = await withClients('machine replace', ['machine', 'replace', lost, file])
-  const atMs = (matches: (event: Event) => boolean): number => Date.parse(events.find(matches)?.at ?? '')
-  const responds = atMs((event) => event.type === 'step.done' && event.step === `machines/reach/${lost}`)
+  const atMs = (matches: (event: Event) => boolean): number =>
+    Date.parse(events.find(matches)?.at ?? '')
+
+  const responds = atMs(
+    (event) => event.type === 'step.done' && event.step === `machines/reach/${lost}`,
+  )
   const holds = atMs((event) => event.type === 'step.done' && event.step === 'claims/hold')
   note('machine replace', (holds - responds) / 1000)
 }
 
 const recovered = async (file: string): Promise<void> => {
-  const lose = 'systemctl stop kubelet; kill -KILL $(pidof etcd); rm -rf /var/lib/etcd/member; systemctl start kubelet'
+  const lose =
+    'systemctl stop kubelet; kill -KILL $(pidof etcd); rm -rf /var/lib/etcd/member; systemctl start kubelet'
   await onMachinesOf(file)(['cp-2', 'cp-3'], lose)
   note('recover', (await measure(['recover', file, '--yes', 'day-two'])).ms / 1000)
 }
@@ -83,11 +114,13 @@ await withScratch('day-two', async ({ withCluster }) => {
   for (let round = 0; round < rounds; round++)
     await withCluster(text, async (file) => {
       await measure(['up', file, '-o', 'json'])
-      if (isWanted('replace')) await replaced(file)
-      if (isWanted('reboot')) await changed('machine reboot --all', ['machine', 'reboot', '--all', file])
-      if (isWanted('upgrade')) await changed('upgrade', ['upgrade', file])
-      if (isWanted('rotate-ca')) await changed('certs rotate-ca', ['certs', 'rotate-ca', file, '--yes', 'day-two'])
-      if (isWanted('recover')) await recovered(file)
+      if (isDesired('replace')) await replaced(file)
+      if (isDesired('reboot'))
+        await changed('machine reboot --all', ['machine', 'reboot', '--all', file])
+      if (isDesired('upgrade')) await changed('upgrade', ['upgrade', file])
+      if (isDesired('rotate-ca'))
+        await changed('certs rotate-ca', ['certs', 'rotate-ca', file, '--yes', 'day-two'])
+      if (isDesired('recover')) await recovered(file)
     })
 })
 
@@ -102,4 +135,8 @@ const goals: Readonly<Record<string, number>> = {
   'machine replace': 20,
   'machine replace: requests that failed twice': 0,
 }
-report(`Changes of a cluster that serves users: 3 control planes, 2 balancers, ${workers} workers`, figuresOf(values, goals))
+
+report(
+  `Changes of a cluster that serves users: 3 control planes, 2 balancers, ${workers} workers`,
+  figuresOf(values, goals),
+)

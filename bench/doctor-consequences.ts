@@ -5,43 +5,72 @@ import { keepalivedComparisons } from './consequences/keepalived.js'
 import { proxyComparisons } from './consequences/proxies.js'
 import { columns, notMeasured, report } from './support/figures.js'
 
-// Runs frequent mistakes, and the corrections of doctor, with the real programs, and compares the result with the predicted consequence.
-// Needs root, nft, haproxy, and nginx with its stream module. The cases mostly wait, so they all run at the same time.
+// Runs frequent mistakes, and the corrections of doctor, with the real programs, and compares the
+// result with the predicted consequence. Needs root, nft, haproxy, and nginx with its stream
+// module. The cases mostly wait, so they all run at the same time.
 if (process.argv[2] !== 'isolated') {
-  const { status } = spawnSync('unshare', ['--net', process.execPath, ...process.argv.slice(1), 'isolated'], { stdio: 'inherit' })
+  const { status } = spawnSync(
+    'unshare',
+    ['--net', process.execPath, ...process.argv.slice(1), 'isolated'],
+    { stdio: 'inherit' },
+  )
+
   process.exit(status ?? 1)
 }
+
 execFileSync('ip', ['link', 'set', 'lo', 'up'])
 
 const delay = monitorEventLoopDelay()
 setTimeout(() => delay.enable(), 10_000)
 const comparisons: Comparison[] = []
-for (const result of await Promise.allSettled([...proxyComparisons(), ...keepalivedComparisons()])) {
+
+for (const result of await Promise.allSettled([
+  ...proxyComparisons(),
+  ...keepalivedComparisons(),
+])) {
   if (result.status === 'fulfilled') comparisons.push(result.value)
   else notMeasured(String(result.reason))
 }
+
 // This process plays all clients and API servers, so its own delays would count as outages.
 if (delay.max > 1500e6) notMeasured('the computer was too busy')
 
-const shown = (ms: number): string => (Number.isFinite(ms) ? `${(ms / 1000).toFixed(1)} s` : 'no end')
-const rows = comparisons.map((one) => {
-  const { lowMs, highMs } = one.predicted
+const shown = (ms: number): string =>
+  Number.isFinite(ms) ? `${(ms / 1000).toFixed(1)} s` : 'no end'
+
+const rows = comparisons.map((comparison) => {
+  const { lowMs, highMs } = comparison.predicted
   return {
-    rule: one.rule,
-    measured: one.what,
+    rule: comparison.rule,
+    measured: comparison.what,
     predicted: lowMs === highMs ? shown(highMs) : `${shown(lowMs)} to ${shown(highMs)}`,
-    mistake: shown(one.mistakeMs),
-    corrected: shown(one.correctedMs),
-    verdict: [!agrees(one) && 'NOT AS PREDICTED', !improves(one) && 'NOT CORRECTED'].filter(Boolean).join(', ') || 'ok',
+    mistake: shown(comparison.mistakeMs),
+    corrected: shown(comparison.correctedMs),
+    verdict:
+      [!agrees(comparison) && 'NOT AS PREDICTED', !improves(comparison) && 'NOT CORRECTED']
+        .filter(Boolean)
+        .join(', ') || 'ok',
   }
 })
+
 columns([Object.keys(rows[0] ?? {}), ...rows.map((row) => Object.values(row))])
 const all = { at: 'least', value: comparisons.length } as const
+
 report(
   'Consequences that doctor predicts',
   [
-    { name: 'mistakes with the predicted consequence', unit: '', values: [comparisons.filter(agrees).length], goal: all },
-    { name: 'corrections that help', unit: '', values: [comparisons.filter(improves).length], goal: all },
+    {
+      name: 'mistakes with the predicted consequence',
+      unit: '',
+      values: [comparisons.filter(agrees).length],
+      goal: all,
+    },
+    {
+      name: 'corrections that help',
+      unit: '',
+      values: [comparisons.filter(improves).length],
+      goal: all,
+    },
   ],
   { cases: rows },
 )

@@ -8,6 +8,7 @@ import { countFrom } from './support/settings.js'
 
 // Both commands run in turns, so that the load of the computer affects them alike.
 const rounds = countFrom('QUORATE_BENCH_ROUNDS', 15)
+
 const hosts = {
   'lb-1': ['render/golden/haproxy-fast.golden', 'fixtures/doctor/keepalived/keepalived.conf'],
   'lb-2': ['render/golden/nginx-fast.golden'],
@@ -21,19 +22,26 @@ const hosts = {
   'etcd-1': ['fixtures/doctor/etcd/etcd.service'],
   'etcd-2': ['fixtures/doctor/etcd/etcd.conf'],
 }
+
 const ratio = 'doctor / config validate'
 const { values, note } = collect()
 
 await withScratch('doctor', async ({ root }) => {
-  const [folder, file] = [join(root, 'hosts'), join(root, 'cluster.yaml')]
+  const [directory, file] = [join(root, 'hosts'), join(root, 'cluster.yaml')]
   for (const [host, files] of Object.entries(hosts)) {
-    mkdirSync(join(folder, host), { recursive: true })
-    for (const one of files) cpSync(join('test', one), join(folder, host, basename(one, '.golden')))
+    mkdirSync(join(directory, host), { recursive: true })
+    for (const one of files)
+      cpSync(join('test', one), join(directory, host, basename(one, '.golden')))
   }
-  writeFileSync(file, initText({ name: 'bench', controlPlanes: 3, workers: 2, balancers: 2, zones: 0 }))
+
+  writeFileSync(
+    file,
+    initText({ name: 'bench', controlPlanes: 3, workers: 2, balancers: 2, zones: 0 }),
+  )
+
   for (let round = 0; round < rounds; round++) {
     const validate = await measure(['config', 'validate', file])
-    const doctor = await attempt(['doctor', folder])
+    const doctor = await attempt(['doctor', directory])
     const isWhole = [0, 4].includes(doctor.exit) && doctor.out.includes('in 10 files')
     if (!isWhole) notMeasured(`doctor did not examine ten files\n${doctor.out}${doctor.err}`)
     note('config validate', validate.ms / 1000)
@@ -43,8 +51,10 @@ await withScratch('doctor', async ({ root }) => {
 })
 
 report(
-  'doctor with a folder of ten files',
+  'doctor with a directory of ten files',
   Object.entries(values).map(([name, all]) =>
-    name === ratio ? { name, values: all, unit: 'x', goal: { at: 'most', value: 2 } } : { name, values: all, unit: 's' },
+    name === ratio
+      ? { name, values: all, unit: 'x', goal: { at: 'most', value: 2 } }
+      : { name, values: all, unit: 's' },
   ),
 )

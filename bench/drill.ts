@@ -1,7 +1,7 @@
 import { cpus } from 'node:os'
 import { parseArgs } from 'node:util'
 import { monotonicMs, pause } from '../src/base/clock.js'
-import { waitForClaims } from '../src/check/wait.js'
+import { waitForChecks } from '../src/check/wait.js'
 import type { FaultSpec } from '../src/drill/faults/fault.js'
 import { openFault } from '../src/drill/faults/inject/open-fault.js'
 import { faultTable } from '../src/drill/faults/table.js'
@@ -21,14 +21,22 @@ import { type Settings, settleGuide, withSettings } from './support/guide.js'
 import { deadNodesOf } from './support/needless.js'
 import { withScratch } from './support/scratch.js'
 
-// The outage of each single fault, with the timing profiles and with the settings of common guides (support/guide.ts). Unlike a drill, it
-// sends only reads on new connections, so that two processors bear a rate with a fine resolution.
+// The outage of each single fault, with the timing profiles and with the settings of common guides
+// (support/guide.ts). Unlike a drill, it sends only reads on new connections, so that two CPUs bear
+// a rate with a fine resolution.
 //   --settings a,b   default guide,standard,fast      --repeat N   runs of each fault; default 3      --faults a,b   other faults
 const usualFaults = [
   ...['proxy-kill', 'proxy-freeze', 'keepalived-kill', 'holder-power', 'holder-deaf'],
-  ...['apiserver-kill', 'apiserver-freeze', 'etcd-leader-kill', 'etcd-leader-freeze', 'etcd-follower-freeze'],
+  ...[
+    'apiserver-kill',
+    'apiserver-freeze',
+    'etcd-leader-kill',
+    'etcd-leader-freeze',
+    'etcd-follower-freeze',
+  ],
   ...['control-plane-power', 'control-plane-isolated', 'control-plane-freeze'],
 ]
+
 const { values: given } = parseArgs({
   options: {
     settings: { type: 'string', default: 'guide,standard,fast' },
@@ -36,13 +44,24 @@ const { values: given } = parseArgs({
     faults: { type: 'string', default: usualFaults.join() },
   },
 })
+
 const faults = given.faults.split(',').map((id) => {
-  const found = faultTable.find((one) => one.id === id)
+  const found = faultTable.find((fault) => fault.id === id)
   if (!found) throw new Error(`there is no fault ${id}`)
   return found
 })
 
-const rates = { newHz: 20, writeHz: 0, keptHz: 0, http2Hz: 0, directHz: 0, watchHz: 0, readHz: 0, workHz: 0 }
+const rates = {
+  newHz: 20,
+  writeHz: 0,
+  keptHz: 0,
+  http2Hz: 0,
+  directHz: 0,
+  watchHz: 0,
+  readHz: 0,
+  workHz: 0,
+}
+
 const resolutionMs = 1000 / rates.newHz
 /** A request that hangs fails after two seconds. Two more show that none has failed. */
 const calmMs = 4000
@@ -65,76 +84,112 @@ const victimsOf = async (access: MeasuredCluster, { victim }: FaultSpec) => {
   const over = new AbortController()
   const samplers = startSamplers({ ...access, signal: over.signal })
   await samplers.ready(20_000)
+
   const roles = await samplers.roles().finally(() => over.abort())
   const { machines } = findVictims(victim, access.cluster, roles, Math.random)
   if (machines.length === 0) throw new Error(`could not measure: nobody is ${victim}`)
+
   return machines
 }
 
-/** From the first to the last failed request since `fromMs`. Call it when the fault is active. Undefined if the load client has stalled. */
-const awaitOutage = async (clients: Clients, fromMs: number): Promise<Outage | undefined> => {
+/**
+ * From the first to the last failed request since `fromMs`. Call it when the fault is active.
+ * Undefined if the load client has stalled.
+ */
+const waitForOutage = async (clients: Clients, fromMs: number): Promise<Outage | undefined> => {
   const activeMs = monotonicMs()
   for (;;) {
     await pause(250)
     const nowMs = monotonicMs()
-    const samples = clients.series(fromMs, nowMs).flatMap((one) => (one.probe === 'new connection' ? one.samples : []))
-    if (samples.filter((one) => one.void).length > 0.2 * samples.length) return undefined
+    const samples = clients
+      .series(fromMs, nowMs)
+      .flatMap((one) => (one.probe === 'new connection' ? one.samples : []))
+    if (samples.filter((sample) => sample.void).length > 0.2 * samples.length) return undefined
+
     const windows = windowsOf(samples.sort((a, b) => a.atMs - b.atMs))
     const [first, last] = [windows[0], windows.at(-1)]
     const endMs = last ? (last.toMs ?? nowMs) : activeMs
     const isLasting = nowMs < endMs + calmMs
-    if (!isLasting || nowMs > activeMs + longestHoldMs + calmMs) return { ms: first ? endMs - first.fromMs : 0, isLasting }
+    if (!isLasting || nowMs > activeMs + longestHoldMs + calmMs)
+      return { ms: first ? endMs - first.fromMs : 0, isLasting }
   }
 }
 
 const measureSettings = (file: string, settings: Settings): Promise<Measured> =>
-  withReader(file, { emit: tell, signal: new AbortController().signal }, async (session, { lab }) => {
-    const access = await measuredCluster(session, lab)
-    const looking = await observing(session)
-    const { cluster, fleet } = access
-    const clients = await startClients(access, { rates })
-    const once = async (spec: FaultSpec, attemptsLeft = 2): Promise<Outage> => {
-      if (settings === 'guide') await settleGuide(cluster, fleet)
-      const scope = { cluster, fleet, ...(lab ? { lab } : {}), id: spec.id, undoAfterMs: 90_000 }
-      const fault = await openFault(spec, await victimsOf(access, spec), scope)
-      await fault.prepare()
-      await clients.setRates(rates)
-      await pause(500 + 1000 * Math.random())
-      const { atMs } = await fault.inject()
-      const effect = await fault.awaitEffect(20_000)
-      const outage = await awaitOutage(clients, atMs - resolutionMs)
-      await clients.setRates({ ...rates, newHz: 1 })
-      await fault.undo()
-      for (const { proven, says } of [effect, await fault.awaitUndone(120_000)]) if (!proven) throw new Error(`${spec.id}: ${says}`)
-      const { ok } = await waitForClaims(looking, { deadlineMs: 180_000, everyMs: 500 })
-      if (!ok) throw new Error(`could not measure: checks still fail after ${spec.id}`)
-      if (!outage && attemptsLeft === 0) throw new Error(`could not measure ${spec.id}: the load client has stalled`)
-      if (!outage) return once(spec, attemptsLeft - 1)
-      console.error(`  ${spec.id}: ${Math.round(outage.ms)} ms${outage.isLasting ? ', until the revert' : ''}`)
-      return outage
-    }
-    try {
-      await clients.beginSet('outages')
-      const all = faults.map((): Outage[] => [])
-      for (let round = 0; round < Number(given.repeat); round++) for (const [i, spec] of faults.entries()) all[i]?.push(await once(spec))
-      return { runs: all, deadWorkers: await deadNodesOf(access, workers(cluster)) }
-    } finally {
-      await clients.stop()
-    }
-  })
+  withReader(
+    file,
+    { emit: tell, signal: new AbortController().signal },
+    async (session, { lab }) => {
+      const access = await measuredCluster(session, lab)
+      const looking = await observing(session)
+      const { cluster, fleet } = access
+      const clients = await startClients(access, { rates })
+
+      const once = async (spec: FaultSpec, attemptsLeft = 2): Promise<Outage> => {
+        if (settings === 'guide') await settleGuide(cluster, fleet)
+        const scope = { cluster, fleet, ...(lab ? { lab } : {}), id: spec.id, undoAfterMs: 90_000 }
+        const fault = await openFault(spec, await victimsOf(access, spec), scope)
+        await fault.prepare()
+        await clients.setRates(rates)
+        await pause(500 + 1000 * Math.random())
+
+        const { atMs } = await fault.inject()
+        const effect = await fault.awaitEffect(20_000)
+        const outage = await waitForOutage(clients, atMs - resolutionMs)
+        await clients.setRates({ ...rates, newHz: 1 })
+        await fault.undo()
+        for (const { proven, says } of [effect, await fault.awaitUndone(120_000)])
+          if (!proven) throw new Error(`${spec.id}: ${says}`)
+
+        const { ok } = await waitForChecks(looking, { deadlineMs: 180_000, everyMs: 500 })
+        if (!ok) throw new Error(`could not measure: checks still fail after ${spec.id}`)
+        if (!outage && attemptsLeft === 0)
+          throw new Error(`could not measure ${spec.id}: the load client has stalled`)
+        if (!outage) return once(spec, attemptsLeft - 1)
+
+        console.error(
+          `  ${spec.id}: ${Math.round(outage.ms)} ms${outage.isLasting ? ', until the revert' : ''}`,
+        )
+        return outage
+      }
+
+      try {
+        await clients.beginSet('outages')
+        const all = faults.map((): Outage[] => [])
+        for (let round = 0; round < Number(given.repeat); round++)
+          for (const [i, spec] of faults.entries()) all[i]?.push(await once(spec))
+
+        return { runs: all, deadWorkers: await deadNodesOf(access, workers(cluster)) }
+      } finally {
+        await clients.stop()
+      }
+    },
+  )
 
 const seconds = (ms: number): string => (ms / 1000).toFixed(ms < 10_000 ? 2 : 0)
 
 const summaryOf = (runs: readonly Outage[]) => {
   const all = runs.map(({ ms }) => Math.round(ms))
-  const isLasting = 2 * runs.filter((one) => one.isLasting).length > runs.length
-  const range = Math.max(...all) - Math.min(...all) > resolutionMs ? ` (${seconds(Math.min(...all))} to ${seconds(Math.max(...all))})` : ''
-  return { ms: median(all), isLasting, all, words: isLasting ? 'until repaired' : `${seconds(median(all))}${range}` }
+  const isLasting = 2 * runs.filter((run) => run.isLasting).length > runs.length
+  const range =
+    Math.max(...all) - Math.min(...all) > resolutionMs
+      ? ` (${seconds(Math.min(...all))} to ${seconds(Math.max(...all))})`
+      : ''
+
+  return {
+    ms: median(all),
+    isLasting,
+    all,
+    words: isLasting ? 'until repaired' : `${seconds(median(all))}${range}`,
+  }
 }
 
 type Summary = ReturnType<typeof summaryOf>
 
-/** Only where the tutorials' outage exceeds two seconds. An outage below the resolution counts as that long. */
+/**
+ * Only where the tutorials' outage exceeds two seconds. An outage below the resolution counts as
+ * that long.
+ */
 const ratioOf = (tutorials?: Summary, own?: Summary): string => {
   if (!tutorials || !own || tutorials.ms <= 2000) return ''
   const isLeast = tutorials.isLasting || own.ms < resolutionMs
@@ -143,24 +198,48 @@ const ratioOf = (tutorials?: Summary, own?: Summary): string => {
 
 // As in a drill.
 raisePriority()
+
 await withScratch('drill', async (scratch) => {
   const settings = given.settings.split(',') as Settings[]
   const measured: Measured[] = []
-  for (const one of settings) measured.push(await withSettings(scratch, one, (file) => measureSettings(file, one)))
-  const outages = faults.map(({ title }, i) => ({ title, each: measured.map(({ runs }) => summaryOf(runs[i] ?? [])) }))
-  const profiles = settings.includes('guide') ? settings.filter((one) => one !== 'guide') : []
+  for (const setting of settings)
+    measured.push(await withSettings(scratch, setting, (file) => measureSettings(file, setting)))
+
+  const outages = faults.map(({ title }, i) => ({
+    title,
+    each: measured.map(({ runs }) => summaryOf(runs[i] ?? [])),
+  }))
+  const profiles = settings.includes('guide')
+    ? settings.filter((setting) => setting !== 'guide')
+    : []
+
   const heads = [
     'Fault',
-    ...settings.map((one) => (one === 'guide' ? 'Tutorials, s' : `${one}, s`)),
-    ...profiles.map((one) => `Tutorials / ${one}`),
+    ...settings.map((setting) => (setting === 'guide' ? 'Tutorials, s' : `${setting}, s`)),
+    ...profiles.map((profile) => `Tutorials / ${profile}`),
   ]
+
   const rows = outages.map(({ title, each }) => [
     title,
     ...each.map(({ words }) => words),
-    ...profiles.map((one) => ratioOf(each[settings.indexOf('guide')], each[settings.indexOf(one)])),
+    ...profiles.map((profile) =>
+      ratioOf(each[settings.indexOf('guide')], each[settings.indexOf(profile)]),
+    ),
   ])
-  rows.push(['Times that a worker became NotReady', ...measured.map(({ deadWorkers }) => String(deadWorkers)), ...profiles.map(() => '')])
+
+  rows.push([
+    'Times that a worker became NotReady',
+    ...measured.map(({ deadWorkers }) => String(deadWorkers)),
+    ...profiles.map(() => ''),
+  ])
+
   columns([heads, ...rows])
-  const about = { title: 'Outage of each single fault', at: new Date().toISOString(), cpus: cpus().length, cpu: cpus()[0]?.model }
+  const about = {
+    title: 'Outage of each single fault',
+    at: new Date().toISOString(),
+    cpus: cpus().length,
+    cpu: cpus()[0]?.model,
+  }
+
   console.log(JSON.stringify({ ...about, settings, resolutionMs, columns: heads, rows, outages }))
 })

@@ -10,25 +10,40 @@ import { collect, figuresOf, report } from './support/figures.js'
 import { withScratch } from './support/scratch.js'
 import { countFrom } from './support/settings.js'
 
-// The first cluster on a computer with an empty cache and a fast network. A mirror on loopback serves the programs as releases.
+// The first cluster on a computer with an empty cache and a fast network. A mirror on loopback
+// serves the programs as releases.
 const rounds = countFrom('QUORATE_BENCH_ROUNDS', 3)
-const wanted = { kubernetesVersion: defaults.kubernetesVersion, source: 'auto', emit: () => undefined } as const
+
+const desired = {
+  kubernetesVersion: defaults.kubernetesVersion,
+  source: 'auto',
+  emit: () => undefined,
+} as const
+
 const { values, note } = collect()
 
 await withScratch('first-start', async ({ root, withCluster }) => {
-  const { files, pinsDir } = await mirrorOf([await ensureBundle(wanted)], root, { isCompressed: true })
+  const { files, pinsDir } = await mirrorOf([await ensureBundle(desired)], root, {
+    isCompressed: true,
+  })
   const server = await releaseServer(files)
   const cache = join(root, 'cache')
+
   Object.assign(process.env, { QUORATE_RELEASES_URL: server.url, QUORATE_CACHE: cache })
   try {
     for (let round = 0; round < rounds; round++) {
       const startedMs = performance.now()
-      await ensureBundle({ ...wanted, pinsDir })
+      await ensureBundle({ ...desired, pinsDir })
       note('bundle from releases', (performance.now() - startedMs) / 1000)
-      await withCluster(initText({ name: 'bench', controlPlanes: 3, workers: 2, balancers: 2, zones: 3 }), async (file) => {
-        await measure(['up', file])
-        note('bundle and cluster, until all checks pass', (performance.now() - startedMs) / 1000)
-      })
+
+      await withCluster(
+        initText({ name: 'bench', controlPlanes: 3, workers: 2, balancers: 2, zones: 3 }),
+        async (file) => {
+          await measure(['up', file])
+          note('bundle and cluster, until all checks pass', (performance.now() - startedMs) / 1000)
+        },
+      )
+
       await rm(cache, { recursive: true })
     }
   } finally {

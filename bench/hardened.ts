@@ -12,14 +12,24 @@ await withScratch('hardened', async (scratch) => {
   for (let round = 0; round < rounds; round++)
     // Each one is first as often as the other, so that filled caches favour neither.
     for (const hardened of round % 2 === 0 ? [false, true] : [true, false])
-      await scratch.withCluster(initText({ name: 'bench', controlPlanes: 3, workers: 2, balancers: 2, zones: 3, hardened }), async (file) =>
-        note(hardened ? 'hardened' : 'none', (await measure(['up', file, '-o', 'json'])).ms / 1000),
+      await scratch.withCluster(
+        initText({ name: 'bench', controlPlanes: 3, workers: 2, balancers: 2, zones: 3, hardened }),
+        async (file) =>
+          note(
+            hardened ? 'hardened' : 'none',
+            (await measure(['up', file, '-o', 'json'])).ms / 1000,
+          ),
       )
 })
 
 const { none = [], hardened = [] } = values
+
 report('The time of up with the hardened profile', [
   { name: 'without a profile', unit: 's', values: none },
   { name: 'hardened', unit: 's', values: hardened },
-  { name: 'ratio', unit: 'x', values: hardened.map((seconds, i) => seconds / (none[i] ?? Number.NaN)) },
+  {
+    name: 'ratio',
+    unit: 'x',
+    values: hardened.map((seconds, i) => seconds / (none[i] ?? Number.NaN)),
+  },
 ])

@@ -1,13 +1,14 @@
 import { initText } from '../src/config/init.js'
 import { loadCluster } from '../src/config/load.js'
-import { judgeHistory } from '../src/drill/history/judge.js'
+import { evaluateHistory } from '../src/drill/history/judge.js'
 import { planTree } from '../src/operate/change/engine.js'
 import { simulate } from '../test/drill/history/simulate.js'
 import { fakeWorld } from '../test/operate/fake-world.js'
 import { collect, type Figure, report } from './support/figures.js'
 import { countFrom } from './support/settings.js'
 
-// Work that needs no machines, for a small and a ten times larger input. A ratio far above 10 is growth that is worse than linear.
+// Work that needs no machines, for a small and a ten times larger input. A ratio far above 10 is
+// growth that is worse than linear.
 const rounds = countFrom('QUORATE_BENCH_ROUNDS', 3)
 const { values, note } = collect()
 
@@ -18,16 +19,31 @@ const secondsOf = async (work: () => unknown): Promise<number> => {
 }
 
 const judging = (revisions: boolean) => (operations: number) => {
-  const history = simulate({ seed: 1, operations, clients: 10, registers: 200, revisions, lost: 0.002, refused: 0.01 })
+  const history = simulate({
+    seed: 1,
+    operations,
+    clients: 10,
+    registers: 200,
+    revisions,
+    lost: 0.002,
+    refused: 0.01,
+  })
+
   return secondsOf(() => {
-    const verdict = judgeHistory(history).properties.find((one) => one.property === 'register-linearizable')?.verdict
+    const verdict = evaluateHistory(history).properties.find(
+      (property) => property.property === 'register-linearizable',
+    )?.verdict
     if (verdict !== 'valid') throw new Error(`the verdict of a valid history is ${verdict}`)
   })
 }
 
 const planning = async (machines: number): Promise<number> => {
-  const { cluster } = loadCluster(initText({ name: 'fake', controlPlanes: 5, workers: machines - 8, balancers: 3, zones: 3 }), 'fake.yaml')
+  const { cluster } = loadCluster(
+    initText({ name: 'fake', controlPlanes: 5, workers: machines - 8, balancers: 3, zones: 3 }),
+    'fake.yaml',
+  )
   if (!cluster) throw new Error('the file does not load')
+
   const world = fakeWorld(cluster)
   try {
     const session = await world.session(true)
@@ -38,11 +54,18 @@ const planning = async (machines: number): Promise<number> => {
 }
 
 const subjects = [
-  { name: 'judge 100,000 operations with revisions', size: 100_000, seconds: judging(true), mostS: 3 },
+  {
+    name: 'judge 100,000 operations with revisions',
+    size: 100_000,
+    seconds: judging(true),
+    mostS: 3,
+  },
   { name: 'judge 100,000 operations by search', size: 100_000, seconds: judging(false), mostS: 3 },
   { name: 'plan 500 machines', size: 500, seconds: planning, mostS: 2 },
 ]
+
 const ratioOf = (name: string): string => `${name}, times a tenth of them`
+
 for (let round = 0; round < rounds; round++)
   for (const { name, size, seconds } of subjects) {
     const large = await seconds(size)

@@ -9,9 +9,14 @@ import { type Settings, withSettings } from './support/guide.js'
 import { withScratch } from './support/scratch.js'
 import { chosenFrom, countFrom } from './support/settings.js'
 
-// What the grace period of nodes costs an application: a long one if a worker is lost, and a short one if workers only cannot reach the API.
+// What the grace period of nodes costs an application: a long one if a worker is lost, and a short
+// one if workers only cannot reach the API.
 //   QUORATE_BENCH_ROUNDS=1   so often each      QUORATE_BENCH_ONLY=eager,fast,standard   only these settings (support/guide.ts)
-const faults = { 'worker-power': 'a worker loses power', 'workers-cut': 'workers are cut off from the API' }
+const faults = {
+  'worker-power': 'a worker loses power',
+  'workers-cut': 'workers are cut off from the API',
+}
+
 const { values, note } = collect()
 
 /** Seconds from the first to the last failed request of the application. */
@@ -24,16 +29,31 @@ await withScratch('lost-worker', async (scratch) => {
   const { nginx } = await imageArchives()
   for (const settings of chosenFrom(['eager', 'fast', 'standard']))
     await withSettings(scratch, settings as Settings, async (file) => {
-      const kubectl = (...args: string[]): Promise<unknown> => measure(['kubectl', '--file', file, '--', ...args])
+      const kubectl = (...args: string[]): Promise<unknown> =>
+        measure(['kubectl', '--file', file, '--', ...args])
+
       await measure(['image', 'load', '--file', file, nginx, '--name', 'nginx:stable'])
       await kubectl('apply', '-f', packageFile('examples/application/web.yaml'))
       await kubectl('rollout', 'status', 'deployment/web', '--timeout=180s')
+
       const probe = ['--probe', 'http://web.default.svc/']
-      const runs = await drill(file, Object.keys(faults), countFrom('QUORATE_BENCH_ROUNDS', 1), join(scratch.root, settings), probe)
+      const runs = await drill(
+        file,
+        Object.keys(faults),
+        countFrom('QUORATE_BENCH_ROUNDS', 1),
+        join(scratch.root, settings),
+        probe,
+      )
+
       for (const [id, words] of Object.entries(faults))
-        for (const run of runs.filter((one) => one.id === id)) note(`${settings}: ${words}`, outageOf(run))
+        for (const run of runs.filter((candidate) => candidate.id === id))
+          note(`${settings}: ${words}`, outageOf(run))
     })
 })
 
-const goals = { [`fast: ${faults['worker-power']}`]: 8, [`standard: ${faults['worker-power']}`]: 20 }
+const goals = {
+  [`fast: ${faults['worker-power']}`]: 8,
+  [`standard: ${faults['worker-power']}`]: 20,
+}
+
 report('Outage of an application', figuresOf(values, goals), { firstColumn: 'Settings' })

@@ -14,11 +14,11 @@ import { raisePriority } from '../src/operate/change/raise-priority.js'
 import { tell } from './support/drills.js'
 import { columns } from './support/figures.js'
 import { type Settings, withSettings } from './support/guide.js'
-import { awaitLeaders, openWatches, readCounters } from './support/needless.js'
+import { openWatches, readCounters, waitForLeaders } from './support/needless.js'
 import { withScratch } from './support/scratch.js'
 
-// What a cluster does needlessly while all control planes are overloaded. Nothing has failed, so each leader change, restart and rejected
-// connection is caused by the detection of failures.
+// What a cluster does needlessly while all control planes are overloaded. Nothing has failed, so
+// each leader change, restart and rejected connection is caused by the detection of failures.
 //   --settings a,b   timing profiles, and `guide` for kubeadm's defaults (support/guide.ts); default fast,standard,guide
 //   --faults a,b     default: all faults of the category overload
 //   --mild           less overload than in a drill
@@ -34,23 +34,38 @@ const { values: given } = parseArgs({
 
 /** Replaces parameters of the scripts. */
 const mild = { percent: 80, writes_per_second: 25, parallel: 15 }
+
 const milder = ({ mechanism, ...spec }: FaultSpec): FaultSpec => ({
   ...spec,
   mechanism:
-    mechanism.kind === 'script' ? { ...mechanism, parameters: (context) => ({ ...mechanism.parameters(context), ...mild }) } : mechanism,
+    mechanism.kind === 'script'
+      ? { ...mechanism, parameters: (context) => ({ ...mechanism.parameters(context), ...mild }) }
+      : mechanism,
 })
 
 const faults = (given.faults?.split(',') ?? overloadFaults.map(({ id }) => id)).map((id) => {
-  const found = overloadFaults.find((one) => one.id === id)
-  if (!found) throw new Error(`${id} is not one of ${overloadFaults.map((one) => one.id).join(', ')}`)
+  const found = overloadFaults.find((fault) => fault.id === id)
+  if (!found)
+    throw new Error(`${id} is not one of ${overloadFaults.map((fault) => fault.id).join(', ')}`)
   return given.mild ? milder(found) : found
 })
 
 /** Fixed, unlike the load of a drill, so that all settings bear the same. */
-const rates = { newHz: 10, writeHz: 5, keptHz: 0, http2Hz: 0, directHz: 0, watchHz: 0, readHz: 0, workHz: 0 }
+const rates = {
+  newHz: 10,
+  writeHz: 5,
+  keptHz: 0,
+  http2Hz: 0,
+  directHz: 0,
+  watchHz: 0,
+  readHz: 0,
+  workHz: 0,
+}
+
 const watches = 12
 const calmMs = 2500
 const recoveredWithinMs = 90_000
+
 const heads = [
   'Overload',
   'etcd leader changes',
@@ -67,31 +82,52 @@ const heads = [
 
 type Samples = (fromMs: number, toMs: number) => Series[]
 
-/** Waits until no request has failed for `calmMs`. Returns the time at which the last failed request ended, at least `sinceMs`. */
-const awaitCalm = async (series: Samples, sinceMs: number): Promise<number> => {
+/**
+ * Waits until no request has failed for `calmMs`. Returns the time at which the last failed request
+ * ended, at least `sinceMs`.
+ */
+const waitForCalm = async (series: Samples, sinceMs: number): Promise<number> => {
   while (monotonicMs() < sinceMs + recoveredWithinMs) {
     await pause(500)
     const samples = series(sinceMs - 2000, monotonicMs()).flatMap((one) => one.samples)
-    const lastMs = Math.max(sinceMs, ...samples.filter((one) => !one.ok).map((one) => one.atMs + one.tookMs))
-    if (samples.some((one) => one.ok && one.atMs >= lastMs + calmMs)) return lastMs
+    const lastMs = Math.max(
+      sinceMs,
+      ...samples.filter((sample) => !sample.ok).map((sample) => sample.atMs + sample.tookMs),
+    )
+    if (samples.some((sample) => sample.ok && sample.atMs >= lastMs + calmMs)) return lastMs
   }
-  throw new Error(`could not measure: requests still fail after ${recoveredWithinMs / 1000} s without a fault`)
+
+  throw new Error(
+    `could not measure: requests still fail after ${recoveredWithinMs / 1000} s without a fault`,
+  )
 }
 
 const isRejected = ({ why = '' }: Sample): boolean => /refused|reset|closed|no route/.test(why)
 
 const unknown = '?'
-const worstOf = (cells: readonly string[]): string =>
-  cells.filter((one) => one !== unknown).sort((a, b) => Number(b) - Number(a))[0] ?? unknown
 
-const measureFault = async (access: MeasuredCluster, series: Samples, spec: FaultSpec): Promise<string[]> => {
+const worstOf = (cells: readonly string[]): string =>
+  cells.filter((cell) => cell !== unknown).sort((a, b) => Number(b) - Number(a))[0] ?? unknown
+
+const measureFault = async (
+  access: MeasuredCluster,
+  series: Samples,
+  spec: FaultSpec,
+): Promise<string[]> => {
   const { cluster, fleet } = access
-  const fault = await openFault(spec, controlPlanes(cluster), { cluster, fleet, id: spec.id, undoAfterMs: spec.holdMs + 60_000 })
+  const fault = await openFault(spec, controlPlanes(cluster), {
+    cluster,
+    fleet,
+    id: spec.id,
+    undoAfterMs: spec.holdMs + 60_000,
+  })
+
   await fault.prepare()
   const before = await readCounters(access)
   const endWatches = await openWatches(access, watches)
   const { atMs: fromMs } = await fault.inject()
   const effect = await fault.awaitEffect(spec.holdMs)
+
   await pause(fromMs + spec.holdMs - monotonicMs())
   const { atMs: toMs } = await fault.undo()
   const revertedAt = Date.now()
@@ -99,58 +135,90 @@ const measureFault = async (access: MeasuredCluster, series: Samples, spec: Faul
     if (!proven) throw new Error(`could not measure ${spec.id}: ${says}`)
     console.error(`  ${spec.id}: ${says}`)
   }
-  const calmAtMs = await awaitCalm(series, toMs)
+
+  const calmAtMs = await waitForCalm(series, toMs)
   const cut = endWatches()
-  await awaitLeaders(access, revertedAt)
+  await waitForLeaders(access, revertedAt)
+
   const after = await readCounters(access)
-  const reads = series(fromMs, toMs).flatMap((one) => (one.probe === 'new connection' ? one.samples : []))
-  const valid = reads.filter((one) => !one.void)
+  const reads = series(fromMs, toMs).flatMap((one) =>
+    one.probe === 'new connection' ? one.samples : [],
+  )
+  const valid = reads.filter((read) => !read.void)
+
   // If the load client has stalled, the shares are unknown. The counters do not depend on it.
   const isOnTime = valid.length >= (0.8 * rates.newHz * spec.holdMs) / 1000
-  const share = (count: number): string => (isOnTime ? String(Math.ceil((100 * count) / valid.length)) : unknown)
+  const share = (count: number): string =>
+    isOnTime ? String(Math.ceil((100 * count) / valid.length)) : unknown
+
   const failed = valid.filter((one) => !one.ok)
   const rejected = failed.filter(isRejected).length
-  const counted = (['etcdLeader', 'controllers', 'virtualIp', 'restarts', 'gates', 'deadNodes'] as const).map(
-    (name) => after[name] - before[name],
-  )
-  return [...counted.map(String), share(rejected), String(cut), share(failed.length - rejected), ((calmAtMs - toMs) / 1000).toFixed(1)]
+  const counted = (
+    ['etcdLeader', 'controllers', 'virtualIp', 'restarts', 'gates', 'deadNodes'] as const
+  ).map((name) => after[name] - before[name])
+
+  return [
+    ...counted.map(String),
+    share(rejected),
+    String(cut),
+    share(failed.length - rejected),
+    ((calmAtMs - toMs) / 1000).toFixed(1),
+  ]
 }
 
 const measureSettings = (file: string): Promise<string[][]> =>
-  withReader(file, { emit: tell, signal: new AbortController().signal }, async (session, { lab }) => {
-    const access = await measuredCluster(session, lab)
-    const clients = await startClients(access, { rates })
-    try {
-      const series: Samples = (fromMs, toMs) => clients.series(fromMs, toMs)
-      await clients.beginSet('overload')
-      await awaitCalm(series, monotonicMs())
-      const runs = faults.map((): string[][] => [])
-      for (let round = 0; round < Number(given.repeat); round++)
-        for (const [i, spec] of faults.entries()) {
-          const cells = await measureFault(access, series, spec)
-          runs[i]?.push(cells)
-          console.error(`  ${cells.join(' | ')}`)
-        }
-      return runs.map((rows) => heads.slice(1).map((_, column) => worstOf(rows.map((row) => row[column] ?? unknown))))
-    } finally {
-      await clients.stop()
-    }
-  })
+  withReader(
+    file,
+    { emit: tell, signal: new AbortController().signal },
+    async (session, { lab }) => {
+      const access = await measuredCluster(session, lab)
+      const clients = await startClients(access, { rates })
+      try {
+        const series: Samples = (fromMs, toMs) => clients.series(fromMs, toMs)
+        await clients.beginSet('overload')
+        await waitForCalm(series, monotonicMs())
+
+        const runs = faults.map((): string[][] => [])
+        for (let round = 0; round < Number(given.repeat); round++)
+          for (const [i, spec] of faults.entries()) {
+            const cells = await measureFault(access, series, spec)
+            runs[i]?.push(cells)
+            console.error(`  ${cells.join(' | ')}`)
+          }
+
+        return runs.map((rows) =>
+          heads.slice(1).map((_, column) => worstOf(rows.map((row) => row[column] ?? unknown))),
+        )
+      } finally {
+        await clients.stop()
+      }
+    },
+  )
 
 // As in a drill.
 raisePriority()
+
 await withScratch('overload', async (scratch) => {
   const all: string[][][] = []
   const settings = given.settings.split(',') as Settings[]
-  for (const one of settings) all.push(await withSettings(scratch, one, measureSettings))
+  for (const setting of settings) all.push(await withSettings(scratch, setting, measureSettings))
+
   const rows = faults.map(({ id }, row) => [
     `${id.replace('overload-', '')}${given.mild ? ', mild' : ''}`,
     ...heads.slice(1).map((_, column) => all.map((table) => table[row]?.[column]).join(' / ')),
   ])
   console.error(`\nEach cell: ${settings.join(' / ')}`)
   columns([heads, ...rows])
+
   const computer = { cpus: cpus().length, cpu: cpus()[0]?.model }
   console.log(
-    JSON.stringify({ title: 'Overload of all control planes', at: new Date().toISOString(), ...computer, settings, columns: heads, rows }),
+    JSON.stringify({
+      title: 'Overload of all control planes',
+      at: new Date().toISOString(),
+      ...computer,
+      settings,
+      columns: heads,
+      rows,
+    }),
   )
 })

@@ -1,5 +1,5 @@
 import { pause } from '../src/base/clock.js'
-import { reasonOf } from '../src/base/reason.js'
+import { describeError } from '../src/base/reason.js'
 import type { KubernetesClient } from '../src/client/kubernetes.js'
 import { initText } from '../src/config/init.js'
 import { knownVersions } from '../src/config/versions.js'
@@ -12,18 +12,25 @@ import { collect, figuresOf, report } from './support/figures.js'
 import { withScratch } from './support/scratch.js'
 import { chosenFrom, countFrom } from './support/settings.js'
 
-// Whether planned work loses a request. A client writes 50 times a second through the endpoint, and repeats a failed write once, at once.
+// Whether planned work loses a request. A client writes 50 times a second through the endpoint, and
+// repeats a failed write once, at once.
 //   QUORATE_BENCH_ROUNDS=3   so often each      QUORATE_BENCH_ONLY=upgrade,reboot,renew   only these
 const commands: Readonly<Record<string, string[]>> = {
   upgrade: ['upgrade'],
   reboot: ['machine', 'reboot', '--all'],
   renew: ['certs', 'renew'],
 }
+
 const only = chosenFrom(Object.keys(commands))
-const text = initText({ name: 'planned', controlPlanes: 3, workers: 2, balancers: 2, zones: 3 }).replace(
-  /kubernetesVersion: .*/,
-  `kubernetesVersion: ${knownVersions.at(-2)}`,
-)
+
+const text = initText({
+  name: 'planned',
+  controlPlanes: 3,
+  workers: 2,
+  balancers: 2,
+  zones: 3,
+}).replace(/kubernetesVersion: .*/, `kubernetesVersion: ${knownVersions.at(-2)}`)
+
 const everyMs = 20
 /** Writes to one object would wait for each other. */
 const objects = 100
@@ -31,30 +38,52 @@ const { values, note } = collect()
 
 const writeOnce = (api: KubernetesClient, n: number): Promise<string | undefined> => {
   const name = `written-${n % objects}`
-  const body = { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name, namespace: 'default' }, data: { n: String(n) } }
-  return api.apply(body, { deadlineMs: 5000 }).then(() => undefined, reasonOf)
+  const body = {
+    apiVersion: 'v1',
+    kind: 'ConfigMap',
+    metadata: { name, namespace: 'default' },
+    data: { n: String(n) },
+  }
+
+  return api.apply(body, { deadlineMs: 5000 }).then(() => undefined, describeError)
 }
 
-const during = async (api: KubernetesClient, args: readonly string[], file: string): Promise<void> => {
+const during = async (
+  api: KubernetesClient,
+  args: readonly string[],
+  file: string,
+): Promise<void> => {
   const verb = args.join(' ')
   const refusal = await writeOnce(api, 0)
-  if (refusal !== undefined) throw new Error(`could not measure: a write fails before ${verb}: ${refusal}`)
+  if (refusal !== undefined)
+    throw new Error(`could not measure: a write fails before ${verb}: ${refusal}`)
+
   let [isOver, once, twice] = [false, 0, 0]
+
   const write = async (n: number): Promise<void> => {
     const first = await writeOnce(api, n)
     if (first === undefined) return
+
     const second = await writeOnce(api, n)
     once++
     if (second !== undefined) twice++
-    if (second !== undefined) console.error(`  ${new Date().toISOString()} ${first}; then ${second}`)
+    if (second !== undefined)
+      console.error(`  ${new Date().toISOString()} ${first}; then ${second}`)
   }
+
   const command = measure([...args, file, '-o', 'json'], 900_000).finally(() => {
     isOver = true
   })
   command.catch(() => undefined)
+
   const writes: Promise<void>[] = []
-  for (const startMs = performance.now(); !isOver; await pause(Math.max(0, startMs + writes.length * everyMs - performance.now())))
+  for (
+    const startMs = performance.now();
+    !isOver;
+    await pause(Math.max(0, startMs + writes.length * everyMs - performance.now()))
+  )
     writes.push(write(writes.length))
+
   await Promise.all(writes)
   note(verb, (await command).ms / 1000)
   note(`${verb}: requests`, writes.length)
@@ -67,12 +96,19 @@ await withScratch('planned', async ({ withCluster }) => {
   for (let round = 0; round < countFrom('QUORATE_BENCH_ROUNDS', 3); round++)
     await withCluster(text, async (file) => {
       await measure(['up', file, '-o', 'json'])
-      await withReader(file, { emit: tell, signal: new AbortController().signal }, async (session, { lab }) => {
-        const { connections } = await measuredCluster(session, lab)
-        for (const name of only) await during(connections.endpoint, commands[name] ?? [], file)
-      })
+      await withReader(
+        file,
+        { emit: tell, signal: new AbortController().signal },
+        async (session, { lab }) => {
+          const { connections } = await measuredCluster(session, lab)
+          for (const name of only) await during(connections.endpoint, commands[name] ?? [], file)
+        },
+      )
     })
 })
 
-const goals = Object.fromEntries(Object.keys(values).flatMap((name) => (name.endsWith('twice') ? [[name, 0]] : [])))
+const goals = Object.fromEntries(
+  Object.keys(values).flatMap((name) => (name.endsWith('twice') ? [[name, 0]] : [])),
+)
+
 report('Planned work under 50 writes a second', figuresOf(values, goals))

@@ -12,7 +12,8 @@ import { onMachinesOf, script } from './support/on-machines.js'
 import { withScratch } from './support/scratch.js'
 import { chosenFrom, countFrom } from './support/settings.js'
 
-// The time until a command is refused. A lab knows which machines are off. For a silent one, quorate has to wait, as for a host.
+// The time until a command is refused. A lab knows which machines are off. For a silent one,
+// quorate has to wait, as for a host.
 const states = chosenFrom(['all machines respond', 'one is silent', 'one is off'])
 const rounds = countFrom('QUORATE_BENCH_ROUNDS', 3)
 const connectSeconds = 10
@@ -27,29 +28,53 @@ await withScratch(name, ({ root, withCluster }) =>
       writeFileSync(join(root, called), content)
       return join(root, called)
     }
+
     const on = onMachinesOf(file)
     const kubectl = (...args: string[]) => measure(['kubectl', '--file', file, '--', ...args])
     await measure(['up', file])
-    const pod = { nodeSelector: { 'kubernetes.io/hostname': 'w-1' }, containers: [{ name: 'pinned', image: pauseImage }] }
+
+    const pod = {
+      nodeSelector: { 'kubernetes.io/hostname': 'w-1' },
+      containers: [{ name: 'pinned', image: pauseImage }],
+    }
     const labels = { app: 'pinned' }
-    const spec = { selector: { matchLabels: labels }, template: { metadata: { labels }, spec: pod } }
-    const deployment = { apiVersion: 'apps/v1', kind: 'Deployment', metadata: { name: 'pinned' }, spec }
+    const spec = {
+      selector: { matchLabels: labels },
+      template: { metadata: { labels }, spec: pod },
+    }
+
+    const deployment = {
+      apiVersion: 'apps/v1',
+      kind: 'Deployment',
+      metadata: { name: 'pinned' },
+      spec,
+    }
+
     await kubectl('apply', '-f', write('pinned.json', JSON.stringify(deployment)))
     await kubectl('rollout', 'status', 'deployment/pinned')
-    await on(['w-2'], `systemctl disable kubelet; echo 'maxPods: 77' >> /var/lib/kubelet/config.yaml`)
+    await on(
+      ['w-2'],
+      `systemctl disable kubelet; echo 'maxPods: 77' >> /var/lib/kubelet/config.yaml`,
+    )
 
     const swapped = write(
       'swapped.yaml',
       text.replace(/0\.3([12])\b/g, (_, last) => `0.3${3 - Number(last)}`),
     )
     const retimed = write('retimed.yaml', text.replace(/timing: \S+/, 'timing: wide-area'))
+
     const refusals: [label: string, problem: keyof typeof problemCodes, args: string[]][] = [
-      ['reboot of a machine with a wrong address', 'machine-at-other-address', ['machine', 'reboot', 'w-1', swapped]],
+      [
+        'reboot of a machine with a wrong address',
+        'machine-at-other-address',
+        ['machine', 'reboot', 'w-1', swapped],
+      ],
       ['reboot of the only balancer', 'reboot-stops-service', ['machine', 'reboot', 'lb-1', file]],
       ['reboot with a disabled kubelet', 'reboot-not-survived', ['machine', 'reboot', 'w-2', file]],
       ['drain of a last replica', 'last-replica-without-place', ['machine', 'drain', 'w-1', file]],
       ['up that would overwrite an edit', 'edit-in-the-way', ['up', retimed]],
     ]
+
     const { lab } = await findRunning(file, () => {})
     for (const state of states) {
       if (state === 'one is silent') await on(['cp-3'], script('fall-silent'))
@@ -58,14 +83,20 @@ await withScratch(name, ({ root, withCluster }) =>
         // Unlike with hosts, the connections to a lab stay open between commands.
         const machine = lab?.fleet.machine('cp-3')
         if (machine instanceof SshMachine) await machine.disconnect()
+
         // The other control planes may have to elect leaders.
         await sleep(3000)
       }
+
       for (let round = 0; round < rounds; round++) {
         for (const [label, problem, args] of refusals) {
           const { exit, err, ms } = await attempt(args, 120_000)
           const isRefused = exit !== 0 && err.includes(problemCodes[problem])
-          if (!isRefused) notMeasured(`quorate ${args.join(' ')} ended with ${exit}, without ${problemCodes[problem]}\n${err}`)
+          if (!isRefused)
+            notMeasured(
+              `quorate ${args.join(' ')} ended with ${exit}, without ${problemCodes[problem]}\n${err}`,
+            )
+
           note(`${label}: ${state}`, isRefused ? ms / 1000 : Number.NaN)
         }
       }
@@ -77,4 +108,8 @@ const figureOf = ([name, all]: [string, number[]]): Figure => {
   const value = 10 + (name.endsWith('respond') ? 0 : connectSeconds)
   return { name, values: all, unit: 's', goal: { at: 'most', value } }
 }
-report('Time until a refusal: 3 control planes, 1 balancer, 2 workers', Object.entries(values).map(figureOf))
+
+report(
+  'Time until a refusal: 3 control planes, 1 balancer, 2 workers',
+  Object.entries(values).map(figureOf),
+)

@@ -8,7 +8,7 @@ import { withSettings } from './support/guide.js'
 import { type Scratch, withScratch } from './support/scratch.js'
 import { countFrom } from './support/settings.js'
 
-// Whether the profile `fast` causes failovers while all processors are busy.
+// Whether the profile `fast` causes failovers while all CPUs are busy.
 //   QUORATE_BENCH_MINUTES=10   for so long
 
 const computer = (): Record<string, unknown> => ({
@@ -20,15 +20,24 @@ const computer = (): Record<string, unknown> => ({
 
 /** Busy loops, two for each core, with normal priority. */
 const saturate = (): ChildProcess[] =>
-  Array.from({ length: cpus().length * 2 }, () => spawn('sh', ['-c', 'while :; do :; done'], { stdio: 'ignore' }))
+  Array.from({ length: cpus().length * 2 }, () =>
+    spawn('sh', ['-c', 'while :; do :; done'], { stdio: 'ignore' }),
+  )
 
 /** How often each control plane has rejected connections to its API server since its boot. */
 const rejections = async (file: string): Promise<number> => {
   const told = await Promise.all(
     ['cp-1', 'cp-2', 'cp-3'].map((name) =>
-      measure(['ssh', '--file', file, name, 'journalctl -u quorate-api-gate -o cat | grep -c ^rejecting; true']),
+      measure([
+        'ssh',
+        '--file',
+        file,
+        name,
+        'journalctl -u quorate-api-gate -o cat | grep -c ^rejecting; true',
+      ]),
     ),
   )
+
   return told.reduce((sum, { out }) => sum + Number(out), 0)
 }
 
@@ -38,12 +47,23 @@ const still = (scratch: Scratch, minutes: number): Promise<void> =>
     const before = await rejections(file)
     const loops = saturate()
     let moves: Moves
+
     try {
-      moves = await watchMoves(file, minutes * 60_000, { emit: tell, signal: new AbortController().signal })
+      moves = await watchMoves(file, minutes * 60_000, {
+        emit: tell,
+        signal: new AbortController().signal,
+      })
     } finally {
       for (const loop of loops) loop.kill('SIGKILL')
     }
-    const one = (name: string, value: number) => ({ name, unit: '', values: [value], goal: { at: 'most' as const, value: 0 } })
+
+    const one = (name: string, value: number) => ({
+      name,
+      unit: '',
+      values: [value],
+      goal: { at: 'most' as const, value: 0 },
+    })
+
     report(
       `Moves of the profile fast within ${minutes} minutes of saturated cores`,
       [

@@ -10,19 +10,24 @@ import { collect, type Figure, report } from './support/figures.js'
 import { withScratch } from './support/scratch.js'
 import { countFrom } from './support/settings.js'
 
-// The quick drill of the default cluster, with the lab and the drill on one processor: how often it passes, and what its probes cost.
+// The quick drill of the default cluster, with the lab and the drill on one CPU: how often it
+// passes, and what its probes cost.
 const repeat = countFrom('QUORATE_BENCH_REPEAT', 5)
 const name = 'one-processor'
 const processor = 0
 
-/** Deepest groups first, because version 1 refuses a group with fewer processors than its subgroups. */
+/** Deepest groups first, because version 1 refuses a group with fewer CPUs than its subgroups. */
 const confine = (group: string): void => {
   const entries = readdirSync(group, { withFileTypes: true })
   for (const entry of entries) if (entry.isDirectory()) confine(join(group, entry.name))
-  if (entries.some((entry) => entry.name === 'cpuset.cpus')) writeFileSync(join(group, 'cpuset.cpus'), String(processor))
+  if (entries.some((entry) => entry.name === 'cpuset.cpus'))
+    writeFileSync(join(group, 'cpuset.cpus'), String(processor))
 }
 
-/** The drill itself, its load client, the relay into the lab, the agents on machines, and the SSH programs that carry their results. */
+/**
+ * The drill itself, its load client, the relay into the lab, the agents on machines, and the SSH
+ * programs that carry their results.
+ */
 const isProbe = (commandLine: string): boolean =>
   /cli\/main\.js drill |probes\/clients\/main|relay-main|^perl - |^sshd?\b/.test(commandLine)
 
@@ -30,38 +35,70 @@ const probeTimes = (): Map<number, number> => {
   const times = new Map<number, number>()
   for (const pid of readdirSync('/proc').map(Number).filter(Number.isInteger)) {
     try {
-      if (isProbe(readFileSync(`/proc/${pid}/cmdline`, 'utf8').replaceAll('\0', ' '))) times.set(pid, processTimeMs(pid))
+      if (isProbe(readFileSync(`/proc/${pid}/cmdline`, 'utf8').replaceAll('\0', ' ')))
+        times.set(pid, processTimeMs(pid))
     } catch {
       // The process has ended. Its last reading counts.
     }
   }
+
   return times
 }
 
-const drillOnce = async (file: string, out: string): Promise<{ drilled: DrillReport; passed: boolean; probes: number; busy: number }> => {
+const drillOnce = async (
+  file: string,
+  out: string,
+): Promise<{ drilled: DrillReport; passed: boolean; probes: number; busy: number }> => {
   const processorNow = () => parseProcessorTimes(readFileSync('/proc/stat', 'utf8'), [processor])
   const [start, before, latest] = [processorNow(), probeTimes(), new Map<number, number>()]
-  const argv = ['taskset', '-c', String(processor), process.execPath, main, 'drill', file, '--quick', '--plain', '--out', out] as const
+  const argv = [
+    'taskset',
+    '-c',
+    String(processor),
+    process.execPath,
+    main,
+    'drill',
+    file,
+    '--quick',
+    '--plain',
+    '--out',
+    out,
+  ] as const
+
   const running = runProcess(argv, { timeoutMs: 900_000, allowFailure: true })
-  while ((await Promise.race([running, sleep(1000)])) === undefined) for (const [pid, ms] of probeTimes()) latest.set(pid, ms)
+  while ((await Promise.race([running, sleep(1000)])) === undefined)
+    for (const [pid, ms] of probeTimes()) latest.set(pid, ms)
+
   const { exit, stdout, stderr } = await running
   console.error(exit === 0 ? stdout.split('\n', 2).join('\n') : `${stderr}${stdout}`)
+
   const end = processorNow()
   const percent = (ms: number): number => (100 * ms) / (end.totalMs - start.totalMs)
   const probesMs = [...latest].reduce((sum, [pid, ms]) => sum + ms - (before.get(pid) ?? 0), 0)
   const drilled = JSON.parse(readFileSync(join(out, 'report.json'), 'utf8')) as DrillReport
-  return { drilled, passed: exit === 0, probes: percent(probesMs), busy: percent(end.busyMs - start.busyMs) }
+
+  return {
+    drilled,
+    passed: exit === 0,
+    probes: percent(probesMs),
+    busy: percent(end.busyMs - start.busyMs),
+  }
 }
 
 const { values, note } = collect()
 let passes = 0
+
 await withScratch(name, ({ root, withCluster }) =>
   withCluster(
-    initText({ name, controlPlanes: 3, workers: 2, balancers: 2, zones: 3 }).replace(/timing: \S+/, 'timing: fast'),
+    initText({ name, controlPlanes: 3, workers: 2, balancers: 2, zones: 3 }).replace(
+      /timing: \S+/,
+      'timing: fast',
+    ),
     async (file) => {
       await measure(['up', file])
       for (let run = 1; run <= repeat; run++) {
-        // A machine that boots during a drill gets all processors again. This benchmark needs version 1 of control groups.
+        // A machine that boots during a drill gets all CPUs again. This benchmark needs version 1
+        // of control groups.
         confine(`/sys/fs/cgroup/cpuset/quorate-${name}`)
         const { drilled, passed, probes, busy } = await drillOnce(file, join(root, `drill-${run}`))
         if (passed) passes++
@@ -75,10 +112,21 @@ await withScratch(name, ({ root, withCluster }) =>
 )
 
 const figures: Figure[] = [
-  { name: `quick drills that passed, of ${repeat}`, unit: '', values: [passes], goal: { at: 'least', value: repeat } },
-  { name: 'processor time of the probes', unit: '%', values: values.probes ?? [], goal: { at: 'most', value: 25 } },
-  { name: 'processor time of everything', unit: '%', values: values.busy ?? [] },
+  {
+    name: `quick drills that passed, of ${repeat}`,
+    unit: '',
+    values: [passes],
+    goal: { at: 'least', value: repeat },
+  },
+  {
+    name: 'CPU time of the probes',
+    unit: '%',
+    values: values.probes ?? [],
+    goal: { at: 'most', value: 25 },
+  },
+  { name: 'CPU time of everything', unit: '%', values: values.busy ?? [] },
   { name: 'requests per second', unit: '', values: values.requests ?? [] },
   { name: 'resolution', unit: 'ms', values: values.resolution ?? [] },
 ]
-report('The quick drill on one processor', figures)
+
+report('The quick drill on one CPU', figures)

@@ -11,8 +11,9 @@ import { labImage, labState, machinesOnly } from '../test/e2e/support.js'
 import { collect, report } from './support/figures.js'
 import { countFrom } from './support/settings.js'
 
-// How many round trips longer the commands take that change nothing, with 100 ms between the operator and the hosts.
-//   scripts/bench slow-link --hosts=7,20   with these numbers of hosts. Twenty saturate two processors, and the noise then exceeds the delay
+// How many round trips longer the commands take that change nothing, with 100 ms between the
+// operator and the hosts.
+//   scripts/bench slow-link --hosts=7,20   with these numbers of hosts. Twenty saturate two CPUs, and the noise then exceeds the delay
 const roundTripMs = 100
 /** New machines are busy for a while. */
 const settleMs = 20_000
@@ -21,9 +22,15 @@ const sizes = (/--hosts=([\d,]+)/.exec(process.argv.join(' '))?.[1] ?? '7').spli
 const [name, subnet] = ['bench-link', '10.99.0.0/24']
 const { values, note } = collect()
 
-const rolesOf = (index: number): Role[] => (index < 2 ? ['balancer'] : index < 5 ? ['control-plane', 'etcd'] : ['worker'])
+const rolesOf = (index: number): Role[] =>
+  index < 2 ? ['balancer'] : index < 5 ? ['control-plane', 'etcd'] : ['worker']
+
 const hosts = (count: number): MachineSpec[] =>
-  Array.from({ length: count }, (_, i) => ({ name: `m-${i + 1}`, address: `10.99.0.${11 + i}`, roles: rolesOf(i) }))
+  Array.from({ length: count }, (_, i) => ({
+    name: `m-${i + 1}`,
+    address: `10.99.0.${11 + i}`,
+    roles: rolesOf(i),
+  }))
 
 const { root, clean } = labState(name)
 const lab = openLab({ ...machinesOnly(name, 0, subnet), machines: hosts(Math.max(...sizes)) }, root)
@@ -36,15 +43,27 @@ const msOf = async (verb: string, prefix: readonly string[]): Promise<number> =>
 }
 
 const link = await openLink(lab.fleet, subnet)
+
 try {
   await lab.prepare(undefined, { pulls: false })
   const image = await labImage()
   for (const [i, size] of sizes.entries()) {
     const machines = hosts(size)
-    await Promise.all(machines.slice(sizes[i - 1] ?? 0).map((machine) => lab.boot(machine.name, image)))
-    const ssh = { user: 'root', identityFile: lab.paths.identity, knownHostsFile: lab.paths.knownHosts }
+    await Promise.all(
+      machines.slice(sizes[i - 1] ?? 0).map((machine) => lab.boot(machine.name, image)),
+    )
+
+    const ssh = {
+      user: 'root',
+      identityFile: lab.paths.identity,
+      knownHostsFile: lab.paths.knownHosts,
+    }
+
     const spec = { endpoint: { address: '10.99.0.10' }, timing: 'standard', ssh, machines }
-    writeFileSync(file, stringify({ apiVersion: 'quorate.dev/v1alpha1', kind: 'Cluster', metadata: { name }, spec }))
+    writeFileSync(
+      file,
+      stringify({ apiVersion: 'quorate.dev/v1alpha1', kind: 'Cluster', metadata: { name }, spec }),
+    )
     await msOf('apply', inNamespace(lab.paths))
     await sleep(settleMs)
 
@@ -53,6 +72,7 @@ try {
         link.roundTripMs = 0
         const nearMs = await msOf(verb, link.prefix)
         link.roundTripMs = roundTripMs
+
         const farMs = await msOf(verb, link.prefix)
         note(`${verb}, ${size} hosts: without delay`, nearMs / 1000)
         note(`${verb}, ${size} hosts: round trips more`, (farMs - nearMs) / roundTripMs)

@@ -5,25 +5,41 @@ import { type Figure, median, report } from './support/figures.js'
 import { withScratch } from './support/scratch.js'
 import { chosenFrom, countFrom } from './support/settings.js'
 
-// How long every topology takes next to the default, all claims of each included. What needs something of the user's (an etcd, a balancer)
-// or another cluster (a hosted control plane) is timed in the tests that bring those.
+// How long every topology takes next to the default, all checks of each included. What needs
+// something of the user's (an etcd, a balancer) or another cluster (a hosted control plane) is
+// timed in the tests that bring those.
 //   QUORATE_BENCH_ROUNDS=3            so often each
 //   QUORATE_BENCH_ONLY=default,five   only those whose name is here
 const rounds = countFrom('QUORATE_BENCH_ROUNDS', 1)
-const examples = ['single', 'three-machines', 'nginx', 'node-local', 'separate-etcd', 'metallb', 'five-control-planes']
+
+const examples = [
+  'single',
+  'three-machines',
+  'nginx',
+  'node-local',
+  'separate-etcd',
+  'metallb',
+  'five-control-planes',
+]
 
 /** The default cluster, and variants with another number of control planes. */
 const three = initText({ name: 'default', controlPlanes: 3, workers: 2, balancers: 2, zones: 3 })
 const five = initText({ name: 'five', controlPlanes: 5, workers: 2, balancers: 2, zones: 3 })
+
 const all: [name: string, text: string][] = [
   ['default', three],
   ['five', five],
-  ...examples.map((name): [string, string] => [name, readFileSync(`examples/${name}.yaml`, 'utf8')]),
+  ...examples.map((name): [string, string] => [
+    name,
+    readFileSync(`examples/${name}.yaml`, 'utf8'),
+  ]),
 ]
+
 const only = chosenFrom(all.map(([name]) => name))
 const files = all.filter(([name]) => only.includes(name))
 
 const times: Record<string, number[]> = {}
+
 await withScratch('topologies', async ({ withCluster }) => {
   for (let round = 0; round < rounds; round++) {
     // Each one is first as often as last.
@@ -37,11 +53,22 @@ await withScratch('topologies', async ({ withCluster }) => {
 
 const against = (name: string): number[] =>
   times.default ? (times[name] ?? []).map((one, i) => one / (times.default?.[i] ?? Number.NaN)) : []
+
 const figures: Figure[] = [
   ...files.map(([name]) => ({ name, unit: 's', values: times[name] ?? [] })),
-  { name: 'five control planes instead of three, times', unit: 'x', values: against('five'), goal: { at: 'most', value: 1.7 } },
-  { name: 'five control planes and five workers, times the default', unit: 'x', values: against('five-control-planes') },
+  {
+    name: 'five control planes instead of three, times',
+    unit: 'x',
+    values: against('five'),
+    goal: { at: 'most', value: 1.7 },
+  },
+  {
+    name: 'five control planes and five workers, times the default',
+    unit: 'x',
+    values: against('five-control-planes'),
+  },
 ]
+
 report(
   'From nothing to a cluster whose claims hold, by topology',
   figures.filter(({ values }) => values.length > 0),

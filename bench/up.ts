@@ -9,10 +9,12 @@ import { kubeadmByHand } from './support/kubeadm-by-hand.js'
 import { type Scratch, withScratch } from './support/scratch.js'
 import { countFrom } from './support/settings.js'
 
-// The main task of quorate: from nothing to a cluster whose claims hold. Compared with kubeadm on the same machines, following the common
-// guides, in pairs.
+// The main task of quorate: from nothing to a cluster whose checks pass. Compared with kubeadm on
+// the same machines, following the common guides, in pairs.
 const rounds = countFrom('QUORATE_BENCH_ROUNDS', 3)
-const text = (name: string): string => initText({ name, controlPlanes: 3, workers: 2, balancers: 2, zones: 3 })
+
+const text = (name: string): string =>
+  initText({ name, controlPlanes: 3, workers: 2, balancers: 2, zones: 3 })
 
 const { values, note } = collect()
 
@@ -20,7 +22,8 @@ const quorateRound = async (file: string): Promise<void> => {
   const up = await measure(['up', file, '-o', 'json'])
   note('up', up.ms / 1000)
   note('memory', up.peakMiB)
-  for (const stage of (JSON.parse(up.out) as { stages: { title: string; ms: number }[] }).stages) note(`  ${stage.title}`, stage.ms / 1000)
+  for (const stage of (JSON.parse(up.out) as { stages: { title: string; ms: number }[] }).stages)
+    note(`  ${stage.title}`, stage.ms / 1000)
   note('second up', (await measure(['up', file, '-o', 'json'])).ms / 1000)
   note('check', (await measure(['check', file, '-o', 'json'])).ms / 1000)
   note('down', (await measure(['down', file])).ms / 1000)
@@ -29,13 +32,20 @@ const quorateRound = async (file: string): Promise<void> => {
 const byHandRound = async ({ root }: Scratch): Promise<void> => {
   const { cluster } = loadCluster(text('byhand'), 'byhand.yaml')
   if (!cluster) throw new Error('the file does not load')
+
   const { rootfs, layer, containerd, digest } = await ensureBundle({
     kubernetesVersion: cluster.kubernetesVersion,
     source: 'auto',
     emit: () => {},
   })
+
   try {
-    const { ms, parts, lab } = await kubeadmByHand(cluster, { rootfs, layer, containerd, digest }, join(root, 'byhand'))
+    const { ms, parts, lab } = await kubeadmByHand(
+      cluster,
+      { rootfs, layer, containerd, digest },
+      join(root, 'byhand'),
+    )
+
     note('kubeadm one after another', ms / 1000)
     for (const [name, value] of Object.entries(parts)) note(`  by hand: ${name}`, value / 1000)
     await lab.fleet.close()
@@ -60,13 +70,25 @@ const figure = (key: string, name: string, unit: string, goal?: Figure['goal']):
   values: values[key] ?? [],
   ...(goal ? { goal } : {}),
 })
-const pairs = (values['kubeadm one after another'] ?? []).map((ms, i) => ms / (values.up?.[i] ?? Number.NaN))
+
+const pairs = (values['kubeadm one after another'] ?? []).map(
+  (ms, i) => ms / (values.up?.[i] ?? Number.NaN),
+)
+
 report(
   'From nothing to a cluster whose claims hold: 3 control planes, 2 balancers, 2 workers',
   [
-    figure('up', 'quorate up, including the machines, until all checks pass', 's', { at: 'most', value: 12 }),
+    figure('up', 'quorate up, including the machines, until all checks pass', 's', {
+      at: 'most',
+      value: 12,
+    }),
     figure('kubeadm one after another', 'kubeadm init and join by hand', 's'),
-    { name: 'quorate compared with kubeadm by hand', unit: 'times faster', values: pairs, goal: { at: 'least', value: 5 } },
+    {
+      name: 'quorate compared with kubeadm by hand',
+      unit: 'times faster',
+      values: pairs,
+      goal: { at: 'least', value: 5 },
+    },
     figure('second up', 'quorate up without changes', 's', { at: 'most', value: 3 }),
     figure('check', 'quorate check', 's'),
     figure('down', 'quorate down', 's', { at: 'most', value: 3 }),

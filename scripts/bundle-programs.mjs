@@ -1,6 +1,7 @@
-// Bundles each program in a folder of compiled modules into one file, and the parts that it loads later. Replaces DIST/cli/main.js and so
-// on, and keeps the single modules for the library. Reading hundreds of small files would take most of the time of a short command.
-// The page of the dashboard is bundled from src/dashboard/page into DIST/page/app.js and app.css.
+// Bundles each program in a directory of compiled modules into one file, and the parts that it
+// loads later. Replaces DIST/cli/main.js and so on, and keeps the single modules for the library.
+// Reading hundreds of small files would take most of the time of a short command. The page of the
+// dashboard is bundled from src/dashboard/page into DIST/page/app.js and app.css.
 // DIST/THIRD-PARTY.txt lists the bundled packages with their licences.
 //   node scripts/bundle-programs.mjs DIST
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
@@ -11,10 +12,16 @@ import { rolldown } from 'rolldown'
 const dist = resolve(process.argv[2] ?? 'dist')
 
 /** Every main.js and NAME-main.js is a program. */
-const programs = readdirSync(dist, { recursive: true, encoding: 'utf8' }).filter((name) => /(^|[/-])main\.js$/.test(name))
-const input = Object.fromEntries(programs.map((name) => [name.replace(/\.js$/, ''), join(dist, name)]))
+const programs = readdirSync(dist, { recursive: true, encoding: 'utf8' }).filter((name) =>
+  /(^|[/-])main\.js$/.test(name),
+)
+
+const input = Object.fromEntries(
+  programs.map((name) => [name.replace(/\.js$/, ''), join(dist, name)]),
+)
 
 const bundle = await rolldown({ input, platform: 'node', external: /^node:/, cwd: dist })
+
 const { output } = await bundle.write({
   dir: dist,
   format: 'esm',
@@ -24,28 +31,56 @@ const { output } = await bundle.write({
 
 const bundlePage = async (source) => {
   if (!existsSync(source)) return []
-  const page = await rolldown({ input: join(source, 'app.tsx'), platform: 'browser', tsconfig: join(source, 'tsconfig.json') })
-  const written = await page.write({ file: join(dist, 'page/app.js'), format: 'iife', minify: true })
+
+  const page = await rolldown({
+    input: join(source, 'app.tsx'),
+    platform: 'browser',
+    tsconfig: join(source, 'tsconfig.json'),
+  })
+
+  const written = await page.write({
+    file: join(dist, 'page/app.js'),
+    format: 'iife',
+    minify: true,
+  })
+
   const { colours } = await import(pathToFileURL(join(dist, 'drill/report/html/style.js')).href)
   const own = readdirSync(source).filter((name) => name.endsWith('.css'))
-  const sheets = [new URL(import.meta.resolve('uplot/dist/uPlot.min.css')), ...own.sort().map((name) => join(source, name))]
-  writeFileSync(join(dist, 'page/app.css'), [colours, ...sheets.map((file) => readFileSync(file, 'utf8'))].join('\n'))
+  const sheets = [
+    new URL(import.meta.resolve('uplot/dist/uPlot.min.css')),
+    ...own.sort().map((name) => join(source, name)),
+  ]
+
+  writeFileSync(
+    join(dist, 'page/app.css'),
+    [colours, ...sheets.map((file) => readFileSync(file, 'utf8'))].join('\n'),
+  )
+
   return written.output
 }
+
 const page = await bundlePage(join(import.meta.dirname, '../src/dashboard/page'))
 
 const within = `${sep}node_modules${sep}`
+
 const packageOf = (module) => {
   const start = module.lastIndexOf(within) + within.length
   const words = module.slice(start).split(sep)
   return join(module.slice(0, start), ...words.slice(0, words[0]?.startsWith('@') ? 2 : 1))
 }
+
 const modules = [...output, ...page].flatMap((file) => ('moduleIds' in file ? file.moduleIds : []))
 const packages = [...new Set(modules.filter((id) => id.includes(within)).map(packageOf))].sort()
-const notice = (folder) => {
-  const { name, version, license } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
-  const file = readdirSync(folder).find((one) => /^licen[cs]e/i.test(one))
-  if (file === undefined && license === undefined) throw new Error(`${name} has no licence: it cannot be part of a program`)
-  return `${name} ${version} (${license})\n\n${file === undefined ? '' : readFileSync(join(folder, file), 'utf8').trim()}\n`
+
+const notice = (directory) => {
+  const { name, version, license } = JSON.parse(
+    readFileSync(join(directory, 'package.json'), 'utf8'),
+  )
+  const file = readdirSync(directory).find((one) => /^licen[cs]e/i.test(one))
+  if (file === undefined && license === undefined)
+    throw new Error(`${name} has no licence: it cannot be part of a program`)
+
+  return `${name} ${version} (${license})\n\n${file === undefined ? '' : readFileSync(join(directory, file), 'utf8').trim()}\n`
 }
+
 writeFileSync(join(dist, 'THIRD-PARTY.txt'), packages.map(notice).join(`\n${'-'.repeat(80)}\n\n`))

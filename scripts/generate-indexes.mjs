@@ -1,5 +1,6 @@
-// Writes the files of src/ that list what other files define: problems, phases, and what each feature adds to a layer.
-// It reads the sources as text, because they do not compile while an index is out of date.
+// Writes the files of src/ that list what other files define: problems, phases, and what each
+// feature adds to a layer. It reads the sources as text, because they do not compile while an index
+// is out of date.
 //   node scripts/generate-indexes.mjs [--check]
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
@@ -8,31 +9,64 @@ import { dirname, join, relative } from 'node:path'
 
 const note = '// Made by scripts/generate-docs. Do not edit.\n'
 
-/** What a layer takes from the features: the exports that match `pattern`, in the file or folder `part` of each. */
+/**
+ * What a layer takes from the features: the exports that match `pattern`, in the file or directory
+ * `part` of each.
+ */
 const layers = [
-  { index: 'model/settings/of-features.ts', part: 'settings', pattern: /^export const (\w+Settings) = /gm, name: 'featureSettings' },
-  { index: 'config/of-features.ts', part: 'config', pattern: /^export const (\w+): Rule = /gm, name: 'featureRules', isList: true },
-  { index: 'observe/of-features.ts', part: 'observe', pattern: /^export const (\w+Parts) = /gm, name: 'featureParts' },
-  { index: 'check/of-features.ts', part: 'check', pattern: /^export const (\w+Claims)\b/gm, name: 'featureClaims', isList: true },
+  {
+    index: 'model/settings/of-features.ts',
+    part: 'settings',
+    pattern: /^export const (\w+Settings) = /gm,
+    name: 'featureSettings',
+  },
+  {
+    index: 'config/of-features.ts',
+    part: 'config',
+    pattern: /^export const (\w+): Rule = /gm,
+    name: 'featureRules',
+    isList: true,
+  },
+  {
+    index: 'observe/of-features.ts',
+    part: 'observe',
+    pattern: /^export const (\w+Parts) = /gm,
+    name: 'featureParts',
+  },
+  {
+    index: 'check/of-features.ts',
+    part: 'check',
+    pattern: /^export const (\w+Checks)\b/gm,
+    name: 'featureChecks',
+    isList: true,
+  },
 ]
 
-/** Without such an export, no index would have the content of the file, and nothing would report that. */
-const requiredExports = { problems: 'Codes', settings: 'Settings', check: 'Claims' }
+/**
+ * Without such an export, no index would have the content of the file, and nothing would report
+ * that.
+ */
+const requiredExports = { problems: 'Codes', settings: 'Settings', check: 'Checks' }
 
 /** @type {(sources: Sources) => void} */
 const requireExports = (sources) => {
   for (const [file, text] of Object.entries(sources)) {
     const suffix = requiredExports[/^features\/[\w-]+\/(\w+)\.ts$/.exec(file)?.[1]]
-    if (suffix && !new RegExp(`^export const \\w+${suffix}\\b`, 'm').test(text)) throw new Error(`src/${file} must export NAME${suffix}`)
+    if (suffix && !new RegExp(`^export const \\w+${suffix}\\b`, 'm').test(text))
+      throw new Error(`src/${file} must export NAME${suffix}`)
   }
 }
 
-/** @type {(sources: Sources, place: RegExp, pattern: RegExp) => { file: string, groups: string[] }[]} */
+/**
+ * @type {(sources: Sources, place: RegExp, pattern: RegExp) => { file: string, groups: string[] }[]}
+ */
 const matchesIn = (sources, place, pattern) =>
   Object.keys(sources)
     .filter((file) => place.test(file))
     .sort()
-    .flatMap((file) => [...sources[file].matchAll(pattern)].map(([, ...groups]) => ({ file, groups })))
+    .flatMap((file) =>
+      [...sources[file].matchAll(pattern)].map(([, ...groups]) => ({ file, groups })),
+    )
 
 /** @type {(index: string, file: string) => string} */
 const importPath = (index, file) =>
@@ -45,11 +79,15 @@ const problemIndexes = (sources) => {
   const place = /^(model\/codes\/|features\/[\w-]+\/problems[./])/
   const problems = matchesIn(sources, place, /^ {2}'(Q\d+) ([^']*)':/gm)
   const homes = new Map()
+
   for (const { file, groups } of problems) {
     const key = groups.join(' ')
-    if (!/^Q[1-8]\d{3} [a-z0-9-]+$/.test(key)) throw new Error(`src/${file}: '${key}' must have the form 'Q4002 cluster-locked'`)
+    if (!/^Q[1-8]\d{3} [a-z0-9-]+$/.test(key))
+      throw new Error(`src/${file}: '${key}' must have the form 'Q4002 cluster-locked'`)
+
     for (const word of groups) {
-      if (homes.has(word)) throw new Error(`${word} is defined twice: in src/${homes.get(word)} and in src/${file}`)
+      if (homes.has(word))
+        throw new Error(`${word} is defined twice: in src/${homes.get(word)} and in src/${file}`)
       homes.set(word, file)
     }
   }
@@ -64,7 +102,13 @@ ${byCode.map(([code, name]) => `  '${name}': '${code}',\n`).join('')}} as const
 export type ProblemName = keyof typeof problemCodes
 `,
     'model/problem-texts.ts':
-      note + texts.map(({ file, groups: [name] }) => `export { ${name} } from '${importPath('model/problem-texts.ts', file)}'\n`).join(''),
+      note +
+      texts
+        .map(
+          ({ file, groups: [name] }) =>
+            `export { ${name} } from '${importPath('model/problem-texts.ts', file)}'\n`,
+        )
+        .join(''),
   }
 }
 
@@ -86,18 +130,22 @@ const layerIndex = (sources, { index, part, pattern, name, isList }) => {
   const found = matchesIn(sources, new RegExp(`^features/[\\w-]+/${part}[./]`), pattern)
   const namesOf = (exports) => exports.map(({ groups: [exported] }) => exported)
   const imports = [...new Set(found.map(({ file }) => file))].map(
-    (file) => `import { ${namesOf(found.filter((match) => match.file === file)).join(', ')} } from '${importPath(index, file)}'\n`,
+    (file) =>
+      `import { ${namesOf(found.filter((match) => match.file === file)).join(', ')} } from '${importPath(index, file)}'\n`,
   )
+
   const value = isList
     ? `[${namesOf(found).join(', ')}].flat()`
     : `{ ${namesOf(found)
         .map((exported) => `...${exported}`)
         .join(', ')} }`
+
   return `${note}${imports.join('')}\nexport const ${name} = ${value}\n`
 }
 
 /**
- * The indexes of these sources. Throws if an export is missing, if the key of a problem is malformed, or if its name or code occurs twice.
+ * The indexes of these sources. Throws if an export is missing, if the key of a problem is
+ * malformed, or if its name or code occurs twice.
  * @type {(sources: Sources) => Sources}
  */
 export const indexesOf = (sources) => {
@@ -123,6 +171,7 @@ if (process.argv[1] === import.meta.filename) {
   const sources = readSources()
   for (const [file, text] of Object.entries(indexesOf(sources))) {
     if (sources[file] === text) continue
+
     if (process.argv.includes('--check')) {
       console.error(`src/${file} is out of date; run scripts/generate-docs`)
       process.exitCode = 1

@@ -2,7 +2,7 @@ import type { BackupKeys } from './backup/keys.js'
 import { loadClusterFile } from './config/load.js'
 import type { Diagnosis } from './doctor/examine.js'
 import type { DrillSelection } from './drill/plan-drill.js'
-import { type CheckResult, isJudged } from './model/check.js'
+import { type CheckResult, isEvaluated } from './model/check.js'
 import type { Cluster, TimingName as PresentTimingName } from './model/cluster.js'
 import type { Event } from './model/event.js'
 import type { Plan } from './model/plan.js'
@@ -14,7 +14,7 @@ import type { Drilled, DrillRequest } from './operate/commands/drill.js'
 import type { ImageRow } from './operate/commands/images.js'
 import type { ImageChange } from './operate/commands/load-images.js'
 import type { UpgradeRequest, UpgradeResult } from './operate/commands/upgrade.js'
-import * as verbs from './operate/index.js'
+import * as operations from './operate/index.js'
 import type { ApplyOptions, ChangeOptions } from './operate/options.js'
 import { findRecordedHost } from './operate/state/recorded-hosts.js'
 import { startRun } from './run/journal.js'
@@ -32,11 +32,11 @@ export type { ImageRow } from './operate/commands/images.js'
 export type { ImageChange } from './operate/commands/load-images.js'
 export type { BackupKeys, BackupMade, Drilled, DrillSelection, UpgradeResult }
 
-/** `guide` is a former name, which `load` replaces by `standard`. */
+/** `guide` is a previous name, which `load` replaces by `standard`. */
 export type TimingName = PresentTimingName | 'guide'
-/** @deprecated The former name of ProblemError. */
+/** @deprecated The previous name of ProblemError. */
 export const Fault = ProblemError
-/** @deprecated The former name of ProblemError. */
+/** @deprecated The previous name of ProblemError. */
 export type Fault = ProblemError
 
 export interface Options {
@@ -46,7 +46,10 @@ export interface Options {
   signal?: AbortSignal
 }
 
-const filled = ({ emit, signal = new AbortController().signal }: Options): ChangeOptions => ({ ...startRun(emit), signal })
+const filled = ({ emit, signal = new AbortController().signal }: Options): ChangeOptions => ({
+  ...startRun(emit),
+  signal,
+})
 
 /** Options of the functions that change a cluster. */
 export interface ChangingOptions extends Options, Partial<Pick<ApplyOptions, 'source' | 'probes'>> {
@@ -56,7 +59,13 @@ export interface ChangingOptions extends Options, Partial<Pick<ApplyOptions, 'so
   acceptLoss?: boolean
 }
 
-const forChange = ({ source = 'auto', probes, overwrite = false, acceptLoss = false, ...options }: ChangingOptions) => ({
+const forChange = ({
+  source = 'auto',
+  probes,
+  overwrite = false,
+  acceptLoss = false,
+  ...options
+}: ChangingOptions) => ({
   ...filled(options),
   source,
   probes,
@@ -65,95 +74,148 @@ const forChange = ({ source = 'auto', probes, overwrite = false, acceptLoss = fa
 })
 
 /**
- * Loads a cluster file and fills in all defaults. Throws an AggregateError of ProblemErrors, each with code and position, if the file has
- * errors.
+ * Loads a cluster file and fills in all defaults. Throws an AggregateError of ProblemErrors, each
+ * with code and position, if the file has errors.
  */
 export const load = async (file: string): Promise<{ cluster: Cluster; warnings: Problem[] }> => {
   const { cluster, problems } = await loadClusterFile(file, findRecordedHost())
-  const errors = problems.filter((p) => p.severity === 'error')
+  const errors = problems.filter((problem) => problem.severity === 'error')
   if (!cluster || errors.length > 0)
     throw new AggregateError(
-      errors.map((p) => new ProblemError(p)),
+      errors.map((error) => new ProblemError(error)),
       `${file} has ${errors.length} errors`,
     )
+
   return { cluster, warnings: problems }
 }
 
 /** Returns the missing steps without running them. Changes nothing. */
-export const plan = async (file: string, options: Options = {}): Promise<Plan> => (await verbs.plan(file, filled(options))).plan
+export const plan = async (file: string, options: Options = {}): Promise<Plan> =>
+  (await operations.plan(file, filled(options))).plan
 
 /**
- * Runs the missing steps: `up` on machines on this computer, `apply` on existing hosts. Both return when every claim holds. Throws an
- * AggregateError with the ProblemErrors of all failed steps.
+ * Runs the missing steps: `up` on machines on this computer, `apply` on existing hosts. Both return
+ * when every check passes. Throws an AggregateError with the ProblemErrors of all failed steps.
  */
-export const up = (file: string, options: ChangingOptions = {}): Promise<ApplyResult> => verbs.up(file, forChange(options))
+export const up = (file: string, options: ChangingOptions = {}): Promise<ApplyResult> =>
+  operations.up(file, forChange(options))
 
 /** Like `up`, on existing hosts. */
-export const apply = (file: string, options: ChangingOptions = {}): Promise<ApplyResult> => verbs.apply(file, forChange(options))
-
-/** Evaluates every applicable claim about a running cluster once: verdict True, False or Unknown, with evidence. */
-export const check = (file: string, options: Options = {}): Promise<CheckResult[]> =>
-  verbs.check(file, filled(options)).then((all) => all.filter(isJudged))
+export const apply = (file: string, options: ChangingOptions = {}): Promise<ApplyResult> =>
+  operations.apply(file, forChange(options))
 
 /**
- * Finds the mistakes in files and folders with the configuration of any cluster. Changes nothing. Findings do not throw; a path that does
- * not exist throws a ProblemError.
+ * Evaluates every applicable check about a running cluster once: verdict True, False or Unknown,
+ * with evidence.
  */
-export const doctor = (paths: readonly string[], options: Omit<DoctorRequest, 'paths'> = {}): Promise<Diagnosis> =>
-  examinePaths({ ...options, paths })
+export const check = (file: string, options: Options = {}): Promise<CheckResult[]> =>
+  operations.check(file, filled(options)).then((all) => all.filter(isEvaluated))
+
+/**
+ * Finds the mistakes in files and directories with the configuration of any cluster. Changes
+ * nothing. Findings do not throw; a path that does not exist throws a ProblemError.
+ */
+export const doctor = (
+  paths: readonly string[],
+  options: Omit<DoctorRequest, 'paths'> = {},
+): Promise<Diagnosis> => examinePaths({ ...options, paths })
 
 /** Removes the machines that `up` created, and everything that belongs to them. */
-export const down = (fileOrName: string, options: Options = {}): Promise<{ removed: string[]; ms: number }> =>
-  verbs.down(fileOrName, filled(options))
+export const down = (
+  fileOrName: string,
+  options: Options = {},
+): Promise<{ removed: string[]; ms: number }> => operations.down(fileOrName, filled(options))
 
 /**
- * Puts images on all nodes: archives, or names in a local Docker, in podman or in a registry. Throws a ProblemError, and changes nothing, if a
- * source cannot be read. A node that fails does not stop the others; the result has its problem.
+ * Puts images on all nodes: archives, or names in a local Docker, in podman or in a registry.
+ * Throws a ProblemError, and changes nothing, if a source cannot be read. A node that fails does
+ * not stop the others; the result has its problem.
  */
-export const loadImages = (file: string, sources: readonly string[], options: Options & { name?: string } = {}): Promise<ImageChange> =>
-  verbs.loadImages(file, sources, { ...filled(options), name: options.name })
+export const loadImages = (
+  file: string,
+  sources: readonly string[],
+  options: Options & { name?: string } = {},
+): Promise<ImageChange> =>
+  operations.loadImages(file, sources, { ...filled(options), name: options.name })
 
 /** The loaded images, and the nodes that have them. */
-export const listImages = (file: string, options: Options = {}): Promise<ImageRow[]> => verbs.listImages(file, filled(options))
-
-/** Deletes loaded images from all nodes. Without `force`, throws a ProblemError if a pod uses one of them. */
-export const removeImages = (file: string, names: readonly string[], options: Options & { force?: boolean } = {}): Promise<ImageChange> =>
-  verbs.removeImages(file, names, { ...filled(options), force: options.force })
-
-/** Observes a running cluster once: its machines, etcd members, API servers and load balancers, and the results of all checks. */
-export const status = (file: string, options: Options = {}): ReturnType<typeof verbs.status> => verbs.status(file, filled(options))
+export const listImages = (file: string, options: Options = {}): Promise<ImageRow[]> =>
+  operations.listImages(file, filled(options))
 
 /**
- * Injects one fault after another and measures the outage. `select` chooses the faults; default: all. On existing hosts, `confirm` must be the
- * name of the cluster. A failed fault does not throw: the report has the verdicts.
+ * Deletes loaded images from all nodes. Without `force`, throws a ProblemError if a pod uses one of
+ * them.
+ */
+export const removeImages = (
+  file: string,
+  names: readonly string[],
+  options: Options & { force?: boolean } = {},
+): Promise<ImageChange> =>
+  operations.removeImages(file, names, { ...filled(options), force: options.force })
+
+/**
+ * Observes a running cluster once: its machines, etcd members, API servers and load balancers, and
+ * the results of all checks.
+ */
+export const status = (file: string, options: Options = {}): ReturnType<typeof operations.status> =>
+  operations.status(file, filled(options))
+
+/**
+ * Injects one fault after another and measures the outage. `select` chooses the faults; default:
+ * all. On existing hosts, `confirm` must be the name of the cluster. A failed fault does not throw:
+ * the report has the verdicts.
  */
 export const drill = (
   file: string,
-  options: Options & Partial<Pick<DrillRequest, 'select' | 'probes' | 'confirm' | 'out' | 'seed' | 'compare' | 'force'>> = {},
-): Promise<Drilled> => verbs.drill(file, { select: { profile: 'full' }, ...options, ...filled(options) })
+  options: Options &
+    Partial<
+      Pick<DrillRequest, 'select' | 'probes' | 'confirm' | 'out' | 'seed' | 'compare' | 'force'>
+    > = {},
+): Promise<Drilled> =>
+  operations.drill(file, { select: { profile: 'full' }, ...options, ...filled(options) })
 
-/** Saves the cluster in one encrypted file in `to`: a folder, USER@HOST:FOLDER or s3://BUCKET/FOLDER. Default key: that of this computer. */
-export const backup = (file: string, to: string, options: Options & Omit<BackupKeys, 'identityFile'> = {}): Promise<BackupMade> =>
-  verbs.createBackup(file, { ...options, ...filled(options), to })
+/**
+ * Saves the cluster in one encrypted file in `to`: a directory, USER@HOST:FOLDER or
+ * s3://BUCKET/FOLDER. Default key: that of this computer.
+ */
+export const backup = (
+  file: string,
+  to: string,
+  options: Options & Omit<BackupKeys, 'identityFile'> = {},
+): Promise<BackupMade> => operations.createBackup(file, { ...options, ...filled(options), to })
 
-export interface RestoreOptions extends ChangingOptions, Omit<BackupKeys, 'recipients'>, Pick<ApplyOptions, 'gone'> {
+export interface RestoreOptions
+  extends ChangingOptions,
+    Omit<BackupKeys, 'recipients'>,
+    Pick<ApplyOptions, 'gone'> {
   /** The name of the cluster. It confirms that every change since the backup is lost. */
   confirm: string
   /** Cluster file to use in place of that in the backup. */
   file?: string
 }
 
-/** Creates the cluster with the data of a backup, on empty machines or in place of the running cluster. */
-export const restore = async (from: string, { confirm, file, ...options }: RestoreOptions): Promise<ApplyResult> => {
+/**
+ * Creates the cluster with the data of a backup, on empty machines or in place of the running
+ * cluster.
+ */
+export const restore = async (
+  from: string,
+  { confirm, file, ...options }: RestoreOptions,
+): Promise<ApplyResult> => {
   const request = { ...options, ...forChange(options) }
-  const opened = await verbs.openBackup(from, file, request)
+  const opened = await operations.openBackup(from, file, request)
   try {
-    return await verbs.restore(opened, confirm, request)
+    return await operations.restore(opened, confirm, request)
   } finally {
     await opened.discard()
   }
 }
 
-/** Changes the version of Kubernetes in the file and in the cluster. Default: the newest possible one; with `back`, the previous one. */
-export const upgrade = (file: string, options: ChangingOptions & Pick<UpgradeRequest, 'to' | 'back'> = {}): Promise<UpgradeResult> =>
-  verbs.upgrade(file, { ...options, ...forChange(options) })
+/**
+ * Changes the version of Kubernetes in the file and in the cluster. Default: the newest possible
+ * one; with `back`, the previous one.
+ */
+export const upgrade = (
+  file: string,
+  options: ChangingOptions & Pick<UpgradeRequest, 'to' | 'back'> = {},
+): Promise<UpgradeResult> => operations.upgrade(file, { ...options, ...forChange(options) })

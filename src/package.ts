@@ -8,9 +8,9 @@ interface Description {
   version?: string
 }
 
-const describe = (folder: string): Description | undefined => {
+const describe = (directory: string): Description | undefined => {
   try {
-    return JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as Description
+    return JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8')) as Description
   } catch (error) {
     discardError(error)
     return
@@ -18,12 +18,15 @@ const describe = (folder: string): Description | undefined => {
 }
 
 /** Searches upwards from this file, which may be in src, in dist, or in a chunk of the bundler. */
-const find = (folder: string): { root: string; version: string } => {
-  const found = describe(folder)
-  if (found?.name === 'quorate') return { root: folder, version: found.version ?? 'unknown' }
-  if (folder === dirname(folder))
-    throw new Error(`quorate's package.json is missing above ${fileURLToPath(import.meta.url)}: install it again`)
-  return find(dirname(folder))
+const find = (directory: string): { root: string; version: string } => {
+  const found = describe(directory)
+  if (found?.name === 'quorate') return { root: directory, version: found.version ?? 'unknown' }
+  if (directory === dirname(directory))
+    throw new Error(
+      `quorate's package.json is missing above ${fileURLToPath(import.meta.url)}: install it again`,
+    )
+
+  return find(dirname(directory))
 }
 
 const own = find(dirname(fileURLToPath(import.meta.url)))
@@ -31,10 +34,13 @@ const own = find(dirname(fileURLToPath(import.meta.url)))
 /** Version in quorate's package.json. */
 export const packageVersion = own.version
 
-/** Path of a file or folder in the package, relative to its root. */
+/** Path of a file or directory in the package, relative to its root. */
 export const packageFile = (path: string): string => join(own.root, path)
 
-/** Path of a compiled program that runs as a separate process: `lab/relay-main` is src/lab/relay-main.ts. */
+/**
+ * Path of a compiled program that runs as a separate process: `lab/relay-main` is
+ * src/lab/relay-main.ts.
+ */
 export const packageProgram = (name: string): string => packageFile(`dist/${name}.js`)
 
 const guestFiles = new Map<string, string>()

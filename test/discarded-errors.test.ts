@@ -16,13 +16,17 @@ const exempt = [
 
 it('every handler passes its error on, or uses fallBackTo or discardError of src/base/trace.ts', () => {
   const names = readdirSync(src, { recursive: true, encoding: 'utf8' })
-  const files = names.filter((name) => name.endsWith('.ts') && !exempt.some((pattern) => pattern.test(name)))
+  const files = names.filter(
+    (name) => name.endsWith('.ts') && !exempt.some((pattern) => pattern.test(name)),
+  )
 
   const silent = files.flatMap((file) => {
     const source = readFileSync(join(src, file), 'utf8')
     if (!/catch|\.then\(|'error'/.test(source)) return []
 
-    return findSilentHandlers(source).map(({ start }) => `src/${file}:${source.slice(0, start).split('\n').length}`)
+    return findSilentHandlers(source).map(
+      ({ start }) => `src/${file}:${source.slice(0, start).split('\n').length}`,
+    )
   })
 
   expect(files).toContain('machine/ssh.ts')
@@ -38,7 +42,9 @@ it.each([
   'try { work() } catch {}',
   'try { work() } catch (error) { if (!isGone(error)) throw error }',
   'work.catch((error) => { if (isGone(error)) return; throw error })',
-])('finds the silent handler in: %s', (source) => expect(findSilentHandlers(source)).toHaveLength(1))
+])('finds the silent handler in: %s', (source) =>
+  expect(findSilentHandlers(source)).toHaveLength(1),
+)
 
 it.each([
   'work.catch(fallBackTo([]))',

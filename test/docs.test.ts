@@ -6,7 +6,7 @@ import { parse } from '../src/cli/parse.js'
 import { commands, groups } from '../src/cli/table.js'
 import { checkGiven, longFlag, shortFlag, takesValue } from '../src/cli/usage.js'
 import { loadCluster } from '../src/config/load.js'
-import { timingOf } from '../src/config/timing.js'
+import { getTiming } from '../src/config/timing.js'
 import { knownVersions } from '../src/config/versions.js'
 import { codes, forAnyCluster } from '../src/model/codes.js'
 import { ProblemError } from '../src/model/problem.js'
@@ -15,15 +15,18 @@ import { externalEtcd, stacked } from './render/clusters.js'
 
 const root = resolve(import.meta.dirname, '..')
 const isPage = (name: string): boolean => name.endsWith('.md')
+
 const pages = [
   ...readdirSync(root).filter(isPage),
   ...readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
     .filter(isPage)
     .map((name) => join('docs', name)),
 ].sort()
+
 const textOf = (page: string): string => readFileSync(join(root, page), 'utf8')
 
 const fences = /^ *```(\w*)\n([\s\S]*?)^ *```/gm
+
 /** The anchors of GitHub: lower case, without punctuation, with hyphens for spaces. */
 const anchorsOf = (page: string): string[] =>
   [
@@ -51,13 +54,18 @@ const linksOf = (page: string): { file: string; anchor: string }[] =>
 describe('links', () => {
   it.each(pages)('of %s lead to files and headings that exist', (page) => {
     const broken = linksOf(page).filter(
-      ({ file, anchor }) => !existsSync(join(root, file)) || (anchor && isPage(file) && !anchorsOf(file).includes(anchor)),
+      ({ file, anchor }) =>
+        !existsSync(join(root, file)) ||
+        (anchor && isPage(file) && !anchorsOf(file).includes(anchor)),
     )
+
     expect(broken).toEqual([])
   })
 
   it('lead to every page', () => {
-    const linked = new Set(pages.flatMap((page) => linksOf(page).flatMap(({ file }) => (file === page ? [] : file))))
+    const linked = new Set(
+      pages.flatMap((page) => linksOf(page).flatMap(({ file }) => (file === page ? [] : file))),
+    )
     expect(pages.filter((page) => !linked.has(page) && page !== 'README.md')).toEqual([])
   })
 
@@ -87,19 +95,29 @@ it('the changelog of each release after the first begins with what its next appl
 })
 
 it('docs/reference/benchmarks.md shows the results in bench/results, in at most 150 lines', () => {
-  const { stderr, status } = spawnSync(process.execPath, [join(root, 'scripts/benchmarks-page'), '--check'], { encoding: 'utf8' })
+  const { stderr, status } = spawnSync(
+    process.execPath,
+    [join(root, 'scripts/benchmarks-page'), '--check'],
+    { encoding: 'utf8' },
+  )
+
   expect({ stderr, status }).toEqual({ stderr: '', status: 0 })
 })
 
 const written = pages.filter((page) => !textOf(page).includes('<!-- Made by'))
 /** The changelog also names what no longer exists. */
 const manual = written.filter((page) => page !== 'CHANGELOG.md')
-const matchesIn = (text: string, pattern: RegExp): string[] => [...new Set([...text.matchAll(pattern)].map(([all, part]) => part ?? all))]
+
+const matchesIn = (text: string, pattern: RegExp): string[] => [
+  ...new Set([...text.matchAll(pattern)].map(([all, part]) => part ?? all)),
+]
+
 const proseOf = (page: string): string => textOf(page).replace(fences, '')
 
 describe('the manual', () => {
   it.each(manual)('describes the present in %s, without dates, goals and history', (page) => {
-    const diary = /\buntil now\b|\bgoal(?::| is| of)|\b20\d\d-\d\d-\d\d\b|\b\d+ [A-Z][a-z]+ 20\d\d\b|\bin a test\b/gi
+    const diary =
+      /\buntil now\b|\bgoal(?::| is| of)|\b20\d\d-\d\d-\d\d\b|\b\d+ [A-Z][a-z]+ 20\d\d\b|\bin a test\b/gi
     expect(matchesIn(proseOf(page), diary)).toEqual([])
   })
 
@@ -108,45 +126,75 @@ describe('the manual', () => {
   })
 
   it.each(manual)('names only files of the repository that exist in %s', (page) => {
-    const paths = matchesIn(proseOf(page), /`((?:src|guest|test|bench|bundle|examples|scripts)\/[\w./-]*)[` ]/g)
-    expect(paths.filter((path) => !path.includes('NAME') && !existsSync(join(root, path)))).toEqual([])
+    const paths = matchesIn(
+      proseOf(page),
+      /`((?:src|guest|test|bench|bundle|examples|scripts)\/[\w./-]*)[` ]/g,
+    )
+
+    expect(paths.filter((path) => !path.includes('NAME') && !existsSync(join(root, path)))).toEqual(
+      [],
+    )
   })
 
   it('has the figures of the benchmarks in the README', () => {
     const quoted = matchesIn(textOf('README.md'), /^\|.*\| ([\d.]+) m?s \|$/gm)
-    const measured = matchesIn(textOf('docs/reference/benchmarks.md'), /\| (\d+(?:\.\d+)?)/g).map(Number)
-    const isMeasured = (figure: string) => measured.some((one) => one.toFixed(figure.split('.')[1]?.length ?? 0) === figure)
+    const measured = matchesIn(textOf('docs/reference/benchmarks.md'), /\| (\d+(?:\.\d+)?)/g).map(
+      Number,
+    )
+    const isMeasured = (figure: string) =>
+      measured.some((one) => one.toFixed(figure.split('.')[1]?.length ?? 0) === figure)
+
     expect(quoted.length).toBeGreaterThan(0)
     expect(quoted.filter((figure) => !isMeasured(figure))).toEqual([])
   })
 
   it('has a cluster file in the README that loads without a warning', () => {
-    const [, , text = ''] = [...textOf('README.md').matchAll(fences)].find(([, language]) => language === 'yaml') ?? []
-    expect(loadCluster(text, 'shop.yaml')).toMatchObject({ cluster: { name: 'shop' }, problems: [] })
+    const [, , text = ''] =
+      [...textOf('README.md').matchAll(fences)].find(([, language]) => language === 'yaml') ?? []
+    expect(loadCluster(text, 'shop.yaml')).toMatchObject({
+      cluster: { name: 'shop' },
+      problems: [],
+    })
   })
 
   it('explains every unit that quorate adds to a machine', () => {
     const files = [stacked(), externalEtcd()].flatMap((cluster) =>
-      cluster.machines.flatMap((machine) => machineFiles(cluster, machine, timingOf(cluster), { lab: true, iface: 'host0' })),
+      cluster.machines.flatMap((machine) =>
+        machineFiles(cluster, machine, getTiming(cluster), { lab: true, iface: 'host0' }),
+      ),
     )
-    const units = matchesIn(files.map(({ path }) => path).join('\n'), /\/(quorate-[\w-]+)\.(?:service|timer|socket)$/gm)
+
+    const units = matchesIn(
+      files.map(({ path }) => path).join('\n'),
+      /\/(quorate-[\w-]+)\.(?:service|timer|socket)$/gm,
+    )
     const page = textOf('docs/explanation/why-this-shape.md')
+
     expect(units.length).toBeGreaterThan(5)
     expect(units.filter((unit) => !page.includes(`\`${unit}.`))).toEqual([])
   })
 
-  it('explains every folder of the source and every dependency', () => {
-    const folders = readdirSync(join(root, 'src'), { withFileTypes: true }).flatMap((one) => (one.isDirectory() ? one.name : []))
+  it('explains every directory of the source and every dependency', () => {
+    const directories = readdirSync(join(root, 'src'), { withFileTypes: true }).flatMap((one) =>
+      one.isDirectory() ? one.name : [],
+    )
     const { dependencies, devDependencies } = JSON.parse(textOf('package.json'))
     const page = textOf('docs/explanation/architecture.md')
-    expect(folders.filter((name) => !page.includes(`\n| \`${name}\` |`))).toEqual([])
-    expect(Object.keys({ ...dependencies, ...devDependencies }).filter((name) => !page.includes(`\`${name}\``))).toEqual([])
+
+    expect(directories.filter((name) => !page.includes(`\n| \`${name}\` |`))).toEqual([])
+    expect(
+      Object.keys({ ...dependencies, ...devDependencies }).filter(
+        (name) => !page.includes(`\`${name}\``),
+      ),
+    ).toEqual([])
   })
 })
 
 /** Splits a line as a shell does, up to a comment, a redirection or the next command. */
 const wordsOf = (line: string): string[] =>
-  [...line.replace(/ +(#|[<>|;)]|&&).*$/, '').matchAll(/"[^"]*"|'[^']*'|[^\s"']+/g)].map(([word]) => word.replace(/^["']|["']$/g, ''))
+  [...line.replace(/ +(#|[<>|;)]|&&).*$/, '').matchAll(/"[^"]*"|'[^']*'|[^\s"']+/g)].map(([word]) =>
+    word.replace(/^["']|["']$/g, ''),
+  )
 
 const wrong = (line: string): string[] => {
   try {
@@ -154,9 +202,11 @@ const wrong = (line: string): string[] => {
     const parsed = parse(words, commands, groups)
     if (parsed.kind === 'run') {
       checkGiven(parsed.spec, parsed)
-      const index = parsed.spec.arguments?.findIndex(({ about }) => about.startsWith('Cluster file;')) ?? -1
+      const index =
+        parsed.spec.arguments?.findIndex(({ about }) => about.startsWith('Cluster file;')) ?? -1
       if (/^[^.]+$/.test(parsed.args[index] ?? '')) return [`${line}: needs a file, not a name`]
     }
+
     return []
   } catch (error) {
     if (error instanceof ProblemError) return [`${line}: ${JSON.stringify(error.problem.data)}`]
@@ -168,22 +218,32 @@ const wrong = (line: string): string[] => {
 const isProse = /^(command|on|that) /
 
 /**
- * The commands in a sentence, for example `quorate machine add NAME=ADDRESS` in "run quorate machine add NAME=ADDRESS first". An argument is written in
- * upper case, or has a character that words do not have.
+ * The commands in a sentence, for example `quorate machine add NAME=ADDRESS` in "run quorate
+ * machine add NAME=ADDRESS first". An argument is written in upper case, or has a character that
+ * words do not have.
  */
 const commandsIn = (sentence: string): string[] =>
   [...sentence.matchAll(/\bquorate (?=(.*))/g)].flatMap(([, rest = '']) => {
     if (isProse.test(rest)) return []
+
     const spec = commands.findLast(({ path }) => new RegExp(`^${path}\\b`).test(rest))
     const words = spec?.path.split(' ') ?? []
     let takes = false
+
     for (const word of rest.split(' ').slice(words.length)) {
       const bare = word.replace(/[.,;:)]+$/, '')
       if (!takes && !/^-|[^a-z]/.test(bare)) break
+
       words.push(bare)
       if (bare !== word) break
-      takes = bare === '--' || spec?.flags?.some((flag) => takesValue(flag) && [longFlag(flag), shortFlag(flag)].includes(bare)) === true
+
+      takes =
+        bare === '--' ||
+        spec?.flags?.some(
+          (flag) => takesValue(flag) && [longFlag(flag), shortFlag(flag)].includes(bare),
+        ) === true
     }
+
     return [`quorate ${spec ? words.join(' ') : rest}`]
   })
 
@@ -198,6 +258,7 @@ const examples: Record<string, string> = {
   version: knownVersions[0] ?? '',
   flags: '--back',
 }
+
 const filled = (text: string): string =>
   text
     .replace(/\{(\w+)\}/g, (_, name: string) => examples[name] ?? 'NAME')
@@ -206,8 +267,13 @@ const filled = (text: string): string =>
 
 describe('command lines', () => {
   it.each(pages)('in %s are valid', (page) => {
-    const blocks = [...textOf(page).matchAll(fences)].filter(([, language]) => language === 'sh').map(([, , text = '']) => text)
-    const lines = blocks.flatMap((text) => text.replaceAll('\\\n', ' ').split('\n')).map((line) => line.trim())
+    const blocks = [...textOf(page).matchAll(fences)]
+      .filter(([, language]) => language === 'sh')
+      .map(([, , text = '']) => text)
+    const lines = blocks
+      .flatMap((text) => text.replaceAll('\\\n', ' ').split('\n'))
+      .map((line) => line.trim())
+
     expect(lines.filter((line) => /^(\.\/)?quorate /.test(line)).flatMap(wrong)).toEqual([])
   })
 
@@ -215,7 +281,10 @@ describe('command lines', () => {
     const spans = textOf(page)
       .replace(fences, '')
       .matchAll(/`((?:\.\/)?quorate [^`|]+)`/g)
-    const found = [...spans].flatMap(([, line = '']) => wrong(line.replace('VERSION', examples.to ?? '')))
+    const found = [...spans].flatMap(([, line = '']) =>
+      wrong(line.replace('VERSION', examples.to ?? '')),
+    )
+
     // A sentence about a command needs no arguments.
     expect(found.filter((one) => !one.includes(' is missing'))).toEqual([])
   })
@@ -232,7 +301,9 @@ describe('command lines', () => {
   })
 
   it('in explanations of problems contain no placeholders, which only messages replace', () => {
-    const open = Object.values(codes).flatMap(({ explain }) => forAnyCluster(explain).match(/.*\{\w+\}.*/g) ?? [])
+    const open = Object.values(codes).flatMap(
+      ({ explain }) => forAnyCluster(explain).match(/.*\{\w+\}.*/g) ?? [],
+    )
     expect(open).toEqual([])
   })
 
@@ -242,6 +313,7 @@ describe('command lines', () => {
         .split('\n')
         .filter((line) => /^ +quorate /.test(line)),
     )
+
     expect(lines.flatMap((line) => wrong(line.trim().replace(/ {2,}.*/, '')))).toEqual([])
   })
 })

@@ -4,15 +4,25 @@ import { keyOf } from '../src/bundle/digest.js'
 import { runProcess } from '../src/machine/process.js'
 import { testCache } from './in-use/images.js'
 
-/** Folder with programs by name, from their Go packages in one version. The first call on a computer compiles them into the cache. */
-export const goPrograms = (name: string, version: string, packages: Record<string, string>): Promise<string> =>
+/**
+ * Directory with programs by name, from their Go packages in one version. The first call on a
+ * computer compiles them into the cache.
+ */
+export const goPrograms = (
+  name: string,
+  version: string,
+  packages: Record<string, string>,
+): Promise<string> =>
   testCache.produce(`${name}-${version}-${keyOf(packages, process.arch)}`, async (out) => {
     const module = join(out, 'module')
-    const go = (...args: string[]) => runProcess(['env', '-C', module, 'CGO_ENABLED=0', 'go', ...args], { timeoutMs: 3_600_000 })
+    const go = (...args: string[]) =>
+      runProcess(['env', '-C', module, 'CGO_ENABLED=0', 'go', ...args], { timeoutMs: 3_600_000 })
+
     await mkdir(module)
     await writeFile(join(module, 'go.mod'), 'module programs\n')
     await go('get', ...Object.values(packages).map((path) => `${path}@v${version}`))
-    for (const [program, path] of Object.entries(packages)) await go('build', '-mod=mod', '-trimpath', '-o', join(out, program), path)
+    for (const [program, path] of Object.entries(packages))
+      await go('build', '-mod=mod', '-trimpath', '-o', join(out, program), path)
     await rm(module, { recursive: true })
   })
 
@@ -28,6 +38,9 @@ export const containerdOf = (version: string): Promise<string> =>
     'containerd',
     version,
     Object.fromEntries(
-      ['containerd', 'containerd-shim-runc-v2', 'ctr'].map((name) => [name, `github.com/containerd/containerd/cmd/${name}`]),
+      ['containerd', 'containerd-shim-runc-v2', 'ctr'].map((name) => [
+        name,
+        `github.com/containerd/containerd/cmd/${name}`,
+      ]),
     ),
   )

@@ -6,13 +6,16 @@ const src = resolve(import.meta.dirname, '../src')
 const longest = 10
 
 const comment = /^\s*(\/\*\*|\* |\*\/|\/\/).*$/gm
-/** Text between backticks, including nested text in `${}`. The first group shows whether it is an argument of `.sh(`. */
+/**
+ * Text between backticks, including nested text in `${}`. The first group shows whether it is an
+ * argument of `.sh(`.
+ */
 const template = /(\.sh\(\s*)?`((?:[^`\\$]|\\.|\$(?!\{)|\$\{(?:[^{}`]|`[^`]*`|\{[^{}]*\})*\})*)`/gs
 const looksLikeScript = /^\s*(#!|set -e)|^\s*(fi|done|esac)\b|^use strict;/m
 
 /**
- * Finds scripts with more than ten lines in template strings. Short commands can be in the code; programs belong in guest/, where
- * shellcheck, perl and luac check them.
+ * Finds scripts with more than ten lines in template strings. Short commands can be in the code;
+ * programs belong in guest/, where shellcheck, perl and luac check them.
  */
 const longScripts = (text: string): string[] =>
   [...text.replace(comment, '').matchAll(template)]
@@ -24,7 +27,9 @@ it('finds long scripts in template strings', () => {
   const lines = 'echo\n'.repeat(longest + 1)
   expect(longScripts(`const a = \`#!/bin/sh\n${lines}\``)).toHaveLength(1)
   expect(longScripts(`const a = String.raw\`#!/usr/bin/perl\n${lines}\``)).toHaveLength(1)
-  expect(longScripts(`const a = \`\${b.map((c) => \`echo \${c}\`)}\nif true; then\n${lines}fi\``)).toHaveLength(1)
+  expect(
+    longScripts(`const a = \`\${b.map((c) => \`echo \${c}\`)}\nif true; then\n${lines}fi\``),
+  ).toHaveLength(1)
   expect(longScripts(`machine.sh(\`${lines}\`)`)).toHaveLength(1)
   expect(longScripts(`const a = \`${lines}\``)).toHaveLength(0)
   expect(longScripts('machine.sh(`set -e\nreboot`)')).toHaveLength(0)

@@ -4,7 +4,10 @@ import { describe, expect, it } from 'vitest'
 
 const src = resolve(import.meta.dirname, '../src')
 
-/** Ranks from outside to inside. A folder imports only folders of its own rank or further down. */
+/**
+ * Ranks from outside to inside. A directory imports only directories of its own rank or further
+ * down.
+ */
 const ranks: readonly (readonly string[])[] = [
   ['index', 'cli', 'dashboard'],
   ['operate'],
@@ -22,7 +25,8 @@ const ranks: readonly (readonly string[])[] = [
   ['model', 'package', 'log-filter'],
   ['base'],
 ]
-/** Folders that can be used alone. They import only model/ and base/ of quorate. */
+
+/** Directories that can be used alone. They import only model/ and base/ of quorate. */
 const onlyModel = ['history']
 
 interface Arrow {
@@ -32,12 +36,16 @@ interface Arrow {
   line: number
 }
 
-/** The parts of a feature have the names of the folders to whose rank they belong. The parts of drill/ have ranks of their own. */
-const folderOf = (file: string): string => {
+/**
+ * The parts of a feature have the names of the directories to whose rank they belong. The parts of
+ * drill/ have ranks of their own.
+ */
+const directoryOf = (file: string): string => {
   const [first = ''] = relative(src, file)
     .replace(/^features\/[\w-]+\//, '')
     .replace(/^drill\/(?=(faults|history|probes|report)\/)/, '')
     .split(/[/.]/)
+
   return ['problems', 'settings'].includes(first) ? 'model' : first
 }
 
@@ -48,15 +56,15 @@ const arrows = (): Arrow[] =>
       const file = join(src, name)
       const text = readFileSync(file, 'utf8')
       return [...text.matchAll(/(?:from|import)\s*\(?\s*'(\.[^']*)'/g)].map((match) => ({
-        from: folderOf(file),
-        to: folderOf(resolve(dirname(file), match[1] ?? '')),
+        from: directoryOf(file),
+        to: directoryOf(resolve(dirname(file), match[1] ?? '')),
         file: name,
         line: text.slice(0, match.index).split('\n').length,
       }))
     })
     .filter(({ from, to }) => from !== to)
 
-const rankOf = (folder: string): number => ranks.findIndex((rank) => rank.includes(folder))
+const rankOf = (directory: string): number => ranks.findIndex((rank) => rank.includes(directory))
 const shown = ({ file, line, from, to }: Arrow) => `src/${file}:${line}: ${from} -> ${to}`
 
 describe('imports', () => {
@@ -64,32 +72,46 @@ describe('imports', () => {
 
   it('are found', () => expect(all.length).toBeGreaterThan(20))
 
-  it('come from folders that are listed here', () => {
-    const unknown = all.flatMap(({ from, to }) => [from, to]).filter((folder) => rankOf(folder) < 0 && !onlyModel.includes(folder))
+  it('come from directories that are listed here', () => {
+    const unknown = all
+      .flatMap(({ from, to }) => [from, to])
+      .filter((directory) => rankOf(directory) < 0 && !onlyModel.includes(directory))
     expect([...new Set(unknown)]).toEqual([])
   })
 
   it('point one way', () => {
-    const back = all.filter(({ from, to }) => !onlyModel.includes(from) && !onlyModel.includes(to) && rankOf(to) < rankOf(from))
+    const back = all.filter(
+      ({ from, to }) =>
+        !onlyModel.includes(from) && !onlyModel.includes(to) && rankOf(to) < rankOf(from),
+    )
+
     expect(back.map(shown)).toEqual([])
   })
 
-  it('have no cycle between folders of one rank', () => {
+  it('have no cycle between directories of one rank', () => {
     const next = new Map<string, Set<string>>()
     for (const { from, to } of all) next.set(from, (next.get(from) ?? new Set()).add(to))
+
     const circles: string[] = []
-    const walk = (folder: string, path: readonly string[]): void => {
-      if (path.includes(folder)) {
-        circles.push([...path.slice(path.indexOf(folder)), folder].join(' -> '))
+
+    const walk = (directory: string, path: readonly string[]): void => {
+      if (path.includes(directory)) {
+        circles.push([...path.slice(path.indexOf(directory)), directory].join(' -> '))
         return
       }
-      for (const one of next.get(folder) ?? []) walk(one, [...path, folder])
+
+      for (const one of next.get(directory) ?? []) walk(one, [...path, directory])
     }
-    for (const folder of next.keys()) walk(folder, [])
+
+    for (const directory of next.keys()) walk(directory, [])
     expect([...new Set(circles)]).toEqual([])
   })
 
   it('of history/ are only model/ and base/', () => {
-    expect(all.filter(({ from, to }) => onlyModel.includes(from) && !['model', 'base'].includes(to)).map(shown)).toEqual([])
+    expect(
+      all
+        .filter(({ from, to }) => onlyModel.includes(from) && !['model', 'base'].includes(to))
+        .map(shown),
+    ).toEqual([])
   })
 })

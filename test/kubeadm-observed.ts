@@ -1,5 +1,5 @@
 import { defaultCluster } from '../src/config/init.js'
-import { timingOf } from '../src/config/timing.js'
+import { getTiming } from '../src/config/timing.js'
 import type { Cluster, MachineSpec } from '../src/model/cluster.js'
 import type { ObservedFinding, ObservedMachine } from '../src/model/observation.js'
 
@@ -14,7 +14,10 @@ const programsOf = ({ roles }: MachineSpec, balancer: ObservedMachine): Observed
           config: '/etc/haproxy/haproxy.cfg',
           socket: '/run/haproxy.sock',
           check: 'http',
-          backend: { name: 'masters', servers: { master1: 'cp-1', master2: 'cp-2', master3: 'cp-3' } },
+          backend: {
+            name: 'masters',
+            servers: { master1: 'cp-1', master2: 'cp-2', master3: 'cp-3' },
+          },
         },
         keepalived: { unit: 'keepalived.service', config: '/etc/keepalived/keepalived.conf' },
         ...balancer,
@@ -29,11 +32,30 @@ interface Differences {
   monitorGraceMs?: number
 }
 
-/** The default cluster as if a guide had built it: haproxy needs 20 to 30 s to notice a silent API server. */
-export const kubeadmObserved = ({ findings = [], balancer = {}, noLogin, monitorGraceMs = 50_000 }: Differences = {}): Cluster => {
-  const usual = timingOf(built)
-  const backendCheck = { ...usual.backendCheck, intervalMs: 10_000, fastIntervalMs: 10_000, timeoutMs: 5000, fall: 2 }
-  const machines = built.machines.map((one) => [one.name, one.name === noLogin ? { noLogin: 'refused' } : programsOf(one, balancer)])
+/**
+ * The default cluster as if a guide had built it: haproxy needs 20 to 30 s to notice a silent API
+ * server.
+ */
+export const kubeadmObserved = ({
+  findings = [],
+  balancer = {},
+  noLogin,
+  monitorGraceMs = 50_000,
+}: Differences = {}): Cluster => {
+  const usual = getTiming(built)
+  const backendCheck = {
+    ...usual.backendCheck,
+    intervalMs: 10_000,
+    fastIntervalMs: 10_000,
+    timeoutMs: 5000,
+    fall: 2,
+  }
+
+  const machines = built.machines.map((machine) => [
+    machine.name,
+    machine.name === noLogin ? { noLogin: 'refused' } : programsOf(machine, balancer),
+  ])
+
   return {
     ...built,
     observed: {

@@ -3,44 +3,66 @@ import { once } from 'node:events'
 import { createServer as createHttps } from 'node:https'
 import { createServer, type Socket } from 'node:net'
 
-export type Fault = 'apiserver-freeze' | 'apiserver-etcd-cut' | 'apiserver-kill' | 'control-plane-power'
+export type Fault =
+  | 'apiserver-freeze'
+  | 'apiserver-etcd-cut'
+  | 'apiserver-kill'
+  | 'control-plane-power'
 
 let pem: string | undefined
 
 const keyAndCertificate = (): string => {
-  const request = 'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=kubernetes -keyout -'
-  pem ??= execFileSync('openssl', request.split(' '), { encoding: 'utf8', stdio: ['ignore', 'pipe', 'ignore'] })
+  const request =
+    'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=kubernetes -keyout -'
+  pem ??= execFileSync('openssl', request.split(' '), {
+    encoding: 'utf8',
+    stdio: ['ignore', 'pipe', 'ignore'],
+  })
+
   return pem
 }
 
 /**
- * What a proxy sees of an API server on port 6443: TLS, /readyz, requests, and a watch without events. The fault `control-plane-power` adds a
- * rule to the firewall, so use this only in a network namespace of its own.
+ * What a proxy sees of an API server on port 6443: TLS, /readyz, requests, and a watch without
+ * events. The fault `control-plane-power` adds a rule to the firewall, so use this only in a
+ * network namespace of its own.
  */
-export const startApiServer = async (address: string): Promise<{ suffer(fault: Fault): void; close(): void }> => {
+export const startApiServer = async (
+  address: string,
+): Promise<{ suffer(fault: Fault): void; close(): void }> => {
   let state: Fault | undefined
   const sockets = new Set<Socket>()
-  const https = createHttps({ key: keyAndCertificate(), cert: keyAndCertificate() }, ({ url }, response) => {
-    if (state === 'apiserver-freeze') return
-    response.writeHead(state === 'apiserver-etcd-cut' ? 500 : 200)
-    if (url === '/watch') response.flushHeaders()
-    else response.end()
-  })
+  const https = createHttps(
+    { key: keyAndCertificate(), cert: keyAndCertificate() },
+    ({ url }, response) => {
+      if (state === 'apiserver-freeze') return
+      response.writeHead(state === 'apiserver-etcd-cut' ? 500 : 200)
+      if (url === '/watch') response.flushHeaders()
+      else response.end()
+    },
+  )
+
   const server = createServer((socket) => {
     sockets.add(socket)
     socket.on('error', () => socket.destroy()).on('close', () => sockets.delete(socket))
     if (state !== 'apiserver-freeze') https.emit('connection', socket)
   })
+
   await once(server.listen(6443, address), 'listening')
+
   const close = (): void => {
     server.close()
     for (const socket of sockets) socket.destroy()
   }
+
   const suffer = (fault: Fault): void => {
     state = fault
     if (fault === 'apiserver-kill') close()
     if (fault === 'control-plane-power')
-      execFileSync('nft', [`table ip off { chain input { type filter hook input priority 0; ip daddr ${address} drop; }; }`])
+      execFileSync('nft', [
+        `table ip off { chain input { type filter hook input priority 0; ip daddr ${address} drop; }; }`,
+      ])
   }
+
   return { suffer, close }
 }

@@ -1,4 +1,7 @@
-/** One mistake, run with the real program before and after the correction of doctor. Infinity means "still at the end of the run". */
+/**
+ * One mistake, run with the real program before and after the correction of doctor. Infinity means
+ * "still at the end of the run".
+ */
 export interface Comparison {
   rule: string
   /** What was measured, such as "outage after apiserver-freeze". */

@@ -1,5 +1,11 @@
 import { readFileSync } from 'node:fs'
-import { type Case, cases, correctedPair, findingsOfPair, pairOf } from '../../test/doctor/keepalived-files.js'
+import {
+  type Case,
+  cases,
+  correctedPair,
+  findingsOfPair,
+  pairOf,
+} from '../../test/doctor/keepalived-files.js'
 import { runInside } from '../../test/real/inside.js'
 import { findPrograms } from '../../test/real/programs.js'
 import type { Comparison } from './comparison.js'
@@ -8,19 +14,37 @@ const patienceS = 45
 const endless = Number.POSITIVE_INFINITY
 
 /** Two hosts in network namespaces, with the keepalived and haproxy of the bundle. */
-const outageMs = async (root: string, [first, second]: readonly [string, string], fault: string): Promise<number> => {
-  const files = { '/lb-1.conf': first, '/lb-2.conf': second, '/pair': readFileSync('bench/on-machine/vrrp-pair.sh', 'utf8') }
-  const { exit, output } = await runInside(root, files, ['/pair', fault, String(patienceS)], { address: '10.99.0.2', timeoutMs: 120_000 })
+const outageMs = async (
+  root: string,
+  [first, second]: readonly [string, string],
+  fault: string,
+): Promise<number> => {
+  const files = {
+    '/lb-1.conf': first,
+    '/lb-2.conf': second,
+    '/pair': readFileSync('bench/on-machine/vrrp-pair.sh', 'utf8'),
+  }
+
+  const { exit, output } = await runInside(root, files, ['/pair', fault, String(patienceS)], {
+    address: '10.99.0.2',
+    timeoutMs: 120_000,
+  })
   if (exit !== 0) throw new Error(output)
+
   return output.trim() === 'none' ? endless : Number.parseInt(output, 10)
 }
 
-const compare = async (root: string, { rule: name, parts, holder, fault }: Case): Promise<Comparison> => {
+const compare = async (
+  root: string,
+  { rule: name, parts, holder, fault }: Case,
+): Promise<Comparison> => {
   const rule = `keepalived/${name}`
   const pair = pairOf(parts, holder)
   const finding = findingsOfPair(pair).find((one) => one.rule === rule && one.host === 'lb-1')
   if (!finding) throw new Error(`doctor does not find ${rule}`)
-  const predicted = finding.outages?.find((one) => one.fault === fault)?.span ?? 'until repaired'
+
+  const predicted =
+    finding.outages?.find((outage) => outage.fault === fault)?.span ?? 'until repaired'
   return {
     rule,
     what: fault ? `outage after ${fault}` : 'outage without a fault',

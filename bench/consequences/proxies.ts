@@ -69,7 +69,12 @@ const keepSessions: Case['edits'] = [[' on-marked-down shutdown-sessions', '']]
 const noTls: Case['edits'] = [['check-ssl verify none', '']]
 
 const cases: readonly Case[] = [
-  { rule: 'haproxy/no-readiness', edits: [['httpchk GET /readyz', 'tcp-check'], ...noTls], fault: 'apiserver-freeze', measure: 'outage' },
+  {
+    rule: 'haproxy/no-readiness',
+    edits: [['httpchk GET /readyz', 'tcp-check'], ...noTls],
+    fault: 'apiserver-freeze',
+    measure: 'outage',
+  },
   {
     rule: 'haproxy/check-overridden',
     edits: [['/readyz', '/readyz\n  option ssl-hello-chk'], ...noTls],
@@ -82,8 +87,18 @@ const cases: readonly Case[] = [
     fault: 'apiserver-freeze',
     measure: 'outage',
   },
-  { rule: 'haproxy/one-backend', edits: [[/ {2}server [bc].*\n/g, '']], fault: 'control-plane-power', measure: 'outage' },
-  { rule: 'haproxy/no-redispatch', edits: [['  option redispatch\n', '']], fault: 'apiserver-kill', measure: 'outage' },
+  {
+    rule: 'haproxy/one-backend',
+    edits: [[/ {2}server [bc].*\n/g, '']],
+    fault: 'control-plane-power',
+    measure: 'outage',
+  },
+  {
+    rule: 'haproxy/no-redispatch',
+    edits: [['  option redispatch\n', '']],
+    fault: 'apiserver-kill',
+    measure: 'outage',
+  },
   {
     rule: 'haproxy/connect-timeout',
     edits: [['connect 1s', 'connect 40s'], ...keepSessions],
@@ -100,7 +115,12 @@ const cases: readonly Case[] = [
   { rule: 'haproxy/idle-short', edits: [[/1h/g, '50s']], measure: 'life of a watch' },
   { rule: 'haproxy/broken', edits: [['client 1h', 'client 1.5h']], measure: 'outage' },
   { rule: 'haproxy/check-fails', edits: noTls, measure: 'outage' },
-  { rule: 'nginx/one-backend', edits: [[/ {4}server 192.0.2.[23].*\n/g, '']], fault: 'control-plane-power', measure: 'outage' },
+  {
+    rule: 'nginx/one-backend',
+    edits: [[/ {4}server 192.0.2.[23].*\n/g, '']],
+    fault: 'control-plane-power',
+    measure: 'outage',
+  },
   {
     rule: 'nginx/connect-timeout',
     edits: [['    proxy_connect_timeout 1s;\n', '']],
@@ -115,51 +135,72 @@ const cases: readonly Case[] = [
 const runMs = 65_000
 const forever = { lowMs: Number.POSITIVE_INFINITY, highMs: Number.POSITIVE_INFINITY }
 
-const programOf = ({ rule }: Case): keyof typeof sound => (rule.startsWith('nginx') ? 'nginx' : 'haproxy')
+const programOf = ({ rule }: Case): keyof typeof sound =>
+  rule.startsWith('nginx') ? 'nginx' : 'haproxy'
 
 /** The time that the finding states: as an outage, or in the text of its consequence. */
 const predictedBy = (finding: Finding, { fault }: Case): Comparison['predicted'] => {
   const span = finding.outages?.find((outage) => outage.fault === fault)?.span
   if (span) return span === 'until repaired' ? forever : span
+
   const cutMs = Number(/cut after (\d+) s/.exec(finding.consequence)?.[1]) * 1000
   if (cutMs > 0) return { lowMs: cutMs, highMs: cutMs }
   if (finding.harm || /until the idle timeout/.test(finding.consequence)) return forever
+
   throw new Error(`${finding.rule} predicts nothing for ${fault}`)
 }
 
 const run = async (one: Case, text: string, network: string): Promise<number> => {
-  const folder = await mkdtemp(join(tmpdir(), 'quorate-consequences-'))
-  const file = join(folder, 'proxy.conf')
+  const directory = await mkdtemp(join(tmpdir(), 'quorate-consequences-'))
+  const file = join(directory, 'proxy.conf')
   await writeFile(file, text.replace(/ADDRESS-/g, '192.0.2.').replaceAll('192.0.2.', `${network}.`))
+
   const servers = await Promise.all([1, 2, 3].map((n) => startApiServer(`${network}.${n}`)))
-  const args = programOf(one) === 'nginx' ? ['-e', '/dev/null', '-p', folder, '-c', file] : ['-db', '-f', file]
+  const args =
+    programOf(one) === 'nginx'
+      ? ['-e', '/dev/null', '-p', directory, '-c', file]
+      : ['-db', '-f', file]
   const proxy = spawn(programOf(one), args, { stdio: 'ignore' })
   const host = `${network}.10`
+
   try {
     await new Promise((resolve, reject) => proxy.on('spawn', resolve).on('error', reject))
     // Until its first check has succeeded, haproxy marks a server as down after one failure.
     await sleep(12_000 + Math.random() * 2000)
+
     const watching = one.measure === 'life of a watch' ? await watch(host, runMs) : undefined
-    if (one.fault && !watching && !(await succeeds(host))) throw new Error(`${one.rule}: the proxy does not work before the fault`)
+    if (one.fault && !watching && !(await succeeds(host)))
+      throw new Error(`${one.rule}: the proxy does not work before the fault`)
+
     if (one.fault) servers[0]?.suffer(one.fault)
     return await (watching?.closedMs ??
-      (one.measure === 'outage' ? outageMs(host, one.fault ? runMs : 10_000) : longestWaitMs(host, runMs)))
+      (one.measure === 'outage'
+        ? outageMs(host, one.fault ? runMs : 10_000)
+        : longestWaitMs(host, runMs)))
   } finally {
     proxy.kill('SIGKILL')
     for (const server of servers) server.close()
-    await rm(folder, { recursive: true })
+    await rm(directory, { recursive: true })
   }
 }
 
 const compare = async (one: Case, index: number): Promise<Comparison> => {
-  const text = one.edits.reduce((before, [from, to]) => before.replace(from, to), sound[programOf(one)])
-  const { findings } = examine({ hosts: [{ name: '', files: [{ path: 'proxy.conf', text }] }], unexamined: [] })
+  const text = one.edits.reduce(
+    (before, [from, to]) => before.replace(from, to),
+    sound[programOf(one)],
+  )
+  const { findings } = examine({
+    hosts: [{ name: '', files: [{ path: 'proxy.conf', text }] }],
+    unexamined: [],
+  })
   const finding = findings.find(({ rule }) => rule === one.rule)
   if (!finding) throw new Error(`doctor does not report ${one.rule}`)
+
   const [mistakeMs, correctedMs] = await Promise.all([
     run(one, text, `198.18.${index}`),
     run(one, corrected(text, finding.correction), `198.19.${index}`),
   ])
+
   return {
     rule: one.rule,
     what: one.fault ? `${one.measure} after ${one.fault}` : one.measure,

@@ -16,7 +16,10 @@ export const start = (args: readonly string[]): ChildProcessByStdio<null, Readab
   return child
 }
 
-/** Interrupts all running quorate processes and waits for their end, because a drill must revert its fault. */
+/**
+ * Interrupts all running quorate processes and waits for their end, because a drill must revert its
+ * fault.
+ */
 export const stopAll = (): Promise<unknown> =>
   Promise.all(
     [...running].map((child) => {
@@ -30,7 +33,10 @@ export interface Measured {
   out: string
   err: string
   ms: number
-  /** Largest resident memory of the process itself, without its children. NaN if it ended before the first look. */
+  /**
+   * Largest resident memory of the process itself, without its children. NaN if it ended before the
+   * first look.
+   */
   peakMiB: number
 }
 
@@ -50,15 +56,20 @@ export const attempt = async (args: readonly string[], limitMs = 300_000): Promi
   child.stderr.on('data', (chunk: Buffer) => {
     err += chunk.toString('utf8')
   })
+
   const look = setInterval(() => {
     void peakOf(child.pid ?? 0).then((value) => {
       peakMiB = Math.max(peakMiB, value)
     })
   }, 100)
+
   const limit = setTimeout(() => child.kill('SIGKILL'), limitMs)
-  const exit = await new Promise<number>((resolve) => child.once('close', (code) => resolve(code ?? 137)))
+  const exit = await new Promise<number>((resolve) =>
+    child.once('close', (code) => resolve(code ?? 137)),
+  )
   clearInterval(look)
   clearTimeout(limit)
+
   const ms = performance.now() - startedMs
   return { exit, out, err, ms, peakMiB: peakMiB || Number.NaN }
 }

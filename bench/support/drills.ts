@@ -1,6 +1,6 @@
 import { createInterface } from 'node:readline'
 import { readRun } from '../../src/drill/history/store.js'
-import { judgeRecorded } from '../../src/drill/judge-fault.js'
+import { evaluateRecorded } from '../../src/drill/judge-fault.js'
 import type { FaultReport, ProbeResult } from '../../src/drill/report/drill-report.js'
 import { controlsOf } from '../../src/drill/report/verdict.js'
 import type { EventBody } from '../../src/model/event.js'
@@ -16,8 +16,14 @@ export const tell = (event: EventBody): void => {
   else if (event.type === 'note' && event.level === 'warning') console.error(`  ! ${event.text}`)
 }
 
-/** Runs quorate like a user, with the state directory of this process, and prints its events. Throws if the exit status is not expected. */
-export const quorate = async (args: readonly string[], expected: readonly number[] = [0]): Promise<void> => {
+/**
+ * Runs quorate like a user, with the state directory of this process, and prints its events. Throws
+ * if the exit status is not expected.
+ */
+export const quorate = async (
+  args: readonly string[],
+  expected: readonly number[] = [0],
+): Promise<void> => {
   const child = start(args)
   let err = ''
   child.stderr.on('data', (chunk: Buffer) => {
@@ -26,20 +32,29 @@ export const quorate = async (args: readonly string[], expected: readonly number
   createInterface({ input: child.stdout }).on('line', (line) => {
     if (line.startsWith('{"v":1')) tell(JSON.parse(line) as EventBody)
   })
-  const exit = await new Promise<number>((resolve) => child.once('close', (code) => resolve(code ?? 137)))
-  if (!expected.includes(exit)) throw new Error(`quorate ${args.join(' ')} ended with ${exit}\n${err}`)
+
+  const exit = await new Promise<number>((resolve) =>
+    child.once('close', (code) => resolve(code ?? 137)),
+  )
+  if (!expected.includes(exit))
+    throw new Error(`quorate ${args.join(' ')} ended with ${exit}\n${err}`)
 }
 
 /** Throws unless both controls passed, because the other figures of such a drill mean nothing. */
 export const requireControls = (runs: readonly FaultReport[]): void => {
   if (controlsOf(runs) === 'passed') return
-  const reasons = runs.flatMap(({ id, control, reasons }) => (control ? reasons.map(({ says }) => `${id}: ${says}`) : []))
-  throw new Error(`could not measure: ${reasons.join('; ') || 'the drill ended before its last control'}`)
+
+  const reasons = runs.flatMap(({ id, control, reasons }) =>
+    control ? reasons.map(({ says }) => `${id}: ${says}`) : [],
+  )
+  throw new Error(
+    `could not measure: ${reasons.join('; ') || 'the drill ended before its last control'}`,
+  )
 }
 
 /**
- * Drills a running cluster. Returns the report of every run of every fault, calculated from its records, which stay in `out`. Throws if a
- * control did not pass.
+ * Drills a running cluster. Returns the report of every run of every fault, calculated from its
+ * records, which stay in `out`. Throws if a control did not pass.
  */
 export const drill = async (
   file: string,
@@ -48,21 +63,39 @@ export const drill = async (
   out: string,
   more: readonly string[] = [],
 ): Promise<FaultReport[]> => {
-  const words = ['drill', file, '--only', faults.join(','), '--repeat', String(repeat), '--zone', 'a', '--seed', '1', '--out', out, ...more]
+  const words = [
+    'drill',
+    file,
+    '--only',
+    faults.join(','),
+    '--repeat',
+    String(repeat),
+    '--zone',
+    'a',
+    '--seed',
+    '1',
+    '--out',
+    out,
+    ...more,
+  ]
+
   // 4 = a limit was exceeded, which is what this measures.
   await quorate([...words, '-o', 'events'], [0, 4])
   const found = await readRun(out)
-  const judged: FaultReport[] = []
+  const evaluated: FaultReport[] = []
   for (const one of found.faults) {
-    const fault = await judgeRecorded(one)
-    if (fault) judged.push(fault)
+    const fault = await evaluateRecorded(one)
+    if (fault) evaluated.push(fault)
   }
-  requireControls(judged)
-  return judged
+
+  requireControls(evaluated)
+  return evaluated
 }
 
 const worstOf = (fault: FaultReport, probe: string): ProbeResult | undefined =>
-  fault.measured.filter((one) => one.probe === probe || one.probe.startsWith(`${probe}: `)).sort((a, b) => b.spanMs - a.spanMs)[0]
+  fault.measured
+    .filter((one) => one.probe === probe || one.probe.startsWith(`${probe}: `))
+    .sort((a, b) => b.spanMs - a.spanMs)[0]
 
 /** Outages of one class of clients over all runs of one fault, in milliseconds. */
 export interface Row {
@@ -75,24 +108,39 @@ export interface Row {
   longest: { median: number; min: number; max: number }
   /** Number of requests on new connections, in all runs, that failed again after one retry. */
   failedAfterRetry: number
-  /** Runs in which the service returned only with the revert, so that the outage would have lasted longer. */
+  /**
+   * Runs in which the service returned only with the revert, so that the outage would have lasted
+   * longer.
+   */
   untilRevert: number
   /** Largest uncertainty of a span. */
   resolutionMs: number
   verdicts: Record<string, number>
 }
 
-const spread = (values: readonly number[]): Row['span'] => ({ median: median(values), min: Math.min(...values), max: Math.max(...values) })
+const spread = (values: readonly number[]): Row['span'] => ({
+  median: median(values),
+  min: Math.min(...values),
+  max: Math.max(...values),
+})
 
 /** Undefined if there are no valid runs. */
-export const rowOf = (fault: string, runs: readonly FaultReport[], probe = 'new connection'): Row | undefined => {
+export const rowOf = (
+  fault: string,
+  runs: readonly FaultReport[],
+  probe = 'new connection',
+): Row | undefined => {
   // A fault without a proven effect, or without enough requests, measured nothing.
   const own = runs.filter(
-    (one) =>
-      one.id === fault && one.effectProof.proven && !one.reasons.some(({ kind }) => kind === 'not-run' || kind === 'too-few-samples'),
+    (run) =>
+      run.id === fault &&
+      run.effectProof.proven &&
+      !run.reasons.some(({ kind }) => kind === 'not-run' || kind === 'too-few-samples'),
   )
+
   const seen = own.flatMap((one) => worstOf(one, probe) ?? []).filter((one) => one.total > 0)
   if (seen.length === 0) return undefined
+
   const verdicts: Record<string, number> = {}
   for (const { verdict } of own) verdicts[verdict] = (verdicts[verdict] ?? 0) + 1
   return {
@@ -101,17 +149,28 @@ export const rowOf = (fault: string, runs: readonly FaultReport[], probe = 'new 
     n: seen.length,
     span: spread(seen.map((one) => one.spanMs)),
     longest: spread(seen.map((one) => one.longestMs)),
-    failedAfterRetry: own.reduce((sum, one) => sum + (worstOf(one, 'new connection, one retry')?.failed ?? 0), 0),
-    untilRevert: own.filter((one) => one.reasons.some(({ kind }) => kind === 'service-never-returned')).length,
+    failedAfterRetry: own.reduce(
+      (sum, one) => sum + (worstOf(one, 'new connection, one retry')?.failed ?? 0),
+      0,
+    ),
+    untilRevert: own.filter((one) =>
+      one.reasons.some(({ kind }) => kind === 'service-never-returned'),
+    ).length,
     resolutionMs: Math.max(...seen.map((one) => one.uncertaintyMs)),
     verdicts,
   }
 }
 
 /** Like `rowOf`, but throws unless the fault has `repeat` valid runs. */
-export const requireRow = (fault: string, runs: readonly FaultReport[], repeat: number, probe?: string): Row => {
+export const requireRow = (
+  fault: string,
+  runs: readonly FaultReport[],
+  repeat: number,
+  probe?: string,
+): Row => {
   const row = rowOf(fault, runs, probe)
-  if (!row || row.n < repeat) throw new Error(`could not measure ${fault}: ${row?.n ?? 0} of ${repeat} runs are valid`)
+  if (!row || row.n < repeat)
+    throw new Error(`could not measure ${fault}: ${row?.n ?? 0} of ${repeat} runs are valid`)
   return row
 }
 

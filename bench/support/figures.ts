@@ -7,15 +7,21 @@ export const notMeasured = (what: string): void => {
 }
 
 /** Whether there is a value, and every run has one. */
-export const isMeasured = (values: readonly number[]): boolean => values.length > 0 && values.every(Number.isFinite)
+export const isMeasured = (values: readonly number[]): boolean =>
+  values.length > 0 && values.every(Number.isFinite)
 
 /** Collects measurements by name, and prints each one on standard error. */
-export const collect = (): { values: Record<string, number[]>; note(name: string, value: number): void } => {
+export const collect = (): {
+  values: Record<string, number[]>
+  note(name: string, value: number): void
+} => {
   const values: Record<string, number[]> = {}
+
   const note = (name: string, value: number): void => {
     values[name] = [...(values[name] ?? []), value]
     console.error(`${name}: ${value.toFixed(2)}`)
   }
+
   return { values, note }
 }
 
@@ -28,7 +34,10 @@ export interface Figure {
 }
 
 /** Collected seconds and numbers of requests, with the most that each may be. */
-export const figuresOf = (values: Readonly<Record<string, number[]>>, most: Readonly<Record<string, number>>): Figure[] =>
+export const figuresOf = (
+  values: Readonly<Record<string, number[]>>,
+  most: Readonly<Record<string, number>>,
+): Figure[] =>
   Object.entries(values).map(([name, all]) => {
     const value = most[name]
     const goal = value === undefined ? {} : { goal: { at: 'most' as const, value } }
@@ -40,10 +49,13 @@ const sorted = (values: readonly number[]): number[] => [...values].sort((a, b) 
 export const median = (values: readonly number[]): number => {
   const all = sorted(values)
   const middle = Math.floor(all.length / 2)
-  return all.length % 2 === 1 ? (all[middle] ?? Number.NaN) : ((all[middle - 1] ?? Number.NaN) + (all[middle] ?? Number.NaN)) / 2
+  return all.length % 2 === 1
+    ? (all[middle] ?? Number.NaN)
+    : ((all[middle - 1] ?? Number.NaN) + (all[middle] ?? Number.NaN)) / 2
 }
 
-const shown = (value: number): string => (Math.abs(value) < 10 ? value.toFixed(2) : value.toFixed(1))
+const shown = (value: number): string =>
+  Math.abs(value) < 10 ? value.toFixed(2) : value.toFixed(1)
 
 /** Prints aligned columns on standard error. */
 export const columns = (rows: readonly (readonly string[])[]): void => {
@@ -57,27 +69,71 @@ export const columns = (rows: readonly (readonly string[])[]): void => {
     )
 }
 
-/** Prints a table on standard error, and JSON with facts about this computer on standard output. A figure that lacks a value fails. */
-export const report = (title: string, figures: readonly Figure[], facts: Readonly<Record<string, unknown>> = {}): void => {
-  const rows = figures.map((f) => {
-    if (!isMeasured(f.values)) return [f.name, 'not measured']
-    const all = sorted(f.values)
-    const holds = f.goal && (f.goal.at === 'most' ? median(all) <= f.goal.value : median(all) >= f.goal.value)
-    const goal = f.goal ? `${f.goal.at === 'most' ? '<=' : '>='} ${f.goal.value}  ${holds ? 'met' : 'MISSED'}` : ''
+/**
+ * Prints a table on standard error, and JSON with facts about this computer on standard output. A
+ * figure that lacks a value fails.
+ */
+export const report = (
+  title: string,
+  figures: readonly Figure[],
+  facts: Readonly<Record<string, unknown>> = {},
+): void => {
+  const rows = figures.map((figure) => {
+    if (!isMeasured(figure.values)) return [figure.name, 'not measured']
+
+    const all = sorted(figure.values)
+    const holds =
+      figure.goal &&
+      (figure.goal.at === 'most'
+        ? median(all) <= figure.goal.value
+        : median(all) >= figure.goal.value)
+
+    const goal = figure.goal
+      ? `${figure.goal.at === 'most' ? '<=' : '>='} ${figure.goal.value}  ${holds ? 'met' : 'MISSED'}`
+      : ''
     const spread = `${shown(all[0] ?? Number.NaN)} .. ${shown(all.at(-1) ?? Number.NaN)}`
-    return [f.name, `${shown(median(all))} ${f.unit}`, spread, String(all.length), goal]
+
+    return [figure.name, `${shown(median(all))} ${figure.unit}`, spread, String(all.length), goal]
   })
+
   const table = [['figure', 'median', 'min .. max', 'n', 'goal'], ...rows]
   console.error(`\n${title}`)
   columns(table)
-  const missing = figures.filter((f) => !isMeasured(f.values)).map((f) => f.name)
+
+  const missing = figures
+    .filter((figure) => !isMeasured(figure.values))
+    .map((figure) => figure.name)
   if (figures.length === 0) missing.push(title)
   for (const name of missing) notMeasured(name)
+
   const data = figures
-    .filter((f) => isMeasured(f.values))
-    .map((f) => ({ ...f, median: median(f.values), min: Math.min(...f.values), max: Math.max(...f.values) }))
-  const computer = { cpus: cpus().length, cpu: cpus()[0]?.model, kernel: release(), node: process.version }
+    .filter((figure) => isMeasured(figure.values))
+    .map((figure) => ({
+      ...figure,
+      median: median(figure.values),
+      min: Math.min(...figure.values),
+      max: Math.max(...figure.values),
+    }))
+
+  const computer = {
+    cpus: cpus().length,
+    cpu: cpus()[0]?.model,
+    kernel: release(),
+    node: process.version,
+  }
+
   console.log(
-    JSON.stringify({ title, at: new Date().toISOString(), ...computer, ...facts, figures: data, notMeasured: missing }, undefined, 2),
+    JSON.stringify(
+      {
+        title,
+        at: new Date().toISOString(),
+        ...computer,
+        ...facts,
+        figures: data,
+        notMeasured: missing,
+      },
+      undefined,
+      2,
+    ),
   )
 }

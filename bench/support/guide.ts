@@ -9,7 +9,10 @@ import { measure } from './command.js'
 import { quorate } from './drills.js'
 import type { Scratch } from './scratch.js'
 
-/** Longer leases and slower node detection than in any profile: the defaults of Kubernetes, which the guides do not change. */
+/**
+ * Longer leases and slower node detection than in any profile: the defaults of Kubernetes, which
+ * the guides do not change.
+ */
 const guideFlags = `  controlPlane:
     extraArgs:
       apiServer:
@@ -32,19 +35,27 @@ const template = (name: string): string => readFileSync(packageFile(`bench/guide
 const on = (file: string, machine: string, script: string): Promise<unknown> =>
   measure(['ssh', '--file', file, machine, '--', 'sh', '-c', script])
 
-const write = (path: string, content: string): string => `echo ${Buffer.from(content).toString('base64')} | base64 -d > ${path}\n`
+const write = (path: string, content: string): string =>
+  `echo ${Buffer.from(content).toString('base64')} | base64 -d > ${path}\n`
 
 /**
- * Changes a running cluster to the configuration of common guides: their haproxy.cfg and keepalived.conf, both services with Debian's
- * units, and none of quorate's additional programs. `quorate up` would revert it.
+ * Changes a running cluster to the configuration of common guides: their haproxy.cfg and
+ * keepalived.conf, both services with Debian's units, and none of quorate's additional programs.
+ * `quorate up` would revert it.
  */
 const asInTheGuides = async (file: string): Promise<void> => {
   const { cluster } = await loadClusterFile(file)
   if (!cluster) throw new Error(`${file} does not load`)
+
   const { address, port } = cluster.endpoint
-  const servers = controlPlanes(cluster).map((m) => `  server ${m.name} ${m.address}:${apiServerPort} check\n`)
-  const haproxy = template('haproxy.cfg').replace('ENDPOINT', `${address}:${port}`).replace('SERVERS', servers.join(''))
+  const servers = controlPlanes(cluster).map(
+    (machine) => `  server ${machine.name} ${machine.address}:${apiServerPort} check\n`,
+  )
+  const haproxy = template('haproxy.cfg')
+    .replace('ENDPOINT', `${address}:${port}`)
+    .replace('SERVERS', servers.join(''))
   const pair = balancers(cluster)
+
   for (const [i, { name, address: own }] of pair.entries()) {
     const words = {
       NAME: name,
@@ -54,7 +65,12 @@ const asInTheGuides = async (file: string): Promise<void> => {
       PEER: pair[1 - i]?.address ?? '',
       ADDRESS: address,
     }
-    const keepalived = Object.entries(words).reduce((text, [word, value]) => text.replace(word, value), template('keepalived.conf'))
+
+    const keepalived = Object.entries(words).reduce(
+      (text, [word, value]) => text.replace(word, value),
+      template('keepalived.conf'),
+    )
+
     await on(
       file,
       name,
@@ -66,32 +82,64 @@ systemctl daemon-reload
 ${write('/etc/haproxy/haproxy.cfg', haproxy)}${write('/etc/keepalived/keepalived.conf', keepalived)}systemctl start haproxy keepalived`,
     )
   }
-  for (const { name } of controlPlanes(cluster)) await on(file, name, 'systemctl disable --now quorate-api-gate.service')
+
+  for (const { name } of controlPlanes(cluster))
+    await on(file, name, 'systemctl disable --now quorate-api-gate.service')
 }
 
 /**
- * After a fault, the guides' first balancer takes the address back, and haproxy gives a server that has returned its share only within a minute.
- * The next fault would miss the holder, or meet an idle server. A new haproxy uses all servers alike.
+ * After a fault, the guides' first balancer takes the address back, and haproxy gives a server that
+ * has returned its share only within a minute. The next fault would miss the holder, or meet an
+ * idle server. A new haproxy uses all servers alike.
  */
 export const settleGuide = async (cluster: Cluster, fleet: Fleet): Promise<void> => {
   const [first, ...others] = balancers(cluster).map(({ name }) => fleet.machine(name))
   if (!first) throw new Error('the cluster has no balancer')
-  await Promise.all([first, ...others].map((machine) => machine.sh('systemctl reset-failed haproxy; systemctl restart haproxy')))
+
+  await Promise.all(
+    [first, ...others].map((machine) =>
+      machine.sh('systemctl reset-failed haproxy; systemctl restart haproxy'),
+    ),
+  )
+
   const holds = `ip -o address | grep -qF ' ${cluster.endpoint.address}/'`
   await first.sh(`until ${holds}; do sleep 0.1; done`, { timeoutMs: 30_000 })
-  for (const machine of others) await machine.sh(`while ${holds}; do sleep 0.1; done`, { timeoutMs: 30_000 })
+  for (const machine of others)
+    await machine.sh(`while ${holds}; do sleep 0.1; done`, { timeoutMs: 30_000 })
 }
 
-/** A timing profile; `guide`: the defaults of kubeadm behind the balancers of common guides; `eager`: `fast` with a grace period of 7 s. */
+/**
+ * A timing profile; `guide`: the defaults of kubeadm behind the balancers of common guides;
+ * `eager`: `fast` with a grace period of 7 s.
+ */
 export type Settings = TimingName | 'guide' | 'eager'
 
 /** `standard` has the default timings of etcd, which kubeadm does not change. */
-const variants = { guide: { timing: 'standard', flags: guideFlags }, eager: { timing: 'fast', flags: eagerFlags } } as const
+const variants = {
+  guide: { timing: 'standard', flags: guideFlags },
+  eager: { timing: 'fast', flags: eagerFlags },
+} as const
 
 /** Runs `work` with the default cluster in these settings. */
-export const withSettings = <T>({ withCluster }: Scratch, settings: Settings, work: (file: string) => Promise<T>): Promise<T> => {
-  const { timing, flags } = settings === 'guide' || settings === 'eager' ? variants[settings] : { timing: settings, flags: '' }
-  const text = initText({ name: `bench-${settings}`, controlPlanes: 3, workers: 2, balancers: 2, zones: 3, timing })
+export const withSettings = <T>(
+  { withCluster }: Scratch,
+  settings: Settings,
+  work: (file: string) => Promise<T>,
+): Promise<T> => {
+  const { timing, flags } =
+    settings === 'guide' || settings === 'eager'
+      ? variants[settings]
+      : { timing: settings, flags: '' }
+
+  const text = initText({
+    name: `bench-${settings}`,
+    controlPlanes: 3,
+    workers: 2,
+    balancers: 2,
+    zones: 3,
+    timing,
+  })
+
   return withCluster(text.replace('spec:\n', `spec:\n${flags}`), async (file) => {
     console.error(`${settings}: building the cluster`)
     await quorate(['up', file])

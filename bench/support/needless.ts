@@ -4,8 +4,14 @@ import type { KubernetesObject } from '../../src/client/kubernetes-object.js'
 import type { MeasuredCluster } from '../../src/drill/probes/measured-cluster.js'
 import { balancers, controlPlanes, type MachineSpec, nodes } from '../../src/model/cluster.js'
 
-/** Events since the start of a cluster. They come from its own counters and logs, because samples miss events while it is slow. */
-export type Counters = Record<'etcdLeader' | 'controllers' | 'virtualIp' | 'restarts' | 'gates' | 'deadNodes', number>
+/**
+ * Events since the start of a cluster. They come from its own counters and logs, because samples
+ * miss events while it is slow.
+ */
+export type Counters = Record<
+  'etcdLeader' | 'controllers' | 'virtualIp' | 'restarts' | 'gates' | 'deadNodes',
+  number
+>
 
 const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0)
 
@@ -13,48 +19,90 @@ type Lease = KubernetesObject & { spec: { renewTime: string; leaseTransitions: n
 
 const leasesOf = async ({ connections }: MeasuredCluster): Promise<Lease['spec'][]> => {
   const path = '/apis/coordination.k8s.io/v1/namespaces/kube-system/leases'
-  const { items } = await connections.anyServer.ask((client, signal) => client.list<Lease>(path, { signal, deadlineMs: 10_000 }))
-  return items.filter(({ metadata }) => /^kube-(controller-manager|scheduler)$/.test(metadata.name ?? '')).map(({ spec }) => spec)
+  const { items } = await connections.anyServer.ask((client, signal) =>
+    client.list<Lease>(path, { signal, deadlineMs: 10_000 }),
+  )
+
+  return items
+    .filter(({ metadata }) => /^kube-(controller-manager|scheduler)$/.test(metadata.name ?? ''))
+    .map(({ spec }) => spec)
 }
 
-/** Waits until both controllers have a leader after this time of day, because a lost lease is taken over only when it has expired. */
-export const awaitLeaders = (access: MeasuredCluster, after: number): Promise<true> =>
+/**
+ * Waits until both controllers have a leader after this time of day, because a lost lease is taken
+ * over only when it has expired.
+ */
+export const waitForLeaders = (access: MeasuredCluster, after: number): Promise<true> =>
   until(
     { everyMs: 300, withinMs: 60_000 },
-    async () => (await leasesOf(access)).filter(({ renewTime }) => Date.parse(renewTime) > after).length === 2 || undefined,
+    async () =>
+      (await leasesOf(access)).filter(({ renewTime }) => Date.parse(renewTime) > after).length ===
+        2 || undefined,
     () => {
       throw new Error('could not measure: a controller has no leader a minute after the overload')
     },
   )
 
 /** How often one of these nodes has become NotReady. */
-export const deadNodesOf = async ({ connections }: MeasuredCluster, among: readonly MachineSpec[]): Promise<number> => {
+export const deadNodesOf = async (
+  { connections }: MeasuredCluster,
+  among: readonly MachineSpec[],
+): Promise<number> => {
   const path = '/api/v1/namespaces/default/events'
-  type Event = KubernetesObject & { reason: string; count?: number; involvedObject: { name: string } }
-  const { items } = await connections.anyServer.ask((client, signal) => client.list<Event>(path, { signal, deadlineMs: 10_000 }))
-  const own = items.filter(({ involvedObject }) => among.some(({ name }) => name === involvedObject.name))
+  type Event = KubernetesObject & {
+    reason: string
+    count?: number
+    involvedObject: { name: string }
+  }
+
+  const { items } = await connections.anyServer.ask((client, signal) =>
+    client.list<Event>(path, { signal, deadlineMs: 10_000 }),
+  )
+  const own = items.filter(({ involvedObject }) =>
+    among.some(({ name }) => name === involvedObject.name),
+  )
+
   return sum(own.map(({ reason, count = 1 }) => (reason === 'NodeNotReady' ? count : 0)))
 }
 
 /** Throws if a counter cannot be read. */
 export const readCounters = async (access: MeasuredCluster): Promise<Counters> => {
   const { cluster, fleet } = access
+
   const numbers = (text: string, what: string): number[] => {
-    if (!/^\d+(\s+\d+)*$/.test(text.trim())) throw new Error(`could not measure: ${what} printed ${JSON.stringify(text)}`)
+    if (!/^\d+(\s+\d+)*$/.test(text.trim()))
+      throw new Error(`could not measure: ${what} printed ${JSON.stringify(text)}`)
     return text.trim().split(/\s+/).map(Number)
   }
+
   const on = async (machines: readonly MachineSpec[], script: string): Promise<number[]> =>
-    (await Promise.all(machines.map(async ({ name }) => numbers((await fleet.machine(name).sh(script)).stdout, script)))).flat()
-  const logged = (unit: string, text: string): string => `journalctl -u ${unit} -o cat | awk '/${text}/ { n++ } END { print n + 0 }'`
+    (
+      await Promise.all(
+        machines.map(async ({ name }) =>
+          numbers((await fleet.machine(name).sh(script)).stdout, script),
+        ),
+      )
+    ).flat()
+
+  const logged = (unit: string, text: string): string =>
+    `journalctl -u ${unit} -o cat | awk '/${text}/ { n++ } END { print n + 0 }'`
+
   const planes = controlPlanes(cluster)
   const [leaders, transitions, holders, restarts, gates] = await Promise.all([
-    on(planes, `curl -s -m 10 http://127.0.0.1:2381/metrics | sed -n 's/^etcd_server_leader_changes_seen_total //p'`),
+    on(
+      planes,
+      `curl -s -m 10 http://127.0.0.1:2381/metrics | sed -n 's/^etcd_server_leader_changes_seen_total //p'`,
+    ),
     leasesOf(access).then((all) => all.map(({ leaseTransitions }) => leaseTransitions)),
     on(balancers(cluster), logged('keepalived', 'Entering MASTER STATE')),
     // The log of a container has the number of its restart as its name.
-    on(planes, `for logs in /var/log/pods/kube-system_*/*/; do ls "$logs" | sort -n | tail -n 1 | cut -d. -f1; done`),
+    on(
+      planes,
+      `for logs in /var/log/pods/kube-system_*/*/; do ls "$logs" | sort -n | tail -n 1 | cut -d. -f1; done`,
+    ),
     on(planes, logged('quorate-api-gate', '^rejecting')),
   ])
+
   return {
     etcdLeader: Math.max(...leaders),
     controllers: sum(transitions),
@@ -65,22 +113,37 @@ export const readCounters = async (access: MeasuredCluster): Promise<Counters> =
   }
 }
 
-/** Opens watches through the endpoint, each on its own connection. Returns a function that ends them and counts those that had been cut. */
-export const openWatches = async ({ cluster, fleet, adminTls }: MeasuredCluster, count: number): Promise<() => number> => {
+/**
+ * Opens watches through the endpoint, each on its own connection. Returns a function that ends them
+ * and counts those that had been cut.
+ */
+export const openWatches = async (
+  { cluster, fleet, adminTls }: MeasuredCluster,
+  count: number,
+): Promise<() => number> => {
   const open = async () => {
-    const socket = await fleet.dial(cluster.endpoint.address, cluster.endpoint.port, { timeoutMs: 5000 })
+    const socket = await fleet.dial(cluster.endpoint.address, cluster.endpoint.port, {
+      timeoutMs: 5000,
+    })
     const watch = connect({ ...adminTls, socket, servername: 'kubernetes' })
     watch.write('GET /api/v1/services?watch=true HTTP/1.1\r\nHost: kubernetes\r\n\r\n')
+
     await new Promise((resolve, reject) => {
-      watch.on('error', reject).once('close', () => reject(new Error('could not measure: a watch was closed at once')))
-      watch.once('data', (head) => (String(head).startsWith('HTTP/1.1 200') ? resolve(head) : reject(new Error(String(head)))))
+      watch
+        .on('error', reject)
+        .once('close', () => reject(new Error('could not measure: a watch was closed at once')))
+      watch.once('data', (head) =>
+        String(head).startsWith('HTTP/1.1 200') ? resolve(head) : reject(new Error(String(head))),
+      )
     })
+
     return watch.resume()
   }
+
   const watches = await Promise.all(Array.from({ length: count }, open))
   return () => {
-    const cut = watches.filter((one) => one.destroyed || one.readableEnded).length
-    for (const one of watches) one.destroy()
+    const cut = watches.filter((watch) => watch.destroyed || watch.readableEnded).length
+    for (const watch of watches) watch.destroy()
     return cut
   }
 }

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { parse } from 'yaml'
 import { main, stopAll } from './command.js'
 
-/** The folder of one benchmark, with its cluster files, state and records. */
+/** The directory of one benchmark, with its cluster files, state and records. */
 export interface Scratch {
   root: string
   /** Writes a cluster file for `work`, and removes its cluster when `work` has ended or failed. */
@@ -12,39 +12,51 @@ export interface Scratch {
 }
 
 /**
- * Runs `work` with a folder where every quorate process started from here keeps its state. At the end, removes the folder and every cluster
- * that still runs, even if `work` fails or the benchmark is interrupted, because a remaining cluster would continue to use the computer.
+ * Runs `work` with a directory where every quorate process started from here keeps its state. At
+ * the end, removes the directory and every cluster that still runs, even if `work` fails or the
+ * benchmark is interrupted, because a remaining cluster would continue to use the computer.
  */
-export const withScratch = async (title: string, work: (scratch: Scratch) => Promise<void>): Promise<void> => {
+export const withScratch = async (
+  title: string,
+  work: (scratch: Scratch) => Promise<void>,
+): Promise<void> => {
   const root = mkdtempSync(`/var/tmp/quorate-bench-${title}-`)
   process.env.QUORATE_STATE = join(root, 'state')
+
   const up = new Set<string>()
+
   const down = (name: string): void => {
     spawnSync(process.execPath, [main, 'down', name], { stdio: 'ignore' })
     up.delete(name)
   }
+
   const clean = (): void => {
     for (const name of up) down(name)
     rmSync(root, { recursive: true, force: true })
   }
+
   const ended = (): void => {
     void stopAll().finally(() => {
       clean()
       process.exit(130)
     })
   }
+
   process.once('SIGINT', ended).once('SIGTERM', ended)
+
   const withCluster: Scratch['withCluster'] = async (text, inside) => {
     const { name } = (parse(text) as { metadata: { name: string } }).metadata
     const file = join(root, `${name}.yaml`)
     writeFileSync(file, text)
     up.add(name)
+
     try {
       return await inside(file)
     } finally {
       down(name)
     }
   }
+
   try {
     await work({ root, withCluster })
   } finally {

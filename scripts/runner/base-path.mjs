@@ -45,5 +45,6 @@ export const createBasePath = (parent) => {
       if (error.code !== 'EEXIST') throw error
     }
   }
+
   return directory
 }

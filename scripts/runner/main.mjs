@@ -16,6 +16,7 @@ const totals = `${reports}/totals.json`
 const files = testFiles()
 const stagesOf = (words) => choose(words, { stages, sets, files })
 const routineFiles = stagesOf(['basic', 'integration', 'e2e']).flatMap((stage) => stage.files)
+
 const ledger = openLedger(
   process.cwd(),
   files.filter((file) => !routineFiles.includes(file)),
@@ -28,10 +29,16 @@ const minutesIn = (text, what) => {
 }
 
 const readStale = ([minutes, ...rest], { list }) => {
-  if (rest.length > 0) throw new Error('stale chooses the tests itself: scripts/test stale [MINUTES]')
+  if (rest.length > 0)
+    throw new Error('stale chooses the tests itself: scripts/test stale [MINUTES]')
+
   const stale = { minutes: minutesIn(minutes, 'the word after stale'), entries: ledger.stalest() }
   const { obstacle } = ledger.tree()
-  if (obstacle && !list) throw new Error(`no result would be recorded, because ${obstacle}. Commit, or use another worktree`)
+  if (obstacle && !list)
+    throw new Error(
+      `no result would be recorded, because ${obstacle}. Commit, or use another worktree`,
+    )
+
   return stale
 }
 
@@ -41,21 +48,27 @@ const readCommand = () => {
     options: { continue: { type: 'boolean' }, list: { type: 'boolean' } },
   })
   const minutes = minutesIn(process.env.QUORATE_TEST_MINUTES, 'QUORATE_TEST_MINUTES')
-  if (values.continue && !existsSync(totals)) throw new Error('there is no finished run to continue: leave out --continue')
+
+  if (values.continue && !existsSync(totals))
+    throw new Error('there is no finished run to continue: leave out --continue')
   if (words[0] === 'stale') return { ...values, minutes, stale: readStale(words.slice(1), values) }
+
   return { ...values, minutes, chosen: stagesOf(words.length > 0 ? words : ['basic']) }
 }
 
 let command
+
 try {
   command = readCommand()
 } catch (error) {
   console.error(error.message)
   process.exit(2)
 }
+
 if (command.list) {
   for (const entry of command.stale?.entries ?? []) console.log(describeEntry(entry))
-  for (const stage of command.chosen ?? []) console.log([stage.name, ...(stage.machines ? stage.files : [])].join('\n  '))
+  for (const stage of command.chosen ?? [])
+    console.log([stage.name, ...(stage.machines ? stage.files : [])].join('\n  '))
   process.exit(0)
 }
 
@@ -64,7 +77,11 @@ process.on('exit', endPrograms)
 
 mkdirSync(reports, { recursive: true })
 if (!command.continue) rmSync(totals, { force: true })
-const { begunMs, rows: earlier } = command.continue ? JSON.parse(readFileSync(totals, 'utf8')) : { begunMs: Date.now(), rows: [] }
+
+const { begunMs, rows: earlier } = command.continue
+  ? JSON.parse(readFileSync(totals, 'utf8'))
+  : { begunMs: Date.now(), rows: [] }
+
 const context = {
   isCi: Boolean(process.env.CI),
   isRoot: process.getuid() === 0,
@@ -76,18 +93,32 @@ const context = {
   runProgram,
   runFiles,
 }
+
 let rows = earlier
 let others
+
 if (command.stale) {
   const run = async (file) => {
     rows = (await runStages(stagesOf([file]), context, rows)).flatMap((row) => row.parts ?? row)
   }
-  const left = await runStalest(command.stale.entries, { minutes: command.stale.minutes, nowMs: Date.now, run })
-  others = left.length > 0 ? [`${left.length} of the ${command.stale.entries.length} files of the ledger`] : []
+
+  const left = await runStalest(command.stale.entries, {
+    minutes: command.stale.minutes,
+    nowMs: Date.now,
+    run,
+  })
+
+  others =
+    left.length > 0
+      ? [`${left.length} of the ${command.stale.entries.length} files of the ledger`]
+      : []
 } else {
   rows = await runStages(command.chosen, context, earlier)
-  others = stages.filter(({ name, owns }) => owns && !rows.some((row) => row.name === name)).map(({ name }) => name)
+  others = stages
+    .filter(({ name, owns }) => owns && !rows.some((row) => row.name === name))
+    .map(({ name }) => name)
 }
+
 writeFileSync(totals, JSON.stringify({ begunMs, rows }))
 
 console.log(summary(rows, others))

@@ -17,14 +17,15 @@ export const machineProjects = Object.values(machineProjectByDirectory)
 
 /** The project of a file, by its path from the root of the clone. */
 export const projectOf = (file) => {
-  const folder = file.split('/')[1]
-  if (folder in machineProjectByDirectory) return machineProjectByDirectory[folder]
-  if (folder === 'package') return folder
+  const directory = file.split('/')[1]
+  if (directory in machineProjectByDirectory) return machineProjectByDirectory[directory]
+  if (directory === 'package') return directory
   if (/^test\/backup\/bucket(-rules)?\.real\.test\.ts$/.test(file)) return 's3'
   if (/^test\/real\/(suites|pacemaker-files|without-root)\.test\.ts$/.test(file)) return 'debian'
-  if (folder === 'real' || file.endsWith('.real.test.ts')) return 'real'
+  if (directory === 'real' || file.endsWith('.real.test.ts')) return 'real'
   if (file.endsWith('.system.timed.test.ts')) return 'system-timed'
   if (file.endsWith('.system.test.ts')) return 'system'
+
   return file.endsWith('.timed.test.ts') ? 'timed' : 'unit'
 }
 

@@ -8,31 +8,57 @@ const minute = 60_000
 const inTime = (what, stage, { nowMs, endMs }, work) => {
   const leftMs = endMs - nowMs()
   if (leftMs > 0) return work(Math.min(leftMs, stage.minutes * minute))
-  return outcome({ failures: [`${what}: not started, because the time of QUORATE_TEST_MINUTES ran out`] })
+
+  return outcome({
+    failures: [`${what}: not started, because the time of QUORATE_TEST_MINUTES ran out`],
+  })
 }
 
-/** A shared computer can stop for a moment, which a cluster detects as a fault. So in CI, a file on machines that failed runs once more. */
+/**
+ * A shared computer can stop for a moment, which a cluster detects as a fault. So in CI, a file on
+ * machines that failed runs once more.
+ */
 const runAlone = async (stage, file, context) => {
   const startedMs = context.nowMs()
   const record = context.ledger.begin(file)
-  const attempt = () => inTime(file, stage, context, (limitMs) => context.runFiles(projectOf(file), [file], limitMs))
+  const attempt = () =>
+    inTime(file, stage, context, (limitMs) => context.runFiles(projectOf(file), [file], limitMs))
+
   let result = await attempt()
   // The ledger gets the first attempt, unless the end of the whole run has cut it short.
-  const obstacle = context.nowMs() < context.endMs ? record({ ...result, ms: context.nowMs() - startedMs }) : undefined
+  const obstacle =
+    context.nowMs() < context.endMs
+      ? record({ ...result, ms: context.nowMs() - startedMs })
+      : undefined
   if (obstacle) context.say(`== ${file} is not recorded in the ledger: ${obstacle}`)
-  if (stage.machines && context.isCi && result.failures.length > 0 && !result.isLate && context.nowMs() < context.endMs) {
+
+  if (
+    stage.machines &&
+    context.isCi &&
+    result.failures.length > 0 &&
+    !result.isLate &&
+    context.nowMs() < context.endMs
+  ) {
     context.say(`\n== ${file} failed, and runs a second time`)
     result = { ...(await attempt()), repeats: [{ file, failures: result.failures }] }
   }
+
   const ms = context.nowMs() - startedMs
   context.say(`== ${file}: ${Math.round(ms / 1000)} s`)
   return { ...result, name: file, ms }
 }
 
 const runStage = async (stage, rows, context) => {
-  const skipped = (reason) => outcome({ skips: (stage.command ? [stage.name] : stage.files).map((what) => `${what}: ${reason}`) })
-  const blocking = rows.filter((row) => stage.needs?.includes(row.name) && !row.optional && row.passed === 0)
-  if (blocking.length > 0) return skipped(`needs ${blocking.map((row) => row.name).join(' and ')}, which did not pass`)
+  const skipped = (reason) =>
+    outcome({
+      skips: (stage.command ? [stage.name] : stage.files).map((what) => `${what}: ${reason}`),
+    })
+
+  const blocking = rows.filter(
+    (row) => stage.needs?.includes(row.name) && !row.optional && row.passed === 0,
+  )
+  if (blocking.length > 0)
+    return skipped(`needs ${blocking.map((row) => row.name).join(' and ')}, which did not pass`)
   if ((stage.root || stage.machines) && !context.isRoot) return skipped('needs root')
 
   context.say(`\n== ${stage.name}`)
@@ -41,40 +67,69 @@ const runStage = async (stage, rows, context) => {
       const { failure } = await context.runProgram(stage.command, { limitMs, isHeld: stage.beside })
       return outcome(failure ? { failures: [`${stage.name}: ${failure}`] } : { passed: 1 })
     })
+
   const parts = []
   if (stage.machines || stage.alone) {
     for (const file of stage.files) parts.push(await runAlone(stage, file, context))
     return { ...sum(parts), parts }
   }
+
   for (const project of new Set(stage.files.map(projectOf))) {
     const files = stage.files.filter((file) => projectOf(file) === project)
-    parts.push(await inTime(project, stage, context, (limitMs) => context.runFiles(project, files, limitMs)))
+    parts.push(
+      await inTime(project, stage, context, (limitMs) => context.runFiles(project, files, limitMs)),
+    )
   }
+
   return sum(parts)
 }
 
 const withoutUnexpectedSkips = (result, expectedSkips) => {
   const isExpected = (skip) => expectedSkips.some(({ start }) => skip.startsWith(start))
-  const unexpected = result.skips.filter((skip) => !isExpected(skip)).map((skip) => `unexpected skip: ${skip}`)
-  return { ...result, skips: result.skips.filter(isExpected), failures: [...result.failures, ...unexpected] }
+  const unexpected = result.skips
+    .filter((skip) => !isExpected(skip))
+    .map((skip) => `unexpected skip: ${skip}`)
+
+  return {
+    ...result,
+    skips: result.skips.filter(isExpected),
+    failures: [...result.failures, ...unexpected],
+  }
 }
 
-/** Runs the stages, and returns an outcome with `name` and `ms` for each. `earlier` has those of the run that this one continues. */
+/**
+ * Runs the stages, and returns an outcome with `name` and `ms` for each. `earlier` has those of the
+ * run that this one continues.
+ */
 export const runStages = async (stages, context, earlier = []) => {
   const rows = []
+
   const rowOf = async (stage) => {
     const startedMs = context.nowMs()
     const result = await runStage(stage, [...earlier, ...rows], context)
-    const judged = context.isCi || stage.forbidsSkips ? withoutUnexpectedSkips(result, context.expectedSkips) : result
-    return { ...judged, name: stage.name, optional: stage.optional, ms: context.nowMs() - startedMs }
+    const evaluated =
+      context.isCi || stage.forbidsSkips
+        ? withoutUnexpectedSkips(result, context.expectedSkips)
+        : result
+
+    return {
+      ...evaluated,
+      name: stage.name,
+      optional: stage.optional,
+      ms: context.nowMs() - startedMs,
+    }
   }
+
   let together = []
   for (const stage of stages) {
     if (!stage.isNamed && earlier.some((row) => row.name === stage.name)) continue
+
     together.push(rowOf(stage))
     if (stage.beside) continue
+
     rows.push(...(await Promise.all(together)))
     together = []
   }
+
   return [...earlier, ...rows, ...(await Promise.all(together))]
 }

@@ -2,13 +2,40 @@
 import { projectOf } from './projects.mjs'
 
 /** They upgrade from the minor version before, which has to be compiled. */
-const upgradeFiles = ['hosted', 'in-use-upgrade', 'metrics', 'settings'].map((name) => `test/changes/${name}.test.ts`)
+const upgradeFiles = ['hosted', 'in-use-upgrade', 'metrics', 'settings'].map(
+  (name) => `test/changes/${name}.test.ts`,
+)
+
 const operatorsFile = 'test/years/second-operator.test.ts'
 
 /** Debian packages that tests use on this computer. quorate installs those that it needs itself. */
 const tools = [
-  ...['chromium', 'zsh', 'fish', 'python3', 'git', 'curl', 'openssl', 'perl', 'procps', 'bsdutils', 'iproute2', 'nftables', 'systemd'],
-  ...['openssh-client', 'openssh-server', 'haproxy', 'skopeo', 'podman', 'docker-registry', 'tinyproxy-bin', 'apache2-utils', 'age'],
+  ...[
+    'chromium',
+    'zsh',
+    'fish',
+    'python3',
+    'git',
+    'curl',
+    'openssl',
+    'perl',
+    'procps',
+    'bsdutils',
+    'iproute2',
+    'nftables',
+    'systemd',
+  ],
+  ...[
+    'openssh-client',
+    'openssh-server',
+    'haproxy',
+    'skopeo',
+    'podman',
+    'docker-registry',
+    'tinyproxy-bin',
+    'apache2-utils',
+    'age',
+  ],
   ...[
     'nginx',
     'libnginx-mod-stream',
@@ -27,14 +54,18 @@ const of =
   (...projects) =>
   (file) =>
     projects.includes(projectOf(file))
+
 const prepared = (...args) => ['node', 'scripts/runner/prepare-main.mjs', ...args]
 
 /**
  * A stage runs a `command`, which counts as one test, or the test files that it `owns`.
- * - The files of a stage on `machines` run one after the other. So do those of a stage with `alone`, which gives the ledger their times.
- * - `minutes` ends what hangs: the command, each project, or each file that runs alone. It allows for a slow computer.
+ * - The files of a stage on `machines` run one after the other. So do those of a stage with
+ *   `alone`, which gives the ledger their times.
+ * - `minutes` ends what hangs: the command, each project, or each file that runs alone. It allows
+ *   for a slow computer.
  * - `needs` names stages that must pass before. They take a second if their work was done earlier.
- * - A stage with `beside` runs at the same time as the next. One with `root` is skipped for other users.
+ * - A stage with `beside` runs at the same time as the next. One with `root` is skipped for other
+ *   users.
  * - In a stage with `forbidsSkips`, a skipped test fails, as it does in every stage in CI.
  * - Other stages run even if a stage that is `optional` has not passed.
  */
@@ -43,7 +74,13 @@ export const stages = [
   { name: 'lint', command: ['node_modules/.bin/biome', 'check', '.'], minutes: 10, beside: true },
   { name: 'types', command: ['npm', 'run', '--silent', 'types'], minutes: 10 },
   { name: 'unit', owns: of('unit', 'timed'), minutes: 20, needs: ['build'], forbidsSkips: true },
-  { name: 'tools', command: ['scripts/install-packages', ...tools], minutes: 15, root: true, optional: true },
+  {
+    name: 'tools',
+    command: ['scripts/install-packages', ...tools],
+    minutes: 15,
+    root: true,
+    optional: true,
+  },
   { name: 'system', owns: of('system', 'system-timed'), minutes: 20, needs: ['build', 'tools'] },
   { name: 'guest', command: ['scripts/check-guest'], minutes: 10, beside: true },
   { name: 'package', owns: of('package'), minutes: 20, needs: ['tools'] },
@@ -60,14 +97,50 @@ export const stages = [
     machines: true,
   },
   { name: 'old-bundle', command: prepared('old-bundle'), minutes: 60, needs: ['build'] },
-  { name: 'upgrade', owns: (file) => upgradeFiles.includes(file), minutes: 40, needs: ['tools', 'bundle', 'old-bundle'], machines: true },
+  {
+    name: 'upgrade',
+    owns: (file) => upgradeFiles.includes(file),
+    minutes: 40,
+    needs: ['tools', 'bundle', 'old-bundle'],
+    machines: true,
+  },
   { name: 'vm-kernel', command: prepared('vm-kernel'), minutes: 60, root: true },
   { name: 'vm', owns: of('vm'), minutes: 180, needs: ['bundle', 'vm-kernel'], machines: true },
-  { name: 'vm-drill', owns: of('vm-drill'), minutes: 180, needs: ['bundle', 'vm-kernel'], machines: true },
-  { name: 'whole-drill', owns: of('whole-drill'), minutes: 90, needs: ['tools', 'bundle'], machines: true },
-  { name: 'years', owns: (file) => of('years')(file) && file !== operatorsFile, minutes: 90, needs: ['bundle'], machines: true },
-  { name: 'operators', owns: (file) => file === operatorsFile, minutes: 90, needs: ['bundle', 'old-bundle'], machines: true },
-  { name: 'known-problems', owns: of('known-problems'), minutes: 40, needs: ['tools', 'bundle'], machines: true },
+  {
+    name: 'vm-drill',
+    owns: of('vm-drill'),
+    minutes: 180,
+    needs: ['bundle', 'vm-kernel'],
+    machines: true,
+  },
+  {
+    name: 'whole-drill',
+    owns: of('whole-drill'),
+    minutes: 90,
+    needs: ['tools', 'bundle'],
+    machines: true,
+  },
+  {
+    name: 'years',
+    owns: (file) => of('years')(file) && file !== operatorsFile,
+    minutes: 90,
+    needs: ['bundle'],
+    machines: true,
+  },
+  {
+    name: 'operators',
+    owns: (file) => file === operatorsFile,
+    minutes: 90,
+    needs: ['bundle', 'old-bundle'],
+    machines: true,
+  },
+  {
+    name: 'known-problems',
+    owns: of('known-problems'),
+    minutes: 40,
+    needs: ['tools', 'bundle'],
+    machines: true,
+  },
   { name: 's3-server', command: prepared('s3-server'), minutes: 30 },
   { name: 's3', owns: of('s3'), minutes: 10, needs: ['build', 's3-server'], alone: true },
 ]
@@ -78,7 +151,9 @@ const basic = ['lint', 'types', 'unit']
 const integration = ['system', 'guest', 'package', 'real']
 
 /** The files of test/e2e that prove most for their time. */
-const e2e = ['killed', 'life-on-hosts', 'machine-contract', 'takeover'].map((name) => `test/e2e/${name}.test.ts`)
+const e2e = ['killed', 'life-on-hosts', 'machine-contract', 'takeover'].map(
+  (name) => `test/e2e/${name}.test.ts`,
+)
 
 export const sets = {
   basic,

@@ -7,8 +7,9 @@ export const describeEntry = ({ file, passed, seconds, failed }) =>
   `${file.padEnd(46)} ${passed ? `passed at ${passed} in ${seconds} s` : 'has never passed'}${failed ? `, failed at ${failed}` : ''}`
 
 /**
- * Calls `run` for each entry in turn, and returns the files that were left out. A file starts only if its last pass would fit into what is
- * left of `minutes`. It then runs to its end, because a part of a file proves nothing.
+ * Calls `run` for each entry in turn, and returns the files that were left out. A file starts only
+ * if its last pass would fit into what is left of `minutes`. It then runs to its end, because a
+ * part of a file proves nothing.
  * @param {Entry[]} entries
  * @param {{ minutes: number, nowMs: () => number, run: (file: string) => Promise<void> }} options
  * @returns {Promise<string[]>}
@@ -20,5 +21,6 @@ export const runStalest = async (entries, { minutes, nowMs, run }) => {
     if (nowMs() + seconds * 1000 < endMs) await run(file)
     else left.push(file)
   }
+
   return left
 }

@@ -5,22 +5,42 @@ const shortened = (text) => `\n${text.split('\n').slice(0, 12).join('\n')}`
 
 const lineOf = (name, { passed, failures, skips, repeats, ms }) => {
   const count = (number, word) => `${String(number).padStart(5)} ${word}`
-  const counts = [count(passed, 'passed'), count(failures.length, 'failed'), count(skips.length, 'skipped')].join(' ')
+  const counts = [
+    count(passed, 'passed'),
+    count(failures.length, 'failed'),
+    count(skips.length, 'skipped'),
+  ].join(' ')
+
   return `${name.padEnd(42)} ${counts} ${count(Math.round(ms / 1000), 's')}${repeats.length > 0 ? '  with a second run' : ''}`
 }
 
-/** The end of the output. It repeats the failures, because the output of the stages is long. `others` are stages that were not chosen. */
+/**
+ * The end of the output. It repeats the failures, because the output of the stages is long.
+ * `others` are stages that were not chosen.
+ */
 export const summary = (rows, others) => {
   const { passed, failures, skips, repeats } = sum(rows)
   const minutes = rows.reduce((total, row) => total + row.ms, 0) / 60_000
   return [
-    ...section('failed in the first of two runs', repeats.flatMap((one) => one.failures).map(shortened)),
+    ...section(
+      'failed in the first of two runs',
+      repeats.flatMap((repeat) => repeat.failures).map(shortened),
+    ),
     ...section('skipped, so not tested', skips),
     ...section('failed', failures.map(shortened)),
     `\n== totals, ${minutes.toFixed(1)} minutes`,
-    ...rows.flatMap((row) => [lineOf(row.name, row), ...(row.parts ?? []).map((part) => lineOf(`  ${part.name}`, part))]),
-    ...(others.length > 0 ? [`not part of this run: ${others.join(', ')} (see CONTRIBUTING.md)`] : []),
-    ...(repeats.length > 0 ? [`ran a second time, and only that run counts: ${repeats.map((one) => one.file).join(', ')}`] : []),
+    ...rows.flatMap((row) => [
+      lineOf(row.name, row),
+      ...(row.parts ?? []).map((part) => lineOf(`  ${part.name}`, part)),
+    ]),
+    ...(others.length > 0
+      ? [`not part of this run: ${others.join(', ')} (see CONTRIBUTING.md)`]
+      : []),
+    ...(repeats.length > 0
+      ? [
+          `ran a second time, and only that run counts: ${repeats.map((repeat) => repeat.file).join(', ')}`,
+        ]
+      : []),
     `${passed} passed, ${failures.length} failed, ${skips.length} skipped`,
   ].join('\n')
 }

@@ -4,24 +4,40 @@ import { outcomeOfReport } from './outcome.mjs'
 import { runProgram } from './process.mjs'
 
 export const reports = '.quorate/test'
-export const s3Folder = resolve('.quorate/s3-server')
+export const s3Directory = resolve('.quorate/s3-server')
 
 /** Variables with which the tests of a project find real programs. */
 const programsFor = async (project) => {
-  if (project === 's3') return { QUORATE_S3_SERVER: process.env.QUORATE_S3_SERVER ?? `${s3Folder}/versitygw` }
+  if (project === 's3')
+    return { QUORATE_S3_SERVER: process.env.QUORATE_S3_SERVER ?? `${s3Directory}/versitygw` }
   if (['unit', 'timed', 'system', 'system-timed', 'package'].includes(project)) return {}
-  const [{ findBundle }, { defaults }] = await Promise.all([import('../../dist/bundle/ready.js'), import('../../dist/config/defaults.js')])
+
+  const [{ findBundle }, { defaults }] = await Promise.all([
+    import('../../dist/bundle/ready.js'),
+    import('../../dist/config/defaults.js'),
+  ])
   const found = await findBundle({ kubernetesVersion: defaults.kubernetesVersion })
-  return found ? { QUORATE_ETCD_BINARY: found.binaries.etcd, QUORATE_APISERVER_BINARY: found.binaries['kube-apiserver'] } : {}
+
+  return found
+    ? {
+        QUORATE_ETCD_BINARY: found.binaries.etcd,
+        QUORATE_APISERVER_BINARY: found.binaries['kube-apiserver'],
+      }
+    : {}
 }
 
 /** Runs files of one project once, and returns their outcome. */
 export const runFiles = async (project, files, limitMs) => {
   const path = `${reports}/${files.length === 1 ? files[0].replaceAll('/', '-') : project}.json`
   rmSync(path, { force: true })
+
   const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${path}`]
   const command = ['node_modules/.bin/vitest', 'run', '--project', project, ...reporters, ...files]
-  const { failure, isLate } = await runProgram(command, { limitMs, env: await programsFor(project) })
+  const { failure, isLate } = await runProgram(command, {
+    limitMs,
+    env: await programsFor(project),
+  })
   const report = !isLate && existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')) : undefined
+
   return { ...outcomeOfReport(files, report, failure), isLate }
 }

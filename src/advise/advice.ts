@@ -1,4 +1,12 @@
-import { type Downtime, downtimeOf, type Failover, type Machines, type Shape, toleratedBy, yearMs } from './availability.js'
+import {
+  type Downtime,
+  downtimeOf,
+  type Failover,
+  type Machines,
+  type Shape,
+  toleratedBy,
+  yearMs,
+} from './availability.js'
 
 /** An outage and its origin. `ms` is null if only a repair ends it. */
 export interface KnownOutage {
@@ -41,13 +49,20 @@ export interface Advice {
 
 const shapes: readonly Shape[] = [
   ...[1, 3, 5].map((controlPlanes) => ({ controlPlanes, etcdMachines: 0 })),
-  ...[1, 3, 5].map((controlPlanes) => ({ controlPlanes, etcdMachines: Math.max(3, controlPlanes) })),
+  ...[1, 3, 5].map((controlPlanes) => ({
+    controlPlanes,
+    etcdMachines: Math.max(3, controlPlanes),
+  })),
 ]
 
 /** Compares the usual shapes of a control plane. */
 export const adviceFor = (assumptions: Assumptions): Advice => {
   const { failure, reboot, allowedMs } = assumptions
-  const failover: Failover = { failureMs: failure.ms ?? assumptions.repairMs, rebootMs: reboot.ms ?? assumptions.rebootMs }
+  const failover: Failover = {
+    failureMs: failure.ms ?? assumptions.repairMs,
+    rebootMs: reboot.ms ?? assumptions.rebootMs,
+  }
+
   const options = shapes.map((shape): Option => {
     const downtime = downtimeOf(shape, assumptions, failover)
     return {
@@ -59,7 +74,11 @@ export const adviceFor = (assumptions: Assumptions): Advice => {
       availability: 1 - downtime.totalMs / yearMs,
     }
   })
+
   if (allowedMs === undefined) return { v: 1, assumptions, options }
-  const enough = options.filter(({ downtime }) => downtime.totalMs <= allowedMs).sort((a, b) => a.machines - b.machines)
+
+  const enough = options
+    .filter(({ downtime }) => downtime.totalMs <= allowedMs)
+    .sort((a, b) => a.machines - b.machines)
   return { v: 1, assumptions, options, recommended: enough[0] ?? null }
 }

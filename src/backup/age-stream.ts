@@ -20,7 +20,8 @@ export interface AgeStart {
   fileKey: Uint8Array
 }
 
-const payloadKey = (fileKey: Uint8Array, nonce: Uint8Array): Buffer => Buffer.from(hkdfSync('sha256', fileKey, nonce, 'payload', 32))
+const payloadKey = (fileKey: Uint8Array, nonce: Uint8Array): Buffer =>
+  Buffer.from(hkdfSync('sha256', fileKey, nonce, 'payload', 32))
 
 /** The number of the chunk in 11 bytes, and 1 for the last chunk. */
 const nonceOf = (index: number, isLast: boolean): Buffer => {
@@ -30,7 +31,10 @@ const nonceOf = (index: number, isLast: boolean): Buffer => {
   return nonce
 }
 
-/** Cuts a stream into chunks of `size` bytes and joins the results of `convert`. The last chunk can be shorter, and is empty only if all is. */
+/**
+ * Cuts a stream into chunks of `size` bytes and joins the results of `convert`. The last chunk can
+ * be shorter, and is empty only if all is.
+ */
 async function* inChunks(
   source: AsyncIterable<Uint8Array>,
   size: number,
@@ -41,13 +45,18 @@ async function* inChunks(
   for await (const piece of source) {
     held = Buffer.concat([held, piece])
     const results: Buffer[] = []
-    for (; held.length > size; held = held.subarray(size)) results.push(...convert(held.subarray(0, size), nonceOf(index++, false)))
+    for (; held.length > size; held = held.subarray(size))
+      results.push(...convert(held.subarray(0, size), nonceOf(index++, false)))
     if (results.length > 0) yield Buffer.concat(results)
   }
+
   yield Buffer.concat(convert(held, nonceOf(index, true)))
 }
 
-export async function* encrypt(source: AsyncIterable<Uint8Array>, { header, nonce, fileKey }: AgeStart): AsyncGenerator<Uint8Array> {
+export async function* encrypt(
+  source: AsyncIterable<Uint8Array>,
+  { header, nonce, fileKey }: AgeStart,
+): AsyncGenerator<Uint8Array> {
   const key = payloadKey(fileKey, nonce)
   yield Buffer.concat([header, nonce])
   yield* inChunks(source, chunkBytes, (chunk, chunkNonce) => {
@@ -62,28 +71,45 @@ export const headerLength = (start: Buffer): number => {
   return lastLine < 0 ? 0 : start.indexOf('\n', lastLine + 1) + 1
 }
 
-/** Yields only data that is authentic. The file is complete only if the stream ends without an error. */
-export async function* decrypt(source: AsyncIterable<Uint8Array>, decrypter: Decrypter): AsyncGenerator<Buffer> {
+/**
+ * Yields only data that is authentic. The file is complete only if the stream ends without an
+ * error.
+ */
+export async function* decrypt(
+  source: AsyncIterable<Uint8Array>,
+  decrypter: Decrypter,
+): AsyncGenerator<Buffer> {
   const pieces = source[Symbol.asyncIterator]()
   try {
     let start = Buffer.alloc(0)
     while (headerLength(start) === 0 || start.length < headerLength(start) + nonceBytes) {
       const next = await pieces.next()
       if (next.done) throw new Error('it ends too early')
+
       start = Buffer.concat([start, next.value])
       const isAge = ageStart.startsWith(start.toString('latin1', 0, ageStart.length))
-      if (!isAge || (headerLength(start) === 0 && start.length > mostHeaderBytes)) throw new Error('it is not encrypted with age')
+      if (!isAge || (headerLength(start) === 0 && start.length > mostHeaderBytes))
+        throw new Error('it is not encrypted with age')
     }
+
     const length = headerLength(start)
-    const key = payloadKey(await decrypter.decryptHeader(start.subarray(0, length)), start.subarray(length, length + nonceBytes))
+    const key = payloadKey(
+      await decrypter.decryptHeader(start.subarray(0, length)),
+      start.subarray(length, length + nonceBytes),
+    )
+
     async function* payload(): AsyncGenerator<Uint8Array> {
       yield start.subarray(length + nonceBytes)
       yield* { [Symbol.asyncIterator]: () => pieces }
     }
+
     yield* inChunks(payload(), chunkBytes + tagBytes, (chunk, nonce) => {
       try {
-        const cipher = createDecipheriv('chacha20-poly1305', key, nonce, { authTagLength: tagBytes })
+        const cipher = createDecipheriv('chacha20-poly1305', key, nonce, {
+          authTagLength: tagBytes,
+        })
         cipher.setAuthTag(chunk.subarray(-tagBytes))
+
         return [cipher.update(chunk.subarray(0, -tagBytes)), cipher.final()]
       } catch (cause) {
         throw new Error('it ends too early or was changed', { cause })

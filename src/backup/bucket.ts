@@ -1,4 +1,4 @@
-import { reasonOf } from '../base/reason.js'
+import { describeError } from '../base/reason.js'
 import { fallBackTo } from '../base/trace.js'
 import { S3Client, S3Error, type S3Upload } from '../client/s3.js'
 import { findS3Access } from '../client/s3-access.js'
@@ -15,12 +15,16 @@ export const bucketUrl = /^s3:\/\/([^/]+)(?:\/(.*))?$/
 const partBytes = 8 * 1024 ** 2
 
 /** Joins small pieces to parts of the same size. The last part is smaller. */
-async function* partsOf(source: AsyncIterable<Uint8Array>, count: (bytes: number) => void): AsyncGenerator<Uint8Array> {
+async function* partsOf(
+  source: AsyncIterable<Uint8Array>,
+  count: (bytes: number) => void,
+): AsyncGenerator<Uint8Array> {
   let [pieces, held]: [Uint8Array[], number] = [[], 0]
   for await (const piece of source) {
     pieces.push(piece)
     held += piece.length
     count(piece.length)
+
     while (held >= partBytes) {
       const all = Buffer.concat(pieces)
       yield all.subarray(0, partBytes)
@@ -28,22 +32,36 @@ async function* partsOf(source: AsyncIterable<Uint8Array>, count: (bytes: number
       held -= partBytes
     }
   }
+
   if (held > 0) yield Buffer.concat(pieces)
 }
 
-/** A folder in a bucket of Amazon S3 or a compatible server. Throws backup-bucket-unusable. */
-export const openBucket = (text: string, bucket: string, folder: string): BackupPlace => {
-  const prefix = folder === '' ? '' : folder.replace(/\/*$/, '/')
+/** A directory in a bucket of Amazon S3 or a compatible server. Throws backup-bucket-unusable. */
+export const openBucket = (text: string, bucket: string, directory: string): BackupPlace => {
+  const prefix = directory === '' ? '' : directory.replace(/\/*$/, '/')
+
   const connect = async (): Promise<{ client: S3Client; explain: (error: unknown) => unknown }> => {
     const access = await findS3Access().catch((cause: unknown) => {
-      throw problemError('backup-bucket-unusable', { place: text, reason: reasonOf(cause) }, { cause })
+      throw problemError(
+        'backup-bucket-unusable',
+        { place: text, reason: describeError(cause) },
+        { cause },
+      )
     })
+
     const explain = (cause: unknown): unknown => {
       if (!(cause instanceof S3Error || cause instanceof TransportError)) return cause
-      return problemError('backup-bucket-unusable', { place: `${text} at ${access.endpoint}`, reason: reasonOf(cause) }, { cause })
+
+      return problemError(
+        'backup-bucket-unusable',
+        { place: `${text} at ${access.endpoint}`, reason: describeError(cause) },
+        { cause },
+      )
     }
+
     return { client: new S3Client(access, bucket, dialDirectly), explain }
   }
+
   const using = async <T>(work: (client: S3Client) => Promise<T>): Promise<T> => {
     const { client, explain } = await connect()
     try {
@@ -54,16 +72,25 @@ export const openBucket = (text: string, bucket: string, folder: string): Backup
       client.close()
     }
   }
-  /** Ends uploads of backups that began more than a day ago: the computer was killed or lost its power. */
+
+  /**
+   * Ends uploads of backups that began more than a day ago: the computer was killed or lost its
+   * power.
+   */
   const endAbandoned = async (client: S3Client): Promise<void> => {
     const isOld = ({ key, at }: S3Upload): boolean =>
-      parseBackupName(key.slice(prefix.length)) !== undefined && Date.parse(at) < Date.now() - 86_400_000
-    for (const one of (await client.uploads(prefix)).filter(isOld)) await client.endUpload(one)
+      parseBackupName(key.slice(prefix.length)) !== undefined &&
+      Date.parse(at) < Date.now() - 86_400_000
+
+    for (const upload of (await client.uploads(prefix)).filter(isOld))
+      await client.endUpload(upload)
   }
+
   const list = async (): Promise<{ name: string; bytes: number }[]> => {
     const objects = await using((client) => client.list(prefix))
     return objects.map(({ key, bytes }) => ({ name: key.slice(prefix.length), bytes }))
   }
+
   return {
     name: text,
     list,
@@ -75,9 +102,11 @@ export const openBucket = (text: string, bucket: string, folder: string): Backup
     write: (name, source) =>
       using(async (client) => {
         let bytes = 0
+
         const count = (more: number): void => {
           bytes += more
         }
+
         await client.upload(prefix + name, partsOf(source, count))
         return bytes
       }),

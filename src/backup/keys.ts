@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Decrypter } from 'age-encryption'
 import { createFile } from '../base/atomic-file.js'
-import { reasonOf } from '../base/reason.js'
+import { describeError } from '../base/reason.js'
 import { problemError } from '../model/problem.js'
 import { type AgeStart, headerLength, nonceBytes } from './age-stream.js'
 
@@ -19,12 +19,17 @@ export interface BackupKeys {
 
 const read = (path: string): Promise<string> =>
   readFile(path, 'utf8').catch((cause: unknown) => {
-    throw problemError('backup-key-unusable', { key: path, reason: reasonOf(cause) }, { cause })
+    throw problemError(
+      'backup-key-unusable',
+      { key: path, reason: describeError(cause) },
+      { cause },
+    )
   })
 
 const passphraseIn = async (path: string): Promise<string> => {
   const [line = ''] = (await read(path)).split('\n')
-  if (line === '') throw problemError('backup-key-unusable', { key: path, reason: 'its first line is empty' })
+  if (line === '')
+    throw problemError('backup-key-unusable', { key: path, reason: 'its first line is empty' })
   return line
 }
 
@@ -36,15 +41,27 @@ const secretsIn = (text: string): string[] =>
 
 const ownKeyFile = (stateRoot: string): string => join(stateRoot, 'backup-key.txt')
 
-/** Returns the key of this computer, and creates it if there is none. If it is lost, nobody can decrypt the backups. */
+/**
+ * Returns the key of this computer, and creates it if there is none. If it is lost, nobody can
+ * decrypt the backups.
+ */
 export const ownKey = async (stateRoot: string): Promise<{ path: string; recipient: string }> => {
   const { generateX25519Identity, identityToRecipient } = await import('age-encryption')
   const path = ownKeyFile(stateRoot)
   const made = await generateX25519Identity()
   const recipient = await identityToRecipient(made)
-  if (await createFile(path, `# created: ${new Date().toISOString()}\n# public key: ${recipient}\n${made}\n`)) return { path, recipient }
+  if (
+    await createFile(
+      path,
+      `# created: ${new Date().toISOString()}\n# public key: ${recipient}\n${made}\n`,
+    )
+  )
+    return { path, recipient }
+
   const [secret] = secretsIn(await read(path))
-  if (secret === undefined) throw problemError('backup-key-unusable', { key: path, reason: 'it holds no secret key' })
+  if (secret === undefined)
+    throw problemError('backup-key-unusable', { key: path, reason: 'it holds no secret key' })
+
   return { path, recipient: await identityToRecipient(secret) }
 }
 
@@ -64,6 +81,7 @@ const withPassphrase =
     const [writer, reader] = [new age.Encrypter(), new age.Decrypter()]
     writer.setPassphrase(passphrase)
     reader.addPassphrase(passphrase)
+
     const start = startOf(await writer.encrypt(''))
     return { ...start, fileKey: await reader.decryptHeader(start.header) }
   }
@@ -74,9 +92,14 @@ const withRecipients = async (recipients: readonly string[]): Promise<AgeStart> 
     try {
       writer.addRecipient(recipient)
     } catch (cause) {
-      throw problemError('backup-key-unusable', { key: recipient, reason: reasonOf(cause) }, { cause })
+      throw problemError(
+        'backup-key-unusable',
+        { key: recipient, reason: describeError(cause) },
+        { cause },
+      )
     }
   }
+
   // This recipient adds nothing to the header. It only learns the key of the file.
   let fileKey: Uint8Array | undefined
   writer.addRecipient({
@@ -85,30 +108,48 @@ const withRecipients = async (recipients: readonly string[]): Promise<AgeStart> 
       return []
     },
   })
+
   const start = startOf(await writer.encrypt(''))
   if (!fileKey) throw new Error('age-encryption did not pass the key of the file')
+
   return { ...start, fileKey }
 }
 
-/** `keyFile` is set if only the key of this computer can decrypt the backup. Throws backup-key-unusable. */
-export const encrypterFor = async (keys: BackupKeys, stateRoot: string): Promise<{ encrypter: Encrypter; keyFile?: string }> => {
-  if (keys.passphraseFile) return { encrypter: withPassphrase(await passphraseIn(keys.passphraseFile)) }
+/**
+ * `keyFile` is set if only the key of this computer can decrypt the backup. Throws
+ * backup-key-unusable.
+ */
+export const encrypterFor = async (
+  keys: BackupKeys,
+  stateRoot: string,
+): Promise<{ encrypter: Encrypter; keyFile?: string }> => {
+  if (keys.passphraseFile)
+    return { encrypter: withPassphrase(await passphraseIn(keys.passphraseFile)) }
+
   const own = keys.recipients?.length ? undefined : await ownKey(stateRoot)
-  const encrypter = (): Promise<AgeStart> => withRecipients(own ? [own.recipient] : (keys.recipients ?? []))
+  const encrypter = (): Promise<AgeStart> =>
+    withRecipients(own ? [own.recipient] : (keys.recipients ?? []))
+
   // An unusable key is reported before the data is read.
   await encrypter()
   return { encrypter, ...(own ? { keyFile: own.path } : {}) }
 }
 
-/** Uses the given key or passphrase, or by default the key of this computer. Throws backup-key-unusable. */
+/**
+ * Uses the given key or passphrase, or by default the key of this computer. Throws
+ * backup-key-unusable.
+ */
 export const decrypterFor = async (keys: BackupKeys, stateRoot: string): Promise<Decrypter> => {
   const { Decrypter } = await import('age-encryption')
   const decrypter = new Decrypter()
   if (keys.passphraseFile) decrypter.addPassphrase(await passphraseIn(keys.passphraseFile))
   if (keys.passphraseFile && !keys.identityFile) return decrypter
+
   const path = keys.identityFile ?? ownKeyFile(stateRoot)
   const secrets = secretsIn(await read(path))
-  if (secrets.length === 0) throw problemError('backup-key-unusable', { key: path, reason: 'it holds no secret key' })
+  if (secrets.length === 0)
+    throw problemError('backup-key-unusable', { key: path, reason: 'it holds no secret key' })
+
   for (const secret of secrets) decrypter.addIdentity(secret)
   return decrypter
 }

@@ -3,19 +3,28 @@ export interface Manifest {
   /** Version of the format. Higher versions are rejected. */
   v: 1
   cluster: string
-  /** SHA-256 of the cluster's CA certificate. Identifies the cluster, because another cluster can have the same name. */
+  /**
+   * SHA-256 of the cluster's CA certificate. Identifies the cluster, because another cluster can
+   * have the same name.
+   */
   authority: string
   /** Time of the snapshot, ISO 8601. */
   at: string
   /** `lab` = machines created on this computer. `hosts` = existing hosts. */
   place: 'lab' | 'hosts'
-  /** quorate only observed the cluster. The backup has the files of its machines, and no cluster file. */
+  /**
+   * quorate only observed the cluster. The backup has the files of its machines, and no cluster
+   * file.
+   */
   observed?: true
   versions: { quorate: string; kubernetes: string; etcd: string }
   etcd: {
     /** The snapshot contains all changes up to this revision, and possibly later ones. */
     revision: number
-    /** The hash that etcd reports for this revision. It covers the history since `compactRevision`. Empty and 0 for a large store. */
+    /**
+     * The hash that etcd reports for this revision. It covers the history since `compactRevision`.
+     * Empty and 0 for a large store.
+     */
     hash: string
     compactRevision: number
     /** Number of Kubernetes objects at this revision. */
@@ -30,11 +39,14 @@ export const manifestName = 'backup.json'
 export const snapshotName = 'etcd.db'
 /** The last applied configuration, including the cluster file. */
 export const appliedName = 'applied.json'
-/** The change that was begun last. If it has a higher number than the applied one, it was not completed. */
+/**
+ * The change that was begun last. If it has a higher number than the applied one, it was not
+ * completed.
+ */
 export const intendedName = 'intended.json'
 export const clusterFileName = 'cluster.yaml'
 export const leavesName = 'certificates.json'
-export const authoritiesDir = 'authorities/'
+export const casDir = 'authorities/'
 /** Files of the control planes, by the flag of the API server that names them. */
 export const flagsDir = 'flags/'
 
@@ -46,22 +58,33 @@ export const backupEnding = '.tar.gz.age'
 const stampOf = (at: string): string => `${at.slice(0, 19).replace(/[-:]/g, '')}Z`
 
 /**
- * For example `prod-20261217T101502Z-1a2b3c4d.tar.gz.age`, with the beginning of the fingerprint of the cluster's authority, because other
- * clusters with the same name can use the same folder. The names of a cluster's backups sort by time.
+ * For example `prod-20261217T101502Z-1a2b3c4d.tar.gz.age`, with the beginning of the fingerprint of
+ * the cluster's CA, because other clusters with the same name can use the same directory. The names
+ * of a cluster's backups sort by time.
  */
-export const backupName = ({ cluster, at, authority }: Pick<Manifest, 'cluster' | 'at' | 'authority'>): string =>
+export const backupName = ({
+  cluster,
+  at,
+  authority,
+}: Pick<Manifest, 'cluster' | 'at' | 'authority'>): string =>
   `${cluster}-${stampOf(at)}-${authority.slice(0, 8)}${backupEnding}`
 
 /** Returns the cluster and time in the name of a backup, or undefined for other files. */
 export const parseBackupName = (name: string): { cluster: string; at: string } | undefined => {
-  const [, cluster, ...parts] = /^([a-z0-9-]+)-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z-[0-9a-f]{8}\.tar\.gz\.age$/.exec(name) ?? []
+  const [, cluster, ...parts] =
+    /^([a-z0-9-]+)-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z-[0-9a-f]{8}\.tar\.gz\.age$/.exec(name) ??
+    []
   const [year, month, day, hour, minute, second] = parts
-  return cluster === undefined ? undefined : { cluster, at: `${year}-${month}-${day}T${hour}:${minute}:${second}.000Z` }
+
+  return cluster === undefined
+    ? undefined
+    : { cluster, at: `${year}-${month}-${day}T${hour}:${minute}:${second}.000Z` }
 }
 
 /**
- * Name of a file beside a backup. It says when the backup was last restored as a test, to every computer and to the control planes. The time is
- * in the name, so that a list of names is sufficient.
+ * Name of a file beside a backup. It says when the backup was last restored as a test, to every
+ * computer and to the control planes. The time is in the name, so that a list of names is
+ * sufficient.
  */
 export const proofName = (backup: string, at: string): string => `${backup}.proven-${stampOf(at)}`
 
@@ -69,5 +92,9 @@ export const proofName = (backup: string, at: string): string => `${backup}.prov
 export const parseProofName = (name: string): { backup: string; at: string } | undefined => {
   const [, backup, day, time] = /^(.+\.age)\.proven-(\d{8})T(\d{6})Z$/.exec(name) ?? []
   if (backup === undefined || !day || !time) return undefined
-  return { backup, at: `${day.replace(/(....)(..)/, '$1-$2-')}T${time.replace(/(..)(..)/, '$1:$2:')}.000Z` }
+
+  return {
+    backup,
+    at: `${day.replace(/(....)(..)/, '$1-$2-')}T${time.replace(/(..)(..)/, '$1:$2:')}.000Z`,
+  }
 }

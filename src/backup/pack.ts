@@ -10,21 +10,37 @@ const secretMode = 0o600
 /** All files of a backup except the manifest and the snapshot, by name. */
 export type Contents = Readonly<Record<string, string | Buffer>>
 
-async function* archive(manifest: Manifest, texts: Contents, snapshotPath: string): AsyncGenerator<Buffer> {
-  for (const [name, text] of Object.entries({ [manifestName]: JSON.stringify(manifest, undefined, 2), ...texts })) {
+async function* archive(
+  manifest: Manifest,
+  texts: Contents,
+  snapshotPath: string,
+): AsyncGenerator<Buffer> {
+  for (const [name, text] of Object.entries({
+    [manifestName]: JSON.stringify(manifest, undefined, 2),
+    ...texts,
+  })) {
     const bytes = Buffer.from(text)
-    yield Buffer.concat([tarHeader(name, bytes.length, secretMode, '0'), bytes, tarPadding(bytes.length)])
+    yield Buffer.concat([
+      tarHeader(name, bytes.length, secretMode, '0'),
+      bytes,
+      tarPadding(bytes.length),
+    ])
   }
+
   const size = manifest.files[snapshotName]?.bytes ?? 0
   yield tarHeader(snapshotName, size, secretMode, '0')
   yield* createReadStream(snapshotPath, { highWaterMark: 1 << 20 })
   yield Buffer.concat([tarPadding(size), tarEnd()])
 }
 
-/** Creates a backup: a tar archive with the manifest first and the snapshot last, compressed and encrypted. */
+/**
+ * Creates a backup: a tar archive with the manifest first and the snapshot last, compressed and
+ * encrypted.
+ */
 export const pack = async (
   manifest: Manifest,
   texts: Contents,
   snapshotPath: string,
   encrypter: Encrypter,
-): Promise<AsyncIterable<Uint8Array>> => encrypt(compress(archive(manifest, texts, snapshotPath)), await encrypter())
+): Promise<AsyncIterable<Uint8Array>> =>
+  encrypt(compress(archive(manifest, texts, snapshotPath)), await encrypter())

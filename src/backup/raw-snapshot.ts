@@ -10,22 +10,30 @@ import { takeSnapshot } from './unpack.js'
 const magic = { at: 16, value: 0xed0cdaed }
 
 /** Finds out whether a file is a snapshot of etcd and not a backup. `content` is the whole file. */
-export const recognise = async (source: AsyncIterable<Uint8Array>): Promise<{ isRaw: boolean; content: AsyncGenerator<Uint8Array> }> => {
+export const recognise = async (
+  source: AsyncIterable<Uint8Array>,
+): Promise<{ isRaw: boolean; content: AsyncGenerator<Uint8Array> }> => {
   async function* read(): AsyncGenerator<Uint8Array | Buffer> {
     let start: Buffer | undefined = Buffer.alloc(0)
     for await (const piece of source) {
       if (start) start = Buffer.concat([start, piece])
       if (start && start.length < magic.at + 4) continue
+
       // The first one is for `recognise`.
       if (start) yield start
       yield start ?? piece
       start = undefined
     }
+
     if (start) yield* [start, start]
   }
+
   const content = read()
   const start = Buffer.from((await content.next()).value ?? [])
-  return { isRaw: start.length >= magic.at + 4 && start.readUInt32LE(magic.at) === magic.value, content }
+  return {
+    isRaw: start.length >= magic.at + 4 && start.readUInt32LE(magic.at) === magic.value,
+    content,
+  }
 }
 
 /** Copies a snapshot to `path` and verifies its checksum. Throws backup-damaged. */
@@ -41,9 +49,11 @@ export const copyRawSnapshot = async (
       yield part
     }
   }
+
   const copied = await takeSnapshot(checked(), path)
   const result = check.end()
   if ('reason' in result) throw problemError('backup-damaged', { name, reason: result.reason })
+
   return copied
 }
 
@@ -56,7 +66,7 @@ export interface SnapshotFacts {
   /** About the time of its last change, ISO 8601. */
   at?: string
   kubernetes?: string
-  /** The certificates of the cluster's authority, PEM. */
+  /** The certificates of the cluster's CA, PEM. */
   authority?: string
   /** See `secretForms`. */
   forms: string[]
@@ -65,18 +75,30 @@ export interface SnapshotFacts {
 /** Throws snapshot-unreadable, also if it has no Kubernetes objects. */
 export const examineSnapshot = (snapshot: LocalSnapshot): Promise<SnapshotFacts> =>
   withScratchEtcd(snapshot, async (client) => {
-    const { revision, count: objects } = await client.range('/registry/', { prefix: true, countOnly: true })
-    if (objects === 0) throw problemError('snapshot-unreadable', { name: snapshot.name, reason: 'it has no Kubernetes objects' })
+    const { revision, count: objects } = await client.range('/registry/', {
+      prefix: true,
+      countOnly: true,
+    })
+    if (objects === 0)
+      throw problemError('snapshot-unreadable', {
+        name: snapshot.name,
+        reason: 'it has no Kubernetes objects',
+      })
+
     const stored = async (kind: string, name: string): Promise<Buffer> => {
       const value = (await client.range(`/registry/${kind}/kube-system/${name}`)).kvs[0]?.value
       return value?.toString('latin1', 0, 4) === 'k8s\0' ? value : Buffer.alloc(0)
     }
+
     const at = renewedAt(await stored('leases', 'kube-scheduler'))
-    const kubernetes = /kubernetesVersion: (v\d+\.\d+\.\d+)/.exec(String(await stored('configmaps', 'kubeadm-config')))?.[1]
+    const kubernetes = /kubernetesVersion: (v\d+\.\d+\.\d+)/.exec(
+      String(await stored('configmaps', 'kubeadm-config')),
+    )?.[1]
     const authority = /-----BEGIN CERTIFICATE-----.*-----END CERTIFICATE-----\n?/s.exec(
       String(await stored('configmaps', 'kube-root-ca.crt')),
     )?.[0]
     const { version } = await client.status()
+
     return {
       revision,
       objects,

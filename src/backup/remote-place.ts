@@ -23,8 +23,9 @@ const textOf = async (output: AsyncIterable<Buffer>): Promise<string> => {
 }
 
 /**
- * Writes standard input to a file and prints its size. Flushes each 8 MiB before it reads the next ones, so that the progress of a slow disk is
- * seen. The dd of some hosts, such as network storage, cannot do that.
+ * Writes standard input to a file and prints its size. Flushes each 8 MiB before it reads the next
+ * ones, so that the progress of a slow disk is seen. The dd of some hosts, such as network storage,
+ * cannot do that.
  */
 const receive = (path: string): string => {
   const flags = 'bs=8M iflag=fullblock oflag=dsync status=none'
@@ -33,15 +34,20 @@ const receive = (path: string): string => {
 }
 
 /**
- * A folder on another host. Uses `ssh` with the user's configuration, agent and jump hosts. The host needs only a POSIX shell and a user
- * with write access to the folder.
+ * A directory on another host. Uses `ssh` with the user's configuration, agent and jump hosts. The
+ * host needs only a POSIX shell and a user with write access to the directory.
  */
-export const openRemotePlace = (text: string, host: string, folder: string): BackupPlace => {
+export const openRemotePlace = (text: string, host: string, directory: string): BackupPlace => {
   const start = (action: string, command: string) => {
     const { line, after } = streamedCommand(command)
-    const child = spawn('ssh', ['-T', '-o', 'BatchMode=yes', '-o', 'ConnectTimeout=10', '--', host, line], {
-      stdio: ['pipe', 'pipe', 'pipe'],
-    })
+    const child = spawn(
+      'ssh',
+      ['-T', '-o', 'BatchMode=yes', '-o', 'ConnectTimeout=10', '--', host, line],
+      {
+        stdio: ['pipe', 'pipe', 'pipe'],
+      },
+    )
+
     traceChild(child, `ssh backup-host ${action}`)
     const moved = watchdog(child)
     let errors = ''
@@ -49,43 +55,66 @@ export const openRemotePlace = (text: string, host: string, folder: string): Bac
       errors = (errors + chunk.toString('utf8')).slice(-2000)
     })
     child.stdin.on('error', fallBackTo(undefined))
+
     const ended = once(child, 'close').then(([code, signal]) => {
-      if (code !== 0) throw new Error(signal ? `no progress for ${stallMs / 1000} s` : lastLine(errors) || `ssh ended with status ${code}`)
+      if (code !== 0)
+        throw new Error(
+          signal
+            ? `no progress for ${stallMs / 1000} s`
+            : lastLine(errors) || `ssh ended with status ${code}`,
+        )
     })
-    // The caller handles the error later. Without this, Node would report an unhandled rejection before.
+
+    // The caller handles the error later. Without this, Node would report an unhandled rejection
+    // before.
     ended.catch(fallBackTo(undefined))
     return { child, moved, ended, output: after(child.stdout) }
   }
+
   const run = async (action: string, command: string): Promise<string> => {
     const { child, ended, output } = start(action, command)
     child.stdin.end()
-    const [answer] = await Promise.all([textOf(output), ended])
-    return answer
+    const [response] = await Promise.all([textOf(output), ended])
+    return response
   }
-  const at = (name: string): string => shellQuote(`${folder}/${name}`)
+
+  const at = (name: string): string => shellQuote(`${directory}/${name}`)
   return {
     name: text,
     list: async () => {
-      const out = await run('list', `cd ${shellQuote(folder)} && for f in *; do [ ! -f "$f" ] || echo "$(wc -c < "$f") $f"; done`)
+      const out = await run(
+        'list',
+        `cd ${shellQuote(directory)} && for f in *; do [ ! -f "$f" ] || echo "$(wc -c < "$f") $f"; done`,
+      )
+
       return out
         .split('\n')
         .filter(Boolean)
-        .map((line) => ({ name: line.trim().replace(/^\d+ /, ''), bytes: Number.parseInt(line, 10) }))
+        .map((line) => ({
+          name: line.trim().replace(/^\d+ /, ''),
+          bytes: Number.parseInt(line, 10),
+        }))
     },
-    // An upload that was interrupted leaves its part, because the host cannot know that more was to come.
+    // An upload that was interrupted leaves its part, because the host cannot know that more was to
+    // come.
     prepare: async () => {
-      const place = shellQuote(folder)
-      await run('prepare', `umask 077; mkdir -p ${place} && [ -w ${place} ] && find ${place} -name '*.age.part' -mtime +0 -exec rm -f {} +`)
+      const place = shellQuote(directory)
+      await run(
+        'prepare',
+        `umask 077; mkdir -p ${place} && [ -w ${place} ] && find ${place} -name '*.age.part' -mtime +0 -exec rm -f {} +`,
+      )
     },
     write: async (name, source) => {
       const part = at(`${name}.part`)
       const { child, moved, ended, output } = start('write', receive(part))
       const answering = textOf(output)
       let bytes = 0
+
       try {
         for await (const chunk of source) {
           bytes += chunk.length
           moved()
+
           // If the command ends early, its own error is the reason, not the closed pipe.
           if (!child.stdin.write(chunk))
             await Promise.race([
@@ -96,10 +125,14 @@ export const openRemotePlace = (text: string, host: string, folder: string): Bac
               ended,
             ])
         }
+
         child.stdin.end()
         await ended
-        const answer = await answering
-        if (Number(answer) !== bytes) throw new Error(`only ${answer.trim()} of ${bytes} bytes were written`)
+
+        const response = await answering
+        if (Number(response) !== bytes)
+          throw new Error(`only ${response.trim()} of ${bytes} bytes were written`)
+
         await run('rename', `sync ${part} 2>/dev/null; mv ${part} ${at(name)}`)
         return bytes
       } catch (error) {
@@ -116,6 +149,7 @@ export const openRemotePlace = (text: string, host: string, folder: string): Bac
           moved()
           yield chunk
         }
+
         await ended
       } finally {
         child.kill()

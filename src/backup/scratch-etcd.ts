@@ -2,7 +2,7 @@ import { rm, stat } from 'node:fs/promises'
 import { createConnection } from 'node:net'
 import { resolve } from 'node:path'
 import { besideOf } from '../base/atomic-file.js'
-import { reasonOf } from '../base/reason.js'
+import { describeError } from '../base/reason.js'
 import { fallBackTo } from '../base/trace.js'
 import { until } from '../base/until.js'
 import { EtcdClient } from '../client/etcd.js'
@@ -30,11 +30,14 @@ const dialPath =
     })
 
 /**
- * Runs `work` with an etcd that has a copy of the snapshot. It listens only on a socket that other users cannot open, because
- * the data contains all Secrets. The calls of the client have time for the whole store. Throws snapshot-unreadable and disk-full.
+ * Runs `work` with an etcd that has a copy of the snapshot. It listens only on a socket that other
+ * users cannot open, because the data contains all Secrets. The calls of the client have time for
+ * the whole store. Throws snapshot-unreadable and disk-full.
  */
-export const withScratchEtcd = <T>(snapshot: LocalSnapshot, work: (client: EtcdClient) => Promise<T>): Promise<T> =>
-  snapshot.withWorkplace((place) => withEtcdIn(place, snapshot, work))
+export const withScratchEtcd = <T>(
+  snapshot: LocalSnapshot,
+  work: (client: EtcdClient) => Promise<T>,
+): Promise<T> => snapshot.withWorkplace((place) => withEtcdIn(place, snapshot, work))
 
 const withEtcdIn = async <T>(
   place: Workplace,
@@ -45,6 +48,7 @@ const withEtcdIn = async <T>(
   const deadlineMs = storeDeadlineMs(size)
   const there = await place.bring(resolve(path))
   const dataDir = besideOf(there)
+
   // For etcd, `host:port` is the name of the socket.
   const [clientUrl, peerUrl] = ['unix://localhost:1', 'unix://localhost:2']
   const member = [
@@ -53,8 +57,13 @@ const withEtcdIn = async <T>(
     `--initial-cluster=scratch=${peerUrl}`,
     `--initial-advertise-peer-urls=${peerUrl}`,
   ]
+
   const flags = [
-    ...[`--listen-client-urls=${clientUrl}`, `--advertise-client-urls=${clientUrl}`, `--listen-peer-urls=${peerUrl}`],
+    ...[
+      `--listen-client-urls=${clientUrl}`,
+      `--advertise-client-urls=${clientUrl}`,
+      `--listen-peer-urls=${peerUrl}`,
+    ],
     ...[
       `--quota-backend-bytes=${size + 1024 ** 3}`,
       '--unsafe-no-fsync',
@@ -63,36 +72,47 @@ const withEtcdIn = async <T>(
       '--election-timeout=100',
     ],
   ]
+
   const unreadable = (reason: string): never => {
     throw problemError('snapshot-unreadable', { name, reason })
   }
+
   try {
     await place.run('etcdutl', ['snapshot', 'restore', there, ...member], {
       timeoutMs: deadlineMs,
       ...(signal ? { signal } : {}),
     })
+
     const dial = dialPath(await place.socket('localhost:1'))
     const etcd = await place.start('etcd', [...member, ...flags])
     etcd.stdout.resume()
     etcd.stdin.on('error', fallBackTo(undefined))
-    let said = ''
+
+    let output = ''
     let hasEnded = false
     etcd.stderr.on('data', (chunk: Buffer) => {
-      said = (said + chunk.toString('utf8')).slice(-4000)
+      output = (output + chunk.toString('utf8')).slice(-4000)
     })
+
     const ended = new Promise((done) => etcd.once('close', done).once('error', done)).then(() => {
       hasEnded = true
     })
     const client = new EtcdClient({ host: 'localhost', port: 1, dial, deadlineMs })
     const stop = (): void => void etcd.stdin.end()
     signal?.addEventListener('abort', stop)
+
     try {
       await until(
         { everyMs: 100, withinMs: deadlineMs, signal, passing: () => !hasEnded },
-        async () => (hasEnded ? unreadable(`etcd ends with its data: ${lastLine(said).slice(0, 300)}`) : client.alarms()),
-        (last) => unreadable(`etcd does not start with its data: ${reasonOf(last)}`),
+        async () =>
+          hasEnded
+            ? unreadable(`etcd ends with its data: ${lastLine(output).slice(0, 300)}`)
+            : client.alarms(),
+        (last) => unreadable(`etcd does not start with its data: ${describeError(last)}`),
       )
-      // They are about members of the former cluster, and etcd would reject requests because of them.
+
+      // They are about members of the previous cluster, and etcd would reject requests because of
+      // them.
       for (const alarm of await client.alarms()) await client.alarmDisarm(alarm)
       return await work(client)
     } catch (error) {

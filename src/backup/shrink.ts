@@ -4,25 +4,40 @@ import { storeDeadlineMs } from '../etcd/whole-store.js'
 import { problemError } from '../model/problem.js'
 import { type LocalSnapshot, withScratchEtcd } from './scratch-etcd.js'
 
-/** Above this share of the quota, the writes of the starting cluster would fill the rest before anybody could delete objects. */
+/**
+ * Above this share of the quota, the writes of the starting cluster would fill the rest before
+ * anybody could delete objects.
+ */
 const mostShare = 0.98
 const mebibytes = (bytes: number): number => Math.round(bytes / 1024 ** 2)
 
 /**
- * Replaces a snapshot with one of the same objects, without history, free pages and alarms. The snapshot of a full database is as large as
- * its quota, and members that start with it would accept no write. Throws snapshot-too-large if the objects themselves need the space.
+ * Replaces a snapshot with one of the same objects, without history, free pages and alarms. The
+ * snapshot of a full database is as large as its quota, and members that start with it would accept
+ * no write. Throws snapshot-too-large if the objects themselves need the space.
  */
-export const shrinkSnapshot = (snapshot: LocalSnapshot, quotaBytes: number): Promise<SnapshotResult> =>
+export const shrinkSnapshot = (
+  snapshot: LocalSnapshot,
+  quotaBytes: number,
+): Promise<SnapshotResult> =>
   withScratchEtcd(snapshot, async (client) => {
     const { dbSizeBytes } = await client.status()
-    // etcd refuses to compact a revision again, even if it has not finished the first time. So a new one is made.
+    // etcd refuses to compact a revision again, even if it has not finished the first time. So a
+    // new one is made.
     const key = 'quorate-restore'
     await client.put(key, '')
+
     const { revision } = await client.txn({ compare: [], success: [{ remove: key }] })
     await client.compact(revision, { physical: true, deadlineMs: compactDeadlineMs(dbSizeBytes) })
     await client.defragment({ deadlineMs: storeDeadlineMs(dbSizeBytes) })
+
     const { dbSizeBytes: size } = await client.status()
     if (size > mostShare * quotaBytes)
-      throw problemError('snapshot-too-large', { name: snapshot.name, size: mebibytes(size), quota: mebibytes(quotaBytes) })
+      throw problemError('snapshot-too-large', {
+        name: snapshot.name,
+        size: mebibytes(size),
+        quota: mebibytes(quotaBytes),
+      })
+
     return client.snapshot(snapshot.path, { durable: false })
   })

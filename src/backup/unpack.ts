@@ -4,7 +4,7 @@ import { dirname } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { createGunzip } from 'node:zlib'
 import type { Decrypter } from 'age-encryption'
-import { reasonOf } from '../base/reason.js'
+import { describeError } from '../base/reason.js'
 import { sha256 } from '../base/sha256.js'
 import { fallBackTo } from '../base/trace.js'
 import { readTar, type TarEntry } from '../bundle/tar-read.js'
@@ -19,49 +19,65 @@ export interface Unpacked {
 }
 
 /**
- * Reads a complete backup and verifies the digest of every file. Writes the snapshot to `snapshotPath` with mode 0600, or only verifies it
- * if no path is given. Throws backup-place-unusable if it cannot be written, backup-key-wrong, backup-damaged if a file is missing or differs,
- * and backup-too-new if a later version of quorate made the backup.
+ * Reads a complete backup and verifies the digest of every file. Writes the snapshot to
+ * `snapshotPath` with mode 0600, or only verifies it if no path is given. Throws
+ * backup-place-unusable if it cannot be written, backup-key-wrong, backup-damaged if a file is
+ * missing or differs, and backup-too-new if a later version of quorate made the backup.
  */
 export const unpack = async (
   source: AsyncIterable<Uint8Array>,
   decrypter: Decrypter,
   { name, snapshotPath }: { name: string; snapshotPath?: string },
 ): Promise<Unpacked> => {
-  const damaged = (reason: string, cause?: unknown): ProblemError => problemError('backup-damaged', { name, reason }, { cause })
+  const damaged = (reason: string, cause?: unknown): ProblemError =>
+    problemError('backup-damaged', { name, reason }, { cause })
+
   const unzip = createGunzip({ chunkSize: 1 << 20 })
   // Its errors reach the reader of `unzip`.
   const feeding = pipeline(decrypt(source, decrypter), unzip).catch(fallBackTo(undefined))
   const archive: AsyncIterableIterator<Buffer> = unzip[Symbol.asyncIterator]()
+
   try {
     const texts: Record<string, string> = {}
     const seen: Record<string, { bytes: number; sha256: string }> = {}
     let manifest: Manifest | undefined
+
     for await (const entry of readTar(archive)) {
-      if (entry.path === snapshotName) seen[entry.path] = await takeSnapshot(entry.body, snapshotPath)
+      if (entry.path === snapshotName)
+        seen[entry.path] = await takeSnapshot(entry.body, snapshotPath)
       else {
         const bytes = await contentOf(entry)
         seen[entry.path] = { bytes: bytes.length, sha256: sha256(bytes) }
         texts[entry.path] = bytes.toString('utf8')
       }
+
       if (manifest) continue
-      if (entry.path !== manifestName) throw damaged(`it begins with ${entry.path} instead of ${manifestName}`)
+      if (entry.path !== manifestName)
+        throw damaged(`it begins with ${entry.path} instead of ${manifestName}`)
+
       manifest = JSON.parse(texts[manifestName] ?? '') as Manifest
       if (manifest.v !== 1) throw problemError('backup-too-new', { name, version: manifest.v })
     }
+
     // Only the end of the file proves that nothing is missing.
     while (!(await archive.next()).done);
     if (!manifest) throw damaged('it is empty')
+
     for (const [file, { bytes, sha256 }] of Object.entries(manifest.files)) {
       const found = seen[file]
       if (!found) throw damaged(`${file} is missing`)
-      if (found.bytes !== bytes || found.sha256 !== sha256) throw damaged(`${file} has another sha256 than when the backup was made`)
+      if (found.bytes !== bytes || found.sha256 !== sha256)
+        throw damaged(`${file} has another sha256 than when the backup was made`)
     }
+
     return { manifest, texts }
   } catch (error) {
     if (error instanceof ProblemError) throw error
-    const reason = reasonOf(error)
-    if (/no identity matched|passphrase/i.test(reason)) throw problemError('backup-key-wrong', { name }, { cause: error })
+
+    const reason = describeError(error)
+    if (/no identity matched|passphrase/i.test(reason))
+      throw problemError('backup-key-wrong', { name }, { cause: error })
+
     throw damaged(reason, error)
   } finally {
     unzip.destroy()
@@ -79,7 +95,9 @@ const contentOf = async ({ path, size, body }: TarEntry): Promise<Buffer> => {
   return Buffer.concat(parts)
 }
 
-/** Writes the snapshot of a backup with mode 0600, if a path is given. Throws backup-place-unusable. */
+/**
+ * Writes the snapshot of a backup with mode 0600, if a path is given. Throws backup-place-unusable.
+ */
 export const takeSnapshot = async (
   body: AsyncIterable<Uint8Array>,
   path: string | undefined,
@@ -87,8 +105,13 @@ export const takeSnapshot = async (
   // The backup is not damaged if this computer cannot store its content.
   const storing = <T>(work: Promise<T> | undefined): Promise<T | undefined> =>
     Promise.resolve(work).catch((cause: unknown) => {
-      throw problemError('backup-place-unusable', { place: dirname(path ?? ''), reason: reasonOf(cause) }, { cause })
+      throw problemError(
+        'backup-place-unusable',
+        { place: dirname(path ?? ''), reason: describeError(cause) },
+        { cause },
+      )
     })
+
   const file = await storing(path === undefined ? undefined : open(path, 'w', 0o600))
   try {
     const hash = createHash('sha256')
@@ -98,6 +121,7 @@ export const takeSnapshot = async (
       bytes += part.length
       await storing(file?.writeFile(part))
     }
+
     return { bytes, sha256: hash.digest('hex') }
   } finally {
     await file?.close()

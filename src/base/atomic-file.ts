@@ -13,20 +13,25 @@ import { discardError, fallBackTo } from './trace.js'
 export interface WriteOptions {
   /** Default 0600. */
   mode?: number
-  /** False for files that have no meaning after a power failure, such as process ids: no flush to the disk. Default true. */
+  /**
+   * False for files that have no meaning after a power failure, such as process ids: no flush to
+   * the disk. Default true.
+   */
   durable?: boolean
 }
 
 /** A temporary name for an unfinished file or directory, on the same file system as `path`. */
-export const besideOf = (path: string): string => `${path}.new-${process.pid}-${randomBytes(4).toString('hex')}`
+export const besideOf = (path: string): string =>
+  `${path}.new-${process.pid}-${randomBytes(4).toString('hex')}`
 
 /** Deletes unfinished files beside `path` that a killed process left. They may contain secrets. */
 export const removeAbandoned = async (path: string): Promise<void> => {
-  const folder = dirname(path)
+  const directory = dirname(path)
   const start = `${basename(path)}.new-`
-  for (const name of await readdir(folder).catch(fallBackTo([]))) {
+  for (const name of await readdir(directory).catch(fallBackTo([]))) {
     const pid = name.startsWith(start) ? Number.parseInt(name.slice(start.length), 10) : 0
-    if (pid > 0 && !isRunning(pid)) await rm(join(folder, name), { recursive: true, force: true })
+    if (pid > 0 && !isRunning(pid))
+      await rm(join(directory, name), { recursive: true, force: true })
   }
 }
 
@@ -46,10 +51,15 @@ export const moveIntoPlace = async (from: string, to: string): Promise<void> => 
 /** Node does not say to which file it could not write. */
 export const withPath = (error: unknown, path: string): unknown => {
   const { code, path: known } = (error ?? {}) as NodeJS.ErrnoException
-  return (code === 'ENOSPC' || code === 'EDQUOT') && known === undefined ? Object.assign(error as Error, { path }) : error
+  return (code === 'ENOSPC' || code === 'EDQUOT') && known === undefined
+    ? Object.assign(error as Error, { path })
+    : error
 }
 
-/** Writes a temporary file next to `path`, then calls `place`, which renames it. Removes the temporary file if either fails. */
+/**
+ * Writes a temporary file next to `path`, then calls `place`, which renames it. Removes the
+ * temporary file if either fails.
+ */
 const writeBeside = async <T>(
   path: string,
   mode: number,
@@ -69,16 +79,26 @@ const writeBeside = async <T>(
 }
 
 /** Replaces a file with what `fill` writes. If `fill` throws, the old file stays. */
-export const fillFile = <T>(path: string, fill: (file: FileHandle) => Promise<T>, options: WriteOptions = {}): Promise<T> =>
+export const fillFile = <T>(
+  path: string,
+  fill: (file: FileHandle) => Promise<T>,
+  options: WriteOptions = {},
+): Promise<T> =>
   writeBeside(path, options.mode ?? 0o600, fill, (beside) =>
     options.durable === false ? rename(beside, path) : moveIntoPlace(beside, path),
   )
 
 /** Replaces the content of a file. */
-export const replaceFile = (path: string, content: string | Uint8Array, options?: WriteOptions): Promise<void> =>
-  fillFile(path, (file) => file.writeFile(content), options)
+export const replaceFile = (
+  path: string,
+  content: string | Uint8Array,
+  options?: WriteOptions,
+): Promise<void> => fillFile(path, (file) => file.writeFile(content), options)
 
-/** Creates a file with mode 0600. Returns false if it exists already: of several processes, exactly one succeeds. */
+/**
+ * Creates a file with mode 0600. Returns false if it exists already: of several processes, exactly
+ * one succeeds.
+ */
 export const createFile = async (path: string, content: string): Promise<boolean> => {
   const place = async (beside: string): Promise<void> => {
     await syncPath(beside)
@@ -86,6 +106,7 @@ export const createFile = async (path: string, content: string): Promise<boolean
     await rm(beside)
     await syncPath(dirname(path))
   }
+
   try {
     await writeBeside(path, 0o600, (file) => file.writeFile(content), place)
     return true
@@ -94,6 +115,7 @@ export const createFile = async (path: string, content: string): Promise<boolean
       discardError(error)
       return false
     }
+
     throw error
   }
 }

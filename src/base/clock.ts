@@ -2,13 +2,17 @@ import { setMaxListeners } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-/** Milliseconds of this computer's monotonic clock. All processes on the computer share it, and setting the time of day does not change it. */
+/**
+ * Milliseconds of this computer's monotonic clock. All processes on the computer share it, and
+ * setting the time of day does not change it.
+ */
 export const monotonicMs = (): number => Number(process.hrtime.bigint()) / 1e6
 
 /**
- * A point in time on two clocks of this machine, in milliseconds. `monoMs` (CLOCK_MONOTONIC) is precise and continues while a process is
- * stopped. `bootMs` (CLOCK_BOOTTIME, in steps of 10 ms) also continues while the machine is suspended. Both are the same for all processes
- * of a machine, so one process can enforce a deadline of another. Setting the time of day changes neither.
+ * A point in time on two clocks of this machine, in milliseconds. `monoMs` (CLOCK_MONOTONIC) is
+ * precise and continues while a process is stopped. `bootMs` (CLOCK_BOOTTIME, in steps of 10 ms)
+ * also continues while the machine is suspended. Both are the same for all processes of a machine,
+ * so one process can enforce a deadline of another. Setting the time of day changes neither.
  */
 export interface Instant {
   monoMs: number
@@ -24,7 +28,10 @@ export const readClock = (): Instant => {
   }
 }
 
-/** How long this computer was suspended since its start. Only differences are exact: a container may have another start. */
+/**
+ * How long this computer was suspended since its start. Only differences are exact: a container may
+ * have another start.
+ */
 export const suspendedMs = (): number => {
   const { monoMs, bootMs } = readClock()
   return bootMs - monoMs
@@ -32,7 +39,8 @@ export const suspendedMs = (): number => {
 
 /** Resolves after `ms`, or as soon as the signal aborts. Never throws. */
 export const pause = async (ms: number, signal?: AbortSignal): Promise<void> => {
-  // Many waits share one signal. Each removes its listener, so Node's warning about a listener leak does not apply.
+  // Many waits share one signal. Each removes its listener, so Node's warning about a listener leak
+  // does not apply.
   if (signal) setMaxListeners(0, signal)
   await sleep(Math.max(0, ms), undefined, signal ? { signal } : {}).catch(() => undefined)
 }

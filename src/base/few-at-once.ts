@@ -1,14 +1,25 @@
-/** Like `Promise.all(items.map(work))`, with at most `limit` calls at a time. Starts no more calls after one has failed. */
-export const mapFewAtOnce = async <T, R>(items: readonly T[], limit: number, work: (item: T) => Promise<R>): Promise<R[]> => {
+/**
+ * Like `Promise.all(items.map(work))`, with at most `limit` calls at a time. Starts no more calls
+ * after one has failed.
+ */
+export const mapFewAtOnce = async <T, R>(
+  items: readonly T[],
+  limit: number,
+  work: (item: T) => Promise<R>,
+): Promise<R[]> => {
   const results: R[] = []
   const queue = [...items.entries()]
+
   const lane = async (): Promise<void> => {
-    for (let next = queue.shift(); next; next = queue.shift()) results[next[0]] = await work(next[1])
+    for (let next = queue.shift(); next; next = queue.shift())
+      results[next[0]] = await work(next[1])
   }
+
   try {
     await Promise.all(Array.from({ length: limit }, lane))
   } finally {
     queue.length = 0
   }
+
   return results
 }

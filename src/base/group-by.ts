@@ -5,5 +5,6 @@ export const groupBy = <T, Key>(items: readonly T[], keyOf: (item: T) => Key): M
     const key = keyOf(item)
     if (!groups.get(key)?.push(item)) groups.set(key, [item])
   }
+
   return groups
 }

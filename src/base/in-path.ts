@@ -2,4 +2,4 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 
 export const isInPath = (program: string): boolean =>
-  (process.env.PATH ?? '').split(':').some((folder) => existsSync(join(folder, program)))
+  (process.env.PATH ?? '').split(':').some((directory) => existsSync(join(directory, program)))

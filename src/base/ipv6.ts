@@ -10,15 +10,18 @@ export interface Ipv6Subnet {
 const isAddress = (text: string): boolean => isIPv6(text) && !text.includes('%')
 
 /** An IPv6 address as `ip` prints it (RFC 5952). Other texts stay as they are. */
-export const shortIpv6 = (text: string): string => (isAddress(text) ? new URL(`http://[${text}]`).hostname.slice(1, -1) : text)
+export const shortIpv6 = (text: string): string =>
+  isAddress(text) ? new URL(`http://[${text}]`).hostname.slice(1, -1) : text
 
 /** Undefined if the text is not an IPv6 address. */
 export const parseIpv6 = (text: string): bigint | undefined => {
   if (!isAddress(text)) return undefined
+
   const [head = [], tail = []] = shortIpv6(text)
     .split('::')
     .map((part) => part.split(':').filter(Boolean))
   const groups = [...head, ...Array<string>(8 - head.length - tail.length).fill('0'), ...tail]
+
   return BigInt(`0x${groups.map((group) => group.padStart(4, '0')).join('')}`)
 }
 
@@ -35,6 +38,7 @@ export const parseIpv6Subnet = (text: string): Ipv6Subnet | undefined => {
   const [, base = '', length = ''] = /^(.*)\/(0|[1-9]\d*)$/.exec(text) ?? []
   const address = parseIpv6(base)
   if (address === undefined || Number(length) > 128) return undefined
+
   const size = 1n << BigInt(128 - Number(length))
   const first = (address / size) * size
   return { first, last: first + size - 1n, length: Number(length) }

@@ -1,6 +1,7 @@
 export type Mapping = Record<string, unknown>
 
-export const isMapping = (value: unknown): value is Mapping => typeof value === 'object' && value !== null && !Array.isArray(value)
+export const isMapping = (value: unknown): value is Mapping =>
+  typeof value === 'object' && value !== null && !Array.isArray(value)
 
 const mergeTwo = (below: Mapping, above: Mapping): Mapping => ({
   ...below,
@@ -12,6 +13,9 @@ const mergeTwo = (below: Mapping, above: Mapping): Mapping => ({
   ),
 })
 
-/** Merges mappings at every depth. A later list or value replaces an earlier one, and keys keep the place where they first appear. */
+/**
+ * Merges mappings at every depth. A later list or value replaces an earlier one, and keys keep the
+ * place where they first appear.
+ */
 export const mergeDeeply = (...layers: (object | undefined)[]): Mapping =>
   layers.reduce<Mapping>((merged, layer) => mergeTwo(merged, (layer ?? {}) as Mapping), {})

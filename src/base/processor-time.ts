@@ -1,10 +1,10 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 
-/** The kernel reports times in hundredths of a second on all supported processors (USER_HZ, proc(5)). */
+/** The kernel reports times in hundredths of a second on all supported CPUs (USER_HZ, proc(5)). */
 const tickMs = 10
 
-/** The processors on which this process may run, from a list such as `0-3,8` (cpuset(7)). */
+/** The CPUs on which this process may run, from a list such as `0-3,8` (cpuset(7)). */
 export const parseProcessorList = (list: string): number[] =>
   list.split(',').flatMap((range) => {
     const [first = 0, last = first] = range.split('-').map(Number)
@@ -12,40 +12,56 @@ export const parseProcessorList = (list: string): number[] =>
   })
 
 const allowedProcessors = (): number[] =>
-  parseProcessorList(/^Cpus_allowed_list:\s*(\S+)/m.exec(readFileSync('/proc/self/status', 'utf8'))?.[1] ?? '0')
+  parseProcessorList(
+    /^Cpus_allowed_list:\s*(\S+)/m.exec(readFileSync('/proc/self/status', 'utf8'))?.[1] ?? '0',
+  )
 
 export interface ProcessorTimes {
-  /** Time of these processors together, whether they worked or not. */
+  /** Time of these CPUs together, whether they worked or not. */
   totalMs: number
   /** Without programs of low priority, which give way to all others. */
   busyMs: number
 }
 
-/** The times of some processors since the boot, from the text of /proc/stat. */
-export const parseProcessorTimes = (stat: string, processors: readonly number[]): ProcessorTimes => {
+/** The times of some CPUs since the boot, from the text of /proc/stat. */
+export const parseProcessorTimes = (
+  stat: string,
+  processors: readonly number[],
+): ProcessorTimes => {
   const times = { totalMs: 0, busyMs: 0 }
   for (const line of stat.split('\n')) {
     const [name, ...fields] = line.split(/\s+/)
     if (!processors.some((number) => name === `cpu${number}`)) continue
-    const [user = 0, nice = 0, system = 0, idle = 0, iowait = 0, irq = 0, softirq = 0, steal = 0] = fields.map(Number)
+
+    const [user = 0, nice = 0, system = 0, idle = 0, iowait = 0, irq = 0, softirq = 0, steal = 0] =
+      fields.map(Number)
     const busy = user + system + irq + softirq + steal
     times.busyMs += busy * tickMs
     times.totalMs += (busy + nice + idle + iowait) * tickMs
   }
+
   return times
 }
 
 const hasProc = (): boolean => existsSync('/proc/stat')
 
-/** The times of the processors on which this process may run. Without /proc, and so without a lab, their work is not known. */
+/**
+ * The times of the CPUs on which this process may run. Without /proc, and so without a lab, their
+ * work is not known.
+ */
 export const processorTimes = (): ProcessorTimes =>
   hasProc()
     ? parseProcessorTimes(readFileSync('/proc/stat', 'utf8'), allowedProcessors())
     : { totalMs: performance.now() * availableParallelism(), busyMs: 0 }
 
-/** The processor time that a process has used so far, with all its threads. Without /proc, that of another process counts as 0. */
+/**
+ * The CPU time that a process has used so far, with all its threads. Without /proc, that of another
+ * process counts as 0.
+ */
 export const processTimeMs = (pid: number): number => {
-  if (!hasProc()) return pid === process.pid ? (process.cpuUsage().user + process.cpuUsage().system) / 1000 : 0
+  if (!hasProc())
+    return pid === process.pid ? (process.cpuUsage().user + process.cpuUsage().system) / 1000 : 0
+
   // The name in brackets can contain spaces. utime and stime are the 12th and 13th fields after it.
   const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')

@@ -11,8 +11,11 @@ const rawReasonOf = (error: unknown): string => {
   return error.message || (error as NodeJS.ErrnoException).code || error.name
 }
 
-/** Short text for any thrown value, for `reason` fields and for evidence. Errors with a technical message have a `summary`. */
-export const reasonOf = (error: unknown): string => {
+/**
+ * Short text for any thrown value, for `reason` fields and for evidence. Errors with a technical
+ * message have a `summary`.
+ */
+export const describeError = (error: unknown): string => {
   const text = rawReasonOf(error)
   return plainWords.find(([pattern]) => pattern.test(text))?.[1] ?? text
 }

@@ -26,10 +26,14 @@ export const setTracer = (next: Tracer | undefined): void => {
  * Starts to trace an operation. Users publish traces, so `describe` must return only names of
  * scripts, methods and paths: never arguments, queries, bodies or output.
  */
-export const startSpan = (describe: () => string, options?: SpanOptions): Span | undefined => tracer?.start(describe(), options)
+export const startSpan = (describe: () => string, options?: SpanOptions): Span | undefined =>
+  tracer?.start(describe(), options)
 
 /** Traces a command until it ends, with its exit status if it has one. See `startSpan`. */
-export const traceCommand = <T extends { exit: number } | undefined>(describe: () => string, run: () => Promise<T>): Promise<T> => {
+export const traceCommand = <T extends { exit: number } | undefined>(
+  describe: () => string,
+  run: () => Promise<T>,
+): Promise<T> => {
   const span = startSpan(describe)
   if (!span) return run()
 

@@ -1,5 +1,5 @@
 import { createReadStream } from 'node:fs'
-import { reasonOf } from '../base/reason.js'
+import { describeError } from '../base/reason.js'
 import { discardError } from '../base/trace.js'
 import { problemError } from '../model/problem.js'
 import { readTar } from './tar-read.js'
@@ -8,11 +8,15 @@ import { readTar } from './tar-read.js'
 export interface ArchiveIndex {
   format: 'quorate-bundle/1'
   kubernetesVersion: string
-  /** In the spelling of process.arch: the type of the parts for labs, and of bundles that name none. */
+  /**
+   * In the spelling of process.arch: the type of the parts for labs, and of bundles that name none.
+   */
   arch: string
   /** Files in the cache that describe finished bundles: name and content. */
   ready: Record<string, string>
-  /** sha256 of each object's list of digests, by label. The list contains the digest of every file. */
+  /**
+   * sha256 of each object's list of digests, by label. The list contains the digest of every file.
+   */
   objects: Record<string, string>
 }
 
@@ -22,49 +26,67 @@ const indexLimit = 4 << 20
 
 const isIndex = (value: unknown): value is ArchiveIndex => {
   if (typeof value !== 'object' || value === null) return false
+
   const { format, ready, objects } = value as Partial<ArchiveIndex>
-  const strings = (of: unknown): boolean => typeof of === 'object' && of !== null && Object.values(of).every((v) => typeof v === 'string')
+  const strings = (of: unknown): boolean =>
+    typeof of === 'object' && of !== null && Object.values(of).every((v) => typeof v === 'string')
+
   return format === 'quorate-bundle/1' && strings(ready) && strings(objects)
 }
 
-/** Valid labels and names of ready files. They cannot lead out of a folder. */
+/** Valid labels and names of ready files. They cannot lead out of a directory. */
 const plainLabel = /^[a-z0-9][a-z0-9-]*$/
 const plainReady = /^ready-[0-9a-f]+-(modules|releases)\.json$/
 
 /**
- * Reads the index of an archive and checks all names up to its end. Throws invalid-bundle-archive if quorate did not create the archive, if
- * it is incomplete, or if a name would be written outside of the listed objects, directly or through a link.
+ * Reads the index of an archive and checks all names up to its end. Throws invalid-bundle-archive
+ * if quorate did not create the archive, if it is incomplete, or if a name would be written outside
+ * of the listed objects, directly or through a link.
  */
 export const readArchive = async (path: string, signal?: AbortSignal): Promise<ArchiveIndex> => {
   const refuse = (reason: string, cause?: unknown): never => {
     throw problemError('invalid-bundle-archive', { path, reason }, { cause })
   }
+
   const links = new Set<string>()
   let index: ArchiveIndex | undefined
   try {
     for await (const entry of readTar(createReadStream(path, { highWaterMark: 4 << 20 }))) {
       signal?.throwIfAborted()
       if (!index) {
-        if (entry.path !== indexName || entry.size > indexLimit) return refuse(`it does not begin with ${indexName}`)
+        if (entry.path !== indexName || entry.size > indexLimit)
+          return refuse(`it does not begin with ${indexName}`)
+
         const parts: Buffer[] = []
         for await (const part of entry.body) parts.push(part)
         index = parseIndex(Buffer.concat(parts), refuse)
         continue
       }
+
       const parts = entry.path.replace(/\/$/, '').split('/')
       const [top, label = ''] = parts
-      if (top !== 'objects' || !(label in index.objects) || parts.some((p) => p === '' || p === '.' || p === '..'))
+      if (
+        top !== 'objects' ||
+        !(label in index.objects) ||
+        parts.some((part) => part === '' || part === '.' || part === '..')
+      )
         return refuse(`the name "${entry.path}" is not of an object that it lists`)
+
       for (let n = 2; n < parts.length; n++)
-        if (links.has(parts.slice(0, n).join('/'))) return refuse(`the name "${entry.path}" leads through a link`)
+        if (links.has(parts.slice(0, n).join('/')))
+          return refuse(`the name "${entry.path}" leads through a link`)
+
       if (entry.type === '2') links.add(parts.join('/'))
     }
   } catch (error) {
     signal?.throwIfAborted()
     if (error instanceof Error && error.name === 'ProblemError') throw error
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return refuse('there is no such file', error)
-    return refuse(reasonOf(error), error)
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT')
+      return refuse('there is no such file', error)
+
+    return refuse(describeError(error), error)
   }
+
   return index ?? refuse('it is empty')
 }
 
@@ -76,11 +98,14 @@ const parseIndex = (content: Buffer, refuse: (reason: string) => never): Archive
     discardError(error)
     return refuse('its index is damaged')
   }
+
   if (!isIndex(value)) return refuse('its index is of another format')
+
   const odd = [
     ...Object.keys(value.objects).filter((l) => !plainLabel.test(l)),
-    ...Object.keys(value.ready).filter((r) => !plainReady.test(r)),
+    ...Object.keys(value.ready).filter((key) => !plainReady.test(key)),
   ]
   if (odd.length > 0) return refuse(`the name "${odd[0]}" in its index`)
+
   return value
 }

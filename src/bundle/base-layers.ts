@@ -19,7 +19,10 @@ export interface BaseLayer {
 export interface Base {
   layers: BaseLayer[]
   has(path: string): boolean
-  /** Where a further file belongs. /bin can be a link into /usr, which a folder in a later layer would hide. */
+  /**
+   * Where a further file belongs. /bin can be a link into /usr, which a directory in a later layer
+   * would hide.
+   */
   placeOf(path: string): string
 }
 
@@ -27,14 +30,20 @@ export interface Base {
 export const layerPath = (dir: string, number: number): string => join(dir, `layer-${number}`)
 
 /** Replaces an archive of `docker save` with its layers. */
-export const splitIntoLayers = async (archive: string, dir: string, signal?: AbortSignal): Promise<void> => {
+export const splitIntoLayers = async (
+  archive: string,
+  dir: string,
+  signal?: AbortSignal,
+): Promise<void> => {
   const list = join(dir, 'layers.json')
   await unpackFiles(archive, new Map([['manifest.json', list]]), signal)
+
   const [{ Layers }] = JSON.parse(await readFile(list, 'utf8')) as [{ Layers: string[] }]
   // The same layer can occur twice.
   for (const [number, path] of Layers.entries())
     if ((await unpackFiles(archive, new Map([[path, layerPath(dir, number)]]), signal)).size === 0)
       throw new Error(`${archive} lacks its layer ${path}`)
+
   await Promise.all([rm(list), rm(archive)])
 }
 
@@ -43,22 +52,34 @@ export const readBase = async (dir: string): Promise<Base | undefined> => {
   const layers: BaseLayer[] = []
   const paths = new Set<string>()
   const links = new Set<string>()
+
   while (existsSync(layerPath(dir, layers.length))) {
     const path = layerPath(dir, layers.length)
     const hash = createHash('sha256')
     await withContent(path, async (content) => {
       for await (const chunk of content) hash.update(chunk)
     })
+
     await withContent(path, async (content) => {
       for await (const entry of readTar(content)) {
         paths.add(pathInArchive(entry.path).replace(/^usr\//, ''))
         if (entry.type === '2') links.add(pathInArchive(entry.path))
       }
     })
+
     const { size } = await stat(path)
-    layers.push({ path, size, digest: `sha256:${await digestOfFile(path)}`, diffId: `sha256:${hash.digest('hex')}` })
+    layers.push({
+      path,
+      size,
+      digest: `sha256:${await digestOfFile(path)}`,
+      diffId: `sha256:${hash.digest('hex')}`,
+    })
   }
+
   if (layers.length === 0) return undefined
-  const placeOf = (path: string): string => (links.has(path.split('/')[1] ?? '') ? `/usr${path}` : path)
+
+  const placeOf = (path: string): string =>
+    links.has(path.split('/')[1] ?? '') ? `/usr${path}` : path
+
   return { layers, has: (path) => paths.has(path.replace(/^\/(usr\/)?/, '')), placeOf }
 }

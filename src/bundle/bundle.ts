@@ -1,13 +1,22 @@
-/** Everything that the machines of a cluster are created from, on this computer's disk. Paths are absolute. */
+/**
+ * Everything that the machines of a cluster are created from, on this computer's disk. Paths are
+ * absolute.
+ */
 export interface Bundle {
   kubernetesVersion: string
-  /** The processor type of its programs. Earlier releases had only that of their computer, and did not record it. */
+  /**
+   * The architecture of its programs. Earlier releases had only that of their computer, and did not
+   * record it.
+   */
   processor?: string
   /** Version of each program, for example {"kubelet": "v1.36.3"}. */
   versions: Record<string, string>
   /** Debian root file system. Absent in a bundle that was built only for existing hosts. */
   rootfs?: string
-  /** Directory tree that is mounted over the root file system, or copied to hosts: programs and the files that steps need. */
+  /**
+   * Directory tree that is mounted over the root file system, or copied to hosts: programs and the
+   * files that steps need.
+   */
   layer: string
   /** Path of every program by name. */
   binaries: Record<string, string>
@@ -28,7 +37,10 @@ export type LabBundle = Bundle & Required<Pick<Bundle, 'rootfs' | 'containerd'>>
 export const isForLabs = <T extends Bundle>(bundle: T): bundle is T & LabBundle =>
   bundle.rootfs !== undefined && bundle.containerd !== undefined
 
-/** Where the programs come from: compiled from pinned Go modules, or downloaded from the releases of their projects. */
+/**
+ * Where the programs come from: compiled from pinned Go modules, or downloaded from the releases of
+ * their projects.
+ */
 export type Source = 'modules' | 'releases'
 
 /** A bundle with its parts, for list, verify and export. */

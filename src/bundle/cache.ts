@@ -1,5 +1,15 @@
 import { existsSync } from 'node:fs'
-import { chmod, mkdir, mkdtemp, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
+import {
+  chmod,
+  mkdir,
+  mkdtemp,
+  readdir,
+  readFile,
+  rename,
+  rm,
+  stat,
+  writeFile,
+} from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { syncPath } from '../base/atomic-file.js'
@@ -10,32 +20,53 @@ import { runProcess } from '../machine/process.js'
 import { type ProcessLock, tryProcessLock } from '../machine/process-lock.js'
 import { manifestName, writeManifest } from './manifest.js'
 
-/** $QUORATE_CACHE, default ~/.cache/quorate. You can delete it while no lab and no build runs: quorate creates all of it again. */
-export const cacheRoot = (): string => process.env.QUORATE_CACHE || join(homedir(), '.cache', 'quorate')
+/**
+ * $QUORATE_CACHE, default ~/.cache/quorate. You can delete it while no lab and no build runs:
+ * quorate creates all of it again.
+ */
+export const cacheRoot = (): string =>
+  process.env.QUORATE_CACHE || join(homedir(), '.cache', 'quorate')
 
 export interface ProduceOptions {
   signal?: AbortSignal
-  /** Called once if another build creates the same artefact; `who` is "quorate, process 123, since 06:12:01". */
+  /**
+   * Called once if another build creates the same artefact; `who` is "quorate, process 123, since
+   * 06:12:01".
+   */
   waiting?: (who: string) => void
 }
 
 export interface Cache {
   root: string
-  /** Folder that an artefact has when it is finished. */
+  /** Directory that an artefact has when it is finished. */
   place(label: string): string
-  /** Waits until other work has finished these artefacts. That work has the time limit, and its failure must abort the signal. */
+  /**
+   * Waits until other work has finished these artefacts. That work has the time limit, and its
+   * failure must abort the signal.
+   */
   waitFor(labels: readonly string[], signal: AbortSignal): Promise<void>
-  /** Folder of a finished artefact, or undefined. `label` is NAME-KEY. */
+  /** Directory of a finished artefact, or undefined. `label` is NAME-KEY. */
   find(label: string): string | undefined
   /**
-   * Returns the folder of an artefact and creates it if it does not exist. `make` fills a temporary folder. The folder is renamed to its
-   * final path only when its list of digests is complete and everything is on disk, so the remains of a killed build are never used. If two
+   * Returns the directory of an artefact and creates it if it does not exist. `make` fills a
+   * temporary directory. The directory is renamed to its final path only when its list of digests
+   * is complete and everything is on disk, so the remains of a killed build are never used. If two
    * builds run at once, the second waits and uses the result of the first.
    */
-  produce(label: string, make: (dir: string) => Promise<void>, options?: ProduceOptions): Promise<string>
-  /** Moves a finished folder with its list, on the same disk, into the cache. An existing artefact stays, because machines may use it. */
+  produce(
+    label: string,
+    make: (dir: string) => Promise<void>,
+    options?: ProduceOptions,
+  ): Promise<string>
+  /**
+   * Moves a finished directory with its list, on the same disk, into the cache. An existing
+   * artefact stays, because machines may use it.
+   */
   adopt(label: string, dir: string, options?: ProduceOptions): Promise<string>
-  /** Provides a temporary folder on the cache's disk. Only one process at a time can use it for a label. */
+  /**
+   * Provides a temporary directory on the cache's disk. Only one process at a time can use it for a
+   * label.
+   */
   scratch<T>(label: string, work: (dir: string) => Promise<T>, options?: ProduceOptions): Promise<T>
   /** Deletes an artefact. If this is interrupted, `sweep` deletes the rest. */
   remove(label: string): Promise<void>
@@ -45,9 +76,15 @@ export interface Cache {
 
 export const openCache = (root: string = cacheRoot()): Cache => {
   const place = (label: string): string => join(root, 'objects', label)
-  const find = (label: string): string | undefined => (existsSync(join(place(label), manifestName)) ? place(label) : undefined)
-  const scratch = <T>(label: string, work: (dir: string) => Promise<T>, options: ProduceOptions = {}): Promise<T> =>
-    underLock(root, label, options, () => withFolder(root, label, work))
+  const find = (label: string): string | undefined =>
+    existsSync(join(place(label), manifestName)) ? place(label) : undefined
+
+  const scratch = <T>(
+    label: string,
+    work: (dir: string) => Promise<T>,
+    options: ProduceOptions = {},
+  ): Promise<T> => underLock(root, label, options, () => withDirectory(root, label, work))
+
   return {
     root,
     place,
@@ -63,13 +100,14 @@ export const openCache = (root: string = cacheRoot()): Cache => {
     produce: async (label, make, options = {}) => {
       const found = find(label)
       if (found) return found
+
       return underLock(
         root,
         label,
         options,
         async () =>
           find(label) ??
-          (await withFolder(root, label, async (tmp) => {
+          (await withDirectory(root, label, async (tmp) => {
             await make(tmp)
             await writeManifest(tmp, options.signal)
             await syncTree(tmp)
@@ -78,7 +116,8 @@ export const openCache = (root: string = cacheRoot()): Cache => {
       )
     },
     adopt: async (label, dir, options = {}) =>
-      find(label) ?? underLock(root, label, options, async () => find(label) ?? moveTo(dir, place(label))),
+      find(label) ??
+      underLock(root, label, options, async () => find(label) ?? moveTo(dir, place(label))),
     remove: async (label) => {
       const leaving = join(root, 'tmp', `${label}.unused`)
       await mkdir(dirname(leaving), { recursive: true })
@@ -89,8 +128,12 @@ export const openCache = (root: string = cacheRoot()): Cache => {
       for (const name of await readdir(join(root, 'tmp')).catch(fallBackTo([]))) {
         const lock = await tryProcessLock(lockName(root, name.replace(/\.[^.]*$/, '')))
         if (!lock) continue
-        await rm(join(root, 'tmp', name), { recursive: true, force: true }).finally(() => lock.release())
+
+        await rm(join(root, 'tmp', name), { recursive: true, force: true }).finally(() =>
+          lock.release(),
+        )
       }
+
       for (const name of await readdir(join(root, 'downloads')).catch(fallBackTo([]))) {
         const path = join(root, 'downloads', name)
         const { mtimeMs } = await stat(path)
@@ -106,25 +149,38 @@ const keptDownloadMs = 3 * 24 * 3_600_000
 const lockName = (root: string, label: string): string => `bundle ${join(root, 'objects', label)}`
 
 /** Waits until no other process works on a label, then works on it. */
-const underLock = async <T>(root: string, label: string, { signal, waiting }: ProduceOptions, work: () => Promise<T>): Promise<T> => {
+const underLock = async <T>(
+  root: string,
+  label: string,
+  { signal, waiting }: ProduceOptions,
+  work: () => Promise<T>,
+): Promise<T> => {
   const take = async (): Promise<ProcessLock | undefined> => {
     const lock = await tryProcessLock(lockName(root, label))
     if (!lock) waiting?.(await ownerOf(root, label))
     waiting = undefined
     return lock
   }
+
   const lock = await until({ everyMs: 200, withinMs: Infinity, signal }, take, () => undefined)
   return await work().finally(() => lock?.release())
 }
 
 /** The caller holds the lock of the label. */
-const withFolder = async <T>(root: string, label: string, work: (dir: string) => Promise<T>): Promise<T> => {
+const withDirectory = async <T>(
+  root: string,
+  label: string,
+  work: (dir: string) => Promise<T>,
+): Promise<T> => {
   await mkdir(join(root, 'tmp'), { recursive: true })
   // Remains of killed builds of the same label. The lock proves that none of them still runs.
   for (const name of await readdir(join(root, 'tmp')))
-    if (name.startsWith(`${label}.`)) await rm(join(root, 'tmp', name), { recursive: true, force: true })
+    if (name.startsWith(`${label}.`))
+      await rm(join(root, 'tmp', name), { recursive: true, force: true })
+
   const owner = join(root, 'tmp', `${label}.owner`)
   await writeFile(owner, JSON.stringify({ pid: process.pid, since: new Date().toISOString() }))
+
   const tmp = await mkdtemp(join(root, 'tmp', `${label}.`))
   await chmod(tmp, 0o755)
   try {
@@ -137,16 +193,20 @@ const withFolder = async <T>(root: string, label: string, work: (dir: string) =>
 
 const moveTo = async (from: string, to: string): Promise<string> => {
   await mkdir(dirname(to), { recursive: true })
-  // A folder without its list is not a finished artefact: an older version left it, or it was changed by hand.
+  // A directory without its list is not a finished artefact: an older version left it, or it was
+  // changed by hand.
   await rm(to, { recursive: true, force: true })
   await rename(from, to)
   await syncPath(dirname(to))
+
   return to
 }
 
 const ownerOf = async (root: string, label: string): Promise<string> => {
   try {
-    const { pid, since } = JSON.parse(await readFile(join(root, 'tmp', `${label}.owner`), 'utf8')) as { pid: number; since: string }
+    const { pid, since } = JSON.parse(
+      await readFile(join(root, 'tmp', `${label}.owner`), 'utf8'),
+    ) as { pid: number; since: string }
     return `quorate, process ${pid}, since ${since.slice(11, 19)} UTC`
   } catch (error) {
     discardError(error)
@@ -157,13 +217,18 @@ const ownerOf = async (root: string, label: string): Promise<string> => {
 /** Only the trees of labs have more. */
 const mostSyncedSingly = 200
 
-/** Syncs a few large files one by one, and a tree of many small files with its whole file system, which is faster. */
+/**
+ * Syncs a few large files one by one, and a tree of many small files with its whole file system,
+ * which is faster.
+ */
 export const syncTree = async (dir: string): Promise<void> => {
   const entries = await readdir(dir, { withFileTypes: true, recursive: true })
   if (entries.length > mostSyncedSingly && isLinux()) {
     await runProcess(['sync', '-f', dir], { timeoutMs: 300_000 })
     return
   }
-  for (const entry of entries) if (entry.isFile() || entry.isDirectory()) await syncPath(join(entry.parentPath, entry.name))
+
+  for (const entry of entries)
+    if (entry.isFile() || entry.isDirectory()) await syncPath(join(entry.parentPath, entry.name))
   await syncPath(dir)
 }

@@ -9,37 +9,61 @@ import type { Pins, ReleasePin } from './pins.js'
 import { mirrored } from './release-url.js'
 
 /** Whether the server of the official releases responds within 2 s. */
-const canDownload = async (releases: readonly ReleasePin[], signal: AbortSignal | undefined): Promise<boolean> => {
+const canDownload = async (
+  releases: readonly ReleasePin[],
+  signal: AbortSignal | undefined,
+): Promise<boolean> => {
   const url = releases.find((pin) => pin.url)?.url
   if (url === undefined) return false
-  const options = { method: 'HEAD', patience: { stallMs: 2000, attempts: 1, pauseMs: 0 }, ...(signal ? { signal } : {}) } as const
-  return withAnswer(mirrored(url), options, async (answer) => answer.ok).catch((error: unknown) => {
-    discardError(error)
-    signal?.throwIfAborted()
-    return false
-  })
+
+  const options = {
+    method: 'HEAD',
+    patience: { stallMs: 2000, attempts: 1, pauseMs: 0 },
+    ...(signal ? { signal } : {}),
+  } as const
+
+  return withAnswer(mirrored(url), options, async (response) => response.ok).catch(
+    (error: unknown) => {
+      discardError(error)
+      signal?.throwIfAborted()
+      return false
+    },
+  )
 }
 
 /**
- * Sources of the programs, the best one first. `auto` prefers the official releases, because compiling takes minutes. Without Go, they are
- * tried even if their server does not respond in time. Throws go-missing, go-too-old, invalid-usage.
+ * Sources of the programs, the best one first. `auto` prefers the official releases, because
+ * compiling takes minutes. Without Go, they are tried even if their server does not respond in
+ * time. Throws go-missing, go-too-old, invalid-usage.
  */
 export const chooseSources = async (
-  wanted: Source | 'auto',
+  desired: Source | 'auto',
   { releases, processor }: Pick<Pins, 'releases' | 'processor'>,
   emit: Emit,
   signal?: AbortSignal,
 ): Promise<[Source, ...Source[]]> => {
-  if (wanted === 'modules' && !runsHere(processor)) {
+  if (desired === 'modules' && !runsHere(processor)) {
     const what = `only Linux on ${processor} can compile runc for ${processor}`
-    throw problemError('invalid-usage', { command: 'COMMAND --source modules', what, remedy: 'use --source releases' })
+    throw problemError('invalid-usage', {
+      command: 'COMMAND --source modules',
+      what,
+      remedy: 'use --source releases',
+    })
   }
-  if (wanted === 'releases' || !runsHere(processor)) return ['releases']
-  if (wanted === 'modules') {
+
+  if (desired === 'releases' || !runsHere(processor)) return ['releases']
+  if (desired === 'modules') {
     await goVersion()
     return ['modules']
   }
+
   if (!(await canCompile()) || (await canDownload(releases, signal))) return ['releases', 'modules']
-  emit({ type: 'note', level: 'info', text: 'the official releases are not reachable; compiling the programs, which takes minutes' })
+
+  emit({
+    type: 'note',
+    level: 'info',
+    text: 'the official releases are not reachable; compiling the programs, which takes minutes',
+  })
+
   return ['modules']
 }

@@ -15,11 +15,13 @@ export const debianServers: Mirror = {
 }
 
 /** Debian's suites by name. Other distributions and vendors have their own. */
-const ofDebian = /^(bullseye|bookworm|trixie|forky|duke|sid|oldstable|stable|testing|unstable)(-updates|-security)?$/
+const ofDebian =
+  /^(bullseye|bookworm|trixie|forky|duke|sid|oldstable|stable|testing|unstable)(-updates|-security)?$/
 
 /**
- * Finds the Debian mirror in lines of `URL SUITE [LABEL]`. Vendors also call their suites `bookworm`, so a mirror has the label of Debian or,
- * before the first `apt-get update`, a suite with updates.
+ * Finds the Debian mirror in lines of `URL SUITE [LABEL]`. Vendors also call their suites
+ * `bookworm`, so a mirror has the label of Debian or, before the first `apt-get update`, a suite
+ * with updates.
  */
 export const mirrorIn = (targets: string): Mirror | undefined => {
   const all = targets.split('\n').map((line) => line.split(' '))
@@ -29,31 +31,61 @@ export const mirrorIn = (targets: string): Mirror | undefined => {
   const updates = known.find(({ suite }) => suite.endsWith('-updates'))
   const url = (known.find(({ label }) => label === 'Debian') ?? updates)?.url
   if (url === undefined || url.startsWith('cdrom:')) return undefined
-  return { url, hasUpdates: updates?.url === url, security: known.find(({ suite }) => suite.endsWith('-security'))?.url }
+
+  return {
+    url,
+    hasUpdates: updates?.url === url,
+    security: known.find(({ suite }) => suite.endsWith('-security'))?.url,
+  }
 }
 
-const ask = async (...argv: [string, ...string[]]): Promise<string> =>
+const query = async (...argv: [string, ...string[]]): Promise<string> =>
   (await runProcess(argv, { timeoutMs: 30_000, allowFailure: true })).stdout
 
-/** The mirrors to try: QUORATE_DEBIAN_MIRROR alone, or that of this computer and then Debian's, because a mirror may have only one suite. */
+/**
+ * The mirrors to try: QUORATE_DEBIAN_MIRROR alone, or that of this computer and then Debian's,
+ * because a mirror may have only one suite.
+ */
 export const debianMirrors = async (): Promise<Mirror[]> => {
   const named = process.env.QUORATE_DEBIAN_MIRROR
   if (named) return [{ url: named, hasUpdates: false }]
+
   const format = ['--format', '$(REPO_URI) $(RELEASE) $(LABEL)']
   const own = mirrorIn(
-    (await ask('apt-get', 'indextargets', ...format)) + (await ask('apt-get', 'indextargets', '--no-release-info', ...format)),
+    (await query('apt-get', 'indextargets', ...format)) +
+      (await query('apt-get', 'indextargets', '--no-release-info', ...format)),
   )
+
   return own && own.url !== debianServers.url ? [own, debianServers] : [debianServers]
 }
 
-/** How apt on this computer downloads: proxies, certificate authorities and logins. Not its hooks, which would change the computer. */
+/**
+ * How apt on this computer downloads: proxies, certificate authorities and logins. Not its hooks,
+ * which would change the computer.
+ */
 export const downloadSettings = async (): Promise<string> => {
-  const own = (await ask('apt-config', 'dump')).split('\n').filter((line) => /^Acquire::(https?::|Check-|Retries|ForceIPv)/i.test(line))
-  return [...own, 'Dir::Etc::netrc "/etc/apt/auth.conf";', 'Dir::Etc::netrcparts "/etc/apt/auth.conf.d";', ''].join('\n')
+  const own = (await query('apt-config', 'dump'))
+    .split('\n')
+    .filter((line) => /^Acquire::(https?::|Check-|Retries|ForceIPv)/i.test(line))
+
+  return [
+    ...own,
+    'Dir::Etc::netrc "/etc/apt/auth.conf";',
+    'Dir::Etc::netrcparts "/etc/apt/auth.conf.d";',
+    '',
+  ].join('\n')
 }
 
 /** The lines of sources.list for a suite. */
-export const sourcesOf = ({ url, hasUpdates, security }: Mirror, suite: string, options = ''): string =>
-  [[url, suite], ...(hasUpdates ? [[url, `${suite}-updates`]] : []), ...(security ? [[security, `${suite}-security`]] : [])]
+export const sourcesOf = (
+  { url, hasUpdates, security }: Mirror,
+  suite: string,
+  options = '',
+): string =>
+  [
+    [url, suite],
+    ...(hasUpdates ? [[url, `${suite}-updates`]] : []),
+    ...(security ? [[security, `${suite}-security`]] : []),
+  ]
     .map(([from, name]) => `deb ${options}${from} ${name} main\n`)
     .join('')

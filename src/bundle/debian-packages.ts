@@ -27,108 +27,211 @@ const keyringPath = '/usr/share/keyrings/debian-archive-keyring.gpg'
 /** Oldest first. Each of these suites has a package with the keys of the next one. */
 const suitesWithKeys = ['bullseye', 'bookworm']
 
-const inFolder = async <T>(work: (dir: string) => Promise<T>): Promise<T> => {
+const inDirectory = async <T>(work: (dir: string) => Promise<T>): Promise<T> => {
   const dir = await mkdtemp(join(tmpdir(), 'quorate-apt-'))
   return work(dir).finally(() => rm(dir, { recursive: true, force: true }))
 }
 
 /** Runs apt-get with `dir` as its whole system, in which no package is installed. */
-const aptGet = async (dir: string, source: DebianSource, args: readonly string[], signal?: AbortSignal): Promise<CommandResult> => {
-  for (const folder of ['etc/apt/apt.conf.d', 'etc/apt/preferences.d', 'var/lib/apt/lists/partial', 'var/cache/apt/archives/partial'])
-    await mkdir(join(dir, folder), { recursive: true })
+const aptGet = async (
+  dir: string,
+  source: DebianSource,
+  args: readonly string[],
+  signal?: AbortSignal,
+): Promise<CommandResult> => {
+  for (const directory of [
+    'etc/apt/apt.conf.d',
+    'etc/apt/preferences.d',
+    'var/lib/apt/lists/partial',
+    'var/cache/apt/archives/partial',
+  ])
+    await mkdir(join(dir, directory), { recursive: true })
+
   const own = `Dir "${dir}";\nDir::State::status "${dir}/status";\nAPT::Sandbox::User "root";\nAPT::Update::Error-Mode "any";\nAcquire::Languages "none";\n`
   await writeFile(join(dir, 'status'), '')
   await writeFile(join(dir, 'apt.conf'), own + source.settings)
-  await writeFile(join(dir, 'etc/apt/sources.list'), sourcesOf(source.mirror, source.suite, `[signed-by=${source.keyring}] `))
-  const argv = contained(['env', 'LC_ALL=C', `APT_CONFIG=${dir}/apt.conf`, 'apt-get', '-qq', ...args])
+  await writeFile(
+    join(dir, 'etc/apt/sources.list'),
+    sourcesOf(source.mirror, source.suite, `[signed-by=${source.keyring}] `),
+  )
+
+  const argv = contained([
+    'env',
+    'LC_ALL=C',
+    `APT_CONFIG=${dir}/apt.conf`,
+    'apt-get',
+    '-qq',
+    ...args,
+  ])
+
   return runProcess(argv, { timeoutMs: 900_000, allowFailure: true, ...(signal ? { signal } : {}) })
 }
 
 const shown = ({ url }: Mirror): string => url.replace(/\/\/[^/]*@/, '//')
-const isUnsigned = ({ stderr }: CommandResult): boolean => /NO_PUBKEY|EXPKEYSIG|Missing key/.test(stderr)
 
-const failure = ({ suite, mirror, keyring }: DebianSource, packages: string, result: CommandResult): Error =>
+const isUnsigned = ({ stderr }: CommandResult): boolean =>
+  /NO_PUBKEY|EXPKEYSIG|Missing key/.test(stderr)
+
+const failure = (
+  { suite, mirror, keyring }: DebianSource,
+  packages: string,
+  result: CommandResult,
+): Error =>
   isUnsigned(result)
     ? problemError('debian-keys-too-old', { keyring, suite, mirror: shown(mirror) })
-    : problemError('debian-packages-failed', { packages, suite, mirror: shown(mirror), output: result.stderr.trim().slice(-600) })
+    : problemError('debian-packages-failed', {
+        packages,
+        suite,
+        mirror: shown(mirror),
+        output: result.stderr.trim().slice(-600),
+      })
 
-/** Unpacks all packages in a folder. As in Debian, /bin and the like are links into /usr. */
-const unpackAll = async (folder: string, root: string, signal?: AbortSignal): Promise<void> => {
+/** Unpacks all packages in a directory. As in Debian, /bin and the like are links into /usr. */
+const unpackAll = async (directory: string, root: string, signal?: AbortSignal): Promise<void> => {
   for (const name of ['bin', 'sbin', 'lib', 'lib64']) {
     await mkdir(join(root, 'usr', name), { recursive: true })
     await symlink(`usr/${name}`, join(root, name))
   }
+
   const script =
     'dpkg-deb --fsys-tarfile "$1" > "$1.tar" && tar -xf "$1.tar" -C "$2" --keep-directory-symlink --no-same-owner && rm "$1.tar"'
-  for (const name of (await readdir(folder)).filter((one) => one.endsWith('.deb')))
-    await runProcess(['sh', '-c', script, 'sh', join(folder, name), root], { timeoutMs: 300_000, ...(signal ? { signal } : {}) })
+  for (const name of (await readdir(directory)).filter((one) => one.endsWith('.deb')))
+    await runProcess(['sh', '-c', script, 'sh', join(directory, name), root], {
+      timeoutMs: 300_000,
+      ...(signal ? { signal } : {}),
+    })
 }
 
-type Use = (folder: string) => Promise<void>
+type Use = (directory: string) => Promise<void>
 
-const downloadFrom = (source: DebianSource, packages: readonly string[], use: Use, signal?: AbortSignal): Promise<void> =>
-  inFolder(async (dir) => {
-    for (const args of [['update'], ['install', '--yes', '--download-only', '--no-install-recommends', ...packages]]) {
+const downloadFrom = (
+  source: DebianSource,
+  packages: readonly string[],
+  use: Use,
+  signal?: AbortSignal,
+): Promise<void> =>
+  inDirectory(async (dir) => {
+    for (const args of [
+      ['update'],
+      ['install', '--yes', '--download-only', '--no-install-recommends', ...packages],
+    ]) {
       const result = await aptGet(dir, source, args, signal)
       if (result.exit !== 0) throw failure(source, packages.join(', '), result)
     }
+
     await use(join(dir, 'var/cache/apt/archives'))
   })
 
-const unpackFrom = (source: DebianSource, packages: readonly string[], root: string, signal?: AbortSignal): Promise<void> =>
-  downloadFrom(source, packages, (folder) => unpackAll(folder, root, signal), signal)
+const unpackFrom = (
+  source: DebianSource,
+  packages: readonly string[],
+  root: string,
+  signal?: AbortSignal,
+): Promise<void> =>
+  downloadFrom(source, packages, (directory) => unpackAll(directory, root, signal), signal)
 
-/** Ubuntu has Debian's keys only in a package, which is unpacked in `dir` instead of being installed. */
+/**
+ * Ubuntu has Debian's keys only in a package, which is unpacked in `dir` instead of being
+ * installed.
+ */
 const ownKeyring = async (dir: string, signal?: AbortSignal): Promise<string> => {
   const named = process.env.QUORATE_DEBIAN_KEYRING
   if (named || existsSync(keyringPath)) return named || keyringPath
+
   const script = 'cd "$1" && apt-get download -qq debian-archive-keyring'
-  const { exit, stderr } = await runProcess(['sh', '-c', script, 'sh', dir], { timeoutMs: 300_000, allowFailure: true })
-  if (exit !== 0) throw problemError('host-package-missing', { packages: 'debian-archive-keyring', reason: stderr.trim().slice(-300) })
+  const { exit, stderr } = await runProcess(['sh', '-c', script, 'sh', dir], {
+    timeoutMs: 300_000,
+    allowFailure: true,
+  })
+  if (exit !== 0)
+    throw problemError('host-package-missing', {
+      packages: 'debian-archive-keyring',
+      reason: stderr.trim().slice(-300),
+    })
+
   await unpackAll(dir, join(dir, 'own'), signal)
   return join(dir, 'own', keyringPath)
 }
 
 /** Downloads only the signed description of the suite. */
 const tryOut = (source: DebianSource, signal?: AbortSignal): Promise<CommandResult> =>
-  inFolder((dir) => aptGet(dir, source, ['update', '-o', 'Acquire::IndexTargets::deb::Packages::DefaultEnabled=false'], signal))
+  inDirectory((dir) =>
+    aptGet(
+      dir,
+      source,
+      ['update', '-o', 'Acquire::IndexTargets::deb::Packages::DefaultEnabled=false'],
+      signal,
+    ),
+  )
 
 const releaseOf = ({ url }: Mirror): Mirror => ({ url, hasUpdates: false })
 
 /**
- * Finds a mirror with this suite, and its keys. Keys that are too old for it are used to download the current ones. Needs no root and
- * changes nothing on this computer. Throws debian-packages-failed, debian-keys-too-old, host-package-missing.
+ * Finds a mirror with this suite, and its keys. Keys that are too old for it are used to download
+ * the current ones. Needs no root and changes nothing on this computer. Throws
+ * debian-packages-failed, debian-keys-too-old, host-package-missing.
  */
 export const withDebianSource = <T>(
   suite: string,
   { signal, onlyRelease }: DebianOptions,
   use: (source: DebianSource) => Promise<T>,
 ): Promise<T> =>
-  inFolder(async (dir) => {
-    const [mirrors, settings, keyring] = [await debianMirrors(), await downloadSettings(), await ownKeyring(dir, signal)]
+  inDirectory(async (dir) => {
+    const [mirrors, settings, keyring] = [
+      await debianMirrors(),
+      await downloadSettings(),
+      await ownKeyring(dir, signal),
+    ]
+
     const failures: Error[] = []
     for (const mirror of mirrors) {
-      let source: DebianSource = { suite, mirror: onlyRelease ? releaseOf(mirror) : mirror, keyring, settings }
+      let source: DebianSource = {
+        suite,
+        mirror: onlyRelease ? releaseOf(mirror) : mirror,
+        keyring,
+        settings,
+      }
+
       let result = await tryOut(source, signal)
       for (const earlier of suitesWithKeys) {
         if (result.exit === 0 || !isUnsigned(result)) break
+
         const withKeys = { ...source, suite: earlier, mirror: releaseOf(mirror) }
         if ((await tryOut(withKeys, signal)).exit !== 0) continue
+
         const newer = await mkdtemp(join(dir, 'keys-'))
         await unpackFrom(withKeys, ['debian-archive-keyring'], newer, signal)
         source = { ...source, keyring: join(newer, keyringPath) }
         result = await tryOut(source, signal)
       }
+
       if (result.exit === 0) return await use(source)
+
       failures.push(failure({ ...source, keyring }, 'the list of packages', result))
     }
+
     throw failures[0]
   })
 
-/** Unpacks packages and their dependencies in the new folder `root`. Runs none of their scripts. Throws as `withDebianSource`. */
-export const unpackDebian = (suite: string, packages: readonly string[], root: string, options: DebianOptions = {}): Promise<void> =>
+/**
+ * Unpacks packages and their dependencies in the new directory `root`. Runs none of their scripts.
+ * Throws as `withDebianSource`.
+ */
+export const unpackDebian = (
+  suite: string,
+  packages: readonly string[],
+  root: string,
+  options: DebianOptions = {},
+): Promise<void> =>
   withDebianSource(suite, options, (source) => unpackFrom(source, packages, root, options.signal))
 
-/** Downloads packages and their dependencies to a temporary folder. Throws as `withDebianSource`. */
-export const withDownloaded = (suite: string, packages: readonly string[], options: DebianOptions, use: Use): Promise<void> =>
+/**
+ * Downloads packages and their dependencies to a temporary directory. Throws as `withDebianSource`.
+ */
+export const withDownloaded = (
+  suite: string,
+  packages: readonly string[],
+  options: DebianOptions,
+  use: Use,
+): Promise<void> =>
   withDebianSource(suite, options, (source) => downloadFrom(source, packages, use, options.signal))

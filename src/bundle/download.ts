@@ -4,7 +4,7 @@ import { digestOfFile } from '../base/file-digest.js'
 import { fallBackTo } from '../base/trace.js'
 import { problemError } from '../model/problem.js'
 import { type HttpOptions, withAnswer, withRetries } from './http.js'
-import type { Answer } from './request.js'
+import type { Response } from './request.js'
 
 export interface Download extends HttpOptions {
   url: string
@@ -26,14 +26,17 @@ const digestLike = async ({ digest, signal }: Download, path: string): Promise<s
 }
 
 /**
- * Downloads a file to `to`, which exists only after its digest was verified. An interrupted download stays in `to`.part, and this run or
- * the next one resumes it. Throws download-failed if the server does not deliver the file, digest-mismatch if the content is different.
+ * Downloads a file to `to`, which exists only after its digest was verified. An interrupted
+ * download stays in `to`.part, and this run or the next one resumes it. Throws download-failed if
+ * the server does not deliver the file, digest-mismatch if the content is different.
  */
 export const download = async (what: Download): Promise<void> => {
   const part = `${what.to}.part`
   await mkdir(dirname(what.to), { recursive: true })
+
   // A run was killed after the download, before it used the file.
   if ((await sizeOf(what.to)) > 0 && (await digestLike(what, what.to)) === what.digest) return
+
   const resumed = (await sizeOf(part)) > 0
   let found = await fetchAll(what, part)
   if (found !== what.digest && resumed) {
@@ -41,6 +44,7 @@ export const download = async (what: Download): Promise<void> => {
     await rm(part, { force: true })
     found = await fetchAll(what, part)
   }
+
   if (found !== what.digest) {
     await rm(part, { force: true })
     throw problemError('digest-mismatch', {
@@ -49,6 +53,7 @@ export const download = async (what: Download): Promise<void> => {
       expected: what.digest,
     })
   }
+
   await rename(part, what.to)
 }
 
@@ -60,28 +65,42 @@ const fetchAll = async (what: Download, part: string): Promise<string> => {
     () => fetchRest(what, part, (bytes) => (size = bytes)),
     () => size,
   )
+
   return digestLike(what, part)
 }
 
 /** Size of the whole file, from the response to a request for a range or for all of it. */
-const totalOf = (answer: Answer, from: number): number => {
-  const [, all] = /\/(\d+)$/.exec(answer.headers.get('content-range') ?? '') ?? []
-  return all ? Number(all) : from + Number(answer.headers.get('content-length') ?? 0)
+const totalOf = (response: Response, from: number): number => {
+  const [, all] = /\/(\d+)$/.exec(response.headers.get('content-range') ?? '') ?? []
+  return all ? Number(all) : from + Number(response.headers.get('content-length') ?? 0)
 }
 
-const fetchRest = async (what: Download, part: string, onSize: (bytes: number) => void): Promise<void> => {
+const fetchRest = async (
+  what: Download,
+  part: string,
+  onSize: (bytes: number) => void,
+): Promise<void> => {
   const have = await sizeOf(part)
   const headers = { ...what.headers, ...(have > 0 ? { range: `bytes=${have}-` } : {}) }
-  await withAnswer(what.url, { ...what, headers }, async (answer, chunks) => {
-    if (answer.status === 401) throw problemError('download-failed', { url: what.url, reason: 'the server returned status 401' })
-    const [, start] = /^bytes (\d+)-/.exec(answer.headers.get('content-range') ?? '') ?? []
-    const goesOn = answer.status === 206 && Number(start) === have
-    // The server has no bytes after the existing ones. Either the file is complete, or it is another file: the digest decides.
-    if (answer.status === 416 && have > 0) return
+  await withAnswer(what.url, { ...what, headers }, async (response, chunks) => {
+    if (response.status === 401)
+      throw problemError('download-failed', {
+        url: what.url,
+        reason: 'the server returned status 401',
+      })
+
+    const [, start] = /^bytes (\d+)-/.exec(response.headers.get('content-range') ?? '') ?? []
+    const goesOn = response.status === 206 && Number(start) === have
+
+    // The server has no bytes after the existing ones. Either the file is complete, or it is
+    // another file: the digest decides.
+    if (response.status === 416 && have > 0) return
+
     const from = goesOn ? have : 0
-    const total = totalOf(answer, from)
+    const total = totalOf(response, from)
     const file = await open(part, goesOn ? 'a' : 'w', 0o644)
     let at = from
+
     try {
       what.onBytes?.(at, total)
       for await (const chunk of chunks) {
@@ -93,6 +112,7 @@ const fetchRest = async (what: Download, part: string, onSize: (bytes: number) =
     } finally {
       await file.close()
     }
+
     if (total > 0 && at !== total) throw new Error(`the answer ended after ${at} of ${total} bytes`)
   })
 }

@@ -19,10 +19,21 @@ const freePort = (): Promise<number> =>
     })
   })
 
-/** Saves a snapshot of an empty etcd store. New members are restored from it with their member list before their first start. */
-export const makeEmptySnapshot = async (out: string, bin: string, signal?: AbortSignal): Promise<void> => {
+/**
+ * Saves a snapshot of an empty etcd store. New members are restored from it with their member list
+ * before their first start.
+ */
+export const makeEmptySnapshot = async (
+  out: string,
+  bin: string,
+  signal?: AbortSignal,
+): Promise<void> => {
   const data = await mkdtemp(join(tmpdir(), 'quorate-etcd-'))
-  const [client, peer] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`]
+  const [client, peer] = [
+    `http://127.0.0.1:${await freePort()}`,
+    `http://127.0.0.1:${await freePort()}`,
+  ]
+
   const flags = [
     ['data-dir', data],
     ['listen-client-urls', client],
@@ -32,6 +43,7 @@ export const makeEmptySnapshot = async (out: string, bin: string, signal?: Abort
     ['initial-cluster', `default=${peer}`],
     ['log-level', 'error'],
   ]
+
   const [command, ...args] = contained([join(bin, 'etcd'), ...flags.map(([k, v]) => `--${k}=${v}`)])
   const child = spawn(command, args, { stdio: 'ignore' })
   const ended = new Promise<void>((done) => {
@@ -41,17 +53,24 @@ export const makeEmptySnapshot = async (out: string, bin: string, signal?: Abort
       done()
     })
   })
+
   try {
     let failed = { exit: 0, stderr: '' }
+
     const save = async (): Promise<true | undefined> => {
-      const { exit, stderr } = await runProcess([join(bin, 'etcdctl'), '--endpoints', client, 'snapshot', 'save', out], {
-        timeoutMs: 10_000,
-        allowFailure: true,
-        ...(signal ? { signal } : {}),
-      })
+      const { exit, stderr } = await runProcess(
+        [join(bin, 'etcdctl'), '--endpoints', client, 'snapshot', 'save', out],
+        {
+          timeoutMs: 10_000,
+          allowFailure: true,
+          ...(signal ? { signal } : {}),
+        },
+      )
+
       failed = { exit, stderr: stderr.trim().slice(-400) }
       return exit === 0 || undefined
     }
+
     // A temporary server on its own address. If it does not start within this time, it never will.
     await until({ everyMs: 100, withinMs: 60_000, signal }, save, () => {
       throw problemError('command-failed', { command: 'etcdctl snapshot save', ...failed })

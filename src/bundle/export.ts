@@ -18,22 +18,29 @@ import { verifyObjects } from './verify.js'
 
 export interface ArchiveOptions {
   cache: Cache
-  /** Folder with bundle.yaml. */
+  /** Directory with bundle.yaml. */
   pinsDir?: string
   emit: Emit
   signal?: AbortSignal
 }
 
-const indexOf = async (cache: Cache, bundles: readonly { key: string; bundle: ReadyBundle }[], pinsDir?: string): Promise<ArchiveIndex> => {
+const indexOf = async (
+  cache: Cache,
+  bundles: readonly { key: string; bundle: ReadyBundle }[],
+  pinsDir?: string,
+): Promise<ArchiveIndex> => {
   const forLabs = await digestsOfObjects(cache.root, (await labLabels(pinsDir)).filter(cache.find))
   const ready: Record<string, string> = {}
   for (const { key, bundle } of bundles) {
     const name = readyName(key, bundle.source)
     ready[name] = await readFile(join(cache.root, name), 'utf8')
   }
+
   return {
     format: 'quorate-bundle/1',
-    kubernetesVersion: [...new Set(bundles.map((one) => one.bundle.kubernetesVersion))].join(' and '),
+    kubernetesVersion: [...new Set(bundles.map((bundle) => bundle.bundle.kubernetesVersion))].join(
+      ' and ',
+    ),
     arch: nodeArch(defaultProcessor()),
     ready,
     objects: Object.assign(forLabs, ...bundles.map((b) => b.bundle.objects)),
@@ -45,13 +52,16 @@ const sizeOf = async (cache: Cache, labels: readonly string[]): Promise<number> 
   const sizes = new Map<number, number>()
   for (const label of labels) {
     const dir = join(cache.root, 'objects', label)
-    for (const entry of await readManifest(dir)) if (entry.size > 0) sizes.set((await lstat(join(dir, entry.path))).ino, entry.size)
+    for (const entry of await readManifest(dir))
+      if (entry.size > 0) sizes.set((await lstat(join(dir, entry.path))).ino, entry.size)
   }
+
   return [...sizes.values()].reduce((sum, size) => sum + size, 0)
 }
 
 /**
- * Writes every finished bundle of these pins and the root file systems and packages of labs into one archive, atomically. Compares the files in the cache with their digests first. Throws
+ * Writes every finished bundle of these pins and the root file systems and packages of labs into
+ * one archive, atomically. Compares the files in the cache with their digests first. Throws
  * cache-disk-full, digest-mismatch (several as an AggregateError), bundle-incomplete.
  */
 export const exportBundle = async (
@@ -61,19 +71,35 @@ export const exportBundle = async (
   const path = resolve(file)
   const bundles = await readyBundles(cache.root, pinsDir)
   if (bundles.length === 0) throw problemError('bundle-incomplete')
+
   const index = await indexOf(cache, bundles, pinsDir)
-  const problems = await verifyObjects({ at: join(cache.root, 'objects'), objects: index.objects, emit, ...(signal ? { signal } : {}) })
-  if (problems.length > 0) throw new AggregateError(problems.map((p) => new ProblemError(p)))
+  const problems = await verifyObjects({
+    at: join(cache.root, 'objects'),
+    objects: index.objects,
+    emit,
+    ...(signal ? { signal } : {}),
+  })
+  if (problems.length > 0)
+    throw new AggregateError(problems.map((problem) => new ProblemError(problem)))
+
   const labels = Object.keys(index.objects).sort()
   const head = await mkdtemp(join(tmpdir(), 'quorate-export-'))
   const part = `${path}.${process.pid}.part`
+
   try {
     await writeFile(join(head, indexName), JSON.stringify(index))
     const total = await sizeOf(cache, labels)
     const objects = labels.map((label) => `objects/${label}`)
+
     await shownStep(emit, 'bundle/export', 'archive', (amount) =>
-      runTar(['-cf', part, '-C', head, indexName, '-C', cache.root, ...objects], total, amount, signal),
+      runTar(
+        ['-cf', part, '-C', head, indexName, '-C', cache.root, ...objects],
+        total,
+        amount,
+        signal,
+      ),
     )
+
     await moveIntoPlace(part, path)
     return { path, sizeBytes: (await stat(path)).size }
   } catch (error) {

@@ -30,10 +30,11 @@ class Tally {
 }
 
 /**
- * Returns the path of every program and compiles those that the cache does not contain. The sources of all modules are downloaded at once,
- * and a module is compiled as soon as its sources are complete, so the network and the processor work at the same time. Modules are
- * compiled one after another, because one uses all cores, and later ones reuse the packages of Go's standard library. Throws go-missing,
- * build-failed, cache-disk-full, go-too-old.
+ * Returns the path of every program and compiles those that the cache does not contain. The sources
+ * of all modules are downloaded at once, and a module is compiled as soon as its sources are
+ * complete, so the network and the CPU work at the same time. Modules are compiled one after
+ * another, because one uses all cores, and later ones reuse the packages of Go's standard library.
+ * Throws go-missing, build-failed, cache-disk-full, go-too-old.
  */
 export const programsFromModules = async (
   cache: Cache,
@@ -43,8 +44,11 @@ export const programsFromModules = async (
   options: ProduceOptions,
 ): Promise<Record<string, string>> => {
   const go = await goVersion()
-  const labels = new Map(await Promise.all(pins.map(async (pin) => [pin, await moduleLabel(dir, pin, go)] as const)))
+  const labels = new Map(
+    await Promise.all(pins.map(async (pin) => [pin, await moduleLabel(dir, pin, go)] as const)),
+  )
   const found = (pin: ModulePin): string | undefined => cache.find(labels.get(pin) ?? '')
+
   await shownStep(
     emit,
     'bundle/programs',
@@ -52,10 +56,12 @@ export const programsFromModules = async (
     async (amount) => {
       const missing = pins.filter((pin) => !found(pin))
       if (missing.length === 0) return
+
       const stop = new AbortController()
       const signal = options.signal ? AbortSignal.any([options.signal, stop.signal]) : stop.signal
       const tally = new Tally((done, total, note) => amount(done, total, 'packages', note))
       const listed = new Map<ModulePin, Promise<{ pin: ModulePin; packages: Packages }>>()
+
       for (const pin of missing) {
         const list = async (): Promise<{ pin: ModulePin; packages: Packages }> => {
           if (pin.cgo) await ensureHostPackages(emit, 'runc')
@@ -63,10 +69,12 @@ export const programsFromModules = async (
           tally.set(pin.name, all.fresh, all.all.size, `sources of ${pin.name}`)
           return { pin, packages: all }
         }
+
         const packages = list()
         packages.catch(fallBackTo(undefined))
         listed.set(pin, packages)
       }
+
       amount(0, 0, 'packages', 'fetching sources')
       try {
         while (listed.size > 0) {
@@ -74,9 +82,18 @@ export const programsFromModules = async (
           listed.delete(pin)
           await cache.produce(
             labels.get(pin) ?? pin.name,
-            (out) => buildModule(join(dir, pin.module), pin, out, packages, (p) => tally.set(pin.name, p.done, p.total, p.note), signal),
+            (out) =>
+              buildModule(
+                join(dir, pin.module),
+                pin,
+                out,
+                packages,
+                (p) => tally.set(pin.name, p.done, p.total, p.note),
+                signal,
+              ),
             { ...options, signal },
           )
+
           tally.set(pin.name, packages.all.size, packages.all.size, pin.name)
         }
       } finally {
@@ -87,7 +104,9 @@ export const programsFromModules = async (
     },
     options.signal,
   )
+
   const programs: Record<string, string> = {}
-  for (const pin of pins) for (const program of pin.programs) programs[program.as] = join(found(pin) ?? '', program.as)
+  for (const pin of pins)
+    for (const program of pin.programs) programs[program.as] = join(found(pin) ?? '', program.as)
   return programs
 }

@@ -7,7 +7,7 @@ import { layerPath, splitIntoLayers } from './base-layers.js'
 import type { Cache, ProduceOptions } from './cache.js'
 import { keyOf } from './digest.js'
 import { download } from './download.js'
-import type { HttpOptions, Patience } from './http.js'
+import type { HttpOptions, RetryOptions } from './http.js'
 import type { ReleasePin } from './pins.js'
 import { shownStep } from './progress.js'
 import { type ReleaseFile, releaseFiles } from './release-files.js'
@@ -16,7 +16,7 @@ import { together } from './together.js'
 import { unpackFiles } from './unpack.js'
 
 export interface ReleaseOptions extends ProduceOptions {
-  patience?: Patience
+  patience?: RetryOptions
 }
 
 /** Label of the programs of one release in the cache. */
@@ -26,8 +26,9 @@ export const releaseLabel = (pin: ReleasePin): string => `${pin.name}-${keyOf('r
 const lanes = 4
 
 /**
- * Progress of all files: bytes on disk and the total. Layers of an image count only when their download starts, because most programs are
- * in the last layer. A fast network delivers thousands of chunks per second, so not every chunk is shown.
+ * Progress of all files: bytes on disk and the total. Layers of an image count only when their
+ * download starts, because most programs are in the last layer. A fast network delivers thousands
+ * of chunks per second, so not every chunk is shown.
  */
 class Bytes {
   readonly #of = new Map<string, { done: number; total: number }>()
@@ -36,6 +37,7 @@ class Bytes {
   set({ name, digest, size }: ReleaseFile, done: number, total = size): void {
     this.#of.set(`${name} ${digest}`, { done, total: Math.max(done, total) })
     if (done > 0 && done < total && performance.now() - this.#shownMs < 100) return
+
     this.#shownMs = performance.now()
     const all = [...this.#of.values()]
     this.show(
@@ -47,8 +49,9 @@ class Bytes {
 }
 
 /**
- * Returns the path of every program and downloads those that the cache does not contain. Each file is compared with the digest of
- * its pin. Interrupted downloads are resumed. Throws digest-mismatch and download-failed.
+ * Returns the path of every program and downloads those that the cache does not contain. Each file
+ * is compared with the digest of its pin. Interrupted downloads are resumed. Throws digest-mismatch
+ * and download-failed.
  */
 export const programsFromReleases = async (
   cache: Cache,
@@ -64,37 +67,54 @@ export const programsFromReleases = async (
     title,
     async (amount) => {
       if (missing.length === 0) return
+
       const bytes = new Bytes((done, total, note) => amount(done, total, 'bytes', note))
       amount(0, 0, 'bytes', 'reading sizes')
+
       const waiting = await together(options.signal, (signal) =>
-        missing.map(async (pin) => ({ pin, files: await releaseFiles(pin, { ...options, signal }) })),
+        missing.map(async (pin) => ({
+          pin,
+          files: await releaseFiles(pin, { ...options, signal }),
+        })),
       )
-      for (const { pin, files } of waiting) for (const file of pin.image ? files.slice(0, 1) : files) bytes.set(file, 0)
+
+      for (const { pin, files } of waiting)
+        for (const file of pin.image ? files.slice(0, 1) : files) bytes.set(file, 0)
+
       const lane = async (signal: AbortSignal): Promise<void> => {
         const fetched = { ...options, signal }
         for (let one = waiting.shift(); one; one = waiting.shift()) {
           const { pin, files } = one
-          await cache.produce(releaseLabel(pin), (out) => fetchRelease(cache, pin, files, out, bytes, fetched), fetched)
+          await cache.produce(
+            releaseLabel(pin),
+            (out) => fetchRelease(cache, pin, files, out, bytes, fetched),
+            fetched,
+          )
         }
       }
+
       await together(options.signal, (signal) => Array.from({ length: lanes }, () => lane(signal)))
     },
     options.signal,
   )
+
   const programs: Record<string, string> = {}
-  for (const pin of pins) for (const name of pin.programs) programs[name] = join(cache.find(releaseLabel(pin)) ?? '', name)
+  for (const pin of pins)
+    for (const name of pin.programs)
+      programs[name] = join(cache.find(releaseLabel(pin)) ?? '', name)
+
   return programs
 }
 
 /**
- * Downloads are outside of the unfinished artefact, which is deleted after a killed build. Images share layers, so each release has its own
- * folder.
+ * Downloads are outside of the unfinished artefact, which is deleted after a killed build. Images
+ * share layers, so each release has its own directory.
  */
 const downloadPath = (cache: Cache, pin: ReleasePin, digest: string): string =>
   join(cache.root, 'downloads', `${pin.name}-${digest.replace(':', '-')}`)
 
 /** Path in the archive, and destination on disk, of each program. */
-const wantedOf = (pin: ReleasePin, out: string): Map<string, string> =>
+const desiredOf = (pin: ReleasePin, out: string): Map<string, string> =>
   new Map(pin.programs.map((program) => [filled(pin.unpack ?? '', program), join(out, program)]))
 
 const fetchRelease = async (
@@ -105,13 +125,20 @@ const fetchRelease = async (
   bytes: Bytes,
   options: HttpOptions,
 ): Promise<void> => {
-  const missing = wantedOf(pin, out)
+  const missing = desiredOf(pin, out)
   const saved = join(out, 'base.tar')
   if (pin.base) missing.set(pin.base, saved)
+
   const keepsLayers = pin.image !== undefined && pin.baseOf !== undefined
   for (const [i, file] of files.entries()) {
     const to = downloadPath(cache, pin, file.digest)
-    await download({ ...options, ...file, to, onBytes: (done, total) => bytes.set(file, done, total || file.size) })
+    await download({
+      ...options,
+      ...file,
+      to,
+      onBytes: (done, total) => bytes.set(file, done, total || file.size),
+    })
+
     const [program = ''] = pin.programs
     if (!pin.unpack)
       await link(to, join(out, program)).catch((error: unknown) => {
@@ -120,12 +147,19 @@ const fetchRelease = async (
       })
     // A program may be in several layers. The uppermost layer counts, and it comes first here.
     else for (const path of await unpackFiles(to, missing, options.signal)) missing.delete(path)
+
     await (keepsLayers ? rename(to, layerPath(out, files.length - 1 - i)) : rm(to))
     if (missing.size === 0 && !keepsLayers) break
   }
+
   // Without it, the images take their files from Debian.
   if (pin.base && !missing.delete(pin.base)) await splitIntoLayers(saved, out, options.signal)
   const absent = [...missing.keys()].join(', ')
-  if (pin.unpack && absent) throw problemError('download-failed', { url: pin.image ?? pin.url ?? '', reason: `no ${absent} in it` })
+  if (pin.unpack && absent)
+    throw problemError('download-failed', {
+      url: pin.image ?? pin.url ?? '',
+      reason: `no ${absent} in it`,
+    })
+
   for (const program of pin.programs) await chmod(join(out, program), 0o755)
 }

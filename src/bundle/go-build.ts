@@ -19,8 +19,9 @@ export interface BuildProgress {
 const hour = 3_600_000
 
 /**
- * Omits debug information, which would double the size of the programs on every machine. The compiler does not generate it either, which
- * saves a tenth of its time. -trimpath makes the result independent of the build directory.
+ * Omits debug information, which would double the size of the programs on every machine. The
+ * compiler does not generate it either, which saves a tenth of its time. -trimpath makes the result
+ * independent of the build directory.
  */
 const flags = (pin: ModulePin): string[] => [
   '-trimpath',
@@ -39,19 +40,33 @@ const isOldGo = (version: string): boolean => {
   return minor !== undefined && Number(minor) < 21
 }
 
-/** Returns "go1.26.8". Throws go-missing if Go is not installed, go-too-old if it cannot read the go.mod files. */
+/**
+ * Returns "go1.26.8". Throws go-missing if Go is not installed, go-too-old if it cannot read the
+ * go.mod files.
+ */
 export const goVersion = async (): Promise<string> => {
-  const result = await runProcess(['go', 'env', 'GOVERSION'], { timeoutMs: 20_000 }).catch(fallBackTo(undefined))
+  const result = await runProcess(['go', 'env', 'GOVERSION'], { timeoutMs: 20_000 }).catch(
+    fallBackTo(undefined),
+  )
   if (!result) throw problemError('go-missing')
+
   const version = result.stdout.trim()
   if (isOldGo(version)) throw problemError('go-too-old', { version })
+
   return version
 }
 
 export const canCompile = (): Promise<boolean> => goVersion().then(() => true, fallBackTo(false))
 
-/** All inputs of `buildModule`, for the key of the cache. The go.sum contains the digest of every source. */
-export const buildInputs = async (dir: string, { processor = defaultProcessor(), ...pin }: ModulePin, go: string): Promise<unknown[]> => [
+/**
+ * All inputs of `buildModule`, for the key of the cache. The go.sum contains the digest of every
+ * source.
+ */
+export const buildInputs = async (
+  dir: string,
+  { processor = defaultProcessor(), ...pin }: ModulePin,
+  go: string,
+): Promise<unknown[]> => [
   pin,
   flags(pin),
   await Promise.all((await moduleFiles(dir)).map((name) => readFile(join(dir, name), 'utf8'))),
@@ -60,19 +75,31 @@ export const buildInputs = async (dir: string, { processor = defaultProcessor(),
 ]
 
 /**
- * Lists the packages of one module's programs, which downloads their sources. `fresh` contains those that are up to date in Go's own cache.
+ * Lists the packages of one module's programs, which downloads their sources. `fresh` contains
+ * those that are up to date in Go's own cache.
  */
-export const listPackages = async (dir: string, pin: ModulePin, signal?: AbortSignal): Promise<{ all: Set<string>; fresh: number }> => {
+export const listPackages = async (
+  dir: string,
+  pin: ModulePin,
+  signal?: AbortSignal,
+): Promise<{ all: Set<string>; fresh: number }> => {
   const format = '{{.ImportPath}} {{.Stale}}'
-  const tools = pin.programs.map((p) => p.tool)
-  const { stdout } = await go(dir, pin, ['list', '-deps', '-f', format, ...flags(pin), ...tools], { ...(signal ? { signal } : {}) })
+  const tools = pin.programs.map((program) => program.tool)
+  const { stdout } = await go(dir, pin, ['list', '-deps', '-f', format, ...flags(pin), ...tools], {
+    ...(signal ? { signal } : {}),
+  })
   const lines = stdout.split('\n').filter((line) => line !== '' && !line.startsWith('unsafe '))
-  return { all: new Set(lines.map((line) => line.split(' ')[0] ?? '')), fresh: lines.filter((line) => line.endsWith(' false')).length }
+
+  return {
+    all: new Set(lines.map((line) => line.split(' ')[0] ?? '')),
+    fresh: lines.filter((line) => line.endsWith(' false')).length,
+  }
 }
 
 /**
- * Builds the programs of one module into `out`. Progress counts packages. Those in Go's own cache count as done from the start, so a killed
- * build resumes where it stopped. Throws build-failed with the output of the compiler, cache-disk-full if the disk is full.
+ * Builds the programs of one module into `out`. Progress counts packages. Those in Go's own cache
+ * count as done from the start, so a killed build resumes where it stopped. Throws build-failed
+ * with the output of the compiler, cache-disk-full if the disk is full.
  */
 export const buildModule = async (
   dir: string,
@@ -86,15 +113,25 @@ export const buildModule = async (
   const total = packages.all.size
   const begun = new Set<string>()
   onProgress({ done: packages.fresh, total, note: '' })
+
   await go(
     dir,
     pin,
-    ['build', '-v', '-p', `${availableParallelism()}`, ...flags(pin), '-o', `${out}/`, ...pin.programs.map((p) => p.tool)],
+    [
+      'build',
+      '-v',
+      '-p',
+      `${availableParallelism()}`,
+      ...flags(pin),
+      '-o',
+      `${out}/`,
+      ...pin.programs.map((program) => program.tool),
+    ],
     {
       settings: singleThreaded(),
       ...(signal ? { signal } : {}),
-      // -v prints each package when its compilation starts. The previous package is finished by then, except for those that other cores still
-      // compile.
+      // -v prints each package when its compilation starts. The previous package is finished by
+      // then, except for those that other cores still compile.
       onLine: (line) => {
         if (!packages.all.has(line)) return
         begun.add(line)
@@ -102,15 +139,19 @@ export const buildModule = async (
       },
     },
   )
+
   for (const program of pin.programs) {
-    if (program.output && program.output !== program.as) await rename(join(out, program.output), join(out, program.as))
+    if (program.output && program.output !== program.as)
+      await rename(join(out, program.output), join(out, program.as))
   }
+
   onProgress({ done: total, total, note: '' })
 }
 
 /**
- * By default, the compiler collects garbage often to save memory. If the computer has enough memory, garbage collection starts only at this
- * limit, which makes a cold build a tenth faster. The calculation allows one process for each core, and the linker.
+ * By default, the compiler collects garbage often to save memory. If the computer has enough
+ * memory, garbage collection starts only at this limit, which makes a cold build a tenth faster.
+ * The calculation allows one process for each core, and the linker.
  */
 const memorySettings = (): string[] => {
   const each = Math.floor(totalmem() / 2 ** 20 / (2 * availableParallelism()))
@@ -118,8 +159,9 @@ const memorySettings = (): string[] => {
 }
 
 /**
- * With few processors, there are always enough other packages to compile, so a second thread for one package only costs time: 7 % less
- * processor time was measured without it. With many, the last packages of a module would wait for each other.
+ * With few CPUs, there are always enough other packages to compile, so a second thread for one
+ * package only costs time: 7 % less CPU time was measured without it. With many, the last packages
+ * of a module would wait for each other.
  */
 const singleThreaded = (): string[] => (availableParallelism() <= 4 ? ['GOMAXPROCS=1'] : [])
 
@@ -127,20 +169,51 @@ const go = async (
   dir: string,
   pin: ModulePin,
   args: readonly string[],
-  { settings = [], ...options }: { signal?: AbortSignal; onLine?: (line: string) => void; settings?: readonly string[] },
+  {
+    settings = [],
+    ...options
+  }: { signal?: AbortSignal; onLine?: (line: string) => void; settings?: readonly string[] },
 ): Promise<{ stdout: string }> => {
-  const all = [`CGO_ENABLED=${pin.cgo ? 1 : 0}`, 'GOWORK=off', 'GOFLAGS=', ...memorySettings(), ...settings]
-  const env = { ...Object.fromEntries(all.map((one) => one.split('='))), GOOS: 'linux', GOARCH: pin.processor ?? defaultProcessor() }
-  const result = await runProcess(contained(['go', ...args]), { cwd: dir, env, timeoutMs: hour, allowFailure: true, ...options }).catch(
-    (error: unknown) => {
-      if (error instanceof ProblemError && error.problem.code === problemCodes['command-timed-out'])
-        throw problemError('build-failed', { module: pin.name, output: 'not done after an hour' }, { cause: error })
-      throw error
-    },
-  )
+  const all = [
+    `CGO_ENABLED=${pin.cgo ? 1 : 0}`,
+    'GOWORK=off',
+    'GOFLAGS=',
+    ...memorySettings(),
+    ...settings,
+  ]
+
+  const env = {
+    ...Object.fromEntries(all.map((one) => one.split('='))),
+    GOOS: 'linux',
+    GOARCH: pin.processor ?? defaultProcessor(),
+  }
+
+  const result = await runProcess(contained(['go', ...args]), {
+    cwd: dir,
+    env,
+    timeoutMs: hour,
+    allowFailure: true,
+    ...options,
+  }).catch((error: unknown) => {
+    if (error instanceof ProblemError && error.problem.code === problemCodes['command-timed-out'])
+      throw problemError(
+        'build-failed',
+        { module: pin.name, output: 'not done after an hour' },
+        { cause: error },
+      )
+
+    throw error
+  })
+
   if (result.exit === 0) return result
+
   const output = result.stderr.trim()
-  if (/no space left on device/.test(output)) throw problemError('cache-disk-full', { where: "Go's caches" })
+  if (/no space left on device/.test(output))
+    throw problemError('cache-disk-full', { where: "Go's caches" })
+
   // Each package has one line before this. The errors are at the end.
-  throw problemError('build-failed', { module: pin.name, output: output.split('\n').slice(-12).join('\n').slice(-800) })
+  throw problemError('build-failed', {
+    module: pin.name,
+    output: output.split('\n').slice(-12).join('\n').slice(-800),
+  })
 }

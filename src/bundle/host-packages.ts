@@ -4,7 +4,10 @@ import { runProcess } from '../machine/process.js'
 import type { Emit } from '../model/event.js'
 import { problemError } from '../model/problem.js'
 
-/** Debian packages that this computer needs, each with a file that it installs, by the work that needs them. */
+/**
+ * Debian packages that this computer needs, each with a file that it installs, by the work that
+ * needs them.
+ */
 const needed = {
   rootfs: [['mmdebstrap', '/usr/bin/mmdebstrap']],
   pause: [
@@ -42,19 +45,30 @@ const reasons: Record<Purpose, string> = {
 }
 
 /** Packages whose file does not exist on this computer. */
-export const missingPackages = (purpose: Purpose, exists: (path: string) => boolean = existsSync): string[] =>
-  needed[purpose].filter(([, files]) => !files.split(':').some((file) => exists(file))).map(([pkg]) => pkg)
+export const missingPackages = (
+  purpose: Purpose,
+  exists: (path: string) => boolean = existsSync,
+): string[] =>
+  needed[purpose]
+    .filter(([, files]) => !files.split(':').some((file) => exists(file)))
+    .map(([pkg]) => pkg)
 
 let last: Promise<unknown> = Promise.resolve()
 
-/** Installs what is missing for a purpose. Calls wait for each other, because apt-get runs only once at a time. */
+/**
+ * Installs what is missing for a purpose. Calls wait for each other, because apt-get runs only once
+ * at a time.
+ */
 export const ensureHostPackages = (emit: Emit, purpose: Purpose): Promise<void> => {
   const own = last.then(() => installPackages(emit, purpose, missingPackages(purpose)))
   last = own.catch(fallBackTo(undefined))
   return own
 }
 
-/** Installs packages with apt-get and reports them. Throws host-package-missing, which contains the command, if it cannot. */
+/**
+ * Installs packages with apt-get and reports them. Throws host-package-missing, which contains the
+ * command, if it cannot.
+ */
 export const installPackages = async (
   emit: Emit,
   purpose: Purpose,
@@ -62,13 +76,24 @@ export const installPackages = async (
   uid = process.getuid?.(),
 ): Promise<void> => {
   if (missing.length === 0) return
+
   const packages = missing.join(' ')
   if (uid !== 0) throw problemError('host-package-missing', { packages, reason: 'this needs root' })
-  emit({ type: 'note', level: 'info', text: `installing on this computer, ${reasons[purpose]}: ${packages}` })
+
+  emit({
+    type: 'note',
+    level: 'info',
+    text: `installing on this computer, ${reasons[purpose]}: ${packages}`,
+  })
+
   // A new computer often installs updates in the background, which holds the lock of dpkg.
   const script = `export DEBIAN_FRONTEND=noninteractive
 install() { apt-get install -y -qq --no-install-recommends -o DPkg::Lock::Timeout=120 ${packages}; }
 install || { apt-get update -qq && install; }`
   const result = await runProcess(['sh', '-c', script], { timeoutMs: 600_000, allowFailure: true })
-  if (result.exit !== 0) throw problemError('host-package-missing', { packages, reason: result.stderr.trim().slice(-300) })
+  if (result.exit !== 0)
+    throw problemError('host-package-missing', {
+      packages,
+      reason: result.stderr.trim().slice(-300),
+    })
 }

@@ -9,8 +9,9 @@ import { runProcess } from '../machine/process.js'
 import { contained } from './contained.js'
 
 /**
- * Creates a /var/lib/containerd with a temporary containerd, which unpacks each archive that `fill` adds. Lab machines link it instead of
- * unpacking 900 MB each: this takes milliseconds instead of seconds, and all machines share the same pages in memory.
+ * Creates a /var/lib/containerd with a temporary containerd, which unpacks each archive that `fill`
+ * adds. Lab machines link it instead of unpacking 900 MB each: this takes milliseconds instead of
+ * seconds, and all machines share the same pages in memory.
  */
 export const withImageStore = async (
   dir: string,
@@ -22,21 +23,33 @@ export const withImageStore = async (
   const run = await mkdtemp(join(tmpdir(), 'quorate-containerd-'))
   const socket = join(run, 'c.sock')
   await mkdir(root, { recursive: true })
+
   const config = join(run, 'config.toml')
-  // Only the plugins that an import needs. The CRI plugin would require a network, others would require file systems that do not exist
-  // here.
+  // Only the plugins that an import needs. The CRI plugin would require a network, others would
+  // require file systems that do not exist here.
   await writeFile(
     config,
     `version = 3\nroot = "${root}"\nstate = "${run}/state"\ndisabled_plugins = ["io.containerd.cri.v1.images", "io.containerd.cri.v1.runtime", "io.containerd.grpc.v1.cri"]\n[grpc]\naddress = "${socket}"\n`,
   )
+
   const log = openSync(join(run, 'log'), 'a')
-  // In a mount namespace of its own: unpacking mounts each layer for a moment, and a killed build must not leave a mount.
-  const [command, ...args] = contained(['unshare', '--mount', '--', pathOf('containerd'), '--config', config])
+  // In a mount namespace of its own: unpacking mounts each layer for a moment, and a killed build
+  // must not leave a mount.
+  const [command, ...args] = contained([
+    'unshare',
+    '--mount',
+    '--',
+    pathOf('containerd'),
+    '--config',
+    config,
+  ])
+
   const child = spawn(command, args, {
     stdio: ['ignore', log, log],
     env: { ...process.env, PATH: `${dirname(pathOf('containerd'))}:${process.env.PATH ?? ''}` },
   })
   closeSync(log)
+
   const ended = new Promise<void>((done) => {
     child.once('exit', () => done())
     child.once('error', (error: unknown) => {
@@ -44,15 +57,20 @@ export const withImageStore = async (
       done()
     })
   })
+
   try {
     await until(
       { everyMs: 50, withinMs: 60_000, signal },
       async () => existsSync(socket) || undefined,
       () => false,
     )
+
     const ctr: [string, ...string[]] = [pathOf('ctr'), '--address', socket, '--namespace', 'k8s.io']
     await fill(async (archive, each) => {
-      await runProcess([...ctr, 'images', 'import', '--local', archive], { timeoutMs: 600_000, signal: each })
+      await runProcess([...ctr, 'images', 'import', '--local', archive], {
+        timeoutMs: 600_000,
+        signal: each,
+      })
     })
   } finally {
     child.kill('SIGTERM')

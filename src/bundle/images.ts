@@ -22,13 +22,19 @@ export const contentWithDebian = async (
 ): Promise<Content> => {
   const own = [
     { path: pin.path, source: pathOf(pin.program), mode: 0o755 },
-    ...(pin.also ?? []).map((name) => ({ path: join(dirname(pin.path), name), source: pathOf(name), mode: 0o755 })),
+    ...(pin.also ?? []).map((name) => ({
+      path: join(dirname(pin.path), name),
+      source: pathOf(name),
+      mode: 0o755,
+    })),
   ]
+
   const debian = await Promise.all([
     ...(pin.debian ?? []).map((path) => libraryClosure(rootfs, path)),
     pin.iptables ? iptablesFiles(rootfs) : [],
     linkage ? glibcFor(rootfs, linkage) : [],
   ])
+
   const mode = (path: string): number => (path.startsWith('/etc/') ? 0o644 : 0o755)
   const libraries = new Map(debian.flat().map((f) => [f.path, { ...f, mode: mode(f.path) }]))
   return { files: [...own, ...libraries.values()] }
@@ -37,15 +43,32 @@ export const contentWithDebian = async (
 /** The files of an image, and the layers below them. */
 export type Content = Pick<ImageSpec, 'files' | 'layers'>
 
-/** Undefined if the base lacks a file that the image needs. The official image of the program itself has all. */
-export const contentOnBase = (pin: ImagePin, pathOf: (program: string) => string, base: Base, linkage?: Linkage): Content | undefined => {
+/**
+ * Undefined if the base lacks a file that the image needs. The official image of the program itself
+ * has all.
+ */
+export const contentOnBase = (
+  pin: ImagePin,
+  pathOf: (program: string) => string,
+  base: Base,
+  linkage?: Linkage,
+): Content | undefined => {
   if (base.has(pin.path)) return { layers: base.layers, files: [] }
   if (linkage?.loader || !pin.debian?.every(base.has)) return undefined
-  return { layers: base.layers, files: [{ path: base.placeOf(pin.path), source: pathOf(pin.program), mode: 0o755 }] }
+
+  return {
+    layers: base.layers,
+    files: [{ path: base.placeOf(pin.path), source: pathOf(pin.program), mode: 0o755 }],
+  }
 }
 
 /** Writes the archive of an image into `dir`, and its description. */
-export const makeImage = async (dir: string, pin: ImagePin, processor: string, content: Content): Promise<void> => {
+export const makeImage = async (
+  dir: string,
+  pin: ImagePin,
+  processor: string,
+  content: Content,
+): Promise<void> => {
   const archive = `${pin.program}.tar`
   const digest = await writeImage(join(dir, archive), {
     reference: pin.reference,
@@ -54,7 +77,11 @@ export const makeImage = async (dir: string, pin: ImagePin, processor: string, c
     ...(pin.entrypoint ? { entrypoint: pin.entrypoint } : {}),
     ...(pin.user ? { user: pin.user } : {}),
   })
-  await writeFile(join(dir, descriptionName), JSON.stringify({ reference: pin.reference, archive, digest } satisfies Image))
+
+  await writeFile(
+    join(dir, descriptionName),
+    JSON.stringify({ reference: pin.reference, archive, digest } satisfies Image),
+  )
 }
 
 /** Reads the description that `makeImage` wrote, with an absolute path. */

@@ -22,41 +22,71 @@ import { processorOf } from './wanted.js'
 const shownProblems = 20
 
 /**
- * Imports an archive into the cache. Everything is unpacked into a temporary folder and compared with its digests first; after one
- * difference, nothing is imported. Afterwards `ensureBundle` finds the bundle without Go and without a network. The bundles of
- * other versions of quorate are converted (`convertBundle`). Without `forLab`, it needs no root: the parts that only labs need are left out, and
- * the other files belong to the user. Throws cache-disk-full,
- * digest-mismatch (several as an AggregateError), invalid-bundle-archive.
+ * Imports an archive into the cache. Everything is unpacked into a temporary directory and compared
+ * with its digests first; after one difference, nothing is imported. Afterwards `ensureBundle`
+ * finds the bundle without Go and without a network. The bundles of other versions of quorate are
+ * converted (`convertBundle`). Without `forLab`, it needs no root: the parts that only labs need
+ * are left out, and the other files belong to the user. Throws cache-disk-full, digest-mismatch
+ * (several as an AggregateError), invalid-bundle-archive.
  */
 export const importBundle = async (
   file: string,
-  { cache, pinsDir, emit, signal, forLab: mayHaveLabs = true }: ArchiveOptions & { forLab?: boolean },
+  {
+    cache,
+    pinsDir,
+    emit,
+    signal,
+    forLab: mayHaveLabs = true,
+  }: ArchiveOptions & { forLab?: boolean },
 ): Promise<{ items: number }> => {
   const path = resolve(file)
   const index = await readArchive(path, signal)
   const ofArchive = processorName(index.arch)
   if (!supportedProcessors.includes(ofArchive))
-    throw problemError('invalid-bundle-archive', { path, reason: `it is for the processor type ${ofArchive}` })
+    throw problemError('invalid-bundle-archive', {
+      path,
+      reason: `it is for the architecture ${ofArchive}`,
+    })
+
   const forLab = mayHaveLabs && runsHere(ofArchive)
-  const usable = (bundle: ReadyBundle): ReadyBundle => ({ processor: ofArchive, ...(forLab ? bundle : withoutLabParts(bundle)) })
-  const all = Object.entries(index.ready).map(([name, content]) => [name, usable(readyIn(content, index, path))] as const)
+
+  const usable = (bundle: ReadyBundle): ReadyBundle => ({
+    processor: ofArchive,
+    ...(forLab ? bundle : withoutLabParts(bundle)),
+  })
+
+  const all = Object.entries(index.ready).map(
+    ([name, content]) => [name, usable(readyIn(content, index, path))] as const,
+  )
   const current = await Promise.all(all.map(([name, bundle]) => isCurrent(name, bundle, pinsDir)))
   const bundles = all.filter((_, n) => current[n])
-  const former = all.flatMap(([, bundle], n) => (!current[n] && isSupported(bundle.kubernetesVersion) ? [bundle] : []))
-  if (bundles.length + former.length === 0) {
+  const previous = all.flatMap(([, bundle], n) =>
+    !current[n] && isSupported(bundle.kubernetesVersion) ? [bundle] : [],
+  )
+  if (bundles.length + previous.length === 0) {
     const reason = `it holds Kubernetes ${index.kubernetesVersion}, which this version of quorate does not offer`
     throw problemError('invalid-bundle-archive', { path, reason })
   }
+
   const forLabs = (await labLabels(pinsDir)).filter((label) => forLab && label in index.objects)
   const labels = [
-    ...new Set([...[...bundles.map(([, bundle]) => bundle), ...former].flatMap((bundle) => Object.keys(bundle.objects)), ...forLabs]),
+    ...new Set([
+      ...[...bundles.map(([, bundle]) => bundle), ...previous].flatMap((bundle) =>
+        Object.keys(bundle.objects),
+      ),
+      ...forLabs,
+    ]),
   ].sort()
+
   const { size } = await stat(path)
   await requireSpace(cache.root, size)
+
   const options: ProduceOptions = {
     ...(signal ? { signal } : {}),
-    waiting: (who) => emit({ type: 'note', level: 'info', text: `waiting for another import: ${who}` }),
+    waiting: (who) =>
+      emit({ type: 'note', level: 'info', text: `waiting for another import: ${who}` }),
   }
+
   try {
     await cache.scratch(
       'import',
@@ -68,17 +98,33 @@ export const importBundle = async (
         await shownStep(emit, 'bundle/import', 'archive', (amount) =>
           runTar([...how, '-p', '-xf', path, '-C', aside, 'objects'], size, amount, signal),
         )
-        const objects = Object.fromEntries(labels.map((label) => [label, index.objects[label] ?? '']))
+
+        const objects = Object.fromEntries(
+          labels.map((label) => [label, index.objects[label] ?? '']),
+        )
         const at = join(aside, 'objects')
-        const problems = await verifyObjects({ at, objects, emit, anyOwner: !forLab, ...(signal ? { signal } : {}) })
-        if (problems.length > 0) throw new AggregateError(problems.slice(0, shownProblems).map((p) => new ProblemError(p)))
+
+        const problems = await verifyObjects({
+          at,
+          objects,
+          emit,
+          anyOwner: !forLab,
+          ...(signal ? { signal } : {}),
+        })
+
+        if (problems.length > 0)
+          throw new AggregateError(
+            problems.slice(0, shownProblems).map((problem) => new ProblemError(problem)),
+          )
+
         if (!forLab) for (const label of labels) await recordOwners(join(at, label))
         await syncTree(aside)
         await takeOver(cache, at, labels, bundles, options)
       },
       options,
     )
-    for (const bundle of former)
+
+    for (const bundle of previous)
       await convertBundle(
         bundle,
         path,
@@ -88,36 +134,55 @@ export const importBundle = async (
   } catch (error) {
     throw asDiskFull(error, `the bundle in ${cache.root}`)
   }
+
   if (!forLab && Object.keys(index.objects).some(isOnlyForLabs))
     emit({
       type: 'note',
       level: 'info',
       text: `imported for existing hosts. For a lab, import the archive ${runsHere(ofArchive) ? 'again as root' : `on Linux with ${ofArchive}`}`,
     })
+
   return { items: labels.length }
 }
 
-/** The root file systems and containerd's folder, whose files have several owners, and Debian's packages. */
+/**
+ * The root file systems and containerd's directory, whose files have several owners, and Debian's
+ * packages.
+ */
 const isOnlyForLabs = (label: string): boolean => /^(rootfs|store|packages)-/.test(label)
 
-const withoutLabParts = ({ rootfs: _, containerd: __, objects, ...rest }: ReadyBundle): ReadyBundle => ({
+const withoutLabParts = ({
+  rootfs: _,
+  containerd: __,
+  objects,
+  ...rest
+}: ReadyBundle): ReadyBundle => ({
   ...rest,
   objects: Object.fromEntries(Object.entries(objects).filter(([label]) => !isOnlyForLabs(label))),
 })
 
-/** Parses a ready file of an archive. The archive must contain its objects, and its paths must be below them. */
+/**
+ * Parses a ready file of an archive. The archive must contain its objects, and its paths must be
+ * below them.
+ */
 const readyIn = (content: string, { objects }: ArchiveIndex, path: string): ReadyBundle => {
   const refuse = (reason: string, cause?: unknown): never => {
     throw problemError('invalid-bundle-archive', { path, reason }, { cause })
   }
+
   try {
     const bundle = JSON.parse(content) as ReadyBundle
     const unlisted = Object.keys(bundle.objects).find((label) => !(label in objects))
     if (unlisted) return refuse(`it does not hold ${unlisted}`)
+
     const leads = pathsOf(bundle).find(
-      (p) => !/^objects\/[^/.]+\//.test(p) || p.split('/').includes('..') || !((p.split('/')[1] ?? '') in bundle.objects),
+      (candidate) =>
+        !/^objects\/[^/.]+\//.test(candidate) ||
+        candidate.split('/').includes('..') ||
+        !((candidate.split('/')[1] ?? '') in bundle.objects),
     )
     if (leads) return refuse(`the path "${leads}" in its index`)
+
     return bundle
   } catch (error) {
     if (error instanceof ProblemError) throw error
@@ -125,7 +190,10 @@ const readyIn = (content: string, { objects }: ArchiveIndex, path: string): Read
   }
 }
 
-/** Only renames: a kill between two of them leaves finished objects, but no bundle that counts as complete. */
+/**
+ * Only renames: a kill between two of them leaves finished objects, but no bundle that counts as
+ * complete.
+ */
 const takeOver = async (
   cache: Cache,
   at: string,
@@ -135,7 +203,8 @@ const takeOver = async (
 ): Promise<void> => {
   for (const label of labels) await cache.adopt(label, join(at, label), options)
   for (const [name, bundle] of bundles) {
-    // An object that existed before has the same inputs, but may have other timestamps and so another digest.
+    // An object that existed before has the same inputs, but may have other timestamps and so
+    // another digest.
     const objects = await digestsOfObjects(cache.root, Object.keys(bundle.objects))
     await storeReady(cache.root, name, { ...bundle, objects })
   }

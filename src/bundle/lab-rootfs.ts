@@ -25,24 +25,38 @@ export const labRootfsLabels = (dir: string = pinsDir): Promise<string[]> =>
 /** Labels of all that only some labs need, and that therefore belongs to no bundle. */
 export const labLabels = async (dir: string = pinsDir): Promise<string[]> => [
   ...(await labRootfsLabels(dir)),
-  ...Object.values(suites).flatMap((suite) => managers.map(({ packages }) => labPackagesLabel(suite, packages))),
+  ...Object.values(suites).flatMap((suite) =>
+    managers.map(({ packages }) => labPackagesLabel(suite, packages)),
+  ),
 ]
 
 /** Earlier versions of quorate left the load balancers enabled if the computer had no systemctl. */
 const startsBalancers = async (rootfs: string): Promise<boolean> =>
-  (await readdir(join(rootfs, 'etc/systemd/system/multi-user.target.wants'))).includes('haproxy.service')
+  (await readdir(join(rootfs, 'etc/systemd/system/multi-user.target.wants'))).includes(
+    'haproxy.service',
+  )
 
 /**
- * Returns the root file system for new lab machines. The bundle contains that of Debian 12. Another one is created when a lab first needs
- * it, and is no input of programs or images: as on hosts, these are the same for every operating system. Throws root-filesystem-failed.
+ * Returns the root file system for new lab machines. The bundle contains that of Debian 12. Another
+ * one is created when a lab first needs it, and is no input of programs or images: as on hosts,
+ * these are the same for every operating system. Throws root-filesystem-failed.
  */
 export const labRootfs = async (
   bundle: Pick<Bundle, 'rootfs'>,
   os: LabSystem,
-  { emit, signal, cache = openCache(), dir = pinsDir }: { emit: Emit; signal?: AbortSignal | undefined; cache?: Cache; dir?: string },
+  {
+    emit,
+    signal,
+    cache = openCache(),
+    dir = pinsDir,
+  }: { emit: Emit; signal?: AbortSignal | undefined; cache?: Cache; dir?: string },
 ): Promise<string> => {
-  if (os === defaults.labSystem && bundle.rootfs && !(await startsBalancers(bundle.rootfs))) return bundle.rootfs
-  return ensureRootfs(cache, await debianOf(os, dir), emit, signal ? { signal } : {}).catch((error: unknown) => {
-    throw asDiskFull(error, `the root file system in ${cache.root}`)
-  })
+  if (os === defaults.labSystem && bundle.rootfs && !(await startsBalancers(bundle.rootfs)))
+    return bundle.rootfs
+
+  return ensureRootfs(cache, await debianOf(os, dir), emit, signal ? { signal } : {}).catch(
+    (error: unknown) => {
+      throw asDiskFull(error, `the root file system in ${cache.root}`)
+    },
+  )
 }

@@ -4,13 +4,18 @@ import { discardError } from '../base/trace.js'
 import { makeEmptySnapshot } from './empty-etcd.js'
 import type { Pins } from './pins.js'
 
-/** Path of the snapshot of an empty etcd, below the root of the layer. Steps restore new members from it. */
+/**
+ * Path of the snapshot of an empty etcd, below the root of the layer. Steps restore new members
+ * from it.
+ */
 export const snapshotPath = 'usr/local/share/quorate/empty-etcd.db'
 
 export const programVersions = ({ modules, unpinned }: Pins): Record<string, string> =>
   Object.fromEntries([
     ...(unpinned?.release.programs.map((name) => [name, unpinned.version]) ?? []),
-    ...modules.flatMap((m) => m.programs.map((p) => [p.as, `v${p.version}`])),
+    ...modules.flatMap((module) =>
+      module.programs.map((program) => [program.as, `v${program.version}`]),
+    ),
   ])
 
 const versionsText = (pins: Pins): string =>
@@ -19,8 +24,9 @@ const versionsText = (pins: Pins): string =>
     .join('')
 
 /**
- * Fills `dir`/root with the files that are mounted over the root file system of a machine: programs, their versions and, for a lab, a snapshot of an
- * empty etcd. The programs are hard links to the cache, so they need no space.
+ * Fills `dir`/root with the files that are mounted over the root file system of a machine:
+ * programs, their versions and, for a lab, a snapshot of an empty etcd. The programs are hard links
+ * to the cache, so they need no space.
  */
 export const makeLayer = async (
   dir: string,
@@ -29,11 +35,11 @@ export const makeLayer = async (
   { forLab, signal }: { forLab: boolean; signal?: AbortSignal },
 ): Promise<void> => {
   const root = join(dir, 'root')
-  for (const [folder, names] of Object.entries(pins.install)) {
-    await mkdir(join(root, folder), { recursive: true })
+  for (const [directory, names] of Object.entries(pins.install)) {
+    await mkdir(join(root, directory), { recursive: true })
     for (const name of names) {
       const from = pathOf(name)
-      const to = join(root, folder, name)
+      const to = join(root, directory, name)
       await link(from, to).catch((error: unknown) => {
         discardError(error)
         return copyFile(from, to)
@@ -41,6 +47,7 @@ export const makeLayer = async (
       await chmod(to, 0o755)
     }
   }
+
   const share = join(root, 'usr/local/share/quorate')
   await mkdir(share, { recursive: true })
   await writeFile(join(share, 'versions'), versionsText(pins))

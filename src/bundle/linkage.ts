@@ -25,42 +25,87 @@ interface Segment {
 }
 
 const bytesAt = async (file: FileHandle, position: number, size: number): Promise<Buffer> => {
-  const { buffer, bytesRead } = await file.read({ buffer: Buffer.alloc(Math.min(size, largestTable)), position })
+  const { buffer, bytesRead } = await file.read({
+    buffer: Buffer.alloc(Math.min(size, largestTable)),
+    position,
+  })
+
   return buffer.subarray(0, bytesRead)
 }
 
 const numberAt = (bytes: Buffer, offset: number): number => Number(bytes.readBigUInt64LE(offset))
-const textAt = (bytes: Buffer, offset: number): string => bytes.toString('latin1', offset, bytes.indexOf(0, offset))
+
+const textAt = (bytes: Buffer, offset: number): string =>
+  bytes.toString('latin1', offset, bytes.indexOf(0, offset))
 
 const rowsOf = (table: Buffer, size: number): Buffer[] =>
-  Array.from({ length: Math.floor(table.length / size) }, (_, n) => table.subarray(n * size, (n + 1) * size))
+  Array.from({ length: Math.floor(table.length / size) }, (_, n) =>
+    table.subarray(n * size, (n + 1) * size),
+  )
 
-const librariesIn = async (file: FileHandle, segments: readonly Segment[]): Promise<Pick<Linkage, 'libraries' | 'glibc'>> => {
+const librariesIn = async (
+  file: FileHandle,
+  segments: readonly Segment[],
+): Promise<Pick<Linkage, 'libraries' | 'glibc'>> => {
   const dynamic = segments.find(({ type }) => type === segmentType.dynamic)
   const rows = dynamic ? rowsOf(await bytesAt(file, dynamic.offset, dynamic.size), 16) : []
-  const valuesOf = (tag: number): number[] => rows.filter((row) => numberAt(row, 0) === tag).map((row) => numberAt(row, 8))
-  const [[address = -1], [size = 0]] = [valuesOf(dynamicTag.strings), valuesOf(dynamicTag.stringsSize)]
-  const holder = segments.find((one) => one.type === segmentType.load && address >= one.address && address < one.address + one.size)
+  const valuesOf = (tag: number): number[] =>
+    rows.filter((row) => numberAt(row, 0) === tag).map((row) => numberAt(row, 8))
+
+  const [[address = -1], [size = 0]] = [
+    valuesOf(dynamicTag.strings),
+    valuesOf(dynamicTag.stringsSize),
+  ]
+
+  const holder = segments.find(
+    (segment) =>
+      segment.type === segmentType.load &&
+      address >= segment.address &&
+      address < segment.address + segment.size,
+  )
   if (!holder) return { libraries: [], glibc: 0 }
+
   const strings = await bytesAt(file, holder.offset + address - holder.address, size)
-  const versions = [...strings.toString('latin1').matchAll(/GLIBC_2\.(\d+)/g)].map(([, minor]) => Number(minor))
-  return { libraries: valuesOf(dynamicTag.needed).map((offset) => textAt(strings, offset)), glibc: Math.max(0, ...versions) }
+  const versions = [...strings.toString('latin1').matchAll(/GLIBC_2\.(\d+)/g)].map(([, minor]) =>
+    Number(minor),
+  )
+
+  return {
+    libraries: valuesOf(dynamicTag.needed).map((offset) => textAt(strings, offset)),
+    glibc: Math.max(0, ...versions),
+  }
 }
 
-/** Reads the headers of a program, without running it. Undefined if the file is not a 64-bit program for Linux. */
+/**
+ * Reads the headers of a program, without running it. Undefined if the file is not a 64-bit program
+ * for Linux.
+ */
 export const readLinkage = async (path: string): Promise<Linkage | undefined> => {
   const file = await open(path)
   try {
     const header = await bytesAt(file, 0, 64)
-    if (header.length < 64 || header.toString('latin1', 0, 6) !== '\x7fELF\x02\x01') return undefined
-    const segments = rowsOf(await bytesAt(file, numberAt(header, 32), 56 * header.readUInt16LE(56)), 56).map(
-      (row): Segment => ({ type: row.readUInt32LE(0), offset: numberAt(row, 8), address: numberAt(row, 16), size: numberAt(row, 32) }),
+    if (header.length < 64 || header.toString('latin1', 0, 6) !== '\x7fELF\x02\x01')
+      return undefined
+
+    const segments = rowsOf(
+      await bytesAt(file, numberAt(header, 32), 56 * header.readUInt16LE(56)),
+      56,
+    ).map(
+      (row): Segment => ({
+        type: row.readUInt32LE(0),
+        offset: numberAt(row, 8),
+        address: numberAt(row, 16),
+        size: numberAt(row, 32),
+      }),
     )
+
     const interpreter = segments.find(({ type }) => type === segmentType.interpreter)
     const machine = header.readUInt16LE(18)
     return {
       processor: processors[machine] ?? String(machine),
-      ...(interpreter ? { loader: textAt(await bytesAt(file, interpreter.offset, interpreter.size), 0) } : {}),
+      ...(interpreter
+        ? { loader: textAt(await bytesAt(file, interpreter.offset, interpreter.size), 0) }
+        : {}),
       ...(await librariesIn(file, segments)),
     }
   } finally {

@@ -4,7 +4,15 @@ import { posix } from 'node:path'
 import { defaultProcessor } from '../base/processor.js'
 import { sha256 } from '../base/sha256.js'
 import type { BaseLayer } from './base-layers.js'
-import { tarEnd, tarFile, tarHeader, tarPadding, tarText, type Write, writerOf } from './tar-write.js'
+import {
+  tarEnd,
+  tarFile,
+  tarHeader,
+  tarPadding,
+  tarText,
+  type Write,
+  writerOf,
+} from './tar-write.js'
 
 /** A file of an image: its path in the image, and the source of its content. */
 export interface ImageFile {
@@ -24,10 +32,13 @@ export interface ImageSpec {
   user?: string
 }
 
-/** All parent directories, sorted, each once: an unpacker finds every directory before its content. */
+/**
+ * All parent directories, sorted, each once: an unpacker finds every directory before its content.
+ */
 const parentsOf = (files: readonly ImageFile[]): string[] => {
   const dirs = new Set<string>()
-  for (const file of files) for (let d = posix.dirname(file.path); d !== '/'; d = posix.dirname(d)) dirs.add(d)
+  for (const file of files)
+    for (let d = posix.dirname(file.path); d !== '/'; d = posix.dirname(d)) dirs.add(d)
   return [...dirs].sort()
 }
 
@@ -41,8 +52,9 @@ const writeLayer = async (files: readonly ImageFile[], write: Write): Promise<vo
 }
 
 /**
- * Writes an image as an archive in the OCI image layout, and adds the manifest.json of `docker save` for older importers. The image ends with one
- * uncompressed layer with the given files. The same files produce the same bytes. Returns the digest of the manifest.
+ * Writes an image as an archive in the OCI image layout, and adds the manifest.json of `docker
+ * save` for older importers. The image ends with one uncompressed layer with the given files. The
+ * same files produce the same bytes. Returns the digest of the manifest.
  */
 export const writeImage = async (out: string, spec: ImageSpec): Promise<string> => {
   const measured = { size: 0, hash: createHash('sha256') }
@@ -50,9 +62,15 @@ export const writeImage = async (out: string, spec: ImageSpec): Promise<string> 
     measured.size += chunk.length
     measured.hash.update(chunk)
   })
+
   const layerDigest = measured.hash.digest('hex')
   const { layers: below = [] } = spec
-  const own = { digest: `sha256:${layerDigest}`, diffId: `sha256:${layerDigest}`, size: measured.size }
+  const own = {
+    digest: `sha256:${layerDigest}`,
+    diffId: `sha256:${layerDigest}`,
+    size: measured.size,
+  }
+
   const layers = [...below, own]
   const config = JSON.stringify({
     architecture: spec.processor ?? defaultProcessor(),
@@ -66,16 +84,22 @@ export const writeImage = async (out: string, spec: ImageSpec): Promise<string> 
     rootfs: { type: 'layers', diff_ids: layers.map(({ diffId }) => diffId) },
     history: layers.map(() => ({ created: '1970-01-01T00:00:00Z', created_by: 'quorate' })),
   })
+
   const manifest = JSON.stringify({
     schemaVersion: 2,
     mediaType: 'application/vnd.oci.image.manifest.v1+json',
-    config: { mediaType: 'application/vnd.oci.image.config.v1+json', digest: `sha256:${sha256(config)}`, size: Buffer.byteLength(config) },
+    config: {
+      mediaType: 'application/vnd.oci.image.config.v1+json',
+      digest: `sha256:${sha256(config)}`,
+      size: Buffer.byteLength(config),
+    },
     layers: layers.map(({ digest, diffId, size }) => ({
       mediaType: `application/vnd.oci.image.layer.v1.tar${digest === diffId ? '' : '+gzip'}`,
       digest,
       size,
     })),
   })
+
   const manifestDigest = `sha256:${sha256(manifest)}`
   const index = JSON.stringify({
     schemaVersion: 2,
@@ -85,10 +109,14 @@ export const writeImage = async (out: string, spec: ImageSpec): Promise<string> 
         mediaType: 'application/vnd.oci.image.manifest.v1+json',
         digest: manifestDigest,
         size: Buffer.byteLength(manifest),
-        annotations: { 'io.containerd.image.name': spec.reference, 'org.opencontainers.image.ref.name': spec.reference.split(':').at(-1) },
+        annotations: {
+          'io.containerd.image.name': spec.reference,
+          'org.opencontainers.image.ref.name': spec.reference.split(':').at(-1),
+        },
       },
     ],
   })
+
   const file = await open(out, 'w', 0o644)
   try {
     const write = writerOf(file)
@@ -100,11 +128,20 @@ export const writeImage = async (out: string, spec: ImageSpec): Promise<string> 
     await write(tarHeader(`blobs/sha256/${layerDigest}`, measured.size, 0o644, '0'))
     await writeLayer(spec.files, write)
     await write(tarPadding(measured.size))
-    const legacy = [{ Config: `blobs/sha256/${sha256(config)}`, RepoTags: [spec.reference], Layers: layers.map(blobOf) }]
+
+    const legacy = [
+      {
+        Config: `blobs/sha256/${sha256(config)}`,
+        RepoTags: [spec.reference],
+        Layers: layers.map(blobOf),
+      },
+    ]
+
     await tarText(write, 'manifest.json', JSON.stringify(legacy))
     await write(tarEnd())
   } finally {
     await file.close()
   }
+
   return manifestDigest
 }

@@ -7,15 +7,37 @@ import { keyOf } from './digest.js'
 import { programsFromReleases } from './from-releases.js'
 import { publishedDigest } from './release-files.js'
 
-/** Downloads kubectl for the system and processor type of this computer, once. Throws download-failed and digest-mismatch. */
-export const ownKubectl = async (version: string, emit: Emit, signal: AbortSignal): Promise<string> => {
+/**
+ * Downloads kubectl for the system and architecture of this computer, once. Throws download-failed
+ * and digest-mismatch.
+ */
+export const ownKubectl = async (
+  version: string,
+  emit: Emit,
+  signal: AbortSignal,
+): Promise<string> => {
   const cache = openCache()
   const url = `https://dl.k8s.io/${version}/bin/${process.platform}/${ownProcessor()}/kubectl`
+
   // The label of a download depends on its digest, which only the server knows.
   const make = async (out: string): Promise<void> => {
-    const pin = { name: 'kubectl', url, digest: await publishedDigest(url, { signal }), programs: ['kubectl'] }
-    const { kubectl = '' } = await programsFromReleases(cache, [pin], emit, { signal }, { title: 'kubectl' })
+    const pin = {
+      name: 'kubectl',
+      url,
+      digest: await publishedDigest(url, { signal }),
+      programs: ['kubectl'],
+    }
+
+    const { kubectl = '' } = await programsFromReleases(
+      cache,
+      [pin],
+      emit,
+      { signal },
+      { title: 'kubectl' },
+    )
+
     await link(kubectl, join(out, 'kubectl'))
   }
+
   return join(await cache.produce(`own-kubectl-${keyOf(url)}`, make, { signal }), 'kubectl')
 }

@@ -7,9 +7,9 @@ import { ensureHostPackages } from './host-packages.js'
 import type { Programs, ProgramsWork } from './programs.js'
 
 /**
- * The program of the pause container: it keeps a pod's namespaces open, reaps orphaned processes, and ends on SIGTERM. Every pod has one;
- * in C it needs a few kilobytes. Like the original, `-v` only prints the version: before an upgrade, kubeadm runs it in a Job and waits for
- * its end.
+ * The program of the pause container: it keeps a pod's namespaces open, reaps orphaned processes,
+ * and ends on SIGTERM. Every pod has one; in C it needs a few kilobytes. Like the original, `-v`
+ * only prints the version: before an upgrade, kubeadm runs it in a Job and waits for its end.
  */
 const pauseSource = `#include <signal.h>
 #include <string.h>
@@ -29,13 +29,20 @@ int main(int count, char **words) {
 const pauseLabel = `pause-${keyOf(pauseSource)}`
 
 /** Compiles `dir`/pause. It is static, because its image contains nothing else. */
-export const makePause = async (dir: string, signal?: AbortSignal, compiler = 'gcc'): Promise<void> => {
+export const makePause = async (
+  dir: string,
+  signal?: AbortSignal,
+  compiler = 'gcc',
+): Promise<void> => {
   const source = join(dir, 'pause.c')
   await writeFile(source, pauseSource)
-  await runProcess(contained([compiler, '-Os', '-static', '-s', '-o', join(dir, 'pause'), source]), {
-    timeoutMs: 60_000,
-    ...(signal ? { signal } : {}),
-  })
+  await runProcess(
+    contained([compiler, '-Os', '-static', '-s', '-o', join(dir, 'pause'), source]),
+    {
+      timeoutMs: 60_000,
+      ...(signal ? { signal } : {}),
+    },
+  )
 }
 
 /** Adds the program of the pause container to programs that lack it, because they were compiled. */

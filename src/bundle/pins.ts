@@ -4,12 +4,18 @@ import { join } from 'node:path'
 import { parse } from 'yaml'
 import { defaultProcessor } from '../base/processor.js'
 import { sha256 } from '../base/sha256.js'
-import { isPinned, isSupported, parseVersion, supportedVersions, versionOf } from '../config/versions.js'
+import {
+  isPinned,
+  isSupported,
+  parseVersion,
+  supportedVersions,
+  versionOf,
+} from '../config/versions.js'
 import { problemError } from '../model/problem.js'
 import { packageFile } from '../package.js'
-import type { Wanted } from './wanted.js'
+import type { Desired } from './wanted.js'
 
-/** Content of bundle/bundle.yaml for one version of Kubernetes and one processor type. */
+/** Content of bundle/bundle.yaml for one version of Kubernetes and one architecture. */
 export interface Pins {
   processor: string
   modules: ModulePin[]
@@ -17,13 +23,16 @@ export interface Pins {
   install: Record<string, string[]>
   images: ImagePin[]
   debian: { suite: string; packages: string[]; disable: string[]; mask: string[] }
-  /** The programs of a version of Kubernetes that is not pinned. `modules` and `releases` do not contain them. */
+  /**
+   * The programs of a version of Kubernetes that is not pinned. `modules` and `releases` do not
+   * contain them.
+   */
   unpinned?: { version: string; release: ReleasePin }
 }
 
 export interface ModulePin {
   name: string
-  /** Folder with go.mod and go.sum below bundle/. */
+  /** Directory with go.mod and go.sum below bundle/. */
   module: string
   cgo?: boolean
   tags?: string[]
@@ -45,17 +54,39 @@ export interface ProgramPin {
   of?: string
 }
 
-/** Files that determine the programs of a module: versions, digests of sources, and quorate's own main packages. */
+/**
+ * Files that determine the programs of a module: versions, digests of sources, and quorate's own
+ * main packages.
+ */
 export const moduleFiles = async (dir: string): Promise<string[]> =>
-  (await readdir(dir)).filter((name) => name === 'go.mod' || name === 'go.sum' || name.endsWith('.go')).sort()
+  (await readdir(dir))
+    .filter((name) => name === 'go.mod' || name === 'go.sum' || name.endsWith('.go'))
+    .sort()
 
 /** Digest of each file of these modules. */
-export const moduleDigests = async (dir: string, modules: readonly string[]): Promise<[file: string, digest: string][]> => {
-  const names = await Promise.all(modules.map(async (module) => (await moduleFiles(join(dir, module))).map((name) => `${module}/${name}`)))
-  return Promise.all(names.flat().map(async (name): Promise<[string, string]> => [name, sha256(await readFile(join(dir, name)))]))
+export const moduleDigests = async (
+  dir: string,
+  modules: readonly string[],
+): Promise<[file: string, digest: string][]> => {
+  const names = await Promise.all(
+    modules.map(async (module) =>
+      (await moduleFiles(join(dir, module))).map((name) => `${module}/${name}`),
+    ),
+  )
+
+  return Promise.all(
+    names
+      .flat()
+      .map(
+        async (name): Promise<[string, string]> => [name, sha256(await readFile(join(dir, name)))],
+      ),
+  )
 }
 
-/** Where a project publishes its programs: as a file that is the program, as an archive (`unpack`), or in an image. */
+/**
+ * Where a project publishes its programs: as a file that is the program, as an archive (`unpack`),
+ * or in an image.
+ */
 export interface ReleasePin {
   name: string
   url?: string
@@ -63,7 +94,10 @@ export interface ReleasePin {
   /** Of the file or image, as `sha256:HEX` or `sha512:HEX`, from releases.sum. */
   digest?: string
   unpack?: string
-  /** Images with these programs take their other files from the layers of this release, instead of Debian. */
+  /**
+   * Images with these programs take their other files from the layers of this release, instead of
+   * Debian.
+   */
   baseOf?: string[]
   /** For a file: the path in it of the image with these layers. */
   base?: string
@@ -90,7 +124,7 @@ export interface ImagePin {
   only?: string
 }
 
-/** Folder of the pins. */
+/** Directory of the pins. */
 export const pinsDir = packageFile('bundle/')
 
 /** Digests by address, from lines of `ADDRESS DIGEST`. */
@@ -104,26 +138,47 @@ const readDigests = async (dir: string): Promise<Map<string, string>> =>
 
 /** Returns the values for the placeholders in bundle.yaml. Throws version-not-in-bundle. */
 export const placeholdersOf = (kubernetesVersion: string): Readonly<Record<string, string>> => {
-  if (!isSupported(kubernetesVersion)) throw problemError('version-not-in-bundle', { have: supportedVersions, want: kubernetesVersion })
+  if (!isSupported(kubernetesVersion))
+    throw problemError('version-not-in-bundle', {
+      have: supportedVersions,
+      want: kubernetesVersion,
+    })
+
   const { module, released, agnhost } = versionOf(kubernetesVersion)
   const minor = String(parseVersion(kubernetesVersion).minor)
   return { version: kubernetesVersion.slice(1), minor, module, released, agnhost }
 }
 
 /** Throws version-not-in-bundle. */
-export const readPins = async (kubernetesVersion: string, dir: string = pinsDir, processor = defaultProcessor()): Promise<Pins> => {
+export const readPins = async (
+  kubernetesVersion: string,
+  dir: string = pinsDir,
+  processor = defaultProcessor(),
+): Promise<Pins> => {
   const values: Record<string, string> = { ...placeholdersOf(kubernetesVersion), arch: processor }
-  const [text, digests] = await Promise.all([readFile(`${dir}/bundle.yaml`, 'utf8'), readDigests(dir)])
-  const pins: Pins = { ...parse(text.replace(/\{(\w+)\}/g, (whole, name: string) => values[name] ?? whole)), processor }
+  const [text, digests] = await Promise.all([
+    readFile(`${dir}/bundle.yaml`, 'utf8'),
+    readDigests(dir),
+  ])
+  const pins: Pins = {
+    ...parse(text.replace(/\{(\w+)\}/g, (whole, name: string) => values[name] ?? whole)),
+    processor,
+  }
+
   const releases = pins.releases.map((pin) => withDigest({ ...pin, processor }, digests))
   if (isPinned(kubernetesVersion)) return { ...pins, releases }
+
   const release = releases.find(({ name }) => name === 'kubernetes')
   if (!release) throw new Error('bundle.yaml has no release of Kubernetes')
+
   const { modules } = await readPins(versionOf(kubernetesVersion).base, dir, processor)
   return {
     ...pins,
-    modules: modules.map((one) => ({ ...one, programs: one.programs.filter(({ as }) => !release.programs.includes(as)) })),
-    releases: releases.filter((one) => one !== release),
+    modules: modules.map((module) => ({
+      ...module,
+      programs: module.programs.filter(({ as }) => !release.programs.includes(as)),
+    })),
+    releases: releases.filter((candidate) => candidate !== release),
     unpinned: { version: kubernetesVersion, release },
   }
 }
@@ -135,7 +190,10 @@ const withDigest = (pin: ReleasePin, digests: Map<string, string>): ReleasePin =
 
 let common: Pins | undefined
 
-/** What is the same for all versions of Kubernetes. Read once, because the files of every etcd member need it. */
+/**
+ * What is the same for all versions of Kubernetes. Read once, because the files of every etcd
+ * member need it.
+ */
 const readCommon = (): Pins => {
   common ??= parse(readFileSync(`${pinsDir}/bundle.yaml`, 'utf8')) as Pins
   return common
@@ -143,39 +201,56 @@ const readCommon = (): Pins => {
 
 /** Paths of all programs that quorate installs on hosts. */
 export const installedPrograms = (): string[] =>
-  Object.entries(readCommon().install).flatMap(([folder, names]) => names.map((name) => `${folder}/${name}`))
+  Object.entries(readCommon().install).flatMap(([directory, names]) =>
+    names.map((name) => `${directory}/${name}`),
+  )
 
-const commonWith = (part: string | undefined): Pins => select(readCommon(), { optional: part ? [part] : [] })
+const commonWith = (part: string | undefined): Pins =>
+  select(readCommon(), { optional: part ? [part] : [] })
 
 /** Version of a program that is not part of Kubernetes, in a bundle with this optional part. */
-export const versionOfProgram = (name: 'etcd' | 'coredns' | 'containerd', part?: string): string | undefined =>
+export const versionOfProgram = (
+  name: 'etcd' | 'coredns' | 'containerd',
+  part?: string,
+): string | undefined =>
   commonWith(part)
-    .modules.flatMap((one) => one.programs)
+    .modules.flatMap((module) => module.programs)
     .find((one) => one.as === name)?.version
 
 /** The same for its image. */
-export const imageOfProgram = (name: 'etcd' | 'coredns', part?: string): { reference: string; tag: string } => {
-  const reference = commonWith(part).images.find((one) => one.program === name)?.reference
+export const imageOfProgram = (
+  name: 'etcd' | 'coredns',
+  part?: string,
+): { reference: string; tag: string } => {
+  const reference = commonWith(part).images.find((image) => image.program === name)?.reference
   if (!reference) throw new Error(`the bundle has no image of ${name}`)
   return { reference, tag: reference.slice(reference.lastIndexOf(':') + 1) }
 }
 
 /** The pins of the parts that a cluster needs. Throws version-not-in-bundle. */
-export const pinsOf = async (wanted: Wanted, dir: string = pinsDir): Promise<Pins> =>
-  select(await readPins(wanted.kubernetesVersion, dir, wanted.processor), wanted)
+export const pinsOf = async (desired: Desired, dir: string = pinsDir): Promise<Pins> =>
+  select(await readPins(desired.kubernetesVersion, dir, desired.processor), desired)
 
 /** Selects the parts that this cluster needs. The rest is not compiled. */
-export const select = (pins: Pins, { optional = [] }: Pick<Wanted, 'optional'>): Pins => {
+export const select = (pins: Pins, { optional = [] }: Pick<Desired, 'optional'>): Pins => {
   const namesOf = ({ programs }: ModulePin): string[] => programs.map(({ as }) => as)
-  const isChosen = ({ only }: { only?: string }): boolean => only !== undefined && optional.includes(only)
+  const isChosen = ({ only }: { only?: string }): boolean =>
+    only !== undefined && optional.includes(only)
+
   const replaced = pins.modules.filter(isChosen).flatMap(namesOf)
   const replacedImages = pins.images.filter(isChosen).map(({ program }) => program)
-  const isWanted = (only: string | undefined, programs: readonly string[], others = replaced): boolean =>
+
+  const isDesired = (
+    only: string | undefined,
+    programs: readonly string[],
+    others = replaced,
+  ): boolean =>
     only === undefined ? !programs.some((name) => others.includes(name)) : optional.includes(only)
+
   return {
     ...pins,
-    modules: pins.modules.filter((pin) => isWanted(pin.only, namesOf(pin))),
-    releases: pins.releases.filter((pin) => isWanted(pin.only, pin.programs)),
-    images: pins.images.filter((pin) => isWanted(pin.only, [pin.program], replacedImages)),
+    modules: pins.modules.filter((pin) => isDesired(pin.only, namesOf(pin))),
+    releases: pins.releases.filter((pin) => isDesired(pin.only, pin.programs)),
+    images: pins.images.filter((pin) => isDesired(pin.only, [pin.program], replacedImages)),
   }
 }

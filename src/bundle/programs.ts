@@ -11,7 +11,7 @@ import { together } from './together.js'
 
 export interface ProgramsWork {
   cache: Cache
-  /** Folder of the pins. */
+  /** Directory of the pins. */
   dir: string
   pins: Pins
   emit: Emit
@@ -25,33 +25,53 @@ export interface Programs {
   labels: ReadonlyMap<string, string>
 }
 
-/** What a source compiles and what it downloads. A module without a listed release is compiled for both. */
-const divide = (source: Source, { modules, releases, processor }: Pins): Pick<Pins, 'modules' | 'releases'> => {
+/**
+ * What a source compiles and what it downloads. A module without a listed release is compiled for
+ * both.
+ */
+const divide = (
+  source: Source,
+  { modules, releases, processor }: Pins,
+): Pick<Pins, 'modules' | 'releases'> => {
   const released = releases.flatMap(({ programs }) => programs)
   const compiled = modules.filter(
-    ({ only, programs }) => source === 'modules' || (only && !programs.some(({ as }) => released.includes(as))),
+    ({ only, programs }) =>
+      source === 'modules' || (only && !programs.some(({ as }) => released.includes(as))),
   )
-  return { modules: compiled.map((pin) => ({ ...pin, processor })), releases: source === 'modules' ? [] : releases }
+
+  return {
+    modules: compiled.map((pin) => ({ ...pin, processor })),
+    releases: source === 'modules' ? [] : releases,
+  }
 }
 
 /** Throws go-missing, addon-needs-go and go-too-old, for modules. */
-export const locatePrograms = async (source: Source, pins: Pins, dir: string): Promise<Programs> => {
+export const locatePrograms = async (
+  source: Source,
+  pins: Pins,
+  dir: string,
+): Promise<Programs> => {
   const { modules, releases } = divide(source, pins)
-  const labels = new Map(releases.flatMap((pin) => pin.programs.map((name) => [name, releaseLabel(pin)] as const)))
+  const labels = new Map(
+    releases.flatMap((pin) => pin.programs.map((name) => [name, releaseLabel(pin)] as const)),
+  )
   if (modules.length === 0) return { source, labels }
   if (source === 'releases' && !(await canCompile()))
     throw problemError('addon-needs-go', { names: modules.map(({ name }) => name).join(', ') })
+
   const go = await goVersion()
   for (const pin of modules) {
     const label = await moduleLabel(dir, pin, go)
     for (const { as } of pin.programs) labels.set(as, label)
   }
+
   return { source, labels }
 }
 
 /**
- * Puts the programs into the cache, from the first source that delivers them, and runs `use` at the same time. If a source fails, `use` is
- * aborted, and starts again with the next one. A file with a wrong digest is an error, not a reason to try another source.
+ * Puts the programs into the cache, from the first source that delivers them, and runs `use` at the
+ * same time. If a source fails, `use` is aborted, and starts again with the next one. A file with a
+ * wrong digest is an error, not a reason to try another source.
  */
 export const withPrograms = async <T>(
   [source, ...others]: readonly [Source, ...Source[]],
@@ -64,18 +84,38 @@ export const withPrograms = async <T>(
     const [result] = await together(options.signal, (signal) => {
       const own = { ...options, signal }
       const { modules, releases } = divide(source, pins)
-      const compiled = modules.length > 0 ? programsFromModules(cache, dir, modules, emit, own) : undefined
+      const compiled =
+        modules.length > 0 ? programsFromModules(cache, dir, modules, emit, own) : undefined
+
       const downloaded =
-        releases.length > 0 ? programsFromReleases(cache, releases, emit, own, compiled && { step: 'bundle/releases' }) : undefined
-      return [use(programs, { ...work, options: own }), Promise.resolve(compiled), Promise.resolve(downloaded)] as const
+        releases.length > 0
+          ? programsFromReleases(
+              cache,
+              releases,
+              emit,
+              own,
+              compiled && { step: 'bundle/releases' },
+            )
+          : undefined
+
+      return [
+        use(programs, { ...work, options: own }),
+        Promise.resolve(compiled),
+        Promise.resolve(downloaded),
+      ] as const
     })
+
     return result
   } catch (error) {
     const [next, ...rest] = others
-    const failed = error instanceof ProblemError && error.problem.code === problemCodes['download-failed']
+    const failed =
+      error instanceof ProblemError && error.problem.code === problemCodes['download-failed']
     if (!next || !failed || options.signal?.aborted) throw error
+
     const { url = '' } = error.problem.data
-    if (!(await canCompile())) throw problemError('no-bundle-source', { url, reason: error.summary }, { cause: error })
+    if (!(await canCompile()))
+      throw problemError('no-bundle-source', { url, reason: error.summary }, { cause: error })
+
     const text = `${url}: ${error.summary}. Compiling the programs instead, which takes minutes`
     emit({ type: 'note', level: 'warning', text })
     return withPrograms([next, ...rest], work, use)

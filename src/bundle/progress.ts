@@ -4,8 +4,9 @@ import { ProblemError, problem } from '../model/problem.js'
 export type Amount = (done: number, total: number, unit: string, note?: string) => void
 
 /**
- * Shows work as one step of progress. The step begins with its first amount, so work that was already done is not shown. Errors are shown
- * and thrown again, except if `signal` aborted: then the error belongs to other work.
+ * Shows work as one step of progress. The step begins with its first amount, so work that was
+ * already done is not shown. Errors are shown and thrown again, except if `signal` aborted: then
+ * the error belongs to other work.
  */
 export const shownStep = async <T>(
   emit: Emit,
@@ -21,14 +22,30 @@ export const shownStep = async <T>(
         startedMs = performance.now()
         emit({ type: 'step.started', step: id, title })
       }
+
       emit({ type: 'step.progress', step: id, done, total, unit, ...(note ? { note } : {}) })
     })
-    if (startedMs !== undefined) emit({ type: 'step.done', step: id, title, ms: performance.now() - startedMs, changed: true })
+
+    if (startedMs !== undefined)
+      emit({ type: 'step.done', step: id, title, ms: performance.now() - startedMs, changed: true })
     return value
   } catch (error) {
     if (signal?.aborted) throw error
-    const why = error instanceof ProblemError ? error.problem : problem('build-failed', { module: title, output: String(error) })
-    if (startedMs !== undefined) emit({ type: 'step.failed', step: id, title, ms: performance.now() - startedMs, problem: why })
+
+    const why =
+      error instanceof ProblemError
+        ? error.problem
+        : problem('build-failed', { module: title, output: String(error) })
+
+    if (startedMs !== undefined)
+      emit({
+        type: 'step.failed',
+        step: id,
+        title,
+        ms: performance.now() - startedMs,
+        problem: why,
+      })
+
     throw error
   }
 }

@@ -14,16 +14,23 @@ import { programVersions } from './layer.js'
 import { manifestName } from './manifest.js'
 import { moduleDigests, type Pins, pinsDir, pinsOf, placeholdersOf } from './pins.js'
 import { sameProgramsAs } from './same-programs.js'
-import { processorOf, type Wanted, wantedOf } from './wanted.js'
+import { type Desired, desiredOf, processorOf } from './wanted.js'
 
-/** Increase this if the same pins produce different content. Bundles of older versions are then ignored. */
+/**
+ * Increase this if the same pins produce different content. Bundles of older versions are then
+ * ignored.
+ */
 const recipe = 4
 
 /**
- * Identifies the content of a bundle on the machines of a cluster. The same on every computer with this version of quorate, wherever the
- * programs come from and whatever its processor type. Otherwise, a second operator would replace all programs of a running cluster by the same ones.
+ * Identifies the content of a bundle on the machines of a cluster. The same on every computer with
+ * this version of quorate, wherever the programs come from and whatever its architecture.
+ * Otherwise, a second operator would replace all programs of a running cluster by the same ones.
  */
-export const contentKey = async ({ modules, install, images, debian }: Pins, dir: string): Promise<string> =>
+export const contentKey = async (
+  { modules, install, images, debian }: Pins,
+  dir: string,
+): Promise<string> =>
   keyOf(
     recipe,
     [modules, install, images, debian],
@@ -34,19 +41,37 @@ export const contentKey = async ({ modules, install, images, debian }: Pins, dir
   )
 
 /**
- * Key of all inputs of a bundle: the file of pins, the files of each module except those of other versions of Kubernetes, the selected parts, the
- * architecture. Calculated from the unparsed files, because a warm start has no time to parse them.
+ * Key of all inputs of a bundle: the file of pins, the files of each module except those of other
+ * versions of Kubernetes, the selected parts, the architecture. Calculated from the unparsed files,
+ * because a warm start has no time to parse them.
  */
-export const readyKey = async (wanted: Wanted, dir: string = pinsDir): Promise<string> => {
-  const values = placeholdersOf(wanted.kubernetesVersion)
-  const others = Object.values(kubernetesVersions).flatMap(({ module }) => (module === values.module ? [] : [module]))
-  const folders = (await readdir(dir, { withFileTypes: true })).filter((e) => e.isDirectory()).map((e) => e.name)
-  const modules = folders.filter((name) => !others.includes(name))
-  const [pins, files] = await Promise.all([readFile(join(dir, 'bundle.yaml')), moduleDigests(dir, modules.sort())])
-  const { optional = [] } = wanted
+export const readyKey = async (desired: Desired, dir: string = pinsDir): Promise<string> => {
+  const values = placeholdersOf(desired.kubernetesVersion)
+  const others = Object.values(kubernetesVersions).flatMap(({ module }) =>
+    module === values.module ? [] : [module],
+  )
+  const directories = (await readdir(dir, { withFileTypes: true }))
+    .filter((e) => e.isDirectory())
+    .map((e) => e.name)
+  const modules = directories.filter((name) => !others.includes(name))
+  const [pins, files] = await Promise.all([
+    readFile(join(dir, 'bundle.yaml')),
+    moduleDigests(dir, modules.sort()),
+  ])
+
+  const { optional = [] } = desired
   const further = optional.filter((name) => name !== 'metallb').sort()
-  if (!isPinned(wanted.kubernetesVersion)) further.push(wanted.kubernetesDigest ?? '')
-  return keyOf(recipe, sha256(pins), files, values, optional.includes('metallb'), nodeArch(processorOf(wanted)), ...further)
+  if (!isPinned(desired.kubernetesVersion)) further.push(desired.kubernetesDigest ?? '')
+
+  return keyOf(
+    recipe,
+    sha256(pins),
+    files,
+    values,
+    optional.includes('metallb'),
+    nodeArch(processorOf(desired)),
+    ...further,
+  )
 }
 
 export const readyName = (key: string, source: Source): string => `ready-${key}-${source}.json`
@@ -54,10 +79,14 @@ export const readyName = (key: string, source: Source): string => `ready-${key}-
 /** Applies `change` to every path of a bundle. */
 const withPaths = (bundle: ReadyBundle, change: (path: string) => string): ReadyBundle => ({
   ...bundle,
-  ...(isForLabs(bundle) ? { rootfs: change(bundle.rootfs), containerd: change(bundle.containerd) } : {}),
+  ...(isForLabs(bundle)
+    ? { rootfs: change(bundle.rootfs), containerd: change(bundle.containerd) }
+    : {}),
   layer: change(bundle.layer),
   ...(bundle.emptyEtcdSnapshot ? { emptyEtcdSnapshot: change(bundle.emptyEtcdSnapshot) } : {}),
-  binaries: Object.fromEntries(Object.entries(bundle.binaries).map(([name, path]) => [name, change(path)])),
+  binaries: Object.fromEntries(
+    Object.entries(bundle.binaries).map(([name, path]) => [name, change(path)]),
+  ),
   images: bundle.images.map((i) => ({ ...i, archive: change(i.archive) })),
 })
 
@@ -70,19 +99,30 @@ export const pathsOf = (bundle: ReadyBundle): string[] => [
   ...bundle.images.map((i) => i.archive),
 ]
 
-/** The finished bundle for a key, if it is complete. A warm start only reads one small file and checks that each path exists. */
-export const readReady = async (root: string, key: string, sources: readonly Source[]): Promise<ReadyBundle | undefined> => {
+/**
+ * The finished bundle for a key, if it is complete. A warm start only reads one small file and
+ * checks that each path exists.
+ */
+export const readReady = async (
+  root: string,
+  key: string,
+  sources: readonly Source[],
+): Promise<ReadyBundle | undefined> => {
   for (const source of sources) {
     try {
-      const stored = JSON.parse(await readFile(join(root, readyName(key, source)), 'utf8')) as ReadyBundle
+      const stored = JSON.parse(
+        await readFile(join(root, readyName(key, source)), 'utf8'),
+      ) as ReadyBundle
       const bundle = withPaths(stored, (path) => join(root, path))
       await Promise.all(pathsOf(bundle).map((path) => stat(path)))
+
       return bundle
     } catch (error) {
       // The bundle was never built, or the cache was cleared. It is built from the remaining parts.
       discardError(error)
     }
   }
+
   return undefined
 }
 
@@ -94,31 +134,51 @@ const storedBundles = async (root: string): Promise<{ key: string; bundle: Ready
     const bundle = key && (await readReady(root, key, [source as Source]))
     return bundle ? [{ key, bundle, writtenMs: (await stat(join(root, name))).mtimeMs }] : []
   })
+
   return (await Promise.all(found)).flat().sort((a, b) => b.writtenMs - a.writtenMs)
 }
 
 const storedFor = async (root: string, processor: string | undefined): Promise<ReadyBundle[]> =>
-  (await storedBundles(root)).map(({ bundle }) => bundle).filter((bundle) => processorOf(bundle) === processorOf({ processor }))
+  (await storedBundles(root))
+    .map(({ bundle }) => bundle)
+    .filter((bundle) => processorOf(bundle) === processorOf({ processor }))
 
-/** The finished bundles with the wanted programs of Kubernetes, whatever their other parts, the last written one first. */
+/**
+ * The finished bundles with the wanted programs of Kubernetes, whatever their other parts, the last
+ * written one first.
+ */
 export const bundlesWithKubernetes = async (
   root: string,
-  { kubernetesVersion, kubernetesDigest, processor }: Wanted,
+  { kubernetesVersion, kubernetesDigest, processor }: Desired,
 ): Promise<ReadyBundle[]> =>
   (await storedFor(root, processor)).filter(
-    (one) => one.kubernetesVersion === kubernetesVersion && (kubernetesDigest ?? one.kubernetesDigest) === one.kubernetesDigest,
+    (one) =>
+      one.kubernetesVersion === kubernetesVersion &&
+      (kubernetesDigest ?? one.kubernetesDigest) === one.kubernetesDigest,
   )
 
-/** A finished bundle of another version of quorate, with the same programs as the bundle with this digest. */
+/**
+ * A finished bundle of another version of quorate, with the same programs as the bundle with this
+ * digest.
+ */
 export const readyWithSamePrograms = async (
   root: string,
-  { digest, kubernetesDigest, processor }: Pick<Bundle, 'digest'> & Pick<Wanted, 'kubernetesDigest' | 'processor'>,
+  {
+    digest,
+    kubernetesDigest,
+    processor,
+  }: Pick<Bundle, 'digest'> & Pick<Desired, 'kubernetesDigest' | 'processor'>,
   sources: readonly Source[],
 ): Promise<ReadyBundle | undefined> => {
   const stored = (await storedFor(root, processor)).filter(
-    (one) => sources.includes(one.source) && (kubernetesDigest ?? one.kubernetesDigest) === one.kubernetesDigest,
+    (one) =>
+      sources.includes(one.source) &&
+      (kubernetesDigest ?? one.kubernetesDigest) === one.kubernetesDigest,
   )
-  const same = [digest, sameProgramsAs[digest]].flatMap((one) => stored.filter((bundle) => bundle.digest === one))
+
+  const same = [digest, sameProgramsAs[digest]].flatMap((one) =>
+    stored.filter((bundle) => bundle.digest === one),
+  )
   return same.find(isForLabs) ?? same[0]
 }
 
@@ -135,46 +195,82 @@ export const storeReady = (root: string, name: string, stored: ReadyBundle): Pro
   replaceFile(join(root, name), JSON.stringify(stored, undefined, 2), { mode: 0o644 })
 
 /** sha256 of each object's list of digests, by label. */
-export const digestsOfObjects = async (root: string, labels: readonly string[]): Promise<Record<string, string>> => {
+export const digestsOfObjects = async (
+  root: string,
+  labels: readonly string[],
+): Promise<Record<string, string>> => {
   const sorted = [...new Set(labels)].sort()
-  const lists = await Promise.all(sorted.map((label) => readFile(join(root, 'objects', label, manifestName))))
+  const lists = await Promise.all(
+    sorted.map((label) => readFile(join(root, 'objects', label, manifestName))),
+  )
+
   return Object.fromEntries(sorted.map((label, n) => [label, sha256(lists[n] ?? '')]))
 }
 
 const sources: readonly Source[] = ['modules', 'releases']
 
 /** Whether this version of quorate stores a bundle under this name. */
-export const isCurrent = async (name: string, bundle: ReadyBundle, dir?: string): Promise<boolean> =>
-  isSupported(bundle.kubernetesVersion) && name === readyName(await readyKey(wantedOf(bundle), dir), bundle.source)
+export const isCurrent = async (
+  name: string,
+  bundle: ReadyBundle,
+  dir?: string,
+): Promise<boolean> =>
+  isSupported(bundle.kubernetesVersion) &&
+  name === readyName(await readyKey(desiredOf(bundle), dir), bundle.source)
 
-/** Every finished bundle of these pins, by version of Kubernetes, then by the number of optional parts, then the oldest first. */
-export const readyBundles = async (root: string, dir?: string): Promise<{ key: string; wanted: Wanted; bundle: ReadyBundle }[]> => {
+/**
+ * Every finished bundle of these pins, by version of Kubernetes, then by the number of optional
+ * parts, then the oldest first.
+ */
+export const readyBundles = async (
+  root: string,
+  dir?: string,
+): Promise<{ key: string; desired: Desired; bundle: ReadyBundle }[]> => {
   const found = []
   for (const { key, bundle } of await storedBundles(root))
-    if (await isCurrent(readyName(key, bundle.source), bundle, dir)) found.push({ key, wanted: wantedOf(bundle), bundle })
-  const parts = ({ optional = [] }: Wanted): number => optional.length
+    if (await isCurrent(readyName(key, bundle.source), bundle, dir))
+      found.push({ key, desired: desiredOf(bundle), bundle })
+
+  const parts = ({ optional = [] }: Desired): number => optional.length
   return found
     .reverse()
-    .sort(({ wanted: a }, { wanted: b }) => compareVersions(a.kubernetesVersion, b.kubernetesVersion) || parts(a) - parts(b))
+    .sort(
+      ({ desired: a }, { desired: b }) =>
+        compareVersions(a.kubernetesVersion, b.kubernetesVersion) || parts(a) - parts(b),
+    )
 }
 
 /** The bundle of a cluster, if it is ready. Creates nothing. */
-export const findBundle = async (wanted: Wanted): Promise<ReadyBundle | undefined> => {
-  const [last] = isPinned(wanted.kubernetesVersion) ? [] : await bundlesWithKubernetes(cacheRoot(), wanted)
-  return readReady(cacheRoot(), await readyKey({ ...wanted, kubernetesDigest: last?.kubernetesDigest }), sources)
+export const findBundle = async (desired: Desired): Promise<ReadyBundle | undefined> => {
+  const [last] = isPinned(desired.kubernetesVersion)
+    ? []
+    : await bundlesWithKubernetes(cacheRoot(), desired)
+
+  return readReady(
+    cacheRoot(),
+    await readyKey({ ...desired, kubernetesDigest: last?.kubernetesDigest }),
+    sources,
+  )
 }
 
-/** What the machines of a cluster get from its bundle. Without a finished bundle, it follows from the pins, which take longer to read. */
-export const contentOf = async (wanted: Wanted): Promise<Pick<Bundle, 'digest' | 'versions'>> => {
-  const bundle = await findBundle(wanted)
+/**
+ * What the machines of a cluster get from its bundle. Without a finished bundle, it follows from
+ * the pins, which take longer to read.
+ */
+export const contentOf = async (desired: Desired): Promise<Pick<Bundle, 'digest' | 'versions'>> => {
+  const bundle = await findBundle(desired)
   if (bundle) return bundle
-  const pins = await pinsOf(wanted)
+  const pins = await pinsOf(desired)
   return { digest: await contentKey(pins, pinsDir), versions: programVersions(pins) }
 }
 
 /** Paths of the programs of a cluster's bundle, if the cache has them. Creates nothing. */
-export const findBinaries = async (wanted: Wanted): Promise<Bundle['binaries'] | undefined> =>
+export const findBinaries = async (desired: Desired): Promise<Bundle['binaries'] | undefined> =>
   (
-    (await findBundle(wanted)) ??
-    (await readyWithSamePrograms(cacheRoot(), { ...(await contentOf(wanted)), processor: wanted.processor }, sources))
+    (await findBundle(desired)) ??
+    (await readyWithSamePrograms(
+      cacheRoot(),
+      { ...(await contentOf(desired)), processor: desired.processor },
+      sources,
+    ))
   )?.binaries

@@ -32,19 +32,31 @@ export const parseReference = (reference: string): { host: string; name: string;
   return { host, name, tag }
 }
 
-/** Requests an anonymous token if the registry requires one (Bearer realm="...",service="...",scope="..."). */
+/**
+ * Requests an anonymous token if the registry requires one (Bearer
+ * realm="...",service="...",scope="...").
+ */
 const tokenFor = async (challenge: string, options: HttpOptions): Promise<string | undefined> => {
-  const given = Object.fromEntries([...challenge.matchAll(/(\w+)="([^"]*)"/g)].map(([, key, value]) => [key, value]))
+  const given = Object.fromEntries(
+    [...challenge.matchAll(/(\w+)="([^"]*)"/g)].map(([, key, value]) => [key, value]),
+  )
   if (!/^bearer /i.test(challenge) || !given.realm) return undefined
+
   const url = new URL(given.realm)
   for (const key of ['service', 'scope']) if (given[key]) url.searchParams.set(key, given[key])
-  const answer = JSON.parse((await getText(url.href, options)).text) as { token?: string; access_token?: string }
-  return answer.token ?? answer.access_token
+
+  const response = JSON.parse((await getText(url.href, options)).text) as {
+    token?: string
+    access_token?: string
+  }
+
+  return response.token ?? response.access_token
 }
 
 /**
- * Layers of an image for a processor type. The last one comes first, because it usually contains the programs. `digest` is that of
- * the image's manifest or index. Throws digest-mismatch, download-failed.
+ * Layers of an image for an architecture. The last one comes first, because it usually contains the
+ * programs. `digest` is that of the image's manifest or index. Throws digest-mismatch,
+ * download-failed.
  */
 export const imageLayers = async (
   reference: string,
@@ -55,29 +67,63 @@ export const imageLayers = async (
   const { host, name } = parseReference(reference)
   const base = mirrored(`https://${host}/v2/${name}`)
   const headers: Record<string, string> = { accept: accepted }
-  const manifest = async (which: string): Promise<{ manifests?: Descriptor[]; layers?: Descriptor[] }> => {
+
+  const manifest = async (
+    which: string,
+  ): Promise<{ manifests?: Descriptor[]; layers?: Descriptor[] }> => {
     const url = `${base}/manifests/${which}`
-    let answer = await getText(url, { ...options, headers })
-    if (answer.status === 401) {
-      const token = await tokenFor(answer.headers.get('www-authenticate') ?? '', options)
+    let response = await getText(url, { ...options, headers })
+    if (response.status === 401) {
+      const token = await tokenFor(response.headers.get('www-authenticate') ?? '', options)
       if (token) headers.authorization = `Bearer ${token}`
-      answer = await getText(url, { ...options, headers })
+      response = await getText(url, { ...options, headers })
     }
-    if (answer.status !== 200) throw problemError('download-failed', { url, reason: `the server returned status ${answer.status}` })
-    const found = `sha256:${sha256(answer.text)}`
-    if (found !== which) throw problemError('digest-mismatch', { name: `${reference} from ${url}`, found, expected: which })
-    return JSON.parse(answer.text)
+
+    if (response.status !== 200)
+      throw problemError('download-failed', {
+        url,
+        reason: `the server returned status ${response.status}`,
+      })
+
+    const found = `sha256:${sha256(response.text)}`
+    if (found !== which)
+      throw problemError('digest-mismatch', {
+        name: `${reference} from ${url}`,
+        found,
+        expected: which,
+      })
+
+    return JSON.parse(response.text)
   }
+
   let top = await manifest(digest)
   if (top.manifests) {
-    const mine = top.manifests.find((m) => m.platform?.os === 'linux' && m.platform.architecture === processor)
-    if (!mine) throw problemError('download-failed', { url: `${base}/manifests/${digest}`, reason: `no image for linux/${processor}` })
+    const mine = top.manifests.find(
+      (candidate) =>
+        candidate.platform?.os === 'linux' && candidate.platform.architecture === processor,
+    )
+    if (!mine)
+      throw problemError('download-failed', {
+        url: `${base}/manifests/${digest}`,
+        reason: `no image for linux/${processor}`,
+      })
+
     top = await manifest(mine.digest)
   }
+
   const { accept: _, ...rest } = headers
   return (top.layers ?? []).reverse().map((layer) => {
     if (!/^sha256:[0-9a-f]{64}$/.test(layer.digest))
-      throw problemError('download-failed', { url: `${base}/manifests/${digest}`, reason: `a layer with the digest "${layer.digest}"` })
-    return { url: `${base}/blobs/${layer.digest}`, digest: layer.digest, size: layer.size, headers: rest }
+      throw problemError('download-failed', {
+        url: `${base}/manifests/${digest}`,
+        reason: `a layer with the digest "${layer.digest}"`,
+      })
+
+    return {
+      url: `${base}/blobs/${layer.digest}`,
+      digest: layer.digest,
+      size: layer.size,
+      headers: rest,
+    }
   })
 }

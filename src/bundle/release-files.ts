@@ -15,19 +15,44 @@ export interface ReleaseFile {
   headers?: Record<string, string>
 }
 
-/** The file of a release, or the layers of its image, the last one first. Throws digest-mismatch, download-failed. */
-export const releaseFiles = async ({ url = '', image, digest, processor }: ReleasePin, options: HttpOptions): Promise<ReleaseFile[]> => {
+/**
+ * The file of a release, or the layers of its image, the last one first. Throws digest-mismatch,
+ * download-failed.
+ */
+export const releaseFiles = async (
+  { url = '', image, digest, processor }: ReleasePin,
+  options: HttpOptions,
+): Promise<ReleaseFile[]> => {
   const official = image ?? url
-  if (!digest) throw problemError('download-failed', { url: official, reason: 'bundle/releases.sum contains no digest of it' })
-  if (image) return (await imageLayers(image, digest, options, processor)).map((layer) => ({ ...layer, name: image }))
+  if (!digest)
+    throw problemError('download-failed', {
+      url: official,
+      reason: 'bundle/releases.sum contains no digest of it',
+    })
+
+  if (image)
+    return (await imageLayers(image, digest, options, processor)).map((layer) => ({
+      ...layer,
+      name: image,
+    }))
+
   const from = mirrored(official)
-  return [{ name: official.split('/').at(-1) ?? official, url: from, digest, size: await sizeAt(from, options) }]
+  return [
+    {
+      name: official.split('/').at(-1) ?? official,
+      url: from,
+      digest,
+      size: await sizeAt(from, options),
+    },
+  ]
 }
 
 /** Kubernetes publishes the checksum of each file next to it. Throws download-failed. */
 export const publishedDigest = async (official: string, options: HttpOptions): Promise<string> => {
   const url = `${mirrored(official)}.sha512`
   const [checksum] = /^[0-9a-f]{128}\b/.exec((await getText(url, options)).text.trim()) ?? []
-  if (!checksum) throw problemError('download-failed', { url, reason: 'the answer is not a checksum' })
+  if (!checksum)
+    throw problemError('download-failed', { url, reason: 'the answer is not a checksum' })
+
   return `sha512:${checksum}`
 }

@@ -1,6 +1,11 @@
 /** Fills a program's name into a pinned path. */
-export const filled = (template: string, program: string): string => template.replaceAll('{program}', program)
+export const filled = (template: string, program: string): string =>
+  template.replaceAll('{program}', program)
 
-/** QUORATE_RELEASES_URL replaces the scheme: a mirror serves https://HOST/PATH as MIRROR/HOST/PATH. */
-export const mirrored = (url: string, mirror: string | undefined = process.env.QUORATE_RELEASES_URL): string =>
-  mirror ? `${mirror.replace(/\/+$/, '')}/${url.replace(/^https:\/\//, '')}` : url
+/**
+ * QUORATE_RELEASES_URL replaces the scheme: a mirror serves https://HOST/PATH as MIRROR/HOST/PATH.
+ */
+export const mirrored = (
+  url: string,
+  mirror: string | undefined = process.env.QUORATE_RELEASES_URL,
+): string => (mirror ? `${mirror.replace(/\/+$/, '')}/${url.replace(/^https:\/\//, '')}` : url)

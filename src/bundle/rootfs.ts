@@ -13,11 +13,18 @@ import type { Pins } from './pins.js'
 import { type Amount, shownStep } from './progress.js'
 
 /** Documentation and translations, which a machine does not need. */
-const excluded = ['/usr/share/man/*', '/usr/share/doc/*', '/usr/share/locale/*', '/usr/share/info/*', '/usr/share/lintian/*']
+const excluded = [
+  '/usr/share/man/*',
+  '/usr/share/doc/*',
+  '/usr/share/locale/*',
+  '/usr/share/info/*',
+  '/usr/share/lintian/*',
+]
 
 /**
- * Settings of dpkg. They are written after mmdebstrap has extracted the first packages: with its option for them, it starts Python for each
- * package, which takes a quarter of the time. dpkg need not wait for the disk, because the cache does that once at the end.
+ * Settings of dpkg. They are written after mmdebstrap has extracted the first packages: with its
+ * option for them, it starts Python for each package, which takes a quarter of the time. dpkg need
+ * not wait for the disk, because the cache does that once at the end.
  */
 const setUpDpkg = [
   `printf 'path-exclude=%s\\n' ${excluded.map(shellQuote).join(' ')} > "$1"/etc/dpkg/dpkg.cfg.d/no-documentation`,
@@ -28,7 +35,8 @@ const setUpDpkg = [
 const setUp = (debian: Pins['debian']): string =>
   [
     'set -e',
-    // Packages enable their programs at boot. quorate starts them when their configuration exists. This computer may have no systemctl.
+    // Packages enable their programs at boot. quorate starts them when their configuration exists.
+    // This computer may have no systemctl.
     `chroot "$1" systemctl --quiet disable ${debian.disable.join(' ')}`,
     `chroot "$1" systemctl --quiet mask ${debian.mask.join(' ')}`,
     'chroot "$1" systemctl --quiet set-default multi-user.target',
@@ -38,17 +46,28 @@ const setUp = (debian: Pins['debian']): string =>
   ].join('; ')
 
 /** Label of the root file system in the cache. */
-export const rootfsLabel = (debian: Pins['debian']): string => `rootfs-${keyOf(debian, setUpDpkg, setUp(debian), process.arch)}`
+export const rootfsLabel = (debian: Pins['debian']): string =>
+  `rootfs-${keyOf(debian, setUpDpkg, setUp(debian), process.arch)}`
 
-/** The settings of this computer can contain passwords, and an exported root file system is used on other computers. */
+/**
+ * The settings of this computer can contain passwords, and an exported root file system is used on
+ * other computers.
+ */
 const forgetMirror = (suite: string): string =>
   `rm -f "$1"/etc/apt/apt.conf.d/99mmdebstrap "$1"/etc/apt/sources.list.d/*; printf %s ${shellQuote(sourcesOf(debianServers, suite))} > "$1"/etc/apt/sources.list`
 
-const stages = ['fetching package lists', 'fetching packages', 'extracting', 'installing', 'setting up']
+const stages = [
+  'fetching package lists',
+  'fetching packages',
+  'extracting',
+  'installing',
+  'setting up',
+]
 
 /**
- * Creates the Debian root file system of machines in `dir`/root, from the package sources of this computer. It contains no keys: each
- * machine gets its own host keys. Throws root-filesystem-failed with the last lines of mmdebstrap's output.
+ * Creates the Debian root file system of machines in `dir`/root, from the package sources of this
+ * computer. It contains no keys: each machine gets its own host keys. Throws root-filesystem-failed
+ * with the last lines of mmdebstrap's output.
  */
 const makeRootfs = async (
   dir: string,
@@ -60,6 +79,7 @@ const makeRootfs = async (
   const [settings, sources] = [join(dir, 'apt.conf'), join(dir, 'sources.list')]
   await writeFile(settings, source.settings, { mode: 0o600 })
   await writeFile(sources, sourcesOf(source.mirror, debian.suite), { mode: 0o600 })
+
   const argv: [string, ...string[]] = [
     'mmdebstrap',
     '--variant=minbase',
@@ -74,34 +94,51 @@ const makeRootfs = async (
     join(dir, 'root'),
     sources,
   ]
+
   let stage = 0
   const show = (): void => amount(stage, stages.length, 'stages', stages[stage])
   show()
+
   const onLine = (line: string): void => {
     const next = stageOf(line)
     if (next <= stage) return
     stage = next
     show()
   }
+
   const result = await runProcess(contained(argv, { alone: true }), {
     timeoutMs: 900_000,
     allowFailure: true,
     onLine,
     ...(signal ? { signal } : {}),
   })
-  if (result.exit !== 0) throw problemError('root-filesystem-failed', { output: result.stderr.trim().slice(-600) })
+  if (result.exit !== 0)
+    throw problemError('root-filesystem-failed', { output: result.stderr.trim().slice(-600) })
+
   await Promise.all([rm(settings), rm(sources)])
   amount(stages.length, stages.length, 'stages')
 }
 
 /** Returns the path of a root file system, and creates it if the cache does not contain it. */
-export const ensureRootfs = async (cache: Cache, debian: Pins['debian'], emit: Emit, options: ProduceOptions): Promise<string> => {
+export const ensureRootfs = async (
+  cache: Cache,
+  debian: Pins['debian'],
+  emit: Emit,
+  options: ProduceOptions,
+): Promise<string> => {
   const label = rootfsLabel(debian)
   if (!cache.find(label)) await ensureHostPackages(emit, 'rootfs')
+
   const make = (out: string, amount: Amount): Promise<void> =>
-    withDebianSource(debian.suite, options, (source) => makeRootfs(out, debian, source, amount, options.signal))
+    withDebianSource(debian.suite, options, (source) =>
+      makeRootfs(out, debian, source, amount, options.signal),
+    )
+
   const work = (amount: Amount) => cache.produce(label, (out) => make(out, amount), options)
-  return join(await shownStep(emit, 'bundle/rootfs', 'Debian root file system', work, options.signal), 'root')
+  return join(
+    await shownStep(emit, 'bundle/rootfs', 'Debian root file system', work, options.signal),
+    'root',
+  )
 }
 
 /** mmdebstrap prints each stage on standard error when it starts. */

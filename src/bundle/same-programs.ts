@@ -1,6 +1,6 @@
 /**
- * By the digest of a bundle, that of an earlier bundle with the same programs, in which only the tags of images differ. Its programs are neither built
- * nor installed again.
+ * By the digest of a bundle, that of an earlier bundle with the same programs, in which only the
+ * tags of images differ. Its programs are neither built nor installed again.
  */
 export const sameProgramsAs: Readonly<Record<string, string>> = {
   // v1.36.3 and v1.37.3, each without and with MetalLB.

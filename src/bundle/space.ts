@@ -2,12 +2,18 @@ import { mkdir, statfs } from 'node:fs/promises'
 import { ProblemError, problemError } from '../model/problem.js'
 import { problemCodes } from '../model/problem-codes.js'
 
-/** Growth of an empty cache: programs 0.9 GB, images 0.6, their unpacked store 1.1, root file system 0.4, plus temporary files. */
+/**
+ * Growth of an empty cache: programs 0.9 GB, images 0.6, their unpacked store 1.1, root file system
+ * 0.4, plus temporary files.
+ */
 export const coldBytes = 5 * 1024 ** 3
 
 const mebibytes = (bytes: number): number => Math.round(bytes / 1024 ** 2)
 
-/** Throws cache-disk-full before any work starts if the disk of a folder has less than `neededBytes` free. */
+/**
+ * Throws cache-disk-full before any work starts if the disk of a directory has less than
+ * `neededBytes` free.
+ */
 export const requireSpace = async (dir: string, neededBytes: number): Promise<void> => {
   await mkdir(dir, { recursive: true })
   const { bavail, bsize } = await statfs(dir)
@@ -18,12 +24,20 @@ export const requireSpace = async (dir: string, neededBytes: number): Promise<vo
     })
 }
 
-/** Converts the errors of a full disk, from system calls and from programs, to cache-disk-full. Returns other errors unchanged. */
+/**
+ * Converts the errors of a full disk, from system calls and from programs, to cache-disk-full.
+ * Returns other errors unchanged.
+ */
 export const asDiskFull = (error: unknown, where: string): unknown => {
   const code = (error as NodeJS.ErrnoException | undefined)?.code
   const output = error instanceof ProblemError ? JSON.stringify(error.problem.data) : ''
-  const full = code === 'ENOSPC' || code === 'EDQUOT' || /no space left on device|disk quota exceeded/i.test(output)
-  return full && !(error instanceof ProblemError && error.problem.code === problemCodes['cache-disk-full'])
+  const full =
+    code === 'ENOSPC' ||
+    code === 'EDQUOT' ||
+    /no space left on device|disk quota exceeded/i.test(output)
+
+  return full &&
+    !(error instanceof ProblemError && error.problem.code === problemCodes['cache-disk-full'])
     ? problemError('cache-disk-full', { where }, { cause: error })
     : error
 }

@@ -8,17 +8,32 @@ const recordBytes = 10_240
 const stepRecords = 4_000
 
 /**
- * Runs tar for whole trees: it preserves owners, links, devices and file capabilities, which the root file system needs. With GNU tar, it reports the
- * bytes done of `totalBytes` about every 40 MB. Throws command-failed with tar's output. A file that "changed" during archiving is not an
- * error: machines create links to files of the cache, which changes their inode. The content is compared with its digest before, and again
- * at import.
+ * Runs tar for whole trees: it preserves owners, links, devices and file capabilities, which the
+ * root file system needs. With GNU tar, it reports the bytes done of `totalBytes` about every 40
+ * MB. Throws command-failed with tar's output. A file that "changed" during archiving is not an
+ * error: machines create links to files of the cache, which changes their inode. The content is
+ * compared with its digest before, and again at import.
  */
-export const runTar = async (args: readonly string[], totalBytes: number, amount: Amount, signal?: AbortSignal): Promise<void> => {
+export const runTar = async (
+  args: readonly string[],
+  totalBytes: number,
+  amount: Amount,
+  signal?: AbortSignal,
+): Promise<void> => {
   const isGnu = (await runProcess(['tar', '--version'])).stdout.includes('GNU tar')
-  const ofGnu = ['--xattrs', '--xattrs-include=*', `--checkpoint=${stepRecords}`, '--checkpoint-action=echo=%u']
-  const creating = args.includes('-cf') ? ['--format=posix', isGnu ? '--sort=name' : '--no-xattrs'] : []
+  const ofGnu = [
+    '--xattrs',
+    '--xattrs-include=*',
+    `--checkpoint=${stepRecords}`,
+    '--checkpoint-action=echo=%u',
+  ]
+
+  const creating = args.includes('-cf')
+    ? ['--format=posix', isGnu ? '--sort=name' : '--no-xattrs']
+    : []
   const known = ['--numeric-owner', ...creating, ...(isGnu ? ofGnu : [])]
   amount(0, totalBytes, 'bytes')
+
   const argv = contained(['tar', ...known, ...args])
   const result = await runProcess(argv, {
     timeoutMs: 3_600_000,
@@ -31,9 +46,15 @@ export const runTar = async (args: readonly string[], totalBytes: number, amount
       if (records) amount(Math.min(totalBytes, Number(records) * recordBytes), totalBytes, 'bytes')
     },
   })
+
   const linked = isGnu && result.exit === 1 && args.includes('-cf')
   const lines = result.stderr.split('\n').filter((line) => line !== '' && !/^tar: \d+$/.test(line))
   if (result.exit !== 0 && !linked)
-    throw problemError('command-failed', { command: `tar ${args.join(' ')}`, exit: result.exit, stderr: lines.join('\n').slice(-600) })
+    throw problemError('command-failed', {
+      command: `tar ${args.join(' ')}`,
+      exit: result.exit,
+      stderr: lines.join('\n').slice(-600),
+    })
+
   amount(totalBytes, totalBytes, 'bytes')
 }

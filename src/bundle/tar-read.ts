@@ -25,6 +25,7 @@ class Reader {
       if (next.done) return undefined
       this.#rest = Buffer.from(next.value)
     }
+
     const taken = this.#rest.subarray(0, most)
     this.#rest = this.#rest.subarray(taken.length)
     return taken
@@ -38,6 +39,7 @@ class Reader {
       parts.push(part)
       missing -= part.length
     }
+
     return parts.length === 1 && parts[0] ? parts[0] : Buffer.concat(parts)
   }
 }
@@ -68,6 +70,7 @@ const paxRecords = (body: Buffer): Record<string, string> => {
     const space = body.indexOf(32, at)
     const length = Number(body.subarray(at, space).toString('latin1'))
     if (space < 0 || !(length > 0)) throw new Error('a damaged extended header')
+
     const [key = '', ...value] = body
       .subarray(space + 1, at + length - 1)
       .toString('utf8')
@@ -75,12 +78,13 @@ const paxRecords = (body: Buffer): Record<string, string> => {
     records[key] = value.join('=')
     at += length
   }
+
   return records
 }
 
 /**
- * Reads a tar archive as a stream: ustar, GNU long names and POSIX extended headers. Throws an Error if the data is not an archive or is
- * incomplete.
+ * Reads a tar archive as a stream: ustar, GNU long names and POSIX extended headers. Throws an
+ * Error if the data is not an archive or is incomplete.
  */
 export async function* readTar(source: AsyncIterable<Buffer | string>): AsyncGenerator<TarEntry> {
   const reader = new Reader(source)
@@ -88,20 +92,30 @@ export async function* readTar(source: AsyncIterable<Buffer | string>): AsyncGen
   for (;;) {
     const header = await reader.exactly(block)
     if (header.every((byte) => byte === 0)) return
+
     checkSum(header)
     const type = text(header, 156, 1) || '0'
     const size = extended.size === undefined ? number(header, 124, 12) : Number(extended.size)
     const padding = (block - (size % block)) % block
+
     if (type === 'x' || type === 'g' || type === 'L' || type === 'K') {
       if (size > 1 << 20) throw new Error('a damaged extended header')
+
       const body = await reader.exactly(size)
       await reader.exactly(padding)
       if (type === 'x') extended = { ...extended, ...paxRecords(body) }
       if (type === 'L') extended.path = text(body, 0, size)
+
       continue
     }
-    const prefix = text(header, 257, 5) === 'ustar' && text(header, 257, 8) !== 'ustar  ' ? text(header, 345, 155) : ''
-    const path = extended.path ?? (prefix ? `${prefix}/${text(header, 0, 100)}` : text(header, 0, 100))
+
+    const prefix =
+      text(header, 257, 5) === 'ustar' && text(header, 257, 8) !== 'ustar  '
+        ? text(header, 345, 155)
+        : ''
+    const path =
+      extended.path ?? (prefix ? `${prefix}/${text(header, 0, 100)}` : text(header, 0, 100))
+
     extended = {}
     let left = size
     const body = (async function* () {
@@ -112,12 +126,14 @@ export async function* readTar(source: AsyncIterable<Buffer | string>): AsyncGen
         yield part
       }
     })()
+
     yield { path, type, size, mode: number(header, 100, 8) & 0o7777, body }
     while (left > 0) {
       const part = await reader.some(left)
       if (!part) throw new Error('the archive ends too early')
       left -= part.length
     }
+
     await reader.exactly(padding)
   }
 }

@@ -5,10 +5,14 @@ const block = 512
 
 export type Write = (chunk: Buffer) => Promise<void>
 
-/** One ustar header (POSIX.1-1988). Timestamps and owners are zero, so the same content produces the same bytes. */
+/**
+ * One ustar header (POSIX.1-1988). Timestamps and owners are zero, so the same content produces the
+ * same bytes.
+ */
 export const tarHeader = (path: string, size: number, mode: number, type: '0' | '5'): Buffer => {
   const header = Buffer.alloc(block)
   if (Buffer.byteLength(path) > 100) throw new Error(`path too long for an archive: ${path}`)
+
   header.write(path, 0)
   header.write(`${mode.toString(8).padStart(7, '0')}\0`, 100)
   header.write('0000000\0', 108)
@@ -18,6 +22,7 @@ export const tarHeader = (path: string, size: number, mode: number, type: '0' | 
   header.write('        ', 148)
   header.write(type, 156)
   header.write('ustar\x0000', 257)
+
   const sum = header.reduce((a, b) => a + b, 0)
   header.write(`${sum.toString(8).padStart(6, '0')}\0 `, 148)
   return header
@@ -34,15 +39,26 @@ export const tarText = async (write: Write, path: string, content: string): Prom
   await write(tarPadding(bytes.length))
 }
 
-/** Copies a file of `size` bytes. If the file changes during the copy, this throws instead of writing a damaged archive. */
-export const tarFile = async (write: Write, path: string, source: string, size: number, mode: number): Promise<void> => {
+/**
+ * Copies a file of `size` bytes. If the file changes during the copy, this throws instead of
+ * writing a damaged archive.
+ */
+export const tarFile = async (
+  write: Write,
+  path: string,
+  source: string,
+  size: number,
+  mode: number,
+): Promise<void> => {
   await write(tarHeader(path, size, mode, '0'))
   let sent = 0
   for await (const chunk of createReadStream(source, { highWaterMark: 1 << 20 })) {
     sent += (chunk as Buffer).length
     await write(chunk as Buffer)
   }
+
   if (sent !== size) throw new Error(`${source} changed while it was read`)
+
   await write(tarPadding(size))
 }
 

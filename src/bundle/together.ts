@@ -1,8 +1,8 @@
 import { setMaxListeners } from 'node:events'
 
 /**
- * Runs several promises in parallel. If one fails, aborts the others and waits for their end, then throws the first error. So nothing
- * continues in the background.
+ * Runs several promises in parallel. If one fails, aborts the others and waits for their end, then
+ * throws the first error. So nothing continues in the background.
  */
 export const together = async <T extends readonly Promise<unknown>[]>(
   outer: AbortSignal | undefined,
@@ -10,6 +10,7 @@ export const together = async <T extends readonly Promise<unknown>[]>(
 ): Promise<{ -readonly [N in keyof T]: Awaited<T[N]> }> => {
   const stop = new AbortController()
   const signal = outer ? AbortSignal.any([outer, stop.signal]) : stop.signal
+
   // Each promise may listen, so Node's warning about a listener leak does not apply.
   setMaxListeners(0, signal)
   const all = begin(signal)

@@ -18,9 +18,13 @@ const isGzip = async (path: string): Promise<boolean> => {
 }
 
 /** Provides the content of a file, compressed by gzip or not. `read` may stop before its end. */
-export const withContent = async (path: string, read: (content: AsyncIterable<Buffer>) => Promise<void>): Promise<void> => {
+export const withContent = async (
+  path: string,
+  read: (content: AsyncIterable<Buffer>) => Promise<void>,
+): Promise<void> => {
   const compressed = await isGzip(path)
   const file = createReadStream(path, { highWaterMark: 1 << 20 })
+
   // Not `pipeline`, which waits for the end.
   const content = compressed ? file.pipe(createGunzip()) : file
   file.on('error', (error) => content.destroy(error))
@@ -33,18 +37,24 @@ export const withContent = async (path: string, read: (content: AsyncIterable<Bu
 }
 
 /**
- * Extracts files from a tar archive, compressed by gzip or not. `wanted` maps paths in the archive to destinations on disk. Returns the
- * paths that were found. Writes nothing else, so names in the archive cannot do harm. Throws an Error if the file is not an archive or is
- * incomplete.
+ * Extracts files from a tar archive, compressed by gzip or not. `desired` maps paths in the archive
+ * to destinations on disk. Returns the paths that were found. Writes nothing else, so names in the
+ * archive cannot do harm. Throws an Error if the file is not an archive or is incomplete.
  */
-export const unpackFiles = async (archive: string, wanted: ReadonlyMap<string, string>, signal?: AbortSignal): Promise<Set<string>> => {
+export const unpackFiles = async (
+  archive: string,
+  desired: ReadonlyMap<string, string>,
+  signal?: AbortSignal,
+): Promise<Set<string>> => {
   const found = new Set<string>()
+
   const take = async (source: AsyncIterable<Buffer>): Promise<void> => {
     for await (const entry of readTar(source)) {
       signal?.throwIfAborted()
       const path = pathInArchive(entry.path)
-      const to = wanted.get(path)
+      const to = desired.get(path)
       if (to === undefined || entry.type !== '0') continue
+
       const file = await open(to, 'w', 0o755)
       try {
         const write = writerOf(file)
@@ -52,10 +62,12 @@ export const unpackFiles = async (archive: string, wanted: ReadonlyMap<string, s
       } finally {
         await file.close()
       }
+
       found.add(path)
-      if (found.size === wanted.size) return
+      if (found.size === desired.size) return
     }
   }
+
   await withContent(archive, take)
   return found
 }

@@ -1,21 +1,40 @@
 import { basename } from 'node:path'
 import { defaultProcessor, runsHere } from '../base/processor.js'
-import { reasonOf } from '../base/reason.js'
+import { describeError } from '../base/reason.js'
 import { runProcess } from '../machine/process.js'
 import { type Linkage, readLinkage } from './linkage.js'
 
 const glibcLoaders = ['/lib64/ld-linux-x86-64.so.2', '/lib/ld-linux-aarch64.so.1']
+
 /** Every host has these, and images get them from Debian. */
-const glibcLibraries = ['libc.so.6', 'libdl.so.2', 'libm.so.6', 'libpthread.so.0', 'libresolv.so.2', 'librt.so.1']
+const glibcLibraries = [
+  'libc.so.6',
+  'libdl.so.2',
+  'libm.so.6',
+  'libpthread.so.0',
+  'libresolv.so.2',
+  'librt.so.1',
+]
+
 /** That of Ubuntu 22.04, the oldest system of a host. */
 const newestGlibc = 35
 
-const linkageProblem = ({ processor, loader, libraries, glibc }: Linkage, wanted: string): string | undefined => {
-  if (processor !== wanted) return `is for the processor type ${processor}, not ${wanted}`
-  if (loader !== undefined && !glibcLoaders.includes(loader)) return `needs the loader ${loader}, which machines do not have`
-  const others = libraries.filter((name) => !glibcLibraries.includes(name) && name !== basename(loader ?? ''))
+const linkageProblem = (
+  { processor, loader, libraries, glibc }: Linkage,
+  desired: string,
+): string | undefined => {
+  if (processor !== desired) return `is for the architecture ${processor}, not ${desired}`
+  if (loader !== undefined && !glibcLoaders.includes(loader))
+    return `needs the loader ${loader}, which machines do not have`
+
+  const others = libraries.filter(
+    (name) => !glibcLibraries.includes(name) && name !== basename(loader ?? ''),
+  )
   if (others.length > 0) return `needs ${others.join(' and ')}, which machines do not have`
-  return glibc > newestGlibc ? `needs glibc 2.${glibc}, and machines may have 2.${newestGlibc}` : undefined
+
+  return glibc > newestGlibc
+    ? `needs glibc 2.${glibc}, and machines may have 2.${newestGlibc}`
+    : undefined
 }
 
 const versionArguments: Readonly<Record<string, readonly string[]>> = {
@@ -23,7 +42,10 @@ const versionArguments: Readonly<Record<string, readonly string[]>> = {
   kubectl: ['version', '--client'],
 }
 
-/** Why a program of Kubernetes cannot serve as this version on machines and in images. If this computer can, it asks the program for its version. */
+/**
+ * Why a program of Kubernetes cannot serve as this version on machines and in images. If this
+ * computer can, it asks the program for its version.
+ */
 export const whyUnusable = async (
   path: string,
   version: string,
@@ -33,6 +55,7 @@ export const whyUnusable = async (
   const linkage = await readLinkage(path)
   const problem = linkage ? linkageProblem(linkage, processor) : 'is not a program for Linux'
   if (problem || !runsHere(processor)) return problem
+
   try {
     const argv = [path, ...(versionArguments[basename(path)] ?? ['--version'])] as const
     const { stdout } = await runProcess(argv, { timeoutMs: 120_000, ...(signal ? { signal } : {}) })
@@ -40,6 +63,6 @@ export const whyUnusable = async (
     return reported === version ? undefined : `reports ${reported}`
   } catch (error) {
     signal?.throwIfAborted()
-    return `does not run: ${reasonOf(error)}`
+    return `does not run: ${describeError(error)}`
   }
 }

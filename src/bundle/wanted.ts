@@ -4,13 +4,19 @@ import type { Cluster } from '../model/cluster.js'
 import type { ReadyBundle } from './bundle.js'
 
 /** What decides which bundle a cluster needs. */
-export interface Wanted {
+export interface Desired {
   kubernetesVersion: string
-  /** The processor type of the machines. Default: `defaultProcessor`. */
+  /** The architecture of the machines. Default: `defaultProcessor`. */
   processor?: string | undefined
-  /** Values of `only` in bundle.yaml. Programs and images with another value are neither compiled nor downloaded. */
+  /**
+   * Values of `only` in bundle.yaml. Programs and images with another value are neither compiled
+   * nor downloaded.
+   */
   optional?: readonly string[]
-  /** For a version that is not pinned: the digest that its programs must have. Default: those that this computer got last. */
+  /**
+   * For a version that is not pinned: the digest that its programs must have. Default: those that
+   * this computer got last.
+   */
   kubernetesDigest?: string | undefined
 }
 
@@ -27,23 +33,31 @@ const optionalParts: Readonly<Record<string, (cluster: Cluster) => boolean>> = {
 
 export const optionalNames: readonly string[] = Object.keys(optionalParts)
 
-export const wantedBy = (cluster: Cluster): Wanted => ({
+export const wantedBy = (cluster: Cluster): Desired => ({
   kubernetesVersion: cluster.kubernetesVersion,
   optional: optionalNames.filter((name) => optionalParts[name]?.(cluster)),
 })
 
-/** What a finished bundle was built for. Earlier releases did not record the optional parts, and had only MetalLB. */
-export const wantedOf = ({
+/**
+ * What a finished bundle was built for. Earlier releases did not record the optional parts, and had
+ * only MetalLB.
+ */
+export const desiredOf = ({
   kubernetesVersion,
   optional,
   binaries,
   kubernetesDigest,
   processor,
-}: Pick<ReadyBundle, 'kubernetesVersion' | 'processor' | 'kubernetesDigest' | 'optional' | 'binaries'>): Wanted => ({
+}: Pick<
+  ReadyBundle,
+  'kubernetesVersion' | 'processor' | 'kubernetesDigest' | 'optional' | 'binaries'
+>): Desired => ({
   kubernetesVersion,
   optional: optional ?? ('metallb-speaker' in binaries ? ['metallb'] : []),
   kubernetesDigest,
   processor,
 })
 
-export const processorOf = ({ processor = defaultProcessor() }: Pick<Wanted, 'processor'>): string => processor
+export const processorOf = ({
+  processor = defaultProcessor(),
+}: Pick<Desired, 'processor'>): string => processor

@@ -1,29 +1,45 @@
 import type { ProblemName } from '../model/problem-codes.js'
 import type { Live } from '../observe/live.js'
 import type { Part } from '../observe/parts.js'
-import { broken, type Claim, defineClaim, held, unseen } from './claim.js'
+import { type Check, checkFailed, checkPassed, checkUnknown, defineCheck } from './claim.js'
 import { withOwnFiles } from './requirements.js'
 
 const most = 3
 
-/** A claim that holds if its part has found nothing. No change waits for it: it may be the owner's to repair, or the change repairs it. */
-const nothingFound = (id: string, claim: string, part: Part, found: (live: Live) => string[] | undefined, problem: ProblemName): Claim =>
-  defineClaim({
+/**
+ * A check that holds if its part has found nothing. No change waits for it: it may be the owner's
+ * to repair, or the change repairs it.
+ */
+const nothingFound = (
+  id: string,
+  claim: string,
+  part: Part,
+  found: (live: Live) => string[] | undefined,
+  problem: ProblemName,
+): Check =>
+  defineCheck({
     id,
     claim,
     needs: [part],
     advice: true,
     judge: (_cluster, _observed, live) => {
       const findings = found(live)
-      if (!findings) return unseen('the API was not queried')
-      if (findings.length === 0) return held('nothing found')
+      if (!findings) return checkUnknown('the API was not queried')
+      if (findings.length === 0) return checkPassed('nothing found')
+
       const more = findings.length > most ? [`and ${findings.length - most} more`] : []
-      return broken(problem, [...findings.slice(0, most), ...more].join('; '))
+      return checkFailed(problem, [...findings.slice(0, most), ...more].join('; '))
     },
   })
 
-export const apiWorkClaims: readonly Claim[] = [
-  nothingFound('cluster/writes', 'no failed webhook blocks new objects', 'writes', (live) => live.blockedWrites, 'writes-blocked'),
+export const apiWorkChecks: readonly Check[] = [
+  nothingFound(
+    'cluster/writes',
+    'no failed webhook blocks new objects',
+    'writes',
+    (live) => live.blockedWrites,
+    'writes-blocked',
+  ),
   nothingFound(
     'cluster/extensions',
     'every aggregated API is available',
@@ -49,7 +65,13 @@ export const apiWorkClaims: readonly Claim[] = [
     requires: [withOwnFiles],
   },
   {
-    ...nothingFound('cluster/addons', 'the add-ons are ready', 'addons', (live) => live.unreadyAddons, 'addon-down'),
+    ...nothingFound(
+      'cluster/addons',
+      'the add-ons are ready',
+      'addons',
+      (live) => live.unreadyAddons,
+      'addon-down',
+    ),
     applies: ({ addons }) => addons !== undefined,
   },
 ]

@@ -1,4 +1,4 @@
-import { reasonOf } from '../base/reason.js'
+import { describeError } from '../base/reason.js'
 import type { CheckResult } from '../model/check.js'
 import type { Cluster } from '../model/cluster.js'
 import { type Condition, hasLogin, withLogins } from '../model/condition.js'
@@ -9,7 +9,10 @@ import type { Live } from '../observe/live.js'
 import type { Part } from '../observe/parts.js'
 import { fencedWorkers } from './fenced.js'
 
-/** `machine`: the first place to investigate. `machines`: all that the failure is about; default: only `machine`. */
+/**
+ * `machine`: the first place to investigate. `machines`: all that the failure is about; default:
+ * only `machine`.
+ */
 interface Details {
   machine?: string
   machines?: readonly string[]
@@ -17,30 +20,38 @@ interface Details {
   data?: Problem['data']
 }
 
-/** Result of evaluating a claim. */
-export type Judgement =
+/** Result of evaluating a check. */
+export type Evaluation =
   | { verdict: 'True'; evidence: string; notes?: string[] }
   | ({ verdict: 'False' | 'Unknown'; evidence: string; problemName: ProblemName } & Details)
 
 /** A statement about the live cluster. It is true, false, or unknown if it could not be checked. */
-export interface Claim {
+export interface Check {
   /** Area and name, separated by a slash. */
   id: string
   /** The statement, as text for users. */
   claim: string
-  /** The facts that it needs. If one of them could not be collected, the claim is Unknown. */
+  /** The facts that it needs. If one of them could not be collected, the check is Unknown. */
   needs: readonly Part[]
-  /** Facts that can excuse a failure. They are collected too, but the claim is judged without them if necessary. */
+  /**
+   * Facts that can excuse a failure. They are collected too, but the check is evaluated without
+   * them if necessary.
+   */
   uses: readonly Part[]
-  /** While waiting: claims that must hold before this one is checked, because it cannot hold earlier. */
+  /**
+   * While waiting: claims that must hold before this one is checked, because it cannot hold
+   * earlier.
+   */
   after: readonly string[]
-  /** Once true, it stays true without further checks while the other claims are awaited. */
+  /** Once true, it stays true without further checks while the other checks are awaited. */
   steady: boolean
   /** Reported by `check` and `status`, but no change, upgrade or drill waits for it. */
   advice: boolean
-  /** Whether only the user can repair a failure. A change does not wait for it if it existed before. */
+  /**
+   * Whether only the user can repair a failure. A change does not wait for it if it existed before.
+   */
   userRepairs(cluster: Cluster): boolean
-  /** Whether the cluster has the component at all. Otherwise the claim is not mentioned. */
+  /** Whether the cluster has the component at all. Otherwise the check is not mentioned. */
   applies(cluster: Cluster): boolean
   /** What its test needs. Without that, it is shown as not applicable. */
   requires: readonly Condition[]
@@ -58,25 +69,35 @@ interface Draft {
   userRepairs?: (cluster: Cluster) => boolean
   applies?: (cluster: Cluster) => boolean
   requires?: readonly Condition[]
-  judge: (cluster: Cluster, observed: Observed, live: Live) => Judgement
+  judge: (cluster: Cluster, observed: Observed, live: Live) => Evaluation
 }
 
-export const held = (evidence: string): Judgement => ({ verdict: 'True', evidence })
+export const checkPassed = (evidence: string): Evaluation => ({ verdict: 'True', evidence })
 
-/** Adds what the operator should know although the claim holds. */
-export const withNote = (judgement: Judgement, note: string | undefined): Judgement =>
-  note && judgement.verdict === 'True' ? { ...judgement, notes: [...(judgement.notes ?? []), note] } : judgement
+/** Adds what the operator should know although the check passes. */
+export const withNote = (evaluation: Evaluation, note: string | undefined): Evaluation =>
+  note && evaluation.verdict === 'True'
+    ? { ...evaluation, notes: [...(evaluation.notes ?? []), note] }
+    : evaluation
 
-/** The claim is false. */
-export const broken = (problemName: ProblemName, evidence: string, rest: Details = {}): Judgement => ({
+/** The check is false. */
+export const checkFailed = (
+  problemName: ProblemName,
+  evidence: string,
+  rest: Details = {},
+): Evaluation => ({
   verdict: 'False',
   evidence,
   problemName,
   ...rest,
 })
 
-/** check-not-observed: the claim could not be checked. This never counts as true. */
-export const unseen = (evidence: string, machine?: string, machines?: readonly string[]): Judgement => ({
+/** check-not-observed: the check could not be checked. This never counts as true. */
+export const checkUnknown = (
+  evidence: string,
+  machine?: string,
+  machines?: readonly string[],
+): Evaluation => ({
   verdict: 'Unknown',
   evidence,
   problemName: 'check-not-observed',
@@ -84,11 +105,19 @@ export const unseen = (evidence: string, machine?: string, machines?: readonly s
   ...(machines ? { machines } : {}),
 })
 
-const resultOf = (draft: Draft, judgement: Judgement): CheckResult => {
+const resultOf = (draft: Draft, evaluation: Evaluation): CheckResult => {
   const { id, claim } = draft
-  const { verdict, evidence } = judgement
-  if (judgement.verdict === 'True') return { id, claim, verdict, evidence, ...(judgement.notes ? { notes: judgement.notes } : {}) }
-  const { machine, machines = machine ? [machine] : [], problemName, severity, data } = judgement
+  const { verdict, evidence } = evaluation
+  if (evaluation.verdict === 'True')
+    return {
+      id,
+      claim,
+      verdict,
+      evidence,
+      ...(evaluation.notes ? { notes: evaluation.notes } : {}),
+    }
+
+  const { machine, machines = machine ? [machine] : [], problemName, severity, data } = evaluation
   return {
     id,
     claim,
@@ -116,33 +145,62 @@ const ofWorkers: readonly Part[] = [
   'node-services',
   'startup',
 ]
+
 const judgesWorkers = ({ needs }: Draft): boolean => needs.some((part) => ofWorkers.includes(part))
 
-const judgeInService = (draft: Draft, cluster: Cluster, observed: Observed, live: Live): Judgement => {
+const evaluateInService = (
+  draft: Draft,
+  cluster: Cluster,
+  observed: Observed,
+  live: Live,
+): Evaluation => {
   const fenced = judgesWorkers(draft) ? fencedWorkers(cluster, observed) : []
   if (fenced.length === 0) return draft.judge(cluster, observed, live)
+
   const machines = cluster.machines.filter(({ name }) => !fenced.includes(name))
-  return withNote(draft.judge({ ...cluster, machines }, observed, live), `fenced, and not checked: ${listed(fenced)}`)
+  return withNote(
+    draft.judge({ ...cluster, machines }, observed, live),
+    `fenced, and not checked: ${listed(fenced)}`,
+  )
 }
 
 /** Parts that commands on the machines collect. */
-const overSsh: readonly Part[] = ['machines', 'etcd-disks', 'balancers', 'certificate-files', 'node-services']
+const overSsh: readonly Part[] = [
+  'machines',
+  'etcd-disks',
+  'balancers',
+  'certificate-files',
+  'node-services',
+]
 
-const judgeWithLogins = (draft: Draft, cluster: Cluster, observed: Observed, live: Live): Judgement => {
+const evaluateWithLogins = (
+  draft: Draft,
+  cluster: Cluster,
+  observed: Observed,
+  live: Live,
+): Evaluation => {
   const closed = cluster.machines.flatMap(({ name }) => (hasLogin(cluster, name) ? [] : [name]))
-  if (closed.length === 0 || !draft.needs.some((part) => overSsh.includes(part))) return judgeInService(draft, cluster, observed, live)
+  if (closed.length === 0 || !draft.needs.some((part) => overSsh.includes(part)))
+    return evaluateInService(draft, cluster, observed, live)
+
   return withNote(
-    judgeInService(draft, withLogins(cluster), observed, live),
+    evaluateInService(draft, withLogins(cluster), observed, live),
     `no login, and checked only through the API: ${listed(closed)}`,
   )
 }
 
-/** Creates a claim. If `judge` throws because of unexpected facts, the claim is Unknown and the check continues. */
-export const defineClaim = (draft: Draft): Claim => ({
+/**
+ * Creates a check. If `judge` throws because of unexpected facts, the check is Unknown and the
+ * check continues.
+ */
+export const defineCheck = (draft: Draft): Check => ({
   id: draft.id,
   claim: draft.claim,
   needs: draft.needs,
-  uses: [...(draft.uses ?? []), ...(judgesWorkers(draft) && !draft.needs.includes('nodes') ? (['nodes'] as const) : [])],
+  uses: [
+    ...(draft.uses ?? []),
+    ...(judgesWorkers(draft) && !draft.needs.includes('nodes') ? (['nodes'] as const) : []),
+  ],
   after: draft.after ?? [],
   steady: draft.steady ?? false,
   advice: draft.advice ?? false,
@@ -150,59 +208,94 @@ export const defineClaim = (draft: Draft): Claim => ({
   applies: draft.applies ?? (() => true),
   requires: draft.requires ?? [],
   evaluate: (cluster, observed, live = {}) => {
-    const blind = draft.needs.map((part) => observed.unseen?.[part]).find((reason) => reason !== undefined)
-    if (blind !== undefined) return resultOf(draft, unseen(blind))
+    const blind = draft.needs
+      .map((part) => observed.unseen?.[part])
+      .find((reason) => reason !== undefined)
+    if (blind !== undefined) return resultOf(draft, checkUnknown(blind))
+
     try {
-      return resultOf(draft, judgeWithLogins(draft, cluster, observed, live))
+      return resultOf(draft, evaluateWithLogins(draft, cluster, observed, live))
     } catch (error) {
-      return resultOf(draft, unseen(`the facts could not be read: ${reasonOf(error)}`))
+      return resultOf(draft, checkUnknown(`the facts could not be read: ${describeError(error)}`))
     }
   },
 })
 
 /** State of one of several things that must all be correct. */
-export type Finding = { name: string; state: 'fine' | 'wrong' | 'unseen'; text: string; machine?: string; data?: Problem['data'] }
+export type Finding = {
+  name: string
+  state: 'fine' | 'wrong' | 'unseen'
+  text: string
+  machine?: string
+  data?: Problem['data']
+}
 
 export const fine = (name: string, text = ''): Finding => ({ name, state: 'fine', text })
-export const wrong = (name: string, text: string, rest: { machine?: string; data?: Problem['data'] } = {}): Finding => ({
+
+export const wrong = (
+  name: string,
+  text: string,
+  rest: { machine?: string; data?: Problem['data'] } = {},
+): Finding => ({
   name,
   state: 'wrong',
   text,
   ...rest,
 })
-export const notSeen = (name: string, text = 'not checked'): Finding => ({ name, state: 'unseen', text })
 
-/** `stateOf('etcd', 'connection refused')`: "etcd is not running (connection refused)". Then nothing listens on the port. */
+export const notSeen = (name: string, text = 'not checked'): Finding => ({
+  name,
+  state: 'unseen',
+  text,
+})
+
+/**
+ * `stateOf('etcd', 'connection refused')`: "etcd is not running (connection refused)". Then nothing
+ * listens on the port.
+ */
 export const stateOf = (program: string, reason: string): string =>
   `${program} is not ${reason === 'connection refused' ? 'running' : 'ready'} (${reason})`
 
 const most = 4
+
 const joined = (findings: readonly Finding[]): string => {
-  const shown = findings.slice(0, most).map((one) => (one.text ? `${one.name}: ${one.text}` : one.name))
-  return findings.length > most ? `${shown.join('; ')}; and ${findings.length - most} more` : shown.join('; ')
+  const shown = findings
+    .slice(0, most)
+    .map((finding) => (finding.text ? `${finding.name}: ${finding.text}` : finding.name))
+  return findings.length > most
+    ? `${shown.join('; ')}; and ${findings.length - most} more`
+    : shown.join('; ')
 }
 
 const machineOf = (finding: Finding): string => finding.machine ?? finding.name
 const machinesOf = (findings: readonly Finding[]): string[] => [...new Set(findings.map(machineOf))]
 
-/** All fine = True, any wrong = False, otherwise any unseen = Unknown. No findings at all = Unknown. */
-export const judgeAll = (
+/**
+ * All fine = True, any wrong = False, otherwise any unseen = Unknown. No findings at all = Unknown.
+ */
+export const evaluateAll = (
   findings: readonly Finding[],
   problemName: ProblemName,
   whenFine: string | ((fine: readonly Finding[]) => string),
   severity?: Problem['severity'],
-): Judgement => {
-  const bad = findings.filter((one) => one.state === 'wrong')
+): Evaluation => {
+  const bad = findings.filter((finding) => finding.state === 'wrong')
   const [first] = bad
   if (first) {
     const where = { machine: machineOf(first), machines: machinesOf(bad) }
-    return broken(problemName, joined(bad), { ...where, ...(severity ? { severity } : {}), data: { name: first.name, ...first.data } })
+    return checkFailed(problemName, joined(bad), {
+      ...where,
+      ...(severity ? { severity } : {}),
+      data: { name: first.name, ...first.data },
+    })
   }
-  const blind = findings.filter((one) => one.state === 'unseen')
+
+  const blind = findings.filter((finding) => finding.state === 'unseen')
   const [hidden] = blind
-  if (hidden) return unseen(joined(blind), machineOf(hidden), machinesOf(blind))
-  if (findings.length === 0) return unseen('nothing was observed')
-  return held(typeof whenFine === 'string' ? whenFine : whenFine(findings))
+  if (hidden) return checkUnknown(joined(blind), machineOf(hidden), machinesOf(blind))
+  if (findings.length === 0) return checkUnknown('nothing was observed')
+
+  return checkPassed(typeof whenFine === 'string' ? whenFine : whenFine(findings))
 }
 
 /** "a, b and c" */

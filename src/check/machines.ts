@@ -1,33 +1,51 @@
 import type { Cluster } from '../model/cluster.js'
 import type { MachineFacts, Observed } from '../model/observed.js'
-import { broken, type Claim, defineClaim, type Finding, fine, judgeAll, listed, notSeen, wrong } from './claim.js'
+import {
+  type Check,
+  checkFailed,
+  defineCheck,
+  evaluateAll,
+  type Finding,
+  fine,
+  listed,
+  notSeen,
+  wrong,
+} from './claim.js'
 
-const perMachine = (cluster: Cluster, observed: Observed, look: (facts: MachineFacts) => Finding): Finding[] =>
+const perMachine = (
+  cluster: Cluster,
+  observed: Observed,
+  look: (facts: MachineFacts) => Finding,
+): Finding[] =>
   cluster.machines.map(({ name }) => {
-    const facts = observed.machines.find((one) => one.machine === name)
+    const facts = observed.machines.find((machine) => machine.machine === name)
     if (!facts) return notSeen(name)
     return facts.reachable ? look(facts) : notSeen(name, facts.error ?? 'does not answer')
   })
 
-const reachable = defineClaim({
+const reachable = defineCheck({
   id: 'machines/reachable',
   claim: 'every machine in the file responds',
   needs: ['machines'],
   steady: true,
   judge: (cluster, observed) => {
     const findings = cluster.machines.map(({ name }) => {
-      const facts = observed.machines.find((one) => one.machine === name)
+      const facts = observed.machines.find((machine) => machine.machine === name)
       if (!facts) return notSeen(name)
-      return facts.reachable ? fine(name) : wrong(name, `does not answer over SSH (${facts.error ?? 'no reason'})`)
+
+      return facts.reachable
+        ? fine(name)
+        : wrong(name, `does not answer over SSH (${facts.error ?? 'no reason'})`)
     })
-    return judgeAll(findings, 'machine-not-answering', (all) => `${all.length} of ${all.length}`)
+
+    return evaluateAll(findings, 'machine-not-answering', (all) => `${all.length} of ${all.length}`)
   },
 })
 
 /** Leases, certificates and logs contain times from the machines' own clocks. */
 const largestSkewMs = 500
 
-const clocks = defineClaim({
+const clocks = defineCheck({
   id: 'machines/clocks',
   claim: `the clocks of the machines differ by less than ${largestSkewMs} ms`,
   needs: ['machines'],
@@ -37,25 +55,32 @@ const clocks = defineClaim({
     const findings = perMachine(cluster, observed, (one) =>
       Number.isFinite(one.clockSkewMs) ? fine(one.machine) : notSeen(one.machine, 'has no clock'),
     )
-    const known = observed.machines.filter((one) => one.reachable).sort((a, b) => a.clockSkewMs - b.clockSkewMs)
+    const known = observed.machines
+      .filter((machine) => machine.reachable)
+      .sort((a, b) => a.clockSkewMs - b.clockSkewMs)
     const [slow, fast] = [known[0], known.at(-1)]
     const spread = slow && fast ? fast.clockSkewMs - slow.clockSkewMs : 0
     if (slow && fast && spread >= largestSkewMs) {
       // The clock that differs more from this computer's clock is more likely the wrong one.
       const odd = Math.abs(fast.clockSkewMs) > Math.abs(slow.clockSkewMs) ? fast : slow
-      return broken('clocks-differ', `${fast.machine} is ${spread} ms ahead of ${slow.machine}`, {
-        machine: odd.machine,
-        severity: 'warning',
-      })
+      return checkFailed(
+        'clocks-differ',
+        `${fast.machine} is ${spread} ms ahead of ${slow.machine}`,
+        {
+          machine: odd.machine,
+          severity: 'warning',
+        },
+      )
     }
-    return judgeAll(findings, 'clocks-differ', `within ${spread} ms`)
+
+    return evaluateAll(findings, 'clocks-differ', `within ${spread} ms`)
   },
 })
 
 const leastFreeBytes = 2 * 1024 ** 3
 const gib = (bytes: number): string => `${(bytes / 1024 ** 3).toFixed(1)} GiB`
 
-const disk = defineClaim({
+const disk = defineCheck({
   id: 'machines/disk',
   claim: `every machine has ${gib(leastFreeBytes)} or more free disk space`,
   needs: ['machines'],
@@ -64,14 +89,20 @@ const disk = defineClaim({
   judge: (cluster, observed) => {
     const findings = perMachine(cluster, observed, (one) => {
       // 0 can mean a full disk. If the memory is 0 too, the machine reported nothing.
-      if (!(one.diskFreeBytes >= 0) || (one.diskFreeBytes === 0 && one.memoryBytes === 0)) return notSeen(one.machine, 'free space unknown')
-      return one.diskFreeBytes < leastFreeBytes ? wrong(one.machine, `${gib(one.diskFreeBytes)} free`) : fine(one.machine)
+      if (!(one.diskFreeBytes >= 0) || (one.diskFreeBytes === 0 && one.memoryBytes === 0))
+        return notSeen(one.machine, 'free space unknown')
+
+      return one.diskFreeBytes < leastFreeBytes
+        ? wrong(one.machine, `${gib(one.diskFreeBytes)} free`)
+        : fine(one.machine)
     })
-    const known = observed.machines.filter((one) => one.reachable)
-    return judgeAll(
+
+    const known = observed.machines.filter((machine) => machine.reachable)
+    return evaluateAll(
       findings,
       'disk-nearly-full',
-      () => `${gib(Math.min(...known.map((one) => one.diskFreeBytes)))} free on ${listed(leastOf(known))}`,
+      () =>
+        `${gib(Math.min(...known.map((one) => one.diskFreeBytes)))} free on ${listed(leastOf(known))}`,
     )
   },
 })
@@ -82,4 +113,4 @@ const leastOf = (known: readonly MachineFacts[]): string[] =>
     .slice(0, 1)
     .map((one) => one.machine)
 
-export const machineClaims: readonly Claim[] = [reachable, clocks, disk]
+export const machineChecks: readonly Check[] = [reachable, clocks, disk]

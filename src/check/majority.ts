@@ -1,27 +1,46 @@
 import { balancers, type Cluster } from '../model/cluster.js'
 import type { BalancerFacts, Observed } from '../model/observed.js'
-import { decidesByMajority, managerOf } from '../virtual-ip/managers.js'
-import { type Claim, defineClaim, type Finding, fine, judgeAll, listed, notSeen, wrong } from './claim.js'
+import { decidesByMajority, getVipManager } from '../virtual-ip/managers.js'
+import {
+  type Check,
+  defineCheck,
+  evaluateAll,
+  type Finding,
+  fine,
+  listed,
+  notSeen,
+  wrong,
+} from './claim.js'
 import { withBalancerLogins, withClusterFile, withOwnConfiguration } from './requirements.js'
 
 /** `look` returns undefined if the facts lack what it needs. */
-export const perBalancer = (cluster: Cluster, observed: Observed, look: (facts: BalancerFacts) => Finding | undefined): Finding[] =>
+export const perBalancer = (
+  cluster: Cluster,
+  observed: Observed,
+  look: (facts: BalancerFacts) => Finding | undefined,
+): Finding[] =>
   balancers(cluster).map(({ name }) => {
-    const facts = observed.balancers.find((one) => one.machine === name)
+    const facts = observed.balancers.find((balancer) => balancer.machine === name)
     const found = facts && facts.reachable !== false ? look(facts) : undefined
-    return found ?? notSeen(name, `the state of ${managerOf(cluster)?.title} is unknown`)
+    return found ?? notSeen(name, `the state of ${getVipManager(cluster)?.title} is unknown`)
   })
 
 /** The parameters of the remedies. */
 export const commandsOf = (cluster: Cluster): { units: string; repair: string } => {
-  const { units = [], checks } = managerOf(cluster) ?? {}
-  return { units: units.map((unit) => `-u ${unit.replace(/\.service$/, '')}`).join(' '), repair: checks?.repair ?? '' }
+  const { units = [], checks } = getVipManager(cluster) ?? {}
+  return {
+    units: units.map((unit) => `-u ${unit.replace(/\.service$/, '')}`).join(' '),
+    repair: checks?.repair ?? '',
+  }
 }
 
 const names = (all: readonly Finding[]): string => listed(all.map(({ name }) => name))
 
-/** Blames only balancers whose vote does not count now. Guards rely on that: stopping one of them cannot end the quorum. */
-const quorum = defineClaim({
+/**
+ * Blames only balancers whose vote does not count now. Guards rely on that: stopping one of them
+ * cannot end the quorum.
+ */
+const quorum = defineCheck({
   id: 'virtual-ip/quorum',
   claim: 'every balancer is part of the majority that decides on the virtual IP',
   needs: ['balancers'],
@@ -31,30 +50,46 @@ const quorum = defineClaim({
     const count = balancers(cluster).length
     const findings = perBalancer(cluster, observed, ({ machine, vote }) => {
       if (!vote || vote.quorate) return vote && fine(machine)
-      return wrong(machine, vote.error ?? `no quorum, sees only ${listed(vote.seen ?? [])}`, { data: commandsOf(cluster) })
+      return wrong(machine, vote.error ?? `no quorum, sees only ${listed(vote.seen ?? [])}`, {
+        data: commandsOf(cluster),
+      })
     })
-    return judgeAll(findings, 'balancer-outside-quorum', `${count} of ${count} vote, ${managerOf(cluster)?.needed(count)} are needed`)
+
+    return evaluateAll(
+      findings,
+      'balancer-outside-quorum',
+      `${count} of ${count} vote, ${getVipManager(cluster)?.needed(count)} are needed`,
+    )
   },
 })
 
-const members = defineClaim({
+const members = defineCheck({
   id: 'virtual-ip/members',
   claim: 'every balancer counts the votes of exactly the balancers in the file',
   needs: ['balancers'],
   applies: decidesByMajority,
   requires: [withClusterFile],
   judge: (cluster, observed) => {
-    const wanted = balancers(cluster).map(({ name }) => name)
-    const findings = perBalancer(cluster, observed, ({ machine, vote: { members, expected } = {} }) => {
-      if (!members) return undefined
-      if (members.toSorted().join() !== wanted.toSorted().join()) return wrong(machine, `its members are ${listed(members)}`)
-      return expected === wanted.length ? fine(machine) : wrong(machine, `expects ${expected} votes instead of ${wanted.length}`)
-    })
-    return judgeAll(findings, 'balancer-members-differ', names)
+    const desired = balancers(cluster).map(({ name }) => name)
+    const findings = perBalancer(
+      cluster,
+      observed,
+      ({ machine, vote: { members, expected } = {} }) => {
+        if (!members) return undefined
+        if (members.toSorted().join() !== desired.toSorted().join())
+          return wrong(machine, `its members are ${listed(members)}`)
+
+        return expected === desired.length
+          ? fine(machine)
+          : wrong(machine, `expects ${expected} votes instead of ${desired.length}`)
+      },
+    )
+
+    return evaluateAll(findings, 'balancer-members-differ', names)
   },
 })
 
-const unrestricted = defineClaim({
+const unrestricted = defineCheck({
   id: 'virtual-ip/unrestricted',
   claim: 'no standby, maintenance mode or constraint restricts the virtual IP',
   needs: ['balancers'],
@@ -65,13 +100,16 @@ const unrestricted = defineClaim({
   judge: (cluster, observed) => {
     const findings = perBalancer(cluster, observed, ({ machine, restrictions }) => {
       const [first] = restrictions ?? []
-      return first ? wrong(machine, first.what, { data: { repair: first.undo } }) : restrictions && fine(machine)
+      return first
+        ? wrong(machine, first.what, { data: { repair: first.undo } })
+        : restrictions && fine(machine)
     })
-    return judgeAll(findings, 'virtual-ip-restricted', names)
+
+    return evaluateAll(findings, 'virtual-ip-restricted', names)
   },
 })
 
-const encrypted = defineClaim({
+const encrypted = defineCheck({
   id: 'virtual-ip/encrypted',
   claim: 'the votes of the balancers are authenticated and encrypted',
   needs: ['balancers'],
@@ -83,8 +121,9 @@ const encrypted = defineClaim({
       if (encrypted === undefined) return undefined
       return encrypted ? fine(machine) : wrong(machine, 'runs without a cipher or a hash')
     })
-    return judgeAll(findings, 'balancer-votes-unencrypted', names)
+
+    return evaluateAll(findings, 'balancer-votes-unencrypted', names)
   },
 })
 
-export const majorityClaims: readonly Claim[] = [quorum, members, unrestricted, encrypted]
+export const majorityChecks: readonly Check[] = [quorum, members, unrestricted, encrypted]

@@ -1,4 +1,4 @@
 // Made by scripts/generate-docs. Do not edit.
-import { hostedClaims } from '../features/hosted/check.js'
+import { hostedChecks } from '../features/hosted/check.js'
 
-export const featureClaims = [hostedClaims].flat()
+export const featureChecks = [hostedChecks].flat()

@@ -14,6 +14,8 @@ export const withBalancerLogins: Condition = {
 
 export const withBackendStates: Condition = {
   holds: ({ observed }) =>
-    Object.values(observed?.machines ?? {}).every(({ proxy }) => !proxy || (proxy.socket && proxy.check && proxy.backend)),
+    Object.values(observed?.machines ?? {}).every(
+      ({ proxy }) => !proxy || (proxy.socket && proxy.check && proxy.backend),
+    ),
   otherwise: 'haproxy has no stats socket, or does not check the API servers',
 }

@@ -2,25 +2,47 @@ import { nodes } from '../model/cluster.js'
 import { hasCoredns, hasKubeProxy } from '../model/node.js'
 import type { NodeServices } from '../observe/live.js'
 import { isTimeout } from '../observe/restrictions.js'
-import { type Claim, defineClaim, type Finding, fine, judgeAll, listed, notSeen, withNote, wrong } from './claim.js'
+import {
+  type Check,
+  defineCheck,
+  evaluateAll,
+  type Finding,
+  fine,
+  listed,
+  notSeen,
+  withNote,
+  wrong,
+} from './claim.js'
 
 const passes = (result: string): boolean => ['ok', 'no-route', 'off'].includes(result)
 
-const findingOf = (name: string, seen: NodeServices | undefined, dnsPolicy: string | undefined): Finding => {
+const findingOf = (
+  name: string,
+  seen: NodeServices | undefined,
+  dnsPolicy: string | undefined,
+): Finding => {
   const { proxy, service, dns, error } = seen ?? {}
   if (!proxy || !service || !dns) return notSeen(name, error)
+
   const failures = [
     ...(passes(proxy) ? [] : [`kube-proxy ${proxy}`]),
     ...(passes(service) ? [] : [`the Service kubernetes is not reached (${service})`]),
     ...(passes(dns) || (dnsPolicy && isTimeout(dns)) ? [] : [`DNS does not answer (${dns})`]),
   ]
   if (failures.length > 0) return wrong(name, failures.join(', '))
-  if (service === 'no-route') return fine(name, 'Services were not tested from hosts without a default route')
-  return fine(name, dns === 'ok' || dns === 'off' ? '' : `DNS was not tested from the nodes: the NetworkPolicy ${dnsPolicy} may forbid it`)
+  if (service === 'no-route')
+    return fine(name, 'Services were not tested from hosts without a default route')
+
+  return fine(
+    name,
+    dns === 'ok' || dns === 'off'
+      ? ''
+      : `DNS was not tested from the nodes: the NetworkPolicy ${dnsPolicy} may forbid it`,
+  )
 }
 
 /** Covers the nodes without a test pod, and a kube-proxy whose old rules still work. */
-const reached = defineClaim({
+const reached = defineCheck({
   id: 'nodes/services',
   claim: 'every node runs kube-proxy, and reaches a Service and DNS',
   needs: ['node-services'],
@@ -33,11 +55,21 @@ const reached = defineClaim({
         dnsPolicy,
       ),
     )
-    const off = [...(hasKubeProxy(cluster) ? [] : ['kube-proxy']), ...(hasCoredns(cluster) ? [] : ['DNS'])]
+
+    const off = [
+      ...(hasKubeProxy(cluster) ? [] : ['kube-proxy']),
+      ...(hasCoredns(cluster) ? [] : ['DNS']),
+    ]
     const untested = off.length > 0 ? `; not enabled, and not tested: ${listed(off)}` : ''
-    const judgement = judgeAll(findings, 'node-cannot-reach-services', (all) => `${all.length} of ${all.length} nodes${untested}`)
-    return withNote(judgement, findings.find(({ text }) => text)?.text)
+
+    const evaluation = evaluateAll(
+      findings,
+      'node-cannot-reach-services',
+      (all) => `${all.length} of ${all.length} nodes${untested}`,
+    )
+
+    return withNote(evaluation, findings.find(({ text }) => text)?.text)
   },
 })
 
-export const serviceClaims: readonly Claim[] = [reached]
+export const serviceChecks: readonly Check[] = [reached]

@@ -1,6 +1,16 @@
 import type { Cluster } from '../model/cluster.js'
 import type { Live } from '../observe/live.js'
-import { type Claim, defineClaim, type Finding, fine, judgeAll, listed, notSeen, withNote, wrong } from './claim.js'
+import {
+  type Check,
+  defineCheck,
+  evaluateAll,
+  type Finding,
+  fine,
+  listed,
+  notSeen,
+  withNote,
+  wrong,
+} from './claim.js'
 import { withOwnFiles } from './requirements.js'
 
 const findingsOf = (cluster: Cluster, { startup = [] }: Live, kind: 'boot' | 'stale'): Finding[] =>
@@ -14,11 +24,13 @@ const findingsOf = (cluster: Cluster, { startup = [] }: Live, kind: 'boot' | 'st
 const abruptNote = ({ startup = [] }: Live): string | undefined => {
   const names = startup.flatMap(({ machine, isAbrupt }) => (isAbrupt ? [machine] : []))
   if (names.length === 0) return undefined
-  const needs = 'the kubelet needs systemd-logind and a shutdownGracePeriod. Until then, use quorate machine reboot'
+
+  const needs =
+    'the kubelet needs systemd-logind and a shutdownGracePeriod. Until then, use quorate machine reboot'
   return `no graceful node shutdown on ${listed(names)}, so a reboot fails requests to its pods: ${needs}`
 }
 
-const startup = defineClaim({
+const startup = defineCheck({
   id: 'machines/startup',
   claim: 'every machine has the units, files and images that it needs after a reboot',
   needs: ['startup'],
@@ -26,12 +38,16 @@ const startup = defineClaim({
   requires: [withOwnFiles],
   judge: (cluster, _observed, live) =>
     withNote(
-      judgeAll(findingsOf(cluster, live, 'boot'), 'machine-would-not-start', (all) => `on ${all.length} machines`),
+      evaluateAll(
+        findingsOf(cluster, live, 'boot'),
+        'machine-would-not-start',
+        (all) => `on ${all.length} machines`,
+      ),
       abruptNote(live),
     ),
 })
 
-const current = defineClaim({
+const current = defineCheck({
   id: 'machines/current',
   claim: 'the programs of every machine run what their files say',
   needs: ['startup', 'machines'],
@@ -39,11 +55,15 @@ const current = defineClaim({
   requires: [withOwnFiles],
   judge: (cluster, observed, live) => {
     const findings = findingsOf(cluster, live, 'stale').map((finding) => {
-      const { outdated = [] } = observed.machines.find(({ machine }) => machine === finding.name) ?? {}
-      return finding.state === 'fine' && outdated[0] ? wrong(finding.name, `${outdated[0]} runs a program that was replaced`) : finding
+      const { outdated = [] } =
+        observed.machines.find(({ machine }) => machine === finding.name) ?? {}
+      return finding.state === 'fine' && outdated[0]
+        ? wrong(finding.name, `${outdated[0]} runs a program that was replaced`)
+        : finding
     })
-    return judgeAll(findings, 'program-differs-from-files', (all) => `on ${all.length} machines`)
+
+    return evaluateAll(findings, 'program-differs-from-files', (all) => `on ${all.length} machines`)
   },
 })
 
-export const startupClaims: readonly Claim[] = [startup, current]
+export const startupChecks: readonly Check[] = [startup, current]

@@ -1,20 +1,29 @@
 import type { CheckResult } from '../model/check.js'
 import { contextOf, join, type ObserveOptions } from '../observe/cluster-facts.js'
 import { openConnections } from '../observe/connections.js'
-import { lookAt, ofFeatureParts, type Part, type PartContext, type Sight } from '../observe/parts.js'
-import type { Claim } from './claim.js'
-import { necessaryClaimsOf } from './claims.js'
+import {
+  lookAt,
+  ofFeatureParts,
+  type Part,
+  type PartContext,
+  type Sight,
+} from '../observe/parts.js'
+import type { Check } from './claim.js'
+import { listRequiredChecks } from './claims.js'
 
 export interface WaitOptions {
   /** Give up after this long. */
   deadlineMs: number
-  /** If set, `deadlineMs` counts from the last progress, and this limits the whole wait. Progress is a result that the wait has not seen yet. */
+  /**
+   * If set, `deadlineMs` counts from the last progress, and this limits the whole wait. Progress is
+   * a result that the wait has not seen yet.
+   */
   longestMs?: number
-  /** Called for each new result, and for new evidence of a claim that does not hold yet. */
+  /** Called for each new result, and for new evidence of a check that does not hold yet. */
   onChange?: (result: CheckResult) => void
   /** Base interval between checks; default 200. Facts that cost more are collected less often. */
   everyMs?: number
-  /** Whether a result ends the wait for its claim. Default: its verdict is True. */
+  /** Whether a result ends the wait for its check. Default: its verdict is True. */
   accepts?: (result: CheckResult) => boolean
 }
 
@@ -56,7 +65,7 @@ const spacing: Readonly<Record<Part, number>> = {
   ...ofFeatureParts('spacing'),
 }
 
-/** All claims must have held within this time before the last one did. */
+/** All checks must have held within this time before the last one did. */
 const freshMs = 1500
 
 const defaults: Required<Omit<WaitOptions, 'deadlineMs'>> = {
@@ -79,46 +88,62 @@ class Waiting {
   #failure: unknown
 
   constructor(
-    private readonly claims: readonly Claim[],
+    private readonly claims: readonly Check[],
     private readonly look: (part: Part) => Promise<Sight>,
     private readonly ctx: PartContext,
     private readonly options: Required<WaitOptions>,
   ) {}
 
   get results(): CheckResult[] {
-    return this.claims.flatMap((one) => this.#results.get(one.id) ?? [])
+    return this.claims.flatMap((check) => this.#results.get(check.id) ?? [])
   }
 
   #holds(id: string): boolean {
     const result = this.#results.get(id)
-    return result ? this.options.accepts(result) : !this.claims.some((one) => one.id === id)
+    return result ? this.options.accepts(result) : !this.claims.some((check) => check.id === id)
   }
 
-  #pending(): Claim[] {
-    return this.claims.filter((one) => !this.#holds(one.id))
+  #pending(): Check[] {
+    return this.claims.filter((check) => !this.#holds(check.id))
   }
 
-  /** A claim that held early may be false again by now. All claims must hold at the same time. */
-  #stale(allHeldMs: number): Claim[] {
-    return this.claims.filter((one) => !one.steady && (this.#heldAtMs.get(one.id) ?? 0) < allHeldMs - freshMs)
+  /** A check that held early may be false again by now. All checks must hold at the same time. */
+  #stale(allHeldMs: number): Check[] {
+    return this.claims.filter(
+      (check) => !check.steady && (this.#heldAtMs.get(check.id) ?? 0) < allHeldMs - freshMs,
+    )
   }
 
   async run(): Promise<boolean> {
     const { deadlineMs, longestMs } = this.options
     const startedMs = performance.now()
     let allHeldMs: number | undefined
+
     for (;;) {
       const nowMs = performance.now()
       if (this.#failure !== undefined) throw this.#failure
       if (this.ctx.signal?.aborted) throw this.ctx.signal.reason
+
       const pending = this.#pending()
       if (pending.length > 0) allHeldMs = undefined
       else allHeldMs ??= nowMs
-      const wanted = allHeldMs === undefined ? pending.filter((one) => one.after.every((id) => this.#holds(id))) : this.#stale(allHeldMs)
-      if (pending.length === 0 && wanted.length === 0) return true
-      const endMs = Math.max(startedMs + deadlineMs, Math.min(this.#progressAtMs + deadlineMs, startedMs + longestMs))
+
+      const desired =
+        allHeldMs === undefined
+          ? pending.filter((one) => one.after.every((id) => this.#holds(id)))
+          : this.#stale(allHeldMs)
+      if (pending.length === 0 && desired.length === 0) return true
+
+      const endMs = Math.max(
+        startedMs + deadlineMs,
+        Math.min(this.#progressAtMs + deadlineMs, startedMs + longestMs),
+      )
       if (nowMs >= endMs) return false
-      const waitMs = this.#start(new Set(wanted.flatMap((one) => [...one.needs, ...one.uses])), nowMs)
+
+      const waitMs = this.#start(
+        new Set(desired.flatMap((one) => [...one.needs, ...one.uses])),
+        nowMs,
+      )
       await this.#sleep(Math.min(waitMs, endMs - nowMs))
     }
   }
@@ -132,6 +157,7 @@ class Waiting {
       if (inMs > 0) nextMs = Math.min(nextMs, inMs)
       else this.#lookAt(part)
     }
+
     return Math.max(5, nextMs)
   }
 
@@ -149,30 +175,47 @@ class Waiting {
       .finally(() => {
         const endedMs = performance.now()
         this.#running.delete(part)
-        // Collecting takes longer on a busy computer. The pause grows with it, so that checks do not add to the load.
-        this.#nextAtMs.set(part, Math.max(startedMs + spacing[part] * this.options.everyMs, endedMs + (endedMs - startedMs) / 2))
+
+        // Collecting takes longer on a busy computer. The pause grows with it, so that checks do
+        // not add to the load.
+        this.#nextAtMs.set(
+          part,
+          Math.max(
+            startedMs + spacing[part] * this.options.everyMs,
+            endedMs + (endedMs - startedMs) / 2,
+          ),
+        )
+
         this.#wake()
       })
   }
 
-  /** Evaluates the claims that need this part, once all parts that they need are available. */
+  /** Evaluates the checks that need this part, once all parts that they need are available. */
   #judge(part: Part): void {
     const seenAtMs = performance.now()
-    for (const claim of this.claims) {
-      const isNeeded = claim.needs.includes(part)
-      if (!isNeeded && !claim.uses.includes(part)) continue
-      const sights = claim.needs.map((need) => this.#sights.get(need))
-      if (sights.some((one) => one === undefined)) continue
+    for (const check of this.claims) {
+      const isNeeded = check.needs.includes(part)
+      if (!isNeeded && !check.uses.includes(part)) continue
+
+      const sights = check.needs.map((need) => this.#sights.get(need))
+      if (sights.some((sight) => sight === undefined)) continue
+
       const { observed, live } = join(
         this.ctx.cluster,
-        [...sights, ...claim.uses.map((used) => this.#sights.get(used))].flatMap((one) => one ?? []),
+        [...sights, ...check.uses.map((used) => this.#sights.get(used))].flatMap(
+          (one) => one ?? [],
+        ),
       )
-      const result = claim.evaluate(this.ctx.cluster, observed, live)
-      const before = this.#results.get(claim.id)
-      this.#results.set(claim.id, result)
-      if (!this.options.accepts(result)) this.#heldAtMs.delete(claim.id)
-      else if (isNeeded) this.#heldAtMs.set(claim.id, seenAtMs)
-      const changed = before?.verdict !== result.verdict || (result.verdict !== 'True' && before.evidence !== result.evidence)
+
+      const result = check.evaluate(this.ctx.cluster, observed, live)
+      const before = this.#results.get(check.id)
+      this.#results.set(check.id, result)
+      if (!this.options.accepts(result)) this.#heldAtMs.delete(check.id)
+      else if (isNeeded) this.#heldAtMs.set(check.id, seenAtMs)
+
+      const changed =
+        before?.verdict !== result.verdict ||
+        (result.verdict !== 'True' && before.evidence !== result.evidence)
       if (changed) this.options.onChange(result)
       this.#noteProgress(result, seenAtMs)
     }
@@ -180,7 +223,8 @@ class Waiting {
 
   /** A program that fails again and again repeats its results. Only their durations differ. */
   #noteProgress({ id, verdict, evidence }: CheckResult, atMs: number): void {
-    const state = verdict === 'True' ? id : `${id} ${evidence.replace(/[\d.,]+ ?(ms|s|min)\b/g, '')}`
+    const state =
+      verdict === 'True' ? id : `${id} ${evidence.replace(/[\d.,]+ ?(ms|s|min)\b/g, '')}`
     if (!this.#seen.has(state)) this.#progressAtMs = atMs
     this.#seen.add(state)
   }
@@ -197,26 +241,46 @@ class Waiting {
 }
 
 /**
- * Waits until all claims hold at the same time, or until the deadline. Collects only the parts that open claims need, each with its own
- * interval, so a slow part does not delay the others. Throws only the reason of the caller's signal.
+ * Waits until all checks pass at the same time, or until the deadline. Collects only the parts that
+ * open checks need, each with its own interval, so a slow part does not delay the others. Throws
+ * only the reason of the caller's signal.
  */
-export const waitForClaims = async (ctx: ObserveOptions & { only?: readonly string[] }, options: WaitOptions): Promise<WaitResult> => {
+export const waitForChecks = async (
+  ctx: ObserveOptions & { only?: readonly string[] },
+  options: WaitOptions,
+): Promise<WaitResult> => {
   const startedMs = performance.now()
-  const claims = necessaryClaimsOf(ctx.cluster).filter(
-    (one) => !ctx.only || ctx.only.some((prefix) => one.id === prefix || one.id.startsWith(`${prefix}/`)),
+  const checks = listRequiredChecks(ctx.cluster).filter(
+    (check) =>
+      !ctx.only ||
+      ctx.only.some((prefix) => check.id === prefix || check.id.startsWith(`${prefix}/`)),
   )
+
   const connections = ctx.connections ?? openConnections(ctx)
   const over = new AbortController()
   const signal = ctx.signal ? AbortSignal.any([ctx.signal, over.signal]) : over.signal
+
   try {
     const part = contextOf({ deadlineMs: 1500, ...ctx, signal }, connections)
-    const waiting = new Waiting(claims, (one) => lookAt(one, part), part, { ...defaults, ...options })
+    const waiting = new Waiting(checks, (one) => lookAt(one, part), part, {
+      ...defaults,
+      ...options,
+    })
     const ok = await waiting.run()
-    // Claims that were never evaluated, because they wait for another one, are reported as not checked.
-    const judged = new Map(waiting.results.map((one) => [one.id, one]))
-    const results = claims.map(
-      (one) => judged.get(one.id) ?? one.evaluate(ctx.cluster, { ...join(ctx.cluster, []).observed, unseen: notReached(one) }, {}),
+
+    // Checks that were never evaluated, because they wait for another one, are reported as not
+    // checked.
+    const evaluated = new Map(waiting.results.map((result) => [result.id, result]))
+    const results = checks.map(
+      (check) =>
+        evaluated.get(check.id) ??
+        check.evaluate(
+          ctx.cluster,
+          { ...join(ctx.cluster, []).observed, unseen: notReached(check) },
+          {},
+        ),
     )
+
     return { ok, results, ms: performance.now() - startedMs }
   } finally {
     // Ends requests that still run.
@@ -225,7 +289,11 @@ export const waitForClaims = async (ctx: ObserveOptions & { only?: readonly stri
   }
 }
 
-const notReached = (claim: Claim): Record<string, string> => {
-  const reason = claim.after.length > 0 ? `not checked before ${claim.after.join(' and ')} passes` : 'not checked in time'
-  return Object.fromEntries(claim.needs.map((part) => [part, reason]))
+const notReached = (check: Check): Record<string, string> => {
+  const reason =
+    check.after.length > 0
+      ? `not checked before ${check.after.join(' and ')} passes`
+      : 'not checked in time'
+
+  return Object.fromEntries(check.needs.map((part) => [part, reason]))
 }

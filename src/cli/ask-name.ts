@@ -1,27 +1,40 @@
 import type { FlagSpec, Given } from './command.js'
 import type { Context } from './context.js'
 
-export const yesFlag: FlagSpec = { flags: '--yes <name>', about: 'Name of the cluster, to confirm without a question in scripts' }
+export const yesFlag: FlagSpec = {
+  flags: '--yes <name>',
+  about: 'Name of the cluster, to confirm without a question in scripts',
+}
 
 /** Whether somebody can answer a question. */
-export const canAsk = ({ err }: Context): boolean => process.stdin.isTTY === true && err.isTTY === true
+export const canAsk = ({ err }: Context): boolean =>
+  process.stdin.isTTY === true && err.isTTY === true
 
 /**
- * Prints what would be lost and asks for the name of the cluster. Returns the value of `--yes` if it is set, and undefined if there is no
- * terminal.
+ * Prints what would be lost and asks for the name of the cluster. Returns the value of `--yes` if
+ * it is set, and undefined if there is no terminal.
  */
-export const askName = async (warning: readonly string[], { flags }: Given, context: Context): Promise<string | undefined> => {
+export const askName = async (
+  warning: readonly string[],
+  { flags }: Given,
+  context: Context,
+): Promise<string | undefined> => {
   context.err.write(`${warning.join('\n')}\n`)
   if (typeof flags.yes === 'string') return flags.yes
   if (context.dryRun || !canAsk(context)) return undefined
+
   const { createInterface } = await import('node:readline/promises')
   const reader = createInterface({ input: process.stdin, output: process.stderr })
-  // While it reads, the terminal sends Ctrl-C as a character. Ctrl-D closes the reader without an answer.
+
+  // While it reads, the terminal sends Ctrl-C as a character. Ctrl-D closes the reader without an
+  // answer.
   reader.on('SIGINT', () => process.kill(process.pid, 'SIGINT'))
   const closed = new Promise<undefined>((done) => reader.once('close', () => done(undefined)))
   try {
-    const answer = reader.question('Type the name of the cluster to continue: ', { signal: context.signal })
-    return (await Promise.race([answer, closed]))?.trim()
+    const response = reader.question('Type the name of the cluster to continue: ', {
+      signal: context.signal,
+    })
+    return (await Promise.race([response, closed]))?.trim()
   } catch (error) {
     // Newer versions of Node also throw after Ctrl-D.
     if (context.signal.aborted) throw error

@@ -8,7 +8,8 @@ import type { Context } from './context.js'
 
 export const fileArgument: ArgumentSpec = {
   name: 'file',
-  about: 'Cluster file, or the name of a cluster; without one: $QUORATE_FILE, then ./cluster.yaml, then the built-in cluster demo',
+  about:
+    'Cluster file, or the name of a cluster; without one: $QUORATE_FILE, then ./cluster.yaml, then the built-in cluster demo',
   completes: 'file',
 }
 
@@ -31,40 +32,64 @@ export const machineArgument: ArgumentSpec = {
 
 /** The cluster file of a command. Undefined for the built-in cluster. */
 export const clusterFile = (given: string | undefined, context: Context): string | undefined => {
-  const isFile = given !== undefined && statSync(resolve(context.cwd, given), { throwIfNoEntry: false })?.isFile()
+  const isFile =
+    given !== undefined &&
+    statSync(resolve(context.cwd, given), { throwIfNoEntry: false })?.isFile()
   subject.file = isFile ? given : undefined
   if (given) return given
   if (context.env.QUORATE_FILE) return context.env.QUORATE_FILE
+
   return existsSync(join(context.cwd, 'cluster.yaml')) ? 'cluster.yaml' : undefined
 }
 
 /** The same for commands that do not support the built-in cluster. Throws cluster-file-missing. */
-export const ownClusterFile = (given: string | undefined, context: Context, command: string): string => {
+export const ownClusterFile = (
+  given: string | undefined,
+  context: Context,
+  command: string,
+): string => {
   const file = clusterFile(given, context)
   // The file that this command writes describes the built-in cluster of this computer.
   const init = `quorate init --profile none${isRoomy() ? '' : ' --balancers 0 --workers 0'}`
   if (file === undefined) throw problemError('cluster-file-missing', { command, init })
+
   return file
 }
 
-/** Names of machines can have dots, and another file can have the name of a machine. So in doubt, the content decides. */
+/**
+ * Names of machines can have dots, and another file can have the name of a machine. So in doubt,
+ * the content decides.
+ */
 const isClusterFile = (word: string, { cwd }: Context): boolean => {
   if (/\.(ya?ml|json)$|^[^=]*\//i.test(word)) return true
+
   try {
-    return statSync(resolve(cwd, word)).isFile() && /apiVersion\W+quorate\.dev\//.test(readFileSync(resolve(cwd, word), 'utf8'))
+    return (
+      statSync(resolve(cwd, word)).isFile() &&
+      /apiVersion\W+quorate\.dev\//.test(readFileSync(resolve(cwd, word), 'utf8'))
+    )
   } catch {
     return false
   }
 }
 
-/** Arguments of commands for several machines. The file can be one of them, or the value of --file. */
-export const machinesAndFile = ({ args, flags }: Given, context: Context, command: string): { machines: string[]; file: string } => {
-  const misuse = (what: string): Error => problemError('invalid-usage', { command, what, remedy: `quorate ${command} --help` })
+/**
+ * Arguments of commands for several machines. The file can be one of them, or the value of --file.
+ */
+export const machinesAndFile = (
+  { args, flags }: Given,
+  context: Context,
+  command: string,
+): { machines: string[]; file: string } => {
+  const misuse = (what: string): Error =>
+    problemError('invalid-usage', { command, what, remedy: `quorate ${command} --help` })
+
   const files = args.filter((word) => isClusterFile(word, context))
   const machines = args.filter((word) => !files.includes(word))
   if (machines.length === 0) throw misuse('machine is missing')
 
   const [file, second] = new Set(typeof flags.file === 'string' ? [...files, flags.file] : files)
   if (second !== undefined) throw misuse(`${file} and ${second} are two cluster files; name one`)
+
   return { machines, file: ownClusterFile(file, context, command) }
 }

@@ -1,6 +1,9 @@
 import type { Context } from './context.js'
 
-/** One flag as data. `flags` has the format of commander: '-o, --output <format>', '--no-color', '--workers <count>'. */
+/**
+ * One flag as data. `flags` has the format of commander: '-o, --output <format>', '--no-color',
+ * '--workers <count>'.
+ */
 export interface FlagSpec {
   flags: string
   about: string
@@ -8,9 +11,15 @@ export interface FlagSpec {
   /** The choices are only suggestions, and the command checks the value. */
   open?: true
   default?: string | number
-  /** Type of the value. An invalid value throws invalid-usage. Default text. A flag with a `list` can be repeated. */
+  /**
+   * Type of the value. An invalid value throws invalid-usage. Default text. A flag with a `list`
+   * can be repeated.
+   */
   kind?: 'text' | 'count' | 'seconds' | 'list'
-  /** The long name in an earlier release, such as '--confirm'. It is accepted, but not shown in help, completion and docs. */
+  /**
+   * The long name in an earlier release, such as '--confirm'. It is accepted, but not shown in
+   * help, completion and docs.
+   */
   alias?: string
 }
 
@@ -38,8 +47,8 @@ export interface Given {
 }
 
 /**
- * One command as data. The parser, help, completion and docs/reference/commands.md are generated from it. Command files import no large
- * module at their top; `run` imports what it needs.
+ * One command as data. The parser, help, completion and docs/reference/commands.md are generated
+ * from it. Command files import no large module at their top; `run` imports what it needs.
  */
 export interface CommandSpec {
   /** Words after `quorate`: 'up', 'config validate'. */

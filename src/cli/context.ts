@@ -11,8 +11,14 @@ export interface Sink {
   off?(event: 'resize', listener: () => void): unknown
 }
 
-/** Size of a terminal. Some report 0, for example in containers and under `script`, because nobody has set their size. */
-export const sizeOf = ({ columns, rows }: Sink): { columns: number; rows: number } => ({ columns: columns || 80, rows: rows || 24 })
+/**
+ * Size of a terminal. Some report 0, for example in containers and under `script`, because nobody
+ * has set their size.
+ */
+export const sizeOf = ({ columns, rows }: Sink): { columns: number; rows: number } => ({
+  columns: columns || 80,
+  rows: rows || 24,
+})
 
 /** Everything outside of quorate that a command may use. */
 export interface Context {

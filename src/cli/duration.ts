@@ -2,11 +2,14 @@
 export const duration = (ms: number): string => {
   if (ms < 1) return '0 ms'
   if (Math.round(ms) < 1000) return `${Math.round(ms)} ms`
+
   const tenths = Math.round(ms / 100) / 10
   if (tenths < 20) return `${tenths.toFixed(1)} s`
+
   const seconds = Math.round(ms / 1000)
   if (seconds < 60) return `${seconds} s`
   if (seconds < 3600) return `${Math.floor(seconds / 60)} min ${seconds % 60} s`
+
   return `${Math.floor(seconds / 3600)} h ${Math.floor((seconds % 3600) / 60)} min`
 }
 
@@ -23,5 +26,6 @@ export const age = (ms: number): string => {
   if (seconds < 120) return `${seconds}s`
   if (seconds < 7200) return `${Math.floor(seconds / 60)}m`
   if (seconds < 172_800) return `${Math.floor(seconds / 3600)}h`
+
   return `${Math.floor(seconds / 86_400)}d`
 }

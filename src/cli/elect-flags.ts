@@ -10,21 +10,37 @@ export const lockFlags: readonly FlagSpec[] = [
   { flags: '--cert <file>', about: 'Client certificate for etcd' },
   { flags: '--key <file>', about: 'Key of the client certificate' },
   { flags: '--prefix <text>', about: 'Key prefix in etcd', default: '/quorate/elect/' },
-  { flags: '--kubeconfig <file>', about: 'Store the lock in a Kubernetes Lease; in a pod, the service account is the default' },
+  {
+    flags: '--kubeconfig <file>',
+    about: 'Store the lock in a Kubernetes Lease; in a pod, the service account is the default',
+  },
   { flags: '--context <name>', about: 'Context of the kubeconfig; default: the current one' },
   { flags: '--namespace <name>', about: 'Namespace of the Lease; default: that of the context' },
 ]
 
-const text = (value: unknown): string | undefined => (typeof value === 'string' && value !== '' ? value : undefined)
+const text = (value: unknown): string | undefined =>
+  typeof value === 'string' && value !== '' ? value : undefined
 
 /** The lock in the flags. Throws lock-options-invalid without --lock. */
 export const lockPlace = (flags: Given['flags']): LockPlace => {
   const name = text(flags.lock)
   if (!name) throw problemError('lock-options-invalid', { what: '--lock NAME is missing' })
-  const fields = ['etcd', 'cacert', 'cert', 'key', 'prefix', 'kubeconfig', 'context', 'namespace'] as const
+
+  const fields = [
+    'etcd',
+    'cacert',
+    'cert',
+    'key',
+    'prefix',
+    'kubeconfig',
+    'context',
+    'namespace',
+  ] as const
+
   const given = fields.flatMap((field) => {
     const value = text(flags[field])
     return value === undefined ? [] : [[field, value] as const]
   })
+
   return { name, ...Object.fromEntries(given) }
 }

@@ -1,4 +1,7 @@
-/** Characters for drawings. Each state has its own shape, so that a drawing is readable without colours. */
+/**
+ * Characters for drawings. Each state has its own shape, so that a drawing is readable without
+ * colours.
+ */
 export interface Glyphs {
   good: string
   warn: string
@@ -36,7 +39,19 @@ const unicode: Glyphs = {
   bar: { full: '━', empty: '─' },
   spin: ['⠋', '⠙', '⠹', '⠸', '⠼', '⠴', '⠦', '⠧', '⠇', '⠏'],
   ellipsis: '…',
-  line: { h: '─', v: '│', tl: '╭', tr: '╮', bl: '╰', br: '╯', down: '┬', up: '┴', cross: '┼', left: '├', right: '┤' },
+  line: {
+    h: '─',
+    v: '│',
+    tl: '╭',
+    tr: '╮',
+    bl: '╰',
+    br: '╯',
+    down: '┬',
+    up: '┴',
+    cross: '┼',
+    left: '├',
+    right: '┤',
+  },
 }
 
 const ascii: Glyphs = {
@@ -50,10 +65,25 @@ const ascii: Glyphs = {
   bar: { full: '=', empty: '-' },
   spin: ['|', '/', '-', '\\'],
   ellipsis: '...',
-  line: { h: '-', v: '|', tl: '+', tr: '+', bl: '+', br: '+', down: '+', up: '+', cross: '+', left: '+', right: '+' },
+  line: {
+    h: '-',
+    v: '|',
+    tl: '+',
+    tr: '+',
+    bl: '+',
+    br: '+',
+    down: '+',
+    up: '+',
+    cross: '+',
+    left: '+',
+    right: '+',
+  },
 }
 
-/** ASCII if requested, if the locale is not UTF-8, and on the Linux console, whose font lacks the other characters. */
+/**
+ * ASCII if requested, if the locale is not UTF-8, and on the Linux console, whose font lacks the
+ * other characters.
+ */
 export const glyphsFor = (env: Readonly<Record<string, string | undefined>>): Glyphs => {
   const locale = env.LC_ALL || env.LC_CTYPE || env.LANG
   const narrow = locale !== undefined && locale !== '' && !/utf-?8/i.test(locale)

@@ -15,7 +15,10 @@ export const commonFlags: readonly FlagSpec[] = [
 export const environment: readonly { name: string; about: string }[] = [
   { name: 'QUORATE_FILE', about: 'Default cluster file' },
   { name: 'QUORATE_PLACE', about: 'lab or hosts: which one to use if a cluster exists in both' },
-  { name: 'QUORATE_STATE', about: 'State directory: keys, journals and labs (default /var/lib/quorate)' },
+  {
+    name: 'QUORATE_STATE',
+    about: 'State directory: keys, journals and labs (default /var/lib/quorate)',
+  },
   { name: 'QUORATE_ASCII', about: 'Any value: use only ASCII characters' },
   { name: 'NO_COLOR, FORCE_COLOR', about: 'Disable or force colours' },
 ]
@@ -25,6 +28,7 @@ export const usageOf = (spec: CommandSpec): string => {
     const name = argument.variadic ? `${argument.name}...` : argument.name
     return argument.required ? `<${name}>` : `[${name}]`
   })
+
   return ['quorate', spec.path, ...(spec.flags?.length ? ['[flags]'] : []), ...places].join(' ')
 }
 
@@ -39,56 +43,95 @@ export const wrap = (text: string, width: number): string[] => {
         line = word
       } else line = line ? `${line} ${word}` : word
     }
+
     lines.push(line)
   }
+
   return lines
 }
 
-const pairs = (rows: readonly (readonly [string, string])[], paint: Palette, columns: number): string[] => {
+const pairs = (
+  rows: readonly (readonly [string, string])[],
+  palette: Palette,
+  columns: number,
+): string[] => {
   const left = Math.min(30, Math.max(...rows.map(([name]) => widthOf(name))))
   return rows.flatMap(([name, about]) => {
     const [first = '', ...rest] = wrap(about, Math.max(30, columns - left - 5))
-    return [`  ${padTo(paint.cyan(name), left)}   ${first}`, ...rest.map((line) => `  ${' '.repeat(left)}   ${line}`)]
+    return [
+      `  ${padTo(palette.cyan(name), left)}   ${first}`,
+      ...rest.map((line) => `  ${' '.repeat(left)}   ${line}`),
+    ]
   })
 }
 
 const flagRows = (flags: readonly FlagSpec[]): [string, string][] =>
-  flags.map((flag) => [flag.flags, flag.default === undefined ? flag.about : `${flag.about} (default ${flag.default})`])
+  flags.map((flag) => [
+    flag.flags,
+    flag.default === undefined ? flag.about : `${flag.about} (default ${flag.default})`,
+  ])
 
 /** The help page of one command: purpose, usage, examples, changes, flags, exit statuses. */
-export const commandHelp = (spec: CommandSpec, paint: Palette, columns: number): string => {
+export const commandHelp = (spec: CommandSpec, palette: Palette, columns: number): string => {
   const width = Math.min(columns, 100)
-  const title = (text: string) => paint.bold(text)
+  const title = (text: string) => palette.bold(text)
   const lines = [`${title(`quorate ${spec.path}`)}  ${spec.summary}`, '']
   if (spec.about) lines.push(...wrap(spec.about, width), '')
   lines.push(`${title('Usage')}  ${usageOf(spec)}`, '', title('Examples'))
-  for (const example of spec.examples) lines.push(`  ${paint.dim(`# ${example.why}`)}`, `  ${example.run}`)
-  lines.push('', title('What it changes'), ...wrap(spec.changes, width - 2).map((line) => `  ${line}`))
+  for (const example of spec.examples)
+    lines.push(`  ${palette.dim(`# ${example.why}`)}`, `  ${example.run}`)
+
+  lines.push(
+    '',
+    title('What it changes'),
+    ...wrap(spec.changes, width - 2).map((line) => `  ${line}`),
+  )
+
   if (spec.arguments?.length) {
-    const rows = spec.arguments.map((one): [string, string] => [
-      one.name,
-      one.choices ? `${one.about}: ${one.choices.join(', ')}` : one.about,
+    const rows = spec.arguments.map((argument): [string, string] => [
+      argument.name,
+      argument.choices ? `${argument.about}: ${argument.choices.join(', ')}` : argument.about,
     ])
-    lines.push('', title('Arguments'), ...pairs(rows, paint, width))
+    lines.push('', title('Arguments'), ...pairs(rows, palette, width))
   }
-  if (spec.flags?.length) lines.push('', title('Flags'), ...pairs(flagRows(spec.flags), paint, width))
-  lines.push('', title('Flags of every command'), ...pairs(flagRows(commonFlags), paint, width))
-  const exits = exitsOf(spec).map((status): [string, string] => [String(status), exitStatuses[status]])
-  lines.push('', title('Exit status'), ...pairs(exits, paint, width))
+
+  if (spec.flags?.length)
+    lines.push('', title('Flags'), ...pairs(flagRows(spec.flags), palette, width))
+  lines.push('', title('Flags of every command'), ...pairs(flagRows(commonFlags), palette, width))
+
+  const exits = exitsOf(spec).map((status): [string, string] => [
+    String(status),
+    exitStatuses[status],
+  ])
+  lines.push('', title('Exit status'), ...pairs(exits, palette, width))
+
   return `${lines.join('\n')}\n`
 }
 
 /** Includes 2, because wrong usage is possible with every command. */
 export const exitsOf = (spec: CommandSpec): (keyof typeof exitStatuses)[] => {
   const all = new Set([...spec.exits, 2 as const])
-  return (Object.keys(exitStatuses).map(Number) as (keyof typeof exitStatuses)[]).filter((status) => all.has(status))
+  return (Object.keys(exitStatuses).map(Number) as (keyof typeof exitStatuses)[]).filter((status) =>
+    all.has(status),
+  )
 }
 
 /** The help page of a word that groups commands. */
-export const groupHelp = (group: GroupSpec, commands: readonly CommandSpec[], paint: Palette, columns: number): string => {
+export const groupHelp = (
+  group: GroupSpec,
+  commands: readonly CommandSpec[],
+  palette: Palette,
+  columns: number,
+): string => {
   const inside = commands.filter((spec) => spec.path.startsWith(`${group.path} `))
   const rows = inside.map((spec): [string, string] => [spec.path, spec.summary])
-  const lines = [`${paint.bold(`quorate ${group.path}`)}  ${group.summary}`, '', paint.bold('Commands'), ...pairs(rows, paint, columns)]
+  const lines = [
+    `${palette.bold(`quorate ${group.path}`)}  ${group.summary}`,
+    '',
+    palette.bold('Commands'),
+    ...pairs(rows, palette, columns),
+  ]
+
   return `${lines.join('\n')}\n\nquorate ${group.path} <command> --help shows details.\n`
 }
 
@@ -102,7 +145,7 @@ export interface HelpSection {
 export const rootHelp = (
   sections: readonly HelpSection[],
   entries: ReadonlyMap<string, string>,
-  paint: Palette,
+  palette: Palette,
   columns: number,
 ): string => {
   const width = Math.min(columns, 100)
@@ -113,26 +156,34 @@ export const rootHelp = (
       width,
     ),
     '',
-    paint.bold('Start here'),
-    `  quorate up       ${paint.dim('# create a cluster with seven machines on this computer (as root)')}`,
-    `  quorate status   ${paint.dim('# show its state')}`,
-    `  quorate down     ${paint.dim('# delete it')}`,
+    palette.bold('Start here'),
+    `  quorate up       ${palette.dim('# create a cluster with seven machines on this computer (as root)')}`,
+    `  quorate status   ${palette.dim('# show its state')}`,
+    `  quorate down     ${palette.dim('# delete it')}`,
   ]
+
   for (const section of sections) {
-    lines.push('', paint.bold(section.title))
-    for (const word of section.words) lines.push(`  ${padTo(paint.cyan(word), left)}   ${entries.get(word) ?? ''}`)
+    lines.push('', palette.bold(section.title))
+    for (const word of section.words)
+      lines.push(`  ${padTo(palette.cyan(word), left)}   ${entries.get(word) ?? ''}`)
   }
+
   lines.push(
     '',
-    paint.bold('Environment'),
+    palette.bold('Environment'),
     ...pairs(
       environment.map((one): [string, string] => [one.name, one.about]),
-      paint,
+      palette,
       width,
     ),
   )
-  const exits = Object.entries(exitStatuses).map(([status, about]): [string, string] => [status, about])
-  lines.push('', paint.bold('Exit status'), ...pairs(exits, paint, width))
+
+  const exits = Object.entries(exitStatuses).map(([status, about]): [string, string] => [
+    status,
+    about,
+  ])
+  lines.push('', palette.bold('Exit status'), ...pairs(exits, palette, width))
   lines.push('', 'quorate <command> --help shows examples and what a command changes.', '')
+
   return lines.join('\n')
 }

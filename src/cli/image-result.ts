@@ -3,7 +3,10 @@ import type { ImageChange } from '../operate/commands/load-images.js'
 import type { Context } from './context.js'
 import { printStructured } from './output/format.js'
 
-/** Prints the result of `image load` or `image remove`. Then throws the problems of the nodes that were not changed. */
+/**
+ * Prints the result of `image load` or `image remove`. Then throws the problems of the nodes that
+ * were not changed.
+ */
 export const printImageChange = async (
   change: ImageChange,
   output: unknown,
@@ -11,9 +14,12 @@ export const printImageChange = async (
   lines: readonly string[],
 ): Promise<number> => {
   if (!(await printStructured(change, output, context)) && output !== 'events')
-    for (const line of output === 'name' ? change.images.map(({ name }) => name) : lines) context.out.write(`${line}\n`)
+    for (const line of output === 'name' ? change.images.map(({ name }) => name) : lines)
+      context.out.write(`${line}\n`)
+
   const failed = [...change.machines].flatMap(({ problem }) => problem ?? [])
   if (failed.length === 0) return 0
+
   const machine = failed.map((one) => one.machine).join(', ')
   const summary = problemError('images-differ-on-machine', { reason: 'see above' }, { machine })
   throw new AggregateError([...failed.map((one) => new ProblemError(one)), summary])

@@ -1,23 +1,32 @@
 import type { BackupKeys } from '../backup/keys.js'
 import type { FlagSpec, Given } from './command.js'
 
-const passphraseFlag: FlagSpec = { flags: '--passphrase-file <file>', about: 'File whose first line is the passphrase' }
+const passphraseFlag: FlagSpec = {
+  flags: '--passphrase-file <file>',
+  about: 'File whose first line is the passphrase',
+}
 
 export const encryptFlags: readonly FlagSpec[] = [
   {
     flags: '--recipient <keys>',
-    about: 'Public keys (age1...), comma-separated, instead of the key of this computer; any of them opens the backup',
+    about:
+      'Public keys (age1...), comma-separated, instead of the key of this computer; any of them opens the backup',
   },
   passphraseFlag,
 ]
 
 export const decryptFlags: readonly FlagSpec[] = [
-  { flags: '--key <file>', about: 'File with the secret key (AGE-SECRET-KEY-...); default: the key of this computer' },
+  {
+    flags: '--key <file>',
+    about: 'File with the secret key (AGE-SECRET-KEY-...); default: the key of this computer',
+  },
   passphraseFlag,
 ]
 
 export const keysOf = ({ flags: { recipient, key, passphraseFile } }: Given): BackupKeys => ({
-  ...(typeof recipient === 'string' ? { recipients: recipient.split(',').map((one) => one.trim()) } : {}),
+  ...(typeof recipient === 'string'
+    ? { recipients: recipient.split(',').map((one) => one.trim()) }
+    : {}),
   ...(typeof key === 'string' ? { identityFile: key } : {}),
   ...(typeof passphraseFile === 'string' ? { passphraseFile } : {}),
 })

@@ -4,7 +4,10 @@ import { discardError } from '../base/trace.js'
 import { mayHoldSecret } from '../config/typed-secrets.js'
 import type { Position } from '../model/problem.js'
 
-/** Reads lines of the user's files for error messages, each file once. Undefined for unreadable files, standard input and secrets. */
+/**
+ * Reads lines of the user's files for error messages, each file once. Undefined for unreadable
+ * files, standard input and secrets.
+ */
 export const lineReader = (cwd: string): ((at: Position) => string | undefined) => {
   const files = new Map<string, string[]>()
   return (at) => {
@@ -16,8 +19,10 @@ export const lineReader = (cwd: string): ((at: Position) => string | undefined) 
         discardError(error)
         lines = []
       }
+
       files.set(at.file, lines)
     }
+
     return mayHoldSecret(lines, at.line) ? undefined : lines[at.line - 1]
   }
 }

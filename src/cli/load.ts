@@ -3,7 +3,7 @@ import type { LoadedFile } from '../config/together.js'
 import type { Emit } from '../model/event.js'
 import type { Problem } from '../model/problem.js'
 import type { watchCluster } from '../operate/watch/watch.js'
-import type { Verbs } from './verbs.js'
+import type { Operations } from './verbs.js'
 
 export interface InitOptions {
   name: string
@@ -24,7 +24,7 @@ export interface FieldRow {
 }
 
 /** Functions of config/ for the command line. */
-export interface ConfigVerbs {
+export interface ConfigOperations {
   initText(options: InitOptions): string
   /** Also finds conflicts between the clusters. */
   readTogether(files: readonly string[]): Promise<LoadedFile[]>
@@ -71,26 +71,34 @@ export interface BundleBuild {
 }
 
 /** Functions of bundle/ for the command line. */
-export interface BundleVerbs {
-  build(options: BundleBuild): Promise<{ path: string; items: BundleRow[]; ms: number; built: number }>
+export interface BundleOperations {
+  build(
+    options: BundleBuild,
+  ): Promise<{ path: string; items: BundleRow[]; ms: number; built: number }>
   list(version?: string, processor?: string): Promise<BundleRow[]>
   versions(): Promise<VersionRow[]>
-  verify(options: { emit: Emit; signal: AbortSignal }): Promise<{ checked: number; problems: Problem[] }>
-  exportTo(file: string, options: { emit: Emit; signal: AbortSignal }): Promise<{ path: string; sizeBytes: number }>
+  verify(options: {
+    emit: Emit
+    signal: AbortSignal
+  }): Promise<{ checked: number; problems: Problem[] }>
+  exportTo(
+    file: string,
+    options: { emit: Emit; signal: AbortSignal },
+  ): Promise<{ path: string; sizeBytes: number }>
   importFrom(file: string, options: { emit: Emit; signal: AbortSignal }): Promise<{ items: number }>
   prune(options: { dryRun: boolean }): Promise<Pruned>
 }
 
 /** Imports large modules when a command first needs them. */
 export interface Loaders {
-  verbs(): Promise<Verbs>
-  config(): Promise<ConfigVerbs>
-  bundle(): Promise<BundleVerbs>
+  operations(): Promise<Operations>
+  config(): Promise<ConfigOperations>
+  bundle(): Promise<BundleOperations>
   watch(): Promise<{ watchCluster: typeof watchCluster }>
 }
 
 export const loaders: Loaders = {
-  verbs: () => import('../operate/index.js'),
+  operations: () => import('../operate/index.js'),
   config: () => import('./adapt/config.js'),
   bundle: () => import('./adapt/bundle.js'),
   watch: () => import('../operate/watch/watch.js'),

@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process'
-import { reasonOf } from '../base/reason.js'
+import { describeError } from '../base/reason.js'
 import type { Context } from './context.js'
 
 type Env = Context['env']
@@ -7,34 +7,68 @@ type Env = Context['env']
 /** A program and its first arguments, or the reason why no browser can start. */
 export type Opener = { program: string; args: string[]; env: Env } | { not: string }
 
-const forDesktop = ['PATH', 'LANG', 'DISPLAY', 'WAYLAND_DISPLAY', 'XAUTHORITY', 'XDG_CURRENT_DESKTOP']
+const forDesktop = [
+  'PATH',
+  'LANG',
+  'DISPLAY',
+  'WAYLAND_DISPLAY',
+  'XAUTHORITY',
+  'XDG_CURRENT_DESKTOP',
+]
 
-/** How to open an address for the person at the keyboard. Under sudo, the browser runs as that person, without the variables of root. */
+/**
+ * How to open an address for the person at the keyboard. Under sudo, the browser runs as that
+ * person, without the variables of root.
+ */
 export const openerFor = (env: Env, uid: number | undefined): Opener => {
   const chosen =
     env.BROWSER?.split(':')[0]
       ?.split(/\s+/)
       .filter((word) => word !== '' && word !== '%s') ?? []
-  if (process.platform === 'darwin' && chosen.length === 0 && uid !== 0) return { program: 'open', args: [], env }
+  if (process.platform === 'darwin' && chosen.length === 0 && uid !== 0)
+    return { program: 'open', args: [], env }
+
   const [program = env.WSL_DISTRO_NAME ? 'wslview' : 'xdg-open', ...args] = chosen
-  if (chosen.length === 0 && !env.DISPLAY && !env.WAYLAND_DISPLAY && !env.WSL_DISTRO_NAME) return { not: 'there is no display' }
+  if (chosen.length === 0 && !env.DISPLAY && !env.WAYLAND_DISPLAY && !env.WSL_DISTRO_NAME)
+    return { not: 'there is no display' }
   if (uid !== 0) return { program, args, env }
+
   const { SUDO_USER: user, SUDO_UID: id } = env
-  if (!user || !id || id === '0') return chosen.length > 0 ? { program, args, env } : { not: 'a browser must not run as root' }
-  const session = { XDG_RUNTIME_DIR: `/run/user/${id}`, DBUS_SESSION_BUS_ADDRESS: `unix:path=/run/user/${id}/bus` }
+  if (!user || !id || id === '0')
+    return chosen.length > 0 ? { program, args, env } : { not: 'a browser must not run as root' }
+
+  const session = {
+    XDG_RUNTIME_DIR: `/run/user/${id}`,
+    DBUS_SESSION_BUS_ADDRESS: `unix:path=/run/user/${id}/bus`,
+  }
   const kept = Object.fromEntries(forDesktop.map((name) => [name, env[name]]))
-  return { program: 'runuser', args: ['-u', user, '--', program, ...args], env: { ...kept, ...session } }
+
+  return {
+    program: 'runuser',
+    args: ['-u', user, '--', program, ...args],
+    env: { ...kept, ...session },
+  }
 }
 
 /** Starts a browser that outlives this process. Calls `onFailure` with the reason if that fails. */
-export const openBrowser = (url: () => string, env: Env, onFailure: (reason: string) => void): void => {
+export const openBrowser = (
+  url: () => string,
+  env: Env,
+  onFailure: (reason: string) => void,
+): void => {
   const opener = openerFor(env, process.getuid?.())
   if ('not' in opener) {
     onFailure(opener.not)
     return
   }
-  spawn(opener.program, [...opener.args, url()], { env: opener.env, cwd: '/', stdio: 'ignore', detached: true })
-    .on('error', (error) => onFailure(`${opener.program} does not start: ${reasonOf(error)}`))
+
+  spawn(opener.program, [...opener.args, url()], {
+    env: opener.env,
+    cwd: '/',
+    stdio: 'ignore',
+    detached: true,
+  })
+    .on('error', (error) => onFailure(`${opener.program} does not start: ${describeError(error)}`))
     .on('exit', (status) => status && onFailure(`${opener.program} ended with status ${status}`))
     .unref()
 }

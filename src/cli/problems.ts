@@ -4,51 +4,82 @@ import { ownDiskProblem } from '../run/own-disk.js'
 import { sourceLine } from './source-line.js'
 import type { Palette } from './style.js'
 
-const excerpt = (at: Position, paint: Palette, read: (at: Position) => string | undefined): string[] => {
+const excerpt = (
+  at: Position,
+  palette: Palette,
+  read: (at: Position) => string | undefined,
+): string[] => {
   const text = read(at)
   if (text === undefined) return []
+
   const { shown, caret, length } = sourceLine(text, at.column)
   const number = String(at.line).padStart(6)
-  return [`${paint.dim(`${number} |`)} ${shown}`, `${paint.dim(`${' '.repeat(6)} |`)} ${' '.repeat(caret)}${paint.red('^'.repeat(length))}`]
+  return [
+    `${palette.dim(`${number} |`)} ${shown}`,
+    `${palette.dim(`${' '.repeat(6)} |`)} ${' '.repeat(caret)}${palette.red('^'.repeat(length))}`,
+  ]
 }
 
 /**
- * One problem as text: message and place, the line of the file with a mark, and the next command. `read` returns the line at a position, or
- * undefined.
+ * One problem as text: message and place, the line of the file with a mark, and the next command.
+ * `read` returns the line at a position, or undefined.
  */
-export const problemLines = (problem: Problem, paint: Palette, read: (at: Position) => string | undefined): string[] => {
+export const problemLines = (
+  problem: Problem,
+  palette: Palette,
+  read: (at: Position) => string | undefined,
+): string[] => {
   const words = describe(problem)
-  const label = problem.severity === 'warning' ? paint.yellow('warning') : paint.red('error')
-  const machine = problem.machine && !words.message.includes(problem.machine) ? `${paint.bold(problem.machine)}: ` : ''
-  const lines = [`${label} ${paint.bold(problem.code)}: ${machine}${words.message}`]
+  const label = problem.severity === 'warning' ? palette.yellow('warning') : palette.red('error')
+  const machine =
+    problem.machine && !words.message.includes(problem.machine)
+      ? `${palette.bold(problem.machine)}: `
+      : ''
+  const lines = [`${label} ${palette.bold(problem.code)}: ${machine}${words.message}`]
+
   if (problem.at) {
     const { file, line, column, path } = problem.at
-    lines.push(`  ${paint.cyan(`${file}:${line}:${column}`)}${path ? `  ${paint.dim(path)}` : ''}`, ...excerpt(problem.at, paint, read))
+    lines.push(
+      `  ${palette.cyan(`${file}:${line}:${column}`)}${path ? `  ${palette.dim(path)}` : ''}`,
+      ...excerpt(problem.at, palette, read),
+    )
   }
+
   for (const [index, part] of words.remedy.split('\n').entries()) {
-    if (part) lines.push(`${index === 0 ? `  ${paint.dim('next:')}` : '       '} ${part}`)
+    if (part) lines.push(`${index === 0 ? `  ${palette.dim('next:')}` : '       '} ${part}`)
   }
+
   return lines
 }
 
 /** Reports a problem that several machines have once, with all their names. */
 const merged = (problems: readonly Problem[]): Problem[] => {
   const groups = new Map<string, { problem: Problem; machines: string[] }>()
-  for (const one of problems) {
-    const key = JSON.stringify([one.code, one.severity, one.data, one.at])
-    const group = groups.get(key) ?? { problem: one, machines: [] }
-    if (one.machine && !group.machines.includes(one.machine)) group.machines.push(one.machine)
+  for (const problem of problems) {
+    const key = JSON.stringify([problem.code, problem.severity, problem.data, problem.at])
+    const group = groups.get(key) ?? { problem, machines: [] }
+    if (problem.machine && !group.machines.includes(problem.machine))
+      group.machines.push(problem.machine)
     groups.set(key, group)
   }
-  return [...groups.values()].map(({ problem, machines }) => (machines.length > 1 ? { ...problem, machine: machines.join(', ') } : problem))
+
+  return [...groups.values()].map(({ problem, machines }) =>
+    machines.length > 1 ? { ...problem, machine: machines.join(', ') } : problem,
+  )
 }
 
 /** Several problems in order, and one hint about `quorate explain`. */
-export const problemsText = (problems: readonly Problem[], paint: Palette, read: (at: Position) => string | undefined): string => {
-  const blocks = merged(problems).map((problem) => problemLines(problem, paint, read).join('\n'))
-  const of = (severity: Problem['severity']): string[] => problems.filter((one) => one.severity === severity).map((one) => one.code)
+export const problemsText = (
+  problems: readonly Problem[],
+  palette: Palette,
+  read: (at: Position) => string | undefined,
+): string => {
+  const blocks = merged(problems).map((problem) => problemLines(problem, palette, read).join('\n'))
+  const of = (severity: Problem['severity']): string[] =>
+    problems.filter((problem) => problem.severity === severity).map((problem) => problem.code)
+
   const explained = [...new Set([...of('error'), ...of('warning')])].slice(0, 3)
-  const hint = `  ${paint.dim('more:')} ${explained.map((code) => `quorate explain ${code}`).join(', ')}`
+  const hint = `  ${palette.dim('more:')} ${explained.map((code) => `quorate explain ${code}`).join(', ')}`
   return `${[...blocks].join('\n')}\n${hint}\n`
 }
 
@@ -65,21 +96,32 @@ export const problemErrorsOf = (thrown: unknown): ProblemError[] => {
   return []
 }
 
-/** The problems in a thrown value. An error without a code is a defect of quorate: unexpected-error. */
+/**
+ * The problems in a thrown value. An error without a code is a defect of quorate: unexpected-error.
+ */
 export const problemsOf = (thrown: unknown): Problem[] => {
   const faults = problemErrorsOf(thrown)
-  if (faults.length > 0) return faults.map((one) => one.problem)
+  if (faults.length > 0) return faults.map((fault) => fault.problem)
   const reason = thrown instanceof Error ? thrown.message : String(thrown)
   return [ownDiskProblem(thrown) ?? problem('unexpected-error', { reason })]
 }
 
-/** The causes of an error, outermost first, one line each: problems as text, other errors as their message. */
+/**
+ * The causes of an error, outermost first, one line each: problems as text, other errors as their
+ * message.
+ */
 export const causesOf = (thrown: unknown): string[] => {
   const lines: string[] = []
   let current = thrown instanceof Error ? thrown.cause : undefined
   while (current instanceof Error && lines.length < 5) {
-    lines.push(current instanceof ProblemError ? `${current.problem.code}: ${describe(current.problem).message}` : current.message)
+    lines.push(
+      current instanceof ProblemError
+        ? `${current.problem.code}: ${describe(current.problem).message}`
+        : current.message,
+    )
+
     current = current.cause
   }
+
   return lines
 }

@@ -8,7 +8,10 @@ import { palette, wantsColour } from './style.js'
 import { commands, entries, groups, sections } from './table.js'
 import { checkGiven } from './usage.js'
 
-/** The environment of one call of the command line. main.ts passes the real one, tests pass their own. */
+/**
+ * The environment of one call of the command line. main.ts passes the real one, tests pass their
+ * own.
+ */
 export interface Host {
   out: Sink
   err: Sink
@@ -17,7 +20,10 @@ export interface Host {
   signal: AbortSignal
   nowMs(): number
   load?: Loaders
-  /** Called before a command runs, because programs such as ssh and kubectl handle Ctrl-C themselves. */
+  /**
+   * Called before a command runs, because programs such as ssh and kubectl handle Ctrl-C
+   * themselves.
+   */
   onCommand?(spec: CommandSpec): void
 }
 
@@ -44,29 +50,30 @@ const contextOf = (host: Host, flags: Record<string, unknown>): Context => {
 }
 
 const printHelp = (path: string, context: Context): void => {
-  const { out, outPalette: paint } = context
+  const { out, outPalette: palette } = context
   const { columns } = sizeOf(out)
-  const spec = commands.find((one) => one.path === path)
-  const group = groups.find((one) => one.path === path)
-  if (spec) out.write(commandHelp(spec, paint, columns))
-  else if (group) out.write(groupHelp(group, commands, paint, columns))
-  else out.write(rootHelp(sections, entries, paint, columns))
+  const spec = commands.find((command) => command.path === path)
+  const group = groups.find((candidate) => candidate.path === path)
+  if (spec) out.write(commandHelp(spec, palette, columns))
+  else if (group) out.write(groupHelp(group, commands, palette, columns))
+  else out.write(rootHelp(sections, entries, palette, columns))
 }
 
 /** Prints an error and returns the exit status. */
 const report = async (thrown: unknown, context: Context): Promise<number> => {
-  const [{ causesOf, exitOf, problemErrorsOf, problemsOf, problemsText }, { lineReader }] = await Promise.all([
-    import('./problems.js'),
-    import('./line-reader.js'),
-  ])
+  const [{ causesOf, exitOf, problemErrorsOf, problemsOf, problemsText }, { lineReader }] =
+    await Promise.all([import('./problems.js'), import('./line-reader.js')])
   const faults = problemErrorsOf(thrown)
   const problems = problemsOf(thrown)
   context.err.write(problemsText(problems, context.errPalette, lineReader(context.cwd)))
+
   if (context.verbose || faults.length === 0) {
     const errors = faults.length > 0 ? faults : [thrown]
-    for (const line of errors.flatMap(causesOf)) context.err.write(`  ${context.errPalette.dim('cause:')} ${line}\n`)
+    for (const line of errors.flatMap(causesOf))
+      context.err.write(`  ${context.errPalette.dim('cause:')} ${line}\n`)
     if (context.verbose && thrown instanceof Error) context.err.write(`${thrown.stack}\n`)
   }
+
   return exitOf(problems)
 }
 
@@ -87,8 +94,12 @@ const runWithDebug = async (spec: CommandSpec, given: Given, context: Context): 
 
 /** Runs one command line, without the program name, and returns the exit status. Never throws. */
 export const runCli = async (argv: readonly string[], host: Host): Promise<number> => {
-  const early = { color: argv.includes('--no-color') ? false : undefined, verbose: argv.includes('--verbose') }
+  const early = {
+    color: argv.includes('--no-color') ? false : undefined,
+    verbose: argv.includes('--verbose'),
+  }
   let context = contextOf(host, early)
+
   try {
     const parsed = parse(argv, commands, groups)
     context = contextOf(host, parsed.flags)
@@ -96,6 +107,7 @@ export const runCli = async (argv: readonly string[], host: Host): Promise<numbe
       printHelp(parsed.path, context)
       return 0
     }
+
     host.onCommand?.(parsed.spec)
     const run = context.debug ? runWithDebug : runCommand
     const status = await run(parsed.spec, checkGiven(parsed.spec, parsed), context)
@@ -107,4 +119,5 @@ export const runCli = async (argv: readonly string[], host: Host): Promise<numbe
   }
 }
 
-const isAbort = (thrown: unknown): boolean => thrown instanceof Error && thrown.name === 'AbortError'
+const isAbort = (thrown: unknown): boolean =>
+  thrown instanceof Error && thrown.name === 'AbortError'

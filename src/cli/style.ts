@@ -11,23 +11,32 @@ const codes = {
 
 export type Palette = Record<keyof typeof codes, (text: string) => string>
 
-const paint = (on: boolean, open: number, close: number) => (text: string) =>
+const colourWith = (on: boolean, open: number, close: number) => (text: string) =>
   on && text !== '' ? `\x1b[${open}m${text}\x1b[${close}m` : text
 
 /**
- * Functions that colour text, or return it unchanged if `on` is false. The meaning never depends on colours alone: marks also have
- * different shapes.
+ * Functions that colour text, or return it unchanged if `on` is false. The meaning never depends on
+ * colours alone: marks also have different shapes.
  */
 export const palette = (on: boolean): Palette => {
-  const entries = Object.entries(codes).map(([name, [open, close]]) => [name, paint(on, open, close)])
+  const entries = Object.entries(codes).map(([name, [open, close]]) => [
+    name,
+    colourWith(on, open, close),
+  ])
+
   return Object.fromEntries(entries) as Palette
 }
 
 /**
- * Whether a stream is coloured. A flag takes precedence over the environment, and a non-empty NO_COLOR (no-color.org) over FORCE_COLOR
- * (force-color.org). Otherwise only terminals get colours, except dumb ones.
+ * Whether a stream is coloured. A flag takes precedence over the environment, and a non-empty
+ * NO_COLOR (no-color.org) over FORCE_COLOR (force-color.org). Otherwise only terminals get colours,
+ * except dumb ones.
  */
-export const wantsColour = (sink: Sink, env: Readonly<Record<string, string | undefined>>, flag?: boolean): boolean => {
+export const wantsColour = (
+  sink: Sink,
+  env: Readonly<Record<string, string | undefined>>,
+  flag?: boolean,
+): boolean => {
   if (flag === false) return false
   if (env.NO_COLOR) return false
   if (env.FORCE_COLOR) return env.FORCE_COLOR !== '0'
@@ -39,18 +48,24 @@ const escapes = /\x1b\[[0-9;?]*[A-Za-z]/g
 
 export const stripStyle = (text: string): string => text.replace(escapes, '')
 
-/** Number of terminal columns of a text. quorate's own texts contain no wide characters, and machine names are DNS labels. */
+/**
+ * Number of terminal columns of a text. quorate's own texts contain no wide characters, and machine
+ * names are DNS labels.
+ */
 export const widthOf = (text: string): number => [...stripStyle(text)].length
 
-export const padTo = (text: string, width: number): string => text + ' '.repeat(Math.max(0, width - widthOf(text)))
+export const padTo = (text: string, width: number): string =>
+  text + ' '.repeat(Math.max(0, width - widthOf(text)))
 
 /** Truncates plain or coloured text with an ellipsis. Colours before that point are closed. */
 export const cutTo = (text: string, width: number): string => {
   if (widthOf(text) <= width) return text
   if (width <= 0) return ''
+
   let left = width - 1
   let result = ''
   let coloured = false
+
   // biome-ignore lint/suspicious/noControlCharactersInRegex: as above
   for (const part of text.split(/(\x1b\[[0-9;?]*[A-Za-z])/)) {
     if (part.startsWith('\x1b[')) {
@@ -58,10 +73,13 @@ export const cutTo = (text: string, width: number): string => {
       coloured = true
       continue
     }
+
     const characters = [...part]
     result += characters.slice(0, left).join('')
     if (characters.length > left) break
+
     left -= characters.length
   }
+
   return `${result}…${coloured ? '\x1b[0m' : ''}`
 }

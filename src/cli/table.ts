@@ -68,7 +68,10 @@ import { upgrade } from './commands/upgrade.js'
 import { version } from './commands/version.js'
 import type { HelpSection } from './help.js'
 
-/** All commands. The parser, help, completion and docs/reference/commands.md are generated from this table. */
+/**
+ * All commands. The parser, help, completion and docs/reference/commands.md are generated from this
+ * table.
+ */
 export const commands: readonly CommandSpec[] = [
   advise,
   init,
@@ -147,7 +150,10 @@ export const groups: readonly GroupSpec[] = [
   { path: 'metrics', summary: 'Write the files for Prometheus and Grafana' },
   { path: 'etcd', summary: 'Inspect and maintain the etcd members' },
   { path: 'backup', summary: 'Save a cluster, list and verify backups' },
-  { path: 'set-aside', summary: 'List and delete the data and files that quorate kept when it replaced them' },
+  {
+    path: 'set-aside',
+    summary: 'List and delete the data and files that quorate kept when it replaced them',
+  },
   { path: 'certs', summary: 'List and renew certificates, replace certificate authorities' },
   { path: 'secrets', summary: 'Replace the key that encrypts Secrets' },
   { path: 'image', summary: 'Load, list and remove the images of your applications' },
@@ -159,9 +165,25 @@ export const sections: readonly HelpSection[] = [
   { title: 'Describe a cluster', words: ['advise', 'init', 'config', 'bundle'] },
   {
     title: 'Create and change a cluster',
-    words: ['up', 'preflight', 'plan', 'apply', 'upgrade', 'machine', 'etcd', 'certs', 'secrets', 'adopt', 'leave', 'down'],
+    words: [
+      'up',
+      'preflight',
+      'plan',
+      'apply',
+      'upgrade',
+      'machine',
+      'etcd',
+      'certs',
+      'secrets',
+      'adopt',
+      'leave',
+      'down',
+    ],
   },
-  { title: 'Inspect a cluster', words: ['status', 'check', 'doctor', 'dashboard', 'exporter', 'metrics', 'machines'] },
+  {
+    title: 'Inspect a cluster',
+    words: ['status', 'check', 'doctor', 'dashboard', 'exporter', 'metrics', 'machines'],
+  },
   { title: 'Protect a cluster against loss', words: ['backup', 'restore', 'recover', 'set-aside'] },
   { title: 'Test failover', words: ['drill', 'heal', 'judge'] },
   { title: 'Access a cluster', words: ['kubectl', 'kubeconfig', 'image', 'ssh'] },
@@ -171,5 +193,8 @@ export const sections: readonly HelpSection[] = [
 
 /** Purpose of each first word, for commands and groups. */
 export const entries: ReadonlyMap<string, string> = new Map(
-  [...commands.filter((one) => !one.path.includes(' ')), ...groups].map((one) => [one.path, one.summary]),
+  [...commands.filter((command) => !command.path.includes(' ')), ...groups].map((one) => [
+    one.path,
+    one.summary,
+  ]),
 )

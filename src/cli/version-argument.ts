@@ -12,13 +12,17 @@ export const versionArgument: ArgumentSpec = {
 /** A version from the command line, with or without its v. Throws version-not-in-bundle. */
 export const versionGiven = (text: unknown): string | undefined => {
   if (text === undefined) return undefined
+
   const version = String(text).replace(/^V?(?=\d)/, 'v')
-  if (!isSupported(version)) throw problemError('version-not-in-bundle', { have: supportedVersions, want: String(text) })
+  if (!isSupported(version))
+    throw problemError('version-not-in-bundle', { have: supportedVersions, want: String(text) })
+
   return version
 }
 
 export const processorFlag = {
   flags: '--processor <type>',
-  about: 'Processor type of the machines: amd64, arm64. Default: that of this computer on Linux, otherwise amd64',
+  about:
+    'Architecture of the machines: amd64, arm64. Default: that of this computer on Linux, otherwise amd64',
   choices: ['amd64', 'arm64'],
 } as const

@@ -1,6 +1,12 @@
 import { Agent } from 'node:http'
 import type { Duplex } from 'node:stream'
-import { connect, createSecureContext, type PeerCertificate, type SecureContext, type TLSSocket } from 'node:tls'
+import {
+  connect,
+  createSecureContext,
+  type PeerCertificate,
+  type SecureContext,
+  type TLSSocket,
+} from 'node:tls'
 import { fallBackTo } from '../base/trace.js'
 import type { Dial, Phase, TlsIdentity, TlsSource } from './transport.js'
 
@@ -24,8 +30,9 @@ export interface Endpoint {
 }
 
 /**
- * Connections to one endpoint, kept open and reused. The secure context is created once for the same credentials, because parsing a key
- * costs more than a request. New connections resume the last TLS session.
+ * Connections to one endpoint, kept open and reused. The secure context is created once for the
+ * same credentials, because parsing a key costs more than a request. New connections resume the
+ * last TLS session.
  */
 export class EndpointAgent extends Agent {
   readonly #endpoint: Endpoint
@@ -41,7 +48,10 @@ export class EndpointAgent extends Agent {
   }
 
   // @ts-expect-error Node hands our own request options through, and allows the callback form; @types/node declares neither.
-  override createConnection(options: { call: CallState }, done: (error: Error | null, socket?: Duplex) => void): undefined {
+  override createConnection(
+    options: { call: CallState },
+    done: (error: Error | null, socket?: Duplex) => void,
+  ): undefined {
     this.open(options.call, 'http/1.1').then(
       (socket) => done(null, socket),
       (error: Error) => done(error),
@@ -56,16 +66,19 @@ export class EndpointAgent extends Agent {
   async open(call: CallState, protocol: Protocol): Promise<Duplex> {
     const { host, port, dial, tls } = this.#endpoint
     call.phase = 'dial'
+
     const started = performance.now()
     const raw = await dial(host, port, { timeoutMs: call.connectMs, signal: call.signal })
     if (call.signal.aborted) {
       raw.destroy()
       throw call.signal.reason
     }
+
     if (!tls) {
       call.phase = 'write'
       return raw
     }
+
     call.phase = 'tls'
     return await this.#secure(
       raw,
@@ -79,14 +92,28 @@ export class EndpointAgent extends Agent {
   #contextOf(identity: TlsIdentity): SecureContext {
     const { ca, cert, key } = identity
     const last = this.#identity
-    if (this.#context && last?.ca === ca && last.cert === cert && last.key === key) return this.#context
-    this.#context = createSecureContext({ ca, ...(cert ? { cert } : {}), ...(key ? { key } : {}), minVersion: 'TLSv1.2' })
+    if (this.#context && last?.ca === ca && last.cert === cert && last.key === key)
+      return this.#context
+
+    this.#context = createSecureContext({
+      ca,
+      ...(cert ? { cert } : {}),
+      ...(key ? { key } : {}),
+      minVersion: 'TLSv1.2',
+    })
+
     this.#identity = identity
     this.#session = undefined
     return this.#context
   }
 
-  #secure(raw: Duplex, identity: TlsIdentity, call: CallState, protocol: Protocol, timeoutMs: number): Promise<TLSSocket> {
+  #secure(
+    raw: Duplex,
+    identity: TlsIdentity,
+    call: CallState,
+    protocol: Protocol,
+    timeoutMs: number,
+  ): Promise<TLSSocket> {
     const secureContext = this.#contextOf(identity)
     const { host, serverName } = this.#endpoint
     return new Promise((resolve, reject) => {
@@ -98,6 +125,7 @@ export class EndpointAgent extends Agent {
         ALPNProtocols: [protocol],
         ...(this.#session ? { session: this.#session } : {}),
       })
+
       const give = (error: Error) => {
         finish()
         // A late error of a socket without a listener must not end the process.
@@ -106,25 +134,33 @@ export class EndpointAgent extends Agent {
         raw.destroy()
         reject(error)
       }
+
       const onAbort = () => give(call.signal.reason as Error)
       const onError = (error: Error) => give(error)
       const onClose = () => give(new Error('connection closed during the TLS handshake'))
-      const timer = setTimeout(() => give(new Error(`no TLS handshake within ${Math.round(call.connectMs)} ms`)), timeoutMs)
+      const timer = setTimeout(
+        () => give(new Error(`no TLS handshake within ${Math.round(call.connectMs)} ms`)),
+        timeoutMs,
+      )
+
       const finish = () => {
         clearTimeout(timer)
         call.signal.removeEventListener('abort', onAbort)
         socket.off('error', onError)
         socket.off('close', onClose)
       }
+
       call.signal.addEventListener('abort', onAbort, { once: true })
       socket.on('error', onError)
       socket.on('close', onClose)
       socket.on('session', (session) => {
         this.#session = session
       })
+
       socket.once('secureConnect', () => {
         finish()
         const peer = socket.getPeerCertificate()
+
         // A resumed session has no certificate. The first one is still valid.
         if (peer && Object.keys(peer).length > 0) this.peer = peer
         call.phase = 'write'

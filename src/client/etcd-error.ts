@@ -22,10 +22,16 @@ const codeNames: Readonly<Record<number, string>> = {
   16: 'UNAUTHENTICATED',
 }
 
-/** After these codes, a write may be in the log or not. The other codes come from a check before the proposal, or from the result. */
+/**
+ * After these codes, a write may be in the log or not. The other codes come from a check before the
+ * proposal, or from the result.
+ */
 const unknownCodes = new Set([1, 2, 4, 10, 13, 14])
 
-/** Errors with the code UNAVAILABLE that are definite: etcd rejected the request before doing anything. */
+/**
+ * Errors with the code UNAVAILABLE that are definite: etcd rejected the request before doing
+ * anything.
+ */
 const definiteTexts = ['unhealthy cluster', 'too many requests']
 
 /** Whether a failed write is certainly not in the log (etcd: api/v3rpc/rpctypes/error.go). */
@@ -35,7 +41,8 @@ export const outcomeOf = (code: number, text: string): Outcome => {
 }
 
 /**
- * An error response of etcd: etcd-request-refused if etcd certainly did nothing, etcd-outcome-unknown if the call may have taken effect.
+ * An error response of etcd: etcd-request-refused if etcd certainly did nothing,
+ * etcd-outcome-unknown if the call may have taken effect.
  */
 export class EtcdError extends ProblemError {
   readonly outcome: Outcome
@@ -52,8 +59,14 @@ export class EtcdError extends ProblemError {
     const outcome = outcomeOf(code, text)
     const codeName = codeNames[code] ?? `CODE_${code}`
     super(
-      problem(outcome === 'definite' ? 'etcd-request-refused' : 'etcd-outcome-unknown', { endpoint, what, code: codeName, message: text }),
+      problem(outcome === 'definite' ? 'etcd-request-refused' : 'etcd-outcome-unknown', {
+        endpoint,
+        what,
+        code: codeName,
+        message: text,
+      }),
     )
+
     this.outcome = outcome
     this.codeName = codeName
   }
@@ -67,17 +80,28 @@ interface GatewayStatus {
 
 const withoutPrefix = (text: string): string => text.replace(/^(etcdserver|mvcc): /, '')
 
-/** Parses an error of the gateway, from a plain response (`{error, code, message}`) or from a line of a stream (`{error: {...}}`). */
-export const etcdErrorOf = (body: string | GatewayStatus, status: number, endpoint: string, what: string): EtcdError => {
+/**
+ * Parses an error of the gateway, from a plain response (`{error, code, message}`) or from a line
+ * of a stream (`{error: {...}}`).
+ */
+export const etcdErrorOf = (
+  body: string | GatewayStatus,
+  status: number,
+  endpoint: string,
+  what: string,
+): EtcdError => {
   let parsed: GatewayStatus
   try {
     parsed = typeof body === 'string' ? (JSON.parse(body) as GatewayStatus) : body
   } catch (error) {
     discardError(error)
     const text = String(body).trim().slice(0, 300) || `HTTP ${status}`
-    // Not an etcd response: a wrong port, or the gateway is disabled. etcd did not receive the call.
+
+    // Not an etcd response: a wrong port, or the gateway is disabled. etcd did not receive the
+    // call.
     return new EtcdError(status === 404 ? 12 : 2, text, endpoint, what)
   }
+
   const inner = typeof parsed.error === 'object' ? parsed.error : parsed
   const text = inner.message ?? (typeof inner.error === 'string' ? inner.error : `HTTP ${status}`)
   return new EtcdError(inner.code ?? 2, withoutPrefix(text), endpoint, what)

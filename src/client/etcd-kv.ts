@@ -51,7 +51,10 @@ export const rangeBody = (key: string, options: RangeOptions): Record<string, un
   ...(options.countOnly ? { count_only: true } : {}),
 })
 
-/** A condition of a transaction. `mod`, `create` and `version` compare numbers, `value` compares bytes. */
+/**
+ * A condition of a transaction. `mod`, `create` and `version` compare numbers, `value` compares
+ * bytes.
+ */
 export interface Compare {
   key: string
   target: 'mod' | 'create' | 'version' | 'value'
@@ -68,15 +71,20 @@ const comparison = { '=': 'EQUAL', '>': 'GREATER', '<': 'LESS', '!=': 'NOT_EQUAL
 
 export const compareBody = ({ key, target, op = '=', to }: Compare): Record<string, unknown> => {
   const head = { key: base64Of(key), result: comparison[op] }
-  if (target === 'value') return { ...head, target: 'VALUE', value: base64Of(typeof to === 'number' ? String(to) : to) }
+  if (target === 'value')
+    return { ...head, target: 'VALUE', value: base64Of(typeof to === 'number' ? String(to) : to) }
   if (target === 'mod') return { ...head, target: 'MOD', mod_revision: Number(to) }
   if (target === 'create') return { ...head, target: 'CREATE', create_revision: Number(to) }
+
   return { ...head, target: 'VERSION', version: Number(to) }
 }
 
 export const operationBody = (operation: Operation): Record<string, unknown> => {
-  if ('put' in operation) return { request_put: { key: base64Of(operation.put), value: base64Of(operation.value) } }
-  if ('range' in operation) return { request_range: rangeBody(operation.range, operation.options ?? {}) }
+  if ('put' in operation)
+    return { request_put: { key: base64Of(operation.put), value: base64Of(operation.value) } }
+  if ('range' in operation)
+    return { request_range: rangeBody(operation.range, operation.options ?? {}) }
+
   return {
     request_delete_range: {
       key: base64Of(operation.remove),

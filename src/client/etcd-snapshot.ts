@@ -16,7 +16,10 @@ export interface SnapshotResult {
 }
 
 export interface SnapshotOptions {
-  /** Default 30,000: before it sends, etcd commits its pending writes, which takes long on a busy disk. */
+  /**
+   * Default 30,000: before it sends, etcd commits its pending writes, which takes long on a busy
+   * disk.
+   */
   idleMs?: number
   signal?: AbortSignal
   /** False for a temporary file, which is not flushed to the disk. */
@@ -28,7 +31,10 @@ const trailerBytes = 32
 /** Few large writes cost less than one for each message. */
 const writeBytes = 1024 ** 2
 
-/** Checks a snapshot as it passes. etcd appends the sha256 of the database, and `etcdutl snapshot status` does not verify it. */
+/**
+ * Checks a snapshot as it passes. etcd appends the sha256 of the database, and `etcdutl snapshot
+ * status` does not verify it.
+ */
 export class SnapshotCheck {
   readonly #hash = createHash('sha256')
   /** The trailer is not part of the checksum, so the last 32 bytes are always held back. */
@@ -45,49 +51,75 @@ export class SnapshotCheck {
   /** Returns the digests, or why the snapshot is damaged. */
   end(): Omit<SnapshotResult, 'path'> | { reason: string } {
     const { bytes } = this
-    // bbolt writes whole pages, so a file with its checksum is 32 bytes longer than a multiple of 512.
-    if (bytes % 512 !== trailerBytes) return { reason: `it ends without its checksum, after ${bytes} bytes` }
+    // bbolt writes whole pages, so a file with its checksum is 32 bytes longer than a multiple of
+    // 512.
+    if (bytes % 512 !== trailerBytes)
+      return { reason: `it ends without its checksum, after ${bytes} bytes` }
+
     const fileSha256 = this.#hash.copy().update(this.#tail).digest('hex')
     const sha256 = this.#hash.digest('hex')
-    return this.#tail.toString('hex') === sha256 ? { bytes, sha256, fileSha256 } : { reason: 'its sha256 does not match its content' }
+    return this.#tail.toString('hex') === sha256
+      ? { bytes, sha256, fileSha256 }
+      : { reason: 'its sha256 does not match its content' }
   }
 }
 
 /**
- * Saves this member's database to `path` with mode 0600, atomically. Works without quorum. Throws snapshot-damaged if its checksum does not
- * match or the stream ended early, TransportError after `idleMs` without data.
+ * Saves this member's database to `path` with mode 0600, atomically. Works without quorum. Throws
+ * snapshot-damaged if its checksum does not match or the stream ended early, TransportError after
+ * `idleMs` without data.
  */
-export const saveSnapshot = (target: Endpoint, path: string, options: SnapshotOptions = {}): Promise<SnapshotResult> => {
+export const saveSnapshot = (
+  target: Endpoint,
+  path: string,
+  options: SnapshotOptions = {},
+): Promise<SnapshotResult> => {
   const { onProgress, idleMs = 30_000, durable = true, signal } = options
+
   const fill = async (file: FileHandle): Promise<SnapshotResult> => {
     const check = new SnapshotCheck()
     let blobs: Buffer[] = []
     let [held, remaining] = [0, 0]
+
     const write = async (): Promise<void> => {
       const block = Buffer.concat(blobs)
       blobs = []
       held = 0
+
       // Unlike `write`, this continues after a partial write, and so notices a full disk.
       const written = file.writeFile(block)
       check.add(block)
       await written
       onProgress?.(check.bytes, check.bytes + remaining)
     }
-    for await (const messages of grpcStream(target, '/etcdserverpb.Maintenance/Snapshot', { idleMs, signal })) {
+
+    for await (const messages of grpcStream(target, '/etcdserverpb.Maintenance/Snapshot', {
+      idleMs,
+      signal,
+    })) {
       // SnapshotResponse{2: remaining_bytes, 3: blob}
       for (const fields of messages.map(fieldsOf)) {
         const blob = fields.get(3)
         if (!Buffer.isBuffer(blob)) continue
+
         blobs.push(blob)
         held += blob.length
         remaining = Number(fields.get(2) ?? 0)
       }
+
       if (held >= writeBytes) await write()
     }
+
     await write()
     const result = check.end()
-    if ('reason' in result) throw problemError('snapshot-damaged', { endpoint: `${target.host}:${target.port}`, reason: result.reason })
+    if ('reason' in result)
+      throw problemError('snapshot-damaged', {
+        endpoint: `${target.host}:${target.port}`,
+        reason: result.reason,
+      })
+
     return { path, ...result }
   }
+
   return fillFile(path, fill, { durable })
 }

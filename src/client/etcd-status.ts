@@ -49,7 +49,10 @@ export const memberOf = (raw: RawMember): EtcdMemberFacts => ({
   isLearner: raw.isLearner === true,
 })
 
-/** The status lists alarms among its errors, as `memberID:123 alarm:NOSPACE`. The Alarm call would write to the raft log. */
+/**
+ * The status lists alarms among its errors, as `memberID:123 alarm:NOSPACE`. The Alarm call would
+ * write to the raft log.
+ */
 const alarmsIn = (errors: readonly string[]): EtcdAlarm[] =>
   errors.flatMap((text) => {
     const match = /memberID:(\d+) alarm:(\w+)/.exec(text)

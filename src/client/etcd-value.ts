@@ -1,4 +1,7 @@
-/** Numbers and bytes in etcd's JSON gateway: 64-bit integers are decimal strings, bytes are base64, and zero values are omitted. */
+/**
+ * Numbers and bytes in etcd's JSON gateway: 64-bit integers are decimal strings, bytes are base64,
+ * and zero values are omitted.
+ */
 
 /** An id in the format of etcdctl: hex without leading zeros. */
 export const hexOf = (id: string | undefined): string => BigInt(id ?? '0').toString(16)
@@ -6,14 +9,21 @@ export const hexOf = (id: string | undefined): string => BigInt(id ?? '0').toStr
 /** Converts a hex id to the decimal format of the gateway. */
 export const decimalOf = (hex: string): string => BigInt(`0x${hex}`).toString()
 
-/** Revisions, sizes and indexes stay far below 2^53, even after a restore that increases the revision by 1,000,000,000. */
+/**
+ * Revisions, sizes and indexes stay far below 2^53, even after a restore that increases the
+ * revision by 1,000,000,000.
+ */
 export const numberOf = (text: string | number | undefined): number => Number(text ?? 0)
 
-export const base64Of = (value: string | Uint8Array): string => Buffer.from(value as string).toString('base64')
+export const base64Of = (value: string | Uint8Array): string =>
+  Buffer.from(value as string).toString('base64')
 
 export const bytesOf = (base64: string | undefined): Buffer => Buffer.from(base64 ?? '', 'base64')
 
-/** End of the range of all keys with this prefix: the prefix with its last byte below 0xff incremented. */
+/**
+ * End of the range of all keys with this prefix: the prefix with its last byte below 0xff
+ * incremented.
+ */
 export const prefixEnd = (prefix: string | Uint8Array): Buffer => {
   const end = Buffer.from(prefix as string)
   for (let at = end.length - 1; at >= 0; at--) {
@@ -23,6 +33,7 @@ export const prefixEnd = (prefix: string | Uint8Array): Buffer => {
       return end.subarray(0, at + 1)
     }
   }
+
   // No key is greater than a prefix of 0xff bytes. "\0" means no upper end.
   return Buffer.from([0])
 }

@@ -12,7 +12,9 @@ export interface EtcdEvent {
 
 /** Content of one message. It contains all events of a revision, unless etcd split the message. */
 export interface EtcdWatchMessage {
-  /** Revision of the store when the message was sent. Progress messages have it too, but no events. */
+  /**
+   * Revision of the store when the message was sent. Progress messages have it too, but no events.
+   */
   revision: number
   events: EtcdEvent[]
   created: boolean
@@ -47,10 +49,14 @@ interface RawMessage {
 }
 
 /**
- * Streams changes as this member applies them. The first message has `created`; a message with `compactRevision` or `cancelReason` is the
- * last.
+ * Streams changes as this member applies them. The first message has `created`; a message with
+ * `compactRevision` or `cancelReason` is the last.
  */
-export async function* watchKeys(http: HttpClient, key: string, options: EtcdWatchOptions): AsyncGenerator<EtcdWatchMessage> {
+export async function* watchKeys(
+  http: HttpClient,
+  key: string,
+  options: EtcdWatchOptions,
+): AsyncGenerator<EtcdWatchMessage> {
   const stream = await http.stream({
     method: 'POST',
     path: '/v3/watch',
@@ -70,9 +76,13 @@ export async function* watchKeys(http: HttpClient, key: string, options: EtcdWat
       },
     },
   })
-  for await (const line of linesOf(stream.chunks(options.idleMs ? { idleMs: options.idleMs } : {}))) {
+
+  for await (const line of linesOf(
+    stream.chunks(options.idleMs ? { idleMs: options.idleMs } : {}),
+  )) {
     const { result } = JSON.parse(line) as RawMessage
     if (!result) throw etcdErrorOf(line, stream.status, http.endpoint, 'watch')
+
     yield {
       revision: numberOf(result.header?.revision),
       created: result.created === true,
@@ -84,6 +94,7 @@ export async function* watchKeys(http: HttpClient, key: string, options: EtcdWat
       ...(result.compact_revision ? { compactRevision: numberOf(result.compact_revision) } : {}),
       ...(result.cancel_reason ? { cancelReason: result.cancel_reason } : {}),
     }
+
     if (result.canceled) return
   }
 }

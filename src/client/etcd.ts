@@ -13,7 +13,15 @@ import {
   rangeBody,
 } from './etcd-kv.js'
 import { type SnapshotOptions, type SnapshotResult, saveSnapshot } from './etcd-snapshot.js'
-import { type EtcdAlarm, type EtcdStatus, type Header, memberOf, type RawMember, type RawStatus, statusOf } from './etcd-status.js'
+import {
+  type EtcdAlarm,
+  type EtcdStatus,
+  type Header,
+  memberOf,
+  type RawMember,
+  type RawStatus,
+  statusOf,
+} from './etcd-status.js'
 import { base64Of, decimalOf, hexOf, numberOf } from './etcd-value.js'
 import { type EtcdWatchMessage, type EtcdWatchOptions, watchKeys } from './etcd-watch.js'
 import { type CallOptions, HttpClient } from './http.js'
@@ -26,7 +34,10 @@ export interface EtcdTarget {
   tls?: TlsIdentity
   serverName?: string
   dial: Dial
-  /** Deadline for calls without their own. Default 2,000: a frozen member keeps its connections open, so only the deadline ends a call. */
+  /**
+   * Deadline for calls without their own. Default 2,000: a frozen member keeps its connections
+   * open, so only the deadline ends a call.
+   */
   deadlineMs?: number
 }
 
@@ -34,8 +45,9 @@ export interface EtcdTarget {
 const quorumMs = 8000
 
 /**
- * Client of one etcd member, over its JSON gateway. Ids are hex strings in the format of etcdctl. Throws EtcdError (etcd-request-refused or
- * etcd-outcome-unknown) or TransportError; both have an `outcome`. Writes are never retried here.
+ * Client of one etcd member, over its JSON gateway. Ids are hex strings in the format of etcdctl.
+ * Throws EtcdError (etcd-request-refused or etcd-outcome-unknown) or TransportError; both have an
+ * `outcome`. Writes are never retried here.
  */
 export class EtcdClient {
   readonly #http: HttpClient
@@ -53,16 +65,30 @@ export class EtcdClient {
     this.#http.close()
   }
 
-  /** Returns a client for another member of the same cluster, with the same credentials. Close it too. */
+  /**
+   * Returns a client for another member of the same cluster, with the same credentials. Close it
+   * too.
+   */
   otherMember(clientUrl: string): EtcdClient {
     const { hostname, port } = new URL(clientUrl)
     return new EtcdClient({ ...this.#target, host: hostname, port: Number(port) })
   }
 
-  async #call<T>(path: string, body: object, options: CallOptions & { repeatable?: boolean } = {}): Promise<T> {
-    const answer = await this.#http.request({ method: 'POST', path: `/v3/${path}`, body, ...options })
-    const text = answer.body.toString('utf8')
-    if (answer.status !== 200) throw etcdErrorOf(text, answer.status, this.endpoint, path)
+  async #call<T>(
+    path: string,
+    body: object,
+    options: CallOptions & { repeatable?: boolean } = {},
+  ): Promise<T> {
+    const response = await this.#http.request({
+      method: 'POST',
+      path: `/v3/${path}`,
+      body,
+      ...options,
+    })
+
+    const text = response.body.toString('utf8')
+    if (response.status !== 200) throw etcdErrorOf(text, response.status, this.endpoint, path)
+
     return JSON.parse(text) as T
   }
 
@@ -77,43 +103,86 @@ export class EtcdClient {
   /** Works without quorum: only this member responds. */
   async status(options?: CallOptions): Promise<EtcdStatus> {
     const status = statusOf(await this.#read<RawStatus>('maintenance/status', {}, options))
-    return status.version.startsWith('3.5.') ? { ...status, dbQuotaBytes: await this.#quotaOfMetrics(options) } : status
+    return status.version.startsWith('3.5.')
+      ? { ...status, dbQuotaBytes: await this.#quotaOfMetrics(options) }
+      : status
   }
 
-  /** etcd 3.5 has its quota only there. 0 if they cannot be read. The page is large, so its value counts for a while. */
+  /**
+   * etcd 3.5 has its quota only there. 0 if they cannot be read. The page is large, so its value
+   * counts for a while.
+   */
   async #quotaOfMetrics(options?: CallOptions): Promise<number> {
     if (performance.now() < this.#quota.untilMs) return this.#quota.bytes
-    const answer = await this.#http.request({ method: 'GET', path: '/metrics', repeatable: true, ...options }).catch(fallBackTo(undefined))
-    const bytes = Number(/^etcd_server_quota_backend_bytes (\S+)$/m.exec(answer?.body.toString('utf8') ?? '')?.[1] ?? 0)
-    if (answer) this.#quota = { bytes, untilMs: performance.now() + 5000 }
+
+    const response = await this.#http
+      .request({ method: 'GET', path: '/metrics', repeatable: true, ...options })
+      .catch(fallBackTo(undefined))
+    const bytes = Number(
+      /^etcd_server_quota_backend_bytes (\S+)$/m.exec(response?.body.toString('utf8') ?? '')?.[1] ??
+        0,
+    )
+
+    if (response) this.#quota = { bytes, untilMs: performance.now() + 5000 }
     return bytes
   }
 
-  /** `linearizable: false` returns this member's own list, also without quorum. A member without a name has never started. */
-  async memberList(options: CallOptions & { linearizable?: boolean } = {}): Promise<EtcdMemberFacts[]> {
+  /**
+   * `linearizable: false` returns this member's own list, also without quorum. A member without a
+   * name has never started.
+   */
+  async memberList(
+    options: CallOptions & { linearizable?: boolean } = {},
+  ): Promise<EtcdMemberFacts[]> {
     const { linearizable = true, ...call } = options
-    const raw = await this.#read<{ members?: RawMember[] }>('cluster/member/list', { linearizable }, call)
+    const raw = await this.#read<{ members?: RawMember[] }>(
+      'cluster/member/list',
+      { linearizable },
+      call,
+    )
+
     return (raw.members ?? []).map(memberOf)
   }
 
-  /** Reads all alarms through the raft log, which needs a quorum. `status` returns them without one. */
+  /**
+   * Reads all alarms through the raft log, which needs a quorum. `status` returns them without one.
+   */
   async alarms(options?: CallOptions): Promise<EtcdAlarm[]> {
-    const raw = await this.#read<{ alarms?: { memberID?: string; alarm?: string }[] }>('maintenance/alarm', { action: 'GET' }, options)
-    return (raw.alarms ?? []).map((one) => ({ memberId: hexOf(one.memberID), alarm: one.alarm ?? 'NONE' }))
+    const raw = await this.#read<{ alarms?: { memberID?: string; alarm?: string }[] }>(
+      'maintenance/alarm',
+      { action: 'GET' },
+      options,
+    )
+
+    return (raw.alarms ?? []).map((alarm) => ({
+      memberId: hexOf(alarm.memberID),
+      alarm: alarm.alarm ?? 'NONE',
+    }))
   }
 
   /** The id is required: etcd ignores a disarm request without a member. */
   async alarmDisarm(alarm: EtcdAlarm, options?: CallOptions): Promise<void> {
-    await this.#change('maintenance/alarm', { action: 'DEACTIVATE', memberID: decimalOf(alarm.memberId), alarm: alarm.alarm }, options)
-  }
-
-  /** Hash of everything up to `revision` (0 = now), hex. Compare two hashes only if their compactRevision is equal. */
-  async hashKv(revision = 0, options?: CallOptions): Promise<{ hash: string; hashRevision: number; compactRevision: number }> {
-    const raw = await this.#read<{ hash?: number; compact_revision?: string; hash_revision?: string }>(
-      'maintenance/hashkv',
-      { revision },
+    await this.#change(
+      'maintenance/alarm',
+      { action: 'DEACTIVATE', memberID: decimalOf(alarm.memberId), alarm: alarm.alarm },
       options,
     )
+  }
+
+  /**
+   * Hash of everything up to `revision` (0 = now), hex. Compare two hashes only if their
+   * compactRevision is equal.
+   */
+  async hashKv(
+    revision = 0,
+    options?: CallOptions,
+  ): Promise<{ hash: string; hashRevision: number; compactRevision: number }> {
+    const raw = await this.#read<{
+      hash?: number
+      compact_revision?: string
+      hash_revision?: string
+    }>('maintenance/hashkv', { revision }, options)
+
     return {
       hash: (raw.hash ?? 0).toString(16),
       hashRevision: numberOf(raw.hash_revision) || revision,
@@ -121,13 +190,20 @@ export class EtcdClient {
     }
   }
 
-  /** Adds a learner, not a voter: etcd accepts voters that never start, and each of them increases the quorum. */
-  async memberAdd(peerUrls: readonly string[], options?: CallOptions): Promise<{ member: EtcdMemberFacts; members: EtcdMemberFacts[] }> {
+  /**
+   * Adds a learner, not a voter: etcd accepts voters that never start, and each of them increases
+   * the quorum.
+   */
+  async memberAdd(
+    peerUrls: readonly string[],
+    options?: CallOptions,
+  ): Promise<{ member: EtcdMemberFacts; members: EtcdMemberFacts[] }> {
     const raw = await this.#change<{ member?: RawMember; members?: RawMember[] }>(
       'cluster/member/add',
       { peerURLs: peerUrls, isLearner: true },
       options,
     )
+
     return { member: memberOf(raw.member ?? {}), members: (raw.members ?? []).map(memberOf) }
   }
 
@@ -139,7 +215,11 @@ export class EtcdClient {
     await this.#change('cluster/member/promote', { ID: decimalOf(id) }, options)
   }
 
-  async memberUpdate(id: string, peerUrls: readonly string[], options?: CallOptions): Promise<void> {
+  async memberUpdate(
+    id: string,
+    peerUrls: readonly string[],
+    options?: CallOptions,
+  ): Promise<void> {
     await this.#change('cluster/member/update', { ID: decimalOf(id), peerURLs: peerUrls }, options)
   }
 
@@ -153,8 +233,14 @@ export class EtcdClient {
     await this.#change('maintenance/defragment', {}, { deadlineMs: 60_000, ...options })
   }
 
-  /** Deletes the history before `revision`. `physical` waits until the space is free inside the database. */
-  async compact(revision: number, options: CallOptions & { physical?: boolean } = {}): Promise<void> {
+  /**
+   * Deletes the history before `revision`. `physical` waits until the space is free inside the
+   * database.
+   */
+  async compact(
+    revision: number,
+    options: CallOptions & { physical?: boolean } = {},
+  ): Promise<void> {
     const { physical = false, ...call } = options
     await this.#change('kv/compaction', { revision, physical }, { deadlineMs: 30_000, ...call })
   }
@@ -163,11 +249,13 @@ export class EtcdClient {
     key: string,
     options: RangeOptions & CallOptions = {},
   ): Promise<{ revision: number; kvs: KeyValue[]; count: number; more: boolean }> {
-    const raw = await this.#read<{ header?: Header; kvs?: RawKeyValue[]; count?: string; more?: boolean }>(
-      'kv/range',
-      rangeBody(key, options),
-      callOf(options),
-    )
+    const raw = await this.#read<{
+      header?: Header
+      kvs?: RawKeyValue[]
+      count?: string
+      more?: boolean
+    }>('kv/range', rangeBody(key, options), callOf(options))
+
     return {
       revision: numberOf(raw.header?.revision),
       kvs: (raw.kvs ?? []).map(keyValueOf),
@@ -176,17 +264,37 @@ export class EtcdClient {
     }
   }
 
-  async put(key: string, value: string | Uint8Array, options?: CallOptions): Promise<{ revision: number }> {
-    const raw = await this.#change<{ header?: Header }>('kv/put', { key: base64Of(key), value: base64Of(value) }, options)
+  async put(
+    key: string,
+    value: string | Uint8Array,
+    options?: CallOptions,
+  ): Promise<{ revision: number }> {
+    const raw = await this.#change<{ header?: Header }>(
+      'kv/put',
+      { key: base64Of(key), value: base64Of(value) },
+      options,
+    )
+
     return { revision: numberOf(raw.header?.revision) }
   }
 
-  /** Runs `success` if all conditions hold, otherwise `failure`. `ranges` contains the results of range operations, in order. */
+  /**
+   * Runs `success` if all conditions hold, otherwise `failure`. `ranges` contains the results of
+   * range operations, in order.
+   */
   async txn(
-    txn: { compare: readonly Compare[]; success: readonly Operation[]; failure?: readonly Operation[] },
+    txn: {
+      compare: readonly Compare[]
+      success: readonly Operation[]
+      failure?: readonly Operation[]
+    },
     options?: CallOptions,
   ): Promise<{ succeeded: boolean; revision: number; ranges: KeyValue[][] }> {
-    const raw = await this.#change<{ header?: Header; succeeded?: boolean; responses?: { response_range?: { kvs?: RawKeyValue[] } }[] }>(
+    const raw = await this.#change<{
+      header?: Header
+      succeeded?: boolean
+      responses?: { response_range?: { kvs?: RawKeyValue[] } }[]
+    }>(
       'kv/txn',
       {
         compare: txn.compare.map(compareBody),
@@ -195,10 +303,13 @@ export class EtcdClient {
       },
       options,
     )
+
     return {
       succeeded: raw.succeeded === true,
       revision: numberOf(raw.header?.revision),
-      ranges: (raw.responses ?? []).flatMap((one) => (one.response_range ? [(one.response_range.kvs ?? []).map(keyValueOf)] : [])),
+      ranges: (raw.responses ?? []).flatMap((response) =>
+        response.response_range ? [(response.response_range.kvs ?? []).map(keyValueOf)] : [],
+      ),
     }
   }
 

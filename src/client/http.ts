@@ -1,6 +1,6 @@
 import { type IncomingHttpHeaders, type IncomingMessage, request as startRequest } from 'node:http'
 import type { PeerCertificate } from 'node:tls'
-import { reasonOf } from '../base/reason.js'
+import { describeError } from '../base/reason.js'
 import { discardError } from '../base/trace.js'
 import { type CallState, type Endpoint, EndpointAgent } from './connection.js'
 import { traceRequest } from './trace-request.js'
@@ -9,7 +9,10 @@ import { type Phase, TransportError } from './transport.js'
 export interface CallOptions {
   /** Deadline for the whole call, from dial to the last byte. Default: that of the client. */
   deadlineMs?: number
-  /** Deadline for dial and TLS together. Default 3/4 of the whole deadline, so the phase that failed is always known. */
+  /**
+   * Deadline for dial and TLS together. Default 3/4 of the whole deadline, so the phase that failed
+   * is always known.
+   */
   connectMs?: number
   signal?: AbortSignal
 }
@@ -21,13 +24,16 @@ export interface HttpRequest extends CallOptions {
   headers?: Record<string, string>
   /** Strings and bytes are sent unchanged, other values as JSON. */
   body?: unknown
-  /** The request can be sent again if a reused connection turns out to be closed. Default: true for GET and HEAD. */
+  /**
+   * The request can be sent again if a reused connection turns out to be closed. Default: true for
+   * GET and HEAD.
+   */
   repeatable?: boolean
   /** The deadline starts again whenever a part of the response arrives. */
   whileReceiving?: boolean
 }
 
-export interface HttpAnswer {
+export interface HttpResponse {
   status: number
   headers: IncomingHttpHeaders
   body: Buffer
@@ -39,7 +45,10 @@ export interface HttpAnswer {
 export interface HttpStream {
   status: number
   headers: IncomingHttpHeaders
-  /** Throws TransportError in phase body after `idleMs` without data. Leaving the loop closes the connection. */
+  /**
+   * Throws TransportError in phase body after `idleMs` without data. Leaving the loop closes the
+   * connection.
+   */
   chunks(options?: { idleMs?: number }): AsyncGenerator<Buffer>
   close(): void
 }
@@ -47,11 +56,14 @@ export interface HttpStream {
 const maxBodyBytes = 256 * 1024 * 1024
 
 const encode = (body: unknown): string | Uint8Array | undefined =>
-  body === undefined || typeof body === 'string' || body instanceof Uint8Array ? body : JSON.stringify(body)
+  body === undefined || typeof body === 'string' || body instanceof Uint8Array
+    ? body
+    : JSON.stringify(body)
 
 /**
- * HTTP/1.1 client for one endpoint, with reused connections. Every call has a deadline, in milliseconds. Throws TransportError
- * (connection-failed to response-incomplete, by phase), or the reason of the caller's signal.
+ * HTTP/1.1 client for one endpoint, with reused connections. Every call has a deadline, in
+ * milliseconds. Throws TransportError (connection-failed to response-incomplete, by phase), or the
+ * reason of the caller's signal.
  */
 export class HttpClient {
   readonly #agent: EndpointAgent
@@ -74,32 +86,38 @@ export class HttpClient {
     this.#agent.destroy()
   }
 
-  async request(options: HttpRequest): Promise<HttpAnswer> {
+  async request(options: HttpRequest): Promise<HttpResponse> {
     const repeatable = options.repeatable ?? (options.method === 'GET' || options.method === 'HEAD')
     try {
       return await this.#once(options)
     } catch (error) {
       if (!(error instanceof TransportError) || error.timedOut) throw error
-      // If the virtual IP has moved, all other connections are broken too, and each shows that only when it is used.
+
+      // If the virtual IP has moved, all other connections are broken too, and each shows that only
+      // when it is used.
       this.#agent.closeIdle()
-      // A server may close an idle connection just when a request starts. Nothing was processed, so the request is sent once more.
+      // A server may close an idle connection just when a request starts. Nothing was processed, so
+      // the request is sent once more.
       if (repeatable && error.reused) {
         discardError(error)
         return await this.#once(options)
       }
+
       throw error
     }
   }
 
-  async #once(options: HttpRequest): Promise<HttpAnswer> {
+  async #once(options: HttpRequest): Promise<HttpResponse> {
     const call = await this.#start(options)
-    // An API server checks the client certificate of a connection again for each request. If it has expired, a new connection uses the
-    // renewed one. The request was not processed, so it is sent once more.
+    // An API server checks the client certificate of a connection again for each request. If it has
+    // expired, a new connection uses the renewed one. The request was not processed, so it is sent
+    // once more.
     if (call.answer.statusCode === 401 && call.reused) {
       call.done()
       call.answer.destroy()
       return await this.#once(options)
     }
+
     const parts: Buffer[] = []
     let bytes = 0
     try {
@@ -114,6 +132,7 @@ export class HttpClient {
     } finally {
       call.done()
     }
+
     return {
       status: call.answer.statusCode ?? 0,
       headers: call.answer.headers,
@@ -126,21 +145,26 @@ export class HttpClient {
   async stream(options: HttpRequest): Promise<HttpStream> {
     const call = await this.#start(options)
     call.disarm()
+
     const { answer } = call
+
     const close = () => {
       call.done()
       answer.destroy()
     }
+
     return {
       status: answer.statusCode ?? 0,
       headers: answer.headers,
       close,
       async *chunks({ idleMs } = {}) {
         let timer: NodeJS.Timeout | undefined
+
         const arm = () => {
           clearTimeout(timer)
           if (idleMs) timer = setTimeout(() => call.expire(`silent for ${idleMs} ms`), idleMs)
         }
+
         try {
           arm()
           for await (const chunk of answer as AsyncIterable<Buffer>) {
@@ -165,13 +189,16 @@ export class HttpClient {
     const stop = new AbortController()
     const state: CallState = { phase: 'dial', connectMs, signal: stop.signal }
     const body = encode(options.body)
+
     if (options.signal?.aborted) return Promise.reject(options.signal.reason)
 
     const headers: Record<string, string | number> = { host: this.endpoint, ...options.headers }
     if (body !== undefined) {
-      headers['content-length'] = typeof body === 'string' ? Buffer.byteLength(body) : body.byteLength
+      headers['content-length'] =
+        typeof body === 'string' ? Buffer.byteLength(body) : body.byteLength
       if (!('content-type' in headers)) headers['content-type'] = 'application/json'
     }
+
     const { host, port } = this.target
     const request = startRequest({
       method: options.method,
@@ -187,27 +214,41 @@ export class HttpClient {
     let status: number | undefined
     let verdict: Error | undefined
     let settle: (error: Error) => void = () => {}
+
     const end = (error: Error) => {
       verdict ??= error
       stop.abort(error)
       request.destroy(error)
-      // A request that waits for a connection reports an abort only after the connection succeeds or fails.
+
+      // A request that waits for a connection reports an abort only after the connection succeeds
+      // or fails.
       settle(verdict)
     }
-    const fail = (phase: Phase, reason: string, rest: { cause?: unknown; timedOut?: boolean } = {}): TransportError =>
-      new TransportError(phase, this.endpoint, reason, performance.now() - startedAt, { ...rest, reused: request.reusedSocket })
+
+    const fail = (
+      phase: Phase,
+      reason: string,
+      rest: { cause?: unknown; timedOut?: boolean } = {},
+    ): TransportError =>
+      new TransportError(phase, this.endpoint, reason, performance.now() - startedAt, {
+        ...rest,
+        reused: request.reusedSocket,
+      })
+
     const expire = (reason: string) => end(fail(state.phase, reason, { timedOut: true }))
     const timer = setTimeout(() => expire(`no answer within ${deadlineMs} ms`), deadlineMs)
     const onAbort = () => end(options.signal?.reason as Error)
     options.signal?.addEventListener('abort', onAbort, { once: true })
     const disarm = () => clearTimeout(timer)
+
     const done = () => {
       span?.end(`status ${status}`)
       disarm()
       options.signal?.removeEventListener('abort', onAbort)
     }
+
     const explain = (error: unknown): unknown => {
-      const failure = verdict ?? fail(state.phase, reasonOf(error), { cause: error })
+      const failure = verdict ?? fail(state.phase, describeError(error), { cause: error })
       span?.fail(failure)
       return failure
     }
@@ -218,6 +259,7 @@ export class HttpClient {
         done()
         reject(error)
       }
+
       request.on('error', (error) => {
         reject(explain(error))
         done()
@@ -228,11 +270,22 @@ export class HttpClient {
       request.on('finish', () => {
         if (state.phase === 'write') state.phase = 'first-byte'
       })
+
       request.on('response', (answer) => {
         state.phase = 'body'
         status = answer.statusCode
-        resolve({ answer, reused: request.reusedSocket, startedAt, done, disarm, extend: () => timer.refresh(), explain, expire })
+        resolve({
+          answer,
+          reused: request.reusedSocket,
+          startedAt,
+          done,
+          disarm,
+          extend: () => timer.refresh(),
+          explain,
+          expire,
+        })
       })
+
       request.end(body)
     })
   }

@@ -1,9 +1,12 @@
 import { discardError } from '../base/trace.js'
 import { ProblemError, problem } from '../model/problem.js'
-import type { HttpAnswer } from './http.js'
+import type { HttpResponse } from './http.js'
 import { TransportError } from './transport.js'
 
-/** An error response of the API server (api-request-refused). `reason` is the one of Kubernetes: NotFound, Conflict, Forbidden, Expired. */
+/**
+ * An error response of the API server (api-request-refused). `reason` is the one of Kubernetes:
+ * NotFound, Conflict, Forbidden, Expired.
+ */
 export class ApiError extends ProblemError {
   constructor(
     readonly status: number,
@@ -16,34 +19,64 @@ export class ApiError extends ProblemError {
   }
 }
 
-/** Whether the same request may succeed later: no response, an overloaded or starting server, or one of the given statuses. */
+/**
+ * Whether the same request may succeed later: no response, an overloaded or starting server, or one
+ * of the given statuses.
+ */
 export const isTransient = (error: unknown, ...statuses: number[]): boolean =>
-  error instanceof TransportError || (error instanceof ApiError && (error.status >= 500 || [429, ...statuses].includes(error.status)))
+  error instanceof TransportError ||
+  (error instanceof ApiError && (error.status >= 500 || [429, ...statuses].includes(error.status)))
 
-/** Omits the middle of a long text: the API server names a field, quotes its whole value, and gives the cause last. */
-export const clip = (text: string, most = 600): string => (text.length > most ? `${text.slice(0, most - 200)}…${text.slice(-200)}` : text)
+/**
+ * Omits the middle of a long text: the API server names a field, quotes its whole value, and gives
+ * the cause last.
+ */
+export const clip = (text: string, most = 600): string =>
+  text.length > most ? `${text.slice(0, most - 200)}…${text.slice(-200)}` : text
 
-/** Parses the Status object of an error. Responses of proxies and of a starting server are plain text. */
-export const apiErrorOf = (status: number, body: string, endpoint: string, what: string): ApiError => {
+/**
+ * Parses the Status object of an error. Responses of proxies and of a starting server are plain
+ * text.
+ */
+export const apiErrorOf = (
+  status: number,
+  body: string,
+  endpoint: string,
+  what: string,
+): ApiError => {
   try {
-    const parsed = JSON.parse(body) as { code?: number; reason?: string; message?: string; kind?: string }
+    const parsed = JSON.parse(body) as {
+      code?: number
+      reason?: string
+      message?: string
+      kind?: string
+    }
     if (parsed && typeof parsed === 'object') {
-      return new ApiError(parsed.code ?? status, parsed.reason ?? 'Unknown', clip(parsed.message ?? ''), endpoint, what)
+      return new ApiError(
+        parsed.code ?? status,
+        parsed.reason ?? 'Unknown',
+        clip(parsed.message ?? ''),
+        endpoint,
+        what,
+      )
     }
   } catch (error) {
     // Not JSON: used as text below.
     discardError(error)
   }
+
   return new ApiError(status, 'Unknown', clip(body.trim()), endpoint, what)
 }
 
-export const jsonOf = <T>(answer: HttpAnswer, endpoint: string, what: string): T => {
-  const text = answer.body.toString('utf8')
-  if (answer.status < 200 || answer.status > 299) throw apiErrorOf(answer.status, text, endpoint, what)
+export const jsonOf = <T>(response: HttpResponse, endpoint: string, what: string): T => {
+  const text = response.body.toString('utf8')
+  if (response.status < 200 || response.status > 299)
+    throw apiErrorOf(response.status, text, endpoint, what)
+
   try {
     return JSON.parse(text) as T
   } catch (error) {
     discardError(error)
-    throw new ApiError(answer.status, 'Unknown', `not JSON: ${clip(text)}`, endpoint, what)
+    throw new ApiError(response.status, 'Unknown', `not JSON: ${clip(text)}`, endpoint, what)
   }
 }

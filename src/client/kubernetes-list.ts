@@ -3,7 +3,10 @@ import type { CallOptions, HttpClient } from './http.js'
 import { ApiError, jsonOf } from './kubernetes-error.js'
 import type { KubernetesList } from './kubernetes-object.js'
 
-/** `deadlineMs` is the longest time without data, so a list of any size completes while the server sends. */
+/**
+ * `deadlineMs` is the longest time without data, so a list of any size completes while the server
+ * sends.
+ */
 export interface ListOptions extends CallOptions {
   labelSelector?: string
   fieldSelector?: string
@@ -20,42 +23,78 @@ const pageSize = 500
 /** The version of a list expires when etcd is compacted, every five minutes by default. */
 const mostAttempts = 3
 
-const metadataType = 'application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json'
+const metadataType =
+  'application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json'
 
-const readPage = async <T>(http: HttpClient, path: string, options: ListOptions, token?: string): Promise<KubernetesList<T>> => {
-  const { labelSelector, fieldSelector, limit = pageSize, resourceVersion, metadataOnly, ...call } = options
+const readPage = async <T>(
+  http: HttpClient,
+  path: string,
+  options: ListOptions,
+  token?: string,
+): Promise<KubernetesList<T>> => {
+  const {
+    labelSelector,
+    fieldSelector,
+    limit = pageSize,
+    resourceVersion,
+    metadataOnly,
+    ...call
+  } = options
+
   const [collection = '', given] = path.split('?')
   const query = new URLSearchParams(given)
   if (labelSelector) query.set('labelSelector', labelSelector)
   if (fieldSelector) query.set('fieldSelector', fieldSelector)
   query.set('limit', String(limit))
+
   // The token contains the version of the first page.
   if (token) query.set('continue', token)
   else if (resourceVersion) query.set('resourceVersion', resourceVersion)
+
   const headers = { accept: metadataOnly ? metadataType : 'application/json' }
-  const answer = await http.request({ ...call, method: 'GET', path: `${collection}?${query}`, headers, whileReceiving: true })
-  const page = jsonOf<KubernetesList<T>>(answer, http.endpoint, `GET ${collection}`)
+  const response = await http.request({
+    ...call,
+    method: 'GET',
+    path: `${collection}?${query}`,
+    headers,
+    whileReceiving: true,
+  })
+
+  const page = jsonOf<KubernetesList<T>>(response, http.endpoint, `GET ${collection}`)
   // An empty list of metadata has `items: null`.
   return { ...page, items: page.items ?? [] }
 }
 
-const readPages = async <T>(http: HttpClient, path: string, options: ListOptions): Promise<KubernetesList<T>> => {
+const readPages = async <T>(
+  http: HttpClient,
+  path: string,
+  options: ListOptions,
+): Promise<KubernetesList<T>> => {
   let page = await readPage<T>(http, path, options)
   const pages = [page.items]
   while (page.metadata?.continue && options.limit === undefined) {
     page = await readPage<T>(http, path, options, page.metadata.continue)
     pages.push(page.items)
   }
+
   return { ...page, items: pages.flat() }
 }
 
-/** Reads a collection page by page, at one version. Starts again if that version expires in between. Throws the errors of the client. */
-export const listObjects = async <T>(http: HttpClient, path: string, options: ListOptions): Promise<KubernetesList<T>> => {
+/**
+ * Reads a collection page by page, at one version. Starts again if that version expires in between.
+ * Throws the errors of the client.
+ */
+export const listObjects = async <T>(
+  http: HttpClient,
+  path: string,
+  options: ListOptions,
+): Promise<KubernetesList<T>> => {
   for (let attempt = 1; ; attempt++) {
     try {
       return await readPages<T>(http, path, options)
     } catch (error) {
-      if (!(error instanceof ApiError && error.status === 410) || attempt === mostAttempts) throw error
+      if (!(error instanceof ApiError && error.status === 410) || attempt === mostAttempts)
+        throw error
       discardError(error)
     }
   }

@@ -18,18 +18,29 @@ export const nameOf = ({ kind, metadata: { name, namespace } }: KubernetesObject
   `${kind} ${namespace === undefined ? '' : `${namespace}/`}${name}`
 
 /** Empty for the core group. */
-export const groupOf = ({ apiVersion }: KubernetesObject): string => apiVersion.replace(/\/?[^/]*$/, '')
+export const groupOf = ({ apiVersion }: KubernetesObject): string =>
+  apiVersion.replace(/\/?[^/]*$/, '')
 
-/** The kind as kubectl takes it, such as `Job` or `Job.batch.volcano.sh`. Only Kubernetes has groups without a dot, and their kinds are unique. */
+/**
+ * The kind as kubectl takes it, such as `Job` or `Job.batch.volcano.sh`. Only Kubernetes has groups
+ * without a dot, and their kinds are unique.
+ */
 export const fullKindOf = (object: KubernetesObject): string =>
   groupOf(object).includes('.') ? `${object.kind}.${groupOf(object)}` : object.kind
 
 /** Unlike `nameOf`, it differs between two groups that have the same kind. */
-export const keyOf = (object: KubernetesObject): string => nameOf({ ...object, kind: fullKindOf(object) })
+export const keyOf = (object: KubernetesObject): string =>
+  nameOf({ ...object, kind: fullKindOf(object) })
 
 /** Whether the condition Ready of a node or pod is true. */
-export const isReady = ({ status }: { status?: { conditions?: { type?: string; status?: string }[] | undefined } | undefined }): boolean =>
-  status?.conditions?.some((one) => one.type === 'Ready' && one.status === 'True') === true
+export const isReady = ({
+  status,
+}: {
+  status?: { conditions?: { type?: string; status?: string }[] | undefined } | undefined
+}): boolean =>
+  status?.conditions?.some(
+    (condition) => condition.type === 'Ready' && condition.status === 'True',
+  ) === true
 
 export interface KubernetesList<T = KubernetesObject> {
   items: T[]
@@ -46,7 +57,10 @@ interface Resource {
   namespaced: boolean
 }
 
-/** Kinds that quorate creates. A lookup on the server would cost one request each. Other kinds are discovered. */
+/**
+ * Kinds that quorate creates. A lookup on the server would cost one request each. Other kinds are
+ * discovered.
+ */
 const known: Readonly<Record<string, Resource>> = Object.fromEntries(
   (
     [
@@ -75,12 +89,18 @@ const known: Readonly<Record<string, Resource>> = Object.fromEntries(
   ).map(([group, kind, plural, namespaced]) => [`${group}/${kind}`, { plural, namespaced }]),
 )
 
-export const knownResource = (apiVersion: string, kind: string): Resource | undefined => known[`${apiVersion}/${kind}`]
+export const knownResource = (apiVersion: string, kind: string): Resource | undefined =>
+  known[`${apiVersion}/${kind}`]
 
-export const groupPath = (apiVersion: string): string => (apiVersion.includes('/') ? `/apis/${apiVersion}` : `/api/${apiVersion}`)
+export const groupPath = (apiVersion: string): string =>
+  apiVersion.includes('/') ? `/apis/${apiVersion}` : `/api/${apiVersion}`
 
 /** Path of a kind's collection. Namespaced objects without a namespace are in `default`. */
-export const collectionPath = (apiVersion: string, resource: Resource, namespace?: string): string =>
+export const collectionPath = (
+  apiVersion: string,
+  resource: Resource,
+  namespace?: string,
+): string =>
   resource.namespaced
     ? `${groupPath(apiVersion)}/namespaces/${encodeURIComponent(namespace ?? 'default')}/${resource.plural}`
     : `${groupPath(apiVersion)}/${resource.plural}`

@@ -4,14 +4,20 @@ import type { CallOptions } from './http.js'
 import type { KubernetesClient } from './kubernetes.js'
 import { type KubernetesObject, keyOf } from './kubernetes-object.js'
 
-/** The Secret with the objects that one step last declared. It is a Secret because the flags of a program can contain a password. */
+/**
+ * The Secret with the objects that one step last declared. It is a Secret because the flags of a
+ * program can contain a password.
+ */
 export interface RecordPlace {
   namespace: string
   name: string
 }
 
 /** `objects` are the results of `asRecorded`. */
-export const recordObject = ({ namespace, name }: RecordPlace, objects: readonly KubernetesObject[]): KubernetesObject => ({
+export const recordObject = (
+  { namespace, name }: RecordPlace,
+  objects: readonly KubernetesObject[],
+): KubernetesObject => ({
   apiVersion: 'v1',
   kind: 'Secret',
   metadata: { name, namespace },
@@ -19,15 +25,24 @@ export const recordObject = ({ namespace, name }: RecordPlace, objects: readonly
   data: { objects: gzipSync(JSON.stringify(objects)).toString('base64') },
 })
 
-/** The last declared objects by `keyOf`. Empty if the record is missing or damaged; the next declaration writes it again. */
+/**
+ * The last declared objects by `keyOf`. Empty if the record is missing or damaged; the next
+ * declaration writes it again.
+ */
 export const readRecord = async (
   client: Pick<KubernetesClient, 'find'>,
   { namespace, name }: RecordPlace,
   call?: CallOptions,
 ): Promise<Map<string, KubernetesObject>> => {
-  const found = await client.find<{ data?: { objects?: string } }>(`/api/v1/namespaces/${namespace}/secrets/${name}`, call)
+  const found = await client.find<{ data?: { objects?: string } }>(
+    `/api/v1/namespaces/${namespace}/secrets/${name}`,
+    call,
+  )
+
   try {
-    const objects: KubernetesObject[] = JSON.parse(gunzipSync(Buffer.from(found?.data?.objects ?? '', 'base64')).toString())
+    const objects: KubernetesObject[] = JSON.parse(
+      gunzipSync(Buffer.from(found?.data?.objects ?? '', 'base64')).toString(),
+    )
     return new Map(objects.map((object) => [keyOf(object), object]))
   } catch (error) {
     discardError(error)

@@ -12,14 +12,17 @@ export interface WatchOptions {
   timeoutMs?: number
   /** Deadline of connecting and of the headers; default 5,000. */
   deadlineMs?: number
-  /** Throw if nothing arrives for this long. Bookmarks arrive about every minute. Absent = no limit. */
+  /**
+   * Throw if nothing arrives for this long. Bookmarks arrive about every minute. Absent = no limit.
+   */
   idleMs?: number
   signal?: AbortSignal
 }
 
 /**
- * Streams the changes of a collection. Ends when the server ends the watch. Throws ApiError with status 410 and reason Expired if the
- * version is too old (then list again), and TransportError if the connection breaks.
+ * Streams the changes of a collection. Ends when the server ends the watch. Throws ApiError with
+ * status 410 and reason Expired if the version is too old (then list again), and TransportError if
+ * the connection breaks.
  */
 export async function* watchObjects<T = KubernetesObject>(
   http: HttpClient,
@@ -30,7 +33,9 @@ export async function* watchObjects<T = KubernetesObject>(
   if (options.resourceVersion) query.set('resourceVersion', options.resourceVersion)
   if (options.labelSelector) query.set('labelSelector', options.labelSelector)
   if (options.fieldSelector) query.set('fieldSelector', options.fieldSelector)
-  if (options.timeoutMs) query.set('timeoutSeconds', String(Math.max(1, Math.round(options.timeoutMs / 1000))))
+  if (options.timeoutMs)
+    query.set('timeoutSeconds', String(Math.max(1, Math.round(options.timeoutMs / 1000))))
+
   const stream = await http.stream({
     method: 'GET',
     path: `${path}?${query}`,
@@ -38,18 +43,24 @@ export async function* watchObjects<T = KubernetesObject>(
     ...(options.deadlineMs ? { deadlineMs: options.deadlineMs } : {}),
     ...(options.signal ? { signal: options.signal } : {}),
   })
+
   const lines = linesOf(stream.chunks(options.idleMs ? { idleMs: options.idleMs } : {}))
   if (stream.status !== 200) {
     let text = ''
     for await (const line of lines) text += line
     throw apiErrorOf(stream.status, text, http.endpoint, `watch ${path}`)
   }
+
   for await (const line of lines) {
-    const event = JSON.parse(line) as { type: string; object: T & { code?: number; reason?: string; message?: string } }
+    const event = JSON.parse(line) as {
+      type: string
+      object: T & { code?: number; reason?: string; message?: string }
+    }
     if (event.type === 'ERROR') {
       const { code = 500, reason = 'Unknown', message = '' } = event.object
       throw new ApiError(code, reason, message, http.endpoint, `watch ${path}`)
     }
+
     yield event as WatchEvent<T>
   }
 }

@@ -1,6 +1,6 @@
 import type { PeerCertificate } from 'node:tls'
 import { discardError, fallBackTo } from '../base/trace.js'
-import { type CallOptions, type HttpAnswer, HttpClient } from './http.js'
+import { type CallOptions, HttpClient, type HttpResponse } from './http.js'
 import { ApiError, apiErrorOf, jsonOf } from './kubernetes-error.js'
 import { type ListOptions, listObjects } from './kubernetes-list.js'
 import {
@@ -20,8 +20,8 @@ export interface KubernetesTarget {
   port: number
   tls: TlsIdentity
   /**
-   * Name that the certificate must contain. Default `kubernetes`, which is in the certificate of every API server that quorate creates, so
-   * any address works.
+   * Name that the certificate must contain. Default `kubernetes`, which is in the certificate of
+   * every API server that quorate creates, so any address works.
    */
   serverName?: string
   dial: Dial
@@ -38,8 +38,9 @@ const patchTypes = {
 export const fieldManager = 'quorate'
 
 /**
- * Client of one API server, with a deadline on every call. Throws ApiError if the server rejects a request (api-request-refused, with
- * status and reason), or TransportError if there is no complete response (connection-failed to response-incomplete, with phase).
+ * Client of one API server, with a deadline on every call. Throws ApiError if the server rejects a
+ * request (api-request-refused, with status and reason), or TransportError if there is no complete
+ * response (connection-failed to response-incomplete, with phase).
  */
 export class KubernetesClient {
   readonly #http: HttpClient
@@ -59,8 +60,8 @@ export class KubernetesClient {
   }
 
   /**
-   * Returns the current certificate of this API server. Opens a new connection, because existing connections and resumed TLS sessions
-   * return the certificate from before a renewal.
+   * Returns the current certificate of this API server. Opens a new connection, because existing
+   * connections and resumed TLS sessions return the certificate from before a renewal.
    */
   async showCertificate(options: CallOptions = {}): Promise<PeerCertificate | undefined> {
     const newcomer = new KubernetesClient(this.#target)
@@ -86,9 +87,18 @@ export class KubernetesClient {
   raw(
     method: string,
     path: string,
-    options: CallOptions & { body?: unknown; headers?: Record<string, string>; repeatable?: boolean } = {},
-  ): Promise<HttpAnswer> {
-    return this.#http.request({ method, path, ...options, headers: { accept: 'application/json', ...options.headers } })
+    options: CallOptions & {
+      body?: unknown
+      headers?: Record<string, string>
+      repeatable?: boolean
+    } = {},
+  ): Promise<HttpResponse> {
+    return this.#http.request({
+      method,
+      path,
+      ...options,
+      headers: { accept: 'application/json', ...options.headers },
+    })
   }
 
   async #json<T>(
@@ -96,7 +106,11 @@ export class KubernetesClient {
     path: string,
     options: CallOptions & { body?: unknown; headers?: Record<string, string> } = {},
   ): Promise<T> {
-    return jsonOf<T>(await this.raw(method, path, options), this.endpoint, `${method} ${path.split('?')[0]}`)
+    return jsonOf<T>(
+      await this.raw(method, path, options),
+      this.endpoint,
+      `${method} ${path.split('?')[0]}`,
+    )
   }
 
   get<T = KubernetesObject>(path: string, options?: CallOptions): Promise<T> {
@@ -118,24 +132,41 @@ export class KubernetesClient {
   }
 
   async create(object: KubernetesObject, options?: CallOptions): Promise<KubernetesObject> {
-    return await this.#json('POST', `${await this.#collection(object, options)}?fieldManager=${fieldManager}`, { ...options, body: object })
+    return await this.#json(
+      'POST',
+      `${await this.#collection(object, options)}?fieldManager=${fieldManager}`,
+      { ...options, body: object },
+    )
   }
 
-  patch<T = KubernetesObject>(path: string, body: unknown, options: CallOptions & { type?: keyof typeof patchTypes } = {}): Promise<T> {
-    return this.#json<T>('PATCH', `${path}${path.includes('?') ? '&' : '?'}fieldManager=${fieldManager}`, {
-      ...options,
-      body,
-      headers: { 'content-type': patchTypes[options.type ?? 'merge'] },
-    })
+  patch<T = KubernetesObject>(
+    path: string,
+    body: unknown,
+    options: CallOptions & { type?: keyof typeof patchTypes } = {},
+  ): Promise<T> {
+    return this.#json<T>(
+      'PATCH',
+      `${path}${path.includes('?') ? '&' : '?'}fieldManager=${fieldManager}`,
+      {
+        ...options,
+        body,
+        headers: { 'content-type': patchTypes[options.type ?? 'merge'] },
+      },
+    )
   }
 
   /**
-   * Server-side apply as `manager`, by default `quorate`. Applying the same object again changes nothing. Takes over fields of other managers
-   * unless `force` is false.
+   * Server-side apply as `manager`, by default `quorate`. Applying the same object again changes
+   * nothing. Takes over fields of other managers unless `force` is false.
    */
   async apply(
     object: KubernetesObject,
-    options: CallOptions & { manager?: string; force?: boolean; dryRun?: boolean; ifVersion?: string | undefined } = {},
+    options: CallOptions & {
+      manager?: string
+      force?: boolean
+      dryRun?: boolean
+      ifVersion?: string | undefined
+    } = {},
   ): Promise<KubernetesObject> {
     const path = await this.pathOf(object, options)
     const { managedFields: _, resourceVersion: __, ...metadata } = object.metadata
@@ -145,7 +176,10 @@ export class KubernetesClient {
       {
         ...options,
         // JSON is valid YAML, and this media type selects server-side apply.
-        body: JSON.stringify({ ...object, metadata: { ...metadata, resourceVersion: options.ifVersion } }),
+        body: JSON.stringify({
+          ...object,
+          metadata: { ...metadata, resourceVersion: options.ifVersion },
+        }),
         headers: { 'content-type': 'application/apply-patch+yaml' },
       },
     )
@@ -154,43 +188,65 @@ export class KubernetesClient {
   /** Returns false if there was nothing to delete. */
   async delete(
     path: string,
-    options: CallOptions & { graceMs?: number; propagation?: 'Foreground' | 'Background' | 'Orphan' } = {},
+    options: CallOptions & {
+      graceMs?: number
+      propagation?: 'Foreground' | 'Background' | 'Orphan'
+    } = {},
   ): Promise<boolean> {
-    const answer = await this.raw('DELETE', path, {
+    const response = await this.raw('DELETE', path, {
       ...options,
       body: {
         kind: 'DeleteOptions',
         apiVersion: 'v1',
         propagationPolicy: options.propagation ?? 'Background',
-        ...(options.graceMs === undefined ? {} : { gracePeriodSeconds: Math.ceil(options.graceMs / 1000) }),
+        ...(options.graceMs === undefined
+          ? {}
+          : { gracePeriodSeconds: Math.ceil(options.graceMs / 1000) }),
       },
     })
-    if (answer.status === 404) return false
-    if (answer.status > 299) throw apiErrorOf(answer.status, answer.body.toString('utf8'), this.endpoint, `DELETE ${path}`)
+
+    if (response.status === 404) return false
+    if (response.status > 299)
+      throw apiErrorOf(
+        response.status,
+        response.body.toString('utf8'),
+        this.endpoint,
+        `DELETE ${path}`,
+      )
+
     return true
   }
 
-  watch<T = KubernetesObject>(path: string, options: WatchOptions = {}): AsyncGenerator<WatchEvent<T>> {
+  watch<T = KubernetesObject>(
+    path: string,
+    options: WatchOptions = {},
+  ): AsyncGenerator<WatchEvent<T>> {
     return watchObjects<T>(this.#http, path, options)
   }
 
   /**
-   * Readiness of this server. `failed` lists the failed checks. With `fresh`, the connection is not reused, so each call tests a new
-   * connection. Throws TransportError if the server does not respond.
+   * Readiness of this server. `failed` lists the failed checks. With `fresh`, the connection is not
+   * reused, so each call tests a new connection. Throws TransportError if the server does not
+   * respond.
    */
   async readyz(
     options: CallOptions & { verbose?: boolean; fresh?: boolean } = {},
   ): Promise<{ ready: boolean; failed: string[]; ms: number }> {
     const { verbose = false, fresh = false, ...call } = options
-    const answer = await this.raw('GET', verbose ? '/readyz?verbose' : '/readyz', {
+    const response = await this.raw('GET', verbose ? '/readyz?verbose' : '/readyz', {
       ...call,
       ...(fresh ? { headers: { connection: 'close' } } : {}),
     })
-    if (answer.status === 200) return { ready: true, failed: [], ms: answer.ms }
-    const text = answer.body.toString('utf8')
+    if (response.status === 200) return { ready: true, failed: [], ms: response.ms }
+
+    const text = response.body.toString('utf8')
     // A failed /readyz always lists its checks: "[-]etcd failed: reason withheld".
     const failed = [...text.matchAll(/^\[-\](\S+)/gm)].map((match) => match[1] ?? '')
-    return { ready: false, failed: failed.length > 0 ? failed : [`HTTP ${answer.status}`], ms: answer.ms }
+    return {
+      ready: false,
+      failed: failed.length > 0 ? failed : [`HTTP ${response.status}`],
+      ms: response.ms,
+    }
   }
 
   async version(options?: CallOptions): Promise<string> {
@@ -198,18 +254,34 @@ export class KubernetesClient {
   }
 
   /** Sends a request to a pod through the API server. */
-  proxyPod(pod: { namespace: string; name: string; port: number }, path: string, options: CallOptions = {}): Promise<HttpAnswer> {
-    return this.raw('GET', `/api/v1/namespaces/${pod.namespace}/pods/${pod.name}:${pod.port}/proxy${path}`, {
-      ...options,
-      headers: { accept: '*/*' },
-    })
+  proxyPod(
+    pod: { namespace: string; name: string; port: number },
+    path: string,
+    options: CallOptions = {},
+  ): Promise<HttpResponse> {
+    return this.raw(
+      'GET',
+      `/api/v1/namespaces/${pod.namespace}/pods/${pod.name}:${pod.port}/proxy${path}`,
+      {
+        ...options,
+        headers: { accept: '*/*' },
+      },
+    )
   }
 
-  proxyService(service: { namespace: string; name: string; port: number }, path: string, options: CallOptions = {}): Promise<HttpAnswer> {
-    return this.raw('GET', `/api/v1/namespaces/${service.namespace}/services/${service.name}:${service.port}/proxy${path}`, {
-      ...options,
-      headers: { accept: '*/*' },
-    })
+  proxyService(
+    service: { namespace: string; name: string; port: number },
+    path: string,
+    options: CallOptions = {},
+  ): Promise<HttpResponse> {
+    return this.raw(
+      'GET',
+      `/api/v1/namespaces/${service.namespace}/services/${service.name}:${service.port}/proxy${path}`,
+      {
+        ...options,
+        headers: { accept: '*/*' },
+      },
+    )
   }
 
   /** Path of one object, derived from its kind. */
@@ -218,21 +290,45 @@ export class KubernetesClient {
   }
 
   async #collection(object: KubernetesObject, options?: CallOptions): Promise<string> {
-    const resource = knownResource(object.apiVersion, object.kind) ?? (await this.#discover(object, options))
+    const resource =
+      knownResource(object.apiVersion, object.kind) ?? (await this.#discover(object, options))
     return collectionPath(object.apiVersion, resource, object.metadata.namespace)
   }
 
-  async #discover({ apiVersion, kind }: KubernetesObject, options?: CallOptions): Promise<Resource> {
+  async #discover(
+    { apiVersion, kind }: KubernetesObject,
+    options?: CallOptions,
+  ): Promise<Resource> {
     const id = `${apiVersion}/${kind}`
     const seen = this.#discovered.get(id)
     if (seen) return seen
-    const answer = await this.get<{ resources: { name: string; kind: string; namespaced: boolean }[] }>(groupPath(apiVersion), options)
-    const match = answer.resources.find((one) => one.kind === kind && !one.name.includes('/'))
-    if (!match) throw new ApiError(404, 'NotFound', `the server has no kind ${kind} in ${apiVersion}`, this.endpoint, `discover ${id}`)
+
+    const response = await this.get<{
+      resources: { name: string; kind: string; namespaced: boolean }[]
+    }>(groupPath(apiVersion), options)
+    const match = response.resources.find(
+      (candidate) => candidate.kind === kind && !candidate.name.includes('/'),
+    )
+    if (!match)
+      throw new ApiError(
+        404,
+        'NotFound',
+        `the server has no kind ${kind} in ${apiVersion}`,
+        this.endpoint,
+        `discover ${id}`,
+      )
+
     const resource = { plural: match.name, namespaced: match.namespaced }
     this.#discovered.set(id, resource)
     return resource
   }
 }
 
-export { ApiError, type KubernetesList, type KubernetesObject, type ListOptions, type WatchEvent, type WatchOptions }
+export {
+  ApiError,
+  type KubernetesList,
+  type KubernetesObject,
+  type ListOptions,
+  type WatchEvent,
+  type WatchOptions,
+}

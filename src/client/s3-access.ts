@@ -22,12 +22,15 @@ export interface S3Access {
 }
 
 /** The server in a profile; without one, that of Amazon S3. */
-export const serverIn = ({ region = 'us-east-1', endpoint_url }: Record<string, string>): Pick<S3Access, 'endpoint' | 'region'> => ({
+export const serverIn = ({
+  region = 'us-east-1',
+  endpoint_url,
+}: Record<string, string>): Pick<S3Access, 'endpoint' | 'region'> => ({
   region,
   endpoint: (endpoint_url ?? `https://s3.${region}.amazonaws.com`).replace(/\/+$/, ''),
 })
 
-const systemAuthorities = '/etc/ssl/certs/ca-certificates.crt'
+const systemCAs = '/etc/ssl/certs/ca-certificates.crt'
 
 const textOf = (path: string): Promise<string> => readFile(path, 'utf8').catch(fallBackTo(''))
 
@@ -39,9 +42,10 @@ const secretsIn = async (path: string): Promise<string> => {
 }
 
 /**
- * Reads address and credentials where other programs for S3 read them: the variables AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY,
- * AWS_SESSION_TOKEN, AWS_REGION, AWS_ENDPOINT_URL and AWS_CA_BUNDLE, then the profile AWS_PROFILE in ~/.aws/credentials and ~/.aws/config.
- * HTTPS_PROXY and NO_PROXY select the proxy.
+ * Reads address and credentials where other programs for S3 read them: the variables
+ * AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN, AWS_REGION, AWS_ENDPOINT_URL and
+ * AWS_CA_BUNDLE, then the profile AWS_PROFILE in ~/.aws/credentials and ~/.aws/config. HTTPS_PROXY
+ * and NO_PROXY select the proxy.
  */
 export const findS3Access = async (env: NodeJS.ProcessEnv = process.env): Promise<S3Access> => {
   const profile = env.AWS_PROFILE || 'default'
@@ -53,14 +57,25 @@ export const findS3Access = async (env: NodeJS.ProcessEnv = process.env): Promis
   }
   const accessKeyId = byVariable ? env.AWS_ACCESS_KEY_ID : values.aws_access_key_id
   const secretAccessKey = byVariable ? env.AWS_SECRET_ACCESS_KEY : values.aws_secret_access_key
+
   const sessionToken = byVariable ? env.AWS_SESSION_TOKEN : values.aws_session_token
   if (!accessKeyId || !secretAccessKey)
-    throw new Error(`no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or write them to ${credentialsFile}`)
+    throw new Error(
+      `no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or write them to ${credentialsFile}`,
+    )
+
   const region = env.AWS_REGION || env.AWS_DEFAULT_REGION
   const address = env.AWS_ENDPOINT_URL_S3 || env.AWS_ENDPOINT_URL
-  const server = serverIn({ ...values, ...(region ? { region } : {}), ...(address ? { endpoint_url: address } : {}) })
+  const server = serverIn({
+    ...values,
+    ...(region ? { region } : {}),
+    ...(address ? { endpoint_url: address } : {}),
+  })
+
   const { endpoint } = server
-  if (!/^https?:$/.test(URL.canParse(endpoint) ? new URL(endpoint).protocol : '')) throw new Error(`${endpoint} is no address of a server`)
+  if (!/^https?:$/.test(URL.canParse(endpoint) ? new URL(endpoint).protocol : ''))
+    throw new Error(`${endpoint} is no address of a server`)
+
   const bundle = env.AWS_CA_BUNDLE || values.ca_bundle
   const proxy = proxyFor(new URL(endpoint), env)
   return {
@@ -69,6 +84,8 @@ export const findS3Access = async (env: NodeJS.ProcessEnv = process.env): Promis
     accessKeyId,
     secretAccessKey,
     ...(sessionToken ? { sessionToken } : {}),
-    authorities: bundle ? await readFile(bundle, 'utf8') : (await textOf(systemAuthorities)) || rootCertificates.join('\n'),
+    authorities: bundle
+      ? await readFile(bundle, 'utf8')
+      : (await textOf(systemCAs)) || rootCertificates.join('\n'),
   }
 }

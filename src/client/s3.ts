@@ -47,7 +47,11 @@ const idleMs = 60_000
 const pausesMs = [500, 3000]
 
 const entities: Record<string, string> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" }
-/** The content of all elements with this name. The answers of S3 are flat, so a parser for XML is not necessary. */
+
+/**
+ * The content of all elements with this name. The answers of S3 are flat, so a parser for XML is
+ * not necessary.
+ */
 const elements = (xml: string, name: string): string[] =>
   [...xml.matchAll(new RegExp(`<${name}>([^]*?)</${name}>`, 'g'))].map(([, text = '']) =>
     text.replace(/&(\w+);/g, (whole, entity: string) => entities[entity] ?? whole),
@@ -59,15 +63,17 @@ const errorIn = (status: number, body: string): S3Error => {
 }
 
 const isPassing = (error: unknown): boolean => {
-  if (!(error instanceof TransportError)) return error instanceof S3Error && (error.status >= 500 || error.status === 429)
+  if (!(error instanceof TransportError))
+    return error instanceof S3Error && (error.status >= 500 || error.status === 429)
+
   const { code } = (error.cause ?? {}) as NodeJS.ErrnoException
   // Other errors in this phase are about certificates.
   return error.phase !== 'tls' || error.timedOut || code === 'ECONNRESET'
 }
 
 /**
- * Client for one bucket of Amazon S3 or a compatible server, which is addressed by path. Every call has a deadline. Repeats a request after a
- * passing failure. Throws S3Error or TransportError.
+ * Client for one bucket of Amazon S3 or a compatible server, which is addressed by path. Every call
+ * has a deadline. Repeats a request after a passing failure. Throws S3Error or TransportError.
  */
 export class S3Client {
   readonly #http: HttpClient
@@ -81,13 +87,21 @@ export class S3Client {
   ) {
     this.#access = access
     this.#base = new URL(access.endpoint)
+
     const { protocol, hostname, port } = this.#base
     const isTls = protocol === 'https:'
     const host = hostname.replace(/^\[|\]$/g, '')
-    // Servers with several names choose their certificate by this name. It must not be an address (RFC 6066, section 3).
-    const tls = isTls ? { tls: { ca: access.authorities }, ...(isIP(host) ? {} : { serverName: host }) } : {}
+
+    // Servers with several names choose their certificate by this name. It must not be an address
+    // (RFC 6066, section 3).
+    const tls = isTls
+      ? { tls: { ca: access.authorities }, ...(isIP(host) ? {} : { serverName: host }) }
+      : {}
     const way = access.proxy ? dialThrough(access.proxy, dial, access.authorities) : dial
-    this.#http = new HttpClient({ host, port: Number(port) || (isTls ? 443 : 80), dial: way, ...tls }, callMs)
+    this.#http = new HttpClient(
+      { host, port: Number(port) || (isTls ? 443 : 80), dial: way, ...tls },
+      callMs,
+    )
   }
 
   close(): void {
@@ -98,21 +112,36 @@ export class S3Client {
   async list(prefix: string): Promise<S3Object[]> {
     const found: S3Object[] = []
     for (let token: string | undefined, more = true; more; ) {
-      const query = { 'list-type': '2', delimiter: '/', prefix, ...(token ? { 'continuation-token': token } : {}) }
+      const query = {
+        'list-type': '2',
+        delimiter: '/',
+        prefix,
+        ...(token ? { 'continuation-token': token } : {}),
+      }
+
       const body = await this.#send({ method: 'GET', query })
       for (const item of elements(body, 'Contents')) {
         const [[key], [size]] = [elements(item, 'Key'), elements(item, 'Size')]
         if (key) found.push({ key, bytes: Number(size) })
       }
+
       token = elements(body, 'NextContinuationToken')[0]
       more = token !== undefined && elements(body, 'IsTruncated')[0] === 'true'
     }
+
     return found
   }
 
-  /** Uploads an object in parts. It exists only when all parts have arrived. Each part is sent with its SHA-256. */
+  /**
+   * Uploads an object in parts. It exists only when all parts have arrived. Each part is sent with
+   * its SHA-256.
+   */
   async upload(key: string, parts: AsyncIterable<Uint8Array>): Promise<void> {
-    const [uploadId = ''] = elements(await this.#send({ method: 'POST', key, query: { uploads: '' } }), 'UploadId')
+    const [uploadId = ''] = elements(
+      await this.#send({ method: 'POST', key, query: { uploads: '' } }),
+      'UploadId',
+    )
+
     try {
       const tags: string[] = []
       for await (const body of parts) {
@@ -120,11 +149,16 @@ export class S3Client {
         const { headers } = await this.#answer({ method: 'PUT', key, query, body })
         tags.push(headers.etag ?? '')
       }
-      const list = tags.map((tag, i) => `<Part><PartNumber>${i + 1}</PartNumber><ETag>${tag}</ETag></Part>`).join('')
+
+      const list = tags
+        .map((tag, i) => `<Part><PartNumber>${i + 1}</PartNumber><ETag>${tag}</ETag></Part>`)
+        .join('')
       const body = `<CompleteMultipartUpload>${list}</CompleteMultipartUpload>`
-      const answer = await this.#send({ method: 'POST', key, query: { uploadId }, body })
-      // The server answers with success before it has joined the parts, and may still report an error.
-      if (answer.includes('<Error>')) throw errorIn(500, answer)
+      const response = await this.#send({ method: 'POST', key, query: { uploadId }, body })
+
+      // The server answers with success before it has joined the parts, and may still report an
+      // error.
+      if (response.includes('<Error>')) throw errorIn(500, response)
     } catch (error) {
       await this.endUpload({ key, uploadId }).catch(fallBackTo(undefined))
       throw error
@@ -135,7 +169,9 @@ export class S3Client {
   async uploads(prefix: string): Promise<S3Upload[]> {
     const body = await this.#send({ method: 'GET', query: { prefix, uploads: '' } })
     return elements(body, 'Upload').map((item) => {
-      const [key = '', uploadId = '', at = ''] = ['Key', 'UploadId', 'Initiated'].map((name) => elements(item, name)[0])
+      const [key = '', uploadId = '', at = ''] = ['Key', 'UploadId', 'Initiated'].map(
+        (name) => elements(item, name)[0],
+      )
       return { key, uploadId, at }
     })
   }
@@ -165,9 +201,9 @@ export class S3Client {
   async #answer(request: S3Request): ReturnType<HttpClient['request']> {
     for (let tries = 0; ; tries++) {
       try {
-        const answer = await this.#http.request(await this.#signed(request))
-        if (answer.status >= 300) throw errorIn(answer.status, answer.body.toString('utf8'))
-        return answer
+        const response = await this.#http.request(await this.#signed(request))
+        if (response.status >= 300) throw errorIn(response.status, response.body.toString('utf8'))
+        return response
       } catch (error) {
         const pauseMs = pausesMs[tries]
         if (pauseMs === undefined || !isPassing(error)) throw error
@@ -179,8 +215,11 @@ export class S3Client {
 
   async #signed({ method, key = '', query = {}, body }: S3Request) {
     const { region, accessKeyId, secretAccessKey, sessionToken } = this.#access
-    const path = [this.bucket, ...(key === '' ? [] : key.split('/'))].map(encodeURIComponent).join('/')
+    const path = [this.bucket, ...(key === '' ? [] : key.split('/'))]
+      .map(encodeURIComponent)
+      .join('/')
     const url = new URL(`${this.#base.pathname.replace(/\/$/, '')}/${path}`, this.#base)
+
     url.search = new URLSearchParams(query).toString().replaceAll('+', '%20')
     const signer = new AwsV4Signer({
       method,
@@ -202,6 +241,7 @@ export class S3Client {
       secretAccessKey,
       ...(sessionToken ? { sessionToken } : {}),
     })
+
     const { headers } = await signer.sign()
     return {
       method,

@@ -2,20 +2,36 @@ import type { Duplex } from 'node:stream'
 import { ProblemError, problem } from '../model/problem.js'
 import type { ProblemName } from '../model/problem-codes.js'
 
-/** Opens a TCP connection. Has the same signature as `Fleet.dial`, which reaches the network namespace of a lab. */
-export type Dial = (host: string, port: number, options: { timeoutMs: number; signal?: AbortSignal }) => Promise<Duplex>
+/**
+ * Opens a TCP connection. Has the same signature as `Fleet.dial`, which reaches the network
+ * namespace of a lab.
+ */
+export type Dial = (
+  host: string,
+  port: number,
+  options: { timeoutMs: number; signal?: AbortSignal },
+) => Promise<Duplex>
 
-/** PEM texts. `ca` verifies the server. `cert` and `key` identify the client; absent for anonymous calls. */
+/**
+ * PEM texts. `ca` verifies the server. `cert` and `key` identify the client; absent for anonymous
+ * calls.
+ */
 export interface TlsIdentity {
   ca: string
   cert?: string
   key?: string
 }
 
-/** Credentials, or a function that reads them for each new connection, because certificate files are renewed while a program runs. */
+/**
+ * Credentials, or a function that reads them for each new connection, because certificate files are
+ * renewed while a program runs.
+ */
 export type TlsSource = TlsIdentity | (() => TlsIdentity)
 
-/** The phase in which a call failed. It distinguishes a dead host (dial) from a frozen process (first-byte). */
+/**
+ * The phase in which a call failed. It distinguishes a dead host (dial) from a frozen process
+ * (first-byte).
+ */
 export type Phase = 'dial' | 'tls' | 'write' | 'first-byte' | 'body'
 
 /** `unknown` = the server may have processed the call; `definite` = it certainly did not. */
@@ -38,7 +54,9 @@ export class TransportError extends ProblemError {
     readonly elapsedMs: number,
     options: { cause?: unknown; timedOut?: boolean; reused?: boolean } = {},
   ) {
-    super(problem(problemOf[phase], { endpoint, reason, elapsedMs: Math.round(elapsedMs) }), { cause: options.cause })
+    super(problem(problemOf[phase], { endpoint, reason, elapsedMs: Math.round(elapsedMs) }), {
+      cause: options.cause,
+    })
     this.timedOut = options.timedOut === true
     this.reused = options.reused === true
   }

@@ -17,8 +17,9 @@ import { type LocalFile, readOrEmpty } from './local-files.js'
 import type { Wire, WireMachine, WireSsh } from './v1alpha1.js'
 
 /**
- * Derives a router id from 1 to 255 from name and endpoint, always the same one. Never 51: guides use it, so another pair on the network
- * may have it, and two pairs with the same id take over each other's addresses (RFC 9568, 5.2.3).
+ * Derives a router id from 1 to 255 from name and endpoint, always the same one. Never 51: guides
+ * use it, so another pair on the network may have it, and two pairs with the same id take over each
+ * other's addresses (RFC 9568, 5.2.3).
  */
 export const routerIdOf = (name: string, endpoint: string): number => {
   const n = (createHash('sha256').update(`${name}\n${endpoint}`).digest().readUInt32BE(0) % 254) + 1
@@ -28,38 +29,73 @@ export const routerIdOf = (name: string, endpoint: string): number => {
 /** The settings that a mapping of the file has. */
 const settingsIn = <Name extends Section>(section: Name, mapping: object = {}): Settings<Name> =>
   Object.fromEntries(
-    Object.entries(mapping).filter(([field, value]) => Object.hasOwn(sections[section], field) && value !== undefined),
+    Object.entries(mapping).filter(
+      ([field, value]) => Object.hasOwn(sections[section], field) && value !== undefined,
+    ),
   ) as Settings<Name>
 
-const unlessEmpty = <Name extends string, Value extends object>(name: Name, value: Value): { [_ in Name]?: Value } =>
+const unlessEmpty = <Name extends string, Value extends object>(
+  name: Name,
+  value: Value,
+): { [_ in Name]?: Value } =>
   Object.keys(value).length === 0 ? {} : ({ [name]: value } as { [_ in Name]: Value })
 
 /** The endpoint and its router id. Entries with the same address have the same id. */
-const endpointOf = ({ metadata: { name }, spec }: Wire): Pick<Cluster, 'endpoint' | 'virtualRouterId'> => {
+const endpointOf = ({
+  metadata: { name },
+  spec,
+}: Wire): Pick<Cluster, 'endpoint' | 'virtualRouterId'> => {
   const { address = spec.endpoint.name ?? '', port = defaults.endpointPort } = spec.endpoint
   const virtualRouterId = spec.virtualRouterId ?? routerIdOf(name, address)
   const also = spec.endpoint.also?.map((one): RoutedEntry => {
     const entry = typeof one === 'string' ? { address: one } : one
     const derived = entry.address === address ? virtualRouterId : routerIdOf(name, entry.address)
-    return { address: entry.address, port: entry.port ?? port, virtualRouterId: entry.virtualRouterId ?? derived }
+    return {
+      address: entry.address,
+      port: entry.port ?? port,
+      virtualRouterId: entry.virtualRouterId ?? derived,
+    }
   })
-  return { endpoint: { address, port, ...(also ? { also } : {}), ...settingsIn('endpoint', spec.endpoint) }, virtualRouterId }
+
+  return {
+    endpoint: {
+      address,
+      port,
+      ...(also ? { also } : {}),
+      ...settingsIn('endpoint', spec.endpoint),
+    },
+    virtualRouterId,
+  }
 }
 
-/** A load balancer without an address serves only users. Nodes get their own proxies, so that they depend neither on it nor on DNS. */
+/**
+ * A load balancer without an address serves only users. Nodes get their own proxies, so that they
+ * depend neither on it nor on DNS.
+ */
 const balancerOf = ({ spec }: Wire): Cluster['balancer'] => {
-  const isUsers = spec.balancer ? spec.balancer === 'external' : !spec.machines.some(({ roles }) => roles.includes('balancer'))
+  const isUsers = spec.balancer
+    ? spec.balancer === 'external'
+    : !spec.machines.some(({ roles }) => roles.includes('balancer'))
   if (spec.endpoint.address === undefined && isUsers) return 'node-local'
+
   return spec.balancer ?? (spec.controlPlane?.hosted ? 'node-local' : defaults.balancer)
 }
 
-/** The /24 that contains most machines; the first one if several are equal. So one mistyped address does not make all others invalid. */
+/**
+ * The /24 that contains most machines; the first one if several are equal. So one mistyped address
+ * does not make all others invalid.
+ */
 export const machineSubnetOf = (addresses: readonly string[]): string => {
   const count = new Map<number, number>()
   for (const n of addresses.map(parseAddress)) {
     if (n !== undefined) count.set(Math.floor(n / 256), (count.get(Math.floor(n / 256)) ?? 0) + 1)
   }
-  const most = [...count].reduce<[number, number] | undefined>((best, one) => (best && best[1] >= one[1] ? best : one), undefined)
+
+  const most = [...count].reduce<[number, number] | undefined>(
+    (best, one) => (best && best[1] >= one[1] ? best : one),
+    undefined,
+  )
+
   return most === undefined ? '0.0.0.0/0' : `${formatAddress(most[0] * 256)}/24`
 }
 
@@ -71,7 +107,10 @@ const machineOf = (wire: WireMachine, all: WireSsh | undefined): MachineSpec => 
   ...(all || wire.ssh ? { ssh: { ...all, ...wire.ssh } as SshAccess } : {}),
 })
 
-/** If some etcd members run on separate machines, those on control planes run in the same way, so that every API server uses all of them. */
+/**
+ * If some etcd members run on separate machines, those on control planes run in the same way, so
+ * that every API server uses all of them.
+ */
 export const withEtcdServices = (machines: MachineSpec[]): MachineSpec[] =>
   machines.some(({ roles }) => roles.includes('etcd') && !roles.includes('control-plane'))
     ? machines.map((machine) => (hasEtcdPod(machine) ? { ...machine, etcdService: true } : machine))
@@ -93,9 +132,13 @@ const extraArgsOf = ({
 })
 
 const textsOf = (files: readonly LocalFile[]): Record<string, string> =>
-  Object.fromEntries(files.flatMap(({ path, holds }) => (holds === 'text' ? [[path, readOrEmpty(path)]] : [])))
+  Object.fromEntries(
+    files.flatMap(({ path, holds }) => (holds === 'text' ? [[path, readOrEmpty(path)]] : [])),
+  )
 
-const serviceOf = (service: NonNullable<NonNullable<NonNullable<Wire['spec']['controlPlane']>['hosted']>['service']>): Hosted['service'] =>
+const serviceOf = (
+  service: NonNullable<NonNullable<NonNullable<Wire['spec']['controlPlane']>['hosted']>['service']>,
+): Hosted['service'] =>
   service.type === 'LoadBalancer'
     ? { type: 'LoadBalancer', address: service.address ?? '' }
     : { type: 'NodePort', port: service.port ?? defaults.hostedNodePort }
@@ -108,11 +151,15 @@ export const hostedOf = (wire: Wire, host: Cluster, hostFile: string): Hosted =>
   service: serviceOf(wire.spec.controlPlane?.hosted?.service ?? {}),
 })
 
-/** Fills in all defaults. Takes the result of `withAbsolutePaths`. All later stages use the result. Never throws. */
+/**
+ * Fills in all defaults. Takes the result of `withAbsolutePaths`. All later stages use the result.
+ * Never throws.
+ */
 export const convert = (wire: Wire, files: readonly LocalFile[]): Cluster => {
   const { spec } = wire
   const external = spec.etcd?.external
   const { endpoint, virtualRouterId } = endpointOf(wire)
+
   return {
     name: wire.metadata.name,
     kubernetesVersion: spec.kubernetesVersion ?? defaults.kubernetesVersion,
@@ -126,13 +173,16 @@ export const convert = (wire: Wire, files: readonly LocalFile[]): Cluster => {
       machineSubnet:
         spec.network?.machineSubnet ??
         Object.values(spec.network?.zoneSubnets ?? {})[0] ??
-        machineSubnetOf(spec.machines.map((m) => m.address)),
+        machineSubnetOf(spec.machines.map((machine) => machine.address)),
       dnsDomain: spec.network?.dnsDomain ?? defaults.dnsDomain,
       plugin: pluginOf(spec.network?.plugin),
       ...settingsIn('network', spec.network),
     },
     virtualRouterId,
-    etcd: { ...(external ? { external: external as ExternalEtcd } : {}), ...settingsIn('etcd', spec.etcd) },
+    etcd: {
+      ...(external ? { external: external as ExternalEtcd } : {}),
+      ...settingsIn('etcd', spec.etcd),
+    },
     dns: { replicas: spec.dns?.replicas ?? defaults.dnsReplicas, ...settingsIn('dns', spec.dns) },
     ...settingsIn('spec', spec),
     ...(spec.backup
@@ -142,14 +192,18 @@ export const convert = (wire: Wire, files: readonly LocalFile[]): Cluster => {
             everyHours: spec.backup.everyHours ?? defaults.backupHours,
             keep: spec.backup.keep ?? defaults.backupsKept,
             recipients: [...spec.backup.recipients],
-            ...(spec.backup.credentialsFile === undefined ? {} : { credentialsFile: spec.backup.credentialsFile }),
+            ...(spec.backup.credentialsFile === undefined
+              ? {}
+              : { credentialsFile: spec.backup.credentialsFile }),
           },
         }
       : {}),
-    ...(spec.controlPlane?.extraArgs ? { extraArgs: extraArgsOf(spec.controlPlane.extraArgs) } : {}),
+    ...(spec.controlPlane?.extraArgs
+      ? { extraArgs: extraArgsOf(spec.controlPlane.extraArgs) }
+      : {}),
     // The default is not recorded, so that earlier versions of quorate still read the record.
     ...(spec.lab?.os && spec.lab.os !== defaults.labSystem ? { lab: { os: spec.lab.os } } : {}),
-    machines: withEtcdServices(spec.machines.map((m) => machineOf(m, spec.ssh))),
+    machines: withEtcdServices(spec.machines.map((machine) => machineOf(machine, spec.ssh))),
     ...unlessEmpty('controlPlane', settingsIn('controlPlane', spec.controlPlane)),
     ...unlessEmpty('localFiles', textsOf(files)),
   }

@@ -1,10 +1,15 @@
 import type { Cluster } from '../model/cluster.js'
 import { defaultEtcdMinor, type EtcdMinor } from '../model/settings/etcd.js'
 
-export const etcdMinorOf = ({ etcd }: Pick<Cluster, 'etcd'>): EtcdMinor => etcd.version ?? defaultEtcdMinor
+export const etcdMinorOf = ({ etcd }: Pick<Cluster, 'etcd'>): EtcdMinor =>
+  etcd.version ?? defaultEtcdMinor
 
-/** The optional part of the bundle with this minor version. Undefined for the one that every bundle has. */
-export const etcdPartOf = (minor: EtcdMinor): string | undefined => (minor === defaultEtcdMinor ? undefined : `etcd-${minor}`)
+/**
+ * The optional part of the bundle with this minor version. Undefined for the one that every bundle
+ * has.
+ */
+export const etcdPartOf = (minor: EtcdMinor): string | undefined =>
+  minor === defaultEtcdMinor ? undefined : `etcd-${minor}`
 
 /** The number 6 of `3.6` and `v3.6.16`. */
 export const minorNumberOf = (version: string): number => Number(/^v?\d+\.(\d+)/.exec(version)?.[1])

@@ -1,7 +1,10 @@
 import type { FieldPath } from './finding.js'
 import { jsonSchema } from './json-schema.js'
 
-/** One field of the cluster file. Fields of list items have `[]` in their path, and `*` stands for a name that the user chooses. */
+/**
+ * One field of the cluster file. Fields of list items have `[]` in their path, and `*` stands for a
+ * name that the user chooses.
+ */
 export interface FieldRow {
   path: string
   type: string
@@ -25,7 +28,12 @@ interface Schema {
   maximum?: number
 }
 
-const simpleTypes: Record<string, string> = { string: 'text', integer: 'number', object: 'mapping', boolean: 'true or false' }
+const simpleTypes: Record<string, string> = {
+  string: 'text',
+  integer: 'number',
+  object: 'mapping',
+  boolean: 'true or false',
+}
 
 export const secretType = '{ env: NAME } or { file: PATH }'
 
@@ -38,7 +46,10 @@ const typeOf = (schema: Schema): string => {
     const items = schema.items ?? {}
     return `list of ${items.enum ? typeOf(items) : (items.anyOf ?? [items]).map((one) => `${typeOf(one)}s`).join(' | ')}`
   }
-  if (schema.type === 'integer' && schema.maximum !== undefined && schema.maximum < 2 ** 31) return `${schema.minimum}..${schema.maximum}`
+
+  if (schema.type === 'integer' && schema.maximum !== undefined && schema.maximum < 2 ** 31)
+    return `${schema.minimum}..${schema.maximum}`
+
   return simpleTypes[schema.type ?? ''] ?? schema.type ?? 'anything'
 }
 
@@ -55,10 +66,22 @@ const rowsIn = (schema: Schema, path: string): FieldRow[] =>
       default: field.default === undefined ? (required ? 'required' : '') : String(field.default),
       about: field.description ?? '',
     }
-    if (row.type === secretType) return [row, ...(field.anyOf ?? []).flatMap((source) => rowsIn({ ...source, required: [] }, at))]
+    if (row.type === secretType)
+      return [
+        row,
+        ...(field.anyOf ?? []).flatMap((source) => rowsIn({ ...source, required: [] }, at)),
+      ]
+
     const entries = field.additionalProperties || {}
-    if (typeOf(entries) === secretType) return [row, ...rowsIn({ properties: { '*': entries } }, at)]
-    return [row, ...rowsIn(mappingIn(field), at), ...rowsIn(mappingIn(field.items ?? {}), `${at}[]`), ...rowsIn(entries, `${at}.*`)]
+    if (typeOf(entries) === secretType)
+      return [row, ...rowsIn({ properties: { '*': entries } }, at)]
+
+    return [
+      row,
+      ...rowsIn(mappingIn(field), at),
+      ...rowsIn(mappingIn(field.items ?? {}), `${at}[]`),
+      ...rowsIn(entries, `${at}.*`),
+    ]
   })
 
 let rows: FieldRow[] | undefined

@@ -13,13 +13,22 @@ export interface Finding {
   meant?: FieldPath
 }
 
-export const wrong = (name: ProblemName, path: FieldPath, data: Problem['data'] = {}): Finding => ({ problem: problem(name, data), path })
+export const wrong = (name: ProblemName, path: FieldPath, data: Problem['data'] = {}): Finding => ({
+  problem: problem(name, data),
+  path,
+})
 
-export const doubtful = (name: ProblemName, path: FieldPath, data: Problem['data'] = {}): Finding => ({
+export const doubtful = (
+  name: ProblemName,
+  path: FieldPath,
+  data: Problem['data'] = {},
+): Finding => ({
   problem: problem(name, data, { severity: 'warning' }),
   path,
 })
 
 /** `spec.machines[2].address`, as in messages. */
 export const pathText = (path: FieldPath): string =>
-  path.map((step, i) => (typeof step === 'number' ? `[${step}]` : i === 0 ? step : `.${step}`)).join('')
+  path
+    .map((step, i) => (typeof step === 'number' ? `[${step}]` : i === 0 ? step : `.${step}`))
+    .join('')

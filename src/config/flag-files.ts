@@ -22,10 +22,16 @@ export const userFilesOf = ({ controlPlane }: Pick<Cluster, 'controlPlane'>): Us
     const { others = [], ...named } = controlPlane?.files?.[component] ?? {}
     const at = ['spec', 'controlPlane', 'files', component]
     const nameFor = (flag: string): string => (flag === 'config' ? 'scheduler-config' : flag)
+
     return [
       ...Object.entries(named).flatMap(([flag, path]) =>
         path ? [{ component, flag, name: nameFor(flag), path, field: [...at, flag] }] : [],
       ),
-      ...others.map((path, i) => ({ component, name: basename(path), path, field: [...at, 'others', i] })),
+      ...others.map((path, i) => ({
+        component,
+        name: basename(path),
+        path,
+        field: [...at, 'others', i],
+      })),
     ]
   })

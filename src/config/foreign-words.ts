@@ -1,19 +1,22 @@
 import { isIPv4 } from 'node:net'
 
 /**
- * What kubeadm, kubespray, k0sctl, KubeOne and Talos call a field of `spec`. PARENT.NAME counts only in that mapping. Letter case, hyphens
- * and underscores do not matter.
+ * What kubeadm, kubespray, k0sctl, KubeOne and Talos call a field of `spec`. PARENT.NAME counts
+ * only in that mapping. Letter case, hyphens and underscores do not matter.
  */
 export const namesOf: Readonly<Record<string, string>> = {
   kubernetesVersion: 'spec.version versions kube_version k0s',
   endpoint: 'controlPlaneEndpoint apiEndpoint api loadbalancer_apiserver',
-  'endpoint.address': 'endpoint.host endpoint.ip externalAddress vip virtualIP kube_vip_address loadBalancer.address',
+  'endpoint.address':
+    'endpoint.host endpoint.ip externalAddress vip virtualIP kube_vip_address loadBalancer.address',
   'endpoint.name': 'endpoint.hostname apiserver_loadbalancer_domain_name',
   'endpoint.port': 'bindPort kube_apiserver_port',
   'endpoint.extraNames': 'certSANs sans alternativeNames supplementary_addresses_in_ssl_keys',
-  balancer: 'kubeVip kube_vip_enabled controlPlaneLoadBalancing nodeLocalLoadBalancing kubePrism loadbalancer_apiserver_localhost',
+  balancer:
+    'kubeVip kube_vip_enabled controlPlaneLoadBalancing nodeLocalLoadBalancing kubePrism loadbalancer_apiserver_localhost',
   network: 'networking clusterNetwork',
-  'network.plugin': 'cni network.provider kube_network_plugin plugin.name calico cilium flannel canal',
+  'network.plugin':
+    'cni network.provider kube_network_plugin plugin.name calico cilium flannel canal',
   'network.podSubnet': 'podCIDR podSubnets clusterCIDR podNetworkCIDR kube_pods_subnet',
   'network.serviceSubnet': 'serviceCIDR serviceSubnets kube_service_addresses',
   'network.ipv6': 'dualStack ipFamily ipFamilies ipv6_stack enable_dual_stack_networks',
@@ -22,15 +25,18 @@ export const namesOf: Readonly<Record<string, string>> = {
   'network.dnsDomain': 'clusterDomain serviceDomainName dns.domain',
   etcd: 'spec.storage etcd.local',
   'controlPlane.extraArgs': 'featureGates kube_feature_gates controllerManager scheduler',
-  'controlPlane.extraArgs.apiServer': 'apiServer kube_kubeadm_apiserver_extra_args oidc openidConnect kube_oidc_url',
+  'controlPlane.extraArgs.apiServer':
+    'apiServer kube_kubeadm_apiserver_extra_args oidc openidConnect kube_oidc_url',
   'controlPlane.files': 'extraVolumes auditPolicy staticAuditLog kubernetes_audit',
   'security.profile': 'encryptionProviders kube_encrypt_secret_data',
   dns: 'coreDNS',
   'dns.enabled': 'dns.disabled',
   'dns.upstreams': 'nameservers upstream_dns_servers',
-  'kubeProxy.enabled': 'proxy.disabled proxy.enabled kubeProxy.disabled skipInstallation kube_proxy_remove',
+  'kubeProxy.enabled':
+    'proxy.disabled proxy.enabled kubeProxy.disabled skipInstallation kube_proxy_remove',
   'kubeProxy.config': 'proxy.mode kubeProxy.mode kube_proxy_mode',
-  'kubelet.config': 'extraConfig kubeletConfig workerProfiles maxPods kubelet_max_pods systemReserved kubeReserved evictionHard',
+  'kubelet.config':
+    'extraConfig kubeletConfig workerProfiles maxPods kubelet_max_pods systemReserved kubeReserved evictionHard',
   'kubelet.extraArgs': 'kubeletExtraArgs nodeRegistration kubelet_custom_flags',
   'proxy.url': 'proxy.http proxy.https http_proxy https_proxy',
   registries: 'imageRepository registryConfiguration containerd_registries_mirrors',
@@ -57,18 +63,25 @@ export const namesOf: Readonly<Record<string, string>> = {
 export const isSameWord = (first: string, second: string): boolean =>
   first.toLowerCase().replace(/[-_]/g, '') === second.toLowerCase().replace(/[-_]/g, '')
 
-/** The field for a name of another tool. `mapping` and the result are paths as in the field table. */
+/**
+ * The field for a name of another tool. `mapping` and the result are paths as in the field table.
+ */
 export const fieldCalled = (name: string, mapping: string): string | undefined => {
   if (isSameWord(name, 'clusterName')) return 'metadata.name'
+
   const qualified = `${mapping.replace(/.*\.|\[\]/g, '')}.${name}`
   const isMeant = (word: string): boolean => isSameWord(word, name) || isSameWord(word, qualified)
   const field = Object.keys(namesOf).find((path) => namesOf[path]?.split(' ').some(isMeant))
   return field && `spec.${field}`
 }
 
-/** HOST, HOST:PORT or a URL as the fields of an endpoint. Undefined for other texts, such as an IPv6 address. */
+/**
+ * HOST, HOST:PORT or a URL as the fields of an endpoint. Undefined for other texts, such as an IPv6
+ * address.
+ */
 export const endpointFields = (text: string): string | undefined => {
-  const [, scheme, host, port = scheme === 'https' ? '443' : ''] = /^(?:(\w+):\/\/)?([\w.-]+)(?::(\d+))?\/?$/.exec(text) ?? []
+  const [, scheme, host, port = scheme === 'https' ? '443' : ''] =
+    /^(?:(\w+):\/\/)?([\w.-]+)(?::(\d+))?\/?$/.exec(text) ?? []
   return host && `{ ${isIPv4(host) ? 'address' : 'name'}: ${host}${port && `, port: ${port}`} }`
 }
 
@@ -77,12 +90,23 @@ const ownPlugin = (example: string): string =>
 
 /** The pattern is for `FIELD VALUE`, with the value as JSON. The first row that matches counts. */
 const advice: readonly (readonly [typed: RegExp, advice: string])[] = [
-  [/^(apiVersion|kind) .*(kubeadm|k0s|kubeone|Configuration)/i, 'this is a file of another tool; quorate init writes one to start from'],
-  ...['cilium', 'flannel'].map((name) => [new RegExp(`plugin "${name}"`, 'i'), ownPlugin(name)] as const),
+  [
+    /^(apiVersion|kind) .*(kubeadm|k0s|kubeone|Configuration)/i,
+    'this is a file of another tool; quorate init writes one to start from',
+  ],
+  ...['cilium', 'flannel'].map(
+    (name) => [new RegExp(`plugin "${name}"`, 'i'), ownPlugin(name)] as const,
+  ),
   [/plugin "/, ownPlugin('calico')],
-  [/balancer "(none|local(host)?|kubeprism|envoy\w*)"/i, 'write node-local, which needs neither a virtual IP nor a load balancer'],
+  [
+    /balancer "(none|local(host)?|kubeprism|envoy\w*)"/i,
+    'write node-local, which needs neither a virtual IP nor a load balancer',
+  ],
   [/balancer "metallb"/i, 'MetalLB is for Services, not for the API: set spec.loadBalancer'],
-  [/balancer "/, 'write external to keep a load balancer of your own, such as kube-vip; with the others, quorate installs one'],
+  [
+    /balancer "/,
+    'write external to keep a load balancer of your own, such as kube-vip; with the others, quorate installs one',
+  ],
   [/roles "(single|controller\+worker)"/i, 'write roles: [control-plane, etcd, worker]'],
   [/roles "(kube.)?(master|control\w*|server|init)"/i, 'write roles: [control-plane, etcd]'],
   [/roles "(kube.)?(node|agent)"/i, 'write roles: [worker]'],
@@ -97,6 +121,7 @@ const advice: readonly (readonly [typed: RegExp, advice: string])[] = [
 export const adviceFor = (field: string, value: unknown): string | undefined => {
   const endpoint = field === 'spec.endpoint' && typeof value === 'string' && endpointFields(value)
   if (endpoint) return `write endpoint: ${endpoint}`
+
   // A collection can contain itself by an alias, so only its kind counts.
   const shown = Array.isArray(value) ? '[]' : value instanceof Object ? '{}' : JSON.stringify(value)
   return advice.find(([typed]) => typed.test(`${field} ${shown}`))?.[1]

@@ -2,15 +2,24 @@ import type { TimingName } from '../model/cluster.js'
 import { doubtful, type Finding } from './finding.js'
 
 /** Timing profiles of earlier releases, and the profile that each name means now. */
-export const formerTimings: ReadonlyMap<unknown, TimingName> = new Map([['guide', 'standard']])
+export const previousTimings: ReadonlyMap<unknown, TimingName> = new Map([['guide', 'standard']])
 
-/** Replaces the values of earlier releases in the parsed content of a cluster file, with a warning for each. The content may be invalid. */
+/**
+ * Replaces the values of earlier releases in the parsed content of a cluster file, with a warning
+ * for each. The content may be invalid.
+ */
 export const withPresentValues = (content: unknown): { content: unknown; findings: Finding[] } => {
   const { spec } = (content ?? {}) as { spec?: { timing?: unknown } }
-  const profile = formerTimings.get(spec?.timing)
+  const profile = previousTimings.get(spec?.timing)
   if (!profile) return { content, findings: [] }
+
   return {
     content: { ...(content as object), spec: { ...spec, timing: profile } },
-    findings: [doubtful('former-timing-profile', ['spec', 'timing'], { found: String(spec?.timing), profile })],
+    findings: [
+      doubtful('former-timing-profile', ['spec', 'timing'], {
+        found: String(spec?.timing),
+        profile,
+      }),
+    ],
   }
 }

@@ -1,4 +1,4 @@
-import { reasonOf } from '../base/reason.js'
+import { describeError } from '../base/reason.js'
 import { type Resolve, resolveHere } from '../base/resolve.js'
 import type { Cluster } from '../model/cluster.js'
 import { type Finding, wrong } from './finding.js'
@@ -13,29 +13,48 @@ export type FindHost = (cluster: string, host: string) => Promise<Found>
 
 export const noHosts: KnownHosts = () => ({ why: 'it was not resolved' })
 
-/** A text that begins or ends like an address is a mistyped address, and no name server is asked for it. */
-const isHostName = (text: string): boolean => !/^\d+\.\d+\.\d+\.|(^|\.)\d+$/.test(text) && dnsNameFault(text.toLowerCase()) === undefined
+/**
+ * A text that begins or ends like an address is a mistyped address, and no name server is asked for
+ * it.
+ */
+const isHostName = (text: string): boolean =>
+  !/^\d+\.\d+\.\d+\.|(^|\.)\d+$/.test(text) && dnsNameFault(text.toLowerCase()) === undefined
 
 export const findInDns = async (host: string, resolve: Resolve = resolveHere): Promise<Found> => {
   try {
     const addresses = await resolve(host)
     const [address] = addresses
-    return address && addresses.length === 1 ? { address } : { why: `it has the addresses ${listed(addresses)}` }
+    return address && addresses.length === 1
+      ? { address }
+      : { why: `it has the addresses ${listed(addresses)}` }
   } catch (error) {
-    return { why: reasonOf(error) }
+    return { why: describeError(error) }
   }
 }
 
 /** The file with addresses in place of host names. */
-export const withAddresses = (wire: Wire, known: KnownHosts): { wire: Wire; findings: Finding[] } => {
+export const withAddresses = (
+  wire: Wire,
+  known: KnownHosts,
+): { wire: Wire; findings: Finding[] } => {
   const findings: Finding[] = []
   const machines = wire.spec.machines.map((machine, i) => {
     if (!isHostName(machine.address)) return machine
+
     const found = known(wire.metadata.name, machine.address)
     if ('address' in found) return { ...machine, address: found.address }
-    findings.push(wrong('host-name-not-resolved', machinePath(i, 'address'), { name: machine.name, host: machine.address, why: found.why }))
+
+    findings.push(
+      wrong('host-name-not-resolved', machinePath(i, 'address'), {
+        name: machine.name,
+        host: machine.address,
+        why: found.why,
+      }),
+    )
+
     return machine
   })
+
   return { wire: { ...wire, spec: { ...wire.spec, machines } }, findings }
 }
 
@@ -48,17 +67,27 @@ export const withHostNames = (cluster: Cluster, written: Wire): Cluster => ({
   }),
 })
 
-/** Runs `load`, which cannot wait. If it asks for host names, finds them all at once and runs it again. */
-export const loadFindingHosts = async <Result>(load: (known: KnownHosts) => Result, find: FindHost): Promise<Result> => {
-  const answers = new Map<string, Found>()
+/**
+ * Runs `load`, which cannot wait. If it asks for host names, finds them all at once and runs it
+ * again.
+ */
+export const loadFindingHosts = async <Result>(
+  load: (known: KnownHosts) => Result,
+  find: FindHost,
+): Promise<Result> => {
+  const responses = new Map<string, Found>()
   for (;;) {
     const asked = new Map<string, [cluster: string, host: string]>()
     const result = load((cluster, host) => {
       const key = `${cluster} ${host}`
-      if (!answers.has(key)) asked.set(key, [cluster, host])
-      return answers.get(key) ?? noHosts(cluster, host)
+      if (!responses.has(key)) asked.set(key, [cluster, host])
+      return responses.get(key) ?? noHosts(cluster, host)
     })
+
     if (asked.size === 0) return result
-    await Promise.all([...asked].map(async ([key, question]) => answers.set(key, await find(...question))))
+
+    await Promise.all(
+      [...asked].map(async ([key, question]) => responses.set(key, await find(...question))),
+    )
   }
 }

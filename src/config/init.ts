@@ -36,15 +36,28 @@ const profileLines = `  # hardened: encrypted Secrets, an audit log, no privileg
 
 const zoneNames = 'abcdefghijklmnopqrstuvwxyz'
 
-/** Large clusters do not fit into the lab's /24, so each kind of machine gets an address range of the required length. */
-const rowsOf = ({ controlPlanes, workers, balancers, zones }: InitOptions, shared: boolean): Row[] => {
+/**
+ * Large clusters do not fit into the lab's /24, so each kind of machine gets an address range of
+ * the required length.
+ */
+const rowsOf = (
+  { controlPlanes, workers, balancers, zones }: InitOptions,
+  shared: boolean,
+): Row[] => {
   // Without workers, pods run on the control planes.
-  const planeRoles = ['control-plane', 'etcd', ...(shared && balancers === 0 ? ['balancer'] : []), ...(workers === 0 ? ['worker'] : [])]
+  const planeRoles = [
+    'control-plane',
+    'etcd',
+    ...(shared && balancers === 0 ? ['balancer'] : []),
+    ...(workers === 0 ? ['worker'] : []),
+  ]
+
   const kinds = [
     { prefix: 'lb', count: shared ? balancers : 0, roles: 'balancer' },
     { prefix: 'cp', count: controlPlanes, roles: planeRoles.join(', ') },
     { prefix: 'w', count: workers, roles: 'worker' },
   ]
+
   let next = 11
   return kinds.flatMap(({ prefix, count, roles }) => {
     const start = next
@@ -59,21 +72,38 @@ const rowsOf = ({ controlPlanes, workers, balancers, zones }: InitOptions, share
 }
 
 /** The endpoint depends on the kind of balancer. */
-const endpointOf = (rows: readonly Row[], balancer: BalancerKind): { about: string; address: string } => {
+const endpointOf = (
+  rows: readonly Row[],
+  balancer: BalancerKind,
+): { about: string; address: string } => {
   const plane = rows.find((row) => row.roles.startsWith('control-plane'))?.address ?? '10.99.0.21'
-  if (balancer === 'node-local') return { about: "For clients outside the nodes: a control plane's address.", address: plane }
-  if (balancer === 'external') return { about: 'The address of your balancer.', address: '10.99.0.10' }
-  return { about: "The virtual IP, API endpoint: a free address of the machines' subnet.", address: '10.99.0.10' }
+  if (balancer === 'node-local')
+    return { about: "For clients outside the nodes: a control plane's address.", address: plane }
+  if (balancer === 'external')
+    return { about: 'The address of your balancer.', address: '10.99.0.10' }
+
+  return {
+    about: "The virtual IP, API endpoint: a free address of the machines' subnet.",
+    address: '10.99.0.10',
+  }
 }
 
 const machineLine = (row: Row): string =>
   `  - { name: ${row.name}, address: ${row.address}, ${row.zone ? `zone: ${row.zone}, ` : ''}roles: [${row.roles}] }`
 
-/** Writes a new cluster file as commented YAML. Machines get zones in turn, and addresses in 10.99.0.0/24. */
-export const initText = (options: InitOptions, balancer: BalancerKind = defaults.balancer): string => {
+/**
+ * Writes a new cluster file as commented YAML. Machines get zones in turn, and addresses in
+ * 10.99.0.0/24.
+ */
+export const initText = (
+  options: InitOptions,
+  balancer: BalancerKind = defaults.balancer,
+): string => {
   const rows = rowsOf(options, hasVirtualIp({ balancer }))
   const endpoint = endpointOf(rows, balancer)
-  // More machines than a /24 need a larger machine subnet. Each node has a /24 of pods, so the pod subnet grows too.
+
+  // More machines than a /24 need a larger machine subnet. Each node has a /24 of pods, so the pod
+  // subnet grows too.
   const wide = rows.some((row) => !/^10\.99\.0\.(?!25[45]$)/.test(row.address))
   return `# yaml-language-server: $schema=./cluster-v1alpha1.json
 # For completion in an editor: quorate config schema > cluster-v1alpha1.json
@@ -116,11 +146,14 @@ const builtIn = (machines: Omit<InitOptions, 'name' | 'zones'>): Cluster => {
 /** The cluster that initText writes by default, with three zones. */
 export const defaultCluster = (): Cluster => builtIn({ controlPlanes: 3, workers: 2, balancers: 2 })
 
-/** The smallest cluster that survives the loss of a machine: three machines, each with all roles. */
+/**
+ * The smallest cluster that survives the loss of a machine: three machines, each with all roles.
+ */
 export const smallCluster = (): Cluster => builtIn({ controlPlanes: 3, workers: 0, balancers: 0 })
 
 /**
- * The cluster for commands without a file. Depends on the total memory, not on the free memory, so that every command uses the same one.
+ * The cluster for commands without a file. Depends on the total memory, not on the free memory, so
+ * that every command uses the same one.
  */
 export const builtInCluster = (memoryBytes?: number): Cluster => ({
   ...(isRoomy(memoryBytes) ? defaultCluster() : smallCluster()),

@@ -7,11 +7,17 @@ export interface Lifetimes {
   leafMs: number
   /** A change of the cluster renews certificates that expire within this time. */
   renewMs: number
-  /** Control planes renew theirs at this remaining time: later than an operator, so that they act only if nobody runs quorate. */
+  /**
+   * Control planes renew theirs at this remaining time: later than an operator, so that they act
+   * only if nobody runs quorate.
+   */
   selfRenewMs: number
   /** Checks warn at this remaining time, because then the renewal has failed for several days. */
   warnMs: number
-  /** Checks warn this long before an authority expires, because its users need the next certificate before that. */
+  /**
+   * Checks warn this long before a CA expires, because its users need the next certificate before
+   * that.
+   */
   warnAuthorityMs: number
   /** How often control planes look at their certificates: once a day, or once a minute in tests. */
   lookEvery: 'day' | 'minute'
@@ -19,20 +25,27 @@ export interface Lifetimes {
 
 const yearMs = 365 * dayMs
 /**
- * The shortest possible life: enough for machines that look once a minute, one after another. With less than 11 minutes, logs and exec can
- * fail for some minutes, because API servers keep connections to kubelets for 5 minutes after a renewal (client-go).
+ * The shortest possible life: enough for machines that look once a minute, one after another. With
+ * less than 11 minutes, logs and exec can fail for some minutes, because API servers keep
+ * connections to kubelets for 5 minutes after a renewal (client-go).
  */
 const shortestMs = 4 * minuteMs
 
 /**
- * All times follow from the life of a certificate. `seconds` is QUORATE_CERTIFICATE_LIFE, which only tests set: ten years then pass in 40
- * minutes. Throws RangeError if no certificate could be renewed in time.
+ * All times follow from the life of a certificate. `seconds` is QUORATE_CERTIFICATE_LIFE, which
+ * only tests set: ten years then pass in 40 minutes. Throws RangeError if no certificate could be
+ * renewed in time.
  */
 export const lifetimesOf = (seconds: string | undefined): Lifetimes => {
   const leafMs = seconds ? Number(seconds) * 1000 : yearMs
   if (!(leafMs >= shortestMs && leafMs <= yearMs))
-    throw new RangeError(`QUORATE_CERTIFICATE_LIFE must be between ${shortestMs / 1000} and ${yearMs / 1000} seconds`)
-  const days = (count: number, atLeastMs: number): number => Math.max((count * leafMs) / 365, atLeastMs)
+    throw new RangeError(
+      `QUORATE_CERTIFICATE_LIFE must be between ${shortestMs / 1000} and ${yearMs / 1000} seconds`,
+    )
+
+  const days = (count: number, atLeastMs: number): number =>
+    Math.max((count * leafMs) / 365, atLeastMs)
+
   return {
     authorityMs: Math.max(10 * leafMs, dayMs),
     leafMs,

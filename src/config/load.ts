@@ -9,7 +9,15 @@ import { asMeant } from './as-meant.js'
 import { convert, hostedOf } from './convert.js'
 import { type Finding, wrong } from './finding.js'
 import { withPresentValues } from './former-values.js'
-import { type FindHost, findInDns, type KnownHosts, loadFindingHosts, noHosts, withAddresses, withHostNames } from './host-addresses.js'
+import {
+  type FindHost,
+  findInDns,
+  type KnownHosts,
+  loadFindingHosts,
+  noHosts,
+  withAddresses,
+  withHostNames,
+} from './host-addresses.js'
 import { withAbsolutePaths } from './local-files.js'
 import { leftoverIn } from './pasted-text.js'
 import { inOrder, locator, positionAt } from './positions.js'
@@ -23,28 +31,57 @@ export interface Loaded {
   cluster?: Cluster
   /** In the order of the file. */
   problems: Problem[]
-  /** Adds the position in the file to a later finding about this cluster. Absent if `cluster` is absent. */
+  /**
+   * Adds the position in the file to a later finding about this cluster. Absent if `cluster` is
+   * absent.
+   */
   locate?: (finding: Finding) => Problem
 }
 
 const syntaxProblem = (error: YAMLError): ProblemName =>
-  error.code === 'DUPLICATE_KEY' ? 'duplicate-field' : error.code === 'MULTIPLE_DOCS' ? 'multiple-documents' : 'invalid-yaml'
+  error.code === 'DUPLICATE_KEY'
+    ? 'duplicate-field'
+    : error.code === 'MULTIPLE_DOCS'
+      ? 'multiple-documents'
+      : 'invalid-yaml'
 
-/** A syntax error and its position. An unclosed quote is reported where it opens, not at the end of the file, where parsing stopped. */
+/**
+ * A syntax error and its position. An unclosed quote is reported where it opens, not at the end of
+ * the file, where parsing stopped.
+ */
 const syntaxFault = (error: YAMLError, doc: Document): { reason: string; offset: number } => {
   const [end] = error.pos
-  if (error.code !== 'MISSING_CHAR' || !error.message.includes('quote')) return { reason: error.message, offset: end }
+  if (error.code !== 'MISSING_CHAR' || !error.message.includes('quote'))
+    return { reason: error.message, offset: end }
+
   let offset = end
   visit(doc, {
     Scalar: (_, node) => {
-      if (node.type?.startsWith('QUOTE') && node.range && node.range[0] <= end && end <= node.range[2]) offset = node.range[0]
+      if (
+        node.type?.startsWith('QUOTE') &&
+        node.range &&
+        node.range[0] <= end &&
+        end <= node.range[2]
+      )
+        offset = node.range[0]
     },
   })
-  return { reason: offset === end ? error.message : 'the quote that opens here is never closed', offset }
+
+  return {
+    reason: offset === end ? error.message : 'the quote that opens here is never closed',
+    offset,
+  }
 }
 
-/** Most syntax errors are consequences of the first one, so only the first is reported. Duplicate keys are independent of it. */
-const syntaxProblems = (doc: Document, text: string, at: (offset: number) => Position): Problem[] => {
+/**
+ * Most syntax errors are consequences of the first one, so only the first is reported. Duplicate
+ * keys are independent of it.
+ */
+const syntaxProblems = (
+  doc: Document,
+  text: string,
+  at: (offset: number) => Position,
+): Problem[] => {
   const unreadable = doc.errors.find((error) => syntaxProblem(error) === 'invalid-yaml')
   return doc.errors
     .filter((error) => error === unreadable || syntaxProblem(error) !== 'invalid-yaml')
@@ -60,84 +97,160 @@ const syntaxProblems = (doc: Document, text: string, at: (offset: number) => Pos
     })
 }
 
-/** Reads the cluster of the host file of a hosted control plane. Checking the host file reports its own errors. */
+/**
+ * Reads the cluster of the host file of a hosted control plane. Checking the host file reports its
+ * own errors.
+ */
 const readHost = (wire: Wire, known: KnownHosts): { hosted?: Hosted; findings: Finding[] } => {
   const hostFile = wire.spec.controlPlane?.hosted?.cluster
   if (hostFile === undefined) return { findings: [] }
+
   const unusable = (reason: string) => ({
-    findings: [wrong('host-cluster-file-invalid', ['spec', 'controlPlane', 'hosted', 'cluster'], { file: hostFile, reason })],
+    findings: [
+      wrong('host-cluster-file-invalid', ['spec', 'controlPlane', 'hosted', 'cluster'], {
+        file: hostFile,
+        reason,
+      }),
+    ],
   })
+
   let text: string
   try {
     text = new TextDecoder('utf-8', { fatal: true }).decode(readFileSync(hostFile))
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException
-    return unusable(code === 'ENOENT' ? 'there is no such file' : code === 'EISDIR' ? 'it is a directory' : message)
+    return unusable(
+      code === 'ENOENT'
+        ? 'there is no such file'
+        : code === 'EISDIR'
+          ? 'it is a directory'
+          : message,
+    )
   }
+
   const { cluster, problems } = loadText(text, hostFile, true, known)
   if (cluster) return { hosted: hostedOf(wire, cluster, hostFile), findings: [] }
-  const first = problems.find((p) => p.severity === 'error')
+
+  const first = problems.find((problem) => problem.severity === 'error')
   if (first?.code === problemCodes['host-cluster-is-hosted'])
-    return { findings: [wrong('host-cluster-is-hosted', ['spec', 'controlPlane', 'hosted', 'cluster'], { file: hostFile })] }
+    return {
+      findings: [
+        wrong('host-cluster-is-hosted', ['spec', 'controlPlane', 'hosted', 'cluster'], {
+          file: hostFile,
+        }),
+      ],
+    }
+
   return unusable(`${first?.code ?? 'an error'}${first?.at ? ` at line ${first.at.line}` : ''}`)
 }
 
 const inDns: FindHost = (_, host) => findInDns(host)
 
-/** Like loadCluster. Also finds the addresses of hosts by name, and returns the positions in the file. */
+/**
+ * Like loadCluster. Also finds the addresses of hosts by name, and returns the positions in the
+ * file.
+ */
 export const loadLocated = (text: string, file: string, find: FindHost = inDns): Promise<Loaded> =>
   loadFindingHosts((known) => loadText(text, file, false, known), find)
 
-/** `asHost` is true for the host cluster of a hosted control plane, which cannot be hosted itself. */
+/**
+ * `asHost` is true for the host cluster of a hosted control plane, which cannot be hosted itself.
+ */
 const loadText = (text: string, file: string, asHost: boolean, known: KnownHosts): Loaded => {
   const lines = new LineCounter()
   const at = (offset: number) => positionAt(lines, file, offset)
-  const doc = parseDocument(text, { lineCounter: lines, prettyErrors: false, logLevel: 'error', uniqueKeys: true, version: '1.2' })
+  const doc = parseDocument(text, {
+    lineCounter: lines,
+    prettyErrors: false,
+    logLevel: 'error',
+    uniqueKeys: true,
+    version: '1.2',
+  })
+
   const leftover = leftoverIn(text)
-  if (leftover) return { problems: [problem('pasted-text', { found: leftover.found, fix: leftover.fix }, { at: at(leftover.offset) })] }
+  if (leftover)
+    return {
+      problems: [
+        problem(
+          'pasted-text',
+          { found: leftover.found, fix: leftover.fix },
+          { at: at(leftover.offset) },
+        ),
+      ],
+    }
+
   if (doc.errors.length > 0) return { problems: syntaxProblems(doc, text, at) }
-  if (doc.contents === null) return { problems: [problem('empty-cluster-file', { file }, { at: at(0) })] }
+  if (doc.contents === null)
+    return { problems: [problem('empty-cluster-file', { file }, { at: at(0) })] }
+
   let content: unknown
   try {
     content = doc.toJS({ maxAliasCount: 100 })
   } catch (error) {
     // The message ends with the name of an alias, which can be a password that begins with *.
     const [reason = '', alias] = (error as Error).message.split(': ')
-    return { problems: [problem('invalid-yaml', { reason }, { at: at(alias ? text.indexOf(`*${alias}`) : 0) })] }
+    return {
+      problems: [
+        problem('invalid-yaml', { reason }, { at: at(alias ? text.indexOf(`*${alias}`) : 0) }),
+      ],
+    }
   }
+
   const locate = locator(doc, lines, file)
   const present = withPresentValues(asMeant(content, doc))
   const shape = readShape(present.content)
   if (!shape.wire) return { problems: inOrder(shape.findings.map(locate)) }
+
   const { wire: written, files } = withAbsolutePaths(shape.wire, file)
   const { wire, findings: unresolved } = withAddresses(written, known)
   if (unresolved.length > 0) return { problems: inOrder(unresolved.map(locate)) }
-  if (asHost && wire.spec.controlPlane?.hosted) return { problems: [problem('host-cluster-is-hosted', { file })] }
+  if (asHost && wire.spec.controlPlane?.hosted)
+    return { problems: [problem('host-cluster-is-hosted', { file })] }
+
   const { hosted, findings: ofHost } = readHost(wire, known)
-  const cluster: Cluster = { ...withHostNames(convert(wire, files), written), ...(hosted ? { hosted } : {}) }
-  const problems = inOrder([...present.findings, ...ofHost, ...validate({ cluster, wire, files })].map(locate))
-  return problems.some((p) => p.severity === 'error') ? { problems } : { cluster, problems, locate }
+  const cluster: Cluster = {
+    ...withHostNames(convert(wire, files), written),
+    ...(hosted ? { hosted } : {}),
+  }
+  const problems = inOrder(
+    [...present.findings, ...ofHost, ...validate({ cluster, wire, files })].map(locate),
+  )
+
+  return problems.some((problem) => problem.severity === 'error')
+    ? { problems }
+    : { cluster, problems, locate }
 }
 
 /**
- * Parses the text of a cluster file and returns all problems with line and column. Problems of one stage are reported together: syntax,
- * then fields, then rules across fields. `file` is used for positions and to resolve relative paths. A host by name is an error here.
+ * Parses the text of a cluster file and returns all problems with line and column. Problems of one
+ * stage are reported together: syntax, then fields, then rules across fields. `file` is used for
+ * positions and to resolve relative paths. A host by name is an error here.
  */
 export const loadCluster = (text: string, file: string): Omit<Loaded, 'locate'> => {
   const { locate: _, ...loaded } = loadText(text, file, false, noHosts)
   return loaded
 }
 
-/** Reads a cluster file with its positions. An unreadable file is reported as a problem. Never throws. */
+/**
+ * Reads a cluster file with its positions. An unreadable file is reported as a problem. Never
+ * throws.
+ */
 export const loadLocatedFile = async (path: string, find?: FindHost): Promise<Loaded> => {
   let bytes: Buffer
   try {
     bytes = await readFile(path)
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException
-    const reason = code === 'ENOENT' ? 'there is no such file' : code === 'EISDIR' ? 'it is a directory' : message
+    const reason =
+      code === 'ENOENT'
+        ? 'there is no such file'
+        : code === 'EISDIR'
+          ? 'it is a directory'
+          : message
+
     return { problems: [problem('unreadable-cluster-file', { file: path, reason })] }
   }
+
   let text: string
   try {
     text = new TextDecoder('utf-8', { fatal: true }).decode(bytes)
@@ -147,11 +260,15 @@ export const loadLocatedFile = async (path: string, find?: FindHost): Promise<Lo
     const reason = isUtf16 ? 'it is UTF-16 text; save it as UTF-8' : 'it is not UTF-8 text'
     return { problems: [problem('unreadable-cluster-file', { file: path, reason })] }
   }
+
   return loadLocated(text, path, find)
 }
 
 /** Reads a cluster file and returns all problems with line and column. Never throws. */
-export const loadClusterFile = async (path: string, find?: FindHost): Promise<Omit<Loaded, 'locate'>> => {
+export const loadClusterFile = async (
+  path: string,
+  find?: FindHost,
+): Promise<Omit<Loaded, 'locate'>> => {
   const { locate: _, ...loaded } = await loadLocatedFile(path, find)
   return loaded
 }

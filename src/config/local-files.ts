@@ -28,14 +28,19 @@ export interface LocalFile {
 }
 
 /** Makes all paths of a cluster file absolute, and lists them. */
-export const withAbsolutePaths = (written: Wire, file: string): { wire: Wire; files: LocalFile[] } => {
+export const withAbsolutePaths = (
+  written: Wire,
+  file: string,
+): { wire: Wire; files: LocalFile[] } => {
   const files: LocalFile[] = []
   const wire = mapLeaves(wireSchema, written, [], (value, schema, field) => {
     const kind = localPaths.get(schema)
     if (!kind) return value
+
     const path = pathIn(file, String(value))
     files.push({ field, path, holds: kind.holds })
     return path
   }) as Wire
+
   return { wire, files }
 }

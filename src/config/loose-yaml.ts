@@ -1,45 +1,68 @@
 import { CST, type Document, Lexer, parseAllDocuments, type SchemaOptions } from 'yaml'
 
-const isClosed = (quoted: string): boolean => /^("[^"\\]*(\\.[^"\\]*)*"|'[^']*(''[^']*)*')$/s.test(quoted)
+const isClosed = (quoted: string): boolean =>
+  /^("[^"\\]*(\\.[^"\\]*)*"|'[^']*(''[^']*)*')$/s.test(quoted)
 
-/** The offset of the first line within quotes or brackets that is indented too little for YAML 1.2. */
+/**
+ * The offset of the first line within quotes or brackets that is indented too little for YAML 1.2.
+ */
 const shallowLine = (text: string): number | undefined => {
   let offset = 0
   let previous = ''
   for (const token of new Lexer().lex(text)) {
     if (token === CST.FLOW_END) return offset
+
     if (token !== CST.DOCUMENT && token !== CST.SCALAR) offset += token.length
-    if (previous !== CST.SCALAR && /^["']/.test(token) && !isClosed(token)) return text.indexOf('\n', offset) + 1 || undefined
+    if (previous !== CST.SCALAR && /^["']/.test(token) && !isClosed(token))
+      return text.indexOf('\n', offset) + 1 || undefined
+
     previous = token
   }
+
   return undefined
 }
 
-/** Each line costs a pass over its document, and a bracket that is never closed affects all further lines. */
+/**
+ * Each line costs a pass over its document, and a bracket that is never closed affects all further
+ * lines.
+ */
 const mostLines = 1000
 
 /** Within quotes and brackets, indentation has no meaning. */
 const indented = (document: string): string => {
-  const depth = (document.match(/^ *(- +)*/gm) ?? []).reduce((most, { length }) => Math.max(most, length), 0) + 1
+  const depth =
+    (document.match(/^ *(- +)*/gm) ?? []).reduce((most, { length }) => Math.max(most, length), 0) +
+    1
   let text = document
+
   for (let lines = 0; lines < mostLines; lines++) {
     const offset = shallowLine(text)
     if (offset === undefined) return text
     text = text.slice(0, offset) + ' '.repeat(depth) + text.slice(offset)
   }
+
   return document
 }
 
 export const splitDocuments = (text: string): string[] => text.split(/^(?=---\s)/m)
 
-/** Parses YAML as leniently as kubectl and helm do. Throws an Error that names the line, but does not quote it: it can contain a secret. */
+/**
+ * Parses YAML as leniently as kubectl and helm do. Throws an Error that names the line, but does
+ * not quote it: it can contain a secret.
+ */
 export const looseDocuments = (text: string, options: SchemaOptions = {}): Document[] => {
-  const parse = (source: string): Document[] => parseAllDocuments(source, { schema: 'failsafe', uniqueKeys: false, ...options })
+  const parse = (source: string): Document[] =>
+    parseAllDocuments(source, { schema: 'failsafe', uniqueKeys: false, ...options })
+
   const errorIn = (documents: Document[]): Error | undefined =>
-    documents.flatMap(({ errors }) => errors).find(({ message }) => !message.startsWith('Comments must be separated'))
+    documents
+      .flatMap(({ errors }) => errors)
+      .find(({ message }) => !message.startsWith('Comments must be separated'))
+
   const strict = parse(text)
   const documents = errorIn(strict) ? parse(splitDocuments(text).map(indented).join('')) : strict
   const error = errorIn(documents)
   if (error) throw new Error(error.message.split('\n')[0])
+
   return documents
 }

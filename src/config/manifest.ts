@@ -11,7 +11,9 @@ export interface ManifestObject {
 
 const isObject = (value: unknown): value is ManifestObject => {
   const { apiVersion, kind, metadata } = (value ?? {}) as Partial<ManifestObject>
-  return typeof apiVersion === 'string' && typeof kind === 'string' && typeof metadata?.name === 'string'
+  return (
+    typeof apiVersion === 'string' && typeof kind === 'string' && typeof metadata?.name === 'string'
+  )
 }
 
 const scalar = (name: string, test: RegExp, resolve: (text: string) => unknown): ScalarTag => ({
@@ -22,18 +24,23 @@ const scalar = (name: string, test: RegExp, resolve: (text: string) => unknown):
 })
 
 /** Ignores underscores. The sign is separate, because Number takes none before 0x. */
-const number = (text: string): number => (text.startsWith('-') ? -1 : 1) * Number(text.replace(/^[-+]|_/g, ''))
+const number = (text: string): number =>
+  (text.startsWith('-') ? -1 : 1) * Number(text.replace(/^[-+]|_/g, ''))
 
 /**
- * Values without quotes as kubectl reads them. That is YAML 1.1, but dates and numbers with colons stay text, and the numbers of YAML 1.2
- * count too. No schema of the library does that.
+ * Values without quotes as kubectl reads them. That is YAML 1.1, but dates and numbers with colons
+ * stay text, and the numbers of YAML 1.2 count too. No schema of the library does that.
  */
 const kubectlScalars: ScalarTag[] = [
   scalar('null', /^(~|null|Null|NULL|)$/, () => null),
   scalar('bool', /^(y|Y|yes|Yes|YES|on|On|ON|true|True|TRUE)$/, () => true),
   scalar('bool', /^(n|N|no|No|NO|off|Off|OFF|false|False|FALSE)$/, () => false),
   scalar('int', /^[-+]?0_*[0-7][0-7_]*$/, (text) => number(text.replace('0', '0o'))),
-  scalar('int', /^[-+]?(0[xX]_*[\da-fA-F][\da-fA-F_]*|0[oO]_*[0-7][0-7_]*|0[bB]_*[01][01_]*|\d[\d_]*)$/, number),
+  scalar(
+    'int',
+    /^[-+]?(0[xX]_*[\da-fA-F][\da-fA-F_]*|0[oO]_*[0-7][0-7_]*|0[bB]_*[01][01_]*|\d[\d_]*)$/,
+    number,
+  ),
   scalar('float', /^[-+]?(\.\d[\d_]*|\d[\d_]*(\.[\d_]*)?)([eE][-+]?\d+)?$/, (text) =>
     Number.isFinite(number(text)) ? number(text) : text,
   ),
@@ -46,6 +53,7 @@ const mergeInOrder = (document: Document): void =>
     Scalar: (_, key) => {
       const merge = key.addToJSMap
       if (!merge) return
+
       key.addToJSMap = (context, map, value) => {
         const merged = {}
         merge(context, merged, value)
@@ -56,7 +64,9 @@ const mergeInOrder = (document: Document): void =>
 
 const withoutLists = (value: unknown): unknown[] => {
   const { kind, items } = (value ?? {}) as { kind?: unknown; items?: unknown }
-  return String(kind).endsWith('List') && (Array.isArray(items) || items === null) ? (items ?? []).flatMap(withoutLists) : [value]
+  return String(kind).endsWith('List') && (Array.isArray(items) || items === null)
+    ? (items ?? []).flatMap(withoutLists)
+    : [value]
 }
 
 /** The items of each document. */
@@ -67,22 +77,37 @@ const itemsIn = (text: string): unknown[][] =>
     return value === null ? [] : withoutLists(value)
   })
 
-/** Parses the objects in a manifest as kubectl does, including those in lists. Throws an Error with the line or the number of the invalid document. */
+/**
+ * Parses the objects in a manifest as kubectl does, including those in lists. Throws an Error with
+ * the line or the number of the invalid document.
+ */
 export const manifestObjects = (text: string, { mayBeEmpty = false } = {}): ManifestObject[] => {
   const objects = itemsIn(text).flatMap((items, i) => {
-    if (!items.every(isObject)) throw new Error(`document ${i + 1} has no apiVersion, kind or metadata.name`)
+    if (!items.every(isObject))
+      throw new Error(`document ${i + 1} has no apiVersion, kind or metadata.name`)
     return items
   })
   if (objects.length === 0 && !mayBeEmpty) throw new Error('it contains no object')
+
   return objects
 }
 
-/** All objects of an add-on can be commented out. A file without any text is more likely the output of a command that has failed. */
-export const addonObjects = (text: string): ManifestObject[] => manifestObjects(text, { mayBeEmpty: text.trim() !== '' })
+/**
+ * All objects of an add-on can be commented out. A file without any text is more likely the output
+ * of a command that has failed.
+ */
+export const addonObjects = (text: string): ManifestObject[] =>
+  manifestObjects(text, { mayBeEmpty: text.trim() !== '' })
 
-/** The objects of a rendered chart that have a name. Those of kinds without a namespace get one too, which the client ignores. */
+/**
+ * The objects of a rendered chart that have a name. Those of kinds without a namespace get one too,
+ * which the client ignores.
+ */
 export const chartObjects = (text: string, namespace: string): ManifestObject[] =>
   itemsIn(text)
     .flat()
     .filter(isObject)
-    .map((object) => ({ ...object, metadata: { ...object.metadata, namespace: object.metadata.namespace || namespace } }))
+    .map((object) => ({
+      ...object,
+      metadata: { ...object.metadata, namespace: object.metadata.namespace || namespace },
+    }))

@@ -5,7 +5,10 @@ export interface OwnedField {
   /** In the configuration file, with dots. */
   field?: string
   flag?: string
-  /** What quorate uses on existing hosts. A file may repeat it, as a copy of kubeadm's configuration does. */
+  /**
+   * What quorate uses on existing hosts. A file may repeat it, as a copy of kubeadm's configuration
+   * does.
+   */
   same?: unknown
   /** Why it cannot change, or what to write instead. */
   instead: string
@@ -22,18 +25,48 @@ export const ownedByKubelet: readonly OwnedField[] = [
   { field: 'apiVersion', same: 'kubelet.config.k8s.io/v1beta1', instead: document },
   { field: 'kind', same: 'KubeletConfiguration', instead: document },
   { field: 'clusterDomain', flag: 'cluster-domain', instead: 'set spec.network.dnsDomain' },
-  { field: 'cgroupDriver', flag: 'cgroup-driver', same: 'systemd', instead: 'it must be that of containerd' },
+  {
+    field: 'cgroupDriver',
+    flag: 'cgroup-driver',
+    same: 'systemd',
+    instead: 'it must be that of containerd',
+  },
   {
     field: 'containerRuntimeEndpoint',
     flag: 'container-runtime-endpoint',
     same: 'unix:///var/run/containerd/containerd.sock',
     instead: files,
   },
-  { field: 'staticPodPath', flag: 'pod-manifest-path', same: '/etc/kubernetes/manifests', instead: files },
-  { field: 'authentication.x509.clientCAFile', flag: 'client-ca-file', same: '/etc/kubernetes/pki/ca.crt', instead: certificates },
-  { field: 'tlsCertFile', flag: 'tls-cert-file', same: '/var/lib/kubelet/pki/kubelet.crt', instead: certificates },
-  { field: 'tlsPrivateKeyFile', flag: 'tls-private-key-file', same: '/var/lib/kubelet/pki/kubelet.key', instead: certificates },
-  { field: 'serverTLSBootstrap', flag: 'rotate-server-certificates', same: false, instead: certificates },
+  {
+    field: 'staticPodPath',
+    flag: 'pod-manifest-path',
+    same: '/etc/kubernetes/manifests',
+    instead: files,
+  },
+  {
+    field: 'authentication.x509.clientCAFile',
+    flag: 'client-ca-file',
+    same: '/etc/kubernetes/pki/ca.crt',
+    instead: certificates,
+  },
+  {
+    field: 'tlsCertFile',
+    flag: 'tls-cert-file',
+    same: '/var/lib/kubelet/pki/kubelet.crt',
+    instead: certificates,
+  },
+  {
+    field: 'tlsPrivateKeyFile',
+    flag: 'tls-private-key-file',
+    same: '/var/lib/kubelet/pki/kubelet.key',
+    instead: certificates,
+  },
+  {
+    field: 'serverTLSBootstrap',
+    flag: 'rotate-server-certificates',
+    same: false,
+    instead: certificates,
+  },
   { field: 'rotateCertificates', flag: 'rotate-certificates', same: true, instead: certificates },
   { field: 'enableServer', flag: 'enable-server', same: true, instead: ports },
   { field: 'port', flag: 'port', same: 10_250, instead: ports },
@@ -42,14 +75,24 @@ export const ownedByKubelet: readonly OwnedField[] = [
   { field: 'nodeStatusUpdateFrequency', flag: 'node-status-update-frequency', instead: timing },
   { field: 'nodeLeaseDurationSeconds', instead: timing },
   { field: 'registerNode', flag: 'register-node', same: true, instead: declared },
-  { field: 'registerWithTaints', flag: 'register-with-taints', instead: 'set taints of the machine' },
+  {
+    field: 'registerWithTaints',
+    flag: 'register-with-taints',
+    instead: 'set taints of the machine',
+  },
   { flag: 'node-labels', instead: 'set labels of the machine' },
   { flag: 'node-ip', instead: 'it is the address of the machine' },
   { flag: 'hostname-override', instead: 'it is the name of the machine' },
   { flag: 'cloud-provider', instead: 'set spec.cloudProvider' },
   { flag: 'root-dir', instead: 'mount the disk at /var/lib/kubelet' },
-  ...['config', 'config-dir'].map((flag) => ({ flag, instead: 'put the settings in kubelet.config' })),
-  ...['kubeconfig', 'bootstrap-kubeconfig', 'cert-dir'].map((flag) => ({ flag, instead: certificates })),
+  ...['config', 'config-dir'].map((flag) => ({
+    flag,
+    instead: 'put the settings in kubelet.config',
+  })),
+  ...['kubeconfig', 'bootstrap-kubeconfig', 'cert-dir'].map((flag) => ({
+    flag,
+    instead: certificates,
+  })),
   ...['help', 'version'].map((flag) => ({ flag, instead: 'the kubelet would end at once' })),
 ]
 
@@ -57,19 +100,28 @@ export const ownedByKubeProxy: readonly OwnedField[] = [
   { field: 'apiVersion', same: 'kubeproxy.config.k8s.io/v1alpha1', instead: document },
   { field: 'kind', same: 'KubeProxyConfiguration', instead: document },
   { field: 'clusterCIDR', instead: 'set spec.network.podSubnet' },
-  { field: 'clientConnection.kubeconfig', same: '/var/lib/kube-proxy/kubeconfig.conf', instead: files },
+  {
+    field: 'clientConnection.kubeconfig',
+    same: '/var/lib/kube-proxy/kubeconfig.conf',
+    instead: files,
+  },
   { field: 'healthzBindAddress', same: '0.0.0.0:10256', instead: ports },
   { field: 'hostnameOverride', same: '', instead: 'it is the name of the machine' },
 ]
 
-/** The value that a configuration gives to a field, and where. A parent that is no mapping replaces the field too. */
+/**
+ * The value that a configuration gives to a field, and where. A parent that is no mapping replaces
+ * the field too.
+ */
 export const settingAt = (
   value: unknown,
   [key, ...rest]: readonly string[],
   path: string[] = [],
 ): { path: string[]; value: unknown } | undefined => {
   if (value === undefined) return undefined
-  return key !== undefined && isMapping(value) ? settingAt(value[key], rest, [...path, key]) : { path, value }
+  return key !== undefined && isMapping(value)
+    ? settingAt(value[key], rest, [...path, key])
+    : { path, value }
 }
 
 /** The user's settings without the repeated ones. A lab has other values for some of them. */
@@ -77,4 +129,7 @@ export const withoutOwned = <Value>(
   settings: Record<string, Value> | undefined,
   owned: readonly OwnedField[],
   kind: 'field' | 'flag',
-): Record<string, Value> => Object.fromEntries(Object.entries(settings ?? {}).filter(([name]) => !owned.some((one) => one[kind] === name)))
+): Record<string, Value> =>
+  Object.fromEntries(
+    Object.entries(settings ?? {}).filter(([name]) => !owned.some((one) => one[kind] === name)),
+  )

@@ -7,12 +7,25 @@ export interface Leftover {
   fix: string
 }
 
-const codeOf = (character: string): string => `U+${character.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0')}`
+const codeOf = (character: string): string =>
+  `U+${character.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0')}`
 
 const characters: readonly { pattern: RegExp; name: string; fix: string }[] = [
-  { pattern: /[\u00a0\u2000-\u200a\u202f\u3000]/, name: 'a no-break or wide space', fix: 'replace each with an ordinary space' },
-  { pattern: /[\u200b\u2060\ufeff\u00ad]/, name: 'an invisible character', fix: 'delete it, or type the line again' },
-  { pattern: /^[\u2018\u2019\u201c\u201d\u201e]/, name: 'a typographic quote', fix: 'replace each with " or \'' },
+  {
+    pattern: /[\u00a0\u2000-\u200a\u202f\u3000]/,
+    name: 'a no-break or wide space',
+    fix: 'replace each with an ordinary space',
+  },
+  {
+    pattern: /[\u200b\u2060\ufeff\u00ad]/,
+    name: 'an invisible character',
+    fix: 'delete it, or type the line again',
+  },
+  {
+    pattern: /^[\u2018\u2019\u201c\u201d\u201e]/,
+    name: 'a typographic quote',
+    fix: 'replace each with " or \'',
+  },
   { pattern: /^[\u2013\u2014\u2212]/, name: 'a typographic dash', fix: 'replace each with -' },
 ]
 
@@ -22,21 +35,40 @@ const strayCharacter = (text: string): Leftover | undefined => {
   for (const token of new Lexer().lex(text)) {
     // The lexer also yields markers that are not in the text.
     if (!text.startsWith(token, offset)) continue
+
     const isFree = /^[#"']/.test(token) || (offset === 0 && token === '\ufeff')
     for (const { pattern, name, fix } of isFree ? [] : characters) {
       const match = pattern.exec(token)
-      if (match) return { offset: offset + match.index, found: `${name} (${codeOf(match[0])})`, fix }
+      if (match)
+        return { offset: offset + match.index, found: `${name} (${codeOf(match[0])})`, fix }
     }
+
     offset += token.length
   }
+
   return undefined
 }
 
-/** The first leftover in a YAML text. It looks right to the reader, so the errors that it causes would not help. */
+/**
+ * The first leftover in a YAML text. It looks right to the reader, so the errors that it causes
+ * would not help.
+ */
 export const leftoverIn = (text: string): Leftover | undefined => {
   const fence = /^(```|~~~)/m.exec(text)
-  if (fence) return { offset: fence.index, found: 'a fence of Markdown', fix: `keep only the lines between the two ${fence[0]}` }
+  if (fence)
+    return {
+      offset: fence.index,
+      found: 'a fence of Markdown',
+      fix: `keep only the lines between the two ${fence[0]}`,
+    }
+
   const end = /\r(?!\n|$)/.exec(text)
-  if (end) return { offset: end.index, found: 'a line that ends with CR alone', fix: 'save the file with the line ends LF or CRLF' }
+  if (end)
+    return {
+      offset: end.index,
+      found: 'a line that ends with CR alone',
+      fix: 'save the file with the line ends LF or CRLF',
+    }
+
   return strayCharacter(text)
 }

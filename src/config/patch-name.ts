@@ -6,7 +6,8 @@ export interface PatchName {
   extension: string
 }
 
-const pattern = /^(etcd|kube-apiserver|kube-controller-manager|kube-scheduler)[^+]*?(?:\+(strategic|merge|json))?\.(yaml|json)$/
+const pattern =
+  /^(etcd|kube-apiserver|kube-controller-manager|kube-scheduler)[^+]*?(?:\+(strategic|merge|json))?\.(yaml|json)$/
 
 /** The parts of kubeadm's name for a patch of a static pod. Undefined for another name. */
 export const parsePatchName = (path: string): PatchName | undefined => {

@@ -5,24 +5,32 @@ import type { Cluster, MachineSpec } from '../model/cluster.js'
 
 const toNumber = (address: string): number => parseAddress(address) ?? 0
 
-/** Caches the results by subnets: every node has a route to every other one, so n results are needed n² times. */
+/**
+ * Caches the results by subnets: every node has a route to every other one, so n results are needed
+ * n² times.
+ */
 const known = new Map<string, Map<string, string>>()
 
 /**
- * The pod /24 of a node. Its offset in the pod subnet is the offset of the machine's address in the machine subnet (10.99.0.21 ->
- * 10.244.21.0/24). So it needs no stored state and does not depend on other machines.
+ * The pod /24 of a node. Its offset in the pod subnet is the offset of the machine's address in the
+ * machine subnet (10.99.0.21 -> 10.244.21.0/24). So it needs no stored state and does not depend on
+ * other machines.
  */
 export const podCidrOf = ({ network }: Cluster, { address }: MachineSpec): string => {
   const subnets = `${network.machineSubnet} ${network.podSubnet}`
-  const answers = known.get(subnets) ?? new Map<string, string>()
-  known.set(subnets, answers)
-  const answer = answers.get(address) ?? calculate(network, address)
-  answers.set(address, answer)
-  return answer
+  const responses = known.get(subnets) ?? new Map<string, string>()
+  known.set(subnets, responses)
+
+  const response = responses.get(address) ?? calculate(network, address)
+  responses.set(address, response)
+  return response
 }
 
 /** The offset of a machine's address in the machine subnet. */
-export const podSubnetNumber = ({ network }: Pick<Cluster, 'network'>, { address }: Pick<MachineSpec, 'address'>): number => {
+export const podSubnetNumber = (
+  { network }: Pick<Cluster, 'network'>,
+  { address }: Pick<MachineSpec, 'address'>,
+): number => {
   const [machineBase = '0.0.0.0', length = '24'] = network.machineSubnet.split('/')
   return (toNumber(address) - toNumber(machineBase)) % 2 ** (32 - Number(length))
 }

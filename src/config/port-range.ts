@@ -4,7 +4,10 @@ export interface PortRange {
   last: number
 }
 
-/** Parses `FIRST-LAST` like --service-node-port-range of kube-apiserver. Undefined if the text is not a range. */
+/**
+ * Parses `FIRST-LAST` like --service-node-port-range of kube-apiserver. Undefined if the text is
+ * not a range.
+ */
 export const parsePortRange = (text: string): PortRange | undefined => {
   const match = /^(\d{1,5})-(\d{1,5})$/.exec(text.trim())
   const [first, last] = [Number(match?.[1]), Number(match?.[2])]

@@ -22,12 +22,17 @@ import { sections } from '../model/settings/sections.js'
 type Fields<T> = { [K in keyof Required<T>]: z.ZodType<T[K]> }
 
 /**
- * The schema of a record that quorate stores and reads again, perhaps years later or with another version. It is strict, because a version
- * that ignored the fields of a newer one would revert them. A field that earlier versions did not write is optional or has a default.
+ * The schema of a record that quorate stores and reads again, perhaps years later or with another
+ * version. It is strict, because a version that ignored the fields of a newer one would revert
+ * them. A field that earlier versions did not write is optional or has a default.
  */
-export const record = <T extends object>(fields: Fields<T>): z.ZodType<T> => z.strictObject(fields) as unknown as z.ZodType<T>
+export const record = <T extends object>(fields: Fields<T>): z.ZodType<T> =>
+  z.strictObject(fields) as unknown as z.ZodType<T>
 
-/** `file` is for messages. `migrate` converts the content of earlier versions. Throws saved-record-damaged and saved-record-too-new. */
+/**
+ * `file` is for messages. `migrate` converts the content of earlier versions. Throws
+ * saved-record-damaged and saved-record-too-new.
+ */
 export const parseRecord = <T>(
   schema: z.ZodType<T>,
   text: string,
@@ -40,10 +45,16 @@ export const parseRecord = <T>(
   try {
     content = migrate(JSON.parse(text))
   } catch (cause) {
-    throw problemError('saved-record-damaged', { file, reason: (cause as Error).message }, { ...where, cause })
+    throw problemError(
+      'saved-record-damaged',
+      { file, reason: (cause as Error).message },
+      { ...where, cause },
+    )
   }
+
   const { data, error } = schema.safeParse(content)
   if (!error) return data
+
   const [first] = error.issues
   const reason = [first?.path.join('.'), first?.message].filter(Boolean).join(': ')
   throw problemError('saved-record-too-new', { file, reason }, { ...where, cause: error })
@@ -73,6 +84,7 @@ export const machineRecord = record<MachineSpec>({
 })
 
 type Plugin<Kind> = Extract<NetworkPlugin, { kind: Kind }>
+
 const plugin = z.union([
   record<Plugin<'routed'>>({ kind: z.literal('routed') }),
   record<Plugin<'none'>>({ kind: z.literal('none') }),
@@ -82,6 +94,7 @@ const plugin = z.union([
 const entry = record<RoutedEntry>({ address: text, port: number, virtualRouterId: number })
 
 type Service<Type> = Extract<HostedService, { type: Type }>
+
 const hosted = record<Hosted>({
   host: z.lazy(() => clusterRecord),
   hostFile: text,
@@ -98,7 +111,12 @@ export const clusterRecord: z.ZodType<Cluster> = record<Omit<Cluster, 'observed'
   name: text,
   kubernetesVersion: text,
   versionByDefault: z.literal(true).optional(),
-  endpoint: record<Cluster['endpoint']>({ address: text, port: number, also: z.array(entry).optional(), ...sections.endpoint }),
+  endpoint: record<Cluster['endpoint']>({
+    address: text,
+    port: number,
+    also: z.array(entry).optional(),
+    ...sections.endpoint,
+  }),
   balancer: z.enum(balancerKinds),
   timing: z.enum(timingNames),
   network: record<Cluster['network']>({
@@ -111,7 +129,13 @@ export const clusterRecord: z.ZodType<Cluster> = record<Omit<Cluster, 'observed'
   }),
   virtualRouterId: number,
   etcd: record<Cluster['etcd']>({
-    external: record<ExternalEtcd>({ endpoints: texts, caFile: text, certFile: text, keyFile: text, prefix: text.optional() }).optional(),
+    external: record<ExternalEtcd>({
+      endpoints: texts,
+      caFile: text,
+      certFile: text,
+      keyFile: text,
+      prefix: text.optional(),
+    }).optional(),
     usedFrom: z.enum(['stacked', 'external-etcd']).optional(),
     ...sections.etcd,
   }),
@@ -124,7 +148,11 @@ export const clusterRecord: z.ZodType<Cluster> = record<Omit<Cluster, 'observed'
     recipients: texts,
     credentialsFile: text.optional(),
   }).optional(),
-  extraArgs: record<ExtraArgs>({ apiServer: flags, controllerManager: flags, scheduler: flags }).optional(),
+  extraArgs: record<ExtraArgs>({
+    apiServer: flags,
+    controllerManager: flags,
+    scheduler: flags,
+  }).optional(),
   lab: record<NonNullable<Cluster['lab']>>({ os: z.enum(labSystems) }).optional(),
   machines: z.array(machineRecord),
   hosted: hosted.optional(),

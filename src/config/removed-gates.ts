@@ -2,7 +2,8 @@ import { parseVersion } from './versions.js'
 
 /**
  * Feature gates by the first supported minor version that lacks them. For a new version, compare
- * test/compatibility_lifecycle/reference/versioned_feature_list.yaml in its source with that of the previous one.
+ * test/compatibility_lifecycle/reference/versioned_feature_list.yaml in its source with that of the
+ * previous one.
  */
 const removedGates: Readonly<Record<number, string>> = {
   34: `APIListChunking APIPriorityAndFairness APISelfSubjectReview AdmissionWebhookMatchConditions AdvancedAuditing
@@ -50,4 +51,7 @@ const removedGates: Readonly<Record<number, string>> = {
 }
 
 export const isRemovedGate = (name: string, version: string): boolean =>
-  Object.entries(removedGates).some(([minor, names]) => Number(minor) <= parseVersion(version).minor && names.split(/\s+/).includes(name))
+  Object.entries(removedGates).some(
+    ([minor, names]) =>
+      Number(minor) <= parseVersion(version).minor && names.split(/\s+/).includes(name),
+  )

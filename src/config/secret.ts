@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { reasonOf } from '../base/reason.js'
+import { describeError } from '../base/reason.js'
 import { problemError } from '../model/problem.js'
 import type { SecretSource } from '../model/settings/kinds.js'
 
@@ -7,7 +7,11 @@ const contentOf = (file: string, field: string): string => {
   try {
     return readFileSync(file, 'utf8').replace(/\r?\n$/, '')
   } catch (cause) {
-    throw problemError('secret-missing', { field, source: file, reason: reasonOf(cause) }, { cause })
+    throw problemError(
+      'secret-missing',
+      { field, source: file, reason: describeError(cause) },
+      { cause },
+    )
   }
 }
 
@@ -15,6 +19,11 @@ const contentOf = (file: string, field: string): string => {
 export const readSecret = (source: SecretSource, field: string): string => {
   const value = 'file' in source ? contentOf(source.file, field) : process.env[source.env]
   if (value) return value
+
   const reason = value === undefined ? 'the variable is not set' : 'it is empty'
-  throw problemError('secret-missing', { field, source: 'file' in source ? source.file : `$${source.env}`, reason })
+  throw problemError('secret-missing', {
+    field,
+    source: 'file' in source ? source.file : `$${source.env}`,
+    reason,
+  })
 }

@@ -30,7 +30,10 @@ const typeWords: Record<string, string> = {
 
 const valueAt = (root: unknown, path: FieldPath): unknown =>
   path.reduce<unknown>(
-    (node, step) => (typeof node === 'object' && node !== null ? (node as Record<string | number, unknown>)[step] : undefined),
+    (node, step) =>
+      typeof node === 'object' && node !== null
+        ? (node as Record<string | number, unknown>)[step]
+        : undefined,
     root,
   )
 
@@ -44,35 +47,69 @@ const fieldsAt = (path: FieldPath, root: unknown): string[] => {
 const generic = (path: FieldPath): string => plainPath(rowAround(path)?.path)
 
 /** Description of a field, as a hint for its value. */
-const aboutOf = (path: FieldPath): string => rowAround(path)?.about ?? 'quorate init writes a file to start from'
+const aboutOf = (path: FieldPath): string =>
+  rowAround(path)?.about ?? 'quorate init writes a file to start from'
 
 const missing = (path: FieldPath, field: string): Finding => ({
   ...wrong('missing-field', path, { field, about: aboutOf(path) }),
   atKey: true,
 })
 
-/** The only field that has this name. The subnets for IPv6 repeat the names of those that are usually meant. */
+/**
+ * The only field that has this name. The subnets for IPv6 repeat the names of those that are
+ * usually meant.
+ */
 const fieldNamed = (name: string): string | undefined => {
-  const rows = fieldTable().filter(({ path }) => !path.includes('.ipv6.') && isSameWord(path.replace(/.*\./, ''), name))
+  const rows = fieldTable().filter(
+    ({ path }) => !path.includes('.ipv6.') && isSameWord(path.replace(/.*\./, ''), name),
+  )
   return rows.length === 1 ? rows[0]?.path : undefined
 }
 
-/** A name can be that of another tool, misspelt, or in the wrong place. `used` are all names in the mapping at `path`. */
-const unknownField = (path: FieldPath, key: string, known: readonly string[], used: readonly string[]): Finding => {
+/**
+ * A name can be that of another tool, misspelt, or in the wrong place. `used` are all names in the
+ * mapping at `path`.
+ */
+const unknownField = (
+  path: FieldPath,
+  key: string,
+  known: readonly string[],
+  used: readonly string[],
+): Finding => {
   const unknown = (hint: string, explained: string, meant?: FieldPath): Finding => {
-    const data = { field: pathText([...path, key]), hint, see: `quorate config explain ${explained}`.trim() }
-    return { ...wrong('unknown-field', [...path, key], data), atKey: true, ...(meant ? { meant } : {}) }
+    const data = {
+      field: pathText([...path, key]),
+      hint,
+      see: `quorate config explain ${explained}`.trim(),
+    }
+
+    return {
+      ...wrong('unknown-field', [...path, key], data),
+      atKey: true,
+      ...(meant ? { meant } : {}),
+    }
   }
+
   const free = known.filter((name) => !used.includes(name))
-  const foreign = free.some((name) => isSameWord(name, key)) ? undefined : fieldCalled(key, tablePath(path))
+  const foreign = free.some((name) => isSameWord(name, key))
+    ? undefined
+    : fieldCalled(key, tablePath(path))
+
   // A machine repeats some fields of spec, such as ssh.user.
-  const isForeign = (name: string): boolean => [foreign, foreign?.replace('spec', 'spec.machines[]')].includes(tablePath([...path, name]))
+  const isForeign = (name: string): boolean =>
+    [foreign, foreign?.replace('spec', 'spec.machines[]')].includes(tablePath([...path, name]))
+
   const near = foreign ? free.find(isForeign) : nearestWord(key, free)
   if (near) return unknown(`did you mean ${near}?`, generic(path), [...path, near])
 
   const elsewhere = foreign ?? (path.length < 3 ? fieldNamed(key) : undefined)
   if (!elsewhere) return unknown(`fields here: ${known.join(', ')}`, generic(path))
-  return unknown(`use ${elsewhere}`, plainPath(elsewhere), free.length === known.length ? path : [...path, key])
+
+  return unknown(
+    `use ${elsewhere}`,
+    plainPath(elsewhere),
+    free.length === known.length ? path : [...path, key],
+  )
 }
 
 const wrongType = (path: FieldPath, expected: string, found: string, advice?: string): Finding => {
@@ -90,7 +127,13 @@ const wrongType = (path: FieldPath, expected: string, found: string, advice?: st
 const wrongSecret = (path: FieldPath, root: unknown): Finding => {
   const value = valueAt(root, path)
   if (value === undefined) return missing(path, pathText(path))
-  const found = isMapping(value) ? 'another mapping' : typeof value === 'object' ? nameOf(value) : 'a text'
+
+  const found = isMapping(value)
+    ? 'another mapping'
+    : typeof value === 'object'
+      ? nameOf(value)
+      : 'a text'
+
   return wrongType(
     path,
     secretType,
@@ -105,13 +148,18 @@ const findingsOf = (issue: Issue, root: unknown, above: FieldPath = []): Finding
   const value = valueAt(root, path)
   const secret = [path.slice(0, -1), path].find((place) => rowAround(place)?.type === secretType)
   if (secret && issue.code !== 'invalid_key') return [wrongSecret(secret, root)]
+
   const advice = adviceFor(generic(path), value)
   switch (issue.code) {
     case 'unrecognized_keys': {
       const [known, mapping] = [fieldsAt(path, root), isMapping(value) ? value : {}]
       // Between braces, YAML reads what follows a comma in a password as a name without a value.
-      const isRestOfPassword = (key: string): boolean => key !== 'password' && mapping[key] === null && typeof mapping.password === 'string'
-      return issue.keys.filter((key) => !isRestOfPassword(key)).map((key) => unknownField(path, key, known, Object.keys(mapping)))
+      const isRestOfPassword = (key: string): boolean =>
+        key !== 'password' && mapping[key] === null && typeof mapping.password === 'string'
+
+      return issue.keys
+        .filter((key) => !isRestOfPassword(key))
+        .map((key) => unknownField(path, key, known, Object.keys(mapping)))
     }
     case 'invalid_union': {
       const options = unionAt(wireSchema, root, path)
@@ -121,12 +169,18 @@ const findingsOf = (issue: Issue, root: unknown, above: FieldPath = []): Finding
     }
     case 'invalid_type': {
       if (value === undefined) return [missing(path, field)]
+
       // A text in place of a mapping can be a login.
-      const found = typeof value === 'string' && typeWords[issue.expected] === 'a mapping' ? 'a text' : nameOf(value)
+      const found =
+        typeof value === 'string' && typeWords[issue.expected] === 'a mapping'
+          ? 'a text'
+          : nameOf(value)
+
       return [wrongType(path, typeWords[issue.expected] ?? issue.expected, found, advice)]
     }
     case 'invalid_value': {
       if (value === undefined) return [missing(path, field)]
+
       const values = issue.values.map(String)
       const near = typeof value === 'string' ? nearestWord(value, values) : undefined
       return [
@@ -134,7 +188,10 @@ const findingsOf = (issue: Issue, root: unknown, above: FieldPath = []): Finding
           field,
           found: nameOf(value),
           values: values.join(', '),
-          hint: near === undefined ? (advice ?? `write one of them: ${aboutOf(path)}`) : `write ${near}`,
+          hint:
+            near === undefined
+              ? (advice ?? `write one of them: ${aboutOf(path)}`)
+              : `write ${near}`,
         }),
       ]
     }
@@ -143,13 +200,24 @@ const findingsOf = (issue: Issue, root: unknown, above: FieldPath = []): Finding
         wrong('value-out-of-range', path, {
           field,
           generic: generic(path),
-          found: value === '' || (Array.isArray(value) && value.length === 0) ? 'empty' : nameOf(value),
-          limit: value === '' ? 'not be empty' : Array.isArray(value) ? 'have an entry' : `be at least ${issue.minimum}`,
+          found:
+            value === '' || (Array.isArray(value) && value.length === 0) ? 'empty' : nameOf(value),
+          limit:
+            value === ''
+              ? 'not be empty'
+              : Array.isArray(value)
+                ? 'have an entry'
+                : `be at least ${issue.minimum}`,
         }),
       ]
     case 'too_big':
       return [
-        wrong('value-out-of-range', path, { field, generic: generic(path), found: nameOf(value), limit: `be at most ${issue.maximum}` }),
+        wrong('value-out-of-range', path, {
+          field,
+          generic: generic(path),
+          found: nameOf(value),
+          limit: `be at most ${issue.maximum}`,
+        }),
       ]
     case 'invalid_key': {
       const limit = `be ${issue.issues[0]?.message}`
@@ -159,37 +227,63 @@ const findingsOf = (issue: Issue, root: unknown, above: FieldPath = []): Finding
         found: nameOf(path.at(-1)),
         limit,
       }
+
       return [{ ...wrong('value-out-of-range', path, data), atKey: true }]
     }
     default:
       return [
-        wrong('value-out-of-range', path, { field, generic: generic(path), found: nameOf(value), limit: `be right: ${issue.message}` }),
+        wrong('value-out-of-range', path, {
+          field,
+          generic: generic(path),
+          found: nameOf(value),
+          limit: `be right: ${issue.message}`,
+        }),
       ]
   }
 }
 
 /**
- * A misspelt field is both unknown and missing. Only the first is reported, because its message contains the correct name. If there is
- * exactly one unknown and one missing field, they count as such a pair, even if their names are not similar.
+ * A misspelt field is both unknown and missing. Only the first is reported, because its message
+ * contains the correct name. If there is exactly one unknown and one missing field, they count as
+ * such a pair, even if their names are not similar.
  */
 const withoutRenamed = (findings: Finding[]): Finding[] => {
   const beside = (name: ProblemName, path: FieldPath): Finding[] =>
-    findings.filter((one) => one.problem.code === problemCodes[name] && pathText(one.path.slice(0, -1)) === pathText(path.slice(0, -1)))
-  const paired = findings.map((one): Finding => {
-    if (one.problem.code !== problemCodes['unknown-field'] || one.meant) return one
-    const [lacking, ...more] = beside('missing-field', one.path)
-    if (!lacking || more.length > 0 || beside('unknown-field', one.path).length > 1) return one
-    const data = { ...one.problem.data, hint: `did you mean ${lacking.path.at(-1)}?` }
-    return { ...one, problem: { ...one.problem, data }, meant: lacking.path }
+    findings.filter(
+      (finding) =>
+        finding.problem.code === problemCodes[name] &&
+        pathText(finding.path.slice(0, -1)) === pathText(path.slice(0, -1)),
+    )
+
+  const paired = findings.map((finding): Finding => {
+    if (finding.problem.code !== problemCodes['unknown-field'] || finding.meant) return finding
+
+    const [lacking, ...more] = beside('missing-field', finding.path)
+    if (!lacking || more.length > 0 || beside('unknown-field', finding.path).length > 1)
+      return finding
+
+    const data = { ...finding.problem.data, hint: `did you mean ${lacking.path.at(-1)}?` }
+    return { ...finding, problem: { ...finding.problem, data }, meant: lacking.path }
   })
+
   const meant = new Set(paired.flatMap((one) => (one.meant ? [pathText(one.meant)] : [])))
-  const isExplained = (path: FieldPath): boolean => meant.has(pathText(path)) || meant.has(pathText(path.slice(0, -1)))
-  return paired.filter(({ problem, path }) => problem.code !== problemCodes['missing-field'] || !isExplained(path))
+  const isExplained = (path: FieldPath): boolean =>
+    meant.has(pathText(path)) || meant.has(pathText(path.slice(0, -1)))
+
+  return paired.filter(
+    ({ problem, path }) => problem.code !== problemCodes['missing-field'] || !isExplained(path),
+  )
 }
 
-/** Validates the content of a file against the schema. Returns all errors, in the order of the schema. */
+/**
+ * Validates the content of a file against the schema. Returns all errors, in the order of the
+ * schema.
+ */
 export const readShape = (content: unknown): { wire?: Wire; findings: Finding[] } => {
   const parsed = wireSchema.safeParse(content)
   if (parsed.success) return { wire: parsed.data, findings: [] }
-  return { findings: withoutRenamed(parsed.error.issues.flatMap((issue) => findingsOf(issue, content))) }
+
+  return {
+    findings: withoutRenamed(parsed.error.issues.flatMap((issue) => findingsOf(issue, content))),
+  }
 }

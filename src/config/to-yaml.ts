@@ -1,9 +1,23 @@
 import { Document, isMap, isSeq } from 'yaml'
 import { type Cluster, hasOnlyName } from '../model/cluster.js'
 
-/** Writes a cluster as a file with all defaults and its version. Loading it returns the same cluster. Paths in it are absolute. */
+/**
+ * Writes a cluster as a file with all defaults and its version. Loading it returns the same
+ * cluster. Paths in it are absolute.
+ */
 export const toYaml = (cluster: Cluster): string => {
-  const { name, machines, network, hosted, extraArgs, controlPlane, versionByDefault: _, localFiles: __, ...rest } = cluster
+  const {
+    name,
+    machines,
+    network,
+    hosted,
+    extraArgs,
+    controlPlane,
+    versionByDefault: _,
+    localFiles: __,
+    ...rest
+  } = cluster
+
   const { plugin } = network
   const doc = new Document({
     apiVersion: 'quorate.dev/v1alpha1',
@@ -17,14 +31,29 @@ export const toYaml = (cluster: Cluster): string => {
             controlPlane: {
               ...controlPlane,
               ...(extraArgs ? { extraArgs } : {}),
-              ...(hosted ? { hosted: { cluster: hosted.hostFile, replicas: hosted.replicas, service: hosted.service } } : {}),
+              ...(hosted
+                ? {
+                    hosted: {
+                      cluster: hosted.hostFile,
+                      replicas: hosted.replicas,
+                      service: hosted.service,
+                    },
+                  }
+                : {}),
             },
           }
         : {}),
-      network: { ...network, plugin: plugin.kind === 'manifest' ? { manifest: plugin.path } : plugin.kind },
-      machines: machines.map(({ etcdService: _, hostName, ...machine }) => ({ ...machine, address: hostName ?? machine.address })),
+      network: {
+        ...network,
+        plugin: plugin.kind === 'manifest' ? { manifest: plugin.path } : plugin.kind,
+      },
+      machines: machines.map(({ etcdService: _, hostName, ...machine }) => ({
+        ...machine,
+        address: hostName ?? machine.address,
+      })),
     },
   })
+
   const rows = doc.getIn(['spec', 'machines'], true)
   if (isSeq(rows)) for (const row of rows.items) if (isMap(row)) row.flow = true
   return doc.toString({ lineWidth: 0, aliasDuplicateObjects: false } as never)

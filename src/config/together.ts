@@ -13,17 +13,27 @@ export interface LoadedFile {
   problems: Problem[]
 }
 
-/** Loads the files of clusters that share one network. Each conflict between two clusters is a problem of one of their files. */
-export const loadTogether = async (files: readonly string[], find?: FindHost): Promise<LoadedFile[]> => {
+/**
+ * Loads the files of clusters that share one network. Each conflict between two clusters is a
+ * problem of one of their files.
+ */
+export const loadTogether = async (
+  files: readonly string[],
+  find?: FindHost,
+): Promise<LoadedFile[]> => {
   const loaded = await Promise.all(files.map((file) => loadLocatedFile(file, find)))
-  const good = loaded.flatMap(({ cluster, locate }, index) => (cluster && locate ? [{ cluster, locate, index }] : []))
+  const good = loaded.flatMap(({ cluster, locate }, index) =>
+    cluster && locate ? [{ cluster, locate, index }] : [],
+  )
   const shared = validateTogether(good.map((one) => one.cluster))
+
   return files.map((file, index) => {
     const { cluster, problems = [] } = loaded[index] ?? {}
     const conflicts = shared.flatMap((finding) => {
       const about = good[finding.cluster]
       return about?.index === index ? [about.locate(finding)] : []
     })
+
     return { file, ...(cluster ? { cluster } : {}), problems: inOrder([...problems, ...conflicts]) }
   })
 }

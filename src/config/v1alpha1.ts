@@ -6,19 +6,30 @@ import { sections } from '../model/settings/sections.js'
 import { defaults } from './defaults.js'
 
 const cidr = (description: string, value?: string) =>
-  text(description, { pattern: '^[0-9.]+/[0-9]+$', ...(value === undefined ? {} : { default: value }) })
+  text(description, {
+    pattern: '^[0-9.]+/[0-9]+$',
+    ...(value === undefined ? {} : { default: value }),
+  })
 
 const ssh = (description: string) =>
   z
     .strictObject({
-      user: text('User for the login: root, or a user with passwordless sudo; absent = as for the command ssh.').optional(),
+      user: text(
+        'User for the login: root, or a user with passwordless sudo; absent = as for the command ssh.',
+      ).optional(),
       port: port('Port of the SSH server; absent = as for the command ssh.').optional(),
-      identityFile: localPath('Private key file, relative to this file; absent = the keys of ssh_config and the agent.').optional(),
-      knownHostsFile: localPath('File with trusted host keys, relative to this file; absent = your known_hosts.').optional(),
+      identityFile: localPath(
+        'Private key file, relative to this file; absent = the keys of ssh_config and the agent.',
+      ).optional(),
+      knownHostsFile: localPath(
+        'File with trusted host keys, relative to this file; absent = your known_hosts.',
+      ).optional(),
       jump: z
         .string()
         .regex(jumpPattern, 'USER@HOST, with :PORT if it is not 22')
-        .meta({ description: 'Jump host (bastion), as for `ssh -J`; absent = as for the command ssh.' })
+        .meta({
+          description: 'Jump host (bastion), as for `ssh -J`; absent = as for the command ssh.',
+        })
         .optional(),
     })
     .meta({ description })
@@ -27,9 +38,18 @@ const ownSsh = z
   .strictObject({
     address: z
       .string()
-      .regex(/^[A-Za-z0-9_][A-Za-z0-9._:-]*$/, 'an address, a host name or an alias of ssh_config, without user and spaces')
-      .refine((found) => found.split(':').length !== 2, 'an address without a port, which belongs in ssh.port')
-      .meta({ description: 'Address, host name or alias of ssh_config to which ssh connects; absent = the address of the machine.' })
+      .regex(
+        /^[A-Za-z0-9_][A-Za-z0-9._:-]*$/,
+        'an address, a host name or an alias of ssh_config, without user and spaces',
+      )
+      .refine(
+        (found) => found.split(':').length !== 2,
+        'an address without a port, which belongs in ssh.port',
+      )
+      .meta({
+        description:
+          'Address, host name or alias of ssh_config to which ssh connects; absent = the address of the machine.',
+      })
       .optional(),
     ...ssh('').shape,
   })
@@ -37,8 +57,12 @@ const ownSsh = z
 
 const machine = z
   .strictObject({
-    name: text('Host name, and name of the Kubernetes node and the etcd member. Lower case letters, digits, hyphens and dots.'),
-    address: text('IPv4 address at which SSH, etcd peers and the API server are reached, or a DNS name, which is resolved once.'),
+    name: text(
+      'Host name, and name of the Kubernetes node and the etcd member. Lower case letters, digits, hyphens and dots.',
+    ),
+    address: text(
+      'IPv4 address at which SSH, etcd peers and the API server are reached, or a DNS name, which is resolved once.',
+    ),
     ...sections.machine,
     roles: z.array(z.enum(roles)).min(1).meta({
       description:
@@ -50,16 +74,25 @@ const machine = z
 
 const network = z
   .strictObject({
-    podSubnet: cidr('Addresses of pods; every node gets a /24 of it.', defaults.podSubnet).optional(),
+    podSubnet: cidr(
+      'Addresses of pods; every node gets a /24 of it.',
+      defaults.podSubnet,
+    ).optional(),
     serviceSubnet: cidr('Addresses of Services.', defaults.serviceSubnet).optional(),
-    machineSubnet: cidr('Subnet of the machines and of the virtual IP; absent = the /24 around the machines.').optional(),
+    machineSubnet: cidr(
+      'Subnet of the machines and of the virtual IP; absent = the /24 around the machines.',
+    ).optional(),
     dnsDomain: text('DNS domain of Services.', { default: defaults.dnsDomain }).optional(),
     ...sections.network,
     plugin: z
       .union([
         z.enum(['routed', 'none']),
         z
-          .strictObject({ manifest: localPath('Manifest file of a network plugin, relative to this file. quorate applies it unchanged.') })
+          .strictObject({
+            manifest: localPath(
+              'Manifest file of a network plugin, relative to this file. quorate applies it unchanged.',
+            ),
+          })
           .meta({ description: 'Your own network plugin.' }),
       ])
       .meta({
@@ -73,39 +106,58 @@ const network = z
 
 const externalEtcd = z
   .strictObject({
-    endpoints: z.array(text('Client address, https://HOST:2379.')).min(1).meta({ description: 'Client addresses of all members.' }),
+    endpoints: z
+      .array(text('Client address, https://HOST:2379.'))
+      .min(1)
+      .meta({ description: 'Client addresses of all members.' }),
     caFile: localPath('CA certificate of etcd, relative to this file.'),
     certFile: localPath('Client certificate, relative to this file.'),
     keyFile: localPath('Key of the client certificate, relative to this file.'),
-    prefix: text('Key prefix of this cluster, so that several clusters can share one etcd.').optional(),
+    prefix: text(
+      'Key prefix of this cluster, so that several clusters can share one etcd.',
+    ).optional(),
   })
   .meta({ description: 'An etcd cluster that you operate. Then no machine has the role etcd.' })
 
 const hosted = z
   .strictObject({
-    cluster: localPath('File of the cluster whose nodes run the control plane, relative to this file.'),
+    cluster: localPath(
+      'File of the cluster whose nodes run the control plane, relative to this file.',
+    ),
     replicas: z
       .int()
       .min(1)
       .max(9)
-      .meta({ description: 'Number of pods for each component, each on a different node.', default: defaults.hostedReplicas })
+      .meta({
+        description: 'Number of pods for each component, each on a different node.',
+        default: defaults.hostedReplicas,
+      })
       .optional(),
     service: z
       .strictObject({
         type: z
           .enum(['NodePort', 'LoadBalancer'])
           .meta({
-            description: 'NodePort = a port on every node of the host cluster; LoadBalancer = an address from its pool.',
+            description:
+              'NodePort = a port on every node of the host cluster; LoadBalancer = an address from its pool.',
             default: 'NodePort',
           })
           .optional(),
-        port: port('Port on every node of the host cluster, for NodePort.', defaults.hostedNodePort).optional(),
+        port: port(
+          'Port on every node of the host cluster, for NodePort.',
+          defaults.hostedNodePort,
+        ).optional(),
         address: address('Address of the pool of the host cluster, for LoadBalancer.').optional(),
       })
-      .meta({ description: 'Service in the host cluster through which clients reach the API servers.' })
+      .meta({
+        description: 'Service in the host cluster through which clients reach the API servers.',
+      })
       .optional(),
   })
-  .meta({ description: 'Runs the control plane as pods in another cluster. Then no machine has the role control-plane.' })
+  .meta({
+    description:
+      'Runs the control plane as pods in another cluster. Then no machine has the role control-plane.',
+  })
 
 const extraArgs = z
   .strictObject({
@@ -123,7 +175,9 @@ const furtherEntry = z.union([
     .strictObject({
       address: address('The virtual IP, or the address of your own balancer.'),
       port: port('Port of the API at this address; absent = the port of the endpoint.').optional(),
-      virtualRouterId: routerId('VRRP router ID of this address; absent = derived from name and address.'),
+      virtualRouterId: routerId(
+        'VRRP router ID of this address; absent = derived from name and address.',
+      ),
     })
     .meta({ description: 'An address with its own port or VRRP router ID.' }),
 ])
@@ -140,12 +194,17 @@ const spec = z
       .optional(),
     endpoint: z
       .strictObject({
-        address: address('The virtual IP, or the address of your own balancer; absent = the endpoint has only a name.').optional(),
+        address: address(
+          'The virtual IP, or the address of your own balancer; absent = the endpoint has only a name.',
+        ).optional(),
         port: port('Port of the API at this address.', defaults.endpointPort).optional(),
         also: z
           .array(furtherEntry)
           .min(1)
-          .meta({ description: 'Further addresses that lead to the API, while clients move from one address to another.' })
+          .meta({
+            description:
+              'Further addresses that lead to the API, while clients move from one address to another.',
+          })
           .optional(),
         ...sections.endpoint,
       })
@@ -156,25 +215,33 @@ const spec = z
     balancer: z
       .enum(balancerKinds)
       .meta({
-        description: 'Load balancer in front of the API servers; external = your own, such as kube-vip; node-local = no virtual IP.',
+        description:
+          'Load balancer in front of the API servers; external = your own, such as kube-vip; node-local = no virtual IP.',
         default: defaults.balancer,
       })
       .optional(),
     timing: z
       .enum(timingNames as readonly [TimingName, ...TimingName[]])
       .meta({
-        description: 'Profile for all detection times: fast = machines in one room, standard = in one city, wide-area = further apart.',
+        description:
+          'Profile for all detection times: fast = machines in one room, standard = in one city, wide-area = further apart.',
         default: defaults.timing,
       })
       .optional(),
     network: network.optional(),
-    virtualRouterId: routerId('VRRP router ID for keepalived, unique on the network segment; absent = derived from name and endpoint.'),
+    virtualRouterId: routerId(
+      'VRRP router ID for keepalived, unique on the network segment; absent = derived from name and endpoint.',
+    ),
     etcd: z
       .strictObject({ external: externalEtcd.optional(), ...sections.etcd })
       .meta({ description: 'Settings of etcd, or your own etcd cluster.' })
       .optional(),
     controlPlane: z
-      .strictObject({ extraArgs: extraArgs.optional(), hosted: hosted.optional(), ...sections.controlPlane })
+      .strictObject({
+        extraArgs: extraArgs.optional(),
+        hosted: hosted.optional(),
+        ...sections.controlPlane,
+      })
       .meta({ description: 'Flags and location of the control plane.' })
       .optional(),
     dns: z
@@ -183,7 +250,10 @@ const spec = z
           .int()
           .min(1)
           .max(100)
-          .meta({ description: 'Number of CoreDNS pods, spread over nodes and zones.', default: defaults.dnsReplicas })
+          .meta({
+            description: 'Number of CoreDNS pods, spread over nodes and zones.',
+            default: defaults.dnsReplicas,
+          })
           .optional(),
         ...sections.dns,
       })
@@ -194,16 +264,29 @@ const spec = z
       .strictObject({
         folder: z
           .string()
-          .regex(/^(\/|s3:\/\/[a-z0-9])[A-Za-z0-9._/-]+$/, 'an absolute path or s3://BUCKET/FOLDER, of letters, digits and ._-/')
+          .regex(
+            /^(\/|s3:\/\/[a-z0-9])[A-Za-z0-9._/-]+$/,
+            'an absolute path or s3://BUCKET/FOLDER, of letters, digits and ._-/',
+          )
           .meta({
             description:
-              'Folder on every control plane, best a network mount, or s3://BUCKET/FOLDER. quorate creates neither folders nor buckets.',
+              'Directory on every control plane, best a network mount, or s3://BUCKET/FOLDER. quorate creates neither directories nor buckets.',
           }),
         credentialsFile: localPath(
           'For s3://: file on this computer in the format of ~/.aws/credentials, with the section default and mode 0600. It can also set region, endpoint_url and ca_bundle.',
         ).optional(),
-        everyHours: z.int().min(1).max(168).meta({ description: 'Hours between two backups.', default: defaults.backupHours }).optional(),
-        keep: z.int().min(1).max(10_000).meta({ description: 'Number of backups to keep.', default: defaults.backupsKept }).optional(),
+        everyHours: z
+          .int()
+          .min(1)
+          .max(168)
+          .meta({ description: 'Hours between two backups.', default: defaults.backupHours })
+          .optional(),
+        keep: z
+          .int()
+          .min(1)
+          .max(10_000)
+          .meta({ description: 'Number of backups to keep.', default: defaults.backupsKept })
+          .optional(),
         recipients: z
           .array(
             z
@@ -220,12 +303,20 @@ const spec = z
       .strictObject({
         os: z
           .enum(labSystems)
-          .meta({ description: 'Operating system of new machines. Existing machines keep theirs.', default: defaults.labSystem })
+          .meta({
+            description: 'Operating system of new machines. Existing machines keep theirs.',
+            default: defaults.labSystem,
+          })
           .optional(),
       })
-      .meta({ description: 'Machines that quorate up creates on this computer. No effect on existing hosts.' })
+      .meta({
+        description:
+          'Machines that quorate up creates on this computer. No effect on existing hosts.',
+      })
       .optional(),
-    ssh: ssh('How to reach all machines over SSH; absent = quorate makes the machines on this computer.').optional(),
+    ssh: ssh(
+      'How to reach all machines over SSH; absent = quorate makes the machines on this computer.',
+    ).optional(),
     machines: z.array(machine).min(1).meta({ description: 'All machines.' }),
   })
   .meta({ description: 'The cluster.' })
@@ -233,7 +324,9 @@ const spec = z
 /** Schema of the cluster file, version v1alpha1: strict, without defaults and transformations. */
 export const wireSchema = z
   .strictObject({
-    apiVersion: z.literal('quorate.dev/v1alpha1').meta({ description: 'Version of this file format.' }),
+    apiVersion: z
+      .literal('quorate.dev/v1alpha1')
+      .meta({ description: 'Version of this file format.' }),
     kind: z.literal('Cluster').meta({ description: 'Always Cluster.' }),
     metadata: z
       .strictObject({ name: text('Name of the cluster. Lower case letters, digits and hyphens.') })

@@ -1,13 +1,16 @@
 /** A version of Kubernetes whose sources and releases have digests in bundle/. */
 export interface PinnedVersion {
-  /** Folder in bundle/ with the go.mod of its programs. */
+  /** Directory in bundle/ with the go.mod of its programs. */
   module: string
   /** Time of the release: the build date that its programs report. */
   released: string
   agnhost: string
 }
 
-/** By version, oldest first. `scripts/add-kubernetes` creates the folder and the entry for another version. */
+/**
+ * By version, oldest first. `scripts/add-kubernetes` creates the directory and the entry for
+ * another version.
+ */
 export const kubernetesVersions: Readonly<Record<string, PinnedVersion>> = {
   'v1.36.3': { module: 'kubernetes', released: '2026-07-22T18:07:38Z', agnhost: '2.63.0' },
   'v1.37.3': { module: 'kubernetes-1.37.3', released: '2026-11-25T10:39:40Z', agnhost: '2.66.1' },
@@ -21,7 +24,10 @@ export const isPinned = (version: string): boolean => knownVersions.includes(ver
 interface MinorVersion {
   /** The pinned version that supplies the probe's agnhost to patches that are not pinned. */
   base: string
-  /** API versions that were removed since the previous minor version. An upgrade requires that no objects of them exist. */
+  /**
+   * API versions that were removed since the previous minor version. An upgrade requires that no
+   * objects of them exist.
+   */
   removedApis: readonly string[]
 }
 
@@ -44,7 +50,10 @@ export const supportedMinors: readonly number[] = Object.keys(minorVersions).map
 /** For messages. */
 export const supportedVersions = `any patch of v1.${supportedMinors[0]} to v1.${supportedMinors.at(-1)}`
 
-/** How many minor versions a kubelet may be older than the API servers (https://kubernetes.io/releases/version-skew-policy/). */
+/**
+ * How many minor versions a kubelet may be older than the API servers
+ * (https://kubernetes.io/releases/version-skew-policy/).
+ */
 export const kubeletSkew = 3
 
 /** The numbers of `v1.36.3`. */
@@ -53,15 +62,23 @@ export const parseVersion = (version: string): { minor: number; patch: number } 
   return { minor: Number(minor), patch: Number(patch) }
 }
 
-/** Whether a cluster file can contain this version. Releases with a suffix, such as -rc.1, are not supported. */
+/**
+ * Whether a cluster file can contain this version. Releases with a suffix, such as -rc.1, are not
+ * supported.
+ */
 export const isSupported = (version: string): boolean =>
-  /^v1\.[1-9]\d\.(0|[1-9]\d{0,2})$/.test(version) && supportedMinors.includes(parseVersion(version).minor)
+  /^v1\.[1-9]\d\.(0|[1-9]\d{0,2})$/.test(version) &&
+  supportedMinors.includes(parseVersion(version).minor)
 
-/** The components for a supported version, or an older one that is only observed. For one that is not pinned, the fields of `PinnedVersion` are those of `base`. */
+/**
+ * The components for a supported version, or an older one that is only observed. For one that is
+ * not pinned, the fields of `PinnedVersion` are those of `base`.
+ */
 export const versionOf = (version: string): PinnedVersion & MinorVersion => {
   const minor = minorVersions[Math.max(parseVersion(version).minor, Math.min(...supportedMinors))]
   const base = isPinned(version) ? version : (minor?.base ?? '')
   const pinned = kubernetesVersions[base]
   if (!minor || !pinned) throw new Error(`no Kubernetes ${version} in this quorate`)
+
   return { ...pinned, ...minor, base }
 }

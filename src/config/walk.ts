@@ -8,19 +8,29 @@ export const isMapping = (value: unknown): value is Record<string, unknown> =>
 
 /** The variant of a union that a value was probably meant as. */
 export const variantFor = (options: readonly Schema[], value: unknown): Schema | undefined => {
-  const isCollection = (option: Schema): boolean => [z.ZodObject, z.ZodRecord, z.ZodArray].some((kind) => option instanceof kind)
+  const isCollection = (option: Schema): boolean =>
+    [z.ZodObject, z.ZodRecord, z.ZodArray].some((kind) => option instanceof kind)
+
   if (Array.isArray(value)) return options.find((option) => option instanceof z.ZodArray)
   if (!isMapping(value)) {
     const scalars = options.filter((option) => !isCollection(option))
     return scalars.find((option) => z.safeParse(option, value).success) ?? scalars[0]
   }
-  const mappings = options.filter((option) => isCollection(option) && !(option instanceof z.ZodArray))
+
+  const mappings = options.filter(
+    (option) => isCollection(option) && !(option instanceof z.ZodArray),
+  )
+
   const known = (option: Schema): number =>
-    option instanceof z.ZodObject ? Object.keys(value).filter((key) => Object.hasOwn(option.shape, key)).length : 0
+    option instanceof z.ZodObject
+      ? Object.keys(value).filter((key) => Object.hasOwn(option.shape, key)).length
+      : 0
+
   return mappings.toSorted((a, b) => known(b) - known(a))[0]
 }
 
-const unwrapped = (schema: Schema | undefined): Schema | undefined => (schema instanceof z.ZodOptional ? schema.unwrap() : schema)
+const unwrapped = (schema: Schema | undefined): Schema | undefined =>
+  schema instanceof z.ZodOptional ? schema.unwrap() : schema
 
 const resolved = (schema: Schema | undefined, value: unknown): Schema | undefined => {
   const inner = unwrapped(schema)
@@ -30,16 +40,28 @@ const resolved = (schema: Schema | undefined, value: unknown): Schema | undefine
 const childOf = (schema: Schema | undefined, key: string | number): Schema | undefined => {
   if (schema instanceof z.ZodArray) return schema.element
   if (schema instanceof z.ZodRecord) return schema.valueType
-  return schema instanceof z.ZodObject && Object.hasOwn(schema.shape, key) ? schema.shape[key] : undefined
+
+  return schema instanceof z.ZodObject && Object.hasOwn(schema.shape, key)
+    ? schema.shape[key]
+    : undefined
 }
 
-const descend = (schema: Schema | undefined, value: unknown, [key, ...rest]: FieldPath): [Schema | undefined, unknown] =>
+const descend = (
+  schema: Schema | undefined,
+  value: unknown,
+  [key, ...rest]: FieldPath,
+): [Schema | undefined, unknown] =>
   key === undefined
     ? [schema, value]
-    : descend(childOf(resolved(schema, value), key), (value as Record<string | number, unknown> | undefined)?.[key], rest)
+    : descend(
+        childOf(resolved(schema, value), key),
+        (value as Record<string | number, unknown> | undefined)?.[key],
+        rest,
+      )
 
 /** The schema for the part of a value at a path. Of a union, the variant that was meant. */
-export const schemaAt = (schema: Schema, value: unknown, path: FieldPath): Schema | undefined => resolved(...descend(schema, value, path))
+export const schemaAt = (schema: Schema, value: unknown, path: FieldPath): Schema | undefined =>
+  resolved(...descend(schema, value, path))
 
 /** The variants of the union at a path. */
 export const unionAt = (schema: Schema, value: unknown, path: FieldPath): readonly Schema[] => {
@@ -49,12 +71,25 @@ export const unionAt = (schema: Schema, value: unknown, path: FieldPath): readon
 
 export type LeafMapper = (value: unknown, schema: Schema, path: FieldPath) => unknown
 
-/** A copy of a value, in which `map` has replaced everything that the schema does not divide further. The value may be invalid. */
-export const mapLeaves = (declared: Schema | undefined, value: unknown, path: FieldPath, map: LeafMapper): unknown => {
+/**
+ * A copy of a value, in which `map` has replaced everything that the schema does not divide
+ * further. The value may be invalid.
+ */
+export const mapLeaves = (
+  declared: Schema | undefined,
+  value: unknown,
+  path: FieldPath,
+  map: LeafMapper,
+): unknown => {
   const schema = resolved(declared, value)
   if (!schema || value === undefined) return value
-  const mapped = (item: unknown, key: string | number): unknown => mapLeaves(childOf(schema, key), item, [...path, key], map)
+
+  const mapped = (item: unknown, key: string | number): unknown =>
+    mapLeaves(childOf(schema, key), item, [...path, key], map)
+
   if (schema instanceof z.ZodArray && Array.isArray(value)) return value.map(mapped)
-  if (!isMapping(value) || !(schema instanceof z.ZodObject || schema instanceof z.ZodRecord)) return map(value, schema, path)
+  if (!isMapping(value) || !(schema instanceof z.ZodObject || schema instanceof z.ZodRecord))
+    return map(value, schema, path)
+
   return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, mapped(item, key)]))
 }

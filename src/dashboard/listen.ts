@@ -3,7 +3,7 @@ import { createServer } from 'node:http'
 import { type AddressInfo, isIPv6 } from 'node:net'
 import { getRequestListener } from '@hono/node-server'
 import type { Hono } from 'hono'
-import { reasonOf } from '../base/reason.js'
+import { describeError } from '../base/reason.js'
 import { problemError } from '../model/problem.js'
 
 export interface Listening {
@@ -13,18 +13,29 @@ export interface Listening {
   close(): Promise<void>
 }
 
-const addressOf = (host: string, port: number): string => `${isIPv6(host) ? `[${host}]` : host}:${port}`
+const addressOf = (host: string, port: number): string =>
+  `${isIPv6(host) ? `[${host}]` : host}:${port}`
 
-/** Serves an application. Port 0 is any free port. Throws port-in-use-here or cannot-listen, which tell the user to change `flag`. */
-export const listen = async (app: Hono, host: string, port: number, flag: string): Promise<Listening> => {
+/**
+ * Serves an application. Port 0 is any free port. Throws port-in-use-here or cannot-listen, which
+ * tell the user to change `flag`.
+ */
+export const listen = async (
+  app: Hono,
+  host: string,
+  port: number,
+  flag: string,
+): Promise<Listening> => {
   const server = createServer(getRequestListener(app.fetch, { overrideGlobalObjects: false }))
   try {
     await once(server.listen(port, host), 'listening')
   } catch (cause) {
     const address = addressOf(host, port)
-    if ((cause as NodeJS.ErrnoException).code === 'EADDRINUSE') throw problemError('port-in-use-here', { address, port, flag }, { cause })
-    throw problemError('cannot-listen', { address, flag, reason: reasonOf(cause) }, { cause })
+    if ((cause as NodeJS.ErrnoException).code === 'EADDRINUSE')
+      throw problemError('port-in-use-here', { address, port, flag }, { cause })
+    throw problemError('cannot-listen', { address, flag, reason: describeError(cause) }, { cause })
   }
+
   return {
     origin: `http://${addressOf(host, (server.address() as AddressInfo).port)}`,
     close: () =>

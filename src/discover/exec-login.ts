@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { resolve } from 'node:path'
 import { text } from 'node:stream/consumers'
-import { reasonOf } from '../base/reason.js'
+import { describeError } from '../base/reason.js'
 import { discardError } from '../base/trace.js'
 import type { KubeconfigFields } from '../client/kubeconfig.js'
 import { traceChild } from '../machine/trace-child.js'
@@ -28,14 +28,34 @@ export interface ExecStatus {
 const timeoutMs = 5 * 60_000
 
 /**
- * Runs the login program of the user's own kubeconfig, as kubectl does (client.authentication.k8s.io). It shares the terminal. Throws an
- * Error that quotes nothing of its output.
+ * Runs the login program of the user's own kubeconfig, as kubectl does
+ * (client.authentication.k8s.io). It shares the terminal. Throws an Error that quotes nothing of
+ * its output.
  */
-export const runLogin = async (exec: ExecConfig, cluster: KubeconfigFields, folder: string, signal?: AbortSignal): Promise<ExecStatus> => {
-  const { apiVersion, command = '', args, env, installHint, interactiveMode, provideClusterInfo } = exec
+export const runLogin = async (
+  exec: ExecConfig,
+  cluster: KubeconfigFields,
+  directory: string,
+  signal?: AbortSignal,
+): Promise<ExecStatus> => {
+  const {
+    apiVersion,
+    command = '',
+    args,
+    env,
+    installHint,
+    interactiveMode,
+    provideClusterInfo,
+  } = exec
+
   const interactive = interactiveMode !== 'Never' && process.stdin.isTTY === true
-  const info = { apiVersion, kind: 'ExecCredential', spec: { interactive, ...(provideClusterInfo ? { cluster } : {}) } }
-  const child = spawn(command.includes('/') ? resolve(folder, command) : command, args ?? [], {
+  const info = {
+    apiVersion,
+    kind: 'ExecCredential',
+    spec: { interactive, ...(provideClusterInfo ? { cluster } : {}) },
+  }
+
+  const child = spawn(command.includes('/') ? resolve(directory, command) : command, args ?? [], {
     env: {
       ...process.env,
       ...Object.fromEntries((env ?? []).map(({ name, value }) => [name, value])),
@@ -44,13 +64,21 @@ export const runLogin = async (exec: ExecConfig, cluster: KubeconfigFields, fold
     stdio: [interactive ? 'inherit' : 'ignore', 'pipe', 'inherit'],
     signal: AbortSignal.any([AbortSignal.timeout(timeoutMs), ...(signal ? [signal] : [])]),
   })
+
   traceChild(child, 'local credential plugin', { interactive: true })
-  const [output, [status]] = await Promise.all([text(child.stdout), once(child, 'exit')]).catch((cause: NodeJS.ErrnoException) => {
-    const reason =
-      cause.code === 'ENOENT' ? `is not installed${installHint ? `. ${installHint.trim()}` : ''}` : `failed: ${reasonOf(cause)}`
-    throw new Error(`its login program ${command} ${reason}`, { cause })
-  })
+  const [output, [status]] = await Promise.all([text(child.stdout), once(child, 'exit')]).catch(
+    (cause: NodeJS.ErrnoException) => {
+      const reason =
+        cause.code === 'ENOENT'
+          ? `is not installed${installHint ? `. ${installHint.trim()}` : ''}`
+          : `failed: ${describeError(cause)}`
+
+      throw new Error(`its login program ${command} ${reason}`, { cause })
+    },
+  )
+
   if (status !== 0) throw new Error(`its login program ${command} ended with status ${status}`)
+
   const none = new Error(`its login program ${command} printed no ExecCredential`)
   try {
     const found: ExecStatus = JSON.parse(output).status
@@ -59,5 +87,6 @@ export const runLogin = async (exec: ExecConfig, cluster: KubeconfigFields, fold
     // The message of the parser can quote a token.
     discardError(error)
   }
+
   throw none
 }

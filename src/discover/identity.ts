@@ -9,17 +9,36 @@ import type { Live } from './survey-host.js'
 export const virtualIpsIn = ({ hosts, endpoint }: Known): string[] => [
   ...hosts.flatMap(({ files }) => vrrpInstancesOf(files).flatMap(({ addresses }) => addresses)),
   ...hosts.flatMap(pacemakerAddressesOn),
-  ...(endpoint?.address && hosts.some((host) => programOf(host, 'kube-vip')) ? [endpoint.address] : []),
+  ...(endpoint?.address && hosts.some((host) => programOf(host, 'kube-vip'))
+    ? [endpoint.address]
+    : []),
 ]
 
-/** The name of a host's node, and the address that its programs announce. That is never a virtual IP. */
-export const identityOf = (host: Live, { api }: Known, virtual: readonly string[]): { name: string; address: string } => {
+/**
+ * The name of a host's node, and the address that its programs announce. That is never a virtual
+ * IP.
+ */
+export const identityOf = (
+  host: Live,
+  { api }: Known,
+  virtual: readonly string[],
+): { name: string; address: string } => {
   const { live } = host
-  const isOwn = (address: string | undefined): boolean => address !== undefined && hasAddress(host, address) && !virtual.includes(address)
-  const name = (programOf(host, 'kubelet')?.flags['hostname-override'] || live.hostname).toLowerCase()
-  const node = api?.nodes?.find(({ metadata }) => metadata.name === name) ?? api?.nodes?.find((one) => isOwn(nodeAddressOf(one)))
+  const isOwn = (address: string | undefined): boolean =>
+    address !== undefined && hasAddress(host, address) && !virtual.includes(address)
+
+  const name = (
+    programOf(host, 'kubelet')?.flags['hostname-override'] || live.hostname
+  ).toLowerCase()
+  const node =
+    api?.nodes?.find(({ metadata }) => metadata.name === name) ??
+    api?.nodes?.find((candidate) => isOwn(nodeAddressOf(candidate)))
   const etcdUrls = programOf(host, 'etcd')?.flags['advertise-client-urls']?.split(',') ?? []
-  const beside = Object.values(live.addresses).find((list) => list.some((one) => one.startsWith(`${live.address}/`))) ?? []
+  const beside =
+    Object.values(live.addresses).find((list) =>
+      list.some((one) => one.startsWith(`${live.address}/`)),
+    ) ?? []
+
   const candidates = [
     programOf(host, 'kube-apiserver')?.flags['advertise-address'],
     node && nodeAddressOf(node),
@@ -27,5 +46,6 @@ export const identityOf = (host: Live, { api }: Known, virtual: readonly string[
     live.address,
     ...beside.map((one) => one.replace(/\/.*/, '')),
   ]
+
   return { name: node?.metadata.name ?? name, address: candidates.find(isOwn) ?? live.address }
 }

@@ -1,4 +1,7 @@
-/** Further machines of a cluster, from what is known of it. Every address comes from its API, its etcd or its configuration. */
+/**
+ * Further machines of a cluster, from what is known of it. Every address comes from its API, its
+ * etcd or its configuration.
+ */
 
 import { isIPv4 } from 'node:net'
 import { groupBy } from '../base/group-by.js'
@@ -17,7 +20,7 @@ import {
 } from '../doctor/live/topology.js'
 import { pacemakerPeersOf } from '../doctor/pacemaker/hosts.js'
 import { nodeLocalAddress, type Role, roles } from '../model/cluster.js'
-import { hasAddress, programOf, type SurveyedObject } from '../model/survey.js'
+import { type DiscoveredObject, hasAddress, programOf } from '../model/survey.js'
 
 export interface Lead {
   address: string
@@ -28,59 +31,105 @@ export interface Lead {
 }
 
 /** A control plane whose taint was removed is also a worker. */
-export const rolesOfNode = (survey: Known, node: SurveyedObject): Role[] => {
+export const rolesOfNode = (discovery: Known, node: DiscoveredObject): Role[] => {
   const {
     metadata: { name },
     spec,
   } = node
-  const has = (program: 'kube-apiserver' | 'etcd'): boolean => staticPodsOf(survey, program).some((pod) => pod.spec.nodeName === name)
+  const has = (program: 'kube-apiserver' | 'etcd'): boolean =>
+    staticPodsOf(discovery, program).some((pod) => pod.spec.nodeName === name)
+
   const isControlPlane = has('kube-apiserver') || isControlPlaneNode(node)
-  const isTainted = (spec?.taints ?? []).some(({ key }: { key: string }) => controlPlaneKeys.includes(key))
-  return roles.filter((role) => ({ 'control-plane': isControlPlane, etcd: has('etcd'), worker: !isTainted, balancer: false })[role])
+  const isTainted = (spec?.taints ?? []).some(({ key }: { key: string }) =>
+    controlPlaneKeys.includes(key),
+  )
+
+  return roles.filter(
+    (role) =>
+      ({ 'control-plane': isControlPlane, etcd: has('etcd'), worker: !isTainted, balancer: false })[
+        role
+      ],
+  )
 }
 
-const at = (survey: Known, url: string | undefined, found: Role[] = []): Lead[] => {
+const at = (discovery: Known, url: string | undefined, found: Role[] = []): Lead[] => {
   const host = hostAndPort(url)?.host
-  return host ? addressesOf(survey, host).map((address) => ({ address, names: isIPv4(host) ? [] : [host], roles: found })) : []
+  return host
+    ? addressesOf(discovery, host).map((address) => ({
+        address,
+        names: isIPv4(host) ? [] : [host],
+        roles: found,
+      }))
+    : []
 }
 
-const ofEtcd = (survey: Known): Lead[] => {
-  const members = survey.etcd?.find((one) => one.members)?.members
+const ofEtcd = (discovery: Known): Lead[] => {
+  const members = discovery.etcd?.find((one) => one.members)?.members
   if (members)
     return members.flatMap(({ clientUrls, peerUrls }) =>
-      at(survey, clientUrls.find((url) => !isLoopback(hostAndPort(url)?.host ?? '')) ?? peerUrls[0], ['etcd']),
+      at(
+        discovery,
+        clientUrls.find((url) => !isLoopback(hostAndPort(url)?.host ?? '')) ?? peerUrls[0],
+        ['etcd'],
+      ),
     )
-  const lists = survey.hosts.map(
-    (host) => programOf(host, 'kube-apiserver')?.flags['etcd-servers'] ?? programOf(host, 'etcd')?.flags['initial-cluster'],
+
+  const lists = discovery.hosts.map(
+    (host) =>
+      programOf(host, 'kube-apiserver')?.flags['etcd-servers'] ??
+      programOf(host, 'etcd')?.flags['initial-cluster'],
   )
-  return lists.flatMap((list) => list?.split(',') ?? []).flatMap((url) => at(survey, url.replace(/^.*=/, '')))
+
+  return lists
+    .flatMap((list) => list?.split(',') ?? [])
+    .flatMap((url) => at(discovery, url.replace(/^.*=/, '')))
 }
 
-const ofBalancers = (survey: Known): Lead[] => {
-  const known = apiServersOf(survey).map(({ address }) => address)
-  return survey.hosts.flatMap((host) => {
-    const servers = (proxyOn(survey, host)?.servers ?? []).flatMap(({ address }) => at(survey, address))
+const ofBalancers = (discovery: Known): Lead[] => {
+  const known = apiServersOf(discovery).map(({ address }) => address)
+  return discovery.hosts.flatMap((host) => {
+    const servers = (proxyOn(discovery, host)?.servers ?? []).flatMap(({ address }) =>
+      at(discovery, address),
+    )
     const isOurs = known.length === 0 || servers.some(({ address }) => known.includes(address))
-    // Corosync can have a network of its own, so a node that was read under its name is not looked for there.
-    const members = pacemakerPeersOf(survey, host).filter(({ name }) => !survey.hosts.some(({ live }) => live?.hostname === name))
-    const peers = [...(instanceOn(survey, host)?.peers ?? []), ...members.map(({ address }) => address)]
-    return [...(isOurs ? servers : []), ...peers.flatMap((peer) => at(survey, peer, ['balancer']))]
+
+    // Corosync can have a network of its own, so a node that was read under its name is not looked
+    // for there.
+    const members = pacemakerPeersOf(discovery, host).filter(
+      ({ name }) => !discovery.hosts.some(({ live }) => live?.hostname === name),
+    )
+    const peers = [
+      ...(instanceOn(discovery, host)?.peers ?? []),
+      ...members.map(({ address }) => address),
+    ]
+
+    return [
+      ...(isOurs ? servers : []),
+      ...peers.flatMap((peer) => at(discovery, peer, ['balancer'])),
+    ]
   })
 }
 
 /** One for each address that belongs to no host of the survey. */
-export const leadsOf = (survey: Known): Lead[] => {
-  const { api, hosts, endpoint } = survey
+export const leadsOf = (discovery: Known): Lead[] => {
+  const { api, hosts, endpoint } = discovery
   const ofNodes = (api?.nodes ?? []).flatMap((node) => {
     const address = nodeAddressOf(node)
     const isRead = hosts.some(({ name }) => name === node.metadata.name)
-    return address && !isRead ? [{ address, names: [node.metadata.name], roles: rolesOfNode(survey, node) }] : []
+    return address && !isRead
+      ? [{ address, names: [node.metadata.name], roles: rolesOfNode(discovery, node) }]
+      : []
   })
+
   const ofService = (api?.apiServers ?? [])
-    .flatMap((one) => at(survey, one))
+    .flatMap((server) => at(discovery, server))
     .filter(({ address }) => ![endpoint?.address, nodeLocalAddress].includes(address))
-  const all = [...ofNodes, ...ofEtcd(survey), ...ofBalancers(survey), ...ofService]
-  const open = all.filter(({ address }) => isIPv4(address) && !isLoopback(address) && !hosts.some((host) => hasAddress(host, address)))
+  const all = [...ofNodes, ...ofEtcd(discovery), ...ofBalancers(discovery), ...ofService]
+  const open = all.filter(
+    ({ address }) =>
+      isIPv4(address) && !isLoopback(address) && !hosts.some((host) => hasAddress(host, address)),
+  )
+
   return [...groupBy(open, ({ address }) => address)].map(([address, same]) => ({
     address,
     names: [...new Set(same.flatMap(({ names }) => names))],
@@ -89,20 +138,29 @@ export const leadsOf = (survey: Known): Lead[] => {
 }
 
 /**
- * The machine that has the address of the endpoint, if it is not known yet. Its own address is the one that has the same hardware address in
- * the neighbour table of a host. known_hosts more often has that one than a virtual IP, so it comes first.
+ * The machine that has the address of the endpoint, if it is not known yet. Its own address is the
+ * one that has the same hardware address in the neighbour table of a host. known_hosts more often
+ * has that one than a virtual IP, so it comes first.
  */
-export const holderOf = (survey: Known): Lead[] => {
-  const { endpoint, hosts } = survey
+export const holderOf = (discovery: Known): Lead[] => {
+  const { endpoint, hosts } = discovery
   const address = endpoint?.address
-  if (!endpoint || !address || isLoopback(address) || onlyServerAt(survey, endpoint) || hosts.some((host) => hasAddress(host, address)))
+  if (
+    !endpoint ||
+    !address ||
+    isLoopback(address) ||
+    onlyServerAt(discovery, endpoint) ||
+    hosts.some((host) => hasAddress(host, address))
+  )
     return []
+
   const twins = hosts.flatMap(({ live }) => {
     const { [address]: hardware, ...others } = live?.neighbours ?? {}
-    const same = Object.keys(others).filter((one) => others[one] === hardware)
+    const same = Object.keys(others).filter((key) => others[key] === hardware)
     // A router that answers for other networks has many addresses.
     return same.length === 1 ? same : []
   })
+
   const names = [...new Set([address, endpoint.host])]
   return [...new Set([...twins, address])].map((one) => ({ address: one, names, roles: [] }))
 }

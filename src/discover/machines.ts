@@ -2,30 +2,41 @@ import { instanceOn } from '../doctor/live/balancers.js'
 import { kubeadmConfigOf } from '../doctor/live/kubeadm-records.js'
 import { zoneOf } from '../doctor/live/topology.js'
 import { type MachineSpec, type Role, roles } from '../model/cluster.js'
-import { programOf, type Survey, type SurveyedHost } from '../model/survey.js'
+import { type DiscoveredHost, type Discovery, programOf } from '../model/survey.js'
 import { rolesOfNode } from './leads.js'
 
-const rolesOf = (survey: Survey, host: SurveyedHost): Role[] => {
-  const node = survey.api?.nodes?.find(({ metadata }) => metadata.name === host.name)
+const rolesOf = (discovery: Discovery, host: DiscoveredHost): Role[] => {
+  const node = discovery.api?.nodes?.find(({ metadata }) => metadata.name === host.name)
   const has: Record<Role, boolean> = {
     'control-plane': programOf(host, 'kube-apiserver') !== undefined,
-    etcd: survey.etcd ? survey.etcd.some(({ machine }) => machine === host.name) : programOf(host, 'etcd') !== undefined,
-    worker: node !== undefined && rolesOfNode(survey, node).includes('worker'),
-    balancer: instanceOn(survey, host) !== undefined,
+    etcd: discovery.etcd
+      ? discovery.etcd.some(({ machine }) => machine === host.name)
+      : programOf(host, 'etcd') !== undefined,
+    worker: node !== undefined && rolesOfNode(discovery, node).includes('worker'),
+    balancer: instanceOn(discovery, host) !== undefined,
   }
-  // A node whose API server is out of its folder for a while is still a control plane.
-  const ofNode = node ? rolesOfNode(survey, node) : []
+
+  // A node whose API server is out of its directory for a while is still a control plane.
+  const ofNode = node ? rolesOfNode(discovery, node) : []
   return roles.filter((role) => has[role] || (role === 'control-plane' && ofNode.includes(role)))
 }
 
 const order: readonly Role[] = ['balancer', 'control-plane', 'etcd', 'worker']
 
-/** The machines that have a role, also those without login. `balancer` means keepalived with the address of the endpoint. */
-export const machinesOf = (survey: Survey): MachineSpec[] => {
-  const read = survey.hosts.flatMap((host): MachineSpec[] => {
+/**
+ * The machines that have a role, also those without login. `balancer` means keepalived with the
+ * address of the endpoint.
+ */
+export const machinesOf = (discovery: Discovery): MachineSpec[] => {
+  const read = discovery.hosts.flatMap((host): MachineSpec[] => {
     if (!host.live) return []
-    const found = rolesOf(survey, host)
-    const isService = found.includes('control-plane') && found.includes('etcd') && programOf(host, 'etcd')?.unit !== undefined
+
+    const found = rolesOf(discovery, host)
+    const isService =
+      found.includes('control-plane') &&
+      found.includes('etcd') &&
+      programOf(host, 'etcd')?.unit !== undefined
+
     return [
       {
         name: host.name,
@@ -37,20 +48,25 @@ export const machinesOf = (survey: Survey): MachineSpec[] => {
       },
     ]
   })
-  const unread = (survey.unreached ?? []).map(({ reason, ...machine }) => machine)
-  const place = (machine: MachineSpec): number => order.findIndex((role) => machine.roles.includes(role))
+
+  const unread = (discovery.unreached ?? []).map(({ reason, ...machine }) => machine)
+  const place = (machine: MachineSpec): number =>
+    order.findIndex((role) => machine.roles.includes(role))
+
   return [...read, ...unread]
     .filter((machine) => machine.roles.length > 0)
     .map((machine) => {
-      const zone = zoneOf(survey.api?.nodes?.find(({ metadata }) => metadata.name === machine.name))
+      const zone = zoneOf(
+        discovery.api?.nodes?.find(({ metadata }) => metadata.name === machine.name),
+      )
       return zone ? { ...machine, zone } : machine
     })
     .sort((a, b) => place(a) - place(b) || a.name.localeCompare(b.name, 'en', { numeric: true }))
 }
 
 /** kubeadm's clusterName, as a name for quorate. */
-export const nameOf = (survey: Survey): string =>
-  String(kubeadmConfigOf(survey)?.clusterName ?? '')
+export const nameOf = (discovery: Discovery): string =>
+  String(kubeadmConfigOf(discovery)?.clusterName ?? '')
     .toLowerCase()
     .replace(/[^a-z0-9]+/g, '-')
     .replace(/^-|-$/g, '') || 'kubernetes'

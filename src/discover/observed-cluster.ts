@@ -9,8 +9,20 @@ import { kubeadmConfigOf } from '../doctor/live/kubeadm-records.js'
 import { dnsPodsOf } from '../doctor/live/placement.js'
 import { addressesOf, apiServerOn, apiServersOf } from '../doctor/live/topology.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
-import type { Observation, ObservedFinding, ObservedMachine, ObservedProxy, StartedBy } from '../model/observation.js'
-import { hasAddress, programOf, type Survey, type SurveyedHost, type SurveyedProcess } from '../model/survey.js'
+import type {
+  Observation,
+  ObservedFinding,
+  ObservedMachine,
+  ObservedProxy,
+  StartedBy,
+} from '../model/observation.js'
+import {
+  type DiscoveredHost,
+  type DiscoveredProcess,
+  type Discovery,
+  hasAddress,
+  programOf,
+} from '../model/survey.js'
 import { etcdFilesOn } from './credentials.js'
 import { machinesOf } from './machines.js'
 import { timingIn } from './timing.js'
@@ -18,18 +30,27 @@ import { timingIn } from './timing.js'
 const defined = <T extends object>(values: { [K in keyof T]: T[K] | undefined }): T =>
   Object.fromEntries(Object.entries(values).filter(([, value]) => value !== undefined)) as T
 
-const startedBy = ({ unit, manifest }: SurveyedProcess): StartedBy => defined<StartedBy>({ unit, manifest })
+const startedBy = ({ unit, manifest }: DiscoveredProcess): StartedBy =>
+  defined<StartedBy>({ unit, manifest })
 
-const proxyOf = (survey: Survey, host: SurveyedHost, machines: readonly MachineSpec[]): ObservedProxy | undefined => {
-  const proxy = proxyOn(survey, host)
+const proxyOf = (
+  discovery: Discovery,
+  host: DiscoveredHost,
+  machines: readonly MachineSpec[],
+): ObservedProxy | undefined => {
+  const proxy = proxyOn(discovery, host)
   const process = proxy && programOf(host, proxy.program)
   if (!proxy || !process) return undefined
+
   const servers = proxy.servers.flatMap(({ name, address }) => {
-    const addresses = addressesOf(survey, address, host)
+    const addresses = addressesOf(discovery, address, host)
     const owner =
-      survey.hosts.find((one) => addresses.some((at) => hasAddress(one, at))) ?? machines.find((one) => addresses.includes(one.address))
+      discovery.hosts.find((candidate) => addresses.some((at) => hasAddress(candidate, at))) ??
+      machines.find((machine) => addresses.includes(machine.address))
+
     return owner ? [[name, owner.name]] : []
   })
+
   return defined<ObservedProxy>({
     ...startedBy(process),
     kind: proxy.program,
@@ -41,13 +62,20 @@ const proxyOf = (survey: Survey, host: SurveyedHost, machines: readonly MachineS
   })
 }
 
-const memberOf = (survey: Survey, name: string, process?: SurveyedProcess): ObservedMachine['etcd'] => {
-  const seen = survey.etcd?.find(({ machine }) => machine === name)
+const memberOf = (
+  discovery: Discovery,
+  name: string,
+  process?: DiscoveredProcess,
+): ObservedMachine['etcd'] => {
+  const seen = discovery.etcd?.find(({ machine }) => machine === name)
   if (!seen) return undefined
-  const all = survey.etcd?.flatMap(({ members = [] }) => members) ?? []
+
+  const all = discovery.etcd?.flatMap(({ members = [] }) => members) ?? []
   const member =
-    all.find(({ id }) => id === seen.memberId) ?? all.find(({ clientUrls }) => clientUrls.some((url) => url.endsWith(`//${seen.endpoint}`)))
+    all.find(({ id }) => id === seen.memberId) ??
+    all.find(({ clientUrls }) => clientUrls.some((url) => url.endsWith(`//${seen.endpoint}`)))
   const scheme = member?.clientUrls[0]?.startsWith('http:') ? 'http' : 'https'
+
   return {
     ...(process && startedBy(process)),
     name: member?.name ?? name,
@@ -57,102 +85,169 @@ const memberOf = (survey: Survey, name: string, process?: SurveyedProcess): Obse
   }
 }
 
-const otherTrafficOn = ({ endpoint }: Survey, host: SurveyedHost): string | undefined =>
+const otherTrafficOn = ({ endpoint }: Discovery, host: DiscoveredHost): string | undefined =>
   endpoint &&
-  otherUsesOf(host, { address: endpoint.address ?? endpoint.host, port: endpoint.port }).find((use) =>
-    /also (serves|holds)|virtual_server/.test(use),
+  otherUsesOf(host, { address: endpoint.address ?? endpoint.host, port: endpoint.port }).find(
+    (use) => /also (serves|holds)|virtual_server/.test(use),
   )
 
-const machineOf = (survey: Survey, { name, address, roles }: MachineSpec, machines: readonly MachineSpec[]): ObservedMachine => {
-  const host = survey.hosts.find((one) => one.name === name)
+const machineOf = (
+  discovery: Discovery,
+  { name, address, roles }: MachineSpec,
+  machines: readonly MachineSpec[],
+): ObservedMachine => {
+  const host = discovery.hosts.find((candidate) => candidate.name === name)
   if (!host) {
-    const port = apiServersOf(survey).find((one) => one.name === name)?.port
-    const noLogin = survey.unreached?.find((one) => one.name === name)?.reason ?? 'it was not read'
-    return defined<ObservedMachine>({ noLogin, apiServer: port === undefined ? undefined : { port }, etcd: memberOf(survey, name) })
+    const port = apiServersOf(discovery).find((server) => server.name === name)?.port
+    const noLogin =
+      discovery.unreached?.find((one) => one.name === name)?.reason ?? 'it was not read'
+
+    return defined<ObservedMachine>({
+      noLogin,
+      apiServer: port === undefined ? undefined : { port },
+      etcd: memberOf(discovery, name),
+    })
   }
+
   const [apiServer, keepalived] = [
     programOf(host, 'kube-apiserver'),
     roles.includes('balancer') ? programOf(host, 'keepalived') : undefined,
   ]
-  const starter = (process: SurveyedProcess | undefined): StartedBy | undefined => process && startedBy(process)
+  const starter = (process: DiscoveredProcess | undefined): StartedBy | undefined =>
+    process && startedBy(process)
+
   const etcdTls = etcdFilesOn(host)
   return defined<ObservedMachine>({
-    interface: Object.entries(host.live?.addresses ?? {}).find(([, list]) => list.some((one) => one.startsWith(`${address}/`)))?.[0],
-    apiServer: apiServer && { ...startedBy(apiServer), port: apiServerOn(host)?.port ?? 6443, ...(etcdTls ? { etcdTls } : {}) },
+    interface: Object.entries(host.live?.addresses ?? {}).find(([, list]) =>
+      list.some((one) => one.startsWith(`${address}/`)),
+    )?.[0],
+    apiServer: apiServer && {
+      ...startedBy(apiServer),
+      port: apiServerOn(host)?.port ?? 6443,
+      ...(etcdTls ? { etcdTls } : {}),
+    },
     controllerManager: starter(programOf(host, 'kube-controller-manager')),
     scheduler: starter(programOf(host, 'kube-scheduler')),
     kubelet: starter(programOf(host, 'kubelet')),
-    etcd: memberOf(survey, name, programOf(host, 'etcd')),
-    proxy: roles.includes('balancer') ? proxyOf(survey, host, machines) : undefined,
+    etcd: memberOf(discovery, name, programOf(host, 'etcd')),
+    proxy: roles.includes('balancer') ? proxyOf(discovery, host, machines) : undefined,
     keepalived: keepalived && { ...startedBy(keepalived), config: keepalived.configs[0] ?? '' },
-    otherTraffic: roles.includes('balancer') ? otherTrafficOn(survey, host) : undefined,
+    otherTraffic: roles.includes('balancer') ? otherTrafficOn(discovery, host) : undefined,
     resourceManager: programOf(host, 'pacemaker') && 'Pacemaker',
   })
 }
 
-const findingOf = ({ rule, severity, host, at, message, consequence, harm, outages = [] }: Finding): ObservedFinding =>
+const findingOf = ({
+  rule,
+  severity,
+  host,
+  at,
+  message,
+  consequence,
+  harm,
+  outages = [],
+}: Finding): ObservedFinding =>
   defined<ObservedFinding>({
     ...{ rule, severity, host, at, message, consequence },
     cannotStart: harm === 'cannot-start' ? true : undefined,
     faults: outages.map(({ fault }) => fault),
-    outageMs: Object.fromEntries(outages.map(({ fault, span }) => [fault, span === 'until repaired' ? null : span.highMs])),
+    outageMs: Object.fromEntries(
+      outages.map(({ fault, span }) => [fault, span === 'until repaired' ? null : span.highMs]),
+    ),
   })
 
 /** Of a dual-stack list, the IPv4 subnet. */
-const subnetIn = (...lists: unknown[]): string | undefined => lists.flatMap((list) => String(list).split(',')).find((one) => parseCidr(one))
+const subnetIn = (...lists: unknown[]): string | undefined =>
+  lists.flatMap((list) => String(list).split(',')).find((one) => parseCidr(one))
 
-const networkOf = (survey: Survey): Cluster['network'] => {
-  const { podSubnet, serviceSubnet, dnsDomain = defaults.dnsDomain } = kubeadmConfigOf(survey)?.networking ?? {}
-  const host = survey.hosts.find((one) => programOf(one, 'kube-apiserver'))
+const networkOf = (discovery: Discovery): Cluster['network'] => {
+  const {
+    podSubnet,
+    serviceSubnet,
+    dnsDomain = defaults.dnsDomain,
+  } = kubeadmConfigOf(discovery)?.networking ?? {}
+
+  const host = discovery.hosts.find((candidate) => programOf(candidate, 'kube-apiserver'))
   const own = Object.values(host?.live?.addresses ?? {})
     .flat()
     .find((one) => one.startsWith(`${host?.live?.address}/`) && parseCidr(one))
+
   return {
-    podSubnet: subnetIn(host && programOf(host, 'kube-controller-manager')?.flags['cluster-cidr'], podSubnet) ?? defaults.podSubnet,
+    podSubnet:
+      subnetIn(
+        host && programOf(host, 'kube-controller-manager')?.flags['cluster-cidr'],
+        podSubnet,
+      ) ?? defaults.podSubnet,
     serviceSubnet:
-      subnetIn(host && programOf(host, 'kube-apiserver')?.flags['service-cluster-ip-range'], serviceSubnet) ?? defaults.serviceSubnet,
+      subnetIn(
+        host && programOf(host, 'kube-apiserver')?.flags['service-cluster-ip-range'],
+        serviceSubnet,
+      ) ?? defaults.serviceSubnet,
     machineSubnet: own ? `${addressAt(own, 0)}/${own.split('/')[1]}` : '0.0.0.0/0',
     dnsDomain: String(dnsDomain),
     plugin: { kind: 'none' },
   }
 }
 
-/** The cluster of a survey that has an API and an endpoint. `named`: the hosts that the user has named. */
+/**
+ * The cluster of a survey that has an API and an endpoint. `named`: the hosts that the user has
+ * named.
+ */
 export const observedCluster = (
-  survey: Survey,
+  discovery: Discovery,
   name: string,
   named: readonly string[],
   at = new Date(),
 ): Cluster & { observed: Observation } => {
-  const { api, endpoint = { host: '', port: 6443 } } = survey
-  const found = machinesOf(survey)
-  const details = new Map(found.map((machine) => [machine.name, machineOf(survey, machine, found)]))
+  const { api, endpoint = { host: '', port: 6443 } } = discovery
+  const found = machinesOf(discovery)
+  const details = new Map(
+    found.map((machine) => [machine.name, machineOf(discovery, machine, found)]),
+  )
   const kind = [...details.values()].find(({ proxy }) => proxy)?.proxy?.kind
-  // keepalived without a proxy, and somebody else's Pacemaker, are load balancers that quorate knows only from outside.
+
+  // keepalived without a proxy, and somebody else's Pacemaker, are load balancers that quorate
+  // knows only from outside.
   const machines = found
-    .map((machine) => (kind ? machine : { ...machine, roles: machine.roles.filter((role) => role !== 'balancer') }))
+    .map((machine) =>
+      kind ? machine : { ...machine, roles: machine.roles.filter((role) => role !== 'balancer') },
+    )
     .filter(({ roles }) => roles.length > 0)
+
   const dns = api?.deployments?.find(({ metadata }) => metadata.name === 'coredns')
-  const hasKubeProxy = api?.daemonSets?.some(({ metadata }) => metadata.name === 'kube-proxy' && metadata.namespace === 'kube-system')
+  const hasKubeProxy = api?.daemonSets?.some(
+    ({ metadata }) => metadata.name === 'kube-proxy' && metadata.namespace === 'kube-system',
+  )
   const address = endpoint.address ?? endpoint.host
+
   return {
     name,
     kubernetesVersion: api?.version?.replace(/[-+].*/, '') ?? '',
-    endpoint: { address, port: endpoint.port, ...(endpoint.host === endpoint.address ? {} : { name: endpoint.host }) },
+    endpoint: {
+      address,
+      port: endpoint.port,
+      ...(endpoint.host === endpoint.address ? {} : { name: endpoint.host }),
+    },
     balancer: kind ? `${kind}-keepalived` : 'external',
     timing: 'standard',
-    network: networkOf(survey),
-    virtualRouterId: survey.hosts.map((host) => instanceOn(survey, host)?.routerId).find(Boolean) ?? 1,
+    network: networkOf(discovery),
+    virtualRouterId:
+      discovery.hosts.map((host) => instanceOn(discovery, host)?.routerId).find(Boolean) ?? 1,
     etcd: {},
-    dns: { replicas: dns?.spec?.replicas ?? dnsPodsOf(survey).length, ...(dns ? {} : { enabled: false }) },
+    dns: {
+      replicas: dns?.spec?.replicas ?? dnsPodsOf(discovery).length,
+      ...(dns ? {} : { enabled: false }),
+    },
     ...(hasKubeProxy ? {} : { kubeProxy: { enabled: false } }),
     machines,
     observed: {
       at: at.toISOString(),
       named: [...named],
-      timing: timingIn(survey),
-      machines: Object.fromEntries(machines.map((machine) => [machine.name, details.get(machine.name) ?? {}])),
-      findings: examine(survey).findings.map(findingOf),
+      timing: timingIn(discovery),
+      machines: Object.fromEntries(
+        machines.map((machine) => [machine.name, details.get(machine.name) ?? {}]),
+      ),
+      findings: examine(discovery).findings.map(findingOf),
     },
   }
 }

@@ -8,24 +8,42 @@ export interface Question {
   pattern: string
 }
 
-export interface Answer<Q extends Question> {
+export interface Response<Q extends Question> {
   question: Q
   path: string
   value: string
 }
 
-/** Asks in one round trip. A file that does not exist has no answer. A text is cut one byte after the limit of doctor. */
-export const ask = async <Q extends Question>(machine: Machine, all: readonly Q[], signal?: AbortSignal): Promise<Answer<Q>[]> => {
-  const asked = all.filter(({ kind, pattern }) => (kind === 'name' ? /^\w[\w.-]*$/ : /^\/[^\t\n]*$/).test(pattern))
+/**
+ * Asks in one round trip. A file that does not exist has no answer. A text is cut one byte after
+ * the limit of doctor.
+ */
+export const query = async <Q extends Question>(
+  machine: Machine,
+  all: readonly Q[],
+  signal?: AbortSignal,
+): Promise<Response<Q>[]> => {
+  const asked = all.filter(({ kind, pattern }) =>
+    (kind === 'name' ? /^\w[\w.-]*$/ : /^\/[^\t\n]*$/).test(pattern),
+  )
   if (asked.length === 0) return []
+
   const questions = asked.map(({ kind, pattern }) => `${kind}\t${pattern}`).join('\n')
   const script = guestScript('discover/files.sh', { questions, limit: limits.fileBytes })
   const { stdout } = await machine.sh(script, signal ? { signal } : {})
+
   return stdout.split('\n').flatMap((line) => {
     const [number, path, value] = line.split('\t')
     const question = asked[Number(number) - 1]
     if (!question || path === undefined || value === undefined) return []
+
     const isEncoded = question.kind === 'text' || question.kind === 'certificates'
-    return [{ question, path, value: isEncoded ? Buffer.from(value, 'base64').toString('utf8') : value.trim() }]
+    return [
+      {
+        question,
+        path,
+        value: isEncoded ? Buffer.from(value, 'base64').toString('utf8') : value.trim(),
+      },
+    ]
   })
 }

@@ -3,55 +3,88 @@ import { isIP } from 'node:net'
 import { dirname, resolve } from 'node:path'
 import { stringify } from 'yaml'
 import { groupBy } from '../base/group-by.js'
-import { reasonOf } from '../base/reason.js'
-import { trustedAuthorities } from '../bundle/authorities.js'
+import { describeError } from '../base/reason.js'
+import { trustedCAs } from '../bundle/authorities.js'
 import { contextIn, hostAndPort, type KubeconfigFields, pemField } from '../client/kubeconfig.js'
 import { dialThrough, proxyFor } from '../client/proxy.js'
 import { staticPodsOf } from '../doctor/live/topology.js'
 import { dialDirectly } from '../machine/dial.js'
 import { problemError } from '../model/problem.js'
-import type { Survey, SurveyedApi, SurveyedHost } from '../model/survey.js'
+import type { DiscoveredApi, DiscoveredHost, Discovery } from '../model/survey.js'
 import { endpointOf } from './endpoint.js'
 import { type ExecConfig, runLogin } from './exec-login.js'
-import { surveyApi } from './survey-api.js'
+import { discoverApi } from './survey-api.js'
 
-const connect = async (path: string, context: string | undefined, signal?: AbortSignal): ReturnType<typeof surveyApi> => {
-  const folder = dirname(resolve(path))
+const connect = async (
+  path: string,
+  context: string | undefined,
+  signal?: AbortSignal,
+): ReturnType<typeof discoverApi> => {
+  const directory = dirname(resolve(path))
   const { cluster, user } = contextIn(await readFile(path, 'utf8'), context)
+
   const pem = async (fields: KubeconfigFields, name: string): Promise<string | undefined> => {
     const field = pemField(fields, name)
-    return field.path === undefined ? field.text : readFile(resolve(folder, field.path), 'utf8')
+    return field.path === undefined ? field.text : readFile(resolve(directory, field.path), 'utf8')
   }
+
   const server = hostAndPort(cluster.server)
   if (!server) throw new Error('its server is no https:// address')
+
   const url = new URL(String(cluster.server).replace(/^(?!https?:)/, 'https://'))
-  if (url.pathname !== '/') throw new Error('its server has a path, as behind Rancher; use a context that leads to the cluster itself')
+  if (url.pathname !== '/')
+    throw new Error(
+      'its server has a path, as behind Rancher; use a context that leads to the cluster itself',
+    )
+
   if (cluster['insecure-skip-tls-verify']) throw new Error('it sets insecure-skip-tls-verify')
   if (user['auth-provider']) throw new Error('it logs in with auth-provider; use exec or a token')
 
   const own = await pem(cluster, 'certificate-authority')
-  const info = { server: cluster.server, ...(own ? { 'certificate-authority-data': Buffer.from(own).toString('base64') } : {}) }
-  const given = user.exec ? await runLogin(user.exec as ExecConfig, info, folder, signal) : {}
+  const info = {
+    server: cluster.server,
+    ...(own ? { 'certificate-authority-data': Buffer.from(own).toString('base64') } : {}),
+  }
+  const given = user.exec ? await runLogin(user.exec as ExecConfig, info, directory, signal) : {}
   const [cert, key] = [
     given.clientCertificateData ?? (await pem(user, 'client-certificate')),
     given.clientKeyData ?? (await pem(user, 'client-key')),
   ]
-  const stored = typeof user.tokenFile === 'string' ? await readFile(resolve(folder, user.tokenFile), 'utf8') : user.token
+
+  const stored =
+    typeof user.tokenFile === 'string'
+      ? await readFile(resolve(directory, user.tokenFile), 'utf8')
+      : user.token
   const token = given.token ?? (typeof stored === 'string' ? stored.trim() : undefined)
 
-  const trusted = trustedAuthorities().join('\n')
+  const trusted = trustedCAs().join('\n')
   const isLocal = /^(127\.|localhost$|::1$)/.test(server.host)
-  const proxy = cluster['proxy-url'] ? new URL(String(cluster['proxy-url'])) : isLocal ? undefined : proxyFor(url, process.env)
-  if (proxy && !proxy.protocol.startsWith('http')) throw new Error('its proxy-url is no http:// or https:// address')
+  const proxy = cluster['proxy-url']
+    ? new URL(String(cluster['proxy-url']))
+    : isLocal
+      ? undefined
+      : proxyFor(url, process.env)
+  if (proxy && !proxy.protocol.startsWith('http'))
+    throw new Error('its proxy-url is no http:// or https:// address')
+
   const serverName = String(cluster['tls-server-name'] ?? server.host)
-  const secure = { tls: { ca: own ?? trusted, ...(cert && key ? { cert, key } : {}) }, token, ...(isIP(serverName) ? {} : { serverName }) }
+  const secure = {
+    tls: { ca: own ?? trusted, ...(cert && key ? { cert, key } : {}) },
+    token,
+    ...(isIP(serverName) ? {} : { serverName }),
+  }
+
   const dial = proxy ? dialThrough(proxy, dialDirectly, trusted) : dialDirectly
   // Like kubectl, it sends no credentials without TLS.
-  return surveyApi(url.origin, { ...server, dial, ...(url.protocol === 'https:' ? secure : {}) }, signal)
+  return discoverApi(
+    url.origin,
+    { ...server, dial, ...(url.protocol === 'https:' ? secure : {}) },
+    signal,
+  )
 }
 
 /** The API shows each static pod, so that the rules for manifests apply. */
-const manifestsIn = (api: SurveyedApi): SurveyedHost[] => {
+const manifestsIn = (api: DiscoveredApi): DiscoveredHost[] => {
   const programs = ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler', 'etcd'] as const
   const pods = programs.flatMap((program) => staticPodsOf({ hosts: [], api }, program))
   return [...groupBy(pods, ({ spec }) => String(spec.nodeName))].map(([name, own]) => ({
@@ -64,14 +97,15 @@ const manifestsIn = (api: SurveyedApi): SurveyedHost[] => {
 }
 
 /** Reads a cluster through its API alone. Throws kubeconfig-not-usable. */
-export const surveyKubeconfig = async (
+export const discoverKubeconfig = async (
   path: string,
   { context, signal }: { context?: string | undefined; signal?: AbortSignal } = {},
-): Promise<Survey> => {
+): Promise<Discovery> => {
   const { api, unexamined } = await connect(path, context, signal).catch((cause: unknown) => {
     signal?.throwIfAborted()
-    throw problemError('kubeconfig-not-usable', { path, reason: reasonOf(cause) }, { cause })
+    throw problemError('kubeconfig-not-usable', { path, reason: describeError(cause) }, { cause })
   })
   const endpoint = endpointOf({ hosts: [], api })
+
   return { hosts: manifestsIn(api), api, ...(endpoint ? { endpoint } : {}), unexamined }
 }

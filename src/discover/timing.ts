@@ -1,5 +1,5 @@
 import { instanceOn, proxyOn } from '../doctor/live/balancers.js'
-import { programOf, type Survey, type SurveyedProgram } from '../model/survey.js'
+import { type DiscoveredProgram, type Discovery, programOf } from '../model/survey.js'
 import type { Timing } from '../model/timing.js'
 import { asEtcdField } from '../render/etcd-flags.js'
 
@@ -8,21 +8,34 @@ const http2 = { readIdleMs: 30_000, pingMs: 15_000 }
 /** Stands for "no timeout", because JSON has no Infinity. */
 const dayMs = 86_400_000
 
-/** The timings of a surveyed cluster. Where hosts differ, the slowest counts. What nothing sets has the default of its program. */
-export const timingIn = (survey: Survey): Timing => {
+/**
+ * The timings of a surveyed cluster. Where hosts differ, the slowest counts. What nothing sets has
+ * the default of its program.
+ */
+export const timingIn = (discovery: Discovery): Timing => {
   const slowest = (values: readonly (number | undefined)[], absent: number): number => {
-    const known = values.map((one) => (one === undefined || Number.isNaN(one) ? absent : one))
+    const known = values.map((value) =>
+      value === undefined || Number.isNaN(value) ? absent : value,
+    )
     return known.length === 0 ? absent : Math.min(dayMs, Math.max(...known))
   }
-  const flag = (program: SurveyedProgram, name: string, absent: number, perMs = 1e6): number => {
-    const values = survey.hosts.flatMap((host) => programOf(host, program) ?? []).map(({ flags }) => flags[name])
+
+  const flag = (program: DiscoveredProgram, name: string, absent: number, perMs = 1e6): number => {
+    const values = discovery.hosts
+      .flatMap((host) => programOf(host, program) ?? [])
+      .map(({ flags }) => flags[name])
+
     return slowest(
-      values.map((text) => (text === undefined ? undefined : Number(asEtcdField(name, text)) / perMs)),
+      values.map((text) =>
+        text === undefined ? undefined : Number(asEtcdField(name, text)) / perMs,
+      ),
       absent,
     )
   }
-  const instances = survey.hosts.flatMap((host) => instanceOn(survey, host) ?? [])
-  const proxies = survey.hosts.flatMap((host) => proxyOn(survey, host) ?? [])
+
+  const instances = discovery.hosts.flatMap((host) => instanceOn(discovery, host) ?? [])
+  const proxies = discovery.hosts.flatMap((host) => proxyOn(discovery, host) ?? [])
+
   const of =
     <T>(all: readonly T[]) =>
     (key: keyof T, absent: number) =>
@@ -30,13 +43,17 @@ export const timingIn = (survey: Survey): Timing => {
         all.map((one) => Number(one[key])),
         absent,
       )
+
   const [vrrp, proxy, backend] = [
     of(instances.flatMap(({ checks }) => checks)),
     of(proxies),
     of(proxies.flatMap(({ check }) => check ?? [])),
   ]
-  const manager = (name: string, absent: number): number => flag('kube-controller-manager', name, absent)
-  const isBefore132 = /^v1\.(30|31)\./.test(survey.api?.version ?? '')
+
+  const manager = (name: string, absent: number): number =>
+    flag('kube-controller-manager', name, absent)
+
+  const isBefore132 = /^v1\.(30|31)\./.test(discovery.api?.version ?? '')
   return {
     name: 'standard',
     vrrpAdvertMs: of(instances)('advertMs', 1000),
@@ -54,7 +71,10 @@ export const timingIn = (survey: Survey): Timing => {
       timeoutMs: backend('timeoutMs', 2000),
       fall: backend('fall', 3),
       rise: backend('rise', 2),
-      cutMs: proxies.length > 0 && proxies.every((one) => one.closesSessions) ? 0 : http2.readIdleMs + http2.pingMs,
+      cutMs:
+        proxies.length > 0 && proxies.every((one) => one.closesSessions)
+          ? 0
+          : http2.readIdleMs + http2.pingMs,
     },
     connectMs: proxy('connectMs', 5000),
     idleMs: proxy('idleMs', dayMs),
@@ -76,7 +96,12 @@ export const timingIn = (survey: Survey): Timing => {
       monitorGraceMs: manager('node-monitor-grace-period', isBefore132 ? 40_000 : 50_000),
       monitorPeriodMs: manager('node-monitor-period', 5000),
       leaseDurationMs: 40_000,
-      tolerationMs: flag('kube-apiserver', 'default-unreachable-toleration-seconds', 300_000, 0.001),
+      tolerationMs: flag(
+        'kube-apiserver',
+        'default-unreachable-toleration-seconds',
+        300_000,
+        0.001,
+      ),
     },
     http2,
     apiShutdownDelayMs: flag('kube-apiserver', 'shutdown-delay-duration', 0),

@@ -1,112 +1,183 @@
-/** Which files a program uses, as far as its flags and its files tell. Doctor's parsers decide what they mean. */
+/**
+ * Which files a program uses, as far as its flags and its files tell. Doctor's parsers decide what
+ * they mean.
+ */
 
 import { isIP } from 'node:net'
 import { posix } from 'node:path'
 import { contextIn, hostAndPort, pemField, serverIn } from '../client/kubeconfig.js'
 import { yamlIn } from '../doctor/live/topology.js'
 import { parseCorosync } from '../doctor/pacemaker/corosync.js'
-import type { SurveyedFile } from '../model/survey.js'
+import type { DiscoveredFile } from '../model/survey.js'
 import type { Found } from './programs.js'
 import type { Question } from './read-files.js'
 
-export interface Wanted extends Question {
+export interface Desired extends Question {
   /** The program whose configuration this is, if the file can name further ones. */
   of?: Found
   /** A script, which is kept only if it is text. */
   isScript?: true
 }
 
-const texts = (...patterns: string[]): Wanted[] => patterns.map((pattern) => ({ kind: 'text', pattern }))
+const texts = (...patterns: string[]): Desired[] =>
+  patterns.map((pattern) => ({ kind: 'text', pattern }))
 
 /** Where kubeadm and the packages put their files. */
-export const usualFiles: readonly Wanted[] = [
-  ...texts('/etc/kubernetes/*.conf', '/var/lib/kubelet/kubeadm-flags.env', '/var/lib/kubelet/instance-config.yaml', '/etc/cni/net.d/*'),
-  ...['/etc/kubernetes/pki/*.crt', '/etc/kubernetes/pki/etcd/*.crt', '/var/lib/kubelet/pki/kubelet.crt'].map(
-    (pattern): Wanted => ({ kind: 'certificates', pattern }),
+export const usualFiles: readonly Desired[] = [
+  ...texts(
+    '/etc/kubernetes/*.conf',
+    '/var/lib/kubelet/kubeadm-flags.env',
+    '/var/lib/kubelet/instance-config.yaml',
+    '/etc/cni/net.d/*',
   ),
+  ...[
+    '/etc/kubernetes/pki/*.crt',
+    '/etc/kubernetes/pki/etcd/*.crt',
+    '/var/lib/kubelet/pki/kubelet.crt',
+  ].map((pattern): Desired => ({ kind: 'certificates', pattern })),
   { kind: 'digest', pattern: '/etc/kubernetes/pki/*' },
   { kind: 'digest', pattern: '/etc/kubernetes/pki/etcd/*' },
 ]
 
-const textFlags = /^(kubeconfig|config|config-file|audit-policy-file)$|-(kubeconfig|config|config-file)$/
+const textFlags =
+  /^(kubeconfig|config|config-file|audit-policy-file)$|-(kubeconfig|config|config-file)$/
+
 const certificateFlags = /(ca|cert)-?file$|-certificate(-authority)?$/
 const pathFlags = /(file|dir|path|config|key|-certificate|-authority)$/
 
-/** etcd's configuration file has the names of its flags, except for TLS. It replaces all flags and variables. */
+/**
+ * etcd's configuration file has the names of its flags, except for TLS. It replaces all flags and
+ * variables.
+ */
 export const etcdFileFlags = (text: string): Record<string, string> => {
-  const { 'client-transport-security': client, 'peer-transport-security': peer, ...plain } = yamlIn(text) ?? {}
+  const {
+    'client-transport-security': client,
+    'peer-transport-security': peer,
+    ...plain
+  } = yamlIn(text) ?? {}
+
   const peers = Object.entries(peer ?? {}).map(([name, value]) => [`peer-${name}`, value])
   const all = [...Object.entries(plain), ...Object.entries(client ?? {}), ...peers]
-  return Object.fromEntries(all.filter(([, value]) => value !== null && value !== '').map(([name, value]) => [name, String(value)]))
+  return Object.fromEntries(
+    all
+      .filter(([, value]) => value !== null && value !== '')
+      .map(([name, value]) => [name, String(value)]),
+  )
 }
 
-/** For `SurveyedProcess.paths`. */
+/** For `DiscoveredProcess.paths`. */
 export const pathsOf = ({ process: { flags }, locate }: Found): Record<string, string> =>
   Object.fromEntries(
     Object.entries(flags)
-      .filter(([name, value]) => pathFlags.test(name) && /^[^$]+$/.test(value) && !/^(true|false|-)$|:\/\//.test(value))
+      .filter(
+        ([name, value]) =>
+          pathFlags.test(name) && /^[^$]+$/.test(value) && !/^(true|false|-)$|:\/\//.test(value),
+      )
       .map(([name, value]) => [name, locate(value)]),
   )
 
-export const filesOfProgram = (found: Found): Wanted[] => {
+export const filesOfProgram = (found: Found): Desired[] => {
   const { program, configs } = found.process
-  const named = Object.entries(pathsOf(found)).flatMap(([name, pattern]): Wanted[] => [
+  const named = Object.entries(pathsOf(found)).flatMap(([name, pattern]): Desired[] => [
     ...(textFlags.test(name) ? [{ kind: 'text' as const, pattern, of: found }] : []),
     ...(certificateFlags.test(name) ? [{ kind: 'certificates' as const, pattern }] : []),
     ...(name === 'service-account-key-file' ? [{ kind: 'blocks' as const, pattern }] : []),
     // Logs and data can be large.
-    ...(/(key|file|config)$/.test(name) && !/log/.test(name) ? [{ kind: 'digest' as const, pattern }] : []),
+    ...(/(key|file|config)$/.test(name) && !/log/.test(name)
+      ? [{ kind: 'digest' as const, pattern }]
+      : []),
   ])
-  // haproxy also accepts a folder.
+
+  // haproxy also accepts a directory.
   const own = configs.flatMap((path) => (program === 'haproxy' ? [path, `${path}/*.cfg`] : [path]))
   const runtime =
-    program === 'containerd' ? ['/etc/containerd/config.toml', '/etc/containerd/conf.d/*.toml', '/etc/containerd/certs.d/*/hosts.toml'] : []
-  const dropIns = program === 'kubelet' && found.process.flags['config-dir'] ? [`${found.process.flags['config-dir']}/*.conf`] : []
-  return [...named, ...own.map((pattern): Wanted => ({ kind: 'text', pattern, of: found })), ...texts(...runtime, ...dropIns)]
+    program === 'containerd'
+      ? [
+          '/etc/containerd/config.toml',
+          '/etc/containerd/conf.d/*.toml',
+          '/etc/containerd/certs.d/*/hosts.toml',
+        ]
+      : []
+
+  const dropIns =
+    program === 'kubelet' && found.process.flags['config-dir']
+      ? [`${found.process.flags['config-dir']}/*.conf`]
+      : []
+
+  return [
+    ...named,
+    ...own.map((pattern): Desired => ({ kind: 'text', pattern, of: found })),
+    ...texts(...runtime, ...dropIns),
+  ]
 }
 
-const matches = (text: string, pattern: RegExp): string[] => [...text.matchAll(pattern)].map(([, found = '']) => found)
+const matches = (text: string, pattern: RegExp): string[] =>
+  [...text.matchAll(pattern)].map(([, found = '']) => found)
 
-export const hostNames = (hosts: readonly (string | undefined)[]): Wanted[] =>
+export const hostNames = (hosts: readonly (string | undefined)[]): Desired[] =>
   hosts.flatMap((host) => (host && !isIP(host) ? [{ kind: 'name' as const, pattern: host }] : []))
 
-const ofKubeconfig = ({ path, text }: SurveyedFile): Wanted[] => {
+const ofKubeconfig = ({ path, text }: DiscoveredFile): Desired[] => {
   const server = serverIn(text)
   if (!server) return []
+
   const file = pemField(contextIn(text).user, 'client-certificate').path
   return [
     ...hostNames([server.host]),
-    ...(file ? [{ kind: 'certificates' as const, pattern: posix.resolve(posix.dirname(path), file) }] : []),
+    ...(file
+      ? [{ kind: 'certificates' as const, pattern: posix.resolve(posix.dirname(path), file) }]
+      : []),
   ]
 }
 
 /** The files and host names in a file. */
-export const namedIn = (file: SurveyedFile, of: Found | undefined): Wanted[] => {
+export const namedIn = (file: DiscoveredFile, of: Found | undefined): Desired[] => {
   if (!of) return ofKubeconfig(file)
+
   const { program, configs } = of.process
   if (program === 'pacemaker') return []
   // Its key file is never read.
-  if (program === 'corosync') return hostNames(parseCorosync(file.text).members.map(({ address }) => address))
+  if (program === 'corosync')
+    return hostNames(parseCorosync(file.text).members.map(({ address }) => address))
+
   const text = file.text.replace(/^\s*[#!].*/gm, '')
   // nginx looks for a relative path beside its main file, keepalived beside the file that names it.
-  const folder = posix.dirname(program === 'nginx' ? (configs[0] ?? file.path) : file.path)
+  const directory = posix.dirname(program === 'nginx' ? (configs[0] ?? file.path) : file.path)
   const includes = matches(text, /(?:^|[;{\s])include[a-z]?\s+["']?([^\s"';]+)/g).map(
-    (path): Wanted => ({ kind: 'text', pattern: path.startsWith('/') ? of.locate(path) : posix.resolve(folder, path), of }),
+    (path): Desired => ({
+      kind: 'text',
+      pattern: path.startsWith('/') ? of.locate(path) : posix.resolve(directory, path),
+      of,
+    }),
   )
-  const servers = hostNames(matches(text, /\bserver\s+(?:\S+\s+)?([a-zA-Z][\w.-]*:\d+)/g).map((one) => hostAndPort(one)?.host))
+
+  const servers = hostNames(
+    matches(text, /\bserver\s+(?:\S+\s+)?([a-zA-Z][\w.-]*:\d+)/g).map(
+      (match) => hostAndPort(match)?.host,
+    ),
+  )
+
   if (program === 'haproxy') return servers
   if (program === 'nginx') return [...includes, ...servers]
   if (program === 'keepalived') {
-    const scripts = matches(text, /\b(?:script|misc_path|notify\w*)\s+["']*(?:\S*\/(?:ba)?sh\s+(?=\/))?(\/[^\s"';]+)/g).map(of.locate)
+    const scripts = matches(
+      text,
+      /\b(?:script|misc_path|notify\w*)\s+["']*(?:\S*\/(?:ba)?sh\s+(?=\/))?(\/[^\s"';]+)/g,
+    ).map(of.locate)
+
     return [
       ...includes,
-      ...scripts.flatMap((pattern): Wanted[] => [
+      ...scripts.flatMap((pattern): Desired[] => [
         { kind: 'mode', pattern },
         { kind: 'text', pattern, isScript: true },
       ]),
     ]
   }
+
   // The configuration files of kube-proxy and the scheduler name their kubeconfigs.
   const kubeconfig = yamlIn(file.text)?.clientConnection?.kubeconfig
-  return [...ofKubeconfig(file), ...(typeof kubeconfig === 'string' && kubeconfig ? texts(of.locate(kubeconfig)) : [])]
+  return [
+    ...ofKubeconfig(file),
+    ...(typeof kubeconfig === 'string' && kubeconfig ? texts(of.locate(kubeconfig)) : []),
+  ]
 }

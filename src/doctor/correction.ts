@@ -5,16 +5,32 @@ export interface Located {
   at: Position
 }
 
-/** Builds the lines of a correction. Lines of another file than that of the finding are named with their file. */
+/**
+ * Builds the lines of a correction. Lines of another file than that of the finding are named with
+ * their file.
+ */
 export const editsOf = ({ at: home }: Located) => {
-  const name = ({ at }: Located): string => (at.file === home.file ? `line ${at.line}` : `line ${at.line} of ${at.file}`)
+  const name = ({ at }: Located): string =>
+    at.file === home.file ? `line ${at.line}` : `line ${at.line} of ${at.file}`
+
   return {
-    addAfter: (where: Located, ...lines: string[]): string[] => [`# Add after ${name(where)}:`, ...lines],
-    addBefore: (where: Located, ...lines: string[]): string[] => [`# Add before ${name(where)}:`, ...lines],
-    replace: (where: Located, ...lines: string[]): string[] => [`# Replace ${name(where)}:`, ...lines],
+    addAfter: (where: Located, ...lines: string[]): string[] => [
+      `# Add after ${name(where)}:`,
+      ...lines,
+    ],
+    addBefore: (where: Located, ...lines: string[]): string[] => [
+      `# Add before ${name(where)}:`,
+      ...lines,
+    ],
+    replace: (where: Located, ...lines: string[]): string[] => [
+      `# Replace ${name(where)}:`,
+      ...lines,
+    ],
     remove: (where: Located): string[] => [`# Remove ${name(where)}.`],
     /** Unlike two replacements of a line, two of these do not undo each other. */
-    removeWords: (where: Located, words: readonly string[]): string[] => [`# Remove from ${name(where)}: ${words.join(', ')}`],
+    removeWords: (where: Located, words: readonly string[]): string[] => [
+      `# Remove from ${name(where)}: ${words.join(', ')}`,
+    ],
   }
 }
 
@@ -23,7 +39,9 @@ export const joinAdditions = (correction: readonly string[]): string[] => {
   const steps: string[][] = []
   let step: string[] | undefined
   for (const line of correction) {
-    const earlier = line.startsWith('# Add after ') ? steps.find(([heading]) => heading === line) : undefined
+    const earlier = line.startsWith('# Add after ')
+      ? steps.find(([heading]) => heading === line)
+      : undefined
     if (earlier) step = earlier
     else if (step && !line.startsWith('#')) step.push(line)
     else {
@@ -31,6 +49,7 @@ export const joinAdditions = (correction: readonly string[]): string[] => {
       steps.push(step)
     }
   }
+
   return steps.flat()
 }
 
@@ -48,25 +67,37 @@ export interface Step extends Located {
   lines: string[]
 }
 
-const heading = /^# (Add after|Add before|Replace|Remove|Remove from) line (\d+)(?: of (.+?))?(?:[:.]|: (.+))$/
+const heading =
+  /^# (Add after|Add before|Replace|Remove|Remove from) line (\d+)(?: of (.+?))?(?:[:.]|: (.+))$/
+
 const gap = /\b(ADDRESS|ENDPOINT|FOLDER|NAME|NUMBER|PATH|PORT)\d?\b/
 
 /**
- * Reads the edits of `editsOf` from a correction for a file, so that a patch has exactly what the user reads. `isAll` is false if it also has
- * a test, advice, a command, or a word for the user to replace.
+ * Reads the edits of `editsOf` from a correction for a file, so that a patch has exactly what the
+ * user reads. `isAll` is false if it also has a test, advice, a command, or a word for the user to
+ * replace.
  */
-export const stepsOf = (correction: readonly string[], file: string): { steps: Step[]; isAll: boolean } => {
+export const stepsOf = (
+  correction: readonly string[],
+  file: string,
+): { steps: Step[]; isAll: boolean } => {
   const steps: Step[] = []
   let [open, isAll] = [undefined as Step | undefined, true]
   for (const text of correction) {
     const [, verb, line, other = file, words] = heading.exec(text) ?? []
     if (verb) {
-      open = { verb: verb as Step['verb'], at: { file: other, line: Number(line) }, lines: words?.split(', ') ?? [] }
+      open = {
+        verb: verb as Step['verb'],
+        at: { file: other, line: Number(line) },
+        lines: words?.split(', ') ?? [],
+      }
+
       steps.push(open)
     } else if (open && !open.verb.startsWith('Remove') && !text.startsWith('#')) {
       open.lines.push(text)
       isAll &&= !gap.test(text)
     } else [open, isAll] = [undefined, false]
   }
+
   return { steps, isAll: isAll && steps.length > 0 }
 }

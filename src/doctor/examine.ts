@@ -1,6 +1,6 @@
 import { groupBy } from '../base/group-by.js'
-import { reasonOf } from '../base/reason.js'
-import type { Survey } from '../model/survey.js'
+import { describeError } from '../base/reason.js'
+import type { Discovery } from '../model/survey.js'
 import { unpacked, withOuterPaths } from './embedded/unpack.js'
 import { doubtsIn } from './evidence.js'
 import { type Finding, longestOutageMs, type Mistake, severityOf } from './finding.js'
@@ -28,11 +28,11 @@ export interface Diagnosis {
   /** Present if the API of a cluster was read. */
   isLive?: true
   unexamined: Unexamined[]
-  /** How many other files the given folders have. Absent if there are none. */
+  /** How many other files the given directories have. Absent if there are none. */
   unrelated?: number
 }
 
-export interface Judged {
+export interface Evaluated {
   /** As its rule has reported it, with the passwords of the file. */
   mistake: Mistake
   finding: Finding
@@ -43,7 +43,7 @@ export interface Judged {
 export interface Examination {
   diagnosis: Diagnosis
   /** The most serious first. */
-  judged: Judged[]
+  judged: Evaluated[]
   fileAt(host: string | undefined, path: string): SourceFile | undefined
   hide: Redaction
 }
@@ -60,9 +60,16 @@ const bySeriousness = (a: Finding, b: Finding): number =>
   compare(a.at?.line ?? 0, b.at?.line ?? 0)
 
 const longestText = 2000
-const shown = (text: string): string => printable(withOuterPaths(text.length > longestText ? `${text.slice(0, longestText)}...` : text))
 
-const presented = (rule: string, mistake: Mistake, source: string | undefined, hide: Redaction): Finding => {
+const shown = (text: string): string =>
+  printable(withOuterPaths(text.length > longestText ? `${text.slice(0, longestText)}...` : text))
+
+const presented = (
+  rule: string,
+  mistake: Mistake,
+  source: string | undefined,
+  hide: Redaction,
+): Finding => {
   const { host, at, harm, outages, doubt } = mistake
   return {
     rule,
@@ -75,14 +82,25 @@ const presented = (rule: string, mistake: Mistake, source: string | undefined, h
     ...(doubt ? { doubt: shown(doubt) } : {}),
     ...(harm ? { harm } : {}),
     // JSON has no Infinity.
-    ...(outages ? { outages: outages.map((one) => (isEndless(one.span) ? { ...one, span: 'until repaired' as const } : one)) } : {}),
-    correction: mistake.correction.map((line) => shown(/^\s*#/.test(line) ? hide.sentence(line) : hide.line(line))),
+    ...(outages
+      ? {
+          outages: outages.map((outage) =>
+            isEndless(outage.span) ? { ...outage, span: 'until repaired' as const } : outage,
+          ),
+        }
+      : {}),
+    correction: mistake.correction.map((line) =>
+      shown(/^\s*#/.test(line) ? hide.sentence(line) : hide.line(line)),
+    ),
   }
 }
 
-const isEndless = (span: { highMs: number } | string): boolean => typeof span === 'string' || !Number.isFinite(span.highMs)
+const isEndless = (span: { highMs: number } | string): boolean =>
+  typeof span === 'string' || !Number.isFinite(span.highMs)
 
-const uniqueBy = <T>(list: readonly T[]): T[] => [...new Map(list.map((one) => [JSON.stringify(one), one])).values()]
+const uniqueBy = <T>(list: readonly T[]): T[] => [
+  ...new Map(list.map((one) => [JSON.stringify(one), one])).values(),
+]
 
 const once = <Key, Value>(make: (key: Key) => Value): ((key: Key) => Value) => {
   const made = new Map<Key, Value>()
@@ -90,58 +108,88 @@ const once = <Key, Value>(make: (key: Key) => Value): ((key: Key) => Value) => {
 }
 
 /** A file with several configurations counts once. */
-const examinedFiles = (all: readonly [SourceFile, ReadonlySet<string> | undefined][]): ExaminedFile[] => {
+const examinedFiles = (
+  all: readonly [SourceFile, ReadonlySet<string> | undefined][],
+): ExaminedFile[] => {
   const byPlace = groupBy(
     all.filter(([, names]) => names),
-    ([{ host, path }]) => JSON.stringify({ ...(host ? { host: shown(host) } : {}), file: shown(path) }),
+    ([{ host, path }]) =>
+      JSON.stringify({ ...(host ? { host: shown(host) } : {}), file: shown(path) }),
   )
+
   return [...byPlace].map(([place, same]) => ({
     ...JSON.parse(place),
     programs: [...new Set(same.flatMap(([, names = []]) => [...names]))],
   }))
 }
 
-/** Applies all rules to a survey. `ignore` has the patterns of `--ignore`. A rule that fails is named as not examined. */
-export const examination = (survey: Survey, ignore: readonly string[] = [], apiBackends: readonly string[] = []): Examination => {
-  const site = openSite(unpacked(survey), apiBackends)
+/**
+ * Applies all rules to a survey. `ignore` has the patterns of `--ignore`. A rule that fails is
+ * named as not examined.
+ */
+export const examination = (
+  discovery: Discovery,
+  ignore: readonly string[] = [],
+  apiBackends: readonly string[] = [],
+): Examination => {
+  const site = openSite(unpacked(discovery), apiBackends)
   for (const program of programs) site.read(program)
+
   const failed: Unexamined[] = []
   const mistakes = rules.flatMap((rule) => {
     try {
       return [...rule.check(site)].map((mistake) => ({ rule: rule.id, mistake }))
     } catch (error) {
-      failed.push({ what: `rule ${rule.id}`, reason: `quorate failed to apply it: ${reasonOf(error)}` })
+      failed.push({
+        what: `rule ${rule.id}`,
+        reason: `quorate failed to apply it: ${describeError(error)}`,
+      })
+
       return []
     }
   })
 
-  const hide = redactionFor([...new Set([...site.recognised].map((file) => (file.origin ?? file).text))])
+  const hide = redactionFor([
+    ...new Set([...site.recognised].map((file) => (file.origin ?? file).text)),
+  ])
   const files = new Map(site.files.map((file) => [`${file.host ?? ''}\0${file.path}`, file]))
-  const fileAt = (host: string | undefined, path: string): SourceFile | undefined => files.get(`${host ?? ''}\0${path}`)
+  const fileAt = (host: string | undefined, path: string): SourceFile | undefined =>
+    files.get(`${host ?? ''}\0${path}`)
+
   const commentsOf = once(ignoredIn)
   const doubtOf = doubtsIn(site)
   const judged = mistakes
-    .map(({ rule, mistake: reported }): Judged => {
+    .map(({ rule, mistake: reported }): Evaluated => {
       const file = reported.at && fileAt(reported.host, reported.at.file)
-      const mistake = file && severityOf(reported) === 'error' ? { ...reported, doubt: doubtOf(reported, file) } : reported
+      const mistake =
+        file && severityOf(reported) === 'error'
+          ? { ...reported, doubt: doubtOf(reported, file) }
+          : reported
       const written = file?.origin ?? file
       const at = mistake.at && { file: written?.path ?? mistake.at.file, line: mistake.at.line }
+
       return {
         mistake,
         finding: presented(rule, mistake, written && at && linesOf(written)[at.line - 1], hide),
-        isSilenced: [...ignore, ...commentsOf(written?.text ?? '')].some((pattern) => silences(pattern, { rule, host: mistake.host, at })),
+        isSilenced: [...ignore, ...commentsOf(written?.text ?? '')].some((pattern) =>
+          silences(pattern, { rule, host: mistake.host, at }),
+        ),
       }
     })
     .sort((a, b) => bySeriousness(a.finding, b.finding))
+
   const those = (isSilenced: boolean): Finding[] =>
     uniqueBy(judged.filter((one) => one.isSilenced === isSilenced).map((one) => one.finding))
+
   const gaps = gapsIn(site)
   const { unexamined, unrelated } = leftOverIn(site)
   const diagnosis: Diagnosis = {
     findings: those(false),
     silenced: those(true),
-    ...(survey.api ? { isLive: true } : {}),
-    examined: examinedFiles(site.files.filter((file) => !gaps.has(file)).map((file) => [file, site.examined.get(file)])),
+    ...(discovery.api ? { isLive: true } : {}),
+    examined: examinedFiles(
+      site.files.filter((file) => !gaps.has(file)).map((file) => [file, site.examined.get(file)]),
+    ),
     unexamined: uniqueBy(
       [...gaps.values(), ...failed, ...site.unexamined, ...unexamined].map((one) => ({
         ...one,
@@ -151,7 +199,9 @@ export const examination = (survey: Survey, ignore: readonly string[] = [], apiB
     ),
     ...(unrelated > 0 ? { unrelated } : {}),
   }
+
   return { diagnosis, judged, fileAt, hide }
 }
 
-export const examine = (survey: Survey, ignore: readonly string[] = []): Diagnosis => examination(survey, ignore).diagnosis
+export const examine = (discovery: Discovery, ignore: readonly string[] = []): Diagnosis =>
+  examination(discovery, ignore).diagnosis

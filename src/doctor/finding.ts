@@ -16,7 +16,10 @@ export interface Outage {
 /** Damage that needs no failure. */
 export type Harm = 'cannot-start' | 'cuts-normal-use' | 'exposes-data'
 
-/** What a rule reports. Its texts may quote files: passwords are removed and control characters escaped afterwards. */
+/**
+ * What a rule reports. Its texts may quote files: passwords are removed and control characters
+ * escaped afterwards.
+ */
 export interface Mistake {
   host?: string | undefined
   at?: Position | undefined
@@ -47,17 +50,32 @@ export interface Finding extends Mistake {
 /** An outage that can last this long is an error. */
 export const seriousOutageMs = 15_000
 
-/** The longest outage that a mistake can cause: Infinity if only a repair ends it, 0 if there is none. */
+/**
+ * The longest outage that a mistake can cause: Infinity if only a repair ends it, 0 if there is
+ * none.
+ */
 export const longestOutageMs = ({ outages = [] }: Mistake): number =>
-  Math.max(0, ...outages.map(({ span }) => (span === 'until repaired' ? Number.POSITIVE_INFINITY : span.highMs)))
+  Math.max(
+    0,
+    ...outages.map(({ span }) =>
+      span === 'until repaired' ? Number.POSITIVE_INFINITY : span.highMs,
+    ),
+  )
 
-/** An error if a program cannot start, normal use is cut off, data is open to the network, or one failure stops the API for 15 s or more. */
+/**
+ * An error if a program cannot start, normal use is cut off, data is open to the network, or one
+ * failure stops the API for 15 s or more.
+ */
 export const severityOf = (mistake: Mistake): Severity =>
   mistake.doubt
     ? 'warning'
-    : (mistake.severity ?? (mistake.harm !== undefined || longestOutageMs(mistake) >= seriousOutageMs ? 'error' : 'warning'))
+    : (mistake.severity ??
+      (mistake.harm !== undefined || longestOutageMs(mistake) >= seriousOutageMs
+        ? 'error'
+        : 'warning'))
 
-const inSeconds = (ms: number): number => (ms < 10_000 ? Math.round(ms / 100) / 10 : Math.round(ms / 1000))
+const inSeconds = (ms: number): number =>
+  ms < 10_000 ? Math.round(ms / 100) / 10 : Math.round(ms / 1000)
 
 /** For the text of a consequence: "20 to 30 s", "up to 5 s", "15 s". */
 export const spanText = ({ lowMs, highMs }: Span): string => {

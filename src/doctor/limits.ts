@@ -11,7 +11,7 @@ export const limits = {
   /** In one YAML document. */
   aliases: 100,
   totalBytes: 64 * 1024 * 1024,
-  /** Files and folders. */
+  /** Files and directories. */
   entries: 20_000,
   folderDepth: 32,
 } as const
@@ -22,5 +22,6 @@ export const tooLarge = `it is larger than ${limits.fileBytes / 2 ** 20} MiB`
 export class BeyondLimit extends Error {}
 
 export const checkNesting = (depth: number): void => {
-  if (depth > limits.nesting) throw new BeyondLimit(`it is nested more than ${limits.nesting} levels deep`)
+  if (depth > limits.nesting)
+    throw new BeyondLimit(`it is nested more than ${limits.nesting} levels deep`)
 }

@@ -1,4 +1,7 @@
-/** Escapes the characters with which a file or its name could move the cursor, change the terminal, or reorder and hide text. */
+/**
+ * Escapes the characters with which a file or its name could move the cursor, change the terminal,
+ * or reorder and hide text.
+ */
 export const printable = (text: string): string =>
   text.replaceAll('\t', '  ').replace(/[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]/gu, (character) => {
     const code = character.codePointAt(0) ?? 0

@@ -1,7 +1,10 @@
-import type { Survey } from '../model/survey.js'
+import type { Discovery } from '../model/survey.js'
 import type { Mistake, Position } from './finding.js'
 
-/** Of a configuration that is a part of another file, or a template that was filled in. Its lines have the numbers that they have there. */
+/**
+ * Of a configuration that is a part of another file, or a template that was filled in. Its lines
+ * have the numbers that they have there.
+ */
 export interface Origin {
   path: string
   text: string
@@ -16,12 +19,15 @@ export interface Origin {
 }
 
 export interface SourceFile {
-  /** Undefined for files that were given without a folder for each host. Two such files may belong to one host, to peers, or to neither. */
+  /**
+   * Undefined for files that were given without a directory for each host. Two such files may
+   * belong to one host, to peers, or to neither.
+   */
   host?: string | undefined
   path: string
   /** As it is on the disk, also with CRLF or a byte order mark, unless it has an `origin`. */
   text: string
-  /** It was found in a folder. The user has not named it. */
+  /** It was found in a directory. The user has not named it. */
   isFound?: true
   origin?: Origin
 }
@@ -31,25 +37,38 @@ export interface Siblings {
   files: readonly SourceFile[]
   /** The names of backends and upstreams that serve the API, as the user says. */
   apiBackends: readonly string[]
-  /** The files that a path or pattern (`*`, `?`) in `from` names, in order. `/etc/x/a.conf` also finds the copy `lb-1/x/a.conf`. */
+  /**
+   * The files that a path or pattern (`*`, `?`) in `from` names, in order. `/etc/x/a.conf` also
+   * finds the copy `lb-1/x/a.conf`.
+   */
   find(pattern: string, from: SourceFile): SourceFile[]
   /**
-   * Like `find`, for files that become a part of this one: the same program does not examine them alone. If nothing matches, that is named
-   * as not examined. Ends the parsing if there are too many includes; the parser counts their depth with `checkNesting`.
+   * Like `find`, for files that become a part of this one: the same program does not examine them
+   * alone. If nothing matches, that is named as not examined. Ends the parsing if there are too
+   * many includes; the parser counts their depth with `checkNesting`.
    */
   include(pattern: string, from: SourceFile, line: number): SourceFile[]
   /** Makes a file that the parser found by itself a part of this one, such as a drop-in. */
   merge(part: SourceFile): void
-  /** Names what the parser does not understand. `reason` is a phrase such as "the directive foo is unknown". */
+  /**
+   * Names what the parser does not understand. `reason` is a phrase such as "the directive foo is
+   * unknown".
+   */
   skip(file: SourceFile, line: number | undefined, reason: string): void
 }
 
-/** Reads the files of one program. Several readers may recognise the same file, such as the unit of etcd. */
+/**
+ * Reads the files of one program. Several readers may recognise the same file, such as the unit of
+ * etcd.
+ */
 export interface Reader<Config> {
   name: string
   /** By content and name. Must be quick, because it sees every file. */
   recognises(file: SourceFile): boolean
-  /** Undefined if there is nothing to examine; `skip` says why. A syntax error is a part of the result, so that a rule reports it. */
+  /**
+   * Undefined if there is nothing to examine; `skip` says why. A syntax error is a part of the
+   * result, so that a rule reports it.
+   */
   parse(file: SourceFile, siblings: Siblings): Config | undefined
 }
 
@@ -60,17 +79,23 @@ export interface Parsed<Config> {
 
 /** Everything that rules can look at. */
 export interface Site {
-  survey: Survey
+  discovery: Discovery
   /** The configurations of a program on all hosts. Each file is parsed once. */
   read<Config>(reader: Reader<Config>): readonly Parsed<Config>[]
 }
 
 export interface Rule {
-  /** `program/mistake`, such as `haproxy/no-readiness`. Users silence findings with it, so it never changes. */
+  /**
+   * `program/mistake`, such as `haproxy/no-readiness`. Users silence findings with it, so it never
+   * changes.
+   */
   id: string
   /** One line without a full stop. */
   title: string
-  /** For `quorate explain` and the reference page: what the rule detects, why it matters, what is right. */
+  /**
+   * For `quorate explain` and the reference page: what the rule detects, why it matters, what is
+   * right.
+   */
   explanation: string
   check(site: Site): Iterable<Mistake>
 }
@@ -78,12 +103,18 @@ export interface Rule {
 /** An entry of `programs`: `{ ...reader, rules }`. */
 export interface Program extends Reader<unknown> {
   rules: readonly Rule[]
-  /** The files that it has read, but to which its main rules could not be applied. `reason` is a phrase. */
+  /**
+   * The files that it has read, but to which its main rules could not be applied. `reason` is a
+   * phrase.
+   */
   gaps?(site: Site): Iterable<{ file: SourceFile; reason: string }>
 }
 
 /** Host and position for a mistake: `{ ...placeOf(file, 12), message, ... }`. */
-export const placeOf = (file: SourceFile, line: number): { host: string | undefined; at: Position } => ({
+export const placeOf = (
+  file: SourceFile,
+  line: number,
+): { host: string | undefined; at: Position } => ({
   host: file.host,
   at: { file: file.path, line },
 })

@@ -14,18 +14,39 @@ import { namesRule } from './silence.js'
 import { systemd } from './systemd/rules.js'
 
 /** The programs whose files doctor reads. */
-export const programs: readonly Program[] = [haproxy, nginx, keepalived, corosync, pacemaker, etcd, kubernetes, certificates, systemd]
+export const programs: readonly Program[] = [
+  haproxy,
+  nginx,
+  keepalived,
+  corosync,
+  pacemaker,
+  etcd,
+  kubernetes,
+  certificates,
+  systemd,
+]
 
-/** All rules: those in the folder of each program, and those of live/, which need a running cluster instead of a file. */
-export const rules: readonly Rule[] = [...programs.flatMap((program) => program.rules), ...liveRules]
+/**
+ * All rules: those in the directory of each program, and those of live/, which need a running
+ * cluster instead of a file.
+ */
+export const rules: readonly Rule[] = [
+  ...programs.flatMap((program) => program.rules),
+  ...liveRules,
+]
 
 /** The rules that `RULE` or `PROGRAM/*` names. Throws if there is none. */
 export const rulesNamed = (pattern: string): Rule[] => {
   const found = rules.filter(({ id }) => namesRule(pattern, id))
   if (found.length > 0) return found
+
   const near = nearestWord(
     pattern,
     rules.map(({ id }) => id),
   )
-  throw problemError('unknown-doctor-rule', { rule: pattern, guess: near ? `did you mean ${near}? ` : '' })
+
+  throw problemError('unknown-doctor-rule', {
+    rule: pattern,
+    guess: near ? `did you mean ${near}? ` : '',
+  })
 }

@@ -2,6 +2,7 @@ import { hiddenValue } from '../model/survey.js'
 
 const value = String.raw`("[^"\n]+"|'[^'\n]+'|[^\s"']\S*)`
 const gap = String.raw`(?:[ \t]|\\\r?\n)+`
+
 const secretName =
   '(?:pass(?:word|wd|phrase)?|pwd|secret|(?<!cluster[-_])token|certificate[-_]?key|key-data|(?:api|access|secret|private)[-_]?key)'
 
@@ -27,7 +28,8 @@ const patterns = [
 const unquoted = (text: string): string => text.replace(/^["']|["',;]{1,2}$/g, '')
 
 /** Such a password also occurs in other text, where hiding it would reveal it. */
-const isOrdinaryWord = (text: string): boolean => /^([A-Za-z][a-z]*|[A-Z]+|.{0,4}|[a-z]+(-[a-z]+)+)$/.test(text)
+const isOrdinaryWord = (text: string): boolean =>
+  /^([A-Za-z][a-z]*|[A-Z]+|.{0,4}|[a-z]+(-[a-z]+)+)$/.test(text)
 
 export interface Redaction {
   /** For a line of configuration: hides every value in the place of a secret. */
@@ -40,24 +42,38 @@ export interface Redaction {
 export const redactionFor = (texts: readonly string[]): Redaction => {
   const secrets = new Set<string>()
   for (const text of texts)
-    for (const pattern of patterns) for (const match of text.matchAll(pattern)) secrets.add(unquoted(match[2] ?? ''))
+    for (const pattern of patterns)
+      for (const match of text.matchAll(pattern)) secrets.add(unquoted(match[2] ?? ''))
+
   secrets.delete('')
   const hideWord = (word: string, isQuoted: boolean): string =>
     secrets.has(word) && (isQuoted || !isOrdinaryWord(word)) ? hiddenValue : word
+
   const hideKnown = (text: string): string =>
     text
       .replace(/"([^"]{1,200})"/g, (_, word: string) => `"${hideWord(word, true)}"`)
       .replace(/\S+/g, (word) => hideWord(word, false))
-      .replace(/[^\s"'=:,;()]+/g, (word) => (word.endsWith('.') ? `${hideWord(word.slice(0, -1), false)}.` : hideWord(word, false)))
+      .replace(/[^\s"'=:,;()]+/g, (word) =>
+        word.endsWith('.') ? `${hideWord(word.slice(0, -1), false)}.` : hideWord(word, false),
+      )
+
   const hide = (text: string, isSecret: (found: string) => boolean): string =>
     hideKnown(
       patterns.reduce(
-        (rest, pattern) => rest.replace(pattern, (all, before: string, found: string) => (isSecret(found) ? before + hiddenValue : all)),
+        (rest, pattern) =>
+          rest.replace(pattern, (all, before: string, found: string) =>
+            isSecret(found) ? before + hiddenValue : all,
+          ),
         text,
       ),
     )
+
   return {
     line: (text) => hide(text, () => true),
-    sentence: (text) => hide(text, (found) => secrets.has(unquoted(found)) || secrets.has(unquoted(found.replace(/\.$/, '')))),
+    sentence: (text) =>
+      hide(
+        text,
+        (found) => secrets.has(unquoted(found)) || secrets.has(unquoted(found.replace(/\.$/, ''))),
+      ),
   }
 }

@@ -11,7 +11,12 @@ export interface Budget extends KubernetesObject {
     maxUnavailable?: number | string
     unhealthyPodEvictionPolicy?: string
   }
-  status?: { observedGeneration?: number; expectedPods?: number; desiredHealthy?: number; currentHealthy?: number }
+  status?: {
+    observedGeneration?: number
+    expectedPods?: number
+    desiredHealthy?: number
+    currentHealthy?: number
+  }
 }
 
 export const allBudgets = async (client: NodeClient): Promise<Budget[]> =>
@@ -20,7 +25,9 @@ export const allBudgets = async (client: NodeClient): Promise<Budget[]> =>
 export const budgetsOf = ({ metadata }: Pod, budgets: readonly Budget[]): Budget[] =>
   budgets.filter(
     ({ metadata: { namespace }, spec: { selector } }) =>
-      namespace === metadata.namespace && selector != null && selects(selector, metadata.labels ?? {}),
+      namespace === metadata.namespace &&
+      selector != null &&
+      selects(selector, metadata.labels ?? {}),
   )
 
 /** Whether the budget never allows an eviction, even if all its pods are healthy. */
@@ -29,27 +36,51 @@ const neverAllows = ({ metadata, status }: Budget): boolean =>
   (status?.expectedPods ?? 0) > 0 &&
   (status?.desiredHealthy ?? 0) >= (status?.expectedPods ?? 0)
 
-const hasOwner = ({ metadata }: KubernetesObject): boolean => ((metadata.ownerReferences ?? []) as unknown[]).length > 0
+const hasOwner = ({ metadata }: KubernetesObject): boolean =>
+  ((metadata.ownerReferences ?? []) as unknown[]).length > 0
 
 /**
- * Operators such as Longhorn and CloudNativePG protect a pod with a budget that allows nothing, and release the pod when they see that its
- * node is cordoned. They own the budget or the pod.
+ * Operators such as Longhorn and CloudNativePG protect a pod with a budget that allows nothing, and
+ * release the pod when they see that its node is cordoned. They own the budget or the pod.
  */
 const isOperated = (pod: Pod, budget: Budget): boolean =>
-  hasOwner(budget) || (hasOwner(pod) && !['apps/v1', 'batch/v1', 'v1'].includes(controllerOf(pod)?.apiVersion ?? ''))
+  hasOwner(budget) ||
+  (hasOwner(pod) && !['apps/v1', 'batch/v1', 'v1'].includes(controllerOf(pod)?.apiVersion ?? ''))
 
 /**
- * The reason why a pod can never be evicted: a budget that cannot be met (pod-budget-never-met), or several budgets, for which Kubernetes
- * rejects each eviction (pod-with-several-budgets). Waiting does not help, so this is checked before any change.
+ * The reason why a pod can never be evicted: a budget that cannot be met (pod-budget-never-met), or
+ * several budgets, for which Kubernetes rejects each eviction (pod-with-several-budgets). Waiting
+ * does not help, so this is checked before any change.
  */
 export const permanentObstacle = (pod: Pod, all: readonly Budget[]): ProblemError | undefined => {
   const budgets = budgetsOf(pod, all)
   const [budget, second] = budgets
-  if (!budget || isIdle(pod) || budgets.some((each) => isOperated(pod, each))) return undefined
+  if (!budget || isIdle(pod) || budgets.some((candidate) => isOperated(pod, candidate)))
+    return undefined
+
   const names = { pod: podName(pod), namespace: pod.metadata.namespace ?? '' }
-  if (second) return problemError('pod-with-several-budgets', { ...names, budgets: budgets.map((one) => one.metadata.name).join(', ') })
-  if (!neverAllows(budget) || (!isReady(pod) && budget.spec.unhealthyPodEvictionPolicy === 'AlwaysAllow')) return undefined
+  if (second)
+    return problemError('pod-with-several-budgets', {
+      ...names,
+      budgets: budgets.map((one) => one.metadata.name).join(', '),
+    })
+
+  if (
+    !neverAllows(budget) ||
+    (!isReady(pod) && budget.spec.unhealthyPodEvictionPolicy === 'AlwaysAllow')
+  )
+    return undefined
+
   const { minAvailable, maxUnavailable } = budget.spec
-  const rule = minAvailable === undefined ? `maxUnavailable: ${maxUnavailable}` : `minAvailable: ${minAvailable}`
-  return problemError('pod-budget-never-met', { ...names, budget: budget.metadata.name, rule, pods: budget.status?.expectedPods ?? 0 })
+  const rule =
+    minAvailable === undefined
+      ? `maxUnavailable: ${maxUnavailable}`
+      : `minAvailable: ${minAvailable}`
+
+  return problemError('pod-budget-never-met', {
+    ...names,
+    budget: budget.metadata.name,
+    rule,
+    pods: budget.status?.expectedPods ?? 0,
+  })
 }

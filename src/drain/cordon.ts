@@ -1,6 +1,6 @@
 import type { KubernetesObject } from '../client/kubernetes-object.js'
 import { problemError } from '../model/problem.js'
-import { type ApiAccess, askApiServer } from './access.js'
+import { type ApiAccess, queryApiServer } from './access.js'
 
 /** Annotation with the reason why quorate cordoned a node. Absent if another user cordoned it. */
 const mark = 'quorate.dev/cordoned-for'
@@ -25,7 +25,7 @@ export const nodePath = (name: string): string => `/api/v1/nodes/${name}`
 
 /** Throws node-not-registered. */
 export const readNode = async (access: ApiAccess, name: string): Promise<Node> => {
-  const node = await askApiServer(access, (client) => client.find<Node>(nodePath(name)))
+  const node = await queryApiServer(access, (client) => client.find<Node>(nodePath(name)))
   if (!node) throw problemError('node-not-registered', { node: name }, { machine: name })
   return node
 }
@@ -34,34 +34,42 @@ export const readNode = async (access: ApiAccess, name: string): Promise<Node> =
 export const cordonTaint: Taint = { key: 'node.kubernetes.io/unschedulable', effect: 'NoSchedule' }
 
 /** The kubelet of this node stopped reporting, so it cannot confirm the end of a pod. */
-export const isSilent = ({ status }: Node): boolean => status?.conditions?.find(({ type }) => type === 'Ready')?.status === 'Unknown'
+export const isSilent = ({ status }: Node): boolean =>
+  status?.conditions?.find(({ type }) => type === 'Ready')?.status === 'Unknown'
 
 export const isCordoned = ({ spec }: Node): boolean => spec?.unschedulable === true
 export const cordonedFor = ({ metadata }: Node): string | undefined => metadata.annotations?.[mark]
 
 /**
- * Cordons a node, so that it gets no new pods. `reason` is one word, such as `reboot`. Only `uncordon` with the same reason reverts it,
- * even after quorate was killed. Returns false if the node was already cordoned by another user or for another reason; then nothing
- * changes.
+ * Cordons a node, so that it gets no new pods. `reason` is one word, such as `reboot`. Only
+ * `uncordon` with the same reason reverts it, even after quorate was killed. Returns false if the
+ * node was already cordoned by another user or for another reason; then nothing changes.
  */
 export const cordon = async (access: ApiAccess, name: string, reason: string): Promise<boolean> => {
   const node = await readNode(access, name)
   if (isCordoned(node)) return cordonedFor(node) === reason
+
   const change = { metadata: { annotations: { [mark]: reason } }, spec: { unschedulable: true } }
-  await askApiServer(access, (client) => client.patch(nodePath(name), change))
+  await queryApiServer(access, (client) => client.patch(nodePath(name), change))
   return true
 }
 
 /**
- * Uncordons a node. With `reason`, only if quorate cordoned it for this reason. Returns true if the node was cordoned. If another user has
- * uncordoned it, only the annotation is removed, because a later cordon by that user would otherwise count as quorate's.
+ * Uncordons a node. With `reason`, only if quorate cordoned it for this reason. Returns true if the
+ * node was cordoned. If another user has uncordoned it, only the annotation is removed, because a
+ * later cordon by that user would otherwise count as quorate's.
  */
-export const uncordon = async (access: ApiAccess, name: string, reason?: string): Promise<boolean> => {
+export const uncordon = async (
+  access: ApiAccess,
+  name: string,
+  reason?: string,
+): Promise<boolean> => {
   const node = await readNode(access, name)
   const wasCordoned = isCordoned(node)
   if (!wasCordoned && cordonedFor(node) === undefined) return false
   if (reason !== undefined && cordonedFor(node) !== reason) return false
+
   const change = { metadata: { annotations: { [mark]: null } }, spec: { unschedulable: null } }
-  await askApiServer(access, (client) => client.patch(nodePath(name), change))
+  await queryApiServer(access, (client) => client.patch(nodePath(name), change))
   return wasCordoned
 }

@@ -23,7 +23,11 @@ export interface PodTemplate {
 }
 
 const required = (references: readonly (Reference | undefined)[]): string[] => [
-  ...new Set(references.flatMap((reference) => (reference?.name && !reference.optional ? [reference.name] : []))),
+  ...new Set(
+    references.flatMap((reference) =>
+      reference?.name && !reference.optional ? [reference.name] : [],
+    ),
+  ),
 ]
 
 /** The names of the objects without which the kubelet does not start a pod. */
@@ -33,6 +37,7 @@ const referencesOf = ({ spec }: PodTemplate): Record<'ConfigMap' | 'Secret', str
   const lists = containers.flatMap(({ envFrom = [] }) => envFrom)
   const volumes = spec.volumes ?? []
   const projected = volumes.flatMap((volume) => volume.projected?.sources ?? [])
+
   return {
     ConfigMap: required([
       ...values.map((value) => value?.configMapKeyRef),
@@ -43,7 +48,9 @@ const referencesOf = ({ spec }: PodTemplate): Record<'ConfigMap' | 'Secret', str
       ...values.map((value) => value?.secretKeyRef),
       ...lists.map((list) => list.secretRef),
       ...projected.map((source) => source.secret),
-      ...volumes.map(({ secret }) => (secret?.secretName ? { ...secret, name: secret.secretName } : undefined)),
+      ...volumes.map(({ secret }) =>
+        secret?.secretName ? { ...secret, name: secret.secretName } : undefined,
+      ),
     ]),
   }
 }
@@ -51,13 +58,22 @@ const referencesOf = ({ spec }: PodTemplate): Record<'ConfigMap' | 'Secret', str
 /** The content of a Secret stays in the cluster. */
 const metadataOnly = { accept: 'application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1' }
 
-/** Names a ConfigMap or Secret that a new pod needs and that does not exist. A running pod keeps its copy. */
-export const missingReference = async (client: NodeClient, namespace: string, template: PodTemplate): Promise<string | undefined> => {
+/**
+ * Names a ConfigMap or Secret that a new pod needs and that does not exist. A running pod keeps its
+ * copy.
+ */
+export const missingReference = async (
+  client: NodeClient,
+  namespace: string,
+  template: PodTemplate,
+): Promise<string | undefined> => {
   for (const [kind, names] of Object.entries(referencesOf(template))) {
     for (const name of names) {
       const path = await client.pathOf({ apiVersion: 'v1', kind, metadata: { name, namespace } })
-      if ((await client.raw('GET', path, { headers: metadataOnly })).status === 404) return `the ${kind} ${name} does not exist`
+      if ((await client.raw('GET', path, { headers: metadataOnly })).status === 404)
+        return `the ${kind} ${name} does not exist`
     }
   }
+
   return undefined
 }

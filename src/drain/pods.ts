@@ -51,20 +51,30 @@ export const controllerOf = ({ metadata }: Pod): OwnerReference | undefined =>
 
 export const isStandalone = (pod: Pod): boolean => controllerOf(pod) === undefined
 
-/** The object that users know the pod by, as `Kind namespace/name`. A Deployment names its ReplicaSets after the hash of their template. */
+/**
+ * The object that users know the pod by, as `Kind namespace/name`. A Deployment names its
+ * ReplicaSets after the hash of their template.
+ */
 export const applicationOf = (pod: Pod): string => {
   const { namespace, labels } = pod.metadata
   const { kind, name } = controllerOf(pod) ?? { kind: 'Pod', name: pod.metadata.name }
   const suffix = `-${labels?.['pod-template-hash']}`
-  if (kind === 'ReplicaSet' && name.endsWith(suffix)) return `Deployment ${namespace}/${name.slice(0, -suffix.length)}`
+  if (kind === 'ReplicaSet' && name.endsWith(suffix))
+    return `Deployment ${namespace}/${name.slice(0, -suffix.length)}`
+
   return `${kind} ${namespace}/${name}`
 }
 
 /** The claims of a pod, as namespace/name. */
-export const claimsOf = ({ metadata, spec }: Pod): string[] =>
-  (spec?.volumes ?? []).flatMap(({ persistentVolumeClaim: claim }) => (claim ? [`${metadata.namespace}/${claim.claimName}`] : []))
+export const listVolumeClaims = ({ metadata, spec }: Pod): string[] =>
+  (spec?.volumes ?? []).flatMap(({ persistentVolumeClaim: claim }) =>
+    claim ? [`${metadata.namespace}/${claim.claimName}`] : [],
+  )
 
-/** An empty key or effect of a toleration matches every one. Operators that compare numbers count as a match. */
+/**
+ * An empty key or effect of a toleration matches every one. Operators that compare numbers count as
+ * a match.
+ */
 export const tolerates = ({ spec }: Pod, taint: Taint): boolean =>
   (spec?.tolerations ?? []).some(
     ({ key, operator, value = '', effect }) =>
@@ -73,19 +83,26 @@ export const tolerates = ({ spec }: Pod, taint: Taint): boolean =>
       ((operator || 'Equal') !== 'Equal' || value === (taint.value ?? '')),
   )
 
-export const isFinished = ({ status }: Pod): boolean => ['Succeeded', 'Failed'].includes(status?.phase ?? '')
+export const isFinished = ({ status }: Pod): boolean =>
+  ['Succeeded', 'Failed'].includes(status?.phase ?? '')
 
 export const isLeaving = ({ metadata }: Pod): boolean => metadata.deletionTimestamp !== undefined
 
-/** Whether an eviction ends the pod at once, independent of its budget (Kubernetes: canIgnorePDB). */
-export const isIdle = ({ status }: Pod): boolean => ['Pending', 'Succeeded', 'Failed'].includes(status?.phase ?? '')
+/**
+ * Whether an eviction ends the pod at once, independent of its budget (Kubernetes: canIgnorePDB).
+ */
+export const isIdle = ({ status }: Pod): boolean =>
+  ['Pending', 'Succeeded', 'Failed'].includes(status?.phase ?? '')
 
 /**
- * Pods that continue on another node after an eviction. A DaemonSet would start its pod again on the same node, a mirror pod only
- * represents a static pod of kubelet, and a finished pod serves no one.
+ * Pods that continue on another node after an eviction. A DaemonSet would start its pod again on
+ * the same node, a mirror pod only represents a static pod of kubelet, and a finished pod serves no
+ * one.
  */
 export const isMovable = (pod: Pod): boolean =>
-  pod.metadata.annotations?.['kubernetes.io/config.mirror'] === undefined && controllerOf(pod)?.kind !== 'DaemonSet' && !isFinished(pod)
+  pod.metadata.annotations?.['kubernetes.io/config.mirror'] === undefined &&
+  controllerOf(pod)?.kind !== 'DaemonSet' &&
+  !isFinished(pod)
 
 export const podsOn = async (client: NodeClient, node: string): Promise<Pod[]> =>
   (await client.list<Pod>('/api/v1/pods', { fieldSelector: `spec.nodeName=${node}` })).items

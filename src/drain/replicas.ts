@@ -2,24 +2,31 @@ import { isReady, type KubernetesObject } from '../client/kubernetes-object.js'
 import type { NodeClient } from './access.js'
 import { controllerOf, type OwnerReference, type Pod } from './pods.js'
 
-/** If a controller does not have all its replicas ready after this time, it is assumed that it never will. */
-const patienceMs = 60_000
+/**
+ * If a controller does not have all its replicas ready after this time, it is assumed that it never
+ * will.
+ */
+const timeoutMs = 60_000
 
 interface ReplicaController extends KubernetesObject {
   spec?: { replicas?: number }
   status?: { readyReplicas?: number }
 }
 
-/** The controller of a ready pod that may have other replicas. Undefined for pods whose eviction affects no users. */
+/**
+ * The controller of a ready pod that may have other replicas. Undefined for pods whose eviction
+ * affects no users.
+ */
 export const replicaOwner = (pod: Pod): OwnerReference | undefined => {
   const owner = isReady(pod) ? controllerOf(pod) : undefined
   return owner && ['ReplicaSet', 'StatefulSet'].includes(owner.kind) ? owner : undefined
 }
 
 /**
- * Protects controllers with several replicas and without a disruption budget. Returns the reason why another pod cannot be evicted now;
- * undefined if it can. The next pod is evicted after the previous one was replaced. A single replica can be evicted, but the last ready one
- * of several cannot.
+ * Protects controllers with several replicas and without a disruption budget. Returns the reason
+ * why another pod cannot be evicted now; undefined if it can. The next pod is evicted after the
+ * previous one was replaced. A single replica can be evicted, but the last ready one of several
+ * cannot.
  */
 export const missingReplicas = async (
   client: NodeClient,
@@ -27,9 +34,12 @@ export const missingReplicas = async (
   namespace: string,
   waitedMs: number,
 ): Promise<string | undefined> => {
-  const found = await client.find<ReplicaController>(await client.pathOf({ apiVersion, kind, metadata: { name, namespace } }))
-  const wanted = found?.spec?.replicas ?? 0
+  const found = await client.find<ReplicaController>(
+    await client.pathOf({ apiVersion, kind, metadata: { name, namespace } }),
+  )
+  const desired = found?.spec?.replicas ?? 0
   const ready = found?.status?.readyReplicas ?? 0
-  if (wanted < 2 || ready >= wanted || (ready > 1 && waitedMs > patienceMs)) return undefined
-  return `only ${ready} of ${wanted} pods of ${kind} ${name} are ready`
+  if (desired < 2 || ready >= desired || (ready > 1 && waitedMs > timeoutMs)) return undefined
+
+  return `only ${ready} of ${desired} pods of ${kind} ${name} are ready`
 }

@@ -19,11 +19,15 @@ const isMet = ({ operator, values = [] }: Requirement, value: string | undefined
   if (value === undefined) return operator === 'DoesNotExist' || operator === 'NotIn'
   if (operator === 'Gt') return Number(value) > Number(values[0])
   if (operator === 'Lt') return Number(value) < Number(values[0])
-  if (operator === 'In' || operator === 'NotIn') return values.includes(value) === (operator === 'In')
+  if (operator === 'In' || operator === 'NotIn')
+    return values.includes(value) === (operator === 'In')
+
   return operator === 'Exists'
 }
 
-/** Whether a label selector matches these labels. A selector without conditions matches everything. */
+/**
+ * Whether a label selector matches these labels. A selector without conditions matches everything.
+ */
 export const selects = (
   { matchLabels = {}, matchExpressions = [] }: LabelSelector,
   labels: Readonly<Record<string, string>> = {},
@@ -32,9 +36,13 @@ export const selects = (
   matchExpressions.every((requirement) => isMet(requirement, labels[requirement.key]))
 
 /** Whether one term of the selector matches the node. Without a selector, every node matches. */
-export const selectsNode = (selector: NodeSelector | undefined, { metadata: { name, labels } }: KubernetesObject): boolean =>
+export const selectsNode = (
+  selector: NodeSelector | undefined,
+  { metadata: { name, labels } }: KubernetesObject,
+): boolean =>
   selector === undefined ||
   selector.nodeSelectorTerms.some(
     ({ matchExpressions = [], matchFields = [] }) =>
-      selects({ matchExpressions }, labels) && selects({ matchExpressions: matchFields }, { 'metadata.name': name }),
+      selects({ matchExpressions }, labels) &&
+      selects({ matchExpressions: matchFields }, { 'metadata.name': name }),
   )

@@ -6,8 +6,11 @@ const probe = 'new connection'
 const cleanWithinMs = 60_000
 const leastPauseMs = 100
 
-/** Continues to measure until new connections have succeeded for `forMs` without a failure, at most for a minute and until `untilMs`. */
-export const awaitClean = async (
+/**
+ * Continues to measure until new connections have succeeded for `forMs` without a failure, at most
+ * for a minute and until `untilMs`.
+ */
+export const waitForClean = async (
   measurement: Measurement,
   { brokenMs, forMs, untilMs }: { brokenMs: number; forMs: number; untilMs: number },
   signal: AbortSignal,
@@ -19,6 +22,7 @@ export const awaitClean = async (
     const last = series.flatMap((one) => windowsOf(one.samples).at(-1) ?? [])
     const cleanMs = nowMs - Math.max(startMs, ...last.map((one) => one.toMs ?? nowMs))
     if (cleanMs >= forMs) return
+
     await pause(Math.max(leastPauseMs, forMs - cleanMs), signal)
   }
 }

@@ -7,12 +7,18 @@ const recentMs = 4000
 const everyMs = 250
 const mostHoldMs = 120_000
 
-/** How long a fault may stay while clients fail: a quarter longer than predicted, so that the end of a slow failover is seen. */
+/**
+ * How long a fault may stay while clients fail: a quarter longer than predicted, so that the end of
+ * a slow failover is seen.
+ */
 export const longestHoldMs = (holdMs: number, { worstMs }: Prediction): number =>
   Math.max(holdMs, Math.min(mostHoldMs, 1.25 * (worstMs ?? 0)))
 
-/** Waits while requests of this class fail, at most until `untilMs`. Requests of the affected machines do not count. */
-export const awaitOutageEnd = async (
+/**
+ * Waits while requests of this class fail, at most until `untilMs`. Requests of the affected
+ * machines do not count.
+ */
+export const waitForOutageEnd = async (
   measurement: Measurement,
   { probe, victims, untilMs }: { probe: string; victims: readonly string[]; untilMs: number },
   signal: AbortSignal,
@@ -21,7 +27,11 @@ export const awaitOutageEnd = async (
     measurement
       .series(monotonicMs() - recentMs, monotonicMs())
       .some(
-        (one) => [probe, `${probe}, IPv6`].includes(one.probe) && !victims.includes(one.server ?? '') && one.samples.some(({ ok }) => !ok),
+        (one) =>
+          [probe, `${probe}, IPv6`].includes(one.probe) &&
+          !victims.includes(one.server ?? '') &&
+          one.samples.some(({ ok }) => !ok),
       )
+
   while (!signal.aborted && monotonicMs() < untilMs && fails()) await pause(everyMs, signal)
 }

@@ -8,8 +8,9 @@ import type { PlannedFault } from './record.js'
 const roleWithinMs = 15_000
 
 /**
- * Finds the machines that a fault affects. A role may just be moving to another machine, and samples may be late under CPU contention, so
- * the search is repeated. Empty if no machine with the role was found in time.
+ * Finds the machines that a fault affects. A role may just be moving to another machine, and
+ * samples may be late under CPU contention, so the search is repeated. Empty if no machine with the
+ * role was found in time.
  */
 export const chooseVictims = async (
   cluster: Cluster,
@@ -20,8 +21,16 @@ export const chooseVictims = async (
   signal: AbortSignal,
 ): Promise<MachineSpec[]> => {
   const find = async (): Promise<MachineSpec[] | undefined> => {
-    const { machines } = findVictims(spec.victim, cluster, await measurement.roles(), random, planned.zone ?? planned.machine)
+    const { machines } = findVictims(
+      spec.victim,
+      cluster,
+      await measurement.roles(),
+      random,
+      planned.zone ?? planned.machine,
+    )
+
     return machines.length > 0 || spec.victim === 'nothing' || signal.aborted ? machines : undefined
   }
+
   return until({ everyMs: 200, withinMs: roleWithinMs }, find, () => [])
 }

@@ -14,64 +14,98 @@ export interface FinalSource {
 
 const everyMs = 300
 
-/** Reads everything under a prefix from an API server. A list request without a version is a quorum read, so the result is up to date. */
-export const apiServerSource = (machine: string, client: KubernetesClient, namespace: string, prefix: string): FinalSource => ({
+/**
+ * Reads everything under a prefix from an API server. A list request without a version is a quorum
+ * read, so the result is up to date.
+ */
+export const apiServerSource = (
+  machine: string,
+  client: KubernetesClient,
+  namespace: string,
+  prefix: string,
+): FinalSource => ({
   name: `apiserver ${machine}`,
   read: async () => {
-    const list = await client.list<Seen>(listPath(namespace, prefix.replace(/-$/, '')), { deadlineMs: 5000 })
+    const list = await client.list<Seen>(listPath(namespace, prefix.replace(/-$/, '')), {
+      deadlineMs: 5000,
+    })
     const items: FinalState['items'] = {}
+
     for (const { metadata, data } of list.items) {
       const name = metadata?.name
       if (!name?.startsWith(prefix)) continue
-      items[name] = { revision: Number(metadata?.resourceVersion ?? 0), ...(data?.v === undefined ? {} : { value: data.v }) }
+
+      items[name] = {
+        revision: Number(metadata?.resourceVersion ?? 0),
+        ...(data?.v === undefined ? {} : { value: data.v }),
+      }
     }
-    return { source: `apiserver ${machine}`, revision: Number(list.metadata?.resourceVersion ?? 0), items }
+
+    return {
+      source: `apiserver ${machine}`,
+      revision: Number(list.metadata?.resourceVersion ?? 0),
+      items,
+    }
   },
 })
 
 /**
- * Reads the same data from the store of one member, without a quorum. The values have Kubernetes' own encoding, so only keys and revisions
- * are compared. `registry` is the key prefix of the cluster, `/registry` by default.
+ * Reads the same data from the store of one member, without a quorum. The values have Kubernetes'
+ * own encoding, so only keys and revisions are compared. `registry` is the key prefix of the
+ * cluster, `/registry` by default.
  */
-export const memberSource = (machine: string, client: EtcdClient, registry: string, namespace: string, prefix: string): FinalSource => ({
+export const memberSource = (
+  machine: string,
+  client: EtcdClient,
+  registry: string,
+  namespace: string,
+  prefix: string,
+): FinalSource => ({
   name: `etcd ${machine}`,
   read: async () => {
-    const folder = `${registry}/configmaps/${namespace}/`
-    const { kvs, revision } = await client.range(`${folder}${prefix}`, {
+    const directory = `${registry}/configmaps/${namespace}/`
+    const { kvs, revision } = await client.range(`${directory}${prefix}`, {
       prefix: true,
       keysOnly: true,
       serializable: true,
       deadlineMs: 5000,
     })
+
     const items: FinalState['items'] = {}
-    for (const { key, modRevision } of kvs) items[key.slice(folder.length)] = { revision: modRevision }
+    for (const { key, modRevision } of kvs)
+      items[key.slice(directory.length)] = { revision: modRevision }
     return { source: `etcd ${machine}`, revision, items }
   },
 })
 
 /**
- * Reads the final data from every source. Each source is queried until it responds and has reached the highest revision of all, because a
- * member that just recovered may still be catching up. At the deadline, the last response counts. Sources without any response are in
- * `missing`.
+ * Reads the final data from every source. Each source is queried until it responds and has reached
+ * the highest revision of all, because a member that just recovered may still be catching up. At
+ * the deadline, the last response counts. Sources without any response are in `missing`.
  */
 export const readFinals = async (
   sources: readonly FinalSource[],
   { untilMs, atLeast, signal }: { untilMs: number; atLeast: number; signal: AbortSignal },
 ): Promise<{ finals: FinalState[]; missing: string[] }> => {
-  const ask = async (one: FinalSource): Promise<FinalState | undefined> => {
+  const query = async (one: FinalSource): Promise<FinalState | undefined> => {
     let last: FinalState | undefined
+
     const read = async (): Promise<FinalState | undefined> => {
       last = (await one.read().catch(fallBackTo(undefined))) ?? last
       return last && last.revision >= atLeast ? last : undefined
     }
-    return until({ everyMs, withinMs: untilMs - monotonicMs(), signal }, read, () => last).catch((error: unknown) => {
-      discardError(error)
-      return last
-    })
+
+    return until({ everyMs, withinMs: untilMs - monotonicMs(), signal }, read, () => last).catch(
+      (error: unknown) => {
+        discardError(error)
+        return last
+      },
+    )
   }
-  const answers = await Promise.all(sources.map(ask))
+
+  const responses = await Promise.all(sources.map(query))
   return {
-    finals: answers.filter((one) => one !== undefined),
-    missing: sources.filter((_, i) => answers[i] === undefined).map((one) => one.name),
+    finals: responses.filter((response) => response !== undefined),
+    missing: sources.filter((_, i) => responses[i] === undefined).map((source) => source.name),
   }
 }

@@ -14,16 +14,18 @@ export const newRecord = (
   victims: readonly MachineSpec[],
 ): FaultRecord => {
   const none = { proven: false, says: 'not reached' }
-  const { splitIsTheFault, splitLimitMs, oneHolder, noHolder, apiLost, slow, claimSeen } = spec.expects
+  const { splitIsTheFault, splitLimitMs, oneHolder, noHolder, apiLost, slow, claimSeen } =
+    spec.expects
   const limitMs = spec.expects.redundancyMs ?? defaultRedundancyMs
   const meetsBalancer = victims.some(({ roles }) => roles.includes('balancer'))
   const holderStays = spec.expects.holderStays && !(spec.category === 'machine' && meetsBalancer)
+
   return {
     v: 1,
     state: 'open',
     planned,
     at: new Date().toISOString(),
-    victims: victims.map((one) => one.name),
+    victims: victims.map((victim) => victim.name),
     domains: spec.lost(victims, environment.cluster),
     budgets: environment.predict(spec).budgets,
     moments: { plannedMs: monotonicMs() },

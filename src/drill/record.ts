@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { reasonOf } from '../base/reason.js'
+import { describeError } from '../base/reason.js'
 import { discardError } from '../base/trace.js'
 import type { CheckResult } from '../model/check.js'
 import type { Cluster } from '../model/cluster.js'
@@ -25,7 +25,9 @@ import type {
 } from './report/drill-report.js'
 import type { Explanation } from './report/explanation.js'
 
-/** A planned fault. Comparing these with the records shows what an interrupted drill did not reach. */
+/**
+ * A planned fault. Comparing these with the records shows what an interrupted drill did not reach.
+ */
 export interface PlannedFault {
   /** Position in the drill, from 1. */
   n: number
@@ -45,7 +47,10 @@ export interface PlannedFault {
   repeat: number
 }
 
-/** Content of run.json, in addition to the head of every run. `state` is `open` until the drill has ended normally. */
+/**
+ * Content of run.json, in addition to the head of every run. `state` is `open` until the drill has
+ * ended normally.
+ */
 export interface DrillHead extends RunHead {
   state: 'open' | 'done' | 'interrupted' | 'failed'
   /** The reason, if it did not end normally. */
@@ -63,11 +68,14 @@ export interface DrillHead extends RunHead {
   leftOut: { id: string; title: string; because: string }[]
   /** Components whose loss is drilled separately from whole machines. */
   components: string[]
-  /** Claims after the last fault. Absent = they were not checked. */
+  /** Checks after the last fault. Absent = they were not checked. */
   claims?: CheckResult[]
 }
 
-/** Times on the monotonic clock of the computer that runs the drill. Absent = the drill did not reach this point. */
+/**
+ * Times on the monotonic clock of the computer that runs the drill. Absent = the drill did not
+ * reach this point.
+ */
 export interface Moments {
   plannedMs: number
   /** The timer that reverts the fault is active on the machine. */
@@ -82,7 +90,8 @@ export interface Moments {
 }
 
 /**
- * Content of timeline.json: everything about one fault except its history and its samples. Written when the fault starts and when it ends.
+ * Content of timeline.json: everything about one fault except its history and its samples. Written
+ * when the fault starts and when it ends.
  */
 export interface FaultRecord {
   v: 1
@@ -96,7 +105,9 @@ export interface FaultRecord {
   domains: Domain[]
   /** Limits of the other classes in milliseconds; null = no limit. */
   budgets: Record<string, number | null>
-  /** The probed applications just before this fault, and the longest outage that it may cause them. */
+  /**
+   * The probed applications just before this fault, and the longest outage that it may cause them.
+   */
   applications?: { facts: ApplicationFacts[]; limitMs: number }
   moments: Moments
   effectProof: Proof
@@ -107,13 +118,21 @@ export interface FaultRecord {
   splitLimitMs?: number
   /** The virtual IP must stay on its machine. */
   holderStays?: true
-  /** The virtual IP must never have two holders. `unseen`: when a machine may have had it unnoticed. */
+  /**
+   * The virtual IP must never have two holders. `unseen`: when a machine may have had it unnoticed.
+   */
   oneHolder?: { unseen: Interval[] }
-  /** `owners` has the addresses of the victim also for the time in which it was frozen, and for the first moments after that. */
+  /**
+   * `owners` has the addresses of the victim also for the time in which it was frozen, and for the
+   * first moments after that.
+   */
   thawSeen?: true
-  /** What the fault itself does to the API: it takes all API servers away, or makes them slow or unreachable. */
+  /**
+   * What the fault itself does to the API: it takes all API servers away, or makes them slow or
+   * unreachable.
+   */
   apiExpected?: FaultReport['apiExpected']
-  /** A claim that must be false while the fault is active. */
+  /** A check that must be false while the fault is active. */
   claimSeen?: { id: string; seen: boolean }
   redundancy: Redundancy
   owners: Interval[]
@@ -133,17 +152,23 @@ const samplesFile = (directory: string): string => join(directory, 'samples.ndjs
 /** Writes samples.ndjson, one line for each class. Throws record-not-written. */
 export const writeSamples = async (directory: string, series: readonly Series[]): Promise<void> => {
   const writer = await NdjsonWriter.open(samplesFile(directory))
-  for (const { samples, ...head } of series) writer.write({ ...head, rows: samples.map(fieldsOf) } satisfies SeriesLine)
+  for (const { samples, ...head } of series)
+    writer.write({ ...head, rows: samples.map(fieldsOf) } satisfies SeriesLine)
   await writer.close()
 }
 
-/** Reads the file of writeSamples. Empty if there is none. Throws no-recorded-run or record-damaged. */
+/**
+ * Reads the file of writeSamples. Empty if there is none. Throws no-recorded-run or record-damaged.
+ */
 export const readSamples = async (directory: string): Promise<Series[]> => {
   const { records } = await readNdjson<SeriesLine>(samplesFile(directory))
   return records.map(({ rows, ...head }) => ({ ...head, samples: rows.map(sampleOf) }))
 }
 
-/** Reads timeline.json of one fault. Undefined if the drill ended before it was written. Throws record-damaged. */
+/**
+ * Reads timeline.json of one fault. Undefined if the drill ended before it was written. Throws
+ * record-damaged.
+ */
 export const readFaultRecord = async (directory: string): Promise<FaultRecord | undefined> => {
   const file = join(directory, 'timeline.json')
   let text: string
@@ -153,25 +178,41 @@ export const readFaultRecord = async (directory: string): Promise<FaultRecord | 
     discardError(error)
     return undefined
   }
+
   try {
     return JSON.parse(text) as FaultRecord
   } catch (error) {
-    throw problemError('record-damaged', { file, line: 1, reason: reasonOf(error) }, { cause: error })
+    throw problemError(
+      'record-damaged',
+      { file, line: 1, reason: describeError(error) },
+      { cause: error },
+    )
   }
 }
 
 /** Description of the cluster for reports. */
-export const aboutOf = (cluster: Cluster, topology: ClusterSummary['topology']): ClusterSummary => ({
+export const aboutOf = (
+  cluster: Cluster,
+  topology: ClusterSummary['topology'],
+): ClusterSummary => ({
   name: cluster.name,
   kubernetesVersion: cluster.kubernetesVersion,
   endpoint: `${cluster.endpoint.address}:${cluster.endpoint.port}`,
   balancer: cluster.balancer,
   topology,
-  machines: cluster.machines.map(({ name, address, zone, roles }) => ({ name, address, roles, ...(zone === undefined ? {} : { zone }) })),
+  machines: cluster.machines.map(({ name, address, zone, roles }) => ({
+    name,
+    address,
+    roles,
+    ...(zone === undefined ? {} : { zone }),
+  })),
 })
 
 /** A planned fault that was not drilled. */
-export const notDrilled = (planned: PlannedFault, why: string): Omit<FaultReport, 'verdict' | 'reasons'> => ({
+export const notDrilled = (
+  planned: PlannedFault,
+  why: string,
+): Omit<FaultReport, 'verdict' | 'reasons'> => ({
   id: planned.id,
   title: planned.title,
   category: planned.category,

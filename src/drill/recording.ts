@@ -14,13 +14,18 @@ export interface Recording {
 }
 
 /** Starts measuring and reports the load. Reports each problem of the load clients once. */
-export const startRecording = async (environment: DrillEnvironment, emit: Emit, signal: AbortSignal): Promise<Recording> => {
+export const startRecording = async (
+  environment: DrillEnvironment,
+  emit: Emit,
+  signal: AbortSignal,
+): Promise<Recording> => {
   const reported = new Set<string>()
   const recording: Omit<Recording, 'measurement'> = { acknowledged: 0 }
   const sink: Sink = {
     operation: (one) => {
       recording.recorder?.operation(one)
-      if (one.outcome === 'ok') recording.acknowledged = Math.max(recording.acknowledged, one.revision ?? 0)
+      if (one.outcome === 'ok')
+        recording.acknowledged = Math.max(recording.acknowledged, one.revision ?? 0)
     },
     watchEvent: (one) => recording.recorder?.watchEvent(one),
     problem: (text) => {
@@ -29,6 +34,7 @@ export const startRecording = async (environment: DrillEnvironment, emit: Emit, 
       emit({ type: 'note', level: 'warning', text })
     },
   }
+
   const measurement = await environment.measure(sink, signal)
   emit({ type: 'note', level: 'info', text: `measuring with ${loadInWords(measurement.load)}` })
   return Object.assign(recording, { measurement })

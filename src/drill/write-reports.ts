@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { replaceFile } from '../base/atomic-file.js'
-import { reasonOf } from '../base/reason.js'
+import { describeError } from '../base/reason.js'
 import { problemError } from '../model/problem.js'
 import type { DrillReport } from './report/drill-report.js'
 import { reportHtml } from './report/html.js'
@@ -13,7 +13,11 @@ const writeText = async (path: string, text: string): Promise<void> => {
   try {
     await replaceFile(path, text)
   } catch (error) {
-    throw problemError('record-not-written', { file: path, reason: reasonOf(error) }, { cause: error })
+    throw problemError(
+      'record-not-written',
+      { file: path, reason: describeError(error) },
+      { cause: error },
+    )
   }
 }
 
@@ -24,17 +28,25 @@ export interface ReportFiles {
   json: string
 }
 
-/** Writes report.html, report.md, junit.xml and report.json to a run directory. Throws record-not-written. */
-export const writeReports = async (directory: string, report: DrillReport): Promise<ReportFiles> => {
+/**
+ * Writes report.html, report.md, junit.xml and report.json to a run directory. Throws
+ * record-not-written.
+ */
+export const writeReports = async (
+  directory: string,
+  report: DrillReport,
+): Promise<ReportFiles> => {
   const files: ReportFiles = {
     html: join(directory, 'report.html'),
     markdown: join(directory, 'report.md'),
     junit: join(directory, 'junit.xml'),
     json: join(directory, 'report.json'),
   }
+
   await writeText(files.html, reportHtml(report))
   await writeText(files.markdown, reportMarkdown(report))
   await writeText(files.junit, reportJunit(report))
   await writeText(files.json, reportJson(report))
+
   return files
 }

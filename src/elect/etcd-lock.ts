@@ -1,7 +1,13 @@
 import { type Instant, pause, readClock } from '../base/clock.js'
 import { discardError, fallBackTo } from '../base/trace.js'
 import { type EtcdError, etcdErrorOf } from '../client/etcd-error.js'
-import { compareBody, type KeyValue, keyValueOf, type RawKeyValue, rangeBody } from '../client/etcd-kv.js'
+import {
+  compareBody,
+  type KeyValue,
+  keyValueOf,
+  type RawKeyValue,
+  rangeBody,
+} from '../client/etcd-kv.js'
 import { base64Of, numberOf } from '../client/etcd-value.js'
 import { watchKeys } from '../client/etcd-watch.js'
 import { HttpClient } from '../client/http.js'
@@ -47,9 +53,10 @@ const withoutLease = ({ leaseId: _, ...holder }: Value): Holder => holder
 const leaseLookMs = 200
 
 /**
- * A lock that is one key in etcd with a lease. The fencing token is the revision that created the key, because etcd never reuses a
- * revision. One transaction takes the lock, on the condition that the key does not exist. Throws EtcdError and TransportError; after
- * either, the next request uses the next endpoint.
+ * A lock that is one key in etcd with a lease. The fencing token is the revision that created the
+ * key, because etcd never reuses a revision. One transaction takes the lock, on the condition that
+ * the key does not exist. Throws EtcdError and TransportError; after either, the next request uses
+ * the next endpoint.
  */
 export class EtcdLock implements Lock {
   readonly kind = 'etcd'
@@ -63,10 +70,13 @@ export class EtcdLock implements Lock {
   constructor(options: EtcdLockOptions) {
     this.#options = options
     this.#requestMs = options.requestMs ?? Math.min(5000, Math.max(500, options.ttlMs / 2))
+
     const { tls, dial } = options
     this.#clients = options.endpoints.map(
-      ({ host, port }) => new HttpClient({ host, port, dial, ...(tls ? { tls } : {}) }, this.#requestMs),
+      ({ host, port }) =>
+        new HttpClient({ host, port, dial, ...(tls ? { tls } : {}) }, this.#requestMs),
     )
+
     // Random, so that machines started together do not all use the first endpoint.
     this.#at = Math.floor(Math.random() * this.#clients.length)
   }
@@ -94,14 +104,31 @@ export class EtcdLock implements Lock {
     }
   }
 
-  async #post<T>(client: HttpClient, path: string, body: object, deadlineMs: number, repeatable = true): Promise<T> {
-    const answer = await client.request({ method: 'POST', path: `/v3/${path}`, body, deadlineMs, repeatable })
-    const text = answer.body.toString('utf8')
-    if (answer.status !== 200) throw etcdErrorOf(text, answer.status, client.endpoint, path)
+  async #post<T>(
+    client: HttpClient,
+    path: string,
+    body: object,
+    deadlineMs: number,
+    repeatable = true,
+  ): Promise<T> {
+    const response = await client.request({
+      method: 'POST',
+      path: `/v3/${path}`,
+      body,
+      deadlineMs,
+      repeatable,
+    })
+
+    const text = response.body.toString('utf8')
+    if (response.status !== 200) throw etcdErrorOf(text, response.status, client.endpoint, path)
+
     return JSON.parse(text) as T
   }
 
-  async #look(client: HttpClient, deadlineMs: number): Promise<{ revision: number; kv: KeyValue | undefined }> {
+  async #look(
+    client: HttpClient,
+    deadlineMs: number,
+  ): Promise<{ revision: number; kv: KeyValue | undefined }> {
     const { key } = this.#options
     const raw = await this.#post<{ header?: { revision?: string }; kvs?: RawKeyValue[] }>(
       client,
@@ -109,6 +136,7 @@ export class EtcdLock implements Lock {
       rangeBody(key, {}),
       deadlineMs,
     )
+
     const [kv] = raw.kvs ?? []
     return { revision: numberOf(raw.header?.revision), kv: kv ? keyValueOf(kv) : undefined }
   }
@@ -119,9 +147,12 @@ export class EtcdLock implements Lock {
   }
 
   async #isAlive(leaseId: string): Promise<boolean> {
-    const answer = await this.#on((client) => this.#post<{ TTL?: string }>(client, 'lease/timetolive', { ID: leaseId }, this.#requestMs))
+    const response = await this.#on((client) =>
+      this.#post<{ TTL?: string }>(client, 'lease/timetolive', { ID: leaseId }, this.#requestMs),
+    )
+
     // -1 for a lease that has ended. JSON omits 0, the last second of a lease.
-    return Number(answer.TTL ?? 0) >= 0
+    return Number(response.TTL ?? 0) >= 0
   }
 
   async untilFree(see: (holder: Holder | undefined) => void, signal: AbortSignal): Promise<void> {
@@ -131,29 +162,45 @@ export class EtcdLock implements Lock {
       const { revision, kv } = await this.#on((client) => this.#look(client, this.#requestMs))
       const holder = kv && holderOf(kv)
       if (holder && holder.instance === claimant.instance && holder.leaseId) {
-        // An earlier transaction of this process succeeded, but its response was lost. COMMAND does not run.
+        // An earlier transaction of this process succeeded, but its response was lost. COMMAND does
+        // not run.
         await this.#revoke(holder.leaseId)
         continue
       }
-      // If somebody deleted only the key, its holder works until it notices that, and then ends its lease.
+
+      // If somebody deleted only the key, its holder works until it notices that, and then ends its
+      // lease.
       if (!holder && this.#lastLeaseId && (await this.#isAlive(this.#lastLeaseId))) {
         await pause(leaseLookMs, signal)
         continue
       }
+
       this.#lastLeaseId = holder?.leaseId
       see(holder && withoutLease(holder))
       if (!holder) return
-      await this.#on((client) => this.#untilChanged(client, revision + 1, jittered(Math.max(ttlMs, 2000)), signal))
+
+      await this.#on((client) =>
+        this.#untilChanged(client, revision + 1, jittered(Math.max(ttlMs, 2000)), signal),
+      )
     }
   }
 
   /**
-   * Waits for one change, or until the next check is due. The check is necessary because a watch on a member that is cut off from the
-   * others reports nothing.
+   * Waits for one change, or until the next check is due. The check is necessary because a watch on
+   * a member that is cut off from the others reports nothing.
    */
-  async #untilChanged(client: HttpClient, startRevision: number, recheckMs: number, signal: AbortSignal): Promise<void> {
+  async #untilChanged(
+    client: HttpClient,
+    startRevision: number,
+    recheckMs: number,
+    signal: AbortSignal,
+  ): Promise<void> {
     await watching(recheckMs, signal, async (until) => {
-      for await (const message of watchKeys(client, this.#options.key, { startRevision, signal: until, deadlineMs: this.#requestMs })) {
+      for await (const message of watchKeys(client, this.#options.key, {
+        startRevision,
+        signal: until,
+        deadlineMs: this.#requestMs,
+      })) {
         if (message.events.length > 0 || message.compactRevision || message.cancelReason) return
       }
     })
@@ -163,8 +210,14 @@ export class EtcdLock implements Lock {
     const { key, claimant, ttlMs } = this.#options
     return await this.#on(async (client) => {
       const renewedAt = readClock()
-      const ask = { TTL: Math.ceil(ttlMs / 1000), ID: 0 }
-      const lease = await this.#post<{ ID?: string; TTL?: string; error?: string }>(client, 'lease/grant', ask, this.#requestMs)
+      const query = { TTL: Math.ceil(ttlMs / 1000), ID: 0 }
+      const lease = await this.#post<{ ID?: string; TTL?: string; error?: string }>(
+        client,
+        'lease/grant',
+        query,
+        this.#requestMs,
+      )
+
       const leaseId = lease.ID ?? '0'
       const grantedMs = numberOf(lease.TTL) * 1000
       if (lease.error || leaseId === '0' || grantedMs < ttlMs) {
@@ -173,18 +226,41 @@ export class EtcdLock implements Lock {
           reason: lease.error || `it granted a lease of ${grantedMs} ms instead of ${ttlMs} ms`,
         })
       }
-      const value: Value = { ...claimant, since: new Date().toISOString(), ttlMs: grantedMs, leaseId }
+
+      const value: Value = {
+        ...claimant,
+        since: new Date().toISOString(),
+        ttlMs: grantedMs,
+        leaseId,
+      }
+
       const body = {
         compare: [compareBody({ key, target: 'create', to: 0 })],
-        success: [{ request_put: { key: base64Of(key), value: base64Of(JSON.stringify(value)), lease: leaseId } }],
+        success: [
+          {
+            request_put: {
+              key: base64Of(key),
+              value: base64Of(JSON.stringify(value)),
+              lease: leaseId,
+            },
+          },
+        ],
       }
+
       let taken = false
       try {
-        type Answer = { header?: { revision?: string }; succeeded?: boolean }
-        const raw = await this.#post<Answer>(client, 'kv/txn', body, this.#requestMs, false)
+        type Response = { header?: { revision?: string }; succeeded?: boolean }
+        const raw = await this.#post<Response>(client, 'kv/txn', body, this.#requestMs, false)
         if (!raw.succeeded) return undefined
+
         taken = true
-        const term: EtcdTerm = { token: String(numberOf(raw.header?.revision)), renewedAt, ttlMs: grantedMs, leaseId }
+        const term: EtcdTerm = {
+          token: String(numberOf(raw.header?.revision)),
+          renewedAt,
+          ttlMs: grantedMs,
+          leaseId,
+        }
+
         return term
       } finally {
         if (!taken) void this.#revoke(leaseId).catch(fallBackTo(undefined))
@@ -197,12 +273,23 @@ export class EtcdLock implements Lock {
     return await this.#on(async (client) => {
       const startedAt = readClock()
       const begun = performance.now()
-      const raw = await this.#post<{ result?: { TTL?: string }; error?: object }>(client, 'lease/keepalive', { ID: leaseId }, deadlineMs)
+      const raw = await this.#post<{ result?: { TTL?: string }; error?: object }>(
+        client,
+        'lease/keepalive',
+        { ID: leaseId },
+        deadlineMs,
+      )
       if (!raw.result) throw etcdErrorOf(raw.error ?? {}, 200, client.endpoint, 'lease/keepalive')
       if (numberOf(raw.result.TTL) <= 0) return 'lost'
-      // A member that was the leader until a moment ago may renew a lease without a quorum (etcd before 3.5.13, and 3.5.22 for revoked
-      // leases). Reading the key needs a quorum: a successful response proves that the renewal is valid.
-      const { kv } = await this.#look(client, Math.max(1, Math.round(deadlineMs - (performance.now() - begun))))
+
+      // A member that was the leader until a moment ago may renew a lease without a quorum (etcd
+      // before 3.5.13, and 3.5.22 for revoked leases). Reading the key needs a quorum: a successful
+      // response proves that the renewal is valid.
+      const { kv } = await this.#look(
+        client,
+        Math.max(1, Math.round(deadlineMs - (performance.now() - begun))),
+      )
+
       return kv && String(kv.createRevision) === term.token ? startedAt : 'lost'
     })
   }
@@ -213,13 +300,16 @@ export class EtcdLock implements Lock {
 
   async #revoke(leaseId: string): Promise<void> {
     try {
-      await this.#on((client) => this.#post(client, 'lease/revoke', { ID: leaseId }, this.#requestMs))
+      await this.#on((client) =>
+        this.#post(client, 'lease/revoke', { ID: leaseId }, this.#requestMs),
+      )
     } catch (error) {
       // The lease does not exist any more, which is the desired result.
       if (error instanceof ProblemError && (error as EtcdError).codeName === 'NOT_FOUND') {
         discardError(error)
         return
       }
+
       throw error
     }
   }

@@ -9,13 +9,22 @@ export type ElectEvent =
   | { type: 'started'; pid: number }
   /** `leftMs` until COMMAND gets SIGTERM. */
   | { type: 'renewal-failed'; endpoint: string; reason: string; leftMs: number }
-  | { type: 'ending'; signal: 'SIGTERM' | 'SIGKILL'; why: 'asked' | 'deadline' | 'alone' | 'leftover' }
+  | {
+      type: 'ending'
+      signal: 'SIGTERM' | 'SIGKILL'
+      why: 'asked' | 'deadline' | 'alone' | 'leftover'
+    }
   | { type: 'ended'; code: number | null; signal: string | null }
   /** The lock was lost while COMMAND was still running. */
   | { type: 'lost'; reason: 'taken' | 'not renewed' }
-  /** The lease expired and COMMAND cannot be killed: now only the fencing token protects the data. */
+  /**
+   * The lease expired and COMMAND cannot be killed: now only the fencing token protects the data.
+   */
   | { type: 'stuck'; overMs: number }
-  /** An earlier elector on this machine was killed together with its guard. These processes were still running. */
+  /**
+   * An earlier elector on this machine was killed together with its guard. These processes were
+   * still running.
+   */
   | { type: 'orphans-ended'; pids: number[] }
   /** setpriv (util-linux) is not installed: if the guard is killed, COMMAND continues to run. */
   | { type: 'no-death-signal' }

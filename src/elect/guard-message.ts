@@ -10,7 +10,14 @@ export interface Deadlines {
 
 /** Messages from the elector to the guard, one JSON value per line. */
 export type ToGuard =
-  | { say: 'start'; command: string[]; env: Record<string, string>; mark: string; graceMs: number; deadlines: Deadlines }
+  | {
+      say: 'start'
+      command: string[]
+      env: Record<string, string>
+      mark: string
+      graceMs: number
+      deadlines: Deadlines
+    }
   | { say: 'feed'; deadlines: Deadlines }
   /** End COMMAND: SIGTERM now, SIGKILL after `graceMs`. The deadlines still apply. */
   | { say: 'stop'; graceMs: number }
@@ -18,12 +25,19 @@ export type ToGuard =
 
 /** Messages from the guard to the elector. */
 export type FromGuard =
-  /** `deathSignal` = the kernel kills COMMAND if its guard dies. False if setpriv (util-linux) is not installed. */
+  /**
+   * `deathSignal` = the kernel kills COMMAND if its guard dies. False if setpriv (util-linux) is
+   * not installed.
+   */
   | { say: 'ready'; deathSignal: boolean }
   | { say: 'started'; pid: number }
   /** COMMAND was not started. `late` = only because the lease was already too old. */
   | { say: 'failed'; reason: string; late?: boolean }
-  | { say: 'signalled'; signal: 'SIGTERM' | 'SIGKILL'; why: 'asked' | 'deadline' | 'alone' | 'leftover' }
+  | {
+      say: 'signalled'
+      signal: 'SIGTERM' | 'SIGKILL'
+      why: 'asked' | 'deadline' | 'alone' | 'leftover'
+    }
   /** No process of COMMAND runs any more. */
   | { say: 'ended'; code: number | null; signal: NodeJS.Signals | null }
 

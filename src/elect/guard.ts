@@ -21,8 +21,9 @@ export interface Ending {
 }
 
 /**
- * Represents one guard process in the elector. One guard runs one COMMAND. If the guard dies or hangs, the elector ends COMMAND itself.
- * Emits 'message' for each FromGuard. `ended` resolves when no process of COMMAND runs any more, for whatever reason.
+ * Represents one guard process in the elector. One guard runs one COMMAND. If the guard dies or
+ * hangs, the elector ends COMMAND itself. Emits 'message' for each FromGuard. `ended` resolves when
+ * no process of COMMAND runs any more, for whatever reason.
  */
 export class Guard extends EventEmitter<{ message: [FromGuard] }> {
   readonly #process: ChildProcess
@@ -47,11 +48,17 @@ export class Guard extends EventEmitter<{ message: [FromGuard] }> {
     this.ready = new Promise((resolve) => {
       this.#isReady = resolve
     })
-    this.#process = spawn(process.execPath, ['--max-old-space-size=32', packageProgram('elect/guard-main')], {
-      // A session of its own, so that Ctrl-Z and Ctrl-C in the terminal reach only the elector.
-      detached: true,
-      stdio: ['inherit', 'inherit', 'inherit', 'pipe'],
-    })
+
+    this.#process = spawn(
+      process.execPath,
+      ['--max-old-space-size=32', packageProgram('elect/guard-main')],
+      {
+        // A session of its own, so that Ctrl-Z and Ctrl-C in the terminal reach only the elector.
+        detached: true,
+        stdio: ['inherit', 'inherit', 'inherit', 'pipe'],
+      },
+    )
+
     this.#channel = this.#process.stdio[3] as Duplex
     this.#channel.on('error', fallBackTo(undefined))
     this.#channel.on(
@@ -59,7 +66,10 @@ export class Guard extends EventEmitter<{ message: [FromGuard] }> {
       eachLine((line) => this.#hear(JSON.parse(line) as FromGuard)),
     )
     this.#process.once('error', (error) => void this.#guardGone(error.message))
-    this.#process.once('exit', (_code, signal) => void this.#guardGone(`the guard ended (${signal ?? 'by itself'})`))
+    this.#process.once(
+      'exit',
+      (_code, signal) => void this.#guardGone(`the guard ended (${signal ?? 'by itself'})`),
+    )
   }
 
   /** False after COMMAND or the guard has ended. Then a new guard is needed. */
@@ -75,7 +85,15 @@ export class Guard extends EventEmitter<{ message: [FromGuard] }> {
     if (message.say === 'ready') this.#isReady()
     if (message.say === 'started') this.#family = familyOf(message.pid, this.#mark)
     if (message.say === 'ended') this.#finish({ code: message.code, signal: message.signal })
-    if (message.say === 'failed') this.#finish({ code: null, signal: null, failed: message.reason, late: message.late === true })
+
+    if (message.say === 'failed')
+      this.#finish({
+        code: null,
+        signal: null,
+        failed: message.reason,
+        late: message.late === true,
+      })
+
     this.emit('message', message)
   }
 
@@ -85,17 +103,36 @@ export class Guard extends EventEmitter<{ message: [FromGuard] }> {
 
   #finish(ending: Ending): void {
     if (this.#over) return
+
     this.#over = true
     clearInterval(this.#backstop)
     this.#isReady()
     this.#settle(ending)
   }
 
-  start(command: readonly string[], env: NodeJS.ProcessEnv, graceMs: number, deadlines: Deadlines): void {
+  start(
+    command: readonly string[],
+    env: NodeJS.ProcessEnv,
+    graceMs: number,
+    deadlines: Deadlines,
+  ): void {
     const [name = '', value = ''] = this.#mark.split('=')
-    const all = Object.fromEntries(Object.entries({ ...env, [name]: value }).flatMap(([k, v]) => (v === undefined ? [] : [[k, v]])))
+    const all = Object.fromEntries(
+      Object.entries({ ...env, [name]: value }).flatMap(([k, v]) =>
+        v === undefined ? [] : [[k, v]],
+      ),
+    )
+
     this.#deadlines = deadlines
-    this.#send({ say: 'start', command: [...command], env: all, mark: this.#mark, graceMs, deadlines })
+    this.#send({
+      say: 'start',
+      command: [...command],
+      env: all,
+      mark: this.#mark,
+      graceMs,
+      deadlines,
+    })
+
     this.#backstop = setInterval(() => this.#check(), 50)
   }
 
@@ -128,13 +165,16 @@ export class Guard extends EventEmitter<{ message: [FromGuard] }> {
   #check(): void {
     const lateMs = this.#deadlines ? -leftMs(this.#deadlines.killAt, readClock()) : 0
     const overStayMs = this.#stopBy === undefined ? 0 : performance.now() - this.#stopBy
-    // Killing the group takes a single call. The search for other processes follows only if the guard does not react.
+
+    // Killing the group takes a single call. The search for other processes follows only if the
+    // guard does not react.
     if (this.#family && (lateMs > 0 || overStayMs > 200)) signalGroup(this.#family, 'SIGKILL')
     if (Math.max(lateMs, overStayMs - 200) > 500) this.#killOurselves()
   }
 
   #killOurselves(): void {
     if (!this.#family || this.#over || killAll(this.#family).length > 0) return
+
     // COMMAND is dead, but the guard does not report it: it hangs.
     setTimeout(() => {
       if (!this.#over) this.#process.kill('SIGKILL')
@@ -143,10 +183,16 @@ export class Guard extends EventEmitter<{ message: [FromGuard] }> {
 
   async #guardGone(reason: string): Promise<void> {
     if (this.#over) return
+
     const family = this.#family ?? familyOf(0, this.#mark)
     // The guard may have started COMMAND without reporting it.
     const started = this.#family !== undefined || membersOf(family).length > 0
     while (killAll(family).length > 0) await sleep(10)
-    this.#finish(started ? { code: null, signal: 'SIGKILL' } : { code: null, signal: null, failed: reason, late: true })
+
+    this.#finish(
+      started
+        ? { code: null, signal: 'SIGKILL' }
+        : { code: null, signal: null, failed: reason, late: true },
+    )
   }
 }

@@ -12,7 +12,10 @@ export interface Claimant {
 export interface Holder {
   identity: string
   instance?: string
-  /** Decimal; grows with each takeover. Absent until a Kubernetes Lease is renewed for the first time. */
+  /**
+   * Decimal; grows with each takeover. Absent until a Kubernetes Lease is renewed for the first
+   * time.
+   */
   token?: string
   /** Time of the takeover, on the clock of the holder. */
   since?: string
@@ -30,8 +33,8 @@ export interface Term {
 }
 
 /**
- * A lock with a lease in a store. Every method throws TransportError, EtcdError or ApiError if the store does not respond properly. A write
- * may or may not have taken effect then.
+ * A lock with a lease in a store. Every method throws TransportError, EtcdError or ApiError if the
+ * store does not respond properly. A write may or may not have taken effect then.
  */
 export interface Lock {
   readonly kind: 'etcd' | 'kubernetes'
@@ -40,13 +43,17 @@ export interface Lock {
   /** Returns the holder from a quorum read. undefined = free. */
   read(options: { deadlineMs: number }): Promise<Holder | undefined>
   /**
-   * Resolves when the lock appears to be free, notified by a watch. Calls `see` with the holder whenever it may have changed. Rejects with
-   * the signal's reason, or if the store does not respond.
+   * Resolves when the lock appears to be free, notified by a watch. Calls `see` with the holder
+   * whenever it may have changed. Rejects with the signal's reason, or if the store does not
+   * respond.
    */
   untilFree(see: (holder: Holder | undefined) => void, signal: AbortSignal): Promise<void>
   /** Takes the lock if it is free. undefined = another process was faster. */
   take(): Promise<Term | undefined>
-  /** Renews the lease. Returns the start of this renewal, or 'lost' if the lock certainly belongs to this process no longer. */
+  /**
+   * Renews the lease. Returns the start of this renewal, or 'lost' if the lock certainly belongs to
+   * this process no longer.
+   */
   renew(term: Term, options: { deadlineMs: number }): Promise<Instant | 'lost'>
   /** Releases the lock at once. Call this only when no process of COMMAND runs any more. */
   release(term: Term): Promise<void>

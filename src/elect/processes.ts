@@ -13,9 +13,11 @@ interface Stat {
 export const statOf = (pid: number): Stat | undefined => {
   try {
     const text = readFileSync(`/proc/${pid}/stat`, 'utf8')
-    // The name in parentheses may contain spaces and parentheses, so the fields start after the last one.
+    // The name in parentheses may contain spaces and parentheses, so the fields start after the
+    // last one.
     const fields = text.slice(text.lastIndexOf(')') + 2).split(' ')
     const [state = '', , processGroup, session] = fields
+
     return {
       state,
       processGroup: Number(processGroup),
@@ -47,7 +49,8 @@ export const allPids = (): number[] =>
 export const hasEnded = (pid: number): boolean => isOver(statOf(pid))
 
 /** A process whose first thread has ended appears as a zombie, although other threads still run. */
-export const isOver = (stat: Stat | undefined): boolean => !stat || stat.state === 'X' || (stat.state === 'Z' && stat.threads <= 1)
+export const isOver = (stat: Stat | undefined): boolean =>
+  !stat || stat.state === 'X' || (stat.state === 'Z' && stat.threads <= 1)
 
 /** COMMAND and all processes that it started. */
 export interface Family {
@@ -60,19 +63,30 @@ export interface Family {
 }
 
 /** Call this while COMMAND runs, or before its exit status is collected. */
-export const familyOf = (leader: number, mark: string): Family => ({ leader, mark, since: Number(statOf(leader)?.startTime ?? 0) })
+export const familyOf = (leader: number, mark: string): Family => ({
+  leader,
+  mark,
+  since: Number(statOf(leader)?.startTime ?? 0),
+})
 
-const inGroup = ({ leader }: Family, stat: Stat): boolean => leader > 1 && stat.processGroup === leader
+const inGroup = ({ leader }: Family, stat: Stat): boolean =>
+  leader > 1 && stat.processGroup === leader
 
 /**
- * All running processes of COMMAND: its process group, its session, and processes that left both but have the mark in their environment.
- * Zombies do not count.
+ * All running processes of COMMAND: its process group, its session, and processes that left both
+ * but have the mark in their environment. Zombies do not count.
  */
 export const membersOf = (family: Family): number[] =>
   allPids().filter((pid) => {
     const stat = statOf(pid)
-    if (!stat || isOver(stat) || pid === process.pid || Number(stat.startTime) < family.since) return false
-    return inGroup(family, stat) || (family.leader > 1 && stat.session === family.leader) || environmentOf(pid).includes(family.mark)
+    if (!stat || isOver(stat) || pid === process.pid || Number(stat.startTime) < family.since)
+      return false
+
+    return (
+      inGroup(family, stat) ||
+      (family.leader > 1 && stat.session === family.leader) ||
+      environmentOf(pid).includes(family.mark)
+    )
   })
 
 export const send = (pid: number, signal: NodeJS.Signals): void => {
@@ -84,7 +98,10 @@ export const send = (pid: number, signal: NodeJS.Signals): void => {
   }
 }
 
-/** Signals only the process group, in one call. Without a leader, kill(-0) would signal this process's own group. */
+/**
+ * Signals only the process group, in one call. Without a leader, kill(-0) would signal this
+ * process's own group.
+ */
 export const signalGroup = ({ leader }: Family, signal: NodeJS.Signals): void => {
   if (leader > 1) send(-leader, signal)
 }

@@ -3,8 +3,9 @@ import { discardError } from '../base/trace.js'
 import type { TlsIdentity } from '../client/transport.js'
 
 /**
- * Credentials that are read again for each new connection, because certificates are renewed while a lock is held. If the files cannot be
- * read, or if certificate and key do not match, the previous credentials stay in use. The first call throws what `read` throws.
+ * Credentials that are read again for each new connection, because certificates are renewed while a
+ * lock is held. If the files cannot be read, or if certificate and key do not match, the previous
+ * credentials stay in use. The first call throws what `read` throws.
  */
 export const renewed = (read: () => TlsIdentity): (() => TlsIdentity) => {
   let last = read()
@@ -19,6 +20,7 @@ export const renewed = (read: () => TlsIdentity): (() => TlsIdentity) => {
       // The files are being renewed.
       discardError(error)
     }
+
     return last
   }
 }
@@ -33,6 +35,7 @@ export const renewedToken = (read: () => string | undefined): (() => string) => 
       // The file is being renewed.
       discardError(error)
     }
+
     return last
   }
 }

@@ -1,4 +1,7 @@
-/** A wait that can be ended early, repeatedly. Unlike `Promise.race`, it leaves no pending listeners. */
+/**
+ * A wait that can be ended early, repeatedly. Unlike `Promise.race`, it leaves no pending
+ * listeners.
+ */
 export class Sleeper {
   #wake: (() => void) | undefined
   #awake = false
@@ -11,12 +14,14 @@ export class Sleeper {
 
   sleep(ms: number): Promise<void> {
     if (this.#awake || ms <= 0) return Promise.resolve()
+
     return new Promise((resolve) => {
       const done = () => {
         clearTimeout(timer)
         this.#wake = undefined
         resolve()
       }
+
       const timer = setTimeout(done, ms)
       this.#wake = done
     })

@@ -1,7 +1,10 @@
 import { renameSync, rmSync, writeFileSync } from 'node:fs'
 import { problemError } from '../model/problem.js'
 
-/** State of an elector, for COMMAND and for monitoring. Times of day are for people; programs compare `leaseEndsBootMs`. */
+/**
+ * State of an elector, for COMMAND and for monitoring. Times of day are for people; programs
+ * compare `leaseEndsBootMs`.
+ */
 export interface ElectStatus {
   lock: string
   identity: string
@@ -12,14 +15,20 @@ export interface ElectStatus {
   token?: string
   /** Time of day at which this process's lease ends unless it is renewed. */
   leaseEnds?: string
-  /** The same time on CLOCK_BOOTTIME, in milliseconds: compare with the first field of /proc/uptime times 1000. */
+  /**
+   * The same time on CLOCK_BOOTTIME, in milliseconds: compare with the first field of /proc/uptime
+   * times 1000.
+   */
   leaseEndsBootMs?: number
   /** Process id of COMMAND. */
   pid?: number
   updated: string
 }
 
-/** Writes the status atomically, so that a reader always gets a complete file. Throws status-file-not-written. */
+/**
+ * Writes the status atomically, so that a reader always gets a complete file. Throws
+ * status-file-not-written.
+ */
 export const writeStatus = (path: string, status: ElectStatus): void => {
   const beside = `${path}.${process.pid}.tmp`
   try {
@@ -27,6 +36,10 @@ export const writeStatus = (path: string, status: ElectStatus): void => {
     renameSync(beside, path)
   } catch (cause) {
     rmSync(beside, { force: true })
-    throw problemError('status-file-not-written', { path, reason: (cause as Error).message }, { cause })
+    throw problemError(
+      'status-file-not-written',
+      { path, reason: (cause as Error).message },
+      { cause },
+    )
   }
 }

@@ -1,5 +1,5 @@
 import { type Instant, readClock } from '../base/clock.js'
-import { reasonOf } from '../base/reason.js'
+import { describeError } from '../base/reason.js'
 import { after, elapsedMs, leftMs } from './clock.js'
 import type { EmitElect } from './event.js'
 import type { Ending, Guard } from './guard.js'
@@ -15,7 +15,10 @@ export interface TermWork {
   guard: Guard
   command: readonly string[]
   env: NodeJS.ProcessEnv
-  /** Time for COMMAND between SIGTERM and SIGKILL after a requested stop. The lock is held meanwhile. */
+  /**
+   * Time for COMMAND between SIGTERM and SIGKILL after a requested stop. The lock is held
+   * meanwhile.
+   */
   stopTimeoutMs: number
   /** Aborted = end COMMAND and release the lock. */
   stop: AbortSignal
@@ -39,9 +42,10 @@ const deadlinesOf = (renewedAt: Instant, timing: ElectTiming): Deadlines => ({
 })
 
 /**
- * One period of being active: the guard starts COMMAND, and the lock is renewed until no process of COMMAND runs any more. Only then is it
- * released. Every deadline counts from the start of the last successful renewal: the store cannot end the lease earlier than `ttl` after
- * that time, however long the response took.
+ * One period of being active: the guard starts COMMAND, and the lock is renewed until no process of
+ * COMMAND runs any more. Only then is it released. Every deadline counts from the start of the last
+ * successful renewal: the store cannot end the lease earlier than `ttl` after that time, however
+ * long the response took.
  */
 export const runTerm = async (work: TermWork): Promise<TermResult> => {
   const { lock, term, timing, guard, emit, stop } = work
@@ -49,12 +53,15 @@ export const runTerm = async (work: TermWork): Promise<TermResult> => {
   let over = false
   let down = false
   let forced = false
+
   const kill = () => {
     if (down) return
     forced = true
     guard.kill()
   }
+
   const sleeper = new Sleeper()
+
   const hear = (message: FromGuard) => {
     if (message.say === 'started') emit({ type: 'started', pid: message.pid })
     if (message.say === 'signalled') {
@@ -63,33 +70,41 @@ export const runTerm = async (work: TermWork): Promise<TermResult> => {
       emit({ type: 'ending', signal: message.signal, why: message.why })
     }
   }
+
   const onStop = () => guard.stop(work.stopTimeoutMs)
   guard.on('message', hear)
   guard.start(work.command, work.env, timing.graceMs, deadlinesOf(term.renewedAt, timing))
   stop.addEventListener('abort', onStop, { once: true })
   if (stop.aborted) onStop()
+
   const finished = guard.ended.then(async (ending) => {
     down = true
     if (!ending.failed) emit({ type: 'ended', code: ending.code, signal: ending.signal })
     await work.beforeRelease()
     over = true
     sleeper.wakeForGood()
+
     return ending
   })
 
   let failedAt: Instant | undefined
   while (!over) {
-    const waitMs = failedAt ? jittered(timing.renewEveryMs / 4) : timing.renewEveryMs - elapsedMs(term.renewedAt, readClock())
+    const waitMs = failedAt
+      ? jittered(timing.renewEveryMs / 4)
+      : timing.renewEveryMs - elapsedMs(term.renewedAt, readClock())
     await sleeper.sleep(waitMs)
     if (over) break
+
     const overMs = -leftMs(after(term.renewedAt, term.ttlMs), readClock())
     if (lost === 'taken' || overMs > 0) {
       lost ??= 'not renewed'
       kill()
       await sleeper.sleep(1000)
       if (!down) emit({ type: 'stuck', overMs: Math.max(0, overMs) })
+
       continue
     }
+
     try {
       const renewed = await lock.renew(term, { deadlineMs: timing.attemptMs })
       failedAt = undefined
@@ -105,7 +120,12 @@ export const runTerm = async (work: TermWork): Promise<TermResult> => {
     } catch (error) {
       failedAt = readClock()
       const left = leftMs(after(term.renewedAt, timing.termMs), failedAt)
-      emit({ type: 'renewal-failed', endpoint: lock.endpoint, reason: reasonOf(error), leftMs: Math.round(left) })
+      emit({
+        type: 'renewal-failed',
+        endpoint: lock.endpoint,
+        reason: describeError(error),
+        leftMs: Math.round(left),
+      })
     }
   }
 
@@ -115,12 +135,13 @@ export const runTerm = async (work: TermWork): Promise<TermResult> => {
   guard.close()
   if (lost) emit({ type: 'lost', reason: lost })
   if (lost !== 'taken') await giveUp(lock, term, lost ? () => {} : emit)
+
   return { ending, byItself: !forced && !ending.failed, ...(lost ? { lost } : {}) }
 }
 
 /**
- * No process of COMMAND runs any more, so other machines need not wait for the lease to expire. If the store cannot be reached, the lease
- * expires by itself.
+ * No process of COMMAND runs any more, so other machines need not wait for the lease to expire. If
+ * the store cannot be reached, the lease expires by itself.
  */
 const giveUp = async (lock: Lock, term: Term, emit: EmitElect): Promise<void> => {
   for (;;) {
@@ -128,7 +149,8 @@ const giveUp = async (lock: Lock, term: Term, emit: EmitElect): Promise<void> =>
       await lock.release(term)
       return emit({ type: 'released' })
     } catch (error) {
-      if (leftMs(after(term.renewedAt, term.ttlMs), readClock()) <= 0) return emit({ type: 'release-failed', reason: reasonOf(error) })
+      if (leftMs(after(term.renewedAt, term.ttlMs), readClock()) <= 0)
+        return emit({ type: 'release-failed', reason: describeError(error) })
       await new Sleeper().sleep(jittered(100))
     }
   }

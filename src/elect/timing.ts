@@ -1,6 +1,9 @@
 import { problemError } from '../model/problem.js'
 
-/** Times within one lease, in milliseconds. All except `renewEveryMs` count from the START of the last successful renewal. */
+/**
+ * Times within one lease, in milliseconds. All except `renewEveryMs` count from the START of the
+ * last successful renewal.
+ */
 export interface ElectTiming {
   ttlMs: number
   /** Interval between the starts of renewals. */
@@ -9,7 +12,10 @@ export interface ElectTiming {
   attemptMs: number
   /** COMMAND gets SIGTERM. */
   termMs: number
-  /** COMMAND gets SIGKILL. The rest until `ttlMs` allows for different clock speeds and the time to kill. */
+  /**
+   * COMMAND gets SIGKILL. The rest until `ttlMs` allows for different clock speeds and the time to
+   * kill.
+   */
   killMs: number
   /** Time between SIGTERM and SIGKILL. */
   graceMs: number
@@ -19,13 +25,18 @@ const shortestMs = 1000
 const longestMs = 3_600_000
 
 /**
- * Derives the times from the lease. For 5,000: renewal every 833, SIGTERM at 3,250, SIGKILL at 4,500. Three renewals in a row may fail
- * before COMMAND gets SIGTERM. Throws duration-invalid if the lease is too short or the grace period too long.
+ * Derives the times from the lease. For 5,000: renewal every 833, SIGTERM at 3,250, SIGKILL at
+ * 4,500. Three renewals in a row may fail before COMMAND gets SIGTERM. Throws duration-invalid if
+ * the lease is too short or the grace period too long.
  */
 export const electTiming = (ttlMs: number, graceMs?: number): ElectTiming => {
   if (ttlMs < shortestMs || ttlMs > longestMs || ttlMs % 1000 !== 0) {
-    throw problemError('duration-invalid', { what: `a lease of ${ttlMs} ms`, rule: 'it is a whole number of seconds, from 1s to 1h' })
+    throw problemError('duration-invalid', {
+      what: `a lease of ${ttlMs} ms`,
+      rule: 'it is a whole number of seconds, from 1s to 1h',
+    })
   }
+
   const marginMs = Math.min(ttlMs * 0.1, 5000)
   const killMs = ttlMs - marginMs
   const grace = graceMs ?? Math.min(ttlMs * 0.25, 10_000)
@@ -36,17 +47,36 @@ export const electTiming = (ttlMs: number, graceMs?: number): ElectTiming => {
       rule: `with a lease of ${ttlMs} ms it is ${mostGraceMs} ms at most`,
     })
   }
-  return { ttlMs, renewEveryMs: ttlMs / 6, attemptMs: ttlMs / 5, termMs: killMs - grace, killMs, graceMs: grace }
+
+  return {
+    ttlMs,
+    renewEveryMs: ttlMs / 6,
+    attemptMs: ttlMs / 5,
+    termMs: killMs - grace,
+    killMs,
+    graceMs: grace,
+  }
 }
 
 const units: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 }
 
-/** '5s', '1500ms', '1m', '1h', or seconds without a unit, as milliseconds. Throws duration-invalid. */
+/**
+ * '5s', '1500ms', '1m', '1h', or seconds without a unit, as milliseconds. Throws duration-invalid.
+ */
 export const parseDurationMs = (text: string, flag: string): number => {
   const match = /^(\d+(?:\.\d+)?)(ms|s|m|h)?$/.exec(text.trim())
-  if (!match) throw problemError('duration-invalid', { what: `${flag} "${text}"`, rule: 'write a duration such as 500ms, 5s or 1m' })
+  if (!match)
+    throw problemError('duration-invalid', {
+      what: `${flag} "${text}"`,
+      rule: 'write a duration such as 500ms, 5s or 1m',
+    })
+
   return Number(match[1]) * (units[match[2] ?? 's'] ?? 1000)
 }
 
-/** `ms` plus or minus a quarter, so that machines which saw the same failure do not retry at the same time. */
-export const jittered = (ms: number, random: () => number = Math.random): number => ms * (0.75 + random() * 0.5)
+/**
+ * `ms` plus or minus a quarter, so that machines which saw the same failure do not retry at the
+ * same time.
+ */
+export const jittered = (ms: number, random: () => number = Math.random): number =>
+  ms * (0.75 + random() * 0.5)

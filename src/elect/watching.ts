@@ -1,10 +1,14 @@
 import { discardError } from '../base/trace.js'
 
 /**
- * Runs `work` with a signal that aborts after `limitMs`. That is not an error: the caller then checks again. Rejects with other errors of
- * `work`, and with the reason of `outer` if that aborts.
+ * Runs `work` with a signal that aborts after `limitMs`. That is not an error: the caller then
+ * checks again. Rejects with other errors of `work`, and with the reason of `outer` if that aborts.
  */
-export const watching = async (limitMs: number, outer: AbortSignal, work: (until: AbortSignal) => Promise<void>): Promise<void> => {
+export const watching = async (
+  limitMs: number,
+  outer: AbortSignal,
+  work: (until: AbortSignal) => Promise<void>,
+): Promise<void> => {
   outer.throwIfAborted()
   const both = new AbortController()
   let inTime = true
@@ -12,6 +16,7 @@ export const watching = async (limitMs: number, outer: AbortSignal, work: (until
     inTime = false
     both.abort()
   }, limitMs)
+
   const onAbort = () => both.abort(outer.reason)
   outer.addEventListener('abort', onAbort, { once: true })
   try {

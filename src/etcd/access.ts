@@ -1,5 +1,5 @@
 import type { Clock } from '../base/clock.js'
-import { reasonOf } from '../base/reason.js'
+import { describeError } from '../base/reason.js'
 import { until } from '../base/until.js'
 import type { EtcdClient } from '../client/etcd.js'
 import type { Fleet } from '../machine/fleet.js'
@@ -34,7 +34,10 @@ export interface EtcdAccess {
   etcd: readonly { machine: string; client: MemberClient }[]
   /** Absent if the machines of the members are not accessible. */
   fleet?: Pick<Fleet, 'machine'>
-  /** Addresses of the machines that a recorded file of this cluster named. Only their members may be removed. */
+  /**
+   * Addresses of the machines that a recorded file of this cluster named. Only their members may be
+   * removed.
+   */
   knownAddresses?: ReadonlySet<string>
   signal?: AbortSignal
   /** For tests, so that they do not wait. */
@@ -44,18 +47,26 @@ export interface EtcdAccess {
 const pauseMs = 500
 
 /**
- * Repeats an attempt until it returns a value. A new member copies the whole store, and etcd rejects a change while another one is in
- * progress ("unhealthy cluster", "too many learner members"), so errors count only at the end. Throws etcd-membership-unchanged after
- * `patienceMs`.
+ * Repeats an attempt until it returns a value. A new member copies the whole store, and etcd
+ * rejects a change while another one is in progress ("unhealthy cluster", "too many learner
+ * members"), so errors count only at the end. Throws etcd-membership-unchanged after `patienceMs`.
  */
 export const retry = <T>(
   { signal, clock }: EtcdAccess,
   machine: string,
   what: string,
   attempt: () => Promise<T | undefined>,
-  patienceMs = 300_000,
+  timeoutMs = 300_000,
 ): Promise<T> =>
-  until({ everyMs: pauseMs, withinMs: patienceMs, signal, passing: () => true, clock }, attempt, (last) => {
-    const reason = last === undefined ? 'it took too long' : reasonOf(last)
-    throw problemError('etcd-membership-unchanged', { what, reason, seconds: Math.round(patienceMs / 1000) }, { machine, cause: last })
-  })
+  until(
+    { everyMs: pauseMs, withinMs: timeoutMs, signal, passing: () => true, clock },
+    attempt,
+    (last) => {
+      const reason = last === undefined ? 'it took too long' : describeError(last)
+      throw problemError(
+        'etcd-membership-unchanged',
+        { what, reason, seconds: Math.round(timeoutMs / 1000) },
+        { machine, cause: last },
+      )
+    },
+  )

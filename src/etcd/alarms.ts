@@ -2,7 +2,7 @@ import type { EtcdAlarm } from '../client/etcd-status.js'
 import { problemError } from '../model/problem.js'
 import type { EtcdAccess } from './access.js'
 import { compareStores } from './hashes.js'
-import { agreedMembers, askMember, type MemberList } from './members.js'
+import { agreedMembers, type MemberList, queryMember } from './members.js'
 import { fullShare } from './reclaim.js'
 
 export interface AlarmState {
@@ -17,36 +17,54 @@ export interface AlarmState {
 
 const mebibytes = (bytes: number): number => Math.round(bytes / 1024 ** 2)
 
-const causeOf = async (access: EtcdAccess, list: MemberList, { memberId, alarm }: EtcdAlarm): Promise<string | undefined> => {
+const causeOf = async (
+  access: EtcdAccess,
+  list: MemberList,
+  { memberId, alarm }: EtcdAlarm,
+): Promise<string | undefined> => {
   const member = list.members.find(({ id }) => id === memberId)
   // etcd keeps the alarms of removed members, and rejects requests because of them.
   if (!member) return undefined
-  const status = await askMember(access, list, member, (client) => client.status({ deadlineMs: 4000 }))
+
+  const status = await queryMember(access, list, member, (client) =>
+    client.status({ deadlineMs: 4000 }),
+  )
   if (!status) return 'the member does not respond'
   if (alarm === 'NOSPACE') {
     const { dbSizeBytes, dbQuotaBytes } = status
     if (dbQuotaBytes > 0 && dbSizeBytes <= fullShare * dbQuotaBytes) return undefined
     return `its database has ${mebibytes(dbSizeBytes)} MiB, and the quota is ${mebibytes(dbQuotaBytes)} MiB`
   }
+
   const hashes = await compareStores(access.etcd, { withinMs: 10_000, deadlineMs: 5000 })
   if (hashes.length === 0) return 'the data of the members could not be compared'
-  return new Set(hashes.map(({ hash }) => hash)).size === 1 ? undefined : 'its data differs from that of other members'
+
+  return new Set(hashes.map(({ hash }) => hash)).size === 1
+    ? undefined
+    : 'its data differs from that of other members'
 }
 
 /**
- * Lists the alarms of etcd with their causes. With `disarm`, ends those whose cause is gone. An alarm that ends too early would hide damaged
- * data, or return a moment later. Throws etcd-quorum-missing.
+ * Lists the alarms of etcd with their causes. With `disarm`, ends those whose cause is gone. An
+ * alarm that ends too early would hide damaged data, or return a moment later. Throws
+ * etcd-quorum-missing.
  */
-export const examineAlarms = async (access: EtcdAccess, { disarm = false } = {}): Promise<AlarmState[]> => {
+export const examineAlarms = async (
+  access: EtcdAccess,
+  { disarm = false } = {},
+): Promise<AlarmState[]> => {
   const list = await agreedMembers(access)
   if (!list) throw problemError('etcd-quorum-missing', {})
+
   const states: AlarmState[] = []
-  for (const one of await list.client.alarms({ deadlineMs: 10_000 })) {
-    const cause = await causeOf(access, list, one)
+  for (const alarm of await list.client.alarms({ deadlineMs: 10_000 })) {
+    const cause = await causeOf(access, list, alarm)
     const ended = disarm && cause === undefined
-    if (ended) await list.client.alarmDisarm(one)
-    const member = list.members.find(({ id }) => id === one.memberId)?.name || one.memberId
-    states.push({ member, alarm: one.alarm, ...(cause === undefined ? {} : { cause }), ended })
+    if (ended) await list.client.alarmDisarm(alarm)
+
+    const member = list.members.find(({ id }) => id === alarm.memberId)?.name || alarm.memberId
+    states.push({ member, alarm: alarm.alarm, ...(cause === undefined ? {} : { cause }), ended })
   }
+
   return states
 }

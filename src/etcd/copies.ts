@@ -12,7 +12,10 @@ export interface DataCopy {
   compactRevision: number
   /** Number of Kubernetes objects. */
   objects: number
-  /** Last time when the scheduler renewed its lease, ISO 8601. The last change was then or a few seconds later. */
+  /**
+   * Last time when the scheduler renewed its lease, ISO 8601. The last change was then or a few
+   * seconds later.
+   */
   writtenAt?: string
 }
 
@@ -20,31 +23,43 @@ export interface DataCopy {
 export interface DamagedCopy {
   machine: string
   reason: string
-  /** It was not possible to find out whether etcd can use the data. It may be newer than all others. */
+  /**
+   * It was not possible to find out whether etcd can use the data. It may be newer than all others.
+   */
   unexamined?: true
 }
 
 const numberIn = (value: unknown): number => Number(value ?? 0)
 
-/** Parses the output of `examine` in guest/etcd/recover.sh. Undefined if there is no data, or no Kubernetes objects. */
+/**
+ * Parses the output of `examine` in guest/etcd/recover.sh. Undefined if there is no data, or no
+ * Kubernetes objects.
+ */
 export const parseCopy = (machine: string, text: string): DataCopy | DamagedCopy | undefined => {
-  const answers = new Map(
+  const responses = new Map(
     text.split('\n').map((line): [string, string] => {
       const space = line.indexOf(' ')
       return [line.slice(0, space), line.slice(space + 1)]
     }),
   )
-  const damaged = answers.get('damaged')
+
+  const damaged = responses.get('damaged')
   if (damaged !== undefined) return { machine, reason: damaged }
-  const unexamined = answers.get('unexamined')
+
+  const unexamined = responses.get('unexamined')
   if (unexamined !== undefined) return { machine, reason: unexamined, unexamined: true }
-  const status = answers.get('status')
+
+  const status = responses.get('status')
   if (status === undefined) return undefined
+
   try {
-    const read = (name: string): Record<string, unknown> => JSON.parse(answers.get(name) ?? '') as Record<string, unknown>
+    const read = (name: string): Record<string, unknown> =>
+      JSON.parse(responses.get(name) ?? '') as Record<string, unknown>
+
     const { header } = JSON.parse(status) as { header: { revision?: string } }
     const objects = numberIn(read('objects').count)
     if (objects === 0) return undefined
+
     const [lease] = (read('lease').kvs ?? []) as { value?: string }[]
     const writtenAt = lease?.value && renewedAt(Buffer.from(lease.value, 'base64'))
     return {
@@ -62,8 +77,8 @@ export const parseCopy = (machine: string, text: string): DataCopy | DamagedCopy
 }
 
 /**
- * Reads the renewal time of a stored Lease: the four bytes `k8s\0`, then runtime.Unknown{2: raw}, with Lease{2: spec}, LeaseSpec{4:
- * renewTime} and MicroTime{1: seconds}.
+ * Reads the renewal time of a stored Lease: the four bytes `k8s\0`, then runtime.Unknown{2: raw},
+ * with Lease{2: spec}, LeaseSpec{4: renewTime} and MicroTime{1: seconds}.
  */
 export const renewedAt = (value: Buffer): string | undefined => {
   let message = value.subarray(4)
@@ -72,6 +87,7 @@ export const renewedAt = (value: Buffer): string | undefined => {
     if (!Buffer.isBuffer(inner)) return undefined
     message = inner
   }
+
   const seconds = fieldsOf(message).get(1)
   return typeof seconds === 'bigint' ? new Date(Number(seconds) * 1000).toISOString() : undefined
 }
@@ -79,11 +95,13 @@ export const renewedAt = (value: Buffer): string | undefined => {
 export const isUsable = (copy: DataCopy | DamagedCopy): copy is DataCopy => 'revision' in copy
 
 /**
- * Usable copies, the best one first. The newest revision is best. If a disk silently corrupted the data of a member, its hash differs from
- * others with the same revision. So of these, the hash that most members have is best.
+ * Usable copies, the best one first. The newest revision is best. If a disk silently corrupted the
+ * data of a member, its hash differs from others with the same revision. So of these, the hash that
+ * most members have is best.
  */
 export const rankCopies = (copies: readonly (DataCopy | DamagedCopy)[]): DataCopy[] => {
   const usable = copies.filter(isUsable)
-  const same = (one: DataCopy): number => usable.filter((other) => other.revision === one.revision && other.hash === one.hash).length
+  const same = (one: DataCopy): number =>
+    usable.filter((other) => other.revision === one.revision && other.hash === one.hash).length
   return usable.toSorted((a, b) => b.revision - a.revision || same(b) - same(a))
 }

@@ -17,7 +17,7 @@ export interface StoreHash {
 
 /** Hashes are comparable only if they cover the same range of revisions. */
 export const areComparable = (hashes: readonly Omit<StoreHash, 'machine'>[]): boolean =>
-  new Set(hashes.map((one) => `${one.revision}/${one.compactRevision}`)).size <= 1
+  new Set(hashes.map((hash) => `${hash.revision}/${hash.compactRevision}`)).size <= 1
 
 interface Asked {
   deadlineMs: number
@@ -25,21 +25,34 @@ interface Asked {
 }
 
 /**
- * Hashes the stores of members in parallel, at a revision that all of them have. A member without a hash is missing: it did not respond, or
- * a compaction happened in between.
+ * Hashes the stores of members in parallel, at a revision that all of them have. A member without a
+ * hash is missing: it did not respond, or a compaction happened in between.
  */
-export const hashStores = async (members: readonly Member[], revision: number, { deadlineMs, signal }: Asked): Promise<StoreHash[]> => {
+export const hashStores = async (
+  members: readonly Member[],
+  revision: number,
+  { deadlineMs, signal }: Asked,
+): Promise<StoreHash[]> => {
   const limits = { silentMs: Math.max(deadlineMs, leastSilentMs), signal }
   const asked = members.map(async ({ machine, client }) => {
-    const { hash, hashRevision, compactRevision } = await readWholeStore(client, (options) => client.hashKv(revision, options), limits)
+    const { hash, hashRevision, compactRevision } = await readWholeStore(
+      client,
+      (options) => client.hashKv(revision, options),
+      limits,
+    )
+
     return { machine, hash, revision: hashRevision, compactRevision }
   })
-  const answers = await Promise.allSettled(asked)
+
+  const responses = await Promise.allSettled(asked)
   signal?.throwIfAborted()
-  return answers.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []))
+  return responses.flatMap((response) => (response.status === 'fulfilled' ? [response.value] : []))
 }
 
-/** Returns comparable hashes of all members. Retries until they are available; empty if they are not within the time. */
+/**
+ * Returns comparable hashes of all members. Retries until they are available; empty if they are not
+ * within the time.
+ */
 export const compareStores = (
   members: readonly Member[],
   { withinMs, deadlineMs, signal }: Asked & { withinMs: number },
@@ -49,7 +62,11 @@ export const compareStores = (
     async () => {
       const options = { deadlineMs, ...(signal ? { signal } : {}) }
       const seen = await Promise.all(members.map(({ client }) => client.status(options)))
-      const hashes = await hashStores(members, Math.min(...seen.map((one) => one.revision)), { deadlineMs, signal })
+      const hashes = await hashStores(members, Math.min(...seen.map((one) => one.revision)), {
+        deadlineMs,
+        signal,
+      })
+
       return hashes.length === members.length && areComparable(hashes) ? hashes : undefined
     },
     () => [],

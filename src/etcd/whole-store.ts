@@ -8,29 +8,38 @@ import type { MemberClient } from './access.js'
 const leastBytesPerSecond = 4 * 1024 ** 2
 
 /** Deadline for work that reads or writes a whole store and shows no progress. */
-export const storeDeadlineMs = (bytes: number): number => 60_000 + Math.ceil((bytes / leastBytesPerSecond) * 1000)
+export const storeDeadlineMs = (bytes: number): number =>
+  60_000 + Math.ceil((bytes / leastBytesPerSecond) * 1000)
 
 /**
- * While a member calculates a hash, it applies no writes (etcd: hashByRev holds the lock of the read buffer). Up to this size, that takes a
- * fraction of a second. guest/services/backup.sh has the same limit.
+ * While a member calculates a hash, it applies no writes (etcd: hashByRev holds the lock of the
+ * read buffer). Up to this size, that takes a fraction of a second. guest/services/backup.sh has
+ * the same limit.
  */
 export const mostHashedBytes = 128 * 1024 ** 2
 
 /** Whether a hash of this store would interrupt the users of the cluster. */
-export const isTooLargeToHash = ({ dbSizeBytes = 0 }: { dbSizeBytes?: number }): boolean => dbSizeBytes > mostHashedBytes
+export const isTooLargeToHash = ({ dbSizeBytes = 0 }: { dbSizeBytes?: number }): boolean =>
+  dbSizeBytes > mostHashedBytes
 
 /** Deadline until a new member has written a copy of a store, and has read it. */
 export const copyDeadlineMs = (bytes: number): number => 240_000 + storeDeadlineMs(2 * bytes)
 
-/** Deadline for guest/etcd/initialise.sh, which copies and reads the snapshot of a restore if the machine has one. */
+/**
+ * Deadline for guest/etcd/initialise.sh, which copies and reads the snapshot of a restore if the
+ * machine has one.
+ */
 export const initialiseDeadlineMs = async (machine: Machine): Promise<number> => {
-  const { stdout } = await machine.sh(`stat -c %s ${restoreStaging}/etcd.db`, { allowFailure: true })
+  const { stdout } = await machine.sh(`stat -c %s ${restoreStaging}/etcd.db`, {
+    allowFailure: true,
+  })
   return copyDeadlineMs(Number(stdout) || 0)
 }
 
 /**
- * Runs a call that reads the whole store of a member, such as a hash. etcd reports no progress for it. So it may take as long as the size of
- * the store requires, but fails as soon as the member has not responded for `silentMs`.
+ * Runs a call that reads the whole store of a member, such as a hash. etcd reports no progress for
+ * it. So it may take as long as the size of the store requires, but fails as soon as the member has
+ * not responded for `silentMs`.
  */
 export const readWholeStore = async <T>(
   client: Pick<MemberClient, 'status' | 'memberList'>,
@@ -41,6 +50,7 @@ export const readWholeStore = async <T>(
   const stop = new AbortController()
   const onAbort = (): void => stop.abort(signal?.reason)
   const call = { deadlineMs: silentMs, signal: stop.signal }
+
   const watch = async (): Promise<never> => {
     for (;;) {
       await sleep(1000, undefined, { signal: stop.signal })
@@ -48,10 +58,14 @@ export const readWholeStore = async <T>(
       await client.memberList({ ...call, linearizable: false })
     }
   }
+
   signal?.addEventListener('abort', onAbort)
   try {
     const { dbSizeBytes } = await client.status(call)
-    return await Promise.race([read({ deadlineMs: storeDeadlineMs(dbSizeBytes), signal: stop.signal }), watch()])
+    return await Promise.race([
+      read({ deadlineMs: storeDeadlineMs(dbSizeBytes), signal: stop.signal }),
+      watch(),
+    ])
   } finally {
     signal?.removeEventListener('abort', onAbort)
     stop.abort()

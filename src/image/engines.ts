@@ -10,20 +10,39 @@ export interface EngineOptions {
 const saveMs = 3_600_000
 const notInstalled = 127
 
-/** Writes an image of a local Docker or podman to `archive`. Returns the engine that had it, or undefined. Throws command-failed, disk-full. */
-export const saveFromEngine = async (name: string, archive: string, { signal, onFailure }: EngineOptions): Promise<string | undefined> => {
+/**
+ * Writes an image of a local Docker or podman to `archive`. Returns the engine that had it, or
+ * undefined. Throws command-failed, disk-full.
+ */
+export const saveFromEngine = async (
+  name: string,
+  archive: string,
+  { signal, onFailure }: EngineOptions,
+): Promise<string | undefined> => {
   const user = await sudoUserOf(process.env)
   // podman has separate images for each user.
   const engines = [['docker'], ...(user ? [[...user.prefix, 'podman']] : []), ['podman']]
   for (const words of engines) {
     const engine = words.at(-1) ?? ''
-    const { exit, stderr } = await runProcess(['/usr/bin/env', ...words, 'image', 'inspect', name], { signal, allowFailure: true })
+    const { exit, stderr } = await runProcess(
+      ['/usr/bin/env', ...words, 'image', 'inspect', name],
+      { signal, allowFailure: true },
+    )
     if (exit === 0) {
-      await runProcess(['/bin/sh', '-c', 'exec "$@" > "$0"', archive, ...words, 'save', name], { signal, timeoutMs: saveMs })
+      await runProcess(['/bin/sh', '-c', 'exec "$@" > "$0"', archive, ...words, 'save', name], {
+        signal,
+        timeoutMs: saveMs,
+      })
+
       return engine
     }
-    if (exit !== notInstalled && !/no such (image|object)|image not known|failed to find image/i.test(stderr))
+
+    if (
+      exit !== notInstalled &&
+      !/no such (image|object)|image not known|failed to find image/i.test(stderr)
+    )
       onFailure(engine, lastLine(stderr))
   }
+
   return undefined
 }

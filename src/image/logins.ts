@@ -6,7 +6,9 @@ import { lastLine, runProcess } from '../machine/process.js'
 import type { Reference } from './reference.js'
 import { sudoUserOf } from './sudo-user.js'
 
-/** An entry of `auths` in Docker's config.json and in podman's auth.json (containers-auth.json(5)). */
+/**
+ * An entry of `auths` in Docker's config.json and in podman's auth.json (containers-auth.json(5)).
+ */
 export interface Login {
   auth?: string
   identitytoken?: string
@@ -18,20 +20,35 @@ interface LoginFile {
   credsStore?: string
 }
 
-/** Files with logins in the order of podman, each with the words that run a program as its owner. */
-const loginFiles = async (env: NodeJS.ProcessEnv): Promise<{ path: string; prefix: string[] }[]> => {
+/**
+ * Files with logins in the order of podman, each with the words that run a program as its owner.
+ */
+const loginFiles = async (
+  env: NodeJS.ProcessEnv,
+): Promise<{ path: string; prefix: string[] }[]> => {
   const home = env.HOME || homedir()
   const own = [
     env.REGISTRY_AUTH_FILE ||
-      (env.XDG_RUNTIME_DIR ? join(env.XDG_RUNTIME_DIR, 'containers/auth.json') : `/run/containers/${process.getuid?.()}/auth.json`),
+      (env.XDG_RUNTIME_DIR
+        ? join(env.XDG_RUNTIME_DIR, 'containers/auth.json')
+        : `/run/containers/${process.getuid?.()}/auth.json`),
     join(env.XDG_CONFIG_HOME || join(home, '.config'), 'containers/auth.json'),
     join(env.DOCKER_CONFIG || join(home, '.docker'), 'config.json'),
   ]
+
   const user = await sudoUserOf(env)
   const users = user
-    ? [`${user.runtimeDir}/containers/auth.json`, `${user.home}/.config/containers/auth.json`, `${user.home}/.docker/config.json`]
+    ? [
+        `${user.runtimeDir}/containers/auth.json`,
+        `${user.home}/.config/containers/auth.json`,
+        `${user.home}/.docker/config.json`,
+      ]
     : []
-  return [...new Set([...own, ...users])].map((path) => ({ path, prefix: user && users.includes(path) ? user.prefix : [] }))
+
+  return [...new Set([...own, ...users])].map((path) => ({
+    path,
+    prefix: user && users.includes(path) ? user.prefix : [],
+  }))
 }
 
 const readLogins = async (path: string): Promise<LoginFile> => {
@@ -40,6 +57,7 @@ const readLogins = async (path: string): Promise<LoginFile> => {
     discardError(error)
     return ''
   })
+
   try {
     return JSON.parse(text.trim() || '{}') ?? {}
   } catch (error) {
@@ -49,12 +67,21 @@ const readLogins = async (path: string): Promise<LoginFile> => {
   }
 }
 
-/** Docker stores the login of Docker Hub as https://index.docker.io/v1/. podman also stores logins for a part of a registry. */
+/**
+ * Docker stores the login of Docker Hub as https://index.docker.io/v1/. podman also stores logins
+ * for a part of a registry.
+ */
 const scopeOf = (key: string): string =>
-  key.replace(/^https?:\/\/([^/]+).*$/, '$1').replace(/^(index|registry-1)\.docker\.io(?=\/|$)/, 'docker.io')
+  key
+    .replace(/^https?:\/\/([^/]+).*$/, '$1')
+    .replace(/^(index|registry-1)\.docker\.io(?=\/|$)/, 'docker.io')
 
 /** The protocol of github.com/docker/docker-credential-helpers. */
-const askHelper = async (helper: string, server: string, prefix: readonly string[]): Promise<Login | undefined> => {
+const queryHelper = async (
+  helper: string,
+  server: string,
+  prefix: readonly string[],
+): Promise<Login | undefined> => {
   const program = `docker-credential-${helper}`
   const { exit, stdout, stderr } = await runProcess(['/usr/bin/env', ...prefix, program, 'get'], {
     stdin: server,
@@ -63,10 +90,13 @@ const askHelper = async (helper: string, server: string, prefix: readonly string
   })
   if (exit !== 0 && /credentials not found/i.test(stdout + stderr)) return undefined
   if (exit !== 0) throw new Error(`${program} failed: ${lastLine(stderr || stdout)}`)
+
   try {
     const { Username, Secret } = JSON.parse(stdout) as { Username: string; Secret: string }
     const auth = (text: string): string => Buffer.from(text).toString('base64')
-    return Username === '<token>' ? { auth: auth('<token>:'), identitytoken: Secret } : { auth: auth(`${Username}:${Secret}`) }
+    return Username === '<token>'
+      ? { auth: auth('<token>:'), identitytoken: Secret }
+      : { auth: auth(`${Username}:${Secret}`) }
   } catch (error) {
     discardError(error)
     throw new Error(`${program} did not answer with a login`)
@@ -74,8 +104,9 @@ const askHelper = async (helper: string, server: string, prefix: readonly string
 }
 
 /**
- * The login of this computer for an image. skopeo would not find those in the `credsStore` of Docker, nor those of the user of sudo.
- * `prefix` runs credential helpers in the network of this computer. Throws an Error if a file or a helper fails.
+ * The login of this computer for an image. skopeo would not find those in the `credsStore` of
+ * Docker, nor those of the user of sudo. `prefix` runs credential helpers in the network of this
+ * computer. Throws an Error if a file or a helper fails.
  */
 export const loginFor = async (
   { registry, repository }: Reference,
@@ -86,15 +117,18 @@ export const loginFor = async (
     Object.keys(entries)
       .filter((key) => `${registry}/${repository}/`.startsWith(`${scopeOf(key)}/`))
       .sort((a, b) => scopeOf(b).length - scopeOf(a).length)[0]
+
   for (const file of await loginFiles(env)) {
     const { auths = {}, credHelpers = {}, credsStore } = await readLogins(file.path)
     const ofHelper = find(credHelpers)
     const key = ofHelper ?? find(auths)
     if (key === undefined) continue
+
     const stored = auths[key]?.auth ? auths[key] : undefined
     const helper = ofHelper === undefined ? !stored && credsStore : credHelpers[key]
-    const login = helper ? await askHelper(helper, key, [...prefix, ...file.prefix]) : stored
+    const login = helper ? await queryHelper(helper, key, [...prefix, ...file.prefix]) : stored
     if (login) return login
   }
+
   return undefined
 }

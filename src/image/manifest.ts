@@ -17,7 +17,10 @@ export interface Platform {
   variant?: string
 }
 
-/** An index has `manifests`, one for each platform. The manifest of one platform has `blobs`: its configuration, then its layers. */
+/**
+ * An index has `manifests`, one for each platform. The manifest of one platform has `blobs`: its
+ * configuration, then its layers.
+ */
 export interface Manifest extends Descriptor {
   bytes: Buffer
   manifests?: Descriptor[]
@@ -33,25 +36,45 @@ export const largestManifest = 4 * 1024 ** 2
 const isDescriptor = (value: Partial<Descriptor> | undefined): value is Descriptor =>
   isDigest(value?.digest) && Number.isSafeInteger(value.size)
 
-/** Reads a manifest or an index, in the format of OCI or Docker. Throws an Error if it is neither. Digests in the result are safe as paths. */
+/**
+ * Reads a manifest or an index, in the format of OCI or Docker. Throws an Error if it is neither.
+ * Digests in the result are safe as paths.
+ */
 export const parseManifest = (bytes: Buffer): Manifest => {
   const { mediaType, manifests, config, layers } = JSON.parse(bytes.toString('utf8')) ?? {}
   const isIndex = Array.isArray(manifests)
-  const parts: Partial<Descriptor>[] = isIndex ? manifests : [config, ...(Array.isArray(layers) ? layers : [])]
+  const parts: Partial<Descriptor>[] = isIndex
+    ? manifests
+    : [config, ...(Array.isArray(layers) ? layers : [])]
   if (!parts.every(isDescriptor)) throw new Error('a manifest has an unknown format')
-  const type = typeof mediaType === 'string' && /^[\w.+/-]+$/.test(mediaType) ? mediaType : isIndex ? indexType : manifestType
+
+  const type =
+    typeof mediaType === 'string' && /^[\w.+/-]+$/.test(mediaType)
+      ? mediaType
+      : isIndex
+        ? indexType
+        : manifestType
+
   const own = { mediaType: type, digest: `sha256:${sha256(bytes)}`, size: bytes.length, bytes }
   return isIndex ? { ...own, manifests: parts, blobs: [] } : { ...own, blobs: parts }
 }
 
-export const descriptorOf = ({ mediaType, digest, size }: Descriptor): Descriptor => ({ mediaType, digest, size })
+export const descriptorOf = ({ mediaType, digest, size }: Descriptor): Descriptor => ({
+  mediaType,
+  digest,
+  size,
+})
 
 /** That of the machines of a lab. */
 export const ownPlatform = (): string => `linux/${defaultProcessor()}`
 
-/** Without the first variant of a processor type, which all of its processors support. */
+/** Without the first variant of an architecture, which all of its CPUs support. */
 export const platformName = ({ os = 'linux', architecture, variant }: Platform): string =>
-  [os, architecture, ...(variant && !/^(amd64v1|arm64v?8)$/.test(`${architecture}${variant}`) ? [variant] : [])].join('/')
+  [
+    os,
+    architecture,
+    ...(variant && !/^(amd64v1|arm64v?8)$/.test(`${architecture}${variant}`) ? [variant] : []),
+  ].join('/')
 
 /** Thrown for an image that does not run on the machines. */
 export class OtherPlatform extends Error {
@@ -65,20 +88,33 @@ export class OtherPlatform extends Error {
 
 /** The entry of an index that runs on the machines. Throws OtherPlatform. */
 const ownEntry = (manifests: readonly Descriptor[], platform: string): Descriptor => {
-  const own = manifests.find((one) => one.platform && platformName(one.platform) === platform) ?? manifests.find((one) => !one.platform)
+  const own =
+    manifests.find(
+      (manifest) => manifest.platform && platformName(manifest.platform) === platform,
+    ) ?? manifests.find((manifest) => !manifest.platform)
   if (own) return own
+
   // Attestations have the platform unknown/unknown.
-  const others = manifests.map((one) => platformName(one.platform ?? {})).filter((name) => !name.startsWith('unknown/'))
+  const others = manifests
+    .map((manifest) => platformName(manifest.platform ?? {}))
+    .filter((name) => !name.startsWith('unknown/'))
   throw new OtherPlatform([...new Set(others)].join(', ') || 'no platform', platform)
 }
 
-/** Throws OtherPlatform if the configuration of an image names another platform. That of an artifact names none. */
+/**
+ * Throws OtherPlatform if the configuration of an image names another platform. That of an artifact
+ * names none.
+ */
 export const requirePlatform = (config: Buffer, platform = ownPlatform()): void => {
   const { os = 'linux', architecture } = (JSON.parse(config.toString('utf8')) ?? {}) as Platform
-  if (architecture && `${os}/${architecture}` !== platform) throw new OtherPlatform(`${os}/${architecture}`, platform)
+  if (architecture && `${os}/${architecture}` !== platform)
+    throw new OtherPlatform(`${os}/${architecture}`, platform)
 }
 
-/** An image as the machines need it: the manifests from its top to that of their platform, and the blobs of the last one. */
+/**
+ * An image as the machines need it: the manifests from its top to that of their platform, and the
+ * blobs of the last one.
+ */
 export interface Image {
   top: Manifest
   manifests: Manifest[]
@@ -87,7 +123,10 @@ export interface Image {
 
 const deepestIndex = 4
 
-/** Follows the indexes to the platform of the machines. Throws OtherPlatform, and the errors of `read`. */
+/**
+ * Follows the indexes to the platform of the machines. Throws OtherPlatform, and the errors of
+ * `read`.
+ */
 export const followIndexes = async (
   top: Manifest,
   read: (entry: Descriptor) => Promise<Manifest>,
@@ -100,6 +139,7 @@ export const followIndexes = async (
     last = await read(ownEntry(last.manifests, platform))
     manifests.push(last)
   }
+
   return { top, manifests, blobs: last.blobs }
 }
 

@@ -22,22 +22,31 @@ export interface Difference {
 export interface NodeAccess {
   machine: Machine
   isLab: boolean
-  /** Folder with programs that are uploaded, but not installed yet. */
+  /** Directory with programs that are uploaded, but not installed yet. */
   programs: string
-  /** The free space on the disk with this folder below which the kubelet evicts pods. It cannot delete a pinned image instead. */
-  evictsBelow(folder: string): Promise<number>
+  /**
+   * The free space on the disk with this directory below which the kubelet evicts pods. It cannot
+   * delete a pinned image instead.
+   */
+  evictsBelow(directory: string): Promise<number>
 }
 
 const uploadPath = '/var/lib/quorate/install/loaded-image.tar'
 /** A slow disk needs many minutes to unpack an image. */
 const importMs = 1_800_000
-/** containerd stores the layers and unpacks them. Compressed layers grow to about three times their size. */
+/**
+ * containerd stores the layers and unpacks them. Compressed layers grow to about three times their
+ * size.
+ */
 const copiesInContainerd = 4
 /** Stays free, so that an etcd member on the same disk can write while the image arrives. */
 const leastFreeBytes = 1024 ** 3
 
 /** Throws machine-disk-too-small. */
-const requireSpaceFor = async ({ machine, evictsBelow }: NodeAccess, { sizeBytes }: LoadedImage): Promise<void> => {
+const requireSpaceFor = async (
+  { machine, evictsBelow }: NodeAccess,
+  { sizeBytes }: LoadedImage,
+): Promise<void> => {
   await requireSpace(machine, {
     '/var/lib/quorate': { bytes: sizeBytes, reserveBytes: leastFreeBytes },
     '/var/lib/containerd': {
@@ -54,37 +63,62 @@ export const nodeScript = (
 ): string => {
   const noBundle = { archives: '', tags: '', pinned: '', owner: 'quorate-loaded', programs }
   const own = { platform: ownPlatform(), archive: '', loaded: '', remove: '', ...work }
-  return guestScript('install/loaded-images.sh', { ...noBundle, ...own }, 'install/import-images.sh')
+  return guestScript(
+    'install/loaded-images.sh',
+    { ...noBundle, ...own },
+    'install/import-images.sh',
+  )
 }
 
-/** The scripts print the processor type after the images. */
+/** The scripts print the architecture after the images. */
 const platformIn = (listing: string): string => {
   const [, processor] = /^processor (\S+)$/m.exec(listing) ?? []
   return processor ? `linux/${processorName(processor)}` : ownPlatform()
 }
 
 /** A node lacks only the images that exist for its platform. */
-const differenceOf = (listing: string, { images: all, removed }: Loaded, isLab: boolean, removing: readonly string[] = []): Difference => {
+const differenceOf = (
+  listing: string,
+  { images: all, removed }: Loaded,
+  isLab: boolean,
+  removing: readonly string[] = [],
+): Difference => {
   const platform = platformIn(listing)
   const images = all.filter(({ platforms = [ownPlatform()] }) => platforms.includes(platform))
   const rows = listing.split('\n').map((line) => line.trim().split(/\s+/))
+
   const present = new Map(
-    rows.map(([name = '', , digest = '', ...rest]): [string, Present] => [name, { digest, labels: rest.at(-1) ?? '' }]),
+    rows.map(([name = '', , digest = '', ...rest]): [string, Present] => [
+      name,
+      { digest, labels: rest.at(-1) ?? '' },
+    ]),
   )
+
   // A later release may use the name for an image of the cluster itself.
-  const isOfBundle = (name: string): boolean => /quorate[^,=]*=bundle/.test(present.get(name)?.labels ?? '')
+  const isOfBundle = (name: string): boolean =>
+    /quorate[^,=]*=bundle/.test(present.get(name)?.labels ?? '')
+
   // A pull replaces the labels. That does no harm in a lab, whose kubelets delete no images.
-  const isLabelled = (name: string): boolean => (present.get(name)?.labels ?? '').includes('quorate-loaded=')
+  const isLabelled = (name: string): boolean =>
+    (present.get(name)?.labels ?? '').includes('quorate-loaded=')
+
   return {
     missing: images.filter(
-      ({ name, digest }) => !isOfBundle(name) && !((isLab || isLabelled(name)) && present.get(name)?.digest === digest),
+      ({ name, digest }) =>
+        !isOfBundle(name) && !((isLab || isLabelled(name)) && present.get(name)?.digest === digest),
     ),
-    stale: removed.filter((name) => !isOfBundle(name) && (isLabelled(name) || (removing.includes(name) && present.has(name)))),
+    stale: removed.filter(
+      (name) =>
+        !isOfBundle(name) && (isLabelled(name) || (removing.includes(name) && present.has(name))),
+    ),
   }
 }
 
 /** Changes nothing. Undefined if containerd does not answer. */
-export const compareNode = async ({ machine, isLab }: NodeAccess, loaded: Loaded): Promise<Difference | undefined> => {
+export const compareNode = async (
+  { machine, isLab }: NodeAccess,
+  loaded: Loaded,
+): Promise<Difference | undefined> => {
   const question =
     'test -S /run/containerd/containerd.sock && PATH=/usr/local/bin:$PATH ctr --namespace k8s.io images ls && echo "processor $(uname -m)"'
   const { exit, stdout } = await machine.sh(question, { timeoutMs: 30_000, allowFailure: true })
@@ -93,33 +127,55 @@ export const compareNode = async ({ machine, isLab }: NodeAccess, loaded: Loaded
 
 export interface SendOptions {
   signal?: AbortSignal | undefined
-  /** Images that the user removes now. They are deleted even if a pull has replaced their labels. */
+  /**
+   * Images that the user removes now. They are deleted even if a pull has replaced their labels.
+   */
   removing?: readonly string[]
   onProgress?(image: LoadedImage, sentBytes: number): void
 }
 
-/** Gives a node the loaded images that it lacks, and deletes those that were removed. Returns what it changed. */
+/**
+ * Gives a node the loaded images that it lacks, and deletes those that were removed. Returns what
+ * it changed.
+ */
 export const reconcileNode = async (
   node: NodeAccess,
-  folder: string,
+  directory: string,
   loaded: Loaded,
   { signal, onProgress, removing }: SendOptions,
 ): Promise<Difference> => {
   const { machine } = node
   const limits = { timeoutMs: importMs, ...(signal ? { signal } : {}) }
-  const { stdout: listing } = await machine.sh(nodeScript(node, {}), { ...limits, timeoutMs: 120_000 })
-  const [difference, platform] = [differenceOf(listing, loaded, node.isLab, removing), platformIn(listing)]
-  if (difference.stale.length > 0) await machine.sh(nodeScript(node, { remove: difference.stale.join(' ') }), limits)
+  const { stdout: listing } = await machine.sh(nodeScript(node, {}), {
+    ...limits,
+    timeoutMs: 120_000,
+  })
+  const [difference, platform] = [
+    differenceOf(listing, loaded, node.isLab, removing),
+    platformIn(listing),
+  ]
+  if (difference.stale.length > 0)
+    await machine.sh(nodeScript(node, { remove: difference.stale.join(' ') }), limits)
+
   for (const image of difference.missing) {
     await requireSpaceFor(node, image)
     await withArchive(
-      folder,
+      directory,
       image,
       (path) =>
-        machine.upload(path, uploadPath, { mode: 0o600, onProgress: (bytes) => onProgress?.(image, bytes), ...(signal ? { signal } : {}) }),
+        machine.upload(path, uploadPath, {
+          mode: 0o600,
+          onProgress: (bytes) => onProgress?.(image, bytes),
+          ...(signal ? { signal } : {}),
+        }),
       platform,
     )
-    await machine.sh(nodeScript(node, { archive: uploadPath, loaded: image.name, platform }), limits)
+
+    await machine.sh(
+      nodeScript(node, { archive: uploadPath, loaded: image.name, platform }),
+      limits,
+    )
   }
+
   return difference
 }

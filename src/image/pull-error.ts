@@ -1,7 +1,10 @@
-import { reasonOf } from '../base/reason.js'
+import { describeError } from '../base/reason.js'
 import { OtherPlatform } from './manifest.js'
 
-/** `missing` and `refused` are answers, which a cached image must not hide. `failed` means that there was none. */
+/**
+ * `missing` and `refused` are answers, which a cached image must not hide. `failed` means that
+ * there was none.
+ */
 export type PullFailure = 'missing' | 'refused' | 'failed'
 
 /** The message is one sentence for the events of a pod. */
@@ -18,12 +21,22 @@ export class PullError extends Error {
 export const asPullError = (error: unknown): PullError =>
   error instanceof PullError
     ? error
-    : new PullError(error instanceof OtherPlatform ? 'refused' : 'failed', reasonOf(error), { cause: error })
+    : new PullError(error instanceof OtherPlatform ? 'refused' : 'failed', describeError(error), {
+        cause: error,
+      })
 
 /** What skopeo reports, and what it means. The first match counts. */
 const causes: readonly (readonly [RegExp, PullFailure, string])[] = [
-  [/skopeo.{0,3}: No such file/, 'failed', 'skopeo is not installed on the computer that runs quorate: apt-get install skopeo'],
-  [/no space left on device|disk quota exceeded/i, 'failed', 'the disk of the computer that runs quorate is full: see quorate image prune'],
+  [
+    /skopeo.{0,3}: No such file/,
+    'failed',
+    'skopeo is not installed on the computer that runs quorate: apt-get install skopeo',
+  ],
+  [
+    /no space left on device|disk quota exceeded/i,
+    'failed',
+    'the disk of the computer that runs quorate is full: see quorate image prune',
+  ],
   [/proxyconnect.*: ([^:]+)$/, 'failed', 'the proxy in HTTPS_PROXY is unreachable: $1'],
   [/Proxy Authentication Required/i, 'failed', 'the proxy in HTTPS_PROXY requires a login'],
   [
@@ -32,7 +45,11 @@ const causes: readonly (readonly [RegExp, PullFailure, string])[] = [
     'the certificate of {registry} has an unknown authority: add it as /etc/docker/certs.d/{registry}/ca.crt',
   ],
   [/x509: (.*)$/, 'failed', 'the certificate of {registry} is not valid: $1'],
-  [/HTTP response to HTTPS client/, 'failed', '{registry} does not use TLS: mark it as insecure in /etc/containers/registries.conf'],
+  [
+    /HTTP response to HTTPS client/,
+    'failed',
+    '{registry} does not use TLS: mark it as insecure in /etc/containers/registries.conf',
+  ],
   [
     /lookup .*(no such host|server misbehaving|refused|timeout|unreachable|failure)/,
     'failed',
@@ -43,28 +60,47 @@ const causes: readonly (readonly [RegExp, PullFailure, string])[] = [
     'failed',
     '{registry} is unreachable: $1',
   ],
-  [/toomanyrequests|too many requests/i, 'failed', '{registry} limits the number of pulls: wait, or run docker login {registry}'],
-  [/manifest unknown|name unknown|StatusCode: 404|404 \(?Not Found/i, 'missing', '{registry} has no such image'],
+  [
+    /toomanyrequests|too many requests/i,
+    'failed',
+    '{registry} limits the number of pulls: wait, or run docker login {registry}',
+  ],
+  [
+    /manifest unknown|name unknown|StatusCode: 404|404 \(?Not Found/i,
+    'missing',
+    '{registry} has no such image',
+  ],
   [
     /unauthorized|authentication required|invalid username|access to the resource is denied|denied: /i,
     'refused',
     '{registry} denies access: check the name of the image, or run docker login {registry} on the computer that runs quorate',
   ],
   [/Source image rejected: (.*)$/, 'refused', '/etc/containers/policy.json rejects the image: $1'],
-  [/Digest did not match|does not match expected/i, 'failed', '{registry} sent content that does not match its digest'],
+  [
+    /Digest did not match|does not match expected/i,
+    'failed',
+    '{registry} sent content that does not match its digest',
+  ],
 ]
 
 /** Converts the last line that skopeo printed. */
 export const pullErrorOf = (line: string, registry: string): PullError => {
-  const said = (/msg="(.*)"\s*$/.exec(line)?.[1] ?? line).replaceAll('\\"', '"').replaceAll('\\n', ' ').trim()
+  const output = (/msg="(.*)"\s*$/.exec(line)?.[1] ?? line)
+    .replaceAll('\\"', '"')
+    .replaceAll('\\n', ' ')
+    .trim()
+
   for (const [pattern, kind, text] of causes) {
-    const found = pattern.exec(said)
+    const found = pattern.exec(output)
     if (found)
       return new PullError(
         kind,
         text.replaceAll('{registry}', registry).replace('$1', () => found[1] ?? ''),
-        { cause: said },
+        { cause: output },
       )
   }
-  return new PullError('failed', `pulling from ${registry} failed: ${said.slice(-300)}`, { cause: said })
+
+  return new PullError('failed', `pulling from ${registry} failed: ${output.slice(-300)}`, {
+    cause: output,
+  })
 }

@@ -8,7 +8,14 @@ import { createGunzip } from 'node:zlib'
 import { sha256 } from '../base/sha256.js'
 import { readTar } from '../bundle/tar-read.js'
 import { blobPath, readImage, sizeAt, writeBlob } from './blobs.js'
-import { type Descriptor, type Image, largestManifest, manifestType, parseManifest, requirePlatform } from './manifest.js'
+import {
+  type Descriptor,
+  type Image,
+  largestManifest,
+  manifestType,
+  parseManifest,
+  requirePlatform,
+} from './manifest.js'
 import { isDigest, normalName } from './reference.js'
 
 /** An image in an archive. It has several entries if it has several names. */
@@ -31,49 +38,77 @@ const magicNumbers = { gzip: '1f8b', zstd: '28b52ffd', xz: 'fd377a58', bzip2: '4
 const compressionOf = async (path: string): Promise<string | undefined> => {
   const file = await open(path)
   const { buffer } = await file.read(Buffer.alloc(4), 0, 4, 0).finally(() => file.close())
-  return Object.entries(magicNumbers).find(([, start]) => buffer.toString('hex').startsWith(start))?.[0]
+  return Object.entries(magicNumbers).find(([, start]) =>
+    buffer.toString('hex').startsWith(start),
+  )?.[0]
 }
 
 /** The content of a file, without its compression. */
-const contentOf = (path: string, isGzip: boolean, { signal, onProgress }: ReadOptions): Readable => {
+const contentOf = (
+  path: string,
+  isGzip: boolean,
+  { signal, onProgress }: ReadOptions,
+): Readable => {
   const source = createReadStream(path, { highWaterMark: 1 << 20, ...(signal ? { signal } : {}) })
   // The reader of the last stream gets the error.
-  const content = pipe(source, isGzip ? createGunzip({ chunkSize: 1 << 18 }) : new PassThrough(), () => undefined)
+  const content = pipe(
+    source,
+    isGzip ? createGunzip({ chunkSize: 1 << 18 }) : new PassThrough(),
+    () => undefined,
+  )
+
   source.on('data', () => onProgress?.(source.bytesRead))
   return content
 }
 
-/** Stores each file under its digest, so paths in the archive never reach the disk. Returns the digests by path. */
-const unpack = async (content: Readable, folder: string): Promise<Map<string, string>> => {
+/**
+ * Stores each file under its digest, so paths in the archive never reach the disk. Returns the
+ * digests by path.
+ */
+const unpack = async (content: Readable, directory: string): Promise<Map<string, string>> => {
   const digests = new Map<string, string>()
   for await (const { path, type, body } of readTar(content)) {
     if (type !== '0') continue
+
     const hash = createHash('sha256')
+
     const hashed = async function* (): AsyncGenerator<Buffer> {
       for await (const chunk of body) {
         hash.update(chunk)
         yield chunk
       }
     }
-    await pipeline(hashed, createWriteStream(join(folder, 'unfinished'), { mode: 0o600 }))
+
+    await pipeline(hashed, createWriteStream(join(directory, 'unfinished'), { mode: 0o600 }))
     const digest = `sha256:${hash.digest('hex')}`
-    await mkdir(dirname(blobPath(folder, digest)), { recursive: true })
-    await rename(join(folder, 'unfinished'), blobPath(folder, digest))
+    await mkdir(dirname(blobPath(directory, digest)), { recursive: true })
+    await rename(join(directory, 'unfinished'), blobPath(directory, digest))
     digests.set(posix.normalize(path), digest)
   }
+
   return digests
 }
 
-const smallFile = async (folder: string, digest: string | undefined, what: string): Promise<Buffer> => {
-  const size = digest === undefined ? undefined : await sizeAt(blobPath(folder, digest))
-  if (digest === undefined || size === undefined || size > largestManifest) throw new Error(`${what} is missing or damaged`)
-  return readFile(blobPath(folder, digest))
+const smallFile = async (
+  directory: string,
+  digest: string | undefined,
+  what: string,
+): Promise<Buffer> => {
+  const size = digest === undefined ? undefined : await sizeAt(blobPath(directory, digest))
+  if (digest === undefined || size === undefined || size > largestManifest)
+    throw new Error(`${what} is missing or damaged`)
+  return readFile(blobPath(directory, digest))
 }
 
-/** containerd and Docker write the name to an annotation of their own. podman and skopeo use that of OCI, which may also be a mere tag. */
+/**
+ * containerd and Docker write the name to an annotation of their own. podman and skopeo use that of
+ * OCI, which may also be a mere tag.
+ */
 const nameIn = ({ annotations = {} }: Descriptor): string | undefined => {
   const standard = annotations['org.opencontainers.image.ref.name'] ?? ''
-  return normalName(annotations['io.containerd.image.name'] ?? (/[:/]/.test(standard) ? standard : ''))
+  return normalName(
+    annotations['io.containerd.image.name'] ?? (/[:/]/.test(standard) ? standard : ''),
+  )
 }
 
 /** An entry of the manifest.json that `docker save` writes. */
@@ -83,57 +118,119 @@ interface Saved {
   Layers: string[]
 }
 
-/** The format of Docker has no manifests. The configuration lists the digests of the uncompressed layers. */
-const manifestOfSaved = async (folder: string, files: Map<string, string>, saved: Saved, options: ReadOptions): Promise<string> => {
-  const config = await smallFile(folder, files.get(posix.normalize(saved.Config)), 'the configuration')
+/**
+ * The format of Docker has no manifests. The configuration lists the digests of the uncompressed
+ * layers.
+ */
+const manifestOfSaved = async (
+  directory: string,
+  files: Map<string, string>,
+  saved: Saved,
+  options: ReadOptions,
+): Promise<string> => {
+  const config = await smallFile(
+    directory,
+    files.get(posix.normalize(saved.Config)),
+    'the configuration',
+  )
+
   const named = /[0-9a-f]{64}/.exec(saved.Config)?.[0]
   if (named && named !== sha256(config)) throw new Error('the configuration is damaged')
+
   const expected: unknown[] = JSON.parse(config.toString('utf8')).rootfs.diff_ids
   const layers: Descriptor[] = []
   for (const [i, plain] of expected.entries()) {
     const damaged = new Error(`layer ${i + 1} is missing or damaged`)
     // A layer that occurs twice is a link the second time.
     const digest = files.get(posix.normalize(saved.Layers[i] ?? '')) ?? plain
-    const size = isDigest(digest) ? await sizeAt(blobPath(folder, digest)) : undefined
+    const size = isDigest(digest) ? await sizeAt(blobPath(directory, digest)) : undefined
     if (!isDigest(digest) || size === undefined) throw damaged
+
     if (digest !== plain) {
-      if ((await compressionOf(blobPath(folder, digest))) !== 'gzip') throw damaged
+      if ((await compressionOf(blobPath(directory, digest))) !== 'gzip') throw damaged
+
       const hash = createHash('sha256')
-      for await (const chunk of contentOf(blobPath(folder, digest), true, options)) hash.update(chunk)
+      for await (const chunk of contentOf(blobPath(directory, digest), true, options))
+        hash.update(chunk)
       if (`sha256:${hash.digest('hex')}` !== plain) throw damaged
     }
-    layers.push({ mediaType: `application/vnd.oci.image.layer.v1.tar${digest === plain ? '' : '+gzip'}`, digest, size })
+
+    layers.push({
+      mediaType: `application/vnd.oci.image.layer.v1.tar${digest === plain ? '' : '+gzip'}`,
+      digest,
+      size,
+    })
   }
-  const own = { mediaType: 'application/vnd.oci.image.config.v1+json', digest: `sha256:${sha256(config)}`, size: config.length }
-  const manifest = parseManifest(Buffer.from(JSON.stringify({ schemaVersion: 2, mediaType: manifestType, config: own, layers })))
-  await writeBlob(folder, manifest)
+
+  const own = {
+    mediaType: 'application/vnd.oci.image.config.v1+json',
+    digest: `sha256:${sha256(config)}`,
+    size: config.length,
+  }
+
+  const manifest = parseManifest(
+    Buffer.from(JSON.stringify({ schemaVersion: 2, mediaType: manifestType, config: own, layers })),
+  )
+  await writeBlob(directory, manifest)
+
   return manifest.digest
 }
 
-/** Unpacks an archive in the format of OCI or of `docker save` into a folder for blobs. Throws an Error if it is damaged or neither. */
-export const readArchive = async (archive: string, folder: string, options: ReadOptions = {}): Promise<ArchiveEntry[]> => {
+/**
+ * Unpacks an archive in the format of OCI or of `docker save` into a directory for blobs. Throws an
+ * Error if it is damaged or neither.
+ */
+export const readArchive = async (
+  archive: string,
+  directory: string,
+  options: ReadOptions = {},
+): Promise<ArchiveEntry[]> => {
   const compression = await compressionOf(archive)
-  if (compression && compression !== 'gzip') throw new Error(`it is compressed with ${compression}, and only gzip is supported`)
+  if (compression && compression !== 'gzip')
+    throw new Error(`it is compressed with ${compression}, and only gzip is supported`)
+
   const content = contentOf(archive, compression === 'gzip', options)
-  const files = await unpack(content, folder).finally(() => content.destroy())
+  const files = await unpack(content, directory).finally(() => content.destroy())
+
   const read = async (digest: string): Promise<Image> => {
-    const image = await readImage(folder, digest, options.platform)
-    requirePlatform(await smallFile(folder, image.blobs[0]?.digest, 'the configuration'), options.platform)
+    const image = await readImage(directory, digest, options.platform)
+    requirePlatform(
+      await smallFile(directory, image.blobs[0]?.digest, 'the configuration'),
+      options.platform,
+    )
+
     return image
   }
+
   if (files.has('index.json')) {
-    const { manifests = [] } = parseManifest(await smallFile(folder, files.get('index.json'), 'index.json'))
-    return manifests.map((one) => ({ name: nameIn(one), read: () => read(one.digest) }))
+    const { manifests = [] } = parseManifest(
+      await smallFile(directory, files.get('index.json'), 'index.json'),
+    )
+    return manifests.map((manifest) => ({
+      name: nameIn(manifest),
+      read: () => read(manifest.digest),
+    }))
   }
-  if (!files.has('manifest.json')) throw new Error('it contains neither index.json nor manifest.json, so it is not an archive of images')
-  const all: Saved[] = JSON.parse((await smallFile(folder, files.get('manifest.json'), 'manifest.json')).toString('utf8'))
-  if (!Array.isArray(all) || !all.every((one) => typeof one?.Config === 'string' && Array.isArray(one.Layers)))
+
+  if (!files.has('manifest.json'))
+    throw new Error(
+      'it contains neither index.json nor manifest.json, so it is not an archive of images',
+    )
+
+  const all: Saved[] = JSON.parse(
+    (await smallFile(directory, files.get('manifest.json'), 'manifest.json')).toString('utf8'),
+  )
+  if (
+    !Array.isArray(all) ||
+    !all.every((one) => typeof one?.Config === 'string' && Array.isArray(one.Layers))
+  )
     throw new Error('manifest.json has an unknown format')
+
   const quietly = options.signal ? { signal: options.signal } : {}
   return all.flatMap((saved) =>
     (saved.RepoTags?.length ? saved.RepoTags : ['']).map((tag) => ({
       name: normalName(tag),
-      read: async () => read(await manifestOfSaved(folder, files, saved, quietly)),
+      read: async () => read(await manifestOfSaved(directory, files, saved, quietly)),
     })),
   )
 }

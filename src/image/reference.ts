@@ -1,4 +1,7 @@
-/** The name of an image, with the defaults of Docker and Kubernetes filled in. It has a tag, a digest or both. */
+/**
+ * The name of an image, with the defaults of Docker and Kubernetes filled in. It has a tag, a
+ * digest or both.
+ */
 export interface Reference {
   /** Host and optional port: docker.io, localhost:5000. */
   registry: string
@@ -13,23 +16,38 @@ const componentPattern = /^[a-z0-9]+(([._]|__|-+)[a-z0-9]+)*$/
 const tagPattern = /^\w[\w.-]{0,127}$/
 const longestName = 255
 
-export const isDigest = (text: unknown): text is string => typeof text === 'string' && /^sha256:[0-9a-f]{64}$/.test(text)
+export const isDigest = (text: unknown): text is string =>
+  typeof text === 'string' && /^sha256:[0-9a-f]{64}$/.test(text)
 
 /** `nginx` is docker.io/library/nginx:latest. Undefined if the text is not the name of an image. */
 export const parseImageName = (text: string): Reference | undefined => {
   const [, name = '', tag, digest] = /^([^@]+?)(?::([^:/@]+))?(?:@(.+))?$/.exec(text) ?? []
   if (name.length > longestName) return undefined
+
   const [first = '', ...rest] = name.split('/')
   const hasRegistry = rest.length > 0 && (/[.:]/.test(first) || first === 'localhost')
   const registry = !hasRegistry || first === 'index.docker.io' ? 'docker.io' : first
   const path = hasRegistry ? rest : [first, ...rest]
-  if (!hostPattern.test(registry) || !path.every((one) => componentPattern.test(one))) return undefined
-  if ((tag !== undefined && !tagPattern.test(tag)) || (digest !== undefined && !isDigest(digest))) return undefined
-  const repository = (registry === 'docker.io' && path.length === 1 ? ['library', ...path] : path).join('/')
-  return { registry, repository, ...(digest ? { digest } : { tag: 'latest' }), ...(tag ? { tag } : {}) }
+  if (!hostPattern.test(registry) || !path.every((one) => componentPattern.test(one)))
+    return undefined
+  if ((tag !== undefined && !tagPattern.test(tag)) || (digest !== undefined && !isDigest(digest)))
+    return undefined
+
+  const repository = (
+    registry === 'docker.io' && path.length === 1 ? ['library', ...path] : path
+  ).join('/')
+
+  return {
+    registry,
+    repository,
+    ...(digest ? { digest } : { tag: 'latest' }),
+    ...(tag ? { tag } : {}),
+  }
 }
 
-/** The name as containerd stores it. Like containerd, it ignores the tag of a name with a digest. */
+/**
+ * The name as containerd stores it. Like containerd, it ignores the tag of a name with a digest.
+ */
 export const fullName = ({ registry, repository, tag, digest }: Reference): string =>
   `${registry}/${repository}${digest ? `@${digest}` : `:${tag}`}`
 
@@ -40,12 +58,17 @@ export const normalName = (text: string): string | undefined => {
 }
 
 /** The name by which pods ask for exactly this content. */
-export const nameByDigest = (name: string, digest: string): string => `${name.replace(/(@.*|:[^:/]+)$/, '')}@${digest}`
+export const nameByDigest = (name: string, digest: string): string =>
+  `${name.replace(/(@.*|:[^:/]+)$/, '')}@${digest}`
 
 const hostOf = (registry: string): string => registry.replace(/:\d+$/, '')
 
-export const isLoopback = (registry: string): boolean => /^(localhost|127(\.\d{1,3}){3}|\[::1\])$/.test(hostOf(registry))
+export const isLoopback = (registry: string): boolean =>
+  /^(localhost|127(\.\d{1,3}){3}|\[::1\])$/.test(hostOf(registry))
 
-/** `allowed` is the value of $QUORATE_REGISTRIES: hosts with an optional port, separated by commas. Without a value, all are allowed. */
+/**
+ * `allowed` is the value of $QUORATE_REGISTRIES: hosts with an optional port, separated by commas.
+ * Without a value, all are allowed.
+ */
 export const isAllowed = (registry: string, allowed: string | undefined): boolean =>
   !allowed || allowed.split(',').some((one) => [registry, hostOf(registry)].includes(one.trim()))

@@ -12,98 +12,146 @@ import { asPullError, PullError } from './pull-error.js'
 import { fullName, isDigest, parseImageName, type Reference } from './reference.js'
 
 export interface ServerOptions {
-  /** The folder of the cache that `pull` fills. */
+  /** The directory of the cache that `pull` fills. */
   cache: string
   pull(reference: Reference): Promise<Pull>
-  /** The folder with the loaded images of a lab. */
+  /** The directory with the loaded images of a lab. */
   loadedOf(lab: string): string
   log(line: string): void
   /** The longest wait for a download before an answer begins. containerd gives up after 30 s. */
   answerMs?: number
 }
 
-/** A mirror gets the registry in the parameter `ns` (OCI Distribution Specification, "Registry Proxying"). The lab is part of its address. */
+/**
+ * A mirror gets the registry in the parameter `ns` (OCI Distribution Specification, "Registry
+ * Proxying"). The lab is part of its address.
+ */
 const route = /^\/([a-z0-9-]+)\/v2\/(.+)\/(manifests|blobs)\/([^/]+)$/
 
 const statusOf = { missing: 404, refused: 403, failed: 502 } as const
 
-/** containerd asks with HEAD, which has no body. It shows the reason phrase, and the kubelet copies it to the events of the pod. */
+/**
+ * containerd asks with HEAD, which has no body. It shows the reason phrase, and the kubelet copies
+ * it to the events of the pod.
+ */
 const refuse = (response: ServerResponse, status: number, reason: string): void => {
-  response.writeHead(status, reason.replace(/[^ -~]+/g, ' ').slice(0, 500), { 'content-length': 0 }).end()
+  response
+    .writeHead(status, reason.replace(/[^ -~]+/g, ' ').slice(0, 500), { 'content-length': 0 })
+    .end()
 }
 
 /**
- * A registry mirror that can only be read. It forwards no request: it takes the name of an image from it, and answers from the loaded images
- * of the lab or from the cache.
+ * A registry mirror that can only be read. It forwards no request: it takes the name of an image
+ * from it, and answers from the loaded images of the lab or from the cache.
  */
-export const imageServer = ({ cache, pull, loadedOf, log, answerMs = 20_000 }: ServerOptions): Server => {
+export const imageServer = ({
+  cache,
+  pull,
+  loadedOf,
+  log,
+  answerMs = 20_000,
+}: ServerOptions): Server => {
   /** The blobs of downloads that are in progress or have failed. */
   const awaited = new Map<string, { size: number; complete: Promise<void> }>()
 
   const manifestOf = async (lab: string, reference: Reference): Promise<Manifest> => {
     const loaded = await findLoaded(loadedOf(lab), reference)
     if (loaded) return readManifest(loadedOf(lab), loaded)
+
     const patience = sleep(answerMs, undefined, { ref: false })
     const { image, complete } = await pull(reference)
     for (const { digest, size } of image.blobs) awaited.set(digest, { size, complete })
+
     complete.then(
       () => {
         for (const { digest } of image.blobs) awaited.delete(digest)
       },
       (error: Error) => log(`${fullName(reference)}: ${error.message}`),
     )
+
     await Promise.race([complete, patience])
     return image.top
   }
 
   /** Whether the blob has arrived in time. Throws the error of its download. */
-  const arrives = (path: string, complete: Promise<void>, withinMs: number, signal: AbortSignal): Promise<boolean> => {
+  const arrives = (
+    path: string,
+    complete: Promise<void>,
+    withinMs: number,
+    signal: AbortSignal,
+  ): Promise<boolean> => {
     let ended = false
+
     const end = (): void => {
       ended = true
     }
+
     complete.catch(fallBackTo(undefined)).then(end)
+
     const attempt = async (): Promise<true | undefined> => {
       if ((await sizeAt(path)) !== undefined) return true
       return ended ? complete.then(() => true) : undefined
     }
+
     return until({ everyMs: 200, withinMs, signal }, attempt, () => false)
   }
 
-  const sendBlob = async (lab: string, digest: string, request: IncomingMessage, response: ServerResponse): Promise<void> => {
+  const sendBlob = async (
+    lab: string,
+    digest: string,
+    request: IncomingMessage,
+    response: ServerResponse,
+  ): Promise<void> => {
     const closed = new AbortController()
     response.once('close', () => closed.abort())
+
     const download = awaited.get(digest)
     const loaded = blobPath(loadedOf(lab), digest)
     const path = (await sizeAt(loaded)) === undefined ? blobPath(cache, digest) : loaded
     const size = (await sizeAt(path)) ?? download?.size
     if (size === undefined) throw new PullError('missing', 'no such blob')
+
     const isLate = download && !(await arrives(path, download.complete, answerMs, closed.signal))
     // containerd continues an interrupted transfer from this position.
     const from = Number(/^bytes=(\d+)-$/.exec(request.headers.range ?? '')?.[1] ?? 0)
     const start = from < size ? from : 0
+
     response.writeHead(start > 0 ? 206 : 200, {
       'content-type': 'application/octet-stream',
       'content-length': size - start,
       ...(start > 0 ? { 'content-range': `bytes ${start}-${size - 1}/${size}` } : {}),
     })
+
     if (request.method === 'HEAD') return void response.end()
+
     response.flushHeaders()
     if (isLate) await arrives(path, download.complete, Number.POSITIVE_INFINITY, closed.signal)
     await pipeline((await open(path)).createReadStream({ start, highWaterMark: 1 << 18 }), response)
   }
 
   const answer = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
-    if (request.method !== 'GET' && request.method !== 'HEAD') return refuse(response, 405, 'lab machines can only pull images')
+    if (request.method !== 'GET' && request.method !== 'HEAD')
+      return refuse(response, 405, 'lab machines can only pull images')
+
     const [path = '', query] = (request.url ?? '').split('?')
     const [, lab = '', repository, kind, version = ''] = route.exec(path) ?? []
     const registry = new URLSearchParams(query).get('ns') ?? 'docker.io'
-    const reference = kind && parseImageName(`${registry}/${repository}${isDigest(version) ? '@' : ':'}${version}`)
+    const reference =
+      kind && parseImageName(`${registry}/${repository}${isDigest(version) ? '@' : ':'}${version}`)
     if (!reference) return refuse(response, 404, 'not the address of an image')
     if (kind === 'blobs')
-      return reference.digest ? sendBlob(lab, reference.digest, request, response) : refuse(response, 404, 'no such blob')
+      return reference.digest
+        ? sendBlob(lab, reference.digest, request, response)
+        : refuse(response, 404, 'no such blob')
+
     const { mediaType, size, digest, bytes } = await manifestOf(lab, reference)
-    response.writeHead(200, { 'content-type': mediaType, 'content-length': size, 'docker-content-digest': digest }).end(bytes)
+    response
+      .writeHead(200, {
+        'content-type': mediaType,
+        'content-length': size,
+        'docker-content-digest': digest,
+      })
+      .end(bytes)
   }
 
   return createServer((request, response) => {

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { open, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { reasonOf } from '../base/reason.js'
+import { describeError } from '../base/reason.js'
 import { sha256 } from '../base/sha256.js'
 import { discardError, fallBackTo } from '../base/trace.js'
 import { contained } from '../bundle/contained.js'
@@ -12,9 +12,12 @@ import { type Manifest, parseManifest } from './manifest.js'
 import { PullError, pullErrorOf } from './pull-error.js'
 import { fullName, isLoopback, type Reference } from './reference.js'
 
-/** skopeo talks to registries, so the proxy, certificate authorities, mirrors and signature policy of this computer apply. */
+/**
+ * skopeo talks to registries, so the proxy, certificate authorities, mirrors and signature policy
+ * of this computer apply.
+ */
 export interface Client {
-  /** The folder for blobs. */
+  /** The directory for blobs. */
   folder: string
   /** Words before a command that run it in the network of this computer. */
   prefix: readonly string[]
@@ -30,36 +33,67 @@ const downloadMs = 6 * 3_600_000
 type Command = 'inspect' | 'copy'
 
 /** Throws a PullError. A helper that fails matters only if the registry requires a login. */
-const skopeo = async (client: Client, scratch: string, command: Command, reference: Reference, more: string[]): Promise<string> => {
+const skopeo = async (
+  client: Client,
+  scratch: string,
+  command: Command,
+  reference: Reference,
+  more: string[],
+): Promise<string> => {
   const { registry } = reference
   let withoutLogin: string | undefined
   const login = await loginFor(reference, process.env, client.prefix).catch((error: unknown) => {
-    withoutLogin = reasonOf(error)
+    withoutLogin = describeError(error)
   })
-  // With /proc, the file has no name while it contains the password, so a killed process leaves nothing.
+
+  // With /proc, the file has no name while it contains the password, so a killed process leaves
+  // nothing.
   const logins = await open(join(scratch, 'auth.json'), 'wx', 0o600)
   try {
     const nameless = `/proc/${process.pid}/fd/${logins.fd}`
     const authFile = existsSync(nameless) ? nameless : join(scratch, 'auth.json')
     if (authFile === nameless) await rm(join(scratch, 'auth.json'))
     await logins.writeFile(JSON.stringify({ auths: { [registry]: login } }))
+
     const flag = command === 'copy' ? '--src-' : '--'
     const flags = [
       ...(login ? [`${flag}authfile=${authFile}`] : withoutLogin ? [`${flag}no-creds`] : []),
       // Like Docker and containerd, accept plain HTTP on loopback.
       ...(isLoopback(registry) ? [`${flag}tls-verify=false`] : []),
     ]
-    const argv = contained(['/usr/bin/env', ...client.prefix, 'skopeo', command, ...flags, `docker://${fullName(reference)}`, ...more])
+
+    const argv = contained([
+      '/usr/bin/env',
+      ...client.prefix,
+      'skopeo',
+      command,
+      ...flags,
+      `docker://${fullName(reference)}`,
+      ...more,
+    ])
+
     const timeoutMs = command === 'copy' ? downloadMs : manifestMs
-    const result = await runProcess(argv, { timeoutMs, allowFailure: true, ...(client.signal ? { signal: client.signal } : {}) }).catch(
-      (error: unknown) => {
-        client.signal?.throwIfAborted()
-        throw new PullError('failed', `${registry} is unreachable: ${reasonOf(error)}`, { cause: error })
-      },
-    )
+    const result = await runProcess(argv, {
+      timeoutMs,
+      allowFailure: true,
+      ...(client.signal ? { signal: client.signal } : {}),
+    }).catch((error: unknown) => {
+      client.signal?.throwIfAborted()
+      throw new PullError('failed', `${registry} is unreachable: ${describeError(error)}`, {
+        cause: error,
+      })
+    })
+
     if (result.exit === 0) return result.stdout
-    const error = pullErrorOf(lastLine(result.stderr) || `skopeo ended with status ${result.exit}`, registry)
-    throw error.kind === 'refused' && withoutLogin ? new PullError('refused', `${registry} requires a login, but ${withoutLogin}`) : error
+
+    const error = pullErrorOf(
+      lastLine(result.stderr) || `skopeo ended with status ${result.exit}`,
+      registry,
+    )
+
+    throw error.kind === 'refused' && withoutLogin
+      ? new PullError('refused', `${registry} requires a login, but ${withoutLogin}`)
+      : error
   } finally {
     await rm(join(scratch, 'auth.json'), { force: true })
     await logins.close()
@@ -69,29 +103,46 @@ const skopeo = async (client: Client, scratch: string, command: Command, referen
 /** The manifest or index exactly as the registry has it. Throws a PullError. */
 export const fetchManifest = (client: Client, reference: Reference): Promise<Manifest> =>
   withScratch(client.folder, async (scratch) => {
-    const manifest = parseManifest(Buffer.from(await skopeo(client, scratch, 'inspect', reference, ['--raw'])))
+    const manifest = parseManifest(
+      Buffer.from(await skopeo(client, scratch, 'inspect', reference, ['--raw'])),
+    )
     if (reference.digest && manifest.digest !== reference.digest)
-      throw new PullError('failed', `${reference.registry} sent content that does not match its digest`)
+      throw new PullError(
+        'failed',
+        `${reference.registry} sent content that does not match its digest`,
+      )
+
     return manifest
   })
 
-const sizeOfFiles = async (folder: string): Promise<number> => {
-  const names = await readdir(folder).catch(fallBackTo([]))
-  const sizes = await Promise.all(names.map((name) => sizeAt(join(folder, name)).catch(fallBackTo(0))))
+const sizeOfFiles = async (directory: string): Promise<number> => {
+  const names = await readdir(directory).catch(fallBackTo([]))
+  const sizes = await Promise.all(
+    names.map((name) => sizeAt(join(directory, name)).catch(fallBackTo(0))),
+  )
+
   return sizes.reduce((sum: number, size) => sum + (size ?? 0), 0)
 }
 
 /**
- * Downloads the blobs of one platform's manifest that the folder lacks, and verifies their digests. `onProgress` gets the size of the
- * unfinished files. Throws a PullError.
+ * Downloads the blobs of one platform's manifest that the directory lacks, and verifies their
+ * digests. `onProgress` gets the size of the unfinished files. Throws a PullError.
  */
-export const fetchBlobs = (client: Client, reference: Reference, onProgress: (bytes: number) => unknown): Promise<void> =>
+export const fetchBlobs = (
+  client: Client,
+  reference: Reference,
+  onProgress: (bytes: number) => unknown,
+): Promise<void> =>
   withScratch(client.folder, async (scratch) => {
     const stalled = new AbortController()
     const stall = setTimeout(
-      () => stalled.abort(new PullError('failed', `${reference.registry} sent nothing for ${stallMs / 1000} s`)),
+      () =>
+        stalled.abort(
+          new PullError('failed', `${reference.registry} sent nothing for ${stallMs / 1000} s`),
+        ),
       stallMs,
     )
+
     let last = 0
     const watch = setInterval(async () => {
       const bytes = await sizeOfFiles(scratch)
@@ -99,18 +150,35 @@ export const fetchBlobs = (client: Client, reference: Reference, onProgress: (by
       last = bytes
       onProgress(bytes)
     }, 500)
+
     const signal = AbortSignal.any([stalled.signal, ...(client.signal ? [client.signal] : [])])
-    const flags = ['--quiet', '--remove-signatures', `--dest-shared-blob-dir=${join(client.folder, 'blobs')}`]
+    const flags = [
+      '--quiet',
+      '--remove-signatures',
+      `--dest-shared-blob-dir=${join(client.folder, 'blobs')}`,
+    ]
+
     try {
-      const run = (command: Command, more: string[]): Promise<string> => skopeo({ ...client, signal }, scratch, command, reference, more)
-      await run('copy', [`oci:${scratch}:image`, '--preserve-digests', ...flags]).catch(async (error: unknown) => {
-        if (!reasonOf(error).includes('unknown flag: --preserve-digests')) throw error
-        discardError(error)
-        // Before version 1.6, as in Ubuntu 22.04, skopeo keeps the layers but converts the configuration.
-        await run('copy', [`oci:${scratch}:image`, '--dest-oci-accept-uncompressed-layers', ...flags])
-        const bytes = Buffer.from(await run('inspect', ['--config', '--raw']))
-        await writeBlob(client.folder, { digest: `sha256:${sha256(bytes)}`, bytes })
-      })
+      const run = (command: Command, more: string[]): Promise<string> =>
+        skopeo({ ...client, signal }, scratch, command, reference, more)
+
+      await run('copy', [`oci:${scratch}:image`, '--preserve-digests', ...flags]).catch(
+        async (error: unknown) => {
+          if (!describeError(error).includes('unknown flag: --preserve-digests')) throw error
+
+          discardError(error)
+          // Before version 1.6, as in Ubuntu 22.04, skopeo keeps the layers but converts the
+          // configuration.
+          await run('copy', [
+            `oci:${scratch}:image`,
+            '--dest-oci-accept-uncompressed-layers',
+            ...flags,
+          ])
+
+          const bytes = Buffer.from(await run('inspect', ['--config', '--raw']))
+          await writeBlob(client.folder, { digest: `sha256:${sha256(bytes)}`, bytes })
+        },
+      )
     } finally {
       clearInterval(watch)
       clearTimeout(stall)

@@ -1,7 +1,7 @@
 import { constants } from 'node:fs'
 import { copyFile, mkdir, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { reasonOf } from '../base/reason.js'
+import { describeError } from '../base/reason.js'
 import { fallBackTo } from '../base/trace.js'
 import type { Emit } from '../model/event.js'
 import { ProblemError, problemError } from '../model/problem.js'
@@ -27,90 +27,165 @@ export interface SourceOptions {
   onProgress(doneBytes: number, totalBytes: number): void
 }
 
-const fromArchive = async (source: string, path: string, folder: string, options: SourceOptions): Promise<NamedImage[]> => {
+const fromArchive = async (
+  source: string,
+  path: string,
+  directory: string,
+  options: SourceOptions,
+): Promise<NamedImage[]> => {
   const { size } = await stat(path)
-  const entries = await readArchive(path, folder, {
+  const entries = await readArchive(path, directory, {
     platform: options.platform,
     signal: options.signal,
     onProgress: (bytes) => options.onProgress(bytes, size),
   })
+
   // Entries without a name beside named ones are attestations or signatures.
-  const wanted = entries.some(({ name }) => name) ? entries.filter(({ name }) => name) : entries
+  const desired = entries.some(({ name }) => name) ? entries.filter(({ name }) => name) : entries
   const found = new Map<string, NamedImage>()
   const others: OtherPlatform[] = []
   const usable = new Set<string | undefined>()
-  for (const entry of wanted) {
+
+  for (const entry of desired) {
     const image = await entry.read().catch((error: unknown) => {
       if (!(error instanceof OtherPlatform)) throw error
       others.push(error)
     })
     if (!image) continue
+
     const name = options.name ?? entry.name
     if (name === undefined) throw problemError('image-without-name', { source })
-    if ((found.get(name)?.image ?? image).top.digest !== image.top.digest) throw problemError('image-name-ambiguous', { source, name })
-    if (name.includes('@') && !name.endsWith(image.top.digest)) throw new Error(`its content does not have the digest of ${name}`)
+    if ((found.get(name)?.image ?? image).top.digest !== image.top.digest)
+      throw problemError('image-name-ambiguous', { source, name })
+    if (name.includes('@') && !name.endsWith(image.top.digest))
+      throw new Error(`its content does not have the digest of ${name}`)
+
     found.set(name, { name, image })
     usable.add(entry.name)
   }
+
   // An archive can have an entry for each platform, with the same name.
-  if (wanted.some(({ name }) => !usable.has(name)))
-    throw new OtherPlatform([...new Set(others.map(({ has }) => has))].join(', '), options.platform ?? ownPlatform())
+  if (desired.some(({ name }) => !usable.has(name)))
+    throw new OtherPlatform(
+      [...new Set(others.map(({ has }) => has))].join(', '),
+      options.platform ?? ownPlatform(),
+    )
+
   if (found.size === 0) throw new Error('it contains no image')
+
   return [...found.values()]
 }
 
-const fromRegistry = async (reference: Reference, folder: string, options: SourceOptions): Promise<NamedImage[]> => {
+const fromRegistry = async (
+  reference: Reference,
+  directory: string,
+  options: SourceOptions,
+): Promise<NamedImage[]> => {
   const { emit, signal, onProgress, platform } = options
   const allowed = process.env.QUORATE_REGISTRIES
   if (isAllowed(reference.registry, allowed)) await installClient(emit)
   const onOffline = (name: string, reason: string): void =>
     emit({ type: 'note', level: 'warning', text: `${reason}; using ${name} from the cache` })
-  const { image, complete } = await openPuller({ folder: imageCache(), prefix: [], platform, signal, allowed, onOffline, onProgress })(
-    reference,
-  )
+
+  const { image, complete } = await openPuller({
+    folder: imageCache(),
+    prefix: [],
+    platform,
+    signal,
+    allowed,
+    onOffline,
+    onProgress,
+  })(reference)
+
   await complete
   for (const { digest } of partsOf(image)) {
-    await mkdir(dirname(blobPath(folder, digest)), { recursive: true })
-    await copyFile(blobPath(imageCache(), digest), blobPath(folder, digest), constants.COPYFILE_FICLONE)
+    await mkdir(dirname(blobPath(directory, digest)), { recursive: true })
+    await copyFile(
+      blobPath(imageCache(), digest),
+      blobPath(directory, digest),
+      constants.COPYFILE_FICLONE,
+    )
   }
+
   return [{ name: options.name ?? fullName(reference), image }]
 }
 
-const fromName = async (source: string, folder: string, options: SourceOptions): Promise<NamedImage[]> => {
+const fromName = async (
+  source: string,
+  directory: string,
+  options: SourceOptions,
+): Promise<NamedImage[]> => {
   // A mistyped file must not be sent to a registry as a name.
   const reference = /\.(tar|tgz|gz|oci)$/.test(source) ? undefined : parseImageName(source)
   if (!reference) throw problemError('image-source-unknown', { source })
+
   const { emit, signal } = options
-  const archive = join(folder, 'saved.tar')
+  const archive = join(directory, 'saved.tar')
+
   const onFailure = (engine: string, reason: string): void =>
-    emit({ type: 'note', level: 'warning', text: `${engine} could not look for ${source}: ${reason}` })
-  // Engines save an image without its original manifest, so only a registry has the content of a digest.
-  const engine = reference.digest ? undefined : await saveFromEngine(source, archive, { signal, onFailure })
-  emit({ type: 'note', level: 'info', text: engine ? `${engine} has ${source}` : `asking ${reference.registry} for ${source}` })
-  if (!engine) return fromRegistry(reference, folder, options)
-  // podman calls an image that it has built localhost/NAME, but pods ask for the name that the user knows.
-  return fromArchive(source, archive, folder, { ...options, name: options.name ?? fullName(reference) })
+    emit({
+      type: 'note',
+      level: 'warning',
+      text: `${engine} could not look for ${source}: ${reason}`,
+    })
+
+  // Engines save an image without its original manifest, so only a registry has the content of a
+  // digest.
+  const engine = reference.digest
+    ? undefined
+    : await saveFromEngine(source, archive, { signal, onFailure })
+
+  emit({
+    type: 'note',
+    level: 'info',
+    text: engine ? `${engine} has ${source}` : `asking ${reference.registry} for ${source}`,
+  })
+
+  if (!engine) return fromRegistry(reference, directory, options)
+
+  // podman calls an image that it has built localhost/NAME, but pods ask for the name that the user
+  // knows.
+  return fromArchive(source, archive, directory, {
+    ...options,
+    name: options.name ?? fullName(reference),
+  })
 }
 
 const asProblem = (source: string, error: unknown): ProblemError => {
   if (error instanceof ProblemError) return error
-  const [cause, reason] = [{ cause: error }, reasonOf(error)]
+
+  const [cause, reason] = [{ cause: error }, describeError(error)]
   const other = [error, (error as Error).cause].find((one) => one instanceof OtherPlatform)
-  if (other) return problemError('image-for-other-processor', { source, has: other.has, needs: other.needs }, cause)
+  if (other)
+    return problemError(
+      'image-for-other-processor',
+      { source, has: other.has, needs: other.needs },
+      cause,
+    )
+
   if (error instanceof PullError) return problemError('image-not-pulled', { source, reason }, cause)
+
   const isFull = ['ENOSPC', 'EDQUOT'].includes((error as NodeJS.ErrnoException).code ?? '')
   if (isFull) return problemError('disk-full', { command: `read ${source}`, said: reason }, cause)
+
   return problemError('image-archive-invalid', { source, reason }, cause)
 }
 
 /**
- * Reads the images of an archive, or one image of a local Docker, of podman or of a registry, into an empty folder for blobs. Throws
- * image-source-unknown, image-archive-invalid, image-without-name, image-name-ambiguous, image-for-other-processor, image-not-pulled.
+ * Reads the images of an archive, or one image of a local Docker, of podman or of a registry, into
+ * an empty directory for blobs. Throws image-source-unknown, image-archive-invalid,
+ * image-without-name, image-name-ambiguous, image-for-other-processor, image-not-pulled.
  */
-export const readSource = async (source: string, folder: string, options: SourceOptions): Promise<NamedImage[]> => {
+export const readSource = async (
+  source: string,
+  directory: string,
+  options: SourceOptions,
+): Promise<NamedImage[]> => {
   try {
     const file = await stat(source).catch(fallBackTo(undefined))
-    return await (file?.isFile() ? fromArchive(source, source, folder, options) : fromName(source, folder, options))
+    return await (file?.isFile()
+      ? fromArchive(source, source, directory, options)
+      : fromName(source, directory, options))
   } catch (error) {
     options.signal.throwIfAborted()
     throw asProblem(source, error)
@@ -118,12 +193,12 @@ export const readSource = async (source: string, folder: string, options: Source
 }
 
 /**
- * Like `readSource`, for nodes of several platforms: an image has an entry for each platform that the source has. `onLacking` gets the error
- * for a platform that it lacks, if it has another one.
+ * Like `readSource`, for nodes of several platforms: an image has an entry for each platform that
+ * the source has. `onLacking` gets the error for a platform that it lacks, if it has another one.
  */
 export const readForPlatforms = async (
   source: string,
-  folder: string,
+  directory: string,
   platforms: readonly string[],
   { onLacking, ...options }: SourceOptions & { onLacking(error: ProblemError): void },
 ): Promise<NamedImage[]> => {
@@ -131,19 +206,28 @@ export const readForPlatforms = async (
   const lacking: ProblemError[] = []
   for (const platform of platforms) {
     try {
-      const images = await readSource(source, folder, { ...options, platform })
+      const images = await readSource(source, directory, { ...options, platform })
       // A name has one digest on all nodes.
       const isOther = ({ name, image }: NamedImage): boolean =>
         found.some((one) => one.name === name && one.image.top.digest !== image.top.digest)
+
       const other = images.find(isOther)
       if (other) throw problemError('image-name-ambiguous', { source, name: other.name })
-      found.push(...images.map((one) => ({ ...one, platform })))
+
+      found.push(...images.map((image) => ({ ...image, platform })))
     } catch (error) {
-      if (!(error instanceof ProblemError) || error.problem.code !== problemCodes['image-for-other-processor']) throw error
+      if (
+        !(error instanceof ProblemError) ||
+        error.problem.code !== problemCodes['image-for-other-processor']
+      )
+        throw error
+
       lacking.push(error)
     }
   }
+
   if (found.length === 0) throw lacking[0]
+
   for (const error of lacking) onLacking(error)
   return found
 }

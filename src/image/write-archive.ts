@@ -1,7 +1,7 @@
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { besideOf, fillFile, removeAbandoned } from '../base/atomic-file.js'
-import { reasonOf } from '../base/reason.js'
+import { describeError } from '../base/reason.js'
 import { tarEnd, tarFile, tarText, writerOf } from '../bundle/tar-write.js'
 import { problemError } from '../model/problem.js'
 import { blobPath, readImage } from './blobs.js'
@@ -9,23 +9,50 @@ import type { LoadedImage } from './loaded.js'
 import { descriptorOf, indexType, partsOf } from './manifest.js'
 import { nameByDigest } from './reference.js'
 
-/** Writes a loaded image as an OCI archive for `ctr images import`. It also gets the name by which pods ask for its digest. */
-const writeArchive = async (path: string, folder: string, { name, digest }: LoadedImage, platform?: string): Promise<void> => {
+/**
+ * Writes a loaded image as an OCI archive for `ctr images import`. It also gets the name by which
+ * pods ask for its digest.
+ */
+const writeArchive = async (
+  path: string,
+  folder: string,
+  { name, digest }: LoadedImage,
+  platform?: string,
+): Promise<void> => {
   const image = await readImage(folder, digest, platform).catch((error: unknown) => {
-    throw problemError('image-store-damaged', { folder, reason: `${name}: ${reasonOf(error)}` }, { cause: error })
+    throw problemError(
+      'image-store-damaged',
+      { folder, reason: `${name}: ${describeError(error)}` },
+      { cause: error },
+    )
   })
+
   await removeAbandoned(join(folder, 'archive'))
   const manifests = [...new Set([name, nameByDigest(name, digest)])].map((one) => ({
     ...descriptorOf(image.top),
     annotations: { 'io.containerd.image.name': one },
   }))
+
   await fillFile(
     path,
     async (file) => {
       const write = writerOf(file)
       await tarText(write, 'oci-layout', '{"imageLayoutVersion":"1.0.0"}')
-      await tarText(write, 'index.json', JSON.stringify({ schemaVersion: 2, mediaType: indexType, manifests }))
-      for (const part of partsOf(image)) await tarFile(write, blobPath('', part.digest), blobPath(folder, part.digest), part.size, 0o644)
+      await tarText(
+        write,
+        'index.json',
+        JSON.stringify({ schemaVersion: 2, mediaType: indexType, manifests }),
+      )
+
+      for (const part of partsOf(image))
+        await tarFile(
+          write,
+          blobPath('', part.digest),
+          blobPath(folder, part.digest),
+          part.size,
+          0o644,
+        )
+
       await write(tarEnd())
     },
     { durable: false },
@@ -34,16 +61,24 @@ const writeArchive = async (path: string, folder: string, { name, digest }: Load
 
 const archives = new Map<string, { path: string; written: Promise<void>; users: number }>()
 
-/** Provides a loaded image as a file. Nodes that need it at the same time share the file. Throws image-store-damaged. */
+/**
+ * Provides a loaded image as a file. Nodes that need it at the same time share the file. Throws
+ * image-store-damaged.
+ */
 export const withArchive = async (
-  folder: string,
+  directory: string,
   image: LoadedImage,
   work: (path: string) => Promise<void>,
   platform?: string,
 ): Promise<void> => {
-  const key = `${folder} ${image.name} ${image.digest} ${platform}`
-  const path = besideOf(join(folder, 'archive'))
-  const own = archives.get(key) ?? { path, written: writeArchive(path, folder, image, platform), users: 0 }
+  const key = `${directory} ${image.name} ${image.digest} ${platform}`
+  const path = besideOf(join(directory, 'archive'))
+  const own = archives.get(key) ?? {
+    path,
+    written: writeArchive(path, directory, image, platform),
+    users: 0,
+  }
+
   archives.set(key, own)
   own.users++
   try {

@@ -6,24 +6,36 @@ import type { LabPaths } from './paths.js'
 import { dialThroughRelay } from './relay.js'
 
 const bootDeadlineMs = 60_000
-/** Short, because the kernel repeats a SYN only after 1 s if the machine had no address yet. A new attempt is faster. */
+/**
+ * Short, because the kernel repeats a SYN only after 1 s if the machine had no address yet. A new
+ * attempt is faster.
+ */
 const attemptMs = 300
 export const sshPort = 22
 
 /**
- * Waits until sshd sends its banner. An open port is not sufficient, because systemd may have opened it before sshd runs. Throws
- * machine-boot-timed-out with the end of the console output after 60 s, or as soon as the machine's container has ended.
+ * Waits until sshd sends its banner. An open port is not sufficient, because systemd may have
+ * opened it before sshd runs. Throws machine-boot-timed-out with the end of the console output
+ * after 60 s, or as soon as the machine's container has ended.
  */
-export const awaitSsh = async (paths: LabPaths, machine: string, address: string, signal?: AbortSignal): Promise<void> => {
+export const waitForSsh = async (
+  paths: LabPaths,
+  machine: string,
+  address: string,
+  signal?: AbortSignal,
+): Promise<void> => {
   const startedMs = performance.now()
   const passedMs = (): number => performance.now() - startedMs
+
   // False when the container has ended, so nothing will respond.
   const greets = async (): Promise<boolean | undefined> => {
     // A busy machine may need longer than one short attempt to send the banner.
     if (await greeting(paths, address, passedMs() < 5000 ? attemptMs : 2000)) return true
     return (await isRunning(paths, machine)) ? undefined : false
   }
+
   if (await until({ everyMs: 30, withinMs: bootDeadlineMs, signal }, greets, () => false)) return
+
   const seconds = Math.round(passedMs() / 1000)
   throw problemError(
     'machine-boot-timed-out',
@@ -33,14 +45,18 @@ export const awaitSsh = async (paths: LabPaths, machine: string, address: string
 }
 
 const greeting = async (paths: LabPaths, address: string, timeoutMs: number): Promise<boolean> => {
-  const socket = await dialThroughRelay(paths, address, sshPort, { timeoutMs }).catch(fallBackTo(undefined))
+  const socket = await dialThroughRelay(paths, address, sshPort, { timeoutMs }).catch(
+    fallBackTo(undefined),
+  )
   if (!socket) return false
+
   return await new Promise((done) => {
     const finish = (yes: boolean): void => {
       clearTimeout(timer)
       socket.destroy()
       done(yes)
     }
+
     const timer = setTimeout(() => finish(false), timeoutMs)
     socket.once('data', (chunk: Buffer) => finish(chunk.toString('latin1').startsWith('SSH-2.0')))
     socket.once('error', (error: unknown) => {

@@ -3,32 +3,47 @@ import { readdir, rmdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { discardError, fallBackTo } from '../base/trace.js'
 
-/** The control groups of one lab. For the kernel, each machine is a group that can be weighted, frozen and measured. */
+/**
+ * The control groups of one lab. For the kernel, each machine is a group that can be weighted,
+ * frozen and measured.
+ */
 export interface Cgroups {
-  /** Shell text that creates the group of a machine if necessary, moves the shell into it, and replaces the shell with a program. */
+  /**
+   * Shell text that creates the group of a machine if necessary, moves the shell into it, and
+   * replaces the shell with a program.
+   */
   launch(machine: string, weight: number, argv: readonly string[]): string
   /** Every process of a machine, including those in its containers. */
   processesOf(machine: string): number[]
   /** Stops or continues every process of a machine at once, like the pause of a hypervisor. */
   setFrozen(machine: string, frozen: boolean): Promise<void>
-  /** Share of processor time relative to the other machines of the lab under CPU contention. Default 1. */
+  /**
+   * Share of CPU time relative to the other machines of the lab under CPU contention. Default 1.
+   */
   setWeight(machine: string, weight: number): Promise<void>
-  /** Removes the groups of one machine or of the whole lab. Groups that still contain processes stay. */
+  /**
+   * Removes the groups of one machine or of the whole lab. Groups that still contain processes
+   * stay.
+   */
   remove(machine?: string): Promise<void>
 }
 
 /**
- * All machines of a lab together have the same weight as this many busy threads of the computer. With the kernel's default, the weight of
- * one thread, a compiler running at the same time would take most of the processor time, and clusters would lose leases that they would
- * keep on real machines.
+ * All machines of a lab together have the same weight as this many busy threads of the computer.
+ * With the kernel's default, the weight of one thread, a compiler running at the same time would
+ * take most of the CPU time, and clusters would lose leases that they would keep on real machines.
  */
 export const labWeight = 8
 
 /** Every process in a group and its subgroups. */
 export const processesBelow = (dir: string): number[] => {
   try {
-    const own = readFileSync(join(dir, 'cgroup.procs'), 'utf8').split('\n').filter(Boolean).map(Number)
+    const own = readFileSync(join(dir, 'cgroup.procs'), 'utf8')
+      .split('\n')
+      .filter(Boolean)
+      .map(Number)
     const below = readdirSync(dir, { withFileTypes: true }).filter((entry) => entry.isDirectory())
+
     return [...own, ...below.flatMap((entry) => processesBelow(join(dir, entry.name)))]
   } catch (error) {
     // The group was removed in the meantime, so it has no processes.

@@ -14,18 +14,26 @@ import { inNamespace } from './network.js'
 import { readOwned, recordItself, recordProcess } from './owned-process.js'
 import { containerName, type LabPaths } from './paths.js'
 
-/** Directories of a machine that must be on a real disk: an overlay cannot be mounted on an overlay, and etcd needs a real fsync. */
+/**
+ * Directories of a machine that must be on a real disk: an overlay cannot be mounted on an overlay,
+ * and etcd needs a real fsync.
+ */
 const dataDirs = ['containerd', 'kubelet', 'etcd'] as const
 
 export const isRunning = async (paths: LabPaths, machine: string): Promise<boolean> =>
   (await readOwned(paths.machine(machine).pid)) !== undefined
 
 /**
- * Creates the disks of a machine and mounts its root. Existing disks are reused, for example after a power loss. containerd's images are
- * hard links to those of the bundle, and only its two databases are copied: 4 ms instead of 6 s of unpacking. If the bundle is on another
- * file system, everything is copied.
+ * Creates the disks of a machine and mounts its root. Existing disks are reused, for example after
+ * a power loss. containerd's images are hard links to those of the bundle, and only its two
+ * databases are copied: 4 ms instead of 6 s of unpacking. If the bundle is on another file system,
+ * everything is copied.
  */
-export const mountRoot = async (paths: LabPaths, machine: string, image: LabImage): Promise<void> => {
+export const mountRoot = async (
+  paths: LabPaths,
+  machine: string,
+  image: LabImage,
+): Promise<void> => {
   const { upper, work, root, data } = paths.machine(machine)
   const script = guestScript('lab/mount-root.sh', {
     lower: `${image.layer}:${image.rootfs}`,
@@ -36,6 +44,7 @@ export const mountRoot = async (paths: LabPaths, machine: string, image: LabImag
     volumes: dataDirs.join(' '),
     containerd_template: image.containerd,
   })
+
   await runLocked(paths, `machine-${machine}`, script)
 }
 
@@ -65,28 +74,53 @@ const nspawn = (paths: LabPaths, cluster: string, machine: string): string[] => 
 }
 
 /**
- * Maximum delay of a machine's timers, so that several of them share one interrupt. Busy Go programs sleep in steps of 20 µs, and Linux's
- * default of 50 µs would cost a lab one tenth of its processor time. Far below the precision of a drill.
+ * Maximum delay of a machine's timers, so that several of them share one interrupt. Busy Go
+ * programs sleep in steps of 20 µs, and Linux's default of 50 µs would cost a lab one tenth of its
+ * CPU time. Far below the precision of a drill.
  */
 const timerSlackNs = 1_000_000
 
-/** Starts the container of a machine whose root is mounted. It is detached from this process and continues to run when quorate ends. */
-export const startContainer = async (paths: LabPaths, cluster: string, machine: string, weight: number): Promise<void> => {
+/**
+ * Starts the container of a machine whose root is mounted. It is detached from this process and
+ * continues to run when quorate ends.
+ */
+export const startContainer = async (
+  paths: LabPaths,
+  cluster: string,
+  machine: string,
+  weight: number,
+): Promise<void> => {
   const m = paths.machine(machine)
   await mkdir(m.dir, { recursive: true })
-  const launch = mountedCgroups(paths.cgroup).launch(machine, weight, [...inNamespace(paths), ...nspawn(paths, cluster, machine)])
+
+  const launch = mountedCgroups(paths.cgroup).launch(machine, weight, [
+    ...inNamespace(paths),
+    ...nspawn(paths, cluster, machine),
+  ])
   const log = openSync(m.console, 'a', 0o600)
-  // These settings apply to the shell. The program that replaces it, and all processes of the machine, inherit them.
+
+  // These settings apply to the shell. The program that replaces it, and all processes of the
+  // machine, inherit them.
   const own = [
     `echo ${timerSlackNs} >/proc/$$/timerslack_ns`,
-    // A drill has a higher priority than ordinary programs. Machines that it starts must not inherit it.
+    // A drill has a higher priority than ordinary programs. Machines that it starts must not
+    // inherit it.
     'renice -n 0 -p $$ >/dev/null 2>&1',
   ]
-  const child = spawn('sh', ['-c', [recordItself(m.pid), unlessRemoved(paths), ...own, launch].join('\n')], {
-    detached: true,
-    stdio: ['ignore', log, log],
-    env: { PATH: process.env.PATH ?? '/usr/sbin:/usr/bin:/sbin:/bin', SYSTEMD_NSPAWN_API_VFS_WRITABLE: '1' },
-  })
+
+  const child = spawn(
+    'sh',
+    ['-c', [recordItself(m.pid), unlessRemoved(paths), ...own, launch].join('\n')],
+    {
+      detached: true,
+      stdio: ['ignore', log, log],
+      env: {
+        PATH: process.env.PATH ?? '/usr/sbin:/usr/bin:/sbin:/bin',
+        SYSTEMD_NSPAWN_API_VFS_WRITABLE: '1',
+      },
+    },
+  )
+
   closeSync(log)
   const failed = new Promise<never>((_, reject) => child.once('error', reject))
   failed.catch(fallBackTo(undefined))
@@ -98,47 +132,68 @@ export const startContainer = async (paths: LabPaths, cluster: string, machine: 
 export const consoleTail = async (paths: LabPaths, machine: string): Promise<string> =>
   (await readFile(paths.machine(machine).console, 'utf8').catch(fallBackTo(''))).slice(-300).trim()
 
-/** The machine's network interface on the bridge. nspawn truncates names to the 15 characters that an interface name may have. */
-const cableOf = (cluster: string, machine: string): string => `vb-${containerName(cluster, machine)}`.slice(0, 15)
+/**
+ * The machine's network interface on the bridge. nspawn truncates names to the 15 characters that
+ * an interface name may have.
+ */
+const cableOf = (cluster: string, machine: string): string =>
+  `vb-${containerName(cluster, machine)}`.slice(0, 15)
 
 /**
- * Simulates a power loss: removes the network interface first, so that no FIN or RST of the dying processes is sent, then kills all
- * processes at once. The disks stay.
+ * Simulates a power loss: removes the network interface first, so that no FIN or RST of the dying
+ * processes is sent, then kills all processes at once. The disks stay.
  */
-export const cutPower = async (paths: LabPaths, cluster: string, machine: string): Promise<void> => {
+export const cutPower = async (
+  paths: LabPaths,
+  cluster: string,
+  machine: string,
+): Promise<void> => {
   await changeCable(paths, ['set', cableOf(cluster, machine), 'down'])
   await killProcesses(paths, machine)
 }
 
 /**
- * The kernel removes the interface of a dead machine with a delay. Until then, a new machine cannot have an interface with the same name.
+ * The kernel removes the interface of a dead machine with a delay. Until then, a new machine cannot
+ * have an interface with the same name.
  */
 export const removeCable = (paths: LabPaths, cluster: string, machine: string): Promise<void> =>
   changeCable(paths, ['delete', cableOf(cluster, machine)])
 
 const changeCable = async (paths: LabPaths, change: readonly string[]): Promise<void> => {
-  await runProcess(['ip', '-n', paths.namespace, 'link', ...change], { allowFailure: true, timeoutMs: 5000 })
+  await runProcess(['ip', '-n', paths.namespace, 'link', ...change], {
+    allowFailure: true,
+    timeoutMs: 5000,
+  })
 }
 
 const endDeadlineMs = 10_000
 
 /**
- * Ends every process of a machine: those in its groups, and the launcher if it has not entered them yet. Frozen processes die only after
- * they are thawed. Throws machine-not-stopping if a process cannot be ended, for example because its disk hangs.
+ * Ends every process of a machine: those in its groups, and the launcher if it has not entered them
+ * yet. Frozen processes die only after they are thawed. Throws machine-not-stopping if a process
+ * cannot be ended, for example because its disk hangs.
  */
 const killProcesses = async (paths: LabPaths, machine: string): Promise<void> => {
   const groups = mountedCgroups(paths.cgroup)
   await groups.setFrozen(machine, false).catch(fallBackTo(undefined))
+
   let pids = new Set<number>()
+
   const end = async (): Promise<true | undefined> => {
     const launcher = await readOwned(paths.machine(machine).pid)
     pids = new Set([...groups.processesOf(machine), ...(launcher ? [launcher.pid] : [])])
     for (const pid of pids) endProcess(pid)
     return pids.size === 0 || undefined
   }
+
   await until({ everyMs: 20, withinMs: endDeadlineMs }, end, () => {
-    throw problemError('machine-not-stopping', { pids: [...pids].slice(0, 5).join(' '), seconds: endDeadlineMs / 1000 }, { machine })
+    throw problemError(
+      'machine-not-stopping',
+      { pids: [...pids].slice(0, 5).join(' '), seconds: endDeadlineMs / 1000 },
+      { machine },
+    )
   })
+
   await rm(paths.machine(machine).pid, { force: true })
 }
 
@@ -149,6 +204,7 @@ const unmountAll = async (path: string): Promise<void> => {
     discardError(error)
     return path
   })
+
   const mounts = readFileSync('/proc/self/mounts', 'utf8')
     .split('\n')
     .map((line) => (line.split(' ')[1] ?? '').replaceAll('\\040', ' '))
@@ -158,10 +214,14 @@ const unmountAll = async (path: string): Promise<void> => {
 }
 
 /**
- * Files that systemd-nspawn keeps in /run for a container and leaves there when it is killed. Newer versions mount a file system on
- * unix-export.
+ * Files that systemd-nspawn keeps in /run for a container and leaves there when it is killed. Newer
+ * versions mount a file system on unix-export.
  */
-const nspawnNotes = async (paths: LabPaths, cluster: string, machine: string): Promise<string[]> => {
+const nspawnNotes = async (
+  paths: LabPaths,
+  cluster: string,
+  machine: string,
+): Promise<string[]> => {
   const container = containerName(cluster, machine)
   const root = await stat(paths.machine(machine).root).catch(fallBackTo(undefined))
   return [
@@ -176,16 +236,32 @@ const removePath = async (path: string): Promise<void> => {
   await rm(path, { recursive: true, force: true })
 }
 
-/** Ends a machine and removes what the kernel and systemd-nspawn keep for it, which would prevent the next start. Its disks stay. */
-export const endMachine = async (paths: LabPaths, cluster: string, machine: string): Promise<void> => {
+/**
+ * Ends a machine and removes what the kernel and systemd-nspawn keep for it, which would prevent
+ * the next start. Its disks stay.
+ */
+export const endMachine = async (
+  paths: LabPaths,
+  cluster: string,
+  machine: string,
+): Promise<void> => {
   await killProcesses(paths, machine)
   for (const path of await nspawnNotes(paths, cluster, machine)) await removePath(path)
-  // Also removes groups of containers. Otherwise kubelet would wait 3 s for each of them, in sequence, before it starts anything.
+
+  // Also removes groups of containers. Otherwise kubelet would wait 3 s for each of them, in
+  // sequence, before it starts anything.
   await mountedCgroups(paths.cgroup).remove(machine)
 }
 
-/** Ends a machine and removes its disks. If this is killed, the next call completes it; until then, the machine counts as not created. */
-export const removeMachine = async (paths: LabPaths, cluster: string, machine: string): Promise<void> => {
+/**
+ * Ends a machine and removes its disks. If this is killed, the next call completes it; until then,
+ * the machine counts as not created.
+ */
+export const removeMachine = async (
+  paths: LabPaths,
+  cluster: string,
+  machine: string,
+): Promise<void> => {
   await endMachine(paths, cluster, machine)
   await rm(paths.machine(machine).written, { force: true })
   await removePath(paths.machine(machine).dir)

@@ -16,13 +16,19 @@ export interface LabImage {
 /** The file with the image of a machine, in the directory of the machine. */
 export const imagePath = (dir: string): string => join(dir, 'image.json')
 
-export const readImage = async (dir: string): Promise<LabImage> => JSON.parse(await readFile(imagePath(dir), 'utf8')) as LabImage
+export const readImage = async (dir: string): Promise<LabImage> =>
+  JSON.parse(await readFile(imagePath(dir), 'utf8')) as LabImage
 
 /** The images of all lab machines on this computer, running or not. */
 export const imagesInUse = async (stateRoot: string): Promise<LabImage[]> => {
-  const entries = async (dir: string): Promise<string[]> => (await readdir(dir).catch(fallBackTo([]))).map((name) => join(dir, name))
+  const entries = async (dir: string): Promise<string[]> =>
+    (await readdir(dir).catch(fallBackTo([]))).map((name) => join(dir, name))
+
   const labs = await entries(join(stateRoot, 'labs'))
   const machines = (await Promise.all(labs.map((lab) => entries(join(lab, 'machines'))))).flat()
-  const texts = await Promise.all(machines.map((dir) => readFile(imagePath(dir), 'utf8').catch(fallBackTo(undefined))))
+  const texts = await Promise.all(
+    machines.map((dir) => readFile(imagePath(dir), 'utf8').catch(fallBackTo(undefined))),
+  )
+
   return texts.flatMap((text) => (text === undefined ? [] : [JSON.parse(text) as LabImage]))
 }

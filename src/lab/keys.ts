@@ -13,30 +13,43 @@ const sizeOf = (path: string): number => statSync(path, { throwIfNoEntry: false 
 const makeKey = async (paths: LabPaths, path: string, comment: string): Promise<void> => {
   // A power failure of the computer can leave empty files.
   if (sizeOf(path) > 0 && sizeOf(`${path}.pub`) > 0) return
+
   const [key, made] = [shellQuote(path), shellQuote(`${path}.new`)]
   const script = `rm -f ${made} ${made}.pub; ssh-keygen -q -t ed25519 -N '' -C ${shellQuote(comment)} -f ${made} && mv ${made}.pub ${key}.pub && mv ${made} ${key}`
   await runLocked(paths, `key-${basename(path)}`, script)
 }
 
-/** Creates the lab's own key, and a host key for each machine in advance, so that host keys are verified as on real hosts. */
+/**
+ * Creates the lab's own key, and a host key for each machine in advance, so that host keys are
+ * verified as on real hosts.
+ */
 export const labKeys = async (
   paths: LabPaths,
   machines: readonly { name: string; address: string }[],
 ): Promise<Map<string, MachineKeys>> => {
   const dir = join(paths.dir, 'keys')
   await mkdir(dir, { recursive: true, mode: 0o700 })
-  await Promise.all([makeKey(paths, paths.identity, 'quorate lab'), ...machines.map((m) => makeKey(paths, join(dir, m.name), m.name))])
+  await Promise.all([
+    makeKey(paths, paths.identity, 'quorate lab'),
+    ...machines.map((machine) => makeKey(paths, join(dir, machine.name), machine.name)),
+  ])
+
   const authorizedKey = await readFile(`${paths.identity}.pub`, 'utf8')
   const keys = new Map<string, MachineKeys>()
+
   // Keep the keys of machines that leave the cluster, because quorate still connects to them.
   const before = (await readFile(paths.knownHosts, 'utf8').catch(fallBackTo(''))).split('\n')
-  const known = before.filter((line) => line !== '' && !machines.some((m) => line.startsWith(`${m.address} `)))
-  for (const m of machines) {
-    const hostKey = await readFile(join(dir, m.name), 'utf8')
-    const hostKeyPublic = await readFile(join(dir, `${m.name}.pub`), 'utf8')
-    keys.set(m.name, { hostKey, hostKeyPublic, authorizedKey })
-    known.push(`${m.address} ${hostKeyPublic.split(' ').slice(0, 2).join(' ')}`)
+  const known = before.filter(
+    (line) => line !== '' && !machines.some((machine) => line.startsWith(`${machine.address} `)),
+  )
+
+  for (const machine of machines) {
+    const hostKey = await readFile(join(dir, machine.name), 'utf8')
+    const hostKeyPublic = await readFile(join(dir, `${machine.name}.pub`), 'utf8')
+    keys.set(machine.name, { hostKey, hostKeyPublic, authorizedKey })
+    known.push(`${machine.address} ${hostKeyPublic.split(' ').slice(0, 2).join(' ')}`)
   }
+
   await replaceFile(paths.knownHosts, `${known.join('\n')}\n`, { durable: false })
   return keys
 }

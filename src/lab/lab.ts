@@ -11,8 +11,16 @@ import { type Cluster, workers } from '../model/cluster.js'
 import type { Emit } from '../model/event.js'
 import { problemError } from '../model/problem.js'
 import { outsideEntries } from '../render/endpoint.js'
-import { awaitSsh, sshPort } from './await-ssh.js'
-import { cutPower, endMachine, isRunning, mountRoot, removeCable, removeMachine, startContainer } from './container.js'
+import { sshPort, waitForSsh } from './await-ssh.js'
+import {
+  cutPower,
+  endMachine,
+  isRunning,
+  mountRoot,
+  removeCable,
+  removeMachine,
+  startContainer,
+} from './container.js'
 import { raiseHostLimits } from './host-limits.js'
 import { requireMemory } from './host-memory.js'
 import { loadBridgeFilter, requireModules } from './host-modules.js'
@@ -28,19 +36,28 @@ import { dialThroughRelay, readRelay, startRelay } from './relay.js'
 import { requireRoot } from './require-root.js'
 import { gatewayOf } from './subnet.js'
 
-/** The machines of one cluster on this computer. Every method can be repeated at any time, even after a crash during an earlier call. */
+/**
+ * The machines of one cluster on this computer. Every method can be repeated at any time, even
+ * after a crash during an earlier call.
+ */
 export interface Lab {
   readonly paths: LabPaths
   readonly fleet: Fleet
   /**
-   * Throws if this computer cannot run the machines: no root, too little memory, network in use, a program that cannot be installed. To be
-   * called before long work.
+   * Throws if this computer cannot run the machines: no root, too little memory, network in use, a
+   * program that cannot be installed. To be called before long work.
    */
   requireHost(emit?: Emit): Promise<void>
-  /** Sets up the limits of this computer, network, keys, relay and, for `pulls`, the registry. Boots nothing. Throws the problems of `requireHost`. */
+  /**
+   * Sets up the limits of this computer, network, keys, relay and, for `pulls`, the registry. Boots
+   * nothing. Throws the problems of `requireHost`.
+   */
   prepare(emit?: Emit, options?: { pulls?: boolean }): Promise<void>
   isRunning(machine: string): Promise<boolean>
-  /** Starts a machine unless it runs, and waits until its SSH port responds. Throws machine-boot-timed-out if it does not. */
+  /**
+   * Starts a machine unless it runs, and waits until its SSH port responds. Throws
+   * machine-boot-timed-out if it does not.
+   */
   boot(machine: string, image: LabImage, signal?: AbortSignal): Promise<void>
   /** Stops a machine and deletes its disks. Does nothing if it does not exist. */
   remove(machine: string): Promise<void>
@@ -48,37 +65,44 @@ export interface Lab {
   powerOff(machine: string): Promise<void>
   freeze(machine: string): Promise<void>
   thaw(machine: string): Promise<void>
-  /** Gives one machine more processor time than the others, from its boot on. Undefined ends this. */
+  /** Gives one machine more CPU time than the others, from its boot on. Undefined ends this. */
   favour(machine: string | undefined): Promise<void>
   /** Port on 127.0.0.1 that forwards to the endpoint. Undefined if the lab is not prepared. */
   relayPort(): Promise<number | undefined>
 }
 
 /**
- * An open SSH connection saves a login: the next quorate command needs only 10 ms for each machine. `down` closes it, as does this time
- * without use.
+ * An open SSH connection saves a login: the next quorate command needs only 10 ms for each machine.
+ * `down` closes it, as does this time without use.
  */
 const persistSeconds = 600
 
 /**
- * A balancer uses little processor time, but must react in time: a check that is a quarter of a second late moves the virtual IP. On real
- * hardware, it never competes with the API servers of other machines, so its weight is higher here.
+ * A balancer uses little CPU time, but must react in time: a check that is a quarter of a second
+ * late moves the virtual IP. On real hardware, it never competes with the API servers of other
+ * machines, so its weight is higher here.
  */
 const balancerWeight = 8
+
 /**
- * Control planes and etcd members together get as much as all workers together. Otherwise, etcd loses its leader when the pods of many workers
- * start at the same time. On real hardware, each machine has its own processors.
+ * Control planes and etcd members together get as much as all workers together. Otherwise, etcd
+ * loses its leader when the pods of many workers start at the same time. On real hardware, each
+ * machine has its own CPUs.
  */
 const weightOf = (cluster: Cluster, machine: string): number => {
   const { roles } = pick(cluster.machines, machine)
   if (roles.every((role) => role === 'balancer')) return balancerWeight
   if (roles.includes('worker')) return 1
-  const others = cluster.machines.filter((one) => one.roles.includes('control-plane') || one.roles.includes('etcd'))
+
+  const others = cluster.machines.filter(
+    (candidate) => candidate.roles.includes('control-plane') || candidate.roles.includes('etcd'),
+  )
   return Math.max(1, Math.ceil(workers(cluster).length / others.length))
 }
+
 /**
- * Weight of the machine that starts first. Shared work runs in sequence anyway; if the first API server is up early, this work is done
- * while the others start.
+ * Weight of the machine that starts first. Shared work runs in sequence anyway; if the first API
+ * server is up early, this work is done while the others start.
  */
 const headStart = 8
 
@@ -92,18 +116,20 @@ export const openLab = (cluster: Cluster, stateRoot: string): Lab => {
     prefix: inNamespace(paths),
     // The user's SSH settings for real hosts, such as a jump host, do not apply to lab machines.
     configFile: 'none',
-    // The default of OpenSSH is resistant to quantum computers and takes 90 ms of processor time for each login. This network cannot be
-    // intercepted.
-    // Processors have instructions for AES, so it takes a third less time than the default cipher.
+    // The default of OpenSSH is resistant to quantum computers and takes 90 ms of CPU time for each
+    // login. This network cannot be intercepted.
+    // CPUs have instructions for AES, so it takes a third less time than the default cipher.
     options: ['KexAlgorithms=curve25519-sha256', 'Ciphers=aes128-gcm@openssh.com'],
     persistSeconds,
     keepConnection: true,
   }
+
   const groups = mountedCgroups(paths.cgroup)
   const machines = cluster.machines.map(({ name, address, roles }) =>
     sshMachineOf({ name, address, roles, ssh: { user: 'root', port: sshPort } }, access),
   )
   let keys: Promise<Map<string, MachineKeys>> | undefined
+
   const keysOf = async (name: string): Promise<MachineKeys> => {
     keys ??= labKeys(paths, cluster.machines)
     const own = (await keys).get(name)
@@ -116,33 +142,60 @@ export const openLab = (cluster: Cluster, stateRoot: string): Lab => {
     const m = paths.machine(name)
     if (!existsSync(m.written)) {
       await mkdir(m.dir, { recursive: true, mode: 0o700 })
-      await writeMachineRoot(m.upper, cluster, pick(cluster.machines, name), await keysOf(name), image.digest)
+      await writeMachineRoot(
+        m.upper,
+        cluster,
+        pick(cluster.machines, name),
+        await keysOf(name),
+        image.digest,
+      )
+
       await replaceFile(imagePath(m.dir), JSON.stringify(image))
       await writeFile(m.written, '')
     }
-    // A machine keeps the image that it was created from, because changing the lower layers of a mounted overlay is undefined (overlayfs
-    // documentation).
+
+    // A machine keeps the image that it was created from, because changing the lower layers of a
+    // mounted overlay is undefined (overlayfs documentation).
     return readImage(m.dir)
   }
 
   const start = async (name: string, image: LabImage): Promise<void> => {
     // Removes the remains of an interrupted boot or removal, or of a power loss.
-    await (existsSync(paths.machine(name).written) ? endMachine : removeMachine)(paths, cluster.name, name)
+    await (existsSync(paths.machine(name).written) ? endMachine : removeMachine)(
+      paths,
+      cluster.name,
+      name,
+    )
+
     await pick(machines, name).disconnect()
     await removeCable(paths, cluster.name, name)
     await mountRoot(paths, name, await make(name, image))
-    await startContainer(paths, cluster.name, name, name === favoured ? headStart : weightOf(cluster, name))
+
+    await startContainer(
+      paths,
+      cluster.name,
+      name,
+      name === favoured ? headStart : weightOf(cluster, name),
+    )
   }
 
   let favoured: string | undefined
 
   const requireHost = async (emit: Emit = () => undefined): Promise<void> => {
     if (cluster.network.zoneSubnets) throw problemError('lab-has-one-subnet', {})
+
     requireRoot()
     if (!host) await requireFreeNetwork(paths, cluster.network.machineSubnet)
     else if (!(await hasNetwork(labPaths(stateRoot, host.name))))
-      throw problemError('host-cluster-lab-missing', { cluster: cluster.name, host: host.name, file: cluster.hosted?.hostFile ?? '' })
-    const running = await Promise.all(cluster.machines.map((m) => isRunning(paths, m.name)))
+      throw problemError('host-cluster-lab-missing', {
+        cluster: cluster.name,
+        host: host.name,
+        file: cluster.hosted?.hostFile ?? '',
+      })
+
+    const running = await Promise.all(
+      cluster.machines.map((machine) => isRunning(paths, machine.name)),
+    )
     await requireMemory(cluster.machines.filter((_, i) => !running[i]))
     await ensureHostPackages(emit, 'lab')
     await requireModules(cluster)
@@ -155,7 +208,7 @@ export const openLab = (cluster: Cluster, stateRoot: string): Lab => {
       machine: (name) => pick(machines, name),
       dial: (host, port, options) => dialThroughRelay(paths, host, port, options),
       close: async () => {
-        await Promise.all(machines.map((m) => m.close()))
+        await Promise.all(machines.map((machine) => machine.close()))
       },
     },
     requireHost,
@@ -163,6 +216,7 @@ export const openLab = (cluster: Cluster, stateRoot: string): Lab => {
       await requireHost(emit)
       await raiseHostLimits(cluster.machines.length + (host?.machines.length ?? 0), emit)
       if (cluster.network.plugin.kind !== 'routed') await loadBridgeFilter(emit)
+
       await diskFault('lab', async () => {
         await endRemoval(paths)
         if (host) await markGuest(paths, host.name)
@@ -170,18 +224,25 @@ export const openLab = (cluster: Cluster, stateRoot: string): Lab => {
         keys = labKeys(paths, cluster.machines)
         await keys
         await startRelay(paths, outsideEntries(cluster))
+
         const { name, network } = host ?? cluster
-        if (pulls) await startRegistry(labPaths(stateRoot, name), stateRoot, gatewayOf(network.machineSubnet), emit)
+        if (pulls)
+          await startRegistry(
+            labPaths(stateRoot, name),
+            stateRoot,
+            gatewayOf(network.machineSubnet),
+            emit,
+          )
       })
     },
     isRunning: (machine) => isRunning(paths, machine),
     boot: async (name, image, signal) => {
       const { address } = pick(cluster.machines, name)
       if (!(await isRunning(paths, name))) await diskFault(name, () => start(name, image))
-      await awaitSsh(paths, name, address, signal)
+      await waitForSsh(paths, name, address, signal)
     },
     remove: async (name) => {
-      await machines.find((one) => one.name === name)?.disconnect()
+      await machines.find((machine) => machine.name === name)?.disconnect()
       await removeMachine(paths, cluster.name, name)
     },
     powerOff: (machine) => cutPower(paths, cluster.name, machine),
@@ -191,6 +252,7 @@ export const openLab = (cluster: Cluster, stateRoot: string): Lab => {
       const before = favoured
       favoured = machine
       if (before === undefined) return
+
       // A machine that was not started, or has ended, has no group whose weight could be changed.
       await groups.setWeight(before, weightOf(cluster, before)).catch(fallBackTo(undefined))
     },
@@ -209,7 +271,10 @@ const diskFault = async (what: string, work: () => Promise<void>): Promise<void>
   }
 }
 
-/** Written before everything else of a hosted cluster's lab, so that `down` always knows which lab owns the network. */
+/**
+ * Written before everything else of a hosted cluster's lab, so that `down` always knows which lab
+ * owns the network.
+ */
 const markGuest = async (paths: LabPaths, host: string): Promise<void> => {
   await mkdir(paths.dir, { recursive: true, mode: 0o700 })
   await replaceFile(paths.guestOf, `${host}\n`)
@@ -217,7 +282,8 @@ const markGuest = async (paths: LabPaths, host: string): Promise<void> => {
 
 /** The lab whose network this one shares. Undefined if it has its own. */
 export const hostLabOf = async (cluster: string, stateRoot: string): Promise<string | undefined> =>
-  (await readFile(labPaths(stateRoot, cluster).guestOf, 'utf8').catch(fallBackTo(''))).trim() || undefined
+  (await readFile(labPaths(stateRoot, cluster).guestOf, 'utf8').catch(fallBackTo(''))).trim() ||
+  undefined
 
 /** Labs whose machines use the network of this one. */
 export const guestsOf = async (cluster: string, stateRoot: string): Promise<string[]> => {
@@ -228,4 +294,6 @@ export const guestsOf = async (cluster: string, stateRoot: string): Promise<stri
 
 /** Names of the labs on this computer, running or not. */
 export const listLabs = async (stateRoot: string): Promise<string[]> =>
-  (await readdir(join(stateRoot, 'labs')).catch(fallBackTo([]))).filter((name) => !name.startsWith('.')).sort()
+  (await readdir(join(stateRoot, 'labs')).catch(fallBackTo([])))
+    .filter((name) => !name.startsWith('.'))
+    .sort()

@@ -5,7 +5,7 @@ import type { CommandResult } from '../machine/machine.js'
 import { runProcess, shellQuote } from '../machine/process.js'
 import type { LabPaths } from './paths.js'
 
-const folderOf = (paths: LabPaths): string => join(paths.dir, 'locks')
+const directoryOf = (paths: LabPaths): string => join(paths.dir, 'locks')
 const flagOf = (paths: LabPaths): string => join(paths.dir, 'removing')
 
 /** A shell line that exits the shell if its lab is being removed or no longer exists. */
@@ -13,24 +13,36 @@ export const unlessRemoved = (paths: LabPaths): string =>
   `[ -d ${shellQuote(paths.dir)} ] && [ ! -e ${shellQuote(flagOf(paths))} ] || exit 75`
 
 /**
- * Runs shell text that changes a lab. Only one script at a time can run under the same name. If quorate is killed, its shell continues to
- * the end of the text, and the next caller waits for it. Children inherit the lock, so it is released when the last one ends.
+ * Runs shell text that changes a lab. Only one script at a time can run under the same name. If
+ * quorate is killed, its shell continues to the end of the text, and the next caller waits for it.
+ * Children inherit the lock, so it is released when the last one ends.
  */
-export const runLocked = async (paths: LabPaths, name: string, script: string): Promise<CommandResult> => {
-  await mkdir(folderOf(paths), { recursive: true, mode: 0o700 })
+export const runLocked = async (
+  paths: LabPaths,
+  name: string,
+  script: string,
+): Promise<CommandResult> => {
+  await mkdir(directoryOf(paths), { recursive: true, mode: 0o700 })
   const text = `${unlessRemoved(paths)}\n${script}`
-  return await runProcess(['flock', '-w', '30', join(folderOf(paths), name), 'sh', '-c', text], { timeoutMs: 60_000 })
+  return await runProcess(['flock', '-w', '30', join(directoryOf(paths), name), 'sh', '-c', text], {
+    timeoutMs: 60_000,
+  })
 }
 
 /**
- * Starts a removal: from now on, nothing can start to change the lab, and running changes are awaited. Lasts until the lab's folder is
- * removed, or until `endRemoval`.
+ * Starts a removal: from now on, nothing can start to change the lab, and running changes are
+ * awaited. Lasts until the lab's directory is removed, or until `endRemoval`.
  */
 export const beginRemoval = async (paths: LabPaths): Promise<void> => {
   await writeFile(flagOf(paths), '')
-  const names = await readdir(folderOf(paths)).catch(fallBackTo([]))
+  const names = await readdir(directoryOf(paths)).catch(fallBackTo([]))
   await Promise.all(
-    names.map((name) => runProcess(['flock', '-w', '10', join(folderOf(paths), name), 'true'], { allowFailure: true, timeoutMs: 12_000 })),
+    names.map((name) =>
+      runProcess(['flock', '-w', '10', join(directoryOf(paths), name), 'true'], {
+        allowFailure: true,
+        timeoutMs: 12_000,
+      }),
+    ),
   )
 }
 

@@ -20,7 +20,10 @@ EnvironmentFile=/etc/quorate-lab
 ExecStart=/usr/local/sbin/quorate-lab-init
 `
 
-/** Units of Debian's systemd that a lab machine does not need. They cost a tenth of a second of processor time at each boot. */
+/**
+ * Units of Debian's systemd that a lab machine does not need. They cost a tenth of a second of CPU
+ * time at each boot.
+ */
 const unusedUnits = [
   'kmod-static-nodes.service',
   'modprobe@.service',
@@ -44,10 +47,18 @@ const unusedUnits = [
 ]
 
 /**
- * Generators for things that lab machines do not have (fstab, partitions, kernel command line, old init scripts). They run at each boot and
- * each daemon-reload.
+ * Generators for things that lab machines do not have (fstab, partitions, kernel command line, old
+ * init scripts). They run at each boot and each daemon-reload.
  */
-const unusedGenerators = ['cryptsetup', 'debug', 'fstab', 'getty', 'gpt-auto', 'hibernate-resume', 'integritysetup']
+const unusedGenerators = [
+  'cryptsetup',
+  'debug',
+  'fstab',
+  'getty',
+  'gpt-auto',
+  'hibernate-resume',
+  'integritysetup',
+]
   .concat(['rc-local', 'run', 'ssh', 'system-update', 'sysv', 'tpm2', 'veritysetup'])
   .map((name) => `systemd-${name}-generator`)
 
@@ -63,7 +74,10 @@ MaxSessions 60
 HostKey /etc/ssh/ssh_host_ed25519_key
 `
 
-/** The machines share the kernel of this computer, which already stores its log. Each machine would copy thousands of lines at boot. */
+/**
+ * The machines share the kernel of this computer, which already stores its log. Each machine would
+ * copy thousands of lines at boot.
+ */
 const journalSettings = `[Journal]
 ReadKMsg=no
 `
@@ -74,7 +88,10 @@ export interface MachineKeys {
   authorizedKey: string
 }
 
-/** Writes the files that differ between machines to the upper directory of a machine, before its first boot. */
+/**
+ * Writes the files that differ between machines to the upper directory of a machine, before its
+ * first boot.
+ */
 export const writeMachineRoot = async (
   upper: string,
   cluster: Cluster,
@@ -84,7 +101,11 @@ export const writeMachineRoot = async (
 ): Promise<void> => {
   const subnet = cluster.network.machineSubnet
   const gateway = gatewayOf(subnet)
-  const hosts = ['127.0.0.1 localhost', ...cluster.machines.map((m) => `${m.address} ${m.name}`)].join('\n')
+  const hosts = [
+    '127.0.0.1 localhost',
+    ...cluster.machines.map((m) => `${m.address} ${m.name}`),
+  ].join('\n')
+
   const files: [string, string, number][] = [
     [
       'etc/quorate-lab',
@@ -95,7 +116,8 @@ export const writeMachineRoot = async (
     ['etc/systemd/system/quorate-lab-init.service', labInitUnit, 0o644],
     ['etc/hostname', `${machine.name}\n`, 0o644],
     ['etc/hosts', `${hosts}\n`, 0o644],
-    // Not loopback: CoreDNS forwards queries to this address and would query itself. The gateway rejects them at once.
+    // Not loopback: CoreDNS forwards queries to this address and would query itself. The gateway
+    // rejects them at once.
     ['etc/resolv.conf', `nameserver ${gateway}\noptions timeout:1 attempts:1\n`, 0o644],
     ['etc/machine-id', `${machineId(cluster.name, machine.name)}\n`, 0o444],
     ['etc/ssh/ssh_host_ed25519_key', keys.hostKey, 0o600],
@@ -103,16 +125,19 @@ export const writeMachineRoot = async (
     ['etc/ssh/sshd_config.d/quorate-lab.conf', sshdSettings, 0o600],
     ['etc/systemd/journald.conf.d/quorate-lab.conf', journalSettings, 0o644],
     ['root/.ssh/authorized_keys', keys.authorizedKey, 0o600],
-    // `systemctl enable` would update the links of old init scripts, and systemd would read all units again for each one.
+    // `systemctl enable` would update the links of old init scripts, and systemd would read all
+    // units again for each one.
     ['usr/lib/systemd/systemd-sysv-install', '#!/bin/sh\nexit 0\n', 0o755],
     ['var/lib/quorate/stamps/bundle', `${digest}\n`, 0o600],
   ]
+
   for (const [path, content, mode] of files) {
     const at = join(upper, path)
     await mkdir(dirname(at), { recursive: true })
     await writeFile(at, content)
     await chmod(at, mode)
   }
+
   await chmod(join(upper, 'root'), 0o700)
   await chmod(join(upper, 'root/.ssh'), 0o700)
   await mkdir(join(upper, 'etc/systemd/system/sysinit.target.wants'), { recursive: true })
@@ -121,8 +146,13 @@ export const writeMachineRoot = async (
     join(upper, 'etc/systemd/system/sysinit.target.wants/quorate-lab-init.service'),
   )
   await mask(join(upper, 'etc/systemd/system'), unusedUnits)
-  // The image masks logind. The kubelet needs it to delay a reboot until its pods have ended, and starts it on demand.
-  await symlinkOnce('/lib/systemd/system/systemd-logind.service', join(upper, 'etc/systemd/system/systemd-logind.service'))
+
+  // The image masks logind. The kubelet needs it to delay a reboot until its pods have ended, and
+  // starts it on demand.
+  await symlinkOnce(
+    '/lib/systemd/system/systemd-logind.service',
+    join(upper, 'etc/systemd/system/systemd-logind.service'),
+  )
   await mask(join(upper, 'etc/systemd/system-generators'), unusedGenerators)
   await mask(join(upper, 'etc/sysctl.d'), sharedSettings)
 }
@@ -140,5 +170,9 @@ const symlinkOnce = async (target: string, path: string): Promise<void> => {
   })
 }
 
-/** Derived from the names of cluster and machine, so a machine that is created again has the same id. */
-const machineId = (cluster: string, machine: string): string => sha256(`machine-id/${cluster}/${machine}`).slice(0, 32)
+/**
+ * Derived from the names of cluster and machine, so a machine that is created again has the same
+ * id.
+ */
+const machineId = (cluster: string, machine: string): string =>
+  sha256(`machine-id/${cluster}/${machine}`).slice(0, 32)

@@ -12,21 +12,30 @@ export const namespaceAt = async (path: string): Promise<string | undefined> => 
   }
 }
 
-/** Every process of this computer in that network namespace: relays, shared SSH connections, launchers of containers. */
+/**
+ * Every process of this computer in that network namespace: relays, shared SSH connections,
+ * launchers of containers.
+ */
 export const processesIn = async (namespace: string): Promise<number[]> => {
   const pids = (await readdir('/proc')).filter((name) => /^\d+$/.test(name))
   const found = await Promise.all(
-    pids.map(async (pid) => ((await readlink(`/proc/${pid}/ns/net`).catch(fallBackTo(''))) === namespace ? Number(pid) : 0)),
+    pids.map(async (pid) =>
+      (await readlink(`/proc/${pid}/ns/net`).catch(fallBackTo(''))) === namespace ? Number(pid) : 0,
+    ),
   )
+
   return found.filter((pid) => pid > 0 && pid !== process.pid)
 }
 
 /**
- * Ends every process in a namespace. So a lab needs no list of its processes, and nothing remains if quorate was killed between the start
- * of a process and recording its id. If a process cannot be ended, its namespace stays, but this function returns.
+ * Ends every process in a namespace. So a lab needs no list of its processes, and nothing remains
+ * if quorate was killed between the start of a process and recording its id. If a process cannot be
+ * ended, its namespace stays, but this function returns.
  */
 export const endProcessesIn = async (namespace: string): Promise<void> => {
-  if (namespace === (await readlink('/proc/self/ns/net'))) throw new Error('that is the network of this computer')
+  if (namespace === (await readlink('/proc/self/ns/net')))
+    throw new Error('that is the network of this computer')
+
   for (let round = 0; round < 100; round++) {
     const pids = await processesIn(namespace)
     if (pids.length === 0) return

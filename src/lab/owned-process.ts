@@ -3,7 +3,10 @@ import { replaceFile } from '../base/atomic-file.js'
 import { discardError } from '../base/trace.js'
 import { shellQuote } from '../machine/process.js'
 
-/** A process that quorate started. The start time (field 22 of /proc/PID/stat) distinguishes it from a later process with the same id. */
+/**
+ * A process that quorate started. The start time (field 22 of /proc/PID/stat) distinguishes it from
+ * a later process with the same id.
+ */
 export interface OwnedProcess {
   pid: number
   start: string
@@ -41,8 +44,9 @@ export const readOwned = async (path: string): Promise<OwnedProcess | undefined>
 }
 
 /**
- * A shell line with which a shell records its own process id, which stays the same after `exec`. The parent could be killed before it
- * records it. Field 22 of stat is the start time (proc(5)); the name in field 2 is "sh" here, without spaces.
+ * A shell line with which a shell records its own process id, which stays the same after `exec`.
+ * The parent could be killed before it records it. Field 22 of stat is the start time (proc(5));
+ * the name in field 2 is "sh" here, without spaces.
  */
 export const recordItself = (path: string): string =>
   `set -- $(cat /proc/$$/stat); printf '{"pid":%s,"start":"%s"}' $$ "\${22}" > ${shellQuote(`${path}.own`)} && mv ${shellQuote(`${path}.own`)} ${shellQuote(path)} || exit 75`

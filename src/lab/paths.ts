@@ -15,7 +15,10 @@ export interface LabPaths {
   images: string
   /** Name of the lab's control groups. */
   cgroup: string
-  /** Contains the name of the lab whose network this one uses. Exists only for labs of hosted clusters. */
+  /**
+   * Contains the name of the lab whose network this one uses. Exists only for labs of hosted
+   * clusters.
+   */
   guestOf: string
   machine(name: string): MachinePaths
 }
@@ -28,7 +31,10 @@ export interface MachinePaths {
   data: string
   pid: string
   console: string
-  /** Created last and removed first in a machine's directory. If it does not exist, the machine is created again. */
+  /**
+   * Created last and removed first in a machine's directory. If it does not exist, the machine is
+   * created again.
+   */
   written: string
 }
 
@@ -62,14 +68,18 @@ export const labPaths = (stateRoot: string, cluster: string, host?: string): Lab
   }
 }
 
-/** The path of a socket is limited to 107 characters (unix(7)). If the state directory has a longer path, the socket is in /run. */
+/**
+ * The path of a socket is limited to 107 characters (unix(7)). If the state directory has a longer
+ * path, the socket is in /run.
+ */
 const socketPath = (dir: string): string => {
   const path = join(dir, 'relay.sock')
   return path.length <= 100 ? path : `/run/quorate-${sha256(dir).slice(0, 12)}.sock`
 }
 
 /**
- * A name for nspawn and for veth interfaces. At most 11 characters, because the prefix "vb-" is added and an interface name is limited to
- * 15.
+ * A name for nspawn and for veth interfaces. At most 11 characters, because the prefix "vb-" is
+ * added and an interface name is limited to 15.
  */
-export const containerName = (cluster: string, machine: string): string => `q${sha256(`${cluster}/${machine}`).slice(0, 10)}`
+export const containerName = (cluster: string, machine: string): string =>
+  `q${sha256(`${cluster}/${machine}`).slice(0, 10)}`

@@ -4,8 +4,8 @@ import { imageServer } from '../image/server.js'
 import { labPaths } from './paths.js'
 
 /**
- * The registry of a lab. It runs in the lab's namespace, so it cannot connect to anything outside. File descriptor 3 is the network
- * namespace of the computer, in which it starts skopeo.
+ * The registry of a lab. It runs in the lab's namespace, so it cannot connect to anything outside.
+ * File descriptor 3 is the network namespace of the computer, in which it starts skopeo.
  *
  * Arguments: address, port, state directory.
  */
@@ -16,7 +16,10 @@ const log = (line: string): void => {
 }
 
 const cache = imageCache()
-await pruneImageCache(cache, unusedMs).catch((error: Error) => log(`the cache was not pruned: ${error.message}`))
+
+await pruneImageCache(cache, unusedMs).catch((error: Error) =>
+  log(`the cache was not pruned: ${error.message}`),
+)
 
 const pull = openPuller({
   folder: cache,
@@ -24,4 +27,8 @@ const pull = openPuller({
   allowed: process.env.QUORATE_REGISTRIES,
   onOffline: (name, reason) => log(`${name} comes from the cache: ${reason}`),
 })
-imageServer({ cache, pull, loadedOf: (lab) => labPaths(stateRoot, lab).images, log }).listen(Number(port), address)
+
+imageServer({ cache, pull, loadedOf: (lab) => labPaths(stateRoot, lab).images, log }).listen(
+  Number(port),
+  address,
+)

@@ -4,7 +4,7 @@ import { closeSync, openSync } from 'node:fs'
 import { readFile, rm } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { replaceFile } from '../base/atomic-file.js'
-import { reasonOf } from '../base/reason.js'
+import { describeError } from '../base/reason.js'
 import { sha256 } from '../base/sha256.js'
 import { fallBackTo } from '../base/trace.js'
 import { cacheRoot } from '../bundle/cache.js'
@@ -25,32 +25,78 @@ const affectsPulls =
   /^((https?|no)_proxy|SSL_CERT_.*|DOCKER_CONFIG|REGISTRY_AUTH_FILE|CONTAINERS_.*|XDG_.*_(HOME|DIR)|HOME|PATH|SUDO_UID|QUORATE_REGISTRIES)$/i
 
 /** Starts the server again when it ends. After the limit, the next `up` does. */
-const supervised = (server: readonly string[]): string => `for _ in $(seq 100); do ${pasteable(server)}; sleep 1; done`
+const supervised = (server: readonly string[]): string =>
+  `for _ in $(seq 100); do ${pasteable(server)}; sleep 1; done`
 
 /**
- * Starts the server from which the machines pull images, unless it runs with the same settings. It listens on the gateway of the lab, also
- * for the labs of hosted clusters, and ends with the network.
+ * Starts the server from which the machines pull images, unless it runs with the same settings. It
+ * listens on the gateway of the lab, also for the labs of hosted clusters, and ends with the
+ * network.
  */
-export const startRegistry = async (paths: LabPaths, stateRoot: string, gateway: string, emit: Emit): Promise<void> => {
-  const server = contained([process.execPath, packageProgram('lab/registry-main'), gateway, String(labRegistryPort), resolve(stateRoot)])
+export const startRegistry = async (
+  paths: LabPaths,
+  stateRoot: string,
+  gateway: string,
+  emit: Emit,
+): Promise<void> => {
+  const server = contained([
+    process.execPath,
+    packageProgram('lab/registry-main'),
+    gateway,
+    String(labRegistryPort),
+    resolve(stateRoot),
+  ])
+
   const env = { ...process.env, QUORATE_CACHE: resolve(cacheRoot()) }
   const variables = Object.entries(process.env).filter(([name]) => affectsPulls.test(name))
-  const settings = sha256(JSON.stringify([packageVersion, server, env.QUORATE_CACHE, variables.sort()]))
-  const [processPath, settingsPath] = [join(paths.dir, 'registry.json'), join(paths.dir, 'registry.settings')]
+  const settings = sha256(
+    JSON.stringify([packageVersion, server, env.QUORATE_CACHE, variables.sort()]),
+  )
+  const [processPath, settingsPath] = [
+    join(paths.dir, 'registry.json'),
+    join(paths.dir, 'registry.settings'),
+  ]
+
   const known = await readOwned(processPath)
   if (known && (await readFile(settingsPath, 'utf8').catch(fallBackTo(''))) === settings) return
+
   if (known) endProcess(-known.pid)
   await rm(processPath, { force: true })
   await replaceFile(settingsPath, settings, { durable: false })
+
   // The cluster itself needs no registry.
   if (process.env.QUORATE_REGISTRIES !== 'none')
     await installClient(emit).catch((error: unknown) =>
-      emit({ type: 'warned', problem: problem('lab-cannot-pull', { reason: reasonOf(error) }, { severity: 'warning' }) }),
+      emit({
+        type: 'warned',
+        problem: problem(
+          'lab-cannot-pull',
+          { reason: describeError(error) },
+          { severity: 'warning' },
+        ),
+      }),
     )
+
   const [program = 'nsenter', ...enter] = inNamespace(paths)
-  const [log, ownNetwork] = [openSync(join(paths.dir, 'registry.log'), 'a', 0o600), openSync('/proc/self/ns/net', 'r')]
-  const argv = [...enter, 'sh', '-c', [unlessRemoved(paths), recordItself(processPath), supervised(server)].join('\n')]
-  const child = spawn(program, argv, { detached: true, cwd: '/', env, stdio: ['ignore', log, log, ownNetwork] })
+  const [log, ownNetwork] = [
+    openSync(join(paths.dir, 'registry.log'), 'a', 0o600),
+    openSync('/proc/self/ns/net', 'r'),
+  ]
+
+  const argv = [
+    ...enter,
+    'sh',
+    '-c',
+    [unlessRemoved(paths), recordItself(processPath), supervised(server)].join('\n'),
+  ]
+
+  const child = spawn(program, argv, {
+    detached: true,
+    cwd: '/',
+    env,
+    stdio: ['ignore', log, log, ownNetwork],
+  })
+
   for (const fd of [log, ownNetwork]) closeSync(fd)
   await once(child, 'spawn')
   child.unref()

@@ -2,20 +2,29 @@ import { connect, createServer, type Socket } from 'node:net'
 
 /**
  * The relay program. It runs in the lab's namespace and is the only connection into it.
- * - File descriptor 3 is a listener on 127.0.0.1 of the computer, opened before the process entered the namespace. It forwards connections
- *   to the cluster's endpoint.
- * - A unix socket, which works across network namespaces: quorate writes "HOST PORT TIMEOUT_MS\n" and gets "ok\n" or "error REASON\n", then
- *   the connection is forwarded.
+ * - File descriptor 3 is a listener on 127.0.0.1 of the computer, opened before the process entered
+ *   the namespace. It forwards connections to the cluster's endpoint.
+ * - A unix socket, which works across network namespaces: quorate writes "HOST PORT TIMEOUT_MS\n"
+ *   and gets "ok\n" or "error REASON\n", then the connection is forwarded.
  *
  * Arguments: socket path, then host and port of each endpoint.
  */
 const [socketPath = '', ...rest] = process.argv.slice(2)
-const endpoints = rest.flatMap((host, i) => (i % 2 === 0 ? [{ host, port: Number(rest[i + 1]) }] : []))
 
-/** Time limit for remaining data after the other side has closed: a machine without power accepts none. */
+const endpoints = rest.flatMap((host, i) =>
+  i % 2 === 0 ? [{ host, port: Number(rest[i + 1]) }] : [],
+)
+
+/**
+ * Time limit for remaining data after the other side has closed: a machine without power accepts
+ * none.
+ */
 const lingerMs = 10_000
 
-/** Connects two sockets. When one closes, its remaining data is still delivered; when one fails, the other is closed with an error, too. */
+/**
+ * Connects two sockets. When one closes, its remaining data is still delivered; when one fails, the
+ * other is closed with an error, too.
+ */
 const join = (a: Socket, b: Socket): void => {
   for (const [from, to] of [
     [a, b],
@@ -32,9 +41,15 @@ const join = (a: Socket, b: Socket): void => {
   }
 }
 
-const open = (host: string, port: number, timeoutMs: number, done: (error: string | undefined, socket: Socket) => void): void => {
+const open = (
+  host: string,
+  port: number,
+  timeoutMs: number,
+  done: (error: string | undefined, socket: Socket) => void,
+): void => {
   const socket = connect({ host, port, noDelay: true })
   const timer = setTimeout(() => finish(`no answer within ${timeoutMs} ms`), timeoutMs)
+
   const finish = (error: string | undefined): void => {
     clearTimeout(timer)
     socket.removeAllListeners('error')
@@ -42,7 +57,10 @@ const open = (host: string, port: number, timeoutMs: number, done: (error: strin
     if (error) socket.destroy()
     done(error, socket)
   }
-  socket.once('error', (error: NodeJS.ErrnoException) => finish(error.code === 'ECONNREFUSED' ? 'connection refused' : error.message))
+
+  socket.once('error', (error: NodeJS.ErrnoException) =>
+    finish(error.code === 'ECONNREFUSED' ? 'connection refused' : error.message),
+  )
   socket.once('connect', () => finish(undefined))
 }
 
@@ -56,13 +74,16 @@ const openAny = (timeoutMs: number, done: (server: Socket | undefined) => void):
   let pending = 0
   let over = false
   let timer: NodeJS.Timeout | undefined
+
   const next = (): void => {
     clearTimeout(timer)
     if (over || started >= endpoints.length) return
+
     const index = (preferred + started++) % endpoints.length
     const { host, port } = endpoints[index] as { host: string; port: number }
     pending++
     if (started < endpoints.length) timer = setTimeout(next, patienceMs)
+
     open(host, port, timeoutMs, (error, server) => {
       pending--
       if (over) return void server.destroy()
@@ -72,13 +93,16 @@ const openAny = (timeoutMs: number, done: (server: Socket | undefined) => void):
         preferred = index
         return done(server)
       }
+
       if (started < endpoints.length) return next()
+
       if (pending === 0) {
         over = true
         done(undefined)
       }
     })
   }
+
   next()
 }
 
@@ -90,14 +114,21 @@ createServer((client) => {
 createServer((client) => {
   client.on('error', () => undefined)
   let head = Buffer.alloc(0)
+
   const onData = (chunk: Buffer): void => {
     head = Buffer.concat([head, chunk])
     const end = head.indexOf(10)
     if (end < 0 && head.length < 300) return
+
     client.off('data', onData)
     client.pause()
-    const [host = '', port = '', timeoutMs = ''] = head.subarray(0, Math.max(end, 0)).toString('utf8').split(' ')
+
+    const [host = '', port = '', timeoutMs = ''] = head
+      .subarray(0, Math.max(end, 0))
+      .toString('utf8')
+      .split(' ')
     const rest = head.subarray(end + 1)
+
     open(host, Number(port), Number(timeoutMs) || 5000, (error, server) => {
       if (error) return client.end(`error ${error}\n`)
       client.write('ok\n')
@@ -105,9 +136,11 @@ createServer((client) => {
       join(client, server)
     })
   }
+
   client.on('data', onData)
 }).listen(socketPath)
 
-// The relay continues after the command that started it. It ends by a signal, or when the lab is removed.
+// The relay continues after the command that started it. It ends by a signal, or when the lab is
+// removed.
 process.on('SIGTERM', () => process.exit(0))
 process.on('SIGHUP', () => undefined)

@@ -35,8 +35,14 @@ const listen = (port: number): Promise<Server> =>
     server.listen(port, '127.0.0.1', () => resolve(server))
   })
 
-/** Starts the relay of a lab unless it runs. A restarted relay keeps its port if possible, so that kubeconfigs stay valid. */
-export const startRelay = async (paths: LabPaths, endpoints: readonly { address: string; port: number }[]): Promise<RelayState> => {
+/**
+ * Starts the relay of a lab unless it runs. A restarted relay keeps its port if possible, so that
+ * kubeconfigs stay valid.
+ */
+export const startRelay = async (
+  paths: LabPaths,
+  endpoints: readonly { address: string; port: number }[],
+): Promise<RelayState> => {
   const known = await readRelay(paths)
   const leadsTo = endpoints.map(({ address, port }) => `${address}:${port}`).join(',')
   if (known && (await isAlive(known))) {
@@ -44,17 +50,20 @@ export const startRelay = async (paths: LabPaths, endpoints: readonly { address:
     // The endpoint in the cluster file has changed.
     await stopRelay(paths)
   }
+
   await rm(paths.relaySocket, { force: true })
   const server = await listen(known?.port ?? 0).catch((error: unknown) => {
     discardError(error)
     return listen(0)
   })
   const port = (server.address() as { port: number }).port
-  // The listener must be in the computer's own network namespace, but the process in that of the lab. So the listener is opened here and
-  // inherited.
+
+  // The listener must be in the computer's own network namespace, but the process in that of the
+  // lab. So the listener is opened here and inherited.
   const fd = (server as unknown as { _handle: { fd: number } })._handle.fd
   const [program = 'nsenter', ...enter] = inNamespace(paths)
   const log = openSync(`${paths.dir}/relay.log`, 'a', 0o600)
+
   const argv = [
     ...enter,
     process.execPath,
@@ -63,12 +72,15 @@ export const startRelay = async (paths: LabPaths, endpoints: readonly { address:
     paths.relaySocket,
     ...endpoints.flatMap(({ address, port }) => [address, String(port)]),
   ]
+
   const child = spawn(program, argv, { detached: true, stdio: ['ignore', log, log, fd] })
   closeSync(log)
+
   const failed = new Promise<never>((_, reject) => child.once('error', reject))
   failed.catch(fallBackTo(undefined))
   child.unref()
   server.close()
+
   const pid = child.pid ?? (await failed)
   const state = { pid, start: (await startTimeOf(pid)) ?? '', port, endpoint: leadsTo }
   await replaceFile(paths.relayState, JSON.stringify(state), { durable: false })
@@ -82,7 +94,10 @@ export const stopRelay = async (paths: LabPaths): Promise<void> => {
   await rm(paths.relayState, { force: true })
 }
 
-/** Opens a connection into the lab's network. Throws machine-port-unreachable if there is no response within timeoutMs. */
+/**
+ * Opens a connection into the lab's network. Throws machine-port-unreachable if there is no
+ * response within timeoutMs.
+ */
 export const dialThroughRelay = async (
   paths: LabPaths,
   host: string,
@@ -91,11 +106,18 @@ export const dialThroughRelay = async (
 ): Promise<Duplex> => {
   const { timeoutMs, signal } = options
   const endMs = performance.now() + timeoutMs
-  const dial = (): Promise<Duplex> => dialOnce(paths, host, port, Math.max(1, endMs - performance.now()), signal)
-  // A new relay needs a moment before it accepts connections, so this is retried. Its errors about the target are final.
-  return await until({ everyMs: 30, withinMs: timeoutMs, signal, passing: isStarting }, dial, (last) => {
-    throw last
-  })
+  const dial = (): Promise<Duplex> =>
+    dialOnce(paths, host, port, Math.max(1, endMs - performance.now()), signal)
+
+  // A new relay needs a moment before it accepts connections, so this is retried. Its errors about
+  // the target are final.
+  return await until(
+    { everyMs: 30, withinMs: timeoutMs, signal, passing: isStarting },
+    dial,
+    (last) => {
+      throw last
+    },
+  )
 }
 
 const isStarting = (error: unknown): boolean => {
@@ -103,36 +125,54 @@ const isStarting = (error: unknown): boolean => {
   return code === 'ENOENT' || code === 'ECONNREFUSED'
 }
 
-const dialOnce = (paths: LabPaths, host: string, port: number, timeoutMs: number, signal?: AbortSignal): Promise<Duplex> =>
+const dialOnce = (
+  paths: LabPaths,
+  host: string,
+  port: number,
+  timeoutMs: number,
+  signal?: AbortSignal,
+): Promise<Duplex> =>
   new Promise((resolve, reject) => {
     const socket = connect(paths.relaySocket)
+
     const settle = (): void => {
       clearTimeout(timer)
       signal?.removeEventListener('abort', onAbort)
       for (const name of ['data', 'end', 'error']) socket.removeAllListeners(name)
     }
+
     const fail = (why: unknown): void => {
       settle()
       socket.on('error', fallBackTo(undefined))
       socket.destroy()
       reject(why)
     }
+
     const refuse = (reason: string, cause?: unknown): void =>
       fail(problemError('machine-port-unreachable', { host, port, reason }, { cause }))
+
     const onAbort = (): void => fail(signal?.reason)
-    // The relay has the same deadline. This one is a little later, so that the reason from the relay is reported.
-    const timer = setTimeout(() => refuse(`no answer within ${Math.round(timeoutMs)} ms`), timeoutMs + 200)
+    // The relay has the same deadline. This one is a little later, so that the reason from the
+    // relay is reported.
+    const timer = setTimeout(
+      () => refuse(`no answer within ${Math.round(timeoutMs)} ms`),
+      timeoutMs + 200,
+    )
+
     signal?.addEventListener('abort', onAbort, { once: true })
     let head = Buffer.alloc(0)
     socket.once('error', (error) => refuse(error.message, error))
     socket.once('end', () => refuse('the relay closed the connection'))
     socket.once('connect', () => socket.write(`${host} ${port} ${Math.ceil(timeoutMs)}\n`))
+
     socket.on('data', (chunk: Buffer) => {
       head = Buffer.concat([head, chunk])
       const end = head.indexOf(10)
       if (end < 0) return
-      const answer = head.subarray(0, end).toString('utf8')
-      if (answer !== 'ok') return refuse(answer.replace(/^error /, ''))
+
+      const response = head.subarray(0, end).toString('utf8')
+      if (response !== 'ok') return refuse(response.replace(/^error /, ''))
+
       settle()
       socket.pause()
       if (head.length > end + 1) socket.unshift(head.subarray(end + 1))

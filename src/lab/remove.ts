@@ -1,7 +1,7 @@
 import { lstatSync } from 'node:fs'
 import { readdir, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { reasonOf } from '../base/reason.js'
+import { describeError } from '../base/reason.js'
 import { discardError, fallBackTo } from '../base/trace.js'
 import { controlDirOf, endMasters } from '../machine/control-dir.js'
 import { ProblemError, problemError } from '../model/problem.js'
@@ -16,35 +16,49 @@ import { stopRelay } from './relay.js'
 import { requireRoot } from './require-root.js'
 
 /**
- * Removes a lab completely: processes, connections, mounts, groups, namespace, disks. It needs only the name, so it also works after a
- * crash or if the cluster file is lost. The lab of a hosted cluster leaves the network of its host. Returns the removed machines. Throws
- * root-required without root, lab-has-hosted-clusters if labs of hosted clusters exist. If one part cannot be removed, the others still
- * are; each failure is thrown at the end as machine-not-stopping or lab-not-removed, and the next removal retries.
+ * Removes a lab completely: processes, connections, mounts, groups, namespace, disks. It needs only
+ * the name, so it also works after a crash or if the cluster file is lost. The lab of a hosted
+ * cluster leaves the network of its host. Returns the removed machines. Throws root-required
+ * without root, lab-has-hosted-clusters if labs of hosted clusters exist. If one part cannot be
+ * removed, the others still are; each failure is thrown at the end as machine-not-stopping or
+ * lab-not-removed, and the next removal retries.
  */
 export const removeLab = async (cluster: string, stateRoot: string): Promise<string[]> => {
   const host = await hostLabOf(cluster, stateRoot)
   const paths = labPaths(stateRoot, cluster, host)
   const removed = join(dirname(paths.dir), `.removed-${cluster}`)
   if (!isThere(paths.dir) && !isThere(removed)) return []
+
   requireRoot()
   const [first, ...more] = await guestsOf(cluster, stateRoot)
-  if (first !== undefined) throw problemError('lab-has-hosted-clusters', { cluster, first, guests: [first, ...more].join(', ') })
+  if (first !== undefined)
+    throw problemError('lab-has-hosted-clusters', {
+      cluster,
+      first,
+      guests: [first, ...more].join(', '),
+    })
+
   // Remains of a removal that was killed near its end.
   await rm(removed, { recursive: true, force: true })
   if (!isThere(paths.dir)) return []
+
   await beginRemoval(paths)
   const machines = await machinesOfLab(paths)
   const left: ProblemError[] = []
   const remove = (what: string, work: Promise<unknown>): Promise<unknown> =>
     work.catch((error: unknown) => left.push(asProblem(cluster, what, error)))
+
   // First, because the SSH connections would otherwise try to reach machines that no longer exist.
   await remove('shared connections', endMasters(controlDirOf(`lab/${cluster}`)))
-  await Promise.all(machines.map((machine) => remove(`machine ${machine}`, removeMachine(paths, cluster, machine))))
+  await Promise.all(
+    machines.map((machine) => remove(`machine ${machine}`, removeMachine(paths, cluster, machine))),
+  )
   await remove('relay', stopRelay(paths))
   await remove('control groups', mountedCgroups(paths.cgroup).remove())
   if (host === undefined) await remove('network', removeNetwork(paths))
   if (left.length > 0) throw new AggregateError(left)
-  // An atomic rename: later commands find either the whole folder or none.
+
+  // An atomic rename: later commands find either the whole directory or none.
   await rename(paths.dir, removed)
   await rm(removed, { recursive: true, force: true })
   return machines
@@ -53,9 +67,13 @@ export const removeLab = async (cluster: string, stateRoot: string): Promise<str
 const asProblem = (cluster: string, what: string, error: unknown): ProblemError =>
   error instanceof ProblemError && error.problem.code === problemCodes['machine-not-stopping']
     ? error
-    : problemError('lab-not-removed', { cluster, what, reason: reasonOf(error) }, { cause: error })
+    : problemError(
+        'lab-not-removed',
+        { cluster, what, reason: describeError(error) },
+        { cause: error },
+      )
 
-/** If the folder cannot be read, there may be a lab. */
+/** If the directory cannot be read, there may be a lab. */
 const isThere = (dir: string): boolean => {
   try {
     return lstatSync(dir).isDirectory()

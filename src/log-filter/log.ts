@@ -4,7 +4,9 @@ import { filterText, hideData } from './text.js'
 import type { PublicNames } from './tokens.js'
 
 /** What the container runtime, or `journalctl --output short-iso`, writes before a line. */
-const envelope = /^\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-][\d:]+) (?:std(?:out|err) [FP]|[\w.-]+ [\w.()-]+(?:\[\d+\])?:)(?: |$)/
+const envelope =
+  /^\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-][\d:]+) (?:std(?:out|err) [FP]|[\w.-]+ [\w.()-]+(?:\[\d+\])?:)(?: |$)/
+
 const klogHeader = /^[IWEF]\d{4} [\d:.]+ +\d+ [\w.-]+\.go:\d+\] /
 const stackFrame = /^\s+\S*\/(\w+\.go:\d+)(?: \+0x[\da-f]+)?$/
 

@@ -39,6 +39,7 @@ const dataForms = [
   /(?<=exited with \d{1,3}: ).+/,
   /\n.*/,
 ]
+
 const embeddedData = new RegExp(`(${dataForms.map((form) => form.source).join('|')})`, 'is')
 
 /** The only brackets that reach a token are those that `dataForms` exempts. */
@@ -50,7 +51,9 @@ const rejectedFlag = /(?:unknown flag|flag provided but not defined|flag needs a
 const flag = /^--?[a-z][a-z\d-]*$/i
 const credentialLabel = /(?:password|passwd|passphrase|bearer|(?:token|secret|key):):?$/i
 
-/** Replaces data, and names the known causes in it. No character of the result comes from `data`. */
+/**
+ * Replaces data, and names the known causes in it. No character of the result comes from `data`.
+ */
 export const hideData = (data: string): string => {
   const lowerCase = data.toLowerCase()
   const causes = knownCauses.filter((cause) => lowerCase.includes(cause))
@@ -58,7 +61,8 @@ export const hideData = (data: string): string => {
   return causes.length === 0 ? hidden : `(hidden: ${causes.join(', ')})`
 }
 
-const isKnownFlag = (token: string): boolean => flag.test(token) && token.replace(/^-+/, '').split('-').every(isKnownWord)
+const isKnownFlag = (token: string): boolean =>
+  flag.test(token) && token.replace(/^-+/, '').split('-').every(isKnownWord)
 
 const filterEmbedded = (data: string, names: PublicNames): string => {
   const [, quoted] = /^["'](\S+)["']$/.exec(data) ?? []
@@ -68,7 +72,11 @@ const filterEmbedded = (data: string, names: PublicNames): string => {
   return value === undefined ? hidden : `"${value}"`
 }
 
-const filterToken = (token: string, preceding: string[], names: PublicNames): string | undefined => {
+const filterToken = (
+  token: string,
+  preceding: string[],
+  names: PublicNames,
+): string | undefined => {
   const previous = preceding.at(-1) ?? ''
   if (flag.test(previous) || credentialLabel.test(previous)) return undefined
 
@@ -88,7 +96,8 @@ const filterProse = (prose: string, names: PublicNames): string => {
   const words = prose.split(/\s+/)
 
   const filtered = words.map((word, index) => {
-    const [, opening = '', token = '', closing = ''] = /^(\(?)(.*?)([.,:;)!?]{0,3})$/.exec(word) ?? []
+    const [, opening = '', token = '', closing = ''] =
+      /^(\(?)(.*?)([.,:;)!?]{0,3})$/.exec(word) ?? []
     if (token === '') return word
 
     const kept = filterToken(token, words.slice(Math.max(0, index - 5), index), names)
@@ -111,7 +120,9 @@ export const filterText = (text: string, names: PublicNames = new Set()): string
 
   // With a group in the pattern, split() puts the matches at the odd positions.
   const parts = text.slice(0, end).trim().split(embeddedData)
-  const filtered = parts.map((part, index) => (index % 2 === 1 ? filterEmbedded(part, names) : filterProse(part, names)))
+  const filtered = parts.map((part, index) =>
+    index % 2 === 1 ? filterEmbedded(part, names) : filterProse(part, names),
+  )
   if (isTooLong) filtered.push(` ${hideData(text.slice(end))}`)
 
   return filtered.join('').replace(/(?:\(hidden\) ?)+(?=\(hidden[:)])/g, '')

@@ -22,9 +22,15 @@ export const isKnownWord = (word: string): boolean => {
 
 const component =
   /^(?:etcd|kubelet|containerd|coredns|haproxy|nginx|keepalived|corosync|pacemaker|kube-(?:apiserver|controller-manager|scheduler|proxy|system))(?:\.service)?$/
-const quantity = /^(?:(?:\d{1,4}(?:\.\d+)?(?:ns|µs|ms|s|m|h)){1,3}|\d{1,4}(?:\.\d+)?(?:%|[KMGT]i?B|[KMGT]i))$/
+
+const quantity =
+  /^(?:(?:\d{1,4}(?:\.\d+)?(?:ns|µs|ms|s|m|h)){1,3}|\d{1,4}(?:\.\d+)?(?:%|[KMGT]i?B|[KMGT]i))$/
+
 const version = /^v?\d{1,2}\.\d{1,2}(?:\.\d{1,3})?$/
-const timestamp = /^(?:\d{4}[-/]\d\d[-/]\d\d|(?:\d{4}-\d\d-\d\dT)?\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d:?\d\d)?)$/
+
+const timestamp =
+  /^(?:\d{4}[-/]\d\d[-/]\d\d|(?:\d{4}-\d\d-\d\dT)?\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d:?\d\d)?)$/
+
 const problemCode = /^Q\d{4}$/
 
 /** Durations, sizes and percentages. */
@@ -41,7 +47,8 @@ export const filterUrl = (text: string): string | undefined => {
   if (scheme === undefined) return undefined
 
   // After an unescaped character in a password, nothing tells where the host begins.
-  const [, host, path] = /^(?:[^/?#]*@)?((?:[\w.-]+|\[[\da-f:]+\])(?::\d{1,5})?)([/?#][^@]*)?$/.exec(rest) ?? []
+  const [, host, path] =
+    /^(?:[^/?#]*@)?((?:[\w.-]+|\[[\da-f:]+\])(?::\d{1,5})?)([/?#][^@]*)?$/.exec(rest) ?? []
   if (host === undefined) return `${scheme}://${hidden}`
 
   return path === undefined ? `${scheme}://${host}` : `${scheme}://${host}/${hidden}`
@@ -51,13 +58,16 @@ const filterSystemPath = (token: string): string | undefined => {
   const [, top, rest = ''] = /^\/(etc|var|run|usr|opt|proc|sys|dev)\/([\w./-]+)$/.exec(token) ?? []
   if (top === undefined) return undefined
 
-  const segments = rest.split('/').map((segment) => (segment.split('.').every(isKnownWord) ? segment : hidden))
+  const segments = rest
+    .split('/')
+    .map((segment) => (segment.split('.').every(isKnownWord) ? segment : hidden))
   return `/${top}/${segments.join('/')}`
 }
 
 /** What may be shown of a token that is not a word, or undefined if it has no known form. */
 export const filterValue = (token: string, names: PublicNames): string | undefined => {
-  if ([component, quantity, version, timestamp, problemCode].some((form) => form.test(token))) return token
+  if ([component, quantity, version, timestamp, problemCode].some((form) => form.test(token)))
+    return token
   if (token.split('->').every((side) => isAddress(side, names))) return token
 
   return filterUrl(token) ?? filterSystemPath(token)

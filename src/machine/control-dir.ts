@@ -8,10 +8,13 @@ import { fallBackTo } from '../base/trace.js'
 import { problemError } from '../model/problem.js'
 import { runProcess } from './process.js'
 
-/** ssh adds up to 56 characters to the folder, for the names of sockets and of their temporary files. */
+/**
+ * ssh adds up to 56 characters to the directory, for the names of sockets and of their temporary
+ * files.
+ */
 const longestDir = (isLinux() ? 107 : 103) - 56
 
-/** The user's folder for sockets. After `su`, the variable still names that of another user. */
+/** The user's directory for sockets. After `su`, the variable still names that of another user. */
 const runtimeDir = (uid: number): string => {
   const dir = process.env.XDG_RUNTIME_DIR
   const own = dir && statSync(dir, { throwIfNoEntry: false })?.uid === uid ? [dir] : []
@@ -19,8 +22,8 @@ const runtimeDir = (uid: number): string => {
 }
 
 /**
- * Folder with the sockets of a cluster's shared SSH connections. Its path is short, because a socket path is limited to 107 characters
- * (unix(7)), and to 103 on macOS.
+ * Directory with the sockets of a cluster's shared SSH connections. Its path is short, because a
+ * socket path is limited to 107 characters (unix(7)), and to 103 on macOS.
  */
 export const controlDirOf = (cluster: string): string => {
   const uid = process.getuid?.() ?? 0
@@ -29,8 +32,8 @@ export const controlDirOf = (cluster: string): string => {
 }
 
 /**
- * Creates the folder with private permissions. With write access to it, another user could replace a connection. Throws
- * ssh-socket-folder-not-private if another user has access.
+ * Creates the directory with private permissions. With write access to it, another user could
+ * replace a connection. Throws ssh-socket-folder-not-private if another user has access.
  */
 export const ensureControlDir = (dir: string): void => {
   mkdirSync(dir, { recursive: true, mode: 0o700 })
@@ -40,11 +43,12 @@ export const ensureControlDir = (dir: string): void => {
 }
 
 /**
- * Closes one shared connection. Does nothing if there is none. If the SSH master process does not respond, its socket is removed, so it is
- * no longer used.
+ * Closes one shared connection. Does nothing if there is none. If the SSH master process does not
+ * respond, its socket is removed, so it is no longer used.
  */
 export const endMaster = async (socket: string): Promise<void> => {
   if (!existsSync(socket)) return
+
   await runProcess(['ssh', '-F', 'none', '-O', 'exit', '-o', `ControlPath=${socket}`, 'any'], {
     allowFailure: true,
     timeoutMs: 2000,
@@ -52,7 +56,7 @@ export const endMaster = async (socket: string): Promise<void> => {
   await rm(socket, { force: true })
 }
 
-/** Closes all shared connections of a cluster and removes the folder. */
+/** Closes all shared connections of a cluster and removes the directory. */
 export const endMasters = async (dir: string): Promise<void> => {
   const names = await readdir(dir).catch(fallBackTo([]))
   await Promise.all(names.map((name) => endMaster(join(dir, name))))

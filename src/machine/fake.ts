@@ -7,9 +7,16 @@ import type { CommandResult, Machine, RunOptions } from './machine.js'
 import { pasteable } from './process.js'
 
 /** Returns the result of a script on a fake machine. Undefined = "exit 0, no output". */
-export type Responder = (script: string, machine: FakeMachine, options: RunOptions) => Partial<CommandResult> | undefined
+export type Responder = (
+  script: string,
+  machine: FakeMachine,
+  options: RunOptions,
+) => Partial<CommandResult> | undefined
 
-/** A machine in memory, to plan many machines and to test decisions. It stores files and returns configured results for scripts. */
+/**
+ * A machine in memory, to plan many machines and to test decisions. It stores files and returns
+ * configured results for scripts.
+ */
 export class FakeMachine implements Machine {
   readonly files = new Map<string, { content: Buffer; mode: number }>()
   readonly scripts: string[] = []
@@ -23,7 +30,15 @@ export class FakeMachine implements Machine {
   async sh(script: string, options: RunOptions = {}): Promise<CommandResult> {
     options.signal?.throwIfAborted()
     this.scripts.push(script)
-    const result = { exit: 0, stdout: '', stderr: '', ms: 0, ...this.respond(script, this, options) }
+
+    const result = {
+      exit: 0,
+      stdout: '',
+      stderr: '',
+      ms: 0,
+      ...this.respond(script, this, options),
+    }
+
     if (result.exit !== 0 && !options.allowFailure) {
       throw problemError(
         'command-failed',
@@ -31,6 +46,7 @@ export class FakeMachine implements Machine {
         { machine: this.name },
       )
     }
+
     return result
   }
 
@@ -49,9 +65,11 @@ export class FakeMachine implements Machine {
       const mode = file.mode ?? 0o644
       const old = this.files.get(file.path)
       if (old?.content.equals(content) && old.mode === mode) continue
+
       this.files.set(file.path, { content, mode })
       changed.push(file.path)
     }
+
     return changed
   }
 
@@ -69,17 +87,32 @@ export const fakeFleet = (
   machines: readonly { name: string; address: string }[],
   respond?: Responder,
 ): Fleet & { fakes: Map<string, FakeMachine> } => {
-  const fakes = new Map(machines.map((m) => [m.name, new FakeMachine(m.name, m.address, respond)]))
+  const fakes = new Map(
+    machines.map((machine) => [
+      machine.name,
+      new FakeMachine(machine.name, machine.address, respond),
+    ]),
+  )
+
   return {
     fakes,
     isLab: true,
     machine: (name) => {
       const machine = fakes.get(name)
-      if (!machine) throw problemError('unknown-machine', { machine: name, names: [...fakes.keys()].slice(0, 9).join(', ') })
+      if (!machine)
+        throw problemError('unknown-machine', {
+          machine: name,
+          names: [...fakes.keys()].slice(0, 9).join(', '),
+        })
+
       return machine
     },
     dial: async (host, port): Promise<Duplex> => {
-      throw problemError('machine-port-unreachable', { host, port, reason: 'fake machines accept no connections' })
+      throw problemError('machine-port-unreachable', {
+        host,
+        port,
+        reason: 'fake machines accept no connections',
+      })
     },
     close: async () => {},
   }

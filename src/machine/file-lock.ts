@@ -3,19 +3,24 @@ import { type FileHandle, open } from 'node:fs/promises'
 import { pause } from '../base/clock.js'
 import { discardError } from '../base/trace.js'
 
-// Locks for macOS, which has no sockets with abstract names. Its open(2) can take a lock of flock(2), which ends with the process.
-// Node has no names for these flags of <sys/fcntl.h>.
+// Locks for macOS, which has no sockets with abstract names. Its open(2) can take a lock of
+// flock(2), which ends with the process. Node has no names for these flags of <sys/fcntl.h>.
 const [sharedLock, exclusiveLock] = [0x10, 0x20]
 
-/** Undefined if another process has a lock that conflicts. The file stays, because a process may be about to lock it. */
+/**
+ * Undefined if another process has a lock that conflicts. The file stays, because a process may be
+ * about to lock it.
+ */
 const openLocked = (name: string, lock: number): Promise<FileHandle | undefined> =>
-  open(`/tmp/${name}`, constants.O_RDONLY | constants.O_CREAT | constants.O_NOFOLLOW | constants.O_NONBLOCK | lock, 0o644).catch(
-    (error: NodeJS.ErrnoException) => {
-      if (error.code !== 'EAGAIN') throw error
-      discardError(error)
-      return undefined
-    },
-  )
+  open(
+    `/tmp/${name}`,
+    constants.O_RDONLY | constants.O_CREAT | constants.O_NOFOLLOW | constants.O_NONBLOCK | lock,
+    0o644,
+  ).catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== 'EAGAIN') throw error
+    discardError(error)
+    return undefined
+  })
 
 export const isFileLockHeld = async (name: string): Promise<boolean> => {
   const file = await openLocked(name, sharedLock)
@@ -33,7 +38,9 @@ export const tryFileLock = async (name: string): Promise<(() => Promise<void>) |
     held.add(file)
     return () => file.close().finally(() => held.delete(file))
   }
+
   if (await isFileLockHeld(name)) return undefined
+
   // It was a process that only asked.
   await pause(10)
   return tryFileLock(name)

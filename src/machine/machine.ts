@@ -1,6 +1,9 @@
 import type { FileSpec } from '../model/managed-file.js'
 
-/** Access to a machine. The interface is the same for lab machines, hosts over SSH, and fakes in tests. */
+/**
+ * Access to a machine. The interface is the same for lab machines, hosts over SSH, and fakes in
+ * tests.
+ */
 
 export interface CommandResult {
   /** Exit status; 128+n when ended by signal n. */
@@ -25,13 +28,21 @@ export interface RunOptions {
 export interface Machine {
   readonly name: string
   readonly address: string
-  /** Runs POSIX sh text as root. The text is passed on standard input, so it does not appear in process lists. */
+  /**
+   * Runs POSIX sh text as root. The text is passed on standard input, so it does not appear in
+   * process lists.
+   */
   sh(script: string, options?: RunOptions): Promise<CommandResult>
-  /** Runs one program. Its arguments are visible in process lists, so they must not contain secrets. */
+  /**
+   * Runs one program. Its arguments are visible in process lists, so they must not contain secrets.
+   */
   exec(argv: readonly string[], options?: RunOptions): Promise<CommandResult>
   /** Undefined if the file does not exist. */
   read(path: string): Promise<string | undefined>
-  /** Writes the files whose content or mode differs, in one round trip. Returns the paths that changed. */
+  /**
+   * Writes the files whose content or mode differs, in one round trip. Returns the paths that
+   * changed.
+   */
   write(files: readonly FileSpec[]): Promise<string[]>
   /** Copies a local file (such as a bundle archive) to the machine, atomically. */
   upload(

@@ -1,5 +1,7 @@
 import { guestScript } from './guest-script.js'
 
 /** Like `guestScript`, for a script that uses the package manager of its host. */
-export const packageScript = (path: string, parameters: Parameters<typeof guestScript>[1] = {}): string =>
-  guestScript(path, parameters, 'packages/apt.sh', 'packages/dnf.sh')
+export const packageScript = (
+  path: string,
+  parameters: Parameters<typeof guestScript>[1] = {},
+): string => guestScript(path, parameters, 'packages/apt.sh', 'packages/dnf.sh')

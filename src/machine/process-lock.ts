@@ -17,8 +17,9 @@ const nameOf = (key: string): string => `quorate-lock-${sha256(key).slice(0, 40)
 const socketOf = (key: string): string => `\0${nameOf(key)}`
 
 /**
- * A lock that exists exactly as long as its process: a listening socket with an abstract name (unix(7)). Binding it is atomic, and the
- * kernel releases it when the process dies for any reason, so there are no stale locks. Undefined if another process holds it.
+ * A lock that exists exactly as long as its process: a listening socket with an abstract name
+ * (unix(7)). Binding it is atomic, and the kernel releases it when the process dies for any reason,
+ * so there are no stale locks. Undefined if another process holds it.
  */
 export const tryProcessLock = async (key: string): Promise<ProcessLock | undefined> => {
   if (!isLinux()) return tryFileLock(nameOf(key)).then((release) => release && { release })
@@ -26,8 +27,12 @@ export const tryProcessLock = async (key: string): Promise<ProcessLock | undefin
   return server && { release: () => new Promise<void>((done) => server.close(() => done())) }
 }
 
-/** Whether a process holds the lock. It does not take the lock, so it never makes another command fail. */
-export const isProcessLockHeld = (key: string): Promise<boolean> => (isLinux() ? isListening(key) : isFileLockHeld(nameOf(key)))
+/**
+ * Whether a process holds the lock. It does not take the lock, so it never makes another command
+ * fail.
+ */
+export const isProcessLockHeld = (key: string): Promise<boolean> =>
+  isLinux() ? isListening(key) : isFileLockHeld(nameOf(key))
 
 const isListening = (key: string): Promise<boolean> =>
   new Promise((done) => {
@@ -35,6 +40,7 @@ const isListening = (key: string): Promise<boolean> =>
       socket.destroy()
       done(true)
     })
+
     // The queue of a stopped process fills up. That is another error.
     socket.on('error', (error: NodeJS.ErrnoException) => {
       discardError(error)
@@ -44,7 +50,10 @@ const isListening = (key: string): Promise<boolean> =>
 
 const bootId = '/proc/sys/kernel/random/boot_id'
 
-/** What shares locks with this process, at least until a restart. Linux keeps the names per network namespace. */
+/**
+ * What shares locks with this process, at least until a restart. Linux keeps the names per network
+ * namespace.
+ */
 const scopeOfLocks = async (): Promise<string[]> => {
   if (existsSync(bootId)) return [readFileSync(bootId, 'utf8'), readlinkSync('/proc/self/ns/net')]
   const path = join(tmpdir(), `quorate-computer-${process.getuid?.()}`)
@@ -53,12 +62,15 @@ const scopeOfLocks = async (): Promise<string[]> => {
 }
 
 /** Identifies such a lock among those of all computers. */
-export const processLockId = async (key: string): Promise<string> => sha256([...(await scopeOfLocks()), key].join()).slice(0, 40)
+export const processLockId = async (key: string): Promise<string> =>
+  sha256([...(await scopeOfLocks()), key].join()).slice(0, 40)
 
 const bind = (name: string): Promise<Server | undefined> =>
   new Promise((done, reject) => {
     const server = createServer((socket) => socket.destroy())
     server.unref()
-    server.once('error', (error: NodeJS.ErrnoException) => (error.code === 'EADDRINUSE' ? done(undefined) : reject(error)))
+    server.once('error', (error: NodeJS.ErrnoException) =>
+      error.code === 'EADDRINUSE' ? done(undefined) : reject(error),
+    )
     server.listen(name, () => done(server))
   })

@@ -7,12 +7,17 @@ import type { CommandResult, RunOptions } from './machine.js'
 import { Kept, Lines } from './output.js'
 import { traceChild } from './trace-child.js'
 
-/** After SIGKILL, a process may still hang in the kernel, for example because of a dead disk. It is awaited for at most this long. */
+/**
+ * After SIGKILL, a process may still hang in the kernel, for example because of a dead disk. It is
+ * awaited for at most this long.
+ */
 const killGraceMs = 2000
 
 const plain = /^[A-Za-z0-9_@%+=:,./-]+$/
+
 /** Quotes one argument for a POSIX shell. */
-export const shellQuote = (word: string): string => (plain.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`)
+export const shellQuote = (word: string): string =>
+  plain.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`
 
 /** Formats a command line so that it can be pasted into a shell. */
 export const pasteable = (argv: readonly string[]): string => argv.map(shellQuote).join(' ')
@@ -26,13 +31,18 @@ export interface ProcessOptions extends RunOptions {
 }
 
 /**
- * Runs a program on this computer in its own process group, which is ended as a whole. Throws command-failed for an exit status other than
- * 0 (unless allowed), command-timed-out at the deadline, and the signal's reason on abort.
+ * Runs a program on this computer in its own process group, which is ended as a whole. Throws
+ * command-failed for an exit status other than 0 (unless allowed), command-timed-out at the
+ * deadline, and the signal's reason on abort.
  */
-export const runProcess = (argv: readonly [string, ...string[]], options: ProcessOptions = {}): Promise<CommandResult> => {
+export const runProcess = (
+  argv: readonly [string, ...string[]],
+  options: ProcessOptions = {},
+): Promise<CommandResult> => {
   const { timeoutMs = 60_000, signal, cwd, env } = options
   const shown = pasteable(argv).slice(0, 300)
   const startedMs = performance.now()
+
   return new Promise((resolve, reject) => {
     signal?.throwIfAborted()
     const child = spawn(argv[0], argv.slice(1), {
@@ -41,34 +51,44 @@ export const runProcess = (argv: readonly [string, ...string[]], options: Proces
       cwd,
       env: env && { ...process.env, ...env },
     })
+
     traceChild(child, `local ${basename(argv[0])}`)
     const forget = endWithUs(child)
     let failure: unknown
     let grace: NodeJS.Timeout | undefined
+
     const settle = (): void => {
       clearTimeout(timer)
       clearTimeout(grace)
       forget()
       signal?.removeEventListener('abort', onAbort)
     }
+
     const giveUp = (): void => {
       settle()
       for (const stream of [child.stdout, child.stderr, child.stdin]) stream.destroy()
       child.unref()
       reject(failure)
     }
+
     const end = (why: unknown): void => {
       failure ??= why
       killGroup(child.pid)
       grace ??= setTimeout(giveUp, killGraceMs)
     }
+
     const onAbort = (): void => end(signal?.reason)
-    const timer = setTimeout(() => end(problemError('command-timed-out', { command: shown, timeoutMs })), timeoutMs)
+    const timer = setTimeout(
+      () => end(problemError('command-timed-out', { command: shown, timeoutMs })),
+      timeoutMs,
+    )
+
     signal?.addEventListener('abort', onAbort, { once: true })
 
     const stdout = kept(child.stdout)
     const stderr = kept(child.stderr)
     if (options.onLine) forLines(child.stderr, options.onLine)
+
     // A command may end without reading its input. That is not an error here.
     child.stdin.on('error', fallBackTo(undefined))
     child.stdin.end(options.stdin ?? '')
@@ -76,21 +96,38 @@ export const runProcess = (argv: readonly [string, ...string[]], options: Proces
     child.on('error', (error) => {
       settle()
       // As a shell reports a program that it does not find.
-      const result = { exit: 127, stdout: '', stderr: error.message, ms: performance.now() - startedMs }
+      const result = {
+        exit: 127,
+        stdout: '',
+        stderr: error.message,
+        ms: performance.now() - startedMs,
+      }
+
       if (failure === undefined && options.allowMissing) resolve(result)
-      else reject(failure ?? problemError('command-failed', { command: shown, exit: 127, stderr: error.message }, { cause: error }))
+      else
+        reject(
+          failure ??
+            problemError(
+              'command-failed',
+              { command: shown, exit: 127, stderr: error.message },
+              { cause: error },
+            ),
+        )
     })
-    // After a timeout or an abort, do not wait for the output: another process may keep it open, for example the master of a shared SSH
-    // connection.
+
+    // After a timeout or an abort, do not wait for the output: another process may keep it open,
+    // for example the master of a shared SSH connection.
     child.on('exit', () => {
       if (failure !== undefined) giveUp()
     })
+
     child.on('close', (code, ended) => {
       // The command was ended because of a timeout or an abort, and then exited.
       if (failure !== undefined) {
         giveUp()
         return
       }
+
       settle()
       const exit = code ?? 128 + (ended ? constants.signals[ended] : 0)
       const result = { exit, stdout: stdout(), stderr: stderr(), ms: performance.now() - startedMs }
@@ -100,12 +137,20 @@ export const runProcess = (argv: readonly [string, ...string[]], options: Proces
   })
 }
 
-/** The error for an exit status other than 0: disk-full if the disk was full, otherwise command-failed with the end of the output. */
-export const commandError = (command: string, result: CommandResult, machine?: string): ProblemError => {
+/**
+ * The error for an exit status other than 0: disk-full if the disk was full, otherwise
+ * command-failed with the end of the output.
+ */
+export const commandError = (
+  command: string,
+  result: CommandResult,
+  machine?: string,
+): ProblemError => {
   const output = (result.stderr.trim() || result.stdout.trim()).slice(-600)
   const where = machine === undefined ? {} : { machine }
   if (/no space left on device|disk quota exceeded/i.test(result.stderr))
     return problemError('disk-full', { command, said: lastLine(output) }, where)
+
   return problemError('command-failed', { command, exit: result.exit, stderr: output }, where)
 }
 
@@ -121,12 +166,17 @@ const killGroup = (pid: number | undefined): void => {
 }
 
 const running = new Set<ChildProcess>()
-/** A separate process group does not receive Ctrl-C from the terminal, so this ends the command when this process exits. */
+
+/**
+ * A separate process group does not receive Ctrl-C from the terminal, so this ends the command when
+ * this process exits.
+ */
 const endWithUs = (child: ChildProcess): (() => void) => {
   if (!process.listeners('exit').includes(endAll)) process.on('exit', endAll)
   running.add(child)
   return () => running.delete(child)
 }
+
 const endAll = (): void => {
   for (const child of running) killGroup(child.pid)
 }

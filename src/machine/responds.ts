@@ -3,14 +3,22 @@ import { until } from '../base/until.js'
 import type { Machine } from './machine.js'
 import { isSilence } from './ssh-errors.js'
 
-/** A host that is busy can miss some answers. If it is treated as gone, its pods are deleted while they run, and its programs are not removed. */
+/**
+ * A host that is busy can miss some answers. If it is treated as gone, its pods are deleted while
+ * they run, and its programs are not removed.
+ */
 export const goneAfterMs = 20_000
 
 /**
- * Whether a machine runs a command before a deadline. Asks again while there is no answer, because a busy machine can miss some questions.
- * Throws other errors: a machine that refuses the login may still serve.
+ * Whether a machine runs a command before a deadline. Asks again while there is no answer, because
+ * a busy machine can miss some questions. Throws other errors: a machine that refuses the login may
+ * still serve.
  */
-export const respondsEventually = (machine: Machine, withinMs: number, clock?: Clock): Promise<boolean> =>
+export const respondsEventually = (
+  machine: Machine,
+  withinMs: number,
+  clock?: Clock,
+): Promise<boolean> =>
   until(
     { everyMs: 1000, withinMs, clock, passing: isSilence },
     async () => {

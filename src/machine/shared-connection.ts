@@ -6,7 +6,10 @@ import type { Kept } from './output.js'
 import { type Channel, newChannel } from './ssh-channel.js'
 import { type Fields, mux, splitMessages, ssh, string, uint32 } from './ssh-messages.js'
 
-/** Number of bytes that a machine may send before the window is extended, and size of a packet: the same as in OpenSSH (channels.h). */
+/**
+ * Number of bytes that a machine may send before the window is extended, and size of a packet: the
+ * same as in OpenSSH (channels.h).
+ */
 const window = 2 * 1024 * 1024
 const largestPiece = 32 * 1024
 
@@ -23,9 +26,10 @@ export class ConnectionLost extends Error {
 }
 
 /**
- * Client of a running OpenSSH master process that shares its connection. OpenSSH does the login and the encryption; this class uses its
- * control socket in "proxy mode" (PROTOCOL.mux, section 9). So a command needs no new process on this computer. Starting `ssh` for each
- * command would take 15 ms of processor time and block the event loop while Node forks.
+ * Client of a running OpenSSH master process that shares its connection. OpenSSH does the login and
+ * the encryption; this class uses its control socket in "proxy mode" (PROTOCOL.mux, section 9). So
+ * a command needs no new process on this computer. Starting `ssh` for each command would take 15 ms
+ * of CPU time and block the event loop while Node forks.
  */
 export class SharedConnection {
   readonly #socket: Socket
@@ -40,7 +44,11 @@ export class SharedConnection {
   static async open(path: string): Promise<SharedConnection> {
     const socket = connect(path)
     const connection = new SharedConnection(socket)
-    const timer = setTimeout(() => socket.destroy(new NotStarted('the master does not answer')), greetingMs)
+    const timer = setTimeout(
+      () => socket.destroy(new NotStarted('the master does not answer')),
+      greetingMs,
+    )
+
     try {
       await new Promise<void>((done, fail) => {
         connection.#greeted = { done, fail }
@@ -51,6 +59,7 @@ export class SharedConnection {
     } finally {
       clearTimeout(timer)
     }
+
     socket.unref()
     return connection
   }
@@ -66,6 +75,7 @@ export class SharedConnection {
     socket.on('error', (error) => {
       why = error.message
     })
+
     socket.on('close', () => this.#lost(new ConnectionLost(why)))
   }
 
@@ -78,8 +88,9 @@ export class SharedConnection {
   }
 
   /**
-   * Runs a line in the login shell of the machine, like `ssh HOST LINE`. An exit status other than 0 is a result. Throws NotStarted,
-   * ConnectionLost, command-timed-out at the deadline, and the signal's reason; after the last two, the command continues on the machine.
+   * Runs a line in the login shell of the machine, like `ssh HOST LINE`. An exit status other than
+   * 0 is a result. Throws NotStarted, ConnectionLost, command-timed-out at the deadline, and the
+   * signal's reason; after the last two, the command continues on the machine.
    */
   exec(line: string, options: Omit<RunOptions, 'allowFailure'> = {}): Promise<CommandResult> {
     const { timeoutMs = 60_000, signal } = options
@@ -87,13 +98,16 @@ export class SharedConnection {
     return new Promise((resolve, reject) => {
       signal?.throwIfAborted()
       if (this.#over) throw new NotStarted(this.#over.message)
+
       const id = this.#next++
+
       const end: Channel['end'] = (outcome) => {
         clearTimeout(timer)
         signal?.removeEventListener('abort', onAbort)
         this.#channels.delete(id)
         if (this.#channels.size === 0) this.#socket.unref()
         channel.lines?.end()
+
         if ('error' in outcome) reject(outcome.error)
         else
           resolve({
@@ -103,11 +117,17 @@ export class SharedConnection {
             ms: performance.now() - startedMs,
           })
       }
+
       const onAbort = (): void => this.#giveUp(channel, signal?.reason)
       const timer = setTimeout(
-        () => this.#giveUp(channel, problemError('command-timed-out', { command: line.slice(0, 300), timeoutMs })),
+        () =>
+          this.#giveUp(
+            channel,
+            problemError('command-timed-out', { command: line.slice(0, 300), timeoutMs }),
+          ),
         timeoutMs,
       )
+
       signal?.addEventListener('abort', onAbort, { once: true })
       const channel = newChannel(line, options, end)
       this.#channels.set(id, channel)
@@ -125,7 +145,10 @@ export class SharedConnection {
     this.#socket.write(string(Buffer.concat([Buffer.from([noPadding, type]), ...fields])))
   }
 
-  /** Ends the wait for a command. A channel that is not open yet cannot be closed: it is closed when it opens (#confirmed). */
+  /**
+   * Ends the wait for a command. A channel that is not open yet cannot be closed: it is closed when
+   * it opens (#confirmed).
+   */
   #giveUp(channel: Channel, why: unknown): void {
     if (channel.peer !== undefined) this.#send(ssh.close, uint32(channel.peer))
     channel.end({ error: why })
@@ -140,7 +163,9 @@ export class SharedConnection {
 
   #receive(chunk: Buffer): void {
     try {
-      const { messages, rest } = splitMessages(this.#received.length === 0 ? chunk : Buffer.concat([this.#received, chunk]))
+      const { messages, rest } = splitMessages(
+        this.#received.length === 0 ? chunk : Buffer.concat([this.#received, chunk]),
+      )
       this.#received = rest
       for (const message of messages) {
         if (this.#proxied) this.#handle(message)
@@ -168,13 +193,16 @@ export class SharedConnection {
     message.byte()
     const type = message.byte()
     if (type < ssh.openConfirmation || type > ssh.failure) return
+
     const id = message.uint32()
     const channel = this.#channels.get(id)
     if (type === ssh.openConfirmation) this.#confirmed(channel, message)
     // Remaining messages for a command that is no longer awaited.
     else if (channel === undefined) return
-    else if (type === ssh.openFailure) channel.end({ error: new NotStarted('the machine opens no further session') })
-    else if (type === ssh.failure) this.#giveUp(channel, new NotStarted('the machine starts no command'))
+    else if (type === ssh.openFailure)
+      channel.end({ error: new NotStarted('the machine opens no further session') })
+    else if (type === ssh.failure)
+      this.#giveUp(channel, new NotStarted('the machine starts no command'))
     else if (type === ssh.windowAdjust) {
       channel.room += message.uint32()
       this.#feed(channel)
@@ -188,10 +216,15 @@ export class SharedConnection {
       const what = message.string().toString()
       message.byte()
       if (what === 'exit-status') channel.exit = message.uint32()
-      else if (what === 'exit-signal') channel.exit = 128 + (constants.signals[`SIG${message.string()}` as NodeJS.Signals] ?? 0)
+      else if (what === 'exit-signal')
+        channel.exit = 128 + (constants.signals[`SIG${message.string()}` as NodeJS.Signals] ?? 0)
     } else if (type === ssh.close) {
       this.#send(ssh.close, uint32(channel.peer ?? 0))
-      channel.end(channel.exit === undefined ? { error: new ConnectionLost('the session ended without a status') } : { exit: channel.exit })
+      channel.end(
+        channel.exit === undefined
+          ? { error: new ConnectionLost('the session ended without a status') }
+          : { exit: channel.exit },
+      )
     }
   }
 
@@ -201,23 +234,35 @@ export class SharedConnection {
       this.#send(ssh.close, uint32(peer))
       return
     }
+
     channel.peer = peer
     channel.room = message.uint32()
     channel.piece = Math.min(message.uint32(), largestPiece)
+
     const wantReply = 1
-    this.#send(ssh.request, uint32(peer), string('exec'), Buffer.from([wantReply]), string(channel.line))
+    this.#send(
+      ssh.request,
+      uint32(peer),
+      string('exec'),
+      Buffer.from([wantReply]),
+      string(channel.line),
+    )
+
     this.#feed(channel)
   }
 
   #feed(channel: Channel): void {
     if (channel.peer === undefined || channel.sentEof) return
+
     while (channel.stdin.length > 0 && channel.room > 0) {
       const size = Math.min(channel.stdin.length, channel.room, channel.piece)
       this.#send(ssh.data, uint32(channel.peer), string(channel.stdin.subarray(0, size)))
       channel.stdin = channel.stdin.subarray(size)
       channel.room -= size
     }
+
     if (channel.stdin.length > 0) return
+
     channel.sentEof = true
     this.#send(ssh.eof, uint32(channel.peer))
   }
@@ -227,6 +272,7 @@ export class SharedConnection {
     into.push(Buffer.from(bytes))
     channel.taken += bytes.length
     if (channel.taken < window / 2 || channel.peer === undefined) return
+
     this.#send(ssh.windowAdjust, uint32(channel.peer), uint32(channel.taken))
     channel.taken = 0
   }

@@ -1,6 +1,6 @@
 /**
- * Runs at most `size` tasks at once; the others wait in order. If its signal aborts, a waiting task leaves the queue at once with the
- * signal's reason.
+ * Runs at most `size` tasks at once; the others wait in order. If its signal aborts, a waiting task
+ * leaves the queue at once with the signal's reason.
  */
 export class Slots {
   #taken = 0
@@ -13,7 +13,8 @@ export class Slots {
     try {
       return await work()
     } finally {
-      // The slot is passed directly to the next task in the queue, so that a new task cannot take it first.
+      // The slot is passed directly to the next task in the queue, so that a new task cannot take
+      // it first.
       const next = this.#queue.shift()
       if (next) next()
       else this.#taken--
@@ -26,15 +27,18 @@ export class Slots {
       this.#taken++
       return Promise.resolve()
     }
+
     return new Promise((resolve, reject) => {
       const enter = (): void => {
         signal?.removeEventListener('abort', leave)
         resolve()
       }
+
       const leave = (): void => {
         this.#queue.splice(this.#queue.indexOf(enter), 1)
         reject(signal?.reason)
       }
+
       signal?.addEventListener('abort', leave, { once: true })
       this.#queue.push(enter)
     })

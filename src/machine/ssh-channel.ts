@@ -5,8 +5,8 @@ import { Kept, Lines } from './output.js'
 export interface Channel {
   line: string
   /**
-   * Channel number of the machine. Undefined until the machine has opened the channel and received the command; after that, the command may
-   * run.
+   * Channel number of the machine. Undefined until the machine has opened the channel and received
+   * the command; after that, the command may run.
    */
   peer: number | undefined
   /** Remaining input, and the number of bytes that the machine accepts now. */
@@ -23,7 +23,11 @@ export interface Channel {
   end(outcome: { exit: number } | { error: unknown }): void
 }
 
-export const newChannel = (line: string, { stdin = '', onLine }: Pick<RunOptions, 'stdin' | 'onLine'>, end: Channel['end']): Channel => ({
+export const newChannel = (
+  line: string,
+  { stdin = '', onLine }: Pick<RunOptions, 'stdin' | 'onLine'>,
+  end: Channel['end'],
+): Channel => ({
   line,
   peer: undefined,
   stdin: Buffer.from(stdin),

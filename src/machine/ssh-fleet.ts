@@ -10,12 +10,23 @@ import { directHosts } from './login-environment.js'
 import { SshMachine } from './ssh.js'
 import type { SshTarget } from './ssh-target.js'
 
-const destinationOf = ({ address, hostName, ssh }: MachineSpec): Pick<SshTarget, 'address' | 'resolved' | 'nodeAddress'> => {
-  if (ssh?.address !== undefined && ssh.address !== address) return { address: ssh.address, nodeAddress: address }
-  return hostName === undefined || ssh?.address === address ? { address } : { address: hostName, resolved: address }
+const destinationOf = ({
+  address,
+  hostName,
+  ssh,
+}: MachineSpec): Pick<SshTarget, 'address' | 'resolved' | 'nodeAddress'> => {
+  if (ssh?.address !== undefined && ssh.address !== address)
+    return { address: ssh.address, nodeAddress: address }
+
+  return hostName === undefined || ssh?.address === address
+    ? { address }
+    : { address: hostName, resolved: address }
 }
 
-export const sshMachineOf = (machine: MachineSpec, rest: Omit<SshTarget, 'name' | 'address' | 'user' | 'port'>): SshMachine => {
+export const sshMachineOf = (
+  machine: MachineSpec,
+  rest: Omit<SshTarget, 'name' | 'address' | 'user' | 'port'>,
+): SshMachine => {
   const identityFile = rest.identityFile ?? machine.ssh?.identityFile
   const knownHostsFile = rest.knownHostsFile ?? machine.ssh?.knownHostsFile
   return new SshMachine({
@@ -32,8 +43,13 @@ export const sshMachineOf = (machine: MachineSpec, rest: Omit<SshTarget, 'name' 
 
 /** Finds a machine by name. Throws unknown-machine with the existing names. */
 export const pick = <M extends { name: string }>(machines: readonly M[], name: string): M => {
-  const found = machines.find((m) => m.name === name)
-  if (!found) throw problemError('unknown-machine', { machine: name, names: machines.map((m) => m.name).join(', ') })
+  const found = machines.find((machine) => machine.name === name)
+  if (!found)
+    throw problemError('unknown-machine', {
+      machine: name,
+      names: machines.map((machine) => machine.name).join(', '),
+    })
+
   return found
 }
 
@@ -41,13 +57,18 @@ export const pick = <M extends { name: string }>(machines: readonly M[], name: s
 export const sshFleet = (cluster: Cluster): Fleet => {
   const controlDir = controlDirOf(cluster.name)
   let check = (): void => {}
-  // Another command for the same cluster can run on this computer, and each closes its connections at its end.
+
+  // Another command for the same cluster can run on this computer, and each closes its connections
+  // at its end.
   const own = { controlDir, connection: randomUUID(), check: () => check() }
-  const machines = cluster.machines.map((m) => sshMachineOf(m, { ...own, direct: directHosts(cluster, m.address) }))
+  const machines = cluster.machines.map((machine) =>
+    sshMachineOf(machine, { ...own, direct: directHosts(cluster, machine.address) }),
+  )
   let isThroughSsh = false
   const dial = dialHosts(machines, () => {
     isThroughSsh = true
   })
+
   return {
     isLab: false,
     machine: (name) => pick(machines, name),
@@ -57,13 +78,13 @@ export const sshFleet = (cluster: Cluster): Fleet => {
     },
     dialsThroughSsh: () => isThroughSsh,
     dialFrom: (name, ...to) => dialThrough([pick(machines, name)], ...to),
-    guard: (wanted) => {
-      check = wanted
+    guard: (desired) => {
+      check = desired
     },
     isBehindProxy: async () => (await machines[0]?.login())?.isBehindProxy === true,
     close: async () => {
-      await Promise.all(machines.map((m) => m.close()))
-      // The folder stays while another quorate process has connections in it.
+      await Promise.all(machines.map((machine) => machine.close()))
+      // The directory stays while another quorate process has connections in it.
       await rmdir(controlDir).catch(fallBackTo(undefined))
     },
   }

@@ -10,27 +10,46 @@ export interface SshLogin {
   user: string
   port: number
   /**
-   * Whether the machine is reachable only through another host (ProxyJump, ProxyCommand) or at another address. Then direct connections to its other ports do not
-   * work.
+   * Whether the machine is reachable only through another host (ProxyJump, ProxyCommand) or at
+   * another address. Then direct connections to its other ports do not work.
    */
   isBehindProxy: boolean
   /** The jump hosts that were given to quorate. */
   jump?: string
 }
 
-export const settingIn = (output: string, key: string): string | undefined => new RegExp(`^${key} (.+)$`, 'm').exec(output)?.[1]
+export const settingIn = (output: string, key: string): string | undefined =>
+  new RegExp(`^${key} (.+)$`, 'm').exec(output)?.[1]
 
-/** Runs `ssh -G`, which evaluates ssh_config without a connection. Lab machines do not use ssh_config. */
+/**
+ * Runs `ssh -G`, which evaluates ssh_config without a connection. Lab machines do not use
+ * ssh_config.
+ */
 export const loginOf = async (target: SshTarget): Promise<SshLogin> => {
   const { name, address, user = userInfo().username, port = 22, jump } = target
-  const asFile = { name, address, user, port, isBehindProxy: jump !== undefined, ...(jump ? { jump } : {}) }
+  const asFile = {
+    name,
+    address,
+    user,
+    port,
+    isBehindProxy: jump !== undefined,
+    ...(jump ? { jump } : {}),
+  }
+
   if (target.configFile === 'none') return asFile
-  const { exit, stdout } = await runProcess(sshArgv({ ...target, prefix: [] }, ['-G']), { timeoutMs: 10_000, allowFailure: true })
+
+  const { exit, stdout } = await runProcess(sshArgv({ ...target, prefix: [] }, ['-G']), {
+    timeoutMs: 10_000,
+    allowFailure: true,
+  })
+
   // If ssh rejects its configuration, the first command reports the error.
   if (exit !== 0) return asFile
+
   const value = (key: string): string | undefined => settingIn(stdout, key)
   const isElsewhere = target.nodeAddress !== undefined && value('hostname') !== target.nodeAddress
   const isSet = (key: string): boolean => (value(key) ?? 'none') !== 'none'
+
   return {
     ...asFile,
     user: value('user') ?? user,
@@ -40,15 +59,21 @@ export const loginOf = async (target: SshTarget): Promise<SshLogin> => {
 }
 
 /**
- * Options with which ssh connects to the recorded address of a host name. The settings of ssh_config for the name still apply, and so does its
- * entry in known_hosts, which contains a port other than 22 (sshd(8), SSH_KNOWN_HOSTS FILE FORMAT).
+ * Options with which ssh connects to the recorded address of a host name. The settings of
+ * ssh_config for the name still apply, and so does its entry in known_hosts, which contains a port
+ * other than 22 (sshd(8), SSH_KNOWN_HOSTS FILE FORMAT).
  */
 export const withoutDns = (target: SshTarget): string[] => {
   if (target.resolved === undefined) return []
+
   const [program, ...words] = sshArgv({ ...target, prefix: [] }, ['-G'])
   // If ssh rejects its configuration, the first command reports the error.
   const output = spawnSync(program, words, { encoding: 'utf8', timeout: 10_000 }).stdout ?? ''
-  const [host, port] = [settingIn(output, 'hostname') ?? target.address, settingIn(output, 'port') ?? '22']
+  const [host, port] = [
+    settingIn(output, 'hostname') ?? target.address,
+    settingIn(output, 'port') ?? '22',
+  ]
   const alias = settingIn(output, 'hostkeyalias') ?? (port === '22' ? host : `[${host}]:${port}`)
+
   return ['-o', `HostName=${target.resolved}`, '-o', `HostKeyAlias=${alias}`]
 }

@@ -1,5 +1,10 @@
 /** Constants of OpenSSH's multiplexing protocol (PROTOCOL.mux and mux.c), version 4. */
-export const mux = { hello: 0x00000001, askProxy: 0x1000000f, isProxy: 0x8000000f, version: 4 } as const
+export const mux = {
+  hello: 0x00000001,
+  askProxy: 0x1000000f,
+  isProxy: 0x8000000f,
+  version: 4,
+} as const
 
 /** Constants of the SSH connection protocol (RFC 4254, section 9). */
 export const ssh = {
@@ -24,6 +29,7 @@ export const uint32 = (value: number): Buffer => {
   bytes.writeUInt32BE(value)
   return bytes
 }
+
 export const string = (value: string | Buffer): Buffer => {
   const bytes = Buffer.from(value)
   return Buffer.concat([uint32(bytes.length), bytes])
@@ -43,13 +49,18 @@ export class Fields {
   }
   string(): Buffer {
     const length = this.uint32()
-    if (this.#at + length > this.bytes.length) throw new RangeError('a string longer than its message')
+    if (this.#at + length > this.bytes.length)
+      throw new RangeError('a string longer than its message')
+
     this.#at += length
     return this.bytes.subarray(this.#at - length, this.#at)
   }
 }
 
-/** Splits received bytes into complete messages and the rest. Throws RangeError if a message is too long. */
+/**
+ * Splits received bytes into complete messages and the rest. Throws RangeError if a message is too
+ * long.
+ */
 export const splitMessages = (received: Buffer): { messages: Fields[]; rest: Buffer } => {
   const messages: Fields[] = []
   let rest = received
@@ -57,8 +68,10 @@ export const splitMessages = (received: Buffer): { messages: Fields[]; rest: Buf
     const length = rest.readUInt32BE(0)
     if (length > largestMessage) throw new RangeError(`a message of ${length} bytes`)
     if (rest.length < 4 + length) break
+
     messages.push(new Fields(rest.subarray(4, 4 + length)))
     rest = rest.subarray(4 + length)
   }
+
   return { messages, rest }
 }

@@ -7,7 +7,10 @@ export interface SshTarget {
   address: string
   /** The recorded address of the host name in `address`. ssh connects to it without DNS. */
   resolved?: string
-  /** The address of the node, if `address` is another way to its host. Commands run only on a host that has it. */
+  /**
+   * The address of the node, if `address` is another way to its host. Commands run only on a host
+   * that has it.
+   */
   nodeAddress?: string
   /** Undefined = the setting in ssh_config, or the default of ssh. */
   user?: string
@@ -17,7 +20,7 @@ export interface SshTarget {
   knownHostsFile?: string
   /** Jump hosts, as for `ssh -J`. */
   jump?: string
-  /** Folder for control sockets (control-dir.ts). Created on first use. */
+  /** Directory for control sockets (control-dir.ts). Created on first use. */
   controlDir: string
   /** How long an unused connection stays open; default 120 s. */
   persistSeconds?: number
@@ -30,7 +33,10 @@ export interface SshTarget {
   /** Prefix of the ssh command, for example ['nsenter', '--net=/run/netns/quorate-demo', '--']. */
   prefix?: readonly string[]
   connectTimeoutMs?: number
-  /** Users of the same machine with different values do not share a connection, so none of them ends the commands of another. */
+  /**
+   * Users of the same machine with different values do not share a connection, so none of them ends
+   * the commands of another.
+   */
   connection?: string
   /** Hosts and subnets that scripts reach without the proxy of the machine. */
   direct?: readonly string[]
@@ -39,8 +45,8 @@ export interface SshTarget {
 }
 
 /**
- * Path of the shared connection's socket. Its name depends on all settings of the connection, so that another user or key never reuses a
- * login.
+ * Path of the shared connection's socket. Its name depends on all settings of the connection, so
+ * that another user or key never reuses a login.
  */
 export const controlPathOf = (t: SshTarget): string => {
   const who = JSON.stringify([
@@ -54,11 +60,19 @@ export const controlPathOf = (t: SshTarget): string => {
     t.connection,
     ...(t.jump ? [t.jump] : []),
   ])
+
   return `${t.controlDir}/${sha256(who).slice(0, 12)}`
 }
 
-/** Unlike ProxyJump, this passes the key, the trusted host keys and the ban on prompts to the last jump host. */
-const proxyCommand = ({ identityFile, knownHostsFile, configFile }: SshTarget, jump: string, seconds: number): string => {
+/**
+ * Unlike ProxyJump, this passes the key, the trusted host keys and the ban on prompts to the last
+ * jump host.
+ */
+const proxyCommand = (
+  { identityFile, knownHostsFile, configFile }: SshTarget,
+  jump: string,
+  seconds: number,
+): string => {
   const hops = jump.split(',')
   const last = hops.pop()
   const options = [
@@ -67,14 +81,25 @@ const proxyCommand = ({ identityFile, knownHostsFile, configFile }: SshTarget, j
     `ConnectTimeout=${seconds}`,
     'LogLevel=ERROR',
     ...(hops.length > 0 ? [`ProxyJump=${hops.join(',')}`] : []),
-    ...(knownHostsFile ? [`UserKnownHostsFile=${knownHostsFile}`, 'GlobalKnownHostsFile=/dev/null'] : []),
+    ...(knownHostsFile
+      ? [`UserKnownHostsFile=${knownHostsFile}`, 'GlobalKnownHostsFile=/dev/null']
+      : []),
     ...(identityFile ? [`IdentityFile=${identityFile}`] : []),
   ]
-  const words = pasteable(['ssh', ...(configFile ? ['-F', configFile] : []), ...options.flatMap((one) => ['-o', one])])
+
+  const words = pasteable([
+    'ssh',
+    ...(configFile ? ['-F', configFile] : []),
+    ...options.flatMap((option) => ['-o', option]),
+  ])
+
   return `ProxyCommand=${words.replaceAll('%', '%%')} -W '[%h]:%p' ${pasteable([`ssh://${last}`])}`
 }
 
-/** The ssh command line up to the host. Unknown host keys are rejected, and ssh never prompts for a password. */
+/**
+ * The ssh command line up to the host. Unknown host keys are rejected, and ssh never prompts for a
+ * password.
+ */
 export const sshArgv = (t: SshTarget, extra: readonly string[] = []): [string, ...string[]] => {
   const seconds = Math.max(1, Math.ceil((t.connectTimeoutMs ?? 10_000) / 1000))
   const options = [
@@ -87,18 +112,33 @@ export const sshArgv = (t: SshTarget, extra: readonly string[] = []): [string, .
     `ControlPersist=${t.persistSeconds ?? 120}`,
     `ControlPath=${controlPathOf(t)}`,
     'LogLevel=ERROR',
-    // For the user's own sessions: another command would replace quorate's, and a local port can be in use.
+    // For the user's own sessions: another command would replace quorate's, and a local port can be
+    // in use.
     'RemoteCommand=none',
     'ClearAllForwardings=yes',
     ...(t.options ?? []),
-    ...(t.knownHostsFile ? [`UserKnownHostsFile=${t.knownHostsFile}`, 'GlobalKnownHostsFile=/dev/null'] : []),
+    ...(t.knownHostsFile
+      ? [`UserKnownHostsFile=${t.knownHostsFile}`, 'GlobalKnownHostsFile=/dev/null']
+      : []),
     ...(t.identityFile ? [`IdentityFile=${t.identityFile}`, 'IdentitiesOnly=yes'] : []),
     ...(t.jump ? [proxyCommand(t, t.jump, seconds)] : []),
   ]
+
   const port = t.port === undefined ? [] : ['-p', String(t.port)]
   const user = t.user === undefined ? [] : ['-l', t.user]
   const config = t.configFile ? ['-F', t.configFile] : []
-  const argv = ['ssh', ...config, '-T', ...extra, ...options.flatMap((o) => ['-o', o]), ...port, ...user, t.address]
+
+  const argv = [
+    'ssh',
+    ...config,
+    '-T',
+    ...extra,
+    ...options.flatMap((o) => ['-o', o]),
+    ...port,
+    ...user,
+    t.address,
+  ]
+
   const [first = 'ssh', ...rest] = [...(t.prefix ?? []), ...argv]
   return [first, ...rest]
 }

@@ -14,27 +14,44 @@ import { nameOfScript, nameScriptForTrace } from './guest-script.js'
 import { loginEnvironment } from './login-environment.js'
 import type { CommandResult, Machine, RunOptions } from './machine.js'
 import { commandError, pasteable, runProcess, shellQuote } from './process.js'
-import { asRoot, onlyAt, otherHostMark, remoteCommand, scriptOnInput, streamedCommand } from './remote-command.js'
+import {
+  asRoot,
+  onlyAt,
+  otherHostMark,
+  remoteCommand,
+  scriptOnInput,
+  streamedCommand,
+} from './remote-command.js'
 import { ConnectionLost, NotStarted, SharedConnection } from './shared-connection.js'
 import { Slots } from './slots.js'
-import { connectionError, isConnectionError, isTurnedAway, needsSudo, sshFailed } from './ssh-errors.js'
+import {
+  connectionError,
+  isConnectionError,
+  isTurnedAway,
+  needsSudo,
+  sshFailed,
+} from './ssh-errors.js'
 import { loginOf, type SshLogin, withoutDns } from './ssh-login.js'
 import { controlPathOf, type SshTarget, sshArgv } from './ssh-target.js'
 import { traceChild } from './trace-child.js'
 import { uploadOver } from './upload.js'
 import { packFiles, unpackScript } from './write-files.js'
 
-/** Maximum number of parallel sessions on one connection. sshd rejects more than MaxSessions, whose default is 10 (sshd_config(5)). */
+/**
+ * Maximum number of parallel sessions on one connection. sshd rejects more than MaxSessions, whose
+ * default is 10 (sshd_config(5)).
+ */
 const maxSessions = 8
 
 /** Attempts to log in while sshd turns connections away. */
 const maxLogins = 5
 
 /**
- * A machine that is reached with the system's OpenSSH, so that the user's ssh_config, agents, jump hosts and hardware keys work. Each
- * machine has one shared connection (ControlMaster): the first command opens it with the program `ssh`, further ones use its control
- * socket. Throws command-failed and disk-full for a failed command, command-timed-out at its deadline (the command is ended on the
- * machine), host-key-changed to sudo-refused for the connection.
+ * A machine that is reached with the system's OpenSSH, so that the user's ssh_config, agents, jump
+ * hosts and hardware keys work. Each machine has one shared connection (ControlMaster): the first
+ * command opens it with the program `ssh`, further ones use its control socket. Throws
+ * command-failed and disk-full for a failed command, command-timed-out at its deadline (the command
+ * is ended on the machine), host-key-changed to sudo-refused for the connection.
  */
 export class SshMachine implements Machine {
   readonly name: string
@@ -62,17 +79,24 @@ export class SshMachine implements Machine {
     return sshArgv(this.#target, [...extra, ...this.#withoutDns])
   }
 
-  /** Cached, because it starts a process. A failure is not cached: this computer may have been busy. */
+  /**
+   * Cached, because it starts a process. A failure is not cached: this computer may have been busy.
+   */
   login(): Promise<SshLogin> {
     this.#login ??= loginOf(this.#target).catch((error: unknown) => {
       this.#login = undefined
       throw error
     })
+
     return this.#login
   }
 
   async sh(script: string, options: RunOptions = {}): Promise<CommandResult> {
-    const { words, stdin } = scriptOnInput(`${loginEnvironment(this.#target.direct)}${script}`, options.stdin)
+    const { words, stdin } = scriptOnInput(
+      `${loginEnvironment(this.#target.direct)}${script}`,
+      options.stdin,
+    )
+
     return await traceCommand(
       () => `ssh ${this.name} ${nameScriptForTrace(script)}`,
       () => this.#run(words, nameOfScript(script), { ...options, stdin }),
@@ -87,17 +111,23 @@ export class SshMachine implements Machine {
   }
 
   async read(path: string): Promise<string | undefined> {
-    const result = await this.#runScript(`[ -e ${shellQuote(path)} ] || exit 44\ncat ${shellQuote(path)}\n`, `cat ${path}`, {
-      allowFailure: true,
-    })
+    const result = await this.#runScript(
+      `[ -e ${shellQuote(path)} ] || exit 44\ncat ${shellQuote(path)}\n`,
+      `cat ${path}`,
+      {
+        allowFailure: true,
+      },
+    )
+
     if (result.exit === 44) return undefined
     if (result.exit !== 0) throw commandError(`cat ${path}`, result, this.name)
+
     return result.stdout
   }
 
   async write(files: readonly FileSpec[]): Promise<string[]> {
     if (files.length === 0) return []
-    const shown = `write ${files.map((f) => f.path).join(' ')}`
+    const shown = `write ${files.map((file) => file.path).join(' ')}`
     const result = await this.#runScript(unpackScript, shown, { stdin: packFiles(files) })
     return result.stdout.split('\n').filter(Boolean)
   }
@@ -108,23 +138,31 @@ export class SshMachine implements Machine {
     options: { mode?: number; onProgress?: (bytes: number) => void; signal?: AbortSignal } = {},
   ): Promise<void> {
     const login = await this.login()
+
     const copy = async (): Promise<undefined> => {
       this.#target.check?.()
       await uploadOver(this.argv(), login, localPath, remotePath, options)
     }
+
     await traceCommand(
       () => `ssh ${this.name} upload ${remotePath}`,
       () => this.#slots.use(() => this.#throughGate(copy), options.signal),
     )
   }
 
-  /** Starts shell text as root, for as long as the caller wants. It is visible in process lists, so it must not contain secrets. */
-  async stream(script: string): Promise<{ child: ChildProcessWithoutNullStreams; output: AsyncGenerator<Buffer> }> {
+  /**
+   * Starts shell text as root, for as long as the caller wants. It is visible in process lists, so
+   * it must not contain secrets.
+   */
+  async stream(
+    script: string,
+  ): Promise<{ child: ChildProcessWithoutNullStreams; output: AsyncGenerator<Buffer> }> {
     await this.exec(['true'])
     const { line, after } = streamedCommand(script)
     const [program, ...words] = this.argv()
     const child = spawn(program, [...words, `${asRoot((await this.login()).user)}${line}`])
     traceChild(child, `ssh ${this.name} stream`)
+
     // The end of its output shows that the command has ended.
     child.stdin.on('error', fallBackTo(undefined))
     await once(child, 'spawn')
@@ -132,8 +170,9 @@ export class SshMachine implements Machine {
   }
 
   /**
-   * Returns the path of a local socket that forwards connections to an address that the machine can reach. There is one socket for each
-   * address while the shared connection exists. If nothing listens at the address, connections to the socket are accepted and then closed.
+   * Returns the path of a local socket that forwards connections to an address that the machine can
+   * reach. There is one socket for each address while the shared connection exists. If nothing
+   * listens at the address, connections to the socket are accepted and then closed.
    */
   async forward(host: string, port: number): Promise<string> {
     const path = `${this.#socket}-${sha256(`${host}:${port}`).slice(0, 8)}`
@@ -145,13 +184,25 @@ export class SshMachine implements Machine {
       return this.#forwards.delete(path)
     })
     await making
+
     return path
   }
 
   async #forward(path: string, address: string): Promise<void> {
     await this.exec(['true'])
     await rm(path, { force: true })
-    await runProcess(['ssh', '-F', 'none', '-O', 'forward', '-o', `ControlPath=${this.#socket}`, '-L', `${path}:${address}`, 'any'])
+    await runProcess([
+      'ssh',
+      '-F',
+      'none',
+      '-O',
+      'forward',
+      '-o',
+      `ControlPath=${this.#socket}`,
+      '-L',
+      `${path}:${address}`,
+      'any',
+    ])
   }
 
   async close(): Promise<void> {
@@ -179,98 +230,168 @@ export class SshMachine implements Machine {
   }
 
   #run(words: readonly string[], shown: string, options: RunOptions): Promise<CommandResult> {
-    return this.#slots.use(() => this.#throughGate(() => this.#once(words, shown.slice(0, 200), options), options), options.signal)
+    return this.#slots.use(
+      () => this.#throughGate(() => this.#once(words, shown.slice(0, 200), options), options),
+      options.signal,
+    )
   }
 
   /**
-   * The first command opens the shared connection. Others wait for its socket; otherwise each would log in by itself. If it cannot be
-   * opened, all of them fail with the same error, instead of waiting for the deadline in sequence.
+   * The first command opens the shared connection. Others wait for its socket; otherwise each would
+   * log in by itself. If it cannot be opened, all of them fail with the same error, instead of
+   * waiting for the deadline in sequence.
    */
-  async #throughGate<T>(work: () => Promise<T>, { signal, timeoutMs = 60_000 }: RunOptions = {}): Promise<T> {
+  async #throughGate<T>(
+    work: () => Promise<T>,
+    { signal, timeoutMs = 60_000 }: RunOptions = {},
+  ): Promise<T> {
     const endMs = performance.now() + timeoutMs
     while (this.#opening && !existsSync(this.#socket)) {
       const failed = await Promise.race([this.#opening, sleep(10)])
       signal?.throwIfAborted()
       if (failed) throw failed
       if (performance.now() > endMs)
-        throw problemError('command-timed-out', { command: `ssh ${this.address}`, timeoutMs }, { machine: this.name })
+        throw problemError(
+          'command-timed-out',
+          { command: `ssh ${this.address}`, timeoutMs },
+          { machine: this.name },
+        )
     }
+
     if (existsSync(this.#socket)) return await work()
+
     const running = work()
     const opening = running.then(
       () => undefined,
       (error: unknown) => (isConnectionError(error) ? error : undefined),
     )
+
     this.#opening = opening
     void opening.then(() => {
       if (this.#opening === opening) this.#opening = undefined
     })
+
     return await running
   }
 
-  async #once(words: readonly string[], shown: string, options: RunOptions): Promise<CommandResult> {
+  async #once(
+    words: readonly string[],
+    shown: string,
+    options: RunOptions,
+  ): Promise<CommandResult> {
     const { timeoutMs = 60_000 } = options
     const login = await this.login()
     this.#target.check?.()
+
     const { nodeAddress } = this.#target
-    const command = remoteCommand(nodeAddress === undefined ? words : onlyAt(nodeAddress, words), login.user, timeoutMs)
+    const command = remoteCommand(
+      nodeAddress === undefined ? words : onlyAt(nodeAddress, words),
+      login.user,
+      timeoutMs,
+    )
+
     let result: CommandResult
     try {
       result = await this.#execute(command.line, { ...options, timeoutMs })
     } catch (error) {
       await this.#endThere(command.killLine)
       if (!(error instanceof ProblemError)) throw error
-      const data = error.problem.code === problemCodes['command-timed-out'] ? { command: shown, timeoutMs } : error.problem.data
+
+      const data =
+        error.problem.code === problemCodes['command-timed-out']
+          ? { command: shown, timeoutMs }
+          : error.problem.data
+
       throw new ProblemError({ ...error.problem, data, machine: this.name }, { cause: error.cause })
     }
+
     const started = result.stdout.indexOf(`${command.start}\n`)
     if (started >= 0) result.stdout = result.stdout.slice(started + command.start.length + 1)
     if (result.exit === sshFailed) {
-      if (!result.stderr.includes(command.mark)) throw connectionError(login, result.stderr, shown, started >= 0)
+      if (!result.stderr.includes(command.mark))
+        throw connectionError(login, result.stderr, shown, started >= 0)
       result.stderr = result.stderr.replace(`${command.mark}\n`, '')
     }
-    if (nodeAddress !== undefined && result.exit === 1 && result.stderr.includes(`${otherHostMark}\n`))
-      throw problemError('ssh-address-of-other-host', { ssh: login.address, address: nodeAddress }, { machine: this.name })
+
+    if (
+      nodeAddress !== undefined &&
+      result.exit === 1 &&
+      result.stderr.includes(`${otherHostMark}\n`)
+    )
+      throw problemError(
+        'ssh-address-of-other-host',
+        { ssh: login.address, address: nodeAddress },
+        { machine: this.name },
+      )
+
     if (result.exit === 0 || options.allowFailure) return result
+
     throw needsSudo(login, result.stderr) ?? commandError(shown, result, this.name)
   }
 
-  /** Uses the shared connection. Starts the program `ssh` if there is none yet, or if it accepts no further session. */
-  async #execute(line: string, options: RunOptions & { timeoutMs: number }): Promise<CommandResult> {
+  /**
+   * Uses the shared connection. Starts the program `ssh` if there is none yet, or if it accepts no
+   * further session.
+   */
+  async #execute(
+    line: string,
+    options: RunOptions & { timeoutMs: number },
+  ): Promise<CommandResult> {
     const endMs = performance.now() + options.timeoutMs
     const shared = await this.#connection()
     try {
       if (shared) return await shared.exec(line, options)
     } catch (error) {
       // The same result as from ssh itself.
-      if (error instanceof ConnectionLost) return { exit: sshFailed, stdout: '', stderr: error.message, ms: 0 }
+      if (error instanceof ConnectionLost)
+        return { exit: sshFailed, stdout: '', stderr: error.message, ms: 0 }
       if (!(error instanceof NotStarted)) throw error
     }
+
     for (let attempt = 1; ; attempt++) {
       const timeoutMs = Math.max(1, endMs - performance.now())
-      const result = await runProcess([...this.argv(), line], { ...options, timeoutMs, allowFailure: true })
+      const result = await runProcess([...this.argv(), line], {
+        ...options,
+        timeoutMs,
+        allowFailure: true,
+      })
+
       // The pauses differ, so that the logins of many machines spread.
       const pauseMs = attempt * (100 + Math.random() * 400)
       const isLast = attempt === maxLogins || performance.now() + pauseMs > endMs
+
       // A command that has started has printed its mark.
-      if (isLast || result.exit !== sshFailed || result.stdout !== '' || !isTurnedAway(result.stderr)) return result
+      if (
+        isLast ||
+        result.exit !== sshFailed ||
+        result.stdout !== '' ||
+        !isTurnedAway(result.stderr)
+      )
+        return result
+
       await pause(pauseMs, options.signal)
     }
   }
 
   async #connection(): Promise<SharedConnection | undefined> {
     if (!existsSync(this.#socket)) return undefined
+
     ensureControlDir(this.#target.controlDir)
     this.#shared ??= SharedConnection.open(this.#socket).catch(fallBackTo(undefined))
+
     const asked = this.#shared
     const connection = await asked
     if (connection?.isOpen) return connection
+
     if (this.#shared === asked) this.#shared = undefined
     // The master process of this connection ended, but there may be a new one.
     return connection && (await this.#connection())
   }
 
-  /** Ends a command on the machine. Uses only the existing connection: without one, `timeout` on the machine ends the command. */
+  /**
+   * Ends a command on the machine. Uses only the existing connection: without one, `timeout` on the
+   * machine ends the command.
+   */
   async #endThere(killLine: string): Promise<void> {
     const shared = await this.#connection()
     if (!shared) return

@@ -13,9 +13,10 @@ import type { SshLogin } from './ssh-login.js'
 const stallMs = 60_000
 
 /**
- * Sends a local file over `ssh`. It is written to a temporary file, its size is compared, then it is flushed and renamed. Throws
- * upload-incomplete if it does not arrive completely, disk-full if the disk on the machine is full, host-key-changed to ssh-connection-lost
- * for the connection, and the signal's reason.
+ * Sends a local file over `ssh`. It is written to a temporary file, its size is compared, then it
+ * is flushed and renamed. Throws upload-incomplete if it does not arrive completely, disk-full if
+ * the disk on the machine is full, host-key-changed to ssh-connection-lost for the connection, and
+ * the signal's reason.
  */
 export const uploadOver = async (
   ssh: readonly [string, ...string[]],
@@ -27,20 +28,34 @@ export const uploadOver = async (
   options.signal?.throwIfAborted()
   const size = (await stat(localPath)).size
   const mode = (options.mode ?? 0o644).toString(8)
-  const { words, stdin } = scriptOnInput(guestScript('machine/receive-file.sh', { path: remotePath, size, mode }))
+  const { words, stdin } = scriptOnInput(
+    guestScript('machine/receive-file.sh', { path: remotePath, size, mode }),
+  )
   const [program, ...rest] = ssh
+
   await new Promise<void>((resolve, reject) => {
-    const child = spawn(program, [...rest, `${asRoot(target.user)}${pasteable(words)}`], { stdio: ['pipe', 'ignore', 'pipe'] })
+    const child = spawn(program, [...rest, `${asRoot(target.user)}${pasteable(words)}`], {
+      stdio: ['pipe', 'ignore', 'pipe'],
+    })
     const source = createReadStream(localPath, { highWaterMark: 1 << 18 })
     let stderr = ''
     let failure: unknown
+
     const end = (why: unknown): void => {
       failure ??= why
       source.destroy()
       child.kill('SIGKILL')
     }
+
     const stalled = (): void =>
-      end(problemError('upload-incomplete', { path: remotePath, stderr: `no progress for ${stallMs / 1000} s` }, { machine: target.name }))
+      end(
+        problemError(
+          'upload-incomplete',
+          { path: remotePath, stderr: `no progress for ${stallMs / 1000} s` },
+          { machine: target.name },
+        ),
+      )
+
     let timer = setTimeout(stalled, stallMs)
     const onAbort = (): void => end(options.signal?.reason)
     options.signal?.addEventListener('abort', onAbort, { once: true })
@@ -52,6 +67,7 @@ export const uploadOver = async (
       timer = setTimeout(stalled, stallMs)
       options.onProgress?.(sent)
     })
+
     source.on('error', end)
     child.stdin.on('error', fallBackTo(undefined))
     child.stdin.write(stdin)
@@ -60,6 +76,7 @@ export const uploadOver = async (
       stderr = (stderr + chunk.toString('utf8')).slice(-2000)
     })
     child.on('error', end)
+
     child.on('close', (code) => {
       clearTimeout(timer)
       options.signal?.removeEventListener('abort', onAbort)
@@ -67,6 +84,7 @@ export const uploadOver = async (
       if (failure !== undefined) return reject(failure)
       if (code === 0) return resolve()
       if (code === sshFailed) return reject(connectionError(target, stderr, `upload ${remotePath}`))
+
       const full = /no space left on device|disk quota exceeded/i.test(stderr)
       const data = full
         ? { command: `upload ${remotePath}`, said: lastLine(stderr) }

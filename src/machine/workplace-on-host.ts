@@ -12,7 +12,7 @@ import { requireSpace } from './free-space.js'
 import { guestScript } from './guest-script.js'
 import { lastLine, pasteable } from './process.js'
 import type { SshMachine } from './ssh.js'
-import { inPrivateFolder, tied, type WithWorkplace, type Workplace } from './workplace.js'
+import { inPrivateDirectory, tied, type WithWorkplace, type Workplace } from './workplace.js'
 
 /** /tmp and /var can forbid programs. */
 const parent = '/usr/local'
@@ -21,20 +21,40 @@ const user = 65533
 /** Stays free, so that an etcd member on the same disk can write. */
 const reserveBytes = 1024 ** 3
 
-/** The host may serve users. So a program has no rights, gives way to all others, and is the first to end if memory runs out. */
+/**
+ * The host may serve users. So a program has no rights, gives way to all others, and is the first
+ * to end if memory runs out.
+ */
 const harmless = [
   ...['choom', '-n', '1000', '--', 'nice', '-n', '19', 'ionice', '-c', '2', '-n', '7'],
-  ...['setpriv', `--reuid=${user}`, `--regid=${user}`, '--clear-groups', '--no-new-privs', '--', 'env', '-i', 'PATH=/usr/bin:/bin'],
+  ...[
+    'setpriv',
+    `--reuid=${user}`,
+    `--regid=${user}`,
+    '--clear-groups',
+    '--no-new-privs',
+    '--',
+    'env',
+    '-i',
+    'PATH=/usr/bin:/bin',
+  ],
 ]
 
-/** The folder exists as long as a session, so the host also removes it if quorate is killed. */
-const inFolderOn = async <T>(machine: SshMachine, work: (folder: string) => Promise<T>): Promise<T> => {
+/** The directory exists as long as a session, so the host also removes it if quorate is killed. */
+const inDirectoryOn = async <T>(
+  machine: SshMachine,
+  work: (directory: string) => Promise<T>,
+): Promise<T> => {
   const folder = `${parent}/quorate-try-${randomBytes(6).toString('hex')}`
-  const { child, output } = await machine.stream(guestScript('machine/hold-folder.sh', { folder, user }))
+  const { child, output } = await machine.stream(
+    guestScript('machine/hold-folder.sh', { folder, user }),
+  )
   let said = ''
+
   child.stderr.on('data', (chunk) => {
     said += chunk
   })
+
   const ended = once(child, 'close')
   try {
     if ((await output.next()).done) {
@@ -45,6 +65,7 @@ const inFolderOn = async <T>(machine: SshMachine, work: (folder: string) => Prom
         { machine: machine.name },
       )
     }
+
     return await work(folder)
   } finally {
     child.stdin.end()
@@ -59,6 +80,7 @@ const relayTo = async (machine: SshMachine, path: string, client: Socket): Promi
     discardError(error)
     client.destroy()
   })
+
   const { child, output } = await machine.stream(guestScript('machine/relay.sh', { path }))
   child.stderr.resume()
   client.pipe(child.stdin)
@@ -66,49 +88,75 @@ const relayTo = async (machine: SshMachine, path: string, client: Socket): Promi
   await pipeline(output, client)
 }
 
-/** `binaries` are the paths on this computer of the programs for this host. Those that the host does not have yet are uploaded. */
+/**
+ * `binaries` are the paths on this computer of the programs for this host. Those that the host does
+ * not have yet are uploaded.
+ */
 export const onHost =
   (machine: SshMachine, binaries: Readonly<Record<string, string>>): WithWorkplace =>
   (work) =>
-    inPrivateFolder((sockets) =>
-      inFolderOn(machine, async (folder) => {
+    inPrivateDirectory((sockets) =>
+      inDirectoryOn(machine, async (directory) => {
         const send = async (path: string, to: string, copies: number): Promise<string> => {
-          await requireSpace(machine, { [parent]: { bytes: copies * (await stat(path)).size, reserveBytes } })
+          await requireSpace(machine, {
+            [parent]: { bytes: copies * (await stat(path)).size, reserveBytes },
+          })
           await machine.upload(path, to, { mode: 0o755 })
+
           return to
         }
+
         const pathOf = memo(async (name) => {
-          const [path, to] = [binaries[name] ?? name, `${folder}/${name}`]
-          const { stdout } = await machine.sh(guestScript('machine/copy-own-program.sh', { name, digest: await digestOfFile(path), to }))
+          const [path, to] = [binaries[name] ?? name, `${directory}/${name}`]
+          const { stdout } = await machine.sh(
+            guestScript('machine/copy-own-program.sh', {
+              name,
+              digest: await digestOfFile(path),
+              to,
+            }),
+          )
+
           return stdout.includes('copied') ? to : send(path, to, 1)
         })
+
         const servers: Server[] = []
         let runs = 0
         const place: Workplace = {
           run: async (program, args, { files = {}, env = {}, ...options } = {}) => {
-            const cwd = `${folder}/run-${++runs}`
-            await machine.write(Object.entries(files).map(([path, content]) => ({ path: `${cwd}/${path}`, content })))
+            const cwd = `${directory}/run-${++runs}`
+            await machine.write(
+              Object.entries(files).map(([path, content]) => ({ path: `${cwd}/${path}`, content })),
+            )
+
             const variables = Object.entries(env).map(([name, value]) => `${name}=${value}`)
             const command = pasteable([...harmless, ...variables, await pathOf(program), ...args])
-            return machine.sh(`mkdir -p ${cwd} && chown -hR ${user}:${user} ${cwd} && cd ${cwd} && exec ${command}`, options)
+            return machine.sh(
+              `mkdir -p ${cwd} && chown -hR ${user}:${user} ${cwd} && cd ${cwd} && exec ${command}`,
+              options,
+            )
           },
           start: async (program, args) =>
-            (await machine.stream(`cd ${folder} && set -- ${pasteable([...harmless, await pathOf(program), ...args])} && { ${tied}; }`))
-              .child,
+            (
+              await machine.stream(
+                `cd ${directory} && set -- ${pasteable([...harmless, await pathOf(program), ...args])} && { ${tied}; }`,
+              )
+            ).child,
           // etcd needs a copy, and another one while it defragments.
-          bring: (path) => send(path, `${folder}/${basename(path)}`, 3),
+          bring: (path) => send(path, `${directory}/${basename(path)}`, 3),
           socket: async (name) => {
             const server = createServer((client) =>
-              relayTo(machine, `${folder}/${name}`, client).catch((error: unknown) => {
+              relayTo(machine, `${directory}/${name}`, client).catch((error: unknown) => {
                 discardError(error)
                 client.destroy()
               }),
             )
+
             servers.push(server)
             await once(server.listen(join(sockets, name)), 'listening')
             return join(sockets, name)
           },
         }
+
         return work(place).finally(() => servers.map((server) => server.close()))
       }),
     )

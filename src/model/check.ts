@@ -1,18 +1,24 @@
 import type { Problem } from './problem.js'
 
-/** True = the claim holds, False = it does not, Unknown = it could not be checked. Unknown never counts as True. */
+/**
+ * True = the check passes, False = it does not, Unknown = it could not be checked. Unknown never
+ * counts as True.
+ */
 export type Verdict = 'True' | 'False' | 'Unknown'
 
-/** Result of one claim about the live cluster. */
+/** Result of one check about the live cluster. */
 export interface CheckResult {
-  /** Id of the claim, for example `etcd/one-leader`. */
+  /** Id of the check, for example `etcd/one-leader`. */
   id: string
-  /** The claim as text: "every etcd member agrees on one leader". */
+  /** The check as text: "every etcd member agrees on one leader". */
   claim: string
   verdict: Verdict
   /** Short description of the observed facts: "cp-1, cp-2, cp-3 name cp-2, term 4". */
   evidence: string
-  /** What a True verdict leaves out, or what the operator should know about it: a fenced worker, a test that a policy forbids. */
+  /**
+   * What a True verdict leaves out, or what the operator should know about it: a fenced worker, a
+   * test that a policy forbids.
+   */
   notes?: string[]
   /** Present if the verdict is not True: code, remedy. */
   problem?: Problem
@@ -22,9 +28,13 @@ export interface CheckResult {
   machines?: string[]
 }
 
-/** A claim that cannot be checked in this cluster, and that no verdict counts. `evidence` is the reason. */
+/**
+ * A check that cannot be checked in this cluster, and that no verdict counts. `evidence` is the
+ * reason.
+ */
 export interface NotApplicable extends Pick<CheckResult, 'id' | 'claim' | 'evidence'> {
   verdict: 'NotApplicable'
 }
 
-export const isJudged = (result: CheckResult | NotApplicable): result is CheckResult => result.verdict !== 'NotApplicable'
+export const isEvaluated = (result: CheckResult | NotApplicable): result is CheckResult =>
+  result.verdict !== 'NotApplicable'

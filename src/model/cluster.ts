@@ -1,6 +1,6 @@
 /**
- * The description of a cluster that every later stage uses. It is independent of the version of the file: config/ converts each version to
- * it.
+ * The description of a cluster that every later stage uses. It is independent of the version of the
+ * file: config/ converts each version to it.
  */
 
 import type { Observation } from './observation.js'
@@ -10,7 +10,13 @@ export type Role = 'control-plane' | 'etcd' | 'worker' | 'balancer'
 export const roles: readonly Role[] = ['control-plane', 'etcd', 'worker', 'balancer']
 
 /** The component between clients and the API servers. */
-export type BalancerKind = 'haproxy-keepalived' | 'haproxy-pacemaker' | 'nginx-keepalived' | 'node-local' | 'external'
+export type BalancerKind =
+  | 'haproxy-keepalived'
+  | 'haproxy-pacemaker'
+  | 'nginx-keepalived'
+  | 'node-local'
+  | 'external'
+
 export const balancerKinds: readonly BalancerKind[] = [
   'haproxy-keepalived',
   'haproxy-pacemaker',
@@ -28,7 +34,10 @@ export type LabSystem = (typeof labSystems)[number]
 
 /** SSH access to a machine. Absent for lab machines. */
 export interface SshAccess {
-  /** What ssh connects to: an address, a host name or an alias of ssh_config. Absent = the machine's own address. */
+  /**
+   * What ssh connects to: an address, a host name or an alias of ssh_config. Absent = the machine's
+   * own address.
+   */
   address?: string
   /** Undefined = the user in ssh_config, or the local user name. */
   user?: string
@@ -42,21 +51,36 @@ export interface SshAccess {
   jump?: string
 }
 
-/** A host on which quorate installs components. Its Kubernetes node, if it has one, has the same name. */
+/**
+ * A host on which quorate installs components. Its Kubernetes node, if it has one, has the same
+ * name.
+ */
 export interface MachineSpec extends Settings<'machine'> {
   name: string
   /** IPv4 address for SSH, etcd peers and the API server. */
   address: string
-  /** The DNS name that the file has in place of the address. It is resolved once; then the recorded address counts. */
+  /**
+   * The DNS name that the file has in place of the address. It is resolved once; then the recorded
+   * address counts.
+   */
   hostName?: string
   roles: Role[]
   ssh?: SshAccess
-  /** Its etcd member is a systemd service although it is a control plane, because the file also has members on separate machines. */
+  /**
+   * Its etcd member is a systemd service although it is a control plane, because the file also has
+   * members on separate machines.
+   */
   etcdService?: true
 }
 
-/** `text` is the content of the manifest. It is stored, because other operators do not have the file. */
-export type NetworkPlugin = { kind: 'routed' } | { kind: 'manifest'; path: string; text: string } | { kind: 'none' }
+/**
+ * `text` is the content of the manifest. It is stored, because other operators do not have the
+ * file.
+ */
+export type NetworkPlugin =
+  | { kind: 'routed' }
+  | { kind: 'manifest'; path: string; text: string }
+  | { kind: 'none' }
 
 export interface ExternalEtcd {
   endpoints: string[]
@@ -68,8 +92,12 @@ export interface ExternalEtcd {
   prefix?: string
 }
 
-/** How the API servers of a hosted control plane are reached on the machines of the host cluster. */
-export type HostedService = { type: 'NodePort'; port: number } | { type: 'LoadBalancer'; address: string }
+/**
+ * How the API servers of a hosted control plane are reached on the machines of the host cluster.
+ */
+export type HostedService =
+  | { type: 'NodePort'; port: number }
+  | { type: 'LoadBalancer'; address: string }
 
 /** The control plane runs as pods of another cluster. */
 export interface Hosted {
@@ -111,11 +139,15 @@ export interface Cluster extends Settings<'spec'> {
   name: string
   /** With a leading v. */
   kubernetesVersion: string
-  /** The file names no version, so `kubernetesVersion` is the default of this quorate. A running cluster keeps its own (operate/access/place.ts). */
+  /**
+   * The file names no version, so `kubernetesVersion` is the default of this quorate. A running
+   * cluster keeps its own (operate/access/place.ts).
+   */
   versionByDefault?: true
   /**
-   * The address of the API for all clients: the virtual IP, or the address of the user's own balancer. `also` = further addresses that lead
-   * to the API while clients move from one to another. If the file has only a name, `address` is that name (`hasOnlyName`).
+   * The address of the API for all clients: the virtual IP, or the address of the user's own
+   * balancer. `also` = further addresses that lead to the API while clients move from one to
+   * another. If the file has only a name, `address` is that name (`hasOnlyName`).
    */
   endpoint: ApiEntry & Settings<'endpoint'> & { also?: RoutedEntry[] }
   balancer: BalancerKind
@@ -123,7 +155,10 @@ export interface Cluster extends Settings<'spec'> {
   network: Settings<'network'> & {
     podSubnet: string
     serviceSubnet: string
-    /** Subnet of the machines and of the virtual IP. Default: the first of `zoneSubnets`, or the /24 that contains most machines. */
+    /**
+     * Subnet of the machines and of the virtual IP. Default: the first of `zoneSubnets`, or the /24
+     * that contains most machines.
+     */
     machineSubnet: string
     dnsDomain: string
     plugin: NetworkPlugin
@@ -132,7 +167,10 @@ export interface Cluster extends Settings<'spec'> {
   virtualRouterId: number
   etcd: Settings<'etcd'> & {
     external?: ExternalEtcd
-    /** Only while etcd moves between control planes and separate machines: the members that the API servers use. */
+    /**
+     * Only while etcd moves between control planes and separate machines: the members that the API
+     * servers use.
+     */
     usedFrom?: Exclude<Topology, 'user-etcd'>
   }
   dns: Settings<'dns'> & { replicas: number }
@@ -146,9 +184,15 @@ export interface Cluster extends Settings<'spec'> {
   /** Absent = the control plane runs on machines of this cluster. */
   hosted?: Hosted
   controlPlane?: Settings<'controlPlane'>
-  /** The content of each `localFile`, by its absolute path. It is recorded, because a restore and other operators may not have the files. */
+  /**
+   * The content of each `localFile`, by its absolute path. It is recorded, because a restore and
+   * other operators may not have the files.
+   */
   localFiles?: Record<string, string>
-  /** Present if quorate did not build the cluster and only observes it. Never part of a cluster file or of the record of a change. */
+  /**
+   * Present if quorate did not build the cluster and only observes it. Never part of a cluster file
+   * or of the record of a change.
+   */
   observed?: Observation
 }
 
@@ -162,81 +206,127 @@ export const fileText = ({ localFiles }: Pick<Cluster, 'localFiles'>, path: stri
 /** Location of etcd. The location of the control plane is in `hosted`. */
 export type Topology = 'stacked' | 'external-etcd' | 'user-etcd'
 
-export const withRole = (cluster: Cluster, role: Role): MachineSpec[] => cluster.machines.filter((m) => m.roles.includes(role))
+export const withRole = (cluster: Cluster, role: Role): MachineSpec[] =>
+  cluster.machines.filter((machine) => machine.roles.includes(role))
+
 export const controlPlanes = (cluster: Cluster): MachineSpec[] => withRole(cluster, 'control-plane')
 export const etcdMachines = (cluster: Cluster): MachineSpec[] => withRole(cluster, 'etcd')
 export const workers = (cluster: Cluster): MachineSpec[] => withRole(cluster, 'worker')
 export const balancers = (cluster: Cluster): MachineSpec[] => withRole(cluster, 'balancer')
+
 /** Machines that run a kubelet. */
 export const nodes = (cluster: Cluster): MachineSpec[] =>
-  cluster.machines.filter((m) => m.roles.includes('control-plane') || m.roles.includes('worker'))
+  cluster.machines.filter(
+    (machine) => machine.roles.includes('control-plane') || machine.roles.includes('worker'),
+  )
 
-/** Whether a machine is the same in two versions of a cluster. With another address, it is another host with the same name. */
-export const sameMachine = (a: Pick<MachineSpec, 'name' | 'address'>, b: Pick<MachineSpec, 'name' | 'address'>): boolean =>
-  a.name === b.name && a.address === b.address
+/**
+ * Whether a machine is the same in two versions of a cluster. With another address, it is another
+ * host with the same name.
+ */
+export const sameMachine = (
+  a: Pick<MachineSpec, 'name' | 'address'>,
+  b: Pick<MachineSpec, 'name' | 'address'>,
+): boolean => a.name === b.name && a.address === b.address
 
-/** Whether kubelet runs the etcd member of this machine as a static pod. On a separate machine, it is a systemd service. */
-export const hasEtcdPod = ({ roles, etcdService }: Pick<MachineSpec, 'roles' | 'etcdService'>): boolean =>
+/**
+ * Whether kubelet runs the etcd member of this machine as a static pod. On a separate machine, it
+ * is a systemd service.
+ */
+export const hasEtcdPod = ({
+  roles,
+  etcdService,
+}: Pick<MachineSpec, 'roles' | 'etcdService'>): boolean =>
   roles.includes('etcd') && roles.includes('control-plane') && !etcdService
 
-export const topologyOf = (cluster: Cluster): Topology => {
+export const getTopology = (cluster: Cluster): Topology => {
   if (cluster.etcd.external) return 'user-etcd'
   if (cluster.etcd.usedFrom) return cluster.etcd.usedFrom
-  return etcdMachines(cluster).every((m) => m.roles.includes('control-plane')) ? 'stacked' : 'external-etcd'
+
+  return etcdMachines(cluster).every((machine) => machine.roles.includes('control-plane'))
+    ? 'stacked'
+    : 'external-etcd'
 }
 
-/** The members that the API servers use. While etcd moves between the control planes and separate machines, there are others. */
+/**
+ * The members that the API servers use. While etcd moves between the control planes and separate
+ * machines, there are others.
+ */
 export const usedMembers = (cluster: Cluster): MachineSpec[] => {
-  const usesPods = topologyOf(cluster) === 'stacked'
+  const usesPods = getTopology(cluster) === 'stacked'
   return etcdMachines(cluster).filter((member) => hasEtcdPod(member) === usesPods)
 }
 
-/** All addresses that lead to the API. The first one is the endpoint, which the cluster itself uses. */
-export const entriesOf = ({ endpoint: { address, port, also = [] }, virtualRouterId }: Cluster): [RoutedEntry, ...RoutedEntry[]] => [
-  { address, port, virtualRouterId },
-  ...also,
+/**
+ * All addresses that lead to the API. The first one is the endpoint, which the cluster itself uses.
+ */
+export const entriesOf = ({
+  endpoint: { address, port, also = [] },
+  virtualRouterId,
+}: Cluster): [RoutedEntry, ...RoutedEntry[]] => [{ address, port, virtualRouterId }, ...also]
+
+/**
+ * The addresses of these entries, each one once: two entries can have the same address and
+ * different ports.
+ */
+export const entryAddresses = (cluster: Cluster): string[] => [
+  ...new Set(entriesOf(cluster).map((entry) => entry.address)),
 ]
 
-/** The addresses of these entries, each one once: two entries can have the same address and different ports. */
-export const entryAddresses = (cluster: Cluster): string[] => [...new Set(entriesOf(cluster).map((one) => one.address))]
-
 /** The DNS names and further addresses that users may have in their kubeconfigs. */
-export const endpointNames = ({ endpoint: { name, extraNames = [] } }: Cluster): string[] => [...(name ? [name] : []), ...extraNames]
+export const endpointNames = ({ endpoint: { name, extraNames = [] } }: Cluster): string[] => [
+  ...(name ? [name] : []),
+  ...extraNames,
+]
 
-/** Whether the endpoint has no address. Then nodes and quorate connect to the API servers themselves, and only users need the name. */
+/**
+ * Whether the endpoint has no address. Then nodes and quorate connect to the API servers
+ * themselves, and only users need the name.
+ */
 export const hasOnlyName = ({ endpoint }: Cluster): boolean => endpoint.address === endpoint.name
 
 /** The subnets that contain the machines. */
 export const machineSubnets = ({ network: { zoneSubnets, machineSubnet } }: Cluster): string[] =>
   zoneSubnets ? [...new Set(Object.values(zoneSubnets))] : [machineSubnet]
 
-export const sameEntry = (a: ApiEntry, b: ApiEntry): boolean => a.address === b.address && a.port === b.port
+export const sameEntry = (a: ApiEntry, b: ApiEntry): boolean =>
+  a.address === b.address && a.port === b.port
 
-export const hasVirtualIp = ({ balancer }: Pick<Cluster, 'balancer'>): boolean => balancer !== 'node-local' && balancer !== 'external'
+export const hasVirtualIp = ({ balancer }: Pick<Cluster, 'balancer'>): boolean =>
+  balancer !== 'node-local' && balancer !== 'external'
 
 /**
- * Address of a node's own proxy for the pods on that node, which have a separate loopback interface. Kubernetes rejects loopback and
- * link-local addresses behind a Service (k8s.io/kubernetes: ValidateNonSpecialIP), so this address is from the block for documentation,
+ * Address of a node's own proxy for the pods on that node, which have a separate loopback
+ * interface. Kubernetes rejects loopback and link-local addresses behind a Service
+ * (k8s.io/kubernetes: ValidateNonSpecialIP), so this address is from the block for documentation,
  * which no network routes (RFC 5737).
  */
 export const nodeLocalAddress = '192.0.2.1'
 
 /**
- * Whether pods reach the API through the balancer. Otherwise they use the addresses that each API server publishes itself. The address of a
- * dead API server remains there until its lease of 15 s expires.
+ * Whether pods reach the API through the balancer. Otherwise they use the addresses that each API
+ * server publishes itself. The address of a dead API server remains there until its lease of 15 s
+ * expires.
  */
 export const podsUseBalancer = (cluster: Cluster): boolean =>
-  cluster.hosted !== undefined || (controlPlanes(cluster).length > 1 && !cluster.keep?.podsBypassBalancer)
+  cluster.hosted !== undefined ||
+  (controlPlanes(cluster).length > 1 && !cluster.keep?.podsBypassBalancer)
 
-/** Number of pods for each component of a hosted control plane. At most the number of nodes, because each pod needs its own node. */
-export const hostedReplicas = ({ host, replicas }: Hosted): number => Math.min(replicas, nodes(host).length)
+/**
+ * Number of pods for each component of a hosted control plane. At most the number of nodes, because
+ * each pod needs its own node.
+ */
+export const hostedReplicas = ({ host, replicas }: Hosted): number =>
+  Math.min(replicas, nodes(host).length)
 
 /** Number of API servers of this cluster, including those in a host cluster. */
 export const apiServerCount = (cluster: Cluster): number =>
   cluster.hosted ? hostedReplicas(cluster.hosted) : controlPlanes(cluster).length
 
 /** Votes required with n members: floor(n/2)+1. */
-export const quorumOf = (members: number): number => Math.floor(members / 2) + 1
+export const quorumSize = (members: number): number => Math.floor(members / 2) + 1
 
 export const withoutMachines = (cluster: Cluster, names: readonly string[]): Cluster =>
-  names.length === 0 ? cluster : { ...cluster, machines: cluster.machines.filter(({ name }) => !names.includes(name)) }
+  names.length === 0
+    ? cluster
+    : { ...cluster, machines: cluster.machines.filter(({ name }) => !names.includes(name)) }

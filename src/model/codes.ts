@@ -4,15 +4,16 @@ import * as texts from './problem-texts.js'
 import { subject, wordsFor } from './subject.js'
 
 /** Every problem that quorate can report, by code, with its name. */
-export const codes: Readonly<Record<string, CodeEntry & { name: ProblemName }>> = Object.fromEntries(
-  Object.values(texts)
-    .flatMap((area) => Object.entries<CodeEntry>(area))
-    .sort(([a], [b]) => (a < b ? -1 : 1))
-    .map(([key, entry]) => {
-      const [code, name] = key.split(' ')
-      return [code, { name, ...entry }]
-    }),
-)
+export const codes: Readonly<Record<string, CodeEntry & { name: ProblemName }>> =
+  Object.fromEntries(
+    Object.values(texts)
+      .flatMap((area) => Object.entries<CodeEntry>(area))
+      .sort(([a], [b]) => (a < b ? -1 : 1))
+      .map(([key, entry]) => {
+        const [code, name] = key.split(' ')
+        return [code, { name, ...entry }]
+      }),
+  )
 
 const fill = (template: string, data: Problem['data']): string =>
   template.replace(/\{(\w+)\}/g, (whole, key: string) => (key in data ? String(data[key]) : whole))
@@ -21,10 +22,19 @@ const fill = (template: string, data: Problem['data']): string =>
 export const forAnyCluster = (text: string): string => fill(text, wordsFor({}))
 
 /** The texts of a problem, only for cli/ and report/. */
-export const describe = (problem: Problem): { title: string; message: string; remedy: string; exit: number } => {
+export const describe = (
+  problem: Problem,
+): { title: string; message: string; remedy: string; exit: number } => {
   const entry = codes[problem.code]
-  if (!entry) return { title: problem.code, message: JSON.stringify(problem.data), remedy: '', exit: 1 }
-  const data = { ...wordsFor(subject), ...(problem.machine ? { machine: problem.machine } : {}), ...problem.data }
+  if (!entry)
+    return { title: problem.code, message: JSON.stringify(problem.data), remedy: '', exit: 1 }
+
+  const data = {
+    ...wordsFor(subject),
+    ...(problem.machine ? { machine: problem.machine } : {}),
+    ...problem.data,
+  }
+
   return {
     title: entry.title,
     message: fill(entry.message, data),

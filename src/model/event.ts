@@ -18,28 +18,64 @@ export interface Load {
   requestsPerSecond: number
   /** Time between two new connections. Outages are accurate to this time. */
   resolutionMs: number
-  /** Why there are fewer requests than at most: this computer has no more processor time, or the cluster answered slowly. */
+  /**
+   * Why there are fewer requests than at most: this computer has no more CPU time, or the cluster
+   * answered slowly.
+   */
   limitedBy?: 'processor' | 'cluster'
 }
 
 /**
- * Events during the work of quorate. The terminal, JSON lines and the journal all use this stream. `step` is the id of a planned step
- * ('etcd/start/cp-1'), `machine` the lane in which it is drawn.
+ * Events during the work of quorate. The terminal, JSON lines and the journal all use this stream.
+ * `step` is the id of a planned step ('etcd/start/cp-1'), `machine` the lane in which it is drawn.
  */
 export type EventBody =
-  | { type: 'run.started'; verb: string; cluster: string; place: 'lab' | 'hosts'; machines: string[]; steps?: number }
+  | {
+      type: 'run.started'
+      verb: string
+      cluster: string
+      place: 'lab' | 'hosts'
+      machines: string[]
+      steps?: number
+    }
   | { type: 'steps.planned'; steps: number }
   | { type: 'stage.started'; stage: string; title: string }
   | { type: 'stage.done'; stage: string; ms: number }
   | { type: 'step.started'; step: string; title: string; machine?: string; reason?: string }
-  | { type: 'step.progress'; step: string; machine?: string; done: number; total: number; unit: string; note?: string }
-  | { type: 'step.done'; step: string; title: string; machine?: string; ms: number; changed: boolean }
-  | { type: 'step.failed'; step: string; title: string; machine?: string; ms: number; problem: Problem; detail?: string }
+  | {
+      type: 'step.progress'
+      step: string
+      machine?: string
+      done: number
+      total: number
+      unit: string
+      note?: string
+    }
+  | {
+      type: 'step.done'
+      step: string
+      title: string
+      machine?: string
+      ms: number
+      changed: boolean
+    }
+  | {
+      type: 'step.failed'
+      step: string
+      title: string
+      machine?: string
+      ms: number
+      problem: Problem
+      detail?: string
+    }
   | { type: 'note'; level: 'info' | 'warning'; text: string; machine?: string }
   /** A valid configuration or state that the user should know about. */
   | { type: 'warned'; problem: Problem }
   | { type: 'check.changed'; result: CheckResult }
-  /** A drill starts fault `n` of `of`. `victims`: the machines that have the role now. `predictedMs` null = no limit. */
+  /**
+   * A drill starts fault `n` of `of`. `victims`: the machines that have the role now. `predictedMs`
+   * null = no limit.
+   */
   | {
       type: 'drill.fault.started'
       n: number
@@ -70,8 +106,15 @@ export type EventBody =
       applications?: { url: string; verdict: 'pass' | 'fail' | 'not-evaluated'; says: string }[]
       ms: number
     }
-  /** Every few seconds while clients measure. `clients`: preliminary totals. `recent`: new connections since the last such event. */
-  | { type: 'clients.sampled'; clients: ClientFigures[]; recent: { requests: number; failed: number; slowMs: number | null } }
+  /**
+   * Every few seconds while clients measure. `clients`: preliminary totals. `recent`: new
+   * connections since the last such event.
+   */
+  | {
+      type: 'clients.sampled'
+      clients: ClientFigures[]
+      recent: { requests: number; failed: number; slowMs: number | null }
+    }
   /** `incomplete`: the reason if the measurement ended before the change. */
   | { type: 'clients.measured'; clients: ClientFigures[]; load?: Load; incomplete?: string }
   | { type: 'run.finished'; verb: string; ok: boolean; ms: number; changed: number }

@@ -7,8 +7,11 @@ const hop = `(?:${host}@)?${host}(?::\\d{1,5})?`
 export const jumpPattern = new RegExp(`^${hop}(?:,${hop})*$`)
 
 /** Parses HOST or USER@HOST, each with an optional :PORT. Undefined for anything else. */
-export const parseLogin = (text: string): ({ address: string } & Pick<SshAccess, 'user' | 'port'>) | undefined => {
-  const [, user, address, port] = new RegExp(`^(?:([^\\s-]\\S*)@)?(${host})(?::([1-9]\\d{0,4}))?$`).exec(text) ?? []
+export const parseLogin = (
+  text: string,
+): ({ address: string } & Pick<SshAccess, 'user' | 'port'>) | undefined => {
+  const [, user, address, port] =
+    new RegExp(`^(?:([^\\s-]\\S*)@)?(${host})(?::([1-9]\\d{0,4}))?$`).exec(text) ?? []
   if (address === undefined || Number(port) > 65_535) return undefined
   return { address, ...(user ? { user } : {}), ...(port ? { port: Number(port) } : {}) }
 }

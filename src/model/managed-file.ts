@@ -7,8 +7,8 @@ export interface FileSpec {
 }
 
 /**
- * A file that quorate manages on a machine, and the unit that reads it. If the file changes while the unit runs, the unit is restarted or
- * reloaded.
+ * A file that quorate manages on a machine, and the unit that reads it. If the file changes while
+ * the unit runs, the unit is restarted or reloaded.
  */
 export interface ManagedFile extends FileSpec {
   /** systemd unit with suffix. */
@@ -17,17 +17,23 @@ export interface ManagedFile extends FileSpec {
   action?: 'restart' | 'reload'
   /** Its content appears in no plan, and the machine keeps no record of it. */
   isSecret?: boolean
-  /** This file is a template, and programs read that one, which can contain passwords. Its `content` throws secret-missing. */
+  /**
+   * This file is a template, and programs read that one, which can contain passwords. Its `content`
+   * throws secret-missing.
+   */
   filled?: { path: string; content: () => string; unit?: string }
 }
 
-/** Folder for quorate's own programs and scripts on a machine. Owned by root, not in PATH. */
+/** Directory for quorate's own programs and scripts on a machine. Owned by root, not in PATH. */
 export const libexec = '/usr/local/libexec/quorate'
-/** Folder for certificates and keys, the same as kubeadm's. */
+/** Directory for certificates and keys, the same as kubeadm's. */
 export const pkiDir = '/etc/kubernetes/pki'
-/** Authorities that the programs of a node trust. */
+/** CAs that the programs of a node trust. */
 export const caPath = `${pkiDir}/ca.crt`
 /** Credentials of the kubelet, and the address where it reaches the API. */
 export const kubeletKubeconfig = '/etc/kubernetes/kubelet.conf'
-/** The authority that signs the certificates of kubelets. controller-manager accepts only one certificate here; ca.crt can have several. */
+/**
+ * The CA that signs the certificates of kubelets. controller-manager accepts only one certificate
+ * here; ca.crt can have several.
+ */
 export const signingCaPath = `${pkiDir}/signing-ca.crt`

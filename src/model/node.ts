@@ -9,16 +9,19 @@ export interface DeclaredTaint {
 /** Splits KEY=VALUE:EFFECT or KEY:EFFECT. The rules for the cluster file check the parts. */
 export const parseTaint = (text: string): DeclaredTaint => {
   const [, key = '', value, given = ''] = /^([^=:]*)(?:=([^:]*))?(?::(.*))?$/s.exec(text) ?? []
-  const effect = taintEffects.find((one) => one.toLowerCase() === given.toLowerCase()) ?? given
+  const effect =
+    taintEffects.find((candidate) => candidate.toLowerCase() === given.toLowerCase()) ?? given
   return { key, ...(value ? { value } : {}), effect }
 }
 
 export const taintEffects: readonly string[] = ['NoSchedule', 'PreferNoSchedule', 'NoExecute']
 
-export const taintText = ({ key, value, effect }: DeclaredTaint): string => `${key}${value ? `=${value}` : ''}:${effect}`
+export const taintText = ({ key, value, effect }: DeclaredTaint): string =>
+  `${key}${value ? `=${value}` : ''}:${effect}`
 
 /** The taints that the cluster file gives to a machine. */
-export const taintsInFile = ({ taints = [] }: MachineSpec): DeclaredTaint[] => taints.map(parseTaint)
+export const taintsInFile = ({ taints = [] }: MachineSpec): DeclaredTaint[] =>
+  taints.map(parseTaint)
 
 /** Those that keep away every pod without a toleration. */
 export const repellingTaints = (machine: MachineSpec): DeclaredTaint[] =>

@@ -1,6 +1,9 @@
 import type { Timing } from './timing.js'
 
-/** What starts a program: a systemd service by its full name, or kubelet from a manifest. Neither = something else, or unknown. */
+/**
+ * What starts a program: a systemd service by its full name, or kubelet from a manifest. Neither =
+ * something else, or unknown.
+ */
 export interface StartedBy {
   unit?: string
   manifest?: string
@@ -18,7 +21,9 @@ export interface ObservedProxy extends StartedBy {
   config: string
   /** haproxy's stats socket, if it has one. */
   socket?: string
-  /** The backend of the API servers, and the machine of each of its servers by the server's name. */
+  /**
+   * The backend of the API servers, and the machine of each of its servers by the server's name.
+   */
   backend?: { name: string; servers: Record<string, string> }
   /** The kind of its check of the API servers, as `doctor` reads it. Absent = it has none. */
   check?: 'connect' | 'hello' | 'handshake' | 'http' | 'custom'
@@ -39,7 +44,10 @@ export interface ObservedMachine {
   keepalived?: StartedBy & { config: string }
   /** What else a fault of this machine would disturb: "keepalived also holds 192.0.2.20". */
   otherTraffic?: string
-  /** A program that reacts to failures on this machine in ways that quorate cannot predict: "Pacemaker". */
+  /**
+   * A program that reacts to failures on this machine in ways that quorate cannot predict:
+   * "Pacemaker".
+   */
   resourceManager?: string
 }
 
@@ -60,15 +68,16 @@ export interface ObservedFinding {
 }
 
 /**
- * How a cluster that quorate did not build differs from its own. In such a `Cluster`, `balancer` is `external` unless keepalived holds the
- * endpoint in front of haproxy or nginx, the network plugin is `none`, and `kubernetesVersion` may be one that quorate does not install.
+ * How a cluster that quorate did not build differs from its own. In such a `Cluster`, `balancer` is
+ * `external` unless keepalived holds the endpoint in front of haproxy or nginx, the network plugin
+ * is `none`, and `kubernetesVersion` may be one that quorate does not install.
  */
 export interface Observation {
   /** When it was surveyed. */
   at: string
   /** The hosts that the user named. */
   named: string[]
-  /** From its configuration, and the defaults of its programs. `timingOf` returns it. */
+  /** From its configuration, and the defaults of its programs. `getTiming` returns it. */
   timing: Timing
   /** By name, for every machine of the cluster. */
   machines: Record<string, ObservedMachine>

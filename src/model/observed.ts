@@ -8,13 +8,16 @@ export interface MachineFacts {
   error?: string
   hostname: string
   kernel: string
-  /** Processor type with Go's name: amd64, arm64. Undefined if the machine is unreachable. */
+  /** Architecture with Go's name: amd64, arm64. Undefined if the machine is unreachable. */
   processor?: string
   os: string
   cpus: number
   /** Type of container, if the machine is one, in systemd's spelling: systemd-nspawn, lxc. */
   container?: string
-  /** File with the name servers of the network, if /etc/resolv.conf refers to a local resolver (systemd-resolved). */
+  /**
+   * File with the name servers of the network, if /etc/resolv.conf refers to a local resolver
+   * (systemd-resolved).
+   */
   resolvConf?: string
   /** Absent = the packages and paths of Debian. */
   family?: 'rhel'
@@ -23,7 +26,10 @@ export interface MachineFacts {
   diskFreeBytes: number
   /** The same for /var/lib/etcd, if it is a disk of its own. */
   etcdDiskFreeBytes?: number
-  /** The machine's clock minus this computer's, in milliseconds. Only the part that is certain, because a response takes time. */
+  /**
+   * The machine's clock minus this computer's, in milliseconds. Only the part that is certain,
+   * because a response takes time.
+   */
   clockSkewMs: number
   /** IPv4 addresses with prefix length, per interface: {"host0": ["10.99.0.21/24"]}. */
   addresses: Record<string, string[]>
@@ -35,7 +41,10 @@ export interface MachineFacts {
   units: Record<string, string>
   /** systemd units whose program was replaced after they started. Undefined = none. */
   outdated?: string[]
-  /** Units of kubelet, etcd and load balancers that do not start at boot, or do not exist. Undefined = none. */
+  /**
+   * Units of kubelet, etcd and load balancers that do not start at boot, or do not exist. Undefined
+   * = none.
+   */
   disabled?: string[]
   /** Versions of installed programs by name: {"kubelet": "v1.36.3"}. */
   versions: Record<string, string>
@@ -124,9 +133,15 @@ export interface BalancerFacts {
   running: boolean
   error?: string
   backends: BackendFacts[]
-  /** `ready`, or the reason why it cannot take over the virtual IP. Absent if unknown, and without a virtual IP. */
+  /**
+   * `ready`, or the reason why it cannot take over the virtual IP. Absent if unknown, and without a
+   * virtual IP.
+   */
   standby?: string
-  /** MASTER, BACKUP, FAULT or STOP, as keepalived names them. Absent if unknown, and without keepalived. */
+  /**
+   * MASTER, BACKUP, FAULT or STOP, as keepalived names them. Absent if unknown, and without
+   * keepalived.
+   */
   vrrpState?: string
   /** These three are absent if unknown, and unless a majority decides on the virtual IP. */
   vote?: VoteFacts
@@ -159,11 +174,17 @@ export interface NodeFacts {
   unschedulable: boolean
   /** A user's taint with the effect NoExecute leaves only pods on it that tolerate this taint. */
   reserved?: true
-  /** Keys of the taints that keep pods away, without those that Kubernetes and quorate set for a while. */
+  /**
+   * Keys of the taints that keep pods away, without those that Kubernetes and quorate set for a
+   * while.
+   */
   taints?: string[]
   /** It has the taint node.kubernetes.io/out-of-service. */
   fenced?: true
-  /** Conditions that report a lack of something: DiskPressure, MemoryPressure, PIDPressure, NetworkUnavailable. */
+  /**
+   * Conditions that report a lack of something: DiskPressure, MemoryPressure, PIDPressure,
+   * NetworkUnavailable.
+   */
   pressure?: string[]
 }
 
@@ -183,7 +204,10 @@ export interface PodFacts {
   labels: Record<string, string>
 }
 
-/** Everything observed at one time. Every part may be missing, because a cluster is also observed when half of it is down. */
+/**
+ * Everything observed at one time. Every part may be missing, because a cluster is also observed
+ * when half of it is down.
+ */
 export interface Observed {
   v: 1
   cluster: string
@@ -201,6 +225,8 @@ export interface Observed {
   leases: LeaseFacts[]
   nodes: NodeFacts[]
   pods: PodFacts[]
-  /** Parts that could not be observed, with the reason. An empty list in such a part means nothing. */
+  /**
+   * Parts that could not be observed, with the reason. An empty list in such a part means nothing.
+   */
   unseen?: Record<string, string>
 }

@@ -19,19 +19,26 @@ export interface Difference {
 /** What a person changed in a file or an object since quorate last wrote it. */
 export interface Edit {
   of: string
-  /** From the last written version to the live one. Empty if only the digest of the last written version is known. */
+  /**
+   * From the last written version to the live one. Empty if only the digest of the last written
+   * version is known.
+   */
   lines: string[]
   /** The field of the cluster file that expresses the edit. */
   field?: string
-  /** False if the step would overwrite the edit, or the change would go wrong because of it. That requires --overwrite. */
+  /**
+   * False if the step would overwrite the edit, or the change would go wrong because of it. That
+   * requires --overwrite.
+   */
   kept: boolean
 }
 
 /** What an application loses through a step. That requires --accept-loss. */
 export interface Loss {
   /**
-   * `replica`: its last ready replica, without a place for another one. `pod`: a pod that no controller replaces. `objects`: those of a kind or a namespace.
-   * `connections`: those that a NetworkPolicy does not allow.
+   * `replica`: its last ready replica, without a place for another one. `pod`: a pod that no
+   * controller replaces. `objects`: those of a kind or a namespace. `connections`: those that a
+   * NetworkPolicy does not allow.
    */
   loses: 'replica' | 'pod' | 'volume' | 'address' | 'objects' | 'connections'
   /** `Kind namespace/name`. */
@@ -47,7 +54,9 @@ export interface Effects {
   losses?: Loss[]
 }
 
-/** One step as data: the work, the machine and the dependencies. Ids are paths: phase/verb/machine. */
+/**
+ * One step as data: the work, the machine and the dependencies. Ids are paths: phase/verb/machine.
+ */
 export interface PlannedStep extends Effects {
   id: string
   stage: string
@@ -62,18 +71,26 @@ export interface PlannedStep extends Effects {
   /** Why the step is necessary ("haproxy.cfg differs"), or why it is blocked. */
   reason?: string
   problem?: Problem
-  /** The step is blocked because its state could not be observed. An earlier step may repair that. */
+  /**
+   * The step is blocked because its state could not be observed. An earlier step may repair that.
+   */
   unobserved?: true
   /** The step is done now. It runs if the steps before it make it necessary. */
   conditional?: true
 }
 
-/** Machines of a cluster in service that change together. The next batch waits until they serve again. */
+/**
+ * Machines of a cluster in service that change together. The next batch waits until they serve
+ * again.
+ */
 export interface Batch {
   machines: string[]
-  /** Claims that must hold before these machines are changed. Empty if they do not serve now. */
+  /** Checks that must hold before these machines are changed. Empty if they do not serve now. */
   gate: string[]
-  /** Predicted outage of new connections to the API, from the timing profile. highMs null = until repaired. */
+  /**
+   * Predicted outage of new connections to the API, from the timing profile. highMs null = until
+   * repaired.
+   */
   outage: { lowMs: number; highMs: number | null; because: string }
 }
 
@@ -85,9 +102,14 @@ export interface Plan {
   steps: PlannedStep[]
   /** Order of the change if the cluster serves users. Empty if all machines may change at once. */
   batches: Batch[]
-  /** The change of the Kubernetes version, if the file contains another one than the cluster runs. */
+  /**
+   * The change of the Kubernetes version, if the file contains another one than the cluster runs.
+   */
   version?: { from: string; to: string }
-  /** The round of the change that is completed before these steps: new machines join before others leave. */
+  /**
+   * The round of the change that is completed before these steps: new machines join before others
+   * leave.
+   */
   first?: Plan
   /** The rounds after these steps, in which keys change. */
   later?: Plan[]
@@ -100,6 +122,10 @@ export interface Plan {
 }
 
 /** The rounds of a change, in the order in which they run. */
-export const roundsIn = (plan: Plan): Plan[] => [...(plan.first ? roundsIn(plan.first) : []), plan, ...(plan.later ?? [])]
+export const roundsIn = (plan: Plan): Plan[] => [
+  ...(plan.first ? roundsIn(plan.first) : []),
+  plan,
+  ...(plan.later ?? []),
+]
 
 export const allSteps = (plan: Plan): PlannedStep[] => roundsIn(plan).flatMap(({ steps }) => steps)

@@ -9,7 +9,9 @@ export interface Position {
   path?: string
 }
 
-/** A problem that the user can fix, as data. cli/ and report/ create its text with model/codes.ts. */
+/**
+ * A problem that the user can fix, as data. cli/ and report/ create its text with model/codes.ts.
+ */
 export interface Problem {
   code: string
   severity: 'error' | 'warning'
@@ -19,7 +21,10 @@ export interface Problem {
   machine?: string
 }
 
-/** Texts of a problem. `explain` is the page that `quorate explain CODE` prints: cause, diagnosis, solution. */
+/**
+ * Texts of a problem. `explain` is the page that `quorate explain CODE` prints: cause, diagnosis,
+ * solution.
+ */
 export interface CodeEntry {
   title: string
   /** Sentence with {placeholders}. */
@@ -32,12 +37,14 @@ export interface CodeEntry {
 }
 
 /**
- * The problems of one area, by code and name: 'Q4002 cluster-locked'. Source code uses the name; the terminal, JSON and reports show the code.
- * Codes never change and are never reused.
+ * The problems of one area, by code and name: 'Q4002 cluster-locked'. Source code uses the name;
+ * the terminal, JSON and reports show the code. Codes never change and are never reused.
  */
 export type CodeEntries = Record<`Q${number} ${string}`, CodeEntry>
 
-/** Thrown if work cannot continue. Contains the problem, and the cause if there was another error. */
+/**
+ * Thrown if work cannot continue. Contains the problem, and the cause if there was another error.
+ */
 export class ProblemError extends Error {
   override readonly name = 'ProblemError'
   constructor(
@@ -51,9 +58,13 @@ export class ProblemError extends Error {
   get summary(): string {
     const { code, data } = this.problem
     if (data.timeoutMs !== undefined) return `no answer within ${data.timeoutMs} ms`
+
     const words = data.reason ?? data.message ?? data.said ?? data.stderr
     if (words !== undefined && words !== '') return String(words).trim().slice(-300)
-    return data.exit === undefined ? code : `${data.command ?? 'a command'} ended with status ${data.exit}`
+
+    return data.exit === undefined
+      ? code
+      : `${data.command ?? 'a command'} ended with status ${data.exit}`
   }
 }
 
@@ -77,6 +88,6 @@ export const problemError = (
 
 /** Throws one problem as a ProblemError, and several as an AggregateError of them. */
 export const requireNone = (problems: readonly Problem[]): void => {
-  const [first, ...more] = problems.map((one) => new ProblemError(one))
+  const [first, ...more] = problems.map((problem) => new ProblemError(problem))
   if (first) throw more.length === 0 ? first : new AggregateError([first, ...more])
 }

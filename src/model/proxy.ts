@@ -1,12 +1,19 @@
-/** The program that forwards connections to the API servers. src/virtual-ip/ has the programs that move the address to it. */
+/**
+ * The program that forwards connections to the API servers. src/virtual-ip/ has the programs that
+ * move the address to it.
+ */
 
 import type { Cluster } from './cluster.js'
 
 export type Proxy = 'haproxy' | 'nginx'
 
 /** The proxy of a cluster that has one. */
-export const proxyIn = ({ balancer }: Pick<Cluster, 'balancer'>): Proxy => (balancer === 'nginx-keepalived' ? 'nginx' : 'haproxy')
+export const proxyIn = ({ balancer }: Pick<Cluster, 'balancer'>): Proxy =>
+  balancer === 'nginx-keepalived' ? 'nginx' : 'haproxy'
 
-/** Port on loopback that responds while the proxy itself works, independent of the API servers. The virtual IP follows it. */
+/**
+ * Port on loopback that responds while the proxy itself works, independent of the API servers. The
+ * virtual IP follows it.
+ */
 export const proxyAlivePort = 8404
 export const proxyAlivePath = '/ready'

@@ -1,13 +1,17 @@
 import type { Verdict } from './check.js'
 import type { BalancerKind, Role } from './cluster.js'
 
-/** When a part was observed, and from when on it must not count as current. Milliseconds since the epoch, on this computer's clock. */
+/**
+ * When a part was observed, and from when on it must not count as current. Milliseconds since the
+ * epoch, on this computer's clock.
+ */
 export interface Seen {
   atMs: number
   staleAtMs: number
 }
 
-export const isCurrent = (part: Seen | undefined, nowMs: number): boolean => part !== undefined && nowMs < part.staleAtMs
+export const isCurrent = (part: Seen | undefined, nowMs: number): boolean =>
+  part !== undefined && nowMs < part.staleAtMs
 
 export interface WatchedCluster {
   name: string
@@ -41,7 +45,10 @@ export interface WatchedMember extends Seen {
 
 export interface WatchedProxy extends Seen {
   running: boolean
-  /** `machine` is the name of the server in the proxy's configuration. Empty if the proxy does not tell. */
+  /**
+   * `machine` is the name of the server in the proxy's configuration. Empty if the proxy does not
+   * tell.
+   */
   backends: { machine: string; up: boolean }[]
   /** `ready`, or why it cannot take over the virtual IP. */
   standby?: string
@@ -86,7 +93,10 @@ export interface WatchedLayer extends Seen {
   /** Those that were seen to serve. */
   serving: number
   needed: number
-  /** How many more may fail, in the worst order. Negative = the layer is lost, or cannot be reached from this computer. */
+  /**
+   * How many more may fail, in the worst order. Negative = the layer is lost, or cannot be reached
+   * from this computer.
+   */
   survives: number
 }
 
@@ -98,7 +108,10 @@ export interface WatchedCheck {
   notes?: string[]
   /** When the oldest of its facts were seen. A check whose facts are stale is Unknown. */
   atMs?: number
-  /** These four are present if the verdict is False or Unknown. `remedy` is text, with the commands to type. */
+  /**
+   * These four are present if the verdict is False or Unknown. `remedy` is text, with the commands
+   * to type.
+   */
   code?: string
   severity?: 'error' | 'warning'
   remedy?: string
@@ -110,7 +123,10 @@ export interface Due {
   kind: 'certificate' | 'authority' | 'backup' | 'proof' | 'drill' | 'set-aside'
   /** For example "/etc/kubernetes/pki/apiserver.crt on cp-1". */
   what: string
-  /** When it last happened: the newest backup, proof or drill, the oldest thing set aside. Absent = never, or not this kind. */
+  /**
+   * When it last happened: the newest backup, proof or drill, the oldest thing set aside. Absent =
+   * never, or not this kind.
+   */
   lastMs?: number
   /** When it expires or is expected next. Absent = no deadline. */
   dueMs?: number
@@ -129,7 +145,10 @@ export interface Drift extends Seen {
   first: { title: string; machine?: string; reason?: string }[]
 }
 
-/** What a watcher knows about a cluster, as plain data. A part that is absent is unknown. A part that is not `isCurrent` is stale. */
+/**
+ * What a watcher knows about a cluster, as plain data. A part that is absent is unknown. A part
+ * that is not `isCurrent` is stale.
+ */
 export interface Snapshot {
   v: 1
   /** When this value was made. */
@@ -140,7 +159,10 @@ export interface Snapshot {
   virtualIp?: WatchedVirtualIp
   /** /readyz through the endpoint. */
   endpoint?: Seen & { ready: boolean; latencyMs?: number; reason?: string }
-  /** The leaders of kube-controller-manager and kube-scheduler. `holder` is a machine or a pod, and absent if the lease has expired. */
+  /**
+   * The leaders of kube-controller-manager and kube-scheduler. `holder` is a machine or a pod, and
+   * absent if the lease has expired.
+   */
   leases?: Seen & { items: { name: string; holder?: string; transitions: number }[] }
   /** Without the layers that the cluster does not have, or that were not seen yet. */
   layers: WatchedLayer[]

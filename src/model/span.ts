@@ -14,9 +14,16 @@ export const span = (lowMs: number, highMs: number, because: string): Span => ({
 
 export const nothing = (because: string): Span => ({ lowMs: 0, highMs: 0, because })
 
-export const unbounded = (because: string): Span => ({ lowMs: 0, highMs: Number.POSITIVE_INFINITY, because })
+export const unbounded = (because: string): Span => ({
+  lowMs: 0,
+  highMs: Number.POSITIVE_INFINITY,
+  because,
+})
 
-/** Layers detect a failure in parallel, so users wait for the slowest one, not for the sum. `because` is that of the slowest. */
+/**
+ * Layers detect a failure in parallel, so users wait for the slowest one, not for the sum.
+ * `because` is that of the slowest.
+ */
 export const slowestOf = (...spans: readonly Span[]): Span =>
   spans.reduce((worst, one) => ({
     lowMs: Math.max(worst.lowMs, one.lowMs),

@@ -1,6 +1,7 @@
 /**
- * What was read from files, hosts and the API of any cluster, as plain data. From a live cluster it contains no private key and no login of a
- * kubeconfig: they read `hiddenValue`. A key for Secrets reads `hiddenValue` and its digest. Other passwords in files are still there.
+ * What was read from files, hosts and the API of any cluster, as plain data. From a live cluster it
+ * contains no private key and no login of a kubeconfig: they read `hiddenValue`. A key for Secrets
+ * reads `hiddenValue` and its digest. Other passwords in files are still there.
  */
 
 import type { MachineSpec, Role, SshAccess } from './cluster.js'
@@ -9,16 +10,16 @@ import type { EtcdFacts } from './observed.js'
 /** Valid base64, so that a kubeconfig with it still loads. */
 export const hiddenValue = 'REDACTED'
 
-export interface SurveyedFile {
+export interface DiscoveredFile {
   /** On a live host: absolute. */
   path: string
   text: string
-  /** It was found in a folder that the user has named. */
+  /** It was found in a directory that the user has named. */
   isFound?: true
 }
 
 /** The programs whose processes a survey lists. */
-export const surveyedPrograms = [
+export const discoveredPrograms = [
   'kube-apiserver',
   'kube-controller-manager',
   'kube-scheduler',
@@ -39,30 +40,40 @@ export const surveyedPrograms = [
   'rke2',
   'k0s',
 ] as const
-export type SurveyedProgram = (typeof surveyedPrograms)[number]
+
+export type DiscoveredProgram = (typeof discoveredPrograms)[number]
 
 /** The main process of a program. */
-export interface SurveyedProcess {
-  program: SurveyedProgram
+export interface DiscoveredProcess {
+  program: DiscoveredProgram
   argv: string[]
-  /** `--name=value` and `--name value` by name; `true` without a value. For etcd also its ETCD_* variables and its configuration file. */
+  /**
+   * `--name=value` and `--name value` by name; `true` without a value. For etcd also its ETCD_*
+   * variables and its configuration file.
+   */
   flags: Record<string, string>
   /** Path of the program, in its container if it has one. */
   executable: string
-  /** Paths on the host, by the name of each flag that names a file or folder. In a container, they can differ from the flag. */
+  /**
+   * Paths on the host, by the name of each flag that names a file or directory. In a container,
+   * they can differ from the flag.
+   */
   paths: Record<string, string>
   /** The systemd service that runs it. Absent in a container. */
   unit?: string
   /** The manifest of the static pod that runs it. */
   manifest?: string
-  /** haproxy, nginx, keepalived, Corosync, Pacemaker: the main configuration files, as paths among the `files` of the host. */
+  /**
+   * haproxy, nginx, keepalived, Corosync, Pacemaker: the main configuration files, as paths among
+   * the `files` of the host.
+   */
   configs: string[]
 }
 
-export interface SurveyedCertificate {
+export interface DiscoveredCertificate {
   /** Of the file, or of the kubeconfig that contains it. */
   path: string
-  /** Of a file with authorities, each has an entry. Of other files, only the first certificate. */
+  /** Of a file with CAs, each has an entry. Of other files, only the first certificate. */
   pem: string
   /** Common name. */
   subject: string
@@ -73,7 +84,10 @@ export interface SurveyedCertificate {
 }
 
 export interface LiveHost {
-  /** Its own address in the cluster: that of its node or etcd member, otherwise the one at which it was reached. */
+  /**
+   * Its own address in the cluster: that of its node or etcd member, otherwise the one at which it
+   * was reached.
+   */
   address: string
   /** The login that has worked, for the cluster file. */
   login: Pick<MachineSpec, 'hostName' | 'ssh'>
@@ -84,12 +98,21 @@ export interface LiveHost {
   processor: string
   /** IPv4 addresses with prefix length, by interface. They include a virtual IP that it holds. */
   addresses: Record<string, string[]>
-  processes: SurveyedProcess[]
-  /** Programs that do not run although they have a static pod or an enabled service, as these would start them. */
-  stopped: SurveyedProcess[]
-  /** The services of these programs that exist, also stopped ones, by full name. `files`: the unit and its drop-ins. */
+  processes: DiscoveredProcess[]
+  /**
+   * Programs that do not run although they have a static pod or an enabled service, as these would
+   * start them.
+   */
+  stopped: DiscoveredProcess[]
+  /**
+   * The services of these programs that exist, also stopped ones, by full name. `files`: the unit
+   * and its drop-ins.
+   */
   units: Record<string, { active: boolean; enabled: boolean; files: string[] }>
-  /** Of installed programs, as they print it: `{ kubelet: 'v1.34.3', kubeadm: 'v1.34.3', containerd: '1.6.20', haproxy: '2.6.12' }`. */
+  /**
+   * Of installed programs, as they print it: `{ kubelet: 'v1.34.3', kubeadm: 'v1.34.3', containerd:
+   * '1.6.20', haproxy: '2.6.12' }`.
+   */
   versions: Record<string, string>
   /** Listening TCP sockets. The address of a wildcard is `*`. */
   listeners: { address: string; port: number; program?: string }[]
@@ -99,8 +122,11 @@ export interface LiveHost {
   managed: boolean
   /** net.ipv4.ip_nonlocal_bind */
   nonlocalBind: boolean
-  certificates: SurveyedCertificate[]
-  /** sha256 by path: of keys, the encryption configuration and other files that flags name and that may be secret. */
+  certificates: DiscoveredCertificate[]
+  /**
+   * sha256 by path: of keys, the encryption configuration and other files that flags name and that
+   * may be secret.
+   */
   digests: Record<string, string>
   /** The number of keys in each file with which the API server verifies tokens. */
   publicKeys: Record<string, number>
@@ -110,52 +136,61 @@ export interface LiveHost {
   resolved: Record<string, string[]>
 }
 
-export interface SurveyedHost {
+export interface DiscoveredHost {
   /** On a live host: the name of its node, otherwise its host name. */
   name: string
   /**
-   * On a live host: the configuration of haproxy, nginx and keepalived with included files and check scripts; corosync.conf and
-   * cib.xml; units, drop-ins and
-   * environment files; static pod manifests; kubeconfigs; the configuration of etcd, kubelet, kube-proxy and containerd (with
-   * hosts.toml); /var/lib/kubelet/kubeadm-flags.env; /etc/cni/net.d; the audit policy and other plain files that flags name.
+   * On a live host: the configuration of haproxy, nginx and keepalived with included files and
+   * check scripts; corosync.conf and cib.xml; units, drop-ins and environment files; static pod
+   * manifests; kubeconfigs; the configuration of etcd, kubelet, kube-proxy and containerd (with
+   * hosts.toml); /var/lib/kubelet/kubeadm-flags.env; /etc/cni/net.d; the audit policy and other
+   * plain files that flags name.
    */
-  files: SurveyedFile[]
+  files: DiscoveredFile[]
   live?: LiveHost
 }
 
 /** A Kubernetes object as the API returns it, without managedFields. */
-export interface SurveyedObject {
-  metadata: { name: string; namespace?: string; labels?: Record<string, string>; annotations?: Record<string, string> }
+export interface DiscoveredObject {
+  metadata: {
+    name: string
+    namespace?: string
+    labels?: Record<string, string>
+    annotations?: Record<string, string>
+  }
   // biome-ignore lint/suspicious/noExplicitAny: the fields differ by kind and version
   [field: string]: any
 }
 
 /** Every list is absent if the login may not read it; `unexamined` then says so. */
-export interface SurveyedApi {
+export interface DiscoveredApi {
   /** The URL that was asked. */
   server: string
   /** gitVersion: v1.34.3. */
   version?: string
   /** The certificate that this server presented. */
-  certificate?: SurveyedCertificate
-  nodes?: SurveyedObject[]
+  certificate?: DiscoveredCertificate
+  nodes?: DiscoveredObject[]
   /** In kube-system, with the mirrors of static pods. */
-  pods?: SurveyedObject[]
+  pods?: DiscoveredObject[]
   /** In all namespaces, so that they include the network plugin. */
-  daemonSets?: SurveyedObject[]
+  daemonSets?: DiscoveredObject[]
   /** In kube-system. */
-  deployments?: SurveyedObject[]
+  deployments?: DiscoveredObject[]
   /** Those in kube-system, and default/kubernetes. */
-  services?: SurveyedObject[]
+  services?: DiscoveredObject[]
   /** In all namespaces. */
-  networkPolicies?: SurveyedObject[]
+  networkPolicies?: DiscoveredObject[]
   /** The network policies in the own kinds of Calico and Cilium. */
-  pluginPolicies?: SurveyedObject[]
+  pluginPolicies?: DiscoveredObject[]
   /** In kube-system. */
-  disruptionBudgets?: SurveyedObject[]
+  disruptionBudgets?: DiscoveredObject[]
   /** The addresses behind the Service default/kubernetes, as ADDRESS:PORT. */
   apiServers?: string[]
-  /** `data` by name, of those that exist: kubeadm-config, kubelet-config, kube-proxy, coredns, cilium-config, cluster-info. */
+  /**
+   * `data` by name, of those that exist: kubeadm-config, kubelet-config, kube-proxy, coredns,
+   * cilium-config, cluster-info.
+   */
   configMaps: Record<string, Record<string, string>>
 }
 
@@ -171,28 +206,39 @@ export interface UnreachedHost {
   reason: string
 }
 
-export interface Survey {
-  /** How many files in the given folders are no text. */
+export interface Discovery {
+  /** How many files in the given directories are no text. */
   unrelated?: number
-  hosts: SurveyedHost[]
-  /** Where clients are meant to reach the API. `address` is absent if `host` is a name that nobody could resolve. */
+  hosts: DiscoveredHost[]
+  /**
+   * Where clients are meant to reach the API. `address` is absent if `host` is a name that nobody
+   * could resolve.
+   */
   endpoint?: { host: string; port: number; address?: string }
-  api?: SurveyedApi
+  api?: DiscoveredApi
   /** One entry for each member. `machine` is the name of its host. */
   etcd?: EtcdFacts[]
   unreached?: UnreachedHost[]
   unexamined: { what: string; reason: string }[]
 }
 
-export const processOf = (host: SurveyedHost, program: SurveyedProgram): SurveyedProcess | undefined =>
-  host.live?.processes.find((one) => one.program === program)
+export const processOf = (
+  host: DiscoveredHost,
+  program: DiscoveredProgram,
+): DiscoveredProcess | undefined =>
+  host.live?.processes.find((process) => process.program === program)
 
 /** Also if it is stopped. */
-export const programOf = (host: SurveyedHost, program: SurveyedProgram): SurveyedProcess | undefined =>
+export const programOf = (
+  host: DiscoveredHost,
+  program: DiscoveredProgram,
+): DiscoveredProcess | undefined =>
   processOf(host, program) ?? host.live?.stopped.find((one) => one.program === program)
 
-export const textOf = (host: SurveyedHost, path: string | undefined): string | undefined =>
+export const textOf = (host: DiscoveredHost, path: string | undefined): string | undefined =>
   host.files.find((file) => file.path === path)?.text
 
-export const hasAddress = ({ live }: SurveyedHost, address: string): boolean =>
-  Object.values(live?.addresses ?? {}).some((list) => list.some((one) => one.split('/')[0] === address))
+export const hasAddress = ({ live }: DiscoveredHost, address: string): boolean =>
+  Object.values(live?.addresses ?? {}).some((list) =>
+    list.some((one) => one.split('/')[0] === address),
+  )

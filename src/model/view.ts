@@ -1,9 +1,15 @@
 import type { ClientFigures } from './event.js'
 import type { Snapshot } from './snapshot.js'
 
-/** What the page of `quorate dashboard` shows. Times are ISO 8601 on the clock of the computer that runs quorate. */
+/**
+ * What the page of `quorate dashboard` shows. Times are ISO 8601 on the clock of the computer that
+ * runs quorate.
+ */
 export interface View {
-  /** When the view was sent. The browser may be on another computer, so it calculates ages from this time. */
+  /**
+   * When the view was sent. The browser may be on another computer, so it calculates ages from this
+   * time.
+   */
   at: string
   snapshot: Snapshot
   /** The running change or drill, or else the last one. */
@@ -12,7 +18,10 @@ export interface View {
   reports: ReportLink[]
 }
 
-/** The server sends the event `heartbeat`, with its time as data, this often. Each `View` is a plain message with JSON as data. */
+/**
+ * The server sends the event `heartbeat`, with its time as data, this often. Each `View` is a plain
+ * message with JSON as data.
+ */
 export const heartbeatMs = 2000
 
 /** One run of another quorate process on this computer. */
@@ -32,14 +41,30 @@ export interface Activity {
   /** Steps that run now. */
   running: { title: string; machine?: string; since: string }[]
   /** The last steps that changed something or failed, and warnings. The latest last. */
-  log: { at: string; level: 'done' | 'warning' | 'failed'; text: string; machine?: string; code?: string }[]
+  log: {
+    at: string
+    level: 'done' | 'warning' | 'failed'
+    text: string
+    machine?: string
+    code?: string
+  }[]
   /** The fault that a drill tests now. `phase` is in words. `predictedMs` null = no limit. */
   fault?: { title: string; victims: string[]; phase: string; predictedMs: number | null }
   /** The faults that a drill has tested, the latest last. */
-  faults: { n: number; title: string; victims: string[]; verdict: 'pass' | 'fail' | 'not-evaluated'; outageMs: number; reasons: string[] }[]
+  faults: {
+    n: number
+    title: string
+    victims: string[]
+    verdict: 'pass' | 'fail' | 'not-evaluated'
+    outageMs: number
+    reasons: string[]
+  }[]
   /** What each class of clients has noticed so far. Empty if nothing is measured. */
   clients: ClientFigures[]
-  /** New connections to the endpoint in the last minutes, oldest first. `slowMs` is the 95th percentile; null without a success. */
+  /**
+   * New connections to the endpoint in the last minutes, oldest first. `slowMs` is the 95th
+   * percentile; null without a success.
+   */
   requests: { at: string; requests: number; failed: number; slowMs: number | null }[]
 }
 

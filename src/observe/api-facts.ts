@@ -1,4 +1,4 @@
-import { reasonOf } from '../base/reason.js'
+import { describeError } from '../base/reason.js'
 import { fallBackTo } from '../base/trace.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
 import type { ApiServerFacts, Observed } from '../model/observed.js'
@@ -21,7 +21,11 @@ const observeServer = async (
   const head = { machine, endpoint: client.endpoint }
   try {
     const ready = await client.readyz({ ...options, fresh })
-    const release = version && ready.ready ? await client.version(options).catch(fallBackTo(undefined)) : undefined
+    const release =
+      version && ready.ready
+        ? await client.version(options).catch(fallBackTo(undefined))
+        : undefined
+
     return {
       ...head,
       ready: ready.ready,
@@ -31,22 +35,34 @@ const observeServer = async (
     }
   } catch (error) {
     if (signal?.aborted) throw signal.reason
-    return { ...head, ready: false, failed: [reasonOf(error)] }
+    return { ...head, ready: false, failed: [describeError(error)] }
   }
 }
 
-/** Short reason from the failed checks of an API server. A server that starts fails dozens of checks at first. */
+/**
+ * Short reason from the failed checks of an API server. A server that starts fails dozens of checks
+ * at first.
+ */
 export const reasonNotReady = (failed: readonly string[]): string => {
   const others = failed.filter((name) => !/^(poststarthook\/|informer-sync$)/.test(name))
   return others.join(', ') || (failed.length > 0 ? 'starting' : 'no reason')
 }
 
 /** Queries each API server at its own address, in parallel. */
-export const observeApiServers = (servers: ReadonlyMap<string, KubernetesClient>, asked: Asked): Promise<ApiServerFacts[]> =>
+export const observeApiServers = (
+  servers: ReadonlyMap<string, KubernetesClient>,
+  asked: Asked,
+): Promise<ApiServerFacts[]> =>
   Promise.all([...servers].map(([machine, client]) => observeServer(machine, client, asked)))
 
-/** Queries the endpoint like a new client. An existing connection would hide that the virtual IP is gone. */
-export const observeEndpoint = async (client: KubernetesClient, asked: Asked): Promise<NonNullable<Observed['endpoint']>> => {
+/**
+ * Queries the endpoint like a new client. An existing connection would hide that the virtual IP is
+ * gone.
+ */
+export const observeEndpoint = async (
+  client: KubernetesClient,
+  asked: Asked,
+): Promise<NonNullable<Observed['endpoint']>> => {
   const facts = await observeServer('', client, { ...asked, fresh: true })
   return {
     ready: facts.ready,

@@ -10,9 +10,15 @@ export const observeBackups = async (
   { deadlineMs, signal }: { deadlineMs: number; signal?: AbortSignal },
 ): Promise<BackupFacts> => {
   const result = await machine
-    .sh(guestScript('observe/last-backup.sh', { config: backupConfigPath }), { timeoutMs: deadlineMs, ...(signal ? { signal } : {}) })
+    .sh(guestScript('observe/last-backup.sh', { config: backupConfigPath }), {
+      timeoutMs: deadlineMs,
+      ...(signal ? { signal } : {}),
+    })
     .catch(fallBackTo(undefined))
-  const value = (key: string): string | undefined => new RegExp(`^${key} (.*)$`, 'm').exec(result?.stdout ?? '')?.[1]
+
+  const value = (key: string): string | undefined =>
+    new RegExp(`^${key} (.*)$`, 'm').exec(result?.stdout ?? '')?.[1]
+
   const [since, newest, proven, outcome] = ['since', 'newest', 'proven', 'outcome'].map(value)
   return {
     machine: machine.name,

@@ -59,35 +59,50 @@ export const contextOf = (options: ObserveOptions, connections: Connections): Pa
 const observedFields = new Set([...Object.keys(emptyObserved('')), 'otherHolders', 'endpoint'])
 const isObserved = (field: string): boolean => observedFields.has(field)
 
-/** Combines the results of all parts. If a part could not be observed, the others are not affected. */
-export const join = (cluster: Cluster, sights: readonly Sight[]): { observed: Observed; live: Live } => {
+/**
+ * Combines the results of all parts. If a part could not be observed, the others are not affected.
+ */
+export const join = (
+  cluster: Cluster,
+  sights: readonly Sight[],
+): { observed: Observed; live: Live } => {
   const observed = emptyObserved(cluster.name)
   const live: Live = {}
   const unseen: Record<string, string> = {}
+
   for (const { unseen: missing, ...facts } of sights) {
     Object.assign(unseen, missing)
-    for (const [field, value] of Object.entries(facts)) Object.assign(isObserved(field) ? observed : live, { [field]: value })
+    for (const [field, value] of Object.entries(facts))
+      Object.assign(isObserved(field) ? observed : live, { [field]: value })
   }
+
   if (Object.keys(unseen).length > 0) observed.unseen = unseen
   return { observed, live }
 }
 
 /**
- * Observes the given parts in parallel, each machine, etcd member and API server at its own address. Failed components do not throw; only
- * the reason of the caller's signal is thrown.
+ * Observes the given parts in parallel, each machine, etcd member and API server at its own
+ * address. Failed components do not throw; only the reason of the caller's signal is thrown.
  */
-export const lookAtParts = async (options: ObserveOptions, wanted: readonly Part[]): Promise<{ observed: Observed; live: Live }> => {
+export const lookAtParts = async (
+  options: ObserveOptions,
+  desired: readonly Part[],
+): Promise<{ observed: Observed; live: Live }> => {
   const connections = options.connections ?? openConnections(options)
   try {
     const ctx = contextOf(options, connections)
-    const seen = join(options.cluster, await Promise.all(wanted.map((part) => lookAt(part, ctx))))
+    const seen = join(options.cluster, await Promise.all(desired.map((part) => lookAt(part, ctx))))
     if (hasVirtualIp(options.cluster)) {
-      // Another machine may have the address by mistake or by an attack, so all machines are searched.
+      // Another machine may have the address by mistake or by an attack, so all machines are
+      // searched.
       const otherHolders = seen.observed.machines
-        .filter((m) => carries(m.addresses, options.cluster.endpoint.address))
-        .map((m) => m.machine)
-      seen.observed.virtualIpHolders = [...new Set([...seen.observed.virtualIpHolders, ...otherHolders])]
+        .filter((machine) => carries(machine.addresses, options.cluster.endpoint.address))
+        .map((machine) => machine.machine)
+      seen.observed.virtualIpHolders = [
+        ...new Set([...seen.observed.virtualIpHolders, ...otherHolders]),
+      ]
     }
+
     return seen
   } finally {
     if (!options.connections) connections.close()

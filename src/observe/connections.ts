@@ -4,25 +4,34 @@ import type { Dial, TlsIdentity } from '../client/transport.js'
 import { type ApiEntry, type Cluster, etcdMachines } from '../model/cluster.js'
 import { apiEndpoints, outsideEntries } from '../render/endpoint.js'
 import { etcdClientPort } from '../render/etcd.js'
-import { FirstAnswer } from './first-answer.js'
+import { FirstResponse } from './first-answer.js'
 
 /**
- * Clients for every component that is reachable over the network. Reused while a cluster is watched, so that repeated requests need no
- * handshake.
+ * Clients for every component that is reachable over the network. Reused while a cluster is
+ * watched, so that repeated requests need no handshake.
  */
 export interface Connections {
-  /** By machine, each at its own address. For a hosted control plane, by node of the host cluster, with or without an API server on it. */
+  /**
+   * By machine, each at its own address. For a hosted control plane, by node of the host cluster,
+   * with or without an API server on it.
+   */
   apiServers: ReadonlyMap<string, KubernetesClient>
   /** The same servers, for requests that any of them can process. */
-  anyServer: FirstAnswer
+  anyServer: FirstResponse
   endpoint: KubernetesClient
-  /** A new client for another address of the API, whose certificate must have this name. The caller closes it. */
+  /**
+   * A new client for another address of the API, whose certificate must have this name. The caller
+   * closes it.
+   */
   apiAt(entry: ApiEntry, serverName: string): KubernetesClient
   etcd: readonly { machine: string; client: EtcdClient }[]
   /** A new client for another etcd member. The caller closes it. */
   etcdAt(url: string): EtcdClient
-  /** The API servers of the host cluster of a hosted control plane. Whoever opened that connection closes it. */
-  host?: FirstAnswer
+  /**
+   * The API servers of the host cluster of a hosted control plane. Whoever opened that connection
+   * closes it.
+   */
+  host?: FirstResponse
   close(): void
 }
 
@@ -40,8 +49,13 @@ const etcdTargets = (cluster: Cluster): { machine: string; host: string; port: n
   if (!cluster.etcd.external)
     return etcdMachines(cluster).map(({ name, address }) => {
       const url = cluster.observed?.machines[name]?.etcd?.clientUrl
-      return { machine: name, host: address, port: (url && Number(new URL(url).port)) || etcdClientPort }
+      return {
+        machine: name,
+        host: address,
+        port: (url && Number(new URL(url).port)) || etcdClientPort,
+      }
     })
+
   return cluster.etcd.external.endpoints.map((text) => {
     const url = new URL(text)
     return { machine: url.host, host: url.hostname, port: Number(url.port) || etcdClientPort }
@@ -55,15 +69,18 @@ const dialAny =
     const stop = new AbortController()
     const signal = options.signal ? AbortSignal.any([options.signal, stop.signal]) : stop.signal
     let won = false
+
     const attempts = endpoints.map(async ({ address, port }) => {
       const connection = await dial(address, port, { ...options, signal })
       if (won) {
         connection.destroy()
         throw new Error('another endpoint was faster')
       }
+
       won = true
       return connection
     })
+
     try {
       return await Promise.any(attempts)
     } catch (error) {
@@ -73,17 +90,24 @@ const dialAny =
     }
   }
 
-/** Connects to the API as a client outside the nodes does, whatever host and port it is asked for. */
+/**
+ * Connects to the API as a client outside the nodes does, whatever host and port it is asked for.
+ */
 export const dialEndpoint = (cluster: Cluster, dial: Dial): Dial => {
   const entries = outsideEntries(cluster)
   const [only] = entries
-  return only && entries.length === 1 ? (_host, _port, options) => dial(only.address, only.port, options) : dialAny(dial, entries)
+  return only && entries.length === 1
+    ? (_host, _port, options) => dial(only.address, only.port, options)
+    : dialAny(dial, entries)
 }
 
 /** A lost packet makes a handshake much longer than this. */
 const longestRoundTripMs = 300
 
-/** Measures the link by the fastest handshake of TCP. A request on a new connection takes three round trips. */
+/**
+ * Measures the link by the fastest handshake of TCP. A request on a new connection takes three
+ * round trips.
+ */
 const measuring = (fleet: ConnectionOptions['fleet']): { dial: Dial; linkMs: () => number } => {
   let fastestMs: number | undefined
   return {
@@ -98,26 +122,48 @@ const measuring = (fleet: ConnectionOptions['fleet']): { dial: Dial; linkMs: () 
 }
 
 /** Does not connect yet: each client connects with its first request. */
-export const openConnections = ({ cluster, fleet, adminTls, etcdTls, host }: ConnectionOptions): Connections => {
+export const openConnections = ({
+  cluster,
+  fleet,
+  adminTls,
+  etcdTls,
+  host,
+}: ConnectionOptions): Connections => {
   const { dial, linkMs } = measuring(fleet)
   const apiServers = new Map(
     apiEndpoints(cluster).map((m) => [
       m.name,
-      new KubernetesClient({ host: m.address, port: m.port, tls: adminTls, dial, deadlineMs: 2000 }),
+      new KubernetesClient({
+        host: m.address,
+        port: m.port,
+        tls: adminTls,
+        dial,
+        deadlineMs: 2000,
+      }),
     ]),
   )
+
   const { address, port } = cluster.endpoint
-  const endpoint = new KubernetesClient({ host: address, port, tls: adminTls, dial: dialEndpoint(cluster, dial), deadlineMs: 2000 })
+  const endpoint = new KubernetesClient({
+    host: address,
+    port,
+    tls: adminTls,
+    dial: dialEndpoint(cluster, dial),
+    deadlineMs: 2000,
+  })
+
   const toEtcd = { ...(etcdTls ? { tls: etcdTls } : {}), dial, deadlineMs: 2000 }
   const etcd = etcdTargets(cluster).map(({ machine, host, port }) => ({
     machine,
     client: new EtcdClient({ host, port, ...toEtcd }),
   }))
+
   return {
     apiServers,
-    anyServer: new FirstAnswer([...apiServers.values()], linkMs),
+    anyServer: new FirstResponse([...apiServers.values()], linkMs),
     endpoint,
-    apiAt: ({ address, port }, serverName) => new KubernetesClient({ host: address, port, serverName, tls: adminTls, dial }),
+    apiAt: ({ address, port }, serverName) =>
+      new KubernetesClient({ host: address, port, serverName, tls: adminTls, dial }),
     etcd,
     etcdAt: (url) => {
       const { hostname, port } = new URL(url)

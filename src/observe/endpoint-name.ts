@@ -1,4 +1,4 @@
-import { reasonOf } from '../base/reason.js'
+import { describeError } from '../base/reason.js'
 import { type Resolve, resolveHere } from '../base/resolve.js'
 import type { CallOptions } from '../client/http.js'
 import { type Cluster, entriesOf, sameEntry } from '../model/cluster.js'
@@ -16,7 +16,10 @@ export interface NameFacts {
   addresses: { address: string; fault: string }[]
 }
 
-/** Addresses of the cluster itself have their own checks. Any other, such as that of a cloud balancer, must prove that it leads to this API. */
+/**
+ * Addresses of the cluster itself have their own checks. Any other, such as that of a cloud
+ * balancer, must prove that it leads to this API.
+ */
 export const observeName = async (
   cluster: Cluster,
   connections: Pick<Connections, 'apiAt'>,
@@ -25,17 +28,23 @@ export const observeName = async (
 ): Promise<NameFacts> => {
   const { name = '' } = cluster.endpoint
   const own = [...entriesOf(cluster), ...apiEndpoints(cluster)]
-  const ask = async (address: string): Promise<NameFacts['addresses'][number]> => {
+
+  const query = async (address: string): Promise<NameFacts['addresses'][number]> => {
     const entry = { address, port: userEndpointPort(cluster) }
     if (own.some((one) => sameEntry(one, entry))) return { address, fault: '' }
+
     const client = connections.apiAt(entry, name)
-    const { ready, error = 'not ready' } = await observeEndpoint(client, call).finally(() => client.close())
+    const { ready, error = 'not ready' } = await observeEndpoint(client, call).finally(() =>
+      client.close(),
+    )
+
     return { address, fault: ready ? '' : error }
   }
+
   try {
-    return { addresses: await Promise.all((await resolve(name)).map(ask)) }
+    return { addresses: await Promise.all((await resolve(name)).map(query)) }
   } catch (error) {
     call.signal?.throwIfAborted()
-    return { addresses: [], error: reasonOf(error) }
+    return { addresses: [], error: describeError(error) }
   }
 }

@@ -1,13 +1,16 @@
 import { X509Certificate } from 'node:crypto'
 import { pemBlocks } from '../base/pem.js'
-import { reasonOf } from '../base/reason.js'
+import { describeError } from '../base/reason.js'
 import { guestScript } from '../machine/guest-script.js'
 import type { Machine } from '../machine/machine.js'
 import { apiServerCount, type Cluster, nodes } from '../model/cluster.js'
 import { nodeEndpointUrl } from '../render/endpoint.js'
-import type { EntryAnswer } from './live.js'
+import type { EntryResponse } from './live.js'
 
-/** Number of connections after which a balancer with round robin or least connections has used every server. */
+/**
+ * Number of connections after which a balancer with round robin or least connections has used every
+ * server.
+ */
 const triesFor = (cluster: Cluster): number => 2 * apiServerCount(cluster) + 2
 const tryMs = 3000
 const ca = '/etc/kubernetes/pki/ca.crt'
@@ -18,7 +21,8 @@ const extractLeaf = (message: Buffer): Buffer => {
   const lengthBytes = 3
 
   // In TLS 1.2, the list fills the message. TLS 1.3 has one byte before it, for an empty context.
-  const isTls12 = message.readUIntBE(headerBytes, lengthBytes) === message.length - headerBytes - lengthBytes
+  const isTls12 =
+    message.readUIntBE(headerBytes, lengthBytes) === message.length - headerBytes - lengthBytes
   const list = message.subarray(headerBytes + (isTls12 ? 0 : 1) + lengthBytes)
 
   return list.subarray(lengthBytes, lengthBytes + list.readUIntBE(0, lengthBytes))
@@ -29,18 +33,35 @@ const findServerCertificate = (output: string): string | Buffer | undefined => {
   return hex ? extractLeaf(Buffer.from(hex, 'hex')) : pemBlocks(output, 'CERTIFICATE')[0]
 }
 
-/** Parses the output of the script: one line for each attempt, then the certificate chain of the server, leaf first. */
-export const parseEntry = (node: string, text: string, machineOf: (serial: string) => string | undefined): EntryAnswer => {
+/**
+ * Parses the output of the script: one line for each attempt, then the certificate chain of the
+ * server, leaf first.
+ */
+export const parseEntry = (
+  node: string,
+  text: string,
+  machineOf: (serial: string) => string | undefined,
+): EntryResponse => {
   const tries = text.split(/^try /m).slice(1)
   const servers = new Set<string>()
   const failures: string[] = []
+
   for (const one of tries) {
     const [status = '', ...words] = (one.split('\n')[0] ?? '').split(' ')
     const certificate = findServerCertificate(one)
-    const server = certificate ? machineOf(new X509Certificate(certificate).serialNumber) : undefined
+    const server = certificate
+      ? machineOf(new X509Certificate(certificate).serialNumber)
+      : undefined
+
     if (status === '200') servers.add(server ?? 'an unknown server')
-    else failures.push(status === '000' ? words.join(' ') || 'no answer' : `HTTP ${status}${server ? ` of ${server}` : ''}`)
+    else
+      failures.push(
+        status === '000'
+          ? words.join(' ') || 'no answer'
+          : `HTTP ${status}${server ? ` of ${server}` : ''}`,
+      )
   }
+
   return {
     node,
     tries: tries.length,
@@ -50,29 +71,40 @@ export const parseEntry = (node: string, text: string, machineOf: (serial: strin
   }
 }
 
-/** Tests how every node reaches the API: through its own proxy, or through the balancer. Omits machines that do not respond. */
-export const askEntries = async (
+/**
+ * Tests how every node reaches the API: through its own proxy, or through the balancer. Omits
+ * machines that do not respond.
+ */
+export const queryEntries = async (
   cluster: Cluster,
   machine: (name: string) => Machine,
   machineOf: (serial: string) => string | undefined,
   options: { signal?: AbortSignal },
-): Promise<EntryAnswer[]> => {
+): Promise<EntryResponse[]> => {
   const tries = triesFor(cluster)
   const seen = await Promise.all(
-    nodes(cluster).map(async ({ name }): Promise<EntryAnswer | undefined> => {
+    nodes(cluster).map(async ({ name }): Promise<EntryResponse | undefined> => {
       try {
-        const script = guestScript('observe/api-answers.sh', { url: nodeEndpointUrl(cluster), ca, tries, timeout: tryMs / 1000 })
+        const script = guestScript('observe/api-answers.sh', {
+          url: nodeEndpointUrl(cluster),
+          ca,
+          tries,
+          timeout: tryMs / 1000,
+        })
+
         const result = await machine(name).sh(script, {
           timeoutMs: tries * tryMs + 5000,
           allowFailure: true,
           ...options,
         })
+
         return parseEntry(name, result.stdout, machineOf)
       } catch (error) {
         if (options.signal?.aborted) throw options.signal.reason
-        return { node: name, tries: 0, failed: 0, servers: [], error: reasonOf(error) }
+        return { node: name, tries: 0, failed: 0, servers: [], error: describeError(error) }
       }
     }),
   )
+
   return seen.flatMap((one) => one ?? [])
 }

@@ -1,8 +1,8 @@
 import type { NameFacts } from './endpoint-name.js'
 
 /**
- * Facts that claims need in addition to `Observed`: observations from inside the cluster. Absent = not requested, or no response. A feature
- * declares further members in its observe.ts.
+ * Facts that checks need in addition to `Observed`: observations from inside the cluster. Absent =
+ * not requested, or no response. A feature declares further members in its observe.ts.
  */
 export interface Live {
   /** Addresses behind the Service `kubernetes`, through which pods reach the API. */
@@ -13,10 +13,13 @@ export interface Live {
   certificateFiles?: CertificateFileFacts[]
   /** State of the scheduled backups, as each control plane sees it. */
   backups?: BackupFacts[]
-  /** Changes that the disks of etcd members stored late. Without the members whose log could not be read. */
+  /**
+   * Changes that the disks of etcd members stored late. Without the members whose log could not be
+   * read.
+   */
   etcdDisks?: EtcdDiskFacts[]
   /** Results of the probe pods. */
-  probes?: ProbeAnswer[]
+  probes?: ProbeResponse[]
   /** Why a policy of the owner refuses new probe pods. Asked only if one is missing. */
   probeRefusal?: string
   /** A NetworkPolicy in the namespace of the test pods. Asked only if a connection timed out. */
@@ -36,10 +39,10 @@ export interface Live {
   /** Ids of the etcd members that respond, although the file does not name them. */
   otherMembers?: string[]
   /** Results of connecting to the API from each node. */
-  entries?: EntryAnswer[]
+  entries?: EntryResponse[]
   endpointName?: NameFacts
   /** The web server with an address from the pool, requested from outside the cluster. */
-  web?: WebAnswer
+  web?: WebResponse
 }
 
 /** The lists are absent if the machine does not respond. */
@@ -82,7 +85,7 @@ export interface BackupFacts {
   machine: string
   /** When backups were configured. Absent if the machine does not respond. */
   sinceMs?: number
-  /** Time of the newest backup in the folder. */
+  /** Time of the newest backup in the directory. */
   newestMs?: number
   /** When a backup was last restored as a test. Absent if never. */
   provenMs?: number
@@ -91,7 +94,7 @@ export interface BackupFacts {
 }
 
 /** Results of several connections from a node to the API, on the same path as its own clients. */
-export interface EntryAnswer {
+export interface EntryResponse {
   node: string
   /** 0 = the machine was not reachable. */
   tries: number
@@ -103,7 +106,7 @@ export interface EntryAnswer {
 }
 
 /** State of the test Service of type LoadBalancer, which every cluster with an address pool has. */
-export interface WebAnswer {
+export interface WebResponse {
   /** Absent until an address is assigned. */
   address?: string
   /** The node that announces the address, as its speaker reports. */
@@ -122,14 +125,14 @@ export interface BudgetFacts {
 export interface ServedCertificate {
   machine: string
   notAfterMs: number
-  /** Its authority ends at the same time, so another certificate would not be valid longer. */
+  /** Its CA ends at the same time, so another certificate would not be valid longer. */
   endsWithAuthority: boolean
   /** DNS names and IP addresses for which it is valid. */
   names: string[]
 }
 
 /** Result of a connection from a probe pod to a target. */
-export interface ProbeAnswer {
+export interface ProbeResponse {
   /** Node of the probe pod. */
   node: string
   what: 'name' | 'pod' | 'service'

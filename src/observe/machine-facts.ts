@@ -1,5 +1,5 @@
 import { processorName } from '../base/processor.js'
-import { reasonOf } from '../base/reason.js'
+import { describeError } from '../base/reason.js'
 import { discardError } from '../base/trace.js'
 import type { Machine } from '../machine/machine.js'
 import { type Cluster, entryAddresses } from '../model/cluster.js'
@@ -25,7 +25,10 @@ const nothing = (machine: string, observedAtMs: number): MachineFacts => ({
 })
 
 /** The facts of a machine that has not responded. */
-export const unreachableFacts = (machine: string, error: string): MachineFacts => ({ ...nothing(machine, Date.now()), error })
+export const unreachableFacts = (machine: string, error: string): MachineFacts => ({
+  ...nothing(machine, Date.now()),
+  error,
+})
 
 interface IpLink {
   ifname?: string
@@ -33,7 +36,10 @@ interface IpLink {
 }
 
 /** The addresses of one family by interface, from `ip -j addr`. */
-export const addressesOf = (json: string, family: 'inet' | 'inet6' = 'inet'): Record<string, string[]> => {
+export const addressesOf = (
+  json: string,
+  family: 'inet' | 'inet6' = 'inet',
+): Record<string, string[]> => {
   let links: IpLink[]
   try {
     links = JSON.parse(json) as IpLink[]
@@ -41,11 +47,15 @@ export const addressesOf = (json: string, family: 'inet' | 'inet6' = 'inet'): Re
     discardError(error)
     return {}
   }
+
   const seen: Record<string, string[]> = {}
   for (const { ifname, addr_info = [] } of Array.isArray(links) ? links : []) {
-    const found = addr_info.filter((one) => one.family === family && one.local).map((one) => `${one.local}/${one.prefixlen}`)
+    const found = addr_info
+      .filter((one) => one.family === family && one.local)
+      .map((one) => `${one.local}/${one.prefixlen}`)
     if (ifname && found.length > 0) seen[ifname] = found
   }
+
   return seen
 }
 
@@ -54,14 +64,18 @@ export const carries = (addresses: Record<string, string[]>, address: string): b
   Object.values(addresses).some((list) => list.some((one) => one.split('/')[0] === address))
 
 /** Whether the machine has a virtual IP of the cluster. */
-export const holdsEntry = (cluster: Cluster, { addresses }: Pick<MachineFacts, 'addresses'>): boolean =>
-  entryAddresses(cluster).some((address) => carries(addresses, address))
+export const holdsEntry = (
+  cluster: Cluster,
+  { addresses }: Pick<MachineFacts, 'addresses'>,
+): boolean => entryAddresses(cluster).some((address) => carries(addresses, address))
 
 /**
- * The machine's clock was read between the request and the response, so the difference is between these two values. Returns the one closest
- * to 0, which is certain: a slow response can hide a difference, but never invent one.
+ * The machine's clock was read between the request and the response, so the difference is between
+ * these two values. Returns the one closest to 0, which is certain: a slow response can hide a
+ * difference, but never invent one.
  */
-const certainSkew = (mostMs: number, leastMs: number): number => Math.max(leastMs, Math.min(mostMs, 0))
+const certainSkew = (mostMs: number, leastMs: number): number =>
+  Math.max(leastMs, Math.min(mostMs, 0))
 
 /** Number of elements in a kernel list such as "0-3,6". */
 const countOf = (list: string): number =>
@@ -70,16 +84,26 @@ const countOf = (list: string): number =>
     return count + (Number.isNaN(last - first) ? 0 : last - first + 1)
   }, 0)
 
-/** Parses the output of `machineScript`, which ran between `startedMs` and `endedMs` of this computer's clock. Ignores unknown lines. */
-export const parseMachineFacts = (machine: string, text: string, startedMs: number, endedMs: number): MachineFacts => {
+/**
+ * Parses the output of `machineScript`, which ran between `startedMs` and `endedMs` of this
+ * computer's clock. Ignores unknown lines.
+ */
+export const parseMachineFacts = (
+  machine: string,
+  text: string,
+  startedMs: number,
+  endedMs: number,
+): MachineFacts => {
   const facts: MachineFacts = { ...nothing(machine, endedMs), reachable: true }
   const clocks: number[] = []
   let unit = ''
   let state = ''
+
   for (const line of text.split('\n')) {
     const at = line.indexOf(' ')
     const tag = at === -1 ? line : line.slice(0, at)
     const value = at === -1 ? '' : line.slice(at + 1).trim()
+
     // systemctl prints the two properties of a unit in any order.
     if (tag.startsWith('Id=')) unit = tag.slice('Id='.length)
     else if (tag.startsWith('ActiveState=')) state = tag.slice('ActiveState='.length)
@@ -88,6 +112,7 @@ export const parseMachineFacts = (machine: string, text: string, startedMs: numb
       unit = ''
       state = ''
     }
+
     if (tag === 'clock') clocks.push(Number(value) / 1e6)
     else if (tag === 'hostname') facts.hostname = value
     else if (tag === 'kernel') facts.kernel = value
@@ -116,15 +141,18 @@ export const parseMachineFacts = (machine: string, text: string, startedMs: numb
       if (name && version) facts.versions[name] = version
     }
   }
+
   const [first, last] = [clocks[0], clocks.at(-1)]
-  // Compares the middle of both periods: sh and ssh take about as long before the first reading as after the last one.
-  if (first !== undefined && last !== undefined) facts.clockSkewMs = Math.round(certainSkew(first - startedMs, last - endedMs))
+  // Compares the middle of both periods: sh and ssh take about as long before the first reading as
+  // after the last one.
+  if (first !== undefined && last !== undefined)
+    facts.clockSkewMs = Math.round(certainSkew(first - startedMs, last - endedMs))
   return facts
 }
 
 /**
- * Collects the facts of one machine in one round trip. If the machine does not respond, `reachable` is false and `error` contains the
- * reason. Throws only the reason of the caller's signal.
+ * Collects the facts of one machine in one round trip. If the machine does not respond, `reachable`
+ * is false and `error` contains the reason. Throws only the reason of the caller's signal.
  */
 export const observeMachine = async (
   machine: Machine,
@@ -138,14 +166,16 @@ export const observeMachine = async (
       allowFailure: true,
       ...(options.signal ? { signal: options.signal } : {}),
     })
+
     const endedMs = Date.now()
     if (!result.stdout.startsWith('clock ')) {
       const reason = result.stderr.trim().split('\n').at(-1) || `exit status ${result.exit}`
       return { ...nothing(machine.name, endedMs), error: reason }
     }
+
     return parseMachineFacts(machine.name, result.stdout, startedMs, endedMs)
   } catch (error) {
     if (options.signal?.aborted) throw options.signal.reason
-    return unreachableFacts(machine.name, reasonOf(error))
+    return unreachableFacts(machine.name, describeError(error))
   }
 }

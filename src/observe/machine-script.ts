@@ -5,23 +5,33 @@ import { managers } from '../virtual-ip/managers.js'
 export interface MachineQuestions {
   /** Files whose sha256 is calculated. */
   files: readonly string[]
-  /** Folders in which all files count as `files`. */
+  /** Directories in which all files count as `files`. */
   folders?: readonly string[]
   /** Files whose existence is checked, such as a growing database. */
   exists?: readonly string[]
-  /** Configuration files to check for quorate's first line, which shows whether quorate wrote them. */
+  /**
+   * Configuration files to check for quorate's first line, which shows whether quorate wrote them.
+   */
   written?: readonly string[]
   /** systemd units. */
   units: readonly string[]
 }
 
 /** Shell text that prints all facts in one round trip, for `parseMachineFacts`. */
-export const machineScript = ({ files, folders = [], exists = [], written = [], units }: MachineQuestions): string =>
+export const machineScript = ({
+  files,
+  folders = [],
+  exists = [],
+  written = [],
+  units,
+}: MachineQuestions): string =>
   guestScript('observe/machine-facts.sh', {
     files: files.join('\n'),
     folders: folders.join('\n'),
     present: exists.join('\n'),
     written: written.join('\n'),
     units: units.join('\n'),
-    managing: units.filter((unit) => managers.some((manager) => manager.units.includes(unit))).join(' '),
+    managing: units
+      .filter((unit) => managers.some((manager) => manager.units.includes(unit)))
+      .join(' '),
   })

@@ -1,4 +1,4 @@
-import { reasonOf } from '../base/reason.js'
+import { describeError } from '../base/reason.js'
 import type { Machine } from '../machine/machine.js'
 import { shellQuote } from '../machine/process.js'
 import type { Cluster } from '../model/cluster.js'
@@ -13,22 +13,39 @@ const longestTestMs = 3500
 const scriptOf = (cluster: Cluster): string => {
   const { serviceSubnet, dnsDomain } = cluster.network
   const off = [...(hasKubeProxy(cluster) ? [] : ['proxy']), ...(hasCoredns(cluster) ? [] : ['dns'])]
-  const words = [guestFile('observe/services.pl'), kubernetesServiceIp(serviceSubnet), dnsServiceIp(serviceSubnet), dnsDomain, ...off]
+  const words = [
+    guestFile('observe/services.pl'),
+    kubernetesServiceIp(serviceSubnet),
+    dnsServiceIp(serviceSubnet),
+    dnsDomain,
+    ...off,
+  ]
+
   return `# guest/observe/services.pl\nexec perl -e ${words.map(shellQuote).join(' ')}\n`
 }
 
-/** Tests kube-proxy, a Service and DNS on the node itself, which needs no pod. Throws only the reason of the caller's signal. */
-export const askNodeServices = async (
+/**
+ * Tests kube-proxy, a Service and DNS on the node itself, which needs no pod. Throws only the
+ * reason of the caller's signal.
+ */
+export const queryNodeServices = async (
   machine: Pick<Machine, 'name' | 'sh'>,
   cluster: Cluster,
   { deadlineMs, signal }: { deadlineMs: number; signal?: AbortSignal },
 ): Promise<NodeServices> => {
   try {
-    const { stdout } = await machine.sh(scriptOf(cluster), { timeoutMs: deadlineMs + longestTestMs, ...(signal ? { signal } : {}) })
-    const results = [...stdout.matchAll(/^(proxy|service|dns) (.+)$/gm)].map(([, name, result]) => [name, result])
+    const { stdout } = await machine.sh(scriptOf(cluster), {
+      timeoutMs: deadlineMs + longestTestMs,
+      ...(signal ? { signal } : {}),
+    })
+    const results = [...stdout.matchAll(/^(proxy|service|dns) (.+)$/gm)].map(([, name, result]) => [
+      name,
+      result,
+    ])
+
     return { node: machine.name, ...Object.fromEntries(results) }
   } catch (error) {
     signal?.throwIfAborted()
-    return { node: machine.name, error: reasonOf(error) }
+    return { node: machine.name, error: describeError(error) }
   }
 }

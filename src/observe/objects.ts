@@ -9,8 +9,18 @@ interface Condition {
 }
 
 interface NodeObject extends KubernetesObject {
-  spec?: { podCIDR?: string; podCIDRs?: string[]; providerID?: string; unschedulable?: boolean; taints?: { key: string; effect: string }[] }
-  status?: { conditions?: Condition[]; addresses?: { type?: string; address?: string }[]; nodeInfo?: { kubeletVersion?: string } }
+  spec?: {
+    podCIDR?: string
+    podCIDRs?: string[]
+    providerID?: string
+    unschedulable?: boolean
+    taints?: { key: string; effect: string }[]
+  }
+  status?: {
+    conditions?: Condition[]
+    addresses?: { type?: string; address?: string }[]
+    nodeInfo?: { kubeletVersion?: string }
+  }
 }
 
 /** Taints that Kubernetes and quorate set for a node in trouble or in maintenance. */
@@ -21,11 +31,16 @@ const lack = /^((Disk|Memory|PID)Pressure|NetworkUnavailable)$/
 /** Converts Kubernetes objects to facts. Missing fields stay missing. */
 export const nodeFactsOf = (object: KubernetesObject): NodeFacts => {
   const { metadata, spec = {}, status = {} } = object as NodeObject
-  const ready = status.conditions?.find((one) => one.type === 'Ready')
+  const ready = status.conditions?.find((condition) => condition.type === 'Ready')
   const zone = metadata.labels?.['topology.kubernetes.io/zone']
-  const internalIp = status.addresses?.find((one) => one.type === 'InternalIP')?.address
-  const lasting = (spec.taints ?? []).filter(({ key, effect }) => effect !== 'PreferNoSchedule' && !passingTaint.test(key))
-  const pressure = (status.conditions ?? []).flatMap(({ type = '', status }) => (status === 'True' && lack.test(type) ? [type] : []))
+  const internalIp = status.addresses?.find((address) => address.type === 'InternalIP')?.address
+  const lasting = (spec.taints ?? []).filter(
+    ({ key, effect }) => effect !== 'PreferNoSchedule' && !passingTaint.test(key),
+  )
+  const pressure = (status.conditions ?? []).flatMap(({ type = '', status }) =>
+    status === 'True' && lack.test(type) ? [type] : [],
+  )
+
   return {
     name: metadata.name,
     ready: ready?.status === 'True',
@@ -43,7 +58,9 @@ export const nodeFactsOf = (object: KubernetesObject): NodeFacts => {
     unschedulable: spec.unschedulable === true,
     ...(lasting.some(({ effect }) => effect === 'NoExecute') ? { reserved: true } : {}),
     ...(lasting.length > 0 ? { taints: lasting.map(({ key }) => key) } : {}),
-    ...(spec.taints?.some(({ key }) => key === 'node.kubernetes.io/out-of-service') ? { fenced: true } : {}),
+    ...(spec.taints?.some(({ key }) => key === 'node.kubernetes.io/out-of-service')
+      ? { fenced: true }
+      : {}),
     pressure,
   }
 }
@@ -68,8 +85,13 @@ interface PodObject extends KubernetesObject {
 
 const whyNotReady = (status: NonNullable<PodObject['status']>): string => {
   const containers = [...(status.initContainerStatuses ?? []), ...(status.containerStatuses ?? [])]
-  const stuck = containers.map((one) => one.state?.waiting?.reason ?? one.state?.terminated?.reason).find(Boolean)
-  const untrue = status.conditions?.find((one) => one.status !== 'True' && one.reason)
+  const stuck = containers
+    .map((container) => container.state?.waiting?.reason ?? container.state?.terminated?.reason)
+    .find(Boolean)
+  const untrue = status.conditions?.find(
+    (condition) => condition.status !== 'True' && condition.reason,
+  )
+
   return stuck ?? status.reason ?? untrue?.reason ?? ''
 }
 
@@ -80,6 +102,7 @@ export const podFactsOf = (object: KubernetesObject): PodFacts => {
   const ready = !leaving && isReady({ status })
   const ipv6 = status.podIPs?.find(({ ip }) => ip.includes(':'))?.ip
   const reason = leaving ? 'Terminating' : ready ? '' : whyNotReady(status)
+
   return {
     namespace: metadata.namespace ?? '',
     name: metadata.name,
@@ -89,14 +112,22 @@ export const podFactsOf = (object: KubernetesObject): PodFacts => {
     ...(reason ? { reason } : {}),
     ...(status.podIP ? { ip: status.podIP } : {}),
     ...(ipv6 ? { ipv6 } : {}),
-    restarts: (status.containerStatuses ?? []).reduce((sum, one) => sum + (one.restartCount ?? 0), 0),
-    images: (spec.containers ?? []).flatMap((one) => one.image ?? []),
+    restarts: (status.containerStatuses ?? []).reduce(
+      (sum, one) => sum + (one.restartCount ?? 0),
+      0,
+    ),
+    images: (spec.containers ?? []).flatMap((container) => container.image ?? []),
     labels: metadata.labels ?? {},
   }
 }
 
 interface LeaseObject extends KubernetesObject {
-  spec?: { holderIdentity?: string; leaseDurationSeconds?: number; renewTime?: string; leaseTransitions?: number }
+  spec?: {
+    holderIdentity?: string
+    leaseDurationSeconds?: number
+    renewTime?: string
+    leaseTransitions?: number
+  }
 }
 
 /** `nowMs` is this computer's clock. `renewTime` is from the clock of the holder. */

@@ -4,29 +4,69 @@ import { type ApiError, apiErrorOf } from '../client/kubernetes-error.js'
 import type { Cluster } from '../model/cluster.js'
 import { probeName, probeNamespace, probePodSpec } from '../render/probe.js'
 
-/** Sends a new object through admission without storing it. Returns the refusal, if any. Throws TransportError. */
-export const refusalOf = async (client: KubernetesClient, path: string, body: object, call: CallOptions): Promise<ApiError | undefined> => {
-  const answer = await client.raw('POST', `${path}?dryRun=All`, { ...call, body, repeatable: true })
-  return answer.status < 300 ? undefined : apiErrorOf(answer.status, answer.body.toString('utf8'), client.endpoint, `POST ${path}`)
+/**
+ * Sends a new object through admission without storing it. Returns the refusal, if any. Throws
+ * TransportError.
+ */
+export const refusalOf = async (
+  client: KubernetesClient,
+  path: string,
+  body: object,
+  call: CallOptions,
+): Promise<ApiError | undefined> => {
+  const response = await client.raw('POST', `${path}?dryRun=All`, {
+    ...call,
+    body,
+    repeatable: true,
+  })
+
+  return response.status < 300
+    ? undefined
+    : apiErrorOf(response.status, response.body.toString('utf8'), client.endpoint, `POST ${path}`)
 }
 
-/** The words of ResourceQuota, LimitRange, PodSecurity, webhooks and admission policies when they work as their owner wants. */
-const byPolicy = /(exceeded|failed) quota|(minimum|maximum) \S+ usage|limit to request ratio|violates PodSecurity|denied (the )?request/
+/**
+ * The words of ResourceQuota, LimitRange, PodSecurity, webhooks and admission policies when they
+ * work as their owner wants.
+ */
+const byPolicy =
+  /(exceeded|failed) quota|(minimum|maximum) \S+ usage|limit to request ratio|violates PodSecurity|denied (the )?request/
 
 export const isByPolicy = ({ text }: ApiError): boolean => byPolicy.test(text)
 
 /** Why a policy of the owner refuses quorate's test pods. Undefined if none does. */
-export const testPodRefusal = async (client: KubernetesClient, cluster: Cluster, call: CallOptions): Promise<string | undefined> => {
-  const pod = { apiVersion: 'v1', kind: 'Pod', metadata: { generateName: `${probeName}-` }, spec: probePodSpec(cluster) }
+export const testPodRefusal = async (
+  client: KubernetesClient,
+  cluster: Cluster,
+  call: CallOptions,
+): Promise<string | undefined> => {
+  const pod = {
+    apiVersion: 'v1',
+    kind: 'Pod',
+    metadata: { generateName: `${probeName}-` },
+    spec: probePodSpec(cluster),
+  }
+
   const refusal = await refusalOf(client, `/api/v1/namespaces/${probeNamespace}/pods`, pod, call)
-  return refusal && isByPolicy(refusal) ? refusal.text.replace(/^pods "\S+" is forbidden: /, '') : undefined
+  return refusal && isByPolicy(refusal)
+    ? refusal.text.replace(/^pods "\S+" is forbidden: /, '')
+    : undefined
 }
 
 /** A NetworkPolicy drops packets without an answer. */
-export const isTimeout = (detail: string): boolean => /timeout|timed out|no answer within/.test(detail)
+export const isTimeout = (detail: string): boolean =>
+  /timeout|timed out|no answer within/.test(detail)
 
 /** The first NetworkPolicy of a namespace, as namespace/name. */
-export const networkPolicyIn = async (client: KubernetesClient, namespace: string, call: CallOptions): Promise<string | undefined> => {
-  const { items } = await client.list(`/apis/networking.k8s.io/v1/namespaces/${namespace}/networkpolicies`, { ...call, limit: 1 })
+export const networkPolicyIn = async (
+  client: KubernetesClient,
+  namespace: string,
+  call: CallOptions,
+): Promise<string | undefined> => {
+  const { items } = await client.list(
+    `/apis/networking.k8s.io/v1/namespaces/${namespace}/networkpolicies`,
+    { ...call, limit: 1 },
+  )
+
   return items[0] && `${namespace}/${items[0].metadata.name}`
 }

@@ -1,4 +1,4 @@
-import { reasonOf } from '../base/reason.js'
+import { describeError } from '../base/reason.js'
 import { fallBackTo } from '../base/trace.js'
 import type { CallOptions } from '../client/http.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
@@ -6,32 +6,46 @@ import type { Dial } from '../client/transport.js'
 import { metallbNamespace } from '../features/addons/render/metallb.js'
 import { probeNamespace } from '../render/probe.js'
 import { webName } from '../render/web.js'
-import type { WebAnswer } from './live.js'
+import type { WebResponse } from './live.js'
 
 /** Sends a GET request like any client on the machines' network. Returns the body. */
-const fetchFrom = async (dial: Dial, host: string, { deadlineMs = 2000, signal }: CallOptions): Promise<string> => {
+const fetchFrom = async (
+  dial: Dial,
+  host: string,
+  { deadlineMs = 2000, signal }: CallOptions,
+): Promise<string> => {
   const socket = await dial(host, 80, { timeoutMs: deadlineMs, ...(signal ? { signal } : {}) })
-  const late = setTimeout(() => socket.destroy(new Error(`no answer within ${deadlineMs} ms`)), deadlineMs)
+  const late = setTimeout(
+    () => socket.destroy(new Error(`no answer within ${deadlineMs} ms`)),
+    deadlineMs,
+  )
+
   try {
     let text = ''
     const whole = new Promise<void>((resolve, reject) => {
-      // Waits for the end of the response, not of the connection, which a device in between may keep open longer.
+      // Waits for the end of the response, not of the connection, which a device in between may
+      // keep open longer.
       socket.on('data', (chunk: Buffer) => {
         text += chunk.toString('utf8')
         const length = Number(/^content-length: *(\d+)/im.exec(text)?.[1] ?? Number.NaN)
         const at = text.indexOf('\r\n\r\n')
         if (at !== -1 && text.length >= at + 4 + length) resolve()
       })
+
       socket.once('end', resolve)
       socket.once('close', resolve)
       socket.once('error', reject)
     })
+
     // A connection of a lab may be paused at first.
     socket.resume()
     socket.write(`GET / HTTP/1.0\r\nHost: ${host}\r\n\r\n`)
     await whole
+
     const [head = '', body = ''] = text.split('\r\n\r\n')
-    if (!/^HTTP\/1\.\d 200/.test(head)) throw new Error(head.split('\r\n')[0] || 'the connection was closed without an answer')
+    if (!/^HTTP\/1\.\d 200/.test(head))
+      throw new Error(head.split('\r\n')[0] || 'the connection was closed without an answer')
+
     return body.trim()
   } finally {
     clearTimeout(late)
@@ -44,29 +58,49 @@ interface Announcement {
   status?: { node?: string; serviceName?: string; serviceNamespace?: string }
 }
 
-/** The node that announces the Service. The record of a dead node stays until its speaker restarts, so the newest record counts. */
+/**
+ * The node that announces the Service. The record of a dead node stays until its speaker restarts,
+ * so the newest record counts.
+ */
 const announcerOf = (items: readonly unknown[]): string | undefined =>
   (items as Announcement[])
-    .filter(({ status }) => status?.serviceName === webName && status.serviceNamespace === probeNamespace)
-    .sort((a, b) => (b.metadata.creationTimestamp ?? '').localeCompare(a.metadata.creationTimestamp ?? ''))[0]?.status?.node
+    .filter(
+      ({ status }) => status?.serviceName === webName && status.serviceNamespace === probeNamespace,
+    )
+    .sort((a, b) =>
+      (b.metadata.creationTimestamp ?? '').localeCompare(a.metadata.creationTimestamp ?? ''),
+    )[0]?.status?.node
 
-/** Requests the web server of the address pool from outside the cluster. Throws if its Service cannot be read. */
-export const askWeb = async (client: KubernetesClient, dial: Dial, options: CallOptions): Promise<WebAnswer> => {
-  const service = await client.find(`/api/v1/namespaces/${probeNamespace}/services/${webName}`, options)
+/**
+ * Requests the web server of the address pool from outside the cluster. Throws if its Service
+ * cannot be read.
+ */
+export const queryWeb = async (
+  client: KubernetesClient,
+  dial: Dial,
+  options: CallOptions,
+): Promise<WebResponse> => {
+  const service = await client.find(
+    `/api/v1/namespaces/${probeNamespace}/services/${webName}`,
+    options,
+  )
   if (!service) return { ok: false, detail: 'its Service is not declared' }
+
   const status = service.status as { loadBalancer?: { ingress?: { ip?: string }[] } } | undefined
   const address = status?.loadBalancer?.ingress?.[0]?.ip
   if (!address) return { ok: false, detail: 'no address of the pool was handed out yet' }
+
   const list = await client
     .list(`/apis/metallb.io/v1beta1/namespaces/${metallbNamespace}/servicel2statuses`, options)
     .catch(fallBackTo({ items: [] as unknown[] }))
   const announcer = announcerOf(list.items)
   const head = { address, ...(announcer ? { announcer } : {}) }
+
   try {
     const body = await fetchFrom(dial, address, options)
     return { ...head, ok: body.startsWith(`${webName}-`), detail: body.slice(0, 100) }
   } catch (error) {
     if (options.signal?.aborted) throw options.signal.reason
-    return { ...head, ok: false, detail: reasonOf(error) }
+    return { ...head, ok: false, detail: describeError(error) }
   }
 }

@@ -12,9 +12,23 @@ export { checkCis } from './commands/cis.js'
 export { doctor } from './commands/doctor.js'
 export { down } from './commands/down.js'
 export { drainMachine, uncordonMachine } from './commands/drain.js'
-export { drill, heal, judge, planFaults } from './commands/drill.js'
-export { applyMachineChange, prepareAdd, prepareMove, prepareRemove, prepareReplace } from './commands/edit-machines.js'
-export { etcdAlarms, etcdDefrag, etcdDisarm, etcdMembers, etcdMoveLeader, etcdSnapshot, etcdStatus } from './commands/etcd.js'
+export { drill, evaluate, heal, planFaults } from './commands/drill.js'
+export {
+  applyMachineChange,
+  prepareAdd,
+  prepareMove,
+  prepareRemove,
+  prepareReplace,
+} from './commands/edit-machines.js'
+export {
+  etcdAlarms,
+  etcdDefrag,
+  etcdDisarm,
+  etcdMembers,
+  etcdMoveLeader,
+  etcdSnapshot,
+  etcdStatus,
+} from './commands/etcd.js'
 export { canPowerOff, fenceMachine } from './commands/fence.js'
 export { listImages, pruneImages } from './commands/images.js'
 export { kubeconfig, kubectl, ssh } from './commands/kubectl.js'
@@ -27,9 +41,9 @@ export { plan } from './commands/plan.js'
 export { preflight } from './commands/preflight.js'
 export { proveBackup } from './commands/prove.js'
 export { rebootMachines } from './commands/reboot.js'
-export { examineRemains, type Remains, recover } from './commands/recover.js'
+export { type Remains, recover, validateRemains } from './commands/recover.js'
 export { restore } from './commands/restore.js'
-export { planRotation, rotateAuthorities } from './commands/rotate-ca.js'
+export { planRotation, rotateCAs } from './commands/rotate-ca.js'
 export { listSetAside, pruneSetAside } from './commands/set-aside.js'
 export { check, status } from './commands/status.js'
 export { planUpdate, update } from './commands/update/update.js'

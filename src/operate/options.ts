@@ -1,8 +1,11 @@
 import type { Emit } from '../model/event.js'
 import type { Run } from '../run/journal.js'
 
-/** Options of every command: a function for events, and a signal that requests a stop at the next safe point. */
-export interface VerbOptions {
+/**
+ * Options of every command: a function for events, and a signal that requests a stop at the next
+ * safe point.
+ */
+export interface CommandOptions {
   emit: Emit
   signal: AbortSignal
 }
@@ -15,21 +18,30 @@ export interface Permissions {
   acceptLoss?: boolean | undefined
 }
 
-/** Commands that change something also get the run, so that its events reach the journal of the cluster. */
-export interface ChangeOptions extends VerbOptions, Permissions, Pick<Run, 'listen'> {
+/**
+ * Commands that change something also get the run, so that its events reach the journal of the
+ * cluster.
+ */
+export interface ChangeOptions extends CommandOptions, Permissions, Pick<Run, 'listen'> {
   /** Change nothing, and throw the plan as DryRun. */
   dryRun?: boolean | undefined
 }
 
 export interface ProbeOptions {
-  /** URLs of applications that are measured, too: http://, https:// or tcp://, with the name of a Service or an address. */
+  /**
+   * URLs of applications that are measured, too: http://, https:// or tcp://, with the name of a
+   * Service or an address.
+   */
   probes?: readonly string[] | undefined
 }
 
-export interface PlanOptions extends VerbOptions, Permissions {
+export interface PlanOptions extends CommandOptions, Permissions {
   /** Accept hosts with an operating system that was not tested. */
   allowUntestedOs?: boolean
-  /** Removed machines that no longer exist. Another host may have their address and refuse the login. */
+  /**
+   * Removed machines that no longer exist. Another host may have their address and refuse the
+   * login.
+   */
   gone?: readonly string[]
 }
 

@@ -2,11 +2,11 @@ import { X509Certificate } from 'node:crypto'
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fallBackTo } from '../base/trace.js'
-import { type Authorities, authorityNames } from './authorities.js'
-import { leavesFolder, splitPair } from './leaves.js'
+import { type CertificateAuthorities, caNames } from './authorities.js'
+import { leavesDirectory, splitPair } from './leaves.js'
 
 export interface Expiry {
-  /** `ca` for an authority, `cp-1/etcd/peer` for a leaf. */
+  /** `ca` for a CA, `cp-1/etcd/peer` for a leaf. */
   name: string
   /** ISO 8601, UTC. */
   notAfter: string
@@ -16,22 +16,35 @@ export interface Expiry {
 
 const expiryOf = (name: string, cert: string, nowMs: number): Expiry => {
   const notAfter = new Date(new X509Certificate(cert).validTo)
-  return { name, notAfter: notAfter.toISOString(), daysLeft: Math.floor((notAfter.getTime() - nowMs) / 86_400_000) }
+  return {
+    name,
+    notAfter: notAfter.toISOString(),
+    daysLeft: Math.floor((notAfter.getTime() - nowMs) / 86_400_000),
+  }
 }
 
-/** All stored certificates, earliest expiry first. Omits unreadable leaves, because the next run issues them again. */
-export const listExpiry = async (dir: string, authorities: Authorities, nowMs: number): Promise<Expiry[]> => {
-  const folder = leavesFolder(dir)
-  const files = await readdir(folder, { recursive: true }).catch(fallBackTo([]))
+/**
+ * All stored certificates, earliest expiry first. Omits unreadable leaves, because the next run
+ * issues them again.
+ */
+export const listExpiry = async (
+  dir: string,
+  cas: CertificateAuthorities,
+  nowMs: number,
+): Promise<Expiry[]> => {
+  const directory = leavesDirectory(dir)
+  const files = await readdir(directory, { recursive: true }).catch(fallBackTo([]))
   const leaves = await Promise.all(
     files
       .filter((file) => file.endsWith('.pem'))
       .map(async (file) => {
-        const pair = splitPair(await readFile(join(folder, file), 'utf8').catch(fallBackTo('')))
+        const pair = splitPair(await readFile(join(directory, file), 'utf8').catch(fallBackTo('')))
         return pair ? [expiryOf(file.slice(0, -'.pem'.length), pair.cert, nowMs)] : []
       }),
   )
-  return [...authorityNames.map((name) => expiryOf(name, authorities.certificates[name].cert, nowMs)), ...leaves.flat()].sort(
-    (a, b) => a.notAfter.localeCompare(b.notAfter) || a.name.localeCompare(b.name),
-  )
+
+  return [
+    ...caNames.map((name) => expiryOf(name, cas.certificates[name].cert, nowMs)),
+    ...leaves.flat(),
+  ].sort((a, b) => a.notAfter.localeCompare(b.notAfter) || a.name.localeCompare(b.name))
 }

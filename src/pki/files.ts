@@ -1,11 +1,22 @@
 import { pemBlocks } from '../base/pem.js'
 import { type Cluster, hasEtcdPod, type MachineSpec } from '../model/cluster.js'
-import { kubeletKubeconfig, type ManagedFile, pkiDir, signingCaPath } from '../model/managed-file.js'
+import {
+  kubeletKubeconfig,
+  type ManagedFile,
+  pkiDir,
+  signingCaPath,
+} from '../model/managed-file.js'
 import { proxyIn } from '../model/proxy.js'
 import { apiServerUrl, kubeletServerUrl, proxyPlace } from '../render/endpoint.js'
 import { identityFile } from '../render/identity.js'
 import { renderFilesPatch } from '../render/kubeadm.js'
-import { type Authorities, type AuthorityName, crossSignedName, signingFiles, trustedBy } from './authorities.js'
+import {
+  type CaName,
+  type CertificateAuthorities,
+  crossSignedName,
+  signingFiles,
+  trustedBy,
+} from './authorities.js'
 import { backupServerFiles } from './backup-server.js'
 import { renderKubeconfig } from './kubeconfig.js'
 import type { Leaves } from './leaves.js'
@@ -22,10 +33,13 @@ import {
 import { userEtcdTls } from './user-etcd.js'
 
 const kubeletDir = '/var/lib/kubelet/pki'
-/** haproxy verifies API servers with this copy. It is the only certificate on a dedicated balancer. */
+/**
+ * haproxy verifies API servers with this copy. It is the only certificate on a dedicated balancer.
+ */
 export const haproxyCaPath = '/etc/haproxy/ca.crt'
 /**
- * kubelet renews its client certificate and changes the link. quorate writes only the first certificate and never the target of the link.
+ * kubelet renews its client certificate and changes the link. quorate writes only the first
+ * certificate and never the target of the link.
  */
 export const kubeletClientLink = `${kubeletDir}/kubelet-client-current.pem`
 export const kubeletClientIssued = `${kubeletDir}/kubelet-client-issued.pem`
@@ -39,61 +53,85 @@ const userEtcdFiles = ({ ca, cert, key }: TlsMaterial): ManagedFile[] => [
   secretFile(`${pkiDir}/apiserver-etcd-client.key`, key),
 ]
 
-/** Patches that restart the programs of a control plane after a change of the authorities that they trust. */
-const staticPodPatches = (machine: MachineSpec, { certificates, serviceAccount }: Authorities, etcdCa: string): ManagedFile[] => {
+/**
+ * Patches that restart the programs of a control plane after a change of the CAs that they trust.
+ */
+const staticPodPatches = (
+  machine: MachineSpec,
+  { certificates, serviceAccount }: CertificateAuthorities,
+  etcdCa: string,
+): ManagedFile[] => {
   const ca = trustedBy(certificates.ca)
   const [signingKey] = pemBlocks(serviceAccount.pub)
   return [
     ...(hasEtcdPod(machine) ? [renderFilesPatch('etcd', [etcdCa])] : []),
-    // It notices a new client certificate for kubelets only after some minutes, when the kubelets may no longer trust the previous one.
+    // It notices a new client certificate for kubelets only after some minutes, when the kubelets
+    // may no longer trust the previous one.
     renderFilesPatch('kube-apiserver', [ca, certificates.ca.cert, etcdCa, serviceAccount.pub]),
     renderFilesPatch('kube-controller-manager', [ca, signingKey]),
   ]
 }
 
-/** Every certificate, key and kubeconfig for the roles of one machine, with kubeadm's paths and contents. */
+/**
+ * Every certificate, key and kubeconfig for the roles of one machine, with kubeadm's paths and
+ * contents.
+ */
 export const filesFor = async (
   cluster: Cluster,
   machine: MachineSpec,
-  authorities: Authorities,
+  cas: CertificateAuthorities,
   leaves: Leaves,
 ): Promise<ManagedFile[]> => {
   const has = (role: MachineSpec['roles'][number]): boolean => machine.roles.includes(role)
   const isControlPlane = has('control-plane')
   const isNode = isControlPlane || has('worker')
   const isMember = has('etcd') && !cluster.etcd.external
-  const { certificates, crossSigned, serviceAccount } = authorities
+  const { certificates, crossSigned, serviceAccount } = cas
   const ca = trustedBy(certificates.ca)
-  const userEtcd = isControlPlane && cluster.etcd.external ? await userEtcdTls(cluster.etcd.external) : undefined
+  const userEtcd =
+    isControlPlane && cluster.etcd.external ? await userEtcdTls(cluster.etcd.external) : undefined
 
-  const authorityFiles = (name: AuthorityName, withKey: boolean): ManagedFile[] => {
+  const caFiles = (name: CaName, withKey: boolean): ManagedFile[] => {
     if (!withKey) return [publicFile(`${pkiDir}/${name}.crt`, trustedBy(certificates[name]))]
     const { cert, key } = signingFiles(certificates[name])
     return [publicFile(`${pkiDir}/${name}.crt`, cert), secretFile(`${pkiDir}/${name}.key`, key)]
   }
+
   /** etcd reads this certificate only at start. As a static pod, it is restarted by a patch. */
-  const etcdAuthorityFiles = (): ManagedFile[] =>
-    authorityFiles('etcd/ca', isControlPlane).map((file) =>
-      isMember && !isControlPlane && file.path.endsWith('.crt') ? { ...file, unit: 'etcd.service' } : file,
+  const etcdCaFiles = (): ManagedFile[] =>
+    caFiles('etcd/ca', isControlPlane).map((file) =>
+      isMember && !isControlPlane && file.path.endsWith('.crt')
+        ? { ...file, unit: 'etcd.service' }
+        : file,
     )
+
   const leafFiles = async (subjects: Record<string, Subject>): Promise<ManagedFile[]> => {
     const files = await Promise.all(
       Object.entries(subjects).map(async ([name, subject]) => {
         const pair = await leaves.get(`${machine.name}/${name}`, subject)
         const chain = name === 'apiserver' ? crossSigned : ''
-        return [publicFile(`${pkiDir}/${name}.crt`, pair.cert + chain), secretFile(`${pkiDir}/${name}.key`, pair.key)]
+        return [
+          publicFile(`${pkiDir}/${name}.crt`, pair.cert + chain),
+          secretFile(`${pkiDir}/${name}.key`, pair.key),
+        ]
       }),
     )
+
     return files.flat()
   }
+
   const kubeconfigFiles = (): Promise<ManagedFile[]> =>
     Promise.all(
       Object.entries(kubeconfigSubjects).map(async ([name, subject]) => {
         const credentials = await leaves.get(`${machine.name}/${name}`, subject)
         const user = { name: subject.commonName, credentials }
-        return secretFile(`/etc/kubernetes/${name}`, renderKubeconfig(cluster.name, apiServerUrl(machine), ca, user))
+        return secretFile(
+          `/etc/kubernetes/${name}`,
+          renderKubeconfig(cluster.name, apiServerUrl(machine), ca, user),
+        )
       }),
     )
+
   const kubeletFiles = async (): Promise<ManagedFile[]> => {
     const subjects = kubeletSubjects(machine)
     const [client, server] = await Promise.all([
@@ -102,9 +140,13 @@ export const filesFor = async (
     ])
     const user = { name: subjects.client.commonName, credentials: { file: kubeletClientLink } }
     const unit = { unit: 'kubelet.service' }
+
     return [
       {
-        ...secretFile(kubeletKubeconfig, renderKubeconfig(cluster.name, kubeletServerUrl(cluster, machine), ca, user)),
+        ...secretFile(
+          kubeletKubeconfig,
+          renderKubeconfig(cluster.name, kubeletServerUrl(cluster, machine), ca, user),
+        ),
         ...unit,
       },
       { ...secretFile(kubeletClientIssued, client.cert + client.key), ...unit },
@@ -119,28 +161,33 @@ export const filesFor = async (
 
   const parts = await Promise.all([
     [identityFile(cluster, certificates.ca.cert)],
-    isNode ? authorityFiles('ca', isControlPlane) : [],
-    isControlPlane ? authorityFiles('front-proxy-ca', true) : [],
+    isNode ? caFiles('ca', isControlPlane) : [],
+    isControlPlane ? caFiles('front-proxy-ca', true) : [],
     isControlPlane
       ? [
           publicFile(signingCaPath, certificates.ca.cert),
           ...(crossSigned ? [publicFile(`${pkiDir}/${crossSignedName}`, crossSigned)] : []),
           secretFile(`${pkiDir}/sa.key`, serviceAccount.key),
           secretFile(`${pkiDir}/sa.pub`, serviceAccount.pub),
-          ...staticPodPatches(machine, authorities, userEtcd?.ca ?? trustedBy(certificates['etcd/ca'])),
+          ...staticPodPatches(machine, cas, userEtcd?.ca ?? trustedBy(certificates['etcd/ca'])),
         ]
       : [],
-    isControlPlane ? leafFiles({ ...controlPlaneSubjects(cluster), ...leaseHolderSubjects(machine) }) : [],
+    isControlPlane
+      ? leafFiles({ ...controlPlaneSubjects(cluster), ...leaseHolderSubjects(machine) })
+      : [],
     isControlPlane ? kubeconfigFiles() : [],
     isNode ? kubeletFiles() : [],
-    isMember || (isControlPlane && !cluster.etcd.external) ? etcdAuthorityFiles() : [],
+    isMember || (isControlPlane && !cluster.etcd.external) ? etcdCaFiles() : [],
     isMember ? leafFiles(etcdSubjects(machine)) : [],
-    isControlPlane && !cluster.etcd.external ? leafFiles({ 'apiserver-etcd-client': etcdClientSubject(cluster) }) : [],
+    isControlPlane && !cluster.etcd.external
+      ? leafFiles({ 'apiserver-etcd-client': etcdClientSubject(cluster) })
+      : [],
     userEtcd ? userEtcdFiles(userEtcd) : [],
     isControlPlane ? backupServerFiles(cluster) : [],
     proxyPlace(cluster, machine) && proxyIn(cluster) === 'haproxy'
       ? [{ ...publicFile(haproxyCaPath, ca), unit: 'haproxy.service', action: 'reload' as const }]
       : [],
   ])
+
   return parts.flat().sort((a, b) => (a.path < b.path ? -1 : a.path > b.path ? 1 : 0))
 }

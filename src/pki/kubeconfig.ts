@@ -8,13 +8,28 @@ export interface KubeconfigUser {
 
 const base64 = (text: string): string => Buffer.from(text).toString('base64')
 
-/** A kubeconfig with one cluster, one user and one context, in kubeadm's format. Contains a key: use mode 0600. */
-export const renderKubeconfig = (clusterName: string, server: string, ca: string, user: KubeconfigUser): string => {
+/**
+ * A kubeconfig with one cluster, one user and one context, in kubeadm's format. Contains a key: use
+ * mode 0600.
+ */
+export const renderKubeconfig = (
+  clusterName: string,
+  server: string,
+  ca: string,
+  user: KubeconfigUser,
+): string => {
   const context = `${user.name}@${clusterName}`
   const credentials =
     'file' in user.credentials
-      ? [`    client-certificate: ${user.credentials.file}`, `    client-key: ${user.credentials.file}`]
-      : [`    client-certificate-data: ${base64(user.credentials.cert)}`, `    client-key-data: ${base64(user.credentials.key)}`]
+      ? [
+          `    client-certificate: ${user.credentials.file}`,
+          `    client-key: ${user.credentials.file}`,
+        ]
+      : [
+          `    client-certificate-data: ${base64(user.credentials.cert)}`,
+          `    client-key-data: ${base64(user.credentials.key)}`,
+        ]
+
   return `${[
     'apiVersion: v1',
     'clusters:',

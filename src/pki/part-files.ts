@@ -13,25 +13,46 @@ const read = async (file: PartFile, keys: KeyStore): Promise<ReadPartFile> => {
   return { name: file.name, content, isSecret: true }
 }
 
-const readAll = (files: readonly PartFile[], keys: KeyStore): Promise<ReadPartFile[]> => Promise.all(files.map((file) => read(file, keys)))
+const readAll = (files: readonly PartFile[], keys: KeyStore): Promise<ReadPartFile[]> =>
+  Promise.all(files.map((file) => read(file, keys)))
 
-/** The files that features add to the components of a machine. Throws NotIssued if a secret does not exist yet. */
-export const partFilesFor = async (cluster: Cluster, machine: MachineSpec, keys: KeyStore): Promise<ManagedFile[]> => {
+/**
+ * The files that features add to the components of a machine. Throws NotIssued if a secret does not
+ * exist yet.
+ */
+export const partFilesFor = async (
+  cluster: Cluster,
+  machine: MachineSpec,
+  keys: KeyStore,
+): Promise<ManagedFile[]> => {
   if (!machine.roles.includes('control-plane')) return []
+
   const filesOf = async (component: FlaggedComponent): Promise<ManagedFile[]> => {
     const { files, flags } = partOf(cluster, component, machine)
     return renderPartFiles(component, await readAll(files, keys), flags)
   }
+
   return (await Promise.all(components.map(filesOf))).flat()
 }
 
-/** The same for a hosted control plane, where the Secret of each component has them next to its certificates. */
-export const withPartFiles = async (cluster: Cluster, secrets: HostedSecrets, keys: KeyStore): Promise<HostedSecrets> => {
+/**
+ * The same for a hosted control plane, where the Secret of each component has them next to its
+ * certificates.
+ */
+export const withPartFiles = async (
+  cluster: Cluster,
+  secrets: HostedSecrets,
+  keys: KeyStore,
+): Promise<HostedSecrets> => {
   const result = { ...secrets }
   for (const component of components) {
     const program = programOfComponent[component]
     const files = await readAll(partOf(cluster, component).files, keys)
-    result[program] = { ...secrets[program], ...Object.fromEntries(files.map(({ name, content }) => [name, content])) }
+    result[program] = {
+      ...secrets[program],
+      ...Object.fromEntries(files.map(({ name, content }) => [name, content])),
+    }
   }
+
   return result
 }

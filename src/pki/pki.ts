@@ -7,12 +7,12 @@ import type { Cluster, MachineSpec } from '../model/cluster.js'
 import type { ManagedFile } from '../model/managed-file.js'
 import { problemError } from '../model/problem.js'
 import {
-  type Authorities,
-  authoritiesExist,
-  authorityNames,
+  type CertificateAuthorities,
+  caNames,
+  casExist,
   commonNames,
-  makeAuthorities,
-  readAuthorities,
+  makeCAs,
+  readCAs,
   trustedBy,
 } from './authorities.js'
 import { type Expiry, listExpiry } from './expiry.js'
@@ -39,10 +39,12 @@ export interface Pki {
   adminKubeconfig(cluster: Cluster, server: string): Promise<string>
   /** quorate's own API credentials. They have all permissions, even before any role exists. */
   adminTls(): Promise<TlsMaterial>
-  /** quorate's own credentials for every etcd member. For a user's own etcd, the user's credentials. */
+  /**
+   * quorate's own credentials for every etcd member. For a user's own etcd, the user's credentials.
+   */
   etcdTls(cluster?: Cluster): Promise<TlsMaterial>
   expiry(): Promise<Expiry[]>
-  /** Authorities that have expired. Nothing accepts their certificates. */
+  /** CAs that have expired. Nothing accepts their certificates. */
   expired(): { name: string; date: string }[]
 }
 
@@ -51,43 +53,57 @@ export interface PkiOptions {
   now?: () => number
 }
 
-const pkiOf = (dir: string, authorities: Authorities, leaves: Leaves, now: () => number, readOnly: boolean): Pki => {
-  const ca = trustedBy(authorities.certificates.ca)
-  const etcdCa = trustedBy(authorities.certificates['etcd/ca'])
+const pkiOf = (
+  dir: string,
+  cas: CertificateAuthorities,
+  leaves: Leaves,
+  now: () => number,
+  readOnly: boolean,
+): Pki => {
+  const ca = trustedBy(cas.certificates.ca)
+  const etcdCa = trustedBy(cas.certificates['etcd/ca'])
   return {
     filesFor: async (cluster, machine) => [
-      ...(await filesFor(cluster, machine, authorities, leaves)),
+      ...(await filesFor(cluster, machine, cas, leaves)),
       ...(await sharedKeyFiles(dir, cluster, machine)),
       ...(await partFilesFor(cluster, machine, { dir, readOnly })),
     ],
-    hostedSecrets: async (cluster) => withPartFiles(cluster, await hostedSecrets(cluster, authorities, leaves), { dir, readOnly }),
+    hostedSecrets: async (cluster) =>
+      withPartFiles(cluster, await hostedSecrets(cluster, cas, leaves), { dir, readOnly }),
     adminKubeconfig: async (cluster, server) => {
       const credentials = await leaves.get('operator/user', operatorSubjects.user)
-      return renderKubeconfig(cluster.name, server, ca, { name: operatorSubjects.user.commonName, credentials })
+      return renderKubeconfig(cluster.name, server, ca, {
+        name: operatorSubjects.user.commonName,
+        credentials,
+      })
     },
     adminTls: async () => ({ ca, ...(await leaves.get('operator/api', operatorSubjects.api)) }),
     etcdTls: async (cluster) => {
       if (cluster?.etcd.external) return userEtcdTls(cluster.etcd.external)
       return { ca: etcdCa, ...(await leaves.get('operator/etcd', operatorSubjects.etcd)) }
     },
-    expiry: () => listExpiry(dir, authorities, now()),
+    expiry: () => listExpiry(dir, cas, now()),
     expired: () =>
-      authorityNames
-        .map((name) => ({ name: commonNames[name], date: new X509Certificate(authorities.certificates[name].cert).validTo }))
+      caNames
+        .map((name) => ({
+          name: commonNames[name],
+          date: new X509Certificate(cas.certificates[name].cert).validTo,
+        }))
         .filter(({ date }) => Date.parse(date) <= now()),
   }
 }
 
 /**
- * The keys of one cluster, stored in `dir` (0700) on this computer. Authorities are created once; rotation.ts replaces them. Leaves are issued on
- * first use, and again after a change of names or issuer, or before they expire. Two processes can call this at once. Throws
- * authorities-damaged, keys-not-written, external-etcd-credentials-unreadable.
+ * The keys of one cluster, stored in `dir` (0700) on this computer. CAs are created once;
+ * rotation.ts replaces them. Leaves are issued on first use, and again after a change of names or
+ * issuer, or before they expire. Two processes can call this at once. Throws authorities-damaged,
+ * keys-not-written, external-etcd-credentials-unreadable.
  */
 export const openPki = async (dir: string, options: PkiOptions = {}): Promise<Pki> => {
   const now = options.now ?? Date.now
-  if (!(await authoritiesExist(dir))) await makeAuthorities(dir, now())
-  const authorities = await readAuthorities(dir)
-  return pkiOf(dir, authorities, openLeaves(dir, authorities, now, 'store'), now, false)
+  if (!(await casExist(dir))) await makeCAs(dir, now())
+  const cas = await readCAs(dir)
+  return pkiOf(dir, cas, openLeaves(dir, cas, now, 'store'), now, false)
 }
 
 export interface KeptPki extends Omit<Pki, 'filesFor' | 'hostedSecrets'> {
@@ -96,17 +112,29 @@ export interface KeptPki extends Omit<Pki, 'filesFor' | 'hostedSecrets'> {
   hostedSecrets(cluster: Cluster): Promise<HostedSecrets | undefined>
 }
 
-/** Reads the stored keys without writing, for plans. Undefined if there are no authorities yet. */
-export const findPki = async (dir: string, options: PkiOptions & { renewsInMemory?: boolean } = {}): Promise<KeptPki | undefined> => {
+/** Reads the stored keys without writing, for plans. Undefined if there are no CAs yet. */
+export const findPki = async (
+  dir: string,
+  options: PkiOptions & { renewsInMemory?: boolean } = {},
+): Promise<KeptPki | undefined> => {
   const now = options.now ?? Date.now
-  if (!(await authoritiesExist(dir))) return undefined
-  const authorities = await readAuthorities(dir)
-  const pki = pkiOf(dir, authorities, openLeaves(dir, authorities, now, options.renewsInMemory ? 'renew-in-memory' : 'read'), now, true)
+  if (!(await casExist(dir))) return undefined
+
+  const cas = await readCAs(dir)
+  const pki = pkiOf(
+    dir,
+    cas,
+    openLeaves(dir, cas, now, options.renewsInMemory ? 'renew-in-memory' : 'read'),
+    now,
+    true,
+  )
+
   const ifIssued = <T>(asked: Promise<T>): Promise<T | undefined> =>
     asked.catch((error: unknown) => {
       if (error instanceof NotIssued) return discardError(error)
       throw error
     })
+
   return {
     ...pki,
     filesFor: (cluster, machine) => ifIssued(pki.filesFor(cluster, machine)),

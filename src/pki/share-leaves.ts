@@ -1,7 +1,7 @@
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fallBackTo } from '../base/trace.js'
-import { leavesFolder } from './leaves.js'
+import { leavesDirectory } from './leaves.js'
 import { replaceFile } from './store.js'
 
 const ending = '.pem'
@@ -9,21 +9,29 @@ const ending = '.pem'
 const isShared = (name: string): boolean => name.endsWith(ending) && !name.startsWith('operator/')
 
 /**
- * Exports certificates and keys of all machines by id, as one text. With them, another operator can apply the same file without changing
- * anything.
+ * Exports certificates and keys of all machines by id, as one text. With them, another operator can
+ * apply the same file without changing anything.
  */
 export const exportLeaves = async (dir: string): Promise<string> => {
-  const names = (await readdir(leavesFolder(dir), { recursive: true }).catch(fallBackTo([]))).filter(isShared).sort()
+  const names = (await readdir(leavesDirectory(dir), { recursive: true }).catch(fallBackTo([])))
+    .filter(isShared)
+    .sort()
+
   const leaves = await Promise.all(
-    names.map(async (name) => [name.slice(0, -ending.length), await readFile(join(leavesFolder(dir), name), 'utf8')]),
+    names.map(async (name) => [
+      name.slice(0, -ending.length),
+      await readFile(join(leavesDirectory(dir), name), 'utf8'),
+    ]),
   )
+
   return JSON.stringify(Object.fromEntries(leaves))
 }
 
 /** Throws SyntaxError if the text is not from `exportLeaves`. */
 export const importLeaves = async (dir: string, text: string): Promise<void> => {
   for (const [id, pair] of Object.entries(JSON.parse(text) as Record<string, string>)) {
-    if (!/^[a-z0-9.-]+(\/[a-z0-9.-]+)+$/.test(id) || id.includes('..')) throw new SyntaxError(`"${id}" is no name of a certificate`)
-    await replaceFile(join(leavesFolder(dir), `${id}${ending}`), pair)
+    if (!/^[a-z0-9.-]+(\/[a-z0-9.-]+)+$/.test(id) || id.includes('..'))
+      throw new SyntaxError(`"${id}" is no name of a certificate`)
+    await replaceFile(join(leavesDirectory(dir), `${id}${ending}`), pair)
   }
 }

@@ -1,13 +1,22 @@
 import { mkdir, rename, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { besideOf, createFile as create, replaceFile as replace, syncPath } from '../base/atomic-file.js'
-import { reasonOf } from '../base/reason.js'
+import {
+  besideOf,
+  createFile as create,
+  replaceFile as replace,
+  syncPath,
+} from '../base/atomic-file.js'
+import { describeError } from '../base/reason.js'
 import { fallBackTo } from '../base/trace.js'
 import { problemError } from '../model/problem.js'
 
-/** Private files on this computer: directories 0700, files 0600, written atomically. Throws keys-not-written if writing fails. */
+/**
+ * Private files on this computer: directories 0700, files 0600, written atomically. Throws
+ * keys-not-written if writing fails.
+ */
 
-const refused = (path: string, cause: unknown): Error => problemError('keys-not-written', { path, reason: reasonOf(cause) }, { cause })
+const refused = (path: string, cause: unknown): Error =>
+  problemError('keys-not-written', { path, reason: describeError(cause) }, { cause })
 
 /** Replaces a file atomically. */
 export const replaceFile = async (path: string, content: string): Promise<void> => {
@@ -29,13 +38,20 @@ export const createFile = async (path: string, content: string): Promise<boolean
   }
 }
 
-/** Creates a directory with all its files atomically. Returns false if another process was faster. */
-export const createDirectory = async (path: string, files: Record<string, string>): Promise<boolean> => {
+/**
+ * Creates a directory with all its files atomically. Returns false if another process was faster.
+ */
+export const createDirectory = async (
+  path: string,
+  files: Record<string, string>,
+): Promise<boolean> => {
   const scratch = besideOf(path)
   try {
-    for (const [name, content] of Object.entries(files)) await replaceFile(`${scratch}/${name}`, content)
+    for (const [name, content] of Object.entries(files))
+      await replaceFile(`${scratch}/${name}`, content)
     await rename(scratch, path)
     await syncPath(dirname(path))
+
     return true
   } catch (cause) {
     const code = (cause as NodeJS.ErrnoException).code

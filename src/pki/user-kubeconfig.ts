@@ -20,7 +20,7 @@ export interface User {
 export interface UserKubeconfig {
   /** Contains a private key. */
   text: string
-  /** ISO 8601. No later than the end of the authority. */
+  /** ISO 8601. No later than the end of the CA. */
   expires: string
 }
 
@@ -35,54 +35,90 @@ const ownUsers: readonly string[] = [
   'kube-apiserver-kubelet-client',
 ]
 
-const refuse = (what: string, remedy: string): Error => problemError('invalid-usage', { command: 'kubeconfig', what, remedy })
+const refuse = (what: string, remedy: string): Error =>
+  problemError('invalid-usage', { command: 'kubeconfig', what, remedy })
 
 const requireName = (flag: '--user' | '--group', name: string): void => {
   const given = `${flag} ${JSON.stringify(name)}`
   if (name === '' || name !== name.trim() || /\p{C}/u.test(name))
-    throw refuse(`${given} is empty, has spaces around it, or has an invisible character`, 'type the name again')
+    throw refuse(
+      `${given} is empty, has spaces around it, or has an invisible character`,
+      'type the name again',
+    )
+
   if (name.startsWith('-')) throw refuse(`${given} looks like a flag`, `write a name after ${flag}`)
-  if (flag === '--group' && name.includes(',')) throw refuse(`${given} has a comma`, 'repeat --group for each group')
+  if (flag === '--group' && name.includes(','))
+    throw refuse(`${given} has a comma`, 'repeat --group for each group')
   if (name === 'system:masters')
     throw refuse(
       `${given} would have all rights, and nothing could take them away`,
       'use a group of your own, and bind cluster-admin to it',
     )
+
   if (name.startsWith('system:') || (flag === '--user' && ownUsers.includes(name)))
-    throw refuse(`${given} is reserved for the components of the cluster`, 'use the name of a person or a team')
+    throw refuse(
+      `${given} is reserved for the components of the cluster`,
+      'use the name of a person or a team',
+    )
 }
 
 const lifetimeOf = (ttl: string): number => {
   const [, count, unit] = /^(\d+)([mhd])$/.exec(ttl) ?? []
   const ms = Number(count) * units[unit as keyof typeof units]
-  if (!(ms > 0)) throw refuse(`--ttl cannot be ${JSON.stringify(ttl)}`, 'write minutes, hours or days, such as 30m, 8h or 7d')
+  if (!(ms > 0))
+    throw refuse(
+      `--ttl cannot be ${JSON.stringify(ttl)}`,
+      'write minutes, hours or days, such as 30m, 8h or 7d',
+    )
+
   if (ms > longestDays * units.d)
-    throw refuse(`--ttl ${ttl} is too long for a certificate that cannot be revoked`, `use at most ${longestDays}d, or log in with OIDC`)
+    throw refuse(
+      `--ttl ${ttl} is too long for a certificate that cannot be revoked`,
+      `use at most ${longestDays}d, or log in with OIDC`,
+    )
+
   return ms
 }
 
-/** Throws invalid-usage for a name that has rights without a binding of the owner, and for a bad lifetime. */
+/**
+ * Throws invalid-usage for a name that has rights without a binding of the owner, and for a bad
+ * lifetime.
+ */
 export const userOf = ({ user, groups, ttl }: UserRequest): User => {
   requireName('--user', user)
   for (const group of groups) requireName('--group', group)
   return { name: user, groups: [...new Set(groups)], lifetimeMs: lifetimeOf(ttl) }
 }
 
-/** A kubeconfig with a new key, for the server of the administrator's kubeconfig. Nothing is stored. */
-export const issueKubeconfig = async (user: User, adminKubeconfig: string, authority: KeyPair, nowMs: number): Promise<UserKubeconfig> => {
-  const { clusters } = parse(adminKubeconfig, { schema: 'failsafe' }) as { clusters: [{ name: string }] }
+/**
+ * A kubeconfig with a new key, for the server of the administrator's kubeconfig. Nothing is stored.
+ */
+export const issueKubeconfig = async (
+  user: User,
+  adminKubeconfig: string,
+  ca: KeyPair,
+  nowMs: number,
+): Promise<UserKubeconfig> => {
+  const { clusters } = parse(adminKubeconfig, { schema: 'failsafe' }) as {
+    clusters: [{ name: string }]
+  }
   const subject = { commonName: user.name, organization: user.groups, lifetimeMs: user.lifetimeMs }
-  const { cert, key } = await issueLeaf({ ...subject, usages: ['client'] }, authority, nowMs)
-  // With the cluster in its name, the entry stays apart when kubectl merges the files of several clusters.
+  const { cert, key } = await issueLeaf({ ...subject, usages: ['client'] }, ca, nowMs)
+
+  // With the cluster in its name, the entry stays apart when kubectl merges the files of several
+  // clusters.
   const name = `${user.name}@${clusters[0].name}`
   const config = {
     apiVersion: 'v1',
     kind: 'Config',
     clusters,
-    users: [{ name, user: { 'client-certificate-data': btoa(cert), 'client-key-data': btoa(key) } }],
+    users: [
+      { name, user: { 'client-certificate-data': btoa(cert), 'client-key-data': btoa(key) } },
+    ],
     contexts: [{ name, context: { cluster: clusters[0].name, user: name } }],
     'current-context': name,
   }
+
   return {
     text: stringify(config, { compat: 'yaml-1.1', lineWidth: 0 }),
     expires: new Date(new X509Certificate(cert).validTo).toISOString(),

@@ -1,8 +1,8 @@
 import { all, phase, type Stage } from './phases.js'
 
 /**
- * Phases that remove a whole cluster from existing hosts. The keys are deleted last: they prove to hosts that respond only to a later run
- * that they belong to this cluster.
+ * Phases that remove a whole cluster from existing hosts. The keys are deleted last: they prove to
+ * hosts that respond only to a later run that they belong to this cluster.
  */
 export const removalStages: readonly Stage[] = [
   {
@@ -13,8 +13,20 @@ export const removalStages: readonly Stage[] = [
         risk: 'destructive',
         applies: ({ hosted }) => hosted !== undefined,
       }),
-      phase('removal/host', 'cluster is removed', ({ machines }) => machines, [all('removal/hosted')], { risk: 'destructive' }),
-      phase('removal/keys', 'keys are deleted from this computer', 'cluster', [all('removal/host')], { risk: 'destructive' }),
+      phase(
+        'removal/host',
+        'cluster is removed',
+        ({ machines }) => machines,
+        [all('removal/hosted')],
+        { risk: 'destructive' },
+      ),
+      phase(
+        'removal/keys',
+        'keys are deleted from this computer',
+        'cluster',
+        [all('removal/host')],
+        { risk: 'destructive' },
+      ),
     ],
   },
 ]

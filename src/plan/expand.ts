@@ -20,9 +20,12 @@ export interface Slot {
   lane: Lane
   risk: Risk
   awaits: boolean
-  /** How it changes a cluster in service. `from` is the first of the phases that a machine runs together. */
+  /**
+   * How it changes a cluster in service. `from` is the first of the phases that a machine runs
+   * together.
+   */
   rollout?: Rollout & { from: string }
-  /** Claims of a gate, which must hold. */
+  /** Checks of a gate, which must hold. */
   gate?: readonly string[]
 }
 
@@ -34,38 +37,64 @@ export interface Circumstances {
   isDowngrade?: boolean
 }
 
-const machinesOf = ({ on }: Phase, cluster: Cluster, { leftOut = [] }: Circumstances): (string | undefined)[] =>
+const machinesOf = (
+  { on }: Phase,
+  cluster: Cluster,
+  { leftOut = [] }: Circumstances,
+): (string | undefined)[] =>
   on === 'cluster'
     ? [undefined]
-    : on(cluster).flatMap((machine) => (leftOut.some((other) => sameMachine(machine, other)) ? [] : [machine.name]))
+    : on(cluster).flatMap((machine) =>
+        leftOut.some((other) => sameMachine(machine, other)) ? [] : [machine.name],
+      )
 
-const needsOf = ({ id, needs, needsInDowngrade = needs }: Phase, stages: readonly Stage[], { isDowngrade }: Circumstances): Need[] => [
+const needsOf = (
+  { id, needs, needsInDowngrade = needs }: Phase,
+  stages: readonly Stage[],
+  { isDowngrade }: Circumstances,
+): Need[] => [
   ...(isDowngrade ? needsInDowngrade : needs),
   ...stages.flatMap(({ delays }) => delays?.[id] ?? []),
 ]
 
 /**
- * Phases that depend on each other on the same machine are rolled out together: a machine completes all of them before the next one starts.
+ * Phases that depend on each other on the same machine are rolled out together: a machine completes
+ * all of them before the next one starts.
  */
 const firstOf = (phase: Phase, phases: ReadonlyMap<string, Phase>): string => {
-  const before = phase.needs.map((need) => (need.of === 'same' ? phases.get(need.phase) : undefined)).find((one) => one?.rollout)
+  const before = phase.needs
+    .map((need) => (need.of === 'same' ? phases.get(need.phase) : undefined))
+    .find((one) => one?.rollout)
   return before ? firstOf(before, phases) : phase.id
 }
 
-const slotId = (phase: string, machine: string | undefined): string => (machine === undefined ? phase : `${phase}/${machine}`)
+const slotId = (phase: string, machine: string | undefined): string =>
+  machine === undefined ? phase : `${phase}/${machine}`
 
 /**
- * Creates the steps for all phases and machines of one cluster, ordered by their dependencies. Ignores dependencies on phases that do not
- * apply to this cluster or machine. Throws if there is a cycle.
+ * Creates the steps for all phases and machines of one cluster, ordered by their dependencies.
+ * Ignores dependencies on phases that do not apply to this cluster or machine. Throws if there is a
+ * cycle.
  */
-export const expand = (cluster: Cluster, stages: readonly Stage[], circumstances: Circumstances = {}): Slot[] => {
+export const expand = (
+  cluster: Cluster,
+  stages: readonly Stage[],
+  circumstances: Circumstances = {},
+): Slot[] => {
   const applied = stages.flatMap((stage) =>
     stage.phases
-      .filter((p) => p.applies?.(cluster) ?? true)
-      .map((phase) => ({ stage, phase: { ...phase, needs: needsOf(phase, stages, circumstances) } })),
+      .filter((phase) => phase.applies?.(cluster) ?? true)
+      .map((phase) => ({
+        stage,
+        phase: { ...phase, needs: needsOf(phase, stages, circumstances) },
+      })),
   )
+
   const phases = new Map(applied.map(({ phase }) => [phase.id, phase]))
-  const placed = new Map(applied.map(({ phase }) => [phase.id, machinesOf(phase, cluster, circumstances)]))
+  const placed = new Map(
+    applied.map(({ phase }) => [phase.id, machinesOf(phase, cluster, circumstances)]),
+  )
+
   const slots = applied.flatMap(({ stage, phase }) =>
     (placed.get(phase.id) ?? []).map((machine): Slot => {
       const slotsOf = (need: Need): string[] => {
@@ -76,12 +105,22 @@ export const expand = (cluster: Cluster, stages: readonly Stage[], circumstances
             .slice(0, own.indexOf(machine))
             .slice(-1)
             .map((m) => slotId(need.phase, m))
+
         if (need.of === 'same') return on.includes(machine) ? [slotId(need.phase, machine)] : []
+
         return on.map((m) => slotId(need.phase, m))
       }
-      const needs = phase.needs.filter((need) => need.of !== 'changing' && need.of !== 'running').flatMap(slotsOf)
-      const needsIfChanging = phase.needs.filter((need) => need.of === 'changing').map((need) => need.phase)
-      const needsIfRunning = phase.needs.filter((need) => need.of === 'running').map((need) => need.phase)
+
+      const needs = phase.needs
+        .filter((need) => need.of !== 'changing' && need.of !== 'running')
+        .flatMap(slotsOf)
+      const needsIfChanging = phase.needs
+        .filter((need) => need.of === 'changing')
+        .map((need) => need.phase)
+      const needsIfRunning = phase.needs
+        .filter((need) => need.of === 'running')
+        .map((need) => need.phase)
+
       const base = {
         id: slotId(phase.id, machine),
         phase: phase.id,
@@ -96,15 +135,22 @@ export const expand = (cluster: Cluster, stages: readonly Stage[], circumstances
         ...(phase.follows ? { follows: phase.follows } : {}),
         ...(phase.rollout ? { rollout: { ...phase.rollout, from: firstOf(phase, phases) } } : {}),
       }
+
       return machine === undefined ? base : { ...base, machine }
     }),
   )
+
   return inOrder(slots)
 }
 
-/** Kahn's algorithm. Independent steps keep their order, so the result is stable. O(steps + dependencies). */
-export const inOrder = <T extends { id: string; needs: readonly string[] }>(slots: readonly T[]): T[] => {
-  const open = new Map(slots.map((s) => [s.id, s.needs.length]))
+/**
+ * Kahn's algorithm. Independent steps keep their order, so the result is stable. O(steps +
+ * dependencies).
+ */
+export const inOrder = <T extends { id: string; needs: readonly string[] }>(
+  slots: readonly T[],
+): T[] => {
+  const open = new Map(slots.map((slot) => [slot.id, slot.needs.length]))
   const waiting = new Map<string, T[]>()
   for (const slot of slots) {
     for (const need of slot.needs) {
@@ -114,7 +160,8 @@ export const inOrder = <T extends { id: string; needs: readonly string[] }>(slot
       else waiting.set(need, [slot])
     }
   }
-  const ready = slots.filter((s) => s.needs.length === 0)
+
+  const ready = slots.filter((slot) => slot.needs.length === 0)
   const ordered: T[] = []
   for (let at = 0; at < ready.length; at++) {
     const slot = ready[at] as T
@@ -125,9 +172,11 @@ export const inOrder = <T extends { id: string; needs: readonly string[] }>(slot
       if (left === 0) ready.push(next)
     }
   }
+
   if (ordered.length < slots.length) {
-    const stuck = slots.filter((s) => !ordered.includes(s)).map((s) => s.id)
+    const stuck = slots.filter((slot) => !ordered.includes(slot)).map((slot) => slot.id)
     throw new Error(`steps wait for each other: ${stuck.join(', ')}`)
   }
+
   return ordered
 }

@@ -4,11 +4,11 @@ import {
   type Cluster,
   controlPlanes,
   etcdMachines,
+  getTopology,
   hasEtcdPod,
   hasVirtualIp,
   type MachineSpec,
   nodes,
-  topologyOf,
   workers,
 } from '../model/cluster.js'
 import { hasCoredns } from '../model/node.js'
@@ -19,8 +19,9 @@ import type { PhaseId } from './phase-ids.js'
 export type On = 'cluster' | ((cluster: Cluster) => MachineSpec[])
 
 /**
- * A dependency on another phase: on the same machine (`same`), on all machines (`all`), on the previous machine of this phase (`previous`),
- * on the machines that a rollout changes in batches (`changing`), or on those whose kubelet runs (`running`). The last two have no effect while a
+ * A dependency on another phase: on the same machine (`same`), on all machines (`all`), on the
+ * previous machine of this phase (`previous`), on the machines that a rollout changes in batches
+ * (`changing`), or on those whose kubelet runs (`running`). The last two have no effect while a
  * cluster is created.
  */
 export interface Need {
@@ -32,34 +33,46 @@ export interface Need {
 export interface Rollout {
   /** Whether a machine changes alone, or together with others of its zone. */
   by: (machine: MachineSpec) => 'machine' | 'zone'
-  /** Claims that must hold before the next batch. */
+  /** Checks that must hold before the next batch. */
   gate: readonly string[]
-  /** Additional claims, unless the change replaces the endpoint itself. */
+  /** Additional checks, unless the change replaces the endpoint itself. */
   entryGate: readonly string[]
-  /** Additional claims, if they hold before the change. If they do not, the change may be the repair. */
+  /**
+   * Additional checks, if they hold before the change. If they do not, the change may be the
+   * repair.
+   */
   podGate: readonly string[]
 }
 
-/** Machines that provide the API change one at a time. Machines that only run pods follow, zone by zone. */
-export const apiMachinesAlone: Rollout['by'] = (machine) => (machine.roles.some((role) => role !== 'worker') ? 'machine' : 'zone')
+/**
+ * Machines that provide the API change one at a time. Machines that only run pods follow, zone by
+ * zone.
+ */
+export const apiMachinesAlone: Rollout['by'] = (machine) =>
+  machine.roles.some((role) => role !== 'worker') ? 'machine' : 'zone'
 
 /**
- * The claims of a gate for this cluster. A change interrupts no member of the user's own etcd, and API servers are ready while it has a
- * quorum. So a member that is down must not prevent a repair.
+ * The checks of a gate for this cluster. A change interrupts no member of the user's own etcd, and
+ * API servers are ready while it has a quorum. So a member that is down must not prevent a repair.
  */
-export const gateOf = (cluster: Cluster, claims: readonly string[]): string[] =>
-  claims.filter((claim) => !cluster.etcd.external || !claim.startsWith('etcd/'))
+export const gateOf = (cluster: Cluster, checks: readonly string[]): string[] =>
+  checks.filter((check) => !cluster.etcd.external || !check.startsWith('etcd/'))
 
 export const oneByOne: Rollout = {
   by: apiMachinesAlone,
   gate: ['etcd/members', 'etcd/one-leader', 'etcd/voting', 'control-plane/ready'],
-  entryGate: ['balancer/running', 'virtual-ip/one-holder', 'virtual-ip/standby', 'endpoint/answers'],
+  entryGate: [
+    'balancer/running',
+    'virtual-ip/one-holder',
+    'virtual-ip/standby',
+    'endpoint/answers',
+  ],
   podGate: ['nodes/ready', 'workload/ready', 'workload/service', 'dns/replicas'],
 }
 
 /**
- * One phase of building a cluster, as data. Plan, progress, documentation and the runner use this tree. The work for each id, and the check
- * whether it is done, are in steps/.
+ * One phase of building a cluster, as data. Plan, progress, documentation and the runner use this
+ * tree. The work for each id, and the check whether it is done, are in steps/.
  */
 export interface Phase {
   id: PhaseId
@@ -67,11 +80,14 @@ export interface Phase {
   on: On
   needs: Need[]
   /**
-   * Replaces `needs` in a return to an older minor version. No kube-proxy and no kubelet may be newer than an API server, so they change first
-   * instead of last (see also `nodesFirst` in rollout.ts).
+   * Replaces `needs` in a return to an older minor version. No kube-proxy and no kubelet may be
+   * newer than an API server, so they change first instead of last (see also `nodesFirst` in
+   * rollout.ts).
    */
   needsInDowngrade?: Need[]
-  /** Earlier phases after whose work this one is usually necessary, so that a plan shows it as open. */
+  /**
+   * Earlier phases after whose work this one is usually necessary, so that a plan shows it as open.
+   */
   follows?: Need[]
   lane: Lane
   risk: Risk
@@ -97,7 +113,14 @@ export const all = (phase: PhaseId): Need => ({ phase, of: 'all' })
 export const previous = (phase: PhaseId): Need => ({ phase, of: 'previous' })
 const changing = (phase: PhaseId): Need => ({ phase, of: 'changing' })
 const running = (phase: PhaseId): Need => ({ phase, of: 'running' })
-export const phase = (id: PhaseId, title: string, on: On, needs: Need[] = [], rest: Partial<Phase> = {}): Phase => ({
+
+export const phase = (
+  id: PhaseId,
+  title: string,
+  on: On,
+  needs: Need[] = [],
+  rest: Partial<Phase> = {},
+): Phase => ({
   id,
   title,
   on,
@@ -108,17 +131,28 @@ export const phase = (id: PhaseId, title: string, on: On, needs: Need[] = [], re
   ...rest,
 })
 
-const ownEtcd = (cluster: Cluster): boolean => topologyOf(cluster) !== 'user-etcd'
+const ownEtcd = (cluster: Cluster): boolean => getTopology(cluster) !== 'user-etcd'
+
 /** Control planes without an etcd member. They may have had one before. */
-const planesWithoutEtcd = (cluster: Cluster): MachineSpec[] => controlPlanes(cluster).filter((m) => !hasEtcdPod(m))
-const standaloneEtcd = (cluster: Cluster): MachineSpec[] => etcdMachines(cluster).filter((m) => !hasEtcdPod(m))
+const planesWithoutEtcd = (cluster: Cluster): MachineSpec[] =>
+  controlPlanes(cluster).filter((machine) => !hasEtcdPod(machine))
+
+const standaloneEtcd = (cluster: Cluster): MachineSpec[] =>
+  etcdMachines(cluster).filter((machine) => !hasEtcdPod(machine))
+
 /** Machines that run a proxy: the balancers, or every node. */
 const entryMachines = (cluster: Cluster): MachineSpec[] => {
   if (hasVirtualIp(cluster)) return balancers(cluster)
   return cluster.balancer === 'node-local' ? nodes(cluster) : []
 }
 
-const beforeInstall = [same('machines/upload'), same('images/load'), same('nodes/drain'), changing('machines/upload')]
+const beforeInstall = [
+  same('machines/upload'),
+  same('images/load'),
+  same('nodes/drain'),
+  changing('machines/upload'),
+]
+
 /** These stop the control plane of a machine, and set its data aside. */
 const afterOtherData = [same('restore/stop'), same('recovery/begin'), same('recovery/leave')]
 /** The objects in a backup cannot be observed before it is restored. */
@@ -127,9 +161,15 @@ const nodesTitle = 'nodes have their pod subnet, zone and taints'
 const isHosted = (cluster: Cluster): boolean => cluster.hosted !== undefined
 
 /** After the checks, because a replica may move only to a worker that works. */
-export const dnsPlacementPhase = phase('dns/placement', 'CoreDNS runs on its preferred nodes', 'cluster', [all('claims/hold')], {
-  applies: hasCoredns,
-})
+export const dnsPlacementPhase = phase(
+  'dns/placement',
+  'CoreDNS runs on its preferred nodes',
+  'cluster',
+  [all('claims/hold')],
+  {
+    applies: hasCoredns,
+  },
+)
 
 /** The first stage for lab machines. */
 export const labStage: Stage = {
@@ -146,52 +186,88 @@ export const imagesStage: Stage = {
 }
 
 /**
- * The stages of every cluster. Only `needs` decides what waits for what: every control plane starts at once, and the wall time does not grow with
- * their number. A need of a phase that is not part of the run counts as met.
+ * The stages of every cluster. Only `needs` decides what waits for what: every control plane starts
+ * at once, and the wall time does not grow with their number. A need of a phase that is not part of
+ * the run counts as met.
  */
 export const coreStages = {
   externalEtcd: {
     id: 'your-etcd',
     title: 'External etcd',
     phases: [
-      phase('etcd/usable', 'the external etcd is reachable, new enough, has a quorum and no alarm', 'cluster', [all('lab/boot')], {
-        awaits: true,
-        applies: (c) => !ownEtcd(c),
-      }),
+      phase(
+        'etcd/usable',
+        'the external etcd is reachable, new enough, has a quorum and no alarm',
+        'cluster',
+        [all('lab/boot')],
+        {
+          awaits: true,
+          applies: (c) => !ownEtcd(c),
+        },
+      ),
     ],
   },
   hostCluster: {
     id: 'host',
     title: 'Host cluster',
     phases: [
-      phase('hosted/host', 'the host cluster is reachable', 'cluster', [], { awaits: true, applies: isHosted }),
-      phase('hosted/images', 'nodes of the host cluster have the images', 'cluster', [all('hosted/host')], { applies: isHosted }),
-      phase('hosted/version', 'control plane pods run the new version', 'cluster', [all('hosted/images'), changing('machines/upload')], {
+      phase('hosted/host', 'the host cluster is reachable', 'cluster', [], {
+        awaits: true,
         applies: isHosted,
-        risk: 'restart',
-        needsInDowngrade: [all('hosted/images'), changing('machines/upload'), changing('worker/start')],
       }),
+      phase(
+        'hosted/images',
+        'nodes of the host cluster have the images',
+        'cluster',
+        [all('hosted/host')],
+        { applies: isHosted },
+      ),
+      phase(
+        'hosted/version',
+        'control plane pods run the new version',
+        'cluster',
+        [all('hosted/images'), changing('machines/upload')],
+        {
+          applies: isHosted,
+          risk: 'restart',
+          needsInDowngrade: [
+            all('hosted/images'),
+            changing('machines/upload'),
+            changing('worker/start'),
+          ],
+        },
+      ),
     ],
   },
   machines: {
     id: 'machines',
     title: 'Machines',
     phases: [
-      phase('machines/reach', 'is reachable over SSH', every, [same('lab/boot'), all('leave/stop')], { awaits: true }),
+      phase(
+        'machines/reach',
+        'is reachable over SSH',
+        every,
+        [same('lab/boot'), all('leave/stop')],
+        { awaits: true },
+      ),
       phase('machines/renew', 'certificates have not expired', every, [same('machines/reach')]),
       phase('machines/upload', 'programs and images are on the machine', every, [
         same('machines/renew'),
         all('etcd/usable'),
         all('hosted/host'),
       ]),
-      // All uploads must succeed first. Otherwise, a failed upload could stop a change in the middle.
+      // All uploads must succeed first. Otherwise, a failed upload could stop a change in the
+      // middle.
       phase(
         'nodes/drain',
         'pods have moved before kubelet changes',
         workers,
         // A kubelet must not be newer than an API server.
         [same('machines/upload'), changing('machines/upload'), all('hosted/version')],
-        { rollout: oneByOne, needsInDowngrade: [same('machines/upload'), changing('machines/upload')] },
+        {
+          rollout: oneByOne,
+          needsInDowngrade: [same('machines/upload'), changing('machines/upload')],
+        },
       ),
       phase('machines/install', 'programs are installed', every, beforeInstall, {
         needsInDowngrade: [...beforeInstall, all('cluster/objects')],
@@ -213,7 +289,9 @@ export const coreStages = {
     id: 'balancer',
     title: 'Load balancers',
     phases: [
-      phase('balancer/peers', 'running load balancers know the new ones', 'cluster', [], { applies: hasVirtualIp }),
+      phase('balancer/peers', 'running load balancers know the new ones', 'cluster', [], {
+        applies: hasVirtualIp,
+      }),
       phase(
         'balancer/release',
         'machines that lose this role release the virtual IP',
@@ -224,18 +302,36 @@ export const coreStages = {
           risk: 'failover',
         },
       ),
-      phase('balancer/start', 'load balancer is running', entryMachines, [same('machines/configure')], {
-        risk: 'failover',
-        rollout: oneByOne,
-      }),
-      phase('balancer/settle', 'load balancers agree on the virtual IP', 'cluster', [all('balancer/start')], {
-        applies: hasVirtualIp,
-        risk: 'failover',
-      }),
-      phase('balancer/external', 'your load balancer reaches an API server', 'cluster', [all('control-plane/answer')], {
-        awaits: true,
-        applies: (c) => c.balancer === 'external',
-      }),
+      phase(
+        'balancer/start',
+        'load balancer is running',
+        entryMachines,
+        [same('machines/configure')],
+        {
+          risk: 'failover',
+          rollout: oneByOne,
+        },
+      ),
+      phase(
+        'balancer/settle',
+        'load balancers agree on the virtual IP',
+        'cluster',
+        [all('balancer/start')],
+        {
+          applies: hasVirtualIp,
+          risk: 'failover',
+        },
+      ),
+      phase(
+        'balancer/external',
+        'your load balancer reaches an API server',
+        'cluster',
+        [all('control-plane/answer')],
+        {
+          awaits: true,
+          applies: (c) => c.balancer === 'external',
+        },
+      ),
       phase(
         'balancer/retire',
         'previous load balancer is removed',
@@ -253,28 +349,52 @@ export const coreStages = {
     id: 'etcd',
     title: 'etcd',
     phases: [
-      phase('etcd/initialise', 'data directory holds the member list', etcdMachines, [same('machines/configure'), all('restore/stop')], {
-        follows: afterOtherData,
-        applies: ownEtcd,
-        rollout: oneByOne,
-      }),
-      phase('etcd/start', 'member runs as a system service', standaloneEtcd, [same('etcd/initialise')], {
-        follows: afterOtherData,
-        applies: ownEtcd,
-        rollout: oneByOne,
-      }),
+      phase(
+        'etcd/initialise',
+        'data directory holds the member list',
+        etcdMachines,
+        [same('machines/configure'), all('restore/stop')],
+        {
+          follows: afterOtherData,
+          applies: ownEtcd,
+          rollout: oneByOne,
+        },
+      ),
+      phase(
+        'etcd/start',
+        'member runs as a system service',
+        standaloneEtcd,
+        [same('etcd/initialise')],
+        {
+          follows: afterOtherData,
+          applies: ownEtcd,
+          rollout: oneByOne,
+        },
+      ),
     ],
   },
   hostedControlPlane: {
     id: 'hosted',
     title: 'Hosted control plane',
     phases: [
-      phase('hosted/routes', 'nodes of the host cluster have routes to pods', 'cluster', [all('hosted/host')], {
-        applies: (c) => c.hosted !== undefined && needsGuestRoutes(c, c.hosted),
-      }),
-      phase('hosted/declare', 'the control plane is declared in the host cluster', 'cluster', [all('hosted/version'), all('etcd/start')], {
-        applies: isHosted,
-      }),
+      phase(
+        'hosted/routes',
+        'nodes of the host cluster have routes to pods',
+        'cluster',
+        [all('hosted/host')],
+        {
+          applies: (c) => c.hosted !== undefined && needsGuestRoutes(c, c.hosted),
+        },
+      ),
+      phase(
+        'hosted/declare',
+        'the control plane is declared in the host cluster',
+        'cluster',
+        [all('hosted/version'), all('etcd/start')],
+        {
+          applies: isHosted,
+        },
+      ),
     ],
   },
   controlPlanes: {
@@ -304,46 +424,82 @@ export const coreStages = {
       phase(
         'worker/start',
         'kubelet runs',
-        (c) => workers(c).filter((m) => !m.roles.includes('control-plane')),
+        (c) => workers(c).filter((worker) => !worker.roles.includes('control-plane')),
         [same('machines/configure')],
         { rollout: oneByOne },
       ),
-      phase('nodes/uncordon', 'node accepts new pods', workers, [same('worker/start'), same('control-plane/start')], {
-        rollout: oneByOne,
-        follows: [same('nodes/drain')],
-      }),
+      phase(
+        'nodes/uncordon',
+        'node accepts new pods',
+        workers,
+        [same('worker/start'), same('control-plane/start')],
+        {
+          rollout: oneByOne,
+          follows: [same('nodes/drain')],
+        },
+      ),
     ],
   },
   etcdMembers: {
     id: 'membership',
     title: 'etcd membership',
     phases: [
-      phase('etcd/promote', 'member votes', etcdMachines, [same('etcd/start'), same('control-plane/start')], {
-        applies: ownEtcd,
-        rollout: oneByOne,
-      }),
+      phase(
+        'etcd/promote',
+        'member votes',
+        etcdMachines,
+        [same('etcd/start'), same('control-plane/start')],
+        {
+          applies: ownEtcd,
+          rollout: oneByOne,
+        },
+      ),
       // API servers may still use these members until they have restarted.
-      phase('etcd/retire', 'stale members are removed', 'cluster', [all('etcd/promote'), all('control-plane/start')], {
-        applies: ownEtcd,
-        lane: 'etcd-membership',
-        risk: 'destructive',
-      }),
-      phase('etcd/remove', 'has no data of a former member', planesWithoutEtcd, [all('etcd/retire')], {
-        applies: ownEtcd,
-        risk: 'destructive',
-      }),
+      phase(
+        'etcd/retire',
+        'stale members are removed',
+        'cluster',
+        [all('etcd/promote'), all('control-plane/start')],
+        {
+          applies: ownEtcd,
+          lane: 'etcd-membership',
+          risk: 'destructive',
+        },
+      ),
+      phase(
+        'etcd/remove',
+        'has no data of a previous member',
+        planesWithoutEtcd,
+        [all('etcd/retire')],
+        {
+          applies: ownEtcd,
+          risk: 'destructive',
+        },
+      ),
     ],
   },
   services: {
     id: 'cluster',
     title: 'Cluster services',
     phases: [
-      phase('cluster/nodes', nodesTitle, 'cluster', [all('control-plane/answer')], { applies: (c) => !isHosted(c), follows: afterRestore }),
-      // A hosted scheduler is already running and would place pods at once. Without this phase, all replicas would start on the first node.
-      phase('cluster/nodes-first', nodesTitle, 'cluster', [all('control-plane/answer')], { applies: isHosted }),
-      phase('cluster/plugin', 'the network plugin is installed as in your manifest', 'cluster', [all('control-plane/answer')], {
-        applies: (c) => c.network.plugin.kind === 'manifest',
+      phase('cluster/nodes', nodesTitle, 'cluster', [all('control-plane/answer')], {
+        applies: (c) => !isHosted(c),
+        follows: afterRestore,
       }),
+      // A hosted scheduler is already running and would place pods at once. Without this phase, all
+      // replicas would start on the first node.
+      phase('cluster/nodes-first', nodesTitle, 'cluster', [all('control-plane/answer')], {
+        applies: isHosted,
+      }),
+      phase(
+        'cluster/plugin',
+        'the network plugin is installed as in your manifest',
+        'cluster',
+        [all('control-plane/answer')],
+        {
+          applies: (c) => c.network.plugin.kind === 'manifest',
+        },
+      ),
       phase(
         'cluster/objects',
         'kube-proxy, CoreDNS and the test pods are declared',
@@ -357,17 +513,24 @@ export const coreStages = {
           all('cluster/nodes-first'),
           // kube-proxy must not be newer than the kubelet of its node.
           changing('worker/start'),
-          // Pods must not use an image before the nodes have it. A dead worker must not prevent the repair of these objects.
+          // Pods must not use an image before the nodes have it. A dead worker must not prevent the
+          // repair of these objects.
           changing('machines/upload'),
           running('machines/upload'),
         ],
         { needsInDowngrade: [changing('machines/upload')], follows: afterRestore },
       ),
       // Nothing else in the cluster depends on this, so it runs while pods start.
-      phase('cluster/kubeadm', 'the configuration for kubeadm is stored', 'cluster', [all('cluster/objects')], {
-        follows: afterRestore,
-        applies: (c) => !isHosted(c),
-      }),
+      phase(
+        'cluster/kubeadm',
+        'the configuration for kubeadm is stored',
+        'cluster',
+        [all('cluster/objects')],
+        {
+          follows: afterRestore,
+          applies: (c) => !isHosted(c),
+        },
+      ),
     ],
   },
   healthChecks: {

@@ -1,6 +1,11 @@
 import { maintenanceStages } from './maintenance-phases.js'
 import type { Stage } from './phases.js'
 
-/** Phases that reboot machines of a running cluster, one after another. Each hands over its services first. */
+/**
+ * Phases that reboot machines of a running cluster, one after another. Each hands over its services
+ * first.
+ */
 export const rebootStages = (machines: ReadonlySet<string>): Stage[] =>
-  maintenanceStages('reboot', 'Reboot', 'reboots', (cluster) => cluster.machines.filter((one) => machines.has(one.name)))
+  maintenanceStages('reboot', 'Reboot', 'reboots', (cluster) =>
+    cluster.machines.filter((machine) => machines.has(machine.name)),
+  )

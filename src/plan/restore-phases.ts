@@ -3,21 +3,32 @@ import { all, phase, type Stage } from './phases.js'
 
 /** Machines with an etcd member or an API server. */
 export const serving = (cluster: Cluster) =>
-  cluster.machines.filter((m) => [...controlPlanes(cluster), ...etcdMachines(cluster)].includes(m))
+  cluster.machines.filter((machine) =>
+    [...controlPlanes(cluster), ...etcdMachines(cluster)].includes(machine),
+  )
 
 /**
- * Additional phases of a restore. Phases in plan/phases.ts depend on them. The control plane stops only after all machines are configured
- * and have the snapshot. Then each etcd member starts with the snapshot, as in a new cluster.
+ * Additional phases of a restore. Phases in plan/phases.ts depend on them. The control plane stops
+ * only after all machines are configured and have the snapshot. Then each etcd member starts with
+ * the snapshot, as in a new cluster.
  */
 export const restoreStages: readonly Stage[] = [
   {
     id: 'restore',
     title: 'Restore',
     phases: [
-      phase('restore/upload', 'data is uploaded', etcdMachines, [{ phase: 'machines/reach', of: 'same' }]),
-      phase('restore/stop', 'control plane stops, previous data is kept', serving, [all('restore/upload'), all('machines/configure')], {
-        risk: 'destructive',
-      }),
+      phase('restore/upload', 'data is uploaded', etcdMachines, [
+        { phase: 'machines/reach', of: 'same' },
+      ]),
+      phase(
+        'restore/stop',
+        'control plane stops, previous data is kept',
+        serving,
+        [all('restore/upload'), all('machines/configure')],
+        {
+          risk: 'destructive',
+        },
+      ),
     ],
   },
 ]
@@ -28,9 +39,18 @@ export const followStages: readonly Stage[] = [
     id: 'restored',
     title: 'Restored cluster',
     phases: [
-      phase('restore/alarms', 'etcd has no alarm of the previous cluster', 'cluster', [all('control-plane/start'), all('etcd/start')]),
-      phase('restore/serve', 'the restored data is in service', 'cluster', [all('control-plane/answer'), all('restore/alarms')]),
-      phase('restore/follow', 'nodes use the restored data', 'cluster', [all('restore/serve'), all('worker/start')]),
+      phase('restore/alarms', 'etcd has no alarm of the previous cluster', 'cluster', [
+        all('control-plane/start'),
+        all('etcd/start'),
+      ]),
+      phase('restore/serve', 'the restored data is in service', 'cluster', [
+        all('control-plane/answer'),
+        all('restore/alarms'),
+      ]),
+      phase('restore/follow', 'nodes use the restored data', 'cluster', [
+        all('restore/serve'),
+        all('worker/start'),
+      ]),
     ],
   },
 ]

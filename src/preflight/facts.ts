@@ -5,7 +5,10 @@ import { addressesOf } from '../observe/machine-facts.js'
 
 /** The state of a host before the installation. */
 export interface HostFacts {
-  /** The cluster that owns the host: digest of its certificate authority, and its name if quorate created it. */
+  /**
+   * The cluster that owns the host: digest of its certificate authority, and its name if quorate
+   * created it.
+   */
   owner?: { authority: string; name?: string }
   /** Architecture, with the names of Go: amd64, arm64. */
   processor: string
@@ -25,16 +28,22 @@ export interface HostFacts {
   cpus: number
   memoryBytes: number
   swapBytes: number
-  /** Free space for /var/lib. `spaces` has the other folders. */
+  /** Free space for /var/lib. `spaces` has the other directories. */
   diskFreeBytes: number
   spaces: Space[]
-  /** 99th percentile of the time to store a record of the etcd log. Undefined if it was not measured. */
+  /**
+   * 99th percentile of the time to store a record of the etcd log. Undefined if it was not
+   * measured.
+   */
   diskLatencyMs?: number
   cgroupVersion: 1 | 2
   selinux: boolean
   /** vm.overcommit_memory. 2 = the kernel does not promise more memory than there is. */
   overcommit: number
-  /** Time of day when unattended-upgrades reboots the host, or `now` = immediately after an upgrade. Undefined if it never does. */
+  /**
+   * Time of day when unattended-upgrades reboots the host, or `now` = immediately after an upgrade.
+   * Undefined if it never does.
+   */
   rebootsAt?: string
   addresses: Record<string, string[]>
   ipv6Addresses?: Record<string, string[]>
@@ -54,7 +63,10 @@ export interface HostFacts {
   otherUse?: string
   /** Firewall chains that may drop packets, and to which quorate can add rules. */
   filters: string[]
-  /** The version of nft, and its sets and maps with `type`, as TABLE/NAME. Undefined if it is not installed. */
+  /**
+   * The version of nft, and its sets and maps with `type`, as TABLE/NAME. Undefined if it is not
+   * installed.
+   */
   nft?: { version: string; typedSets: string[] }
   /** Subnets that firewalld allows. Undefined if it is not running. */
   trusted?: string[]
@@ -62,7 +74,7 @@ export interface HostFacts {
   leftovers: string[]
   /** Number of running containers in each containerd namespace. Docker uses `moby`. */
   containers: Record<string, number>
-  /** Folders of the owner's containerd that are not the default. */
+  /** Directories of the owner's containerd that are not the default. */
   containerdFolders: string[]
   /** Name of the package server if packages are missing and the name cannot be resolved. */
   unresolved?: string
@@ -76,17 +88,24 @@ export interface HostFacts {
 const mtuOf = (json: string): Record<string, number> => {
   try {
     const links = JSON.parse(json) as { ifname?: string; mtu?: number }[]
-    return Object.fromEntries(links.flatMap(({ ifname, mtu }) => (ifname && mtu ? [[ifname, mtu]] : [])))
+    return Object.fromEntries(
+      links.flatMap(({ ifname, mtu }) => (ifname && mtu ? [[ifname, mtu]] : [])),
+    )
   } catch (error) {
     discardError(error)
     return {}
   }
 }
 
-/** Parses an entry such as `10.0.0.1:22 sshd`, `[::]:80 nginx` or `127.0.0.53%lo:53 systemd-resolve`. */
+/**
+ * Parses an entry such as `10.0.0.1:22 sshd`, `[::]:80 nginx` or `127.0.0.53%lo:53
+ * systemd-resolve`.
+ */
 const listenerOf = (text: string): HostFacts['listeners'] => {
   const [, address = '', port, program = ''] = /^(\S+):(\d+) ?(.*)$/.exec(text) ?? []
-  return port === undefined ? [] : [{ address: address.replace(/%.*$/, ''), port: Number(port), program }]
+  return port === undefined
+    ? []
+    : [{ address: address.replace(/%.*$/, ''), port: Number(port), program }]
 }
 
 const countOf = (names: readonly string[]): Record<string, number> => {
@@ -95,13 +114,17 @@ const countOf = (names: readonly string[]): Record<string, number> => {
   return count
 }
 
-/** Parses the output of guest/preflight/facts.sh. The script ran between `startedMs` and `endedMs` on the clock of this computer. */
+/**
+ * Parses the output of guest/preflight/facts.sh. The script ran between `startedMs` and `endedMs`
+ * on the clock of this computer.
+ */
 export const parseHostFacts = (text: string, startedMs: number, endedMs: number): HostFacts => {
   const lines = new Map<string, string[]>()
   for (const line of text.split('\n')) {
     const [, name = '', value = ''] = /^(\S+) ?(.*)$/.exec(line) ?? []
     lines.set(name, [...(lines.get(name) ?? []), value.trim()])
   }
+
   const all = (name: string): string[] => lines.get(name) ?? []
   const one = (name: string): string => all(name)[0] ?? ''
   const [id = '', version = '', ...name] = one('os').split(' ')
@@ -111,6 +134,7 @@ export const parseHostFacts = (text: string, startedMs: number, endedMs: number)
   const latency = one('latency')
   const holder = one('answers-at')
   const unresolved = one('unresolved')
+
   const rebootsAt = one('reboots')
   return {
     ...(authority ? { owner: { authority, ...(one('name') ? { name: one('name') } : {}) } } : {}),
@@ -151,8 +175,8 @@ export const parseHostFacts = (text: string, startedMs: number, endedMs: number)
     containerdFolders: all('containerd-folder'),
     containers: countOf(all('container-of')),
     nameServers: all('name-server').map((value) => {
-      const [address = '', answers] = value.split(' ')
-      return { address, answers: answers === 'yes' }
+      const [address = '', responses] = value.split(' ')
+      return { address, answers: responses === 'yes' }
     }),
     ...(unresolved ? { unresolved } : {}),
     ...(holder ? { virtualIpHolder: holder } : {}),

@@ -16,8 +16,14 @@ export type Rule = (subject: Subject) => Problem[]
 
 type Data = Problem['data']
 
-export const error = ({ machine }: Pick<Subject, 'machine'>, name: ProblemName, data: Data = {}): Problem =>
-  problem(name, data, { machine: machine.name })
+export const error = (
+  { machine }: Pick<Subject, 'machine'>,
+  name: ProblemName,
+  data: Data = {},
+): Problem => problem(name, data, { machine: machine.name })
 
-export const warning = ({ machine }: Pick<Subject, 'machine'>, name: ProblemName, data: Data = {}): Problem =>
-  problem(name, data, { machine: machine.name, severity: 'warning' })
+export const warning = (
+  { machine }: Pick<Subject, 'machine'>,
+  name: ProblemName,
+  data: Data = {},
+): Problem => problem(name, data, { machine: machine.name, severity: 'warning' })

@@ -1,9 +1,18 @@
 import type { Rule } from './rule.js'
 import type { CommonRule } from './rules/between.js'
 import { clocks, identity, packetSizes, reach } from './rules/between.js'
-import { address, coveringRoutes, firewalld, firewalldPorts, nameServers, nftSets, ports, virtualIp } from './rules/network.js'
+import {
+  address,
+  coveringRoutes,
+  firewalld,
+  firewalldPorts,
+  nameServers,
+  nftSets,
+  ports,
+  virtualIp,
+} from './rules/network.js'
 import { disk, diskLatency, memory, processors, swap } from './rules/resources.js'
-import { containerdFolders, containers, leftovers, services } from './rules/software.js'
+import { containerdDirectories, containers, leftovers, services } from './rules/software.js'
 import {
   automaticReboot,
   cgroups,
@@ -17,10 +26,19 @@ import {
 } from './rules/system.js'
 
 export const rules: readonly Rule[] = [
-  ...[operatingSystem, firstPrograms, processorType, kernel, modules, cgroups, selinux, automaticReboot],
+  ...[
+    operatingSystem,
+    firstPrograms,
+    processorType,
+    kernel,
+    modules,
+    cgroups,
+    selinux,
+    automaticReboot,
+  ],
   ...[processors, memory, overcommitment, swap, disk, diskLatency],
   ...[address, ports, firewalld, firewalldPorts, nftSets, virtualIp, coveringRoutes, nameServers],
-  ...[services, leftovers, containerdFolders, containers],
+  ...[services, leftovers, containerdDirectories, containers],
 ]
 
 export const commonRules: readonly CommonRule[] = [clocks, identity, packetSizes, reach]

@@ -8,18 +8,23 @@ import { kubernetesServiceObjects } from './kubernetes-service.js'
 import { probeObjects } from './probe.js'
 import { webObjects } from './web.js'
 
-/** kubeadm's administrators are a group with a binding, which `kubeadm init` would create with admin.conf. */
+/**
+ * kubeadm's administrators are a group with a binding, which `kubeadm init` would create with
+ * admin.conf.
+ */
 const adminBinding: KubernetesObject = {
   apiVersion: 'rbac.authorization.k8s.io/v1',
   kind: 'ClusterRoleBinding',
   metadata: { name: 'kubeadm:cluster-admins' },
   roleRef: { apiGroup: 'rbac.authorization.k8s.io', kind: 'ClusterRole', name: 'cluster-admin' },
-  subjects: [{ apiGroup: 'rbac.authorization.k8s.io', kind: 'Group', name: 'kubeadm:cluster-admins' }],
+  subjects: [
+    { apiGroup: 'rbac.authorization.k8s.io', kind: 'Group', name: 'kubeadm:cluster-admins' },
+  ],
 }
 
 /**
- * Approves the renewal of client certificates for kubelets. `kubeadm init phase bootstrap-token` creates the same binding, but does not run
- * for a hosted control plane.
+ * Approves the renewal of client certificates for kubelets. `kubeadm init phase bootstrap-token`
+ * creates the same binding, but does not run for a hosted control plane.
  */
 const renewalBinding: KubernetesObject = {
   ...adminBinding,

@@ -2,14 +2,22 @@ import { stringify } from 'yaml'
 import { manifestObjects } from '../config/manifest.js'
 import type { Cluster } from '../model/cluster.js'
 
-/** Namespaces in which Pod Security checks nothing: the pods of the control plane, kube-proxy and the network plugin need the host. */
+/**
+ * Namespaces in which Pod Security checks nothing: the pods of the control plane, kube-proxy and
+ * the network plugin need the host.
+ */
 export const exemptNamespaces = ({ network: { plugin } }: Cluster): string[] => {
   const objects = plugin.kind === 'manifest' ? manifestObjects(plugin.text) : []
   const workloads = objects.filter(({ kind }) => kind === 'DaemonSet' || kind === 'Deployment')
-  return [...new Set(['kube-system', ...workloads.flatMap(({ metadata }) => metadata.namespace ?? [])])].sort()
+  return [
+    ...new Set(['kube-system', ...workloads.flatMap(({ metadata }) => metadata.namespace ?? [])]),
+  ].sort()
 }
 
-/** The labels of a namespace replace these defaults. The limits for events stop a flood, and are far above the rate of a large rollout. */
+/**
+ * The labels of a namespace replace these defaults. The limits for events stop a flood, and are far
+ * above the rate of a large rollout.
+ */
 export const renderAdmissionConfig = (cluster: Cluster): string =>
   stringify({
     apiVersion: 'apiserver.config.k8s.io/v1',

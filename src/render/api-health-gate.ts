@@ -1,4 +1,10 @@
-import { type Cluster, controlPlanes, hasEtcdPod, type MachineSpec, topologyOf } from '../model/cluster.js'
+import {
+  type Cluster,
+  controlPlanes,
+  getTopology,
+  hasEtcdPod,
+  type MachineSpec,
+} from '../model/cluster.js'
 import type { ManagedFile } from '../model/managed-file.js'
 import type { Timing } from '../model/timing.js'
 import { apiServerPort } from './endpoint.js'
@@ -10,18 +16,25 @@ export const apiGateUnit = 'quorate-api-gate.service'
 /** Under CPU or disk contention, a member may take this many times as long as another one. */
 const busyFactor = 5
 
-/** Only for an API server with its own etcd member, and with other API servers that can take over. */
+/**
+ * Only for an API server with its own etcd member, and with other API servers that can take over.
+ */
 export const needsApiGate = (cluster: Cluster, machine: MachineSpec): boolean =>
-  topologyOf(cluster) === 'stacked' && hasEtcdPod(machine) && controlPlanes(cluster).length > 1
+  getTopology(cluster) === 'stacked' && hasEtcdPod(machine) && controlPlanes(cluster).length > 1
 
 /**
- * Rejects connections to an API server while the etcd member beside it does not respond. guest/services/api-health-gate.pl explains why.
+ * Rejects connections to an API server while the etcd member beside it does not respond.
+ * guest/services/api-health-gate.pl explains why.
  */
-export const apiGateFiles = ({ address }: Pick<MachineSpec, 'address'>, { etcd: { lookMs, silentMs } }: Timing): ManagedFile[] =>
+export const apiGateFiles = (
+  { address }: Pick<MachineSpec, 'address'>,
+  { etcd: { lookMs, silentMs } }: Timing,
+): ManagedFile[] =>
   gateServiceFiles({
     unit: apiGateUnit,
     name: 'api-health-gate',
-    description: 'API health gate: rejects connections to this API server while its etcd member does not answer',
+    description:
+      'API health gate: rejects connections to this API server while its etcd member does not answer',
     variables: `API_ADDRESS=${address} API_PORT=${apiServerPort} ETCD_HEALTH_PORT=${etcdHealthPort} ETCD_CLIENT_PORT=${etcdClientPort} ETCD_PEER_PORT=${etcdPeerPort}`,
     seconds: `PROBE_INTERVAL=${lookMs / 1000} PROBE_TIMEOUT=${silentMs / 1000} BUSY_TIMEOUT=${(busyFactor * silentMs) / 1000}`,
     table: 'quorate_api_gate',

@@ -6,21 +6,24 @@ export const apiSocket = 'quorate-api.socket'
 export const apiSocketHolder = 'quorate-api-held.service'
 const endedScript = `${libexec}/proxy-ended`
 /**
- * Environment variable with the address in haproxy.cfg: the listening socket with systemd, the address itself for `haproxy -c` and manual
- * starts.
+ * Environment variable with the address in haproxy.cfg: the listening socket with systemd, the
+ * address itself for `haproxy -c` and manual starts.
  */
 export const apiSocketVariable = 'QUORATE_API'
 
 /**
- * systemd owns the listening socket, which outlives haproxy. While a killed haproxy restarts, new connections wait in the socket's queue
- * and are not rejected. Measured on a busy computer with 50 new connections per second and `kill -9` of worker, master or both: with a
- * plain restart, connections were rejected for 0.08 to 0.36 s; with the socket, only the one that was being processed failed.
+ * systemd owns the listening socket, which outlives haproxy. While a killed haproxy restarts, new
+ * connections wait in the socket's queue and are not rejected. Measured on a busy computer with 50
+ * new connections per second and `kill -9` of worker, master or both: with a plain restart,
+ * connections were rejected for 0.08 to 0.36 s; with the socket, only the one that was being
+ * processed failed.
  *
- * A socket unit starts its service at each connection, which would restart a stopped haproxy. So its service does nothing and always counts
- * as running, and haproxy only inherits the socket.
+ * A socket unit starts its service at each connection, which would restart a stopped haproxy. So
+ * its service does nothing and always counts as running, and haproxy only inherits the socket.
  *
- * Sockets start before the basic target, services after it (systemd.socket(5), implicit dependencies). A dependency of the socket on the
- * network's service would create a cycle, and systemd would skip one of the two units at boot.
+ * Sockets start before the basic target, services after it (systemd.socket(5), implicit
+ * dependencies). A dependency of the socket on the network's service would create a cycle, and
+ * systemd would skip one of the two units at boot.
  */
 export const apiSocketFiles = (listen: string): ManagedFile[] => [
   {

@@ -6,31 +6,53 @@ import { etcdClientUrl } from './etcd.js'
 import { partPath } from './part.js'
 
 export const backupTimer = 'quorate-backup.timer'
-/** Settings of guest/services/backup.sh. Without a folder, it does nothing: the file always exists, so that backups end when they are removed from the cluster file. */
+/**
+ * Settings of guest/services/backup.sh. Without a directory, it does nothing: the file always
+ * exists, so that backups end when they are removed from the cluster file.
+ */
 export const backupConfigPath = '/etc/quorate/backup'
 /** Address and credentials of the server for `s3://`, for curl. */
 export const backupServerPath = '/etc/quorate/backup-server'
 
 /**
- * Files on the control planes that the user's flags of the API server name, by flag. The user has put them there. Without some of them, a
- * restored cluster cannot read its data: for example, encryption-provider-config has the keys of Secrets.
+ * Files on the control planes that the user's flags of the API server name, by flag. The user has
+ * put them there. Without some of them, a restored cluster cannot read its data: for example,
+ * encryption-provider-config has the keys of Secrets.
  */
-export const ownersFlagFiles = ({ extraArgs, hosted }: Pick<Cluster, 'extraArgs' | 'hosted'>): Record<string, string> =>
+export const ownersFlagFiles = ({
+  extraArgs,
+  hosted,
+}: Pick<Cluster, 'extraArgs' | 'hosted'>): Record<string, string> =>
   Object.fromEntries(
     Object.entries(hosted ? {} : (extraArgs?.apiServer ?? {})).filter(
       ([flag, value]) => /(file|config)$/.test(flag) && value.startsWith('/'),
     ),
   )
 
-/** All files of the control planes that a backup contains, by their name there. The record of the cluster has those that are not secret. */
-export const flagFiles = (cluster: Pick<Cluster, 'extraArgs' | 'hosted' | 'controlPlane' | 'localFiles'>): Record<string, string> => {
-  const secret = userFilesOf(cluster.hosted ? {} : cluster).filter(({ path }) => cluster.localFiles?.[path] === undefined)
-  return { ...ownersFlagFiles(cluster), ...Object.fromEntries(secret.map(({ name }) => [name, partPath(name)])) }
+/**
+ * All files of the control planes that a backup contains, by their name there. The record of the
+ * cluster has those that are not secret.
+ */
+export const flagFiles = (
+  cluster: Pick<Cluster, 'extraArgs' | 'hosted' | 'controlPlane' | 'localFiles'>,
+): Record<string, string> => {
+  const secret = userFilesOf(cluster.hosted ? {} : cluster).filter(
+    ({ path }) => cluster.localFiles?.[path] === undefined,
+  )
+  return {
+    ...ownersFlagFiles(cluster),
+    ...Object.fromEntries(secret.map(({ name }) => [name, partPath(name)])),
+  }
 }
 
-const renderSettings = (cluster: Cluster, members: readonly { address: string }[], place: string): string => {
+const renderSettings = (
+  cluster: Cluster,
+  members: readonly { address: string }[],
+  place: string,
+): string => {
   const { backup } = cluster
   if (!backup) return 'FOLDER=\n'
+
   const settings = {
     FOLDER: backup.folder,
     SERVER: backupServerPath,
@@ -46,15 +68,27 @@ const renderSettings = (cluster: Cluster, members: readonly { address: string }[
       .map((pair) => pair.join('='))
       .join(' '),
   }
+
   return Object.entries(settings)
     .map(([name, value]) => `${name}="${value}"\n`)
     .join('')
 }
 
-/** Regular backups by a control plane. The kubelet unit starts the timer. The script decides each hour whether a backup is due. */
-export const backupFiles = (cluster: Cluster, members: readonly { address: string }[], { lab }: { lab: boolean }): ManagedFile[] => [
+/**
+ * Regular backups by a control plane. The kubelet unit starts the timer. The script decides each
+ * hour whether a backup is due.
+ */
+export const backupFiles = (
+  cluster: Cluster,
+  members: readonly { address: string }[],
+  { lab }: { lab: boolean },
+): ManagedFile[] => [
   { path: `${libexec}/backup`, content: guestFile('services/backup.sh'), mode: 0o755 },
-  { path: `${libexec}/backup-bucket`, content: guestFile('services/backup-bucket.sh'), mode: 0o755 },
+  {
+    path: `${libexec}/backup-bucket`,
+    content: guestFile('services/backup-bucket.sh'),
+    mode: 0o755,
+  },
   { path: backupConfigPath, content: renderSettings(cluster, members, lab ? 'lab' : 'hosts') },
   {
     path: '/etc/systemd/system/quorate-backup.service',

@@ -1,4 +1,10 @@
-import { balancers, type Cluster, controlPlanes, hasVirtualIp, type MachineSpec } from '../model/cluster.js'
+import {
+  balancers,
+  type Cluster,
+  controlPlanes,
+  hasVirtualIp,
+  type MachineSpec,
+} from '../model/cluster.js'
 import { libexec, type ManagedFile } from '../model/managed-file.js'
 import { proxyIn } from '../model/proxy.js'
 import type { Timing } from '../model/timing.js'
@@ -7,13 +13,21 @@ import { apiServerPort } from './endpoint.js'
 import { nginxUser } from './nginx.js'
 import type { RenderOptions } from './options.js'
 
-/** A service beside the proxy of a virtual IP. quorate-network.service starts it, so that adding it restarts no proxy. */
+/**
+ * A service beside the proxy of a virtual IP. quorate-network.service starts it, so that adding it
+ * restarts no proxy.
+ */
 interface Watch {
   /** Of its script in guest/services/, which explains it and its variables. */
   name: string
   description: string
   isNeeded: (cluster: Cluster) => boolean
-  variables: (cluster: Cluster, machine: MachineSpec, timing: Timing, options: RenderOptions) => Record<string, string | number>
+  variables: (
+    cluster: Cluster,
+    machine: MachineSpec,
+    timing: Timing,
+    options: RenderOptions,
+  ) => Record<string, string | number>
   /** Lines of its unit that remove its effect when it ends. */
   cleanUp: string
 }
@@ -21,7 +35,8 @@ interface Watch {
 /** A balancer listens here while it reaches an API server. */
 export const reachPort = 8403
 
-const addressesOf = (machines: readonly MachineSpec[]): string => machines.map(({ address }) => address).join(',')
+const addressesOf = (machines: readonly MachineSpec[]): string =>
+  machines.map(({ address }) => address).join(',')
 
 const reach: Watch = {
   name: 'reach-watch',
@@ -54,14 +69,26 @@ const nginxChecks: Watch = {
 
 const watches = [reach, nginxChecks]
 const unitOf = ({ name }: Watch): string => `quorate-${name}.service`
+
 const watchesOn = (cluster: Cluster, { roles }: MachineSpec): Watch[] =>
-  hasVirtualIp(cluster) && roles.includes('balancer') ? watches.filter(({ isNeeded }) => isNeeded(cluster)) : []
+  hasVirtualIp(cluster) && roles.includes('balancer')
+    ? watches.filter(({ isNeeded }) => isNeeded(cluster))
+    : []
 
 export const balancerWatchUnits = watches.map(unitOf)
-export const balancerWatchUnitsOn = (cluster: Cluster, machine: MachineSpec): string[] => watchesOn(cluster, machine).map(unitOf)
-export const watchesReach = (cluster: Cluster, machine: MachineSpec): boolean => watchesOn(cluster, machine).includes(reach)
 
-export const balancerWatchFiles = (cluster: Cluster, machine: MachineSpec, timing: Timing, options: RenderOptions): ManagedFile[] =>
+export const balancerWatchUnitsOn = (cluster: Cluster, machine: MachineSpec): string[] =>
+  watchesOn(cluster, machine).map(unitOf)
+
+export const watchesReach = (cluster: Cluster, machine: MachineSpec): boolean =>
+  watchesOn(cluster, machine).includes(reach)
+
+export const balancerWatchFiles = (
+  cluster: Cluster,
+  machine: MachineSpec,
+  timing: Timing,
+  options: RenderOptions,
+): ManagedFile[] =>
   watchesOn(cluster, machine).flatMap((watch) => {
     const [unit, script] = [unitOf(watch), `${libexec}/${watch.name}`]
     const variables = {
@@ -69,7 +96,11 @@ export const balancerWatchFiles = (cluster: Cluster, machine: MachineSpec, timin
       API_PORT: apiServerPort,
       ...watch.variables(cluster, machine, timing, options),
     }
-    const environment = Object.entries(variables).map(([name, value]) => `Environment=${name}=${value}`)
+
+    const environment = Object.entries(variables).map(
+      ([name, value]) => `Environment=${name}=${value}`,
+    )
+
     const content = `[Unit]
 Description=${watch.description}
 StartLimitIntervalSec=0
@@ -81,6 +112,7 @@ ${watch.cleanUp}
 Restart=always
 RestartSec=1s
 `
+
     return [
       { path: script, content: guestFile(`services/${watch.name}.pl`), mode: 0o755, unit },
       { path: `/etc/systemd/system/${unit}`, content, unit },

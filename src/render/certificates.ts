@@ -8,15 +8,22 @@ export const certificatesTimer = 'quorate-certificates.timer'
 /** From 03:00 on, a quarter of an hour apart; in tests, a quarter of a minute. */
 const calendarOf = (position: number): string => {
   const quarter = String((position % 4) * 15).padStart(2, '0')
-  return lifetimes.lookEvery === 'day' ? `0${3 + (Math.floor(position / 4) % 6)}:${quarter}` : `*:*:${quarter}`
+  return lifetimes.lookEvery === 'day'
+    ? `0${3 + (Math.floor(position / 4) % 6)}:${quarter}`
+    : `*:*:${quarter}`
 }
 
 /**
- * Files that renew the certificates of a control plane without an operator. Control planes can do this because they have the keys of the
- * certificate authorities. The kubelet unit starts the timer. `position` is the place of this machine among the control planes.
+ * Files that renew the certificates of a control plane without an operator. Control planes can do
+ * this because they have the keys of the certificate authorities. The kubelet unit starts the
+ * timer. `position` is the place of this machine among the control planes.
  */
 export const certificateRenewalFiles = (position: number): ManagedFile[] => [
-  { path: `${libexec}/renew-certificates`, content: guestFile('services/renew-certificates.sh'), mode: 0o755 },
+  {
+    path: `${libexec}/renew-certificates`,
+    content: guestFile('services/renew-certificates.sh'),
+    mode: 0o755,
+  },
   {
     path: `${libexec}/reload-kubeconfigs`,
     content: `${guestFile('faults/functions.sh')}\n${guestFile('steps/reload-kubeconfigs.sh')}`,

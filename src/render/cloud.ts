@@ -5,7 +5,11 @@ import type { Feature } from './part.js'
 
 const flags = { 'cloud-provider': 'external' }
 
-/** The kubelet keeps --node-ip: it reports that address until the cloud controller has set others, and asks the controller to prefer it. */
+/**
+ * The kubelet keeps --node-ip: it reports that address until the cloud controller has set others,
+ * and asks the controller to prefer it.
+ */
 export const cloudKubelet = (cluster: Cluster): KubeletPart => (hasCloud(cluster) ? { flags } : {})
 
-export const cloudControlPlane: Feature = (cluster) => (hasCloud(cluster) ? { controllerManager: { flags } } : {})
+export const cloudControlPlane: Feature = (cluster) =>
+  hasCloud(cluster) ? { controllerManager: { flags } } : {}

@@ -9,8 +9,13 @@ import { labMirrorUrl, registriesDir, registryFiles } from './registries.js'
 
 export { labRegistryPort } from './registries.js'
 
-/** On a host, the main file belongs to the owner. guest/services/containerd-config.sh adds quorate's. */
-export const containerdConfigPath = ({ isHost }: RenderOptions): string => `/etc/containerd/${isHost ? 'quorate' : 'config'}.toml`
+/**
+ * On a host, the main file belongs to the owner. guest/services/containerd-config.sh adds
+ * quorate's.
+ */
+export const containerdConfigPath = ({ isHost }: RenderOptions): string =>
+  `/etc/containerd/${isHost ? 'quorate' : 'config'}.toml`
+
 const combineScriptPath = `${libexec}/containerd-config`
 const combinedPath = '/run/quorate-containerd/config.toml'
 export const containerdUnitPath = '/etc/systemd/system/containerd.service'
@@ -81,7 +86,10 @@ ${
 `
 }`
 
-export const renderContainerdUnit = (options: RenderOptions, { registries, proxy }: Pulls = {}): string => `[Unit]
+export const renderContainerdUnit = (
+  options: RenderOptions,
+  { registries, proxy }: Pulls = {},
+): string => `[Unit]
 Description=containerd, which runs the containers of the cluster
 Wants=quorate-network.service
 After=network.target quorate-network.service
@@ -110,7 +118,10 @@ ${options.lab ? '' : 'OOMScoreAdjust=-999\n'}
 WantedBy=multi-user.target
 `
 
-/** Lab machines send every pull to the registry of their lab. containerd reads this file for each pull. */
+/**
+ * Lab machines send every pull to the registry of their lab. containerd reads this file for each
+ * pull.
+ */
 const labMirror = (cluster: Cluster): ManagedFile => ({
   path: `${labRegistriesDir}/_default/hosts.toml`,
   content: `# Written by quorate; changes here are overwritten.
@@ -123,12 +134,21 @@ export const containerdFiles = (cluster: Cluster, options: RenderOptions): Manag
   const unit = 'containerd.service'
   const [ofRegistries, ofProxy] = [registryFiles(cluster, options), proxyFiles(cluster, options)]
   const pulls = { registries: ofRegistries.length > 0, proxy: ofProxy.length > 0 }
-  const script = (path: string, name: string): ManagedFile => ({ path, content: guestFile(`services/${name}.sh`), mode: 0o755, unit })
+
+  const script = (path: string, name: string): ManagedFile => ({
+    path,
+    content: guestFile(`services/${name}.sh`),
+    mode: 0o755,
+    unit,
+  })
+
   return [
     { path: containerdConfigPath(options), content: renderContainerdConfig(options, pulls), unit },
     { path: containerdUnitPath, content: renderContainerdUnit(options, pulls), unit },
     ...(options.isHost ? [script(combineScriptPath, 'containerd-config')] : []),
-    ...(options.isHost && pulls.registries ? [script(registriesScriptPath, 'containerd-registries')] : []),
+    ...(options.isHost && pulls.registries
+      ? [script(registriesScriptPath, 'containerd-registries')]
+      : []),
     ...(isLabMachine(options) ? [labMirror(cluster)] : []),
     ...ofRegistries,
     ...ofProxy,

@@ -8,21 +8,46 @@ import { partsDir } from './part.js'
 import { apiServerProxy } from './proxy.js'
 import { userAuditLog, userFiles } from './user-files.js'
 
-/** Each feature that adds to the control plane. A later one replaces flags, variables and files of the same name. */
+/**
+ * Each feature that adds to the control plane. A later one replaces flags, variables and files of
+ * the same name.
+ */
 const features: readonly Feature[] = [hardenedControlPlane, apiServerProxy, cloudControlPlane]
 
-/** An owner who puts the policy on the machines also mounts the folder of the log. */
-const auditFolder = ({ 'audit-policy-file': policy, 'audit-log-path': log }: Record<string, string>): string[] =>
+/** An owner who puts the policy on the machines also mounts the directory of the log. */
+const auditDirectory = ({
+  'audit-policy-file': policy,
+  'audit-log-path': log,
+}: Record<string, string>): string[] =>
   policy?.startsWith(`${partsDir}/`) && log?.startsWith('/') ? [dirname(log)] : []
 
-/** What all features add to a component. Its flags include the user's. `machine` is undefined for a hosted control plane. */
-export const partOf = (cluster: Cluster, component: FlaggedComponent, machine?: MachineSpec): Required<ComponentPart> => {
-  const parts = [userAuditLog, ...features, userFiles, authenticationPart].map((feature) => feature(cluster, machine)[component] ?? {})
-  const flags: Record<string, string> = Object.assign({}, ...parts.map(({ flags }) => flags), cluster.extraArgs?.[component])
+/**
+ * What all features add to a component. Its flags include the user's. `machine` is undefined for a
+ * hosted control plane.
+ */
+export const partOf = (
+  cluster: Cluster,
+  component: FlaggedComponent,
+  machine?: MachineSpec,
+): Required<ComponentPart> => {
+  const parts = [userAuditLog, ...features, userFiles, authenticationPart].map(
+    (feature) => feature(cluster, machine)[component] ?? {},
+  )
+
+  const flags: Record<string, string> = Object.assign(
+    {},
+    ...parts.map(({ flags }) => flags),
+    cluster.extraArgs?.[component],
+  )
+
   return {
     flags,
     environment: Object.assign({}, ...parts.map(({ environment }) => environment)),
-    files: [...new Map(parts.flatMap(({ files = [] }) => files).map((file) => [file.name, file])).values()],
-    writes: [...new Set([...parts.flatMap(({ writes = [] }) => writes), ...auditFolder(flags)])],
+    files: [
+      ...new Map(
+        parts.flatMap(({ files = [] }) => files).map((file) => [file.name, file]),
+      ).values(),
+    ],
+    writes: [...new Set([...parts.flatMap(({ writes = [] }) => writes), ...auditDirectory(flags)])],
   }
 }

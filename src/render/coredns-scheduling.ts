@@ -1,33 +1,49 @@
 // Where the replicas of CoreDNS run.
 import { type Cluster, controlPlanes, type MachineSpec, nodes } from '../model/cluster.js'
-import { type DeclaredTaint, hasCloud, hasCoredns, repellingTaints, uninitializedTaint } from '../model/node.js'
+import {
+  type DeclaredTaint,
+  hasCloud,
+  hasCoredns,
+  repellingTaints,
+  uninitializedTaint,
+} from '../model/node.js'
 import { controlPlaneTaint } from './kubeadm.js'
 
 export const dnsLabels: Readonly<Record<string, string>> = { 'k8s-app': 'kube-dns' }
 
-/** Number of replicas: at least two if there are two nodes, and one more for every 16 nodes, like the common autoscaler. */
-export const dnsReplicas = (nodeCount: number): number => Math.max(Math.min(2, nodeCount), Math.ceil(nodeCount / 16))
+/**
+ * Number of replicas: at least two if there are two nodes, and one more for every 16 nodes, like
+ * the common autoscaler.
+ */
+export const dnsReplicas = (nodeCount: number): number =>
+  Math.max(Math.min(2, nodeCount), Math.ceil(nodeCount / 16))
 
 /** The number in the file, or the one for the number of nodes if that is higher. */
-export const dnsReplicasOf = (cluster: Cluster): number => Math.max(cluster.dns.replicas, dnsReplicas(nodes(cluster).length))
+export const desiredDnsReplicas = (cluster: Cluster): number =>
+  Math.max(cluster.dns.replicas, dnsReplicas(nodes(cluster).length))
 
 const isUntainted = (machine: MachineSpec): boolean => repellingTaints(machine).length === 0
 
 /**
- * The taints that CoreDNS tolerates besides kubeadm's. A cloud controller may need DNS to start. If the file taints every node, DNS must still
- * run somewhere.
+ * The taints that CoreDNS tolerates besides kubeadm's. A cloud controller may need DNS to start. If
+ * the file taints every node, DNS must still run somewhere.
  */
 export const dnsTolerations = (cluster: Cluster): DeclaredTaint[] => {
   const taints = [
     ...(hasCloud(cluster) ? [uninitializedTaint] : []),
     ...(nodes(cluster).some(isUntainted) ? [] : nodes(cluster).flatMap(repellingTaints)),
   ]
+
   return [...new Map(taints.map((taint) => [JSON.stringify(taint), taint])).values()]
 }
 
-/** The nodes that CoreDNS prefers: those without a control plane and without a taint in the file. */
+/**
+ * The nodes that CoreDNS prefers: those without a control plane and without a taint in the file.
+ */
 export const dnsWorkers = (cluster: Cluster): MachineSpec[] =>
-  nodes(cluster).filter((machine) => !machine.roles.includes('control-plane') && isUntainted(machine))
+  nodes(cluster).filter(
+    (machine) => !machine.roles.includes('control-plane') && isUntainted(machine),
+  )
 
 /**
  * While all control planes are down, nothing removes a replica on one of them from the Service, so
@@ -42,7 +58,7 @@ export const dnsMayShareNode = (cluster: Cluster): boolean =>
 
 /** The most replicas on a node while another node has none. Undefined if there is no such limit. */
 export const maxDnsReplicasPerNode = (cluster: Cluster): number | undefined => {
-  const replicas = dnsReplicasOf(cluster)
+  const replicas = desiredDnsReplicas(cluster)
   if (prefersDnsOnWorkers(cluster)) return Math.ceil(replicas / dnsWorkers(cluster).length)
 
   const eligibleNodes = nodes(cluster).filter(isUntainted).length || nodes(cluster).length
@@ -57,14 +73,22 @@ export const maxDnsReplicasPerNode = (cluster: Cluster): number | undefined => {
 export const workerAffinity = {
   nodeAffinity: {
     preferredDuringSchedulingIgnoredDuringExecution: [
-      { weight: 100, preference: { matchExpressions: [{ key: controlPlaneTaint.key, operator: 'DoesNotExist' }] } },
+      {
+        weight: 100,
+        preference: {
+          matchExpressions: [{ key: controlPlaneTaint.key, operator: 'DoesNotExist' }],
+        },
+      },
     ],
   },
   podAntiAffinity: {
     preferredDuringSchedulingIgnoredDuringExecution: [
       {
         weight: 100,
-        podAffinityTerm: { labelSelector: { matchLabels: { tier: 'control-plane' } }, topologyKey: 'kubernetes.io/hostname' },
+        podAffinityTerm: {
+          labelSelector: { matchLabels: { tier: 'control-plane' } },
+          topologyKey: 'kubernetes.io/hostname',
+        },
       },
     ],
   },
@@ -85,15 +109,27 @@ const spreadOverNodes = (cluster: Cluster): object => {
 
 /** The fields of the pod spec that the scheduler reads to choose a node. */
 export const dnsScheduling = (cluster: Cluster): object => {
-  const selector = { labelSelector: { matchLabels: dnsLabels }, matchLabelKeys: ['pod-template-hash'] }
+  const selector = {
+    labelSelector: { matchLabels: dnsLabels },
+    matchLabelKeys: ['pod-template-hash'],
+  }
 
   return {
     nodeSelector: { 'kubernetes.io/os': 'linux' },
     ...(prefersDnsOnWorkers(cluster) ? { affinity: workerAffinity } : {}),
     topologySpreadConstraints: [
       { ...spreadOverNodes(cluster), ...selector },
-      { maxSkew: 1, topologyKey: 'topology.kubernetes.io/zone', whenUnsatisfiable: 'ScheduleAnyway', ...selector },
+      {
+        maxSkew: 1,
+        topologyKey: 'topology.kubernetes.io/zone',
+        whenUnsatisfiable: 'ScheduleAnyway',
+        ...selector,
+      },
     ],
-    tolerations: [{ key: 'CriticalAddonsOnly', operator: 'Exists' }, controlPlaneTaint, ...dnsTolerations(cluster)],
+    tolerations: [
+      { key: 'CriticalAddonsOnly', operator: 'Exists' },
+      controlPlaneTaint,
+      ...dnsTolerations(cluster),
+    ],
   }
 }

@@ -1,8 +1,8 @@
 import { imageOfProgram } from '../bundle/pins.js'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
-import { timingOf } from '../config/timing.js'
+import { getTiming } from '../config/timing.js'
 import type { Cluster } from '../model/cluster.js'
-import { dnsReplicasOf, dnsScheduling, dnsLabels as labels } from './coredns-scheduling.js'
+import { desiredDnsReplicas, dnsScheduling, dnsLabels as labels } from './coredns-scheduling.js'
 import { environmentList } from './environment.js'
 import { filesAnnotation, versionAnnotation } from './files-annotation.js'
 import { dnsServiceIp } from './subnet.js'
@@ -10,16 +10,23 @@ import { http2Environment } from './systemd.js'
 
 const namespace = 'kube-system'
 
-const forward = (domain: string, servers: readonly string[]): string => `    forward ${domain} ${servers.join(' ')} {
+const forward = (
+  domain: string,
+  servers: readonly string[],
+): string => `    forward ${domain} ${servers.join(' ')} {
        max_concurrent 1000
     }`
 
 /**
- * The first domain that matches is used, so longer ones come first. They share the block of the cluster's names, which are answered before: a
- * block of its own would take the cluster's domain away if that is below a stub domain.
+ * The first domain that matches is used, so longer ones come first. They share the block of the
+ * cluster's names, which are answered before: a block of its own would take the cluster's domain
+ * away if that is below a stub domain.
  */
 const forwards = ({ stubDomains = {}, upstreams = ['/etc/resolv.conf'] }: Cluster['dns']): string =>
-  [...Object.entries(stubDomains).sort(([a], [b]) => b.length - a.length || (a < b ? -1 : 1)), ['.', upstreams] as const]
+  [
+    ...Object.entries(stubDomains).sort(([a], [b]) => b.length - a.length || (a < b ? -1 : 1)),
+    ['.', upstreams] as const,
+  ]
     .map(([domain, servers]) => forward(domain, servers))
     .join('\n')
 
@@ -65,7 +72,8 @@ const container = {
     successThreshold: 1,
     failureThreshold: 5,
   },
-  // Adds and removes a replica of the Service within seconds. With the default interval of 10 s, users notice a lost replica.
+  // Adds and removes a replica of the Service within seconds. With the default interval of 10 s,
+  // users notice a lost replica.
   readinessProbe: {
     httpGet: { path: '/ready', port: 'readiness-probe', scheme: 'HTTP' },
     periodSeconds: 1,
@@ -80,8 +88,9 @@ const container = {
 }
 
 /**
- * CoreDNS uses the endpoint instead of the Service kubernetes, which does not exist before kube-proxy runs. With node-local balancers, the
- * endpoint is a single machine, and the certificates of the API servers do not contain the address of the node's proxy for pods. So there
+ * CoreDNS uses the endpoint instead of the Service kubernetes, which does not exist before
+ * kube-proxy runs. With node-local balancers, the endpoint is a single machine, and the
+ * certificates of the API servers do not contain the address of the node's proxy for pods. So there
  * it uses the Service.
  */
 const environment = (cluster: Cluster): object[] =>
@@ -92,22 +101,29 @@ const environment = (cluster: Cluster): object[] =>
         { name: 'KUBERNETES_SERVICE_PORT', value: String(cluster.endpoint.port) },
       ]
 
-/** New name servers replace the pods one after another. A reload would take up to two minutes, and reach all replicas together. */
-const forwardsAnnotation = ({ dns }: Cluster): object => (dns.stubDomains || dns.upstreams ? filesAnnotation(forwards(dns)) : {})
+/**
+ * New name servers replace the pods one after another. A reload would take up to two minutes, and
+ * reach all replicas together.
+ */
+const forwardsAnnotation = ({ dns }: Cluster): object =>
+  dns.stubDomains || dns.upstreams ? filesAnnotation(forwards(dns)) : {}
 
 const deployment = (cluster: Cluster): KubernetesObject => ({
   apiVersion: 'apps/v1',
   kind: 'Deployment',
   metadata: { name: 'coredns', namespace, labels },
   spec: {
-    replicas: dnsReplicasOf(cluster),
+    replicas: desiredDnsReplicas(cluster),
     // A replaced pod keeps its requests while it serves for another 5 s (lameduck). The next one is
     // replaced only after that, so a rollout needs room for a single further pod.
     strategy: { type: 'RollingUpdate', rollingUpdate: { maxUnavailable: 1, maxSurge: 0 } },
     minReadySeconds: 10,
     selector: { matchLabels: labels },
     template: {
-      metadata: { labels, annotations: { ...versionAnnotation('coredns'), ...forwardsAnnotation(cluster) } },
+      metadata: {
+        labels,
+        annotations: { ...versionAnnotation('coredns'), ...forwardsAnnotation(cluster) },
+      },
       spec: {
         priorityClassName: 'system-cluster-critical',
         serviceAccountName: 'coredns',
@@ -118,11 +134,19 @@ const deployment = (cluster: Cluster): KubernetesObject => ({
             image: imageOfProgram('coredns').reference,
             ...container,
             ...(cluster.dns.resources ? { resources: cluster.dns.resources } : {}),
-            env: [...environment(cluster), ...environmentList(http2Environment(timingOf(cluster)))],
+            env: [
+              ...environment(cluster),
+              ...environmentList(http2Environment(getTiming(cluster))),
+            ],
           },
         ],
         dnsPolicy: 'Default',
-        volumes: [{ name: 'config-volume', configMap: { name: 'coredns', items: [{ key: 'Corefile', path: 'Corefile' }] } }],
+        volumes: [
+          {
+            name: 'config-volume',
+            configMap: { name: 'coredns', items: [{ key: 'Corefile', path: 'Corefile' }] },
+          },
+        ],
       },
     },
   },
@@ -136,7 +160,11 @@ export const corednsObjects = (cluster: Cluster): KubernetesObject[] => [
     kind: 'ClusterRole',
     metadata: { name: 'system:coredns' },
     rules: [
-      { apiGroups: [''], resources: ['endpoints', 'services', 'pods', 'namespaces'], verbs: ['list', 'watch'] },
+      {
+        apiGroups: [''],
+        resources: ['endpoints', 'services', 'pods', 'namespaces'],
+        verbs: ['list', 'watch'],
+      },
       { apiGroups: ['discovery.k8s.io'], resources: ['endpointslices'], verbs: ['list', 'watch'] },
     ],
   },
@@ -170,7 +198,11 @@ export const corednsObjects = (cluster: Cluster): KubernetesObject[] => [
     metadata: {
       name: 'kube-dns',
       namespace,
-      labels: { ...labels, 'kubernetes.io/cluster-service': 'true', 'kubernetes.io/name': 'CoreDNS' },
+      labels: {
+        ...labels,
+        'kubernetes.io/cluster-service': 'true',
+        'kubernetes.io/name': 'CoreDNS',
+      },
       annotations: { 'prometheus.io/port': '9153', 'prometheus.io/scrape': 'true' },
     },
     spec: {

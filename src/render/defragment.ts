@@ -7,18 +7,24 @@ export const defragmentTimer = 'quorate-defragment.timer'
 export const defragmentUnits = [defragmentTimer, 'quorate-defragment.service']
 
 /**
- * A member serves no requests while it is defragmented, so it must free at least this much space. etcd reuses free pages, so a store with
- * many changes does not need it.
+ * A member serves no requests while it is defragmented, so it must free at least this much space.
+ * etcd reuses free pages, so a store with many changes does not need it.
  */
 export const leastFree = { bytes: 100 * 1024 ** 2, percent: 45 }
 
-/** Space that a member needs on its disk besides the new file: two log files, which etcd may create meanwhile. */
+/**
+ * Space that a member needs on its disk besides the new file: two log files, which etcd may create
+ * meanwhile.
+ */
 export const reserveBytes = 128 * 1024 ** 2
 
 type Member = Pick<MachineSpec, 'address'>
 
 /** Settings of guest/services/defragment.sh. */
-export const defragmentSettings = (machine: Member, members: readonly Member[]): Record<string, string | number> => ({
+export const defragmentSettings = (
+  machine: Member,
+  members: readonly Member[],
+): Record<string, string | number> => ({
   MEMBER: etcdClientUrl(machine),
   ETCD: members.map(etcdClientUrl).join(' '),
   DATA: etcdDataDir,
@@ -28,8 +34,8 @@ export const defragmentSettings = (machine: Member, members: readonly Member[]):
 })
 
 /**
- * Files that defragment the member of this machine without an operator. Not for a single member, because no other one would serve meanwhile.
- * The unit that runs the member starts the timer.
+ * Files that defragment the member of this machine without an operator. Not for a single member,
+ * because no other one would serve meanwhile. The unit that runs the member starts the timer.
  */
 export const defragmentFiles = (machine: Member, members: readonly Member[]): ManagedFile[] => [
   { path: `${libexec}/defragment`, content: guestFile('services/defragment.sh'), mode: 0o755 },

@@ -15,7 +15,8 @@ export const apiServerPort = 6443
 /** Port of a node-local proxy on the loopback interface of every node. */
 export const nodeLocalPort = 7443
 
-export const apiServerUrl = (machine: Pick<MachineSpec, 'address'>): string => `https://${machine.address}:${apiServerPort}`
+export const apiServerUrl = (machine: Pick<MachineSpec, 'address'>): string =>
+  `https://${machine.address}:${apiServerPort}`
 
 /** Address and port of a node's own proxy for pods. */
 export const nodeLocalEntry: ApiEntry = { address: nodeLocalAddress, port: nodeLocalPort }
@@ -27,8 +28,9 @@ export interface ApiEndpoint extends ApiEntry {
 }
 
 /**
- * All addresses of API servers. For a hosted control plane, these are the nodes of the host cluster, and only nodes with an API server pod
- * respond (externalTrafficPolicy: Local). With a LoadBalancer, there is one address.
+ * All addresses of API servers. For a hosted control plane, these are the nodes of the host
+ * cluster, and only nodes with an API server pod respond (externalTrafficPolicy: Local). With a
+ * LoadBalancer, there is one address.
  */
 export const apiEndpoints = (cluster: Cluster): ApiEndpoint[] => {
   const { hosted } = cluster
@@ -38,14 +40,17 @@ export const apiEndpoints = (cluster: Cluster): ApiEndpoint[] => {
       address,
       port: cluster.observed?.machines[name]?.apiServer?.port ?? apiServerPort,
     }))
+
   const { host, service } = hosted
-  if (service.type === 'LoadBalancer') return [{ name: host.name, address: service.address, port: cluster.endpoint.port }]
+  if (service.type === 'LoadBalancer')
+    return [{ name: host.name, address: service.address, port: cluster.endpoint.port }]
+
   return nodes(host).map(({ name, address }) => ({ name, address, port: service.port }))
 }
 
 /**
- * The endpoint for clients outside the nodes. The endpoint of a hosted control plane exists only on its own nodes, so other clients use one
- * of apiEndpoints.
+ * The endpoint for clients outside the nodes. The endpoint of a hosted control plane exists only on
+ * its own nodes, so other clients use one of apiEndpoints.
  */
 export const endpointUrl = (cluster: Cluster): string => {
   const { address, port } = (cluster.hosted && apiEndpoints(cluster)[0]) || cluster.endpoint
@@ -58,9 +63,13 @@ export const userEndpointUrl = (cluster: Cluster): string => {
   return name ? `https://${name}:${userEndpointPort(cluster)}` : endpointUrl(cluster)
 }
 
-export const userEndpointPort = (cluster: Cluster): number => ((cluster.hosted && apiEndpoints(cluster)[0]) || cluster.endpoint).port
+export const userEndpointPort = (cluster: Cluster): number =>
+  ((cluster.hosted && apiEndpoints(cluster)[0]) || cluster.endpoint).port
 
-/** Where quorate reaches the API like a client outside the nodes, without DNS. Of several addresses, any may answer. */
+/**
+ * Where quorate reaches the API like a client outside the nodes, without DNS. Of several addresses,
+ * any may answer.
+ */
 export const outsideEntries = (cluster: Cluster): ApiEntry[] =>
   cluster.hosted || hasOnlyName(cluster) ? apiEndpoints(cluster) : [cluster.endpoint]
 
@@ -70,34 +79,50 @@ export const entryOnNodes = (cluster: Cluster): ApiEntry | undefined => {
   return cluster.balancer === 'node-local' && podsUseBalancer(cluster) ? nodeLocalEntry : undefined
 }
 
-/** The address behind the Service `kubernetes`. Undefined if each API server adds its own address. */
+/**
+ * The address behind the Service `kubernetes`. Undefined if each API server adds its own address.
+ */
 export const podsEntry = (cluster: Cluster): ApiEntry | undefined =>
   podsUseBalancer(cluster) ? (entryOnNodes(cluster) ?? cluster.endpoint) : undefined
 
 /** All addresses behind the Service `kubernetes`. */
 export const apiAddressesOfPods = (cluster: Cluster): string[] => {
   const entry = podsEntry(cluster)
-  return entry ? [entry.address] : controlPlanes(cluster).map((m) => m.address)
+  return entry ? [entry.address] : controlPlanes(cluster).map((machine) => machine.address)
 }
 
-/** The URL for kube-proxy and workers: the node's own proxy if there is one, otherwise the endpoint. */
+/**
+ * The URL for kube-proxy and workers: the node's own proxy if there is one, otherwise the endpoint.
+ */
 export const nodeEndpointUrl = (cluster: Cluster): string =>
   cluster.balancer === 'node-local' ? `https://127.0.0.1:${nodeLocalPort}` : endpointUrl(cluster)
 
 /**
- * The API server for a machine's kubelet. A control plane uses its own, so that kubelet and API server always have matching versions
- * (kubeadm's ControlPlaneKubeletLocalMode), and so that it can start without a virtual IP.
+ * The API server for a machine's kubelet. A control plane uses its own, so that kubelet and API
+ * server always have matching versions (kubeadm's ControlPlaneKubeletLocalMode), and so that it can
+ * start without a virtual IP.
  */
 export const kubeletServerUrl = (cluster: Cluster, machine: MachineSpec): string =>
   machine.roles.includes('control-plane') ? apiServerUrl(machine) : nodeEndpointUrl(cluster)
 
-/** Whether a proxy for the virtual IP runs beside an API server. Then they must listen on different addresses. */
+/**
+ * Whether a proxy for the virtual IP runs beside an API server. Then they must listen on different
+ * addresses.
+ */
 export const isColocated = (cluster: Cluster, machine: MachineSpec): boolean =>
-  hasVirtualIp(cluster) && machine.roles.includes('balancer') && machine.roles.includes('control-plane')
+  hasVirtualIp(cluster) &&
+  machine.roles.includes('balancer') &&
+  machine.roles.includes('control-plane')
 
 /** Whether haproxy runs on this machine, and for which address. */
-export const proxyPlace = (cluster: Cluster, machine: MachineSpec): 'virtual-ip' | 'loopback' | undefined => {
+export const proxyPlace = (
+  cluster: Cluster,
+  machine: MachineSpec,
+): 'virtual-ip' | 'loopback' | undefined => {
   if (hasVirtualIp(cluster)) return machine.roles.includes('balancer') ? 'virtual-ip' : undefined
   if (cluster.balancer !== 'node-local') return undefined
-  return machine.roles.includes('control-plane') || machine.roles.includes('worker') ? 'loopback' : undefined
+
+  return machine.roles.includes('control-plane') || machine.roles.includes('worker')
+    ? 'loopback'
+    : undefined
 }

@@ -7,12 +7,15 @@ export const environmentLines = (variables: Readonly<Record<string, string>>): s
     .join('')
 
 /** Environment variables in the format of containers. */
-export const environmentList = (variables: Readonly<Record<string, string>>): { name: string; value: string }[] =>
+export const environmentList = (
+  variables: Readonly<Record<string, string>>,
+): { name: string; value: string }[] =>
   Object.entries(variables).map(([name, value]) => ({ name, value }))
 
 /**
- * Environment of units and containers that run Go programs. On machines that share processors, garbage collection starts later. This saves
- * a tenth of the processor time for starting a cluster, and costs 0.5 GiB for seven machines.
+ * Environment of units and containers that run Go programs. On machines that share CPUs, garbage
+ * collection starts later. This saves a tenth of the CPU time for starting a cluster, and costs 0.5
+ * GiB for seven machines.
  */
 export const goEnvironment = ({ goThreads }: RenderOptions): Record<string, string> =>
   goThreads === undefined ? {} : { GOMAXPROCS: String(goThreads), GOGC: '400' }

@@ -1,4 +1,4 @@
-import { etcdMemberPatienceMs, hasEtcdChecks } from '../config/outage/etcd.js'
+import { etcdMemberTimeoutMs, hasEtcdChecks } from '../config/outage/etcd.js'
 import { type Cluster, type MachineSpec, usedMembers } from '../model/cluster.js'
 import { type ManagedFile, pkiDir } from '../model/managed-file.js'
 import type { Timing } from '../model/timing.js'
@@ -9,7 +9,10 @@ export const etcdChecksUnit = 'quorate-etcd-checks.service'
 export const needsEtcdChecks = (cluster: Cluster, { roles }: MachineSpec): boolean =>
   roles.includes('control-plane') && hasEtcdChecks(cluster)
 
-/** Keeps an API server away from separate etcd members that do not serve. guest/services/etcd-checks.pl explains why. */
+/**
+ * Keeps an API server away from separate etcd members that do not serve.
+ * guest/services/etcd-checks.pl explains why.
+ */
 export const etcdChecksFiles = (cluster: Cluster, timing: Timing): ManagedFile[] => {
   const addresses = usedMembers(cluster).map(({ address }) => address)
   const { lookMs, silentMs } = timing.etcd
@@ -18,7 +21,7 @@ export const etcdChecksFiles = (cluster: Cluster, timing: Timing): ManagedFile[]
     name: 'etcd-checks',
     description: 'Keeps this API server away from etcd members that do not serve',
     variables: `MEMBERS=${addresses.toSorted().join()} ETCD_PORT=2379 PKI=${pkiDir}`,
-    seconds: `INTERVAL=${lookMs / 1000} TIMEOUT=${etcdMemberPatienceMs(timing) / 1000} STEADY=${silentMs / 1000}`,
+    seconds: `INTERVAL=${lookMs / 1000} TIMEOUT=${etcdMemberTimeoutMs(timing) / 1000} STEADY=${silentMs / 1000}`,
     table: 'quorate_etcd_checks',
   })
 }

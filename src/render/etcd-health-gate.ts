@@ -10,8 +10,8 @@ const script = `${libexec}/etcd-health-gate`
 export const needsEtcdGate = (cluster: Cluster): boolean => etcdMachines(cluster).length > 1
 
 /**
- * Rejects peers until the etcd member of this machine serves. guest/services/etcd-health-gate.sh explains why. Without it, three members
- * took 11.4 s to start.
+ * Rejects peers until the etcd member of this machine serves. guest/services/etcd-health-gate.sh
+ * explains why. Without it, three members took 11.4 s to start.
  */
 export const etcdGateFiles = (): ManagedFile[] => [
   { path: script, content: guestFile('services/etcd-health-gate.sh'), mode: 0o755 },

@@ -23,46 +23,64 @@ export const etcdHealthPort = 2381
 export const etcdClientPort = 2379
 export const etcdPeerPort = 2380
 
-export const etcdPeerUrl = (machine: Pick<MachineSpec, 'address'>): string => `https://${machine.address}:${etcdPeerPort}`
-export const etcdClientUrl = (machine: Pick<MachineSpec, 'address'>): string => `https://${machine.address}:2379`
+export const etcdPeerUrl = (machine: Pick<MachineSpec, 'address'>): string =>
+  `https://${machine.address}:${etcdPeerPort}`
 
-/** The members of a new cluster, `a=https://...:2380,b=...`, for the restore of each data directory. */
+export const etcdClientUrl = (machine: Pick<MachineSpec, 'address'>): string =>
+  `https://${machine.address}:2379`
+
+/**
+ * The members of a new cluster, `a=https://...:2380,b=...`, for the restore of each data directory.
+ */
 export const initialCluster = (cluster: Cluster): string =>
   etcdMachines(cluster)
-    .map((m) => `${m.name}=${etcdPeerUrl(m)}`)
+    .map((machine) => `${machine.name}=${etcdPeerUrl(machine)}`)
     .join(',')
 
 /**
- * A token that is unique for this cluster on its network. Ids of members and clusters are hashes of peer URLs and token, so two clusters
- * with the same token and addresses could be confused.
+ * A token that is unique for this cluster on its network. Ids of members and clusters are hashes of
+ * peer URLs and token, so two clusters with the same token and addresses could be confused.
  */
 export const etcdClusterToken = (cluster: Cluster): string => {
   const seed = JSON.stringify([cluster.name, cluster.network.machineSubnet])
   return `quorate-${cluster.name}-${sha256(seed).slice(0, 12)}`
 }
 
-const hashId = (input: string | Buffer): bigint => createHash('sha1').update(input).digest().readBigUInt64BE()
+const hashId = (input: string | Buffer): bigint =>
+  createHash('sha1').update(input).digest().readBigUInt64BE()
 
 /**
- * The id of a new cluster with these members, in the format of etcd: a hash of the sorted member ids, which are hashes of peer URL and
- * token (etcd: membership/cluster.go, genID). It does not change when members are added or removed.
+ * The id of a new cluster with these members, in the format of etcd: a hash of the sorted member
+ * ids, which are hashes of peer URL and token (etcd: membership/cluster.go, genID). It does not
+ * change when members are added or removed.
  */
 export const initialClusterId = (cluster: Cluster, token = etcdClusterToken(cluster)): string => {
-  const ids = etcdMachines(cluster).map((m) => hashId(etcdPeerUrl(m) + token))
+  const ids = etcdMachines(cluster).map((machine) => hashId(etcdPeerUrl(machine) + token))
   const sorted = BigUint64Array.from(ids).sort()
   const bytes = Buffer.alloc(8 * sorted.length)
   for (const [i, id] of sorted.entries()) bytes.writeBigUInt64BE(id, 8 * i)
+
   return hashId(bytes).toString(16)
 }
 
 /** The same on all members. At this limit, etcd rejects writes. */
-export const quotaBytesOf = ({ etcd }: Pick<Cluster, 'etcd'>): number => Number(etcd.extraArgs?.['quota-backend-bytes'] ?? 4 * 1024 ** 3)
+export const quotaBytesOf = ({ etcd }: Pick<Cluster, 'etcd'>): number =>
+  Number(etcd.extraArgs?.['quota-backend-bytes'] ?? 4 * 1024 ** 3)
 
-/** A static pod of an older kubeadm has the former flag of the first check, and etcd refuses to start with both. */
-const featureGatesOf = ({ kubernetesVersion }: Pick<Cluster, 'kubernetesVersion'>, isPod: boolean): string =>
+/**
+ * A static pod of an older kubeadm has the previous flag of the first check, and etcd refuses to
+ * start with both.
+ */
+const featureGatesOf = (
+  { kubernetesVersion }: Pick<Cluster, 'kubernetesVersion'>,
+  isPod: boolean,
+): string =>
   `${isPod && parseVersion(kubernetesVersion).minor < 34 ? '' : 'InitialCorruptCheck=true,'}CompactHashCheck=true`
 
-/** Members compare hashes at start and after each compaction. Off by default; without it, a corrupted bit would not be detected. */
+/**
+ * Members compare hashes at start and after each compaction. Off by default; without it, a
+ * corrupted bit would not be detected.
+ */
 const corruptionChecks = (cluster: Cluster, isPod: boolean): [string, string | boolean][] =>
   etcdMinorOf(cluster) === '3.5'
     ? [
@@ -72,10 +90,15 @@ const corruptionChecks = (cluster: Cluster, isPod: boolean): [string, string | b
     : [['feature-gates', featureGatesOf(cluster, isPod)]]
 
 /**
- * Settings of a member, for systemd and for static pods, with etcd's names. `existing` is correct from the first start, because the data
- * directory is created before: so a member with an empty directory can never create a new cluster.
+ * Settings of a member, for systemd and for static pods, with etcd's names. `existing` is correct
+ * from the first start, because the data directory is created before: so a member with an empty
+ * directory can never create a new cluster.
  */
-export const etcdSettings = (cluster: Cluster, timing: Timing, isPod = false): [name: string, value: string | number | boolean][] => [
+export const etcdSettings = (
+  cluster: Cluster,
+  timing: Timing,
+  isPod = false,
+): [name: string, value: string | number | boolean][] => [
   ['initial-cluster-state', 'existing'],
   ['initial-cluster-token', etcdClusterToken(cluster)],
   ['heartbeat-interval', timing.etcd.heartbeatMs],
@@ -84,7 +107,10 @@ export const etcdSettings = (cluster: Cluster, timing: Timing, isPod = false): [
   ...corruptionChecks(cluster, isPod),
 ]
 
-/** The user's flags. Their feature gates follow quorate's, so that these stay on unless the user names them. */
+/**
+ * The user's flags. Their feature gates follow quorate's, so that these stay on unless the user
+ * names them.
+ */
 export const etcdUserFlags = (cluster: Cluster, isPod = false): Record<string, string> => {
   const { extraArgs = {} } = cluster.etcd
   const gates = [featureGatesOf(cluster, isPod), extraArgs['feature-gates']].filter(Boolean).join()
@@ -93,30 +119,47 @@ export const etcdUserFlags = (cluster: Cluster, isPod = false): Record<string, s
 
 const healthUrl = `http://127.0.0.1:${etcdHealthPort}`
 
-/** `listen-metrics-urls` with `spec.metrics`. Undefined without it, and if the user's flag already opens all addresses. */
+/**
+ * `listen-metrics-urls` with `spec.metrics`. Undefined without it, and if the user's flag already
+ * opens all addresses.
+ */
 export const etcdMetricsUrls = (cluster: Cluster, { address }: MachineSpec): string | undefined =>
-  hasMetrics(cluster) && !cluster.etcd.extraArgs?.['listen-metrics-urls'] ? `${healthUrl},http://${address}:${etcdHealthPort}` : undefined
+  hasMetrics(cluster) && !cluster.etcd.extraArgs?.['listen-metrics-urls']
+    ? `${healthUrl},http://${address}:${etcdHealthPort}`
+    : undefined
 
 /** Temporary directory for the store that a new member copies. */
 const joinDir = `${etcdDataDir}/.join`
 
 /**
- * etcd.yaml of a member on its own machine, and of every member while it is `joining`: with the same settings, but in a temporary directory
- * and not on loopback, where the API server and its health gate would use it as a serving member. The paths of certificates are kubeadm's.
+ * etcd.yaml of a member on its own machine, and of every member while it is `joining`: with the
+ * same settings, but in a temporary directory and not on loopback, where the API server and its
+ * health gate would use it as a serving member. The paths of certificates are kubeadm's.
  */
-export const renderEtcdConfig = (cluster: Cluster, machine: MachineSpec, timing: Timing, { joining = false } = {}): string => {
+export const renderEtcdConfig = (
+  cluster: Cluster,
+  machine: MachineSpec,
+  timing: Timing,
+  { joining = false } = {},
+): string => {
   const pki = '/etc/kubernetes/pki/etcd'
-  const own = Object.entries(etcdUserFlags(cluster)).filter(([flag]) => !joining || flag !== 'listen-metrics-urls')
+  const own = Object.entries(etcdUserFlags(cluster)).filter(
+    ([flag]) => !joining || flag !== 'listen-metrics-urls',
+  )
+
   const config = {
     name: machine.name,
     'data-dir': joining ? joinDir : etcdDataDir,
-    'listen-client-urls': joining ? etcdClientUrl(machine) : `${etcdClientUrl(machine)},https://127.0.0.1:2379`,
+    'listen-client-urls': joining
+      ? etcdClientUrl(machine)
+      : `${etcdClientUrl(machine)},https://127.0.0.1:2379`,
     'advertise-client-urls': etcdClientUrl(machine),
     'listen-peer-urls': etcdPeerUrl(machine),
     'initial-advertise-peer-urls': etcdPeerUrl(machine),
     ...(joining ? {} : { 'listen-metrics-urls': etcdMetricsUrls(cluster, machine) ?? healthUrl }),
-    // Used only if there is no data directory. It contains only this member, like kubeadm's static pods: so no member restarts when another
-    // one is added or removed, and a member without data finds no cluster to join and exits.
+    // Used only if there is no data directory. It contains only this member, like kubeadm's static
+    // pods: so no member restarts when another one is added or removed, and a member without data
+    // finds no cluster to join and exits.
     'initial-cluster': `${machine.name}=${etcdPeerUrl(machine)}`,
     ...Object.fromEntries(etcdSettings(cluster, timing)),
     'client-transport-security': {
@@ -135,10 +178,11 @@ export const renderEtcdConfig = (cluster: Cluster, machine: MachineSpec, timing:
     'log-level': 'info',
     ...Object.fromEntries(own.map(([flag, value]) => [flag, asEtcdField(flag, value)])),
   }
+
   return `# Written by quorate; changes here are overwritten.\n${stringify(config)}`
 }
 
-const awaitDisk = `ExecStartPre=+/bin/sh -c 'mountpoint -q ${etcdDataDir} || echo waiting for a disk at ${etcdDataDir}; until mountpoint -q ${etcdDataDir}; do sleep 1; done'\n`
+const waitForDisk = `ExecStartPre=+/bin/sh -c 'mountpoint -q ${etcdDataDir} || echo waiting for a disk at ${etcdDataDir}; until mountpoint -q ${etcdDataDir}; do sleep 1; done'\n`
 
 /** `first`: units that start before the member. `timers` start together with it. */
 export const renderEtcdUnit = (
@@ -157,7 +201,7 @@ StartLimitIntervalSec=0
 Type=notify
 # The member is ready only when a majority runs, which can take any time.
 TimeoutStartSec=infinity
-${environmentLines(goEnvironment(options))}${ownDisk ? awaitDisk : ''}ExecStart=/usr/local/bin/etcd --config-file=${etcdConfigPath}
+${environmentLines(goEnvironment(options))}${ownDisk ? waitForDisk : ''}ExecStart=/usr/local/bin/etcd --config-file=${etcdConfigPath}
 # A removed member exits with status 0 and must not be restarted.
 Restart=on-failure
 RestartSec=100ms

@@ -4,13 +4,26 @@ import { versionOfProgram } from '../bundle/pins.js'
 /** Short enough to read, long enough to be unique. */
 export const digestOf = (value: unknown): string => sha256(JSON.stringify(value)).slice(0, 32)
 
-/** Annotation for the template of pods that read `files` only at start. If the files change, the pods are replaced one after another. */
-export const filesAnnotation = (files: unknown): Record<string, string> => ({ 'quorate.dev/files': digestOf(files) })
+/**
+ * Annotation for the template of pods that read `files` only at start. If the files change, the
+ * pods are replaced one after another.
+ */
+export const filesAnnotation = (files: unknown): Record<string, string> => ({
+  'quorate.dev/files': digestOf(files),
+})
 
-/** Annotation for the template of pods that may read the authority of the API only at start. */
-export const authorityAnnotation = (certificates: unknown): Record<string, string> => ({ 'quorate.dev/authority': digestOf(certificates) })
+/** Annotation for the template of pods that may read the CA of the API only at start. */
+export const caAnnotation = (certificates: unknown): Record<string, string> => ({
+  'quorate.dev/authority': digestOf(certificates),
+})
 
-/** Annotation with the version of a program. Updates compare it, because earlier versions of quorate gave these images the tags of other versions. */
-export const versionAnnotation = (program: 'etcd' | 'coredns', version = versionOfProgram(program)): Record<string, string> => ({
+/**
+ * Annotation with the version of a program. Updates compare it, because earlier versions of quorate
+ * gave these images the tags of other versions.
+ */
+export const versionAnnotation = (
+  program: 'etcd' | 'coredns',
+  version = versionOfProgram(program),
+): Record<string, string> => ({
   'quorate.dev/version': version ?? '',
 })

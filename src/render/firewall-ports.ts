@@ -2,20 +2,30 @@ import { jobsOn, metricsPorts } from '../features/metrics/model.js'
 import { balancers, type Cluster, type MachineSpec } from '../model/cluster.js'
 import { guestFile } from '../package.js'
 import { udpPortsOf } from '../virtual-ip/connections.js'
-import { managerOf } from '../virtual-ip/managers.js'
+import { getVipManager } from '../virtual-ip/managers.js'
 import { reachPort, watchesReach } from './balancer-watches.js'
 
 type Ports = NonNullable<Cluster['firewall']>['ports']
 
 export const firewallPortsOn = ({ firewall }: Cluster, machine: MachineSpec): Ports =>
-  (firewall?.ports ?? []).filter(({ roles }) => roles?.some((role) => machine.roles.includes(role)) ?? true)
+  (firewall?.ports ?? []).filter(
+    ({ roles }) => roles?.some((role) => machine.roles.includes(role)) ?? true,
+  )
 
-/** The user's ports, those of metrics, and those among balancers. Like all machines, a new balancer is a permitted source before it starts. */
+/**
+ * The user's ports, those of metrics, and those among balancers. Like all machines, a new balancer
+ * is a permitted source before it starts.
+ */
 const furtherPortsOn = (cluster: Cluster, machine: MachineSpec): Ports => {
-  const ports = balancers(cluster).some(({ name }) => name === machine.name) ? udpPortsOf(managerOf(cluster)?.traffic) : []
+  const ports = balancers(cluster).some(({ name }) => name === machine.name)
+    ? udpPortsOf(getVipManager(cluster)?.traffic)
+    : []
   const from = cluster.machines.map(({ address }) => address).join(',')
-  const metrics = jobsOn(cluster, machine).flatMap((job) => (job === 'apiserver' ? [] : [{ port: metricsPorts[job] }]))
+  const metrics = jobsOn(cluster, machine).flatMap((job) =>
+    job === 'apiserver' ? [] : [{ port: metricsPorts[job] }],
+  )
   const reach = watchesReach(cluster, machine) ? [{ port: reachPort, from: [from] }] : []
+
   return [
     ...firewallPortsOn(cluster, machine),
     ...metrics,
@@ -26,16 +36,24 @@ const furtherPortsOn = (cluster: Cluster, machine: MachineSpec): Ports => {
 
 /** MORE_PORTS of guest/services/firewall.sh, quoted for systemd and the shell. */
 export const morePorts = (cluster: Cluster, machine: MachineSpec): Record<string, string> => {
-  const entries = furtherPortsOn(cluster, machine).flatMap(({ port, protocol = 'tcp', from = ['cluster'] }) => {
-    // iptables reads a leading zero as octal, and nftables rejects a range of one port.
-    const ports = [...new Set(String(port).split('-').map(Number))].join('-')
-    return from.map((source) => `${protocol}:${ports}:${source}`)
-  })
+  const entries = furtherPortsOn(cluster, machine).flatMap(
+    ({ port, protocol = 'tcp', from = ['cluster'] }) => {
+      // iptables reads a leading zero as octal, and nftables rejects a range of one port.
+      const ports = [...new Set(String(port).split('-').map(Number))].join('-')
+      return from.map((source) => `${protocol}:${ports}:${source}`)
+    },
+  )
+
   return entries.length > 0 ? { MORE_PORTS: `"${[...new Set(entries)].join(' ')}"` } : {}
 }
 
-/** Only machines with further ports get the parts of the script for them. Another script would restart the network service of all others. */
+/**
+ * Only machines with further ports get the parts of the script for them. Another script would
+ * restart the network service of all others.
+ */
 export const firewallScript = (cluster: Cluster, machine: MachineSpec): string => {
   const script = guestFile('services/firewall.sh')
-  return furtherPortsOn(cluster, machine).length > 0 ? script : script.replace(/^ *# begin MORE_PORTS.*?# end MORE_PORTS\n/gms, '')
+  return furtherPortsOn(cluster, machine).length > 0
+    ? script
+    : script.replace(/^ *# begin MORE_PORTS.*?# end MORE_PORTS\n/gms, '')
 }

@@ -1,7 +1,10 @@
 import { libexec, type ManagedFile } from '../model/managed-file.js'
 import { guestFile } from '../package.js'
 
-/** A service of a control plane that runs all the time, and rejects connections with a table of nftables. */
+/**
+ * A service of a control plane that runs all the time, and rejects connections with a table of
+ * nftables.
+ */
 interface GateService {
   unit: string
   /** Of its script in guest/services/, which explains it and its variables. */
@@ -13,7 +16,14 @@ interface GateService {
   table: string
 }
 
-export const gateServiceFiles = ({ unit, name, description, variables, seconds, table }: GateService): ManagedFile[] => {
+export const gateServiceFiles = ({
+  unit,
+  name,
+  description,
+  variables,
+  seconds,
+  table,
+}: GateService): ManagedFile[] => {
   const script = `${libexec}/${name}`
   const content = `[Unit]
 Description=${description}
@@ -31,6 +41,7 @@ RestartSec=1s
 [Install]
 WantedBy=multi-user.target
 `
+
   return [
     { path: script, content: guestFile(`services/${name}.pl`), mode: 0o755, unit },
     { path: `/etc/systemd/system/${unit}`, content, unit },

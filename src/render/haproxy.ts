@@ -13,12 +13,18 @@ export const haproxyAdminSocket = '/run/haproxy/admin.sock'
 export const haproxyMetricsSocket = '/run/haproxy/metrics.sock'
 export const interimProxyUnit = 'quorate-interim-proxy.service'
 export const haproxyBackend = 'apiservers'
-/** The backend that checks each API server and carries no traffic. The servers of `haproxyBackend` use its results. */
+/**
+ * The backend that checks each API server and carries no traffic. The servers of `haproxyBackend`
+ * use its results.
+ */
 export const haproxyChecks = 'readyz'
 /** Suffix for the second entry of a server without a check. */
 export const twinSuffix = '-unchecked'
 
-/** Each connection needs two file descriptors: 16,000 are below the limit of 20,000 for a lab machine. */
+/**
+ * Each connection needs two file descriptors: 16,000 are below the limit of 20,000 for a lab
+ * machine.
+ */
 const maxConnections = 8000
 
 const globalSection = (timing: Timing): string[] => [
@@ -79,9 +85,9 @@ const metricsSection = ({ metrics }: Cluster): string[] => [
 ]
 
 /**
- * The checks have their own backend, because `timeout connect` of a backend also limits the connect and TLS handshake of its checks. The
- * short timeout for clients, 200 ms, would mark a busy API server as down, because its handshake takes longer, and close all sessions
- * through it.
+ * The checks have their own backend, because `timeout connect` of a backend also limits the connect
+ * and TLS handshake of its checks. The short timeout for clients, 200 ms, would mark a busy API
+ * server as down, because its handshake takes longer, and close all sessions through it.
  */
 const readyzBackends = (cluster: Cluster, timing: Timing, caFile: string): string[][] => {
   const check = timing.backendCheck
@@ -97,9 +103,11 @@ const readyzBackends = (cluster: Cluster, timing: Timing, caFile: string): strin
     '  option log-health-checks',
     `  default-server ${rhythm} fall ${check.fall} rise ${check.rise}`,
     ...apiEndpoints(cluster).map(
-      (m) => `  server ${m.name} ${m.address}:${m.port} check check-ssl verify required ca-file ${caFile} verifyhost kubernetes`,
+      (endpoint) =>
+        `  server ${endpoint.name} ${endpoint.address}:${endpoint.port} check check-ssl verify required ca-file ${caFile} verifyhost kubernetes`,
     ),
   ]
+
   const servers = [
     `backend ${haproxyBackend}`,
     '  # Sessions can last for hours, so round robin would not balance the load.',
@@ -107,22 +115,36 @@ const readyzBackends = (cluster: Cluster, timing: Timing, caFile: string): strin
     '  # /readyz depends on etcd, so a short problem of etcd can mark all servers as down. Then the entries without a check are used.',
     '  option allbackups',
     '  default-server tcp-ut 15s',
-    ...apiEndpoints(cluster).map((m) => `  server ${m.name} ${m.address}:${m.port} track ${haproxyChecks}/${m.name}`),
-    ...apiEndpoints(cluster).map((m) => `  server ${m.name}${twinSuffix} ${m.address}:${m.port} backup`),
+    ...apiEndpoints(cluster).map(
+      (endpoint) =>
+        `  server ${endpoint.name} ${endpoint.address}:${endpoint.port} track ${haproxyChecks}/${endpoint.name}`,
+    ),
+    ...apiEndpoints(cluster).map(
+      (endpoint) =>
+        `  server ${endpoint.name}${twinSuffix} ${endpoint.address}:${endpoint.port} backup`,
+    ),
   ]
+
   return [checks, servers]
 }
 
 /**
- * A complete haproxy.cfg for one address. The text is the same on every balancer, because differences would only become visible after a
- * failure. With `transparent`, haproxy can listen on an address that the machine does not have yet, if it gets no socket. `more` are
- * additional addresses.
+ * A complete haproxy.cfg for one address. The text is the same on every balancer, because
+ * differences would only become visible after a failure. With `transparent`, haproxy can listen on
+ * an address that the machine does not have yet, if it gets no socket. `more` are additional
+ * addresses.
  */
-export const haproxyConfig = (cluster: Cluster, timing: Timing, first: ApiEntry, ...more: ApiEntry[]): string => {
+export const haproxyConfig = (
+  cluster: Cluster,
+  timing: Timing,
+  first: ApiEntry,
+  ...more: ApiEntry[]
+): string => {
   const address = `${first.address}:${first.port}`
   // A default value within the braces would need haproxy 2.5.
   const bind = `"\${${apiSocketVariable}}" transparent`
   const backends = readyzBackends(cluster, timing, '/etc/haproxy/ca.crt')
+
   const sections = [
     [
       '# Written by quorate; changes here are overwritten. TLS connections are passed through, so that client certificates work.',
@@ -141,21 +163,36 @@ export const haproxyConfig = (cluster: Cluster, timing: Timing, first: ApiEntry,
     aliveSection(),
     ...(hasMetrics(cluster) ? [metricsSection(cluster)] : []),
   ]
+
   return `${sections.map((lines) => lines.join('\n')).join('\n\n')}\n`
 }
 
 /**
- * haproxy.cfg of a balancer with a virtual IP. A standby listens on the address before it has it, so a takeover does not have to start a
- * process. On a machine with an API server, both use the same port on different addresses. There, haproxy also listens on the address of
- * the former node-local proxy, until pods use the virtual IP.
+ * haproxy.cfg of a balancer with a virtual IP. A standby listens on the address before it has it,
+ * so a takeover does not have to start a process. On a machine with an API server, both use the
+ * same port on different addresses. There, haproxy also listens on the address of the previous
+ * node-local proxy, until pods use the virtual IP.
  */
 export const renderHaproxy = (cluster: Cluster, _machine: MachineSpec, timing: Timing): string => {
-  const beside = cluster.machines.some((m) => isColocated(cluster, m))
-  const second = ipv6Addresses([cluster.endpoint]).map((address) => ({ address: `[${address}]`, port: cluster.endpoint.port }))
-  return haproxyConfig(cluster, timing, ...entriesOf(cluster), ...second, ...(beside ? [nodeLocalEntry] : []))
+  const beside = cluster.machines.some((machine) => isColocated(cluster, machine))
+  const second = ipv6Addresses([cluster.endpoint]).map((address) => ({
+    address: `[${address}]`,
+    port: cluster.endpoint.port,
+  }))
+
+  return haproxyConfig(
+    cluster,
+    timing,
+    ...entriesOf(cluster),
+    ...second,
+    ...(beside ? [nodeLocalEntry] : []),
+  )
 }
 
-/** Configuration of a second haproxy, which serves only its own node. The status and the metrics remain those of the first one. */
+/**
+ * Configuration of a second haproxy, which serves only its own node. The status and the metrics
+ * remain those of the first one.
+ */
 export const renderInterimProxy = (cluster: Cluster, timing: Timing): string => {
   const sections = [
     globalSection(timing).filter((line) => !line.startsWith('  stats ')),
@@ -168,5 +205,6 @@ export const renderInterimProxy = (cluster: Cluster, timing: Timing): string => 
     ],
     ...readyzBackends(cluster, timing, '/etc/haproxy/ca.crt'),
   ]
+
   return `${sections.map((lines) => lines.join('\n')).join('\n\n')}\n`
 }

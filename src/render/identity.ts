@@ -7,23 +7,27 @@ import type { ManagedFile } from '../model/managed-file.js'
 /** File on every machine with the identity of its cluster. */
 export const identityPath = '/etc/quorate/cluster'
 /**
- * File with the last completed change and its cluster file, on the machines that all operators can access. Written when all claims held.
+ * File with the last completed change and its cluster file, on the machines that all operators can
+ * access. Written when all claims held.
  */
 export const appliedPath = '/etc/quorate/applied.json'
 
 /**
- * The same for a change that was begun. Until its number is that of the last change, the change is not completed, and machines may already
- * differ from the last change.
+ * The same for a change that was begun. Until its number is that of the last change, the change is
+ * not completed, and machines may already differ from the last change.
  */
 export const intendedPath = '/etc/quorate/intended.json'
 
 /** Certificates and keys of all machines, so that other operators do not issue new ones. */
 export const sharedLeavesPath = '/etc/quorate/certificates.json'
 
-/** Name of the first certificate of an authority, for those that are issued later with the same key (RFC 6920, section 7). */
+/**
+ * Name of the first certificate of a CA, for those that are issued later with the same key (RFC
+ * 6920, section 7).
+ */
 export const nameOfFirst = (digest: string): string => `nih:sha-256;${digest}`
 
-/** Digest of the first certificate if this one is a later one of the same authority. */
+/** Digest of the first certificate if this one is a later one of the same CA. */
 const firstOf = (block: string): string | undefined => {
   try {
     return /nih:sha-256;([0-9a-f]{64})/.exec(new X509Certificate(block).subjectAltName ?? '')?.[1]
@@ -34,20 +38,22 @@ const firstOf = (block: string): string | undefined => {
 }
 
 /** The certificates in a PEM text that were issued again with the same key. */
-export const issuedAgain = (certificates: string): string[] => pemBlocks(certificates).filter((block) => firstOf(block) !== undefined)
+export const issuedAgain = (certificates: string): string[] =>
+  pemBlocks(certificates).filter((block) => firstOf(block) !== undefined)
 
 /**
- * Digest of each authority in a PEM text, which stays the same when its certificate is issued again. A cluster whose authority is being
- * replaced has several; the first one signs.
+ * Digest of each CA in a PEM text, which stays the same when its certificate is issued again. A
+ * cluster whose CA is being replaced has several; the first one signs.
  */
-export const authorityDigests = (certificates: string): string[] => pemBlocks(certificates).map((block) => firstOf(block) ?? sha256(block))
+export const caDigests = (certificates: string): string[] =>
+  pemBlocks(certificates).map((block) => firstOf(block) ?? sha256(block))
 
 /** Identifies a cluster. Of several certificates, the first one counts. */
-export const authorityDigest = (certificates: string): string => authorityDigests(certificates)[0] ?? ''
+export const caDigest = (certificates: string): string => caDigests(certificates)[0] ?? ''
 
 /** guest/observe/owner.sh reads it. */
 export const identityFile = (cluster: { name: string }, certificate: string): ManagedFile => ({
   path: identityPath,
-  content: `authority ${authorityDigest(certificate)}\nname ${cluster.name}\n`,
+  content: `authority ${caDigest(certificate)}\nname ${cluster.name}\n`,
   mode: 0o644,
 })

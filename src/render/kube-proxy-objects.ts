@@ -1,11 +1,11 @@
 import { stringify } from 'yaml'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
-import { timingOf } from '../config/timing.js'
+import { getTiming } from '../config/timing.js'
 import { type Cluster, controlPlanes, hasOnlyName } from '../model/cluster.js'
 import { endpointUrl, nodeEndpointUrl } from './endpoint.js'
 import { environmentList } from './environment.js'
 import { filesAnnotation } from './files-annotation.js'
-import { wantedKubeProxyConfiguration } from './kube-proxy.js'
+import { desiredKubeProxyConfiguration } from './kube-proxy.js'
 import { http2Environment } from './systemd.js'
 
 const namespace = 'kube-system'
@@ -17,18 +17,27 @@ const kubeconfig = (server: string): string =>
   stringify({
     apiVersion: 'v1',
     kind: 'Config',
-    clusters: [{ name: 'default', cluster: { 'certificate-authority': `${secrets}/ca.crt`, server } }],
-    contexts: [{ name: 'default', context: { cluster: 'default', namespace: 'default', user: 'default' } }],
+    clusters: [
+      { name: 'default', cluster: { 'certificate-authority': `${secrets}/ca.crt`, server } },
+    ],
+    contexts: [
+      { name: 'default', context: { cluster: 'default', namespace: 'default', user: 'default' } },
+    ],
     'current-context': 'default',
     users: [{ name: 'default', user: { tokenFile: `${secrets}/token` } }],
   })
 
-/** In an adopted cluster, kube-proxy also runs on nodes without quorate's proxy: those that the takeover has left out, or that kubeadm adds. */
+/**
+ * In an adopted cluster, kube-proxy also runs on nodes without quorate's proxy: those that the
+ * takeover has left out, or that kubeadm adds.
+ */
 const serverOf = (cluster: Cluster): string =>
-  cluster.keep && controlPlanes(cluster).length === 1 && !hasOnlyName(cluster) ? endpointUrl(cluster) : nodeEndpointUrl(cluster)
+  cluster.keep && controlPlanes(cluster).length === 1 && !hasOnlyName(cluster)
+    ? endpointUrl(cluster)
+    : nodeEndpointUrl(cluster)
 
 const files = (cluster: Cluster): Record<string, string> => ({
-  'config.conf': stringify(wantedKubeProxyConfiguration(cluster), { compat: 'yaml-1.1' }),
+  'config.conf': stringify(desiredKubeProxyConfiguration(cluster), { compat: 'yaml-1.1' }),
   'kubeconfig.conf': kubeconfig(serverOf(cluster)),
 })
 
@@ -40,7 +49,8 @@ const daemonSet = (cluster: Cluster): KubernetesObject => ({
     selector: { matchLabels: labels },
     updateStrategy: { type: 'RollingUpdate' },
     template: {
-      // kube-proxy restarts when its configuration changes, but not when its kubeconfig changes: it would use the old endpoint forever.
+      // kube-proxy restarts when its configuration changes, but not when its kubeconfig changes: it
+      // would use the old endpoint forever.
       metadata: { labels, annotations: filesAnnotation(files(cluster)) },
       spec: {
         priorityClassName: 'system-node-critical',
@@ -51,13 +61,19 @@ const daemonSet = (cluster: Cluster): KubernetesObject => ({
         containers: [
           {
             name: 'kube-proxy',
-            image: cluster.keep?.kubeProxy?.image ?? `registry.k8s.io/kube-proxy:${cluster.kubernetesVersion}`,
+            image:
+              cluster.keep?.kubeProxy?.image ??
+              `registry.k8s.io/kube-proxy:${cluster.kubernetesVersion}`,
             imagePullPolicy: 'IfNotPresent',
-            command: ['/usr/local/bin/kube-proxy', '--config=/var/lib/kube-proxy/config.conf', '--hostname-override=$(NODE_NAME)'],
+            command: [
+              '/usr/local/bin/kube-proxy',
+              '--config=/var/lib/kube-proxy/config.conf',
+              '--hostname-override=$(NODE_NAME)',
+            ],
             securityContext: { privileged: true },
             env: [
               { name: 'NODE_NAME', valueFrom: { fieldRef: { fieldPath: 'spec.nodeName' } } },
-              ...environmentList(http2Environment(timingOf(cluster))),
+              ...environmentList(http2Environment(getTiming(cluster))),
             ],
             volumeMounts: [
               { name: 'kube-proxy', mountPath: '/var/lib/kube-proxy' },
@@ -90,14 +106,18 @@ export const kubeProxyObjects = (cluster: Cluster): KubernetesObject[] => [
     apiVersion: `${rbac}/v1`,
     kind: 'Role',
     metadata: { name: 'kube-proxy', namespace },
-    rules: [{ verbs: ['get'], apiGroups: [''], resources: ['configmaps'], resourceNames: ['kube-proxy'] }],
+    rules: [
+      { verbs: ['get'], apiGroups: [''], resources: ['configmaps'], resourceNames: ['kube-proxy'] },
+    ],
   },
   {
     apiVersion: `${rbac}/v1`,
     kind: 'RoleBinding',
     metadata: { name: 'kube-proxy', namespace },
     roleRef: { apiGroup: rbac, kind: 'Role', name: 'kube-proxy' },
-    subjects: [{ apiGroup: rbac, kind: 'Group', name: 'system:bootstrappers:kubeadm:default-node-token' }],
+    subjects: [
+      { apiGroup: rbac, kind: 'Group', name: 'system:bootstrappers:kubeadm:default-node-token' },
+    ],
   },
   {
     apiVersion: 'v1',

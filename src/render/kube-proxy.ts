@@ -4,22 +4,30 @@ import { podSubnets } from '../features/dual-stack/model.js'
 import { proxyModeOf } from '../features/proxy-mode/model.js'
 import type { Cluster } from '../model/cluster.js'
 
-/** KubeProxyConfiguration in nftables mode. The path of the kubeconfig is that of kubeadm's DaemonSet. */
+/**
+ * KubeProxyConfiguration in nftables mode. The path of the kubeconfig is that of kubeadm's
+ * DaemonSet.
+ */
 export const kubeProxyConfiguration = (cluster: Cluster): object => ({
   apiVersion: 'kubeproxy.config.k8s.io/v1alpha1',
   kind: 'KubeProxyConfiguration',
   mode: 'nftables',
   clusterCIDR: podSubnets(cluster).join(),
   clientConnection: { kubeconfig: '/var/lib/kube-proxy/kubeconfig.conf' },
-  // Removed endpoints are out of use sooner. nftables rules are updated in place and not written again.
+  // Removed endpoints are out of use sooner. nftables rules are updated in place and not written
+  // again.
   nftables: { minSyncPeriod: '200ms', syncPeriod: '30s' },
-  // 0 = do not change the size of the table, because it belongs to the kernel, which lab machines share. On hosts, sysctl.ts sets it. The
-  // timeouts belong to each machine and keep kube-proxy's defaults.
+  // 0 = do not change the size of the table, because it belongs to the kernel, which lab machines
+  // share. On hosts, sysctl.ts sets it. The timeouts belong to each machine and keep kube-proxy's
+  // defaults.
   conntrack: { maxPerCore: 0, min: 0 },
 })
 
-/** With the user's settings. They are not in kubeadm's file, which does not store them, and whose change would reach every control plane. */
-export const wantedKubeProxyConfiguration = (cluster: Cluster): object =>
+/**
+ * With the user's settings. They are not in kubeadm's file, which does not store them, and whose
+ * change would reach every control plane.
+ */
+export const desiredKubeProxyConfiguration = (cluster: Cluster): object =>
   mergeDeeply(
     kubeProxyConfiguration(cluster),
     // Otherwise, every node would answer ARP requests for the addresses of MetalLB.

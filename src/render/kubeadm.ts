@@ -4,16 +4,21 @@ import { mergeDeeply } from '../base/merge.js'
 import { imageOfProgram } from '../bundle/pins.js'
 import { lifetimes } from '../config/lifetimes.js'
 import { parseVersion } from '../config/versions.js'
-import { endpointAddresses, nodeAddresses, podSubnets, serviceSubnets } from '../features/dual-stack/model.js'
+import {
+  endpointAddresses,
+  nodeAddresses,
+  podSubnets,
+  serviceSubnets,
+} from '../features/dual-stack/model.js'
 import { verifiesKubelets } from '../features/takeover/model.js'
 import { etcdImageOf } from '../features/takeover/render.js'
 import {
   type Cluster,
   controlPlanes,
   endpointNames,
+  getTopology,
   hasEtcdPod,
   type MachineSpec,
-  topologyOf,
   usedMembers,
   workers,
 } from '../model/cluster.js'
@@ -43,26 +48,44 @@ interface Argument {
 }
 
 /** `own` contains the user's flags, which replace quorate's flags of the same name. */
-const args = (entries: [name: string, value: string | number | boolean | undefined][], own: Record<string, string> = {}): Argument[] =>
-  [...entries.filter(([name]) => own[name] === undefined), ...Object.entries(own)].flatMap(([name, value]) =>
-    value === undefined ? [] : [{ name, value: String(value) }],
+const args = (
+  entries: [name: string, value: string | number | boolean | undefined][],
+  own: Record<string, string> = {},
+): Argument[] =>
+  [...entries.filter(([name]) => own[name] === undefined), ...Object.entries(own)].flatMap(
+    ([name, value]) => (value === undefined ? [] : [{ name, value: String(value) }]),
   )
 
 /** Keeps ordinary pods away from control planes. */
-export const controlPlaneTaint = { key: 'node-role.kubernetes.io/control-plane', effect: 'NoSchedule' } as const
+export const controlPlaneTaint = {
+  key: 'node-role.kubernetes.io/control-plane',
+  effect: 'NoSchedule',
+} as const
 
 /** Control planes run ordinary pods only if there are no workers, or if the file requests it. */
-export const taintsOf = (cluster: Cluster, machine: MachineSpec): { key: string; effect: 'NoSchedule' }[] =>
-  machine.roles.includes('control-plane') && !machine.roles.includes('worker') && workers(cluster).length > 0 ? [controlPlaneTaint] : []
+export const taintsOf = (
+  cluster: Cluster,
+  machine: MachineSpec,
+): { key: string; effect: 'NoSchedule' }[] =>
+  machine.roles.includes('control-plane') &&
+  !machine.roles.includes('worker') &&
+  workers(cluster).length > 0
+    ? [controlPlaneTaint]
+    : []
 
 /**
- * The members of an API server that does not use the one on its own machine. Sorted, because another order of the lines in the file must not
- * restart the API servers.
+ * The members of an API server that does not use the one on its own machine. Sorted, because
+ * another order of the lines in the file must not restart the API servers.
  */
 const etcdEndpoints = (cluster: Cluster): string[] =>
   (cluster.etcd.external?.endpoints ?? usedMembers(cluster).map(etcdClientUrl)).toSorted()
 
-const etcdSection = (cluster: Cluster, machine: MachineSpec, timing: Timing, options: RenderOptions): object => {
+const etcdSection = (
+  cluster: Cluster,
+  machine: MachineSpec,
+  timing: Timing,
+  options: RenderOptions,
+): object => {
   const extraEnvs = environmentList(goEnvironment(options))
   if (!cluster.etcd.external && hasEtcdPod(machine))
     return {
@@ -73,6 +96,7 @@ const etcdSection = (cluster: Cluster, machine: MachineSpec, timing: Timing, opt
         ...(extraEnvs.length > 0 ? { extraEnvs } : {}),
       },
     }
+
   return {
     external: {
       endpoints: etcdEndpoints(cluster),
@@ -84,12 +108,15 @@ const etcdSection = (cluster: Cluster, machine: MachineSpec, timing: Timing, opt
 }
 
 /**
- * pki/subjects.ts defines the certificate. The pod of controller-manager already has access to the whole folder, the scheduler's has none.
+ * pki/subjects.ts defines the certificate. The pod of controller-manager already has access to the
+ * whole directory, the scheduler's has none.
  */
-const servingFolder = (component: 'controller-manager' | 'scheduler'): string => `${pkiDir}/${component}`
+const servingDirectory = (component: 'controller-manager' | 'scheduler'): string =>
+  `${pkiDir}/${component}`
+
 const serving = (component: 'controller-manager' | 'scheduler'): [string, string][] => [
-  ['tls-cert-file', `${servingFolder(component)}/server.crt`],
-  ['tls-private-key-file', `${servingFolder(component)}/server.key`],
+  ['tls-cert-file', `${servingDirectory(component)}/server.crt`],
+  ['tls-private-key-file', `${servingDirectory(component)}/server.key`],
 ]
 
 const leaderElection = (timing: Timing): [string, string][] => [
@@ -101,25 +128,29 @@ const leaderElection = (timing: Timing): [string, string][] => [
 /** The volume of a static pod with the files of `partOf`. */
 export const filesVolume = 'quorate-files'
 
-/** The section of a component: quorate's flags and `volumes`, with what features and the user add. */
+/**
+ * The section of a component: quorate's flags and `volumes`, with what features and the user add.
+ */
 const componentSection = (
   { flags, environment, files, writes }: Required<ComponentPart>,
   ownFlags: [name: string, value: string | number | undefined][],
   ownEnvironment: Record<string, string>,
   volumes: object[] = [],
 ): object => {
-  const folder = (name: string, path: string, readOnly: boolean): object => ({
+  const directory = (name: string, path: string, readOnly: boolean): object => ({
     name,
     hostPath: path,
     mountPath: path,
     readOnly,
     pathType: readOnly ? 'Directory' : 'DirectoryOrCreate',
   })
+
   const extraVolumes = [
     ...volumes,
-    ...(files.length > 0 ? [folder(filesVolume, partsDir, true)] : []),
-    ...writes.map((path, i) => folder(`quorate-writes-${i}`, path, false)),
+    ...(files.length > 0 ? [directory(filesVolume, partsDir, true)] : []),
+    ...writes.map((path, i) => directory(`quorate-writes-${i}`, path, false)),
   ]
+
   return {
     extraArgs: args(ownFlags, flags),
     extraEnvs: environmentList({ ...ownEnvironment, ...environment }),
@@ -127,10 +158,16 @@ const componentSection = (
   }
 }
 
-const clusterConfiguration = (cluster: Cluster, machine: MachineSpec, timing: Timing, options: RenderOptions): object => {
+const clusterConfiguration = (
+  cluster: Cluster,
+  machine: MachineSpec,
+  timing: Timing,
+  options: RenderOptions,
+): object => {
   const environment = { ...http2Environment(timing), ...goEnvironment(options) }
   const routed = cluster.network.plugin.kind === 'routed'
   const { node } = timing
+
   return {
     apiVersion: 'kubeadm.k8s.io/v1beta4',
     kind: 'ClusterConfiguration',
@@ -138,15 +175,20 @@ const clusterConfiguration = (cluster: Cluster, machine: MachineSpec, timing: Ti
     kubernetesVersion: cluster.kubernetesVersion,
     controlPlaneEndpoint: `${cluster.endpoint.address}:${cluster.endpoint.port}`,
     certificatesDir: pkiDir,
-    // The certificates are from quorate's own authorities. kubeadm uses the same type of key for renewals.
+    // The certificates are from quorate's own CAs. kubeadm uses the same type of key for renewals.
     encryptionAlgorithm: 'ECDSA-P256',
-    ...(lifetimes.lookEvery === 'day' ? {} : { certificateValidityPeriod: duration(lifetimes.leafMs) }),
+    ...(lifetimes.lookEvery === 'day'
+      ? {}
+      : { certificateValidityPeriod: duration(lifetimes.leafMs) }),
     networking: {
       podSubnet: podSubnets(cluster).join(),
       serviceSubnet: serviceSubnets(cluster).join(),
       dnsDomain: cluster.network.dnsDomain,
     },
-    dns: { imageTag: imageOfProgram('coredns').tag, ...(hasCoredns(cluster) ? {} : { disabled: true }) },
+    dns: {
+      imageTag: imageOfProgram('coredns').tag,
+      ...(hasCoredns(cluster) ? {} : { disabled: true }),
+    },
     ...(hasKubeProxy(cluster) ? {} : { proxy: { disabled: true } }),
     etcd: etcdSection(cluster, machine, timing, options),
     apiServer: {
@@ -162,19 +204,28 @@ const clusterConfiguration = (cluster: Cluster, machine: MachineSpec, timing: Ti
       ...componentSection(
         partOf(cluster, 'apiServer', machine),
         [
-          // An HTTP/2 client would stay on one server forever. A few clients are asked to reconnect, and reach another one.
+          // An HTTP/2 client would stay on one server forever. A few clients are asked to
+          // reconnect, and reach another one.
           ['goaway-chance', controlPlanes(cluster).length > 1 ? '0.001' : undefined],
           // /readyz fails this long before the port closes, so that every balancer has detected it.
           ['shutdown-delay-duration', duration(timing.apiShutdownDelayMs)],
           ['shutdown-watch-termination-grace-period', watchDrain],
           ['default-not-ready-toleration-seconds', Math.round(node.tolerationMs / 1000)],
           ['default-unreachable-toleration-seconds', Math.round(node.tolerationMs / 1000)],
-          ['kubelet-certificate-authority', verifiesKubelets(cluster) ? `${pkiDir}/ca.crt` : undefined],
+          [
+            'kubelet-certificate-authority',
+            verifiesKubelets(cluster) ? `${pkiDir}/ca.crt` : undefined,
+          ],
           ['etcd-readycheck-timeout', duration(timing.etcd.readyCheckMs)],
           ['endpoint-reconciler-type', endpointReconciler(cluster)],
           ['etcd-prefix', cluster.etcd.external?.prefix],
           // The member on this machine has joined, and the API server does not use it yet.
-          ['etcd-servers', hasEtcdPod(machine) && topologyOf(cluster) === 'external-etcd' ? etcdEndpoints(cluster).join() : undefined],
+          [
+            'etcd-servers',
+            hasEtcdPod(machine) && getTopology(cluster) === 'external-etcd'
+              ? etcdEndpoints(cluster).join()
+              : undefined,
+          ],
           ['service-node-port-range', cluster.network.nodePortRange],
         ],
         environment,
@@ -186,31 +237,44 @@ const clusterConfiguration = (cluster: Cluster, machine: MachineSpec, timing: Ti
         ...leaderElection(timing),
         ...serving('controller-manager'),
         ['cluster-signing-cert-file', signingCaPath],
-        ['cluster-signing-duration', lifetimes.lookEvery === 'day' ? undefined : duration(lifetimes.leafMs)],
-        // With the default of 20 requests per second, a new leader needs 5 s for the tokens of its forty controllers before it does any
-        // work.
+        [
+          'cluster-signing-duration',
+          lifetimes.lookEvery === 'day' ? undefined : duration(lifetimes.leafMs),
+        ],
+        // With the default of 20 requests per second, a new leader needs 5 s for the tokens of its
+        // forty controllers before it does any work.
         ['kube-api-qps', 200],
         ['kube-api-burst', 400],
         ['node-monitor-period', duration(node.monitorPeriodMs)],
         ['node-monitor-grace-period', duration(node.monitorGraceMs)],
-        // The subnet of each node is in its declaration. A controller would assign it later, and a different one.
+        // The subnet of each node is in its declaration. A controller would assign it later, and a
+        // different one.
         ['allocate-node-cidrs', routed ? 'false' : undefined],
       ],
       environment,
     ),
-    scheduler: componentSection(partOf(cluster, 'scheduler', machine), [...leaderElection(timing), ...serving('scheduler')], environment, [
-      {
-        name: 'serving',
-        hostPath: servingFolder('scheduler'),
-        mountPath: servingFolder('scheduler'),
-        readOnly: true,
-        pathType: 'Directory',
-      },
-    ]),
+    scheduler: componentSection(
+      partOf(cluster, 'scheduler', machine),
+      [...leaderElection(timing), ...serving('scheduler')],
+      environment,
+      [
+        {
+          name: 'serving',
+          hostPath: servingDirectory('scheduler'),
+          mountPath: servingDirectory('scheduler'),
+          readOnly: true,
+          pathType: 'Directory',
+        },
+      ],
+    ),
   }
 }
 
-const initConfiguration = (cluster: Cluster, machine: MachineSpec, { lab }: RenderOptions): object => ({
+const initConfiguration = (
+  cluster: Cluster,
+  machine: MachineSpec,
+  { lab }: RenderOptions,
+): object => ({
   apiVersion: 'kubeadm.k8s.io/v1beta4',
   kind: 'InitConfiguration',
   localAPIEndpoint: { advertiseAddress: machine.address, bindPort: apiServerPort },
@@ -232,45 +296,75 @@ const initConfiguration = (cluster: Cluster, machine: MachineSpec, { lab }: Rend
 })
 
 /**
- * Configuration file for `kubeadm init phase ...` on one machine: InitConfiguration, ClusterConfiguration, KubeletConfiguration and
- * KubeProxyConfiguration (kubeadm.k8s.io/v1beta4). The cluster-wide parts are the same on all machines, except while etcd moves.
+ * Configuration file for `kubeadm init phase ...` on one machine: InitConfiguration,
+ * ClusterConfiguration, KubeletConfiguration and KubeProxyConfiguration (kubeadm.k8s.io/v1beta4).
+ * The cluster-wide parts are the same on all machines, except while etcd moves.
  */
-export const renderKubeadmConfig = (cluster: Cluster, machine: MachineSpec, timing: Timing, options: RenderOptions): string =>
+export const renderKubeadmConfig = (
+  cluster: Cluster,
+  machine: MachineSpec,
+  timing: Timing,
+  options: RenderOptions,
+): string =>
   `# Written by quorate; changes here are overwritten.\n${[
     initConfiguration(cluster, machine, options),
     clusterConfiguration(cluster, machine, timing, options),
-    mergeDeeply(kubeletConfiguration(cluster, timing, options), forOldKubelets(cluster, usersPart(cluster).config ?? {})),
+    mergeDeeply(
+      kubeletConfiguration(cluster, timing, options),
+      forOldKubelets(cluster, usersPart(cluster).config ?? {}),
+    ),
     kubeProxyConfiguration(cluster),
   ]
     .map((document) => stringify(document, { aliasDuplicateObjects: false, lineWidth: 0 }))
     .join('---\n')}`
 
 /**
- * The configuration without the addresses of the endpoint. kubeadm stores them for other commands, and they are in no static pod, so a new
- * address restarts nothing.
+ * The configuration without the addresses of the endpoint. kubeadm stores them for other commands,
+ * and they are in no static pod, so a new address restarts nothing.
  */
 export const withoutEndpoint = (config: string): string =>
   config.replace(/^controlPlaneEndpoint: .*\n/m, '').replace(/^ {2}certSANs:\n( {4}- .*\n)+/m, '')
 
-/** The configuration without the tags of images. CoreDNS is no static pod, and the patch of etcd has its image, so each can be updated alone. */
-export const withoutImageTags = (config: string): string => config.replace(/^ +imageTag: .*\n/gm, '')
+/**
+ * The configuration without the tags of images. CoreDNS is no static pod, and the patch of etcd has
+ * its image, so each can be updated alone.
+ */
+export const withoutImageTags = (config: string): string =>
+  config.replace(/^ +imageTag: .*\n/gm, '')
 
 /**
- * An API server listens only on the address of its machine, because a proxy on the same machine may use the same port on another address.
- * This is not in the ClusterConfiguration, because kubeadm stores that once for all machines.
+ * An API server listens only on the address of its machine, because a proxy on the same machine may
+ * use the same port on another address. This is not in the ClusterConfiguration, because kubeadm
+ * stores that once for all machines.
  */
 export const renderApiServerAddress = (machine: MachineSpec, everywhere = false): string =>
-  stringify([{ op: 'add', path: '/spec/containers/0/command/-', value: `--bind-address=${everywhere ? '0.0.0.0' : machine.address}` }])
-
-/** Settings without a field in the v1beta4 API. kubeadm reads them from its directory of patches, at init and at each upgrade. */
-export const renderApiServerPatch = (timing: Timing): string =>
-  stringify({ spec: { terminationGracePeriodSeconds: Math.ceil(timing.apiShutdownDelayMs / 1000) + drainSeconds } })
+  stringify([
+    {
+      op: 'add',
+      path: '/spec/containers/0/command/-',
+      value: `--bind-address=${everywhere ? '0.0.0.0' : machine.address}`,
+    },
+  ])
 
 /**
- * A patch for a static pod whose program reads `files` only at start. If they change, kubeadm writes another manifest, and the program is
- * restarted.
+ * Settings without a field in the v1beta4 API. kubeadm reads them from its directory of patches, at
+ * init and at each upgrade.
  */
-export const renderFilesPatch = (component: 'etcd' | 'kube-apiserver' | 'kube-controller-manager', files: unknown): ManagedFile => ({
+export const renderApiServerPatch = (timing: Timing): string =>
+  stringify({
+    spec: {
+      terminationGracePeriodSeconds: Math.ceil(timing.apiShutdownDelayMs / 1000) + drainSeconds,
+    },
+  })
+
+/**
+ * A patch for a static pod whose program reads `files` only at start. If they change, kubeadm
+ * writes another manifest, and the program is restarted.
+ */
+export const renderFilesPatch = (
+  component: 'etcd' | 'kube-apiserver' | 'kube-controller-manager',
+  files: unknown,
+): ManagedFile => ({
   path: `${kubeadmPatchesDir}/${component}-files+strategic.yaml`,
   content: stringify({ metadata: { annotations: filesAnnotation(files) } }),
 })
@@ -278,13 +372,15 @@ export const renderFilesPatch = (component: 'etcd' | 'kube-apiserver' | 'kube-co
 export const etcdPatchPath = `${kubeadmPatchesDir}/etcd+strategic.yaml`
 
 /**
- * kubeadm requests a tenth of a processor for etcd, less than for the other components. On a busy machine, etcd would get the least
- * processor time, although its heartbeats must be on time. Requests are only weights (cpu.shares), so other programs lose nothing while
- * etcd is idle. The other components request 550m in total: on a single processor, kubelet would then reject one of them, so etcd keeps
- * kubeadm's request there.
+ * kubeadm requests a tenth of a CPU for etcd, less than for the other components. On a busy
+ * machine, etcd would get the least CPU time, although its heartbeats must be on time. Requests are
+ * only weights (cpu.shares), so other programs lose nothing while etcd is idle. The other
+ * components request 550m in total: on a single CPU, kubelet would then reject one of them, so etcd
+ * keeps kubeadm's request there.
  *
- * The image is also here, because an update of etcd alone replaces only this file. Another minor version of the kubelet restarts every static pod.
- * The manifest changes with it, so that the member hands over its leadership first and stops after the API server.
+ * The image is also here, because an update of etcd alone replaces only this file. Another minor
+ * version of the kubelet restarts every static pod. The manifest changes with it, so that the
+ * member hands over its leadership first and stops after the API server.
  */
 export const renderEtcdPatch = (
   cluster: Pick<Cluster, 'kubernetesVersion' | 'keep' | 'etcd'>,
@@ -299,7 +395,11 @@ export const renderEtcdPatch = (
     },
     spec: {
       containers: [
-        { name: 'etcd', image: etcdImageOf(cluster).reference, resources: { requests: { cpu: processors < 2 ? '100m' : '500m' } } },
+        {
+          name: 'etcd',
+          image: etcdImageOf(cluster).reference,
+          resources: { requests: { cpu: processors < 2 ? '100m' : '500m' } },
+        },
       ],
     },
   })

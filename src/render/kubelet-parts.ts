@@ -40,13 +40,27 @@ export const defaultEviction = {
 /** A kubelet before 1.33 does not know mergeDefaultEvictionSettings, so it gets the effect. */
 export const forOldKubelets = (cluster: Cluster, config: Mapping): Mapping => {
   if (oldestKubeletMinor(cluster) >= 33) return config
+
   const { mergeDefaultEvictionSettings, ...rest } = config
-  return mergeDefaultEvictionSettings && rest.evictionHard ? mergeDeeply({ evictionHard: defaultEviction }, rest) : rest
+  return mergeDefaultEvictionSettings && rest.evictionHard
+    ? mergeDeeply({ evictionHard: defaultEviction }, rest)
+    : rest
 }
 
-/** All that differs from quorate's own settings for this kubelet. The user's values win, those of the machine last. */
-export const kubeletPartOf = (cluster: Cluster, machine: MachineSpec): { config: Mapping; flags: Record<string, string> } => {
-  const parts = [...features.map((feature) => feature(cluster, machine)), usersPart(cluster), usersPart(machine)]
+/**
+ * All that differs from quorate's own settings for this kubelet. The user's values win, those of
+ * the machine last.
+ */
+export const kubeletPartOf = (
+  cluster: Cluster,
+  machine: MachineSpec,
+): { config: Mapping; flags: Record<string, string> } => {
+  const parts = [
+    ...features.map((feature) => feature(cluster, machine)),
+    usersPart(cluster),
+    usersPart(machine),
+  ]
+
   return {
     config: forOldKubelets(cluster, mergeDeeply(...parts.map(({ config }) => config))),
     flags: Object.fromEntries(parts.flatMap(({ flags = {} }) => Object.entries(flags))),

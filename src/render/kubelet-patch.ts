@@ -7,8 +7,13 @@ import { kubeletPartOf } from './kubelet-parts.js'
 /** kubeadm applies patches in the order of their names, so those of users come after this one. */
 export const kubeletPatchPath = `${kubeadmPatchesDir}/kubeletconfiguration-quorate-0+merge.yaml`
 
-/** The settings of one control plane's kubelet. They are a patch, because kubeadm stores its KubeletConfiguration once for all machines. */
+/**
+ * The settings of one control plane's kubelet. They are a patch, because kubeadm stores its
+ * KubeletConfiguration once for all machines.
+ */
 export const kubeletPatchFiles = (cluster: Cluster, machine: MachineSpec): ManagedFile[] => {
   const { config } = kubeletPartOf(cluster, machine)
-  return Object.keys(config).length > 0 ? [{ path: kubeletPatchPath, content: stringify(config, { compat: 'yaml-1.1' }), mode: 0o600 }] : []
+  return Object.keys(config).length > 0
+    ? [{ path: kubeletPatchPath, content: stringify(config, { compat: 'yaml-1.1' }), mode: 0o600 }]
+    : []
 }

@@ -1,12 +1,18 @@
 import { podCidrOf, podCidrsOf } from '../config/pod-cidr.js'
 import { metricsFiles } from '../features/metrics/render/services.js'
 import { listensEverywhere } from '../features/takeover/render.js'
-import { type Cluster, controlPlanes, etcdMachines, hasEtcdPod, type MachineSpec } from '../model/cluster.js'
+import {
+  type Cluster,
+  controlPlanes,
+  etcdMachines,
+  hasEtcdPod,
+  type MachineSpec,
+} from '../model/cluster.js'
 import type { ManagedFile } from '../model/managed-file.js'
 import { proxyIn } from '../model/proxy.js'
 import type { Timing } from '../model/timing.js'
 import { guestFile } from '../package.js'
-import { managerOf } from '../virtual-ip/managers.js'
+import { getVipManager } from '../virtual-ip/managers.js'
 import { apiGateFiles, needsApiGate } from './api-health-gate.js'
 import { apiSocketFiles } from './api-socket.js'
 import { backupFiles, backupTimer } from './backup.js'
@@ -40,8 +46,19 @@ import { optionalPatches } from './patches.js'
 import { networkFiles, networkUnit } from './routes.js'
 import { shutdownWatchFiles, watchesShutdown } from './shutdown-watch.js'
 import { renderSysctl, sysctlPath } from './sysctl.js'
-import { kubeletLinkScriptPath, kubeletUnitPath, renderKubeletDropIn, renderKubeletUnit, renderProxyDropIn } from './systemd.js'
-import { kubeletConfigPath, kubeletFlagsPath, renderKubeletFlags, renderWorkerKubeletConfig } from './worker-kubelet.js'
+import {
+  kubeletLinkScriptPath,
+  kubeletUnitPath,
+  renderKubeletDropIn,
+  renderKubeletUnit,
+  renderProxyDropIn,
+} from './systemd.js'
+import {
+  kubeletConfigPath,
+  kubeletFlagsPath,
+  renderKubeletFlags,
+  renderWorkerKubeletConfig,
+} from './worker-kubelet.js'
 
 export type { ManagedFile } from '../model/managed-file.js'
 
@@ -58,63 +75,131 @@ const hostFiles = (cluster: Cluster, machine: MachineSpec): ManagedFile[] => [
   ...networkFiles(cluster, machine, (m) => podCidrOf(cluster, m)),
 ]
 
-const balancerFiles = (cluster: Cluster, machine: MachineSpec, timing: Timing, options: MachineFilesOptions): ManagedFile[] => {
+const balancerFiles = (
+  cluster: Cluster,
+  machine: MachineSpec,
+  timing: Timing,
+  options: MachineFilesOptions,
+): ManagedFile[] => {
   const place = proxyPlace(cluster, machine)
   if (!place) return []
+
   const proxy = proxyIn(cluster)
   const reload = { unit: `${proxy}.service`, action: 'reload' as const }
   const config: ManagedFile =
     proxy === 'nginx'
-      ? { path: nginxConfigPath, content: renderNginx(cluster, machine, timing, options), ...reload }
-      : {
-          path: haproxyConfigPath,
-          content: place === 'loopback' ? renderNodeLocal(cluster, machine, timing) : renderHaproxy(cluster, machine, timing),
+      ? {
+          path: nginxConfigPath,
+          content: renderNginx(cluster, machine, timing, options),
           ...reload,
         }
-  const listen = place === 'loopback' ? `127.0.0.1:${nodeLocalPort}` : `${cluster.endpoint.address}:${cluster.endpoint.port}`
+      : {
+          path: haproxyConfigPath,
+          content:
+            place === 'loopback'
+              ? renderNodeLocal(cluster, machine, timing)
+              : renderHaproxy(cluster, machine, timing),
+          ...reload,
+        }
+
+  const listen =
+    place === 'loopback'
+      ? `127.0.0.1:${nodeLocalPort}`
+      : `${cluster.endpoint.address}:${cluster.endpoint.port}`
   const socket = proxy === 'haproxy' ? apiSocketFiles(listen) : []
+
   const sessions: ManagedFile[] =
-    proxy === 'haproxy' ? [{ path: haproxySessionsPath, content: guestFile('haproxy/shutdown-sessions.lua'), ...reload }] : []
+    proxy === 'haproxy'
+      ? [
+          {
+            path: haproxySessionsPath,
+            content: guestFile('haproxy/shutdown-sessions.lua'),
+            ...reload,
+          },
+        ]
+      : []
+
   const proxyFiles = [...sessions, config, renderProxyDropIn(proxy, options), ...socket]
   const watch = balancerWatchFiles(cluster, machine, timing, options)
-  return [...proxyFiles, ...watch, ...(managerOf(cluster)?.files.render(cluster, machine, timing, options) ?? [])]
+  return [
+    ...proxyFiles,
+    ...watch,
+    ...(getVipManager(cluster)?.files.render(cluster, machine, timing, options) ?? []),
+  ]
 }
 
 const isControlPlane = ({ roles }: MachineSpec): boolean => roles.includes('control-plane')
 
 /** A member is defragmented regularly if others serve meanwhile. */
 const defragments = (cluster: Cluster, machine: MachineSpec): boolean =>
-  machine.roles.includes('etcd') && etcdMachines(cluster).length > (cluster.etcd.allowEvenMembers ? 2 : 1)
+  machine.roles.includes('etcd') &&
+  etcdMachines(cluster).length > (cluster.etcd.allowEvenMembers ? 2 : 1)
+
 const timersOf = (cluster: Cluster, machine: MachineSpec): string[] => [
   ...(isControlPlane(machine) ? [certificatesTimer, backupTimer] : []),
   ...(defragments(cluster, machine) ? [defragmentTimer] : []),
 ]
 
-const nodeFiles = (cluster: Cluster, machine: MachineSpec, timing: Timing, options: MachineFilesOptions): ManagedFile[] => [
+const nodeFiles = (
+  cluster: Cluster,
+  machine: MachineSpec,
+  timing: Timing,
+  options: MachineFilesOptions,
+): ManagedFile[] => [
   ...(machine.keep ? [] : containerdFiles(cluster, options)),
   {
     path: kubeletUnitPath,
-    content: renderKubeletUnit(timing, options, isControlPlane(machine) ? timersOf(cluster, machine) : [], machine.keep?.kubelet),
+    content: renderKubeletUnit(
+      timing,
+      options,
+      isControlPlane(machine) ? timersOf(cluster, machine) : [],
+      machine.keep?.kubelet,
+    ),
     mode: 0o600,
     unit: 'kubelet.service',
   },
   ...(options.isHost ? [renderKubeletDropIn(machine.keep?.kubelet)] : []),
   script(kubeletLinkScriptPath, guestFile('services/kubelet-certificate.sh')),
-  ...(isControlPlane(machine) ? kubeadmFiles(cluster, machine, timing, options) : workerFiles(cluster, machine, timing, options)),
+  ...(isControlPlane(machine)
+    ? kubeadmFiles(cluster, machine, timing, options)
+    : workerFiles(cluster, machine, timing, options)),
   ...(watchesShutdown(cluster, machine) ? shutdownWatchFiles(machine) : []),
   ...(options.lab ? [{ path: labResolvPath, content: renderLabResolv(cluster) }] : []),
   ...(cluster.network.plugin.kind === 'routed'
-    ? [{ path: cniConfigPath, content: renderCniConfig(...podCidrsOf(cluster, machine)), mode: 0o600 }]
+    ? [
+        {
+          path: cniConfigPath,
+          content: renderCniConfig(...podCidrsOf(cluster, machine)),
+          mode: 0o600,
+        },
+      ]
     : []),
 ]
 
 /** Input files for kubeadm, which creates the other files of a control plane. */
-const kubeadmFiles = (cluster: Cluster, machine: MachineSpec, timing: Timing, options: MachineFilesOptions): ManagedFile[] => [
-  ...certificateRenewalFiles(controlPlanes(cluster).findIndex((one) => one.name === machine.name)),
+const kubeadmFiles = (
+  cluster: Cluster,
+  machine: MachineSpec,
+  timing: Timing,
+  options: MachineFilesOptions,
+): ManagedFile[] => [
+  ...certificateRenewalFiles(
+    controlPlanes(cluster).findIndex((candidate) => candidate.name === machine.name),
+  ),
   ...backupFiles(cluster, etcdMachines(cluster), options),
-  { path: kubeadmConfigPath, content: renderKubeadmConfig(cluster, machine, timing, options), mode: 0o600 },
-  { path: `${kubeadmPatchesDir}/kube-apiserver+strategic.yaml`, content: renderApiServerPatch(timing) },
-  { path: `${kubeadmPatchesDir}/kube-apiserver+json.yaml`, content: renderApiServerAddress(machine, listensEverywhere(cluster, machine)) },
+  {
+    path: kubeadmConfigPath,
+    content: renderKubeadmConfig(cluster, machine, timing, options),
+    mode: 0o600,
+  },
+  {
+    path: `${kubeadmPatchesDir}/kube-apiserver+strategic.yaml`,
+    content: renderApiServerPatch(timing),
+  },
+  {
+    path: `${kubeadmPatchesDir}/kube-apiserver+json.yaml`,
+    content: renderApiServerAddress(machine, listensEverywhere(cluster, machine)),
+  },
   ...kubeletPatchFiles(cluster, machine),
   ...optionalPatches(cluster, machine),
   // A larger request of etcd could evict a pod from an adopted node.
@@ -122,15 +207,32 @@ const kubeadmFiles = (cluster: Cluster, machine: MachineSpec, timing: Timing, op
     ? [
         {
           path: etcdPatchPath,
-          content: renderEtcdPatch(cluster, machine.keep && machine.roles.includes('worker') ? { processors: 1 } : options),
+          content: renderEtcdPatch(
+            cluster,
+            machine.keep && machine.roles.includes('worker') ? { processors: 1 } : options,
+          ),
         },
       ]
     : []),
 ]
 
-const workerFiles = (cluster: Cluster, machine: MachineSpec, timing: Timing, options: MachineFilesOptions): ManagedFile[] => [
-  { path: kubeletConfigPath, content: renderWorkerKubeletConfig(cluster, machine, timing, options), mode: 0o600, unit: 'kubelet.service' },
-  { path: kubeletFlagsPath, content: renderKubeletFlags(cluster, machine), unit: 'kubelet.service' },
+const workerFiles = (
+  cluster: Cluster,
+  machine: MachineSpec,
+  timing: Timing,
+  options: MachineFilesOptions,
+): ManagedFile[] => [
+  {
+    path: kubeletConfigPath,
+    content: renderWorkerKubeletConfig(cluster, machine, timing, options),
+    mode: 0o600,
+    unit: 'kubelet.service',
+  },
+  {
+    path: kubeletFlagsPath,
+    content: renderKubeletFlags(cluster, machine),
+    unit: 'kubelet.service',
+  },
 ]
 
 const healthGateFiles = (cluster: Cluster, machine: MachineSpec, timing: Timing): ManagedFile[] => [
@@ -139,8 +241,16 @@ const healthGateFiles = (cluster: Cluster, machine: MachineSpec, timing: Timing)
   ...(needsEtcdChecks(cluster, machine) ? etcdChecksFiles(cluster, timing) : []),
 ]
 
-/** All files without secrets for the roles of one machine, sorted by path. Keys and certificates come from pki/. */
-export const machineFiles = (cluster: Cluster, machine: MachineSpec, timing: Timing, options: MachineFilesOptions): ManagedFile[] => {
+/**
+ * All files without secrets for the roles of one machine, sorted by path. Keys and certificates
+ * come from pki/.
+ */
+export const machineFiles = (
+  cluster: Cluster,
+  machine: MachineSpec,
+  timing: Timing,
+  options: MachineFilesOptions,
+): ManagedFile[] => {
   const isNode = machine.roles.includes('control-plane') || machine.roles.includes('worker')
   const files = [
     ...hostFiles(cluster, machine),
@@ -152,7 +262,11 @@ export const machineFiles = (cluster: Cluster, machine: MachineSpec, timing: Tim
     ...(defragments(cluster, machine) ? defragmentFiles(machine, etcdMachines(cluster)) : []),
     ...(machine.roles.includes('etcd') && !hasEtcdPod(machine)
       ? [
-          { path: etcdConfigPath, content: renderEtcdConfig(cluster, machine, timing), unit: 'etcd.service' },
+          {
+            path: etcdConfigPath,
+            content: renderEtcdConfig(cluster, machine, timing),
+            unit: 'etcd.service',
+          },
           {
             path: etcdUnitPath,
             content: renderEtcdUnit(
@@ -166,5 +280,6 @@ export const machineFiles = (cluster: Cluster, machine: MachineSpec, timing: Tim
         ]
       : []),
   ]
+
   return files.sort((a, b) => (a.path < b.path ? -1 : a.path > b.path ? 1 : 0))
 }

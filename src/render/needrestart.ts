@@ -10,7 +10,10 @@ const services = [
   ...managers.flatMap(({ units }) => units.map((unit) => unit.replace('.service', ''))),
 ]
 
-/** On Ubuntu, needrestart restarts services after unattended updates of their libraries, on all hosts in the same hour. */
+/**
+ * On Ubuntu, needrestart restarts services after unattended updates of their libraries, on all
+ * hosts in the same hour.
+ */
 export const needrestartFile: ManagedFile = {
   path: '/etc/needrestart/conf.d/quorate.conf',
   content: `# Written by quorate; changes here are overwritten.

@@ -6,15 +6,22 @@ import type { Timing } from '../model/timing.js'
 import { apiServerPort, isColocated } from './endpoint.js'
 import type { RenderOptions } from './options.js'
 
-export const nginxUser = (family: RenderOptions['family']): string => (family === 'rhel' ? 'nginx' : 'www-data')
+export const nginxUser = (family: RenderOptions['family']): string =>
+  family === 'rhel' ? 'nginx' : 'www-data'
 
 export const nginxConfigPath = '/etc/nginx/nginx.conf'
 
-/** nginx can listen on an address that the machine does not have (yet) only if a kernel setting allows this for all programs. */
+/**
+ * nginx can listen on an address that the machine does not have (yet) only if a kernel setting
+ * allows this for all programs.
+ */
 export const nginxNeedsNonlocalBind = (cluster: Cluster, machine: MachineSpec): boolean =>
   proxyIn(cluster) === 'nginx' && isColocated(cluster, machine)
 
-/** nginx.conf of a balancer: the stream module in front of the API servers, and the same health endpoint for keepalived as with haproxy. */
+/**
+ * nginx.conf of a balancer: the stream module in front of the API servers, and the same health
+ * endpoint for keepalived as with haproxy.
+ */
 export const renderNginx = (
   cluster: Cluster,
   machine: MachineSpec,
@@ -22,10 +29,18 @@ export const renderNginx = (
   { family }: Pick<RenderOptions, 'family'> = {},
 ): string => {
   const listen = new Set(
-    entriesOf(cluster).map(({ address, port }) => `    listen ${isColocated(cluster, machine) ? address : '0.0.0.0'}:${port};`),
+    entriesOf(cluster).map(
+      ({ address, port }) =>
+        `    listen ${isColocated(cluster, machine) ? address : '0.0.0.0'}:${port};`,
+    ),
   )
+
   const { endpoint } = cluster
-  if (endpoint.ipv6Address) listen.add(`    listen [${isColocated(cluster, machine) ? ipv6Of(endpoint) : '::'}]:${endpoint.port};`)
+  if (endpoint.ipv6Address)
+    listen.add(
+      `    listen [${isColocated(cluster, machine) ? ipv6Of(endpoint) : '::'}]:${endpoint.port};`,
+    )
+
   const tries = controlPlanes(cluster).length
   return `# Written by quorate; changes here are overwritten.
 #

@@ -3,9 +3,21 @@ import type { Timing } from '../model/timing.js'
 import { entryOnNodes, nodeLocalPort } from './endpoint.js'
 import { haproxyConfig } from './haproxy.js'
 
-/** haproxy.cfg of a node's own proxy. It listens only on loopback, so it fails only together with its node. */
-export const renderNodeLocal = (cluster: Cluster, _machine: MachineSpec, timing: Timing): string => {
+/**
+ * haproxy.cfg of a node's own proxy. It listens only on loopback, so it fails only together with
+ * its node.
+ */
+export const renderNodeLocal = (
+  cluster: Cluster,
+  _machine: MachineSpec,
+  timing: Timing,
+): string => {
   // Pods that use the Service `kubernetes` reach this proxy, too.
   const forPods = entryOnNodes(cluster)
-  return haproxyConfig(cluster, timing, { address: '127.0.0.1', port: nodeLocalPort }, ...(forPods ? [forPods] : []))
+  return haproxyConfig(
+    cluster,
+    timing,
+    { address: '127.0.0.1', port: nodeLocalPort },
+    ...(forPods ? [forPods] : []),
+  )
 }

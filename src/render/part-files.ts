@@ -11,7 +11,7 @@ export interface ReadPartFile {
   isSecret: boolean
 }
 
-/** Has a folder for each version of the files of a component. */
+/** Has a directory for each version of the files of a component. */
 export const mountedDir = `${partsDir}-mounted`
 
 /** In the names of the patches that exist only with some settings. */
@@ -21,8 +21,9 @@ export const optionalPatchMark = '-quorate-'
 export const encryptionAnnotation = 'quorate.dev/encryption'
 
 /**
- * The files of a component on a control plane. Its pod mounts a copy in a folder that is named by the content. So the running program never sees a
- * change, and a previous manifest that is put back has its previous files. Backups read the files at `partPath`.
+ * The files of a component on a control plane. Its pod mounts a copy in a directory that is named
+ * by the content. So the running program never sees a change, and a previous manifest that is put
+ * back has its previous files. Backups read the files at `partPath`.
  */
 export const renderPartFiles = (
   component: FlaggedComponent,
@@ -30,18 +31,27 @@ export const renderPartFiles = (
   flags: Readonly<Record<string, string>>,
 ): ManagedFile[] => {
   if (files.length === 0) return []
+
   const program = programOfComponent[component]
-  const folder = `${mountedDir}/${program}-${digestOf(files.map(({ name, content }) => [name, content]))}`
+  const directory = `${mountedDir}/${program}-${digestOf(files.map(({ name, content }) => [name, content]))}`
   const keys = files.find(({ name }) => partPath(name) === flags['encryption-provider-config'])
+
   const patch = {
-    ...(keys ? { metadata: { annotations: { [encryptionAnnotation]: digestOf(keys.content) } } } : {}),
-    spec: { volumes: [{ name: filesVolume, hostPath: { path: folder } }] },
+    ...(keys
+      ? { metadata: { annotations: { [encryptionAnnotation]: digestOf(keys.content) } } }
+      : {}),
+    spec: { volumes: [{ name: filesVolume, hostPath: { path: directory } }] },
   }
+
   return [
     ...files.flatMap(({ name, content, isSecret }) => [
       { path: partPath(name), content, mode: 0o600, isSecret },
-      { path: `${folder}/${name}`, content, mode: 0o600, isSecret: true },
+      { path: `${directory}/${name}`, content, mode: 0o600, isSecret: true },
     ]),
-    { path: `${kubeadmPatchesDir}/${program}${optionalPatchMark}files+strategic.yaml`, content: stringify(patch), mode: 0o600 },
+    {
+      path: `${kubeadmPatchesDir}/${program}${optionalPatchMark}files+strategic.yaml`,
+      content: stringify(patch),
+      mode: 0o600,
+    },
   ]
 }

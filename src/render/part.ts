@@ -1,17 +1,24 @@
 import { type HostedComponent, hostedFilesDir } from '../features/hosted/render/names.js'
 import type { Cluster, FlaggedComponent, MachineSpec } from '../model/cluster.js'
 
-/** The folder of the cluster's keys on this computer. With `readOnly`, nothing may be created there. */
+/**
+ * The directory of the cluster's keys on this computer. With `readOnly`, nothing may be created
+ * there.
+ */
 export interface KeyStore {
   dir: string
   readOnly: boolean
 }
 
 /**
- * A file that a component reads at `partPath(name)`. Names are unique across components, and consist of letters, digits, `-`, `_` and `.`. A
- * secret appears in no plan and no record. Its function returns undefined if the secret does not exist yet and the store is read-only.
+ * A file that a component reads at `partPath(name)`. Names are unique across components, and
+ * consist of letters, digits, `-`, `_` and `.`. A secret appears in no plan and no record. Its
+ * function returns undefined if the secret does not exist yet and the store is read-only.
  */
-export type PartFile = { name: string } & ({ content: string } | { secret: (keys: KeyStore) => Promise<string | undefined> })
+export type PartFile = { name: string } & (
+  | { content: string }
+  | { secret: (keys: KeyStore) => Promise<string | undefined> }
+)
 
 /** What a feature adds to one component. */
 export interface ComponentPart {
@@ -21,7 +28,10 @@ export interface ComponentPart {
   environment?: Record<string, string>
   /** Another content restarts the component. If it then fails, it gets its previous files back. */
   files?: PartFile[]
-  /** Folders that the component writes to. On a machine, they are created and stay. In a hosted pod, they end with the pod. */
+  /**
+   * Directories that the component writes to. On a machine, they are created and stay. In a hosted
+   * pod, they end with the pod.
+   */
   writes?: string[]
 }
 
@@ -32,7 +42,10 @@ export type Feature = (cluster: Cluster, machine: MachineSpec | undefined) => Co
 
 export const partsDir = hostedFilesDir
 
-/** The path of a file for flags and for other files. It is the same in a static pod, on its machine, and in a hosted pod. */
+/**
+ * The path of a file for flags and for other files. It is the same in a static pod, on its machine,
+ * and in a hosted pod.
+ */
 export const partPath = (name: string): string => `${partsDir}/${name}`
 
 export const programOfComponent = {

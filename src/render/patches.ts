@@ -7,43 +7,73 @@ import { etcdDiskMarker, etcdMetricsUrls } from './etcd.js'
 import { kubeadmPatchesDir } from './kubeadm.js'
 import { optionalPatchMark } from './part-files.js'
 
-/** kubeadm applies patches in the order of their names. These names keep the user's order, and follow those of quorate. */
+/**
+ * kubeadm applies patches in the order of their names. These names keep the user's order, and
+ * follow those of quorate.
+ */
 const userPatches = (cluster: Cluster, machine: MachineSpec): ManagedFile[] =>
   (cluster.controlPlane?.patches ?? [])
     .toSorted((a, b) => (basename(a) < basename(b) ? -1 : 1))
     .flatMap((path, i) => {
       const name = parsePatchName(path)
       if (!name || (name.target === 'etcd' && !hasEtcdPod(machine))) return []
+
       const file = `${name.target}${optionalPatchMark}user-${String(i).padStart(3, '0')}+${name.type}.${name.extension}`
-      return [{ path: `${kubeadmPatchesDir}/${file}`, content: fileText(cluster, path), mode: 0o600 }]
+      return [
+        { path: `${kubeadmPatchesDir}/${file}`, content: fileText(cluster, path), mode: 0o600 },
+      ]
     })
 
-/** The kubelet does not start a pod while the file of a volume is missing. This file is written only while the disk is mounted. */
+/**
+ * The kubelet does not start a pod while the file of a volume is missing. This file is written only
+ * while the disk is mounted.
+ */
 const etcdDiskFiles = (): ManagedFile[] => {
   const volumeMounts = [{ name: 'own-disk', mountPath: '/own-disk', readOnly: true }]
   const spec = {
     containers: [{ name: 'etcd', volumeMounts }],
     volumes: [{ name: 'own-disk', hostPath: { path: etcdDiskMarker, type: 'File' } }],
   }
+
   return [
     {
       path: etcdDiskMarker,
-      content: '# Written by quorate. etcd starts only if this file exists. Do not copy it to another disk.\n',
+      content:
+        '# Written by quorate. etcd starts only if this file exists. Do not copy it to another disk.\n',
       mode: 0o600,
     },
-    { path: `${kubeadmPatchesDir}/etcd${optionalPatchMark}disk+strategic.yaml`, content: stringify({ spec }), mode: 0o600 },
+    {
+      path: `${kubeadmPatchesDir}/etcd${optionalPatchMark}disk+strategic.yaml`,
+      content: stringify({ spec }),
+      mode: 0o600,
+    },
   ]
 }
 
-/** The last flag counts. It is not in the ClusterConfiguration, because kubeadm stores that once for all machines. */
+/**
+ * The last flag counts. It is not in the ClusterConfiguration, because kubeadm stores that once for
+ * all machines.
+ */
 const etcdMetricsPatches = (cluster: Cluster, machine: MachineSpec): ManagedFile[] => {
   const urls = hasEtcdPod(machine) && etcdMetricsUrls(cluster, machine)
   if (!urls) return []
-  const content = stringify([{ op: 'add', path: '/spec/containers/0/command/-', value: `--listen-metrics-urls=${urls}` }])
-  return [{ path: `${kubeadmPatchesDir}/etcd${optionalPatchMark}metrics+json.yaml`, content, mode: 0o600 }]
+
+  const content = stringify([
+    { op: 'add', path: '/spec/containers/0/command/-', value: `--listen-metrics-urls=${urls}` },
+  ])
+
+  return [
+    {
+      path: `${kubeadmPatchesDir}/etcd${optionalPatchMark}metrics+json.yaml`,
+      content,
+      mode: 0o600,
+    },
+  ]
 }
 
-/** The patches of a control plane that only some cluster files have, with the files that they need. */
+/**
+ * The patches of a control plane that only some cluster files have, with the files that they need.
+ */
 export const optionalPatches = (cluster: Cluster, machine: MachineSpec): ManagedFile[] => [
   ...(cluster.etcd.ownDisk && hasEtcdPod(machine) ? etcdDiskFiles() : []),
   ...etcdMetricsPatches(cluster, machine),

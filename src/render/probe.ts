@@ -4,9 +4,13 @@ import { isDualStack } from '../features/dual-stack/model.js'
 import { type Cluster, controlPlanes } from '../model/cluster.js'
 import { taintsOf } from './kubeadm.js'
 
-/** The test program of Kubernetes' end-to-end tests: HTTP, echo, DNS, and connections to others on request. */
+/**
+ * The test program of Kubernetes' end-to-end tests: HTTP, echo, DNS, and connections to others on
+ * request.
+ */
 export const agnhostImage = ({ kubernetesVersion }: Pick<Cluster, 'kubernetesVersion'>): string =>
   `registry.k8s.io/e2e-test-images/agnhost:${versionOf(kubernetesVersion).agnhost}`
+
 export const probeNamespace = 'quorate-system'
 export const probeName = 'probe'
 export const probePort = 8080
@@ -14,18 +18,28 @@ export const probePort = 8080
 const labels = { 'app.kubernetes.io/name': probeName, 'app.kubernetes.io/managed-by': 'quorate' }
 
 /**
- * Users reserve workers with taints, and their pods need the network as much as others, so the probe tolerates every taint that only affects
- * scheduling. Then only this affinity keeps it off dedicated control planes. It must not tolerate NoExecute: that is how a reboot ends it.
+ * Users reserve workers with taints, and their pods need the network as much as others, so the
+ * probe tolerates every taint that only affects scheduling. Then only this affinity keeps it off
+ * dedicated control planes. It must not tolerate NoExecute: that is how a reboot ends it.
  */
 const placement = (cluster: Cluster) => {
   const tolerations = [{ operator: 'Exists', effect: 'NoSchedule' }]
   const open = controlPlanes(cluster).filter((machine) => taintsOf(cluster, machine).length === 0)
   if (open.length === controlPlanes(cluster).length) return { tolerations }
+
   const nodeSelectorTerms = [
     { key: 'node-role.kubernetes.io/control-plane', operator: 'DoesNotExist' },
-    ...(open.length > 0 ? [{ key: 'kubernetes.io/hostname', operator: 'In', values: open.map(({ name }) => name) }] : []),
+    ...(open.length > 0
+      ? [{ key: 'kubernetes.io/hostname', operator: 'In', values: open.map(({ name }) => name) }]
+      : []),
   ].map((expression) => ({ matchExpressions: [expression] }))
-  return { tolerations, affinity: { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms } } } }
+
+  return {
+    tolerations,
+    affinity: {
+      nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms } },
+    },
+  }
 }
 
 export const probePodSpec = (cluster: Cluster): object => ({
@@ -34,7 +48,12 @@ export const probePodSpec = (cluster: Cluster): object => ({
   terminationGracePeriodSeconds: 3,
   nodeSelector: { 'kubernetes.io/os': 'linux' },
   ...placement(cluster),
-  securityContext: { runAsNonRoot: true, runAsUser: 65534, runAsGroup: 65534, seccompProfile: { type: 'RuntimeDefault' } },
+  securityContext: {
+    runAsNonRoot: true,
+    runAsUser: 65534,
+    runAsGroup: 65534,
+    seccompProfile: { type: 'RuntimeDefault' },
+  },
   containers: [
     {
       name: probeName,
@@ -42,24 +61,39 @@ export const probePodSpec = (cluster: Cluster): object => ({
       imagePullPolicy: 'IfNotPresent',
       args: ['netexec', `--http-port=${probePort}`],
       ports: [{ name: 'http', containerPort: probePort, protocol: 'TCP' }],
-      // The Service needs a moment to forget a pod that ends. Before 1.30, a hook needs a program for that.
-      ...(parseVersion(cluster.kubernetesVersion).minor < 30 ? {} : { lifecycle: { preStop: { sleep: { seconds: 2 } } } }),
-      readinessProbe: { httpGet: { path: '/healthz', port: 'http' }, periodSeconds: 1, failureThreshold: 2 },
+      // The Service needs a moment to forget a pod that ends. Before 1.30, a hook needs a program
+      // for that.
+      ...(parseVersion(cluster.kubernetesVersion).minor < 30
+        ? {}
+        : { lifecycle: { preStop: { sleep: { seconds: 2 } } } }),
+      readinessProbe: {
+        httpGet: { path: '/healthz', port: 'http' },
+        periodSeconds: 1,
+        failureThreshold: 2,
+      },
       resources: { requests: { cpu: '10m', memory: '16Mi' }, limits: { memory: '64Mi' } },
-      securityContext: { allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: { drop: ['ALL'] } },
+      securityContext: {
+        allowPrivilegeEscalation: false,
+        readOnlyRootFilesystem: true,
+        capabilities: { drop: ['ALL'] },
+      },
     },
   ],
 })
 
 /**
- * One pod on every node with ordinary pods, and a Service for all of them. Claims are tested from inside these pods: DNS names resolve,
- * pods on other machines respond, Services respond. The pods have no token and no permissions.
+ * One pod on every node with ordinary pods, and a Service for all of them. Claims are tested from
+ * inside these pods: DNS names resolve, pods on other machines respond, Services respond. The pods
+ * have no token and no permissions.
  */
 export const probeObjects = (cluster: Cluster): KubernetesObject[] => [
   {
     apiVersion: 'v1',
     kind: 'Namespace',
-    metadata: { name: probeNamespace, labels: { 'pod-security.kubernetes.io/enforce': 'restricted' } },
+    metadata: {
+      name: probeNamespace,
+      labels: { 'pod-security.kubernetes.io/enforce': 'restricted' },
+    },
   },
   {
     apiVersion: 'apps/v1',

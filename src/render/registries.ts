@@ -9,7 +9,7 @@ import type { SecretSource } from '../model/settings/kinds.js'
 import { isLabMachine, type RenderOptions } from './options.js'
 import { isOnLabNetwork, usesProxy } from './proxy.js'
 
-/** containerd reads HOST/hosts.toml in this folder for each pull. */
+/** containerd reads HOST/hosts.toml in this directory for each pull. */
 export const registriesDir = '/etc/quorate/registries'
 /** On the gateway of a lab. */
 export const labRegistryPort = 5000
@@ -17,53 +17,102 @@ export const labRegistryPort = 5000
 export const labMirrorUrl = ({ name, hosted, network }: Cluster): string =>
   `http://${addressAt((hosted?.host.network ?? network).machineSubnet, -2)}:${labRegistryPort}/${name}`
 
-const folderOf = (host: string): string => (host === anyRegistry ? '_default' : host.replace(/:(\d+)$/, '_$1_'))
+const directoryOf = (host: string): string =>
+  host === anyRegistry ? '_default' : host.replace(/:(\d+)$/, '_$1_')
 
-/** Not in the folder of the host: containerd would use a folder without hosts.toml, and so ignore the mirrors for a moment. */
-const authorityPath = (host: string): string => `${registriesDir}/_authorities/${folderOf(host)}.crt`
+/**
+ * Not in the directory of the host: containerd would use a directory without hosts.toml, and so
+ * ignore the mirrors for a moment.
+ */
+const caPath = (host: string): string => `${registriesDir}/_authorities/${directoryOf(host)}.crt`
 
 const ownUrl = (host: string, { plainHttp }: Registry): string =>
   `${plainHttp ? 'http' : 'https'}://${host === 'docker.io' ? 'registry-1.docker.io' : host}`
 
-/** The servers that are asked for the images of a host, in their order. Undefined = the registry in the name of the image. */
-const serversOf = (cluster: Cluster, host: string, registry: Registry, options: RenderOptions): (URL | undefined)[] => {
-  const { mirrors = [], fallback = true } = registry.mirrors ? registry : (cluster.registries?.[anyRegistry] ?? {})
+/**
+ * The servers that are asked for the images of a host, in their order. Undefined = the registry in
+ * the name of the image.
+ */
+const serversOf = (
+  cluster: Cluster,
+  host: string,
+  registry: Registry,
+  options: RenderOptions,
+): (URL | undefined)[] => {
+  const { mirrors = [], fallback = true } = registry.mirrors
+    ? registry
+    : (cluster.registries?.[anyRegistry] ?? {})
   const own = host === anyRegistry ? undefined : new URL(ownUrl(host, registry))
-  const urls = [...new Set(mirrors.map((mirror) => new URL(mirror).href))].map((href) => new URL(href))
+  const urls = [...new Set(mirrors.map((mirror) => new URL(mirror).href))].map(
+    (href) => new URL(href),
+  )
+
   // The mirror of all registries serves its own images under their own names.
-  if (!registry.mirrors && urls.some((url) => registryAt(cluster, url)?.[0] === host)) return inLab(cluster, [own], options)
-  return inLab(cluster, fallback || urls.length === 0 ? [...urls.filter(({ href }) => href !== own?.href), own] : urls, options)
+  if (!registry.mirrors && urls.some((url) => registryAt(cluster, url)?.[0] === host))
+    return inLab(cluster, [own], options)
+
+  return inLab(
+    cluster,
+    fallback || urls.length === 0 ? [...urls.filter(({ href }) => href !== own?.href), own] : urls,
+    options,
+  )
 }
 
 /** In a lab, its mirror replaces the servers that the machines cannot reach. */
-const inLab = (cluster: Cluster, servers: (URL | undefined)[], options: RenderOptions): (URL | undefined)[] =>
+const inLab = (
+  cluster: Cluster,
+  servers: (URL | undefined)[],
+  options: RenderOptions,
+): (URL | undefined)[] =>
   isLabMachine(options)
-    ? [...servers.filter((url) => url && (usesProxy(cluster, options) || isOnLabNetwork(cluster, url))), new URL(labMirrorUrl(cluster))]
+    ? [
+        ...servers.filter(
+          (url) => url && (usesProxy(cluster, options) || isOnLabNetwork(cluster, url)),
+        ),
+        new URL(labMirrorUrl(cluster)),
+      ]
     : servers
 
 /** The line of the header with a login. */
 type Login = (username: string, password: SecretSource, host: string) => string
 
 /**
- * The settings of one server. A login is a header of that server alone: containerd would offer the credentials of a pull, such as those in
- * the kubelet's config.json, to every mirror. It also sends the header to the token service that the server names.
+ * The settings of one server. A login is a header of that server alone: containerd would offer the
+ * credentials of a pull, such as those in the kubelet's config.json, to every mirror. It also sends
+ * the header to the token service that the server names.
  */
-const serverLines = (cluster: Cluster, url: URL | undefined, table: string, login: Login): string[] => {
-  const [host = '', { username, password, caFile }] = (url && registryAt(cluster, url)) ?? [undefined, {} as Registry]
-  const authorities = [...(caFile ? [host] : []), ...(cluster.registries?.[anyRegistry]?.caFile ? [anyRegistry] : [])]
+const serverLines = (
+  cluster: Cluster,
+  url: URL | undefined,
+  table: string,
+  login: Login,
+): string[] => {
+  const [host = '', { username, password, caFile }] = (url && registryAt(cluster, url)) ?? [
+    undefined,
+    {} as Registry,
+  ]
+  const cas = [
+    ...(caFile ? [host] : []),
+    ...(cluster.registries?.[anyRegistry]?.caFile ? [anyRegistry] : []),
+  ]
+
   return [
     "capabilities = ['pull', 'resolve']",
     // Such as /v2/PROJECT of Harbor. containerd would append another /v2.
     ...(url && /\/v2\/./.test(url.pathname) ? ['override_path = true'] : []),
-    ...(authorities.length > 0 && url?.protocol !== 'http:'
-      ? [`ca = [${authorities.map((one) => `'${authorityPath(one)}'`).join(', ')}]`]
+    ...(cas.length > 0 && url?.protocol !== 'http:'
+      ? [`ca = [${cas.map((ca) => `'${caPath(ca)}'`).join(', ')}]`]
       : []),
     ...(username && password ? [`[${table}header]`, login(username, password, host)] : []),
   ]
 }
 
 /** The rules for URLs allow no character that is special in a literal string of TOML. */
-const renderHosts = (cluster: Cluster, servers: readonly (URL | undefined)[], login: Login): string => {
+const renderHosts = (
+  cluster: Cluster,
+  servers: readonly (URL | undefined)[],
+  login: Login,
+): string => {
   const last = servers.at(-1)
   const quoted = (url: URL): string => `'${url.href.replace(/\/$/, '')}'`
   return `${[
@@ -72,21 +121,34 @@ const renderHosts = (cluster: Cluster, servers: readonly (URL | undefined)[], lo
     ...serverLines(cluster, last, '', login),
     ...servers
       .slice(0, -1)
-      .flatMap((url) => (url ? ['', `[host.${quoted(url)}]`, ...serverLines(cluster, url, `host.${quoted(url)}.`, login)] : [])),
+      .flatMap((url) =>
+        url
+          ? [
+              '',
+              `[host.${quoted(url)}]`,
+              ...serverLines(cluster, url, `host.${quoted(url)}.`, login),
+            ]
+          : [],
+      ),
   ].join('\n')}\n`
 }
 
 /**
- * containerd keeps the spelling of the name. Only `Authorization` is replaced by a token, and removed for layers at external URLs. With
- * another spelling, a request has two such headers, which nginx rejects.
+ * containerd keeps the spelling of the name. Only `Authorization` is replaced by a token, and
+ * removed for layers at external URLs. With another spelling, a request has two such headers, which
+ * nginx rejects.
  */
 const basic: Login = (username, password, host) => {
   const secret = readSecret(password, `the password of ${host} in spec.registries`)
   return `Authorization = "Basic ${Buffer.from(`${username}:${secret}`).toString('base64')}"`
 }
 
-/** containerd never reads the template. Any change of its text, also of this spelling, blocks operators who lack the password. */
-const withoutPassword: Login = (username) => `authorization = ${JSON.stringify(`Basic ${username}:PASSWORD`)}`
+/**
+ * containerd never reads the template. Any change of its text, also of this spelling, blocks
+ * operators who lack the password.
+ */
+const withoutPassword: Login = (username) =>
+  `authorization = ${JSON.stringify(`Basic ${username}:PASSWORD`)}`
 
 /** The files of `spec.registries`. None in a lab that can reach none of their servers. */
 export const registryFiles = (cluster: Cluster, options: RenderOptions): ManagedFile[] => {
@@ -96,12 +158,23 @@ export const registryFiles = (cluster: Cluster, options: RenderOptions): Managed
     servers: serversOf(cluster, host, registry, options),
   }))
   if (isLabMachine(options) && entries.every(({ servers }) => servers.length === 1)) return []
+
   return entries.flatMap(({ host, caFile, servers }) => [
-    ...(caFile ? [{ path: authorityPath(host), content: `${pemBlocks(fileText(cluster, caFile), 'CERTIFICATE').join('\n')}\n` }] : []),
+    ...(caFile
+      ? [
+          {
+            path: caPath(host),
+            content: `${pemBlocks(fileText(cluster, caFile), 'CERTIFICATE').join('\n')}\n`,
+          },
+        ]
+      : []),
     {
-      path: `${registriesDir}/${folderOf(host)}/template`,
+      path: `${registriesDir}/${directoryOf(host)}/template`,
       content: renderHosts(cluster, servers, withoutPassword),
-      filled: { path: `${registriesDir}/${folderOf(host)}/hosts.toml`, content: () => renderHosts(cluster, servers, basic) },
+      filled: {
+        path: `${registriesDir}/${directoryOf(host)}/hosts.toml`,
+        content: () => renderHosts(cluster, servers, basic),
+      },
     },
   ])
 }

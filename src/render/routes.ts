@@ -1,6 +1,11 @@
 import { gossipPort } from '../features/addons/render/metallb.js'
 import { serviceSubnets } from '../features/dual-stack/model.js'
-import { forwardsIpv6, ipv6Files, ipv6ScriptPath, ipv6Variables } from '../features/dual-stack/render.js'
+import {
+  forwardsIpv6,
+  ipv6Files,
+  ipv6ScriptPath,
+  ipv6Variables,
+} from '../features/dual-stack/render.js'
 import { proxyModeOf } from '../features/proxy-mode/model.js'
 import { withKeptRetries } from '../features/takeover/render.js'
 import { type Cluster, entriesOf, type MachineSpec, nodes } from '../model/cluster.js'
@@ -19,32 +24,56 @@ export const watchUnit = 'quorate-network-watch.service'
 const podRoutesPath = '/etc/quorate/pod-routes'
 const settingsPath = '/etc/quorate/network'
 
-const isNode = (machine: MachineSpec): boolean => machine.roles.includes('control-plane') || machine.roles.includes('worker')
+const isNode = (machine: MachineSpec): boolean =>
+  machine.roles.includes('control-plane') || machine.roles.includes('worker')
 
 /**
- * Files that set host names, kernel settings, routes and firewall rules of a machine (guest/services/network.sh). `podCidrOf` returns the pod
- * subnet of each node. Routes are set only with the plugin `routed`. The names and kernel settings are separate files.
+ * Files that set host names, kernel settings, routes and firewall rules of a machine
+ * (guest/services/network.sh). `podCidrOf` returns the pod subnet of each node. Routes are set only
+ * with the plugin `routed`. The names and kernel settings are separate files.
  */
-export const networkFiles = (cluster: Cluster, machine: MachineSpec, podCidrOf: (machine: MachineSpec) => string): ManagedFile[] => {
+export const networkFiles = (
+  cluster: Cluster,
+  machine: MachineSpec,
+  podCidrOf: (machine: MachineSpec) => string,
+): ManagedFile[] => {
   const routed = cluster.network.plugin.kind === 'routed' && isNode(machine)
-  const others = nodes(cluster).filter((m) => m.name !== machine.name)
+  const others = nodes(cluster).filter((node) => node.name !== machine.name)
+
   // Packets to pods that no longer exist end here. Otherwise they would take the default route.
   const ownPods = `unreachable ${podCidrOf(machine)} metric 1000\n`
+
   const program = (name: string, unit: string): ManagedFile => ({
     path: `${libexec}/${name}`,
     content: guestFile(`services/${name}.sh`),
     mode: 0o755,
     unit,
   })
+
   return [
-    { ...program('network', networkUnit), content: withKeptRetries(guestFile('services/network.sh'), machine) },
+    {
+      ...program('network', networkUnit),
+      content: withKeptRetries(guestFile('services/network.sh'), machine),
+    },
     { ...program('firewall', networkUnit), content: firewallScript(cluster, machine) },
     program('network-watch', watchUnit),
     { path: settingsPath, content: renderSettings(cluster, machine, routed), unit: networkUnit },
-    { path: `/etc/systemd/system/${networkUnit}`, content: renderNetworkUnit(cluster, machine), unit: networkUnit },
+    {
+      path: `/etc/systemd/system/${networkUnit}`,
+      content: renderNetworkUnit(cluster, machine),
+      unit: networkUnit,
+    },
     { path: `/etc/systemd/system/${watchUnit}`, content: renderWatchUnit(), unit: watchUnit },
     ...(routed
-      ? [{ path: podRoutesPath, content: others.map((m) => `${podCidrOf(m)} via ${m.address}\n`).join('') + ownPods, unit: networkUnit }]
+      ? [
+          {
+            path: podRoutesPath,
+            content:
+              others.map((other) => `${podCidrOf(other)} via ${other.address}\n`).join('') +
+              ownPods,
+            unit: networkUnit,
+          },
+        ]
       : []),
     ...ipv6Files(cluster, machine, networkUnit),
   ]
@@ -53,8 +82,8 @@ export const networkFiles = (cluster: Cluster, machine: MachineSpec, podCidrOf: 
 const nodeExporterPort = 9100
 
 /**
- * What the user's own network plugin may need between nodes. Pods get none of it: through the port of a tunnel, they could send packets with
- * any address.
+ * What the user's own network plugin may need between nodes. Pods get none of it: through the port
+ * of a tunnel, they could send packets with any address.
  */
 const pluginTraffic = {
   // BGP, the health checks and Hubble of Cilium, Typha of Calico.
@@ -65,11 +94,14 @@ const pluginTraffic = {
   PLUGIN_PROTOCOLS: [4, 50].join(),
 }
 
-/** Ports that machines and pods use on other hosts: API, etcd, kubelet, node-exporter, and the speakers of MetalLB. */
+/**
+ * Ports that machines and pods use on other hosts: API, etcd, kubelet, node-exporter, and the
+ * speakers of MetalLB.
+ */
 const sharedPorts = (cluster: Cluster): number[] => [
   ...new Set([
     apiServerPort,
-    ...entriesOf(cluster).map((one) => one.port),
+    ...entriesOf(cluster).map((entry) => entry.port),
     2379,
     2380,
     10_250,
@@ -86,19 +118,23 @@ const renderSettings = (cluster: Cluster, machine: MachineSpec, routed: boolean)
   const settings = {
     CLUSTER: cluster.name,
     ADDRESS: machine.address,
-    MACHINES: peers.map((m) => m.address).join(','),
+    MACHINES: peers.map((peer) => peer.address).join(','),
     PORTS: sharedPorts(cluster).join(','),
     ...morePorts(cluster, machine),
-    // The firewall of an adopted node has its owner's rules for pods, which may forbid some traffic.
+    // The firewall of an adopted node has its owner's rules for pods, which may forbid some
+    // traffic.
     ...(isNode(machine) && (!machine.keep || entry || firewallPortsOn(cluster, machine).length > 0)
       ? { PODS: cluster.network.podSubnet }
       : {}),
     ...(isNode(machine) && !routed ? pluginTraffic : {}),
     ...(entry ? { API_ADDRESS: entry.address } : {}),
     ...(routed ? { POD_SUBNET: cluster.network.podSubnet } : {}),
-    ...(isNode(machine) && !machine.keep && proxyModeOf(cluster) === 'ipvs' ? { IPVS_SERVICES: serviceSubnets(cluster).join() } : {}),
+    ...(isNode(machine) && !machine.keep && proxyModeOf(cluster) === 'ipvs'
+      ? { IPVS_SERVICES: serviceSubnets(cluster).join() }
+      : {}),
     ...ipv6Variables(cluster, machine),
   }
+
   return `# Written by quorate.\n${Object.entries(settings)
     .map(([name, value]) => `${name}=${value}\n`)
     .join('')}`

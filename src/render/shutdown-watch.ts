@@ -5,13 +5,25 @@ import { guestFile } from '../package.js'
 export const shutdownWatchUnit = 'quorate-shutdown-watch.service'
 const script = `${libexec}/shutdown-watch`
 
-/** Only where pods can move to another node. A node that was taken over has no graceful shutdown. */
+/**
+ * Only where pods can move to another node. A node that was taken over has no graceful shutdown.
+ */
 export const watchesShutdown = (cluster: Cluster, { roles, keep }: MachineSpec): boolean =>
-  !keep && (roles.includes('worker') || roles.includes('control-plane')) && nodes(cluster).length > 1
+  !keep &&
+  (roles.includes('worker') || roles.includes('control-plane')) &&
+  nodes(cluster).length > 1
 
-/** Takes the pods of a node that shuts down out of their Services. guest/services/shutdown-watch.sh explains why. */
+/**
+ * Takes the pods of a node that shuts down out of their Services. guest/services/shutdown-watch.sh
+ * explains why.
+ */
 export const shutdownWatchFiles = ({ name }: MachineSpec): ManagedFile[] => [
-  { path: script, content: guestFile('services/shutdown-watch.sh'), mode: 0o755, unit: shutdownWatchUnit },
+  {
+    path: script,
+    content: guestFile('services/shutdown-watch.sh'),
+    mode: 0o755,
+    unit: shutdownWatchUnit,
+  },
   {
     path: `/etc/systemd/system/${shutdownWatchUnit}`,
     unit: shutdownWatchUnit,

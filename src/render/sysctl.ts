@@ -3,7 +3,10 @@ import { nginxNeedsNonlocalBind } from './nginx.js'
 
 export const sysctlPath = '/etc/sysctl.d/90-quorate.conf'
 
-/** Kernel settings of the network. These are separate for each machine even with a shared kernel. guest/services/network.sh sets limits. */
+/**
+ * Kernel settings of the network. These are separate for each machine even with a shared kernel.
+ * guest/services/network.sh sets limits.
+ */
 export const renderSysctl = (cluster: Cluster, machine: MachineSpec): string => {
   const isNode = machine.roles.includes('control-plane') || machine.roles.includes('worker')
   const lines = [
@@ -36,5 +39,6 @@ export const renderSysctl = (cluster: Cluster, machine: MachineSpec): string => 
         ]
       : []),
   ]
+
   return `${lines.join('\n')}\n`
 }

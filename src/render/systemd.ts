@@ -10,7 +10,10 @@ const units = '/etc/systemd/system'
 export const kubeletUnitPath = `${units}/kubelet.service`
 export const kubeletLinkScriptPath = `${libexec}/kubelet-certificate`
 
-/** Health pings of Go's HTTP/2 clients, which detect an unresponsive server. Without them, a reused connection hangs for 45 s. */
+/**
+ * Health pings of Go's HTTP/2 clients, which detect an unresponsive server. Without them, a reused
+ * connection hangs for 45 s.
+ */
 export const http2Environment = (timing: Timing): Record<string, string> => ({
   HTTP2_READ_IDLE_TIMEOUT_SECONDS: String(wholeSeconds(timing.http2.readIdleMs)),
   HTTP2_PING_TIMEOUT_SECONDS: String(wholeSeconds(timing.http2.pingMs)),
@@ -23,10 +26,16 @@ const kubeletStart = (
 `
 
 /**
- * Compatible with kubeadm, which writes config.yaml and kubeadm-flags.env and starts the unit by this name. `more` = units that start
- * together with it. `program`: the kubelet of an adopted machine.
+ * Compatible with kubeadm, which writes config.yaml and kubeadm-flags.env and starts the unit by
+ * this name. `more` = units that start together with it. `program`: the kubelet of an adopted
+ * machine.
  */
-export const renderKubeletUnit = (timing: Timing, options: RenderOptions, more: readonly string[] = [], program?: string): string => `[Unit]
+export const renderKubeletUnit = (
+  timing: Timing,
+  options: RenderOptions,
+  more: readonly string[] = [],
+  program?: string,
+): string => `[Unit]
 Description=kubelet, the agent of Kubernetes on this node
 Wants=${['containerd.service', 'quorate-network.service', ...more].join(' ')}
 After=containerd.service quorate-network.service
@@ -59,8 +68,14 @@ ExecStart=
 ${kubeletStart(program)}`,
 })
 
-/** After a crash, the proxy restarts within some hundredths of a second, without a limit of attempts. */
-export const renderProxyDropIn = (unit: 'haproxy' | 'nginx', { lab, family }: RenderOptions): ManagedFile => ({
+/**
+ * After a crash, the proxy restarts within some hundredths of a second, without a limit of
+ * attempts.
+ */
+export const renderProxyDropIn = (
+  unit: 'haproxy' | 'nginx',
+  { lab, family }: RenderOptions,
+): ManagedFile => ({
   path: `${units}/${unit}.service.d/quorate.conf`,
   unit: `${unit}.service`,
   content: `[Unit]

@@ -1,7 +1,7 @@
 import { mkdir, readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { replaceFile } from '../base/atomic-file.js'
-import { reasonOf } from '../base/reason.js'
+import { describeError } from '../base/reason.js'
 import { discardError, fallBackTo } from '../base/trace.js'
 import { pathText } from '../config/finding.js'
 import { type UserFile, userFilesOf } from '../config/flag-files.js'
@@ -10,23 +10,40 @@ import { components, type Feature, type KeyStore, type PartFile, partPath } from
 
 export const copyPath = (keysDir: string, name: string): string => join(keysDir, 'files', name)
 
-/** Keeps a secret file with the keys of the cluster, for commands that run when the original is gone. */
-export const keepSecretFile = async (keysDir: string, name: string, content: string): Promise<void> => {
+/**
+ * Keeps a secret file with the keys of the cluster, for commands that run when the original is
+ * gone.
+ */
+export const keepSecretFile = async (
+  keysDir: string,
+  name: string,
+  content: string,
+): Promise<void> => {
   const path = copyPath(keysDir, name)
   await mkdir(dirname(path), { recursive: true, mode: 0o700 })
   await replaceFile(path, content)
 }
 
-const readSecretFile = async ({ name, path, field }: UserFile, { dir, readOnly }: KeyStore): Promise<string | undefined> => {
+const readSecretFile = async (
+  { name, path, field }: UserFile,
+  { dir, readOnly }: KeyStore,
+): Promise<string | undefined> => {
   const kept = await readFile(copyPath(dir, name), 'utf8').catch(fallBackTo(undefined))
   const content = await readFile(path, 'utf8').catch((cause: unknown) => {
     if (kept !== undefined || readOnly) {
       discardError(cause)
       return kept
     }
-    throw problemError('secret-missing', { field: pathText(field), source: path, reason: reasonOf(cause) }, { cause })
+
+    throw problemError(
+      'secret-missing',
+      { field: pathText(field), source: path, reason: describeError(cause) },
+      { cause },
+    )
   })
-  if (!readOnly && content !== undefined && content !== kept) await keepSecretFile(dir, name, content)
+
+  if (!readOnly && content !== undefined && content !== kept)
+    await keepSecretFile(dir, name, content)
   return content
 }
 
@@ -34,21 +51,40 @@ const readSecretFile = async ({ name, path, field }: UserFile, { dir, readOnly }
 export const userFiles: Feature = (cluster) => {
   const partFile = (file: UserFile): PartFile => {
     const content = cluster.localFiles?.[file.path]
-    return content === undefined ? { name: file.name, secret: (keys) => readSecretFile(file, keys) } : { name: file.name, content }
+    return content === undefined
+      ? { name: file.name, secret: (keys) => readSecretFile(file, keys) }
+      : { name: file.name, content }
   }
+
   const parts = components.map((component) => {
     const files = userFilesOf(cluster).filter((file) => file.component === component)
-    const flags = Object.fromEntries(files.flatMap(({ flag, name }) => (flag ? [[flag, partPath(name)]] : [])))
+    const flags = Object.fromEntries(
+      files.flatMap(({ flag, name }) => (flag ? [[flag, partPath(name)]] : [])),
+    )
+
     return [component, { flags, files: files.map(partFile) }]
   })
+
   return Object.fromEntries(parts)
 }
 
-/** Without a log or a webhook, an audit policy has no effect. The log takes at most 1.1 GB. A hosted pod has no lasting disk. */
+/**
+ * Without a log or a webhook, an audit policy has no effect. The log takes at most 1.1 GB. A hosted
+ * pod has no lasting disk.
+ */
 export const userAuditLog: Feature = ({ controlPlane, extraArgs }, machine) => {
   const flags = { ...controlPlane?.files?.apiServer, ...extraArgs?.apiServer }
-  if (!controlPlane?.files?.apiServer?.['audit-policy-file'] || (flags['audit-webhook-config-file'] && !('audit-log-path' in flags)))
+  if (
+    !controlPlane?.files?.apiServer?.['audit-policy-file'] ||
+    (flags['audit-webhook-config-file'] && !('audit-log-path' in flags))
+  )
     return {}
-  const log = { 'audit-log-path': '/var/log/kubernetes/audit/audit.log', 'audit-log-maxsize': '100', 'audit-log-maxbackup': '10' }
+
+  const log = {
+    'audit-log-path': '/var/log/kubernetes/audit/audit.log',
+    'audit-log-maxsize': '100',
+    'audit-log-maxbackup': '10',
+  }
+
   return { apiServer: { flags: machine ? log : { 'audit-log-path': '-' } } }
 }

@@ -8,11 +8,13 @@ const replicas = 2
 const labels = { 'app.kubernetes.io/name': webName, 'app.kubernetes.io/managed-by': 'quorate' }
 
 /**
- * Two pods with a web server behind a Service of type LoadBalancer, to test the address pool from outside the cluster. The server returns
- * its own name and has no other data, because every client on the network can reach it. It uses one address of the pool.
+ * Two pods with a web server behind a Service of type LoadBalancer, to test the address pool from
+ * outside the cluster. The server returns its own name and has no other data, because every client
+ * on the network can reach it. It uses one address of the pool.
  */
 export const webObjects = (cluster: Cluster): KubernetesObject[] => {
   if (!cluster.loadBalancer) return []
+
   const metadata = { name: webName, namespace: probeNamespace, labels }
   const enough = (workers(cluster).length || cluster.machines.length) >= replicas
   return [
@@ -30,7 +32,12 @@ export const webObjects = (cluster: Cluster): KubernetesObject[] => {
             enableServiceLinks: false,
             terminationGracePeriodSeconds: 1,
             nodeSelector: { 'kubernetes.io/os': 'linux' },
-            securityContext: { runAsNonRoot: true, runAsUser: 65534, runAsGroup: 65534, seccompProfile: { type: 'RuntimeDefault' } },
+            securityContext: {
+              runAsNonRoot: true,
+              runAsUser: 65534,
+              runAsGroup: 65534,
+              seccompProfile: { type: 'RuntimeDefault' },
+            },
             topologySpreadConstraints: [
               {
                 maxSkew: 1,
@@ -47,9 +54,18 @@ export const webObjects = (cluster: Cluster): KubernetesObject[] => {
                 imagePullPolicy: 'IfNotPresent',
                 args: ['serve-hostname', `--port=${port}`],
                 ports: [{ name: 'http', containerPort: port }],
-                readinessProbe: { httpGet: { path: '/', port: 'http' }, periodSeconds: 1, timeoutSeconds: 1, failureThreshold: 2 },
+                readinessProbe: {
+                  httpGet: { path: '/', port: 'http' },
+                  periodSeconds: 1,
+                  timeoutSeconds: 1,
+                  failureThreshold: 2,
+                },
                 resources: { requests: { cpu: '10m', memory: '16Mi' }, limits: { memory: '64Mi' } },
-                securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] }, readOnlyRootFilesystem: true },
+                securityContext: {
+                  allowPrivilegeEscalation: false,
+                  capabilities: { drop: ['ALL'] },
+                  readOnlyRootFilesystem: true,
+                },
               },
             ],
           },

@@ -31,13 +31,28 @@ const kubeadmDefaults = {
 }
 
 /**
- * A worker's kubelet settings, the same as those of `kubeadm join`. They are written directly, because `kubeadm init phase kubelet-start`
- * fails on a machine with the certificate of the authority but without its key, and a worker must never have that key.
+ * A worker's kubelet settings, the same as those of `kubeadm join`. They are written directly,
+ * because `kubeadm init phase kubelet-start` fails on a machine with the certificate of the CA but
+ * without its key, and a worker must never have that key.
  */
-export const workerKubeletConfig = (cluster: Cluster, machine: MachineSpec, timing: Timing, options: RenderOptions): object =>
-  mergeDeeply(kubeadmDefaults, kubeletConfiguration(cluster, timing, options), kubeletPartOf(cluster, machine).config)
+export const workerKubeletConfig = (
+  cluster: Cluster,
+  machine: MachineSpec,
+  timing: Timing,
+  options: RenderOptions,
+): object =>
+  mergeDeeply(
+    kubeadmDefaults,
+    kubeletConfiguration(cluster, timing, options),
+    kubeletPartOf(cluster, machine).config,
+  )
 
-export const renderWorkerKubeletConfig = (cluster: Cluster, machine: MachineSpec, timing: Timing, options: RenderOptions): string => {
+export const renderWorkerKubeletConfig = (
+  cluster: Cluster,
+  machine: MachineSpec,
+  timing: Timing,
+  options: RenderOptions,
+): string => {
   const config = workerKubeletConfig(cluster, machine, timing, options)
   // The kubelet reads YAML 1.1, in which the text `on` needs quotes.
   return `# Written by quorate; changes here are overwritten.\n${stringify(config, { compat: 'yaml-1.1' })}`
@@ -50,6 +65,7 @@ export const renderKubeletFlags = (cluster: Cluster, machine: MachineSpec): stri
     ...(machine.zone ? { 'node-labels': `topology.kubernetes.io/zone=${machine.zone}` } : {}),
     ...kubeletPartOf(cluster, machine).flags,
   }
+
   const words = Object.entries(flags).map(([name, value]) => `--${name}=${value}`)
   return `KUBELET_KUBEADM_ARGS="${words.join(' ')}"\n`
 }

@@ -19,11 +19,16 @@ export const thisProcess = (verb: string, now: Date): LockOwner => ({
   since: now.toISOString(),
 })
 
-/** Undefined if the owner was not written completely, for example because the lock was taken a moment ago. */
+/**
+ * Undefined if the owner was not written completely, for example because the lock was taken a
+ * moment ago.
+ */
 export const parseOwner = (text: string): LockOwner | undefined => {
   try {
     const owner = JSON.parse(text) as Partial<LockOwner>
-    return owner.pid && owner.user && owner.host && owner.verb && owner.since ? (owner as LockOwner) : undefined
+    return owner.pid && owner.user && owner.host && owner.verb && owner.since
+      ? (owner as LockOwner)
+      : undefined
   } catch (error) {
     discardError(error)
     return undefined
@@ -32,6 +37,7 @@ export const parseOwner = (text: string): LockOwner | undefined => {
 
 export const lockedBy = (owner: LockOwner | undefined, now: Date): ProblemError => {
   if (!owner) return problemError('cluster-locked-by-unknown')
+
   const { user, host, pid, verb, since } = owner
   return problemError('cluster-locked', {
     user,

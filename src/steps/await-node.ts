@@ -1,10 +1,10 @@
 import { until } from '../base/until.js'
-import { askApiServer } from '../drain/access.js'
+import { queryApiServer } from '../drain/access.js'
 import { nodePath } from '../drain/cordon.js'
 import { problemError } from '../model/problem.js'
 import type { StepContext } from './context.js'
 
-const patienceMs = 90_000
+const timeoutMs = 90_000
 const everyMs = 500
 
 interface NodeStatus {
@@ -13,23 +13,33 @@ interface NodeStatus {
 }
 
 /**
- * Waits until the kubelet of a machine reports its new version and a Ready node. Does nothing before the cluster is in service. Throws
- * node-not-back after 90 s, so that the next machine is not changed.
+ * Waits until the kubelet of a machine reports its new version and a Ready node. Does nothing
+ * before the cluster is in service. Throws node-not-back after 90 s, so that the next machine is
+ * not changed.
  */
-export const awaitNode = async (ctx: StepContext, machine: string): Promise<void> => {
+export const waitForNode = async (ctx: StepContext, machine: string): Promise<void> => {
   if (!(await ctx.inService())) return
-  const wanted = ctx.cluster.kubernetesVersion
+
+  const desired = ctx.cluster.kubernetesVersion
   let reason = 'it has not reported yet'
+
   const isBack = async (): Promise<true | undefined> => {
-    const node = await askApiServer(ctx, (client) => client.find(nodePath(machine)))
+    const node = await queryApiServer(ctx, (client) => client.find(nodePath(machine)))
     const { nodeInfo, conditions = [] } = (node?.status ?? {}) as NodeStatus
-    const ready = conditions.find((one) => one.type === 'Ready')
-    if (nodeInfo?.kubeletVersion !== wanted) reason = `it still reports version ${nodeInfo?.kubeletVersion ?? 'unknown'}`
+    const ready = conditions.find((condition) => condition.type === 'Ready')
+    if (nodeInfo?.kubeletVersion !== desired)
+      reason = `it still reports version ${nodeInfo?.kubeletVersion ?? 'unknown'}`
     else if (ready?.status !== 'True') reason = ready?.message ?? ready?.reason ?? 'it is not Ready'
     else return true
+
     return undefined
   }
-  await until({ everyMs, withinMs: patienceMs, signal: ctx.signal }, isBack, () => {
-    throw problemError('node-not-back', { node: machine, version: wanted, reason, seconds: patienceMs / 1000 }, { machine })
+
+  await until({ everyMs, withinMs: timeoutMs, signal: ctx.signal }, isBack, () => {
+    throw problemError(
+      'node-not-back',
+      { node: machine, version: desired, reason, seconds: timeoutMs / 1000 },
+      { machine },
+    )
   })
 }

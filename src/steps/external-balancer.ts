@@ -1,5 +1,5 @@
 import { duration } from '../base/duration.js'
-import { reasonOf } from '../base/reason.js'
+import { describeError } from '../base/reason.js'
 import { until } from '../base/until.js'
 import { controlPlanes } from '../model/cluster.js'
 import { problemError } from '../model/problem.js'
@@ -8,15 +8,20 @@ import type { StepContext } from './context.js'
 import type { StepWork } from './step.js'
 
 /** The user may have to configure the load balancer first. Later checks do not wait this long. */
-const patienceMs = 120_000
+const timeoutMs = 120_000
 const lookMs = 3000
 
 /** Requirements for the user's load balancer, so that the predictions apply. */
-export const externalBalancerDuties = ({ cluster, timing }: Pick<StepContext, 'cluster' | 'timing'>): string[] => {
+export const externalBalancerDuties = ({
+  cluster,
+  timing,
+}: Pick<StepContext, 'cluster' | 'timing'>): string[] => {
   const check = timing.backendCheck
   return [
-    `forward TCP connections to ${cluster.endpoint.address}:${cluster.endpoint.port} to port ${apiServerPort} of ${controlPlanes(cluster)
-      .map((m) => `${m.name} (${m.address})`)
+    `forward TCP connections to ${cluster.endpoint.address}:${cluster.endpoint.port} to port ${apiServerPort} of ${controlPlanes(
+      cluster,
+    )
+      .map((machine) => `${machine.name} (${machine.address})`)
       .join(', ')}, without TLS termination`,
     `check GET /readyz on each of them over TLS, every ${duration(check.intervalMs)}, and stop using one that fails ${check.fall} times; /healthz and /livez succeed while an API server shuts down`,
     `send no new connections to a server whose /readyz fails; it closes open ones ${duration(timing.apiShutdownDelayMs)} later`,
@@ -25,21 +30,26 @@ export const externalBalancerDuties = ({ cluster, timing }: Pick<StepContext, 'c
   ]
 }
 
-const ask = async (ctx: StepContext): Promise<string | undefined> => {
+const query = async (ctx: StepContext): Promise<string | undefined> => {
   try {
     const seen = await ctx.endpoint?.readyz({ deadlineMs: lookMs, fresh: true })
     if (!seen) return 'nothing is built yet'
     return seen.ready ? undefined : seen.failed.join(', ')
   } catch (error) {
-    return reasonOf(error)
+    return describeError(error)
   }
 }
 
-/** Prints the requirements for the user's load balancer, and waits until it reaches an API server. Does not change it. */
-export const awaitExternalBalancer: StepWork = {
+/**
+ * Prints the requirements for the user's load balancer, and waits until it reaches an API server.
+ * Does not change it.
+ */
+export const waitForExternalBalancer: StepWork = {
   observe: async (ctx) => {
-    const why = await ask(ctx)
-    return why === undefined ? { state: 'done' } : { state: 'todo', reason: `your load balancer does not reach an API server yet: ${why}` }
+    const why = await query(ctx)
+    return why === undefined
+      ? { state: 'done' }
+      : { state: 'todo', reason: `your load balancer does not reach an API server yet: ${why}` }
   },
   run: async (ctx) => {
     const { address, port } = ctx.cluster.endpoint
@@ -49,13 +59,20 @@ export const awaitExternalBalancer: StepWork = {
       level: 'info',
       text: `your load balancer at ${address}:${port} must:\n${duties.map((d) => `  - ${d}`).join('\n')}`,
     })
+
     let why: string | undefined
+
     const leads = async (): Promise<true | undefined> => {
-      why = await ask(ctx)
+      why = await query(ctx)
       return why === undefined ? true : undefined
     }
-    await until({ everyMs: 500, withinMs: patienceMs, signal: ctx.signal }, leads, () => {
-      throw problemError('external-balancer-unreachable', { endpoint: `${address}:${port}`, reason: why ?? '', seconds: patienceMs / 1000 })
+
+    await until({ everyMs: 500, withinMs: timeoutMs, signal: ctx.signal }, leads, () => {
+      throw problemError('external-balancer-unreachable', {
+        endpoint: `${address}:${port}`,
+        reason: why ?? '',
+        seconds: timeoutMs / 1000,
+      })
     })
   },
 }

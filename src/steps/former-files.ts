@@ -6,12 +6,12 @@ import { etcdGateUnit } from '../render/etcd-health-gate.js'
 import { adoptedStamp } from './stamp.js'
 
 /** Units of earlier versions, and their successors. */
-const formerUnits: readonly (readonly [former: string, successor: string])[] = [
+const previousUnits: readonly (readonly [previous: string, successor: string])[] = [
   ['quorate-api-door.service', apiGateUnit],
   ['quorate-etcd-door.service', etcdGateUnit],
 ]
 
-const formerPaths = [
+const previousPaths = [
   `${libexec}/api-door`,
   `${libexec}/etcd-door`,
   `${libexec}/proxy-alive`,
@@ -21,14 +21,20 @@ const formerPaths = [
 ]
 
 /** All files that earlier versions of quorate wrote and that are no longer used. */
-export const formerFiles = [...formerUnits.map(([unit]) => `/etc/systemd/system/${unit}`), ...formerPaths]
+export const previousFiles = [
+  ...previousUnits.map(([unit]) => `/etc/systemd/system/${unit}`),
+  ...previousPaths,
+]
 
-/** On an adopted machine, a file with such a name is its owner's. For example, kube-vip often mounts super-admin.conf. */
-export const hasFormerFiles = ({ files }: MachineFacts): boolean =>
-  files[adoptedStamp] === undefined && formerFiles.some((path) => files[path] !== undefined)
+/**
+ * On an adopted machine, a file with such a name is its owner's. For example, kube-vip often mounts
+ * super-admin.conf.
+ */
+export const hasPreviousFiles = ({ files }: MachineFacts): boolean =>
+  files[adoptedStamp] === undefined && previousFiles.some((path) => files[path] !== undefined)
 
-/** Replaces former units with their successors and removes their files. Can be repeated. */
-export const removeFormerFiles = guestScript('install/remove-former-files.sh', {
-  units: formerUnits.map((pair) => pair.join(' ')).join('\n'),
-  files: formerPaths.join(' '),
+/** Replaces previous units with their successors and removes their files. Can be repeated. */
+export const removePreviousFiles = guestScript('install/remove-former-files.sh', {
+  units: previousUnits.map((pair) => pair.join(' ')).join('\n'),
+  files: previousPaths.join(' '),
 })

@@ -1,4 +1,4 @@
-import { controlPlanes, hasEtcdPod, topologyOf } from '../model/cluster.js'
+import { controlPlanes, getTopology, hasEtcdPod } from '../model/cluster.js'
 import type { MachineFacts } from '../model/observed.js'
 import { apiGateUnit, needsApiGate } from '../render/api-health-gate.js'
 import { etcdChecksUnit, needsEtcdChecks } from '../render/etcd-checks.js'
@@ -11,10 +11,14 @@ const lastingGates = [
   { unit: etcdChecksUnit, name: 'the check of the etcd members', isNeeded: needsEtcdChecks },
 ]
 
-/** Units of a control plane that reject connections to etcd and the API server while these cannot serve. */
+/**
+ * Units of a control plane that reject connections to etcd and the API server while these cannot
+ * serve.
+ */
 export const healthGatesOf = ({ cluster }: StepContext, machine: string): string[] => {
   const self = controlPlanes(cluster).find(({ name }) => name === machine)
   if (!self) return []
+
   return [
     ...(hasEtcdPod(self) && needsEtcdGate(cluster) ? [etcdGateUnit] : []),
     ...lastingGates.flatMap(({ unit, isNeeded }) => (isNeeded(cluster, self) ? [unit] : [])),
@@ -27,14 +31,22 @@ export const healthGatesOf = ({ cluster }: StepContext, machine: string): string
  * for that API server instead of starting etcd.
  */
 export const hangsWithoutEtcd = (ctx: StepContext, machine: string): boolean =>
-  topologyOf(ctx.cluster) === 'stacked' && !healthGatesOf(ctx, machine).includes(apiGateUnit)
+  getTopology(ctx.cluster) === 'stacked' && !healthGatesOf(ctx, machine).includes(apiGateUnit)
 
 /** The name of a gate that should run, and does not. */
-export const idleGateOf = (ctx: StepContext, { machine, units }: MachineFacts): string | undefined =>
-  lastingGates.find(({ unit }) => healthGatesOf(ctx, machine).includes(unit) && units[unit] !== 'active')?.name
+export const idleGateOf = (
+  ctx: StepContext,
+  { machine, units }: MachineFacts,
+): string | undefined =>
+  lastingGates.find(
+    ({ unit }) => healthGatesOf(ctx, machine).includes(unit) && units[unit] !== 'active',
+  )?.name
 
 /** An API server must not depend on etcd members that it no longer uses. */
-export const removeFormerGates = async (ctx: StepContext, { machine, units }: MachineFacts): Promise<void> => {
+export const removePreviousGates = async (
+  ctx: StepContext,
+  { machine, units }: MachineFacts,
+): Promise<void> => {
   for (const { unit } of lastingGates) {
     if (units[unit] !== 'active' || healthGatesOf(ctx, machine).includes(unit)) continue
     const script = `systemctl disable --now --quiet ${unit} && rm -f /etc/systemd/system/${unit} && systemctl daemon-reload`

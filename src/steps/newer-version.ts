@@ -9,7 +9,10 @@ export interface NewerVersion {
 const { compare } = new Intl.Collator('en', { numeric: true })
 export const isNewer = (version: string, than: string): boolean => compare(version, than) > 0
 
-/** Those of the named programs that are newer in the bundle than on the machine. An older bundle replaces nothing. */
+/**
+ * Those of the named programs that are newer in the bundle than on the machine. An older bundle
+ * replaces nothing.
+ */
 export const newerPrograms = (
   names: readonly string[],
   { versions }: Pick<MachineFacts, 'versions'>,
@@ -20,7 +23,10 @@ export const newerPrograms = (
     return from && to && isNewer(to, from) ? [{ name, from, to }] : []
   })
 
-/** What an update of these programs changes on a machine. Their service has the name of the first one, and may still run the previous program. */
+/**
+ * What an update of these programs changes on a machine. Their service has the name of the first
+ * one, and may still run the previous program.
+ */
 export const programUpdate = (
   programs: readonly [string, ...string[]],
   facts: Pick<MachineFacts, 'versions' | 'outdated'>,
@@ -28,12 +34,24 @@ export const programUpdate = (
 ): { versions: NewerVersion[]; unfinished: string[] } => {
   const [service] = programs
   const versions = newerPrograms(programs, facts, bundle)
-  return { versions, unfinished: versions.length === 0 && facts.outdated?.includes(`${service}.service`) ? [service] : [] }
+  return {
+    versions,
+    unfinished:
+      versions.length === 0 && facts.outdated?.includes(`${service}.service`) ? [service] : [],
+  }
 }
 
-/** `haproxy 2.6.12-1 becomes 2.6.12-2, the update of keepalived is not complete`. Empty if there is nothing to do. */
-export const updateText = (versions: readonly NewerVersion[], unfinished: readonly string[] = []): string =>
+/**
+ * `haproxy 2.6.12-1 becomes 2.6.12-2, the update of keepalived is not complete`. Empty if there is
+ * nothing to do.
+ */
+export const updateText = (
+  versions: readonly NewerVersion[],
+  unfinished: readonly string[] = [],
+): string =>
   [
-    ...versions.map(({ name, from, to }) => (from ? `${name} ${from} becomes ${to}` : `${name} ${to} is new`)),
+    ...versions.map(({ name, from, to }) =>
+      from ? `${name} ${from} becomes ${to}` : `${name} ${to} is new`,
+    ),
     ...unfinished.map((name) => `the update of ${name} is not complete`),
   ].join(', ')

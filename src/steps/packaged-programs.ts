@@ -2,7 +2,7 @@ import type { Cluster, MachineSpec } from '../model/cluster.js'
 import { proxyIn } from '../model/proxy.js'
 import { proxyPlace } from '../render/endpoint.js'
 import type { VirtualIpManager } from '../virtual-ip/manager.js'
-import { managerOf, managers } from '../virtual-ip/managers.js'
+import { getVipManager, managers } from '../virtual-ip/managers.js'
 
 /** Encrypts scheduled backups. */
 export const agePath = '/usr/bin/age'
@@ -11,17 +11,31 @@ export const agePath = '/usr/bin/age'
 export const installingMark = '/var/lib/quorate/new-services'
 
 /** Debian's paths of the programs that a load balancer can have. */
-export const entryPrograms = ['/usr/sbin/haproxy', '/usr/sbin/nginx', ...managers.flatMap(({ packages }) => packages.programs)]
+export const entryPrograms = [
+  '/usr/sbin/haproxy',
+  '/usr/sbin/nginx',
+  ...managers.flatMap(({ packages }) => packages.programs),
+]
 
-/** Files that managers of the virtual IP write. `quorate leave` deletes those that a host did not have before. */
+/**
+ * Files that managers of the virtual IP write. `quorate leave` deletes those that a host did not
+ * have before.
+ */
 export const filesOfManagers = managers.flatMap(({ packages }) => packages.writes)
 
 /** Undefined for a machine that cannot hold the virtual IP. */
 export const managerOn = (cluster: Cluster, machine: MachineSpec): VirtualIpManager | undefined =>
-  proxyPlace(cluster, machine) === 'virtual-ip' ? managerOf(cluster) : undefined
+  proxyPlace(cluster, machine) === 'virtual-ip' ? getVipManager(cluster) : undefined
 
-/** Programs that the file requires on this machine and that are not installed: those of its load balancer, and those for scheduled backups. */
-export const missingPrograms = (cluster: Cluster, machine: MachineSpec, files: Readonly<Record<string, string>>): string[] =>
+/**
+ * Programs that the file requires on this machine and that are not installed: those of its load
+ * balancer, and those for scheduled backups.
+ */
+export const missingPrograms = (
+  cluster: Cluster,
+  machine: MachineSpec,
+  files: Readonly<Record<string, string>>,
+): string[] =>
   [
     ...(proxyPlace(cluster, machine) ? [`/usr/sbin/${proxyIn(cluster)}`] : []),
     ...(managerOn(cluster, machine)?.packages.programs ?? []),

@@ -7,16 +7,19 @@ import { controlPlaneFiles } from './control-plane.js'
 import { drainedStamp } from './drain.js'
 import { recordPath } from './edits/last-written.js'
 import { etcdLog, memberStamp } from './etcd.js'
-import { formerFiles } from './former-files.js'
+import { previousFiles } from './former-files.js'
 import { programsTrialPath, trialPaths } from './node-trial/record.js'
 import { agePath, entryPrograms, installingMark } from './packaged-programs.js'
 import { pendingPath } from './pending.js'
 import { uploadStamp } from './programs.js'
-import { pullFolders } from './pull-settings.js'
+import { pullDirectories } from './pull-settings.js'
 import { adoptedStamp, stampPath } from './stamp.js'
 import { entryConfigPaths, managedUnits } from './units.js'
 
-/** All facts that steps need from a machine, collected in one round trip. `files` are the paths that quorate manages there. */
+/**
+ * All facts that steps need from a machine, collected in one round trip. `files` are the paths that
+ * quorate manages there.
+ */
 export const questionsAbout = (files: readonly string[]): MachineQuestions => ({
   files: [
     ...files,
@@ -34,8 +37,16 @@ export const questionsAbout = (files: readonly string[]): MachineQuestions => ({
     programsTrialPath,
     ...metricsPaths.filter((path) => !files.includes(path)),
   ],
-  folders: pullFolders,
-  exists: [registriesScriptPath, etcdLog, ...entryPrograms, agePath, installingMark, ...formerFiles, ...installedPrograms()],
+  folders: pullDirectories,
+  exists: [
+    registriesScriptPath,
+    etcdLog,
+    ...entryPrograms,
+    agePath,
+    installingMark,
+    ...previousFiles,
+    ...installedPrograms(),
+  ],
   written: entryConfigPaths,
   units: managedUnits,
 })

@@ -1,7 +1,10 @@
 import { sha256 } from '../base/sha256.js'
 import type { FileSpec } from '../model/managed-file.js'
 
-/** A small file that a step writes at its end. It records that the step was done with exactly this input. */
+/**
+ * A small file that a step writes at its end. It records that the step was done with exactly this
+ * input.
+ */
 export interface Stamp {
   file: FileSpec
   /** sha256 of the file's content, as in the machine facts. */
@@ -18,5 +21,8 @@ export const stampOf = (what: string, ...inputs: string[]): Stamp => {
 
 export const stampPath = (what: string): string => `${stampDir}/${what}`
 
-/** Exists on a machine that ran a cluster of kubeadm before, from the moment when its owner's files are set aside. guest/leave/ knows it too. */
+/**
+ * Exists on a machine that ran a cluster of kubeadm before, from the moment when its owner's files
+ * are set aside. guest/leave/ knows it too.
+ */
 export const adoptedStamp = stampPath('adopted')

@@ -3,11 +3,14 @@ import type { Problem } from '../model/problem.js'
 import type { StepContext } from './context.js'
 
 /** Observed state of a step: done, missing, or blocked. */
-export type Seen = Effects & State
+export type StepStatus = Effects & State
 
 type State =
   | { state: 'done' }
-  /** `interrupts`: functions that this machine provides now and that the step interrupts for a moment. */
+  /**
+   * `interrupts`: functions that this machine provides now and that the step interrupts for a
+   * moment.
+   */
   | { state: 'todo'; reason: string; interrupts?: readonly Interrupted[] }
   | { state: 'blocked'; problem: Problem }
 
@@ -22,12 +25,12 @@ export interface Step {
   risk: Risk
   /** The step changes nothing and only waits for the result of others. */
   awaits: boolean
-  observe(): Promise<Seen>
+  observe(): Promise<StepStatus>
   run(): Promise<void>
 }
 
 /** The work of a phase on one machine. `machine` is '' for a phase of the whole cluster. */
 export interface StepWork {
-  observe(ctx: StepContext, machine: string): Promise<Seen>
+  observe(ctx: StepContext, machine: string): Promise<StepStatus>
   run(ctx: StepContext, machine: string): Promise<void>
 }

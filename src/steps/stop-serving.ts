@@ -2,13 +2,15 @@ import { guestScript } from '../machine/guest-script.js'
 import { drainSeconds } from '../render/api-server-end.js'
 import { managers } from '../virtual-ip/managers.js'
 
-const managerLines = managers.map(({ changes, units }) => [changes.config, ...units].join(' ')).join('\n')
+const managerLines = managers
+  .map(({ changes, units }) => [changes.config, ...units].join(' '))
+  .join('\n')
 
 const api = 'kube-apiserver,kube-controller-manager,kube-scheduler'
 
 /**
- * Shell script that stops the services of a machine (guest/steps/stop-serving.sh). `etcd` must be false if the other members need this
- * member for a quorum.
+ * Shell script that stops the services of a machine (guest/steps/stop-serving.sh). `etcd` must be
+ * false if the other members need this member for a quorum.
  */
 export const stopServing = ({ etcd }: { etcd: boolean }): string =>
   guestScript(

@@ -10,11 +10,11 @@ import type { Slot } from '../plan/expand.js'
 import { retireBalancer, startBalancer } from './balancer.js'
 import { declareObjects, declarePlugin } from './cluster.js'
 import type { StepContext } from './context.js'
-import { awaitApi, startControlPlane } from './control-plane.js'
+import { startControlPlane, waitForApi } from './control-plane.js'
 import { drainForUpgrade, uncordonAfterUpgrade } from './drain.js'
-import { initialiseEtcd, promoteEtcd, removeFormerMember, retireEtcd, startEtcd } from './etcd.js'
+import { initialiseEtcd, promoteEtcd, removePreviousMember, retireEtcd, startEtcd } from './etcd.js'
 import { withEtcdDisk } from './etcd-disk.js'
-import { awaitExternalBalancer } from './external-balancer.js'
+import { waitForExternalBalancer } from './external-balancer.js'
 import { recordKubeadm } from './kubeadm-records.js'
 import { withKubeletFlags } from './kubelet-flags.js'
 import { configureMachine, reachMachine } from './machines.js'
@@ -38,15 +38,15 @@ export const stepWork: Readonly<Record<string, StepWork>> = {
   'balancer/start': startBalancer,
   'balancer/settle': settleVirtualIp,
   'balancer/retire': retireBalancer,
-  'balancer/external': awaitExternalBalancer,
+  'balancer/external': waitForExternalBalancer,
   'etcd/usable': checkUserEtcd,
   'etcd/initialise': initialiseEtcd,
   'etcd/start': startEtcd,
   'etcd/promote': promoteEtcd,
   'etcd/retire': retireEtcd,
-  'etcd/remove': removeFormerMember,
+  'etcd/remove': removePreviousMember,
   'control-plane/start': withDeclaredNode(startControlPlane),
-  'control-plane/answer': awaitApi,
+  'control-plane/answer': waitForApi,
   'hosted/host': findHost,
   'hosted/images': sendHostedImages,
   'hosted/version': changeHostedVersion,
@@ -65,11 +65,19 @@ export const stepWork: Readonly<Record<string, StepWork>> = {
   'addons/charts': reconcileCharts,
 }
 
-/** Converts slots to runnable steps. `own` returns work that only the caller has, such as creating machines or waiting for claims. */
-export const bindSteps = (slots: readonly Slot[], ctx: StepContext, own: (slot: Slot) => StepWork | undefined = () => undefined): Step[] =>
+/**
+ * Converts slots to runnable steps. `own` returns work that only the caller has, such as creating
+ * machines or waiting for checks.
+ */
+export const bindSteps = (
+  slots: readonly Slot[],
+  ctx: StepContext,
+  own: (slot: Slot) => StepWork | undefined = () => undefined,
+): Step[] =>
   slots.map((slot) => {
     const work = own(slot) ?? stepWork[slot.phase]
     if (!work) throw new Error(`phase ${slot.phase} has no work`)
+
     const machine = slot.machine ?? ''
     return {
       id: slot.id,

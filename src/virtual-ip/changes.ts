@@ -6,11 +6,17 @@ import type { Timing } from '../model/timing.js'
 export interface Host {
   name: string
   address: string
-  /** Runs a script of guest/, and returns its output. The parameters appear in no process list and no error. */
+  /**
+   * Runs a script of guest/, and returns its output. The parameters appear in no process list and
+   * no error.
+   */
   run(script: string, parameters?: Readonly<Record<string, string>>): Promise<string>
   /** Runs a short command. */
   sh(command: string): Promise<void>
-  /** Changes a file of quorate and its record in the same way. So an edit stays, and stays the only difference between the two. */
+  /**
+   * Changes a file of quorate and its record in the same way. So an edit stays, and stays the only
+   * difference between the two.
+   */
   amend(path: string, change: (text: string) => string): Promise<void>
 }
 
@@ -36,13 +42,18 @@ export interface Site {
   hostAt(address: string): Promise<Host | undefined>
 }
 
-/** Work that is missing. After an interruption, the function that has returned it returns the rest. */
+/**
+ * Work that is missing. After an interruption, the function that has returned it returns the rest.
+ */
 export interface Task {
   reason: string
   run(): Promise<void>
 }
 
-/** How a manager starts, gets and loses balancers, and exchanges the virtual IP with another manager. */
+/**
+ * How a manager starts, gets and loses balancers, and exchanges the virtual IP with another
+ * manager.
+ */
 export interface Changes {
   /** Its main configuration file. */
   config: string
@@ -55,23 +66,37 @@ export interface Changes {
   /** Before the files of any machine change. */
   introduce?: (site: Site) => Promise<Task | undefined>
   /** Before the files of any machine change: stops on machines that lose the role. */
-  release(site: Site, former: readonly Balancer[]): Promise<Task | undefined>
+  release(site: Site, previous: readonly Balancer[]): Promise<Task | undefined>
   /** Before a machine that is removed from the cluster stops. */
   leave?: (site: Site, host: Host) => Promise<void>
-  /** Starts on one balancer, if that needs no change of the others. Absent = its units start together with the proxy. */
+  /**
+   * Starts on one balancer, if that needs no change of the others. Absent = its units start
+   * together with the proxy.
+   */
   start?: (site: Site, balancer: Balancer) => Promise<void>
   /** After all balancers have their files and their proxy: everything that is still missing. */
   settle(site: Site): Promise<Task | undefined>
-  /** Takes the virtual IP while another manager still has it. Returns the names of the balancers on which it holds an address now. */
+  /**
+   * Takes the virtual IP while another manager still has it. Returns the names of the balancers on
+   * which it holds an address now.
+   */
   claim(site: Site, stepAside: (host: Host) => Promise<void>): Promise<string[]>
   /** No longer adds or removes an address on this machine. The other balancers continue. */
   stepAside(site: Site, host: Host): Promise<void>
-  /** Stops for good. The addresses stay on the machines in `keeping`, where another manager holds them. */
+  /**
+   * Stops for good. The addresses stay on the machines in `keeping`, where another manager holds
+   * them.
+   */
   retire(site: Site, balancers: readonly Balancer[], keeping: readonly string[]): Promise<void>
 }
 
-/** The addresses of `wanted` that a machine had when its facts were collected. */
-export const heldBy = ({ facts }: Pick<Balancer, 'facts'>, wanted: readonly string[]): string[] =>
-  wanted.filter((address) => Object.values(facts.addresses).some((list) => list.some((one) => one.split('/')[0] === address)))
+/** The addresses of `desired` that a machine had when its facts were collected. */
+export const heldBy = ({ facts }: Pick<Balancer, 'facts'>, desired: readonly string[]): string[] =>
+  desired.filter((address) =>
+    Object.values(facts.addresses).some((list) =>
+      list.some((one) => one.split('/')[0] === address),
+    ),
+  )
 
-export const namesOf = (hosts: readonly Pick<Host, 'name'>[]): string => hosts.map(({ name }) => name).join(' and ')
+export const namesOf = (hosts: readonly Pick<Host, 'name'>[]): string =>
+  hosts.map(({ name }) => name).join(' and ')

@@ -4,21 +4,30 @@ import type { BalancerFacts } from '../model/observed.js'
 /** The lines of the script, by their first word. */
 export type Lines = (tag: string) => string[]
 
-export type ManagerFacts = Pick<BalancerFacts, 'standby' | 'vrrpState' | 'vote' | 'restrictions' | 'encrypted'>
+export type ManagerFacts = Pick<
+  BalancerFacts,
+  'standby' | 'vrrpState' | 'vote' | 'restrictions' | 'encrypted'
+>
 
 /** How the state of a manager is read on a balancer. */
 export interface Facts {
   /**
-   * A script of guest/ that is part of guest/observe/balancer-facts.sh, and may call its function `state_of`. It prints one fact per line
-   * with its name first, and does not exit.
+   * A script of guest/ that is part of guest/observe/balancer-facts.sh, and may call its function
+   * `state_of`. It prints one fact per line with its name first, and does not exit.
    */
   script: string
   parameters: (cluster: Cluster, machine: string) => Record<string, string | number>
   /** The longest time for which the script waits for a program that hangs. */
   waitsMs: number
   /** `holds`: whether the machine has a virtual IP. */
-  parse: (lines: Lines, about: { cluster: Cluster; machine: string; holds: boolean }) => ManagerFacts
-  /** A script of guest/ for the metrics of a balancer. It succeeds if the manager has the address there or can take it. */
+  parse: (
+    lines: Lines,
+    about: { cluster: Cluster; machine: string; holds: boolean },
+  ) => ManagerFacts
+  /**
+   * A script of guest/ for the metrics of a balancer. It succeeds if the manager has the address
+   * there or can take it.
+   */
   ready: string
   /** What the next boot needs: files, and a command that tests the configuration. */
   startup: { files: readonly string[]; validator: string }

@@ -6,7 +6,10 @@ interface OwnFault {
   title: string
   description: string
   predicted: OwnLoss
-  /** How many machines have the address meanwhile, if the fault itself decides that. Otherwise it must never be more than one. */
+  /**
+   * How many machines have the address meanwhile, if the fault itself decides that. Otherwise it
+   * must never be more than one.
+   */
   holders?: 'two' | 'none'
 }
 
@@ -38,8 +41,8 @@ export interface Faults {
   /** Whatever packets are lost, the address never has two holders. */
   isExclusive: boolean
   /**
-   * The member of an observed machine that says what starts its program. Absent = a drill leaves the balancers of clusters that quorate did
-   * not build alone.
+   * The member of an observed machine that says what starts its program. Absent = a drill leaves
+   * the balancers of clusters that quorate did not build alone.
    */
   observedAs?: ObservedManager
 }

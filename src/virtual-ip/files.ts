@@ -14,13 +14,24 @@ export interface BalancerOptions {
 /** What a manager has on each balancer. */
 export interface ManagerFiles {
   /** All its files without secrets. */
-  render: (cluster: Cluster, machine: MachineSpec, timing: Timing, options: BalancerOptions) => ManagedFile[]
-  /** For each of its `units`, the file that shows whose it is: the unit belongs to the cluster if quorate has written that file. */
+  render: (
+    cluster: Cluster,
+    machine: MachineSpec,
+    timing: Timing,
+    options: BalancerOptions,
+  ) => ManagedFile[]
+  /**
+   * For each of its `units`, the file that shows whose it is: the unit belongs to the cluster if
+   * quorate has written that file.
+   */
   configs: Readonly<Record<string, string>>
   /** For each of its `units`, the path of its program in Debian. */
   programs: Readonly<Record<string, string>>
   /** Further services, which start and stop with its `units`. Their restart interrupts nothing. */
   helpers: readonly string[]
-  /** Units that the network unit of every machine names in `Before=`. A new one would restart that unit in all clusters: use a drop-in. */
+  /**
+   * Units that the network unit of every machine names in `Before=`. A new one would restart that
+   * unit in all clusters: use a drop-in.
+   */
   inNetworkUnit: readonly string[]
 }

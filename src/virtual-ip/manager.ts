@@ -9,8 +9,8 @@ import type { Packages } from './packages.js'
 import type { Rules } from './rules.js'
 
 /**
- * What moves the virtual IP between the balancers, as data and pure functions. Other folders call `managerOf`, and never ask which manager
- * it returns.
+ * What moves the virtual IP between the balancers, as data and pure functions. Other directories
+ * call `getVipManager`, and never ask which manager it returns.
  */
 export interface VirtualIpManager {
   /** As in `spec.balancer`. */

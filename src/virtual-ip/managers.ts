@@ -6,15 +6,17 @@ import { pacemaker } from './pacemaker/manager.js'
 export const managers: readonly VirtualIpManager[] = [keepalived, pacemaker]
 
 /** Undefined for a cluster without a virtual IP. */
-export const managerOf = ({ balancer }: { balancer: string }): VirtualIpManager | undefined =>
+export const getVipManager = ({ balancer }: { balancer: string }): VirtualIpManager | undefined =>
   managers.find(({ id }) => balancer.endsWith(`-${id}`))
 
 type Balanced = Pick<Cluster, 'balancer'>
 
 /** How many of this number of balancers must work, so that clients reach the API. */
-export const neededBalancers = (cluster: Balanced, count: number): number => managerOf(cluster)?.needed(count) ?? 1
+export const neededBalancers = (cluster: Balanced, count: number): number =>
+  getVipManager(cluster)?.needed(count) ?? 1
 
 /** Whether the balancers vote, so that a single one does not suffice. */
 export const decidesByMajority = (cluster: Balanced): boolean => neededBalancers(cluster, 3) > 1
 
-export const usesRouterIds = (cluster: Balanced): boolean => managerOf(cluster)?.rules.usesRouterIds ?? false
+export const usesRouterIds = (cluster: Balanced): boolean =>
+  getVipManager(cluster)?.rules.usesRouterIds ?? false

@@ -1,10 +1,16 @@
 import type { Span } from '../model/span.js'
 import type { Timing } from '../model/timing.js'
 
-/** The outage of new connections in a cluster with this number of balancers, if enough of them remain. */
+/**
+ * The outage of new connections in a cluster with this number of balancers, if enough of them
+ * remain.
+ */
 export type Outage = (timing: Timing, balancerCount: number) => Span
 
-/** Losses of the manager's own programs and traffic. Each manager predicts those that its faults name. */
+/**
+ * Losses of the manager's own programs and traffic. Each manager predicts those that its faults
+ * name.
+ */
 export type OwnLoss =
   | 'vrrp-killed'
   | 'vrrp-split'
@@ -21,7 +27,10 @@ export type OwnLoss =
 export interface Outages {
   /** The holder stops responding: it has no power, is frozen, or its packets are lost. */
   holderLost: Outage
-  /** The holder receives no packets, but still sends. Absent if the manager does not notice that by itself. */
+  /**
+   * The holder receives no packets, but still sends. Absent if the manager does not notice that by
+   * itself.
+   */
   holderDeaf?: Outage
   /** The holder gives the address up for a planned stop. */
   handOver: Outage

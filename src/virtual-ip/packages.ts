@@ -1,4 +1,7 @@
-/** The Debian packages of a manager, and how they share a host with its owner. Only balancers get them. */
+/**
+ * The Debian packages of a manager, and how they share a host with its owner. Only balancers get
+ * them.
+ */
 export interface Packages {
   /** Paths that exist when the packages are installed. */
   programs: readonly string[]
@@ -10,13 +13,22 @@ export interface Packages {
   unusedUnits: readonly string[]
   /** The programs choose the interface for the virtual IP themselves, by the routes of the host. */
   findsInterface?: boolean
-  /** Files that the programs write outside of their own folders. */
+  /** Files that the programs write outside of their own directories. */
   writes: readonly string[]
-  /** Script in guest/ that stops the manager and deletes its files, if they belong to quorate. A part of guest/leave/remove-cluster.sh. */
+  /**
+   * Script in guest/ that stops the manager and deletes its files, if they belong to quorate. A
+   * part of guest/leave/remove-cluster.sh.
+   */
   leave: string
-  /** For programs that can serve only one purpose on a host, whether they run or not. Both are scripts in guest/. */
+  /**
+   * For programs that can serve only one purpose on a host, whether they run or not. Both are
+   * scripts in guest/.
+   */
   otherUse?: {
-    /** Changes nothing. Prints `other-use SIGN` if the programs serve the owner, or `idle` if they only have Debian's defaults. */
+    /**
+     * Changes nothing. Prints `other-use SIGN` if the programs serve the owner, or `idle` if they
+     * only have Debian's defaults.
+     */
     find: string
     /** Makes idle programs like newly installed ones. */
     free: string

@@ -10,5 +10,7 @@ export interface Rules {
   /** Whether it can move `endpoint.ipv6Address` together with the virtual IP. */
   movesIpv6: boolean
   /** The balancers whose address the manager cannot use. */
-  unusableAddresses: (balancers: readonly MachineSpec[]) => { machine: MachineSpec; problem: Problem }[]
+  unusableAddresses: (
+    balancers: readonly MachineSpec[],
+  ) => { machine: MachineSpec; problem: Problem }[]
 }

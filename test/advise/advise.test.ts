@@ -9,11 +9,16 @@ import { cli } from '../cli/terminal.js'
 import { sampleReport } from '../drill/report/sample.js'
 
 let root = ''
+
 beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), 'quorate-advise-'))
   vi.stubEnv('QUORATE_STATE', root)
-  writeFileSync(join(root, 'c.yaml'), initText({ name: 'prod', controlPlanes: 3, workers: 0, balancers: 0, zones: 0 }))
+  writeFileSync(
+    join(root, 'c.yaml'),
+    initText({ name: 'prod', controlPlanes: 3, workers: 0, balancers: 0, zones: 0 }),
+  )
 })
+
 afterEach(() => {
   vi.unstubAllEnvs()
   rmSync(root, { recursive: true })
@@ -26,10 +31,22 @@ const sample = sampleReport({ compared: false })
 
 const drilled = (name: string, id: string, probe: { spanMs: number; returnedMs?: number }) => {
   const like = sample.faults.find((fault) => fault.id === 'machine-power-loss-etcd')
-  const measured = [{ ...like?.measured[0], probe: like?.predicted.probe, failed: 9, returnedMs: undefined, ...probe }]
-  const folder = join(drillsOf('prod', 'lab'), name)
-  mkdirSync(folder, { recursive: true })
-  writeFileSync(join(folder, 'report.json'), JSON.stringify({ ...sample, faults: [{ ...like, id, measured, repeats: [], times: {} }] }))
+  const measured = [
+    {
+      ...like?.measured[0],
+      probe: like?.predicted.probe,
+      failed: 9,
+      returnedMs: undefined,
+      ...probe,
+    },
+  ]
+
+  const directory = join(drillsOf('prod', 'lab'), name)
+  mkdirSync(directory, { recursive: true })
+  writeFileSync(
+    join(directory, 'report.json'),
+    JSON.stringify({ ...sample, faults: [{ ...like, id, measured, repeats: [], times: {} }] }),
+  )
 }
 
 it('fits on one screen, with its assumptions', async () => {
@@ -37,12 +54,27 @@ it('fits on one screen, with its assumptions', async () => {
   expect(status).toBe(0)
   expect(out.split('\n').length).toBeLessThanOrEqual(24)
   expect(out.split('\n').filter((line) => line.length > 80)).toEqual([])
-  for (const text of ['every 180 days and is back after 4 h', 'Pods keep running', 'proven backup', 'no drill of prod'])
+
+  for (const text of [
+    'every 180 days and is back after 4 h',
+    'Pods keep running',
+    'proven backup',
+    'no drill of prod',
+  ])
     expect(out).toContain(text)
 })
 
 it('names the fewest machines that keep the limit', async () => {
-  const given = ['--failure-interval', '1y', '--repair-time', '2h', '--reboots', '0', '--allowed-downtime']
+  const given = [
+    '--failure-interval',
+    '1y',
+    '--repair-time',
+    '2h',
+    '--reboots',
+    '0',
+    '--allowed-downtime',
+  ]
+
   expect((await json(...given, '2h')).recommended).toMatchObject({ machines: 1 })
   expect((await json(...given, '1h')).recommended).toMatchObject({ machines: 3, etcd: 'stacked' })
   expect((await run(...given, '1s')).out).toContain('none of these is enough')
@@ -53,8 +85,12 @@ it('uses the last drill that lost a machine', async () => {
   drilled('2026-02-01T00-00-00', 'holder-isolated', { spanMs: 30_000, returnedMs: 1 })
   drilled('2026-03-01T00-00-00', 'proxy-kill', { spanMs: 10, returnedMs: 1 })
   mkdirSync(join(drillsOf('prod', 'lab'), '2026-04-01T00-00-00'))
+
   const { assumptions, options } = await json(join(root, 'c.yaml'), '--failure-interval', '1y')
-  expect(assumptions).toMatchObject({ failure: { ms: 30_000, fault: 'holder-isolated' }, reboot: { source: 'prediction' } })
+  expect(assumptions).toMatchObject({
+    failure: { ms: 30_000, fault: 'holder-isolated' },
+    reboot: { source: 'prediction' },
+  })
   expect(options[1].downtime.failoversMs / 1000).toBeCloseTo(90, 0)
 })
 
@@ -65,6 +101,9 @@ it('counts a failover that did not happen as a repair', async () => {
   expect((await run(join(root, 'c.yaml'))).out).toContain('prod did not fail over')
 })
 
-it.each([['--repair-time', '4'], ['--failure-interval', '0d'], ['nowhere']])('refuses %s', async (...words) => {
-  expect(await run(...words)).toMatchObject({ status: 2, out: '' })
-})
+it.each([['--repair-time', '4'], ['--failure-interval', '0d'], ['nowhere']])(
+  'refuses %s',
+  async (...words) => {
+    expect(await run(...words)).toMatchObject({ status: 2, out: '' })
+  },
+)

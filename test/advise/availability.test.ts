@@ -5,13 +5,25 @@ import { randomOf } from '../drill/history/simulate.js'
 const [hour, day] = [3_600_000, 86_400_000]
 const machines = { failureIntervalMs: 20 * day, repairMs: 2 * day, reboots: 0, rebootMs: 1 }
 
-/** Lets machines fail at random and repairs each after a fixed time. Returns the downtime and the failovers of a year. */
+/**
+ * Lets machines fail at random and repairs each after a fixed time. Returns the downtime and the
+ * failovers of a year.
+ */
 const simulate = ({ controlPlanes, etcdMachines }: Shape, years: number) => {
   const random = randomOf(7)
   const lifeMs = () => -Math.log(1 - random()) * machines.failureIntervalMs
-  const all = Array.from({ length: controlPlanes + etcdMachines }, () => ({ up: true, changesAt: lifeMs() }))
-  const [planes, members] = [all.slice(0, controlPlanes), etcdMachines ? all.slice(controlPlanes) : all]
-  const serves = () => planes.some(({ up }) => up) && members.filter(({ up }) => up).length > members.length / 2
+  const all = Array.from({ length: controlPlanes + etcdMachines }, () => ({
+    up: true,
+    changesAt: lifeMs(),
+  }))
+  const [planes, members] = [
+    all.slice(0, controlPlanes),
+    etcdMachines ? all.slice(controlPlanes) : all,
+  ]
+
+  const serves = () =>
+    planes.some(({ up }) => up) && members.filter(({ up }) => up).length > members.length / 2
+
   let [now, downMs, failovers] = [0, 0, 0]
   while (now < years * yearMs) {
     const next = all.reduce((first, one) => (one.changesAt < first.changesAt ? one : first))
@@ -21,6 +33,7 @@ const simulate = ({ controlPlanes, etcdMachines }: Shape, years: number) => {
     next.changesAt = now + (next.up ? lifeMs() : machines.repairMs)
     if (!next.up && serves()) failovers++
   }
+
   return { downMs: downMs / years, failovers: failovers / years }
 }
 
@@ -31,18 +44,33 @@ it.each([
   [1, 3, 0],
   [3, 3, 1],
   [5, 5, 2],
-])('agrees with a simulation of %i control planes and %i etcd machines', (controlPlanes, etcdMachines, tolerated) => {
-  const shape = { controlPlanes, etcdMachines }
-  const simulated = simulate(shape, 4000)
-  const model = downtimeOf(shape, machines, { failureMs: 1, rebootMs: 0 })
-  expect(Math.abs(model.repairsMs / simulated.downMs - 1)).toBeLessThan(0.04)
-  expect(Math.abs(model.failoversMs - simulated.failovers)).toBeLessThanOrEqual(0.01 * simulated.failovers)
-  expect(toleratedBy(shape)).toBe(tolerated)
-})
+])(
+  'agrees with a simulation of %i control planes and %i etcd machines',
+  (controlPlanes, etcdMachines, tolerated) => {
+    const shape = { controlPlanes, etcdMachines }
+    const simulated = simulate(shape, 4000)
+    const model = downtimeOf(shape, machines, { failureMs: 1, rebootMs: 0 })
+    expect(Math.abs(model.repairsMs / simulated.downMs - 1)).toBeLessThan(0.04)
+    expect(Math.abs(model.failoversMs - simulated.failovers)).toBeLessThanOrEqual(
+      0.01 * simulated.failovers,
+    )
+    expect(toleratedBy(shape)).toBe(tolerated)
+  },
+)
 
 it('counts a whole reboot only for a machine without a replacement', () => {
-  const rebooted = { failureIntervalMs: 1e6 * yearMs, repairMs: hour, reboots: 10, rebootMs: 60_000 }
+  const rebooted = {
+    failureIntervalMs: 1e6 * yearMs,
+    repairMs: hour,
+    reboots: 10,
+    rebootMs: 60_000,
+  }
+
   const secondsOf = (controlPlanes: number, etcdMachines: number) =>
-    Math.round(downtimeOf({ controlPlanes, etcdMachines }, rebooted, { failureMs: 0, rebootMs: 1000 }).totalMs / 1000)
+    Math.round(
+      downtimeOf({ controlPlanes, etcdMachines }, rebooted, { failureMs: 0, rebootMs: 1000 })
+        .totalMs / 1000,
+    )
+
   expect([secondsOf(1, 0), secondsOf(3, 0), secondsOf(1, 3)]).toEqual([600, 30, 630])
 })

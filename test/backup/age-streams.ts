@@ -2,6 +2,13 @@ import { execFileSync } from 'node:child_process'
 import { Readable } from 'node:stream'
 
 export const chunk = 64 * 1024
+
 export const inPieces = (bytes, size) =>
-  Readable.from(Array.from({ length: Math.ceil(bytes.length / size) }, (_, i) => bytes.subarray(i * size, (i + 1) * size)))
-export const through = (input, program, ...args) => execFileSync(program, args, { input, maxBuffer: 1 << 26 })
+  Readable.from(
+    Array.from({ length: Math.ceil(bytes.length / size) }, (_, i) =>
+      bytes.subarray(i * size, (i + 1) * size),
+    ),
+  )
+
+export const through = (input, program, ...args) =>
+  execFileSync(program, args, { input, maxBuffer: 1 << 26 })

@@ -10,12 +10,23 @@ import { chunk, inPieces, through } from './age-streams.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-age-'))
 afterAll(() => rmSync(dir, { recursive: true, force: true }))
-const encrypted = async (plain) => buffer(encrypt(inPieces(plain, 50_000), await (await encrypterFor({}, dir)).encrypter()))
-const decrypted = async (file, size = 77) => buffer(decrypt(inPieces(file, size), await decrypterFor({}, dir)))
 
-it.each([0, 1, chunk - 1, chunk, chunk + 1, 2 * chunk, 300 * chunk + 5])('%i bytes pass to and from the program age', async (length) => {
-  const plain = randomBytes(length)
-  const { path, recipient } = await ownKey(dir)
-  expect(through(await encrypted(plain), 'age', '--decrypt', '-i', path).equals(plain)).toBe(true)
-  expect((await decrypted(through(plain, 'age', '-r', recipient), length > 2 * chunk ? 1 << 20 : 77)).equals(plain)).toBe(true)
-})
+const encrypted = async (plain) =>
+  buffer(encrypt(inPieces(plain, 50_000), await (await encrypterFor({}, dir)).encrypter()))
+
+const decrypted = async (file, size = 77) =>
+  buffer(decrypt(inPieces(file, size), await decrypterFor({}, dir)))
+
+it.each([0, 1, chunk - 1, chunk, chunk + 1, 2 * chunk, 300 * chunk + 5])(
+  '%i bytes pass to and from the program age',
+  async (length) => {
+    const plain = randomBytes(length)
+    const { path, recipient } = await ownKey(dir)
+    expect(through(await encrypted(plain), 'age', '--decrypt', '-i', path).equals(plain)).toBe(true)
+    expect(
+      (
+        await decrypted(through(plain, 'age', '-r', recipient), length > 2 * chunk ? 1 << 20 : 77)
+      ).equals(plain),
+    ).toBe(true)
+  },
+)

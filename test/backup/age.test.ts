@@ -13,12 +13,20 @@ import { chunk, inPieces, through } from './age-streams.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-age-'))
 afterAll(() => rmSync(dir, { recursive: true, force: true }))
-const encrypted = async (plain) => buffer(encrypt(inPieces(plain, 50_000), await (await encrypterFor({}, dir)).encrypter()))
-const decrypted = async (file, size = 77) => buffer(decrypt(inPieces(file, size), await decrypterFor({}, dir)))
+
+const encrypted = async (plain) =>
+  buffer(encrypt(inPieces(plain, 50_000), await (await encrypterFor({}, dir)).encrypter()))
+
+const decrypted = async (file, size = 77) =>
+  buffer(decrypt(inPieces(file, size), await decrypterFor({}, dir)))
 
 it('a file that lacks whole chunks at its end, or has more, is rejected', async () => {
   const file = await encrypted(randomBytes(2 * chunk))
-  for (const changed of [file.subarray(0, -chunk - 16), file.subarray(0, -2 * chunk - 32), Buffer.concat([file, Buffer.alloc(16)])])
+  for (const changed of [
+    file.subarray(0, -chunk - 16),
+    file.subarray(0, -2 * chunk - 32),
+    Buffer.concat([file, Buffer.alloc(16)]),
+  ])
     await expect(decrypted(changed, chunk)).rejects.toThrow('ends too early or was changed')
 })
 
@@ -26,10 +34,19 @@ it('text is compressed and random data is not, in one file that gzip and earlier
   const text = Buffer.from('apiVersion: v1\n'.repeat(20_000))
   const blocks = [text, randomBytes(300_000), Buffer.from('short'), text, text]
   const members = await Readable.from(compress(Readable.from(blocks))).toArray()
-  expect(members.map(({ length }, i) => length < blocks[i].length / 10)).toEqual([true, false, false, true, true])
+  expect(members.map(({ length }, i) => length < blocks[i].length / 10)).toEqual([
+    true,
+    false,
+    false,
+    true,
+    true,
+  ])
+
   const [file, plain] = [Buffer.concat(members), Buffer.concat(blocks)]
   expect(through(file, 'gzip', '-d').equals(plain)).toBe(true)
-  // Earlier releases decrypt with the package, and decompress with one stream. A piece can end exactly where a member ends.
+
+  // Earlier releases decrypt with the package, and decompress with one stream. A piece can end
+  // exactly where a member ends.
   const opened = Buffer.from(await (await decrypterFor({}, dir)).decrypt(await encrypted(file)))
   for (const pieces of [inPieces(opened, chunk), Readable.from(members)])
     expect((await buffer(pieces.pipe(createGunzip()))).equals(plain)).toBe(true)

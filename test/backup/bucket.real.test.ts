@@ -18,9 +18,11 @@ import { S3Server, s3Program } from './support/s3-server.js'
 const program = s3Program()
 const mebibyte = 1024 ** 2
 const content = randomBytes(20 * mebibyte + 7)
+
 /** In pieces that do not fit the parts of an upload. */
 async function* pieces(): AsyncGenerator<Uint8Array> {
-  for (let at = 0; at < content.length; at += 3 * mebibyte + 1) yield content.subarray(at, at + 3 * mebibyte + 1)
+  for (let at = 0; at < content.length; at += 3 * mebibyte + 1)
+    yield content.subarray(at, at + 3 * mebibyte + 1)
 }
 
 describe.skipIf(!program)('a bucket on a real server', () => {
@@ -35,12 +37,15 @@ describe.skipIf(!program)('a bucket on a real server', () => {
     Object.assign(process.env, server.variables)
     server.cut = { afterBytes: 0, times: 0 }
   })
-  const place = (folder = 's3://backups/prod') => openPlace(folder)
+
+  const place = (directory = 's3://backups/prod') => openPlace(directory)
+
   const messageOf = async (work: Promise<unknown>): Promise<string> => {
     const { code, data } = await work.then(
       () => ({ code: 'no error', data: {} }),
       (error) => error.problem ?? { code: String(error), data: {} },
     )
+
     return `${code} ${data?.reason}`
   }
 
@@ -48,38 +53,56 @@ describe.skipIf(!program)('a bucket on a real server', () => {
     const client = new S3Client(await findS3Access(), server.bucket, dialDirectly)
     return work(client).finally(() => client.close())
   }
+
   const uploads = async (): Promise<string[]> =>
-    (await withClient((client) => client.uploads('prod/'))).map(({ key }) => key.replace('prod/', '')).sort()
+    (await withClient((client) => client.uploads('prod/')))
+      .map(({ key }) => key.replace('prod/', ''))
+      .sort()
+
   /** Begins an upload. Call the returned function to end it. */
   const unfinished = async (name: string): Promise<() => Promise<void>> => {
     let [end, begun] = [(): void => {}, (): void => {}]
-    const [ended, hasBegun] = [new Promise<void>((resolve) => (end = resolve)), new Promise<void>((resolve) => (begun = resolve))]
+    const [ended, hasBegun] = [
+      new Promise<void>((resolve) => (end = resolve)),
+      new Promise<void>((resolve) => (begun = resolve)),
+    ]
+
     // biome-ignore lint/correctness/useYield: it ends without a part.
     async function* nothing(): AsyncGenerator<Uint8Array> {
       begun()
       await ended
     }
-    const upload = withClient((client) => client.upload(`prod/${name}`, nothing())).catch(() => undefined)
+
+    const upload = withClient((client) => client.upload(`prod/${name}`, nothing())).catch(
+      () => undefined,
+    )
     await hasBegun
+
     return async () => {
       end()
       await upload
     }
   }
-  /** The server shows the time of an upload's folder as its begin. */
+
+  /** The server shows the time of an upload's directory as its begin. */
   const makeOld = async (): Promise<void> => {
     const begun = join(server.directory, 'data', server.bucket, '.sgwtmp')
     const weekAgo = Date.now() / 1000 - 7 * 86_400
-    for (const name of await readdir(begun, { recursive: true })) await utimes(join(begun, name), weekAgo, weekAgo)
+    for (const name of await readdir(begun, { recursive: true }))
+      await utimes(join(begun, name), weekAgo, weekAgo)
   }
 
   it('keeps a backup that was uploaded in parts', async () => {
     expect(await place().list()).toEqual([])
     expect(await place().write('one.age', pieces())).toBe(content.length)
-    expect(await place('s3://backups/prod/').list()).toEqual([{ name: 'one.age', bytes: content.length }])
+    expect(await place('s3://backups/prod/').list()).toEqual([
+      { name: 'one.age', bytes: content.length },
+    ])
+
     const read: Uint8Array[] = []
     for await (const part of place().read('one.age')) read.push(part)
     expect(Buffer.concat(read).equals(content)).toBe(true)
+
     await place().remove('one.age')
     expect(await place().list()).toEqual([])
   })
@@ -88,8 +111,10 @@ describe.skipIf(!program)('a bucket on a real server', () => {
     // While the first connection is established.
     server.cut = { afterBytes: 1, times: 1 }
     expect(await place().list()).toEqual([])
+
     server.cut = { afterBytes: 5 * mebibyte, times: 1 }
     expect(await place().write('two.age', pieces())).toBe(content.length)
+
     await place().remove('two.age')
     server.cut = { afterBytes: 5 * mebibyte, times: 100 }
     expect(await messageOf(place().write('three.age', pieces()))).toMatch(
@@ -100,23 +125,36 @@ describe.skipIf(!program)('a bucket on a real server', () => {
 
   it('names the reason if it cannot be used', async () => {
     const code = problemCodes['backup-bucket-unusable']
-    expect(await messageOf(place('s3://other/prod').prepare())).toBe(`${code} The specified bucket does not exist`)
+    expect(await messageOf(place('s3://other/prod').prepare())).toBe(
+      `${code} The specified bucket does not exist`,
+    )
+
     process.env.AWS_SECRET_ACCESS_KEY = 'wrong'
-    expect(await messageOf(place().prepare())).toMatch(/request signature we calculated does not match/)
+    expect(await messageOf(place().prepare())).toMatch(
+      /request signature we calculated does not match/,
+    )
+
     process.env.AWS_ACCESS_KEY_ID = 'stranger'
     expect(await messageOf(place().prepare())).toMatch(/access key/)
+
     process.env.AWS_CA_BUNDLE = '/etc/ssl/certs/ca-certificates.crt'
     expect(await messageOf(place().prepare())).toMatch(/certificate/)
+
     delete process.env.AWS_ACCESS_KEY_ID
     process.env.AWS_SHARED_CREDENTIALS_FILE = '/nowhere'
     expect(await messageOf(place().prepare())).toContain('no credentials: set AWS_ACCESS_KEY_ID')
+
     delete process.env.AWS_SHARED_CREDENTIALS_FILE
   })
 
   it('is used by control planes with curl', async () => {
     const credentialsFile = join(server.directory, 'credentials')
-    const profile = { aws_access_key_id: server.accessKeyId, aws_secret_access_key: server.secretAccessKey }
+    const profile = {
+      aws_access_key_id: server.accessKeyId,
+      aws_secret_access_key: server.secretAccessKey,
+    }
     const settings = { ...profile, endpoint_url: server.endpoint, ca_bundle: server.authorityFile }
+
     const write = (values: Record<string, string>): Promise<void> =>
       writeFile(
         credentialsFile,
@@ -125,60 +163,96 @@ describe.skipIf(!program)('a bucket on a real server', () => {
           .join('')}`,
         { mode: 0o600 },
       )
+
     await write(settings)
-    const backup: Backups = { folder: 's3://backups/prod', everyHours: 6, keep: 3, recipients: [], credentialsFile }
+    const backup: Backups = {
+      folder: 's3://backups/prod',
+      everyHours: 6,
+      keep: 3,
+      recipients: [],
+      credentialsFile,
+    }
+
     const cluster: Cluster = { ...demo, backup }
     const script = join(server.directory, 'backup-bucket')
     const config = join(server.directory, 'server')
     const text = guestFile('services/backup-bucket.sh')
     await writeFile(script, text)
+
     const run = async (...args: string[]): Promise<string> => {
       const files = await backupServerFiles(cluster)
       expect(files[0]).toMatchObject({ path: '/etc/quorate/backup-server', mode: 0o600 })
-      const authority = `cacert = "${server.authorityFile}"`
-      await writeFile(config, String(files[0]?.content).replace(/cacert = .*/, authority))
+
+      const ca = `cacert = "${server.authorityFile}"`
+      await writeFile(config, String(files[0]?.content).replace(/cacert = .*/, ca))
+
       const environment = [`FOLDER=${backup.folder}`, `SERVER=${config}`]
-      const { stdout, stderr } = await runProcess(['env', ...environment, 'sh', script, ...args], { allowFailure: true })
+      const { stdout, stderr } = await runProcess(['env', ...environment, 'sh', script, ...args], {
+        allowFailure: true,
+      })
+
       return stdout + stderr
     }
+
     const file = join(server.directory, 'prod-20261217T101502Z-1a2b3c4d.tar.gz.age')
     await writeFile(file, content)
     expect(await run('put', file)).toBe('')
-    const isStored = async (): Promise<boolean> => (await readFile(join(stored, basename(file)))).equals(content)
+
+    const isStored = async (): Promise<boolean> =>
+      (await readFile(join(stored, basename(file)))).equals(content)
+
     expect(await isStored()).toBe(true)
+
     // In three parts. One of them is sent again.
     await rm(join(stored, basename(file)))
     await writeFile(script, text.replace('part=$((64 * 1048576))', 'part=$((8 * 1048576))'))
     server.cut = { afterBytes: 5 * mebibyte, times: 1 }
     expect(await run('put', file)).toBe('')
     expect([server.cut.times, await isStored()]).toEqual([0, true])
+
     await rm(join(stored, basename(file)))
     server.cut = { afterBytes: 5 * mebibyte, times: 100 }
     expect(await run('put', file)).toMatch(/^https:\/\/127.0.0.1:\d+: \w+/)
+
     server.cut = { afterBytes: 0, times: 0 }
     expect([await readdir(stored), await uploads()]).toEqual([[], []])
     expect((await readdir(server.directory)).filter((name) => name.includes('.part'))).toEqual([])
+
     // Left by machines that were killed a week ago, and one that is still running.
-    const [killed, running] = ['prod-20261210T101502Z-1a2b3c4d.tar.gz.age', 'prod-20261217T101501Z-1a2b3c4d.tar.gz.age']
-    const ends = [await unfinished(killed), await unfinished('prod-20261210T101502Z-deadbeef.tar.gz.age')]
+    const [killed, running] = [
+      'prod-20261210T101502Z-1a2b3c4d.tar.gz.age',
+      'prod-20261217T101501Z-1a2b3c4d.tar.gz.age',
+    ]
+    const ends = [
+      await unfinished(killed),
+      await unfinished('prod-20261210T101502Z-deadbeef.tar.gz.age'),
+    ]
+
     await makeOld()
     ends.push(await unfinished(running))
     expect(await run('put', file)).toBe('')
     expect(await uploads()).toEqual(['prod-20261210T101502Z-deadbeef.tar.gz.age', running])
+
     await place().prepare()
     expect(await uploads()).toEqual([running])
+
     for (const end of ends) await end()
     // More than one page of names.
     await mkdir(stored, { recursive: true })
-    await Promise.all(Array.from({ length: 1100 }, (_, i) => writeFile(join(stored, `prod-${2000 + i}`), '')))
+    await Promise.all(
+      Array.from({ length: 1100 }, (_, i) => writeFile(join(stored, `prod-${2000 + i}`), '')),
+    )
+
     const names = (await run('names', 'prod-')).trim().split('\n')
     expect(names).toHaveLength(1101)
     expect(names).toEqual((await readdir(stored)).sort())
     expect(await place().list()).toHaveLength(1101)
     expect(await run('delete', 'prod-2000')).toBe('')
     expect(await readdir(stored)).not.toContain('prod-2000')
+
     await write({ ...settings, aws_secret_access_key: 'wrong' })
     expect(await run('names', 'prod-')).toMatch(/request signature we calculated does not match/)
+
     await endChild(server.process)
     expect(await run('names', 'prod-')).toMatch(/^https:\/\/127.0.0.1:\d+: \w+/)
   })

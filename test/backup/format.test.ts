@@ -5,7 +5,13 @@ import { join } from 'node:path'
 import { Encrypter } from 'age-encryption'
 import { afterAll, describe, expect, it, vi } from 'vitest'
 import { decrypterFor, encrypterFor } from '../../src/backup/keys.js'
-import { backupName, type Manifest, parseBackupName, parseProofName, proofName } from '../../src/backup/manifest.js'
+import {
+  backupName,
+  type Manifest,
+  parseBackupName,
+  parseProofName,
+  proofName,
+} from '../../src/backup/manifest.js'
 import { pack } from '../../src/backup/pack.js'
 import { openPlace, splitBackup } from '../../src/backup/place.js'
 import { unpack } from '../../src/backup/unpack.js'
@@ -21,6 +27,7 @@ const snapshot = randomBytes(300_001)
 const snapshotPath = join(dir, 'etcd.db')
 writeFileSync(snapshotPath, snapshot)
 const texts = { 'applied.json': '{"cluster":"ö"}', 'authorities/etcd/ca.key': 'secret' }
+
 const manifest: Manifest = {
   v: 1,
   cluster: 'prod',
@@ -30,23 +37,38 @@ const manifest: Manifest = {
   versions: { quorate: '1', kubernetes: 'v1.36.3', etcd: '3.6.16' },
   etcd: { revision: 5, hash: 'ff', compactRevision: 1, objects: 3, machine: 'cp-1' },
   files: {
-    ...Object.fromEntries(Object.entries(texts).map(([name, text]) => [name, { bytes: Buffer.byteLength(text), sha256: digest(text) }])),
+    ...Object.fromEntries(
+      Object.entries(texts).map(([name, text]) => [
+        name,
+        { bytes: Buffer.byteLength(text), sha256: digest(text) },
+      ]),
+    ),
     'etcd.db': { bytes: snapshot.length, sha256: digest(snapshot) },
   },
 }
+
 const name = backupName(manifest)
+
 const make = async (as = manifest, keys = {}): Promise<Buffer> => {
   const place = openPlace(dir)
   const { encrypter } = await encrypterFor(keys, dir)
   const bytes = await place.write(name, await pack(as, texts, snapshotPath, encrypter))
   const file = readFileSync(join(dir, name))
+
   expect(file.length).toBe(bytes)
+
   return file
 }
-const open = async (file: Buffer, keys = {}, snapshotPath = join(dir, 'out.db')): Promise<Awaited<ReturnType<typeof unpack>>> => {
+
+const open = async (
+  file: Buffer,
+  keys = {},
+  snapshotPath = join(dir, 'out.db'),
+): Promise<Awaited<ReturnType<typeof unpack>>> => {
   writeFileSync(join(dir, name), file)
   return unpack(openPlace(dir).read(name), await decrypterFor(keys, dir), { name, snapshotPath })
 }
+
 const codeOf = (work: Promise<unknown>): Promise<string> =>
   work.then(
     () => 'no error',
@@ -59,33 +81,51 @@ describe('a backup', () => {
     expect(described).toEqual(manifest)
     expect(found).toMatchObject(texts)
     expect(readFileSync(join(dir, 'out.db')).equals(snapshot)).toBe(true)
-    expect(await openPlace(dir).list()).toContainEqual({ name, bytes: readFileSync(join(dir, name)).length })
+    expect(await openPlace(dir).list()).toContainEqual({
+      name,
+      bytes: readFileSync(join(dir, name)).length,
+    })
   })
 
   it('is rejected if it is truncated, changed or does not match its manifest', async () => {
     const file = await make()
     const damaged = problemCodes['backup-damaged']
-    for (const length of [0, 100, 70_000, file.length - 1]) expect(await codeOf(open(file.subarray(0, length))), `${length}`).toBe(damaged)
+    for (const length of [0, 100, 70_000, file.length - 1])
+      expect(await codeOf(open(file.subarray(0, length))), `${length}`).toBe(damaged)
+
     const flipped = Buffer.from(file)
     flipped[file.length >> 1] = (flipped[file.length >> 1] ?? 0) ^ 1
     expect(await codeOf(open(flipped))).toBe(damaged)
-    const other = { ...manifest, files: { ...manifest.files, 'applied.json': { bytes: 16, sha256: 'other' } } }
+
+    const other = {
+      ...manifest,
+      files: { ...manifest.files, 'applied.json': { bytes: 16, sha256: 'other' } },
+    }
+
     expect(await codeOf(open(await make(other)))).toBe(damaged)
+
     const more = { ...manifest, files: { ...manifest.files, 'sa.key': { bytes: 1, sha256: 'x' } } }
     expect(await codeOf(open(await make(more)))).toBe(damaged)
-    expect(await codeOf(open(await make({ ...manifest, v: 2 as 1 })))).toBe(problemCodes['backup-too-new'])
+    expect(await codeOf(open(await make({ ...manifest, v: 2 as 1 })))).toBe(
+      problemCodes['backup-too-new'],
+    )
   })
 
   it('is not called damaged if the disk of this computer is full, or if the connection to it breaks', async () => {
     const file = await make()
     const unusable = problemCodes['backup-place-unusable']
     expect(await codeOf(open(file, {}, '/dev/full'))).toBe(unusable)
+
     for (const length of [100, file.length >> 1]) {
       async function* broken(): AsyncGenerator<Uint8Array> {
         yield file.subarray(0, length)
         throw problemError('backup-place-unusable')
       }
-      expect(await codeOf(unpack(broken(), await decrypterFor({}, dir), { name })), `${length}`).toBe(unusable)
+
+      expect(
+        await codeOf(unpack(broken(), await decrypterFor({}, dir), { name })),
+        `${length}`,
+      ).toBe(unusable)
     }
   })
 
@@ -93,33 +133,59 @@ describe('a backup', () => {
     const [right, wrong] = [join(dir, 'right'), join(dir, 'wrong')]
     writeFileSync(right, 'correct horse\n')
     writeFileSync(wrong, 'incorrect horse\n')
-    // The default makes guessing expensive, and this test slow. The file contains the value that was used.
+
+    // The default makes guessing expensive, and this test slow. The file contains the value that
+    // was used.
     const { setPassphrase } = Encrypter.prototype
-    const cheap = vi.spyOn(Encrypter.prototype, 'setPassphrase').mockImplementation(function (this: Encrypter, passphrase) {
+    const cheap = vi.spyOn(Encrypter.prototype, 'setPassphrase').mockImplementation(function (
+      this: Encrypter,
+      passphrase,
+    ) {
       setPassphrase.call(this, passphrase)
       this.setScryptWorkFactor(10)
     })
+
     const file = await make(manifest, { passphraseFile: right }).finally(() => cheap.mockRestore())
     expect((await open(file, { passphraseFile: right })).manifest.cluster).toBe('prod')
-    expect(await codeOf(open(file, { passphraseFile: wrong }))).toBe(problemCodes['backup-key-wrong'])
-    expect(await codeOf(make(manifest, { recipients: ['age1nonsense'] }))).toBe(problemCodes['backup-key-unusable'])
+    expect(await codeOf(open(file, { passphraseFile: wrong }))).toBe(
+      problemCodes['backup-key-wrong'],
+    )
+    expect(await codeOf(make(manifest, { recipients: ['age1nonsense'] }))).toBe(
+      problemCodes['backup-key-unusable'],
+    )
   })
 
-  it('deletes what killed computers left in a folder, but nothing that may still be written', async () => {
-    const [old, running, other] = [`${name}.new-12-abcdef01`, `${name}.new-13-abcdef01`, 'notes.new-12-abcdef01']
+  it('deletes what killed computers left in a directory, but nothing that may still be written', async () => {
+    const [old, running, other] = [
+      `${name}.new-12-abcdef01`,
+      `${name}.new-13-abcdef01`,
+      'notes.new-12-abcdef01',
+    ]
+
     for (const one of [old, running, other]) writeFileSync(join(dir, one), '')
     for (const one of [old, other]) utimesSync(join(dir, one), 0, 0)
     await openPlace(dir).prepare()
-    expect([old, running, other].map((one) => existsSync(join(dir, one)))).toEqual([false, true, true])
+    expect([old, running, other].map((one) => existsSync(join(dir, one)))).toEqual([
+      false,
+      true,
+      true,
+    ])
   })
 
-  it('has a name with the cluster and the time, and the authority, in a local or remote folder', () => {
+  it('has a name with the cluster and the time, and the CA, in a local or remote directory', () => {
     expect(name).toBe('prod-20261217T101502Z-1a2b3c4d.tar.gz.age')
     expect(parseBackupName(name)).toEqual({ cluster: 'prod', at: '2026-12-17T10:15:02.000Z' })
+
     const proof = proofName(name, '2026-12-18T01:02:03.456Z')
-    expect([parseProofName(proof), parseBackupName(proof)]).toEqual([{ backup: name, at: '2026-12-18T01:02:03.000Z' }, undefined])
+    expect([parseProofName(proof), parseBackupName(proof)]).toEqual([
+      { backup: name, at: '2026-12-18T01:02:03.000Z' },
+      undefined,
+    ])
     expect(parseBackupName('prod.yaml')).toBeUndefined()
-    expect(splitBackup('me@nas:a/b/c.age')).toMatchObject({ place: { name: 'me@nas:a/b' }, name: 'c.age' })
+    expect(splitBackup('me@nas:a/b/c.age')).toMatchObject({
+      place: { name: 'me@nas:a/b' },
+      name: 'c.age',
+    })
     expect(splitBackup('/mnt/c.age')).toMatchObject({ place: { name: '/mnt' }, name: 'c.age' })
     expect(existsSync(join(dir, 'backup-key.txt'))).toBe(true)
   })

@@ -19,17 +19,36 @@ const runHere = (script: string): string =>
     encoding: 'utf8',
   })
 
-const read = (answer: (machine: string, script: string) => string, events: EventBody[] = []) => {
-  const machine = (name: string) => ({ sh: async (script: string) => ({ stdout: answer(name, script), stderr: '', exit: 0 }) })
-  return readObservedFiles({ cluster: kubeadmObserved(), ctx: { fleet: { machine }, emit: (event) => events.push(event) } } as never)
+const read = (response: (machine: string, script: string) => string, events: EventBody[] = []) => {
+  const machine = (name: string) => ({
+    sh: async (script: string) => ({ stdout: response(name, script), stderr: '', exit: 0 }),
+  })
+
+  return readObservedFiles({
+    cluster: kubeadmObserved(),
+    ctx: { fleet: { machine }, emit: (event) => events.push(event) },
+  } as never)
 }
 
 it('has an archive of each machine that responds completely, and names the others', async () => {
   const events: EventBody[] = []
-  const files = await read((name, script) => runHere(script).slice(0, name === 'cp-2' ? 60 : undefined), events)
-  expect(Object.keys(files)).toEqual(['lb-1', 'lb-2', 'cp-1', 'cp-3'].map((name) => `machines/${name}.tar.gz`))
-  expect(execFileSync('tar', ['-xzO', file.slice(1)], { input: files['machines/cp-1.tar.gz'], encoding: 'utf8' })).toBe('secret')
-  expect(events).toMatchObject([{ level: 'warning', text: expect.stringContaining('lacks the files of cp-2') }])
+  const files = await read(
+    (name, script) => runHere(script).slice(0, name === 'cp-2' ? 60 : undefined),
+    events,
+  )
+
+  expect(Object.keys(files)).toEqual(
+    ['lb-1', 'lb-2', 'cp-1', 'cp-3'].map((name) => `machines/${name}.tar.gz`),
+  )
+  expect(
+    execFileSync('tar', ['-xzO', file.slice(1)], {
+      input: files['machines/cp-1.tar.gz'],
+      encoding: 'utf8',
+    }),
+  ).toBe('secret')
+  expect(events).toMatchObject([
+    { level: 'warning', text: expect.stringContaining('lacks the files of cp-2') },
+  ])
 })
 
 it('refuses a backup without the keys of any control plane', async () => {
@@ -37,5 +56,6 @@ it('refuses a backup without the keys of any control plane', async () => {
     if (name.startsWith('cp-')) throw new Error('no route')
     return runHere(script)
   }
+
   await expect(read(answer)).rejects.toMatchObject({ problem: { code: 'Q8402' } })
 })

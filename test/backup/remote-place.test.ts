@@ -5,11 +5,15 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { openPlace } from '../../src/backup/place.js'
 
 let dir = ''
-const program = (name: string, script: string): void => writeFileSync(join(dir, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 })
+
+const program = (name: string, script: string): void =>
+  writeFileSync(join(dir, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 })
+
 beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), 'quorate-place-'))
   vi.stubEnv('PATH', `${dir}:${process.env.PATH}`)
 })
+
 afterEach(() => {
   vi.unstubAllEnvs()
   rmSync(dir, { recursive: true })
@@ -19,16 +23,19 @@ afterEach(() => {
 const storeAndRead = async (): Promise<void> => {
   // Replaces the program `ssh`. Its host is this computer.
   program('ssh', 'printf "Welcome to $(uname -n)\\n3 mails"; for line; do :; done; eval "$line"')
-  const folder = join(dir, "it's here")
-  const place = openPlace(`ops@backups:${folder}`)
+  const directory = join(dir, "it's here")
+  const place = openPlace(`ops@backups:${directory}`)
   const content = Buffer.alloc(20_000_000, 'binary \0 \xff\n')
+
   const source = async function* () {
     yield content
   }
+
   await place.prepare()
   await place.write('prod.age', source())
-  expect(readdirSync(folder)).toEqual(['prod.age'])
+  expect(readdirSync(directory)).toEqual(['prod.age'])
   expect(await place.list()).toEqual([{ name: 'prod.age', bytes: content.length }])
+
   const parts: Uint8Array[] = []
   for await (const part of place.read('prod.age')) parts.push(part)
   expect(Buffer.concat(parts).equals(content)).toBe(true)

@@ -1,5 +1,14 @@
 import { randomBytes } from 'node:crypto'
-import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import {
+  copyFileSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
@@ -19,13 +28,20 @@ import { openPki } from '../../src/pki/pki.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
 import { demo as literal } from '../demo.js'
 
-// A raw snapshot is read with the etcd of the cluster's bundle. That of another version would be compiled first.
+// A raw snapshot is read with the etcd of the cluster's bundle. That of another version would be
+// compiled first.
 const demo = { ...literal, kubernetesVersion: defaults.kubernetesVersion }
 const binary = etcdBinary()
 const programs = dirname(binary ?? '')
-const withWorkplace = onThisComputer({ etcd: join(programs, 'etcd'), etcdutl: join(programs, 'etcdutl') })
+
+const withWorkplace = onThisComputer({
+  etcd: join(programs, 'etcd'),
+  etcdutl: join(programs, 'etcdutl'),
+})
+
 const root = mkdtempSync(join(tmpdir(), 'quorate-restored-'))
 afterAll(() => rmSync(root, { recursive: true, force: true }))
+
 const codeOf = (work) =>
   work.then(
     () => 'no error',
@@ -35,25 +51,37 @@ const codeOf = (work) =>
 describe.skipIf(!binary)('the snapshot of a real member that is full', () => {
   const quota = 8 * 1024 ** 2
   const path = join(root, 'full.db')
+
   const full = async (keyOf) => {
-    const cluster = await EtcdCluster.start(binary, 1, ['--quota-backend-bytes', String(quota), '--backend-batch-limit', '1'])
+    const cluster = await EtcdCluster.start(binary, 1, [
+      '--quota-backend-bytes',
+      String(quota),
+      '--backend-batch-limit',
+      '1',
+    ])
+
     onTestFinished(() => cluster.stop())
+
     const write = async () => {
       for (let n = 0; n < 2000; n++) await cluster.client(0).put(keyOf(n), randomBytes(50_000))
     }
+
     await expect(write()).rejects.toMatchObject({ codeName: 'RESOURCE_EXHAUSTED' })
+
     await cluster.client(0).snapshot(path)
     return cluster
   }
+
   /** Replaces the data of the member with the snapshot, as a restore does. */
   const restore = async (cluster) => {
     await cluster.kill(0)
     const [{ name, peerUrl }] = cluster.members
     const [data_dir, staging] = [name, 'staging'].map((one) => join(cluster.directory, one))
     rmSync(data_dir, { recursive: true })
-    for (const folder of [data_dir, staging]) mkdirSync(folder, { recursive: true })
+    for (const directory of [data_dir, staging]) mkdirSync(directory, { recursive: true })
     copyFileSync(path, join(staging, 'etcd.db'))
     for (const file of ['id', 'raise']) writeFileSync(join(staging, file), '1000000')
+
     const script = guestScript('etcd/initialise.sh', {
       data_dir,
       name,
@@ -62,6 +90,7 @@ describe.skipIf(!binary)('the snapshot of a real member that is full', () => {
       token: 't',
       staging,
     })
+
     await runProcess(['sh'], { stdin: `PATH=${programs}:$PATH\n${script}` })
     cluster.restart(0)
     await expect.poll(() => codeOf(cluster.client(0).range('any'))).toBe('no error')
@@ -72,7 +101,11 @@ describe.skipIf(!binary)('the snapshot of a real member that is full', () => {
     const objects = async () => (await cluster.client(0).range('/registry/', { prefix: true })).kvs
     const before = await objects()
     await restore(cluster)
-    await expect(cluster.client(0).put('new', 'x')).rejects.toMatchObject({ codeName: 'RESOURCE_EXHAUSTED' })
+
+    await expect(cluster.client(0).put('new', 'x')).rejects.toMatchObject({
+      codeName: 'RESOURCE_EXHAUSTED',
+    })
+
     await shrinkSnapshot({ name: 'full', path, withWorkplace }, quota)
     await restore(cluster)
     for (let n = 0; n < 20; n++) await cluster.client(0).put('new', randomBytes(50_000))
@@ -82,12 +115,18 @@ describe.skipIf(!binary)('the snapshot of a real member that is full', () => {
 
   it('is refused only if the objects leave no room without their free pages', async () => {
     const cluster = await full((n) => `/registry/${n}`)
-    // Whether the free pages are enough differs between runs, so the first quota is certainly too small.
-    expect(await codeOf(shrinkSnapshot({ name: 'full', path, withWorkplace }, quota / 2))).toBe(problemCodes['snapshot-too-large'])
+    // Whether the free pages are enough differs between runs, so the first quota is certainly too
+    // small.
+    expect(await codeOf(shrinkSnapshot({ name: 'full', path, withWorkplace }, quota / 2))).toBe(
+      problemCodes['snapshot-too-large'],
+    )
     expect(readdirSync(root)).toEqual(['full.db'])
+
     const outcome = await codeOf(shrinkSnapshot({ name: 'full', path, withWorkplace }, quota))
     if (outcome === problemCodes['snapshot-too-large']) return
+
     expect(outcome).toBe('no error')
+
     await restore(cluster)
     await cluster.client(0).put('new', 'x')
   })
@@ -100,27 +139,50 @@ describe.skipIf(!binary)('restore opens', () => {
   const state = () => stateOf('demo', 'hosts')
   const rootCa = '/registry/configmaps/kube-system/kube-root-ca.crt'
   const secret = 'the password of the database'
+
   const save = async (path) => (await cluster.client(0).snapshot(path)).path
+
   const open = async (path, file) => {
     const opened = await openBackup(path, file, options)
     const data = readFileSync(opened.snapshotPath)
     await opened.discard()
     return { ...opened, data }
   }
+
   beforeAll(async () => {
     vi.stubEnv('QUORATE_STATE', root)
     // Nothing listens at these addresses.
-    const machines = demo.machines.map((one, i) => ({ ...one, address: `127.77.0.${i + 2}` }))
+    const machines = demo.machines.map((machine, i) => ({
+      ...machine,
+      address: `127.77.0.${i + 2}`,
+    }))
     const [version] = /3\.\d+/.exec((await runProcess([binary, '--version'])).stdout)
-    const described = { ...demo, etcd: { version }, machines, endpoint: { ...demo.endpoint, address: '127.77.0.1' } }
+
+    const described = {
+      ...demo,
+      etcd: { version },
+      machines,
+      endpoint: { ...demo.endpoint, address: '127.77.0.1' },
+    }
+
     writeFileSync(join(root, 'ssh'), '#!/bin/sh\nexit 255\n', { mode: 0o755 })
     vi.stubEnv('PATH', `${root}:${process.env.PATH}`)
     await Promise.all(['demo', 'other'].map((name) => openPki(stateOf(name, 'hosts').pki)))
-    await keepApplied(state(), { v: 1, generation: 1, at: '', by: '', certificates: '', cluster: described })
+
+    await keepApplied(state(), {
+      v: 1,
+      generation: 1,
+      at: '',
+      by: '',
+      certificates: '',
+      cluster: described,
+    })
+
     cluster = await EtcdCluster.start(binary, 1)
     await cluster.client(0).put('/registry/secrets/default/one', secret)
     await cluster.client(0).put(rootCa, `k8s\0\n${await readCertificate(state().pki)}`)
   })
+
   afterAll(async () => {
     vi.unstubAllEnvs()
     await cluster?.stop()
@@ -130,21 +192,42 @@ describe.skipIf(!binary)('restore opens', () => {
     const ctx = { ...options, etcd: [{ machine: 'cp-1', client: cluster.client(0) }] }
     const path = await backupBeforeChange({ cluster: demo, state: state(), ctx }, 'before-v1.37.3')
     expect(readFileSync(path, 'latin1')).toMatch(/^age-encryption.org\/v1\n/)
-    expect([readFileSync(path).includes(secret), statSync(path).mode & 0o777]).toEqual([false, 0o600])
+    expect([readFileSync(path).includes(secret), statSync(path).mode & 0o777]).toEqual([
+      false,
+      0o600,
+    ])
     expect(readdirSync(state().dir).filter((name) => name.startsWith('backup'))).toEqual([])
+
     const opened = await open(path)
-    expect([opened.cluster, opened.manifest.etcd.objects, opened.data.includes(secret)]).toEqual(['demo', 2, true])
+    expect([opened.cluster, opened.manifest.etcd.objects, opened.data.includes(secret)]).toEqual([
+      'demo',
+      2,
+      true,
+    ])
   })
 
   it('the raw snapshot of an earlier upgrade, and others with the name of their cluster', async () => {
     mkdirSync(join(state().dir, 'snapshots'), { recursive: true })
     const earlier = await save(join(state().dir, 'snapshots', 'before-v1.37.3.db'))
     const opened = await open(earlier)
-    expect(opened).toMatchObject({ cluster: 'demo', manifest: { etcd: { objects: 2, revision: 3 } } })
+    expect(opened).toMatchObject({
+      cluster: 'demo',
+      manifest: { etcd: { objects: 2, revision: 3 } },
+    })
     expect(opened.data.equals(readFileSync(earlier))).toBe(true)
+
     const path = join(root, 'by-etcdctl.db')
-    const [ca, cert, key] = ['ca.crt', 'server.crt', 'server.key'].map((name) => join(cluster.directory, name))
-    const access = [`--endpoints=https://${cluster.client(0).endpoint}`, `--cacert=${ca}`, `--cert=${cert}`, `--key=${key}`]
+    const [ca, cert, key] = ['ca.crt', 'server.crt', 'server.key'].map((name) =>
+      join(cluster.directory, name),
+    )
+
+    const access = [
+      `--endpoints=https://${cluster.client(0).endpoint}`,
+      `--cacert=${ca}`,
+      `--cert=${cert}`,
+      `--key=${key}`,
+    ]
+
     await runProcess([join(programs, 'etcdctl'), ...access, 'snapshot', 'save', path])
     expect(await codeOf(open(path))).toBe(problemCodes['snapshot-needs-cluster'])
     expect((await open(path, 'demo')).manifest.etcd.objects).toBe(2)
@@ -154,14 +237,27 @@ describe.skipIf(!binary)('restore opens', () => {
   it('no snapshot that is damaged, too new or of another cluster', async () => {
     const path = await save(join(root, 'bad.db'))
     const whole = readFileSync(path)
-    for (const damaged of [whole.subarray(0, -32), Buffer.concat([whole.subarray(0, -1), Buffer.from([whole.at(-1) ^ 1])])]) {
+    for (const damaged of [
+      whole.subarray(0, -32),
+      Buffer.concat([whole.subarray(0, -1), Buffer.from([whole.at(-1) ^ 1])]),
+    ]) {
       writeFileSync(path, damaged)
       expect(await codeOf(open(path, 'demo'))).toBe(problemCodes['backup-damaged'])
     }
-    await cluster.client(0).put('/registry/configmaps/kube-system/kubeadm-config', 'k8s\0\nkubernetesVersion: v1.99.0\n')
-    expect(await codeOf(open(await save(path), 'demo'))).toBe(problemCodes['backup-version-unsupported'])
-    await cluster.client(0).put(rootCa, `k8s\0\n${await readCertificate(stateOf('other', 'hosts').pki)}`)
-    expect(await codeOf(open(await save(path), 'demo'))).toBe(problemCodes['snapshot-of-another-cluster'])
+
+    await cluster
+      .client(0)
+      .put('/registry/configmaps/kube-system/kubeadm-config', 'k8s\0\nkubernetesVersion: v1.99.0\n')
+    expect(await codeOf(open(await save(path), 'demo'))).toBe(
+      problemCodes['backup-version-unsupported'],
+    )
+
+    await cluster
+      .client(0)
+      .put(rootCa, `k8s\0\n${await readCertificate(stateOf('other', 'hosts').pki)}`)
+    expect(await codeOf(open(await save(path), 'demo'))).toBe(
+      problemCodes['snapshot-of-another-cluster'],
+    )
     expect(readdirSync(root).filter((name) => name.startsWith('restore'))).toEqual([])
   })
 })

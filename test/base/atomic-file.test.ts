@@ -4,16 +4,23 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { afterAll, beforeEach, describe, expect, it } from 'vitest'
-import { besideOf, createFile, fillFile, removeAbandoned, replaceFile } from '../../src/base/atomic-file.js'
+import {
+  besideOf,
+  createFile,
+  fillFile,
+  removeAbandoned,
+  replaceFile,
+} from '../../src/base/atomic-file.js'
 import { endChild } from '../end-child.js'
 
-const folder = mkdtempSync(join(tmpdir(), 'quorate-atomic-'))
-const path = join(folder, 'state.json')
+const directory = mkdtempSync(join(tmpdir(), 'quorate-atomic-'))
+const path = join(directory, 'state.json')
 const content = (): string => readFileSync(path, 'utf8')
 
-afterAll(() => rmSync(folder, { recursive: true, force: true }))
+afterAll(() => rmSync(directory, { recursive: true, force: true }))
+
 beforeEach(() => {
-  for (const name of readdirSync(folder)) rmSync(join(folder, name))
+  for (const name of readdirSync(directory)) rmSync(join(directory, name))
 })
 
 describe('a replaced file', () => {
@@ -22,9 +29,10 @@ describe('a replaced file', () => {
     await replaceFile(path, 'two', { durable: false })
     expect(content()).toBe('two')
     expect(statSync(path).mode & 0o777).toBe(0o600)
+
     await replaceFile(path, 'three', { mode: 0o644 })
     expect(statSync(path).mode & 0o777).toBe(0o644)
-    expect(readdirSync(folder)).toEqual(['state.json'])
+    expect(readdirSync(directory)).toEqual(['state.json'])
   })
 
   it('keeps its old content if writing fails', async () => {
@@ -33,9 +41,10 @@ describe('a replaced file', () => {
       await file.write('ne')
       throw new Error('the disk is full')
     })
+
     await expect(fill).rejects.toThrow('the disk is full')
     expect(content()).toBe('old')
-    expect(readdirSync(folder)).toEqual(['state.json'])
+    expect(readdirSync(directory)).toEqual(['state.json'])
   })
 
   it('keeps its old content if the process is killed while writing', async () => {
@@ -48,15 +57,22 @@ describe('a replaced file', () => {
         console.log('half')
         await new Promise(() => {})
       })`
-    const child = spawn(process.execPath, ['--input-type=module', '-e', program], { stdio: ['ignore', 'pipe', 'inherit'] })
+
+    const child = spawn(process.execPath, ['--input-type=module', '-e', program], {
+      stdio: ['ignore', 'pipe', 'inherit'],
+    })
     await once(child.stdout, 'data')
     await endChild(child)
+
     expect(content()).toBe('old')
+
     const unfinished = besideOf(path)
     writeFileSync(unfinished, 'of this process')
-    expect(readdirSync(folder)).toHaveLength(3)
+    expect(readdirSync(directory)).toHaveLength(3)
+
     await removeAbandoned(path)
-    expect(readdirSync(folder).sort()).toEqual(['state.json', basename(unfinished)])
+    expect(readdirSync(directory).sort()).toEqual(['state.json', basename(unfinished)])
+
     rmSync(unfinished)
     await replaceFile(path, 'new')
     expect(content()).toBe('new')
@@ -66,7 +82,7 @@ describe('a replaced file', () => {
     const texts = Array.from({ length: 20 }, (_, i) => String(i).repeat(1000))
     await Promise.all(texts.map((text) => replaceFile(path, text)))
     expect(texts).toContain(content())
-    expect(readdirSync(folder)).toEqual(['state.json'])
+    expect(readdirSync(directory)).toEqual(['state.json'])
   })
 })
 
@@ -74,5 +90,5 @@ it('is created by exactly one of several processes', async () => {
   const won = await Promise.all(['a', 'b', 'c'].map((text) => createFile(path, text)))
   expect(won.filter(Boolean)).toHaveLength(1)
   expect(content()).toBe(['a', 'b', 'c'][won.indexOf(true)])
-  expect(readdirSync(folder)).toEqual(['state.json'])
+  expect(readdirSync(directory)).toEqual(['state.json'])
 })

@@ -19,13 +19,16 @@ describe('a cached result', () => {
     const { ask, asked } = counted()
     let fails = true
     const get = memo(async (key) => {
-      const answer = await ask(key)
+      const response = await ask(key)
       if (fails) throw new Error('not now')
-      return answer
+      return response
     })
+
     await expect(get('a')).rejects.toThrow('not now')
+
     fails = false
     expect(await get('a')).toBe(2)
+
     get.forget('a')
     expect(await get('a')).toBe(3)
     expect(asked).toHaveLength(3)
@@ -36,6 +39,7 @@ describe('a cached result', () => {
     const get = memo(ask)
     const first = get('a')
     get.learn('a', (value) => value + 100)
+
     expect([await first, await get('a')]).toEqual([1, 101])
     expect(asked).toEqual(['a'])
   })

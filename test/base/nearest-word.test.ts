@@ -14,7 +14,9 @@ describe('nearestWord', () => {
     ['dwon', 'down'],
   ])('%s is %s', (given, meant) => expect(nearestWord(given, known)).toBe(meant))
 
-  it.each(['frobnicate', 'xyz', ''])('%s has no similar word', (given) => expect(nearestWord(given, known)).toBeUndefined())
+  it.each(['frobnicate', 'xyz', ''])('%s has no similar word', (given) =>
+    expect(nearestWord(given, known)).toBeUndefined(),
+  )
 
   it('finds every known word, also with two swapped neighbours', () => {
     fc.assert(

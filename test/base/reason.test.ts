@@ -1,8 +1,9 @@
 import { expect, it } from 'vitest'
-import { reasonOf } from '../../src/base/reason.js'
+import { describeError } from '../../src/base/reason.js'
 import { problemError } from '../../src/model/problem.js'
 
-const withCode = (message: string, code: string): Error => Object.assign(new Error(message), { code })
+const withCode = (message: string, code: string): Error =>
+  Object.assign(new Error(message), { code })
 
 it.each([
   [new Error('the disk is full'), 'the disk is full'],
@@ -12,8 +13,14 @@ it.each([
   [new TypeError(''), 'TypeError'],
   [withCode('connect ECONNREFUSED 10.0.0.1:6443', 'ECONNREFUSED'), 'connection refused'],
   [withCode('read ECONNRESET', 'ECONNRESET'), 'connection reset'],
-  [new Error('Client network socket disconnected before secure TLS connection was established'), 'connection reset'],
-  [problemError('command-timed-out', { command: 'true', timeoutMs: 500 }), 'no answer within 500 ms'],
+  [
+    new Error('Client network socket disconnected before secure TLS connection was established'),
+    'connection reset',
+  ],
+  [
+    problemError('command-timed-out', { command: 'true', timeoutMs: 500 }),
+    'no answer within 500 ms',
+  ],
   [problemError('unexpected-step-error', { reason: 'it broke' }), 'it broke'],
   [problemError('bundle-incomplete'), 'Q2011'],
-])('%s: %s', (error, reason) => expect(reasonOf(error)).toBe(reason))
+])('%s: %s', (error, reason) => expect(describeError(error)).toBe(reason))

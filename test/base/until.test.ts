@@ -9,25 +9,37 @@ const late = (): never => {
 describe('until', () => {
   it('repeats until there is a value', async () => {
     let asked = 0
-    expect(await until({ everyMs: 1, withinMs: 60_000 }, async () => (++asked === 4 ? 'here' : undefined), late)).toBe('here')
+    expect(
+      await until(
+        { everyMs: 1, withinMs: 60_000 },
+        async () => (++asked === 4 ? 'here' : undefined),
+        late,
+      ),
+    ).toBe('here')
     expect(asked).toBe(4)
   })
 
   it('makes one attempt with a time of 0, then uses the result of `late`', async () => {
     let asked = 0
-    const ask = async (): Promise<string | undefined> => {
+
+    const query = async (): Promise<string | undefined> => {
       asked++
       return undefined
     }
-    expect(await until({ everyMs: 1, withinMs: 0 }, ask, () => 'the last one')).toBe('the last one')
+
+    expect(await until({ everyMs: 1, withinMs: 0 }, query, () => 'the last one')).toBe(
+      'the last one',
+    )
     expect(asked).toBe(1)
   })
 
   it('ends at the deadline with the last passing error', async () => {
     let asked = 0
-    const ask = async (): Promise<string> => {
+
+    const query = async (): Promise<string> => {
       throw new Error(`refused ${++asked}`)
     }
+
     let nowMs = 0
     const clock = {
       nowMs: () => nowMs,
@@ -35,30 +47,47 @@ describe('until', () => {
         nowMs += ms
       },
     }
-    const last = await until({ everyMs: 5, withinMs: 60, passing: () => true, clock }, ask, (error) => (error as Error).message)
+
+    const last = await until(
+      { everyMs: 5, withinMs: 60, passing: () => true, clock },
+      query,
+      (error) => (error as Error).message,
+    )
+
     expect([last, nowMs]).toEqual(['refused 13', 60])
   })
 
   it('throws other errors at once', async () => {
-    const ask = (): Promise<string> => Promise.reject(new Error('forbidden'))
-    await expect(until({ everyMs: 1, withinMs: 60_000 }, ask, late)).rejects.toThrow('forbidden')
-    await expect(until({ everyMs: 1, withinMs: 60_000, passing: () => false }, ask, late)).rejects.toThrow('forbidden')
+    const query = (): Promise<string> => Promise.reject(new Error('forbidden'))
+    await expect(until({ everyMs: 1, withinMs: 60_000 }, query, late)).rejects.toThrow('forbidden')
+    await expect(
+      until({ everyMs: 1, withinMs: 60_000, passing: () => false }, query, late),
+    ).rejects.toThrow('forbidden')
   })
 
   it('throws the reason of the signal, also during a pause', async () => {
     const stop = new AbortController()
-    const waiting = until({ everyMs: 60_000, withinMs: 600_000, signal: stop.signal }, async () => undefined, late)
+    const waiting = until(
+      { everyMs: 60_000, withinMs: 600_000, signal: stop.signal },
+      async () => undefined,
+      late,
+    )
+
     setTimeout(() => stop.abort(new Error('interrupted')), 10)
     await expect(waiting).rejects.toThrow('interrupted')
   })
 
   it('throws the reason of the signal if the signal caused the error', async () => {
     const stop = new AbortController()
-    const ask = async (): Promise<never> => {
+
+    const query = async (): Promise<never> => {
       stop.abort(new Error('interrupted'))
       throw new Error('socket closed')
     }
-    await expect(until({ everyMs: 1, withinMs: 1000, signal: stop.signal }, ask, late)).rejects.toThrow('interrupted')
+
+    await expect(
+      until({ everyMs: 1, withinMs: 1000, signal: stop.signal }, query, late),
+    ).rejects.toThrow('interrupted')
   })
 })
 
@@ -66,11 +95,13 @@ it('a pause ends early without an error when the signal aborts, even if many sha
   const warnings: Error[] = []
   const onWarning = (warning: Error): number => warnings.push(warning)
   process.on('warning', onWarning)
+
   const stop = new AbortController()
   const pauses = Array.from({ length: 30 }, () => pause(60_000, stop.signal))
   setTimeout(() => stop.abort(), 10)
   await Promise.all(pauses)
   await pause(1)
   process.off('warning', onWarning)
+
   expect(warnings).toEqual([])
 })

@@ -7,21 +7,38 @@ import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { request } from '../../src/bundle/request.js'
 
-it('downloads from a server whose authority only this computer knows', async () => {
+it('downloads from a server whose CA only this computer knows', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'quorate-authorities-'))
   const [cert, key] = [join(dir, 'crt'), join(dir, 'key')]
   const subject = ['-subj', '/CN=mirror', '-addext', 'subjectAltName=IP:127.0.0.1']
-  execFileSync('openssl', ['req', '-x509', '-newkey', 'ed25519', '-nodes', '-out', cert, '-keyout', key, ...subject], { stdio: 'ignore' })
-  const server = createServer({ cert: readFileSync(cert), key: readFileSync(key) }, (_, answer) => answer.end()).listen(0, '127.0.0.1')
+
+  execFileSync(
+    'openssl',
+    ['req', '-x509', '-newkey', 'ed25519', '-nodes', '-out', cert, '-keyout', key, ...subject],
+    { stdio: 'ignore' },
+  )
+
+  const server = createServer({ cert: readFileSync(cert), key: readFileSync(key) }, (_, response) =>
+    response.end(),
+  ).listen(0, '127.0.0.1')
+
   onTestFinished(() => {
     vi.unstubAllEnvs()
     server.close().closeAllConnections()
     rmSync(dir, { recursive: true })
   })
+
   await once(server, 'listening')
-  const ask = () =>
-    request(`https://127.0.0.1:${server.address().port}/`, { method: 'HEAD', headers: {}, signal: new AbortController().signal })
-  await expect(ask()).rejects.toMatchObject({ cause: { code: 'DEPTH_ZERO_SELF_SIGNED_CERT' } })
+
+  const query = () =>
+    request(`https://127.0.0.1:${server.address().port}/`, {
+      method: 'HEAD',
+      headers: {},
+      signal: new AbortController().signal,
+    })
+
+  await expect(query()).rejects.toMatchObject({ cause: { code: 'DEPTH_ZERO_SELF_SIGNED_CERT' } })
+
   vi.stubEnv('SSL_CERT_FILE', cert)
-  expect((await ask()).status).toBe(200)
+  expect((await query()).status).toBe(200)
 })

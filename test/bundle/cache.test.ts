@@ -13,10 +13,31 @@ let compiled: string
 /** The cache as JavaScript, for builds in other processes. */
 beforeAll(async () => {
   compiled = await mkdtemp(join(tmpdir(), 'quorate-compiled-'))
-  const options = ['--target', 'es2022', '--module', 'nodenext', '--skipLibCheck', '--types', 'node', '--typeRoots', 'node_modules/@types']
-  execFileSync('node_modules/.bin/tsc', ['--ignoreConfig', ...options, '--outDir', compiled, '--rootDir', 'src', 'src/bundle/cache.ts'])
+  const options = [
+    '--target',
+    'es2022',
+    '--module',
+    'nodenext',
+    '--skipLibCheck',
+    '--types',
+    'node',
+    '--typeRoots',
+    'node_modules/@types',
+  ]
+
+  execFileSync('node_modules/.bin/tsc', [
+    '--ignoreConfig',
+    ...options,
+    '--outDir',
+    compiled,
+    '--rootDir',
+    'src',
+    'src/bundle/cache.ts',
+  ])
+
   await writeFile(join(compiled, 'package.json'), '{"type":"module"}')
 })
+
 afterAll(() => rm(compiled, { recursive: true, force: true }))
 
 const inOtherProcess = (make: string) => {
@@ -26,14 +47,20 @@ const inOtherProcess = (make: string) => {
     const waiting = (who) => console.log('waiting for ' + who)
     await openCache(${JSON.stringify(root)}).produce('tool-1', async (dir) => { ${make} }, { waiting })
     console.log('done')`
-  const child = spawn(process.execPath, ['--input-type=module', '-e', script], { stdio: ['pipe', 'pipe', 'inherit'] })
-  let said = ''
-  child.stdout.on('data', (chunk: Buffer) => (said += chunk.toString()))
+
+  const child = spawn(process.execPath, ['--input-type=module', '-e', script], {
+    stdio: ['pipe', 'pipe', 'inherit'],
+  })
+  let output = ''
+  child.stdout.on('data', (chunk: Buffer) => (output += chunk.toString()))
+
   const ended = new Promise<void>((done) => child.once('close', () => done()))
+
   const says = async (text: string): Promise<void> => {
-    await expect.poll(() => said).toContain(text)
+    await expect.poll(() => output).toContain(text)
   }
-  return { child, ended, says, said: () => said }
+
+  return { child, ended, says, said: () => output }
 }
 
 const fill = (text: string) => async (dir: string) => {
@@ -43,23 +70,28 @@ const fill = (text: string) => async (dir: string) => {
 beforeEach(async () => {
   root = await mkdtemp(join(tmpdir(), 'quorate-cache-'))
 })
+
 afterEach(() => rm(root, { recursive: true, force: true }))
 
 describe('produce', () => {
   it('creates an artefact once, with a list of its files', async () => {
     const cache = openCache(root)
     let made = 0
+
     const make = async (dir: string) => {
       made++
       await mkdir(join(dir, 'sub'))
       await writeFile(join(dir, 'sub/tool'), 'x')
       await symlink('sub/tool', join(dir, 'link'))
     }
+
     const dir = await cache.produce('tool-1', make)
     expect(await cache.produce('tool-1', make)).toBe(dir)
     expect(cache.find('tool-1')).toBe(dir)
     expect(made).toBe(1)
-    expect((await readManifest(dir)).map(({ path, kind, is }) => [path, kind, is.slice(0, 8)])).toEqual([
+    expect(
+      (await readManifest(dir)).map(({ path, kind, is }) => [path, kind, is.slice(0, 8)]),
+    ).toEqual([
       ['link', 'l', 'sub/tool'],
       ['sub', 'd', ''],
       ['sub/tool', 'f', '2d711642'],
@@ -74,18 +106,24 @@ describe('produce', () => {
       await writeFile(join(dir, 'tool'), 'half')
       throw new Error('no more')
     })
+
     await expect(failing).rejects.toThrow('no more')
     expect(cache.find('tool-1')).toBeUndefined()
     expect(await readdir(join(root, 'tmp'))).toEqual([])
-    expect(await readFile(join(await cache.produce('tool-1', fill('whole')), 'tool'), 'utf8')).toBe('whole')
+    expect(await readFile(join(await cache.produce('tool-1', fill('whole')), 'tool'), 'utf8')).toBe(
+      'whole',
+    )
   })
 
-  it('ignores a folder without its list', async () => {
+  it('ignores a directory without its list', async () => {
     await mkdir(join(root, 'objects/tool-1'), { recursive: true })
     await writeFile(join(root, 'objects/tool-1/tool'), 'old')
+
     const cache = openCache(root)
     expect(cache.find('tool-1')).toBeUndefined()
-    expect(await readFile(join(await cache.produce('tool-1', fill('new')), 'tool'), 'utf8')).toBe('new')
+    expect(await readFile(join(await cache.produce('tool-1', fill('new')), 'tool'), 'utf8')).toBe(
+      'new',
+    )
   })
 
   it('ignores and removes the remains of a killed build', async () => {
@@ -95,21 +133,28 @@ describe('produce', () => {
     await killed.says('writing')
     killed.child.kill('SIGKILL')
     await killed.ended
+
     const cache = openCache(root)
     expect(cache.find('tool-1')).toBeUndefined()
     expect((await readdir(join(root, 'tmp'))).length).toBeGreaterThan(0)
-    expect(await readFile(join(await cache.produce('tool-1', fill('whole')), 'tool'), 'utf8')).toBe('whole')
+    expect(await readFile(join(await cache.produce('tool-1', fill('whole')), 'tool'), 'utf8')).toBe(
+      'whole',
+    )
     expect(await readdir(join(root, 'tmp'))).toEqual([])
   })
 
   it('sweep removes the remains of a killed build, but not the files of a running one', async () => {
-    const living = inOtherProcess(`console.log('writing'); await writeFile(dir + '/tool', 'x'); await process.stdin.toArray()`)
+    const living = inOtherProcess(
+      `console.log('writing'); await writeFile(dir + '/tool', 'x'); await process.stdin.toArray()`,
+    )
     await living.says('writing')
     await mkdir(join(root, 'tmp/other-2.abcdef'))
     await openCache(root).sweep()
+
     const left = await readdir(join(root, 'tmp'))
     expect(left.some((name) => name.startsWith('other-2'))).toBe(false)
     expect(left.some((name) => name.startsWith('tool-1.'))).toBe(true)
+
     living.child.stdin.end()
     await living.ended
     expect(living.said()).toContain('done')
@@ -117,8 +162,11 @@ describe('produce', () => {
   })
 
   it('lets one of two processes build and returns the result to both', async () => {
-    const first = inOtherProcess(`console.log('writing'); await writeFile(dir + '/tool', 'first'); await process.stdin.toArray()`)
+    const first = inOtherProcess(
+      `console.log('writing'); await writeFile(dir + '/tool', 'first'); await process.stdin.toArray()`,
+    )
     await first.says('writing')
+
     const waited: string[] = []
     const dir = await openCache(root).produce('tool-1', fill('second'), {
       waiting: (who) => {
@@ -126,16 +174,28 @@ describe('produce', () => {
         first.child.stdin.end()
       },
     })
+
     expect(await readFile(join(dir, 'tool'), 'utf8')).toBe('first')
-    expect(waited).toEqual([expect.stringMatching(new RegExp(`^quorate, process ${first.child.pid}, since \\d\\d:\\d\\d:\\d\\d UTC$`))])
+    expect(waited).toEqual([
+      expect.stringMatching(
+        new RegExp(`^quorate, process ${first.child.pid}, since \\d\\d:\\d\\d:\\d\\d UTC$`),
+      ),
+    ])
+
     await first.ended
   })
 
   it('builds the artefact itself if the process that it waits for is killed', async () => {
-    const first = inOtherProcess(`console.log('writing'); await new Promise((r) => setTimeout(r, 60000))`)
+    const first = inOtherProcess(
+      `console.log('writing'); await new Promise((r) => setTimeout(r, 60000))`,
+    )
     await first.says('writing')
-    const second = openCache(root).produce('tool-1', fill('second'), { waiting: () => first.child.kill('SIGKILL') })
+
+    const second = openCache(root).produce('tool-1', fill('second'), {
+      waiting: () => first.child.kill('SIGKILL'),
+    })
     expect(await readFile(join(await second, 'tool'), 'utf8')).toBe('second')
+
     await first.ended
   })
 
@@ -144,24 +204,35 @@ describe('produce', () => {
     const cache = openCache(root)
     let release = (): void => undefined
     let first: Promise<void> | undefined
+
     await new Promise<void>((begun) => {
       first = cache.scratch('tool-1', () => {
         begun()
         return new Promise<void>((done) => (release = done))
       })
     })
-    const second = cache.produce('tool-1', fill('x'), { signal: stop.signal, waiting: () => stop.abort(new Error('enough')) })
+
+    const second = cache.produce('tool-1', fill('x'), {
+      signal: stop.signal,
+      waiting: () => stop.abort(new Error('enough')),
+    })
+
     await expect(second).rejects.toThrow('enough')
+
     release()
     await first
   })
 })
 
 describe('adopt', () => {
-  it('imports a finished folder, and does not change an existing one', async () => {
+  it('imports a finished directory, and does not change an existing one', async () => {
     const cache = openCache(root)
     const other = openCache(join(root, 'elsewhere'))
-    const [a, b] = [await other.produce('tool-1', fill('a')), await other.produce('tool-2', fill('b'))]
+    const [a, b] = [
+      await other.produce('tool-1', fill('a')),
+      await other.produce('tool-2', fill('b')),
+    ]
+
     expect(await readFile(join(await cache.adopt('tool-1', a), 'tool'), 'utf8')).toBe('a')
     expect(await readFile(join(await cache.adopt('tool-1', b), 'tool'), 'utf8')).toBe('a')
   })

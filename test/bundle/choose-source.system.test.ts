@@ -7,13 +7,17 @@ import { releaseServer, type Trouble } from './release-server.js'
 const pins: ReleasePin[] = [{ name: 'runc', url: 'https://dl.example/runc', programs: ['runc'] }]
 const { PATH } = process.env
 let server: Awaited<ReturnType<typeof releaseServer>>
+
 const serve = async (trouble?: Trouble) => {
   server = await releaseServer({ '/dl.example/runc': Buffer.from('x') }, trouble)
   vi.stubEnv('QUORATE_RELEASES_URL', server.url)
 }
-const choose = () => chooseSources('auto', { releases: pins, processor: ownProcessor() }, () => undefined)
+
+const choose = () =>
+  chooseSources('auto', { releases: pins, processor: ownProcessor() }, () => undefined)
 
 beforeEach(() => serve())
+
 afterEach(async () => {
   process.env.PATH = PATH
   vi.unstubAllEnvs()
@@ -28,6 +32,7 @@ it('compiles if the server does not respond within 2 s, but not without Go', asy
   await server.close()
   await serve(() => true)
   expect(await choose()).toEqual(['modules'])
+
   process.env.PATH = '/nowhere'
   expect(await choose()).toEqual(['releases', 'modules'])
 })

@@ -4,8 +4,14 @@ import { mirrorIn, sourcesOf } from '../../src/bundle/debian-mirror.js'
 const vendor = 'https://vendor.example/ bookworm Vendor\n'
 
 it("finds this computer's mirror by its label, or before the first update by its suites", () => {
-  expect(mirrorIn(`${vendor}http://m.example/d/ trixie Debian\n`)).toEqual({ url: 'http://m.example/d', hasUpdates: false })
-  const lines = ['d/ trixie', 'd/ trixie-updates', 's/ trixie-security'].map((line) => `http://m.example/${line} $(LABEL)\n`)
+  expect(mirrorIn(`${vendor}http://m.example/d/ trixie Debian\n`)).toEqual({
+    url: 'http://m.example/d',
+    hasUpdates: false,
+  })
+
+  const lines = ['d/ trixie', 'd/ trixie-updates', 's/ trixie-security'].map(
+    (line) => `http://m.example/${line} $(LABEL)\n`,
+  )
   expect(sourcesOf(mirrorIn(vendor + lines.join('')), 'bookworm').split('\n')).toEqual([
     'deb http://m.example/d bookworm main',
     'deb http://m.example/d bookworm-updates main',

@@ -12,9 +12,11 @@ const quick = { stallMs: neverMs, attempts: 3, pauseMs: 1 }
 
 let dir: string
 let server: Awaited<ReturnType<typeof releaseServer>>
+
 const serve = async (trouble?: Trouble) => {
   server = await releaseServer({ '/tool': content }, trouble)
 }
+
 const get = (more: object = {}) =>
   download({
     url: `${server.url}/tool`,
@@ -28,6 +30,7 @@ const get = (more: object = {}) =>
 beforeEach(async () => {
   dir = await mkdtemp(join(tmpdir(), 'quorate-download-'))
 })
+
 afterEach(async () => {
   await server.close()
   await rm(dir, { recursive: true, force: true })
@@ -48,12 +51,16 @@ describe('download', () => {
     let n = 0
     await serve((_, response, file) => {
       if (n++ > 0 || !file) return false
+
       response.writeHead(200, { 'content-length': file.length })
       response.write(file.subarray(0, 100_000))
-      const stored = async () => expect((await readFile(join(dir, 'tool.part'))).length).toBe(100_000)
+      const stored = async () =>
+        expect((await readFile(join(dir, 'tool.part'))).length).toBe(100_000)
+
       void vi.waitFor(stored, 60_000).finally(() => response.destroy())
       return true
     })
+
     await get()
     expect(digestOf(await readFile(join(dir, 'tool')))).toBe(digestOf(content))
     expect(server.asked.map((a) => a.range)).toEqual([undefined, 'bytes=100000-'])
@@ -96,6 +103,7 @@ describe('download', () => {
     })
     await writeFile(join(dir, 'tool.part'), content.subarray(0, 1000))
     await get()
+
     expect(digestOf(await readFile(join(dir, 'tool')))).toBe(digestOf(content))
     expect(server.asked).toHaveLength(1)
   })
@@ -105,7 +113,10 @@ describe('download', () => {
     const wrong = digestOf('something else')
     const failure = await get({ digest: `sha256:${wrong}` }).catch((e: unknown) => e)
     expect(failure).toMatchObject({
-      problem: { code: 'Q2006', data: { found: `sha256:${digestOf(content)}`, expected: `sha256:${wrong}` } },
+      problem: {
+        code: 'Q2006',
+        data: { found: `sha256:${digestOf(content)}`, expected: `sha256:${wrong}` },
+      },
     })
     expect(await readdir(dir)).toEqual([])
   })
@@ -116,8 +127,10 @@ describe('download', () => {
       response.write(file, () => setTimeout(() => response.destroy(), 20))
       return true
     })
+
     await expect(get()).rejects.toMatchObject({ problem: { code: 'Q2007' } })
-    // Attempts that made progress do not count. On a busy computer, this can be more than the first one.
+    // Attempts that made progress do not count. On a busy computer, this can be more than the first
+    // one.
     expect(server.asked.length).toBeGreaterThanOrEqual(quick.attempts)
     expect(await readdir(dir)).toEqual(['tool.part'])
   })
@@ -125,7 +138,9 @@ describe('download', () => {
   it('does not retry if the file does not exist', async () => {
     await serve()
     const failure = get({ url: `${server.url}/other` })
-    await expect(failure).rejects.toMatchObject({ problem: { code: 'Q2007', data: { reason: 'the server returned status 404' } } })
+    await expect(failure).rejects.toMatchObject({
+      problem: { code: 'Q2007', data: { reason: 'the server returned status 404' } },
+    })
     expect(server.asked).toHaveLength(1)
   })
 
@@ -134,7 +149,10 @@ describe('download', () => {
       response.writeHead(503).end()
       return true
     })
-    await expect(get()).rejects.toMatchObject({ problem: { code: 'Q2007', data: { reason: 'the server returned status 503' } } })
+
+    await expect(get()).rejects.toMatchObject({
+      problem: { code: 'Q2007', data: { reason: 'the server returned status 503' } },
+    })
     expect(server.asked).toHaveLength(quick.attempts)
   })
 
@@ -144,15 +162,20 @@ describe('download', () => {
       response.flushHeaders()
       return true
     })
+
     const failure = get({ patience: { stallMs: 1000, attempts: 2, pauseMs: 1 } })
-    await expect(failure).rejects.toMatchObject({ problem: { code: 'Q2007', data: { reason: 'no data for 1 s' } } })
+    await expect(failure).rejects.toMatchObject({
+      problem: { code: 'Q2007', data: { reason: 'no data for 1 s' } },
+    })
     expect(server.asked).toHaveLength(2)
   })
 
   it('reports the reason if nothing listens', async () => {
     await serve()
     await server.close()
-    await expect(get()).rejects.toMatchObject({ problem: { code: 'Q2007', data: { reason: expect.stringContaining('ECONNREFUSED') } } })
+    await expect(get()).rejects.toMatchObject({
+      problem: { code: 'Q2007', data: { reason: expect.stringContaining('ECONNREFUSED') } },
+    })
   })
 
   it('stops at once when it is aborted', async () => {

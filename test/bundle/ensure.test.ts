@@ -33,8 +33,10 @@ describe('ensureBundle', () => {
   it('finds a ready bundle without Go, space or output', async () => {
     await tinyBundle(join(dir, 'cache'), pinsDir)
     process.env.PATH = join(dir, 'nothing')
+
     const words: unknown[] = []
     await ensure()
+
     const bundle = await ensure({ neededBytes: 2 ** 60, emit: (e) => words.push(e) })
     expect(bundle.kubernetesVersion).toBe('v1.36.3')
     expect(words).toEqual([])
@@ -44,9 +46,17 @@ describe('ensureBundle', () => {
 describe('a full disk', () => {
   it('is reported as such for every kind of error', async () => {
     await expect(requireSpace(dir, 1)).resolves.toBeUndefined()
+
     const ours = Object.assign(new Error('write'), { code: 'ENOSPC' })
-    const theirs = problemError('command-failed', { command: 'tar', exit: 2, stderr: 'tar: x: No space left on device' })
-    for (const error of [ours, theirs]) expect(asDiskFull(error, 'x')).toMatchObject({ problem: { code: 'Q2003' }, cause: error })
+    const theirs = problemError('command-failed', {
+      command: 'tar',
+      exit: 2,
+      stderr: 'tar: x: No space left on device',
+    })
+
+    for (const error of [ours, theirs])
+      expect(asDiskFull(error, 'x')).toMatchObject({ problem: { code: 'Q2003' }, cause: error })
+
     const other = problemError('build-failed', { module: 'x', output: 'syntax error' })
     expect(asDiskFull(other, 'x')).toBe(other)
   })
@@ -57,15 +67,22 @@ describe('packages of this computer', () => {
     expect(missingPackages('pause', () => true)).toEqual([])
     expect(missingPackages('pause', (file) => file !== '/usr/bin/gcc')).toEqual(['gcc'])
     expect(missingPackages('lab', (file) => file !== '/usr/sbin/ip')).toEqual([])
-    expect(missingPackages('lab', (file) => !/\/(ip|sysctl)$/.test(file))).toEqual(['iproute2', 'procps'])
+    expect(missingPackages('lab', (file) => !/\/(ip|sysctl)$/.test(file))).toEqual([
+      'iproute2',
+      'procps',
+    ])
   })
 
   it('are listed in the error if they cannot be installed', async () => {
     const failure = installPackages(() => undefined, 'rootfs', ['mmdebstrap', 'gcc'], 1000)
-    await expect(failure).rejects.toMatchObject({ problem: { code: 'Q2004', data: { packages: 'mmdebstrap gcc' } } })
+    await expect(failure).rejects.toMatchObject({
+      problem: { code: 'Q2004', data: { packages: 'mmdebstrap gcc' } },
+    })
   })
 
   it('cause no output if all are installed', async () => {
-    await expect(installPackages(() => expect.unreachable(), 'rootfs', [], 1000)).resolves.toBeUndefined()
+    await expect(
+      installPackages(() => expect.unreachable(), 'rootfs', [], 1000),
+    ).resolves.toBeUndefined()
   })
 })

@@ -16,17 +16,26 @@ if (!go) console.warn('SKIPPED: building from modules needs Go')
 let dir: string
 let modules: ModulePin[]
 const events: EventBody[] = []
+
 const pinsOf = async (source?: string): Promise<void> => {
   await tinyPins(join(dir, 'pins'), source)
   modules = (await readPins('v1.36.3', join(dir, 'pins'))).modules
 }
+
 const build = (signal?: AbortSignal) =>
-  programsFromModules(openCache(join(dir, 'cache')), join(dir, 'pins'), modules, (e) => events.push(e), signal ? { signal } : {})
+  programsFromModules(
+    openCache(join(dir, 'cache')),
+    join(dir, 'pins'),
+    modules,
+    (e) => events.push(e),
+    signal ? { signal } : {},
+  )
 
 beforeEach(async () => {
   dir = await mkdtemp(join(tmpdir(), 'quorate-go-'))
   events.length = 0
 })
+
 afterEach(() => rm(dir, { recursive: true, force: true }))
 
 describe.skipIf(!go)('programs from modules', { timeout: 120_000 }, () => {
@@ -34,15 +43,19 @@ describe.skipIf(!go)('programs from modules', { timeout: 120_000 }, () => {
     await pinsOf()
     const programs = await build()
     expect(Object.keys(programs)).toEqual(['greet'])
-    expect(execFileSync('sh', ['-c', `${programs.greet} 2>&1`], { encoding: 'utf8' })).toBe('hello\n')
-    const amounts = events.filter((e) => e.type === 'step.progress')
+    expect(execFileSync('sh', ['-c', `${programs.greet} 2>&1`], { encoding: 'utf8' })).toBe(
+      'hello\n',
+    )
+
+    const amounts = events.filter((event) => event.type === 'step.progress')
     const total = amounts.at(-1)?.total ?? 0
     expect(total).toBeGreaterThan(10)
     expect(amounts.at(-1)?.done).toBe(total)
     expect(amounts.map((a) => a.done)).toEqual(amounts.map((a) => a.done).toSorted((a, b) => a - b))
-    const said = events.length
+
+    const output = events.length
     expect(await build()).toEqual(programs)
-    expect(events).toHaveLength(said)
+    expect(events).toHaveLength(output)
   })
 
   it('are built again after a change of go.sum', async () => {
@@ -55,7 +68,10 @@ describe.skipIf(!go)('programs from modules', { timeout: 120_000 }, () => {
   it("report the compiler's output on failure", async () => {
     await pinsOf('package main\n\nfunc main() { nothing() }\n')
     await expect(build()).rejects.toMatchObject({
-      problem: { code: 'Q2002', data: { module: 'hello', output: expect.stringContaining('undefined: nothing') } },
+      problem: {
+        code: 'Q2002',
+        data: { module: 'hello', output: expect.stringContaining('undefined: nothing') },
+      },
     })
     expect(await readdir(join(dir, 'cache/objects')).catch(() => [])).toEqual([])
     expect(events.at(-1)).toMatchObject({ type: 'step.failed', problem: { code: 'Q2002' } })
@@ -64,6 +80,6 @@ describe.skipIf(!go)('programs from modules', { timeout: 120_000 }, () => {
   it('stop when they are aborted, without reporting a failure', async () => {
     await pinsOf()
     await expect(build(AbortSignal.abort(new Error('enough')))).rejects.toThrow('enough')
-    expect(events.filter((e) => e.type === 'step.failed')).toEqual([])
+    expect(events.filter((event) => event.type === 'step.failed')).toEqual([])
   })
 })

@@ -8,13 +8,16 @@ import { labRootfs, labRootfsLabels } from '../../src/bundle/lab-rootfs.js'
 it('gives labs the root file system of the bundle, unless that starts haproxy at boot', async () => {
   const dir = await mkdtemp(join(tmpdir(), 'quorate-lab-rootfs-'))
   onTestFinished(() => rm(dir, { recursive: true }))
+
   const options = { emit: () => undefined, cache: openCache(join(dir, 'cache')) }
   const [label = ''] = await labRootfsLabels()
   const repaired = await options.cache.produce(label, (to) => mkdir(join(to, 'root')))
   const bundle = { rootfs: join(dir, 'root') }
   const enabled = join(bundle.rootfs, 'etc/systemd/system/multi-user.target.wants')
+
   await mkdir(enabled, { recursive: true })
   expect(await labRootfs(bundle, 'debian-12', options)).toBe(bundle.rootfs)
+
   await symlink('/lib/systemd/system/haproxy.service', join(enabled, 'haproxy.service'))
   expect(await labRootfs(bundle, 'debian-12', options)).toBe(join(repaired, 'root'))
 })

@@ -19,7 +19,8 @@ interface Options {
 }
 
 /** As `docker save` writes it. */
-const savedImage = (layer: Buffer) => tarOf({ 'a/layer.tar': layer, 'manifest.json': JSON.stringify([{ Layers: ['a/layer.tar'] }]) })
+const savedImage = (layer: Buffer) =>
+  tarOf({ 'a/layer.tar': layer, 'manifest.json': JSON.stringify([{ Layers: ['a/layer.tar'] }]) })
 
 const contentOf = async (
   { name, unpack, programs, base }: ReleasePin,
@@ -28,45 +29,63 @@ const contentOf = async (
   { isCompressed }: Options,
 ) => {
   if (!unpack) return readFile(binaries[programs[0] ?? ''] ?? '')
+
   for (const program of programs) {
     const path = join(dir, name, filled(unpack, program))
     await mkdir(dirname(path), { recursive: true })
     await symlink(binaries[program] ?? '', path)
   }
+
   if (base && bases?.[name]) await writeFile(join(dir, name, base), savedImage(bases[name]))
   const archive = join(dir, `${name}.tar`)
-  await runProcess(['tar', isCompressed ? '-chzf' : '-chf', archive, '-C', join(dir, name), '.'], { timeoutMs: 600_000 })
+  await runProcess(['tar', isCompressed ? '-chzf' : '-chf', archive, '-C', join(dir, name), '.'], {
+    timeoutMs: 600_000,
+  })
+
   return readFile(archive)
 }
 
 /**
- * Packs the programs of bundles, one for each processor type, in the formats of the official releases. Returns the files for `releaseServer`,
- * and a copy of the pins with their digests. Writes only below `dir`.
+ * Packs the programs of bundles, one for each architecture, in the formats of the official
+ * releases. Returns the files for `releaseServer`, and a copy of the pins with their digests.
+ * Writes only below `dir`.
  */
 export const mirrorOf = async (bundles: readonly Mirrored[], dir: string, options: Options) => {
   const files: Record<string, Buffer> = {}
   const sums: string[] = []
+
   const add = (image: string, kind: string, bytes: Buffer) => {
     const { host, name } = parseReference(image)
     const digest = `sha256:${digestOf(bytes)}`
     files[`/${host}/v2/${name}/${kind}/${digest}`] = bytes
     return { digest, size: bytes.length }
   }
-  const addManifest = (image: string, manifest: object) => add(image, 'manifests', Buffer.from(JSON.stringify(manifest)))
+
+  const addManifest = (image: string, manifest: object) =>
+    add(image, 'manifests', Buffer.from(JSON.stringify(manifest)))
+
   const indexes = new Map<string, object[]>()
   for (const bundle of bundles)
     for (const pin of (await pinsOf(bundle)).releases) {
       const content = await contentOf(pin, bundle, join(dir, bundle.processor), options)
       if (pin.image) {
-        const layers = [bundle.bases?.[pin.name] ?? [], content].flat().map((layer) => add(pin.image, 'blobs', layer))
+        const layers = [bundle.bases?.[pin.name] ?? [], content]
+          .flat()
+          .map((layer) => add(pin.image, 'blobs', layer))
         const platform = { os: 'linux', architecture: bundle.processor }
-        indexes.set(pin.image, [...(indexes.get(pin.image) ?? []), { ...addManifest(pin.image, { layers }), platform }])
+        indexes.set(pin.image, [
+          ...(indexes.get(pin.image) ?? []),
+          { ...addManifest(pin.image, { layers }), platform },
+        ])
       } else {
         files[pin.url.replace('https:/', '')] = content
         sums.push(`${pin.url} sha256:${digestOf(content)}`)
       }
     }
-  for (const [image, manifests] of indexes) sums.push(`${image} ${addManifest(image, { manifests }).digest}`)
+
+  for (const [image, manifests] of indexes)
+    sums.push(`${image} ${addManifest(image, { manifests }).digest}`)
+
   const pins = join(dir, 'pins')
   await cp(pinsDir, pins, { recursive: true })
   await writeFile(join(pins, 'releases.sum'), sums.join('\n'))

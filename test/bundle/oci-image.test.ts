@@ -7,11 +7,13 @@ import { writeImage } from '../../src/bundle/oci-image.js'
 import { digestOf } from './release-server.js'
 
 let dir: string
+
 beforeEach(async () => {
   dir = await mkdtemp(join(tmpdir(), 'quorate-image-'))
   await writeFile(join(dir, 'tool'), 'the program')
   await writeFile(join(dir, 'library'), 'a library')
 })
+
 afterEach(() => rm(dir, { recursive: true, force: true }))
 
 const make = async (name: string) => {
@@ -25,12 +27,19 @@ const make = async (name: string) => {
     entrypoint: ['/usr/bin/tool'],
     user: '65535:65535',
   })
+
   const inside = (path: string): Buffer => execFileSync('tar', ['-xOf', archive, path])
   return { archive, digest, inside, json: (path: string) => JSON.parse(inside(path).toString()) }
 }
 
-/** Checks a descriptor of the OCI image specification: its content must have the given digest and size. */
-const checked = (inside: (path: string) => Buffer, { digest, size }: { digest: string; size: number }): Buffer => {
+/**
+ * Checks a descriptor of the OCI image specification: its content must have the given digest and
+ * size.
+ */
+const checked = (
+  inside: (path: string) => Buffer,
+  { digest, size }: { digest: string; size: number },
+): Buffer => {
   const content = inside(`blobs/sha256/${digest.replace('sha256:', '')}`)
   expect(`sha256:${digestOf(content)}`).toBe(digest)
   expect(content.length).toBe(size)
@@ -41,12 +50,20 @@ describe('writeImage', () => {
   it('writes an image layout with correct digests', async () => {
     const { digest, inside, json } = await make('a.tar')
     expect(json('oci-layout')).toEqual({ imageLayoutVersion: '1.0.0' })
+
     const [entry] = json('index.json').manifests
-    expect(entry).toMatchObject({ digest, annotations: { 'io.containerd.image.name': 'registry.example/tool:1.0' } })
+    expect(entry).toMatchObject({
+      digest,
+      annotations: { 'io.containerd.image.name': 'registry.example/tool:1.0' },
+    })
+
     const manifest = JSON.parse(checked(inside, entry).toString())
     const config = JSON.parse(checked(inside, manifest.config).toString())
     const layer = checked(inside, manifest.layers[0])
-    expect(config).toMatchObject({ os: 'linux', config: { Entrypoint: ['/usr/bin/tool'], User: '65535:65535' } })
+    expect(config).toMatchObject({
+      os: 'linux',
+      config: { Entrypoint: ['/usr/bin/tool'], User: '65535:65535' },
+    })
     expect(config.rootfs.diff_ids).toEqual([`sha256:${digestOf(layer)}`])
     expect(json('manifest.json')).toEqual([
       {
@@ -62,7 +79,9 @@ describe('writeImage', () => {
     const manifest = json(`blobs/${json('index.json').manifests[0].digest.replace(':', '/')}`)
     const layer = inside(`blobs/${manifest.layers[0].digest.replace(':', '/')}`)
     const names = execFileSync('tar', ['-tf', '-'], { input: layer }).toString().trim().split('\n')
+
     expect(names).toEqual(['lib/', 'usr/', 'usr/bin/', 'lib/library', 'usr/bin/tool'])
+
     execFileSync('tar', ['-xf', '-', '-C', dir], { input: layer })
     expect(await readFile(join(dir, 'usr/bin/tool'), 'utf8')).toBe('the program')
     expect((await stat(join(dir, 'usr/bin/tool'))).mode & 0o777).toBe(0o755)

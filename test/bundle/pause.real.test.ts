@@ -10,5 +10,7 @@ afterAll(() => rmSync(dir, { recursive: true }))
 
 it('ends after -v, as the Job that kubeadm runs before an upgrade expects', async () => {
   await makePause(dir)
-  expect(execFileSync(join(dir, 'pause'), ['-v'], { encoding: 'utf8', timeout: 60_000 })).toBe('pause\n')
+  expect(execFileSync(join(dir, 'pause'), ['-v'], { encoding: 'utf8', timeout: 60_000 })).toBe(
+    'pause\n',
+  )
 })

@@ -19,22 +19,30 @@ import { renderEtcdPatch } from '../../src/render/kubeadm.js'
 import { stacked } from '../render/clusters.js'
 
 describe.each(knownVersions)('the pins of Kubernetes %s', async (version) => {
-  const pins = select(await readPins(version), { optional: optionalNames.filter((name) => !name.startsWith('etcd-')) })
-  const built = pins.modules.flatMap((m) => m.programs.map((p) => p.as))
+  const pins = select(await readPins(version), {
+    optional: optionalNames.filter((name) => !name.startsWith('etcd-')),
+  })
+  const built = pins.modules.flatMap((module) => module.programs.map((program) => program.as))
 
   it('contain each program once, and the same ones for both sources', () => {
     expect(new Set(built).size).toBe(built.length)
-    expect(pins.releases.flatMap((r) => r.programs).sort()).toEqual([...built, 'pause'].sort())
+    expect(pins.releases.flatMap((release) => release.programs).sort()).toEqual(
+      [...built, 'pause'].sort(),
+    )
   })
 
   it('include everything that is installed or part of an image', () => {
     for (const metallb of [false, true]) {
-      const { modules, releases, images, install } = select(pins, { optional: metallb ? ['metallb'] : [] })
-      const needed = [...Object.values(install).flat(), ...images.flatMap((i) => [i.program, ...(i.also ?? [])])].filter(
-        (p) => p !== 'pause',
-      )
-      const fromModules = modules.flatMap((m) => m.programs.map((p) => p.as))
-      const fromReleases = releases.flatMap((r) => r.programs)
+      const { modules, releases, images, install } = select(pins, {
+        optional: metallb ? ['metallb'] : [],
+      })
+      const needed = [
+        ...Object.values(install).flat(),
+        ...images.flatMap((i) => [i.program, ...(i.also ?? [])]),
+      ].filter((p) => p !== 'pause')
+      const fromModules = modules.flatMap((module) => module.programs.map((program) => program.as))
+      const fromReleases = releases.flatMap((release) => release.programs)
+
       for (const program of needed) {
         expect(fromModules).toContain(program)
         expect(fromReleases).toContain(program)
@@ -43,21 +51,39 @@ describe.each(knownVersions)('the pins of Kubernetes %s', async (version) => {
   })
 
   it('identify the programs on a machine by version and parts, wherever they come from', async () => {
-    const keyOf = (metallb: boolean) => contentKey(select(pins, { optional: metallb ? ['metallb'] : [] }), pinsDir)
-    expect(await contentKey({ ...select(pins, {}), releases: [] }, pinsDir)).toBe(await keyOf(false))
-    const others = knownVersions.filter((one) => one !== version).map(async (one) => contentKey(await readPins(one), pinsDir))
+    const keyOf = (metallb: boolean) =>
+      contentKey(select(pins, { optional: metallb ? ['metallb'] : [] }), pinsDir)
+
+    expect(await contentKey({ ...select(pins, {}), releases: [] }, pinsDir)).toBe(
+      await keyOf(false),
+    )
+
+    const others = knownVersions
+      .filter((candidate) => candidate !== version)
+      .map(async (one) => contentKey(await readPins(one), pinsDir))
     const all = await Promise.all([keyOf(false), keyOf(true), ...others])
+
     expect(new Set(all).size).toBe(all.length)
   })
 
   it('have the images of a built-in add-on only if it is switched on', () => {
-    const cluster = { ...stacked(), addons: { metricsServer: true, localStorage: true, networkPolicies: true } }
-    const imagesOf = (optional) => select(pins, { optional }).images.map(({ reference }) => reference)
+    const cluster = {
+      ...stacked(),
+      addons: { metricsServer: true, localStorage: true, networkPolicies: true },
+    }
+    const imagesOf = (optional) =>
+      select(pins, { optional }).images.map(({ reference }) => reference)
+
     expect(wantedBy(cluster).optional).toEqual(Object.keys(builtInAddons))
     expect(wantedBy({ ...cluster, addons: { metricsServer: false } }).optional).toEqual([])
+
     for (const [name, addon] of Object.entries(builtInAddons)) {
-      const used = [...JSON.stringify(addon.objects(cluster)).matchAll(/image\\?":\\?"([^"\\]+)/g)].map(([, image]) => image)
-      expect([...new Set(used)]).toEqual(imagesOf([name]).filter((image) => !imagesOf([]).includes(image)))
+      const used = [
+        ...JSON.stringify(addon.objects(cluster)).matchAll(/image\\?":\\?"([^"\\]+)/g),
+      ].map(([, image]) => image)
+      expect([...new Set(used)]).toEqual(
+        imagesOf([name]).filter((image) => !imagesOf([]).includes(image)),
+      )
     }
   })
 
@@ -71,15 +97,22 @@ describe.each(knownVersions)('the pins of Kubernetes %s', async (version) => {
     for (const { module, programs } of pins.modules) {
       const text = await readFile(join(pinsDir, module, 'go.mod'), 'utf8')
       expect(existsSync(join(pinsDir, module, 'go.sum'))).toBe(true)
-      const required = [...text.matchAll(/^\s*(?:require )?(\S+) v(\S+)/gm)].map(([, path = '', version = '']) => ({ path, version }))
+
+      const required = [...text.matchAll(/^\s*(?:require )?(\S+) v(\S+)/gm)].map(
+        ([, path = '', version = '']) => ({ path, version }),
+      )
+
       for (const { tool, as, version, of: owner } of programs) {
         const named = owner ?? tool
         expect(text).toMatch(new RegExp(`^\\s*(tool )?${named.replaceAll('.', '\\.')}$`, 'm'))
+
         const of = required
           .filter((r) => named === r.path || named.startsWith(`${r.path}/`))
           .sort((a, b) => b.path.length - a.path.length)[0]
+
         // agnhost has its own version numbers.
-        if (as !== 'agnhost') expect([as, of?.version.replace('+incompatible', '')]).toEqual([as, version])
+        if (as !== 'agnhost')
+          expect([as, of?.version.replace('+incompatible', '')]).toEqual([as, version])
       }
     }
   })
@@ -89,35 +122,57 @@ describe.each(knownVersions)('the pins of Kubernetes %s', async (version) => {
     // The program of pause has no version.
     for (const image of pins.images.filter(({ program }) => program !== 'pause'))
       for (const program of programsOfImage(image))
-        expect(image.reference.replace(/^.*:v?/, 'v').replace(/-0$/, ''), program).toBe(versions[program])
+        expect(image.reference.replace(/^.*:v?/, 'v').replace(/-0$/, ''), program).toBe(
+          versions[program],
+        )
   })
 
   it('contain the images that are rendered', () => {
     const cluster = { ...stacked(), kubernetesVersion: version }
     const references = pins.images.map(({ reference }) => reference)
-    const rendered = [...`${renderEtcdPatch(cluster, {})}${stringify(corednsObjects(cluster))}`.matchAll(/ image: (.*)/g)].map(
-      ([, one]) => one,
-    )
+    const rendered = [
+      ...`${renderEtcdPatch(cluster, {})}${stringify(corednsObjects(cluster))}`.matchAll(
+        / image: (.*)/g,
+      ),
+    ].map(([, one]) => one)
+
     expect(rendered).toHaveLength(2)
     expect(references).toEqual(expect.arrayContaining([...rendered, pauseImage]))
   })
 
   it('have the programs of the earlier bundle, in which only tags differ', async () => {
-    const [etcd, coredns] = { 'v1.36.3': ['3.6.8-0', 'v1.14.2'], 'v1.37.3': ['3.7.0-0', 'v1.14.6'] }[version] ?? []
+    const [etcd, coredns] =
+      { 'v1.36.3': ['3.6.8-0', 'v1.14.2'], 'v1.37.3': ['3.7.0-0', 'v1.14.6'] }[version] ?? []
     const tags = { etcd, coredns }
+
     for (const metallb of [false, true]) {
       const now = select(await readPins(version), { optional: metallb ? ['metallb'] : [] })
-      const images = now.images.map((one) => ({ ...one, reference: one.reference.replace(/[^:]+$/, (tag) => tags[one.program] ?? tag) }))
+      const images = now.images.map((image) => ({
+        ...image,
+        reference: image.reference.replace(/[^:]+$/, (tag) => tags[image.program] ?? tag),
+      }))
       const expected = etcd && (await contentKey({ ...now, images }, pinsDir))
-      expect(sameProgramsAs[await contentKey(now, pinsDir)], 'with other programs, delete the entry and this test').toBe(expected)
+
+      expect(
+        sameProgramsAs[await contentKey(now, pinsDir)],
+        'with other programs, delete the entry and this test',
+      ).toBe(expected)
     }
   })
 
   it('contain the version in the address of a release', () => {
-    const versions = Object.fromEntries(pins.modules.flatMap((m) => m.programs.map((p) => [p.as, p.version])))
+    const versions = Object.fromEntries(
+      pins.modules.flatMap((module) =>
+        module.programs.map((program) => [program.as, program.version]),
+      ),
+    )
+
     for (const { programs, url, image } of pins.releases)
       for (const program of programs)
-        expect(url ?? image).toContain(versions[program] ?? pins.images.find((one) => one.program === program).reference)
+        expect(url ?? image).toContain(
+          versions[program] ??
+            pins.images.find((candidate) => candidate.program === program).reference,
+        )
   })
 
   it('contain the digest of every release, for both architectures', async () => {
@@ -138,10 +193,13 @@ describe.each(knownVersions)('the pins of Kubernetes %s', async (version) => {
 describe('addresses of releases', () => {
   it('are filled in, with and without a mirror', () => {
     expect(filled('bin/{program}', 'etcd')).toBe('bin/etcd')
+
     vi.stubEnv('QUORATE_RELEASES_URL', undefined)
     onTestFinished(() => void vi.unstubAllEnvs())
     expect(mirrored('https://x.example/a', undefined)).toBe('https://x.example/a')
-    expect(mirrored('https://x.example/a', 'http://127.0.0.1:1/m//')).toBe('http://127.0.0.1:1/m/x.example/a')
+    expect(mirrored('https://x.example/a', 'http://127.0.0.1:1/m//')).toBe(
+      'http://127.0.0.1:1/m/x.example/a',
+    )
   })
 
   it('are split into host, name and tag for images', () => {
@@ -160,6 +218,10 @@ it('another minor version of etcd replaces the programs and the image of the com
   expect([etcd, etcdctl, etcdutl]).toEqual([expect.stringMatching(/^v3\.7\./), etcd, etcd])
   expect(pins.modules.filter(({ name }) => name.startsWith('etcd'))).toHaveLength(1)
   expect(pins.releases.filter(({ programs }) => programs.includes('etcd'))).toEqual([])
-  expect(pins.images.filter(({ program }) => program === 'etcd')).toMatchObject([{ reference: `registry.k8s.io/etcd:${etcd.slice(1)}-0` }])
-  expect(await readFile(`${pinsDir}/etcd-3.7/go.mod`, 'utf8')).toContain(`go.etcd.io/etcd/server/v3 ${etcd} `)
+  expect(pins.images.filter(({ program }) => program === 'etcd')).toMatchObject([
+    { reference: `registry.k8s.io/etcd:${etcd.slice(1)}-0` },
+  ])
+  expect(await readFile(`${pinsDir}/etcd-3.7/go.mod`, 'utf8')).toContain(
+    `go.etcd.io/etcd/server/v3 ${etcd} `,
+  )
 })

@@ -10,39 +10,49 @@ import { importBundle } from '../../src/bundle/import.js'
 import { pinsOf } from '../../src/bundle/pins.js'
 import { defaults } from '../../src/config/defaults.js'
 import { readArchive } from '../../src/image/read-archive.js'
-import { folders, otherProcessor } from '../image/images.js'
+import { directories, otherProcessor } from '../image/images.js'
 import { mirrorOf } from './mirror.js'
 import { releaseServer } from './release-server.js'
 
-const folder = folders()
+const directory = directories()
 const { kubernetesVersion } = defaults
 const optional = ['metallb', 'metrics-server', 'local-path', 'network-policies']
 const emit = () => undefined
-const cache = openCache(folder())
+const cache = openCache(directory())
 const path = process.env.PATH
 
 /** A layer with these files. /bin is a link, as in newer distributions. */
 const layerWith = (...paths: string[]) => {
-  const root = folder()
-  for (const one of paths) {
-    mkdirSync(dirname(join(root, one)), { recursive: true })
-    writeFileSync(join(root, one), one)
+  const root = directory()
+  for (const path of paths) {
+    mkdirSync(dirname(join(root, path)), { recursive: true })
+    writeFileSync(join(root, path), path)
   }
+
   symlinkSync('usr/bin', join(root, 'bin'))
   return execFileSync('tar', ['-cz', '-C', root, '.'])
 }
 
-/** A mirror in which each program is a text with its name and processor type. */
+/** A mirror in which each program is a text with its name and architecture. */
 const mirror = async (processor: string, tools: string[]) => {
-  const dir = folder()
-  const names = (await pinsOf({ kubernetesVersion, optional })).releases.flatMap(({ programs }) => programs)
+  const dir = directory()
+  const names = (await pinsOf({ kubernetesVersion, optional })).releases.flatMap(
+    ({ programs }) => programs,
+  )
   for (const name of names) writeFileSync(join(dir, name), `${name} ${processor}`)
+
   const binaries = Object.fromEntries(names.map((name) => [name, join(dir, name)]))
   const bases = {
     kubernetes: layerWith('usr/local/bin/kube-proxy', ...tools),
     agnhost: layerWith('usr/bin/sh', 'usr/bin/mkdir', 'usr/bin/rm'),
   }
-  const { files, pinsDir } = await mirrorOf([{ kubernetesVersion, processor, optional, binaries, bases }], dir, { isCompressed: true })
+
+  const { files, pinsDir } = await mirrorOf(
+    [{ kubernetesVersion, processor, optional, binaries, bases }],
+    dir,
+    { isCompressed: true },
+  )
+
   const server = await releaseServer(files)
   vi.stubEnv('QUORATE_RELEASES_URL', server.url)
   return { pinsDir, close: server.close }
@@ -52,6 +62,7 @@ const build = async (processor: string, tools = ['usr/bin/sh', 'usr/sbin/nft'], 
   const { pinsDir, close } = await mirror(processor, tools)
   // Neither Go nor apt nor a compiler.
   vi.stubEnv('PATH', '')
+
   const options = {
     kubernetesVersion,
     optional,
@@ -63,6 +74,7 @@ const build = async (processor: string, tools = ['usr/bin/sh', 'usr/sbin/nft'], 
     pinsDir,
     emit,
   } as const
+
   return ensureBundle(options).finally(() => {
     vi.stubEnv('PATH', path)
     return close()
@@ -70,38 +82,58 @@ const build = async (processor: string, tools = ['usr/bin/sh', 'usr/sbin/nft'], 
 }
 
 const bundles = {}
+
 beforeAll(async () => {
-  for (const processor of [ownProcessor(), otherProcessor]) bundles[processor] = await build(processor)
+  for (const processor of [ownProcessor(), otherProcessor])
+    bundles[processor] = await build(processor)
 })
+
 afterAll(() => vi.unstubAllEnvs())
 
-it.each([ownProcessor(), otherProcessor])('a bundle for %s with all add-ons needs no program of this computer', async (processor) => {
-  const { layer, images } = bundles[processor]
-  expect(readFileSync(join(layer, 'usr/local/bin/kubelet'), 'utf8')).toBe(`kubelet ${processor}`)
-  const filesOf = async (name: string) => {
-    const blobs = folder()
-    const [entry] = await readArchive(images.find(({ reference }) => reference.includes(name)).archive, blobs, {
-      platform: `linux/${processor}`,
-    })
-    const root = folder()
-    for (const { digest } of (await entry.read()).blobs.slice(1))
-      execFileSync('tar', ['-xf', join(blobs, 'blobs', digest.replace(':', '/')), '-C', root])
-    return (...paths: string[]) => paths.map((one) => readFileSync(join(root, one), 'utf8'))
-  }
-  expect((await filesOf('kube-proxy'))('usr/sbin/nft')).toEqual(['usr/sbin/nft'])
-  expect((await filesOf('network-policies'))('bin/sh', 'bin/netpol')).toEqual(['usr/bin/sh', `kube-network-policies ${processor}`])
-  expect((await filesOf('local-path'))('bin/rm', 'usr/bin/local-path-provisioner')).toEqual([
-    'usr/bin/rm',
-    `local-path-provisioner ${processor}`,
-  ])
-  expect((await filesOf('metrics-server'))('metrics-server')).toEqual([`metrics-server ${processor}`])
-})
+it.each([ownProcessor(), otherProcessor])(
+  'a bundle for %s with all add-ons needs no program of this computer',
+  async (processor) => {
+    const { layer, images } = bundles[processor]
+    expect(readFileSync(join(layer, 'usr/local/bin/kubelet'), 'utf8')).toBe(`kubelet ${processor}`)
+
+    const filesOf = async (name: string) => {
+      const blobs = directory()
+      const [entry] = await readArchive(
+        images.find(({ reference }) => reference.includes(name)).archive,
+        blobs,
+        {
+          platform: `linux/${processor}`,
+        },
+      )
+
+      const root = directory()
+      for (const { digest } of (await entry.read()).blobs.slice(1))
+        execFileSync('tar', ['-xf', join(blobs, 'blobs', digest.replace(':', '/')), '-C', root])
+      return (...paths: string[]) => paths.map((path) => readFileSync(join(root, path), 'utf8'))
+    }
+
+    expect((await filesOf('kube-proxy'))('usr/sbin/nft')).toEqual(['usr/sbin/nft'])
+    expect((await filesOf('network-policies'))('bin/sh', 'bin/netpol')).toEqual([
+      'usr/bin/sh',
+      `kube-network-policies ${processor}`,
+    ])
+    expect((await filesOf('local-path'))('bin/rm', 'usr/bin/local-path-provisioner')).toEqual([
+      'usr/bin/rm',
+      `local-path-provisioner ${processor}`,
+    ])
+    expect((await filesOf('metrics-server'))('metrics-server')).toEqual([
+      `metrics-server ${processor}`,
+    ])
+  },
+)
 
 it('both have the same digest, and travel in one archive', async () => {
   expect(bundles[otherProcessor].digest).toBe(bundles[ownProcessor()].digest)
-  const [archive, other] = [join(folder(), 'bundle.tar'), openCache(folder())]
+
+  const [archive, other] = [join(directory(), 'bundle.tar'), openCache(directory())]
   await exportBundle(archive, { cache, emit })
   await importBundle(archive, { cache: other, emit, forLab: false })
+
   for (const processor of Object.keys(bundles)) {
     const options = {
       kubernetesVersion,
@@ -113,24 +145,32 @@ it('both have the same digest, and travel in one archive', async () => {
       emit,
       neededBytes: 2 ** 60,
     } as const
-    expect(readFileSync((await ensureBundle(options)).binaries.etcd, 'utf8')).toBe(`etcd ${processor}`)
+
+    expect(readFileSync((await ensureBundle(options)).binaries.etcd, 'utf8')).toBe(
+      `etcd ${processor}`,
+    )
   }
 })
 
 it('an image whose base lacks a program is not made without it', async () => {
-  await expect(build(otherProcessor, ['usr/sbin/nft'], openCache(folder()))).rejects.toMatchObject({
+  await expect(
+    build(otherProcessor, ['usr/sbin/nft'], openCache(directory())),
+  ).rejects.toMatchObject({
     problem: { code: 'Q2018', data: { image: expect.stringContaining('network-policies') } },
   })
 })
 
-it('refuses to compile for another processor type', async () => {
+it('refuses to compile for another architecture', async () => {
   const options = {
     kubernetesVersion,
     processor: otherProcessor,
     source: 'modules',
     forLab: false,
-    cache: openCache(folder()),
+    cache: openCache(directory()),
     emit,
   } as const
-  await expect(ensureBundle(options)).rejects.toMatchObject({ problem: { data: { remedy: 'use --source releases' } } })
+
+  await expect(ensureBundle(options)).rejects.toMatchObject({
+    problem: { data: { remedy: 'use --source releases' } },
+  })
 })

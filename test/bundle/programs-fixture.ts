@@ -15,18 +15,41 @@ let dir: string
 export const programs = async (events: EventBody[] = []) => {
   const pinsDir = await tinyPins(join(dir, 'pins'))
   const pins = await readPins('v1.36.3', pinsDir)
-  const work = { cache: openCache(join(dir, 'cache')), dir: pinsDir, pins, emit: (e: EventBody) => events.push(e), options: {} }
-  return withPrograms(['releases', 'modules'], work, async ({ source, labels }, { cache, options }) => {
-    await cache.waitFor([...labels.values()], options.signal ?? expect.unreachable())
-    return { source, programs: { greet: cache.find(labels.get('greet') ?? '') } }
-  })
+  const work = {
+    cache: openCache(join(dir, 'cache')),
+    dir: pinsDir,
+    pins,
+    emit: (e: EventBody) => events.push(e),
+    options: {},
+  }
+
+  return withPrograms(
+    ['releases', 'modules'],
+    work,
+    async ({ source, labels }, { cache, options }) => {
+      await cache.waitFor([...labels.values()], options.signal ?? expect.unreachable())
+      return { source, programs: { greet: cache.find(labels.get('greet') ?? '') } }
+    },
+  )
 }
 
 export const withoutRelease = async () => {
   const pinsDir = await tinyPins(join(dir, 'pins'))
   const pins = await readPins('v1.36.3', pinsDir)
-  const optional = { ...pins, modules: pins.modules.map((module) => ({ ...module, only: 'hello' })), releases: [] }
-  const work = { cache: openCache(join(dir, 'cache')), dir: pinsDir, pins: optional, emit: () => {}, options: {} }
+  const optional = {
+    ...pins,
+    modules: pins.modules.map((module) => ({ ...module, only: 'hello' })),
+    releases: [],
+  }
+
+  const work = {
+    cache: openCache(join(dir, 'cache')),
+    dir: pinsDir,
+    pins: optional,
+    emit: () => {},
+    options: {},
+  }
+
   const { source, labels } = await withPrograms(['releases'], work, async (found) => found)
   return [source, work.cache.find(labels.get('greet'))]
 }

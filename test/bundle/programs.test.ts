@@ -6,10 +6,14 @@ newCacheForEachTest()
 it('fail with the reason of the download if there is no Go', async () => {
   process.env.PATH = '/nowhere'
   const reason = expect.stringContaining('no digest')
-  await expect(programs()).rejects.toMatchObject({ problem: { code: 'Q2012', data: { reason, url: expect.stringContaining('greet') } } })
+  await expect(programs()).rejects.toMatchObject({
+    problem: { code: 'Q2012', data: { reason, url: expect.stringContaining('greet') } },
+  })
 })
 
 it('of an add-on without a release are named if there is no Go', async () => {
   process.env.PATH = '/nowhere'
-  await expect(withoutRelease()).rejects.toMatchObject({ problem: { code: 'Q2801', data: { names: 'hello' } } })
+  await expect(withoutRelease()).rejects.toMatchObject({
+    problem: { code: 'Q2801', data: { names: 'hello' } },
+  })
 })

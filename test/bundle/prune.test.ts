@@ -14,9 +14,13 @@ let pinsDir: string
 let cache: Cache
 
 const mebibyte = 2 ** 20
+
 const addOld = async (label: string): Promise<string> => {
-  const path = await cache.produce(label, (to) => writeFile(join(to, 'program'), Buffer.alloc(mebibyte, 1)))
+  const path = await cache.produce(label, (to) =>
+    writeFile(join(to, 'program'), Buffer.alloc(mebibyte, 1)),
+  )
   await utimes(path, 0, 0)
+
   return path
 }
 
@@ -24,8 +28,10 @@ beforeEach(async () => {
   dir = await mkdtemp(join(tmpdir(), 'quorate-prune-'))
   pinsDir = await tinyPins(join(dir, 'pins'))
   cache = await tinyBundle(join(dir, 'cache'), pinsDir)
-  for (const label of await readdir(join(cache.root, 'objects'))) await utimes(join(cache.root, 'objects', label), 0, 0)
+  for (const label of await readdir(join(cache.root, 'objects')))
+    await utimes(join(cache.root, 'objects', label), 0, 0)
 })
+
 afterEach(() => rm(dir, { recursive: true, force: true }))
 
 it('deletes old artefacts that neither a bundle of this release nor a lab uses', async () => {
@@ -36,7 +42,14 @@ it('deletes old artefacts that neither a bundle of this release nor a lab uses',
 
   const machine = join(dir, 'state/labs/demo/machines/cp-1')
   await mkdir(machine, { recursive: true })
-  const image = { rootfs: `${ofLab}/root`, layer: `${ofLab}/root`, containerd: `${ofLab}/root`, digest: '' }
+
+  const image = {
+    rootfs: `${ofLab}/root`,
+    layer: `${ofLab}/root`,
+    containerd: `${ofLab}/root`,
+    digest: '',
+  }
+
   await writeFile(join(machine, 'image.json'), JSON.stringify(image))
   const options = { pinsDir, used: (await imagesInUse(join(dir, 'state'))).map((one) => one.layer) }
 
@@ -47,7 +60,9 @@ it('deletes old artefacts that neither a bundle of this release nor a lab uses',
   expect(existsSync(join(cache.root, 'objects/old-1'))).toBe(true)
 
   expect(await pruneCache(cache, options)).toEqual(found)
-  expect((await readdir(join(cache.root, 'objects'))).filter((name) => /^(old|new)-/.test(name))).toEqual(['new-1', 'old-2'])
+  expect(
+    (await readdir(join(cache.root, 'objects'))).filter((name) => /^(old|new)-/.test(name)),
+  ).toEqual(['new-1', 'old-2'])
   expect(await readyBundles(cache.root, pinsDir)).toHaveLength(1)
   expect((await readdir(cache.root)).filter((name) => name.startsWith('ready-'))).toHaveLength(1)
   expect(await readdir(join(cache.root, 'tmp'))).toEqual([])

@@ -18,7 +18,11 @@ const program = (name: string) => Buffer.from(`#!/bin/sh\necho ${name}\n`.repeat
 
 const tar = (files: Record<string, Buffer>): Buffer =>
   Buffer.concat([
-    ...Object.entries(files).flatMap(([path, body]) => [tarHeader(path, body.length, 0o755, '0'), body, tarPadding(body.length)]),
+    ...Object.entries(files).flatMap(([path, body]) => [
+      tarHeader(path, body.length, 0o755, '0'),
+      body,
+      tarPadding(body.length),
+    ]),
     tarEnd(),
   ])
 
@@ -29,10 +33,18 @@ const etcdArchive = gzipSync(
     [`./etcd-${arch}/etcdctl`]: program('etcdctl'),
   }),
 )
-const base = gzipSync(tar({ 'etc/passwd': Buffer.from('root'), agnhost: Buffer.from('an older one') }))
+
+const base = gzipSync(
+  tar({ 'etc/passwd': Buffer.from('root'), agnhost: Buffer.from('an older one') }),
+)
+
 const top = gzipSync(tar({ agnhost: program('agnhost') }))
 const json = (value: unknown) => Buffer.from(JSON.stringify(value))
-const manifest = json({ layers: [base, top].map((l) => ({ digest: `sha256:${digestOf(l)}`, size: l.length })) })
+
+const manifest = json({
+  layers: [base, top].map((l) => ({ digest: `sha256:${digestOf(l)}`, size: l.length })),
+})
+
 const index = json({
   manifests: [
     { digest: `sha256:${'0'.repeat(64)}`, platform: { os: 'linux', architecture: 'none' } },
@@ -46,6 +58,7 @@ const plain: ReleasePin = {
   digest: `sha256:${digestOf(program('runc'))}`,
   programs: ['runc'],
 }
+
 const archived: ReleasePin = {
   name: 'etcd',
   url: `https://hub.example/etcd-${arch}.tar.gz`,
@@ -53,6 +66,7 @@ const archived: ReleasePin = {
   unpack: `etcd-${arch}/{program}`,
   programs: ['etcd', 'etcdctl'],
 }
+
 const imaged: ReleasePin = {
   name: 'agnhost',
   image: 'registry.example/test/agnhost:1.0',
@@ -63,6 +77,7 @@ const imaged: ReleasePin = {
 
 const runc = `/mirror/dl.example/bin/runc.${arch}`
 const image = '/mirror/registry.example/v2/test/agnhost'
+
 const files: Record<string, Buffer> = {
   [runc]: program('runc'),
   [`/mirror/hub.example/etcd-${arch}.tar.gz`]: etcdArchive,
@@ -75,17 +90,22 @@ const files: Record<string, Buffer> = {
 let root: string
 let server: Awaited<ReturnType<typeof releaseServer>>
 const events: EventBody[] = []
+
 const serve = async (changed: Record<string, Buffer> = {}, trouble?: Trouble) => {
   server = await releaseServer({ ...files, ...changed }, trouble)
   vi.stubEnv('QUORATE_RELEASES_URL', `${server.url}/mirror/`)
 }
+
 const fetchAll = (...pins: ReleasePin[]) =>
-  programsFromReleases(openCache(root), pins, (e) => events.push(e), { patience: { stallMs: 5000, attempts: 2, pauseMs: 1 } })
+  programsFromReleases(openCache(root), pins, (e) => events.push(e), {
+    patience: { stallMs: 5000, attempts: 2, pauseMs: 1 },
+  })
 
 beforeEach(async () => {
   root = await mkdtemp(join(tmpdir(), 'quorate-releases-'))
   events.length = 0
 })
+
 afterEach(async () => {
   vi.unstubAllEnvs()
   await server.close()
@@ -97,13 +117,16 @@ describe('programs from releases', () => {
     await serve()
     const programs = await fetchAll(plain, archived, imaged)
     expect(Object.keys(programs).sort()).toEqual(['agnhost', 'etcd', 'etcdctl', 'runc'])
+
     for (const [name, path] of Object.entries(programs)) {
       expect(await readFile(path)).toEqual(program(name))
       expect((await stat(path)).mode & 0o777).toBe(0o755)
     }
+
     expect(await readdir(join(root, 'downloads'))).toEqual([])
     // The last layer contains the program, so the first one is not downloaded.
     expect(server.asked.map((a) => a.path)).not.toContain(`${image}/blobs/sha256:${digestOf(base)}`)
+
     const asked = server.asked.length
     expect(await fetchAll(plain, archived, imaged)).toEqual(programs)
     expect(server.asked).toHaveLength(asked)
@@ -112,7 +135,8 @@ describe('programs from releases', () => {
   it('report progress in bytes up to the total', async () => {
     await serve()
     await fetchAll(plain, archived)
-    const amounts = events.filter((e) => e.type === 'step.progress')
+
+    const amounts = events.filter((event) => event.type === 'step.progress')
     const all = program('runc').length + etcdArchive.length
     expect(amounts.at(-1)).toMatchObject({ done: all, total: all, unit: 'bytes' })
     // All sizes are requested before the first download, so the total does not change.
@@ -120,12 +144,20 @@ describe('programs from releases', () => {
   })
 
   it('come from an archive that continues after them', async () => {
-    // More than the buffers of the streams hold, and random, so that its compressed form is as long.
-    const rest = { 'kubernetes/LICENSES': randomBytes(6 << 20), 'kubernetes/kubernetes-src.tar.gz': randomBytes(1 << 20) }
-    const long = gzipSync(tar({ 'kubernetes/server/bin/kubelet': program('kubelet'), ...rest }), { level: 1 })
+    // More than the buffers of the streams hold, and random, so that its compressed form is as
+    // long.
+    const rest = {
+      'kubernetes/LICENSES': randomBytes(6 << 20),
+      'kubernetes/kubernetes-src.tar.gz': randomBytes(1 << 20),
+    }
+    const long = gzipSync(tar({ 'kubernetes/server/bin/kubelet': program('kubelet'), ...rest }), {
+      level: 1,
+    })
+
     await serve({ '/mirror/dl.example/server.tar.gz': long })
     const digest = `sha256:${digestOf(long)}`
     const unpack = 'kubernetes/server/bin/{program}'
+
     const { kubelet = '' } = await fetchAll({
       name: 'k8s',
       url: 'https://dl.example/server.tar.gz',
@@ -133,6 +165,7 @@ describe('programs from releases', () => {
       unpack,
       programs: ['kubelet'],
     })
+
     expect(await readFile(kubelet)).toEqual(program('kubelet'))
   })
 
@@ -141,7 +174,10 @@ describe('programs from releases', () => {
     await expect(fetchAll(plain)).rejects.toMatchObject({
       problem: {
         code: 'Q2006',
-        data: { expected: `sha256:${digestOf(program('runc'))}`, found: `sha256:${digestOf('something else')}` },
+        data: {
+          expected: `sha256:${digestOf(program('runc'))}`,
+          found: `sha256:${digestOf('something else')}`,
+        },
       },
     })
     expect(await readdir(join(root, 'objects')).catch(() => [])).toEqual([])
@@ -160,7 +196,9 @@ describe('programs from releases', () => {
   it('fail if the archive does not contain them', async () => {
     await serve()
     const failure = fetchAll({ ...archived, programs: ['etcd', 'etcdutl'] })
-    await expect(failure).rejects.toMatchObject({ problem: { code: 'Q2007', data: { reason: `no etcd-${arch}/etcdutl in it` } } })
+    await expect(failure).rejects.toMatchObject({
+      problem: { code: 'Q2007', data: { reason: `no etcd-${arch}/etcdutl in it` } },
+    })
   })
 
   it('fail if a manifest does not match its digest', async () => {
@@ -169,26 +207,45 @@ describe('programs from releases', () => {
   })
 
   it('come from a registry that requires an anonymous token', async () => {
-    await serve({ '/token?service=s&scope=pull': json({ token: 'anyone' }) }, (request, response) => {
-      if (!request.url?.startsWith(image) || request.headers.authorization === 'Bearer anyone') return false
-      response.writeHead(401, { 'www-authenticate': `Bearer realm="${server.url}/token",service="s",scope="pull"` }).end()
-      return true
-    })
+    await serve(
+      { '/token?service=s&scope=pull': json({ token: 'anyone' }) },
+      (request, response) => {
+        if (!request.url?.startsWith(image) || request.headers.authorization === 'Bearer anyone')
+          return false
+
+        response
+          .writeHead(401, {
+            'www-authenticate': `Bearer realm="${server.url}/token",service="s",scope="pull"`,
+          })
+          .end()
+
+        return true
+      },
+    )
+
     const { agnhost = '' } = await fetchAll(imaged)
     expect(await readFile(agnhost)).toEqual(program('agnhost'))
   })
 
   it('leave no running downloads after a failure', async () => {
     const held: Promise<unknown>[] = []
-    await serve({ [`/mirror/hub.example/etcd-${arch}.tar.gz`]: Buffer.from('something else') }, async (request, response) => {
-      if (request.method === 'HEAD') return false
-      // The failure happens while the other download is running.
-      while (request.url?.includes('etcd') && held.length < 1) await new Promise((done) => setTimeout(done, 5))
-      if (!request.url?.includes('runc')) return false
-      held.push(once(response, 'close'))
-      return true
-    })
+    await serve(
+      { [`/mirror/hub.example/etcd-${arch}.tar.gz`]: Buffer.from('something else') },
+      async (request, response) => {
+        if (request.method === 'HEAD') return false
+
+        // The failure happens while the other download is running.
+        while (request.url?.includes('etcd') && held.length < 1)
+          await new Promise((done) => setTimeout(done, 5))
+        if (!request.url?.includes('runc')) return false
+
+        held.push(once(response, 'close'))
+        return true
+      },
+    )
+
     await expect(fetchAll(archived, plain)).rejects.toMatchObject({ problem: { code: 'Q2006' } })
+
     // These requests are aborted before their own deadline of 30 s, and are not repeated.
     await Promise.all(held)
     const asked = server.asked.length

@@ -3,21 +3,24 @@ import { createServer as createTlsServer } from 'node:https'
 import { type AddressInfo, connect, type Server, type Socket } from 'node:net'
 import { afterEach, describe, expect, it } from 'vitest'
 import { proxyFor, request } from '../../src/bundle/request.js'
-import { TestAuthority } from '../client/support/certificates.js'
+import { TestCa } from '../client/support/certificates.js'
 
 const variables = ['http_proxy', 'https_proxy', 'NO_PROXY', 'NODE_TLS_REJECT_UNAUTHORIZED'] as const
 const before = variables.map((name) => process.env[name])
 const servers: (Server & { closeAllConnections?(): void })[] = []
+
 afterEach(() => {
   for (const [i, name] of variables.entries()) {
     if (before[i] === undefined) delete process.env[name]
     else process.env[name] = before[i]
   }
+
   for (const server of servers.splice(0)) {
     server.close()
     server.closeAllConnections?.()
   }
 })
+
 const listen = async (server: Server): Promise<number> => {
   servers.push(server)
   await new Promise<void>((done) => server.listen(0, '127.0.0.1', done))
@@ -25,7 +28,12 @@ const listen = async (server: Server): Promise<number> => {
 }
 
 const get = async (url: string, headers = {}): Promise<string> => {
-  const { status, body } = await request(url, { method: 'GET', headers, signal: new AbortController().signal })
+  const { status, body } = await request(url, {
+    method: 'GET',
+    headers,
+    signal: new AbortController().signal,
+  })
+
   const parts: Buffer[] = []
   for await (const part of body) parts.push(part)
   return `${status} ${Buffer.concat(parts)}`
@@ -54,37 +62,57 @@ describe('a proxy', () => {
     ['http://dl.example.com', 'example.com:443', true],
     ['http://localhost', '', false],
   ])('for %s with NO_PROXY "%s" is used: %s', (url, NO_PROXY, isUsed) => {
-    expect(proxyFor(new URL(url), { HTTPS_PROXY: 'proxy', HTTP_PROXY: 'proxy', NO_PROXY })?.host).toBe(isUsed ? 'proxy' : undefined)
+    expect(
+      proxyFor(new URL(url), { HTTPS_PROXY: 'proxy', HTTP_PROXY: 'proxy', NO_PROXY })?.host,
+    ).toBe(isUsed ? 'proxy' : undefined)
   })
 
   it('forwards encrypted connections unseen, and other requests', async () => {
-    const { key, cert } = await (await TestAuthority.make()).leaf('server', { dns: ['dl.example'] })
-    const port = await listen(createTlsServer({ key, cert }, (asked, response) => response.end(`secure ${asked.headers.host}${asked.url}`)))
+    const { key, cert } = await (await TestCa.make()).leaf('server', { dns: ['dl.example'] })
+    const port = await listen(
+      createTlsServer({ key, cert }, (asked, response) =>
+        response.end(`secure ${asked.headers.host}${asked.url}`),
+      ),
+    )
+
     const seen: string[] = []
-    const note = ({ method, url, headers }: IncomingMessage) => seen.push(`${method} ${url} ${headers['proxy-authorization']}`)
+    const note = ({ method, url, headers }: IncomingMessage) =>
+      seen.push(`${method} ${url} ${headers['proxy-authorization']}`)
+
     const proxy = createServer((asked, response) => {
       note(asked)
       response.end('plain')
     })
+
     proxy.on('connect', (asked: IncomingMessage, client: Socket) => {
       note(asked)
       const server = connect(port, '127.0.0.1', () => {
         client.write('HTTP/1.1 200 OK\r\n\r\n')
         server.pipe(client).pipe(server)
       })
+
       for (const socket of [client, server]) socket.on('error', () => undefined)
     })
-    process.env.http_proxy = process.env.https_proxy = `http://me:p%40ss@127.0.0.1:${await listen(proxy)}`
+
+    process.env.http_proxy =
+      process.env.https_proxy = `http://me:p%40ss@127.0.0.1:${await listen(proxy)}`
     process.env.NODE_TLS_REJECT_UNAUTHORIZED = '0'
     expect(await get('https://dl.example/a?b')).toBe('200 secure dl.example/a?b')
     expect(await get('http://dl.example/c')).toBe('200 plain')
+
     const credentials = `Basic ${Buffer.from('me:p@ss').toString('base64')}`
-    expect(seen).toEqual([`CONNECT dl.example:443 ${credentials}`, `GET http://dl.example/c ${credentials}`])
+    expect(seen).toEqual([
+      `CONNECT dl.example:443 ${credentials}`,
+      `GET http://dl.example/c ${credentials}`,
+    ])
   })
 
   it('is named if it refuses the connection', async () => {
     const proxy = createServer()
-    proxy.on('connect', (_: IncomingMessage, client: Socket) => client.end('HTTP/1.1 403 Forbidden\r\n\r\n'))
+    proxy.on('connect', (_: IncomingMessage, client: Socket) =>
+      client.end('HTTP/1.1 403 Forbidden\r\n\r\n'),
+    )
+
     const port = await listen(proxy)
     process.env.https_proxy = `http://127.0.0.1:${port}`
     await expect(get('https://dl.example/')).rejects.toMatchObject({
@@ -101,12 +129,16 @@ it('follows redirects, and sends credentials only to the first server', async ()
       response.end('there')
     }),
   )
+
   const first = await listen(
     createServer((asked, response) => {
       seen.push(asked.headers.authorization)
-      response.writeHead(302, { location: asked.url === '/a' ? '/b' : `http://127.0.0.1:${second}/c` }).end('moved')
+      response
+        .writeHead(302, { location: asked.url === '/a' ? '/b' : `http://127.0.0.1:${second}/c` })
+        .end('moved')
     }),
   )
+
   expect(await get(`http://127.0.0.1:${first}/a`, { authorization: 'Bearer x' })).toBe('200 there')
   expect(seen).toEqual(['Bearer x', 'Bearer x', undefined])
 })

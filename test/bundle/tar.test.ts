@@ -16,7 +16,11 @@ interface Seen {
 
 const archive = (files: readonly { path: string; mode: number; body: Uint8Array }[]): Buffer =>
   Buffer.concat([
-    ...files.flatMap(({ path, mode, body }) => [tarHeader(path, body.length, mode, '0'), Buffer.from(body), tarPadding(body.length)]),
+    ...files.flatMap(({ path, mode, body }) => [
+      tarHeader(path, body.length, mode, '0'),
+      Buffer.from(body),
+      tarPadding(body.length),
+    ]),
     tarEnd(),
   ])
 
@@ -32,11 +36,14 @@ const read = async (bytes: Buffer, size = bytes.length, skip = false): Promise<S
     if (!skip) for await (const part of body) parts.push(part)
     all.push({ path, type, mode, body: Buffer.concat(parts).toString('hex') })
   }
+
   return all
 }
 
 const file = fc.record({
-  path: fc.stringMatching(/^[a-z0-9._-]{1,20}(\/[a-zäß0-9._-]{1,20}){0,3}$/).filter((p) => Buffer.byteLength(p) <= 100),
+  path: fc
+    .stringMatching(/^[a-z0-9._-]{1,20}(\/[a-zäß0-9._-]{1,20}){0,3}$/)
+    .filter((p) => Buffer.byteLength(p) <= 100),
   mode: fc.constantFrom(0o644, 0o755, 0o600),
   body: fc.uint8Array({ maxLength: 2000 }),
 })
@@ -44,16 +51,31 @@ const file = fc.record({
 describe('tar', () => {
   it('returns what was written, for every size of chunks', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(file, { maxLength: 6 }), fc.integer({ min: 1, max: 3000 }), async (files, size) => {
-        const expected = files.map(({ path, mode, body }) => ({ path, mode, type: '0', body: Buffer.from(body).toString('hex') }))
-        expect(await read(archive(files), size)).toEqual(expected)
-      }),
+      fc.asyncProperty(
+        fc.array(file, { maxLength: 6 }),
+        fc.integer({ min: 1, max: 3000 }),
+        async (files, size) => {
+          const expected = files.map(({ path, mode, body }) => ({
+            path,
+            mode,
+            type: '0',
+            body: Buffer.from(body).toString('hex'),
+          }))
+
+          expect(await read(archive(files), size)).toEqual(expected)
+        },
+      ),
       { numRuns: 60 },
     )
   })
 
   it('skips content that is not read', async () => {
-    const files = [1, 2, 3].map((n) => ({ path: `f${n}`, mode: 0o644, body: Buffer.alloc(700 * n, n) }))
+    const files = [1, 2, 3].map((n) => ({
+      path: `f${n}`,
+      mode: 0o644,
+      body: Buffer.alloc(700 * n, n),
+    }))
+
     expect((await read(archive(files), 333, true)).map((f) => f.path)).toEqual(['f1', 'f2', 'f3'])
   })
 
@@ -81,8 +103,25 @@ describe('tar', () => {
       await writeFile(join(dir, long), 'long')
       await writeFile(join(dir, 'tool'), 'x', { mode: 0o755 })
       await symlink('tool', join(dir, 'link'))
-      const bytes = execFileSync('tar', [`--format=${format}`, '-cf', '-', '-C', dir, 'link', long, 'tool'])
-      expect((await read(bytes, 1000)).map(({ path, type, body }) => [path, type, Buffer.from(body, 'hex').toString()])).toEqual([
+
+      const bytes = execFileSync('tar', [
+        `--format=${format}`,
+        '-cf',
+        '-',
+        '-C',
+        dir,
+        'link',
+        long,
+        'tool',
+      ])
+
+      expect(
+        (await read(bytes, 1000)).map(({ path, type, body }) => [
+          path,
+          type,
+          Buffer.from(body, 'hex').toString(),
+        ]),
+      ).toEqual([
         ['link', '2', ''],
         [long, '0', 'long'],
         ['tool', '0', 'x'],

@@ -11,13 +11,21 @@ import { pruneCache } from '../../src/bundle/prune.js'
 import { readyBundles, readyKey, writeReady } from '../../src/bundle/ready.js'
 import { tinyBundle } from './tiny.js'
 
-it('an archive brings a version that is not pinned to another computer, with its digest', async ({ onTestFinished }) => {
+it('an archive brings a version that is not pinned to another computer, with its digest', async ({
+  onTestFinished,
+}) => {
   const dir = await mkdtemp(join(tmpdir(), 'quorate-unpinned-archive-'))
   onTestFinished(() => rm(dir, { recursive: true, force: true }))
-  const [emit, wanted] = [() => {}, { kubernetesVersion: 'v1.35.4', kubernetesDigest: 'sha256:a' }]
+
+  const [emit, desired] = [() => {}, { kubernetesVersion: 'v1.35.4', kubernetesDigest: 'sha256:a' }]
   const cache = await tinyBundle(join(dir, 'here'), pinsDir)
   const [{ bundle }] = await readyBundles(cache.root)
-  await writeReady(cache.root, await readyKey(wanted), { ...bundle, ...wanted, binaries: { kubelet: bundle.binaries.greet } })
+
+  await writeReady(cache.root, await readyKey(desired), {
+    ...bundle,
+    ...desired,
+    binaries: { kubelet: bundle.binaries.greet },
+  })
 
   const other = openCache(join(dir, 'there'))
   await exportBundle(join(dir, 'bundle.tar'), { cache, emit })
@@ -25,7 +33,17 @@ it('an archive brings a version that is not pinned to another computer, with its
   await pruneCache(other, { used: [] })
 
   const ensure = (kubernetesDigest?: string) =>
-    ensureBundle({ ...wanted, kubernetesDigest, source: 'modules', forLab: false, emit, cache: other })
-  expect([await ensure(), await ensure('sha256:a')]).toMatchObject([wanted, wanted])
-  await expect(ensure('sha256:b')).rejects.toMatchObject({ problem: { code: 'Q2016', data: { expected: 'sha256:b', found: 'sha256:a' } } })
+    ensureBundle({
+      ...desired,
+      kubernetesDigest,
+      source: 'modules',
+      forLab: false,
+      emit,
+      cache: other,
+    })
+
+  expect([await ensure(), await ensure('sha256:a')]).toMatchObject([desired, desired])
+  await expect(ensure('sha256:b')).rejects.toMatchObject({
+    problem: { code: 'Q2016', data: { expected: 'sha256:b', found: 'sha256:a' } },
+  })
 })

@@ -11,13 +11,28 @@ const name = 't-addons'
 const lab = clusters(name)
 const env = { PATH: `${dirname(await findHelm())}:${process.env.PATH}` }
 const machines = [machine('cp-1', 21, ['control-plane', 'etcd', 'worker', 'balancer'])]
+
 const file = (addons, hosts = machines) =>
-  lab.file(name, { machines: hosts, network: { plugin: 'none' }, addons: { localStorage: true, metricsServer: true, ...addons } })
+  lab.file(name, {
+    machines: hosts,
+    network: { plugin: 'none' },
+    addons: { localStorage: true, metricsServer: true, ...addons },
+  })
 
 /** A network plugin for one node. The image of local-path-provisioner has a shell. */
 const writeChart = () => {
-  const ipam = { type: 'host-local', ranges: [[{ subnet: '10.244.21.0/24' }]], routes: [{ dst: '0.0.0.0/0' }] }
-  const config = JSON.stringify({ cniVersion: '1.0.0', name: 'own', plugins: [{ type: 'ptp', ipam }] })
+  const ipam = {
+    type: 'host-local',
+    ranges: [[{ subnet: '10.244.21.0/24' }]],
+    routes: [{ dst: '0.0.0.0/0' }],
+  }
+
+  const config = JSON.stringify({
+    cniVersion: '1.0.0',
+    name: 'own',
+    plugins: [{ type: 'ptp', ipam }],
+  })
+
   const labels = { app: 'network' }
   const spec = {
     hostNetwork: true,
@@ -34,18 +49,29 @@ const writeChart = () => {
     containers: [{ name: 'agent', image: pauseImage }],
     volumes: [{ name: 'cni', hostPath: { path: '/etc/cni/net.d', type: 'DirectoryOrCreate' } }],
   }
+
   const agent = { apiVersion: 'apps/v1', kind: 'DaemonSet', metadata: { name: 'network' } }
   mkdirSync(join(lab.cwd, 'network/templates'), { recursive: true })
-  writeFileSync(join(lab.cwd, 'network/Chart.yaml'), stringify({ apiVersion: 'v2', name: 'network', version: '1.0.0' }))
+  writeFileSync(
+    join(lab.cwd, 'network/Chart.yaml'),
+    stringify({ apiVersion: 'v2', name: 'network', version: '1.0.0' }),
+  )
+
   writeFileSync(
     join(lab.cwd, 'network/templates/agent.yaml'),
     stringify(
-      { ...agent, spec: { selector: { matchLabels: labels }, template: { metadata: { labels }, spec } } },
+      {
+        ...agent,
+        spec: { selector: { matchLabels: labels }, template: { metadata: { labels }, spec } },
+      },
       { aliasDuplicateObjects: false },
     ),
   )
 }
-const charts = [{ name: 'network', namespace: 'kube-system', path: 'network', values: { node: 'cp-1' } }]
+
+const charts = [
+  { name: 'network', namespace: 'kube-system', path: 'network', values: { node: 'cp-1' } },
+]
 
 describe('a cluster whose network plugin is a chart', () => {
   it('comes up', async () => {
@@ -54,10 +80,17 @@ describe('a cluster whose network plugin is a chart', () => {
   })
 
   it('gets another add-on of quorate without a restart of its programs', async () => {
-    const programs = () => lab.ssh(file({ charts }), 'cp-1', 'pidof kubelet containerd etcd kube-scheduler; stat -c %i /usr/local/bin/*')
+    const programs = () =>
+      lab.ssh(
+        file({ charts }),
+        'cp-1',
+        'pidof kubelet containerd etcd kube-scheduler; stat -c %i /usr/local/bin/*',
+      )
+
     const before = await programs()
     await lab.ok(['up', file({ charts })], { env })
     expect(await programs()).toBe(before)
+
     await lab.settled(file({ charts }))
     await lab.ok(['check', file({ charts })])
   })
@@ -70,21 +103,47 @@ describe('a cluster whose network plugin is a chart', () => {
   it('reports a broken add-on, and is repaired in spite of it', async () => {
     const broken = structuredClone(objects.deployment)
     Object.assign(broken.spec.template.spec.containers[0], { imagePullPolicy: 'Never' })
-    const path = file({ charts, manifests: [lab.write('broken', stringify(broken))], timeoutSeconds: 10 })
+
+    const path = file({
+      charts,
+      manifests: [lab.write('broken', stringify(broken))],
+      timeoutSeconds: 10,
+    })
+
     await lab.kubectl(path, '-n', 'kube-system', 'delete', 'deployment', 'coredns')
     const { exit, err } = await lab.run(['up', path])
     expect([exit, err]).toEqual([1, expect.stringMatching(/Q4541[\s\S]*default\/web/)])
+
     const checks = JSON.parse((await lab.run(['check', path, '-o', 'json'])).out)
-    expect(checks.filter(({ verdict }) => verdict !== 'True').map(({ id }) => id)).toEqual(['cluster/addons'])
-    expect((await lab.ok(['certs', 'renew', path])).err).toMatch(/add-ons were left as they are.*has not finished/s)
+    expect(checks.filter(({ verdict }) => verdict !== 'True').map(({ id }) => id)).toEqual([
+      'cluster/addons',
+    ])
+    expect((await lab.ok(['certs', 'renew', path])).err).toMatch(
+      /add-ons were left as they are.*has not finished/s,
+    )
   })
 
   it('is restored on another machine, where the chart needs other values, and the next command applies them', async () => {
-    const backup = JSON.parse((await lab.ok(['backup', 'create', name, '--to', lab.cwd, '-o', 'json'])).out)
+    const backup = JSON.parse(
+      (await lab.ok(['backup', 'create', name, '--to', lab.cwd, '-o', 'json'])).out,
+    )
     await lab.down(name)
-    const moved = file({ charts: [{ ...charts[0], values: { node: 'cp-2' } }] }, [machine('cp-2', 22, machines[0].roles)])
-    const { exit, err } = await lab.run(['restore', join(lab.cwd, backup.name), moved, '--yes', name], { env })
-    expect([exit, err]).toEqual([4, expect.stringMatching(/differ from the files.*Release kube-system\/network differs.*quorate up/s)])
+
+    const moved = file({ charts: [{ ...charts[0], values: { node: 'cp-2' } }] }, [
+      machine('cp-2', 22, machines[0].roles),
+    ])
+    const { exit, err } = await lab.run(
+      ['restore', join(lab.cwd, backup.name), moved, '--yes', name],
+      { env },
+    )
+
+    expect([exit, err]).toEqual([
+      4,
+      expect.stringMatching(
+        /differ from the files.*Release kube-system\/network differs.*quorate up/s,
+      ),
+    ])
+
     await lab.ok(['up', moved], { env })
     await lab.settled(moved)
   })

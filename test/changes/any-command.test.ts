@@ -12,44 +12,83 @@ import { machine } from '../e2e/clusters.js'
 import { addonFiles, drafts, extras, finished } from '../in-use/drafts.js'
 import { findHelm } from '../in-use/helm.js'
 import { clusterInUse } from '../in-use/shop.js'
-import { addonRecords, changesOutside, isOfQuorate, objectsOf, ownRecords, type Snapshot } from '../in-use/snapshot.js'
+import {
+  addonRecords,
+  changesOutside,
+  isOfQuorate,
+  objectsOf,
+  ownRecords,
+  type Snapshot,
+} from '../in-use/snapshot.js'
 
 const name = 't-any-command'
+
 let machines = [
   { ...machine('cp-1', 21, ['control-plane', 'etcd', 'balancer']), zone: 'a' },
   ...['a', 'b', 'c'].map((zone, n) => ({ ...machine(`w-${n + 1}`, 31 + n, ['worker']), zone })),
 ]
+
 const inUse = clusterInUse(name, { machines })
 const { file, cwd, run, ssh } = inUse
 const env = { PATH: `${dirname(await findHelm())}:${process.env.PATH}` }
 const kubectl = async (...args) => (await inUse.kubectl(file, ...args)).out
-const milk = { apiVersion: 'shop.example/v1', kind: 'Product', metadata: { name: 'milk', namespace: 'shop' }, spec: { price: 1 } }
+
+const milk = {
+  apiVersion: 'shop.example/v1',
+  kind: 'Product',
+  metadata: { name: 'milk', namespace: 'shop' },
+  spec: { price: 1 },
+}
+
 const files = addonFiles(cwd, milk, 1)
 
-/** Each takes a number that no other command gets. `trace` is what a machine's files contain while it has the setting. */
+/**
+ * Each takes a number that no other command gets. `trace` is what a machine's files contain while
+ * it has the setting.
+ */
 const settings = {
   unrelated: [
     (n) => ({ spec: () => ({ kubelet: { config: { maxPods: n } } }), trace: `maxPods: ${n}` }),
-    (n) => ({ spec: () => ({ controlPlane: { extraArgs: { controllerManager: { 'kube-api-burst': `${n}` } } } }), trace: `burst=${n}` }),
+    (n) => ({
+      spec: () => ({
+        controlPlane: { extraArgs: { controllerManager: { 'kube-api-burst': `${n}` } } },
+      }),
+      trace: `burst=${n}`,
+    }),
     (n) => ({ spec: () => ({ dns: { stubDomains: { [`zone-${n}.example`]: ['10.99.0.253'] } } }) }),
   ],
   bad: [
-    (n) => ({ spec: () => ({ kubelet: { config: { resolvConf: `/absent-${n}` } } }), trace: `/absent-${n}` }),
-    (n) => ({ spec: () => ({ kubelet: { config: { systemReserved: { memory: `${n}Ti` } } } }), trace: `${n}Ti` }),
-    (n) => ({ spec: () => ({ controlPlane: { extraArgs: { scheduler: { config: `/absent-${n}` } } } }), trace: `/absent-${n}` }),
+    (n) => ({
+      spec: () => ({ kubelet: { config: { resolvConf: `/absent-${n}` } } }),
+      trace: `/absent-${n}`,
+    }),
+    (n) => ({
+      spec: () => ({ kubelet: { config: { systemReserved: { memory: `${n}Ti` } } } }),
+      trace: `${n}Ti`,
+    }),
+    (n) => ({
+      spec: () => ({ controlPlane: { extraArgs: { scheduler: { config: `/absent-${n}` } } } }),
+      trace: `/absent-${n}`,
+    }),
     () => ({ spec: () => ({ kubelet: { config: { maxPods: 2 } } }), trace: 'maxPods: 2$' }),
     (n) => ({
-      spec: () => ({ machines: machines.map((host) => (host.name === 'w-3' ? { ...host, taints: [`t${n}:NoExecute`] } : host)) }),
+      spec: () => ({
+        machines: machines.map((host) =>
+          host.name === 'w-3' ? { ...host, taints: [`t${n}:NoExecute`] } : host,
+        ),
+      }),
     }),
   ],
 }
 
 /**
- * The stated scope of each command. One that `applies` the cluster file, or all files, may change what its plan names. Beyond that, it may change
- * its `objects` and `files`, and end the pods of the machine that it `empties`.
+ * The stated scope of each command. One that `applies` the cluster file, or all files, may change
+ * what its plan names. Beyond that, it may change its `objects` and `files`, and end the pods of
+ * the machine that it `empties`.
  */
 const up = { args: () => ['up', file], plan: () => ['plan', file], applies: 'all files' }
 const dryRun = (args) => ({ args, plan: (n) => [...args(n), '--dry-run'] })
+
 const commands = [
   { ...up, gets: ['unrelated'] },
   { ...up, gets: ['bad'] },
@@ -75,38 +114,62 @@ const commands = [
   { args: () => ['etcd', 'defrag', file, '--always'] },
 ]
 
-/** QUORATE_SEED repeats the sequence of a failure. QUORATE_COMMANDS sets its length; by default, each command runs once. */
+/**
+ * QUORATE_SEED repeats the sequence of a failure. QUORATE_COMMANDS sets its length; by default,
+ * each command runs once.
+ */
 const seed = Number(process.env.QUORATE_SEED ?? Date.now() % 1_000_000)
 const length = Number(process.env.QUORATE_COMMANDS ?? commands.length)
 const random = randomOf(seed)
 const anyOf = (list) => list[Math.floor(random() * list.length)]
-const sequence = Array.from({ length: Math.ceil(length / commands.length) }, () => shuffled(commands, random))
+
+const sequence = Array.from({ length: Math.ceil(length / commands.length) }, () =>
+  shuffled(commands, random),
+)
   .flat()
   .slice(0, length)
   .map((command, index) => {
     const [n, kind] = [121 + index, anyOf(command.gets ?? ['unrelated', 'bad'])]
     // An edit that is refused would keep a bad setting from being tried.
-    const draft = anyOf(drafts.filter(({ isValid }) => isValid || kind !== 'bad' || !command.applies))
+    const draft = anyOf(
+      drafts.filter(({ isValid }) => isValid || kind !== 'bad' || !command.applies),
+    )
+
     return { command, n, setting: { ...anyOf(settings[kind])(n), isBad: kind === 'bad' }, draft }
   })
 
 const filesOn = async (host: string): Promise<[string, string][]> => {
   const configuration =
     "find /etc /var/lib/kubelet/pki /var/lib/kubelet/*.* -type f ! -path /etc/hosts -exec sha256sum {} + | sed 's/  / /'"
-  // The marked lines are a copy of /etc/quorate/hosts, which is compared. The others are the owner's.
-  const names = "sed '/^# quorate begin /,/^# quorate end /d' /etc/hosts | sha256sum | sed 's#  -# /etc/hosts#'"
+
+  // The marked lines are a copy of /etc/quorate/hosts, which is compared. The others are the
+  // owner's.
+  const names =
+    "sed '/^# quorate begin /,/^# quorate end /d' /etc/hosts | sha256sum | sed 's#  -# /etc/hosts#'"
   const programs = "find /usr/local/bin /opt/cni/bin -type f -printf '%s,%T@ %p\\n'"
-  const lines = (await ssh(file, host, `${configuration}; ${names}; ${programs}`)).trim().split('\n')
-  return lines.map((line) => [`${host}:${line.slice(line.indexOf(' ') + 1)}`, `${line.split(' ')[0]}\n`])
+  const lines = (await ssh(file, host, `${configuration}; ${names}; ${programs}`))
+    .trim()
+    .split('\n')
+
+  return lines.map((line) => [
+    `${host}:${line.slice(line.indexOf(' ') + 1)}`,
+    `${line.split(' ')[0]}\n`,
+  ])
 }
 
 /** By `NODE, APPLICATION, POD`. */
 const containers = async (): Promise<Snapshot> => {
   const { items } = JSON.parse(await kubectl('get', 'pods', '--all-namespaces', '-o', 'json'))
   const running = items.filter(
-    ({ metadata, status }) => ['shop', extras].includes(metadata.namespace) && !metadata.deletionTimestamp && status.phase === 'Running',
+    ({ metadata, status }) =>
+      ['shop', extras].includes(metadata.namespace) &&
+      !metadata.deletionTimestamp &&
+      status.phase === 'Running',
   )
-  const textOf = ({ containerID, restartCount, lastState }) => `${containerID}\n${restartCount} restarts ${JSON.stringify(lastState)}\n`
+
+  const textOf = ({ containerID, restartCount, lastState }) =>
+    `${containerID}\n${restartCount} restarts ${JSON.stringify(lastState)}\n`
+
   return new Map(
     running.map((pod) => [
       [pod.spec.nodeName, applicationOf(pod), podName(pod)].join(', '),
@@ -116,29 +179,57 @@ const containers = async (): Promise<Snapshot> => {
 }
 
 const snapshot = async (hosts: readonly string[]) => {
-  const [objects, running, ...onMachines] = await Promise.all([objectsOf(kubectl), containers(), ...hosts.map(filesOn)])
+  const [objects, running, ...onMachines] = await Promise.all([
+    objectsOf(kubectl),
+    containers(),
+    ...hosts.map(filesOn),
+  ])
+
   const onComputer = [file, ...files.paths].map((path) => [path, readFileSync(path, 'utf8')])
   return { objects, containers: running, files: new Map([...onMachines.flat(), ...onComputer]) }
 }
 
-/** A new pod on each node has to resolve the name of the shop and connect to it. Returns the state of the pods if one does not. */
+/**
+ * A new pod on each node has to resolve the name of the shop and connect to it. Returns the state
+ * of the pods if one does not.
+ */
 const failedPods = async (label: string): Promise<string> => {
-  const container = { name: 'connect', image: agnhostImage(defaults), args: ['connect', 'web.shop.svc:80', '--timeout=5s'] }
+  const container = {
+    name: 'connect',
+    image: agnhostImage(defaults),
+    args: ['connect', 'web.shop.svc:80', '--timeout=5s'],
+  }
+
   const items = machines.map(({ name: nodeName }) => ({
     apiVersion: 'v1',
     kind: 'Pod',
     metadata: { name: `${label}-${nodeName}`, namespace: 'default', labels: { round: label } },
-    spec: { nodeName, restartPolicy: 'OnFailure', tolerations: [{ operator: 'Exists' }], containers: [container] },
+    spec: {
+      nodeName,
+      restartPolicy: 'OnFailure',
+      tolerations: [{ operator: 'Exists' }],
+      containers: [container],
+    },
   }))
-  await kubectl('create', '--filename', inUse.write('new-pods', JSON.stringify({ apiVersion: 'v1', kind: 'List', items })))
+
+  await kubectl(
+    'create',
+    '--filename',
+    inUse.write('new-pods', JSON.stringify({ apiVersion: 'v1', kind: 'List', items })),
+  )
+
   const pods = ['pods', '--namespace=default', `--selector=round=${label}`]
+
   const haveSucceeded = async () =>
-    (await kubectl('get', ...pods, '-o', 'jsonpath={.items[*].status.phase}')) === items.map(() => 'Succeeded').join(' ')
+    (await kubectl('get', ...pods, '-o', 'jsonpath={.items[*].status.phase}')) ===
+    items.map(() => 'Succeeded').join(' ')
+
   const failure = await vi.waitUntil(haveSucceeded, { timeout: 120_000, interval: 1000 }).then(
     () => '',
     async () =>
       `${await kubectl('get', ...pods, '-o', 'wide')}${await kubectl('get', 'events', '-n', 'default', '--field-selector=type=Warning')}`,
   )
+
   await kubectl('delete', ...pods, '--wait=false')
   return failure
 }
@@ -146,35 +237,52 @@ const failedPods = async (label: string): Promise<string> => {
 /** The files, by machine, from which a program reads this text. */
 const tracesOf = async (text: string): Promise<string[]> => {
   const script = `grep -rl -- '${text}' /var/lib/kubelet/config.yaml /etc/kubernetes/manifests 2>/dev/null; true`
-  const found = await Promise.all(machines.map(async ({ name: host }) => `${host}: ${(await ssh(file, host, script)).trim()}`))
+  const found = await Promise.all(
+    machines.map(async ({ name: host }) => `${host}: ${(await ssh(file, host, script)).trim()}`),
+  )
+
   return found.filter((line) => !line.endsWith(': '))
 }
 
-/** Runs one command, and reports all that is wrong afterwards. Returns whether it has begun a change and not completed it. */
+/**
+ * Runs one command, and reports all that is wrong afterwards. Returns whether it has begun a change
+ * and not completed it.
+ */
 const expectNoHarm = async ({ command, n, setting, draft }, label: string): Promise<boolean> => {
   const hosts = machines.map((host) => host.name)
   files.write(draft)
   inUse.write(name, stringify(clusterWith(setting.spec())))
+
   const before = await snapshot(hosts)
 
   const preview = command.plan && (await run([...command.plan(n), '-o', 'json'], { env }))
   const plan = preview?.out.startsWith('{') ? JSON.parse(preview.out) : undefined
   const isRefused = !plan || plan.refusals?.length > 0
   const steps = isRefused ? [] : allSteps(plan).filter(({ state }) => state !== 'done')
-  const named = steps.flatMap(({ machine: host, differences = [] }) => differences.map(({ of }) => (of[0] === '/' ? `${host}:${of}` : of)))
-  const emptied = [command.empties, ...steps.flatMap((step) => (step.interrupts?.includes('pods') ? [step.machine] : []))]
+  const named = steps.flatMap(({ machine: host, differences = [] }) =>
+    differences.map(({ of }) => (of[0] === '/' ? `${host}:${of}` : of)),
+  )
+  const emptied = [
+    command.empties,
+    ...steps.flatMap((step) => (step.interrupts?.includes('pods') ? [step.machine] : [])),
+  ]
 
   const { exit, out, err, ms } = await run(command.args(n), { env })
-  console.log(`${label}: quorate ${command.args(n).slice(0, 2).join(' ')} has ended with ${exit} after ${Math.round(ms / 1000)} s`)
-  const said = `QUORATE_SEED=${seed}\n${out}${err.slice(-5000)}\nthe plan: ${plan ? named.join(', ') : `none\n${preview?.err ?? ''}`}`
-  const check = (what: string, found: unknown) => expect.soft(found, `${what}\n${said}\n`)
+  console.log(
+    `${label}: quorate ${command.args(n).slice(0, 2).join(' ')} has ended with ${exit} after ${Math.round(ms / 1000)} s`,
+  )
+
+  const output = `QUORATE_SEED=${seed}\n${out}${err.slice(-5000)}\nthe plan: ${plan ? named.join(', ') : `none\n${preview?.err ?? ''}`}`
+  const check = (what: string, found: unknown) => expect.soft(found, `${what}\n${output}\n`)
   if (command.args(n)[1] === 'add') machines = parse(readFileSync(file, 'utf8')).spec.machines
 
   // Without this, a command that refuses everything would pass.
   const isAll = command.applies === 'all files'
   const mustFail = command.applies !== undefined && (setting.isBad || (isAll && !draft.isValid))
   check(`the exit status is ${exit}`, exit !== 0).toBe(mustFail)
-  if (command.plan && exit === 0) check('the command has a plan without refusals', isRefused).toBe(false)
+  if (command.plan && exit === 0)
+    check('the command has a plan without refusals', isRefused).toBe(false)
+
   const traces = setting.trace ? await tracesOf(setting.trace) : []
   if (setting.isBad || !command.applies) check('machines with the setting', traces).toEqual([])
   else if (setting.trace && exit === 0) check('machines with the setting', traces).not.toEqual([])
@@ -184,21 +292,40 @@ const expectNoHarm = async ({ command, n, setting, draft }, label: string): Prom
 
   const after = await snapshot(hosts)
   const mayApply = command.applies !== undefined && !isRefused
-  const isPlanned = (object: string) => mayApply && named.includes(object) && (isAll || isOfQuorate(object))
-  const isRecord = (object: string) => mayApply && (ownRecords.test(object) || (isAll && addonRecords.test(object)))
+  const isPlanned = (object: string) =>
+    mayApply && named.includes(object) && (isAll || isOfQuorate(object))
+
+  const isRecord = (object: string) =>
+    mayApply && (ownRecords.test(object) || (isAll && addonRecords.test(object)))
+
   const mayChange = {
     objects: (object) => isPlanned(object) || isRecord(object) || command.objects?.test(object),
     files: (path) =>
-      command.files?.test(path) || (mayApply && (named.includes(path) || path.includes(kubeadmPatchesDir) || (path === file && !isAll))),
-    containers: (pod) => !before.containers.has(pod) || emptied.includes(pod.split(', ')[0]) || isPlanned(pod.split(', ')[1]),
+      command.files?.test(path) ||
+      (mayApply &&
+        (named.includes(path) || path.includes(kubeadmPatchesDir) || (path === file && !isAll))),
+    containers: (pod) =>
+      !before.containers.has(pod) ||
+      emptied.includes(pod.split(', ')[0]) ||
+      isPlanned(pod.split(', ')[1]),
   }
+
   for (const [what, isAllowed] of Object.entries(mayChange))
-    check(`${what} outside of the scope`, changesOutside(isAllowed, before[what], after[what])).toEqual([])
+    check(
+      `${what} outside of the scope`,
+      changesOutside(isAllowed, before[what], after[what]),
+    ).toEqual([])
+
   return mayApply && exit !== 0
 }
 
 const original = parse(readFileSync(file, 'utf8'))
-const clusterWith = (spec: object) => ({ ...original, spec: { ...original.spec, machines, addons: files.addons, ...spec } })
+
+const clusterWith = (spec: object) => ({
+  ...original,
+  spec: { ...original.spec, machines, addons: files.addons, ...spec },
+})
+
 const correction = { command: up, setting: { spec: () => ({}) }, draft: finished }
 
 beforeAll(async () => {

@@ -1,14 +1,17 @@
-// A user's own load balancer: accepts connections on ADDRESS:6443 and uses the API servers in turn. Skips those that reject connections.
-// Arguments: the address, then those of the API servers.
+// A user's own load balancer: accepts connections on ADDRESS:6443 and uses the API servers in turn.
+// Skips those that reject connections. Arguments: the address, then those of the API servers.
 import { connect, createServer } from 'node:net'
 
 const [address = '', ...servers] = process.argv.slice(2)
 let next = 0
+
 const hand = (client, left) => {
   if (left === 0) return client.destroy()
+
   const server = connect(6443, servers[next++ % servers.length])
   const refused = () => hand(client, left - 1)
   server.once('error', refused)
+
   server.once('connect', () => {
     server.off('error', refused)
     for (const [from, to] of [
@@ -20,6 +23,7 @@ const hand = (client, left) => {
     }
   })
 }
+
 createServer((client) => {
   client.on('error', () => undefined)
   hand(client, servers.length)

@@ -25,7 +25,10 @@ const web = {
     selector: { matchLabels: { app: 'web' } },
     template: {
       metadata: { labels: { app: 'web' } },
-      spec: { containers: [{ name: 'web', image: agnhostImage(defaults), args: ['netexec'] }], terminationGracePeriodSeconds: 2 },
+      spec: {
+        containers: [{ name: 'web', image: agnhostImage(defaults), args: ['netexec'] }],
+        terminationGracePeriodSeconds: 2,
+      },
     },
   },
 }
@@ -34,32 +37,47 @@ const progressed =
   (done: number, unit: string) =>
   (event: Event): boolean =>
     event.type === 'step.progress' && event.unit === unit && event.done >= done
+
 const nodesOfPods = async (): Promise<string[]> => {
   const { out } = await kubectl(file, 'get', 'pods', '-o', 'jsonpath={.items[*].spec.nodeName}')
   return out.trim().split(/\s+/)
 }
+
 const keepalived = '/etc/keepalived/keepalived.conf'
 const planes = ['cp-1', 'cp-2', 'cp-3']
-const onPlanes = (script: string) => Promise.all(planes.map((one) => ssh(file, one, script)))
+
+const onPlanes = (script: string) =>
+  Promise.all(planes.map((machine) => ssh(file, machine, script)))
+
 /** Machines that have this virtual IP. */
 const holders = async (address: string): Promise<string[]> => {
   const machines = ['lb-1', ...planes]
-  const seen = await Promise.all(machines.map((one) => ssh(file, one, 'ip -4 address')))
+  const seen = await Promise.all(machines.map((machine) => ssh(file, machine, 'ip -4 address')))
   return machines.filter((_, i) => seen[i]?.includes(`${address}/32`))
 }
-/** Lets cp-1 return with an earlier configuration, in which lb-1 is unknown, while lb-1 has the virtual IP. Returns all holders. */
+
+/**
+ * Lets cp-1 return with an earlier configuration, in which lb-1 is unknown, while lb-1 has the
+ * virtual IP. Returns all holders.
+ */
 const holdersAfterReturn = async (address: string, earlier: string): Promise<string[]> => {
   const [current = ''] = await onPlanes(`cat ${keepalived}; systemctl stop keepalived`)
   await expect.poll(() => holders(address), { timeout: 10_000 }).toEqual(['lb-1'])
-  const returnWith = (config: string) => ssh(file, 'cp-1', `cat > ${keepalived} << 'end'\n${config}end\nsystemctl restart keepalived`)
+
+  const returnWith = (config: string) =>
+    ssh(file, 'cp-1', `cat > ${keepalived} << 'end'\n${config}end\nsystemctl restart keepalived`)
+
   await returnWith(earlier)
   await setTimeout(3000)
+
   const found = await holders(address)
   await returnWith(current)
   await onPlanes('systemctl start keepalived')
   return found
 }
-const bootId = (machine: string): Promise<string> => ssh(file, machine, 'cat /proc/sys/kernel/random/boot_id')
+
+const bootId = (machine: string): Promise<string> =>
+  ssh(file, machine, 'cat /proc/sys/kernel/random/boot_id')
 
 /** Each command is killed once and then repeated, as a user would do. */
 describe('machines of a cluster in service', () => {
@@ -67,21 +85,26 @@ describe('machines of a cluster in service', () => {
     await ok(['up', file])
     await kubectl(file, 'apply', '-f', write('web', JSON.stringify(web)))
     await kubectl(file, 'rollout', 'status', 'deployment/web', '--timeout=60s')
+
     const [first = ''] = await nodesOfPods()
     await killedAt(['machine', 'drain', first, file], progressed(0, 'pods'))
     await ok(['machine', 'drain', first, file])
     expect(await nodesOfPods()).not.toContain(first)
+
     const [other = ''] = await nodesOfPods()
     const refused = await run(['machine', 'drain', other, file])
     expect([refused.exit, refused.err]).toEqual([1, expect.stringContaining('Q4085')])
+
     await ok(['machine', 'uncordon', first, file])
   })
 
   it('stay reachable from this computer after a refused change of the endpoint', async () => {
     const text = readFileSync(file, 'utf8')
     writeFileSync(file, text.replace('address: 10.99.0.10\n', 'address: 10.99.0.9\n'))
+
     const refused = await run(['up', file])
     expect([refused.exit, refused.err]).toEqual([1, expect.stringContaining('Q4065')])
+
     await kubectl(file, 'get', 'nodes')
     writeFileSync(file, text)
   })
@@ -89,36 +112,48 @@ describe('machines of a cluster in service', () => {
   it('move to another endpoint, without errors for clients that retry once', async () => {
     const text = readFileSync(file, 'utf8')
     const [previous, next] = ['10.99.0.10', '10.99.0.9']
-    const setEndpoint = (lines: string): void => writeFileSync(file, text.replace(`address: ${previous}\n`, `${lines}\n`))
+    const setEndpoint = (lines: string): void =>
+      writeFileSync(file, text.replace(`address: ${previous}\n`, `${lines}\n`))
+
     // Another machine in the network has the address.
     setEndpoint(`address: ${previous}\n    also: [${next}]`)
     await ssh(file, 'w-2', `ip address add ${next}/32 dev host0`)
     expect((await run(['up', file])).err).toContain('already has the virtual IP')
+
     await ssh(file, 'w-2', `ip address del ${next}/32 dev host0`)
 
     const before = await startWriter(lab, file, previous)
     await ok(['up', file])
+
     const after = await startWriter(lab, file, next)
     setEndpoint(`address: ${next}\n    also: [${previous}]`)
     await killedAt(['up', file], started('gate/'))
     await ok(['up', file])
+
     const users = [
       await ssh(file, 'w-2', 'cat /etc/kubernetes/kubelet.conf'),
       (await kubectl(file, 'get', 'endpointslices', 'kubernetes', '-o', 'yaml')).out,
       (await kubectl(file, 'get', 'configmaps', '-A', '-o', 'yaml')).out,
     ]
+
     expect(users[0]).toContain(`server: https://${next}:6443`)
     expect(users[1]).toContain(`- ${next}\n`)
     expect(users[2]).toContain(`controlPlaneEndpoint: ${next}:6443`)
     expect(users.join().match(new RegExp(`.*server:.*${previous}.*`, 'g'))).toBeNull()
+
     const lines = await before.stop()
     setEndpoint(`address: ${next}`)
     await ok(['up', file])
     lines.push(...(await after.stop()))
+
     expect(lines.filter((line) => line.startsWith('failed'))).toEqual([])
     expect(lines.length).toBeGreaterThan(100)
-    const addresses = await Promise.all(['cp-1', 'cp-2', 'cp-3'].map((one) => ssh(file, one, 'ip -4 address')))
+
+    const addresses = await Promise.all(
+      ['cp-1', 'cp-2', 'cp-3'].map((one) => ssh(file, one, 'ip -4 address')),
+    )
     expect(addresses.join()).not.toContain(`${previous}/`)
+
     await settled(file)
   })
 
@@ -126,34 +161,61 @@ describe('machines of a cluster in service', () => {
     const before = await Promise.all(['cp-1', 'w-1'].map(bootId))
     // Killed after the machine has rebooted, but before it is uncordoned.
     await killedAt(['machine', 'reboot', 'w-1', file], progressed(2, 'parts'))
+
     const rebooted = await bootId('w-1')
     // A reboot does not apply the file, so the next upgrade can already be in it.
-    const edited = write('another-version', readFileSync(file, 'utf8').replace(/(kubernetesVersion: ).*/, '$1v1.36.3'))
+    const edited = write(
+      'another-version',
+      readFileSync(file, 'utf8').replace(/(kubernetesVersion: ).*/, '$1v1.36.3'),
+    )
+
     await ok(['machine', 'reboot', 'w-1', edited])
-    const { clients } = JSON.parse((await ok(['machine', 'reboot', 'cp-1', file, '-o', 'json'])).out) as { clients: ClientFigures[] }
-    expect(clients.find((one) => one.name === 'new connection, one retry')).toMatchObject({ failed: 0 })
+    const { clients } = JSON.parse(
+      (await ok(['machine', 'reboot', 'cp-1', file, '-o', 'json'])).out,
+    ) as { clients: ClientFigures[] }
+
+    expect(clients.find((client) => client.name === 'new connection, one retry')).toMatchObject({
+      failed: 0,
+    })
+
     const after = await Promise.all(['cp-1', 'w-1'].map(bootId))
-    expect([after[0] === before[0], rebooted === before[1], after[1]]).toEqual([false, false, rebooted])
+    expect([after[0] === before[0], rebooted === before[1], after[1]]).toEqual([
+      false,
+      false,
+      rebooted,
+    ])
     expect((await kubectl(file, 'get', 'nodes')).out).not.toContain('SchedulingDisabled')
   })
 
   it('give the virtual IP to a new load balancer and take it back, without two holders', async () => {
-    const [text, earlier] = [readFileSync(file, 'utf8'), await ssh(file, 'cp-1', `cat ${keepalived}`)]
-    /** Applies the file while a client writes. Two machines with the virtual IP would reset every tenth connection. */
+    const [text, earlier] = [
+      readFileSync(file, 'utf8'),
+      await ssh(file, 'cp-1', `cat ${keepalived}`),
+    ]
+
+    /**
+     * Applies the file while a client writes. Two machines with the virtual IP would reset every
+     * tenth connection.
+     */
     const isSmooth = async (next: string): Promise<boolean> => {
       const writer = await startWriter(lab, file, '10.99.0.9')
       writeFileSync(file, next)
       await ok(['up', file])
+
       const lines = await writer.stop()
       const repeated = lines.filter((line) => line !== 'ok')
       console.log(`${lines.length} writes, repeated or failed:`, repeated)
-      return !repeated.some((line) => line.startsWith('failed')) && repeated.length < lines.length / 20
+      return (
+        !repeated.some((line) => line.startsWith('failed')) && repeated.length < lines.length / 20
+      )
     }
+
     const both = addMachines(text, [machine('lb-1', 68, ['balancer'])])
     expect(await isSmooth(both)).toBe(true)
     expect(await holdersAfterReturn('10.99.0.9', earlier)).toEqual(['lb-1'])
     expect(await isSmooth(both.replaceAll(', balancer]', ']'))).toBe(true)
     expect(await isSmooth(text)).toBe(true)
+
     await settled(file)
   })
 
@@ -167,15 +229,22 @@ describe('machines of a cluster in service', () => {
       const refused = await run(['machine', 'remove', ...names, '--file', file])
       expect([refused.exit, refused.err]).toEqual([2, expect.stringContaining(code)])
     }
+
     expect(readFileSync(file, 'utf8')).toBe(before)
   })
 
   it('leave until one control plane is left, which keeps all data', async () => {
     await killedAt(['machine', 'remove', 'cp-1', 'cp-2', '--file', file], started('leave/retire'))
     await ok(['machine', 'remove', 'cp-1', 'cp-2', '--file', file])
-    const members = JSON.parse((await ok(['etcd', 'status', file, '-o', 'json'])).out) as { member: string; role: string }[]
+
+    const members = JSON.parse((await ok(['etcd', 'status', file, '-o', 'json'])).out) as {
+      member: string
+      role: string
+    }[]
+
     expect(members).toMatchObject([{ member: 'cp-3', role: 'leader' }])
     expect(await nodesOfPods()).toHaveLength(2)
+
     await settled(file)
   })
 
@@ -184,12 +253,19 @@ describe('machines of a cluster in service', () => {
     const add = ['machine', 'add', 'w-3', '--file', file]
     await killedAt(add, started('lab/boot'))
     await ok(add)
+
     const remove = ['machine', 'remove', 'w-1', '--file', file]
     await killedAt(remove, started('leave/end'))
     await ok(remove)
-    expect((await kubectl(file, 'get', 'nodes', '-o', 'name')).out.match(/w-\d/g)).toEqual(['w-2', 'w-3'])
+    expect((await kubectl(file, 'get', 'nodes', '-o', 'name')).out.match(/w-\d/g)).toEqual([
+      'w-2',
+      'w-3',
+    ])
+
     await settled(file)
-    const without = (text: string, name: string): string[] => text.split('\n').filter((line) => !line.includes(` ${name},`))
+    const without = (text: string, name: string): string[] =>
+      text.split('\n').filter((line) => !line.includes(` ${name},`))
+
     expect(without(readFileSync(file, 'utf8'), 'w-3')).toEqual(without(before, 'w-1'))
   })
 
@@ -198,20 +274,27 @@ describe('machines of a cluster in service', () => {
     writeFileSync(file, addMachines(text, [machine('w-9', 79, ['worker'])]))
     await killedAt(['up', file], started('claims/hold'))
     writeFileSync(file, text)
+
     const refused = await run(['certs', 'renew', file])
     expect([refused.exit, refused.err]).toEqual([2, expect.stringContaining('w-9 (10.99.0.79)')])
+
     await ok(['up', file])
     expect((await kubectl(file, 'get', 'nodes', '-o', 'name')).out).not.toContain('w-9')
     expect(existsSync(labPaths(state, name).machine('w-9').dir)).toBe(false)
+
     await settled(file)
   })
 
   it('are replaced in the order that plan shows', async () => {
     const text = removeMachines(readFileSync(file, 'utf8'), ['w-3'])
     writeFileSync(file, addMachines(text, [machine('w-4', 74, ['worker'])]))
-    // A lab machine is created with its programs. Gates also protect a new machine, because it could not be observed.
+
+    // A lab machine is created with its programs. Gates also protect a new machine, because it
+    // could not be observed.
     const isOwn = (id: string): boolean => !/^(gate|machines\/(reach|upload|install))\//.test(id)
-    const open = ({ steps }: Plan): string[] => steps.flatMap((one) => (one.state === 'todo' && isOwn(one.id) ? [one.id] : []))
+    const open = ({ steps }: Plan): string[] =>
+      steps.flatMap((step) => (step.state === 'todo' && isOwn(step.id) ? [step.id] : []))
+
     const { first, ...then } = JSON.parse((await run(['plan', file, '-o', 'json'])).out) as Plan
     const parts: string[][] = []
     const { exit, err } = await run(['up', file, '-o', 'events'], {
@@ -220,9 +303,15 @@ describe('machines of a cluster in service', () => {
         if (event.type === 'step.started' && isOwn(event.step)) parts.at(-1)?.push(event.step)
       },
     })
+
     expect(exit, err).toBe(0)
-    expect(parts.map((part) => [...part].sort())).toEqual([first && open(first), open(then)].map((part) => part?.sort()))
-    expect((await kubectl(file, 'get', 'nodes', '-o', 'name')).out.match(/w-\d/g)).toEqual(['w-2', 'w-4'])
+    expect(parts.map((part) => [...part].sort())).toEqual(
+      [first && open(first), open(then)].map((part) => part?.sort()),
+    )
+    expect((await kubectl(file, 'get', 'nodes', '-o', 'name')).out.match(/w-\d/g)).toEqual([
+      'w-2',
+      'w-4',
+    ])
   })
 
   it('leave nothing', () => down(name))

@@ -5,16 +5,32 @@ import { exampleInLab, patience } from '../plugins/in-a-lab.js'
 import { pluginOf } from '../plugins/plugins.js'
 
 const settingsOfKernel = () =>
-  ['unprivileged_bpf_disabled', 'timer_migration'].map((name) => readFileSync(`/proc/sys/kernel/${name}`, 'utf8'))
+  ['unprivileged_bpf_disabled', 'timer_migration'].map((name) =>
+    readFileSync(`/proc/sys/kernel/${name}`, 'utf8'),
+  )
+
 const before = settingsOfKernel()
-const { name, file, ok, down, write, kubectl, pods, answerOf, expectWorking } = await exampleInLab(await pluginOf('cilium'))
+
+const { name, file, ok, down, write, kubectl, pods, answerOf, expectWorking } = await exampleInLab(
+  await pluginOf('cilium'),
+)
 
 const expectDenied = async (): Promise<void> => {
-  const policy = { apiVersion: 'networking.k8s.io/v1', kind: 'NetworkPolicy', metadata: { name: 'deny' }, spec: { podSelector: {} } }
+  const policy = {
+    apiVersion: 'networking.k8s.io/v1',
+    kind: 'NetworkPolicy',
+    metadata: { name: 'deny' },
+    spec: { podSelector: {} },
+  }
+
   const [one, other] = await pods()
   await kubectl('create', '-f', write('deny', JSON.stringify(policy)))
-  await vi.waitFor(async () => expect(await answerOf(one, other.address, 8080)).toBeUndefined(), patience)
+  await vi.waitFor(
+    async () => expect(await answerOf(one, other.address, 8080)).toBeUndefined(),
+    patience,
+  )
   await kubectl('delete', 'networkpolicy', 'deny')
+
   await expectWorking()
 }
 
@@ -27,6 +43,7 @@ it('switches to the hardened profile', async () => {
   await ok('up', file)
   await kubectl('-n', 'kube-system', 'rollout', 'restart', 'daemonset/cilium')
   await kubectl('-n', 'kube-system', 'rollout', 'status', 'daemonset/cilium', '--timeout=300s')
+
   await expectWorking()
   await expectDenied()
 })

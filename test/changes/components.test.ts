@@ -15,58 +15,126 @@ describe('one component of a running cluster', () => {
     await ok(['up', file])
     const script = `packages='haproxy keepalived'\n${readFileSync('test/changes/newer-packages.sh', 'utf8')}`
     for (const balancer of ['lb-1', 'lb-2']) await ok(['ssh', '--file', file, balancer, script])
+
     const holder = async (): Promise<string[]> =>
-      JSON.parse((await ok(['status', file, '-o', 'json'])).out).observed.virtualIpHolders as string[]
+      JSON.parse((await ok(['status', file, '-o', 'json'])).out).observed
+        .virtualIpHolders as string[]
+
     const first = await holder()
     const command = ['upgrade', '--only', 'balancers', file]
-    expect((await ok([...command, '--dry-run'])).out).toMatch(/lb-1 +haproxy \S+ becomes \S+\+newer, keepalived/)
+    expect((await ok([...command, '--dry-run'])).out).toMatch(
+      /lb-1 +haproxy \S+ becomes \S+\+newer, keepalived/,
+    )
 
     // The standby changes first. Its installation completes although nobody waits for it.
     const changed: string[] = []
     await killedAt(command, (event) => {
-      if (event.type === 'step.started' && event.step.startsWith('update/machine/')) changed.push(event.machine ?? '')
+      if (event.type === 'step.started' && event.step.startsWith('update/machine/'))
+        changed.push(event.machine ?? '')
       return changed.length === 1
     })
+
     expect(changed).not.toEqual(first)
-    const { updates, clients, checks } = JSON.parse((await ok([...command, '-o', 'json'])).out) as Updated
-    expect(updates.map((one) => one.machine)).toContain(first[0])
-    expect(clients.find((one) => one.name === 'new connection, one retry')?.failed).toBe(0)
-    expect(checks.filter((one) => one.verdict !== 'True')).toEqual([])
+
+    const { updates, clients, checks } = JSON.parse(
+      (await ok([...command, '-o', 'json'])).out,
+    ) as Updated
+    expect(updates.map((update) => update.machine)).toContain(first[0])
+    expect(clients.find((client) => client.name === 'new connection, one retry')?.failed).toBe(0)
+    expect(checks.filter((check) => check.verdict !== 'True')).toEqual([])
     expect(await holder()).toEqual(changed)
+
     for (const balancer of ['lb-1', 'lb-2']) {
-      const { out } = await ok(['ssh', '--file', file, balancer, 'dpkg-query -W haproxy keepalived; head -n 1 /etc/haproxy/haproxy.cfg'])
+      const { out } = await ok([
+        'ssh',
+        '--file',
+        file,
+        balancer,
+        'dpkg-query -W haproxy keepalived; head -n 1 /etc/haproxy/haproxy.cfg',
+      ])
+
       expect(out.match(/\+newer$/gm)).toHaveLength(2)
       expect(out).toContain('Written by quorate')
     }
+
     expect((await ok(command)).out).toContain('nothing to do')
   })
 
   it('is updated alone: containerd, CoreDNS or etcd', async () => {
-    const on = async (machine: string, script: string): Promise<string> => (await ok(['ssh', '--file', file, machine, script])).out
+    const on = async (machine: string, script: string): Promise<string> =>
+      (await ok(['ssh', '--file', file, machine, script])).out
+
     const update = async (component: string): Promise<string[]> => {
-      const { updates, checks } = JSON.parse((await ok(['upgrade', '--only', component, file, '-o', 'json'])).out) as Updated
-      expect(checks.filter((one) => one.verdict !== 'True')).toEqual([])
-      return updates.map((one) => `${one.machine ?? 'cluster'} ${one.versions.map(({ name, from }) => `${name} ${from}`).join()}`)
+      const { updates, checks } = JSON.parse(
+        (await ok(['upgrade', '--only', component, file, '-o', 'json'])).out,
+      ) as Updated
+      expect(checks.filter((check) => check.verdict !== 'True')).toEqual([])
+
+      return updates.map(
+        (one) =>
+          `${one.machine ?? 'cluster'} ${one.versions.map(({ name, from }) => `${name} ${from}`).join()}`,
+      )
     }
-    // The machines record another version than they run, as after a release of quorate with newer programs.
-    const record = (name: string): string => `sed -i 's/^${name} v.*/${name} v1.0.0/' /usr/local/share/quorate/versions`
+
+    // The machines record another version than they run, as after a release of quorate with newer
+    // programs.
+    const record = (name: string): string =>
+      `sed -i 's/^${name} v.*/${name} v1.0.0/' /usr/local/share/quorate/versions`
+
     const pids = 'pidof containerd kubelet kube-proxy | sort'
     await on('w-1', record('containerd'))
-    const [before, others] = [await on('w-1', 'pidof containerd; pidof kubelet'), await on('w-2', pids)]
+
+    const [before, others] = [
+      await on('w-1', 'pidof containerd; pidof kubelet'),
+      await on('w-2', pids),
+    ]
+
     expect(await update('containerd')).toEqual(['w-1 containerd v1.0.0'])
+
     const after = (await on('w-1', 'pidof containerd; pidof kubelet')).split('\n')
-    expect([after[0] === before.split('\n')[0], after[1] === before.split('\n')[1], await on('w-2', pids)]).toEqual([false, true, others])
+    expect([
+      after[0] === before.split('\n')[0],
+      after[1] === before.split('\n')[1],
+      await on('w-2', pids),
+    ]).toEqual([false, true, others])
 
     const annotations = { 'quorate.dev/version': 'v1.0.0' }
     const older = JSON.stringify({ spec: { template: { metadata: { annotations } } } })
-    await ok(['kubectl', '--file', file, '--', '-n', 'kube-system', 'patch', 'deployment', 'coredns', '-p', older])
-    await ok(['kubectl', '--file', file, '--', '-n', 'kube-system', 'rollout', 'status', 'deployment', 'coredns'])
+    await ok([
+      'kubectl',
+      '--file',
+      file,
+      '--',
+      '-n',
+      'kube-system',
+      'patch',
+      'deployment',
+      'coredns',
+      '-p',
+      older,
+    ])
+
+    await ok([
+      'kubectl',
+      '--file',
+      file,
+      '--',
+      '-n',
+      'kube-system',
+      'rollout',
+      'status',
+      'deployment',
+      'coredns',
+    ])
+
     expect(await update('coredns')).toEqual(['cluster coredns v1.0.0'])
 
     const manifest = '/etc/kubernetes/manifests/etcd.yaml'
     // With its record, because otherwise it is an edit by the owner, which stays.
     const change = `sed -i 's|dev/version: .*|dev/version: v1.0.0|' ${manifest} ${recordPath(manifest)}`
-    // The kubelet would wait minutes for an API server that has no etcd member before it starts the changed pod.
+
+    // The kubelet would wait minutes for an API server that has no etcd member before it starts the
+    // changed pod.
     const stop = 'systemctl stop kubelet; kill -KILL $(pidof etcd kube-apiserver)'
     await on('cp-2', `${record('etcd')}; ${stop}; ${change}; systemctl start kubelet`)
     while ((await run(['check', file])).exit !== 0);
@@ -76,6 +144,7 @@ describe('one component of a running cluster', () => {
     // The next change of the whole cluster finds nothing to restart.
     const { changes } = JSON.parse((await ok(['up', file, '-o', 'json'])).out) as ApplyResult
     expect(changes.filter(({ step }) => !/^machines\/(upload|install)\//.test(step))).toEqual([])
+
     await settled(file)
   })
 

@@ -9,29 +9,63 @@ const file = write(name, text.replace(/^spec:\n/m, 'spec:\n  lab:\n    os: debia
 const nodes = ['cp-1', 'cp-2', 'cp-3', 'w-1', 'w-2']
 
 const expectServicesOn = async (node: string): Promise<void> => {
-  const { out: address } = await kubectl(file, '-n', 'quorate-system', 'get', 'service', 'probe', '-o', 'jsonpath={.spec.clusterIP}')
-  expect(await ssh(file, node, `curl -sSf -m 5 --retry 10 --retry-all-errors http://${address}/hostname`), node).toMatch(/^probe-/)
+  const { out: address } = await kubectl(
+    file,
+    '-n',
+    'quorate-system',
+    'get',
+    'service',
+    'probe',
+    '-o',
+    'jsonpath={.spec.clusterIP}',
+  )
+
+  expect(
+    await ssh(
+      file,
+      node,
+      `curl -sSf -m 5 --retry 10 --retry-all-errors http://${address}/hostname`,
+    ),
+    node,
+  ).toMatch(/^probe-/)
 }
 
 it('builds the default cluster on Debian 13', async () => {
   expect(ids(await upTwice(file))).toContain('workload/service')
-  const { out } = await kubectl(file, 'get', 'nodes', '-o', 'jsonpath={range .items[*]}{.status.nodeInfo.osImage}{"\\n"}{end}')
+
+  const { out } = await kubectl(
+    file,
+    'get',
+    'nodes',
+    '-o',
+    'jsonpath={range .items[*]}{.status.nodeInfo.osImage}{"\\n"}{end}',
+  )
+
   expect(out.trim().split('\n')).toEqual(nodes.map(() => 'Debian GNU/Linux 13 (trixie)'))
 })
 
 it('starts no load balancer on a worker, and applies no kernel setting of Debian to this computer', async () => {
-  const enabled = await ssh(file, 'w-1', 'systemctl is-enabled haproxy nginx keepalived nftables || true')
+  const enabled = await ssh(
+    file,
+    'w-1',
+    'systemctl is-enabled haproxy nginx keepalived nftables || true',
+  )
+
   expect(enabled).toBe('disabled\n'.repeat(4))
-  const applied = 'cd /usr/lib/sysctl.d; for name in *; do [ "$(readlink /etc/sysctl.d/$name)" = /dev/null ] || echo $name; done'
+
+  const applied =
+    'cd /usr/lib/sysctl.d; for name in *; do [ "$(readlink /etc/sysctl.d/$name)" = /dev/null ] || echo $name; done'
   expect(await ssh(file, 'w-1', applied)).toBe('')
 })
 
-// The nft in the image of kube-proxy is older than that of Debian 13, and crashes on some sets that the newer one writes. The gate of
-// an API server has a set.
+// The nft in the image of kube-proxy is older than that of Debian 13, and crashes on some sets that
+// the newer one writes. The gate of an API server has a set.
 it('reaches a Service from every node, also when kube-proxy starts after the gates', async () => {
   expect(await ssh(file, 'cp-1', 'nft list sets')).toMatch(/table inet quorate_api_gate \{\s+set /)
   for (const node of nodes) await expectServicesOn(node)
+
   await ok(['machine', 'reboot', 'cp-2', file])
   await expectServicesOn('cp-2')
+
   await down(name)
 })

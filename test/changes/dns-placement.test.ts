@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { thousandthsOf } from '../../src/base/quantity.js'
+import { parseMilliValue } from '../../src/base/quantity.js'
 import { isReady } from '../../src/client/kubernetes-object.js'
 import { requestsOf } from '../../src/drain/requests.js'
 import { clusters, machine } from '../e2e/clusters.js'
@@ -10,36 +10,62 @@ inOrder()
 const name = 't-dns-placement'
 const lab = clusters(name)
 const workers = ['w-1', 'w-2']
+
 const machines = [
   machine('cp-1', 21, ['control-plane', 'etcd', 'balancer']),
   machine('w-1', 31, ['worker']),
   machine('w-2', 32, ['worker']),
 ]
 
-const fileWithLimit = (memory) => lab.file(name, { machines, dns: { resources: { requests: { cpu: '100m' }, limits: { memory } } } })
+const fileWithLimit = (memory) =>
+  lab.file(name, {
+    machines,
+    dns: { resources: { requests: { cpu: '100m' }, limits: { memory } } },
+  })
+
 const file = fileWithLimit('170Mi')
 const kubectl = async (...args) => (await lab.kubectl(file, ...args)).out
 const get = async (...args) => JSON.parse(await kubectl('get', ...args, '-o', 'json'))
 
 const dnsPods = async () => (await get('pods', '-n', 'kube-system', '-l', 'k8s-app=kube-dns')).items
 const serving = (pods) => pods.filter((pod) => isReady(pod) && !pod.metadata.deletionTimestamp)
+
 const dnsNodes = async () =>
   serving(await dnsPods())
     .map(({ spec }) => spec.nodeName)
     .sort()
-const applications = async () => serving((await get('pods')).items).map(({ metadata }) => metadata.name)
+
+const applications = async () =>
+  serving((await get('pods')).items).map(({ metadata }) => metadata.name)
 
 /** Starts a pod whose requests leave 50m of CPU on the node. */
 const fillNode = async (nodeName) => {
   await expect.poll(dnsPods).toHaveLength(2)
 
-  const { items: pods } = await get('pods', '-A', `--field-selector=spec.nodeName=${nodeName},status.phase=Running`)
-  const requested = pods.reduce((sum, pod) => sum + (requestsOf(pod).get('cpu') ?? 0), 0)
-  const free = thousandthsOf((await get('node', nodeName)).status.allocatable.cpu) - requested
+  const { items: pods } = await get(
+    'pods',
+    '-A',
+    `--field-selector=spec.nodeName=${nodeName},status.phase=Running`,
+  )
 
-  const { image } = (await get('daemonset', 'probe', '-n', 'quorate-system')).spec.template.spec.containers[0]
-  const container = { name: 'db', image, args: ['pause'], resources: { requests: { cpu: `${free - 50}m` } } }
-  const pod = { apiVersion: 'v1', kind: 'Pod', metadata: { name: `db-${nodeName}` }, spec: { nodeName, containers: [container] } }
+  const requested = pods.reduce((sum, pod) => sum + (requestsOf(pod).get('cpu') ?? 0), 0)
+  const free = parseMilliValue((await get('node', nodeName)).status.allocatable.cpu) - requested
+
+  const { image } = (await get('daemonset', 'probe', '-n', 'quorate-system')).spec.template.spec
+    .containers[0]
+  const container = {
+    name: 'db',
+    image,
+    args: ['pause'],
+    resources: { requests: { cpu: `${free - 50}m` } },
+  }
+
+  const pod = {
+    apiVersion: 'v1',
+    kind: 'Pod',
+    metadata: { name: `db-${nodeName}` },
+    spec: { nodeName, containers: [container] },
+  }
 
   await kubectl('apply', '-f', lab.write('pod', JSON.stringify(pod)))
   await expect.poll(applications).toContain(pod.metadata.name)
@@ -71,6 +97,7 @@ it('both replicas run on the control plane while the workers are tainted, and ch
 
   expect(await dnsNodes()).toEqual(['cp-1', 'cp-1'])
   expect((await lab.ok(['check', file])).out).toContain('CoreDNS runs on cp-1')
+
   await lab.settled(file)
 })
 
@@ -87,7 +114,9 @@ it('a change of CoreDNS preempts no pod on full workers', async () => {
 
   expect(await applications()).toEqual(['db-w-1', 'db-w-2'])
   expect(await dnsNodes()).toEqual(workers)
-  expect(serving(await dnsPods()).map(({ spec }) => spec.containers[0].resources.limits.memory)).toEqual(['200Mi', '200Mi'])
+  expect(
+    serving(await dnsPods()).map(({ spec }) => spec.containers[0].resources.limits.memory),
+  ).toEqual(['200Mi', '200Mi'])
 })
 
 it('it is refused if no node has room', async () => {

@@ -8,38 +8,76 @@ import { clusters, machine } from '../e2e/clusters.js'
 const name = 't-edits'
 const lab = clusters(name)
 const { ok, run, ssh, kubectl } = lab
+
 const machines = [
   machine('cp-1', 21, ['control-plane', 'etcd', 'balancer']),
   machine('w-1', 31, ['worker']),
   machine('w-2', 32, ['worker']),
 ]
+
 const file = lab.file(name, { machines })
 const kubelet = '/var/lib/kubelet/config.yaml'
 const haproxy = '/etc/haproxy/haproxy.cfg'
-const corefile = async () => (await kubectl(file, '-n', 'kube-system', 'get', 'cm', 'coredns', '-o', 'jsonpath={.data.Corefile}')).out
+
+const corefile = async () =>
+  (
+    await kubectl(
+      file,
+      '-n',
+      'kube-system',
+      'get',
+      'cm',
+      'coredns',
+      '-o',
+      'jsonpath={.data.Corefile}',
+    )
+  ).out
 
 describe('the edits of an owner', () => {
   it('are kept by a change that has nothing new for them', async () => {
     await ok(['up', file])
-    const data = { Corefile: `${await corefile()}corp.example:53 {\n    forward . 10.99.0.254\n}\n` }
-    await kubectl(file, '-n', 'kube-system', 'patch', 'cm', 'coredns', '-p', JSON.stringify({ data }))
+    const data = {
+      Corefile: `${await corefile()}corp.example:53 {\n    forward . 10.99.0.254\n}\n`,
+    }
+
+    await kubectl(
+      file,
+      '-n',
+      'kube-system',
+      'patch',
+      'cm',
+      'coredns',
+      '-p',
+      JSON.stringify({ data }),
+    )
+
     await ssh(file, 'w-1', `echo 'maxPods: 77' >> ${kubelet}`)
     await ssh(file, 'cp-1', `sed -i 1d ${haproxy}`)
     await ok(['machine', 'add', 'w-3', '--file', file])
     expect(await corefile()).toBe(data.Corefile)
     expect(await ssh(file, 'w-1', `cat ${kubelet}`)).toContain('maxPods: 77')
+
     const { out } = await ok(['plan', file, '--exit-code'])
     expect(out).toMatch(/config.yaml on w-1 {2}\[kept\]/)
     expect(out).toContain('+ maxPods: 77')
   })
 
   it('stop a change that would overwrite them', async () => {
-    const other = lab.write('other', readFileSync(file, 'utf8').replace('spec:\n', 'spec:\n  timing: wide-area\n'))
+    const other = lab.write(
+      'other',
+      readFileSync(file, 'utf8').replace('spec:\n', 'spec:\n  timing: wide-area\n'),
+    )
     const { out } = await run(['plan', other])
+
     expect(out).toMatch(/config.yaml on w-1 {2}\[lost; requires --overwrite\]/)
+
     const refused = await run(['up', other])
-    expect([refused.exit === 0, refused.err]).toEqual([false, expect.stringContaining('--overwrite')])
+    expect([refused.exit === 0, refused.err]).toEqual([
+      false,
+      expect.stringContaining('--overwrite'),
+    ])
     expect(await ssh(file, 'w-1', `cat ${kubelet}`)).toContain('maxPods: 77')
+
     await ok(['plan', file, '--exit-code'])
   })
 
@@ -52,8 +90,16 @@ describe('the edits of an owner', () => {
     await ok(['up', file, '--overwrite'])
     expect(await corefile()).not.toContain('corp.example')
     expect(await ssh(file, 'w-1', `cat ${kubelet}`)).not.toContain('maxPods: 77')
-    expect(await ssh(file, 'w-1', `cat /var/lib/quorate/set-aside/*${kubelet}`)).toContain('maxPods: 77')
-    expect(await ssh(file, 'cp-1', 'cat /var/lib/quorate/set-aside/*/objects/ConfigMap/kube-system/coredns.yaml')).toContain('corp.example')
+    expect(await ssh(file, 'w-1', `cat /var/lib/quorate/set-aside/*${kubelet}`)).toContain(
+      'maxPods: 77',
+    )
+    expect(
+      await ssh(
+        file,
+        'cp-1',
+        'cat /var/lib/quorate/set-aside/*/objects/ConfigMap/kube-system/coredns.yaml',
+      ),
+    ).toContain('corp.example')
   })
 })
 
@@ -63,18 +109,34 @@ describe('a configuration that does not become healthy', () => {
     ['containerd', 'w-2', '/etc/containerd/config.toml', '[broken\n'],
     // The check of the configuration passes, but the port is in use.
     ['haproxy', 'cp-1', haproxy, 'listen taken\n  bind 127.0.0.1:10248\n'],
-    ['keepalived', 'cp-1', '/etc/systemd/system/keepalived.service.d/quorate.conf', 'ExecStartPre=/bin/false\n'],
-  ])('is taken back: %s', async (unit, host, path, wrong) => {
+    [
+      'keepalived',
+      'cp-1',
+      '/etc/systemd/system/keepalived.service.d/quorate.conf',
+      'ExecStartPre=/bin/false\n',
+    ],
+  ])('is rolled back: %s', async (unit, host, path, wrong) => {
     vi.stubEnv('QUORATE_STATE', lab.state)
     const before = await ssh(file, host, `cat ${path}`)
-    const session = await openSession(await findTarget(file, () => {}), { emit: () => {}, bundleDigest: '', readOnly: false })
+    const session = await openSession(await findTarget(file, () => {}), {
+      emit: () => {},
+      bundleDigest: '',
+      readOnly: false,
+    })
+
     try {
-      const files = (await session.ctx.desired(host)).map((one) => (one.path === path ? { ...one, content: one.content + wrong } : one))
-      const error = await configureMachine.run({ ...session.ctx, desired: async () => files }, host).catch((error) => error)
+      const files = (await session.ctx.desired(host)).map((one) =>
+        one.path === path ? { ...one, content: one.content + wrong } : one,
+      )
+      const error = await configureMachine
+        .run({ ...session.ctx, desired: async () => files }, host)
+        .catch((error) => error)
+
       expect(error).toMatchObject({ problem: { code: 'Q4334', data: { unit: `${unit}.service` } } })
     } finally {
       await session.close()
     }
+
     expect(await ssh(file, host, `systemctl is-active --quiet ${unit} && cat ${path}`)).toBe(before)
   })
 

@@ -9,13 +9,28 @@ import { startWriter } from '../e2e/writer.js'
 const name = 't-etcd-versions'
 const lab = clusters(name)
 const { ok, run, ssh, kubectl } = lab
-const planes = [1, 2, 3].map((n) => machine(`cp-${n}`, 20 + n, ['control-plane', 'etcd', 'balancer']))
-const withEtcd = (version: string) => lab.file(name, { etcd: { version }, machines: [...planes, machine('w-1', 31, ['worker'])] })
+
+const planes = [1, 2, 3].map((n) =>
+  machine(`cp-${n}`, 20 + n, ['control-plane', 'etcd', 'balancer']),
+)
+
+const withEtcd = (version: string) =>
+  lab.file(name, { etcd: { version }, machines: [...planes, machine('w-1', 31, ['worker'])] })
+
 const path = withEtcd('3.6')
 
-const versions = () => Promise.all(planes.map(async (host) => /etcd_cluster_version.*"(.+)"} 1/.exec(await metricsOf(host.name))?.[1]))
+const versions = () =>
+  Promise.all(
+    planes.map(
+      async (host) => /etcd_cluster_version.*"(.+)"} 1/.exec(await metricsOf(host.name))?.[1],
+    ),
+  )
+
 const metricsOf = (host: string) => ssh(path, host, 'curl -sf http://127.0.0.1:2381/metrics')
-const marks = async () => (await kubectl(path, 'get', 'configmaps', '-o', 'name')).out.match(/(?<=mark-).*/g)
+
+const marks = async () =>
+  (await kubectl(path, 'get', 'configmaps', '-o', 'name')).out.match(/(?<=mark-).*/g)
+
 const mark = (label: string) => kubectl(path, 'create', 'configmap', `mark-${label}`)
 
 beforeAll(async () => {
@@ -29,34 +44,49 @@ it('goes from 3.6 to 3.7 without a failed write, also if it is killed between it
   let restarts = 0
   await lab.killedAt(['up', withEtcd('3.7')], (event) => isRestart(event) && ++restarts === 2)
   await lab.upTwice(path)
+
   expect((await writer.stop()).filter((line) => line.startsWith('failed'))).toEqual([])
   await expect.poll(versions, { timeout: 30_000 }).toEqual(['3.7', '3.7', '3.7'])
 })
 
 it('does not go back, also not in a restore', async () => {
-  const backup = JSON.parse((await ok(['backup', 'create', path, '--to', lab.cwd, '-o', 'json'])).out)
+  const backup = JSON.parse(
+    (await ok(['backup', 'create', path, '--to', lab.cwd, '-o', 'json'])).out,
+  )
   expect(backup.manifest.versions.etcd).toMatch(/^3\.7\./)
-  const [before] = readdirSync(lab.state, { recursive: true }).filter((file) => /before-etcd-3\.7.*age$/.test(file))
+
+  const [before] = readdirSync(lab.state, { recursive: true }).filter((file) =>
+    /before-etcd-3\.7.*age$/.test(file),
+  )
   for (const args of [['up'], ['restore', join(lab.state, before), '--yes', name]])
-    expect((await run([...args, withEtcd('3.6')])).err).toContain(problemCodes['etcd-version-not-possible'])
+    expect((await run([...args, withEtcd('3.6')])).err).toContain(
+      problemCodes['etcd-version-not-possible'],
+    )
 
   await mark('later')
   await ok(['restore', join(lab.state, before), '--yes', name])
   expect(await marks()).toEqual(['before'])
+
   await lab.settled(withEtcd('3.7'))
 })
 
 it('recovers from the last member, and is restored from a backup of its own', async () => {
   await mark('recovered')
-  const lose = 'systemctl stop kubelet; kill -KILL $(pidof etcd); rm -rf /var/lib/etcd/member; systemctl start kubelet'
+  const lose =
+    'systemctl stop kubelet; kill -KILL $(pidof etcd); rm -rf /var/lib/etcd/member; systemctl start kubelet'
   await Promise.all(['cp-2', 'cp-3'].map((host) => ssh(path, host, lose)))
   await ok(['recover', path, '--yes', name])
+
   expect(await marks()).toEqual(['before', 'recovered'])
 
-  const backup = JSON.parse((await ok(['backup', 'create', path, '--to', lab.cwd, '-o', 'json'])).out)
+  const backup = JSON.parse(
+    (await ok(['backup', 'create', path, '--to', lab.cwd, '-o', 'json'])).out,
+  )
   await mark('later')
   await ok(['restore', join(lab.cwd, backup.name), '--yes', name])
+
   expect(await marks()).toEqual(['before', 'recovered'])
+
   await ok(['check', path])
   await expect.poll(versions, { timeout: 30_000 }).toEqual(['3.7', '3.7', '3.7'])
 })

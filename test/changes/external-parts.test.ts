@@ -20,39 +20,61 @@ describe("etcd and balancer of the user's own", () => {
       source: 'auto',
       emit: () => undefined,
     })
+
     const etcd = await userEtcd(join(cwd, 'etcd'), bundle.binaries.etcd ?? '', addresses)
     const { caFile, certFile, keyFile } = etcd
     const endpoints = addresses.map((a) => `https://${a}:2379`)
+
     const path = file(name, {
       endpoint: { address: '10.99.0.5' },
       balancer: 'external',
       etcd: { external: { endpoints, caFile, certFile, keyFile, prefix: '/blue' } },
       machines: [1, 2].map((n) => machine(`c-${n}`, 20 + n, ['control-plane', 'worker'])),
     })
+
     // Nothing listens there yet, so the check fails before a machine is changed.
     const early = await run(['up', path])
-    expect([early.exit, early.err + early.out]).toEqual([expect.any(Number), expect.stringContaining('Q4024')])
+    expect([early.exit, early.err + early.out]).toEqual([
+      expect.any(Number),
+      expect.stringContaining('Q4024'),
+    ])
     expect(early.exit).not.toBe(0)
+
     etcd.start(namespace)
     const notes: string[] = []
     let started = false
+
     const onEvent = (event: Event): void => {
       if (event.type === 'note') notes.push(event.text)
       // The load balancer is started only when quorate has printed its required settings.
       if (event.type === 'note' && event.text.includes('your load balancer') && !started) {
         started = true
-        startBalancer(namespace, join(cwd, 'balancer.log'), '10.99.0.5', ['10.99.0.21', '10.99.0.22'])
+        startBalancer(namespace, join(cwd, 'balancer.log'), '10.99.0.5', [
+          '10.99.0.21',
+          '10.99.0.22',
+        ])
       }
     }
+
     await ok(['up', path, '-o', 'events'], { onEvent })
     expect(notes.join('\n')).toMatch(/readyz[\s\S]*idle[\s\S]*hairpin/)
-    const claims = ids(await upTwice(path))
-    expect(claims).toEqual(expect.arrayContaining(['endpoint/from-nodes', 'endpoint/all-servers', 'etcd/members', 'etcd/no-alarm']))
+
+    const checks = ids(await upTwice(path))
+    expect(checks).toEqual(
+      expect.arrayContaining([
+        'endpoint/from-nodes',
+        'endpoint/all-servers',
+        'etcd/members',
+        'etcd/no-alarm',
+      ]),
+    )
+
     const keys = await ssh(
       path,
       'c-1',
       'cd /etc/kubernetes/pki; ETCDCTL_ENDPOINTS=https://10.99.0.15:2379 etcdctl --cacert etcd/ca.crt --cert apiserver-etcd-client.crt --key apiserver-etcd-client.key get / --prefix --keys-only --limit 2000 | cut -d/ -f2 | sort -u',
     )
+
     expect(keys.trim().split('\n').filter(Boolean)).toEqual(['blue'])
   })
 

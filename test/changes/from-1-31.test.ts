@@ -5,7 +5,10 @@ import { ownersCluster } from '../foreign/owner.js'
 import { ofPast, unpinned } from '../foreign/releases.js'
 
 /** The oldest cluster that quorate takes over, with a worker that was left out of two upgrades. */
-const owner = ownersCluster('pair', 't-from-1-31', ofPast('1.31.4'), { containerd: '1.7.32', workerKubelet: '1.29.4' })
+const owner = ownersCluster('pair', 't-from-1-31', ofPast('1.31.4'), {
+  containerd: '1.7.32',
+  workerKubelet: '1.29.4',
+})
 
 inOrder()
 beforeAll(owner.start)

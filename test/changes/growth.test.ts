@@ -6,18 +6,26 @@ import { clusters, ids, machine } from '../e2e/clusters.js'
 
 const name = 't-growth'
 const { state, file, run, ok, ssh, upTwice, down } = clusters(name)
-const machines = [1, 2, 3].map((n) => machine(`m-${n}`, 20 + n, ['control-plane', 'etcd', 'worker', 'balancer']))
+
+const machines = [1, 2, 3].map((n) =>
+  machine(`m-${n}`, 20 + n, ['control-plane', 'etcd', 'worker', 'balancer']),
+)
 
 describe('one machine that becomes three, with a pool of addresses', () => {
   const pool = { loadBalancer: { addressPool: ['10.99.0.200-10.99.0.205'] } }
   const one = file(name, { ...pool, machines: machines.slice(0, 1) }, 'one')
   const all = file(name, { ...pool, machines }, 'all')
   const { namespace } = labPaths(state, name)
+
   const web = (): string => {
     try {
-      return execFileSync('nsenter', [`--net=/run/netns/${namespace}`, 'curl', '-s', '-m', '1', 'http://10.99.0.200/'], {
-        encoding: 'utf8',
-      })
+      return execFileSync(
+        'nsenter',
+        [`--net=/run/netns/${namespace}`, 'curl', '-s', '-m', '1', 'http://10.99.0.200/'],
+        {
+          encoding: 'utf8',
+        },
+      )
     } catch {
       return ''
     }
@@ -31,17 +39,20 @@ describe('one machine that becomes three, with a pool of addresses', () => {
     await ok(['kubectl', '--file', one, '--', 'create', 'namespace', 'kept'])
     await upTwice(all)
     await ok(['kubectl', '--file', all, '--', 'get', 'namespace', 'kept'])
+
     const list = await ssh(
       all,
       'm-3',
       'cd /etc/kubernetes/pki/etcd; ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 etcdctl --cacert ca.crt --cert server.crt --key server.key member list',
     )
+
     expect(list.match(/, started, /g)).toHaveLength(3)
     expect(list).not.toContain(', true')
   })
 
   it('keeps the address reachable after the node that announced it has failed', async () => {
     expect(web()).toMatch(/^web-/)
+
     const status = [
       'kubectl',
       '--file',
@@ -54,13 +65,16 @@ describe('one machine that becomes three, with a pool of addresses', () => {
       '-o',
       'jsonpath={.items[0].status.node}',
     ]
+
     // The record is updated whenever another node announces the address, as after adding machines.
     let announcer = ''
     for (let i = 0; i < 60 && announcer === ''; i++) {
       announcer = (await run(status)).out.trim()
       if (announcer === '') await sleep(500)
     }
+
     expect(announcer).not.toBe('')
+
     await run(['ssh', '--file', all, announcer, 'systemctl poweroff -ff'])
     const endMs = performance.now() + 60_000
     let inARow = 0
@@ -68,6 +82,7 @@ describe('one machine that becomes three, with a pool of addresses', () => {
       inARow = web().startsWith('web-') ? inARow + 1 : 0
       await sleep(200)
     }
+
     expect(inARow).toBe(5)
   })
 

@@ -14,7 +14,12 @@ const name = 't-hardened'
 const { root, clean } = labState(name)
 const cwd = mkdtempSync(join(tmpdir(), 'quorate-hardened-'))
 const file = join(cwd, 'cluster.yaml')
-const machines = [machine('cp-1', 21, ['control-plane', 'etcd', 'balancer', 'worker']), machine('w-1', 31, ['worker'])]
+
+const machines = [
+  machine('cp-1', 21, ['control-plane', 'etcd', 'balancer', 'worker']),
+  machine('w-1', 31, ['worker']),
+]
+
 const textOf = (spec: object): string =>
   stringify({
     apiVersion: 'quorate.dev/v1alpha1',
@@ -30,6 +35,7 @@ mount -t tmpfs -o noexec tmp /tmp
 mount --bind -o ro /etc/hosts /etc/hosts`
 
 let lab: Lab
+
 afterAll(async () => {
   await lab?.fleet.close()
   await clean()
@@ -37,8 +43,15 @@ afterAll(async () => {
 })
 
 const ok = async (...args: string[]): Promise<string> => {
-  const ended = await quorate(args, { state: join(cwd, 'state'), cwd, prefix: inNamespace(lab.paths), limitMs: 400_000 }).ended
+  const ended = await quorate(args, {
+    state: join(cwd, 'state'),
+    cwd,
+    prefix: inNamespace(lab.paths),
+    limitMs: 400_000,
+  }).ended
+
   expect(ended.exit, `${args.join(' ')}\n${ended.out}${ended.err}`).toBe(0)
+
   return ended.out
 }
 
@@ -46,13 +59,30 @@ it('builds a cluster on hosts with a proxy, a strict umask, a banner, noexec on 
   const { cluster } = loadCluster(textOf({}), file)
   const empty = join(cwd, 'empty')
   mkdirSync(empty)
+
   const bare = { ...(await labImage()), layer: empty, containerd: empty, digest: 'nothing' }
   lab = openLab(cluster, root)
   await lab.prepare()
-  await Promise.all(machines.map((host) => lab.boot(host.name, bare).then(() => lab.fleet.machine(host.name).sh(harden))))
-  writeFileSync(file, textOf({ ssh: { user: 'root', identityFile: lab.paths.identity, knownHostsFile: lab.paths.knownHosts } }))
+
+  await Promise.all(
+    machines.map((host) =>
+      lab.boot(host.name, bare).then(() => lab.fleet.machine(host.name).sh(harden)),
+    ),
+  )
+
+  writeFileSync(
+    file,
+    textOf({
+      ssh: { user: 'root', identityFile: lab.paths.identity, knownHostsFile: lab.paths.knownHosts },
+    }),
+  )
+
   await ok('apply', file)
   // The API server has the proxy, and reaches a kubelet without it.
-  expect(await lab.fleet.machine('cp-1').read('/etc/kubernetes/manifests/kube-apiserver.yaml')).toContain('http://127.0.0.1:9')
-  expect(await ok('kubectl', '--file', file, '--', 'get', '--raw', '/api/v1/nodes/w-1/proxy/healthz')).toBe('ok')
+  expect(
+    await lab.fleet.machine('cp-1').read('/etc/kubernetes/manifests/kube-apiserver.yaml'),
+  ).toContain('http://127.0.0.1:9')
+  expect(
+    await ok('kubectl', '--file', file, '--', 'get', '--raw', '/api/v1/nodes/w-1/proxy/healthz'),
+  ).toBe('ok')
 })

@@ -8,12 +8,20 @@ import { hardened, storedForms } from './settings/hardened.setting.js'
 import { trialOf } from './settings/trial.js'
 
 const name = 't-keys'
-const trial = trialOf(name, [hardened], { machines: [machine('cp-1', 21, ['control-plane', 'etcd', 'balancer', 'worker'])] })
+
+const trial = trialOf(name, [hardened], {
+  machines: [machine('cp-1', 21, ['control-plane', 'etcd', 'balancer', 'worker'])],
+})
+
 const { file, cwd, change } = trial
 const keysPath = join(stateOf(name, 'lab', trial.state).pki, 'encryption-keys.json')
 
 const backUp = async (): Promise<string> =>
-  join(cwd, JSON.parse((await change('backup', 'create', file, '--to', cwd, '-o', 'json')).out).name)
+  join(
+    cwd,
+    JSON.parse((await change('backup', 'create', file, '--to', cwd, '-o', 'json')).out).name,
+  )
+
 const restore = (backup: string) => change('restore', backup, file, '--yes', name)
 const backups = { plain: '', firstKey: '' }
 let firstKeys = ''
@@ -27,8 +35,14 @@ beforeAll(async () => {
 })
 
 it('replaces the key in the rounds that its dry run shows', async () => {
-  const expectAsPreviewed = await previewed(journalOf(name, 'lab', trial.state), trial.run, ['secrets', 'rotate-key', file])
+  const expectAsPreviewed = await previewed(journalOf(name, 'lab', trial.state), trial.run, [
+    'secrets',
+    'rotate-key',
+    file,
+  ])
+
   expect(readFileSync(keysPath, 'utf8')).toBe(firstKeys)
+
   await change('secrets', 'rotate-key', file)
   expectAsPreviewed()
 })
@@ -36,17 +50,21 @@ it('replaces the key in the rounds that its dry run shows', async () => {
 it('refuses a computer with outdated keys', async () => {
   const current = readFileSync(keysPath, 'utf8')
   writeFileSync(keysPath, firstKeys)
+
   const { err } = await trial.run(['up', file])
   writeFileSync(keysPath, current)
   expect(err).toContain('Q7101')
 })
 
-it.each(['firstKey', 'plain'])('restores the backup %s, and encrypts its Secrets with the current key', async (which) => {
-  const current = await storedForms(trial)
-  await restore(backups[which])
-  expect(await storedForms(trial)).toEqual(current)
-  await hardened.expectOn(trial)
-})
+it.each(['firstKey', 'plain'])(
+  'restores the backup %s, and encrypts its Secrets with the current key',
+  async (which) => {
+    const current = await storedForms(trial)
+    await restore(backups[which])
+    expect(await storedForms(trial)).toEqual(current)
+    await hardened.expectOn(trial)
+  },
+)
 
 it('decrypts the Secrets before it removes the profile', async () => {
   await trial.apply([])

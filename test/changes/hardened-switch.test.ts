@@ -9,49 +9,92 @@ import { hardened, storedForms } from './settings/hardened.setting.js'
 import { trialOf } from './settings/trial.js'
 
 const name = 't-switch'
-const planes = [21, 22, 23].map((last, i) => machine(`cp-${i + 1}`, last, ['control-plane', 'etcd']))
-const base = { machines: [machine('lb-1', 11, ['balancer']), ...planes, machine('w-1', 31, ['worker'])] }
+
+const planes = [21, 22, 23].map((last, i) =>
+  machine(`cp-${i + 1}`, last, ['control-plane', 'etcd']),
+)
+
+const base = {
+  machines: [machine('lb-1', 11, ['balancer']), ...planes, machine('w-1', 31, ['worker'])],
+}
+
 const trial = trialOf(name, [hardened], base)
 const { file, ok, change, killedAt } = trial
 
-/** Writes a Secret and reads it, each time over a new connection, so that one API server reads what another has written. */
+/**
+ * Writes a Secret and reads it, each time over a new connection, so that one API server reads what
+ * another has written.
+ */
 const failuresDuring = async (work: () => Promise<unknown>): Promise<string[]> => {
-  const { clusters, users } = parse(readFileSync(JSON.parse((await ok(['up', file, '-o', 'json'])).out).kubeconfigPath, 'utf8'))
+  const { clusters, users } = parse(
+    readFileSync(JSON.parse((await ok(['up', file, '-o', 'json'])).out).kubeconfigPath, 'utf8'),
+  )
   const [{ cluster }, { user }] = [clusters[0], users[0]]
+
   const tls = {
     ca: atob(cluster['certificate-authority-data']),
     cert: atob(user['client-certificate-data']),
     key: atob(user['client-key-data']),
   }
-  const target = { host: '127.0.0.1', port: Number(new URL(cluster.server).port), tls, dial: loopbackDial(), deadlineMs: 60_000 }
+
+  const target = {
+    host: '127.0.0.1',
+    port: Number(new URL(cluster.server).port),
+    tls,
+    dial: loopbackDial(),
+    deadlineMs: 60_000,
+  }
+
   const failures: string[] = []
-  const ask = async (request: (client: KubernetesClient) => Promise<unknown>): Promise<void> => {
+
+  const query = async (request: (client: KubernetesClient) => Promise<unknown>): Promise<void> => {
     const client = new KubernetesClient(target)
-    await request(client).catch((error) => failures.push(`${new Date().toISOString()} ${error.message}`))
+    await request(client).catch((error) =>
+      failures.push(`${new Date().toISOString()} ${error.message}`),
+    )
     client.close()
   }
+
   let [count, isWorking] = [0, true]
   const asking = (async () => {
     for (; isWorking; await sleep(200)) {
       const metadata = { name: `busy-${count++ % 5}`, namespace: 'default' }
-      await ask((client) => client.apply({ apiVersion: 'v1', kind: 'Secret', metadata, stringData: { count: String(count) } }))
-      await ask((client) => client.get(`/api/v1/namespaces/default/secrets/${metadata.name}`))
+      await query((client) =>
+        client.apply({
+          apiVersion: 'v1',
+          kind: 'Secret',
+          metadata,
+          stringData: { count: String(count) },
+        }),
+      )
+
+      await query((client) => client.get(`/api/v1/namespaces/default/secrets/${metadata.name}`))
     }
   })()
+
   await work().finally(() => {
     isWorking = false
     return asking
   })
   console.log(`${count * 2} requests, ${failures.length} failed`)
+
   return failures
 }
 
-/** The step of this machine in the second restart of the API servers, when only some of them write with the new key. */
+/**
+ * The step of this machine in the second restart of the API servers, when only some of them write
+ * with the new key.
+ */
 const inSecondRestart = () => {
   let isSecond = false
   return (event): boolean => {
     isSecond ||= event.type === 'note' && event.text.includes('now write with it')
-    return isSecond && event.type === 'step.done' && event.step.startsWith('control-plane/start/') && event.changed
+    return (
+      isSecond &&
+      event.type === 'step.done' &&
+      event.step.startsWith('control-plane/start/') &&
+      event.changed
+    )
   }
 }
 
@@ -64,9 +107,11 @@ it('switches a running cluster without a failed request, also if the command is 
     console.log(out)
     expect(out).toContain('Deployment monitoring/agent (host namespaces)')
     expect(out).toContain('all Secrets are encrypted with the current key')
+
     await killedAt(['up', file], inSecondRestart())
     await change('up', file)
   })
+
   await hardened.expectOn(trial)
   expect(failures).toEqual([])
 })
@@ -80,8 +125,11 @@ it('replaces the key without a failed request, also if the command is killed', a
     console.log(JSON.stringify({ ...JSON.parse(out), checks: 0 }))
     key = JSON.parse(out).key
   })
+
   expect(await storedForms(trial)).toEqual([`k8s:enc:secretbox:v1:${key}`])
-  expect(await trial.ssh('cp-2', 'grep -rhoE "quorate-[0-9a-f]{12}\\b" /etc/kubernetes | sort -u')).toBe(`${key}\n`)
+  expect(
+    await trial.ssh('cp-2', 'grep -rhoE "quorate-[0-9a-f]{12}\\b" /etc/kubernetes | sort -u'),
+  ).toBe(`${key}\n`)
   expect(before).not.toEqual(await storedForms(trial))
   expect(failures).toEqual([])
 })

@@ -15,6 +15,8 @@ takeoverAndLife(owner)
 
 it('gets the containerd and the kubelet of quorate, and keeps its static pods', async () => {
   await upgradeTo(owner, bundled)
-  expect(await owner.kubectl('-n kube-system get pods -o name')).toMatch(/haproxy-cp-1.*keepalived-cp-1/s)
+  expect(await owner.kubectl('-n kube-system get pods -o name')).toMatch(
+    /haproxy-cp-1.*keepalived-cp-1/s,
+  )
   expect(await owner.kubectl('-n kube-system get daemonsets -o name')).not.toContain('kube-proxy')
 })

@@ -12,7 +12,7 @@ import { labPaths } from '../../src/lab/paths.js'
 import type { CheckResult } from '../../src/model/check.js'
 import type { Event } from '../../src/model/event.js'
 import type { UpgradeResult } from '../../src/operate/commands/upgrade.js'
-import { issueLeaf, makeAuthority } from '../../src/pki/issue.js'
+import { issueLeaf, makeCa } from '../../src/pki/issue.js'
 import { agnhostImage } from '../../src/render/probe.js'
 import { clusters, ids, machine } from '../e2e/clusters.js'
 import { expectProven } from '../e2e/proven.js'
@@ -22,36 +22,52 @@ import { startWriter } from '../e2e/writer.js'
 const [hostName, guestName] = ['t-host', 't-guest'] as const
 const { state, cwd, file, run, ok, settled, killedAt, kubectl, ssh } = clusters(guestName, hostName)
 
-// The hosted cluster starts with the previous version, so that all other tests run after its upgrade.
+// The hosted cluster starts with the previous version, so that all other tests run after its
+// upgrade.
 const [from, to] = [knownVersions.at(-2) ?? '', defaults.kubernetesVersion]
 
 const host = file(hostName, {
   endpoint: { address: '10.99.0.10' },
   // A port outside of Kubernetes' default range, with the required setting.
   network: { nodePortRange: '8100-9999' },
-  machines: [1, 2, 3].map((n) => machine(`m-${n}`, 20 + n, ['control-plane', 'etcd', 'worker', 'balancer'])),
+  machines: [1, 2, 3].map((n) =>
+    machine(`m-${n}`, 20 + n, ['control-plane', 'etcd', 'worker', 'balancer']),
+  ),
 })
+
 const guest = file(guestName, {
   kubernetesVersion: from,
   endpoint: { address: '10.99.0.40' },
-  controlPlane: { hosted: { cluster: `${hostName}.yaml`, service: { type: 'NodePort', port: 8188 } } },
+  controlPlane: {
+    hosted: { cluster: `${hostName}.yaml`, service: { type: 'NodePort', port: 8188 } },
+  },
   network: { podSubnet: '10.245.0.0/16', serviceSubnet: '10.97.0.0/16' },
-  machines: [...[1, 2, 3].map((n) => machine(`e-${n}`, 40 + n, ['etcd'])), ...[1, 2].map((n) => machine(`g-${n}`, 50 + n, ['worker']))],
+  machines: [
+    ...[1, 2, 3].map((n) => machine(`e-${n}`, 40 + n, ['etcd'])),
+    ...[1, 2].map((n) => machine(`g-${n}`, 50 + n, ['worker'])),
+  ],
 })
 
-const claims = (text: string): string[] => ids((JSON.parse(text) as { checks: CheckResult[] }).checks)
+const checks = (text: string): string[] =>
+  ids((JSON.parse(text) as { checks: CheckResult[] }).checks)
 
 /** A webhook that rejects all config maps of one namespace. */
 const hook = async (): Promise<string> => {
-  const authority = await makeAuthority('hook', Date.now())
+  const ca = await makeCa('hook', Date.now())
   const names = ['hook.default.svc']
-  const pair = await issueLeaf({ commonName: 'hook', usages: ['server'], names }, authority, Date.now())
+  const pair = await issueLeaf({ commonName: 'hook', usages: ['server'], names }, ca, Date.now())
   const encoded = (text: string): string => Buffer.from(text).toString('base64')
   const labels = { app: 'hook' }
   const tls = '/etc/hook'
+
   const objects = [
     { apiVersion: 'v1', kind: 'Namespace', metadata: { name: 'hooked' } },
-    { apiVersion: 'v1', kind: 'Secret', metadata: { name: 'hook' }, data: { crt: encoded(pair.cert), key: encoded(pair.key) } },
+    {
+      apiVersion: 'v1',
+      kind: 'Secret',
+      metadata: { name: 'hook' },
+      data: { crt: encoded(pair.cert), key: encoded(pair.key) },
+    },
     {
       apiVersion: 'v1',
       kind: 'Pod',
@@ -62,15 +78,28 @@ const hook = async (): Promise<string> => {
             name: 'hook',
             image: agnhostImage(defaults),
             imagePullPolicy: 'IfNotPresent',
-            args: ['webhook', '--port=8443', `--tls-cert-file=${tls}/crt`, `--tls-private-key-file=${tls}/key`],
-            readinessProbe: { httpGet: { path: '/readyz', port: 8443, scheme: 'HTTPS' }, periodSeconds: 1 },
+            args: [
+              'webhook',
+              '--port=8443',
+              `--tls-cert-file=${tls}/crt`,
+              `--tls-private-key-file=${tls}/key`,
+            ],
+            readinessProbe: {
+              httpGet: { path: '/readyz', port: 8443, scheme: 'HTTPS' },
+              periodSeconds: 1,
+            },
             volumeMounts: [{ name: 'tls', mountPath: tls }],
           },
         ],
         volumes: [{ name: 'tls', secret: { secretName: 'hook' } }],
       },
     },
-    { apiVersion: 'v1', kind: 'Service', metadata: { name: 'hook' }, spec: { selector: labels, ports: [{ port: 443, targetPort: 8443 }] } },
+    {
+      apiVersion: 'v1',
+      kind: 'Service',
+      metadata: { name: 'hook' },
+      spec: { selector: labels, ports: [{ port: 443, targetPort: 8443 }] },
+    },
     {
       apiVersion: 'admissionregistration.k8s.io/v1',
       kind: 'ValidatingWebhookConfiguration',
@@ -84,24 +113,37 @@ const hook = async (): Promise<string> => {
           timeoutSeconds: 5,
           clientConfig: {
             service: { name: 'hook', namespace: 'default', path: '/always-deny', port: 443 },
-            caBundle: encoded(authority.cert),
+            caBundle: encoded(ca.cert),
           },
-          rules: [{ apiGroups: [''], apiVersions: ['v1'], operations: ['CREATE'], resources: ['configmaps'] }],
+          rules: [
+            {
+              apiGroups: [''],
+              apiVersions: ['v1'],
+              operations: ['CREATE'],
+              resources: ['configmaps'],
+            },
+          ],
           namespaceSelector: { matchLabels: { 'kubernetes.io/metadata.name': 'hooked' } },
         },
       ],
     },
   ]
+
   const path = join(cwd, 'hook.yaml')
-  writeFileSync(path, objects.map((one) => stringify(one)).join('---\n'))
+  writeFileSync(path, objects.map((object) => stringify(object)).join('---\n'))
   return path
 }
 
 /**
- * Requests a public resource ten times a second, on the same path as the node's own clients. Returns the longest time without a successful
- * response in ms, and the failed requests with curl's exit status.
+ * Requests a public resource ten times a second, on the same path as the node's own clients.
+ * Returns the longest time without a successful response in ms, and the failed requests with curl's
+ * exit status.
  */
-const asking = async (node: string, seconds: number, work: () => Promise<void>): Promise<{ gap: number; failed: string[] }> => {
+const asking = async (
+  node: string,
+  seconds: number,
+  work: () => Promise<void>,
+): Promise<{ gap: number; failed: string[] }> => {
   const script = `cat > /root/ask <<'END'
 while :; do
   curl -s -o /dev/null --max-time 1 --cacert /etc/kubernetes/pki/ca.crt -w '%{http_code}/%{exitcode} ' https://127.0.0.1:7443/version; date +%s%3N
@@ -109,26 +151,37 @@ while :; do
 done
 END
 systemd-run --quiet --unit=ask --property=StandardOutput=file:/root/asked sh /root/ask`
+
   await ssh(guest, node, script)
   await sleep(1500)
   await work()
   await sleep(seconds * 1000)
+
   const text = await ssh(guest, node, 'systemctl stop ask; cat /root/asked; rm -f /root/ask*')
   const good = text
     .split('\n')
     .filter((line) => line.startsWith('200/'))
     .map((line) => Number(line.split(' ')[1]))
+
   expect(good.length).toBeGreaterThan(seconds)
+
   // The end counts as a failed request, so that a permanent outage is detected.
   const end = Number(text.trim().split(' ').at(-1))
-  const failed = text.split('\n').flatMap((line) => (line === '' || line.startsWith('200/') ? [] : [line.split(' ')[0] ?? '']))
+  const failed = text
+    .split('\n')
+    .flatMap((line) => (line === '' || line.startsWith('200/') ? [] : [line.split(' ')[0] ?? '']))
+
   return { gap: Math.max(...[...good.slice(1), end].map((at, i) => at - (good[i] ?? at))), failed }
 }
 
 describe('a control plane in another cluster', () => {
   it('fails without its host cluster, and leaves nothing behind', async () => {
     const early = await run(['up', guest])
-    expect([early.exit !== 0, early.err + early.out]).toEqual([true, expect.stringContaining('Q3509')])
+    expect([early.exit !== 0, early.err + early.out]).toEqual([
+      true,
+      expect.stringContaining('Q3509'),
+    ])
+
     await run(['down', guest])
     expect(tracesOf(guestName, state)).toEqual([])
   })
@@ -136,42 +189,93 @@ describe('a control plane in another cluster', () => {
   it('starts in its host cluster, and has nothing to do the second time', async () => {
     await ok(['up', host])
     const first = await ok(['up', guest, '-o', 'json'])
-    const wanted = ['hosted/replicas', 'hosted/reached', 'endpoint/from-pods', 'hosted/budgets', 'balancer/backends', 'endpoint/from-nodes']
-    expect(claims(first.out)).toEqual(expect.arrayContaining(wanted))
-    expect(claims(first.out)).not.toContain('control-plane/ready')
+    const desired = [
+      'hosted/replicas',
+      'hosted/reached',
+      'endpoint/from-pods',
+      'hosted/budgets',
+      'balancer/backends',
+      'endpoint/from-nodes',
+    ]
+
+    expect(checks(first.out)).toEqual(expect.arrayContaining(desired))
+    expect(checks(first.out)).not.toContain('control-plane/ready')
+
     await settled(guest)
     await settled(host)
   })
 
   it('is upgraded while a client writes, also after a kill between two API servers', async () => {
     const writer = await startWriter({ kubectl, ssh }, guest, '10.99.0.40', 'g-1')
-    const isSecond = (event: Event): boolean => event.type === 'step.progress' && event.step === 'hosted/version' && event.done === 1
+    const isSecond = (event: Event): boolean =>
+      event.type === 'step.progress' && event.step === 'hosted/version' && event.done === 1
+
     await killedAt(['upgrade', guest, '--to', to], isSecond)
     const kubelets = ['get', 'nodes', '-o', 'jsonpath={.items[*].status.nodeInfo.kubeletVersion}']
     expect((await kubectl(guest, ...kubelets)).out).toBe(`${from} ${from}`)
-    const { checks, snapshot } = JSON.parse((await ok(['upgrade', guest, '-o', 'json'])).out) as UpgradeResult
-    expect(checks.filter((one) => one.verdict !== 'True')).toEqual([])
+
+    const { checks, snapshot } = JSON.parse(
+      (await ok(['upgrade', guest, '-o', 'json'])).out,
+    ) as UpgradeResult
+    expect(checks.filter((check) => check.verdict !== 'True')).toEqual([])
     expect(existsSync(snapshot)).toBe(true)
+
     const lines = await writer.stop()
     const repeated = lines.filter((line) => line !== 'ok')
     console.log(`an upgrade: ${lines.length} writes, repeated or failed:`, repeated)
     expect(repeated.filter((line) => line.startsWith('failed'))).toEqual([])
     expect((await kubectl(guest, ...kubelets)).out).toBe(`${to} ${to}`)
-    const images = ['-n', `quorate-${guestName}`, 'get', 'pods', '-o', 'jsonpath={.items[*].spec.containers[*].image}']
-    expect((await kubectl(host, ...images)).out.split(' ').filter((image) => !image.endsWith(`:${to}`))).toEqual([])
+
+    const images = [
+      '-n',
+      `quorate-${guestName}`,
+      'get',
+      'pods',
+      '-o',
+      'jsonpath={.items[*].spec.containers[*].image}',
+    ]
+
+    expect(
+      (await kubectl(host, ...images)).out.split(' ').filter((image) => !image.endsWith(`:${to}`)),
+    ).toEqual([])
+
     await settled(guest)
   })
 
   it('runs each component on three nodes of the host cluster, and has only its own nodes', async () => {
-    const pods = await kubectl(host, '-n', `quorate-${guestName}`, 'get', 'pods', '-o', 'jsonpath={.items[*].spec.nodeName}')
-    expect(pods.out.trim().split(' ').sort()).toEqual(['m-1', 'm-2', 'm-3'].flatMap((name) => [name, name, name]))
+    const pods = await kubectl(
+      host,
+      '-n',
+      `quorate-${guestName}`,
+      'get',
+      'pods',
+      '-o',
+      'jsonpath={.items[*].spec.nodeName}',
+    )
+
+    expect(pods.out.trim().split(' ').sort()).toEqual(
+      ['m-1', 'm-2', 'm-3'].flatMap((name) => [name, name, name]),
+    )
     expect((await kubectl(guest, 'get', 'nodes', '-o', 'name')).out).toBe('node/g-1\nnode/g-2\n')
   })
 
   it('can reach its kubelets for logs and exec', async () => {
-    const find = await kubectl(guest, '-n', 'quorate-system', 'get', 'pods', '-o', 'jsonpath={.items[0].metadata.name}')
+    const find = await kubectl(
+      guest,
+      '-n',
+      'quorate-system',
+      'get',
+      'pods',
+      '-o',
+      'jsonpath={.items[0].metadata.name}',
+    )
+
     const pod = find.out.trim()
-    expect((await kubectl(guest, '-n', 'quorate-system', 'exec', pod, '--', '/agnhost', '--version')).out).toContain('version')
+    expect(
+      (await kubectl(guest, '-n', 'quorate-system', 'exec', pod, '--', '/agnhost', '--version'))
+        .out,
+    ).toContain('version')
+
     const dns = await kubectl(guest, '-n', 'kube-system', 'logs', 'deploy/coredns')
     expect(dns.out).toContain('CoreDNS-')
   })
@@ -179,62 +283,113 @@ describe('a control plane in another cluster', () => {
   it('can reach a webhook in a pod from every API server', async () => {
     await kubectl(guest, 'apply', '-f', await hook())
     await kubectl(guest, 'wait', '--for=condition=Ready', 'pod/hook', '--timeout=60s')
+
     const bundle = await ensureBundle({
       kubernetesVersion: defaults.kubernetesVersion,
       source: 'auto',
       emit: () => undefined,
     })
+
     const kubeconfig = (await ok(['kubeconfig', guest, '--path'])).out.trim()
     const { namespace } = labPaths(state, guestName, hostName)
     const told = ['10.99.0.21', '10.99.0.22', '10.99.0.23'].map((address) => {
-      const argv = [`--net=/run/netns/${namespace}`, bundle.binaries.kubectl ?? '', `--kubeconfig=${kubeconfig}`]
-      const ask = ['-n', 'hooked', 'create', 'configmap', 'x', '--dry-run=server']
+      const argv = [
+        `--net=/run/netns/${namespace}`,
+        bundle.binaries.kubectl ?? '',
+        `--kubeconfig=${kubeconfig}`,
+      ]
+
+      const query = ['-n', 'hooked', 'create', 'configmap', 'x', '--dry-run=server']
       try {
-        return execFileSync('nsenter', [...argv, `--server=https://${address}:8188`, ...ask], { encoding: 'utf8', stdio: 'pipe' })
+        return execFileSync('nsenter', [...argv, `--server=https://${address}:8188`, ...query], {
+          encoding: 'utf8',
+          stdio: 'pipe',
+        })
       } catch (error) {
         return String((error as { stderr: unknown }).stderr)
       }
     })
+
     for (const text of told) expect(text).toMatch(/hook\.quorate\.dev.*denied the request/)
+
     await kubectl(guest, 'create', 'configmap', 'x', '--dry-run=server')
   })
 
   it('continues to serve while its pods are replaced one after another', async () => {
     const namespace = `quorate-${guestName}`
-    const slice = ['get', 'endpointslice', 'kubernetes', '-o', 'jsonpath={.metadata.generation} {.endpoints[*].addresses[*]}']
+    const slice = [
+      'get',
+      'endpointslice',
+      'kubernetes',
+      '-o',
+      'jsonpath={.metadata.generation} {.endpoints[*].addresses[*]}',
+    ]
+
     const before = (await kubectl(guest, ...slice)).out
     expect(before).toMatch(/^\d+ 10\.99\.0\.40$/)
+
     const { gap, failed } = await asking('g-1', 2, async () => {
       await kubectl(host, '-n', namespace, 'rollout', 'restart', 'deployment/kube-apiserver')
-      await kubectl(host, '-n', namespace, 'rollout', 'status', 'deployment/kube-apiserver', '--timeout=180s')
+      await kubectl(
+        host,
+        '-n',
+        namespace,
+        'rollout',
+        'status',
+        'deployment/kube-apiserver',
+        '--timeout=180s',
+      )
     })
-    console.log(`a rolling restart: ${failed.length} requests failed (${failed.join(' ')}), at most ${gap} ms between two answers`)
-    // A server that shuts down returns 500 until the proxy has detected it, and its sessions are closed afterwards.
+
+    console.log(
+      `a rolling restart: ${failed.length} requests failed (${failed.join(' ')}), at most ${gap} ms between two answers`,
+    )
+    // A server that shuts down returns 500 until the proxy has detected it, and its sessions are
+    // closed afterwards.
     expect(failed.length).toBeLessThan(10)
-    // The addresses stayed all the time. If the API servers managed them, each one would have removed them during its shutdown.
+    // The addresses stayed all the time. If the API servers managed them, each one would have
+    // removed them during its shutdown.
     expect((await kubectl(guest, ...slice)).out).toBe(before)
   })
 
   it('restores the addresses behind the Service kubernetes', async () => {
     await kubectl(guest, 'delete', 'endpointslice', 'kubernetes')
     const mended = JSON.parse((await ok(['up', guest, '-o', 'json'])).out)
-    expect(mended.changes).toEqual([{ step: 'cluster/objects', reason: 'EndpointSlice default/kubernetes is missing' }])
+    expect(mended.changes).toEqual([
+      { step: 'cluster/objects', reason: 'EndpointSlice default/kubernetes is missing' },
+    ])
+
     await settled(guest)
   })
 
   it('is drilled on the nodes of its host cluster, and loses no write when one of them fails', async () => {
     const faults = ['apiserver-kill', 'carrier-power']
-    const args = ['drill', guest, '--only', faults.join(','), '--out', join(cwd, 'drill'), '-o', 'json']
+    const args = [
+      'drill',
+      guest,
+      '--only',
+      faults.join(','),
+      '--out',
+      join(cwd, 'drill'),
+      '-o',
+      'json',
+    ]
+
     const ended = await run(args, { limitMs: 500_000 })
     expect([0, 4], ended.err).toContain(ended.exit)
+
     const report = JSON.parse(ended.out) as DrillReport
     expectProven(report, faults)
-    const drilled = report.faults.filter((one) => faults.includes(one.id))
-    for (const one of drilled) expect(one.victim.machines, one.id).toEqual([expect.stringMatching(/^m-[123]$/)])
-    // Only the API server of the hosted cluster was killed. Those of the host cluster have run since its start, except on the machine that
-    // lost power.
+
+    const drilled = report.faults.filter((fault) => faults.includes(fault.id))
+    for (const one of drilled)
+      expect(one.victim.machines, one.id).toEqual([expect.stringMatching(/^m-[123]$/)])
+
+    // Only the API server of the hosted cluster was killed. Those of the host cluster have run
+    // since its start, except on the machine that lost power.
     const killed = drilled.find((one) => one.id === 'apiserver-kill')?.victim.machines[0]
     const lost = drilled.find((one) => one.id === 'carrier-power')?.victim.machines[0]
+
     const restarts = async (path: string, pods: string): Promise<string> =>
       (
         await kubectl(
@@ -247,6 +402,7 @@ describe('a control plane in another cluster', () => {
           'jsonpath={range .items[*]}{.spec.nodeName}/{.metadata.name}/{.status.containerStatuses[0].restartCount}{"\\n"}{end}',
         )
       ).out
+
     const own = (await restarts(host, 'kube-system'))
       .split('\n')
       .filter((line) => line.includes('/kube-apiserver-') && !line.startsWith(`${lost}/`))
@@ -254,26 +410,43 @@ describe('a control plane in another cluster', () => {
       own.every((line) => line.endsWith('/0')),
       own.join(' '),
     ).toBe(true)
-    expect(await restarts(host, `quorate-${guestName}`)).toMatch(new RegExp(`^${killed}/kube-apiserver-.*/[1-9]`, 'm'))
+    expect(await restarts(host, `quorate-${guestName}`)).toMatch(
+      new RegExp(`^${killed}/kube-apiserver-.*/[1-9]`, 'm'),
+    )
   })
 
   it('recovers when the node is back', async () => {
     for (const name of ['m-1', 'm-2', 'm-3'])
-      expect((await ssh(host, name, 'ip -4 route show proto 115')).trim().split('\n'), name).toHaveLength(2)
+      expect(
+        (await ssh(host, name, 'ip -4 route show proto 115')).trim().split('\n'),
+        name,
+      ).toHaveLength(2)
+
     await ok(['check', host])
     await ok(['check', guest])
   })
 
   it('prevents the removal of its host cluster', async () => {
     const refused = await run(['down', host])
-    expect([refused.exit !== 0, refused.err + refused.out]).toEqual([true, expect.stringContaining('Q3510')])
+    expect([refused.exit !== 0, refused.err + refused.out]).toEqual([
+      true,
+      expect.stringContaining('Q3510'),
+    ])
+
     await ok(['check', guest])
   })
 
   it('leaves its host cluster unchanged, and removes everything of itself', async () => {
     await ok(['down', guest])
     expect((await kubectl(host, 'get', 'namespaces', '-o', 'name')).out).not.toContain(guestName)
-    expect(await ssh(host, 'm-1', 'ip -4 route show proto 115; ls /etc/systemd/system | grep guest; true')).toBe('')
+    expect(
+      await ssh(
+        host,
+        'm-1',
+        'ip -4 route show proto 115; ls /etc/systemd/system | grep guest; true',
+      ),
+    ).toBe('')
+
     await settled(host)
     await ok(['down', host])
     for (const name of [guestName, hostName]) expect(tracesOf(name, state)).toEqual([])

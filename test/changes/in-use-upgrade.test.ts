@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { knownVersions } from '../../src/config/versions.js'
 import { journalOf } from '../../src/operate/state/state.js'
-import { started, whenNewAuthoritySigns } from '../e2e/clusters.js'
+import { started, whenNewCaSigns } from '../e2e/clusters.js'
 import { accessOf, startKeptWriters, writerNames } from '../e2e/kept-writers.js'
 import { journalEvents, previewed } from '../e2e/previewed.js'
 import { clusterInUse } from '../in-use/shop.js'
@@ -11,27 +11,48 @@ import { clusterInUse } from '../in-use/shop.js'
 // The stage old-bundle has built the earlier version.
 const [from = '', to = ''] = knownVersions.slice(-2)
 const name = 't-in-use-up'
-const { file, state, up, ok, run, killedAt, ssh, kubectl, shop, expectWorking, settled, down } = clusterInUse(name, {
-  kubernetesVersion: from,
-})
+
+const { file, state, up, ok, run, killedAt, ssh, kubectl, shop, expectWorking, settled, down } =
+  clusterInUse(name, {
+    kubernetesVersion: from,
+  })
 
 const get = async (...args) => (await kubectl(file, ...args)).out.trim()
+
 const versions = async () => [
-  ...new Set((await get('get', 'nodes', '-o', 'jsonpath={.items[*].status.nodeInfo.kubeletVersion}')).split(' ')),
+  ...new Set(
+    (await get('get', 'nodes', '-o', 'jsonpath={.items[*].status.nodeInfo.kubeletVersion}')).split(
+      ' ',
+    ),
+  ),
 ]
-const corefile = () => get('-n', 'kube-system', 'get', 'cm', 'coredns', '-o', 'jsonpath={.data.Corefile}')
-const authority = () => shop('get', 'cm', 'kube-root-ca.crt', '-o', 'jsonpath={.data.ca\\.crt}')
+
+const corefile = () =>
+  get('-n', 'kube-system', 'get', 'cm', 'coredns', '-o', 'jsonpath={.data.Corefile}')
+
+const ca = () => shop('get', 'cm', 'kube-root-ca.crt', '-o', 'jsonpath={.data.ca\\.crt}')
 
 const kubeletConfig = '/var/lib/kubelet/config.yaml'
 let token = ''
 
 beforeAll(async () => {
   await up()
-  const data = { Corefile: `${await corefile()}\ncorp.example:53 {\n    forward . 10.99.0.254\n}\n` }
+  const data = {
+    Corefile: `${await corefile()}\ncorp.example:53 {\n    forward . 10.99.0.254\n}\n`,
+  }
   await kubectl(file, '-n', 'kube-system', 'patch', 'cm', 'coredns', '-p', JSON.stringify({ data }))
   await ssh(file, 'w-1', `echo 'maxPods: 77' >> ${kubeletConfig}; systemctl restart kubelet`)
   for (const map of writerNames) await kubectl(file, 'create', 'configmap', map)
-  await kubectl(file, 'create', 'rolebinding', 'writers', '--clusterrole=edit', '--serviceaccount=default:default')
+
+  await kubectl(
+    file,
+    'create',
+    'rolebinding',
+    'writers',
+    '--clusterrole=edit',
+    '--serviceaccount=default:default',
+  )
+
   token = await get('create', 'token', 'default', '--duration=3h')
 })
 
@@ -41,12 +62,18 @@ const expectEdits = async () => {
   expect(await get('get', 'node', 'w-3', '-o', 'jsonpath={.spec.taints[*].key}')).toBe('dedicated')
 }
 
-/** Asks the Service `web` until `stop`, with one retry. The client is a process on a control plane, because a drain would end a pod. */
+/**
+ * Asks the Service `web` until `stop`, with one retry. The client is a process on a control plane,
+ * because a drain would end a pod.
+ */
 const startVisitor = async () => {
-  const ask = `curl -sSf -m 5 -o /dev/null http://${await shop('get', 'service', 'web', '-o', 'jsonpath={.spec.clusterIP}')}/`
-  const loop = `while sleep 0.1; do if ${ask} 2> first || ${ask} 2> second; then echo ok; else echo $(date +%T) $(cat first second); fi; done`
+  const query = `curl -sSf -m 5 -o /dev/null http://${await shop('get', 'service', 'web', '-o', 'jsonpath={.spec.clusterIP}')}/`
+  const loop = `while sleep 0.1; do if ${query} 2> first || ${query} 2> second; then echo ok; else echo $(date +%T) $(cat first second); fi; done`
   await ssh(file, 'cp-1', `setsid sh -c '${loop}' > visits 2>&1 < /dev/null & echo $! > visitor`)
-  return { stop: async () => (await ssh(file, 'cp-1', 'kill -- -$(cat visitor); cat visits')).trim().split('\n') }
+  return {
+    stop: async () =>
+      (await ssh(file, 'cp-1', 'kill -- -$(cat visitor); cat visits')).trim().split('\n'),
+  }
 }
 
 /** The second control plane has begun to change, so the versions differ. */
@@ -66,21 +93,31 @@ const withSteps = (events) => (report) => {
     if (type === 'step.started') steps.add(step)
     if (type === 'step.done') steps.delete(step)
   }
+
   return `${report} | ${[...steps].join(' ')}`
 }
 
-/** Runs a command while clients use the application and write to the API. `before` runs while they already do. */
+/**
+ * Runs a command while clients use the application and write to the API. `before` runs while they
+ * already do.
+ */
 const expectUnnoticed = async (args, before) => {
   const expectAsPreviewed = await previewed(journal, run, args)
   const visitor = await startVisitor()
-  const writers = startKeptWriters(accessOf(join(state, 'labs', name, 'cluster', 'kubeconfig'), token))
+  const writers = startKeptWriters(
+    accessOf(join(state, 'labs', name, 'cluster', 'kubeconfig'), token),
+  )
+
   await before()
   const { exit, out, err } = await run([...args, '-o', 'json'])
   const [written, visits] = await Promise.all([writers.stop(), visitor.stop()])
   expect(exit, out.slice(-3000) + err).toBe(0)
   expect(Math.min(written.writes, visits.length)).toBeGreaterThan(100)
+
   const events = journalEvents(journal)
-  expect.soft(written.failed.map(withSteps(events)), written.retried.map(withSteps(events)).join('\n')).toEqual([])
+  expect
+    .soft(written.failed.map(withSteps(events)), written.retried.map(withSteps(events)).join('\n'))
+    .toEqual([])
   expect.soft(visits.filter((line) => line !== 'ok')).toEqual([])
   expectAsPreviewed()
   await expectWorking()
@@ -88,11 +125,17 @@ const expectUnnoticed = async (args, before) => {
 
   const { checks, clients } = JSON.parse(out)
   expect(new Set(checks.map(({ verdict }) => verdict))).toEqual(new Set(['True']))
-  const withRetry = (figures) => figures.find((client) => client.name === 'new connection, one retry')
+
+  const withRetry = (figures) =>
+    figures.find((client) => client.name === 'new connection, one retry')
+
   const measured = withRetry(clients)
   expect(measured.requests).toBeGreaterThan(100)
   expect(measured.failed).toBeLessThan(measured.requests / 10)
-  const reported = events.find(({ type, run }) => type === 'clients.measured' && run === events.at(-1).run)
+
+  const reported = events.find(
+    ({ type, run }) => type === 'clients.measured' && run === events.at(-1).run,
+  )
   expect(withRetry(reported.clients).requests).toBeGreaterThan(100)
 }
 
@@ -111,14 +154,15 @@ describe('a cluster with an application, under load', () => {
       expect(await versions()).toContain(from)
     })
     expect(await versions()).toEqual([to])
+
     await ok(['check', file])
   })
 
   it('gets new certificate authorities, also if the command is killed while the control planes have different ones', async () => {
-    const before = await authority()
+    const before = await ca()
     const rotate = ['certs', 'rotate-ca', file, '--yes', name]
-    await expectUnnoticed(rotate, () => killedAt(rotate, whenNewAuthoritySigns()))
-    expect(await authority()).not.toContain(before)
+    await expectUnnoticed(rotate, () => killedAt(rotate, whenNewCaSigns()))
+    expect(await ca()).not.toContain(before)
   })
 
   it('needs no change after that, and is removed', async () => {

@@ -3,7 +3,11 @@ import { started } from '../e2e/clusters.js'
 import { ownersCluster, patience } from '../foreign/owner.js'
 
 /** The life of an adopted cluster after its takeover. Each test needs the one before. */
-const { start, ok, run, killedAt, expectUndisturbed, ...on } = ownersCluster('single', 't-kept-programs')
+const { start, ok, run, killedAt, expectUndisturbed, ...on } = ownersCluster(
+  'single',
+  't-kept-programs',
+)
+
 const file = 'shop.yaml'
 
 beforeAll(start)
@@ -18,8 +22,13 @@ it('a change by hand after adopt is overwritten only on request, and is set asid
   await ok('adopt', 'root@cp-1', '--name', 'shop')
   await on.sh('cp-1', 'echo "# by hand" >> /etc/kubernetes/manifests/kube-scheduler.yaml')
   expect(await refusal('apply', file)).toContain('Q8602')
+
   await ok('apply', file, '--overwrite')
-  await on.sh('cp-1', 'grep -q "by hand" /var/lib/quorate/set-aside/*/etc/kubernetes/manifests/kube-scheduler.yaml')
+  await on.sh(
+    'cp-1',
+    'grep -q "by hand" /var/lib/quorate/set-aside/*/etc/kubernetes/manifests/kube-scheduler.yaml',
+  )
+
   await expectUndisturbed()
 })
 
@@ -32,11 +41,24 @@ it('certificates are renewed, and leave is refused', async () => {
 it('an upgrade replaces containerd and the kubelet, also if it is killed', async () => {
   // The application has no other node.
   expect(await refusal('upgrade', file)).toContain('--accept-loss')
+
   await killedAt(['upgrade', file, '--accept-loss'], started('machines/configure/w-1'))
   await ok('upgrade', file, '--accept-loss')
-  const programs = await on.sh('w-1', 'for name in kubelet containerd; do readlink "/proc/$(pgrep -x $name)/exe"; done')
+
+  const programs = await on.sh(
+    'w-1',
+    'for name in kubelet containerd; do readlink "/proc/$(pgrep -x $name)/exe"; done',
+  )
+
   expect(programs).toBe('/usr/local/bin/kubelet\n/usr/local/bin/containerd\n')
-  expect(await on.sh('cp-1', 'pgrep -a kube-apiserver')).toContain('--kubelet-certificate-authority')
-  await vi.waitFor(async () => expect(await on.kubectl('-n shop logs till')).toContain('the till is open'), patience)
+  expect(await on.sh('cp-1', 'pgrep -a kube-apiserver')).toContain(
+    '--kubelet-certificate-authority',
+  )
+
+  await vi.waitFor(
+    async () => expect(await on.kubectl('-n shop logs till')).toContain('the till is open'),
+    patience,
+  )
+
   expect(JSON.parse(await ok('apply', file, '-o', 'json'))).toMatchObject({ changed: 0 })
 })

@@ -1,20 +1,33 @@
 import { beforeAll, expect, it } from 'vitest'
 import { inOrder } from '../e2e/in-order.js'
 import { expectProven } from '../e2e/proven.js'
-import { awaitPods } from '../foreign/build.js'
+import { waitForPods } from '../foreign/build.js'
 import { buildLikeKubespray } from '../foreign/like-kubespray.js'
 import { ownersCluster } from '../foreign/owner.js'
 import { ofPast } from '../foreign/releases.js'
 
-/** A cluster that quorate only observes, with a Kubernetes that it has no programs for. Each test needs the one before. */
-const owner = ownersCluster('colocated', 't-kubespray', ofPast('1.29.4'), { containerd: '1.7.32', layout: 'kubespray' })
+/**
+ * A cluster that quorate only observes, with a Kubernetes that it has no programs for. Each test
+ * needs the one before.
+ */
+const owner = ownersCluster('colocated', 't-kubespray', ofPast('1.29.4'), {
+  containerd: '1.7.32',
+  layout: 'kubespray',
+})
+
 const { run, ok, ends, sh, hosts } = owner
 
 const filesOfHosts = () =>
-  Promise.all(hosts.map(({ name }) => sh(name, 'find /etc /usr/local /opt /root -xdev -type f -exec sha256sum {} + | sort -k2')))
+  Promise.all(
+    hosts.map(({ name }) =>
+      sh(name, 'find /etc /usr/local /opt /root -xdev -type f -exec sha256sum {} + | sort -k2'),
+    ),
+  )
+
 let files: string[]
 
 inOrder()
+
 beforeAll(async () => {
   await buildLikeKubespray(owner)
   files = await filesOfHosts()
@@ -24,11 +37,16 @@ it('doctor examines all of it, and knows that it needs no common address', async
   const { out, err } = await run(['doctor', '--ssh', 'root@cp-1', '-o', 'json'])
   const { findings, unexamined } = JSON.parse(out)
   expect(unexamined, err).toEqual([])
-  expect(findings.filter(({ severity }) => severity === 'error').map(({ rule }) => rule)).toEqual([])
+  expect(findings.filter(({ severity }) => severity === 'error').map(({ rule }) => rule)).toEqual(
+    [],
+  )
 })
 
 it('is not taken over, but observed', async () => {
-  expect((await run(['adopt', 'root@cp-1', '--name', 'shop'])).err).toMatch(/Kubespray.*adopt\s+--observe/s)
+  expect((await run(['adopt', 'root@cp-1', '--name', 'shop'])).err).toMatch(
+    /Kubespray.*adopt\s+--observe/s,
+  )
+
   await ok('adopt', '--observe', 'root@cp-1', '--name', 'shop')
   await ok('check', 'shop')
 })
@@ -40,9 +58,20 @@ it('gets a backup that is proven', async () => {
 
 it('is drilled, and keeps its files', async () => {
   const faults = ['etcd-leader-kill', 'apiserver-kill', 'control-plane-isolated']
-  const { exit, out, err } = await run(['drill', 'shop', '--only', faults.join(), '--yes', 'shop', '-o', 'json'])
+  const { exit, out, err } = await run([
+    'drill',
+    'shop',
+    '--only',
+    faults.join(),
+    '--yes',
+    'shop',
+    '-o',
+    'json',
+  ])
+
   expect([0, 4], err).toContain(exit)
   expectProven(JSON.parse(out), faults, 'probe-path-cut')
-  await awaitPods(owner)
+
+  await waitForPods(owner)
   expect(await filesOfHosts()).toEqual(files)
 })

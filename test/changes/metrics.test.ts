@@ -15,16 +15,21 @@ const name = 't-metrics'
 const { cwd, state, file, ok, run, ssh, kubectl, down } = clusters(name)
 const folder = '/var/backups/cluster'
 const planes = ['cp-1', 'cp-2', 'cp-3']
+
 const path = file(name, {
   kubernetesVersion: from,
   timing: 'fast',
   metrics: { enabled: true },
-  backup: { folder, recipients: ['age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p'] },
+  backup: {
+    folder,
+    recipients: ['age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p'],
+  },
   machines: [
     ...['lb-1', 'lb-2'].map((one, i) => machine(one, 11 + i, ['balancer'])),
     ...planes.map((one, i) => machine(one, 21 + i, ['control-plane', 'etcd', 'worker'])),
   ],
 })
+
 const out = join(cwd, 'monitoring')
 const patiently = { timeout: 180_000, interval: 1000 }
 
@@ -32,27 +37,46 @@ let monitoring: ReturnType<typeof startMonitoring>
 afterAll(() => monitoring?.stop())
 
 const values = async (expr: string, label: string): Promise<Record<string, number>> =>
-  Object.fromEntries((await monitoring.query(expr)).map(({ labels, value }) => [labels[label], value]))
+  Object.fromEntries(
+    (await monitoring.query(expr)).map(({ labels, value }) => [labels[label], value]),
+  )
+
 const survived = () => values('quorate:failures_survived', 'layer')
 const healthy = { etcd: 1, 'api-server': 2, balancer: 1 }
+
 const quiet = async (): Promise<void> => {
   await expect.poll(survived, patiently).toEqual(healthy)
   await expect.poll(() => monitoring.query('ALERTS'), patiently).toEqual([])
 }
 
-/** Between the cause and the end of the repair, the receiver gets this alert, its end, and nothing else. */
-const raisesOnly = async (alert: string, left: object, cause: () => Promise<unknown>, repair: (next: string) => Promise<unknown>) => {
+/**
+ * Between the cause and the end of the repair, the receiver gets this alert, its end, and nothing
+ * else.
+ */
+const raisesOnly = async (
+  alert: string,
+  left: object,
+  cause: () => Promise<unknown>,
+  repair: (next: string) => Promise<unknown>,
+) => {
   await quiet()
   const before = monitoring.received().length
   const news = () => monitoring.received().slice(before)
-  const lines = () => news().map(({ status, labels }) => `${status} ${labels.alertname} ${labels.machine ?? labels.cluster}`)
+
+  const lines = () =>
+    news().map(
+      ({ status, labels }) => `${status} ${labels.alertname} ${labels.machine ?? labels.cluster}`,
+    )
+
   await cause()
   await expect.poll(lines, patiently).toContain(`firing ${alert}`)
   await expect.poll(survived).toEqual({ ...healthy, ...left })
   // No other alert is on its way.
   await expect.poll(() => monitoring.query('ALERTS{copy=""}')).toHaveLength(1)
+
   await repair(/^Next: (.*)/.exec(news()[0]?.annotations.description ?? '')?.[1] ?? '')
   await expect.poll(lines, patiently).toContain(`resolved ${alert}`)
+
   await quiet()
   expect(lines()).toEqual([`firing ${alert}`, `resolved ${alert}`])
 }
@@ -60,23 +84,35 @@ const raisesOnly = async (alert: string, left: object, cause: () => Promise<unkn
 describe('Prometheus and Alertmanager with the files of quorate metrics config', () => {
   it('scrape all targets', async () => {
     await ok(['up', path])
-    await Promise.all(planes.map((one) => ssh(path, one, `mkdir -p ${folder}`)))
+    await Promise.all(planes.map((machine) => ssh(path, machine, `mkdir -p ${folder}`)))
     await ok(['metrics', 'config', path, '--out', out])
     expect(statSync(join(out, `quorate-${name}.token`)).mode & 0o777).toBe(0o600)
+
     monitoring = startMonitoring(labPaths(state, name).namespace, out, '30s')
     await expect
       .poll(() => values('sum by (job) (up)', 'job'), patiently)
-      .toEqual({ 'quorate-apiserver': 3, 'quorate-etcd': 3, 'quorate-haproxy': 2, 'quorate-machine': 5 })
+      .toEqual({
+        'quorate-apiserver': 3,
+        'quorate-etcd': 3,
+        'quorate-haproxy': 2,
+        'quorate-machine': 5,
+      })
   })
 
   it('report a dead standby balancer once', async () => {
     await quiet()
-    const [standby = ''] = Object.keys(await values('quorate_balancer_holds_virtual_ip == 0', 'machine'))
+    const [standby = ''] = Object.keys(
+      await values('quorate_balancer_holds_virtual_ip == 0', 'machine'),
+    )
+
     const powerOff = async (): Promise<void> => {
       const lab = openLab((await loadClusterFile(path)).cluster, state)
       await lab.powerOff(standby).finally(() => lab.fleet.close())
     }
-    await raisesOnly(`QuorateMachineDown ${standby}`, { balancer: 0 }, powerOff, () => ok(['up', path]))
+
+    await raisesOnly(`QuorateMachineDown ${standby}`, { balancer: 0 }, powerOff, () =>
+      ok(['up', path]),
+    )
   })
 
   it('report a lost etcd member once, and not its API server', () =>
@@ -91,9 +127,14 @@ describe('Prometheus and Alertmanager with the files of quorate metrics config',
     raisesOnly(
       `QuorateBackupFailed ${name}`,
       {},
-      () => Promise.all(planes.map((one) => ssh(path, one, `rm -r ${folder} && ! systemctl start quorate-backup`))),
+      () =>
+        Promise.all(
+          planes.map((machine) =>
+            ssh(path, machine, `rm -r ${folder} && ! systemctl start quorate-backup`),
+          ),
+        ),
       async (next) => {
-        await Promise.all(planes.map((one) => ssh(path, one, `mkdir ${folder}`)))
+        await Promise.all(planes.map((machine) => ssh(path, machine, `mkdir ${folder}`)))
         for (const command of next.split('; ')) await ok(command.split(' ').slice(1))
       },
     ))
@@ -104,8 +145,12 @@ describe('Prometheus and Alertmanager with the files of quorate metrics config',
     await ssh(path, 'cp-1', mark)
     for (const { expr } of grafanaDashboard.panels.flatMap(({ targets }) => targets)) {
       const query = expr.replaceAll('$cluster', name).replaceAll('$__rate_interval', '2m')
-      const numbers = async () => (await monitoring.query(query)).filter(({ value }) => Number.isFinite(value))
-      await expect.poll(numbers, { timeout: 60_000, interval: 1000, message: query }).not.toEqual([])
+      const numbers = async () =>
+        (await monitoring.query(query)).filter(({ value }) => Number.isFinite(value))
+
+      await expect
+        .poll(numbers, { timeout: 60_000, interval: 1000, message: query })
+        .not.toEqual([])
     }
   })
 
@@ -114,16 +159,30 @@ describe('Prometheus and Alertmanager with the files of quorate metrics config',
     const [before, startedMs] = [monitoring.received().length, Date.now()]
     await ok(['upgrade', path, '--to', to])
     expect((await kubectl(path, 'version')).out).toContain(`Server Version: ${to}`)
+
     await quiet()
     const range = `[${Math.ceil((Date.now() - startedMs) / 1000)}s]`
     const pending = await monitoring.query(`count_over_time(ALERTS{copy=""}${range}) * 2`)
+
     console.log(
       range,
-      pending.map(({ labels, value }) => `${labels.alertname} ${labels.machine} ${labels.alertstate} for ${value} s`),
+      pending.map(
+        ({ labels, value }) =>
+          `${labels.alertname} ${labels.machine} ${labels.alertstate} for ${value} s`,
+      ),
     )
-    console.log('fewest failures survived', await values(`min_over_time(quorate:failures_survived${range})`, 'layer'))
+
+    console.log(
+      'fewest failures survived',
+      await values(`min_over_time(quorate:failures_survived${range})`, 'layer'),
+    )
+
     // Prometheus has seen the upgrade.
-    const restarts = await values(`changes(process_start_time_seconds{job="quorate-apiserver"}${range}) > 0`, 'machine')
+    const restarts = await values(
+      `changes(process_start_time_seconds{job="quorate-apiserver"}${range}) > 0`,
+      'machine',
+    )
+
     expect(Object.keys(restarts).sort()).toEqual(planes)
     expect(
       monitoring
@@ -131,7 +190,8 @@ describe('Prometheus and Alertmanager with the files of quorate metrics config',
         .slice(before)
         .filter(({ labels }) => labels.copy === undefined),
     ).toEqual([])
-    // An upgrade in a lab is shorter than most real durations. So the short copies must not have reported an outage either.
+    // An upgrade in a lab is shorter than most real durations. So the short copies must not have
+    // reported an outage either.
     expect(
       monitoring
         .received()
@@ -140,7 +200,8 @@ describe('Prometheus and Alertmanager with the files of quorate metrics config',
     ).toEqual([])
   })
 
-  it('have evaluated each rule without an error', () => expect(monitoring.failedRules()).toEqual([]))
+  it('have evaluated each rule without an error', () =>
+    expect(monitoring.failedRules()).toEqual([]))
 })
 
 describe('the upgraded cluster', () => {
@@ -148,8 +209,16 @@ describe('the upgraded cluster', () => {
     await monitoring.stop()
     const refused = await run(['upgrade', path, '--to', from])
     expect([refused.exit, refused.err]).toEqual([2, expect.stringContaining('Q4151')])
+
     await ok(['upgrade', path, '--back'])
-    const { out: kubelets } = await kubectl(path, 'get', 'nodes', '-o', 'jsonpath={.items[*].status.nodeInfo.kubeletVersion}')
+    const { out: kubelets } = await kubectl(
+      path,
+      'get',
+      'nodes',
+      '-o',
+      'jsonpath={.items[*].status.nodeInfo.kubeletVersion}',
+    )
+
     expect(kubelets.split(' ')).toEqual(planes.map(() => from))
     expect(readFileSync(path, 'utf8')).toContain(`kubernetesVersion: ${from}`)
   })

@@ -3,19 +3,34 @@ import { clusters, machine } from '../e2e/clusters.js'
 import { settings } from './settings/names.setting.js'
 import { trialOf } from './settings/trial.js'
 
-const planes = [1, 2, 3].map((n) => machine(`cp-${n}.corp.example`, 20 + n, ['control-plane', 'etcd']))
+const planes = [1, 2, 3].map((n) =>
+  machine(`cp-${n}.corp.example`, 20 + n, ['control-plane', 'etcd']),
+)
 
 describe('a cluster with dots in the names of its machines', () => {
   const trial = trialOf('t-names', settings, {
-    machines: [machine('lb-1.corp.example', 11, ['balancer']), ...planes, machine('w-1', 31, ['worker'])],
+    machines: [
+      machine('lb-1.corp.example', 11, ['balancer']),
+      ...planes,
+      machine('w-1', 31, ['worker']),
+    ],
   })
+
   const [setting] = settings
 
-  /** The status of each request that a client sent to the endpoint during `work`, over a new connection and without a retry. */
+  /**
+   * The status of each request that a client sent to the endpoint during `work`, over a new
+   * connection and without a retry.
+   */
   const answersDuring = async (work: () => Promise<void>): Promise<string[]> => {
-    const ask = 'curl -s -m 30 -o /dev/null -w "%{http_code}\\n" --cacert /etc/kubernetes/pki/ca.crt https://10.99.0.10:6443/version'
-    await trial.ssh('w-1', `: > /run/answers; systemd-run -q -u asking sh -c 'while sleep 0.2; do ${ask}; done >> /run/answers'`)
+    const query =
+      'curl -s -m 30 -o /dev/null -w "%{http_code}\\n" --cacert /etc/kubernetes/pki/ca.crt https://10.99.0.10:6443/version'
+    await trial.ssh(
+      'w-1',
+      `: > /run/answers; systemd-run -q -u asking sh -c 'while sleep 0.2; do ${query}; done >> /run/answers'`,
+    )
     await work()
+
     return (await trial.ssh('w-1', 'systemctl stop asking; cat /run/answers')).trim().split('\n')
   }
 
@@ -33,7 +48,10 @@ describe('a cluster with dots in the names of its machines', () => {
 
   it('loses the name in kubeconfigs only with --accept-loss', async () => {
     await expect(trial.apply([])).rejects.toThrow('Q4501')
-    expect(new Set(await answersDuring(() => trial.apply([], '--accept-loss')))).toEqual(new Set(['200']))
+    expect(new Set(await answersDuring(() => trial.apply([], '--accept-loss')))).toEqual(
+      new Set(['200']),
+    )
+
     await setting.expectOff(trial)
     await trial.down(trial.name)
   })
@@ -43,13 +61,27 @@ describe('a cluster whose endpoint has only a name, which does not resolve', () 
   const name = 't-only-name'
   const { file, upTwice, ok, kubectl } = clusters(name)
   const machines = [planes[0], machine('w-1.corp.example', 31, ['worker'])]
-  const path = file(name, { endpoint: { name: 'api.corp.example', port: 443 }, balancer: 'external', machines })
+
+  const path = file(name, {
+    endpoint: { name: 'api.corp.example', port: 443 },
+    balancer: 'external',
+    machines,
+  })
 
   it('comes up and grows', async () => {
     await upTwice(path)
     await ok(['machine', 'add', 'w-2.corp.example', '--file', path])
-    const { out } = await kubectl(path, 'get', 'nodes', '-l', 'kubernetes.io/hostname=w-2.corp.example')
+
+    const { out } = await kubectl(
+      path,
+      'get',
+      'nodes',
+      '-l',
+      'kubernetes.io/hostname=w-2.corp.example',
+    )
+
     expect(out).toMatch(/^w-2.corp.example +Ready/m)
+
     await ok(['check', path])
   })
 })

@@ -9,7 +9,10 @@ import { etcdVersionsOf, lifeGoesOn, upgradeTo } from '../foreign/life.js'
 import { ownersCluster, patience } from '../foreign/owner.js'
 import { withDefaultEtcd } from '../foreign/releases.js'
 
-/** One control plane from `kubeadm init` with its defaults: etcd 3.7, and no --control-plane-endpoint. kubeadm itself cannot add others to it. */
+/**
+ * One control plane from `kubeadm init` with its defaults: etcd 3.7, and no
+ * --control-plane-endpoint. kubeadm itself cannot add others to it.
+ */
 const on = ownersCluster('single', 't-one-into-three', withDefaultEtcd)
 const { start, run, ok, expectUndisturbed } = on
 const file = join(on.cwd, 'shop.yaml')
@@ -23,10 +26,16 @@ it('turns one control plane without an endpoint into three', async () => {
   const document = parseDocument(readFileSync(file, 'utf8'))
   document.setIn(['spec', 'endpoint', 'address'], virtualIp)
   document.setIn(['spec', 'balancer'], 'haproxy-keepalived')
+
   const first = document.toJS().spec.machines.findIndex(({ name }) => name === 'cp-1')
   document.addIn(['spec', 'machines', first, 'roles'], 'balancer')
   for (const { name, address } of on.hosts.filter(({ kind }) => kind === 'spare'))
-    document.addIn(['spec', 'machines'], { name, address, roles: ['control-plane', 'etcd', 'balancer'] })
+    document.addIn(['spec', 'machines'], {
+      name,
+      address,
+      roles: ['control-plane', 'etcd', 'balancer'],
+    })
+
   writeFileSync(file, String(document))
 
   const stopWatching = watchHolders(on, controlPlanes)
@@ -34,27 +43,49 @@ it('turns one control plane without an endpoint into three', async () => {
   expect(exit, out + err).toBe(0)
   // The kubeconfig of the owner still names cp-1.
   expect(out + err).toContain('/root/.kube/config')
+
   const holders = stopWatching()
   expect(holders.at(-1)).toMatch(/^cp-\d$/)
   expect(holders.filter((names) => names.includes('+'))).toEqual([])
   await expectUndisturbed()
-  for (const name of controlPlanes) expect(await on.sh(name, '/proc/$(pgrep -x etcd)/exe --version')).toContain('Version: 3.7.')
+  for (const name of controlPlanes)
+    expect(await on.sh(name, '/proc/$(pgrep -x etcd)/exe --version')).toContain('Version: 3.7.')
   expect(JSON.parse(await ok('apply', file, '-o', 'json'))).toMatchObject({ changed: 0 })
 })
 
 it('no longer needs the first one', async () => {
   const kubectl = (...args: string[]): Promise<string> =>
     ok('kubectl', '--file', file, '--', '--namespace', 'shop', '--request-timeout', '10s', ...args)
+
   await on.lab.powerOff('cp-1')
-  // A new pod needs etcd, the controller manager, the scheduler and the worker's kubelet. Its Service needs kube-proxy and CoreDNS.
+  // A new pod needs etcd, the controller manager, the scheduler and the worker's kubelet. Its
+  // Service needs kube-proxy and CoreDNS.
   await vi.waitFor(() => kubectl('scale', 'deployment/web', '--replicas', '3'), patience)
-  await vi.waitFor(async () => expect(await kubectl('get', 'deployment/web', '-o', 'jsonpath={.status.readyReplicas}')).toBe('3'), patience)
-  await vi.waitFor(() => kubectl('expose', 'deployment/web', '--name', 'new', '--port', '80', '--target-port', '8080'), patience)
   await vi.waitFor(
-    async () => expect(await kubectl('exec', 'till', '--', 'curl', '-sS', '-m', '5', 'http://new/hostname')).toMatch(/^web-/),
+    async () =>
+      expect(await kubectl('get', 'deployment/web', '-o', 'jsonpath={.status.readyReplicas}')).toBe(
+        '3',
+      ),
     patience,
   )
-  expect(await on.sh('w-1', 'cat /etc/kubernetes/kubelet.conf')).toContain(`server: https://${virtualIp}:`)
+
+  await vi.waitFor(
+    () =>
+      kubectl('expose', 'deployment/web', '--name', 'new', '--port', '80', '--target-port', '8080'),
+    patience,
+  )
+
+  await vi.waitFor(
+    async () =>
+      expect(
+        await kubectl('exec', 'till', '--', 'curl', '-sS', '-m', '5', 'http://new/hostname'),
+      ).toMatch(/^web-/),
+    patience,
+  )
+
+  expect(await on.sh('w-1', 'cat /etc/kubernetes/kubelet.conf')).toContain(
+    `server: https://${virtualIp}:`,
+  )
 
   await kubectl('scale', 'deployment/web', '--replicas', '2')
   await on.withRestarts(vi.waitFor(() => ok('check', file), patience))

@@ -6,9 +6,14 @@ const name = 't-one-path'
 const { file, write, run, ok, ssh, kubectl, settled, down } = clusters(name)
 const balancers = [1, 2].map((n) => machine(`lb-${n}`, 10 + n, ['balancer']))
 const workers = [1, 2, 3].map((n) => machine(`w-${n}`, 30 + n, ['worker']))
-const path = file(name, { machines: [...balancers, machine('cp-1', 21, ['control-plane', 'etcd']), ...workers] })
 
-const bootIds = (...names) => Promise.all(names.map((host) => ssh(path, host, 'cat /proc/sys/kernel/random/boot_id')))
+const path = file(name, {
+  machines: [...balancers, machine('cp-1', 21, ['control-plane', 'etcd']), ...workers],
+})
+
+const bootIds = (...names) =>
+  Promise.all(names.map((host) => ssh(path, host, 'cat /proc/sys/kernel/random/boot_id')))
+
 const expectRefused = async (args, code) => {
   const { exit, err } = await run(args)
   expect([exit, err]).toEqual([1, expect.stringContaining(code)])
@@ -26,9 +31,11 @@ it('refuses to reboot a node that would come back without Services or kubelet, u
   await kubectl(path, '-n', 'kube-system', 'delete', 'configmap', 'kube-proxy')
   await expectRefused(['machine', 'reboot', 'w-1', path], 'Q4446')
   expect((await run(['machine', 'reboot', 'w-1', path, '--dry-run'])).out).toContain('Q4446')
+
   await ok(['up', path])
   await ssh(path, 'w-1', 'systemctl disable kubelet')
   await expectRefused(['machine', 'reboot', 'w-1', path], 'Q4446')
+
   await ok(['up', path])
   await ok(['machine', 'reboot', 'w-1', path])
 })
@@ -44,10 +51,19 @@ it('refuses to reboot the last load balancer that serves', async () => {
 })
 
 it('repairs the other machines and adds one while a worker does not respond', async () => {
-  await ssh(path, 'w-2', 'systemd-run --on-active=1 --timer-property=AccuracySec=1ms ip link set host0 down; sleep 0.2')
-  await expect.poll(async () => (await run(['ssh', '--file', path, 'w-2', 'true'])).exit, { timeout: 60_000 }).not.toBe(0)
+  await ssh(
+    path,
+    'w-2',
+    'systemd-run --on-active=1 --timer-property=AccuracySec=1ms ip link set host0 down; sleep 0.2',
+  )
+
+  await expect
+    .poll(async () => (await run(['ssh', '--file', path, 'w-2', 'true'])).exit, { timeout: 60_000 })
+    .not.toBe(0)
+
   const added = await ok(['machine', 'add', 'w-4', '--file', path, '-o', 'json'])
   expect(JSON.parse(added.out).leftOut).toEqual(['w-2'])
+
   const { exit, out } = await run(['up', path])
   expect([exit, out]).toEqual([5, expect.stringContaining('without w-2')])
 })

@@ -11,30 +11,47 @@ import { pacemaker } from '../../src/virtual-ip/pacemaker/manager.js'
 import { type Ended, quorate } from '../e2e/quorate.js'
 import { labImage, labState } from '../e2e/support.js'
 
-/** Bare Debian machines with a package repository, which quorate reaches like existing hosts. cp-3 has Pacemaker already. */
+/**
+ * Bare Debian machines with a package repository, which quorate reaches like existing hosts. cp-3
+ * has Pacemaker already.
+ */
 const name = 't-pacemaker-hosts'
 const { root, clean } = labState(name)
 const cwd = mkdtempSync(join(tmpdir(), 'quorate-hosts-'))
 const file = join(cwd, 'cluster.yaml')
-const text = readFileSync('examples/pacemaker.yaml', 'utf8').replace('name: pacemaker', `name: ${name}`)
+
+const text = readFileSync('examples/pacemaker.yaml', 'utf8').replace(
+  'name: pacemaker',
+  `name: ${name}`,
+)
+
 const { cluster } = loadCluster(text, file)
 if (!cluster) throw new Error('the file of this test does not load')
-const hosts = cluster.machines.map((one) => one.name)
+const hosts = cluster.machines.map((machine) => machine.name)
 let lab: Lab
 
 const repository = `set -e
 mkdir /srv/packages && tar -xf /srv/packages.tar -C /srv/packages
 echo 'deb [trusted=yes] file:/srv/packages ./' > /etc/apt/sources.list`
+
 /** Without a rule for established connections, so that Corosync depends on the rules of quorate. */
 const firewall = `nft 'add table inet filter; add chain inet filter input { type filter hook input priority 0; };
   add rule inet filter input iif != lo udp dport 5405 drop'`
+
 const config = '/etc/corosync/corosync.conf'
 const ownersState = `find /etc/corosync -type f -exec sha256sum {} +; systemctl is-enabled corosync pacemaker; systemctl is-active corosync pacemaker`
 
 const on = async (host: string, script: string): Promise<string> =>
   (await lab.fleet.machine(host).sh(`${script}\ntrue`, { timeoutMs: 300_000 })).stdout
+
 const run = (args: readonly string[]): Promise<Ended> =>
-  quorate(args, { state: join(cwd, 'state'), cwd, prefix: inNamespace(lab.paths), limitMs: 600_000 }).ended
+  quorate(args, {
+    state: join(cwd, 'state'),
+    cwd,
+    prefix: inNamespace(lab.paths),
+    limitMs: 600_000,
+  }).ended
+
 const ok = async (args: readonly string[]): Promise<Ended> => {
   const ended = await run(args)
   expect(ended.exit, `${args.join(' ')}\n${ended.out}${ended.err}`).toBe(0)
@@ -42,23 +59,38 @@ const ok = async (args: readonly string[]): Promise<Ended> => {
 }
 
 beforeAll(async () => {
-  const [image, packages] = [await labImage(), await labPackages('bookworm', pacemaker.packages, { emit: () => undefined })]
+  const [image, packages] = [
+    await labImage(),
+    await labPackages('bookworm', pacemaker.packages, { emit: () => undefined }),
+  ]
   const empty = join(cwd, 'empty')
+
   mkdirSync(empty)
   lab = openLab(cluster, root)
   await lab.prepare()
+
   for (const host of hosts) {
     await lab.boot(host, { ...image, layer: empty, containerd: empty, digest: 'nothing' })
     await lab.fleet.machine(host).upload(packages, '/srv/packages.tar')
     await on(host, repository)
   }
+
   await on('cp-2', `set -e; ${firewall}`)
   await on(
     'cp-3',
     `set -e; apt-get update -qq; apt-get install -y -qq --no-install-recommends -o DPkg::Options::=--force-unsafe-io pacemaker`,
   )
-  const login = { user: 'root', identityFile: lab.paths.identity, knownHostsFile: lab.paths.knownHosts }
-  writeFileSync(file, text.replace('  machines:\n', `  ssh: ${JSON.stringify(login)}\n  machines:\n`))
+
+  const login = {
+    user: 'root',
+    identityFile: lab.paths.identity,
+    knownHostsFile: lab.paths.knownHosts,
+  }
+
+  writeFileSync(
+    file,
+    text.replace('  machines:\n', `  ssh: ${JSON.stringify(login)}\n  machines:\n`),
+  )
 })
 
 afterAll(async () => {
@@ -71,12 +103,17 @@ describe('Pacemaker on existing hosts', () => {
   let before = ''
 
   it('is refused on a host where it has another purpose, and no host changes', async () => {
-    await on('cp-3', `cp -p ${config} /srv/default.conf; sed -i 's/cluster_name: debian/cluster_name: database/' ${config}`)
+    await on(
+      'cp-3',
+      `cp -p ${config} /srv/default.conf; sed -i 's/cluster_name: debian/cluster_name: database/' ${config}`,
+    )
+
     const state = await on('cp-3', ownersState)
     const { exit, err } = await run(['apply', file])
     expect([exit === 0, err]).toEqual([false, expect.stringContaining('Q4640')])
     expect(await on('cp-3', ownersState)).toBe(state)
-    for (const host of hosts) expect(await on(host, 'ls -d /var/lib/quorate/before /etc/quorate'), host).toBe('')
+    for (const host of hosts)
+      expect(await on(host, 'ls -d /var/lib/quorate/before /etc/quorate'), host).toBe('')
     expect(await on('cp-1', 'command -v corosync')).toBe('')
   })
 
@@ -84,21 +121,31 @@ describe('Pacemaker on existing hosts', () => {
     await on('cp-3', `cp -p /srv/default.conf ${config}`)
     before = await on('cp-3', ownersState)
     expect(before).toContain('enabled\nenabled\nactive\nactive\n')
+
     await ok(['apply', file])
     await ok(['check', file])
     expect(await on('cp-3', 'cibadmin --query --scope nodes')).not.toContain('node1')
-    expect(await on('cp-1', 'journalctl -u corosync | grep node1; ls /var/log/corosync; systemctl is-active logd')).toBe('inactive\n')
+    expect(
+      await on(
+        'cp-1',
+        'journalctl -u corosync | grep node1; ls /var/log/corosync; systemctl is-active logd',
+      ),
+    ).toBe('inactive\n')
   })
 
   it('is updated on one balancer after another, with its libraries', async () => {
     const script = `packages='corosync libknet1 pacemaker'\n${readFileSync('test/changes/newer-packages.sh', 'utf8')}`
     await Promise.all(hosts.map((host) => on(host, script)))
+
     const command = ['upgrade', '--only', 'balancers', file]
     const { updates, checks } = JSON.parse((await ok([...command, '-o', 'json'])).out) as Updated
-    expect(updates.map((one) => one.machine).sort()).toEqual(hosts)
-    expect(checks.filter((one) => one.verdict !== 'True')).toEqual([])
+    expect(updates.map((update) => update.machine).sort()).toEqual(hosts)
+    expect(checks.filter((check) => check.verdict !== 'True')).toEqual([])
     for (const host of hosts)
-      expect((await on(host, 'dpkg-query -W corosync libknet1 pacemaker')).match(/\+newer$/gm), host).toHaveLength(3)
+      expect(
+        (await on(host, 'dpkg-query -W corosync libknet1 pacemaker')).match(/\+newer$/gm),
+        host,
+      ).toHaveLength(3)
     expect((await ok(command)).out).toContain('nothing to do')
   })
 
@@ -108,6 +155,11 @@ describe('Pacemaker on existing hosts', () => {
     const everywhere = `ls -d /etc/corosync/authkey /usr/lib/ocf/resource.d/quorate; grep -rl quorate /var/lib/pacemaker; ${address}`
     for (const host of hosts) expect(await on(host, everywhere), host).toBe('')
     expect(await on('cp-3', ownersState)).toBe(before)
-    expect(await on('cp-2', `ls -d /usr/sbin/corosync /usr/sbin/pacemakerd /etc/corosync; nft list ruleset | grep quorate`)).toBe('')
+    expect(
+      await on(
+        'cp-2',
+        `ls -d /usr/sbin/corosync /usr/sbin/pacemakerd /etc/corosync; nft list ruleset | grep quorate`,
+      ),
+    ).toBe('')
   })
 })

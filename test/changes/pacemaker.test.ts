@@ -9,6 +9,7 @@ const name = 't-pacemaker'
 const lab = clusters(name)
 const { cwd, file, run, ok, ssh, kubectl, settled, down } = lab
 const virtualIp = '10.99.0.10'
+
 const path = file(name, {
   timing: 'fast',
   machines: [
@@ -24,31 +25,60 @@ const edit = (change): void => {
   change(whole.spec)
   writeFileSync(path, stringify(whole))
 }
+
 const setBalancer = (kind: string, rolesOfPlane: string[]): void =>
   edit((spec) => {
     spec.balancer = kind
-    spec.machines.find((one) => one.name === 'cp-1').roles = ['control-plane', 'etcd', ...rolesOfPlane]
+    spec.machines.find((machine) => machine.name === 'cp-1').roles = [
+      'control-plane',
+      'etcd',
+      ...rolesOfPlane,
+    ]
   })
 
-const holders = async (): Promise<string[]> => JSON.parse((await run(['status', path, '-o', 'json'])).out).observed.virtualIpHolders
-const linesOn = async (host: string, script: string): Promise<string[]> => (await ssh(path, host, script)).split('\n').filter(Boolean)
+const holders = async (): Promise<string[]> =>
+  JSON.parse((await run(['status', path, '-o', 'json'])).out).observed.virtualIpHolders
+
+const linesOn = async (host: string, script: string): Promise<string[]> =>
+  (await ssh(path, host, script)).split('\n').filter(Boolean)
+
 /** Corosync's members with their votes, and the nodes that Pacemaker knows. */
 const expectMembers = async (...names: string[]): Promise<void> => {
-  expect((await linesOn('cp-1', "corosync-quorumtool -l | awk '$1 + 0 { print $3, $2 }'")).sort()).toEqual(names.map((one) => `${one} 1`))
-  expect((await linesOn('cp-1', "crm_node -l | awk '{ print $2, $3 }'")).sort()).toEqual(names.map((one) => `${one} member`))
+  expect(
+    (await linesOn('cp-1', "corosync-quorumtool -l | awk '$1 + 0 { print $3, $2 }'")).sort(),
+  ).toEqual(names.map((name) => `${name} 1`))
+  expect((await linesOn('cp-1', "crm_node -l | awk '{ print $2, $3 }'")).sort()).toEqual(
+    names.map((name) => `${name} member`),
+  )
 }
-const application = async (): Promise<string> =>
-  (await kubectl(path, 'get', 'pods', '-l', 'app=shop', '-o', 'jsonpath={.items[*].status.containerStatuses[*].containerID}')).out
 
-/** Returns the writes that needed a second attempt. None may fail, and the application must not restart. */
+const application = async (): Promise<string> =>
+  (
+    await kubectl(
+      path,
+      'get',
+      'pods',
+      '-l',
+      'app=shop',
+      '-o',
+      'jsonpath={.items[*].status.containerStatuses[*].containerID}',
+    )
+  ).out
+
+/**
+ * Returns the writes that needed a second attempt. None may fail, and the application must not
+ * restart.
+ */
 const whileWriting = async (work: () => Promise<unknown>): Promise<string[]> => {
   const before = await application()
   const writer = await startWriter(lab, path, virtualIp)
   await work()
+
   const lines = await writer.stop()
   expect(lines.length).toBeGreaterThan(10)
   expect(lines.filter((line) => line.startsWith('failed'))).toEqual([])
   expect(await application()).toBe(before)
+
   await settled(path)
   return lines.filter((line) => line !== 'ok')
 }
@@ -58,31 +88,61 @@ const killUpWhen = async (host: string, condition: string): Promise<void> => {
   const { out } = await run(['up', path, '-o', 'events'], {
     onEvent: (event, { pid }) => {
       if (started('balancer/settle')(event))
-        void ssh(path, host, `timeout 60 sh -c 'until ${condition}; do sleep 0.05; done'`).then(() => process.kill(pid, 'SIGKILL'))
+        void ssh(path, host, `timeout 60 sh -c 'until ${condition}; do sleep 0.05; done'`).then(
+          () => process.kill(pid, 'SIGKILL'),
+        )
     },
   })
+
   expect(out).toContain('balancer/settle')
   expect(out).not.toContain('"run.finished"')
 }
 
 it('changes from two balancers with keepalived to three with Pacemaker, although it is killed, and the address stays', async () => {
   await ok(['up', path])
-  const { out: image } = await kubectl(path, '-n', 'kube-system', 'get', 'deployment', 'coredns', '-o', 'jsonpath={..image}')
-  await kubectl(path, 'create', 'deployment', 'shop', `--image=${image}`, '--', '/coredns', '-dns.port', '5300')
+  const { out: image } = await kubectl(
+    path,
+    '-n',
+    'kube-system',
+    'get',
+    'deployment',
+    'coredns',
+    '-o',
+    'jsonpath={..image}',
+  )
+
+  await kubectl(
+    path,
+    'create',
+    'deployment',
+    'shop',
+    `--image=${image}`,
+    '--',
+    '/coredns',
+    '-dns.port',
+    '5300',
+  )
+
   await kubectl(path, 'rollout', 'status', 'deployment/shop', '--timeout=120s')
   const before = await holders()
   setBalancer('haproxy-pacemaker', ['balancer'])
-  expect((await ok(['plan', path])).out).toContain('keepalived hands the virtual IP over to Pacemaker')
+  expect((await ok(['plan', path])).out).toContain(
+    'keepalived hands the virtual IP over to Pacemaker',
+  )
+
   const retried = await whileWriting(async () => {
     await killUpWhen('lb-1', 'systemctl is-active --quiet pacemaker')
     await ok(['up', path])
   })
+
   expect([retried, await holders()]).toEqual([[], before])
   await expectMembers('cp-1', 'lb-1', 'lb-2')
-  expect(await linesOn('lb-1', 'systemctl is-enabled keepalived; pidof keepalived; stat -c %a /etc/corosync/authkey')).toEqual([
-    'disabled',
-    '400',
-  ])
+  expect(
+    await linesOn(
+      'lb-1',
+      'systemctl is-enabled keepalived; pidof keepalived; stat -c %a /etc/corosync/authkey',
+    ),
+  ).toEqual(['disabled', '400'])
 })
 
 it('adds a balancer, and removes the one with the address', async () => {
@@ -92,6 +152,7 @@ it('adds a balancer, and removes the one with the address', async () => {
     await expectMembers('cp-1', 'lb-1', 'lb-2', 'lb-3')
     await ok(['machine', 'remove', holder, '--file', path])
   })
+
   await expectMembers(...['cp-1', 'lb-1', 'lb-2', 'lb-3'].filter((one) => one !== holder))
 })
 
@@ -99,24 +160,46 @@ it('adds a balancer, and removes the one with the address', async () => {
 const oldest = (): string => parse(readFileSync(path, 'utf8')).spec.machines[0].name
 
 it('refuses to reboot a balancer while another one is dead, and replaces that one', async () => {
-  await ssh(path, 'lb-3', 'systemd-run --on-active=1 --timer-property=AccuracySec=1ms systemctl poweroff --force --force')
-  await vi.waitFor(async () => expect(await ssh(path, 'cp-1', 'crm_node -l')).toContain('lb-3 lost'), { timeout: 60_000, interval: 1000 })
+  await ssh(
+    path,
+    'lb-3',
+    'systemd-run --on-active=1 --timer-property=AccuracySec=1ms systemctl poweroff --force --force',
+  )
+
+  await vi.waitFor(
+    async () => expect(await ssh(path, 'cp-1', 'crm_node -l')).toContain('lb-3 lost'),
+    { timeout: 60_000, interval: 1000 },
+  )
   await vi.waitFor(async () => expect(await holders()).toHaveLength(1), { timeout: 60_000 })
+
   const { exit, err } = await run(['machine', 'reboot', oldest(), path])
   expect([exit, err]).toEqual([1, expect.stringContaining('Q4442')])
-  expect(await whileWriting(() => ok(['machine', 'replace', 'lb-3', path, '--address', '10.99.0.14']))).toEqual([])
+  expect(
+    await whileWriting(() => ok(['machine', 'replace', 'lb-3', path, '--address', '10.99.0.14'])),
+  ).toEqual([])
   await expectMembers('cp-1', oldest(), 'lb-3')
 })
 
 it('reboots the balancer with the address', async () => {
-  await ssh(path, 'cp-1', `crm_resource -r quorate-turn --move -N lb-3; crm_resource --wait; crm_resource -r quorate-turn --clear`)
+  await ssh(
+    path,
+    'cp-1',
+    `crm_resource -r quorate-turn --move -N lb-3; crm_resource --wait; crm_resource -r quorate-turn --clear`,
+  )
+
   expect(await holders()).toEqual(['lb-3'])
+
   await whileWriting(() => ok(['machine', 'reboot', 'lb-3', path]))
   expect(await holders()).not.toContain('lb-3')
 })
 
 it('gets another timing and a further address, and repairs a balancer that has lost its key', async () => {
-  await ssh(path, 'lb-3', 'systemctl stop corosync; rm /etc/corosync/authkey /etc/corosync/corosync.conf')
+  await ssh(
+    path,
+    'lb-3',
+    'systemctl stop corosync; rm /etc/corosync/authkey /etc/corosync/corosync.conf',
+  )
+
   await ok(['up', path])
   edit((spec) => {
     spec.timing = 'standard'
@@ -124,7 +207,10 @@ it('gets another timing and a further address, and repairs a balancer that has l
   })
   await ok(['up', path])
   await settled(path)
-  expect(await ssh(path, 'lb-3', 'corosync-cmapctl -g runtime.config.totem.token')).toMatch(/= 3000\n/)
+
+  expect(await ssh(path, 'lb-3', 'corosync-cmapctl -g runtime.config.totem.token')).toMatch(
+    /= 3000\n/,
+  )
   expect(await ssh(path, 'w-1', 'curl -sk -m 10 https://10.99.0.9:6443/readyz')).toBe('ok')
 })
 
@@ -132,7 +218,9 @@ it('is restored', async () => {
   const backup = JSON.parse((await ok(['backup', 'create', path, '--to', cwd, '-o', 'json'])).out)
   await kubectl(path, 'create', 'configmap', 'later')
   await ok(['restore', join(cwd, backup.name), path, '--yes', name])
-  expect((await kubectl(path, 'get', 'configmaps,deployments', '-o', 'name')).out).toMatch(/^(?!.*later).*shop/s)
+  expect((await kubectl(path, 'get', 'configmaps,deployments', '-o', 'name')).out).toMatch(
+    /^(?!.*later).*shop/s,
+  )
   await expectMembers('cp-1', oldest(), 'lb-3')
 })
 
@@ -142,9 +230,14 @@ it('changes back to two balancers with keepalived, although it is killed', async
     await killUpWhen('lb-3', '! systemctl is-active --quiet pacemaker')
     await ok(['up', path])
   })
+
   for (const host of ['cp-1', oldest(), 'lb-3'])
     expect(
-      await linesOn(host, 'pidof corosync pacemakerd; systemctl is-enabled corosync pacemaker; ls /etc/corosync/authkey; true'),
+      await linesOn(
+        host,
+        'pidof corosync pacemakerd; systemctl is-enabled corosync pacemaker; ls /etc/corosync/authkey; true',
+      ),
     ).toEqual(['disabled', 'disabled'])
+
   await down(name)
 })

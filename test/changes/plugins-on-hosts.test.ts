@@ -9,14 +9,28 @@ import { labImage, labState, machinesOnly } from '../e2e/support.js'
 import { findHelm } from '../in-use/helm.js'
 import { pluginOf } from '../plugins/plugins.js'
 
-/** One plugin after the other on the same bare hosts, which have a firewall. Each node can hold the virtual IP. */
-const machines = [machine('cp-1', 21, ['control-plane', 'etcd', 'worker', 'balancer']), machine('w-1', 31, ['worker', 'balancer'])]
+/**
+ * One plugin after the other on the same bare hosts, which have a firewall. Each node can hold the
+ * virtual IP.
+ */
+const machines = [
+  machine('cp-1', 21, ['control-plane', 'etcd', 'worker', 'balancer']),
+  machine('w-1', 31, ['worker', 'balancer']),
+]
+
 const { root, clean } = labState('t-plugin-hosts')
 const lab = openLab({ ...machinesOnly('t-plugin-hosts', 0, '10.99.0.0/24'), machines }, root)
 const operator = clusters()
 const ssh = { user: 'root', identityFile: lab.paths.identity, knownHostsFile: lab.paths.knownHosts }
-const options = { prefix: inNamespace(lab.paths), env: { PATH: `${dirname(await findHelm())}:${process.env.PATH}` }, limitMs: 900_000 }
+
+const options = {
+  prefix: inNamespace(lab.paths),
+  env: { PATH: `${dirname(await findHelm())}:${process.env.PATH}` },
+  limitMs: 900_000,
+}
+
 const ok = (...args: string[]) => operator.ok(args, options)
+
 const onHosts = (script: string): Promise<string[]> =>
   Promise.all(machines.map(async ({ name }) => (await lab.fleet.machine(name).sh(script)).stdout))
 
@@ -26,21 +40,28 @@ table inet owner {
   chain forward { type filter hook forward priority 0; policy drop; }
 }
 END`
+
 const hostState = `find /etc /usr/local /opt /var/lib/cni -xdev -type f -exec sha256sum {} + 2>/dev/null | sort -k2
 nft list ruleset; ip -4 route; ip -4 rule; ip -brief link | cut -d' ' -f1; ss -Hltun | awk '{ print $5 }' | sort
 grep cilium /proc/mounts; find /sys/fs/bpf /run/cilium /run/flannel -path '*cilium*' -o -path '*flannel*' 2>/dev/null
 pgrep -l 'kube|cilium|flannel' || true`
+
 let before: string[]
 
 inOrder()
+
 beforeAll(async () => {
   const empty = join(operator.cwd, 'empty')
   mkdirSync(empty)
+
   const bare = { ...(await labImage()), layer: empty, containerd: empty, digest: 'nothing' }
   await lab.prepare(undefined, { pulls: false })
   await Promise.all(machines.map((host) => lab.boot(host.name, bare)))
+
   // A host gets no image if its disk is nearly full, and that of this computer may be.
-  await onHosts(`mkdir -p /var/lib/containerd; mount -t tmpfs -o size=6g images /var/lib/containerd\n${firewall}`)
+  await onHosts(
+    `mkdir -p /var/lib/containerd; mount -t tmpfs -o size=6g images /var/lib/containerd\n${firewall}`,
+  )
   before = await onHosts(hostState)
 })
 
@@ -49,19 +70,24 @@ afterAll(async () => {
   await clean()
 })
 
-describe.each([await pluginOf('cilium'), await pluginOf('flannel')])('$name', ({ name, spec, images }) => {
-  const file = operator.file(name, { ...spec, ssh, machines })
+describe.each([await pluginOf('cilium'), await pluginOf('flannel')])(
+  '$name',
+  ({ name, spec, images }) => {
+    const file = operator.file(name, { ...spec, ssh, machines })
 
-  it('is installed by apply', async () => {
-    for (const { archive, reference } of images) await ok('image', 'load', '--file', file, archive, '--name', reference)
-    const { checks } = JSON.parse((await ok('apply', file, '-o', 'json')).out)
-    await ok('check', file)
-    expect(checks.map(({ id }) => id)).toContain('workload/names')
-    expect(JSON.parse((await ok('apply', file, '-o', 'json')).out)).toMatchObject({ changed: 0 })
-  })
+    it('is installed by apply', async () => {
+      for (const { archive, reference } of images)
+        await ok('image', 'load', '--file', file, archive, '--name', reference)
 
-  it('is removed by leave', async () => {
-    await ok('leave', file, '--yes', name)
-    expect(await onHosts(hostState)).toEqual(before)
-  })
-})
+      const { checks } = JSON.parse((await ok('apply', file, '-o', 'json')).out)
+      await ok('check', file)
+      expect(checks.map(({ id }) => id)).toContain('workload/names')
+      expect(JSON.parse((await ok('apply', file, '-o', 'json')).out)).toMatchObject({ changed: 0 })
+    })
+
+    it('is removed by leave', async () => {
+      await ok('leave', file, '--yes', name)
+      expect(await onHosts(hostState)).toEqual(before)
+    })
+  },
+)

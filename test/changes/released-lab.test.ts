@@ -15,80 +15,147 @@ const name = 't-released'
 const lab = clusters(name)
 // A shallow or partial clone lacks the commit, and git must not fetch it.
 const gitEnv = { ...process.env, GIT_NO_LAZY_FETCH: '1' }
+
 const has = (release: string): boolean =>
-  spawnSync('git', ['cat-file', '-e', `${release}:package.json`], { cwd: repository, env: gitEnv }).status === 0
+  spawnSync('git', ['cat-file', '-e', `${release}:package.json`], { cwd: repository, env: gitEnv })
+    .status === 0
 
 /** Compiles the release with the packages of this clone. Returns a function that runs it. */
 const buildRelease = (release: string): ((...args: string[]) => unknown) => {
   const cwd = mkdtempSync(join(lab.cwd, release))
-  execFileSync('git', ['archive', '-o', join(cwd, 'source.tar'), release], { cwd: repository, env: gitEnv })
+  execFileSync('git', ['archive', '-o', join(cwd, 'source.tar'), release], {
+    cwd: repository,
+    env: gitEnv,
+  })
   execFileSync('tar', ['-xf', 'source.tar'], { cwd })
   symlinkSync(join(repository, 'node_modules'), join(cwd, 'node_modules'))
-  execFileSync('node_modules/.bin/tsc', ['-p', 'tsconfig.build.json', '--outDir', 'dist', '--noCheck'], { cwd })
+
+  execFileSync(
+    'node_modules/.bin/tsc',
+    ['-p', 'tsconfig.build.json', '--outDir', 'dist', '--noCheck'],
+    { cwd },
+  )
+
   execFileSync(process.execPath, ['scripts/bundle-programs.mjs', 'dist'], { cwd })
   const env = { ...process.env, QUORATE_STATE: lab.state }
-  return (...args) => execFileSync(process.execPath, [join(cwd, 'dist/cli/main.js'), ...args], { env })
+  return (...args) =>
+    execFileSync(process.execPath, [join(cwd, 'dist/cli/main.js'), ...args], { env })
 }
 
-it.for(['91f987d', 'feb05c69', '18df0d12'])('a running lab of %s is taken over without a failed request', async (release, { skip }) => {
-  skip(!has(release))
-  const file = lab.write(name, initText({ name, controlPlanes: 3, workers: 1, balancers: 0, zones: 3 }))
-  buildRelease(release)('up', file, '--source', 'modules')
-  await lab.ok(['bundle', 'build', '--source', 'modules'])
+it.for(['91f987d', 'feb05c69', '18df0d12'])(
+  'a running lab of %s is taken over without a failed request',
+  async (release, { skip }) => {
+    skip(!has(release))
+    const file = lab.write(
+      name,
+      initText({ name, controlPlanes: 3, workers: 1, balancers: 0, zones: 3 }),
+    )
 
-  const programs = () => lab.ssh(file, 'w-1', 'stat -c %i /usr/local/bin/*')
-  const installed = await programs()
-  const writer = await startWriter(lab, file, '10.99.0.10')
-  await lab.upTwice(file)
-  await expect.poll(async () => Number(await lab.ssh(file, 'w-1', 'cat written-*/lines | wc -l'))).toBeGreaterThan(20)
-  expect((await writer.stop()).filter((line) => line.startsWith('failed'))).toEqual([])
-  const { out } = await lab.kubectl(file, '-n', 'kube-system', 'get', 'pods', '-o', 'jsonpath={.items[*].spec.containers[*].image}')
-  expect(out.split(' ').filter((image) => image.includes('/etcd:'))).toEqual(Array(3).fill(imageOfProgram('etcd').reference))
-  expect(out.split(' ')).toContain(imageOfProgram('coredns').reference)
-  expect(await programs()).toBe(installed)
-  await lab.down(name)
-})
+    buildRelease(release)('up', file, '--source', 'modules')
+    await lab.ok(['bundle', 'build', '--source', 'modules'])
 
-it.skipIf(!has('feb05c69'))('a hardened lab of feb05c69 keeps its Secrets, edits and images, and loses what leaves its file', async () => {
-  const release = buildRelease('feb05c69')
-  const object = (kind: string, name: string, rest: object = {}): string =>
-    JSON.stringify({ apiVersion: 'v1', kind, metadata: { name, namespace: 'default' }, ...rest })
-  const staying = [
-    object('ConfigMap', 'settings', { data: { colour: 'blue' } }),
-    object('Secret', 'login', { stringData: { word: 'sesame' } }),
-  ]
-  const writeManifest = (objects: readonly string[]): string => lab.write('objects', objects.join('\n---\n'))
-  const file = lab.file(name, {
-    security: { profile: 'hardened' },
-    metrics: { enabled: true },
-    addons: { manifests: [writeManifest([...staying, object('ConfigMap', 'leaving')])] },
-    machines: [machine('cp-1', 21, ['control-plane', 'etcd', 'balancer', 'worker'])],
-  })
-  // Otherwise the steps of its first run depend on what the cache has.
-  release('bundle', 'build', '--source', 'modules')
-  release('up', file, '--source', 'modules')
-  release('image', 'load', '--file', file, '--name', 'example.com/app:1', makeImage(lab.cwd).archive)
-  await lab.ssh(file, 'cp-1', "echo '# by hand' >> /etc/haproxy/haproxy.cfg")
-  await lab.kubectl(file, 'patch', 'configmap', 'settings', '-p', '{"data":{"colour":"red"}}')
+    const programs = () => lab.ssh(file, 'w-1', 'stat -c %i /usr/local/bin/*')
+    const installed = await programs()
+    const writer = await startWriter(lab, file, '10.99.0.10')
+    await lab.upTwice(file)
 
-  const keys = () => lab.ssh(file, 'cp-1', 'cd /etc/kubernetes; sha256sum encryption-keys.json pki/*.key pki/etcd/*.key')
-  const before = await keys()
-  writeManifest(staying)
-  await lab.upTwice(file)
-  const get = async (...args: string[]): Promise<string> => (await lab.kubectl(file, 'get', ...args)).out
-  expect(atob(await get('secret', 'login', '-o', 'jsonpath={.data.word}'))).toBe('sesame')
-  expect(await get('configmap', 'settings', '-o', 'jsonpath={.data.colour}')).toBe('red')
-  expect(await get('configmap', 'leaving', '--ignore-not-found')).toBe('')
-  expect(await lab.ssh(file, 'cp-1', 'tail -n 1 /etc/haproxy/haproxy.cfg')).toBe('# by hand\n')
-  expect(await lab.ssh(file, 'cp-1', 'ctr -n k8s.io images list -q')).toContain('example.com/app:1')
-  expect(await keys()).toBe(before)
+    await expect
+      .poll(async () => Number(await lab.ssh(file, 'w-1', 'cat written-*/lines | wc -l')))
+      .toBeGreaterThan(20)
+    expect((await writer.stop()).filter((line) => line.startsWith('failed'))).toEqual([])
 
-  const events = eventsIn(journalOf(name, 'lab', lab.state))
-  const ups = events.filter(({ verb, type }) => type === 'run.started' && verb === 'up').map(({ run }) => run)
-  // The journal also has the runs of the tests before.
-  const [first, ...later] = ups.slice(-3)
-  const stepsIn = (runs: readonly string[]): string[] => events.flatMap(({ run, step }) => (step && runs.includes(run) ? [step] : []))
-  expect(stepsIn([first])).toContain('control-plane/start/cp-1')
-  expect(stepsIn([first]).filter((step) => !stepsIn(later).includes(step))).toEqual([])
-  await lab.down(name)
-})
+    const { out } = await lab.kubectl(
+      file,
+      '-n',
+      'kube-system',
+      'get',
+      'pods',
+      '-o',
+      'jsonpath={.items[*].spec.containers[*].image}',
+    )
+
+    expect(out.split(' ').filter((image) => image.includes('/etcd:'))).toEqual(
+      Array(3).fill(imageOfProgram('etcd').reference),
+    )
+    expect(out.split(' ')).toContain(imageOfProgram('coredns').reference)
+    expect(await programs()).toBe(installed)
+
+    await lab.down(name)
+  },
+)
+
+it.skipIf(!has('feb05c69'))(
+  'a hardened lab of feb05c69 keeps its Secrets, edits and images, and loses what leaves its file',
+  async () => {
+    const release = buildRelease('feb05c69')
+    const object = (kind: string, name: string, rest: object = {}): string =>
+      JSON.stringify({ apiVersion: 'v1', kind, metadata: { name, namespace: 'default' }, ...rest })
+
+    const staying = [
+      object('ConfigMap', 'settings', { data: { colour: 'blue' } }),
+      object('Secret', 'login', { stringData: { word: 'sesame' } }),
+    ]
+    const writeManifest = (objects: readonly string[]): string =>
+      lab.write('objects', objects.join('\n---\n'))
+
+    const file = lab.file(name, {
+      security: { profile: 'hardened' },
+      metrics: { enabled: true },
+      addons: { manifests: [writeManifest([...staying, object('ConfigMap', 'leaving')])] },
+      machines: [machine('cp-1', 21, ['control-plane', 'etcd', 'balancer', 'worker'])],
+    })
+
+    // Otherwise the steps of its first run depend on what the cache has.
+    release('bundle', 'build', '--source', 'modules')
+    release('up', file, '--source', 'modules')
+    release(
+      'image',
+      'load',
+      '--file',
+      file,
+      '--name',
+      'example.com/app:1',
+      makeImage(lab.cwd).archive,
+    )
+
+    await lab.ssh(file, 'cp-1', "echo '# by hand' >> /etc/haproxy/haproxy.cfg")
+    await lab.kubectl(file, 'patch', 'configmap', 'settings', '-p', '{"data":{"colour":"red"}}')
+
+    const keys = () =>
+      lab.ssh(
+        file,
+        'cp-1',
+        'cd /etc/kubernetes; sha256sum encryption-keys.json pki/*.key pki/etcd/*.key',
+      )
+
+    const before = await keys()
+    writeManifest(staying)
+    await lab.upTwice(file)
+    const get = async (...args: string[]): Promise<string> =>
+      (await lab.kubectl(file, 'get', ...args)).out
+
+    expect(atob(await get('secret', 'login', '-o', 'jsonpath={.data.word}'))).toBe('sesame')
+    expect(await get('configmap', 'settings', '-o', 'jsonpath={.data.colour}')).toBe('red')
+    expect(await get('configmap', 'leaving', '--ignore-not-found')).toBe('')
+    expect(await lab.ssh(file, 'cp-1', 'tail -n 1 /etc/haproxy/haproxy.cfg')).toBe('# by hand\n')
+    expect(await lab.ssh(file, 'cp-1', 'ctr -n k8s.io images list -q')).toContain(
+      'example.com/app:1',
+    )
+    expect(await keys()).toBe(before)
+
+    const events = eventsIn(journalOf(name, 'lab', lab.state))
+    const ups = events
+      .filter(({ verb, type }) => type === 'run.started' && verb === 'up')
+      .map(({ run }) => run)
+
+    // The journal also has the runs of the tests before.
+    const [first, ...later] = ups.slice(-3)
+    const stepsIn = (runs: readonly string[]): string[] =>
+      events.flatMap(({ run, step }) => (step && runs.includes(run) ? [step] : []))
+
+    expect(stepsIn([first])).toContain('control-plane/start/cp-1')
+    expect(stepsIn([first]).filter((step) => !stepsIn(later).includes(step))).toEqual([])
+
+    await lab.down(name)
+  },
+)

@@ -14,9 +14,16 @@ const env = { PATH: `${dirname(await findHelm())}:${process.env.PATH}` }
 const run = (...args) => lab.run(args, { env })
 const ok = (...args) => lab.ok(args, { env })
 
-const [plane, worker] = [machine('cp-1', 21, ['control-plane', 'etcd', 'balancer']), machine('w-1', 31, ['worker'])]
+const [plane, worker] = [
+  machine('cp-1', 21, ['control-plane', 'etcd', 'balancer']),
+  machine('w-1', 31, ['worker']),
+]
+
 const addons = { manifests: ['shop.yaml'], charts: [{ name: 'till', path: 'till' }] }
-const file = (more = {}) => lab.file(name, { machines: [plane, worker], security: { profile: 'hardened' }, addons, ...more })
+
+const file = (more = {}) =>
+  lab.file(name, { machines: [plane, worker], security: { profile: 'hardened' }, addons, ...more })
+
 const path = file()
 const get = async (...args) => (await lab.kubectl(path, 'get', ...args)).out
 const kubeletOf = (host) => lab.ssh(path, host, 'cat /var/lib/kubelet/config.yaml')
@@ -28,60 +35,85 @@ const deployment = (app, image = pauseImage) =>
     metadata: { name: app },
     spec: {
       selector: { matchLabels: { app } },
-      template: { metadata: { labels: { app } }, spec: { containers: [{ name: app, image, imagePullPolicy: 'Never' }] } },
+      template: {
+        metadata: { labels: { app } },
+        spec: { containers: [{ name: app, image, imagePullPolicy: 'Never' }] },
+      },
     },
   })
+
 const writeAddons = (manifest, template) => {
   lab.write('shop', manifest)
   writeFileSync(join(lab.cwd, 'till/templates/till.yaml'), template)
 }
 
-/** Changes if a Deployment of the applications is created, changed or deleted, or if one of their containers restarts. */
+/**
+ * Changes if a Deployment of the applications is created, changed or deleted, or if one of their
+ * containers restarts.
+ */
 const applications = () =>
   Promise.all([
-    get('deployments', '-o', 'jsonpath={range .items[*]}{.metadata.name} {.metadata.uid} {.metadata.generation}, {end}'),
+    get(
+      'deployments',
+      '-o',
+      'jsonpath={range .items[*]}{.metadata.name} {.metadata.uid} {.metadata.generation}, {end}',
+    ),
     get('pods', '-o', 'jsonpath={.items[*].status.containerStatuses[*].containerID}'),
   ])
+
 let before = []
 
 beforeAll(async () => {
   mkdirSync(join(lab.cwd, 'till/templates'), { recursive: true })
-  writeFileSync(join(lab.cwd, 'till/Chart.yaml'), stringify({ apiVersion: 'v2', name: 'till', version: '1.0.0' }))
+  writeFileSync(
+    join(lab.cwd, 'till/Chart.yaml'),
+    stringify({ apiVersion: 'v2', name: 'till', version: '1.0.0' }),
+  )
   writeAddons(deployment('web'), deployment('till'))
   await ok('up', path)
   before = await applications()
+
   expect(before[1].split(' ')).toHaveLength(2)
 })
 
 describe('a setting with which the kubelet runs', () => {
   const configurations = () => Promise.all(['cp-1', 'w-1'].map(kubeletOf))
-  const expectTakenBack = async (working, cause) => {
+
+  const expectRolledBack = async (working, cause) => {
     const { exit, err } = await run('up', path)
     expect([exit, err]).toEqual([1, expect.stringMatching(cause)])
     expect(err).toMatch(/runs\s+again\s+with\s+the\s+previous/)
     expect(await configurations()).toEqual(working)
+
     await ok('check', file())
     expect(await applications()).toEqual(before)
   }
 
-  it('is taken back on the first node if no pod starts', async () => {
+  it('is rolled back on the first node if no pod starts', async () => {
     const working = await configurations()
     file({ kubelet: { config: { resolvConf: '/absent' } } })
-    await expectTakenBack(working, /cp-1.*\/absent\s+is\s+missing/s)
+    await expectRolledBack(working, /cp-1.*\/absent\s+is\s+missing/s)
   })
 
-  it('is taken back if new pods resolve no names, also by the run after a killed one', async () => {
+  it('is rolled back if new pods resolve no names, also by the run after a killed one', async () => {
     const working = await configurations()
     file({ machines: [plane, { ...worker, kubelet: { config: { clusterDNS: ['127.0.0.9'] } } }] })
+
     const { pid, ended } = quorate(['up', path], { state: lab.state, cwd: lab.cwd, env })
     // Then the machine has nothing left to do, and only the verdict is missing.
     const isChanged = `grep -q 127.0.0.9 /var/lib/kubelet/config.yaml && [ ! -e ${pendingPath} ]`
-    const changed = lab.ssh(path, 'w-1', `timeout 600 sh -c 'until ${isChanged}; do sleep 0.5; done'`)
+    const changed = lab.ssh(
+      path,
+      'w-1',
+      `timeout 600 sh -c 'until ${isChanged}; do sleep 0.5; done'`,
+    )
+
     const early = await Promise.race([ended, changed.then(() => undefined)])
     expect(early, 'up has ended before it was killed').toBeUndefined()
+
     process.kill(pid, 'SIGKILL')
     await ended
-    await expectTakenBack(working, /w-1.*new\s+pod\s+does\s+not\s+reach/s)
+    await expectRolledBack(working, /w-1.*new\s+pod\s+does\s+not\s+reach/s)
   })
 
   it('is forgotten with the corrected file', async () => {
@@ -97,12 +129,15 @@ describe('with unfinished edits in all files', () => {
     file({ kubelet: { config: { maxPods: 77 } } })
   })
 
-  it.each(['certs renew', 'secrets rotate-key'])('%s applies none of them, and says so', async (command) => {
-    const { err } = await ok(...command.split(' '), path)
-    expect(err).toMatch(/leaves out.*spec\.kubelet.*left as they are.*till.*quorate up/s)
-    expect(await kubeletOf('w-1')).not.toContain('maxPods: 77')
-    expect(await applications()).toEqual(before)
-  })
+  it.each(['certs renew', 'secrets rotate-key'])(
+    '%s applies none of them, and says so',
+    async (command) => {
+      const { err } = await ok(...command.split(' '), path)
+      expect(err).toMatch(/leaves out.*spec\.kubelet.*left as they are.*till.*quorate up/s)
+      expect(await kubeletOf('w-1')).not.toContain('maxPods: 77')
+      expect(await applications()).toEqual(before)
+    },
+  )
 
   it('machine add names and applies the settings of the cluster file, and deletes nothing', async () => {
     const { err } = await ok('machine', 'add', 'w-2', path)
@@ -112,13 +147,19 @@ describe('with unfinished edits in all files', () => {
     expect(await applications()).toEqual(before)
   })
 
-  const deployments = async () => (await get('deployments', '-A', '-o', 'jsonpath={.items[*].metadata.name}')).split(' ').sort()
+  const deployments = async () =>
+    (await get('deployments', '-A', '-o', 'jsonpath={.items[*].metadata.name}')).split(' ').sort()
+
   let backup = ''
 
   it('up applies the rest', async () => {
-    backup = join(lab.cwd, JSON.parse((await ok('backup', 'create', path, '--to', lab.cwd, '-o', 'json')).out).name)
+    backup = join(
+      lab.cwd,
+      JSON.parse((await ok('backup', 'create', path, '--to', lab.cwd, '-o', 'json')).out).name,
+    )
     writeAddons(deployment('draft'), deployment('till'))
     await ok('up', path)
+
     expect(await deployments()).toEqual(['coredns', 'draft', 'till'])
   })
 

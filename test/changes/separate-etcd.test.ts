@@ -8,22 +8,38 @@ const name = 't-separate-etcd'
 const { cwd, file, killedAt, kubectl, ok, run, settled, ssh, down } = clusters(name)
 
 describe('etcd on machines of its own', () => {
-  const planes = (more: Role[]) => [1, 2, 3].map((n) => machine(`c-${n}`, 20 + n, ['control-plane', 'balancer', ...more]))
+  const planes = (more: Role[]) =>
+    [1, 2, 3].map((n) => machine(`c-${n}`, 20 + n, ['control-plane', 'balancer', ...more]))
+
   const members = [1, 2, 3].map((n) => machine(`e-${n}`, 14 + n, ['etcd']))
   const stacked = file(name, { machines: planes(['etcd']) }, 'stacked')
   const path = file(name, { machines: [...members, ...planes([])] })
 
-  /** Applies the file. Clients that repeat a failed request once must not notice it. Returns the names of the members. */
+  /**
+   * Applies the file. Clients that repeat a failed request once must not notice it. Returns the
+   * names of the members.
+   */
   const moveTo = async (path: string): Promise<string[]> => {
     const { out, err } = await ok(['up', path, '-o', 'json'])
     const { clients } = JSON.parse(out) as { clients: ClientFigures[] }
-    expect(clients.find((one) => one.name === 'new connection, one retry')?.failed, err).toBe(0)
+    expect(clients.find((client) => client.name === 'new connection, one retry')?.failed, err).toBe(
+      0,
+    )
+
     await settled(path)
-    const rows = JSON.parse((await ok(['etcd', 'members', path, '-o', 'json'])).out) as { member: string }[]
-    return rows.map((one) => one.member).sort()
+    const rows = JSON.parse((await ok(['etcd', 'members', path, '-o', 'json'])).out) as {
+      member: string
+    }[]
+
+    return rows.map((row) => row.member).sort()
   }
+
   const leftOn = (plane: string): Promise<string> =>
-    ssh(path, plane, 'ls /etc/kubernetes/manifests /var/lib/etcd; systemctl is-active quorate-api-gate || true')
+    ssh(
+      path,
+      plane,
+      'ls /etc/kubernetes/manifests /var/lib/etcd; systemctl is-active quorate-api-gate || true',
+    )
 
   it('gets the members of a running cluster from its control planes, also after an interruption', async () => {
     await ok(['up', stacked])
@@ -32,32 +48,52 @@ describe('etcd on machines of its own', () => {
       'First, new etcd members join',
       'Then, the API servers use them, and the previous members leave',
     ])
+
     await killedAt(['up', path], started('control-plane/start'))
     expect(await moveTo(path)).toEqual(['e-1', 'e-2', 'e-3'])
-    for (const { name: plane } of planes([])) expect(await leftOn(plane)).not.toMatch(/etcd\.yaml|member|^active/m)
+    for (const { name: plane } of planes([]))
+      expect(await leftOn(plane)).not.toMatch(/etcd\.yaml|member|^active/m)
   })
 
   it('runs as a systemd service, and every API server uses every member', async () => {
     expect(await ssh(path, 'e-1', 'systemctl is-active etcd')).toBe('active\n')
     expect(await ssh(path, 'c-2', 'systemctl is-active quorate-etcd-checks')).toBe('active\n')
-    const flags = await ssh(path, 'c-2', 'grep -o -- --etcd-servers=.* /etc/kubernetes/manifests/kube-apiserver.yaml')
-    expect(flags.trim()).toBe('--etcd-servers=https://10.99.0.15:2379,https://10.99.0.16:2379,https://10.99.0.17:2379')
+
+    const flags = await ssh(
+      path,
+      'c-2',
+      'grep -o -- --etcd-servers=.* /etc/kubernetes/manifests/kube-apiserver.yaml',
+    )
+
+    expect(flags.trim()).toBe(
+      '--etcd-servers=https://10.99.0.15:2379,https://10.99.0.16:2379,https://10.99.0.17:2379',
+    )
   })
 
   it('recovers with the data of one member, and is restored to a backup, while the API servers are on other machines', async () => {
-    const written = async (): Promise<string> => (await kubectl(path, 'get', 'configmaps', '-o', 'name')).out.replaceAll('configmap/', '')
+    const written = async (): Promise<string> =>
+      (await kubectl(path, 'get', 'configmaps', '-o', 'name')).out.replaceAll('configmap/', '')
+
     const backups = join(cwd, 'backups')
     await kubectl(path, 'create', 'configmap', 'before')
     await ok(['backup', 'create', path, '--to', backups])
     await kubectl(path, 'create', 'configmap', 'later')
-    const lose = 'systemctl kill -s KILL etcd; systemctl stop etcd; rm -rf /var/lib/etcd/member; systemctl start --no-block etcd'
+
+    const lose =
+      'systemctl kill -s KILL etcd; systemctl stop etcd; rm -rf /var/lib/etcd/member; systemctl start --no-block etcd'
     await Promise.all(['e-2', 'e-3'].map((one) => ssh(path, one, lose)))
     await ok(['recover', path, '--yes', name])
+
     expect(await written()).toMatch(/before\n.*later/s)
-    const [backup] = JSON.parse((await ok(['backup', 'list', backups, '-o', 'json'])).out) as { name: string }[]
+
+    const [backup] = JSON.parse((await ok(['backup', 'list', backups, '-o', 'json'])).out) as {
+      name: string
+    }[]
     await ok(['restore', join(backups, backup?.name ?? ''), '--yes', name])
+
     expect(await written()).not.toContain('later')
     expect(await written()).toContain('before')
+
     await settled(path)
   })
 
@@ -68,9 +104,11 @@ describe('etcd on machines of its own', () => {
 ask() { curl -sf ${credentials} "https://10.99.0.16:2379/v3/maintenance/$1" -d "$2"; }
 id=$(ask status '{}' | sed 's/.*"member_id":"\\([0-9]*\\)".*/\\1/')
 ask alarm "{\\"action\\":\\"ACTIVATE\\",\\"memberID\\":\\"$id\\",\\"alarm\\":\\"CORRUPT\\"}"`
+
     await ssh(path, 'e-2', raise)
     const checked = await run(['check', path])
     expect(checked.out + checked.err).toContain('quorate machine replace e-2')
+
     await ok(['machine', 'replace', 'e-2', path])
     await kubectl(path, 'create', 'configmap', 'after')
     await ok(['check', path])
@@ -79,8 +117,12 @@ ask alarm "{\\"action\\":\\"ACTIVATE\\",\\"memberID\\":\\"$id\\",\\"alarm\\":\\"
   it('gives its members back to the control planes, also after an interruption', async () => {
     await killedAt(['up', stacked], started('etcd/initialise'))
     expect(await moveTo(stacked)).toEqual(['c-1', 'c-2', 'c-3'])
-    for (const { name: plane } of planes([])) expect(await leftOn(plane)).toMatch(/etcd\.yaml.*member.*^active/ms)
-    expect(await ssh(stacked, 'c-2', 'systemctl is-active quorate-etcd-checks || true')).toBe('inactive\n')
+    for (const { name: plane } of planes([]))
+      expect(await leftOn(plane)).toMatch(/etcd\.yaml.*member.*^active/ms)
+    expect(await ssh(stacked, 'c-2', 'systemctl is-active quorate-etcd-checks || true')).toBe(
+      'inactive\n',
+    )
+
     await kubectl(stacked, 'get', 'configmap', 'kept')
   })
 

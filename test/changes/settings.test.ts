@@ -5,7 +5,13 @@ import { settings } from './settings/all.js'
 import { smallMachines, trialOf } from './settings/trial.js'
 
 const name = 't-settings'
-const trial = trialOf(name, settings, { kubernetesVersion: 'v1.36.3', machines: smallMachines, etcd: { allowEvenMembers: true } })
+
+const trial = trialOf(name, settings, {
+  kubernetesVersion: 'v1.36.3',
+  machines: smallMachines,
+  etcd: { allowEvenMembers: true },
+})
+
 const { file, cwd, change } = trial
 
 const withMachines = (machines: readonly object[]): Promise<void> => {
@@ -25,14 +31,17 @@ const stages = {
     trial.base.kubernetesVersion = 'v1.37.3'
   },
   'after a restore': async () => {
-    const backup = JSON.parse((await change('backup', 'create', file, '--to', cwd, '-o', 'json')).out)
+    const backup = JSON.parse(
+      (await change('backup', 'create', file, '--to', cwd, '-o', 'json')).out,
+    )
     await change('restore', join(cwd, backup.name), file, '--yes', name)
   },
 }
 
 beforeAll(trial.prepare)
 
-// The settings are examined at the same time, so they wait with vi.waitFor: expect.poll would not know its test.
+// The settings are examined at the same time, so they wait with vi.waitFor: expect.poll would not
+// know its test.
 describe.each(Object.entries(stages))('a setting, %s', (_, begin) => {
   beforeAll(begin)
   it.concurrent.each(settings)('has its effect: $name', (setting) => setting.expectOn(trial))

@@ -9,7 +9,9 @@ describe.each([1, 3])('with %i control planes', (count) => {
   inOrder()
 
   const name = `t-single-${count}`
-  const machines = [1, 2, 3].slice(0, count).map((n) => machine(`cp-${n}`, 20 + n, ['control-plane', 'etcd', 'balancer', 'worker']))
+  const machines = [1, 2, 3]
+    .slice(0, count)
+    .map((n) => machine(`cp-${n}`, 20 + n, ['control-plane', 'etcd', 'balancer', 'worker']))
   const spec = { machines, etcd: {}, controlPlane: { extraArgs: {} } }
   const file = lab.file(name, spec)
 
@@ -20,13 +22,21 @@ describe.each([1, 3])('with %i control planes', (count) => {
   it.each([
     ['etcd', 'auto-compaction-retention', '8h', spec.etcd, 'extraArgs'],
     ['kube-apiserver', 'event-ttl', '2h', spec.controlPlane.extraArgs, 'apiServer'],
-    ['kube-controller-manager', 'terminated-pod-gc-threshold', '500', spec.controlPlane.extraArgs, 'controllerManager'],
+    [
+      'kube-controller-manager',
+      'terminated-pod-gc-threshold',
+      '500',
+      spec.controlPlane.extraArgs,
+      'controllerManager',
+    ],
     ['kube-scheduler', 'v', '1', spec.controlPlane.extraArgs, 'scheduler'],
   ])('a flag of %s takes effect', async (component, flag, value, parent, field) => {
     parent[field] = { [flag]: value }
     await lab.ok(['up', lab.file(name, spec)])
 
-    for (const args of await runOnAll(`ps -ww -o args= -p $(pidof ${component})`)) expect(args).toContain(`--${flag}=${value}`)
+    for (const args of await runOnAll(`ps -ww -o args= -p $(pidof ${component})`))
+      expect(args).toContain(`--${flag}=${value}`)
+
     await lab.kubectl(file, 'create', 'configmap', `after-${component}`)
   })
 
@@ -34,7 +44,14 @@ describe.each([1, 3])('with %i control planes', (count) => {
     spec.kubelet = { config: { maxPods: 99 } }
     await lab.upTwice(lab.file(name, spec))
 
-    const { out } = await lab.kubectl(file, 'get', 'nodes', '-o', 'jsonpath={.items[*].status.capacity.pods}')
+    const { out } = await lab.kubectl(
+      file,
+      'get',
+      'nodes',
+      '-o',
+      'jsonpath={.items[*].status.capacity.pods}',
+    )
+
     expect(out.split(' ')).toEqual(machines.map(() => '99'))
   })
 
@@ -43,7 +60,10 @@ describe.each([1, 3])('with %i control planes', (count) => {
     const { exit, err } = await lab.run(['up', lab.file(name, { ...spec, etcd })])
 
     expect([exit, err]).toEqual([1, expect.stringMatching(/Q4352.*etcd/s)])
-    await expect.poll(() => lab.kubectl(file, 'create', 'configmap', 'after-rollback')).toMatchObject({ exit: 0 })
+    await expect
+      .poll(() => lab.kubectl(file, 'create', 'configmap', 'after-rollback'))
+      .toMatchObject({ exit: 0 })
+
     await lab.down(name)
   })
 })

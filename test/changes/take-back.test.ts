@@ -3,13 +3,20 @@ import { clusters, machine, started } from '../e2e/clusters.js'
 
 const name = 't-take-back'
 const { run, ok, file, ssh, kubectl } = clusters(name)
-const machines = [1, 2, 3].map((n) => machine(`cp-${n}`, 10 + n, ['control-plane', 'etcd', 'balancer']))
-const withFlags = (extraArgs: object): string => file(name, { machines, timing: 'fast', controlPlane: { extraArgs } })
+
+const machines = [1, 2, 3].map((n) =>
+  machine(`cp-${n}`, 10 + n, ['control-plane', 'etcd', 'balancer']),
+)
+
+const withFlags = (extraArgs: object): string =>
+  file(name, { machines, timing: 'fast', controlPlane: { extraArgs } })
+
 const manifest = '/etc/kubernetes/manifests/kube-scheduler.yaml'
 
 describe('the static pods of a control plane', () => {
   const path = withFlags({})
-  const onAll = (script: string): Promise<string[]> => Promise.all(machines.map((one) => ssh(path, one.name, script)))
+  const onAll = (script: string): Promise<string[]> =>
+    Promise.all(machines.map((machine) => ssh(path, machine.name, script)))
 
   it('do not restart with a flag that their program cannot parse', async () => {
     await ok(['up', path])
@@ -20,9 +27,14 @@ describe('the static pods of a control plane', () => {
   })
 
   it('get their previous manifests back if a program ends with an error, and the change stops there', async () => {
-    const { exit, err } = await run(['up', withFlags({ apiServer: { 'audit-policy-file': '/absent' } })])
+    const { exit, err } = await run([
+      'up',
+      withFlags({ apiServer: { 'audit-policy-file': '/absent' } }),
+    ])
+
     expect([exit, err]).toEqual([1, expect.stringMatching(/Q4352.*\/absent/s)])
     expect(err).toMatch(/Q4045: cp-\d, cp-\d not changed/)
+
     // Each one opens a new connection, so requests to the broken API server would be detected.
     for (let n = 0; n < 10; n++) await kubectl(path, 'create', 'configmap', `written-${n}`)
     await ok(['check', withFlags({})])
@@ -31,17 +43,26 @@ describe('the static pods of a control plane', () => {
   it('get them back without quorate', async () => {
     let target = ''
     const begun = 'until systemctl is-active --quiet quorate-restart; do sleep 0.1; done'
-    const killed = await run(['up', withFlags({ scheduler: { config: '/absent' } }), '-o', 'events'], {
-      onEvent: (event, { pid }) => {
-        if (target || !started('control-plane/start/')(event)) return
-        target = event.machine
-        void ssh(path, target, begun).then(() => process.kill(pid, 'SIGKILL'))
+    const killed = await run(
+      ['up', withFlags({ scheduler: { config: '/absent' } }), '-o', 'events'],
+      {
+        onEvent: (event, { pid }) => {
+          if (target || !started('control-plane/start/')(event)) return
+          target = event.machine
+          void ssh(path, target, begun).then(() => process.kill(pid, 'SIGKILL'))
+        },
       },
-    })
+    )
+
     expect(killed.out).not.toContain('"run.finished"')
+
     const ended = 'while systemctl is-active --quiet quorate-restart; do sleep 0.5; done; sleep 2'
     expect(
-      await ssh(path, target, `${ended}; tail -n 1 /var/lib/quorate/restart/failure; grep -c absent ${manifest}; pidof kube-scheduler`),
+      await ssh(
+        path,
+        target,
+        `${ended}; tail -n 1 /var/lib/quorate/restart/failure; grep -c absent ${manifest}; pidof kube-scheduler`,
+      ),
     ).toMatch(/^taken-back healthy\n0\n\d+\n$/)
   })
 
@@ -50,24 +71,33 @@ describe('the static pods of a control plane', () => {
     const { err } = await ok(['up', withFlags({})])
     expect(err).toMatch(/the restart by an earlier command failed \(Q4352\): kube-scheduler/)
     expect(await ssh(path, 'cp-1', `cat ${manifest}`)).toContain('--v=1')
+
     const { out } = await run(['plan', withFlags({ scheduler: { v: '2' } }), '-o', 'json'])
     expect(out).toMatch(/extraArgs\.scheduler",\s*"kept": ?false/)
+
     withFlags({})
   })
 
   it('restart an API server whose files were deleted, when its machine is replaced', async () => {
     const wipe = 'rm -rf /var/lib/etcd/member /etc/kubernetes/pki /etc/kubernetes/manifests/*'
-    const before = await ssh(path, 'cp-1', `systemctl stop kubelet; kill -9 $(pidof etcd); ${wipe}; pidof kube-apiserver`)
+    const before = await ssh(
+      path,
+      'cp-1',
+      `systemctl stop kubelet; kill -9 $(pidof etcd); ${wipe}; pidof kube-apiserver`,
+    )
+
     const { err } = await ok(['machine', 'replace', 'cp-1', path])
     expect(await ssh(path, 'cp-1', 'pidof kube-apiserver'), err).not.toBe(before)
   })
 
   it('have their replaced versions listed, and deleted after a confirmation', async () => {
-    const folder = '/var/lib/quorate/set-aside/20260101T000000Z'
-    await ssh(path, 'cp-2', `mkdir -p ${folder}`)
-    expect((await ok(['set-aside', 'list', path])).out).toContain(folder)
+    const directory = '/var/lib/quorate/set-aside/20260101T000000Z'
+    await ssh(path, 'cp-2', `mkdir -p ${directory}`)
+    expect((await ok(['set-aside', 'list', path])).out).toContain(directory)
     expect((await run(['set-aside', 'prune', path])).exit).not.toBe(0)
-    expect((await ok(['set-aside', 'prune', path, '--yes', name])).out).toContain(`cp-2: deleted ${folder}`)
-    expect((await ok(['set-aside', 'list', path])).out).not.toContain(folder)
+    expect((await ok(['set-aside', 'prune', path, '--yes', name])).out).toContain(
+      `cp-2: deleted ${directory}`,
+    )
+    expect((await ok(['set-aside', 'list', path])).out).not.toContain(directory)
   })
 })

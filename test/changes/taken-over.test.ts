@@ -8,8 +8,15 @@ import { goOnWithKubeadm } from '../foreign/go-on-with-kubeadm.js'
 import { watchHolders } from '../foreign/holders.js'
 import { ownersCluster, patience } from '../foreign/owner.js'
 
-/** The steps of docs/tutorials/existing-cluster.md, on a cluster that kubeadm built. Each test needs the one before. */
-const { start, run, ends, ok, killedAt, expectUndisturbed, ...on } = ownersCluster('three', 't-taken-over')
+/**
+ * The steps of docs/tutorials/existing-cluster.md, on a cluster that kubeadm built. Each test needs
+ * the one before.
+ */
+const { start, run, ends, ok, killedAt, expectUndisturbed, ...on } = ownersCluster(
+  'three',
+  't-taken-over',
+)
+
 const name = 'shop'
 const file = `${name}.yaml`
 const balancers = ['lb-1', 'lb-2']
@@ -18,19 +25,46 @@ const fault = 'apiserver-freeze'
 
 beforeAll(start)
 
-const drill = async (cluster: string): Promise<FaultReport & { exit: number; outageMs: number }> => {
-  const folder = mkdtempSync(join(on.cwd, 'drill-'))
-  const { exit, out, err } = await run(['drill', cluster, '--only', fault, '--yes', name, '--out', folder])
+const drill = async (
+  cluster: string,
+): Promise<FaultReport & { exit: number; outageMs: number }> => {
+  const directory = mkdtempSync(join(on.cwd, 'drill-'))
+  const { exit, out, err } = await run([
+    'drill',
+    cluster,
+    '--only',
+    fault,
+    '--yes',
+    name,
+    '--out',
+    directory,
+  ])
+
   expect([0, 4], err).toContain(exit)
-  const drilled = (JSON.parse(readFileSync(join(folder, 'report.json'), 'utf8')) as DrillReport).faults.find(({ id }) => id === fault)
-  expect(drilled, out).toMatchObject({ effectProof: { proven: true }, undoProof: { proven: true }, safety: { verdict: 'valid' } })
-  return { ...drilled, exit, outageMs: drilled.measured.find(({ probe }) => probe === 'new connection').spanMs }
+
+  const drilled = (
+    JSON.parse(readFileSync(join(directory, 'report.json'), 'utf8')) as DrillReport
+  ).faults.find(({ id }) => id === fault)
+  expect(drilled, out).toMatchObject({
+    effectProof: { proven: true },
+    undoProof: { proven: true },
+    safety: { verdict: 'valid' },
+  })
+
+  return {
+    ...drilled,
+    exit,
+    outageMs: drilled.measured.find(({ probe }) => probe === 'new connection').spanMs,
+  }
 }
 
 const filesOfHosts = (): Promise<string[]> =>
   Promise.all(
     on.hosts.map((host) =>
-      on.sh(host.name, 'find /etc /usr/local /opt /root /var/lib/quorate -xdev -type f -exec sha256sum {} + 2>&1 | sort -k2'),
+      on.sh(
+        host.name,
+        'find /etc /usr/local /opt /root /var/lib/quorate -xdev -type f -exec sha256sum {} + 2>&1 | sort -k2',
+      ),
     ),
   )
 
@@ -40,10 +74,17 @@ let firstOutageMs: number
 
 it('doctor predicts the outage', async () => {
   files = await filesOfHosts()
-  const { findings } = JSON.parse(await ends(4, ['doctor', '--ssh', ...logins, '-o', 'json'])) as { findings: Finding[] }
+  const { findings } = JSON.parse(await ends(4, ['doctor', '--ssh', ...logins, '-o', 'json'])) as {
+    findings: Finding[]
+  }
   predicted = findings.filter(({ outages }) => outages?.some((outage) => outage.fault === fault))
+
   expect(predicted).toContainEqual(
-    expect.objectContaining({ severity: 'error', host: 'lb-1', at: expect.objectContaining({ file: '/etc/haproxy/haproxy.cfg' }) }),
+    expect.objectContaining({
+      severity: 'error',
+      host: 'lb-1',
+      at: expect.objectContaining({ file: '/etc/haproxy/haproxy.cfg' }),
+    }),
   )
   expect(Math.max(...predicted.map(longestOutageMs))).toBeGreaterThanOrEqual(seriousOutageMs)
   expect(JSON.stringify(findings)).not.toContain('k8s-vip1')
@@ -56,8 +97,13 @@ it('a drill measures it, and leaves nothing behind', async () => {
   expect(outageMs).toBeGreaterThanOrEqual(seriousOutageMs)
   expect(exit).toBe(4)
   expect(predicted.map(({ rule }) => rule)).toContain(explainedBy[0].rule)
-  await vi.waitFor(async () => expect(await on.kubectl('get namespaces -o name')).not.toContain('quorate'), patience)
+
+  await vi.waitFor(
+    async () => expect(await on.kubectl('get namespaces -o name')).not.toContain('quorate'),
+    patience,
+  )
   await vi.waitFor(expectUndisturbed, patience)
+
   expect(await filesOfHosts()).toEqual(files)
 })
 
@@ -68,22 +114,32 @@ it('adopt changes nothing on the hosts', async () => {
 
 it('apply takes it over, also if it is killed, without a restart of the application or two holders of the virtual IP', async () => {
   const stopWatching = watchHolders(on, balancers)
-  for (const step of ['takeover/files/', 'takeover/balancers', 'control-plane/start/']) await killedAt(['apply', file], started(step))
+  for (const step of ['takeover/files/', 'takeover/balancers', 'control-plane/start/'])
+    await killedAt(['apply', file], started(step))
+
   const { clients } = JSON.parse(await ok('apply', file, '-o', 'json'))
   const holders = stopWatching()
   const dns = clients.find((client) => client.name === 'DNS')
-  console.log(`DNS: ${dns.failed} of ${dns.requests} queries failed, for at most ${dns.longestMs} ms`)
+  console.log(
+    `DNS: ${dns.failed} of ${dns.requests} queries failed, for at most ${dns.longestMs} ms`,
+  )
+
   expect(dns.failed).toBeLessThan(dns.requests / 100)
+
   const created = async (app: string): Promise<number[]> =>
     JSON.parse(await on.kubectl(`-n kube-system get pods -l k8s-app=${app} -o json`))
       .items.filter(({ metadata }) => !metadata.deletionTimestamp)
       .map(({ metadata }) => Date.parse(metadata.creationTimestamp))
+
   // Both are replaced. A node without kube-proxy would not find the new pods of CoreDNS.
-  expect(Math.min(...(await created('kube-dns')))).toBeGreaterThanOrEqual(Math.max(...(await created('kube-proxy'))))
+  expect(Math.min(...(await created('kube-dns')))).toBeGreaterThanOrEqual(
+    Math.max(...(await created('kube-proxy'))),
+  )
   expect(holders[0]).toBe('lb-1')
   expect(holders).not.toContain('lb-1+lb-2')
   await expectUndisturbed()
   expect(JSON.parse(await ok('apply', file, '-o', 'json'))).toMatchObject({ changed: 0 })
+
   await ok('doctor', '--ssh', ...logins)
 })
 

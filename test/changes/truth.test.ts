@@ -10,8 +10,11 @@ const file = write(name, text)
 /** The evidence of the checks that do not pass, by id. */
 const failures = async () => {
   const results = JSON.parse((await run(['check', file, '-o', 'json'])).out)
-  return Object.fromEntries(results.filter(({ verdict }) => verdict !== 'True').map(({ id, evidence }) => [id, evidence]))
+  return Object.fromEntries(
+    results.filter(({ verdict }) => verdict !== 'True').map(({ id, evidence }) => [id, evidence]),
+  )
 }
+
 const patiently = { timeout: 40_000, interval: 500 }
 const manifests = '/etc/kubernetes/manifests'
 
@@ -22,9 +25,17 @@ describe('check', () => {
   })
 
   it('names the programs and images that somebody has removed, and passes after up has restored them', async () => {
-    await ssh(file, 'w-1', 'ctr -n k8s.io images ls -q | grep kube-proxy | xargs ctr -n k8s.io images rm')
+    await ssh(
+      file,
+      'w-1',
+      'ctr -n k8s.io images ls -q | grep kube-proxy | xargs ctr -n k8s.io images rm',
+    )
+
     await ssh(file, 'w-2', 'rm /usr/local/bin/kubelet /opt/cni/bin/ptp')
-    expect((await failures())['machines/startup']).toMatch(/w-1: the image of kube-proxy.*w-2: \S+kubelet is missing.*lacks ptp/)
+    expect((await failures())['machines/startup']).toMatch(
+      /w-1: the image of kube-proxy.*w-2: \S+kubelet is missing.*lacks ptp/,
+    )
+
     await ok(['up', file])
     expect(await failures()).toEqual({})
   })
@@ -34,6 +45,7 @@ describe('check', () => {
     await kubectl(file, 'wait', '--for=delete', 'csinode/w-2', '--timeout=120s')
     await ok(['up', file])
     await kubectl(file, 'get', 'csinode', 'w-2')
+
     await expect
       .poll(async () => (await kubectl(file, 'get', 'node', 'w-2', '-o', 'yaml')).out)
       .toContain('controller-managed-attach-detach')
@@ -50,20 +62,37 @@ describe('check', () => {
   it('prevents the restart of an API server that would not start again', async () => {
     const certificate = '/etc/kubernetes/pki/login.crt'
     const restore = () => ssh(file, 'cp-1', `cp /etc/kubernetes/pki/ca.crt ${certificate}`)
+
     const withTtl = (ttl: string): string => {
-      const apiServer = { 'tls-sni-cert-key': `${certificate},/etc/kubernetes/pki/ca.key:login.example`, 'event-ttl': ttl }
-      return write(name, text.replace(/^spec:\n/m, `$&  controlPlane: ${JSON.stringify({ extraArgs: { apiServer } })}\n`))
+      const apiServer = {
+        'tls-sni-cert-key': `${certificate},/etc/kubernetes/pki/ca.key:login.example`,
+        'event-ttl': ttl,
+      }
+
+      return write(
+        name,
+        text.replace(
+          /^spec:\n/m,
+          `$&  controlPlane: ${JSON.stringify({ extraArgs: { apiServer } })}\n`,
+        ),
+      )
     }
+
     await restore()
     await ok(['up', withTtl('1h')])
+
     const running = await ssh(file, 'cp-1', `rm ${certificate}; pidof kube-apiserver`)
     expect((await failures())['machines/startup']).toContain('login.crt is missing')
     expect((await run(['up', withTtl('2h')])).err).toMatch(/Q4358.*login\.crt/s)
+
     await restore()
     const state = '/var/lib/kubelet/cpu_manager_state'
     await ssh(file, 'cp-1', `sed -i.before s/none/static/g ${state}`)
     expect((await run(['up', file])).err).toMatch(/Q4358.*cpu_manager_state/s)
-    expect(await ssh(file, 'cp-1', `mv ${state}.before ${state}; pidof kube-apiserver`)).toBe(running)
+    expect(await ssh(file, 'cp-1', `mv ${state}.before ${state}; pidof kube-apiserver`)).toBe(
+      running,
+    )
+
     await ok(['up', file])
     expect(await ssh(file, 'cp-1', 'pgrep -a kube-apiserver')).toContain('--event-ttl=2h')
   })
@@ -72,12 +101,15 @@ describe('check', () => {
     const slow = '[Unit]\\nDefaultDependencies=no\\n[Service]\\nType=oneshot\\nExecStart=sleep 3\\n'
     const disk =
       '[Unit]\\nRequires=slow.service\\nAfter=slow.service\\n[Mount]\\nWhat=none\\nWhere=/var/lib/etcd\\nType=tmpfs\\nOptions=nofail\\n'
-    const startOf = (unit: string): string => `$(systemctl show -P ActiveEnterTimestampMonotonic ${unit})`
+    const startOf = (unit: string): string =>
+      `$(systemctl show -P ActiveEnterTimestampMonotonic ${unit})`
+
     // One transaction, as during a boot.
     const script = `set -e; printf '${slow}' > /run/systemd/system/slow.service
       printf '${disk}' > /run/systemd/system/var-lib-etcd.mount
       systemctl stop kubelet; umount /var/lib/etcd; systemctl daemon-reload; systemctl start var-lib-etcd.mount kubelet.service
       echo $((${startOf('kubelet.service')} - ${startOf('var-lib-etcd.mount')}))`
+
     expect(Number(await ssh(file, 'w-2', script))).toBeGreaterThan(0)
     await expect.poll(failures, patiently).toEqual({})
   })
@@ -85,32 +117,81 @@ describe('check', () => {
   it('passes after what an owner may do', async () => {
     await kubectl(file, 'create', 'quota', 'none', '-n', 'quorate-system', '--hard=pods=0')
     // Admission ignores a quota until its controller has written the status.
-    await kubectl(file, 'wait', 'quota/none', '-n', 'quorate-system', '--for=jsonpath={.status.hard.pods}=0', '--timeout=120s')
+    await kubectl(
+      file,
+      'wait',
+      'quota/none',
+      '-n',
+      'quorate-system',
+      '--for=jsonpath={.status.hard.pods}=0',
+      '--timeout=120s',
+    )
+
     await kubectl(file, 'scale', 'deployment/coredns', '-n', 'kube-system', '--replicas=1')
     await kubectl(file, 'taint', 'node', 'w-2', 'dedicated=db:NoExecute')
+
     // CoreDNS prefers workers.
-    const nodesOfDns = ['get', 'pods', '-n', 'kube-system', '-l', 'k8s-app=kube-dns', '-o', 'jsonpath={..nodeName}']
+    const nodesOfDns = [
+      'get',
+      'pods',
+      '-n',
+      'kube-system',
+      '-l',
+      'k8s-app=kube-dns',
+      '-o',
+      'jsonpath={..nodeName}',
+    ]
+
     await expect.poll(async () => (await kubectl(file, ...nodesOfDns)).out, patiently).toBe('w-1')
+
     await kubectl(file, 'cordon', 'w-1')
     await kubectl(file, 'delete', 'pods', '--all', '-n', 'quorate-system')
     await expect.poll(failures, patiently).toEqual({})
-    expect((await ok(['check', file])).out).toMatch(/note: a policy refuses the test pod of w-1: exceeded quota/)
+    expect((await ok(['check', file])).out).toMatch(
+      /note: a policy refuses the test pod of w-1: exceeded quota/,
+    )
   })
 
   it('names what works only until the next restart', async () => {
     await kubectl(file, 'delete', 'configmap', 'kube-proxy', '-n', 'kube-system')
-    await ssh(file, 'w-1', 'systemctl disable -q kubelet; echo "# edited" >> /var/lib/kubelet/config.yaml')
+    await ssh(
+      file,
+      'w-1',
+      'systemctl disable -q kubelet; echo "# edited" >> /var/lib/kubelet/config.yaml',
+    )
+
     await ssh(file, 'lb-1', 'echo nonsense >> /etc/haproxy/haproxy.cfg')
     await ssh(file, 'lb-2', 'echo nonsense >> /etc/keepalived/keepalived.conf')
-    await ssh(file, 'cp-1', `cp ${manifests}/kube-scheduler.yaml ${manifests}/kube-scheduler.yaml.bak`)
+    await ssh(
+      file,
+      'cp-1',
+      `cp ${manifests}/kube-scheduler.yaml ${manifests}/kube-scheduler.yaml.bak`,
+    )
+
     const found = await failures()
     expect(found['cluster/objects']).toBe('ConfigMap kube-system/kube-proxy')
-    expect(found['machines/startup']).toMatch(/lb-1: haproxy rejects.*lb-2: keepalived rejects.*w-1: kubelet.service is disabled/)
-    expect(found['machines/current']).toMatch(/cp-1: \S+yaml.bak also declares kube-scheduler.*w-1: kubelet has not read/)
+    expect(found['machines/startup']).toMatch(
+      /lb-1: haproxy rejects.*lb-2: keepalived rejects.*w-1: kubelet.service is disabled/,
+    )
+    expect(found['machines/current']).toMatch(
+      /cp-1: \S+yaml.bak also declares kube-scheduler.*w-1: kubelet has not read/,
+    )
   })
 
   it('names a kube-proxy of which only the rules are left', async () => {
-    await kubectl(file, 'delete', 'pods', '-n', 'kube-system', '-l', 'k8s-app=kube-proxy', '--field-selector=spec.nodeName=cp-1')
-    await expect.poll(async () => (await failures())['nodes/services'], patiently).toBe('cp-1: kube-proxy is not running')
+    await kubectl(
+      file,
+      'delete',
+      'pods',
+      '-n',
+      'kube-system',
+      '-l',
+      'k8s-app=kube-proxy',
+      '--field-selector=spec.nodeName=cp-1',
+    )
+
+    await expect
+      .poll(async () => (await failures())['nodes/services'], patiently)
+      .toBe('cp-1: kube-proxy is not running')
   })
 })

@@ -6,40 +6,62 @@ import { stateOf } from '../../src/operate/state/state.js'
 import { kubernetesOfConda } from '../conda.js'
 import { clusters, machine, started } from '../e2e/clusters.js'
 
-// To try other versions, name at least two folders with their programs, the oldest first, separated by colons. Neighbours differ by at most
-// one minor version.
-const folders = process.env.QUORATE_TEST_KUBERNETES?.split(':') ?? [await kubernetesOfConda('1.34.0'), await kubernetesOfConda('1.34.3')]
-const versions = folders.map((folder) => execFileSync(join(folder, 'kubeadm'), ['version', '-o', 'short'], { encoding: 'utf8' }).trim())
+// To try other versions, name at least two directories with their programs, the oldest first,
+// separated by colons. Neighbours differ by at most one minor version.
+const directories = process.env.QUORATE_TEST_KUBERNETES?.split(':') ?? [
+  await kubernetesOfConda('1.34.0'),
+  await kubernetesOfConda('1.34.3'),
+]
+
+const versions = directories.map((directory) =>
+  execFileSync(join(directory, 'kubeadm'), ['version', '-o', 'short'], { encoding: 'utf8' }).trim(),
+)
 
 const name = 't-unpinned'
 const { state, ok, run, file, upTwice, killedAt, kubectl, ssh, down } = clusters(name)
 
-describe('a cluster with programs from folders', () => {
+describe('a cluster with programs from directories', () => {
   const machines = [
     machine('cp-1', 21, ['control-plane', 'etcd', 'balancer']),
     machine('w-1', 31, ['worker']),
     machine('w-2', 32, ['worker']),
   ]
+
   const path = file(name, { kubernetesVersion: versions[0], machines })
   const recordPath = stateOf(name, 'lab', state).cluster
   const recorded = () => JSON.parse(readFileSync(recordPath, 'utf8')).kubernetesDigests
-  const digests = (...wanted: string[]) => {
-    const script = 'sha256sum kube-apiserver kube-controller-manager kube-proxy kube-scheduler kubeadm kubectl kubelet | sha256sum'
-    const digestIn = (cwd: string) => `sha256:${execFileSync('sh', ['-c', script], { cwd, encoding: 'utf8' }).slice(0, 64)}`
-    return Object.fromEntries(wanted.map((version) => [version, digestIn(folders[versions.indexOf(version)])]))
+
+  const digests = (...desired: string[]) => {
+    const script =
+      'sha256sum kube-apiserver kube-controller-manager kube-proxy kube-scheduler kubeadm kubectl kubelet | sha256sum'
+    const digestIn = (cwd: string) =>
+      `sha256:${execFileSync('sh', ['-c', script], { cwd, encoding: 'utf8' }).slice(0, 64)}`
+
+    return Object.fromEntries(
+      desired.map((version) => [version, digestIn(directories[versions.indexOf(version)])]),
+    )
   }
+
   const nodes = async (field: string) =>
-    (await kubectl(path, 'get', 'nodes', '-o', `jsonpath={range .items[*]}{.${field}},{end}`)).out.split(',').slice(0, -1)
+    (await kubectl(path, 'get', 'nodes', '-o', `jsonpath={range .items[*]}{.${field}},{end}`)).out
+      .split(',')
+      .slice(0, -1)
+
   const expectRunning = async (version: string): Promise<void> => {
     expect(await nodes('status.nodeInfo.kubeletVersion')).toEqual([version, version, version])
     expect(await nodes('spec.unschedulable')).toEqual(['', '', ''])
-    expect(JSON.parse((await kubectl(path, 'version', '-o', 'json')).out).serverVersion.gitVersion).toBe(version)
+    expect(
+      JSON.parse((await kubectl(path, 'version', '-o', 'json')).out).serverVersion.gitVersion,
+    ).toBe(version)
     // Kubelet 1.35 does not start with it.
-    expect(await ssh(path, 'cp-1', 'cat /var/lib/kubelet/kubeadm-flags.env')).toMatch(/^(?!.*pod-infra).*--node-ip=/)
+    expect(await ssh(path, 'cp-1', 'cat /var/lib/kubelet/kubeadm-flags.env')).toMatch(
+      /^(?!.*pod-infra).*--node-ip=/,
+    )
   }
 
   it('comes up, and records the digest of its programs', async () => {
-    for (const [n, folder] of folders.entries()) await ok(['bundle', 'build', versions[n], '--from', folder, '--source', 'modules'])
+    for (const [n, directory] of directories.entries())
+      await ok(['bundle', 'build', versions[n], '--from', directory, '--source', 'modules'])
     await upTwice(path)
     await expectRunning(versions[0])
     expect(recorded()).toEqual(digests(versions[0]))
@@ -48,6 +70,7 @@ describe('a cluster with programs from folders', () => {
   it('refuses programs with another digest than the recorded one', async () => {
     const text = readFileSync(recordPath, 'utf8')
     writeFileSync(recordPath, text.replace(recorded()[versions[0]], `sha256:${'0'.repeat(64)}`))
+
     const refused = await run(['up', path])
     writeFileSync(recordPath, text)
     expect([refused.exit, refused.err]).toEqual([1, expect.stringContaining('Q2016')])
@@ -56,20 +79,32 @@ describe('a cluster with programs from folders', () => {
   it('stops an upgrade at a worker on which new pods fail, and cordons it', async () => {
     const broken = { ...machines[1], kubelet: { config: { clusterDNS: ['127.0.0.9'] } } }
     file(name, { kubernetesVersion: versions[0], machines: [machines[0], broken, machines[2]] })
+
     const { exit, err } = await run(['upgrade', path, '--to', versions[1]])
-    expect([exit, err]).toEqual([1, expect.stringMatching(/Q4338.*new\s+pod\s+does\s+not\s+reach/s)])
-    expect(await nodes('status.nodeInfo.kubeletVersion')).toEqual([versions[1], versions[1], versions[0]])
+    expect([exit, err]).toEqual([
+      1,
+      expect.stringMatching(/Q4338.*new\s+pod\s+does\s+not\s+reach/s),
+    ])
+    expect(await nodes('status.nodeInfo.kubeletVersion')).toEqual([
+      versions[1],
+      versions[1],
+      versions[0],
+    ])
     expect(await nodes('spec.unschedulable')).toEqual(['', 'true', ''])
+
     file(name, { kubernetesVersion: versions[1], machines })
   })
 
-  it.each(versions.slice(1))('upgrades to %s, also if it is killed between its machines', async (version) => {
-    const upgrade = ['upgrade', path, '--to', version.slice(1)]
-    await killedAt(upgrade, started('machines/install/w-2'))
-    await ok(upgrade)
-    await expectRunning(version)
-    expect(recorded()).toEqual(digests(versions[versions.indexOf(version) - 1], version))
-  })
+  it.each(versions.slice(1))(
+    'upgrades to %s, also if it is killed between its machines',
+    async (version) => {
+      const upgrade = ['upgrade', path, '--to', version.slice(1)]
+      await killedAt(upgrade, started('machines/install/w-2'))
+      await ok(upgrade)
+      await expectRunning(version)
+      expect(recorded()).toEqual(digests(versions[versions.indexOf(version) - 1], version))
+    },
+  )
 
   it('returns to the version before', async () => {
     await ok(['upgrade', path, '--back'])

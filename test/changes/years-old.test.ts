@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeAll, expect, it, vi } from 'vitest'
-import { awaitPods } from '../foreign/build.js'
+import { waitForPods } from '../foreign/build.js'
 import { ownersCluster, patience } from '../foreign/owner.js'
 import { bundled } from '../foreign/releases.js'
 
@@ -9,10 +9,21 @@ import { bundled } from '../foreign/releases.js'
 const { start, ok, expectUndisturbed, ...on } = ownersCluster('pair', 't-years-old', bundled)
 const file = 'shop.yaml'
 
-const expire = (from: string, key: string, to: string) => `openssl x509 -in ${from} -signkey ${key} -days 0 -out ended && mv ended ${to}`
-const kubeletOf = async (node: string) => JSON.parse(await on.kubectl(`get --raw /api/v1/nodes/${node}/proxy/configz`)).kubeletconfig
-const bursts = () => Promise.all(['cp-1', 'w-1'].map(async (node) => (await kubeletOf(node)).eventBurst))
-const ownersFiles = () => on.sh('cp-1', 'cd /etc/kubernetes; sha256sum super-admin.conf pki/old/* tmp/*/* /etc/default/kubelet')
+const expire = (from: string, key: string, to: string) =>
+  `openssl x509 -in ${from} -signkey ${key} -days 0 -out ended && mv ended ${to}`
+
+const kubeletOf = async (node: string) =>
+  JSON.parse(await on.kubectl(`get --raw /api/v1/nodes/${node}/proxy/configz`)).kubeletconfig
+
+const bursts = () =>
+  Promise.all(['cp-1', 'w-1'].map(async (node) => (await kubeletOf(node)).eventBurst))
+
+const ownersFiles = () =>
+  on.sh(
+    'cp-1',
+    'cd /etc/kubernetes; sha256sum super-admin.conf pki/old/* tmp/*/* /etc/default/kubelet',
+  )
+
 const hasMetrics = () => on.sh('w-1', 'curl -sf -m 5 -o /dev/null http://10.99.0.21:2381/metrics')
 let before: string
 
@@ -21,6 +32,7 @@ beforeAll(async () => {
   await on.kubectl(
     `-n kube-system get configmap kube-proxy -o yaml | sed 's/metricsBindAddress: ""/metricsBindAddress: 0.0.0.0:10249/' | kubectl replace -f -`,
   )
+
   await on.sh(
     'w-1',
     `cd /var/lib/kubelet/pki; ${expire('kubelet.crt', 'kubelet.key', 'kubelet.crt')}
@@ -28,6 +40,7 @@ beforeAll(async () => {
     printf '[Service]\\nEnvironment=KUBELET_EXTRA_ARGS=--event-burst=120\\n' > /etc/systemd/system/kubelet.service.d/20-extra.conf
     systemctl daemon-reload; systemctl restart kubelet`,
   )
+
   await on.sh(
     'cp-1',
     `cd /etc/kubernetes; mkdir -p pki/old tmp/kubeadm-backup-etcd-2024; echo data > tmp/kubeadm-backup-etcd-2024/db
@@ -35,14 +48,20 @@ beforeAll(async () => {
     echo KUBELET_EXTRA_ARGS=--event-burst=120 > /etc/default/kubelet; systemctl restart kubelet
     sed 's#--listen-metrics-urls=.*#&,http://10.99.0.21:2381#' manifests/etcd.yaml > etcd.new; mv etcd.new manifests/etcd.yaml`,
   )
+
   await vi.waitFor(hasMetrics, patience)
   // The controllers end when their only etcd member restarts.
   const sinceMs = Date.now()
   for (const name of ['kube-scheduler', 'kube-controller-manager']) {
-    const renewal = async () => Date.parse(await on.kubectl(`-n kube-system get lease ${name} -o jsonpath='{.spec.renewTime}'`))
+    const renewal = async () =>
+      Date.parse(
+        await on.kubectl(`-n kube-system get lease ${name} -o jsonpath='{.spec.renewTime}'`),
+      )
+
     await vi.waitFor(async () => expect(await renewal()).toBeGreaterThan(sinceMs), patience)
   }
-  await awaitPods(on)
+
+  await waitForPods(on)
   await vi.waitFor(async () => expect(await bursts()).toEqual([120, 120]), patience)
   before = await ownersFiles()
 })
@@ -58,11 +77,16 @@ it("is taken over with the owner's files and metrics, and then the flags in the 
   writeFileSync(path, readFileSync(path, 'utf8').replace(/(event-burst: .?)120/, '$1130'))
   await ok('apply', file)
   await ok('check', file)
+
   expect(await bursts()).toEqual([130, 130])
   expect(await ownersFiles()).toBe(before)
+
   await hasMetrics()
   await expectUndisturbed()
-  expect(JSON.parse(await ok('apply', file, '-o', 'json'))).toMatchObject({ alreadyUp: true, changes: [] })
+  expect(JSON.parse(await ok('apply', file, '-o', 'json'))).toMatchObject({
+    alreadyUp: true,
+    changes: [],
+  })
 })
 
 it('renews its certificates', async () => {
@@ -73,13 +97,22 @@ it('renews its certificates', async () => {
 
 it('goes back to the backup from before the takeover, which has an edit of the owner', async () => {
   const state = join(on.cwd, 'state')
-  const backup = readdirSync(state, { recursive: true }).find((path) => /before-takeover.*\.age$/.test(path))
+  const backup = readdirSync(state, { recursive: true }).find((path) =>
+    /before-takeover.*\.age$/.test(path),
+  )
   await on.kubectl('-n shop create configmap later')
+
   const { exit, err } = await on.run(['restore', join(state, backup), '--yes', 'shop'])
   // The backup is older than spec.metrics.
-  expect([exit, err]).toEqual([0, expect.stringMatching(/differ from the files.*quorate-metrics.*quorate apply/s)])
+  expect([exit, err]).toEqual([
+    0,
+    expect.stringMatching(/differ from the files.*quorate-metrics.*quorate apply/s),
+  ])
   expect(await on.kubectl('-n shop get configmaps -o name')).not.toContain('later')
-  expect(await on.kubectl('-n kube-system get configmap kube-proxy -o yaml')).toContain('0.0.0.0:10249')
+  expect(await on.kubectl('-n kube-system get configmap kube-proxy -o yaml')).toContain(
+    '0.0.0.0:10249',
+  )
+
   await ok('apply', file)
   await ok('check', file)
 })

@@ -1,7 +1,12 @@
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { mapFewAtOnce } from '../../src/base/few-at-once.js'
-import { blockedWrites, deadExtensions, deletedObjects, missingPermissions } from '../../src/observe/api-work.js'
-import { FirstAnswer } from '../../src/observe/first-answer.js'
+import {
+  blockedWrites,
+  deadExtensions,
+  deletedObjects,
+  missingPermissions,
+} from '../../src/observe/api-work.js'
+import { FirstResponse } from '../../src/observe/first-answer.js'
 import { lookAt } from '../../src/observe/parts.js'
 import { testPodRefusal } from '../../src/observe/restrictions.js'
 import { clusterObjects } from '../../src/render/addons.js'
@@ -26,7 +31,8 @@ describe.skipIf(!binaries.etcd || !binaries.apiServer)('the facts from a real AP
     server = await ApiServer.start(binaries.apiServer, store)
     client = server.client
     for (const object of clusterObjects(demo)) await client.apply(object)
-    for (const namespace of ['default', 'kube-system', 'quorate-system']) await create('v1', 'ServiceAccount', 'default', namespace)
+    for (const namespace of ['default', 'kube-system', 'quorate-system'])
+      await create('v1', 'ServiceAccount', 'default', namespace)
   })
 
   afterAll(async () => {
@@ -37,27 +43,46 @@ describe.skipIf(!binaries.etcd || !binaries.apiServer)('the facts from a real AP
   it('contain all nodes and pods of a large cluster', { timeout: 300_000 }, async () => {
     const numbers = (length) => Array.from({ length }, (_, index) => index)
     await mapFewAtOnce(numbers(100), 16, (index) => create('v1', 'Node', `n-${index}`))
-    const spec = (index) => ({ nodeName: `n-${index % 100}`, containers: [{ name: 'a', image: 'a' }] })
-    await mapFewAtOnce(numbers(podCount), 16, (index) => create('v1', 'Pod', `p-${index}`, 'kube-system', { spec: spec(index) }))
-    const ctx = { cluster: demo, connections: { anyServer: new FirstAnswer([client]) }, deadlineMs: 10_000 }
+
+    const spec = (index) => ({
+      nodeName: `n-${index % 100}`,
+      containers: [{ name: 'a', image: 'a' }],
+    })
+
+    await mapFewAtOnce(numbers(podCount), 16, (index) =>
+      create('v1', 'Pod', `p-${index}`, 'kube-system', { spec: spec(index) }),
+    )
+
+    const ctx = {
+      cluster: demo,
+      connections: { anyServer: new FirstResponse([client]) },
+      deadlineMs: 10_000,
+    }
+
     expect((await lookAt('nodes', ctx)).nodes).toHaveLength(100)
     expect(new Set((await lookAt('pods', ctx)).pods.map(({ name }) => name)).size).toBe(podCount)
+
     const { items } = await client.list('/api/v1/pods', { metadataOnly: true })
     expect([items.length, items[0].spec]).toEqual([podCount, undefined])
-    expect((await client.list('/api/v1/namespaces/default/pods', { metadataOnly: true })).items).toEqual([])
+    expect(
+      (await client.list('/api/v1/namespaces/default/pods', { metadataOnly: true })).items,
+    ).toEqual([])
   })
 
   it.each([
     ['objects', (call) => deletedObjects(client, demo, call)],
     ['permissions', (call) => missingPermissions(client, call)],
-  ])('about %s survive a late response', async (_, ask) => {
+  ])('about %s survive a late response', async (_, query) => {
     const send = client.raw.bind(client)
     const late = vi.spyOn(client, 'raw').mockImplementationOnce((method, path, options) => {
       server.process.kill('SIGSTOP')
-      return send(method, path, { ...options, deadlineMs: 200 }).finally(() => server.process.kill('SIGCONT'))
+      return send(method, path, { ...options, deadlineMs: 200 }).finally(() =>
+        server.process.kill('SIGCONT'),
+      )
     })
+
     onTestFinished(() => late.mockRestore())
-    expect(await ask({ deadlineMs: 10_000 })).toEqual([])
+    expect(await query({ deadlineMs: 10_000 })).toEqual([])
   })
 
   it('name a deleted object', async () => {
@@ -72,26 +97,55 @@ describe.skipIf(!binaries.etcd || !binaries.apiServer)('the facts from a real AP
 
   it('tell a policy that works from a webhook that is down', async () => {
     expect(await testPodRefusal(client, demo, {})).toBeUndefined()
+
     for (const namespace of ['default', 'quorate-system'])
-      await create('v1', 'LimitRange', 'large', namespace, { spec: { limits: [{ type: 'Container', min: { memory: '1Gi' } }] } })
-    await expect.poll(() => testPodRefusal(client, demo, {}), patiently).toMatch(/^minimum memory usage/)
+      await create('v1', 'LimitRange', 'large', namespace, {
+        spec: { limits: [{ type: 'Container', min: { memory: '1Gi' } }] },
+      })
+
+    await expect
+      .poll(() => testPodRefusal(client, demo, {}), patiently)
+      .toMatch(/^minimum memory usage/)
     expect(await blockedWrites(client, demo, {})).toEqual([])
+
     const webhook = {
       name: 'gone.example.com',
       clientConfig: { service: { namespace: 'default', name: 'gone' } },
-      rules: [{ apiGroups: [''], apiVersions: ['v1'], operations: ['CREATE'], resources: ['configmaps'] }],
+      rules: [
+        { apiGroups: [''], apiVersions: ['v1'], operations: ['CREATE'], resources: ['configmaps'] },
+      ],
       sideEffects: 'None',
       admissionReviewVersions: ['v1'],
     }
-    await create('admissionregistration.k8s.io/v1', 'ValidatingWebhookConfiguration', 'gone', undefined, { webhooks: [webhook] })
-    await expect.poll(() => blockedWrites(client, demo, {}), patiently).toEqual([expect.stringMatching(/^ConfigMap: .*gone.example.com/)])
+
+    await create(
+      'admissionregistration.k8s.io/v1',
+      'ValidatingWebhookConfiguration',
+      'gone',
+      undefined,
+      { webhooks: [webhook] },
+    )
+
+    await expect
+      .poll(() => blockedWrites(client, demo, {}), patiently)
+      .toEqual([expect.stringMatching(/^ConfigMap: .*gone.example.com/)])
   })
 
   it('name an aggregated API that is down', async () => {
     expect(await deadExtensions(client, {})).toEqual([])
+
     const service = { namespace: 'default', name: 'gone' }
-    const spec = { group: 'example.com', version: 'v1', service, groupPriorityMinimum: 100, versionPriority: 100 }
+    const spec = {
+      group: 'example.com',
+      version: 'v1',
+      service,
+      groupPriorityMinimum: 100,
+      versionPriority: 100,
+    }
+
     await create('apiregistration.k8s.io/v1', 'APIService', 'v1.example.com', undefined, { spec })
-    await expect.poll(() => deadExtensions(client, {}), patiently).toEqual([expect.stringMatching(/^v1.example.com: service\/gone/)])
+    await expect
+      .poll(() => deadExtensions(client, {}), patiently)
+      .toEqual([expect.stringMatching(/^v1.example.com: service\/gone/)])
   })
 })

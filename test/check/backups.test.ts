@@ -1,43 +1,65 @@
 import { describe, expect, it } from 'vitest'
-import { backupClaims } from '../../src/check/backups.js'
+import { backupChecks } from '../../src/check/backups.js'
 import type { Cluster } from '../../src/model/cluster.js'
 import type { BackupFacts } from '../../src/observe/live.js'
 import { demo } from '../demo.js'
 import { healthyObserved } from './support/healthy.js'
 
 const hourMs = 3_600_000
-const cluster: Cluster = { ...demo, backup: { folder: '/mnt/backups', everyHours: 6, keep: 3, recipients: ['age1x'] } }
+
+const cluster: Cluster = {
+  ...demo,
+  backup: { folder: '/mnt/backups', everyHours: 6, keep: 3, recipients: ['age1x'] },
+}
+
 const observed = healthyObserved(cluster)
 const nowMs = Date.parse(observed.at)
 const ago = (hours: number): number => nowMs - hours * hourMs
-const judge = (...backups: Partial<BackupFacts>[]): string => {
-  const [claim] = backupClaims
-  const result = claim?.evaluate(cluster, observed, {
-    backups: backups.map((one, i) => ({ machine: `cp-${i + 1}`, ...(one.sinceMs ? { outcome: 'ok' } : {}), ...one })),
+
+const evaluate = (...backups: Partial<BackupFacts>[]): string => {
+  const [check] = backupChecks
+  const result = check?.evaluate(cluster, observed, {
+    backups: backups.map((backup, i) => ({
+      machine: `cp-${i + 1}`,
+      ...(backup.sinceMs ? { outcome: 'ok' } : {}),
+      ...backup,
+    })),
   })
+
   return `${result?.verdict}: ${result?.evidence}`
 }
 
-describe('the claim about backups', () => {
+describe('the check about backups', () => {
   it('holds while a backup is recent, or none is due yet', () => {
     const newestMs = ago(12)
-    expect(judge({ sinceMs: ago(100), newestMs }, {})).toBe('True: the newest is 12 h old, none was restored as a test')
-    expect(judge({ sinceMs: ago(999), newestMs, provenMs: ago(720) })).toBe('True: the newest is 12 h old, last test restore 30 days ago')
-    expect(judge({ sinceMs: ago(1) })).toBe('True: there is none yet')
-    expect(backupClaims.filter((one) => one.applies(demo))).toEqual([])
+    expect(evaluate({ sinceMs: ago(100), newestMs }, {})).toBe(
+      'True: the newest is 12 h old, none was restored as a test',
+    )
+    expect(evaluate({ sinceMs: ago(999), newestMs, provenMs: ago(720) })).toBe(
+      'True: the newest is 12 h old, last test restore 30 days ago',
+    )
+    expect(evaluate({ sinceMs: ago(1) })).toBe('True: there is none yet')
+    expect(backupChecks.filter((check) => check.applies(demo))).toEqual([])
   })
 
   it('fails when backups are overdue or the last attempt failed, and is unknown without an answer', () => {
-    expect(judge({ sinceMs: ago(100), newestMs: ago(14) })).toBe('False: the newest is 14 h old')
-    expect(judge({ sinceMs: ago(14) })).toBe('False: there is none yet')
-    expect(judge({ sinceMs: ago(100), newestMs: ago(1) }, { sinceMs: ago(100), outcome: 'no folder' })).toContain('no folder')
-    expect(judge({}, {})).toMatch(/^Unknown/)
+    expect(evaluate({ sinceMs: ago(100), newestMs: ago(14) })).toBe('False: the newest is 14 h old')
+    expect(evaluate({ sinceMs: ago(14) })).toBe('False: there is none yet')
+    expect(
+      evaluate(
+        { sinceMs: ago(100), newestMs: ago(1) },
+        { sinceMs: ago(100), outcome: 'no directory' },
+      ),
+    ).toContain('no directory')
+    expect(evaluate({}, {})).toMatch(/^Unknown/)
   })
 
   it('fails if a backup has a time in the future, because it would seem new for a long time', () => {
-    expect(judge({ sinceMs: ago(100), newestMs: ago(-24) })).toBe(
+    expect(evaluate({ sinceMs: ago(100), newestMs: ago(-24) })).toBe(
       `False: there is none yet; another one has a time in the future, ${new Date(ago(-24)).toISOString()}`,
     )
-    expect(judge({ sinceMs: ago(100), newestMs: ago(-0.1) })).toMatch(/^True: the newest is 0 min old/)
+    expect(evaluate({ sinceMs: ago(100), newestMs: ago(-0.1) })).toMatch(
+      /^True: the newest is 0 min old/,
+    )
   })
 })

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import type { Claim } from '../../src/check/claim.js'
-import { claims, claimsOf } from '../../src/check/claims.js'
+import type { Check } from '../../src/check/claim.js'
+import { checks, listChecks } from '../../src/check/claims.js'
 import type { Cluster } from '../../src/model/cluster.js'
 import { codes, describe as inWords } from '../../src/model/codes.js'
 import { emptyObserved } from '../../src/observe/cluster-facts.js'
@@ -20,31 +20,33 @@ import { spoilt } from './support/spoilt.js'
 
 const healthyObserved = (cluster: Cluster = demo) => anyObserved(cluster)
 const inCloud: Cluster = { ...demo, cloudProvider: 'external' }
-/** Claims about a hosted control plane need a hosted cluster. */
+
+/** Checks about a hosted control plane need a hosted cluster. */
 const shapeOf = (id: string): Cluster => {
   if (id === 'virtual-ip/other-addresses') return moving
   if (/^virtual-ip\/(quorum|members|unrestricted|encrypted)$/.test(id)) return voting
   if (id === 'nodes/cloud') return inCloud
   if (id === 'endpoint/name') return named
+
   return id === 'hosted/address' ? balancedGuest : id.startsWith('hosted/') ? guest : demo
 }
 
-const claimOf = (id: string): Claim => {
-  const found = claims.find((one) => one.id === id)
+const checkOf = (id: string): Check => {
+  const found = checks.find((check) => check.id === id)
   if (!found) throw new Error(`no claim ${id}`)
   return found
 }
 
 describe('a healthy cluster', () => {
-  it.each(claims.map((one) => [one.id, one] as const))('holds %s', (_, claim) => {
-    const shape = shapeOf(claim.id)
-    const result = claim.evaluate(shape, healthyObserved(shape), healthyLive(shape))
-    expect(result).toMatchObject({ id: claim.id, claim: claim.claim, verdict: 'True' })
+  it.each(checks.map((check) => [check.id, check] as const))('holds %s', (_, check) => {
+    const shape = shapeOf(check.id)
+    const result = check.evaluate(shape, healthyObserved(shape), healthyLive(shape))
+    expect(result).toMatchObject({ id: check.id, claim: check.claim, verdict: 'True' })
     expect(result.evidence).not.toBe('')
     expect(result.problem).toBeUndefined()
   })
 
-  it('is covered by every claim', () => {
+  it('is covered by every check', () => {
     const shapes = [
       demo,
       { ...demo, addons: {} },
@@ -55,8 +57,11 @@ describe('a healthy cluster', () => {
       { ...demo, balancer: 'external' as const },
       balancedGuest,
     ]
-    expect(claims.filter((one) => shapes.some((shape) => claimsOf(shape).includes(one)))).toEqual(claims)
-    expect(new Set(claims.map((one) => one.id)).size).toBe(claims.length)
+
+    expect(
+      checks.filter((check) => shapes.some((shape) => listChecks(shape).includes(check))),
+    ).toEqual(checks)
+    expect(new Set(checks.map((check) => check.id)).size).toBe(checks.length)
   })
 })
 
@@ -67,11 +72,14 @@ describe('a cluster with a failure', () => {
       const shape = shapeOf(claim)
       const [observed, live] = [healthyObserved(shape), healthyLive(shape)]
       spoil(observed, live)
-      const result = claimOf(claim).evaluate(shape, observed, live)
+
+      const result = checkOf(claim).evaluate(shape, observed, live)
       expect(result.verdict).toBe(verdict)
       expect(result.problem?.code).toBe(code)
+
       if (machine) expect(result.machine).toBe(machine)
       if (evidence) expect(result.evidence).toMatch(evidence)
+
       const words = inWords(result.problem ?? { code: '', severity: 'error', data: {} })
       expect(words.exit).toBe(4)
       // Placeholders without a value would appear in the terminal.
@@ -79,10 +87,12 @@ describe('a cluster with a failure', () => {
     },
   )
 
-  it('has a test case with False and one with Unknown for every claim', () => {
+  it('has a test case with False and one with Unknown for every check', () => {
     for (const verdict of ['False', 'Unknown'] as const) {
-      const covered = new Set(spoilt.filter((one) => one.verdict === verdict).map((one) => one.claim))
-      expect(claims.map((one) => one.id).filter((id) => !covered.has(id))).toEqual([])
+      const covered = new Set(
+        spoilt.filter((one) => one.verdict === verdict).map((one) => one.claim),
+      )
+      expect(checks.map((check) => check.id).filter((id) => !covered.has(id))).toEqual([])
     }
   })
 
@@ -97,94 +107,140 @@ describe('a cluster with a failure', () => {
 
   it('warns about a certificate that expires soon, and fails for an expired one', () => {
     const live = healthyLive(demo)
+
     const severity = (notAfter: string) => {
-      for (const one of live.certificates ?? []) one.notAfterMs = Date.parse(notAfter)
-      return claimOf('certificates/valid').evaluate(demo, healthyObserved(), live).problem?.severity
+      for (const certificate of live.certificates ?? [])
+        certificate.notAfterMs = Date.parse(notAfter)
+      return checkOf('certificates/valid').evaluate(demo, healthyObserved(), live).problem?.severity
     }
+
     expect(severity('2026-12-01T00:00:00Z')).toBe('warning')
     expect(severity('2026-11-20T00:00:00Z')).toBe('error')
   })
 
-  it('asks for no renewal of certificates that end with their authority, and lets the change begin that replaces it', () => {
+  it('asks for no renewal of certificates that end with their CA, and lets the change begin that replaces it', () => {
     const live = healthyLive(demo)
+
     const verdicts = (notAfter: string) => {
-      for (const one of live.certificates ?? []) Object.assign(one, { notAfterMs: Date.parse(notAfter), endsWithAuthority: true })
-      for (const one of live.certificateFiles ?? []) one.notAfterMs = Date.parse(notAfter)
+      for (const certificate of live.certificates ?? [])
+        Object.assign(certificate, { notAfterMs: Date.parse(notAfter), endsWithAuthority: true })
+      for (const file of live.certificateFiles ?? []) file.notAfterMs = Date.parse(notAfter)
+
       const names = ['valid', 'files', 'authorities']
-      return names.map((name) => claimOf(`certificates/${name}`).evaluate(demo, healthyObserved(), live).verdict)
+      return names.map(
+        (name) => checkOf(`certificates/${name}`).evaluate(demo, healthyObserved(), live).verdict,
+      )
     }
+
     expect(verdicts('2026-12-01T00:00:00Z')).toEqual(['True', 'True', 'False'])
     expect(verdicts('2026-11-20T00:00:00Z')).toEqual(['False', 'False', 'False'])
   })
 
   it('does not hold the members in the file responsible for the learner of a machine that leaves', () => {
     const observed = healthyObserved()
-    const learner = { id: 'f', name: '', peerUrls: ['https://10.99.0.99:2380'], clientUrls: [], isLearner: true }
+    const learner = {
+      id: 'f',
+      name: '',
+      peerUrls: ['https://10.99.0.99:2380'],
+      clientUrls: [],
+      isLearner: true,
+    }
+
     for (const one of observed.etcd) one.members?.push(learner)
-    const verdictOf = (id: string) => claimOf(id).evaluate(demo, observed, healthyLive(demo)).verdict
+    const verdictOf = (id: string) =>
+      checkOf(id).evaluate(demo, observed, healthyLive(demo)).verdict
+
     expect([verdictOf('etcd/voting'), verdictOf('etcd/members')]).toEqual(['True', 'True'])
   })
 
   it('corrects the age of a lease with the clock of its holder', () => {
     const observed = healthyObserved()
-    const holder = observed.machines.find((m) => m.machine === 'cp-1')
-    const lease = observed.leases.find((one) => one.name === 'kube-scheduler')
+    const holder = observed.machines.find((machine) => machine.machine === 'cp-1')
+    const lease = observed.leases.find((candidate) => candidate.name === 'kube-scheduler')
     if (!holder || !lease) throw new Error('missing')
+
     // Its clock is 20 s behind, so a lease that was just renewed appears to be 20 s old.
     holder.clockSkewMs = -20_000
     lease.renewAgeMs = 20_300
-    expect(claimOf('leases/scheduler').evaluate(demo, observed, healthyLive(demo)).verdict).toBe('True')
+    expect(checkOf('leases/scheduler').evaluate(demo, observed, healthyLive(demo)).verdict).toBe(
+      'True',
+    )
   })
 
   it('finds the holder of a lease on a host with another name than its machine', () => {
     const observed = healthyObserved()
-    const holder = observed.machines.find((m) => m.machine === 'cp-1')
-    const lease = observed.leases.find((one) => one.name === 'kube-scheduler')
-    const judge = () => claimOf('leases/scheduler').evaluate(demo, observed, healthyLive(demo))
+    const holder = observed.machines.find((machine) => machine.machine === 'cp-1')
+    const lease = observed.leases.find((candidate) => candidate.name === 'kube-scheduler')
+    const evaluate = () => checkOf('leases/scheduler').evaluate(demo, observed, healthyLive(demo))
     Object.assign(holder, { hostname: 'db7', clockSkewMs: -20_000 })
     Object.assign(lease, { holder: 'db7_1', renewAgeMs: 20_300 })
-    expect(judge().verdict).toBe('True')
+
+    expect(evaluate().verdict).toBe('True')
+
     lease.renewAgeMs = 60_000
-    expect(judge()).toMatchObject({ verdict: 'False', problem: { machine: 'cp-1' } })
+    expect(evaluate()).toMatchObject({ verdict: 'False', problem: { machine: 'cp-1' } })
   })
 })
 
-describe('a claim without observations', () => {
+describe('a check without observations', () => {
   it('is never True if nothing was observed', () => {
-    for (const claim of claims)
-      expect([claim.id, claim.evaluate(shapeOf(claim.id), emptyObserved('demo'), {}).verdict]).not.toEqual([claim.id, 'True'])
+    for (const check of checks)
+      expect([
+        check.id,
+        check.evaluate(shapeOf(check.id), emptyObserved('demo'), {}).verdict,
+      ]).not.toEqual([check.id, 'True'])
   })
 
   it('is Unknown if one of its parts could not be observed', () => {
-    for (const claim of claims) {
-      for (const part of claim.needs) {
-        const shape = shapeOf(claim.id)
+    for (const check of checks) {
+      for (const part of check.needs) {
+        const shape = shapeOf(check.id)
         const observed = { ...healthyObserved(shape), unseen: { [part]: 'no API server answers' } }
-        const result = claim.evaluate(shape, observed, healthyLive(shape))
-        expect(result).toMatchObject({ verdict: 'Unknown', evidence: 'no API server answers', problem: { code: 'Q5001' } })
+        const result = check.evaluate(shape, observed, healthyLive(shape))
+        expect(result).toMatchObject({
+          verdict: 'Unknown',
+          evidence: 'no API server answers',
+          problem: { code: 'Q5001' },
+        })
       }
     }
   })
 
-  /** All paths of objects and records. Content of nested lists of plain texts is a fact of its own and is not removed. */
+  /**
+   * All paths of objects and records. Content of nested lists of plain texts is a fact of its own
+   * and is not removed.
+   */
   const removable = (value: unknown, path: (string | number)[] = []): (string | number)[][] => {
     if (Array.isArray(value))
-      return value.flatMap((one, index) => (typeof one === 'object' && one !== null ? removable(one, [...path, index]) : []))
+      return value.flatMap((one, index) =>
+        typeof one === 'object' && one !== null ? removable(one, [...path, index]) : [],
+      )
+
     if (typeof value !== 'object' || value === null) return []
-    return Object.entries(value).flatMap(([key, inner]) => [[...path, key], ...removable(inner, [...path, key])])
+
+    return Object.entries(value).flatMap(([key, inner]) => [
+      [...path, key],
+      ...removable(inner, [...path, key]),
+    ])
   }
 
   /** Fields whose absence means that something was observed. */
   const saysUnseen = (path: (string | number)[]): boolean =>
     path.includes('unseen') || (path.includes('balancers') && path.at(-1) === 'reachable')
 
-  /** Removes a fact. Returns a function that puts it back, because creating a world for each removal would take most of the time. */
+  /**
+   * Removes a fact. Returns a function that puts it back, because creating a world for each removal
+   * would take most of the time.
+   */
   const remove = (root: unknown, path: (string | number)[]): (() => void) => {
     let at = root as Record<string | number, unknown> | undefined
-    for (const key of path.slice(0, -1)) at = at?.[key] as Record<string | number, unknown> | undefined
+    for (const key of path.slice(0, -1))
+      at = at?.[key] as Record<string | number, unknown> | undefined
+
     const last = path.at(-1) ?? ''
     const parent = at
     if (typeof parent !== 'object' || parent === null || !(last in parent)) return () => {}
+
     const value = parent[last]
     delete parent[last]
     return () => {
@@ -198,13 +254,16 @@ describe('a claim without observations', () => {
       const shape = shapeOf(claim)
       const world = { observed: healthyObserved(shape), live: healthyLive(shape) }
       spoil(world.observed, world.live)
+
       const paths = removable(world).filter((path) => path.length > 1 && !saysUnseen(path))
+
       const isTrueWithout = (missing: (string | number)[][]): boolean => {
         const restore = missing.map((path) => remove(world, path)).reverse()
-        const { verdict } = claimOf(claim).evaluate(shape, world.observed, world.live)
+        const { verdict } = checkOf(claim).evaluate(shape, world.observed, world.live)
         for (const one of restore) one()
         return verdict === 'True'
       }
+
       fc.assert(
         fc.property(
           fc.uniqueArray(fc.nat({ max: paths.length - 1 }), { maxLength: 12 }),
@@ -212,6 +271,7 @@ describe('a claim without observations', () => {
         ),
         { numRuns: 50 },
       )
+
       // Each path also on its own, because the random selection may miss it.
       expect(paths.filter((path) => isTrueWithout([path]))).toEqual([])
     },
@@ -221,32 +281,56 @@ describe('a claim without observations', () => {
 describe('other shapes of clusters', () => {
   const { loadBalancer: _, ...withoutPool } = demo
   const bare = (change: Partial<Cluster>): Cluster => ({ ...withoutPool, ...change })
-  const ids = (cluster: Cluster) => claimsOf(cluster).map((one) => one.id)
+  const ids = (cluster: Cluster) => listChecks(cluster).map((check) => check.id)
 
   it('do not check a virtual IP that does not exist', () => {
     expect(ids(bare({ balancer: 'external' }))).not.toContain('virtual-ip/one-holder')
     expect(ids(bare({ balancer: 'external' }))).toContain('endpoint/answers')
-    expect(ids(bare({ balancer: 'external' })).filter((id) => id.startsWith('balancer/'))).toEqual([])
+    expect(ids(bare({ balancer: 'external' })).filter((id) => id.startsWith('balancer/'))).toEqual(
+      [],
+    )
     expect(ids(bare({ balancer: 'node-local' }))).toContain('balancer/backends')
-    expect(ids(bare({})).filter((id) => id.startsWith('endpoint/'))).toEqual(['endpoint/answers', 'endpoint/from-pods'])
+    expect(ids(bare({})).filter((id) => id.startsWith('endpoint/'))).toEqual([
+      'endpoint/answers',
+      'endpoint/from-pods',
+    ])
     expect(ids(bare({ balancer: 'node-local' }))).toContain('endpoint/from-nodes')
-    expect(ids(bare({ balancer: 'external' })).filter((id) => id.startsWith('endpoint/'))).toHaveLength(4)
+    expect(
+      ids(bare({ balancer: 'external' })).filter((id) => id.startsWith('endpoint/')),
+    ).toHaveLength(4)
   })
 
   it('send pods to the balancer, including the one on their node', () => {
     const told = (cluster: Cluster, apiAddresses: string[]) =>
-      claimOf('endpoint/from-pods').evaluate(cluster, healthyObserved(cluster), { ...healthyLive(cluster), apiAddresses }).verdict
+      checkOf('endpoint/from-pods').evaluate(cluster, healthyObserved(cluster), {
+        ...healthyLive(cluster),
+        apiAddresses,
+      }).verdict
+
     const each = ['10.99.0.21', '10.99.0.22', '10.99.0.23']
     expect([told(demo, ['10.99.0.10']), told(demo, each)]).toEqual(['True', 'False'])
+
     const local = bare({ balancer: 'node-local' })
-    expect([told(local, ['192.0.2.1']), told(local, ['10.99.0.10']), told(local, each)]).toEqual(['True', 'False', 'False'])
+    expect([told(local, ['192.0.2.1']), told(local, ['10.99.0.10']), told(local, each)]).toEqual([
+      'True',
+      'False',
+      'False',
+    ])
+
     const alone = { ...local, machines: local.machines.filter(({ name }) => !/cp-[23]/.test(name)) }
     expect([told(alone, ['10.99.0.21']), told(alone, ['192.0.2.1'])]).toEqual(['True', 'False'])
   })
 
   it('check the API servers where they run', () => {
     expect(ids(guest).filter((id) => /^(control-plane|virtual-ip)/.test(id))).toEqual([])
-    expect(ids(guest)).toEqual(expect.arrayContaining(['hosted/replicas', 'hosted/reached', 'balancer/backends', 'certificates/names']))
+    expect(ids(guest)).toEqual(
+      expect.arrayContaining([
+        'hosted/replicas',
+        'hosted/reached',
+        'balancer/backends',
+        'certificates/names',
+      ]),
+    )
     expect(ids(guest)).not.toContain('hosted/address')
     expect(ids(balancedGuest)).toContain('hosted/address')
     expect(ids(demo).filter((id) => id.startsWith('hosted/'))).toEqual([])
@@ -261,13 +345,19 @@ describe('other shapes of clusters', () => {
         running: true,
         configSum: 'f'.repeat(64),
         backends: apiEndpoints(shape).map((door) => {
-          const open = observed.apiServers.some((one) => one.machine === door.name)
-          return { backend: 'apiservers', server: door.name, status: open ? 'UP' : 'DOWN', checkStatus: open ? 'L7OK' : 'L4TOUT' }
+          const open = observed.apiServers.some((server) => server.machine === door.name)
+          return {
+            backend: 'apiservers',
+            server: door.name,
+            status: open ? 'UP' : 'DOWN',
+            checkStatus: open ? 'L7OK' : 'L4TOUT',
+          }
         }),
       }))
+
       const live = healthyLive(shape)
       live.certificates = observed.apiServers.map(({ machine }) => {
-        const door = apiEndpoints(shape).find((one) => one.name === machine)
+        const door = apiEndpoints(shape).find((endpoint) => endpoint.name === machine)
         return {
           machine,
           notAfterMs: Date.parse('2027-11-01T00:00:00Z'),
@@ -275,11 +365,14 @@ describe('other shapes of clusters', () => {
           names: [shape.endpoint.address, door?.address ?? ''],
         }
       })
-      const results = claimsOf(shape).map((claim) => claim.evaluate(shape, observed, live))
-      expect(results.filter((one) => one.verdict !== 'True')).toEqual([])
+
+      const results = listChecks(shape).map((check) => check.evaluate(shape, observed, live))
+      expect(results.filter((result) => result.verdict !== 'True')).toEqual([])
+
       // With one more endpoint down, an API server is missing.
-      for (const one of observed.balancers) Object.assign(one.backends.at(-1) ?? {}, { status: 'DOWN' })
-      expect(claimOf('balancer/backends').evaluate(shape, observed, live).verdict).toBe('False')
+      for (const balancer of observed.balancers)
+        Object.assign(balancer.backends.at(-1) ?? {}, { status: 'DOWN' })
+      expect(checkOf('balancer/backends').evaluate(shape, observed, live).verdict).toBe('False')
     }
   })
 
@@ -287,37 +380,50 @@ describe('other shapes of clusters', () => {
     expect(ids(bare({})).filter((id) => id.startsWith('load-balancer/'))).toEqual([])
   })
 
-  it('skip claims that nginx cannot answer', () => {
+  it('skip checks that nginx cannot answer', () => {
     expect(ids(bare({ balancer: 'nginx-keepalived' }))).toContain('balancer/running')
     expect(ids(bare({ balancer: 'nginx-keepalived' }))).not.toContain('balancer/backends')
   })
 
   it('are healthy with a single machine', () => {
-    const all = { name: 'cp-1', address: '10.99.0.21', roles: ['control-plane', 'etcd', 'worker'] as const }
+    const all = {
+      name: 'cp-1',
+      address: '10.99.0.21',
+      roles: ['control-plane', 'etcd', 'worker'] as const,
+    }
+
     const single = bare({
       balancer: 'external',
       dns: { replicas: 1 },
       endpoint: { address: '10.99.0.21', port: 6443 },
       machines: [{ ...all, roles: [...all.roles] }],
     })
+
     const observed = healthyObserved(single)
     observed.etcd = observed.etcd.map((one) => ({ ...one, leaderId: 'aaa1' }))
-    const results = claimsOf(single).map((claim) => claim.evaluate(single, observed, healthyLive(single)))
-    expect(results.filter((one) => one.verdict !== 'True')).toEqual([])
+
+    const results = listChecks(single).map((check) =>
+      check.evaluate(single, observed, healthyLive(single)),
+    )
+    expect(results.filter((result) => result.verdict !== 'True')).toEqual([])
     expect(ids(single)).not.toContain('workload/pods')
     expect(ids(single)).not.toContain('nodes/zones')
   })
 
   it("are healthy with the user's own etcd", () => {
     const endpoints = ['https://10.99.0.41:2379', 'https://10.99.0.42:2379']
-    const external = bare({ etcd: { external: { endpoints, caFile: '', certFile: '', keyFile: '' } } })
+    const external = bare({
+      etcd: { external: { endpoints, caFile: '', certFile: '', keyFile: '' } },
+    })
     const observed = healthyObserved()
+
     observed.etcd = endpoints.map((text, index) => ({
       ...(observed.etcd[index] ?? { machine: '', endpoint: '', reachable: false }),
       machine: new URL(text).host,
     }))
-    expect(claimOf('etcd/members').evaluate(external, observed).verdict).toBe('True')
-    expect(claimOf('etcd/one-leader').evaluate(external, observed).verdict).toBe('True')
+
+    expect(checkOf('etcd/members').evaluate(external, observed).verdict).toBe('True')
+    expect(checkOf('etcd/one-leader').evaluate(external, observed).verdict).toBe('True')
   })
 })
 
@@ -327,8 +433,9 @@ describe('a balancer that does not hairpin', () => {
     const live = healthyLive(external)
     const first = live.entries?.[0]
     if (!first) throw new Error('missing')
+
     Object.assign(first, { failed: 3, servers: ['cp-2', 'cp-3'], error: 'Connection timed out' })
-    const seen = claimOf('endpoint/from-nodes').evaluate(external, healthyObserved(external), live)
+    const seen = checkOf('endpoint/from-nodes').evaluate(external, healthyObserved(external), live)
     expect(seen).toMatchObject({ verdict: 'False', machine: 'cp-1', problem: { code: 'Q5405' } })
     expect(seen.evidence).toMatch(/3 of 8 connections failed.*hairpin/)
   })

@@ -1,27 +1,38 @@
 import { expect, it } from 'vitest'
-import { claimsOf, notApplicableTo } from '../../src/check/claims.js'
+import { listChecks, notApplicableTo } from '../../src/check/claims.js'
 import { defaultCluster } from '../../src/config/init.js'
 import { type Cluster, controlPlanes } from '../../src/model/cluster.js'
 import { observeBalancer } from '../../src/observe/balancer-facts.js'
 import { kubeadmObserved } from '../kubeadm-observed.js'
 import { healthyLive, healthyObserved } from './support/healthy.js'
 
-/** A healthy cluster as kubeadm leaves it: no test pods, no budget, and both replicas of CoreDNS on one node. */
+/**
+ * A healthy cluster as kubeadm leaves it: no test pods, no budget, and both replicas of CoreDNS on
+ * one node.
+ */
 const factsOf = (cluster: Cluster) => {
   const [observed, live] = [healthyObserved(cluster), healthyLive(cluster)]
-  const pods = observed.pods.flatMap((pod) => (pod.namespace === 'kube-system' ? [{ ...pod, node: 'cp-1' }] : []))
+  const pods = observed.pods.flatMap((pod) =>
+    pod.namespace === 'kube-system' ? [{ ...pod, node: 'cp-1' }] : [],
+  )
   const apiAddresses = controlPlanes(cluster).map(({ address }) => address)
-  return { observed: { ...observed, pods }, live: { ...live, apiAddresses, budgets: [], probes: [], startup: [], deletedObjects: ['all'] } }
+
+  return {
+    observed: { ...observed, pods },
+    live: { ...live, apiAddresses, budgets: [], probes: [], startup: [], deletedObjects: ['all'] },
+  }
 }
 
 const failuresOf = (cluster: Cluster, { observed, live } = factsOf(cluster)) =>
-  claimsOf(cluster)
-    .map((claim) => claim.evaluate(cluster, observed, live))
+  listChecks(cluster)
+    .map((check) => check.evaluate(cluster, observed, live))
     .filter(({ verdict }) => verdict !== 'True')
     .map(({ id }) => id)
 
 it('reports no failure for what quorate has not installed, and says what it did not check', () => {
-  expect(failuresOf(defaultCluster())).toEqual(expect.arrayContaining(['workload/ready', 'dns/budget', 'dns/replicas']))
+  expect(failuresOf(defaultCluster())).toEqual(
+    expect.arrayContaining(['workload/ready', 'dns/budget', 'dns/replicas']),
+  )
   expect(failuresOf(kubeadmObserved())).toEqual([])
   expect(notApplicableTo(defaultCluster())).toEqual([])
   expect(notApplicableTo(kubeadmObserved())).toContainEqual({
@@ -37,7 +48,12 @@ it('still reports a dead proxy and a node that is not ready', () => {
   const facts = factsOf(cluster)
   facts.observed.balancers[0].running = false
   facts.observed.nodes[0].ready = false
-  expect(failuresOf(cluster, facts)).toEqual(['balancer/running', 'balancer/backends', 'nodes/ready'])
+
+  expect(failuresOf(cluster, facts)).toEqual([
+    'balancer/running',
+    'balancer/backends',
+    'nodes/ready',
+  ])
 })
 
 it('checks a machine without a login only through the API', () => {
@@ -45,13 +61,20 @@ it('checks a machine without a login only through the API', () => {
   const facts = factsOf(cluster)
   facts.observed.machines = facts.observed.machines.filter(({ machine }) => machine !== 'w-2')
   expect(failuresOf(cluster, facts)).toEqual([])
+
   facts.observed.nodes = facts.observed.nodes.filter(({ name }) => name !== 'w-2')
   expect(failuresOf(cluster, facts)).toContain('nodes/ready')
 })
 
 it('reads only the backend of the API servers, by the names of their machines', async () => {
-  const stdout = 'unit active\nstat\n# pxname,svname,status,type\nmasters,master2,DOWN,2\ningress,w-1,DOWN,2\n'
+  const stdout =
+    'unit active\nstat\n# pxname,svname,status,type\nmasters,master2,DOWN,2\ningress,w-1,DOWN,2\n'
   const machine = { name: 'lb-1', sh: async () => ({ stdout, stderr: '', exit: 0 }) }
-  const { facts } = await observeBalancer(machine as never, kubeadmObserved(), [], { timeoutMs: 1000 })
-  expect(facts.backends).toEqual([{ backend: 'masters', server: 'cp-2', status: 'DOWN', checkStatus: '' }])
+  const { facts } = await observeBalancer(machine as never, kubeadmObserved(), [], {
+    timeoutMs: 1000,
+  })
+
+  expect(facts.backends).toEqual([
+    { backend: 'masters', server: 'cp-2', status: 'DOWN', checkStatus: '' },
+  ])
 })

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { claimsOf } from '../../src/check/claims.js'
+import { listChecks } from '../../src/check/claims.js'
 import { checkCluster } from '../../src/check/run-checks.js'
-import { waitForClaims } from '../../src/check/wait.js'
+import { waitForChecks } from '../../src/check/wait.js'
 import { nodeFactsOf } from '../../src/observe/objects.js'
 import { demo } from '../demo.js'
 import { neverMs } from '../never.js'
@@ -15,16 +15,22 @@ const taint = (observed, name, key, effect) => {
     metadata: { name },
     spec: { taints: [{ key, effect }] },
   })
+
   Object.assign(nodeOf(observed, name), { reserved, taints, fenced })
 }
+
 const nodeOf = (observed, name) => observed.nodes.find((node) => node.name === name)
 const podOf = (observed, name) => observed.pods.find((pod) => pod.name === name)
+
 const remove = (observed, names) => {
   observed.pods = observed.pods.filter((pod) => !names.test(pod.name))
 }
-const pending = (observed, name) => Object.assign(podOf(observed, name), { ready: false, phase: 'Pending', node: undefined })
+
+const pending = (observed, name) =>
+  Object.assign(podOf(observed, name), { ready: false, phase: 'Pending', node: undefined })
+
 const unprobed = (live, node) => {
-  live.probes = live.probes.filter((one) => one.node !== node)
+  live.probes = live.probes.filter((probe) => probe.node !== node)
 }
 
 const powerOff = (observed, live, name) => {
@@ -39,17 +45,24 @@ const powerOff = (observed, live, name) => {
   live.certificateFiles = live.certificateFiles.filter(({ machine }) => machine !== name)
 }
 
-const judge = (change, cluster = pooled) => {
+const evaluate = (change, cluster = pooled) => {
   const [observed, live] = [healthyObserved(pooled), healthyLive(pooled)]
   change(observed, live)
-  const results = claimsOf(cluster).map((claim) => claim.evaluate(cluster, observed, live))
+
+  const results = listChecks(cluster).map((check) => check.evaluate(cluster, observed, live))
   return {
     failed: results.filter(({ verdict }) => verdict !== 'True').map(({ id }) => id),
     notes: [...new Set(results.flatMap(({ notes = [] }) => notes))].join('\n'),
   }
 }
 
-const member = { id: 'f', name: 'own', peerUrls: ['https://10.99.0.99:2380'], clientUrls: [], isLearner: false }
+const member = {
+  id: 'f',
+  name: 'own',
+  peerUrls: ['https://10.99.0.99:2380'],
+  clientUrls: [],
+  isLearner: false,
+}
 
 describe('what an owner may do is no failure', () => {
   it.each([
@@ -126,7 +139,14 @@ describe('what an owner may do is no failure', () => {
       'evicted pods and broken pods with the same labels lie around',
       /^$/,
       (o) => {
-        const evicted = o.pods.map((pod) => ({ ...pod, name: `${pod.name}-old`, ready: false, phase: 'Failed', reason: 'Evicted' }))
+        const evicted = o.pods.map((pod) => ({
+          ...pod,
+          name: `${pod.name}-old`,
+          ready: false,
+          phase: 'Failed',
+          reason: 'Evicted',
+        }))
+
         o.pods.unshift(...evicted, { ...podOf(o, 'coredns-0'), name: 'own-dns', ready: false })
       },
     ],
@@ -143,7 +163,8 @@ describe('what an owner may do is no failure', () => {
       'a NetworkPolicy denies everything',
       /NetworkPolicy quorate-system\/deny/,
       (_, live) => {
-        for (const answer of [...live.probes, live.web]) Object.assign(answer, { ok: false, detail: 'no answer within 2000 ms' })
+        for (const response of [...live.probes, live.web])
+          Object.assign(response, { ok: false, detail: 'no answer within 2000 ms' })
         live.testPolicy = 'quorate-system/deny'
       },
     ],
@@ -155,7 +176,11 @@ describe('what an owner may do is no failure', () => {
         taint(o, 'w-2', 'node.kubernetes.io/out-of-service', 'NoExecute')
       },
     ],
-    ['etcd has another learner', /the learner own/, (o) => o.etcd.map(({ members }) => members.push({ ...member, isLearner: true }))],
+    [
+      'etcd has another learner',
+      /the learner own/,
+      (o) => o.etcd.map(({ members }) => members.push({ ...member, isLearner: true })),
+    ],
     [
       'etcd has another member that answers',
       /the member own/,
@@ -165,63 +190,79 @@ describe('what an owner may do is no failure', () => {
       },
     ],
   ])('%s', (_, note, change) => {
-    expect(judge(change)).toEqual({ failed: [], notes: expect.stringMatching(note) })
+    expect(evaluate(change)).toEqual({ failed: [], notes: expect.stringMatching(note) })
   })
 })
 
 describe('it hides no failure', () => {
   it('of a replica on a node that is open', () => {
-    const { failed } = judge((o) => {
+    const { failed } = evaluate((o) => {
       nodeOf(o, 'cp-1').unschedulable = true
       podOf(o, 'coredns-1').ready = false
     })
+
     expect(failed).toEqual(['dns/replicas'])
   })
 
   it('of a replica that could run on a control plane, while the workers are tainted', () => {
-    const { failed } = judge((o) => {
+    const { failed } = evaluate((o) => {
       for (const name of ['w-1', 'w-2']) taint(o, name, 'gpu', 'NoSchedule')
       pending(o, 'coredns-1')
     })
+
     expect(failed).toEqual(['dns/replicas'])
   })
 
   it('that no NetworkPolicy causes', () => {
-    const { failed } = judge((_, live) => {
+    const { failed } = evaluate((_, live) => {
       Object.assign(live.probes[0], { ok: false, detail: 'no such host' })
       live.testPolicy = 'quorate-system/deny'
     })
+
     expect(failed).toEqual(['workload/names'])
   })
 
   it.each([[['cp-3']], [['w-1', 'w-2']]])('of the fenced %s', (names) => {
-    const { failed } = judge((o, live) => {
+    const { failed } = evaluate((o, live) => {
       for (const name of names) {
         powerOff(o, live, name)
         taint(o, name, 'node.kubernetes.io/out-of-service', 'NoExecute')
       }
     })
+
     expect(failed).toEqual(expect.arrayContaining(['machines/reachable', 'nodes/ready']))
   })
 })
 
 describe('a cluster without its dead machines', () => {
-  const without = (cluster, name) => ({ ...cluster, machines: cluster.machines.filter((machine) => machine.name !== name) })
+  const without = (cluster, name) => ({
+    ...cluster,
+    machines: cluster.machines.filter((machine) => machine.name !== name),
+  })
 
-  it.each(['w-1', 'w-2'])('holds all claims while the pods of %s are still there', (name) => {
+  it.each(['w-1', 'w-2'])('holds all checks while the pods of %s are still there', (name) => {
     const off = (o, live) => powerOff(o, live, name)
-    expect(judge(off).failed).toEqual(expect.arrayContaining(['nodes/ready', 'dns/replicas', 'workload/ready', 'load-balancer/running']))
-    expect(judge(off, without(pooled, name)).failed).toEqual([])
+    expect(evaluate(off).failed).toEqual(
+      expect.arrayContaining([
+        'nodes/ready',
+        'dns/replicas',
+        'workload/ready',
+        'load-balancer/running',
+      ]),
+    )
+    expect(evaluate(off, without(pooled, name)).failed).toEqual([])
   })
 
   it('still misses a dead member of etcd, but not its API server', () => {
-    const { failed } = judge(
+    const { failed } = evaluate(
       (o, live) => {
         powerOff(o, live, 'cp-3')
-        for (const backend of o.balancers.flatMap(({ backends }) => backends)) if (backend.server === 'cp-3') backend.status = 'DOWN'
+        for (const backend of o.balancers.flatMap(({ backends }) => backends))
+          if (backend.server === 'cp-3') backend.status = 'DOWN'
       },
       without(pooled, 'cp-3'),
     )
+
     expect(failed).toEqual(['etcd/members'])
   })
 
@@ -236,8 +277,10 @@ describe('a cluster without its dead machines', () => {
         etcdTls: world.admin,
         deadlineMs: neverMs,
       }
-      expect((await waitForClaims(options, { deadlineMs: neverMs })).ok).toBe(true)
+
+      expect((await waitForChecks(options, { deadlineMs: neverMs })).ok).toBe(true)
       expect(world.asked.filter((line) => /w-2|probe-1/.test(line))).toEqual([])
+
       const [whole] = await checkCluster({ ...options, cluster: demo, only: ['nodes/services'] })
       expect(whole).toMatchObject({ verdict: 'Unknown', machines: ['w-2'] })
     } finally {

@@ -1,16 +1,18 @@
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { claimsOf, necessaryClaimsOf } from '../../src/check/claims.js'
+import { listChecks, listRequiredChecks } from '../../src/check/claims.js'
 import { checkCluster, confirmCluster } from '../../src/check/run-checks.js'
-import { type WaitOptions, waitForClaims } from '../../src/check/wait.js'
+import { type WaitOptions, waitForChecks } from '../../src/check/wait.js'
 import type { CheckResult } from '../../src/model/check.js'
 import { demo } from '../demo.js'
 import { neverMs } from '../never.js'
 import { World } from './support/world.js'
 
 let world: World
+
 beforeEach(async () => {
   world = await World.start(demo)
 })
+
 afterEach(() => world.stop())
 
 const context = (rest: { signal?: AbortSignal; only?: string[]; deadlineMs?: number } = {}) => ({
@@ -22,18 +24,31 @@ const context = (rest: { signal?: AbortSignal; only?: string[]; deadlineMs?: num
   ...rest,
 })
 
-const watch = async (options: Partial<WaitOptions> = {}, rest: Parameters<typeof context>[0] = {}) => {
+const watch = async (
+  options: Partial<WaitOptions> = {},
+  rest: Parameters<typeof context>[0] = {},
+) => {
   const changes: CheckResult[] = []
-  const result = await waitForClaims(context(rest), { deadlineMs: neverMs, everyMs: 50, onChange: (one) => changes.push(one), ...options })
+  const result = await waitForChecks(context(rest), {
+    deadlineMs: neverMs,
+    everyMs: 50,
+    onChange: (one) => changes.push(one),
+    ...options,
+  })
+
   return { ...result, changes }
 }
 
-/** Controls the clock of the wait. While it stands still, each part is collected once. `skip` sets it forward and lets it run. */
+/**
+ * Controls the clock of the wait. While it stands still, each part is collected once. `skip` sets
+ * it forward and lets it run.
+ */
 const stopClock = () => {
   const real = performance.now.bind(performance)
   const stoppedMs = real()
   const now = vi.spyOn(performance, 'now').mockReturnValue(stoppedMs)
   onTestFinished(() => now.mockRestore())
+
   return {
     skip: (ms: number) => void now.mockImplementation(() => real() + ms),
     /** Sets it forward after the current look has ended. It goes on standing still. */
@@ -41,35 +56,47 @@ const stopClock = () => {
   }
 }
 
-/** Starts a wait. `latest` has the last reported result of each claim. */
+/** Starts a wait. `latest` has the last reported result of each check. */
 const follow = () => {
   const latest = new Map<string, CheckResult>()
   const changes: CheckResult[] = []
+
   const onChange = (one: CheckResult): void => {
     latest.set(one.id, one)
     changes.push(one)
   }
+
   const reaches = (verdict: string, ...ids: string[]) =>
     expect.poll(() => ids.filter((id) => latest.get(id)?.verdict !== verdict)).toEqual([])
+
   return { waiting: watch({ onChange }), changes, reaches }
 }
 
-/** The claims that need one of these parts, without those that wait for the nodes. */
-const claimsOn = (...parts: string[]): string[] => {
-  const all = necessaryClaimsOf(demo)
-  const waits = (id: string): boolean => id === 'nodes/ready' || all.some((one) => one.id === id && one.after.some(waits))
-  return all.filter(({ id, needs, uses }) => !waits(id) && [...needs, ...uses].some((part) => parts.includes(part))).map(({ id }) => id)
+/** The checks that need one of these parts, without those that wait for the nodes. */
+const checksOn = (...parts: string[]): string[] => {
+  const all = listRequiredChecks(demo)
+  const waits = (id: string): boolean =>
+    id === 'nodes/ready' || all.some((one) => one.id === id && one.after.some(waits))
+
+  return all
+    .filter(
+      ({ id, needs, uses }) =>
+        !waits(id) && [...needs, ...uses].some((part) => parts.includes(part)),
+    )
+    .map(({ id }) => id)
 }
 
 describe('a check', () => {
-  it('holds every claim of a healthy cluster', async () => {
+  it('holds every check of a healthy cluster', async () => {
     const results = await checkCluster(context())
-    expect(results.filter((one) => one.verdict !== 'True')).toEqual([])
-    expect(results.map((one) => one.id)).toEqual(claimsOf(demo).map((one) => one.id))
+    expect(results.filter((result) => result.verdict !== 'True')).toEqual([])
+    expect(results.map((result) => result.id)).toEqual(listChecks(demo).map((check) => check.id))
   })
 
-  it('evaluates only the selected claims', async () => {
-    const ids = (await checkCluster(context({ only: ['nodes', 'etcd/members'] }))).map((one) => one.id)
+  it('evaluates only the selected checks', async () => {
+    const ids = (await checkCluster(context({ only: ['nodes', 'etcd/members'] }))).map(
+      (one) => one.id,
+    )
     expect(ids).toEqual([
       'etcd/members',
       'nodes/ready',
@@ -94,56 +121,77 @@ describe('a check', () => {
     expect(verdicts.get('nodes/ready')).toBe('True')
   })
 
-  it('checks failed claims twice and shows the second result', async () => {
+  it('checks failed checks twice and shows the second result', async () => {
     world.takeDown('10.99.0.21', '10.99.0.23')
     setTimeout(() => world.down.delete('10.99.0.21'), 300)
+
     const open = (await confirmCluster(context())).filter((one) => one.verdict !== 'True')
     expect(open.map((one) => one.id)).toContain('control-plane/ready')
     expect(open.map((one) => one.evidence).join()).not.toContain('cp-1')
     expect(open.map((one) => one.evidence).join()).toContain('cp-3')
+
     world.down.clear()
     expect((await confirmCluster(context())).every((one) => one.verdict === 'True')).toBe(true)
+
     world.takeDown('10.99.0.23')
     const asked = confirmCluster(context({ signal: AbortSignal.timeout(700) }))
     await expect(asked).rejects.toThrow(/timeout|aborted/i)
   })
 
   const leasesAged = (renewAgeMs: number) => {
-    world.observed.leases = world.observed.leases.map((lease) => ({ ...lease, durationMs: 4000, renewAgeMs }))
+    world.observed.leases = world.observed.leases.map((lease) => ({
+      ...lease,
+      durationMs: 4000,
+      renewAgeMs,
+    }))
   }
 
   it('waits for the next holder of a lease that has just expired', async () => {
     leasesAged(5000)
     setTimeout(() => leasesAged(0), 3000)
-    expect((await confirmCluster(context({ only: ['leases'] }))).map(({ verdict }) => verdict)).toEqual(['True', 'True'])
+    expect(
+      (await confirmCluster(context({ only: ['leases'] }))).map(({ verdict }) => verdict),
+    ).toEqual(['True', 'True'])
   })
 
   it('reports a lease that nobody takes over', async () => {
     leasesAged(12_000)
-    expect((await confirmCluster(context({ only: ['leases'] }))).map(({ verdict }) => verdict)).toEqual(['False', 'False'])
+    expect(
+      (await confirmCluster(context({ only: ['leases'] }))).map(({ verdict }) => verdict),
+    ).toEqual(['False', 'False'])
   })
 
-  /** Each look finds the next of these machines down. Returns the evidence of what fails, and the number of looks. */
+  /**
+   * Each look finds the next of these machines down. Returns the evidence of what fails, and the
+   * number of looks.
+   */
   const confirmWith = async (...addresses: string[]) => {
     let looks = 0
+
     const next = (): void => {
       world.down.clear()
       world.takeDown(...addresses.slice(looks, ++looks))
     }
-    const claim = claimsOf(demo).find(({ id }) => id === 'control-plane/ready')
-    const { evaluate } = claim
-    const spy = vi.spyOn(claim, 'evaluate').mockImplementation((...args) => {
+
+    const check = listChecks(demo).find(({ id }) => id === 'control-plane/ready')
+    const { evaluate } = check
+    const spy = vi.spyOn(check, 'evaluate').mockImplementation((...args) => {
       next()
       return evaluate(...args)
     })
+
     onTestFinished(() => spy.mockRestore())
     next()
+
     const [{ verdict, evidence }] = await confirmCluster(context({ only: ['control-plane/ready'] }))
     return { verdict, evidence, looks: looks - 1 }
   }
 
   it('does not report machines that each miss one check', async () => {
-    expect(await confirmWith('10.99.0.21', '10.99.0.22')).toMatchObject({ verdict: 'True', looks: 3 })
+    expect(await confirmWith('10.99.0.21', '10.99.0.22')).toMatchObject({
+      verdict: 'True',
+      looks: 3,
+    })
   })
 
   it('reports a machine that fails twice in a row without a further check', async () => {
@@ -152,89 +200,124 @@ describe('a check', () => {
   })
 
   it('reports failures that go on changing', async () => {
-    expect(await confirmWith(...[21, 22, 23, 21, 22].map((last) => `10.99.0.${last}`))).toMatchObject({ verdict: 'False', looks: 4 })
+    expect(
+      await confirmWith(...[21, 22, 23, 21, 22].map((last) => `10.99.0.${last}`)),
+    ).toMatchObject({ verdict: 'False', looks: 4 })
   })
 })
 
 describe('waiting', () => {
-  it('ends at once if everything holds, and reports each claim once', async () => {
+  it('ends at once if everything holds, and reports each check once', async () => {
     const { ok, results, changes } = await watch()
     expect(ok).toBe(true)
-    expect(results.every((one) => one.verdict === 'True')).toBe(true)
-    expect(changes.map((one) => one.id).sort()).toEqual(results.map((one) => one.id).sort())
+    expect(results.every((result) => result.verdict === 'True')).toBe(true)
+    expect(changes.map((change) => change.id).sort()).toEqual(
+      results.map((result) => result.id).sort(),
+    )
   })
 
   it('reports the progress of a starting cluster', async () => {
     world.darken()
     for (const node of world.observed.nodes) node.ready = false
     for (const pod of world.observed.pods) pod.ready = false
+
     const { backends } = world.observed.balancers[0] ?? { backends: [] }
-    for (const one of backends) if (one.status === 'UP') one.status = 'DOWN'
+    for (const backend of backends) if (backend.status === 'UP') backend.status = 'DOWN'
+
     const { waiting, changes, reaches } = follow()
     await reaches('False', 'control-plane/ready')
     for (const address of ['10.99.0.21', '10.99.0.22']) {
       const before = changes.length
       world.down.delete(address)
-      await expect.poll(() => changes.slice(before).map((one) => one.id)).toContain('control-plane/ready')
+      await expect
+        .poll(() => changes.slice(before).map((change) => change.id))
+        .toContain('control-plane/ready')
     }
+
     world.down.clear()
     await reaches('True', 'control-plane/ready')
-    for (const one of backends) if (one.status === 'DOWN') one.status = 'UP'
+    for (const backend of backends) if (backend.status === 'DOWN') backend.status = 'UP'
     await reaches('False', 'nodes/ready')
     for (const node of world.observed.nodes) node.ready = true
     await reaches('False', 'workload/ready')
     for (const pod of world.observed.pods) pod.ready = true
+
     const { ok } = await waiting
     expect(ok).toBe(true)
-    const trueAt = new Map(changes.flatMap((one, index) => (one.verdict === 'True' ? [[one.id, index] as const] : [])))
+
+    const trueAt = new Map(
+      changes.flatMap((change, index) =>
+        change.verdict === 'True' ? [[change.id, index] as const] : [],
+      ),
+    )
+
     expect(trueAt.get('workload/names')).toBeGreaterThan(trueAt.get('workload/ready') ?? Number.NaN)
-    expect(trueAt.get('balancer/backends')).toBeGreaterThan(trueAt.get('control-plane/ready') ?? Number.NaN)
-    // Each change is reported once: two successive reports of a claim never have the same text.
-    for (const id of new Set(changes.map((one) => one.id))) {
-      const said = changes.filter((one) => one.id === id).map((one) => `${one.verdict} ${one.verdict === 'True' ? '' : one.evidence}`)
-      expect(said.filter((text, index) => text === said[index - 1])).toEqual([])
+    expect(trueAt.get('balancer/backends')).toBeGreaterThan(
+      trueAt.get('control-plane/ready') ?? Number.NaN,
+    )
+
+    // Each change is reported once: two successive reports of a check never have the same text.
+    for (const id of new Set(changes.map((change) => change.id))) {
+      const output = changes
+        .filter((change) => change.id === id)
+        .map((change) => `${change.verdict} ${change.verdict === 'True' ? '' : change.evidence}`)
+      expect(output.filter((text, index) => text === output[index - 1])).toEqual([])
     }
   })
 
   it('does not repeat checks that already hold', async () => {
     for (const node of world.observed.nodes) node.ready = false
     const count = (end: string) => world.asked.filter((one) => one.endsWith(end)).length
-    const counts = () => ['machine cp-1', '10.99.0.21 /v3/cluster/member/list', 'balancer lb-1'].map(count)
+    const counts = () =>
+      ['machine cp-1', '10.99.0.21 /v3/cluster/member/list', 'balancer lb-1'].map(count)
+
     const clock = stopClock()
     const { waiting, reaches } = follow()
-    await reaches('True', ...claimsOn('machines', 'etcd', 'etcd-hash', 'balancers'))
+    await reaches('True', ...checksOn('machines', 'etcd', 'etcd-hash', 'balancers'))
+
     const first = counts()
     expect(first).not.toContain(0)
+
     clock.skip(2000)
     await expect.poll(() => count('/api/v1/nodes')).toBeGreaterThan(10)
     expect(counts()).toEqual(first)
+
     for (const node of world.observed.nodes) node.ready = true
     expect((await waiting).ok).toBe(true)
     // At the end, old results are confirmed, unless they cannot change.
     expect(counts().map((times, i) => times > first[i])).toEqual([false, true, true])
   })
 
-  it('detects a claim that becomes false while others are awaited', async () => {
+  it('detects a check that becomes false while others are awaited', async () => {
     for (const node of world.observed.nodes) node.ready = false
     const etcd = world.observed.etcd[1]
     const clock = stopClock()
     const { waiting, changes, reaches } = follow()
-    await reaches('True', ...claimsOn('etcd', 'etcd-hash'))
+    await reaches('True', ...checksOn('etcd', 'etcd-hash'))
     etcd?.alarms?.push({ memberId: 'aaa2', alarm: 'NOSPACE' })
+
     // A result counts for 1.5 s.
     clock.skip(2000)
     for (const node of world.observed.nodes) node.ready = true
     await reaches('False', 'etcd/no-alarm')
     if (etcd) etcd.alarms = []
+
     expect((await waiting).ok).toBe(true)
-    expect(changes.filter(({ id }) => id === 'etcd/no-alarm').map(({ verdict }) => verdict)).toEqual(['True', 'False', 'True'])
+    expect(
+      changes.filter(({ id }) => id === 'etcd/no-alarm').map(({ verdict }) => verdict),
+    ).toEqual(['True', 'False', 'True'])
   })
 
-  it('ends with a failure that the caller accepts, and checks the claims behind it', async () => {
+  it('ends with a failure that the caller accepts, and checks the checks behind it', async () => {
     for (const pod of world.observed.pods) if (pod.name === 'coredns-1') pod.ready = false
-    const { ok, results } = await watch({ accepts: ({ verdict, machines }) => verdict === 'True' || machines?.join() === 'w-2' })
+    const { ok, results } = await watch({
+      accepts: ({ verdict, machines }) => verdict === 'True' || machines?.join() === 'w-2',
+    })
+
     expect(ok).toBe(true)
-    expect(results.filter((one) => one.verdict !== 'True').map((one) => one.id)).toEqual(['dns/replicas'])
+    expect(
+      results.filter((result) => result.verdict !== 'True').map((result) => result.id),
+    ).toEqual(['dns/replicas'])
   })
 
   it.each([
@@ -243,44 +326,66 @@ describe('waiting', () => {
   ])('%s', async (_, longestMs, ok) => {
     const starting = ['10.99.0.21', '10.99.0.22', '10.99.0.23']
     world.takeDown(...starting)
+
     const clock = stopClock()
+
     // One API server after the other becomes ready, each after 60 % of the deadline.
     const onChange = (): void => {
       world.down.delete(starting.shift())
       clock.step(0.6 * neverMs)
     }
-    expect(await watch({ onChange, longestMs }, { only: ['control-plane/ready'] })).toMatchObject({ ok })
+
+    expect(await watch({ onChange, longestMs }, { only: ['control-plane/ready'] })).toMatchObject({
+      ok,
+    })
   })
 
   it('takes a result that it has seen before for no progress', async () => {
     world.takeDown('10.99.0.21')
     const clock = stopClock()
     let changes = 0
+
     const onChange = (): void => {
       if (!world.down.delete('10.99.0.22')) world.takeDown('10.99.0.22')
       changes++
       clock.step(0.6 * neverMs)
     }
-    const { ok } = await watch({ onChange, longestMs: 10 * neverMs }, { only: ['control-plane/ready'] })
+
+    const { ok } = await watch(
+      { onChange, longestMs: 10 * neverMs },
+      { only: ['control-plane/ready'] },
+    )
+
     expect([ok, changes]).toEqual([false, 3])
   })
 
-  it('ends at the deadline with a result for every claim', async () => {
+  it('ends at the deadline with a result for every check', async () => {
     world.takeDown('10.99.0.22')
     world.silent.add('10.99.0.23')
     for (const pod of world.observed.pods) pod.ready = false
+
     const clock = stopClock()
     clock.skip(0)
+
     const latest = new Map<string, string>()
+
     const onChange = ({ id, verdict, machine }: CheckResult): void => {
       latest.set(id, `${verdict} ${machine}`)
-      if (latest.get('control-plane/ready') === 'False cp-2' && latest.get('nodes/ready')?.startsWith('True')) clock.skip(neverMs)
+      if (
+        latest.get('control-plane/ready') === 'False cp-2' &&
+        latest.get('nodes/ready')?.startsWith('True')
+      )
+        clock.skip(neverMs)
     }
+
     const { ok, results, ms } = await watch({ onChange }, { deadlineMs: 3000 })
     expect(ok).toBe(false)
     expect(ms).toBeGreaterThanOrEqual(neverMs)
-    expect(results.map((one) => one.id)).toEqual(necessaryClaimsOf(demo).map((one) => one.id))
-    const verdict = (id: string) => results.find((one) => one.id === id)
+    expect(results.map((result) => result.id)).toEqual(
+      listRequiredChecks(demo).map((check) => check.id),
+    )
+
+    const verdict = (id: string) => results.find((result) => result.id === id)
     expect(verdict('control-plane/ready')).toMatchObject({ verdict: 'False', machine: 'cp-2' })
     expect(verdict('workload/names')).toMatchObject({
       verdict: 'Unknown',
@@ -290,7 +395,7 @@ describe('waiting', () => {
   })
 
   it('ends when the caller aborts, even during a check', async () => {
-    for (const m of demo.machines) world.silent.add(m.address)
+    for (const machine of demo.machines) world.silent.add(machine.address)
     const stop = new AbortController()
     setTimeout(() => stop.abort(new Error('stopped by hand')), 200)
     await expect(watch({}, { signal: stop.signal })).rejects.toThrow('stopped by hand')

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { workloadClaims } from '../../src/check/workload.js'
+import { workloadChecks } from '../../src/check/workload.js'
 import { nodeFactsOf } from '../../src/observe/objects.js'
 import { isProbe } from '../../src/observe/probes.js'
 import { backedUp as cluster, healthyLive, healthyObserved } from './support/healthy.js'
@@ -8,11 +8,22 @@ import { backedUp as cluster, healthyLive, healthyObserved } from './support/hea
 const verdicts = (workers, key, effect) => {
   const observed = healthyObserved(cluster)
   const live = healthyLive(cluster)
-  const tainted = (name) => nodeFactsOf({ apiVersion: 'v1', kind: 'Node', metadata: { name }, spec: { taints: [{ key, effect }] } })
-  observed.nodes = observed.nodes.map((node) => (workers.includes(node.name) ? tainted(node.name) : node))
+
+  const tainted = (name) =>
+    nodeFactsOf({
+      apiVersion: 'v1',
+      kind: 'Node',
+      metadata: { name },
+      spec: { taints: [{ key, effect }] },
+    })
+
+  observed.nodes = observed.nodes.map((node) =>
+    workers.includes(node.name) ? tainted(node.name) : node,
+  )
   observed.pods = observed.pods.filter((pod) => !(isProbe(pod) && workers.includes(pod.node)))
   live.probes = live.probes.filter(({ node }) => !workers.includes(node))
-  return workloadClaims.map((claim) => claim.evaluate(cluster, observed, live).verdict)
+
+  return workloadChecks.map((check) => check.evaluate(cluster, observed, live).verdict)
 }
 
 it('expects no probe pod on a worker from which a user evicts all other pods', () => {

@@ -9,12 +9,16 @@ afterAll(() => rmSync(cwd, { recursive: true }))
 writeFileSync(join(cwd, 'prod.conf'), 'apiVersion: quorate.dev/v1alpha1\n')
 writeFileSync(join(cwd, 'w-3'), 'notes about a machine\n')
 
-const split = (args: string[], flags = {}) => machinesAndFile({ args, flags }, { cwd, env: { QUORATE_FILE: 'usual.yaml' } }, 'machine add')
+const split = (args: string[], flags = {}) =>
+  machinesAndFile({ args, flags }, { cwd, env: { QUORATE_FILE: 'usual.yaml' } }, 'machine add')
 
-it.each(['prod.yaml', 'prod.yml', 'PROD.YAML', 'prod.json', 'clusters/prod', 'prod.conf'])('%s is the file, in any place', (file) => {
-  expect(split(['w-3', file])).toEqual({ machines: ['w-3'], file })
-  expect(split([file, 'w-3'])).toEqual({ machines: ['w-3'], file })
-})
+it.each(['prod.yaml', 'prod.yml', 'PROD.YAML', 'prod.json', 'clusters/prod', 'prod.conf'])(
+  '%s is the file, in any place',
+  (file) => {
+    expect(split(['w-3', file])).toEqual({ machines: ['w-3'], file })
+    expect(split([file, 'w-3'])).toEqual({ machines: ['w-3'], file })
+  },
+)
 
 it.each(['w-3', 'w-3.corp.example', 'w-3=10.0.0.3/24'])('%s is a machine', (machine) => {
   expect(split(['w-2', machine])).toEqual({ machines: ['w-2', machine], file: 'usual.yaml' })

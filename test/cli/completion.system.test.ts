@@ -6,29 +6,37 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { script } from '../../src/cli/completion/script.js'
 import { commands } from '../../src/cli/table.js'
 
-let folder = ''
+let directory = ''
+
 beforeAll(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'quorate-completion-'))
-  for (const shell of ['bash', 'zsh', 'fish'] as const) writeFileSync(join(folder, shell), await script(shell, commands))
+  directory = mkdtempSync(join(tmpdir(), 'quorate-completion-'))
+  for (const shell of ['bash', 'zsh', 'fish'] as const)
+    writeFileSync(join(directory, shell), await script(shell, commands))
 })
-afterAll(() => rmSync(folder, { recursive: true }))
+
+afterAll(() => rmSync(directory, { recursive: true }))
 
 /** The completions of a real bash after these words. The last word is incomplete. */
 const offered = (...words: string[]): string[] => {
   const program = `
     quorate() { printf 'machine/cp-1\\nmachine/lb-1\\n'; }
-    source ${folder}/bash
+    source ${directory}/bash
     COMP_WORDS=(${words.map((word) => `'${word}'`).join(' ')})
     COMP_CWORD=$((\${#COMP_WORDS[@]} - 1))
     _quorate
     printf '%s\\n' "\${COMPREPLY[@]}"`
-  return execFileSync('bash', ['--norc', '-c', program], { encoding: 'utf8', cwd: folder }).split('\n').filter(Boolean)
+
+  return execFileSync('bash', ['--norc', '-c', program], { encoding: 'utf8', cwd: directory })
+    .split('\n')
+    .filter(Boolean)
 }
 
 describe('bash completion', () => {
   it('offers commands, second words, flags, choices, codes, files and machines', () => {
     expect(offered('quorate', 'sta')).toEqual(['status'])
-    expect(offered('quorate', '')).toEqual(expect.arrayContaining(['up', 'config', 'bundle', 'explain']))
+    expect(offered('quorate', '')).toEqual(
+      expect.arrayContaining(['up', 'config', 'bundle', 'explain']),
+    )
     expect(offered('quorate', 'status', '--out')).toEqual(['--output'])
     expect(offered('quorate', 'status', '-o', 'y')).toEqual(['yaml'])
     expect(offered('quorate', 'up', '--source', '')).toEqual(['auto', 'modules', 'releases'])
@@ -44,6 +52,9 @@ describe('bash completion', () => {
 describe.each(['zsh', 'fish'])('%s completion', (shell) => {
   const there = spawnSync(shell, ['--version']).status === 0
   it.skipIf(!there)('is valid for the shell itself', () => {
-    expect(spawnSync(shell, ['-n', join(folder, shell)], { encoding: 'utf8' })).toMatchObject({ status: 0, stderr: '' })
+    expect(spawnSync(shell, ['-n', join(directory, shell)], { encoding: 'utf8' })).toMatchObject({
+      status: 0,
+      stderr: '',
+    })
   })
 })

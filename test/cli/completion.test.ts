@@ -7,7 +7,9 @@ describe.each(['zsh', 'fish'])('%s completion', (shell) => {
     const text = await script(shell as 'zsh' | 'fish', commands)
     for (const spec of commands) {
       expect(text).toContain(
-        spec.summary.replaceAll("'", shell === 'fish' ? "\\'" : `'\\''`).replaceAll(':', shell === 'zsh' ? '\\:' : ':'),
+        spec.summary
+          .replaceAll("'", shell === 'fish' ? "\\'" : `'\\''`)
+          .replaceAll(':', shell === 'zsh' ? '\\:' : ':'),
       )
     }
   })

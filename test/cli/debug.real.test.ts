@@ -27,22 +27,37 @@ describe.skipIf(noSshd())('the trace of SSH', () => {
     onTestFinished(() => setTracer(undefined))
     onTestFinished(() => machine.close())
 
-    await machine.sh(`echo ${secret} >&2; cat; exit 3`, { stdin: secret }).catch(fallBackTo(undefined))
-    await machine.sh(guestScript('observe/kubelet-flags.sh', { token: `${secret}\n# guest/${secret}\n` }))
+    await machine
+      .sh(`echo ${secret} >&2; cat; exit 3`, { stdin: secret })
+      .catch(fallBackTo(undefined))
+    await machine.sh(
+      guestScript('observe/kubelet-flags.sh', { token: `${secret}\n# guest/${secret}\n` }),
+    )
     await machine.sh(`token=${secret}; sleep 60`, { timeoutMs: 300 }).catch(fallBackTo(undefined))
     await machine.exec(['echo', secret])
     await machine.write([{ path, content: secret, mode: 0o600 }])
+
     await machine.upload(path, `${path}.copy`)
     expect(await machine.read(`${path}.copy`)).toBe(secret)
+
     const { child } = await machine.stream(`echo ${secret}`)
     await once(child, 'exit')
 
     const trace = lines.join('\n')
     expect(trace).not.toContain(secret)
-    expect(trace).toMatch(/ssh real inline script: failed with Q\d+ command-failed exit 3 \(\d+ ms\)/)
+    expect(trace).toMatch(
+      /ssh real inline script: failed with Q\d+ command-failed exit 3 \(\d+ ms\)/,
+    )
     expect(trace).toMatch(/discarded Q\d+ command-timed-out/)
     expect(trace).toContain(`ssh real upload ${path}.copy: ok`)
-    for (const name of ['guest/observe/kubelet-flags.sh', 'echo', `write ${path}`, `cat ${path}.copy`, 'stream']) {
+
+    for (const name of [
+      'guest/observe/kubelet-flags.sh',
+      'echo',
+      `write ${path}`,
+      `cat ${path}.copy`,
+      'stream',
+    ]) {
       expect(trace).toContain(`ssh real ${name}: exit 0`)
     }
   })
@@ -53,16 +68,34 @@ describe.skipIf(noSshd())('the trace of SSH', () => {
       endpoint: { address: '192.0.2.10' },
       ssh: { user, port, identityFile, knownHostsFile },
       machines: [
-        { name: 'm-1', address: '192.0.2.11', ssh: { address: '127.0.0.1' }, roles: ['balancer', 'control-plane', 'etcd', 'worker'] },
+        {
+          name: 'm-1',
+          address: '192.0.2.11',
+          ssh: { address: '127.0.0.1' },
+          roles: ['balancer', 'control-plane', 'etcd', 'worker'],
+        },
       ],
     }
+
     const file = join(sshd.dir, 'cluster.yaml')
-    writeFileSync(file, JSON.stringify({ apiVersion: 'quorate.dev/v1alpha1', kind: 'Cluster', metadata: { name: 'traced' }, spec }))
+    writeFileSync(
+      file,
+      JSON.stringify({
+        apiVersion: 'quorate.dev/v1alpha1',
+        kind: 'Cluster',
+        metadata: { name: 'traced' },
+        spec,
+      }),
+    )
+
     const state = join(sshd.dir, 'state')
 
     const args = ['--debug', 'ssh', '--file', file, 'm-1', '--', `TOKEN=${secret} printenv TOKEN`]
     const env = { QUORATE_STATE: state, QUORATE_PLACE: 'hosts' }
-    const { stdout, stderr } = await runProcess([process.execPath, packageProgram('cli/main'), ...args], { env })
+    const { stdout, stderr } = await runProcess(
+      [process.execPath, packageProgram('cli/main'), ...args],
+      { env },
+    )
 
     const trace = readFileSync(join(state, 'debug.log'), 'utf8')
     expect(stdout).toBe(`${secret}\n`)

@@ -1,5 +1,14 @@
 import { once } from 'node:events'
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import type { RequestListener } from 'node:http'
 import { createServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
@@ -13,7 +22,7 @@ import { EtcdClient } from '../../src/client/etcd.js'
 import { grpcStream } from '../../src/client/grpc-stream.js'
 import { HttpClient } from '../../src/client/http.js'
 import { KubernetesClient } from '../../src/client/kubernetes.js'
-import { TestAuthority } from '../client/support/certificates.js'
+import { TestCa } from '../client/support/certificates.js'
 import { loopbackDial } from '../client/support/dial.js'
 import { neverMs } from '../never.js'
 import { cli, recorder } from './terminal.js'
@@ -46,30 +55,51 @@ const trace = async (work: () => unknown): Promise<string> => {
   expect(readLog()).toBe(err.text())
   expect(readLog()).not.toContain(secret)
   expect(readLog()).not.toContain(btoa(secret))
+
   return readLog()
 }
 
 const serve = async (listener: RequestListener) => {
-  const ca = await TestAuthority.make()
-  const server = createServer(await ca.leaf('server', { dns: ['kubernetes'], ip: ['127.0.0.1'] }), listener)
+  const ca = await TestCa.make()
+  const server = createServer(
+    await ca.leaf('server', { dns: ['kubernetes'], ip: ['127.0.0.1'] }),
+    listener,
+  )
+
   await once(server.listen(0, '127.0.0.1'), 'listening')
   onTestFinished(() => server.close().closeAllConnections())
 
   const { port } = server.address() as AddressInfo
-  return { host: '127.0.0.1', port, dial: loopbackDial(), tls: await ca.identity('client'), deadlineMs: neverMs }
+  return {
+    host: '127.0.0.1',
+    port,
+    dial: loopbackDial(),
+    tls: await ca.identity('client'),
+    deadlineMs: neverMs,
+  }
 }
 
 describe('the trace', () => {
   it('has methods, paths and statuses, without queries, bodies, keys and names of Secrets', async () => {
-    const target = await serve((_, response) => response.writeHead(403).end(JSON.stringify({ code: 403, message: secret, reason: secret })))
+    const target = await serve((_, response) =>
+      response.writeHead(403).end(JSON.stringify({ code: 403, message: secret, reason: secret })),
+    )
     const api = new KubernetesClient(target)
 
     const text = await trace(async () => {
       await api.get(`/api/v1/pods?labelSelector=${secret}`).catch(fallBackTo(undefined))
-      await api.get(`/api/v1/namespaces/kube-system/secrets/bootstrap-token-${secret}`).catch(fallBackTo(undefined))
+      await api
+        .get(`/api/v1/namespaces/kube-system/secrets/bootstrap-token-${secret}`)
+        .catch(fallBackTo(undefined))
       await api.get(`/api/v1/nodes/w-1/proxy/${secret}`).catch(fallBackTo(undefined))
       await new EtcdClient(target).put(secret, secret).catch(fallBackTo(undefined))
-      await new HttpClient(target, neverMs).request({ method: 'PUT', path: '/a', headers: { authorization: secret }, body: secret })
+
+      await new HttpClient(target, neverMs).request({
+        method: 'PUT',
+        path: '/a',
+        headers: { authorization: secret },
+        body: secret,
+      })
     })
 
     expect(text).toMatch(/request 127.0.0.1:\d+ GET \/api\/v1\/pods: status 403 \(\d+ ms\)/)
@@ -84,6 +114,7 @@ describe('the trace', () => {
       if (request.url === '/cut') response.write(secret, () => request.socket.end())
       if (request.url === '/watch') response.flushHeaders()
     })
+
     const http = new HttpClient(target, neverMs)
 
     const text = await trace(async () => {
@@ -96,17 +127,25 @@ describe('the trace', () => {
       await expect(watch.chunks({ idleMs: 10 }).next()).rejects.toThrow()
     })
 
-    for (const path of ['/reset', '/cut', '/hang', '/Snapshot', '/watch']) expect(text).toContain(`${path}: failed with Q`)
+    for (const path of ['/reset', '/cut', '/hang', '/Snapshot', '/watch'])
+      expect(text).toContain(`${path}: failed with Q`)
   })
 
   it('names errors without their text', async () => {
     const text = await trace(() => {
       discardError(secret)
-      discardError(Object.assign(new Error(secret, { cause: new SyntaxError(secret) }), { code: secret, name: secret }))
+      discardError(
+        Object.assign(new Error(secret, { cause: new SyntaxError(secret) }), {
+          code: secret,
+          name: secret,
+        }),
+      )
+
       discardError(Object.assign(new Error(secret), { code: 'ENOENT', path: secret }))
     })
 
-    for (const kind of ['string', 'Error, caused by SyntaxError', 'ENOENT']) expect(text).toContain(`discarded ${kind} [`)
+    for (const kind of ['string', 'Error, caused by SyntaxError', 'ENOENT'])
+      expect(text).toContain(`discarded ${kind} [`)
   })
 
   it('shows an operation while it hangs, and no longer', async () => {

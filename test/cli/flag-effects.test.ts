@@ -12,9 +12,15 @@ import { demo } from '../demo.js'
 import { sampleChecks, sampleObserved } from './sample.js'
 import { recorder } from './terminal.js'
 
-/** Each flag of each command must change what the command does: the functions that it calls, its output, or its exit status. */
+/**
+ * Each flag of each command must change what the command does: the functions that it calls, its
+ * output, or its exit status.
+ */
 
-/** Stands for every result of every function: it has all properties and methods, is an empty list, and is printed as `x`. */
+/**
+ * Stands for every result of every function: it has all properties and methods, is an empty list,
+ * and is printed as `x`.
+ */
 const anything: unknown = new Proxy(() => undefined, {
   apply: () => anything,
   get: (_, name) => {
@@ -22,6 +28,7 @@ const anything: unknown = new Proxy(() => undefined, {
     if (name === Symbol.iterator) return [][Symbol.iterator]
     if (name === Symbol.toPrimitive) return () => 'x'
     if (name === 'toJSON' || name === 'toString') return () => 'x'
+
     return anything
   },
 })
@@ -31,10 +38,17 @@ const results: Record<string, unknown> = {
   checkCis: { summary: {}, controls: [] },
   planFaults: { cluster: demo, lab: false, plan: { steps: [], leftOut: [], risks: [] } },
   initText: 'kind: Cluster',
-  planUpgrade: { from: 'v1.36.3', to: 'v1.37.3', continues: false, plan: { v: 1, cluster: 'demo', stages: [], steps: [], batches: [] } },
+  planUpgrade: {
+    from: 'v1.36.3',
+    to: 'v1.37.3',
+    continues: false,
+    plan: { v: 1, cluster: 'demo', stages: [], steps: [], batches: [] },
+  },
   listSetAside: {
     cluster: 'demo',
-    items: [{ machine: 'w-1', path: '/a', kind: 'files', sizeBytes: 1, since: '2026-12-24T10:00:00Z' }],
+    items: [
+      { machine: 'w-1', path: '/a', kind: 'files', sizeBytes: 1, since: '2026-12-24T10:00:00Z' },
+    ],
     unknown: [],
   },
   status: { cluster: demo, observed: sampleObserved(), checks: sampleChecks },
@@ -44,7 +58,18 @@ const results: Record<string, unknown> = {
       v: 1,
       cluster: 'demo',
       stages: [{ id: 'machines', title: 'Machines' }],
-      steps: [{ id: 'a', stage: 'machines', title: 'a', needs: [], lane: 'any', risk: 'none', state: 'todo', reason: 'missing' }],
+      steps: [
+        {
+          id: 'a',
+          stage: 'machines',
+          title: 'a',
+          needs: [],
+          lane: 'any',
+          risk: 'none',
+          state: 'todo',
+          reason: 'missing',
+        },
+      ],
       batches: [],
     },
   },
@@ -57,6 +82,7 @@ const recording = (calls: string[]): never =>
     {
       get: (_, name) => {
         if (name === 'then') return undefined
+
         return (...args: unknown[]) => {
           calls.push(`${String(name)} ${JSON.stringify(args)}`)
           return results[String(name)] ?? anything
@@ -66,14 +92,23 @@ const recording = (calls: string[]): never =>
   ) as never
 
 const valueFor = ({ choices, kind, default: usual }: FlagSpec): string => {
-  if (choices) return choices.includes('json') ? 'json' : (choices.find((one) => one !== usual) as string)
+  if (choices)
+    return choices.includes('json')
+      ? 'json'
+      : (choices.find((choice) => choice !== usual) as string)
+
   return kind === 'seconds' ? '0.02' : kind === 'count' ? '5' : 'given'
 }
 
 const cwd = mkdtempSync(join(tmpdir(), 'quorate-flags-'))
 // For doctor, whose argument must exist.
 writeFileSync(join(cwd, 'x'), '')
-writeFileSync(join(cwd, 'lb.cfg'), 'listen given\n  bind :1\n  clitimeout 1h\n  server a 192.0.2.1:1\n')
+
+writeFileSync(
+  join(cwd, 'lb.cfg'),
+  'listen given\n  bind :1\n  clitimeout 1h\n  server a 192.0.2.1:1\n',
+)
+
 afterAll(() => rmSync(cwd, { recursive: true }))
 
 /** Different in each run. */
@@ -85,17 +120,34 @@ const traceOf = async (spec: CommandSpec, flags: readonly string[]): Promise<str
   const [out, err] = [recorder(), recorder()]
   const calls: string[] = []
   const module = async (): Promise<never> => recording(calls)
-  const words = (spec.arguments ?? []).filter((one) => one.required).map((one) => one.choices?.[0] ?? 'x')
-  const load: Loaders = { verbs: module, config: module, bundle: module, watch: module }
+  const words = (spec.arguments ?? [])
+    .filter((argument) => argument.required)
+    .map((argument) => argument.choices?.[0] ?? 'x')
+  const load: Loaders = { operations: module, config: module, bundle: module, watch: module }
   const stop = new AbortController()
-  // This timer starts with the first pause of --watch. Timers run in the order of their ends, however late.
+
+  // This timer starts with the first pause of --watch. Timers run in the order of their ends,
+  // however late.
   const write = (text: string) => {
     if (flags.includes('--watch')) queueMicrotask(() => setTimeout(() => stop.abort(), 150))
     return out.write(text)
   }
-  const host = { out: { ...out, write }, err, env: { QUORATE_FILE: 'f.yaml' }, cwd, signal: stop.signal, nowMs: () => 0, load }
+
+  const host = {
+    out: { ...out, write },
+    err,
+    env: { QUORATE_FILE: 'f.yaml' },
+    cwd,
+    signal: stop.signal,
+    nowMs: () => 0,
+    load,
+  }
+
   const status = await runCli([...spec.path.split(' '), ...flags, ...words], host)
-  return [`status ${status}`, ...calls, out.text(), err.text()].join('\n').replace(runId, 'RUN').replace(reportTime, 'TIME')
+  return [`status ${status}`, ...calls, out.text(), err.text()]
+    .join('\n')
+    .replace(runId, 'RUN')
+    .replace(reportTime, 'TIME')
 }
 
 /** Flags that work only together with others. */
@@ -129,20 +181,33 @@ const needed: Record<string, readonly string[]> = {
 const elections = ['elect', 'elect-status']
 /** These run until they are stopped. test/dashboard/commands.test.ts tests their flags. */
 const servers = ['exporter', 'dashboard']
-const specs = commands.filter((one) => one.flags?.length && ![...elections, ...servers].includes(one.path))
 
-describe.each(specs.map((spec) => ({ name: spec.path, spec })))('quorate $name', ({ name: path, spec }) => {
-  it.each((spec.flags ?? []).map((flag) => ({ name: longFlag(flag), flag })))('$name has an effect', async ({ name, flag }) => {
-    const others = needed[`${path} ${name}`] ?? []
-    const given = [...others, name, ...(takesValue(flag) ? [valueFor(flag)] : [])]
-    const first = await traceOf(spec, others)
-    // With `init`, the second run finds the file of the first.
-    const without = await traceOf(spec, others)
-    if (!others.includes('--file')) expect(without).toBe(first)
-    expect(await traceOf(spec, given)).not.toBe(without)
-  })
-})
+const specs = commands.filter(
+  (command) => command.flags?.length && ![...elections, ...servers].includes(command.path),
+)
 
-it.each(lockFlags.map((flag) => ({ name: longFlag(flag), key: flagKey(flag) })))('$name selects the lock of an election', ({ key }) => {
-  expect(Object.values(lockPlace({ lock: 'web', [key]: 'given' }))).toContain('given')
-})
+describe.each(specs.map((spec) => ({ name: spec.path, spec })))(
+  'quorate $name',
+  ({ name: path, spec }) => {
+    it.each((spec.flags ?? []).map((flag) => ({ name: longFlag(flag), flag })))(
+      '$name has an effect',
+      async ({ name, flag }) => {
+        const others = needed[`${path} ${name}`] ?? []
+        const given = [...others, name, ...(takesValue(flag) ? [valueFor(flag)] : [])]
+        const first = await traceOf(spec, others)
+
+        // With `init`, the second run finds the file of the first.
+        const without = await traceOf(spec, others)
+        if (!others.includes('--file')) expect(without).toBe(first)
+        expect(await traceOf(spec, given)).not.toBe(without)
+      },
+    )
+  },
+)
+
+it.each(lockFlags.map((flag) => ({ name: longFlag(flag), key: flagKey(flag) })))(
+  '$name selects the lock of an election',
+  ({ key }) => {
+    expect(Object.values(lockPlace({ lock: 'web', [key]: 'given' }))).toContain('given')
+  },
+)

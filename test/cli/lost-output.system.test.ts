@@ -10,27 +10,38 @@ newStateForEachTest()
 
 it('a reader that ends early is no error, and hides none; a full disk is one', () => {
   const run = (words: string): number | null =>
-    spawnSync('bash', ['-o', 'pipefail', '-c', `"$0" "$1" ${words}`, process.execPath, main], { stdio: 'ignore' }).status
+    spawnSync('bash', ['-o', 'pipefail', '-c', `"$0" "$1" ${words}`, process.execPath, main], {
+      stdio: 'ignore',
+    }).status
+
   expect(run('explain Q1001 | true')).toBe(0)
   expect(run('explain Q0000 2>&1 | true')).toBe(2)
   expect(run('explain Q1001 > /dev/full')).toBe(1)
 })
 
-it.skipIf(!existsSync('/usr/bin/script'))('Ctrl-C and Ctrl-D end the question for a name', async () => {
-  const { file, env } = prepare()
-  for (const [key, status] of [
-    ['\x03', 130],
-    ['\x04', 2],
-  ] as const) {
-    const command = `'${process.execPath}' '${main}' leave '${file}'`
-    const child = spawn('script', ['-qec', command, '/dev/null'], { stdio: ['pipe', 'pipe', 'ignore'], env: { ...env, TERM: 'xterm' } })
-    const ended = once(child, 'exit')
-    let said = ''
-    child.stdout.on('data', (chunk: Buffer) => {
-      const before = said.includes('to continue')
-      said += chunk
-      if (!before && said.includes('to continue')) child.stdin.write(key)
-    })
-    expect(await ended, said).toEqual([status, null])
-  }
-})
+it.skipIf(!existsSync('/usr/bin/script'))(
+  'Ctrl-C and Ctrl-D end the question for a name',
+  async () => {
+    const { file, env } = prepare()
+    for (const [key, status] of [
+      ['\x03', 130],
+      ['\x04', 2],
+    ] as const) {
+      const command = `'${process.execPath}' '${main}' leave '${file}'`
+      const child = spawn('script', ['-qec', command, '/dev/null'], {
+        stdio: ['pipe', 'pipe', 'ignore'],
+        env: { ...env, TERM: 'xterm' },
+      })
+      const ended = once(child, 'exit')
+      let output = ''
+
+      child.stdout.on('data', (chunk: Buffer) => {
+        const before = output.includes('to continue')
+        output += chunk
+        if (!before && output.includes('to continue')) child.stdin.write(key)
+      })
+
+      expect(await ended, output).toEqual([status, null])
+    }
+  },
+)

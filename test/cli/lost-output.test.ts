@@ -11,16 +11,22 @@ newStateForEachTest()
 
 it('a change whose output is lost ends at a safe point, with its last event in the journal', async () => {
   const { file, env } = prepare()
-  const child = spawn(process.execPath, [main, 'leave', file, '--yes', 'prod'], { stdio: ['ignore', 'ignore', 'pipe'], env })
-  const ended = once(child, 'exit')
-  let said = ''
-  child.stderr.on('data', (chunk: Buffer) => {
-    said += chunk
-    if (said.includes('leave prod')) child.stderr.destroy()
+  const child = spawn(process.execPath, [main, 'leave', file, '--yes', 'prod'], {
+    stdio: ['ignore', 'ignore', 'pipe'],
+    env,
   })
+  const ended = once(child, 'exit')
+  let output = ''
+
+  child.stderr.on('data', (chunk: Buffer) => {
+    output += chunk
+    if (output.includes('leave prod')) child.stderr.destroy()
+  })
+
   const [status] = await ended
-  expect(said).toContain('leave prod')
+  expect(output).toContain('leave prod')
   expect(status).toBe(130)
+
   const events = readFileSync(join(root, 'journal/hosts-prod.ndjson'), 'utf8').trim().split('\n')
   expect(JSON.parse(events.at(-1) ?? '')).toMatchObject({ type: 'run.finished', ok: false })
 })

@@ -7,9 +7,10 @@ import { ProblemError, problem, problemError } from '../../src/model/problem.js'
 import { brokenCheck, sampleChecks, sampleResult } from './sample.js'
 import { cli, recorder } from './terminal.js'
 
-const folders: string[] = []
+const directories: string[] = []
+
 afterEach(() => {
-  for (const folder of folders.splice(0)) rmSync(folder, { recursive: true })
+  for (const directory of directories.splice(0)) rmSync(directory, { recursive: true })
 })
 
 describe('help', () => {
@@ -18,24 +19,30 @@ describe('help', () => {
       const { status, out, err } = await cli([...spec.path.split(' '), '--help'])
       expect(status, spec.path).toBe(0)
       expect(err).toBe('')
+
       for (const part of [
         spec.summary,
         `quorate ${spec.path}`,
         'Examples',
         'What it changes',
         'Exit status',
-        ...spec.examples.map((one) => one.run),
+        ...spec.examples.map((example) => example.run),
       ]) {
         expect(out, spec.path).toContain(part)
       }
-      expect(Math.max(...out.split('\n').map((line) => line.length)), spec.path).toBeLessThanOrEqual(100)
+
+      expect(
+        Math.max(...out.split('\n').map((line) => line.length)),
+        spec.path,
+      ).toBeLessThanOrEqual(100)
     }
   })
 
   it('is printed without arguments, with status 0', async () => {
     const { status, out } = await cli([])
     expect(status).toBe(0)
-    for (const word of new Set(commands.map((one) => one.path.split(' ')[0] ?? ''))) expect(out).toContain(`  ${word} `)
+    for (const word of new Set(commands.map((command) => command.path.split(' ')[0] ?? '')))
+      expect(out).toContain(`  ${word} `)
     expect((await cli(['--help'])).out).toBe(out)
     expect((await cli(['help'])).out).toBe(out)
   })
@@ -45,36 +52,58 @@ describe('help', () => {
   })
 
   it('has no summary with a full stop, and no duplicate commands', () => {
-    expect(commands.filter((one) => one.summary.endsWith('.'))).toEqual([])
-    expect(new Set(commands.map((one) => one.path)).size).toBe(commands.length)
+    expect(commands.filter((command) => command.summary.endsWith('.'))).toEqual([])
+    expect(new Set(commands.map((command) => command.path)).size).toBe(commands.length)
   })
 })
 
 describe('exit status', () => {
-  it('of up is 0 when all claims hold and 4 when one does not', async () => {
+  it('of up is 0 when all checks pass and 4 when one does not', async () => {
     expect((await cli(['up'])).status).toBe(0)
-    const broken = await cli(['up'], { verbs: { up: async () => ({ ...sampleResult, checks: [brokenCheck] }) } })
+
+    const broken = await cli(['up'], {
+      operations: { up: async () => ({ ...sampleResult, checks: [brokenCheck] }) },
+    })
     expect(broken.status).toBe(4)
     expect(broken.out).toContain('lb-1 and lb-2 both carry 10.99.0.10')
   })
 
-  it('of check is 4 if a claim could not be checked', async () => {
+  it('of check is 4 if a check could not be checked', async () => {
     const unseen = { ...brokenCheck, verdict: 'Unknown' as const }
-    expect((await cli(['check'], { verbs: { check: async () => [...sampleChecks, unseen] } })).status).toBe(4)
+    expect(
+      (await cli(['check'], { operations: { check: async () => [...sampleChecks, unseen] } }))
+        .status,
+    ).toBe(4)
   })
 
   it('of plan --exit-code is 3 if changes are needed, 0 if not, and 1 if a step is blocked', async () => {
-    const step = { id: 'a/b/c', stage: 's', title: 't', needs: [], lane: 'any' as const, risk: 'none' as const, awaits: false }
+    const step = {
+      id: 'a/b/c',
+      stage: 's',
+      title: 't',
+      needs: [],
+      lane: 'any' as const,
+      risk: 'none' as const,
+      awaits: false,
+    }
+
     const planned = (state: 'done' | 'todo' | 'blocked') => ({
       plan: async () => ({
         cluster: sampleResult.cluster,
-        plan: { v: 1 as const, cluster: 'demo', stages: [{ id: 's', title: 'S' }], steps: [{ ...step, state }], batches: [] },
+        plan: {
+          v: 1 as const,
+          cluster: 'demo',
+          stages: [{ id: 's', title: 'S' }],
+          steps: [{ ...step, state }],
+          batches: [],
+        },
       }),
     })
-    expect((await cli(['plan', '--exit-code'], { verbs: planned('todo') })).status).toBe(3)
-    expect((await cli(['plan'], { verbs: planned('todo') })).status).toBe(0)
-    expect((await cli(['plan', '--exit-code'], { verbs: planned('done') })).status).toBe(0)
-    expect((await cli(['plan', '--exit-code'], { verbs: planned('blocked') })).status).toBe(1)
+
+    expect((await cli(['plan', '--exit-code'], { operations: planned('todo') })).status).toBe(3)
+    expect((await cli(['plan'], { operations: planned('todo') })).status).toBe(0)
+    expect((await cli(['plan', '--exit-code'], { operations: planned('done') })).status).toBe(0)
+    expect((await cli(['plan', '--exit-code'], { operations: planned('blocked') })).status).toBe(1)
   })
 
   it('of an interrupted command is 130, with or without an error', async () => {
@@ -85,19 +114,26 @@ describe('exit status', () => {
         return sampleResult
       },
     }
-    expect((await cli(['up'], { verbs: stopped, host: { signal: controller.signal } })).status).toBe(130)
+
+    expect(
+      (await cli(['up'], { operations: stopped, host: { signal: controller.signal } })).status,
+    ).toBe(130)
+
     const thrown = {
       up: async (): Promise<never> => {
         throw new DOMException('stopped', 'AbortError')
       },
     }
-    const result = await cli(['up'], { verbs: thrown, host: { signal: controller.signal } })
+
+    const result = await cli(['up'], { operations: thrown, host: { signal: controller.signal } })
     expect(result.status).toBe(130)
     expect(result.err).not.toContain('Q4999')
   })
 
   it('of a full disk or missing permissions on this computer is no defect of quorate', async () => {
-    const failing = (path: string) => cli(['up'], { verbs: { up: async () => writeFileSync(path, 'x') as never } })
+    const failing = (path: string) =>
+      cli(['up'], { operations: { up: async () => writeFileSync(path, 'x') as never } })
+
     const [full, denied] = [await failing('/dev/full'), await failing('/sys/quorate')]
     expect(full.err).toContain('error Q3012: this computer: no space left')
     expect(full.status).toBe(1)
@@ -106,12 +142,13 @@ describe('exit status', () => {
 
   it('of an unexpected error is 1, and its message is printed', async () => {
     const { status, err } = await cli(['up'], {
-      verbs: {
+      operations: {
         up: async () => {
           throw new Error('the sky fell')
         },
       },
     })
+
     expect(status).toBe(1)
     expect(err).toContain('Q4999')
     expect(err).toContain('the sky fell')
@@ -120,52 +157,73 @@ describe('exit status', () => {
 
 describe('problems', () => {
   it('are printed with the line of the file and a mark, and errors determine the status', async () => {
-    const folder = mkdtempSync(join(tmpdir(), 'quorate-cli-'))
-    folders.push(folder)
-    writeFileSync(join(folder, 'c.yaml'), 'spec:\n  machines:\n  - { name: a, adress: 10.0.0.1 }\n')
+    const directory = mkdtempSync(join(tmpdir(), 'quorate-cli-'))
+    directories.push(directory)
+    writeFileSync(
+      join(directory, 'c.yaml'),
+      'spec:\n  machines:\n  - { name: a, adress: 10.0.0.1 }\n',
+    )
+
     const at = { file: 'c.yaml', line: 3, column: 16, path: 'spec.machines[0].adress' }
     const faults = [
       problemError('invalid-usage', { command: 'x', what: 'first', remedy: 'one' }, { at }),
       new ProblemError(problem('cluster-file-missing', { command: 'second' }, { machine: 'lb-1' })),
     ]
+
     const { status, err } = await cli(['up'], {
-      verbs: {
+      operations: {
         up: async () => {
           throw new AggregateError(faults)
         },
       },
-      host: { cwd: folder },
+      host: { cwd: directory },
     })
+
     expect(status).toBe(2)
     expect(err).toContain('c.yaml:3:16  spec.machines[0].adress')
-    expect(err).toContain('     3 |   - { name: a, adress: 10.0.0.1 }\n       |                ^^^^^^\n')
+    expect(err).toContain(
+      '     3 |   - { name: a, adress: 10.0.0.1 }\n       |                ^^^^^^\n',
+    )
     expect(err).toContain('first')
     expect(err).toContain('lb-1: quorate second')
     expect(err).toContain('more: quorate explain Q4903, quorate explain Q4905')
   })
 
   it('that several machines have are reported once', async () => {
-    const on = (machine: string) => problemError('file-access-failed', { file: '/x', reason: 'full' }, { machine })
+    const on = (machine: string) =>
+      problemError('file-access-failed', { file: '/x', reason: 'full' }, { machine })
+
     const { err } = await cli(['up'], {
-      verbs: {
+      operations: {
         up: async () => {
-          throw new AggregateError([on('a'), on('b'), on('a'), problemError('cluster-file-missing', { command: 'up' })])
+          throw new AggregateError([
+            on('a'),
+            on('b'),
+            on('a'),
+            problemError('cluster-file-missing', { command: 'up' }),
+          ])
         },
       },
     })
+
     expect(err.match(/Q4907:/g)).toHaveLength(1)
     expect(err).toContain('a, b: /x: full')
     expect(err).toContain('error Q4905:')
   })
 
   it('are printed with their causes only with --verbose', async () => {
-    const verbs = {
+    const operations = {
       up: async () => {
-        throw problemError('cluster-file-missing', { command: 'up' }, { cause: new Error('the deeper reason') })
+        throw problemError(
+          'cluster-file-missing',
+          { command: 'up' },
+          { cause: new Error('the deeper reason') },
+        )
       },
     }
-    expect((await cli(['up'], { verbs })).err).not.toContain('the deeper reason')
-    expect((await cli(['up', '--verbose'], { verbs })).err).toContain('the deeper reason')
+
+    expect((await cli(['up'], { operations })).err).not.toContain('the deeper reason')
+    expect((await cli(['up', '--verbose'], { operations })).err).toContain('the deeper reason')
   })
 })
 
@@ -173,13 +231,16 @@ describe('output', () => {
   it('json and yaml contain the whole value and nothing else', async () => {
     const json = await cli(['up', '-o', 'json'])
     expect(JSON.parse(json.out)).toEqual(JSON.parse(JSON.stringify(sampleResult)))
+
     const { parse } = await import('yaml')
-    expect(parse((await cli(['up', '-o', 'yaml'])).out)).toEqual(JSON.parse(JSON.stringify(sampleResult)))
+    expect(parse((await cli(['up', '-o', 'yaml'])).out)).toEqual(
+      JSON.parse(JSON.stringify(sampleResult)),
+    )
   })
 
   it('events are numbered JSON lines on stdout, without other output', async () => {
     const { out, err } = await cli(['up', '--output', 'events'], {
-      verbs: {
+      operations: {
         up: async (_file, { emit }) => {
           emit({ type: 'run.started', verb: 'up', cluster: 'demo', place: 'lab', machines: ['a'] })
           emit({ type: 'note', level: 'info', text: 'one\ntwo' })
@@ -187,11 +248,13 @@ describe('output', () => {
         },
       },
     })
+
     const events = out
       .trimEnd()
       .split('\n')
       .map((line) => JSON.parse(line))
-    expect(events.map((one) => [one.v, one.seq, one.type])).toEqual([
+
+    expect(events.map((event) => [event.v, event.seq, event.type])).toEqual([
       [1, 0, 'run.started'],
       [1, 1, 'note'],
     ])
@@ -201,8 +264,11 @@ describe('output', () => {
   it('has colours only if they are enabled', async () => {
     const terminal = (env: Record<string, string>, argv: string[] = []) => {
       const out = recorder({ isTTY: true, columns: 80 })
-      return cli(['status', ...argv], { host: { out, env } }).then(() => out.text().includes('\x1b['))
+      return cli(['status', ...argv], { host: { out, env } }).then(() =>
+        out.text().includes('\x1b['),
+      )
     }
+
     expect(await terminal({})).toBe(true)
     expect(await terminal({ NO_COLOR: '1' })).toBe(false)
     expect(await terminal({ NO_COLOR: '1', FORCE_COLOR: '1' })).toBe(false)

@@ -26,29 +26,30 @@ const facts = (spec: MachineSpec, reachable: boolean) => ({
 /** Observations of the sample cluster. The machines in `dead` are down. */
 export const sampleObserved = (dead: readonly string[] = [], cluster: Cluster = demo): Observed => {
   const alive = (name: string) => !dead.includes(name)
-  const members = cluster.machines.filter((one) => one.roles.includes('etcd'))
-  const leader = members.find((one) => alive(one.name))?.name ?? ''
-  const balancers = cluster.machines.filter((one) => one.roles.includes('balancer'))
+  const members = cluster.machines.filter((machine) => machine.roles.includes('etcd'))
+  const leader = members.find((member) => alive(member.name))?.name ?? ''
+  const balancers = cluster.machines.filter((machine) => machine.roles.includes('balancer'))
+
   return {
     v: 1,
     cluster: cluster.name,
     at: '2026-01-02T03:04:05.000Z',
-    machines: cluster.machines.map((one) => facts(one, alive(one.name))),
-    etcd: members.map((one) => ({
-      machine: one.name,
-      endpoint: `https://${one.address}:2379`,
-      reachable: alive(one.name),
-      ...(alive(one.name) ? { memberId: one.name, leaderId: leader } : {}),
+    machines: cluster.machines.map((machine) => facts(machine, alive(machine.name))),
+    etcd: members.map((member) => ({
+      machine: member.name,
+      endpoint: `https://${member.address}:2379`,
+      reachable: alive(member.name),
+      ...(alive(member.name) ? { memberId: member.name, leaderId: leader } : {}),
     })),
-    apiServers: members.map((one) => ({
-      machine: one.name,
-      endpoint: `https://${one.address}:6443`,
-      ready: alive(one.name),
-      failed: alive(one.name) ? [] : ['timeout'],
+    apiServers: members.map((member) => ({
+      machine: member.name,
+      endpoint: `https://${member.address}:6443`,
+      ready: alive(member.name),
+      failed: alive(member.name) ? [] : ['timeout'],
     })),
-    balancers: balancers.map((one) => ({
-      machine: one.name,
-      running: alive(one.name),
+    balancers: balancers.map((balancer) => ({
+      machine: balancer.name,
+      running: alive(balancer.name),
       backends: members.map((member) => ({
         backend: 'api',
         server: member.name,
@@ -57,14 +58,20 @@ export const sampleObserved = (dead: readonly string[] = [], cluster: Cluster = 
       })),
     })),
     virtualIpHolders: balancers
-      .filter((one) => alive(one.name))
+      .filter((balancer) => alive(balancer.name))
       .slice(0, 1)
-      .map((one) => one.name),
+      .map((balancer) => balancer.name),
     endpoint: { ready: true, latencyMs: 4 },
     leases: [],
     nodes: cluster.machines
-      .filter((one) => !one.roles.includes('balancer'))
-      .map((one) => ({ name: one.name, ready: alive(one.name), reason: '', kubeletVersion: 'v1.36.3', unschedulable: false })),
+      .filter((machine) => !machine.roles.includes('balancer'))
+      .map((machine) => ({
+        name: machine.name,
+        ready: alive(machine.name),
+        reason: '',
+        kubeletVersion: 'v1.36.3',
+        unschedulable: false,
+      })),
     pods: [],
   }
 }
@@ -76,8 +83,18 @@ export const sampleChecks: CheckResult[] = [
     verdict: 'True',
     evidence: 'cp-1, cp-2, cp-3 name cp-1, term 2',
   },
-  { id: 'api/ready', claim: 'every API server is ready at its own address', verdict: 'True', evidence: '3 of 3' },
-  { id: 'vip/one-holder', claim: 'the virtual IP is on exactly one machine', verdict: 'True', evidence: 'lb-1' },
+  {
+    id: 'api/ready',
+    claim: 'every API server is ready at its own address',
+    verdict: 'True',
+    evidence: '3 of 3',
+  },
+  {
+    id: 'vip/one-holder',
+    claim: 'the virtual IP is on exactly one machine',
+    verdict: 'True',
+    evidence: 'lb-1',
+  },
   { id: 'node/ready', claim: 'every node is Ready', verdict: 'True', evidence: '5 of 5' },
 ]
 
@@ -86,7 +103,11 @@ export const brokenCheck: CheckResult = {
   claim: 'the virtual IP is on exactly one machine',
   verdict: 'False',
   evidence: 'lb-1 and lb-2 both carry 10.99.0.10',
-  problem: { code: 'Q5402', severity: 'error', data: { evidence: 'lb-1 and lb-2 both carry 10.99.0.10', machine: 'lb-2' } },
+  problem: {
+    code: 'Q5402',
+    severity: 'error',
+    data: { evidence: 'lb-1 and lb-2 both carry 10.99.0.10', machine: 'lb-2' },
+  },
 }
 
 export const sampleResult: ApplyResult = {
@@ -104,8 +125,18 @@ export const sampleResult: ApplyResult = {
   ],
   checks: sampleChecks,
   budget: [
-    { failure: 'an API server dies', lowMs: 0, highMs: 500, because: 'haproxy sees it, retries elsewhere' },
-    { failure: 'the balancer with the virtual IP dies', lowMs: 400, highMs: 680, because: '3 adverts of 200 ms and skew' },
+    {
+      failure: 'an API server dies',
+      lowMs: 0,
+      highMs: 500,
+      because: 'haproxy sees it, retries elsewhere',
+    },
+    {
+      failure: 'the balancer with the virtual IP dies',
+      lowMs: 400,
+      highMs: 680,
+      because: '3 adverts of 200 ms and skew',
+    },
     { failure: 'the etcd leader dies', lowMs: 500, highMs: 1000, because: 'election timeout' },
     { failure: 'a worker dies', lowMs: 0, highMs: 0, because: 'no way in goes over it' },
   ],

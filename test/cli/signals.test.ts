@@ -3,16 +3,22 @@ import { interrupts } from '../../src/cli/signals.js'
 
 const names = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 const before = new Map(names.map((name) => [name, process.listeners(name)]))
+
 afterEach(() => {
-  for (const name of names) for (const one of process.listeners(name)) if (!before.get(name)?.includes(one)) process.off(name, one)
+  for (const name of names)
+    for (const listener of process.listeners(name))
+      if (!before.get(name)?.includes(listener)) process.off(name, listener)
 })
 
 const start = (hasTerminal = true) => {
   const statuses: number[] = []
   const stop = interrupts({ write: () => {} }, (status) => statuses.push(status), hasTerminal)
+
   const press = (name: (typeof names)[number] = 'SIGINT') => {
-    for (const one of process.listeners(name)) if (!before.get(name)?.includes(one)) one(name)
+    for (const listener of process.listeners(name))
+      if (!before.get(name)?.includes(listener)) listener(name)
   }
+
   return { stop, press, statuses }
 }
 
@@ -20,9 +26,11 @@ describe('Ctrl-C', () => {
   it('first requests a stop, then ends the process with 130', () => {
     const { stop, press, statuses } = start()
     expect(stop.signal.aborted).toBe(false)
+
     press()
     expect(stop.signal.aborted).toBe(true)
     expect(statuses).toEqual([])
+
     press()
     expect(statuses).toEqual([130])
   })
@@ -31,10 +39,12 @@ describe('Ctrl-C', () => {
     const { stop, press, statuses } = start()
     press('SIGHUP')
     expect(stop.signal.aborted).toBe(true)
+
     press('SIGHUP')
     press('SIGTERM')
     press('SIGHUP')
     expect(statuses).toEqual([])
+
     press('SIGTERM')
     expect(statuses).toEqual([130])
   })
@@ -50,6 +60,7 @@ describe('Ctrl-C', () => {
     stop.leaveToChild(true)
     press()
     expect(stop.signal.aborted).toBe(false)
+
     press('SIGTERM')
     expect(stop.signal.aborted).toBe(true)
   })

@@ -7,25 +7,44 @@ import { afterAll, afterEach, beforeAll, beforeEach } from 'vitest'
 const root = join(import.meta.dirname, '../..')
 export let clone = ''
 
-/** A small clone with the real wrapper and scripts, one source file and the real compiler. `npm` is a test double that counts its calls. */
+/**
+ * A small clone with the real wrapper and scripts, one source file and the real compiler. `npm` is
+ * a test double that counts its calls.
+ */
 const makeClone = (): string => {
   const made = mkdtempSync(join(tmpdir(), 'quorate-clone-'))
-  for (const folder of ['scripts', 'src/cli', 'bin', 'bundle']) mkdirSync(join(made, folder), { recursive: true })
-  for (const file of ['quorate', 'scripts/prepare', 'scripts/get-node', 'scripts/bundle-programs.mjs', 'tsconfig.build.json'])
+  for (const directory of ['scripts', 'src/cli', 'bin', 'bundle'])
+    mkdirSync(join(made, directory), { recursive: true })
+
+  for (const file of [
+    'quorate',
+    'scripts/prepare',
+    'scripts/get-node',
+    'scripts/bundle-programs.mjs',
+    'tsconfig.build.json',
+  ])
     copyFileSync(join(root, file), join(made, file))
+
   writeFileSync(join(made, 'package.json'), '{"type":"module"}')
   writeFileSync(join(made, 'package-lock.json'), '{}')
+
   const options = { module: 'NodeNext', target: 'ES2022', lib: ['ES2022'], types: [] }
-  writeFileSync(join(made, 'tsconfig.json'), JSON.stringify({ compilerOptions: options, include: ['src'] }))
+  writeFileSync(
+    join(made, 'tsconfig.json'),
+    JSON.stringify({ compilerOptions: options, include: ['src'] }),
+  )
   writeFileSync(join(made, 'src/cli/main.ts'), mainSaying('one'))
+
   const npm = `#!/bin/sh
 echo "$*" >>npm-calls
 mkdir -p node_modules/.bin && ln -sf "${root}/node_modules/typescript/bin/tsc" node_modules/.bin/tsc &&
   ln -sfn "${root}/node_modules/rolldown" node_modules/rolldown && echo '{}' >node_modules/.package-lock.json
 `
+
   writeFileSync(join(made, 'bin/npm'), npm, { mode: 0o755 })
   return made
 }
+
 /** Installed and compiled once, by this run. Later tests use copies. */
 export let prepared = ''
 export let fresh: SpawnSyncReturns<string>
@@ -33,13 +52,20 @@ export let fresh: SpawnSyncReturns<string>
 export const mainSaying = (word: string): string =>
   `declare const process: { argv: string[]; exitCode: number }\ndeclare const console: { log(...words: unknown[]): void }\nconsole.log('${word}', process.argv.slice(2).join('|'))\nif (process.argv[2] === 'fail') process.exitCode = 4\n`
 
-export const env = (at = clone) => ({ PATH: `${join(at, 'bin')}${delimiter}${process.env.PATH}`, HOME: process.env.HOME ?? '/' })
+export const env = (at = clone) => ({
+  PATH: `${join(at, 'bin')}${delimiter}${process.env.PATH}`,
+  HOME: process.env.HOME ?? '/',
+})
 
 export const newCloneForEachTest = (): void => {
   beforeAll(() => {
     prepared = makeClone()
-    fresh = spawnSync(join(prepared, 'quorate'), ['fail', 'a b', '--c'], { encoding: 'utf8', env: env(prepared) })
+    fresh = spawnSync(join(prepared, 'quorate'), ['fail', 'a b', '--c'], {
+      encoding: 'utf8',
+      env: env(prepared),
+    })
   })
+
   beforeEach(() => {
     clone = makeClone()
   })

@@ -4,9 +4,24 @@ import { demo } from '../demo.js'
 import { sampleChecks, sampleObserved } from './sample.js'
 import { cli } from './terminal.js'
 
-const look = (more = {}) => ({ cluster: demo, observed: sampleObserved(), checks: sampleChecks, ...more })
-const printed = async (more) => (await cli(['status'], { verbs: { status: async () => look(more) } })).out
-const item = (machine, kind, sizeBytes) => ({ machine, kind, sizeBytes, path: '/p', since: '2026-01-02T03:04:05.000Z' })
+const look = (more = {}) => ({
+  cluster: demo,
+  observed: sampleObserved(),
+  checks: sampleChecks,
+  ...more,
+})
+
+const printed = async (more) =>
+  (await cli(['status'], { operations: { status: async () => look(more) } })).out
+
+const item = (machine, kind, sizeBytes) => ({
+  machine,
+  kind,
+  sizeBytes,
+  path: '/p',
+  since: '2026-01-02T03:04:05.000Z',
+})
+
 const withItems = (...items) => printed({ setAside: { items, unknown: [] } })
 
 it('proposes a fence for a node that does not report, unless it is fenced', async () => {
@@ -15,33 +30,54 @@ it('proposes a fence for a node that does not report, unless it is fenced', asyn
     observed.nodes.find(({ name }) => name === 'w-1'),
     { reason: 'NodeStatusUnknown' },
   )
+
   expect(await printed({ observed })).toContain('quorate machine fence w-1')
+
   node.fenced = true
   expect(await printed({ observed })).not.toContain('machine fence')
 })
 
 it('sums up what is set aside, without the originals of hosts', async () => {
   const original = item('w-1', 'original', 2 ** 30)
-  expect(await withItems(item('cp-1', 'etcd', 2 ** 26), item('cp-1', 'files', 4096), item('cp-2', 'etcd', 2 ** 26), original)).toContain(
-    'Set aside on cp-1 and cp-2: 3 items, 128 MiB. To see them: quorate set-aside list\n',
+  expect(
+    await withItems(
+      item('cp-1', 'etcd', 2 ** 26),
+      item('cp-1', 'files', 4096),
+      item('cp-2', 'etcd', 2 ** 26),
+      original,
+    ),
+  ).toContain('Set aside on cp-1 and cp-2: 3 items, 128 MiB. To see them: quorate set-aside list\n')
+  expect(await withItems(item('cp-1', 'files', 4096))).toContain(
+    'Set aside on cp-1: 1 item, less than 1 MiB.',
   )
-  expect(await withItems(item('cp-1', 'files', 4096))).toContain('Set aside on cp-1: 1 item, less than 1 MiB.')
   expect(await withItems(original)).not.toContain('set-aside')
 })
 
 it('asks only machines that respond for what is set aside, and names those that fail', async () => {
   const asked = []
+
   const machineOf = (name) => ({
     sh: async () => {
       asked.push(name)
       if (name === 'cp-2') throw new Error('the disk hangs')
-      return { stdout: name === 'cp-1' ? 'etcd 2048 1767323045 /var/lib/etcd/before-recovery\n' : '' }
+
+      return {
+        stdout: name === 'cp-1' ? 'etcd 2048 1767323045 /var/lib/etcd/before-recovery\n' : '',
+      }
     },
   })
-  const setAside = await lookForSetAside(machineOf, sampleObserved(['w-1']), new AbortController().signal)
+
+  const setAside = await lookForSetAside(
+    machineOf,
+    sampleObserved(['w-1']),
+    new AbortController().signal,
+  )
+
   expect(asked).toEqual(demo.machines.map(({ name }) => name).filter((name) => name !== 'w-1'))
   expect(setAside.unknown).toEqual([{ machine: 'cp-2', reason: 'the disk hangs' }])
-  expect(await printed({ setAside })).toMatch(/Set aside on cp-1: 1 item, 2 MiB\..*\n {2}Could not see what is set aside on cp-2\./)
+  expect(await printed({ setAside })).toMatch(
+    /Set aside on cp-1: 1 item, 2 MiB\..*\n {2}Could not see what is set aside on cp-2\./,
+  )
 })
 
 it.each([
@@ -53,11 +89,13 @@ it.each([
 ])('%s leaves out the search for what is set aside: %s', async (line, expected) => {
   const stop = new AbortController()
   const given = []
+
   const status = async (_, { withoutSetAside }) => {
     given.push(withoutSetAside)
     if (line.includes('-w')) stop.abort()
     return look()
   }
-  await cli(line.split(' '), { verbs: { status }, host: { signal: stop.signal } })
+
+  await cli(line.split(' '), { operations: { status }, host: { signal: stop.signal } })
   expect(given).toEqual([expected])
 })

@@ -8,14 +8,21 @@ import { cutTo, palette, stripStyle, widthOf } from '../../src/cli/style.js'
 describe('cutTo', () => {
   it('never exceeds the width, and keeps as much text as possible', () => {
     fc.assert(
-      fc.property(fc.string({ unit: 'grapheme-ascii', maxLength: 60 }), fc.nat(60), fc.boolean(), (text, width, coloured) => {
-        const styled = coloured ? palette(true).red(text) : text
-        expect(widthOf(cutTo(styled, width))).toBeLessThanOrEqual(width)
-        if (text.length <= width) expect(stripStyle(cutTo(styled, width))).toBe(text)
-      }),
+      fc.property(
+        fc.string({ unit: 'grapheme-ascii', maxLength: 60 }),
+        fc.nat(60),
+        fc.boolean(),
+        (text, width, coloured) => {
+          const styled = coloured ? palette(true).red(text) : text
+          expect(widthOf(cutTo(styled, width))).toBeLessThanOrEqual(width)
+          if (text.length <= width) expect(stripStyle(cutTo(styled, width))).toBe(text)
+        },
+      ),
     )
   })
-  it('ends the colour of truncated text', () => expect(cutTo(palette(true).red('abcdef'), 4)).toBe('\x1b[31mabc…\x1b[0m'))
+
+  it('ends the colour of truncated text', () =>
+    expect(cutTo(palette(true).red('abcdef'), 4)).toBe('\x1b[31mabc…\x1b[0m'))
 })
 
 describe('table', () => {
@@ -30,7 +37,13 @@ describe('table', () => {
         ],
       ),
     ).split('\n')
-    expect(lines).toEqual(['NAME          STATUS   ZONE', 'lb-1          Ready    a', 'a-long-name   x        <none>', ''])
+
+    expect(lines).toEqual([
+      'NAME          STATUS   ZONE',
+      'lb-1          Ready    a',
+      'a-long-name   x        <none>',
+      '',
+    ])
   })
 })
 
@@ -47,12 +60,14 @@ describe('duration', () => {
     [250_000, '4 min 10 s'],
     [7_500_000, '2 h 5 min'],
   ])('%d ms is %s', (ms, text) => expect(duration(ms)).toBe(text))
+
   it.each([
     [1100, 1600, '1.1 to 1.6 s'],
     [450, 1100, '450 ms to 1.1 s'],
     [48_000, 62_000, '48 s to 1 min 2 s'],
     [62_000, 130_000, '1 min 2 s to 2 min 10 s'],
   ])('%d to %d ms is %s', (lowMs, highMs, text) => expect(durationRange(lowMs, highMs)).toBe(text))
+
   it.each([
     [5000, '5s'],
     [119_000, '119s'],
@@ -66,14 +81,21 @@ describe('sourceLine', () => {
   it('marks the word at the column, also after tabs', () => {
     expect(sourceLine('\tname: abc', 8)).toEqual({ shown: ' name: abc', caret: 7, length: 3 })
   })
+
   it('keeps the marked word visible in a long line', () => {
     fc.assert(
       fc.property(fc.integer({ min: 0, max: 600 }), (before) => {
-        const { shown, caret } = sourceLine(`${'x '.repeat(before)}WORD ${'y '.repeat(200)}`, before * 2 + 1)
+        const { shown, caret } = sourceLine(
+          `${'x '.repeat(before)}WORD ${'y '.repeat(200)}`,
+          before * 2 + 1,
+        )
+
         expect(shown.slice(caret, caret + 4)).toBe('WORD')
         expect(shown.length).toBeLessThanOrEqual(102)
       }),
     )
   })
-  it('accepts a column after the end of the line', () => expect(sourceLine('ab', 40)).toEqual({ shown: 'ab', caret: 2, length: 1 }))
+
+  it('accepts a column after the end of the line', () =>
+    expect(sourceLine('ab', 40)).toEqual({ shown: 'ab', caret: 2, length: 1 }))
 })

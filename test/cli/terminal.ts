@@ -1,6 +1,6 @@
 import { loaders } from '../../src/cli/load.js'
 import { type Host, runCli } from '../../src/cli/run.js'
-import type { Verbs } from '../../src/cli/verbs.js'
+import type { Operations } from '../../src/cli/verbs.js'
 import { problemError } from '../../src/model/problem.js'
 import { demo } from '../demo.js'
 import { sampleChecks, sampleObserved, sampleResult } from './sample.js'
@@ -12,28 +12,36 @@ export const recorder = (rest: { isTTY?: boolean; columns?: number; rows?: numbe
 }
 
 /**
- * The screen of a terminal after these bytes. Supports only the control sequences that quorate uses (move up, clear, return, newline,
- * colours).
+ * The screen of a terminal after these bytes. Supports only the control sequences that quorate uses
+ * (move up, clear, return, newline, colours).
  */
-export const screenOf = (bytes: string, columns: number, rows: number): { screen: string[]; history: string[] } => {
+export const screenOf = (
+  bytes: string,
+  columns: number,
+  rows: number,
+): { screen: string[]; history: string[] } => {
   const history: string[] = []
   let screen: string[] = Array.from({ length: rows }, () => '')
   let x = 0
   let y = 0
+
   const put = (character: string) => {
     if (x >= columns) newline()
     const line = (screen[y] ?? '').padEnd(x)
     screen[y] = line.slice(0, x) + character + line.slice(x + 1)
     x++
   }
+
   const newline = () => {
     x = 0
     y++
     if (y < rows) return
+
     history.push(screen.shift() ?? '')
     screen.push('')
     y = rows - 1
   }
+
   // biome-ignore lint/suspicious/noControlCharactersInRegex: an escape sequence begins with the control character ESC
   for (const part of bytes.match(/\x1b\[[0-9;?]*[A-Za-z]|[\s\S]/gu) ?? []) {
     if (part === '\n') newline()
@@ -41,10 +49,15 @@ export const screenOf = (bytes: string, columns: number, rows: number): { screen
     else if (!part.startsWith('\x1b[')) put(part)
     else if (part.endsWith('A')) y = Math.max(0, y - Number(part.slice(2, -1)))
     else if (part.endsWith('K')) screen[y] = (screen[y] ?? '').slice(0, x)
-    else if (part.endsWith('J')) screen = screen.map((line, i) => (i < y ? line : i === y ? line.slice(0, x) : ''))
+    else if (part.endsWith('J'))
+      screen = screen.map((line, i) => (i < y ? line : i === y ? line.slice(0, x) : ''))
     else if (part.endsWith('H')) [x, y] = [0, 0]
   }
-  return { screen: screen.map((line) => line.trimEnd()), history: history.map((line) => line.trimEnd()) }
+
+  return {
+    screen: screen.map((line) => line.trimEnd()),
+    history: history.map((line) => line.trimEnd()),
+  }
 }
 
 const missing = (): never => {
@@ -52,8 +65,11 @@ const missing = (): never => {
 }
 
 /** Commands that return the sample cluster. A test replaces the ones that it needs. */
-export const sampleVerbs = (replaced: Partial<Verbs> = {}): Verbs => ({
-  plan: async () => ({ cluster: demo, plan: { v: 1, cluster: 'demo', stages: [], steps: [], batches: [] } }),
+export const sampleOperations = (replaced: Partial<Operations> = {}): Operations => ({
+  plan: async () => ({
+    cluster: demo,
+    plan: { v: 1, cluster: 'demo', stages: [], steps: [], batches: [] },
+  }),
   up: async () => sampleResult,
   apply: async () => sampleResult,
   down: async () => ({ removed: ['lb-1', 'w-1'], ms: 900 }),
@@ -71,7 +87,10 @@ export const sampleVerbs = (replaced: Partial<Verbs> = {}): Verbs => ({
 })
 
 /** Runs one command line in this process and records its output. */
-export const cli = async (argv: string[], rest: { verbs?: Partial<Verbs>; host?: Partial<Host> } = {}) => {
+export const cli = async (
+  argv: string[],
+  rest: { operations?: Partial<Operations>; host?: Partial<Host> } = {},
+) => {
   const out = recorder()
   const err = recorder()
   const status = await runCli(argv, {
@@ -81,8 +100,9 @@ export const cli = async (argv: string[], rest: { verbs?: Partial<Verbs>; host?:
     cwd: '/',
     signal: new AbortController().signal,
     nowMs: Date.now,
-    load: { ...loaders, verbs: async () => sampleVerbs(rest.verbs) },
+    load: { ...loaders, operations: async () => sampleOperations(rest.operations) },
     ...rest.host,
   })
+
   return { status, out: out.text(), err: err.text() }
 }

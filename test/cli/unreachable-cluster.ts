@@ -9,8 +9,12 @@ export const main = join(import.meta.dirname, '../../dist/cli/main.js')
 export const prepare = (): { file: string; env: NodeJS.ProcessEnv } => {
   const [file, bin] = [join(root, 'prod.yaml'), join(root, 'bin')]
   mkdirSync(bin)
+
   const refused = 'ssh: connect to host 10.0.0.2 port 22: Connection refused'
-  writeFileSync(join(bin, 'ssh'), `#!/bin/sh\nsleep 0.2\necho '${refused}' >&2\nexit 255\n`, { mode: 0o755 })
+  writeFileSync(join(bin, 'ssh'), `#!/bin/sh\nsleep 0.2\necho '${refused}' >&2\nexit 255\n`, {
+    mode: 0o755,
+  })
+
   writeFileSync(
     file,
     `apiVersion: quorate.dev/v1alpha1
@@ -23,5 +27,6 @@ spec:
     - { name: cp-1, address: 10.0.0.2, roles: [control-plane, etcd], ssh: { user: root } }
 `,
   )
+
   return { file, env: { ...process.env, PATH: `${bin}:${process.env.PATH}` } }
 }

@@ -12,7 +12,11 @@ describe('wrong usage ends with one message that has a code and a remedy, status
     [['restart', 'cp-1'], 'Q4901', 'quorate machine reboot cp-1'],
     [['machines', 'add', 'w-3'], 'Q4901', 'quorate machine add w-3'],
     [['machine', 'frob'], 'Q4901', 'quorate machine --help'],
-    ...['restor', 'recovr', 'leav', 'dwon'].map((word): [string[], string, string] => [[word], 'Q4901', 'next: quorate --help']),
+    ...['restor', 'recovr', 'leav', 'dwon'].map((word): [string[], string, string] => [
+      [word],
+      'Q4901',
+      'next: quorate --help',
+    ]),
     [['up', '--surce', 'modules'], 'Q4902', '--source'],
     [['--frobnicate'], 'Q4902', 'quorate --help'],
     [['up', '--source', 'modul'], 'Q4903', '"modules"'],
@@ -27,6 +31,7 @@ describe('wrong usage ends with one message that has a code and a remedy, status
     [['explain', 'Q99'], 'Q4904', 'quorate explain'],
     [['apply'], 'Q4905', 'quorate init'],
   ]
+
   it.each(cases)('%j', async (argv, code, hint) => {
     const { status, out, err } = await cli(argv)
     expect(status).toBe(2)
@@ -41,6 +46,7 @@ describe('quorate explain', () => {
   it('fits its paragraphs to the terminal, and keeps commands on one line', async () => {
     const out = recorder({ columns: 70 })
     await cli(['explain', 'Q5110'], { host: { out } })
+
     const lines = out.text().split('\n').slice(4)
     expect(lines.filter((line) => !line.startsWith(' ') && line.length > 70)).toEqual([])
     expect(lines.filter((line) => line.length > 50 && line.length <= 70).length).toBeGreaterThan(3)
@@ -51,14 +57,18 @@ describe('quorate explain', () => {
 describe('arguments for another program', () => {
   it('are passed unchanged to kubectl, including flags that quorate also has', async () => {
     let seen: readonly string[] = []
-    const { status } = await cli(['kubectl', 'get', 'pods', '-o', 'wide', '--help', '-q', '--', 'x'], {
-      verbs: {
-        kubectl: async (_file, args) => {
-          seen = args
-          return 7
+    const { status } = await cli(
+      ['kubectl', 'get', 'pods', '-o', 'wide', '--help', '-q', '--', 'x'],
+      {
+        operations: {
+          kubectl: async (_file, args) => {
+            seen = args
+            return 7
+          },
         },
       },
-    })
+    )
+
     expect(seen).toEqual(['get', 'pods', '-o', 'wide', '--help', '-q', '--', 'x'])
     expect(status).toBe(7)
   })
@@ -66,8 +76,11 @@ describe('arguments for another program', () => {
   it('can begin with a flag of kubectl', async () => {
     const seen: unknown[] = []
     const kubectl = async (...given: unknown[]): Promise<number> => seen.push(given.slice(0, 2))
-    await cli(['kubectl', '-n', 'kube-system', 'get', 'pods'], { verbs: { kubectl } })
-    await cli(['kubectl', '--file', 'prod.yaml', '--context=x', 'get', 'pods', '--file', 'y'], { verbs: { kubectl } })
+    await cli(['kubectl', '-n', 'kube-system', 'get', 'pods'], { operations: { kubectl } })
+    await cli(['kubectl', '--file', 'prod.yaml', '--context=x', 'get', 'pods', '--file', 'y'], {
+      operations: { kubectl },
+    })
+
     expect(seen).toEqual([
       [undefined, ['-n', 'kube-system', 'get', 'pods']],
       ['prod.yaml', ['--context=x', 'get', 'pods', '--file', 'y']],
@@ -77,26 +90,28 @@ describe('arguments for another program', () => {
   it("are separated from quorate's flags by the first word", async () => {
     let asked: unknown
     await cli(['ssh', '--file', 'prod.yaml', 'cp-1', 'ls', '--file', 'x'], {
-      verbs: {
+      operations: {
         ssh: async (file, machine, command) => {
           asked = { file, machine, command }
           return 0
         },
       },
     })
+
     expect(asked).toEqual({ file: 'prod.yaml', machine: 'cp-1', command: ['ls', '--file', 'x'] })
   })
 
   it('can follow two hyphens with ssh, as in remedies', async () => {
     let asked: unknown
     await cli(['ssh', 'cp-1', '--', 'journalctl', '-u', 'kubelet', '-n', '50'], {
-      verbs: {
+      operations: {
         ssh: async (_file, machine, command) => {
           asked = { machine, command }
           return 0
         },
       },
     })
+
     expect(asked).toEqual({ machine: 'cp-1', command: ['journalctl', '-u', 'kubelet', '-n', '50'] })
   })
 })
@@ -107,6 +122,7 @@ describe('the cluster file', () => {
     const [, command = ''] = /: quorate (.*) > cluster.yaml/.exec(err) ?? []
     const { cluster } = loadCluster((await cli(command.split(' '))).out, 'cluster.yaml')
     expect({ ...cluster, versionByDefault: true }).toEqual(builtInCluster())
+
     const small = await cli(['init', '--profile', 'none', '--balancers', '0', '--workers', '0'])
     expect(loadCluster(small.out, 'cluster.yaml').cluster).toEqual(smallCluster())
   })
@@ -120,12 +136,17 @@ describe('the cluster file', () => {
 
   it('can follow the names of the machines', async () => {
     const seen: unknown[] = []
+
     const prepareRemove = async (file: string, machines: readonly string[]): Promise<never> => {
       seen.push([file, machines])
       throw new Error('enough')
     }
-    await cli(['machine', 'remove', 'w-1', 'w-2', 'prod.yaml'], { verbs: { prepareRemove } })
-    await cli(['machine', 'remove', '--file', 'prod.yaml', 'w-1'], { verbs: { prepareRemove } })
+
+    await cli(['machine', 'remove', 'w-1', 'w-2', 'prod.yaml'], { operations: { prepareRemove } })
+    await cli(['machine', 'remove', '--file', 'prod.yaml', 'w-1'], {
+      operations: { prepareRemove },
+    })
+
     expect(seen).toEqual([
       ['prod.yaml', ['w-1', 'w-2']],
       ['prod.yaml', ['w-1']],
@@ -137,15 +158,17 @@ describe('the cluster file', () => {
     let seen: string | undefined = 'nothing'
     await cli(argv, {
       host: { env },
-      verbs: {
+      operations: {
         check: async (file) => {
           seen = file
           return []
         },
       },
     })
+
     return seen
   }
+
   it('is the argument, otherwise QUORATE_FILE, otherwise the built-in cluster', async () => {
     expect(await fileSeen(['check', 'a.yaml'], { QUORATE_FILE: 'b.yaml' })).toBe('a.yaml')
     expect(await fileSeen(['check'], { QUORATE_FILE: 'b.yaml' })).toBe('b.yaml')

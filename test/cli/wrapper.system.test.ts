@@ -9,8 +9,14 @@ newCloneForEachTest()
 describe('./quorate on a fresh clone', () => {
   describe.skipIf(process.getuid?.() !== 0)('of another user than root', () => {
     const nobody = 65_534
+
     const prepare = (uid?: number) =>
-      spawnSync(join(clone, 'scripts/prepare'), ['packages'], { encoding: 'utf8', env: env(), ...(uid ? { uid, gid: uid } : {}) })
+      spawnSync(join(clone, 'scripts/prepare'), ['packages'], {
+        encoding: 'utf8',
+        env: env(),
+        ...(uid ? { uid, gid: uid } : {}),
+      })
+
     beforeEach(() => {
       spawnSync('chown', ['-R', `${nobody}:${nobody}`, clone])
     })
@@ -19,7 +25,8 @@ describe('./quorate on a fresh clone', () => {
       mkdirSync(join(clone, '.quorate'))
       const first = prepare()
       expect(first.status, first.stderr).toBe(0)
-      for (const path of ['.quorate', '.quorate/prepare.lock', 'node_modules']) expect(statSync(join(clone, path)).uid).toBe(nobody)
+      for (const path of ['.quorate', '.quorate/prepare.lock', 'node_modules'])
+        expect(statSync(join(clone, path)).uid).toBe(nobody)
       expect(prepare(nobody).status).toBe(0)
     })
 
@@ -27,7 +34,9 @@ describe('./quorate on a fresh clone', () => {
       mkdirSync(join(clone, '.quorate'))
       const refused = prepare(nobody)
       expect(refused.status).toBe(1)
-      expect(refused.stderr).toBe(`quorate: .quorate belongs to root: run sudo chown -R nobody '${clone}'\n`)
+      expect(refused.stderr).toBe(
+        `quorate: .quorate belongs to root: run sudo chown -R nobody '${clone}'\n`,
+      )
     })
   })
 })

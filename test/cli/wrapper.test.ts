@@ -1,6 +1,15 @@
 import { type SpawnSyncReturns, spawn, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { clone, env, fresh, mainSaying, newCloneForEachTest, prepared } from './small-clone.js'
@@ -9,13 +18,22 @@ newCloneForEachTest()
 
 const usePrepared = (): void => {
   rmSync(clone, { recursive: true })
-  // Keeps the timestamps of folders, unlike cpSync.
+  // Keeps the timestamps of directories, unlike cpSync.
   spawnSync('cp', ['-a', prepared, clone])
 }
-const run = (args: string[] = [], more: Record<string, string> = {}, cwd = clone): SpawnSyncReturns<string> =>
+
+const run = (
+  args: string[] = [],
+  more: Record<string, string> = {},
+  cwd = clone,
+): SpawnSyncReturns<string> =>
   spawnSync(join(clone, 'quorate'), args, { encoding: 'utf8', cwd, env: { ...env(), ...more } })
-const touch = (file: string, seconds: number) => utimesSync(join(clone, file), Date.now() / 1000 + seconds, Date.now() / 1000 + seconds)
-const npmCalls = (at = clone) => (existsSync(join(at, 'npm-calls')) ? readFileSync(join(at, 'npm-calls'), 'utf8') : '')
+
+const touch = (file: string, seconds: number) =>
+  utimesSync(join(clone, file), Date.now() / 1000 + seconds, Date.now() / 1000 + seconds)
+
+const npmCalls = (at = clone) =>
+  existsSync(join(at, 'npm-calls')) ? readFileSync(join(at, 'npm-calls'), 'utf8') : ''
 
 describe('./quorate on a fresh clone', () => {
   it('installs, compiles, reports this on stderr, and passes on arguments and status', () => {
@@ -24,15 +42,23 @@ describe('./quorate on a fresh clone', () => {
     expect(fresh.stderr).toContain('installing Node packages')
     expect(fresh.stderr).toContain('compiling')
     expect(npmCalls(prepared)).toMatch(/^ci --include=dev/)
-    expect(readdirSync(join(prepared, '.quorate')).filter((name) => name.startsWith('dist'))).toEqual([])
+    expect(
+      readdirSync(join(prepared, '.quorate')).filter((name) => name.startsWith('dist')),
+    ).toEqual([])
   })
 
-  it('does nothing the second time, from any folder and through a link', () => {
+  it('does nothing the second time, from any directory and through a link', () => {
     usePrepared()
     const second = run(['x'])
     expect([second.stdout, second.stderr]).toEqual(['one x\n', ''])
+
     symlinkSync(join(clone, 'quorate'), join(clone, 'bin/q'))
-    const linked = spawnSync(join(clone, 'bin/q'), ['y'], { encoding: 'utf8', cwd: '/', env: env() })
+    const linked = spawnSync(join(clone, 'bin/q'), ['y'], {
+      encoding: 'utf8',
+      cwd: '/',
+      env: env(),
+    })
+
     expect([linked.stdout, linked.stderr]).toEqual(['one y\n', ''])
   })
 
@@ -41,12 +67,15 @@ describe('./quorate on a fresh clone', () => {
     writeFileSync(join(clone, 'src/cli/extra.ts'), 'export const x = 1\n')
     writeFileSync(join(clone, 'src/cli/main.ts'), mainSaying('two'))
     touch('src/cli/main.ts', 5)
+
     expect(run().stdout).toBe('two \n')
     expect(existsSync(join(clone, 'dist/cli/extra.js'))).toBe(true)
+
     touch('src/cli/main.ts', -5)
     rmSync(join(clone, 'src/cli/extra.ts'))
     touch('src/cli', 5)
     run()
+
     expect(existsSync(join(clone, 'dist/cli/extra.js'))).toBe(false)
   })
 
@@ -61,6 +90,7 @@ describe('./quorate on a fresh clone', () => {
     usePrepared()
     writeFileSync(join(clone, 'src/cli/main.ts'), 'const x: number = "text"\n')
     touch('src/cli/main.ts', 5)
+
     const broken = run()
     expect(broken.status).toBe(1)
     expect(broken.stdout).toBe('')
@@ -72,16 +102,30 @@ describe('./quorate on a fresh clone', () => {
     /** `curl` copies an archive whose node starts the real one. */
     const serve = (digest?: string): void => {
       writeFileSync(join(clone, 'bin/node'), '#!/bin/sh\necho 18.20.4\n', { mode: 0o755 })
-      writeFileSync(join(clone, 'bin/curl'), `#!/bin/sh\nwhile [ "$1" != -o ]; do shift; done\ncp ${clone}/node.tar.gz "$2"\n`, {
-        mode: 0o755,
-      })
+      writeFileSync(
+        join(clone, 'bin/curl'),
+        `#!/bin/sh\nwhile [ "$1" != -o ]; do shift; done\ncp ${clone}/node.tar.gz "$2"\n`,
+        {
+          mode: 0o755,
+        },
+      )
+
       mkdirSync(join(clone, 'made/node-v24/bin'), { recursive: true })
-      writeFileSync(join(clone, 'made/node-v24/bin/node'), `#!/bin/sh\nexec ${process.execPath} "$@"\n`, { mode: 0o755 })
+      writeFileSync(
+        join(clone, 'made/node-v24/bin/node'),
+        `#!/bin/sh\nexec ${process.execPath} "$@"\n`,
+        { mode: 0o755 },
+      )
+
       spawnSync('tar', ['-C', join(clone, 'made'), '-czf', join(clone, 'node.tar.gz'), 'node-v24'])
       const found = createHash('sha256')
         .update(readFileSync(join(clone, 'node.tar.gz')))
         .digest('hex')
-      const lines = ['x64', 'arm64'].map((arch) => `https://nodejs.org/dist/v24/node-v24-linux-${arch}.tar.gz sha256:${digest ?? found}\n`)
+      const lines = ['x64', 'arm64'].map(
+        (arch) =>
+          `https://nodejs.org/dist/v24/node-v24-linux-${arch}.tar.gz sha256:${digest ?? found}\n`,
+      )
+
       writeFileSync(join(clone, 'bundle/releases.sum'), lines.join(''))
     }
 
@@ -90,6 +134,7 @@ describe('./quorate on a fresh clone', () => {
       const first = run(['x'])
       expect([first.status, first.stdout], first.stderr).toEqual([0, 'one x\n'])
       expect(first.stderr).toContain('Node 18.20.4 is too old: 20.19 or newer is needed')
+
       const second = run(['y'])
       expect([second.stdout, second.stderr]).toEqual(['one y\n', ''])
     })
@@ -100,20 +145,29 @@ describe('./quorate on a fresh clone', () => {
       expect([refused.status, refused.stdout]).toEqual([1, ''])
       expect(refused.stderr).toContain('another digest')
       expect(refused.stderr).toContain('install Node 20.19 or newer by hand')
-      expect(readdirSync(join(clone, '.quorate')).filter((name) => name.startsWith('node'))).toEqual([])
+      expect(
+        readdirSync(join(clone, '.quorate')).filter((name) => name.startsWith('node')),
+      ).toEqual([])
       expect(npmCalls()).toBe('')
     })
   })
 
   it('can be started several times at once: one process prepares, the others wait', async () => {
     const runs = Array.from({ length: 3 }, () => {
-      const child = spawn(join(clone, 'quorate'), ['z'], { env: env(), stdio: ['ignore', 'pipe', 'pipe'] })
+      const child = spawn(join(clone, 'quorate'), ['z'], {
+        env: env(),
+        stdio: ['ignore', 'pipe', 'pipe'],
+      })
       let out = ''
+
       child.stdout.on('data', (data) => {
         out += data
       })
-      return new Promise<{ out: string; status: number | null }>((done) => child.on('close', (status) => done({ out, status })))
+      return new Promise<{ out: string; status: number | null }>((done) =>
+        child.on('close', (status) => done({ out, status })),
+      )
     })
+
     expect(await Promise.all(runs)).toEqual([1, 2, 3].map(() => ({ out: 'one z\n', status: 0 })))
     expect(npmCalls().trim().split('\n')).toHaveLength(1)
   })

@@ -4,7 +4,7 @@ import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { mayMount } from '../machine/may-mount.js'
-import { cleanUpAfterEachTest, cleanup, folder, member } from './snapshot-member.js'
+import { cleanUpAfterEachTest, cleanup, directory as folder, member } from './snapshot-member.js'
 
 cleanUpAfterEachTest()
 
@@ -12,7 +12,10 @@ it.skipIf(!mayMount())('rejects a snapshot whose last part does not fit on the d
   const directory = await folder()
   execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=64k', 'none', directory])
   cleanup.unshift(() => execFileSync('umount', [directory]))
+
   const content = randomBytes(96 * 1024)
-  await expect((await member(content, content.length + 32)).snapshot(join(directory, 's.db'))).rejects.toMatchObject({ code: 'ENOSPC' })
+  await expect(
+    (await member(content, content.length + 32)).snapshot(join(directory, 's.db')),
+  ).rejects.toMatchObject({ code: 'ENOSPC' })
   expect(await readdir(directory)).toEqual([])
 })

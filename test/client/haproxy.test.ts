@@ -14,7 +14,11 @@ apiservers,BACKEND,0,UP,2,0,1,,,
 it('reads rows by column name, with quoted fields', () => {
   const rows = parseStat(csv)
   expect(rows).toHaveLength(5)
-  expect(rows[1]).toMatchObject({ pxname: 'apiservers', svname: 'cp-1', last_chk: 'HTTP status check returned code <3C>200<3E>, fine' })
+  expect(rows[1]).toMatchObject({
+    pxname: 'apiservers',
+    svname: 'cp-1',
+    last_chk: 'HTTP status check returned code <3C>200<3E>, fine',
+  })
   expect(rows[2]?.last_chk).toBe('say "no"')
 })
 

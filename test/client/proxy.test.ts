@@ -13,5 +13,7 @@ it.each([
   ['https://11.1.2.3', '10.0.0.0/8', true],
   ['https://[fd00::1]', 'fd00::1', false],
 ])('%s with NO_PROXY "%s" uses the proxy: %s', (url, NO_PROXY, uses) => {
-  expect(proxyFor(new URL(url), { HTTPS_PROXY: 'proxy:3128', NO_PROXY })?.href).toBe(uses ? 'http://proxy:3128/' : undefined)
+  expect(proxyFor(new URL(url), { HTTPS_PROXY: 'proxy:3128', NO_PROXY })?.href).toBe(
+    uses ? 'http://proxy:3128/' : undefined,
+  )
 })

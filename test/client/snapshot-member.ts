@@ -11,13 +11,21 @@ import { loopbackDial } from './support/dial.js'
 export const cleanup: (() => unknown)[] = []
 
 const varint = (value) => (value < 128 ? [value] : [(value & 127) | 128, ...varint(value >> 7)])
+
 const messageOf = (blob) => {
-  const message = Buffer.concat([Buffer.alloc(5), Buffer.from([0x1a, ...varint(blob.length)]), blob])
+  const message = Buffer.concat([
+    Buffer.alloc(5),
+    Buffer.from([0x1a, ...varint(blob.length)]),
+    blob,
+  ])
+
   message.writeUInt32BE(message.length - 5, 1)
   return message
 }
 
-/** A member that streams `content` with its checksum in chunks of a given size, and can damage it. */
+/**
+ * A member that streams `content` with its checksum in chunks of a given size, and can damage it.
+ */
 export const member = async (
   content: Buffer,
   chunk: number,
@@ -30,19 +38,27 @@ export const member = async (
     response.setHeader('content-type', 'application/grpc')
     response.addTrailers({ 'grpc-status': '0' })
     response.write(messageOf(Buffer.alloc(0)))
-    for (let at = 0; at < sent.length; at += chunk) response.write(messageOf(sent.subarray(at, at + chunk)))
+    for (let at = 0; at < sent.length; at += chunk)
+      response.write(messageOf(sent.subarray(at, at + chunk)))
     if (ends) response.end()
   })
+
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  const client = new EtcdClient({ host: '127.0.0.1', port: (server.address() as AddressInfo).port, dial: loopbackDial() })
+  const client = new EtcdClient({
+    host: '127.0.0.1',
+    port: (server.address() as AddressInfo).port,
+    dial: loopbackDial(),
+  })
+
   cleanup.push(
     () => client.close(),
     () => server.close(),
   )
+
   return client
 }
 
-export const folder = async (): Promise<string> => {
+export const directory = async (): Promise<string> => {
   const path = await mkdtemp(join(tmpdir(), 'quorate-snapshot-'))
   cleanup.push(() => rm(path, { recursive: true }))
   return path

@@ -4,10 +4,13 @@ import { unknownVersion } from '../../src/config/rules/version.js'
 import { isSupported, versionOf } from '../../src/config/versions.js'
 import { chooseVersion } from '../../src/operate/state/version-record.js'
 
-it.each(['v1.31.14', 'v1.34.0', 'v1.35.12', 'v1.36.3', 'v1.37.40'])('%s is supported, with a pinned probe', (version) => {
-  expect([isSupported(version), versionGiven(version.slice(1))]).toEqual([true, version])
-  expect(['2.63.0', '2.66.1']).toContain(versionOf(version).agnhost)
-})
+it.each(['v1.31.14', 'v1.34.0', 'v1.35.12', 'v1.36.3', 'v1.37.40'])(
+  '%s is supported, with a pinned probe',
+  (version) => {
+    expect([isSupported(version), versionGiven(version.slice(1))]).toEqual([true, version])
+    expect(['2.63.0', '2.66.1']).toContain(versionOf(version).agnhost)
+  },
+)
 
 it.each([
   ['v1.30.4', 'v1.37.3'],
@@ -24,11 +27,19 @@ it.each([
 })
 
 it('an upgrade goes to any patch of the next minor version, and by default to a pinned one', () => {
-  const target = (from: string, to?: string) => chooseVersion(from, undefined, { to, back: false }).to
-  expect([target('v1.34.3', 'v1.35.12'), target('v1.35.12'), target('v1.37.3', 'v1.37.4')]).toEqual(['v1.35.12', 'v1.36.3', 'v1.37.4'])
+  const target = (from: string, to?: string) =>
+    chooseVersion(from, undefined, { to, back: false }).to
+
+  expect([target('v1.34.3', 'v1.35.12'), target('v1.35.12'), target('v1.37.3', 'v1.37.4')]).toEqual(
+    ['v1.35.12', 'v1.36.3', 'v1.37.4'],
+  )
   expect(() => target('v1.34.3', 'v1.36.3')).toThrow('Q4150')
+
   const naming = (next: string) =>
-    expect.objectContaining({ problem: expect.objectContaining({ data: expect.objectContaining({ next }) }) })
+    expect.objectContaining({
+      problem: expect.objectContaining({ data: expect.objectContaining({ next }) }),
+    })
+
   expect(() => target('v1.34.3')).toThrow(naming('v1.35'))
   expect(() => target('v1.37.3')).toThrow(naming('v1.37'))
 })

@@ -39,7 +39,8 @@ describe('a cluster file as people type it', () => {
   })
 
   it('adds a v to no other value with the name kubernetesVersion', () => {
-    const own = 'zone: a, labels: { kubernetesVersion: 1.37.3 }, kubelet: { config: { kubernetesVersion: 1.37.3 } }'
+    const own =
+      'zone: a, labels: { kubernetesVersion: 1.37.3 }, kubelet: { config: { kubernetesVersion: 1.37.3 } }'
     expect(loaded('zone: a', own).cluster.machines[0]).toMatchObject({
       labels: { kubernetesVersion: '1.37.3' },
       kubelet: { config: { kubernetesVersion: '1.37.3' } },
@@ -48,21 +49,39 @@ describe('a cluster file as people type it', () => {
 
   it('resolves paths relative to the file, and takes SSH settings of a machine before the common ones', () => {
     const text = file
-      .replace('  machines:', '  ssh: { user: ops, identityFile: keys/all, knownHostsFile: hosts }\n  machines:')
+      .replace(
+        '  machines:',
+        '  ssh: { user: ops, identityFile: keys/all, knownHostsFile: hosts }\n  machines:',
+      )
       .replace('zone: a', 'zone: a, ssh: { identityFile: ../own }')
+
     const { cluster, problems } = loadCluster(text, '/absent/prod/cluster.yaml')
-    expect(cluster.machines[0].ssh).toEqual({ user: 'ops', identityFile: '/absent/own', knownHostsFile: '/absent/prod/hosts' })
-    expect(problems.flatMap(({ data }) => data.path ?? [])).toEqual(['/absent/prod/hosts', '/absent/own'])
+    expect(cluster.machines[0].ssh).toEqual({
+      user: 'ops',
+      identityFile: '/absent/own',
+      knownHostsFile: '/absent/prod/hosts',
+    })
+    expect(problems.flatMap(({ data }) => data.path ?? [])).toEqual([
+      '/absent/prod/hosts',
+      '/absent/own',
+    ])
   })
 
   it('only warns of the missing password of a login, but not of a value of a chart with the name password', () => {
     const severities = (setting) =>
-      loaded('  machines:', `  ${setting}\n  machines:`).problems.flatMap(({ code, severity }) => (code === 'Q1802' ? [severity] : []))
+      loaded('  machines:', `  ${setting}\n  machines:`).problems.flatMap(({ code, severity }) =>
+        code === 'Q1802' ? [severity] : [],
+      )
+
     const password = 'password: { file: absent }'
-    expect(severities(`registries: { registry.example: { username: a, ${password} } }`)).toEqual(['warning'])
-    expect(severities(`addons: { charts: [{ name: a, chart: oci://registry.example/a, secretValues: { ${password} } }] }`)).toEqual([
-      'error',
+    expect(severities(`registries: { registry.example: { username: a, ${password} } }`)).toEqual([
+      'warning',
     ])
+    expect(
+      severities(
+        `addons: { charts: [{ name: a, chart: oci://registry.example/a, secretValues: { ${password} } }] }`,
+      ),
+    ).toEqual(['error'])
   })
 
   it('keeps the spelling of numbers and truth values in flags and names', () => {
@@ -79,19 +98,37 @@ describe('a cluster file as people type it', () => {
   })
 
   it.each([
-    ['a no-break space as indentation', '  balancer', '\u00a0 balancer', '7:1', 'no-break or wide space (U+00A0)'],
-    ['a no-break space after a value', '2h }', '2h\u00a0}', '10:33', 'no-break or wide space (U+00A0)'],
+    [
+      'a no-break space as indentation',
+      '  balancer',
+      '\u00a0 balancer',
+      '7:1',
+      'no-break or wide space (U+00A0)',
+    ],
+    [
+      'a no-break space after a value',
+      '2h }',
+      '2h\u00a0}',
+      '10:33',
+      'no-break or wide space (U+00A0)',
+    ],
     ['a space without width', 'demo', 'de\u200bmo', '3:21', 'invisible character (U+200B)'],
     ['typographic quotes', '2h', '\u201c2h\u201d', '10:31', 'typographic quote'],
-    ['a dash of a word processor', '- {', '\u2013 {', '12:3', 'typographic dash'],
+    ['a dash of a word CPU', '- {', '\u2013 {', '12:3', 'typographic dash'],
     ['a fence', /^/, 'Use this:\n```yaml\n', '2:1', 'fence of Markdown'],
     ['CR alone', /\n/g, '\r', '1:33', 'ends with CR alone'],
-    ['an IPv6 address', 'address: 10.99.0.21, port', 'address: "fd00::10", port', '6:24', 'an IPv6 address belongs in ipv6Address'],
+    [
+      'an IPv6 address',
+      'address: 10.99.0.21, port',
+      'address: "fd00::10", port',
+      '6:24',
+      'an IPv6 address belongs in ipv6Address',
+    ],
     ['a flag with dashes', 'event-ttl', '--event-ttl', '10:20', 'a flag without leading dashes'],
   ])('names %s as the cause', (_, from, to, position, cause) => {
     const errors = loaded(from, to).problems.filter(({ severity }) => severity === 'error')
-    expect(errors.map((error) => [`${error.at.line}:${error.at.column}`, textOf(error).message])).toEqual([
-      [position, expect.stringContaining(cause)],
-    ])
+    expect(
+      errors.map((error) => [`${error.at.line}:${error.at.column}`, textOf(error).message]),
+    ).toEqual([[position, expect.stringContaining(cause)]])
   })
 })

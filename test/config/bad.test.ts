@@ -5,15 +5,18 @@ import { loadCluster } from '../../src/config/load.js'
 import { codes, describe } from '../../src/model/codes.js'
 import type { Problem } from '../../src/model/problem.js'
 
-const folder = fileURLToPath(new URL('../fixtures/config/', import.meta.url))
+const directory = fileURLToPath(new URL('../fixtures/config/', import.meta.url))
 /** Every code about a cluster file. */
 const fileCodes = Object.keys(codes).filter((code) => code.startsWith('Q1'))
-const names = readdirSync(folder).filter((name) => name.endsWith('.yaml'))
+const names = readdirSync(directory).filter((name) => name.endsWith('.yaml'))
 
-/** Loaded by its name without a folder, so that messages do not contain the path of this clone. Other files next to it are still found. */
+/**
+ * Loaded by its name without a directory, so that messages do not contain the path of this clone.
+ * Other files next to it are still found.
+ */
 const problemsOf = (name: string): Problem[] => {
   const before = process.cwd()
-  process.chdir(folder)
+  process.chdir(directory)
   try {
     return loadCluster(readFileSync(name, 'utf8'), name).problems
   } finally {
@@ -27,7 +30,7 @@ const shown = (one: Problem, text: string): string => {
   const line = text.split('\n')[(one.at?.line ?? 0) - 1] ?? ''
   const marked = line.slice((one.at?.column ?? 1) - 1).split(/(?<=[\]}]),?|, | #|: /)[0]
   return `  ${one.severity} ${one.code} ${one.at?.line}:${one.at?.column} ${marked}\n    ${message}\n    next: ${remedy}\n`.replaceAll(
-    folder,
+    directory,
     '',
   )
 }
@@ -35,16 +38,18 @@ const shown = (one: Problem, text: string): string => {
 group('files with one mistake each', () => {
   it('are reported by code, severity, line, column, message and remedy', async () => {
     const page = names.map((name) => {
-      const text = readFileSync(`${folder}${name}`, 'utf8')
+      const text = readFileSync(`${directory}${name}`, 'utf8')
       return `${name}\n${problemsOf(name)
-        .map((one) => shown(one, text))
+        .map((problem) => shown(problem, text))
         .join('')}`
     })
+
     await expect(page.join('\n')).toMatchFileSnapshot('../fixtures/config/problems.txt')
   })
 
   it.each(names)('%s has one problem', (name) => {
-    // A mistake and its consequences are reported as one problem, otherwise users would correct the wrong part.
+    // A mistake and its consequences are reported as one problem, otherwise users would correct the
+    // wrong part.
     expect(problemsOf(name)).toHaveLength(1)
   })
 

@@ -1,16 +1,33 @@
 import { describe, expect, it } from 'vitest'
 import { predictOutages } from '../../src/config/budget.js'
 import { defaultCluster } from '../../src/config/init.js'
-import { apiServerStoppedMs, backendDetectMs, backendRefusedMs } from '../../src/config/outage/api-server.js'
+import {
+  apiServerStoppedMs,
+  backendDetectMs,
+  backendRefusedMs,
+} from '../../src/config/outage/api-server.js'
 import { leaseTakeoverMs, nodeNotReadyMs } from '../../src/config/outage/cluster-parts.js'
 import { etcdElectionMs } from '../../src/config/outage/etcd.js'
-import { timingOf, timings } from '../../src/config/timing.js'
+import { getTiming, timings } from '../../src/config/timing.js'
 import { balancerKinds, type Cluster, controlPlanes, timingNames } from '../../src/model/cluster.js'
 import { nothing, type Span, slowestOf, span, unbounded } from '../../src/model/span.js'
-import { proxyFrozenMs, proxyStoppedMs, virtualIpHandOverMs, virtualIpMoveMs } from '../../src/virtual-ip/keepalived/outages.js'
+import {
+  proxyFrozenMs,
+  proxyStoppedMs,
+  virtualIpHandOverMs,
+  virtualIpMoveMs,
+} from '../../src/virtual-ip/keepalived/outages.js'
 
 const { fast, standard, 'wide-area': wide } = timings
-const check = { ...standard.backendCheck, intervalMs: 1000, fastIntervalMs: 1000, timeoutMs: 1000, fall: 2 }
+
+const check = {
+  ...standard.backendCheck,
+  intervalMs: 1000,
+  fastIntervalMs: 1000,
+  timeoutMs: 1000,
+  fall: 2,
+}
+
 const half = { ...check, intervalMs: 500, fastIntervalMs: 250, timeoutMs: 500 }
 
 describe('formulas', () => {
@@ -20,12 +37,23 @@ describe('formulas', () => {
     ['virtual IP, handed over, adverts of 0.1 s', virtualIpHandOverMs(fast), 0, 40],
     ['proxy of the holder gone, checks of 1 s x 2', proxyStoppedMs(standard), 1600, 1600],
     ['proxy of the holder frozen, checks of 1 s x 2', proxyFrozenMs(standard), 2600, 2600],
-    ['API server frozen, checks of 1 s x 2', backendDetectMs({ ...standard, backendCheck: check }), 3400, 3400],
-    ['API server cut off, checks of 0.5 s x 2', backendDetectMs({ ...standard, backendCheck: half }), 1250, 1250],
+    [
+      'API server frozen, checks of 1 s x 2',
+      backendDetectMs({ ...standard, backendCheck: check }),
+      3400,
+      3400,
+    ],
+    [
+      'API server cut off, checks of 0.5 s x 2',
+      backendDetectMs({ ...standard, backendCheck: half }),
+      1250,
+      1250,
+    ],
     ['API server killed, with redispatch', backendRefusedMs(standard), 0, 0],
     ['leader lease of 15 s', leaseTakeoverMs(wide), 13_000, 19_400],
     ['etcd leader killed, election of 1 s', etcdElectionMs(standard), 1000, 2000],
   ]
+
   it.each(measured)('%s', (_, { lowMs, highMs }, low, high) => {
     expect(low).toBeGreaterThanOrEqual(lowMs)
     expect(high).toBeLessThanOrEqual(highMs)
@@ -37,7 +65,11 @@ describe('formulas', () => {
   })
 
   it('the slowest layer determines the outage and its reason', () => {
-    expect(slowestOf(span(1, 5, 'a'), span(2, 4, 'b'), nothing('c'))).toEqual({ lowMs: 2, highMs: 5, because: 'a' })
+    expect(slowestOf(span(1, 5, 'a'), span(2, 4, 'b'), nothing('c'))).toEqual({
+      lowMs: 2,
+      highMs: 5,
+      because: 'a',
+    })
     expect(slowestOf(span(1, 5, 'a'), unbounded('never')).because).toBe('never')
   })
 })
@@ -50,25 +82,33 @@ describe('profiles', () => {
       leaseTakeoverMs(timing).lowMs,
       nodeNotReadyMs(timing).lowMs,
     ]
+
     expect(order).toEqual([...order].sort((a, b) => a - b))
+
     // A proxy must have detected the failed /readyz before the port closes.
     const { intervalMs, fastIntervalMs, fall } = timing.backendCheck
     expect(timing.apiShutdownDelayMs).toBeGreaterThan(intervalMs + (fall - 1) * fastIntervalMs)
     // A kubelet must replace a dead connection before its node counts as lost.
-    expect(timing.node.monitorGraceMs).toBeGreaterThan(timing.http2.readIdleMs + timing.http2.pingMs)
+    expect(timing.node.monitorGraceMs).toBeGreaterThan(
+      timing.http2.readIdleMs + timing.http2.pingMs,
+    )
     // client-go rejects other orders: leaderelection.go, NewLeaderElector.
     expect(timing.lease.durationMs).toBeGreaterThan(timing.lease.renewMs)
     expect(timing.lease.renewMs).toBeGreaterThan(timing.lease.retryMs * 1.2)
+
     // An election must not mark every API server as down.
     const { fall: falls, timeoutMs, fastIntervalMs: betweenMs } = timing.backendCheck
-    expect(falls * Math.min(timing.etcd.readyCheckMs, timeoutMs) + (falls - 1) * betweenMs).toBeGreaterThan(2 * timing.etcd.electionMs)
+    expect(
+      falls * Math.min(timing.etcd.readyCheckMs, timeoutMs) + (falls - 1) * betweenMs,
+    ).toBeGreaterThan(2 * timing.etcd.electionMs)
     // etcd requires at least five heartbeats and recommends ten.
     expect(timing.etcd.electionMs).toBeGreaterThanOrEqual(10 * timing.etcd.heartbeatMs)
   })
 })
 
 describe('predictOutages', () => {
-  const row = (cluster: Cluster, failure: RegExp) => predictOutages(cluster).find((one) => failure.test(one.failure))
+  const row = (cluster: Cluster, failure: RegExp) =>
+    predictOutages(cluster).find((outage) => failure.test(outage.failure))
 
   it('returns all rows for the built-in cluster, each within its limits', () => {
     const rows = predictOutages(defaultCluster())
@@ -90,6 +130,7 @@ describe('predictOutages', () => {
       'worker lost: its pods replaced',
       'DNS pod lost',
     ])
+
     for (const { lowMs, highMs, because } of rows) {
       expect(lowMs).toBeLessThanOrEqual(highMs)
       expect(highMs).toBeLessThan(70_000)
@@ -98,8 +139,10 @@ describe('predictOutages', () => {
   })
 
   it.each(balancerKinds)('has its own rows for %s', (balancer) => {
-    const names = predictOutages({ ...defaultCluster(), balancer }).map((one) => one.failure)
-    expect(names.includes('virtual-IP holder loses power')).toBe(balancer.includes('keepalived') || balancer.includes('pacemaker'))
+    const names = predictOutages({ ...defaultCluster(), balancer }).map((outage) => outage.failure)
+    expect(names.includes('virtual-IP holder loses power')).toBe(
+      balancer.includes('keepalived') || balancer.includes('pacemaker'),
+    )
     expect(names.some((name) => name.startsWith('nginx'))).toBe(balancer === 'nginx-keepalived')
   })
 
@@ -109,10 +152,15 @@ describe('predictOutages', () => {
     const leader = row(defaultCluster(), /control plane with the etcd leader/)
     expect(pods({})?.highMs).toBe(Math.max(holder?.highMs ?? 0, leader?.highMs ?? 0))
     for (const balancer of ['node-local', 'external'] as const)
-      expect(pods({ balancer })?.highMs).toBe(row({ ...defaultCluster(), balancer }, /control plane with the etcd leader/)?.highMs)
+      expect(pods({ balancer })?.highMs).toBe(
+        row({ ...defaultCluster(), balancer }, /control plane with the etcd leader/)?.highMs,
+      )
+
     const [first] = controlPlanes(defaultCluster())
     const endpoint = { ...defaultCluster().endpoint, address: first?.address ?? '' }
-    expect(pods({ balancer: 'node-local', endpoint })?.highMs).toBe(pods({ balancer: 'node-local' })?.highMs)
+    expect(pods({ balancer: 'node-local', endpoint })?.highMs).toBe(
+      pods({ balancer: 'node-local' })?.highMs,
+    )
   })
 
   it('allows for the slower checks of nginx', () => {
@@ -122,33 +170,54 @@ describe('predictOutages', () => {
 
   it('shortens the grace period of standard only where nodes reach another API server quickly', () => {
     const cluster = { ...defaultCluster(), timing: 'standard' }
-    const graceOf = (more) => timingOf({ ...cluster, ...more }).node.monitorGraceMs
+    const graceOf = (more) => getTiming({ ...cluster, ...more }).node.monitorGraceMs
     expect([graceOf({}), graceOf({ balancer: 'node-local' })]).toEqual([18_000, 18_000])
-    for (const balancer of ['external', 'haproxy-pacemaker', 'nginx-keepalived']) expect(graceOf({ balancer })).toBe(50_000)
-    expect(graceOf({ machines: cluster.machines.filter(({ name }) => name !== 'lb-2') })).toBe(50_000)
+    for (const balancer of ['external', 'haproxy-pacemaker', 'nginx-keepalived'])
+      expect(graceOf({ balancer })).toBe(50_000)
+    expect(graceOf({ machines: cluster.machines.filter(({ name }) => name !== 'lb-2') })).toBe(
+      50_000,
+    )
   })
 
   it('includes the failures of all roles of a combined machine', () => {
     const cluster = defaultCluster()
     const machines = cluster.machines
-      .filter((m) => !m.name.startsWith('lb'))
-      .map((m) => (m.name.startsWith('cp') ? { ...m, roles: [...m.roles, 'balancer' as const] } : m))
+      .filter((machine) => !machine.name.startsWith('lb'))
+      .map((machine) =>
+        machine.name.startsWith('cp')
+          ? { ...machine, roles: [...machine.roles, 'balancer' as const] }
+          : machine,
+      )
+
     const apart = row(cluster, /virtual-IP holder/)
     const together = row({ ...cluster, machines }, /virtual-IP holder/)
     expect(apart?.highMs).toBe(virtualIpMoveMs(fast).highMs)
-    expect(together?.highMs).toBe(Math.max(virtualIpMoveMs(fast, 3).highMs, backendDetectMs(fast).highMs, etcdElectionMs(fast).highMs))
+    expect(together?.highMs).toBe(
+      Math.max(
+        virtualIpMoveMs(fast, 3).highMs,
+        backendDetectMs(fast).highMs,
+        etcdElectionMs(fast).highMs,
+      ),
+    )
   })
 
   it('returns an unlimited outage if there is no replacement', () => {
     const cluster = defaultCluster()
-    const one = { ...cluster, machines: cluster.machines.filter((m) => m.name !== 'lb-2') }
-    expect(row(one, /virtual-IP holder/)).toMatchObject({ highMs: Number.POSITIVE_INFINITY, because: expect.stringContaining('balancer') })
+    const one = {
+      ...cluster,
+      machines: cluster.machines.filter((machine) => machine.name !== 'lb-2'),
+    }
+
+    expect(row(one, /virtual-IP holder/)).toMatchObject({
+      highMs: Number.POSITIVE_INFINITY,
+      because: expect.stringContaining('balancer'),
+    })
     expect(row(one, /a zone/)?.highMs).toBe(Number.POSITIVE_INFINITY)
   })
 
   it("ignores the user's own etcd", () => {
     const external = { endpoints: ['https://10.0.0.1:2379'], caFile: '', certFile: '', keyFile: '' }
     const cluster = { ...defaultCluster(), etcd: { external } }
-    expect(predictOutages(cluster).some((one) => one.failure.includes('etcd'))).toBe(false)
+    expect(predictOutages(cluster).some((outage) => outage.failure.includes('etcd'))).toBe(false)
   })
 })

@@ -6,7 +6,12 @@ import { toYaml } from '../../src/config/to-yaml.js'
 describe('the built-in cluster', () => {
   it('has three stacked control planes, two balancers and two workers in three zones', () => {
     const cluster = defaultCluster()
-    expect(cluster.machines.map((m) => `${m.name} ${m.address} ${m.zone} ${m.roles.join('+')}`)).toEqual([
+    expect(
+      cluster.machines.map(
+        (machine) =>
+          `${machine.name} ${machine.address} ${machine.zone} ${machine.roles.join('+')}`,
+      ),
+    ).toEqual([
       'lb-1 10.99.0.11 a balancer',
       'lb-2 10.99.0.12 b balancer',
       'cp-1 10.99.0.21 a control-plane+etcd',
@@ -19,6 +24,9 @@ describe('the built-in cluster', () => {
   })
 
   it('has no problem or warning, and is the same after a conversion to YAML', () => {
-    expect(loadCluster(toYaml(defaultCluster()), 'x.yaml')).toEqual({ cluster: defaultCluster(), problems: [] })
+    expect(loadCluster(toYaml(defaultCluster()), 'x.yaml')).toEqual({
+      cluster: defaultCluster(),
+      problems: [],
+    })
   })
 })

@@ -12,12 +12,15 @@ import { describe as wordsOf } from '../../src/model/codes.js'
 import { packageFile } from '../../src/package.js'
 
 const example = readFileSync(packageFile('examples/dual-stack.yaml'), 'utf8')
+
 const load = (edit = (_spec) => {}) => {
   const file = parse(example)
   edit(file.spec)
   return loadCluster(stringify(file), 'x.yaml')
 }
-const said = (problems) => problems.map((problem) => wordsOf(problem).message)
+
+const output = (problems) => problems.map((problem) => wordsOf(problem).message)
+
 const set = (path: string, value: unknown) => (spec) => {
   const keys = path.split('.')
   keys.slice(0, -1).reduce((mapping, key) => mapping[key], spec)[keys.at(-1)] = value
@@ -31,6 +34,7 @@ it('an IPv6 address survives its conversion to a number', () => {
       (bits, shift) => parseIpv6(formatIpv6(bits >> BigInt(shift))) === bits >> BigInt(shift),
     ),
   )
+
   expect(['::', 'FD00:0::1', '::ffff:1.2.3.4', 'fe80::1%eth0', '1.2.3.4'].map(parseIpv6)).toEqual([
     0n,
     (0xfd00n << 112n) + 1n,
@@ -42,7 +46,10 @@ it('an IPv6 address survives its conversion to a number', () => {
 
 it('a node has the same position in both pod subnets', () => {
   const { cluster } = load()
-  expect(podCidrsOf(cluster, cluster.machines[0])).toEqual(['10.244.21.0/24', 'fd00:10:244:15::/64'])
+  expect(podCidrsOf(cluster, cluster.machines[0])).toEqual([
+    '10.244.21.0/24',
+    'fd00:10:244:15::/64',
+  ])
 })
 
 it.each([
@@ -60,34 +67,51 @@ it.each([
   ['balancer', 'haproxy-pacemaker', 'not supported with the balancer haproxy-pacemaker'],
   ['kubeProxy', { config: { mode: 'userspace' } }, 'spec.kubeProxy.config.mode is "userspace"'],
 ])('%s: %j is one mistake', (path, value, message) => {
-  expect(said(load(set(path, value)).problems)).toEqual([expect.stringContaining(message)])
+  expect(output(load(set(path, value)).problems)).toEqual([expect.stringContaining(message)])
 })
 
 describe('a running cluster', () => {
-  const refused = (before, after) => said(refusedChanges(load(before).cluster, load(after).cluster))
+  const refused = (before, after) =>
+    output(refusedChanges(load(before).cluster, load(after).cluster))
 
   it('keeps its IPv6 subnets and addresses, however they are spelt', () => {
     expect(refused(undefined, set('network.ipv6', { podSubnet: 'FD00:10:244:0::/48' }))).toEqual([])
     expect(refused(undefined, set('endpoint.ipv6Address', undefined))).toEqual([])
-    expect(refused(undefined, set('network.ipv6.podSubnet', 'fd01::/48'))).toEqual([expect.stringContaining('podSubnet')])
-    expect(refused(undefined, set('machines.0.ipv6Address', 'fd01::1'))).toEqual([expect.stringContaining('ipv6Address')])
+    expect(refused(undefined, set('network.ipv6.podSubnet', 'fd01::/48'))).toEqual([
+      expect.stringContaining('podSubnet'),
+    ])
+    expect(refused(undefined, set('machines.0.ipv6Address', 'fd01::1'))).toEqual([
+      expect.stringContaining('ipv6Address'),
+    ])
+
     const ipv4 = (spec) => {
       for (const owner of [spec.endpoint, ...spec.machines]) delete owner.ipv6Address
       delete spec.network
     }
+
     expect([...refused(ipv4, undefined), ...refused(undefined, ipv4)]).toHaveLength(2)
   })
 
   it('changes the mode of kube-proxy only to nftables', () => {
-    const modes = ['nftables', 'iptables', 'ipvs'].map((mode) => set('kubeProxy', { config: { mode } }))
-    expect(modes.map((before) => modes.map((after) => refused(before, after).length).join(''))).toEqual(['011', '001', '010'])
+    const modes = ['nftables', 'iptables', 'ipvs'].map((mode) =>
+      set('kubeProxy', { config: { mode } }),
+    )
+    expect(
+      modes.map((before) => modes.map((after) => refused(before, after).length).join('')),
+    ).toEqual(['011', '001', '010'])
   })
 })
 
 it('a machine that is added or replaced gets its IPv6 address', () => {
   const ipv6Address = freeIpv6Address(load().cluster)
-  const added = addMachines(example, [{ name: 'w-1', address: '10.99.0.31', ipv6Address, roles: ['worker'] }])
-  const { machines } = loadCluster(moveMachine(added, 'm-1', '10.99.0.24', 'fd00:1::'), 'x.yaml').cluster
+  const added = addMachines(example, [
+    { name: 'w-1', address: '10.99.0.31', ipv6Address, roles: ['worker'] },
+  ])
+  const { machines } = loadCluster(
+    moveMachine(added, 'm-1', '10.99.0.24', 'fd00:1::'),
+    'x.yaml',
+  ).cluster
+
   expect(machines.map((machine) => `${machine.address} ${machine.ipv6Address}`)).toEqual([
     '10.99.0.24 fd00:1::',
     '10.99.0.22 fd00:10:99::22',

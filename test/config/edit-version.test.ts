@@ -18,8 +18,16 @@ describe('the version in a cluster file', () => {
       'spec:\n  kubernetesVersion: "v1.36.3" # keep\n  x: 1\n',
       'spec:\n  kubernetesVersion: v1.37.3 # keep\n  x: 1\n',
     ],
-    ['that is missing', '# mine\nspec:\n    # first\n    x: 1\n', '# mine\nspec:\n    # first\n    kubernetesVersion: v1.37.3\n    x: 1\n'],
-    ['that is missing on one line', 'spec: { x: 1 }\n', 'spec: { kubernetesVersion: v1.37.3, x: 1 }\n'],
+    [
+      'that is missing',
+      '# mine\nspec:\n    # first\n    x: 1\n',
+      '# mine\nspec:\n    # first\n    kubernetesVersion: v1.37.3\n    x: 1\n',
+    ],
+    [
+      'that is missing on one line',
+      'spec: { x: 1 }\n',
+      'spec: { kubernetesVersion: v1.37.3, x: 1 }\n',
+    ],
   ])('%s', (_, before, after) => {
     expect(withKubernetesVersion(before, 'v1.37.3')).toBe(after)
   })

@@ -7,24 +7,30 @@ import { predictOutages } from '../../src/config/budget.js'
 import { defaultCluster } from '../../src/config/init.js'
 import { loadClusterFile } from '../../src/config/load.js'
 import { survivesLoss } from '../../src/config/survives.js'
-import { type Cluster, topologyOf } from '../../src/model/cluster.js'
+import { type Cluster, getTopology } from '../../src/model/cluster.js'
 
 const examples = fileURLToPath(new URL('../../examples/', import.meta.url))
 const names = readdirSync(examples).filter((name) => name.endsWith('.yaml'))
 const own = mkdtempSync(join(tmpdir(), 'quorate-examples-'))
 afterAll(() => rmSync(own, { recursive: true }))
 
-/** Loads an example in a temporary folder, with the files that its user has to provide. */
+/** Loads an example in a temporary directory, with the files that its user has to provide. */
 const load = async (name: string): Promise<{ cluster: Cluster; warnings: string[] }> => {
   cpSync(join(examples, name), join(own, name))
-  for (const file of ['etcd-ca.crt', 'etcd-client.crt']) writeFileSync(join(own, file), '-----BEGIN CERTIFICATE-----\n')
+  for (const file of ['etcd-ca.crt', 'etcd-client.crt'])
+    writeFileSync(join(own, file), '-----BEGIN CERTIFICATE-----\n')
   writeFileSync(join(own, 'etcd-client.key'), '-----BEGIN PRIVATE KEY-----\n')
+
   const { cluster, problems } = await loadClusterFile(join(own, name))
   if (!cluster) throw new Error(JSON.stringify(problems, null, 2))
-  return { cluster, warnings: problems.map((one) => one.code) }
+
+  return { cluster, warnings: problems.map((problem) => problem.code) }
 }
 
-/** Name of the file, topology, balancer, warnings, survives the loss of any machine, survives the loss of any zone. */
+/**
+ * Name of the file, topology, balancer, warnings, survives the loss of any machine, survives the
+ * loss of any zone.
+ */
 const table: [string, string, string, string, boolean, boolean][] = [
   ['calico', 'stacked', 'haproxy-keepalived', '', true, true],
   ['cilium', 'stacked', 'haproxy-keepalived', '', true, true],
@@ -52,7 +58,11 @@ describe('examples', () => {
   it.each(table)('%s is %s behind %s', async (name, topology, balancer, warned, machine, zone) => {
     const { cluster, warnings } = await load(`${name}.yaml`)
     expect(cluster.name).toBe(name)
-    expect([topologyOf(cluster), cluster.balancer, warnings.sort().join(' ')]).toEqual([topology, balancer, warned])
+    expect([getTopology(cluster), cluster.balancer, warnings.sort().join(' ')]).toEqual([
+      topology,
+      balancer,
+      warned,
+    ])
     expect(survivesLoss(cluster, 'machine').survives).toBe(machine)
     expect(survivesLoss(cluster, 'zone').survives).toBe(zone)
     expect(predictOutages(cluster).length).toBeGreaterThan(5)
@@ -60,18 +70,23 @@ describe('examples', () => {
 
   it.each(names)('%s describes itself and how to start it', (name) => {
     const text = readFileSync(join(examples, name), 'utf8')
-    expect(text.split('\n')[0]).toBe('# yaml-language-server: $schema=../schema/cluster-v1alpha1.json')
+    expect(text.split('\n')[0]).toBe(
+      '# yaml-language-server: $schema=../schema/cluster-v1alpha1.json',
+    )
     expect(text).toMatch(new RegExp(`# {3}quorate (up|apply) examples/${name}\n`))
   })
 
   it('stacked is the built-in cluster with another name', async () => {
     const { cluster } = await load('stacked.yaml')
-    expect({ ...cluster, name: 'demo', virtualRouterId: 0 }).toEqual({ ...defaultCluster(), virtualRouterId: 0 })
+    expect({ ...cluster, name: 'demo', virtualRouterId: 0 }).toEqual({
+      ...defaultCluster(),
+      virtualRouterId: 0,
+    })
   })
 
   it('your-own-etcd reports the missing file', async () => {
     const { problems } = await loadClusterFile(join(examples, 'your-own-etcd.yaml'))
-    expect(problems.map((one) => `${one.code} ${one.at?.path}`)).toEqual(
+    expect(problems.map((problem) => `${problem.code} ${problem.at?.path}`)).toEqual(
       ['caFile', 'certFile', 'keyFile'].map((file) => `Q1802 spec.etcd.external.${file}`),
     )
   })

@@ -6,7 +6,14 @@ import { loadCluster } from '../../src/config/load.js'
 import { describe } from '../../src/model/codes.js'
 
 /** A file with every field, so that each one can be made invalid. */
-const full = initText({ name: 'demo', controlPlanes: 3, workers: 2, balancers: 2, zones: 3, hardened: true })
+const full = initText({
+  name: 'demo',
+  controlPlanes: 3,
+  workers: 2,
+  balancers: 2,
+  zones: 3,
+  hardened: true,
+})
   .replace(
     '    plugin: routed\n',
     '    plugin: routed\n    machineSubnet: 10.99.0.0/24\n    dnsDomain: cluster.local\n    nodePortRange: 30000-32767\n',
@@ -23,8 +30,14 @@ const full = initText({ name: 'demo', controlPlanes: 3, workers: 2, balancers: 2
   firewall: { ports: [{ port: 443, protocol: tcp, from: [10.0.0.0/8], roles: [worker] }] }
   machines:\n`,
   )
-  .replace('    port: 6443\n', '    port: 6443\n    also: [{ address: 10.99.0.9, port: 8443, virtualRouterId: 8 }]\n')
-  .replace('  dns:', '  addons: { metricsServer: true, localStorage: true, networkPolicies: true, timeoutSeconds: 60 }\n  dns:')
+  .replace(
+    '    port: 6443\n',
+    '    port: 6443\n    also: [{ address: 10.99.0.9, port: 8443, virtualRouterId: 8 }]\n',
+  )
+  .replace(
+    '  dns:',
+    '  addons: { metricsServer: true, localStorage: true, networkPolicies: true, timeoutSeconds: 60 }\n  dns:',
+  )
   .replace(
     'dns: { replicas: 2 }',
     'dns: { replicas: 2, enabled: true, stubDomains: {}, upstreams: [10.0.0.1], resources: { requests: {}, limits: {} } }',
@@ -50,20 +63,32 @@ const full = initText({ name: 'demo', controlPlanes: 3, workers: 2, balancers: 2
   dns:`,
   )
   .replace('    also:', '    name: api.corp.example\n    extraNames: [k8s.corp.example]\n    also:')
-  .replace('roles: [worker] }\n', 'roles: [worker], ssh: { address: w.corp.example, user: admin, port: 2222, jump: bastion } }\n')
-  .replace('    plugin: routed\n', '    plugin: routed\n    ipv6: { podSubnet: "fd00:1::/48", serviceSubnet: "fd00:2::/112" }\n')
+  .replace(
+    'roles: [worker] }\n',
+    'roles: [worker], ssh: { address: w.corp.example, user: admin, port: 2222, jump: bastion } }\n',
+  )
+  .replace(
+    '    plugin: routed\n',
+    '    plugin: routed\n    ipv6: { podSubnet: "fd00:1::/48", serviceSubnet: "fd00:2::/112" }\n',
+  )
   .replace('    also:', '    ipv6Address: fd00:3::10\n    also:')
   .replace(/(name: \S+ +address: 10\.99\.0\.(\d+),)/g, '$1 ipv6Address: "fd00:3::$2",')
 
 type Path = (string | number)[]
 const fields: { path: Path; value: unknown }[] = []
+
 const walk = (value: unknown, path: Path): void => {
   if (path.length > 0) fields.push({ path, value })
   if (Array.isArray(value)) value.forEach((one, i) => void walk(one, [...path, i]))
-  else if (typeof value === 'object' && value !== null) for (const [key, one] of Object.entries(value)) walk(one, [...path, key])
+  else if (typeof value === 'object' && value !== null)
+    for (const [key, one] of Object.entries(value)) walk(one, [...path, key])
 }
+
 walk(parseDocument(full).toJS(), [])
-const shown = (path: Path): string => path.map((step, i) => (typeof step === 'number' ? `[${step}]` : i ? `.${step}` : step)).join('')
+
+const shown = (path: Path): string =>
+  path.map((step, i) => (typeof step === 'number' ? `[${step}]` : i ? `.${step}` : step)).join('')
+
 const generic = (path: Path): string => shown(path).replace(/\[\d+\]/g, '[]')
 const named = fields.filter(({ path }) => typeof path.at(-1) === 'string')
 
@@ -76,19 +101,29 @@ const spoilt = (change: (doc: ReturnType<typeof parseDocument>) => void) => {
 
 /** Expects a single problem with an existing line and complete text. Returns its code and path. */
 const only = ({ text, problems }: ReturnType<typeof spoilt>) => {
-  expect(problems.map((p) => `${p.code} ${p.at?.path}`)).toHaveLength(1)
+  expect(problems.map((problem) => `${problem.code} ${problem.at?.path}`)).toHaveLength(1)
+
   const [one] = problems
   if (!one?.at) throw new Error('no position')
+
   expect(one.at.line).toBeLessThanOrEqual(text.split('\n').length)
+
   const words = describe(one)
   expect(`${words.message}${words.remedy}`).not.toMatch(/\{\w+\}|undefined/)
-  return { code: one.code, path: one.at.path, line: text.split('\n')[one.at.line - 1] ?? '', column: one.at.column }
+
+  return {
+    code: one.code,
+    path: one.at.path,
+    line: text.split('\n')[one.at.line - 1] ?? '',
+    column: one.at.column,
+  }
 }
 
 group('every field of the file', () => {
   it('is in this test', () => {
     const rows = fieldTable().map((row) => row.path)
     const here = new Set(fields.map(({ path }) => generic(path)))
+
     // Fields that are alternatives of others, and paths that would need files.
     const left = rows.filter(
       (path) =>
@@ -97,6 +132,7 @@ group('every field of the file', () => {
           path,
         ),
     )
+
     expect(left).toEqual([])
     expect(loadCluster(full, 'x.yaml').problems).toEqual([])
   })
@@ -105,7 +141,8 @@ group('every field of the file', () => {
   it.each(kinds)('$name with a value of the wrong type', ({ path, value }) => {
     const wrong = typeof value === 'object' ? 'a text' : { a: 'mapping' }
     const { code, path: at } = only(spoilt((doc) => doc.setIn(path, doc.createNode(wrong))))
-    // A mapping instead of a word is an unknown or missing field of the only mapping that is possible there. A text can be a wrong address.
+    // A mapping instead of a word is an unknown or missing field of the only mapping that is
+    // possible there. A text can be a wrong address.
     expect(at?.startsWith(shown(path))).toBe(true)
     expect(['Q1003', 'Q1005', 'Q1006', 'Q1104']).toContain(code)
   })
@@ -121,17 +158,21 @@ group('every field of the file', () => {
         if (pair) pair.key = doc.createNode(typo)
       }),
     )
+
     expect(found).toMatchObject({ code: 'Q1003', path: shown([...path.slice(0, -1), typo]) })
     expect(found.line.slice(found.column - 1).startsWith(typo)).toBe(true)
   })
 
   it.each(named.map(({ path }) => ({ path, name: shown(path) })))('$name missing', ({ path }) => {
     const required =
-      fieldTable().find((row) => row.path === generic(path))?.default === 'required' || ['apiVersion', 'kind'].includes(shown(path))
+      fieldTable().find((row) => row.path === generic(path))?.default === 'required' ||
+      ['apiVersion', 'kind'].includes(shown(path))
     const result = spoilt((doc) => doc.deleteIn(path))
+
     if (shown(path) === 'spec.endpoint.address') expect(only(result).code).toBe('Q1706')
-    else if (/^spec\.(network(\.ipv6)?|machines.*ipv6Address)$/.test(shown(path))) expect(only(result).code).toBe('Q1114')
+    else if (/^spec\.(network(\.ipv6)?|machines.*ipv6Address)$/.test(shown(path)))
+      expect(only(result).code).toBe('Q1114')
     else if (required) expect(only(result)).toMatchObject({ code: 'Q1004', path: shown(path) })
-    else expect(result.problems.filter((p) => p.severity === 'error')).toEqual([])
+    else expect(result.problems.filter((problem) => problem.severity === 'error')).toEqual([])
   })
 })

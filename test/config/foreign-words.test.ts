@@ -30,35 +30,58 @@ describe('the words of another tool', () => {
     ['endpoint: { address: 10.99.0.21 }', 'node-local'],
     ['endpoint: 10.99.0.10:8443', 'write endpoint: { address: 10.99.0.10, port: 8443 }'],
     ['endpoint: https://api.example', 'write endpoint: { name: api.example, port: 443 }'],
-    ['endpoint: { address: "https://10.99.0.10:8443/" }', 'write { address: 10.99.0.10, port: 8443 }'],
+    [
+      'endpoint: { address: "https://10.99.0.10:8443/" }',
+      'write { address: 10.99.0.10, port: 8443 }',
+    ],
     ['endpoint: { address: "api.example:8443" }', 'write { name: api.example, port: 8443 }'],
-    ['endpoint: { address: 10.99.0.10, name: "api.example:8443" }', 'write { name: api.example, port: 8443 }'],
-    [machines('{ name: w, address: "10.99.0.31:22", roles: [worker] }'), 'a user and a port have fields'],
+    [
+      'endpoint: { address: 10.99.0.10, name: "api.example:8443" }',
+      'write { name: api.example, port: 8443 }',
+    ],
+    [
+      machines('{ name: w, address: "10.99.0.31:22", roles: [worker] }'),
+      'a user and a port have fields',
+    ],
   ])('%s is one error that names %s', async (spec, advice) => {
     expect(await validated(spec)).toMatchObject({
       status: 2,
       codes: [expect.any(String)],
-      text: expect.stringMatching(advice instanceof RegExp ? advice : advice.replace(/[[\]{}?]/g, '\\$&')),
+      text: expect.stringMatching(
+        advice instanceof RegExp ? advice : advice.replace(/[[\]{}?]/g, '\\$&'),
+      ),
     })
   })
 
   it('lead to fields that exist', () => {
-    expect(Object.keys(namesOf).filter((field) => !fieldTable().some(({ path }) => path === `spec.${field}`))).toEqual([])
+    expect(
+      Object.keys(namesOf).filter(
+        (field) => !fieldTable().some(({ path }) => path === `spec.${field}`),
+      ),
+    ).toEqual([])
   })
 })
 
 describe('a proposed config explain', () => {
   it('runs for the texts of all codes', async () => {
-    for (const { remedy, explain } of Object.values(codes)) await expectProposalsToRun(`${remedy.replace('{generic}', 'spec')}\n${explain}`)
+    for (const { remedy, explain } of Object.values(codes))
+      await expectProposalsToRun(`${remedy.replace('{generic}', 'spec')}\n${explain}`)
   })
 
-  it.each(fieldTable().flatMap(({ path }) => (path.startsWith('spec.') ? [path] : [])))('runs for wrong values of %s', async (path) => {
-    const [, top, ...steps] = path.replaceAll('[]', '.[]').split('.')
-    for (const wrong of ['', [''], [{ quux: 1 }], { 'a.b': [] }, { 'a.b': { quux: 1 } }]) {
-      const value = steps.reduceRight((inner, step) => (step === '[]' ? [inner] : { [step.replace('*', 'a.example')]: inner }), wrong)
-      expect((await validated(`${top}: ${JSON.stringify(value)}\nquux: 1`)).status).toBe(2)
-    }
-  })
+  it.each(fieldTable().flatMap(({ path }) => (path.startsWith('spec.') ? [path] : [])))(
+    'runs for wrong values of %s',
+    async (path) => {
+      const [, top, ...steps] = path.replaceAll('[]', '.[]').split('.')
+      for (const wrong of ['', [''], [{ quux: 1 }], { 'a.b': [] }, { 'a.b': { quux: 1 } }]) {
+        const value = steps.reduceRight(
+          (inner, step) => (step === '[]' ? [inner] : { [step.replace('*', 'a.example')]: inner }),
+          wrong,
+        )
+
+        expect((await validated(`${top}: ${JSON.stringify(value)}\nquux: 1`)).status).toBe(2)
+      }
+    },
+  )
 
   it('describes the fields of a registry', async () => {
     expect((await cli(['config', 'explain', 'spec.registries'])).out).toMatch(

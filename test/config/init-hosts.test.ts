@@ -3,6 +3,7 @@ import { initText } from '../../src/config/init.js'
 import { loadCluster } from '../../src/config/load.js'
 
 const options = { name: 'prod', controlPlanes: 3, workers: 2, balancers: 2, zones: 3 }
+
 const load = (text: string) => {
   const { cluster } = loadCluster(text, 'prod.yaml')
   return { timing: cluster.timing, user: cluster.machines[0].ssh?.user }
@@ -14,5 +15,7 @@ it('proposes a login and the profile standard for hosts, and fast for a lab', ()
 })
 
 it('leaves hosts without the field at fast, so that no existing cluster changes', () => {
-  expect(load(initText({ ...options, hosts: true }).replace(/^ {2}timing: .*\n/m, '')).timing).toBe('fast')
+  expect(load(initText({ ...options, hosts: true }).replace(/^ {2}timing: .*\n/m, '')).timing).toBe(
+    'fast',
+  )
 })

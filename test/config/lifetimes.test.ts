@@ -13,14 +13,18 @@ it('renews certificates before checks warn, and warns before they expire', () =>
     warnAuthorityMs: 365 * day,
     lookEvery: 'day',
   })
+
   for (const seconds of ['240', '3600', '86400']) {
     const { leafMs, renewMs, selfRenewMs, warnMs } = lifetimesOf(seconds)
-    expect([leafMs, renewMs, selfRenewMs, warnMs]).toEqual([leafMs, renewMs, selfRenewMs, warnMs].sort((a, b) => b - a))
+    expect([leafMs, renewMs, selfRenewMs, warnMs]).toEqual(
+      [leafMs, renewMs, selfRenewMs, warnMs].sort((a, b) => b - a),
+    )
     // Machines look once a minute, and restart programs for up to a minute.
     expect(selfRenewMs).toBeGreaterThan(2 * 60_000)
   }
 })
 
 it('refuses a life in which no certificate can be renewed in time', () => {
-  for (const seconds of ['60', 'year', '99999999']) expect(() => lifetimesOf(seconds)).toThrow(/between 240 and/)
+  for (const seconds of ['60', 'year', '99999999'])
+    expect(() => lifetimesOf(seconds)).toThrow(/between 240 and/)
 })

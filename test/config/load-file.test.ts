@@ -6,60 +6,72 @@ import { initText } from '../../src/config/init.js'
 import { loadCluster, loadClusterFile } from '../../src/config/load.js'
 import { describe as words } from '../../src/model/codes.js'
 
-const folder = mkdtempSync(join(tmpdir(), 'quorate-load-'))
-afterAll(() => rmSync(folder, { recursive: true }))
+const directory = mkdtempSync(join(tmpdir(), 'quorate-load-'))
+afterAll(() => rmSync(directory, { recursive: true }))
 const text = initText({ name: 'demo', controlPlanes: 3, workers: 0, balancers: 0, zones: 3 })
 
 describe('loadClusterFile', () => {
-  const reasonOf = async (file: string): Promise<string> => {
+  const describeError = async (file: string): Promise<string> => {
     const { cluster, problems } = await loadClusterFile(file)
     expect(cluster).toBeUndefined()
-    expect(problems.map((p) => p.code)).toEqual(['Q1009'])
-    return problems.map((p) => words(p).message).join()
+    expect(problems.map((problem) => problem.code)).toEqual(['Q1009'])
+    return problems.map((problem) => words(problem).message).join()
   }
 
   it('reports a missing file', async () => {
-    expect(await reasonOf(join(folder, 'no.yaml'))).toMatch(/there is no such file$/)
+    expect(await describeError(join(directory, 'no.yaml'))).toMatch(/there is no such file$/)
   })
 
   it('reports a directory', async () => {
-    expect(await reasonOf(folder)).toMatch(/it is a directory$/)
+    expect(await describeError(directory)).toMatch(/it is a directory$/)
   })
 
   it('reports a file that is not text', async () => {
-    writeFileSync(join(folder, 'bytes.yaml'), Buffer.from([0x6e, 0xff, 0xfe, 0x00]))
-    expect(await reasonOf(join(folder, 'bytes.yaml'))).toMatch(/it is not UTF-8 text$/)
+    writeFileSync(join(directory, 'bytes.yaml'), Buffer.from([0x6e, 0xff, 0xfe, 0x00]))
+    expect(await describeError(join(directory, 'bytes.yaml'))).toMatch(/it is not UTF-8 text$/)
   })
 
   it('accepts a byte order mark and CR LF line ends', async () => {
-    writeFileSync(join(folder, 'windows.yaml'), `\uFEFF${text.replaceAll('\n', '\r\n')}`)
-    const { cluster, problems } = await loadClusterFile(join(folder, 'windows.yaml'))
+    writeFileSync(join(directory, 'windows.yaml'), `\uFEFF${text.replaceAll('\n', '\r\n')}`)
+    const { cluster, problems } = await loadClusterFile(join(directory, 'windows.yaml'))
     expect(problems).toEqual([])
     expect(cluster?.machines).toHaveLength(3)
   })
 
   it('resolves paths relative to the file, or to the home directory', async () => {
-    mkdirSync(join(folder, 'sub'))
+    mkdirSync(join(directory, 'sub'))
     const manifest = 'apiVersion: v1\nkind: Namespace\nmetadata: { name: cni }\n'
-    writeFileSync(join(folder, 'sub', 'cni.yaml'), manifest)
-    const file = join(folder, 'sub', 'a.yaml')
+    writeFileSync(join(directory, 'sub', 'cni.yaml'), manifest)
+
+    const file = join(directory, 'sub', 'a.yaml')
     writeFileSync(
       file,
       text
         .replace('plugin: routed', 'plugin: { manifest: ./cni.yaml }')
         .replace('  machines:\n', '  ssh: { identityFile: ~/.ssh/absent-key }\n  machines:\n'),
     )
+
     const { cluster, problems } = await loadClusterFile(file)
-    expect(cluster?.network.plugin).toEqual({ kind: 'manifest', path: join(folder, 'sub', 'cni.yaml'), text: manifest })
+    expect(cluster?.network.plugin).toEqual({
+      kind: 'manifest',
+      path: join(directory, 'sub', 'cni.yaml'),
+      text: manifest,
+    })
     expect(cluster?.machines[0]?.ssh).toEqual({ identityFile: join(homedir(), '.ssh/absent-key') })
-    expect(problems.map((p) => `${p.severity} ${p.code} ${p.at?.path}`)).toEqual(['warning Q1802 spec.ssh.identityFile'])
+    expect(
+      problems.map((problem) => `${problem.severity} ${problem.code} ${problem.at?.path}`),
+    ).toEqual(['warning Q1802 spec.ssh.identityFile'])
   })
 })
 
 describe('loadCluster', () => {
   it('resolves anchors and aliases', () => {
-    const { cluster, problems } = loadCluster(text.replace('zone: a', 'zone: &z a').replace('zone: b', 'zone: *z'), 'x.yaml')
-    expect(problems.map((p) => p.code)).toEqual(['Q1502'])
+    const { cluster, problems } = loadCluster(
+      text.replace('zone: a', 'zone: &z a').replace('zone: b', 'zone: *z'),
+      'x.yaml',
+    )
+
+    expect(problems.map((problem) => problem.code)).toEqual(['Q1502'])
     expect(cluster?.machines[1]?.zone).toBe('a')
   })
 
@@ -68,25 +80,50 @@ describe('loadCluster', () => {
       const before = String.fromCharCode(c.charCodeAt(0) - 1)
       return `${c}: &${c} [${Array(9).fill(`*${before}`).join(', ')}]\n`
     })}`
-    expect(loadCluster(bomb, 'x.yaml').problems.map((p) => p.code)).toEqual(['Q1001'])
+
+    expect(loadCluster(bomb, 'x.yaml').problems.map((problem) => problem.code)).toEqual(['Q1001'])
   })
 
   it('reports the problems of one stage together, in the order of the file', () => {
     const { problems } = loadCluster(
-      text.replace('name: cp-3', 'name: cp-1').replace('10.99.0.10', '10.99.0.21').replace('name: demo', 'name: Demo'),
+      text
+        .replace('name: cp-3', 'name: cp-1')
+        .replace('10.99.0.10', '10.99.0.21')
+        .replace('name: demo', 'name: Demo'),
       'x.yaml',
     )
-    expect(problems.map((p) => p.code)).toEqual(['Q1101', 'Q1201', 'Q1102'])
-    const lines = problems.map((p) => p.at?.line ?? 0)
+
+    expect(problems.map((problem) => problem.code)).toEqual(['Q1101', 'Q1201', 'Q1102'])
+
+    const lines = problems.map((problem) => problem.at?.line ?? 0)
     expect(lines).toEqual([...lines].sort((a, b) => a - b))
   })
 
   it('never throws if any line is replaced', () => {
     const lines = text.split('\n')
-    for (const junk of ['', ':', '  - ', '{', ']', '? a', '- - -', '<<: *x', '!!binary x', '"', 'a: b: c', '\t']) {
+    for (const junk of [
+      '',
+      ':',
+      '  - ',
+      '{',
+      ']',
+      '? a',
+      '- - -',
+      '<<: *x',
+      '!!binary x',
+      '"',
+      'a: b: c',
+      '\t',
+    ]) {
       for (let i = 0; i < lines.length; i++) {
-        const { cluster, problems } = loadCluster([...lines.slice(0, i), junk, ...lines.slice(i + 1)].join('\n'), 'x.yaml')
-        expect(cluster !== undefined || problems.some((p) => p.severity === 'error')).toBe(true)
+        const { cluster, problems } = loadCluster(
+          [...lines.slice(0, i), junk, ...lines.slice(i + 1)].join('\n'),
+          'x.yaml',
+        )
+
+        expect(
+          cluster !== undefined || problems.some((problem) => problem.severity === 'error'),
+        ).toBe(true)
       }
     }
   })

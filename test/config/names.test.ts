@@ -3,13 +3,13 @@ import { stringify } from 'yaml'
 import { refusedChanges } from '../../src/config/fixed-fields.js'
 import { loadCluster } from '../../src/config/load.js'
 import { clusterRecord } from '../../src/config/record.js'
-import { timingOf } from '../../src/config/timing.js'
+import { getTiming } from '../../src/config/timing.js'
 import { toYaml } from '../../src/config/to-yaml.js'
 import { openLab } from '../../src/lab/lab.js'
 import { directHosts } from '../../src/machine/login-environment.js'
 import { describe as inWords } from '../../src/model/codes.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
-import { examineNames } from '../../src/operate/reconcile/validation/removed-names.js'
+import { validateNames } from '../../src/operate/reconcile/validation/removed-names.js'
 import { apiServerNames } from '../../src/pki/subjects.js'
 import { blockedSubnets } from '../../src/preflight/rules/network.js'
 import { clusterObjects } from '../../src/render/addons.js'
@@ -20,20 +20,43 @@ import { machineFiles } from '../../src/render/machine-files.js'
 
 const name = 'api.corp.example'
 const address = '10.99.0.10'
+
 const nodes = [
-  ...[1, 2, 3].map((n) => ({ name: `cp-${n}`, address: `10.99.0.2${n}`, roles: ['control-plane', 'etcd'] })),
+  ...[1, 2, 3].map((n) => ({
+    name: `cp-${n}`,
+    address: `10.99.0.2${n}`,
+    roles: ['control-plane', 'etcd'],
+  })),
   { name: 'w-1.corp.example', address: '10.99.0.31', roles: ['worker'] },
 ]
+
 const withBalancer = [...nodes, { name: 'lb-1', address: '10.99.0.11', roles: ['balancer'] }]
+
 const load = (spec) =>
-  loadCluster(stringify({ apiVersion: 'quorate.dev/v1alpha1', kind: 'Cluster', metadata: { name: 'demo' }, spec }), 'demo.yaml')
+  loadCluster(
+    stringify({
+      apiVersion: 'quorate.dev/v1alpha1',
+      kind: 'Cluster',
+      metadata: { name: 'demo' },
+      spec,
+    }),
+    'demo.yaml',
+  )
+
 const errorsOf = (spec) =>
-  load(spec).problems.flatMap((one) => (one.severity === 'error' ? [`${inWords(one).message}; ${inWords(one).remedy}`] : []))
-const behindVirtualIp = (endpoint) => load({ endpoint: { address, ...endpoint }, machines: withBalancer }).cluster
+  load(spec).problems.flatMap((problem) =>
+    problem.severity === 'error' ? [`${inWords(problem).message}; ${inWords(problem).remedy}`] : [],
+  )
+
+const behindVirtualIp = (endpoint) =>
+  load({ endpoint: { address, ...endpoint }, machines: withBalancer }).cluster
+
 const filesWith = (cluster, text: string) => [
   ...new Set(
     cluster.machines
-      .flatMap((machine) => machineFiles(cluster, machine, timingOf(cluster), { lab: false, iface: 'eth0' }))
+      .flatMap((machine) =>
+        machineFiles(cluster, machine, getTiming(cluster), { lab: false, iface: 'eth0' }),
+      )
       .flatMap(({ path, content }) => (String(content).includes(text) ? [path] : [])),
   ),
 ]
@@ -43,7 +66,9 @@ describe('a name in front of an address', () => {
 
   it('is in kubeconfigs and certificates', () => {
     expect(userEndpointUrl(cluster)).toBe(`https://${name}:6443`)
-    expect(apiServerNames(cluster)).toEqual(expect.arrayContaining([name, '*.k8s.corp.example', '203.0.113.7', address]))
+    expect(apiServerNames(cluster)).toEqual(
+      expect.arrayContaining([name, '*.k8s.corp.example', '203.0.113.7', address]),
+    )
   })
 
   it('is used by no part of the cluster', () => {
@@ -62,27 +87,39 @@ describe('a name in front of an address', () => {
     [{ extraNames: ['2001:db8::1'] }, /IPv6/],
     [{ extraNames: ['a.example\nb'] }, /is not allowed/],
   ])('is refused as %j', (endpoint, text) => {
-    expect(errorsOf({ endpoint: { address, ...endpoint }, machines: withBalancer })).toEqual([expect.stringMatching(text)])
+    expect(errorsOf({ endpoint: { address, ...endpoint }, machines: withBalancer })).toEqual([
+      expect.stringMatching(text),
+    ])
   })
 })
 
 describe('removing a name', () => {
-  const said = (before, after, acceptLoss = false) => {
+  const output = (before, after, acceptLoss = false) => {
     const warned = []
-    const baseline = { applied: { cluster: behindVirtualIp(before) }, cluster: behindVirtualIp(after) }
-    const refused = examineNames({ baseline, options: { acceptLoss, emit: ({ problem }) => warned.push(problem) } })
-    return [...refused, ...warned].map(({ severity, code, data }) => `${severity} ${code} ${Object.values(data)}`)
+    const baseline = {
+      applied: { cluster: behindVirtualIp(before) },
+      cluster: behindVirtualIp(after),
+    }
+    const refused = validateNames({
+      baseline,
+      options: { acceptLoss, emit: ({ problem }) => warned.push(problem) },
+    })
+
+    return [...refused, ...warned].map(
+      ({ severity, code, data }) => `${severity} ${code} ${Object.values(data)}`,
+    )
   }
 
   it('is refused for the name in kubeconfigs, unless the loss is accepted', () => {
-    expect(said({ name }, { name: 'new.example' })).toEqual([`error Q4501 ${name}`])
-    expect(said({ name }, {}, true)).toEqual([`warning Q4502 ${name}`])
+    expect(output({ name }, { name: 'new.example' })).toEqual([`error Q4501 ${name}`])
+    expect(output({ name }, {}, true)).toEqual([`warning Q4502 ${name}`])
   })
 
-  it('is a warning for a further name', () => expect(said({ extraNames: [name] }, {})).toEqual([`warning Q4502 ${name}`]))
+  it('is a warning for a further name', () =>
+    expect(output({ extraNames: [name] }, {})).toEqual([`warning Q4502 ${name}`]))
 
   it.each([name, '*.corp.example'])('does not happen while %s stays', (kept) => {
-    expect(said({ name }, { name: 'new.example', extraNames: [kept] })).toEqual([])
+    expect(output({ name }, { name: 'new.example', extraNames: [kept] })).toEqual([])
   })
 })
 
@@ -92,14 +129,19 @@ describe('a name without an address', () => {
   it('serves only users: nodes and quorate use the addresses of the control planes', () => {
     expect(userEndpointUrl(cluster)).toBe(`https://${name}:443`)
     expect(kubeletServerUrl(cluster, cluster.machines[3])).toBe('https://127.0.0.1:7443')
-    expect(outsideEntries(cluster).map((one) => `${one.address}:${one.port}`)).toEqual([1, 2, 3].map((n) => `10.99.0.2${n}:6443`))
+    expect(outsideEntries(cluster).map((entry) => `${entry.address}:${entry.port}`)).toEqual(
+      [1, 2, 3].map((n) => `10.99.0.2${n}:6443`),
+    )
     expect(filesWith(cluster, name)).toEqual([kubeadmConfigPath])
     expect(JSON.stringify(clusterObjects(cluster))).not.toContain(name)
   })
 
   it('survives its record and its YAML', () => {
     expect(clusterRecord.parse(JSON.parse(JSON.stringify(cluster)))).toEqual(cluster)
-    expect(loadCluster(toYaml(cluster), 'demo.yaml').cluster).toEqual({ ...cluster, versionByDefault: undefined })
+    expect(loadCluster(toYaml(cluster), 'demo.yaml').cluster).toEqual({
+      ...cluster,
+      versionByDefault: undefined,
+    })
   })
 
   it('can replace an address that stays for a while, and can be renamed', () => {
@@ -111,7 +153,9 @@ describe('a name without an address', () => {
   })
 
   it('is refused for a virtual IP, as is an endpoint with neither', () => {
-    expect(errorsOf({ endpoint: { name }, machines: withBalancer })).toEqual([expect.stringContaining('for the virtual IP')])
+    expect(errorsOf({ endpoint: { name }, machines: withBalancer })).toEqual([
+      expect.stringContaining('for the virtual IP'),
+    ])
     expect(errorsOf({ endpoint: { port: 443 }, machines: withBalancer })).toEqual([
       expect.stringContaining('spec.endpoint.address is missing'),
     ])
@@ -125,7 +169,9 @@ it.each([
   ['10.99.0.32', 'machine-6'],
 ])('a machine cannot have the name %s', (found, meant) => {
   const machines = [...withBalancer, { name: found, address: '10.99.0.32', roles: ['worker'] }]
-  expect(errorsOf({ endpoint: { address }, machines })).toEqual([expect.stringMatching(`write ${meant}$`)])
+  expect(errorsOf({ endpoint: { address }, machines })).toEqual([
+    expect.stringMatching(`write ${meant}$`),
+  ])
 })
 
 describe('a subnet for each zone', () => {
@@ -135,6 +181,7 @@ describe('a subnet for each zone', () => {
     { name: 'cp-2', address: '10.200.2.21', zone: 'b', roles: ['control-plane', 'etcd'] },
     { name: 'cp-3', address: '172.20.0.21', zone: 'c', roles: ['control-plane', 'etcd'] },
   ]
+
   const specWith = (network = {}, rest = {}) => ({
     endpoint: { name },
     ssh: { user: 'admin' },
@@ -142,6 +189,7 @@ describe('a subnet for each zone', () => {
     machines,
     ...rest,
   })
+
   const { cluster } = load(specWith())
 
   it('leaves the pod ranges to the controller manager, which keeps them unique', () => {
@@ -151,16 +199,26 @@ describe('a subnet for each zone', () => {
   })
 
   it('is reached without a proxy, and must be trusted by firewalld', () => {
-    expect(directHosts(cluster, '10.0.1.21')).toEqual(expect.arrayContaining(Object.values(zoneSubnets)))
-    expect(blockedSubnets(cluster, { trusted: ['10.244.0.0/16', zoneSubnets.a] })).toEqual([zoneSubnets.b, zoneSubnets.c])
+    expect(directHosts(cluster, '10.0.1.21')).toEqual(
+      expect.arrayContaining(Object.values(zoneSubnets)),
+    )
+    expect(blockedSubnets(cluster, { trusted: ['10.244.0.0/16', zoneSubnets.a] })).toEqual([
+      zoneSubnets.b,
+      zoneSubnets.c,
+    ])
   })
 
   it('can be added to a running cluster with one subnet', () => {
-    const before = load(specWith({ zoneSubnets: undefined }, { machines: machines.slice(0, 1) })).cluster
+    const before = load(
+      specWith({ zoneSubnets: undefined }, { machines: machines.slice(0, 1) }),
+    ).cluster
     expect(refusedChanges(before, cluster)).toEqual([])
     expect(etcdClusterToken(cluster)).toBe(etcdClusterToken(before))
+
     const { a, ...others } = zoneSubnets
-    expect(refusedChanges(cluster, load(specWith({ zoneSubnets: { ...others, a } })).cluster)).toHaveLength(1)
+    expect(
+      refusedChanges(cluster, load(specWith({ zoneSubnets: { ...others, a } })).cluster),
+    ).toHaveLength(1)
   })
 
   it('is refused by a lab', async () => {
@@ -172,7 +230,11 @@ describe('a subnet for each zone', () => {
   it.each([
     [{ plugin: 'routed' }, {}, /routed works only.*Cilium, Calico or flannel/],
     [{}, { loadBalancer: { addressPool: ['10.0.1.200/29'] } }, /MetalLB works only/],
-    [{ podSubnet: '10.200.0.0/16' }, {}, /zoneSubnets.b 10.200.2.0\/24 overlaps spec.network.podSubnet/],
+    [
+      { podSubnet: '10.200.0.0/16' },
+      {},
+      /zoneSubnets.b 10.200.2.0\/24 overlaps spec.network.podSubnet/,
+    ],
     [{ zoneSubnets: { ...zoneSubnets, b: '10.200.2.1/24' } }, {}, /write 10.200.2.0\/24/],
     [{ zoneSubnets: { ...zoneSubnets, c: undefined } }, {}, /zone c has none/],
   ])('is refused with %j %j', (network, rest, text) => {

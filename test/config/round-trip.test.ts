@@ -3,7 +3,13 @@ import { describe, expect, it } from 'vitest'
 import { type InitOptions, initText } from '../../src/config/init.js'
 import { loadCluster } from '../../src/config/load.js'
 import { toYaml } from '../../src/config/to-yaml.js'
-import { type BalancerKind, balancerKinds, type Cluster, hasVirtualIp, timingNames } from '../../src/model/cluster.js'
+import {
+  type BalancerKind,
+  balancerKinds,
+  type Cluster,
+  hasVirtualIp,
+  timingNames,
+} from '../../src/model/cluster.js'
 
 const options: fc.Arbitrary<InitOptions> = fc.record({
   name: fc.stringMatching(/^[a-z][a-z0-9-]{0,20}[a-z0-9]$/),
@@ -17,11 +23,15 @@ const hasEnough = ({ balancers, controlPlanes }: InitOptions, balancer: Balancer
   balancer !== 'haproxy-pacemaker' || (balancers || controlPlanes) >= 3
 
 /** Problems that follow from the options themselves, and that loading the file must report. */
-const expected = ({ controlPlanes, workers, balancers, zones }: InitOptions, balancer: BalancerKind): Set<string> => {
+const expected = (
+  { controlPlanes, workers, balancers, zones }: InitOptions,
+  balancer: BalancerKind,
+): Set<string> => {
   const shared = hasVirtualIp({ balancer })
   const voters = balancer === 'haproxy-pacemaker' ? balancers : 0
   const inOneZone = Math.ceil(voters / Math.min(zones, voters))
   const used = Math.min(zones, Math.max(shared ? balancers : 0, controlPlanes, workers))
+
   return new Set([
     ...(controlPlanes === 1 ? ['Q1305'] : []),
     ...(shared && balancers === 1 ? ['Q1402'] : []),
@@ -39,8 +49,9 @@ describe('files that quorate writes', () => {
       fc.property(options, fc.constantFrom(...balancerKinds), (wish, balancer) => {
         fc.pre(hasEnough(wish, balancer))
         const { cluster, problems } = loadCluster(initText(wish, balancer), 'x.yaml')
-        expect(problems.filter((p) => p.severity === 'error')).toEqual([])
-        expect(new Set(problems.map((p) => p.code))).toEqual(expected(wish, balancer))
+        expect(problems.filter((problem) => problem.severity === 'error')).toEqual([])
+        expect(new Set(problems.map((problem) => problem.code))).toEqual(expected(wish, balancer))
+
         const shared = hasVirtualIp({ balancer }) ? wish.balancers : 0
         expect(cluster?.machines).toHaveLength(wish.controlPlanes + wish.workers + shared)
       }),
@@ -53,37 +64,62 @@ describe('files that quorate writes', () => {
     const more = fc.record(
       {
         loadBalancer: fc.constant({ addressPool: ['10.99.200.1-10.99.200.9', '10.99.201.0/28'] }),
-        backup: fc.constant({ folder: '/mnt/backups', everyHours: 12, keep: 3, recipients: ['age1abc'] }),
+        backup: fc.constant({
+          folder: '/mnt/backups',
+          everyHours: 12,
+          keep: 3,
+          recipients: ['age1abc'],
+        }),
         virtualRouterId: fc.integer({ min: 1, max: 255 }),
         dns: fc.record({ replicas: fc.integer({ min: 1, max: 9 }) }),
         extraArgs: fc.constant({ apiServer: { 'audit-log-maxage': '30' }, scheduler: { v: '4' } }),
       },
       { requiredKeys: [] },
     )
+
     fc.assert(
-      fc.property(options, fc.constantFrom(...balancerKinds), timing, more, fc.boolean(), (wish, balancer, name, extra, moves) => {
-        fc.pre(hasEnough(wish, balancer))
-        const { cluster } = loadCluster(initText(wish, balancer), 'x.yaml')
-        if (!cluster) throw new Error('does not load')
-        const { virtualRouterId = cluster.virtualRouterId } = extra
-        const also = [{ address: '10.99.0.8', port: 8443, virtualRouterId: (virtualRouterId % 255) + 1 }]
-        const endpoint = { ...cluster.endpoint, ...(moves ? { also } : {}) }
-        const changed = { ...cluster, timing: name, ...extra, endpoint } as Cluster
-        const again = loadCluster(toYaml(changed), '/anywhere/else.yaml')
-        expect(again.cluster).toEqual(changed)
-      }),
+      fc.property(
+        options,
+        fc.constantFrom(...balancerKinds),
+        timing,
+        more,
+        fc.boolean(),
+        (wish, balancer, name, extra, moves) => {
+          fc.pre(hasEnough(wish, balancer))
+          const { cluster } = loadCluster(initText(wish, balancer), 'x.yaml')
+          if (!cluster) throw new Error('does not load')
+
+          const { virtualRouterId = cluster.virtualRouterId } = extra
+          const also = [
+            { address: '10.99.0.8', port: 8443, virtualRouterId: (virtualRouterId % 255) + 1 },
+          ]
+          const endpoint = { ...cluster.endpoint, ...(moves ? { also } : {}) }
+          const changed = { ...cluster, timing: name, ...extra, endpoint } as Cluster
+          const again = loadCluster(toYaml(changed), '/anywhere/else.yaml')
+
+          expect(again.cluster).toEqual(changed)
+        },
+      ),
       { numRuns: 60 },
     )
   })
 
   it.each([240, 244, 300, 1000])('support %i workers', (workers) => {
-    const { cluster, problems } = loadCluster(initText({ name: 'x', controlPlanes: 3, workers, balancers: 2, zones: 3 }), 'x.yaml')
+    const { cluster, problems } = loadCluster(
+      initText({ name: 'x', controlPlanes: 3, workers, balancers: 2, zones: 3 }),
+      'x.yaml',
+    )
+
     expect(problems).toEqual([])
     expect(cluster?.machines).toHaveLength(workers + 5)
   })
 
   it('cause a warning if the number of members is even', () => {
-    const { problems } = loadCluster(initText({ name: 'x', controlPlanes: 4, workers: 0, balancers: 0, zones: 4 }), 'x.yaml')
-    expect(problems.map((p) => p.code)).toEqual(['Q1304'])
+    const { problems } = loadCluster(
+      initText({ name: 'x', controlPlanes: 4, workers: 0, balancers: 0, zones: 4 }),
+      'x.yaml',
+    )
+
+    expect(problems.map((problem) => problem.code)).toEqual(['Q1304'])
   })
 })

@@ -1,7 +1,9 @@
 import { expect, it } from 'vitest'
 import { machine, machines, validated } from './validated.js'
 
-const zoned = ['a', 'a', 'b'].map((zone, i) => machine(i, `zone: ${zone}, roles: [control-plane, etcd, balancer]`))
+const zoned = ['a', 'a', 'b'].map((zone, i) =>
+  machine(i, `zone: ${zone}, roles: [control-plane, etcd, balancer]`),
+)
 
 it.each([
   `dns: { replicas: 3 }\nmachines: [${machine(1)}]`,
@@ -14,6 +16,8 @@ it.each([
 })
 
 it('names both places of a partly stacked etcd', async () => {
-  const { text } = await validated(`etcd: { allowEvenMembers: true }\n${machines(machine(4, 'roles: [etcd]'))}`)
+  const { text } = await validated(
+    `etcd: { allowEvenMembers: true }\n${machines(machine(4, 'roles: [etcd]'))}`,
+  )
   expect(text).toContain('valid: 4 machines, etcd on control planes and separate machines')
 })

@@ -2,7 +2,13 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { defaultCluster } from '../../src/config/init.js'
 import { lostWith, survivesLoss } from '../../src/config/survives.js'
-import { type Cluster, etcdMachines, type MachineSpec, quorumOf, type Role } from '../../src/model/cluster.js'
+import {
+  type Cluster,
+  etcdMachines,
+  type MachineSpec,
+  quorumSize,
+  type Role,
+} from '../../src/model/cluster.js'
 
 const machine = (name: string, zone: string | undefined, ...roles: Role[]): MachineSpec => ({
   name,
@@ -10,24 +16,42 @@ const machine = (name: string, zone: string | undefined, ...roles: Role[]): Mach
   ...(zone ? { zone } : {}),
   roles,
 })
+
 const cluster = (...machines: MachineSpec[]): Cluster => ({ ...defaultCluster(), machines })
 
 describe('survivesLoss', () => {
   it('is true for the built-in cluster, for machines and zones', () => {
-    expect(survivesLoss(defaultCluster(), 'machine')).toEqual({ unit: 'machine', survives: true, loses: [] })
-    expect(survivesLoss(defaultCluster(), 'zone')).toEqual({ unit: 'zone', survives: true, loses: [] })
+    expect(survivesLoss(defaultCluster(), 'machine')).toEqual({
+      unit: 'machine',
+      survives: true,
+      loses: [],
+    })
+    expect(survivesLoss(defaultCluster(), 'zone')).toEqual({
+      unit: 'zone',
+      survives: true,
+      loses: [],
+    })
   })
 
   it('reports a single balancer', () => {
-    const one = cluster(...defaultCluster().machines.filter((m) => m.name !== 'lb-2'))
-    expect(survivesLoss(one, 'machine').loses).toEqual([{ name: 'lb-1', what: 'every balancer, so the API cannot be reached' }])
+    const one = cluster(...defaultCluster().machines.filter((machine) => machine.name !== 'lb-2'))
+    expect(survivesLoss(one, 'machine').loses).toEqual([
+      { name: 'lb-1', what: 'every balancer, so the API cannot be reached' },
+    ])
     expect(survivesLoss(one, 'zone').loses.map((l) => l.name)).toEqual(['a'])
   })
 
   it('reports the zone with the majority of members', () => {
-    const moved = cluster(...defaultCluster().machines.map((m) => (m.name === 'cp-3' ? { ...m, zone: 'b' } : m)))
+    const moved = cluster(
+      ...defaultCluster().machines.map((machine) =>
+        machine.name === 'cp-3' ? { ...machine, zone: 'b' } : machine,
+      ),
+    )
+
     expect(survivesLoss(moved, 'machine').survives).toBe(true)
-    expect(survivesLoss(moved, 'zone').loses).toEqual([{ name: 'b', what: 'the majority of etcd: 1 of 3 members left, 2 needed' }])
+    expect(survivesLoss(moved, 'zone').loses).toEqual([
+      { name: 'b', what: 'the majority of etcd: 1 of 3 members left, 2 needed' },
+    ])
   })
 
   it('is false for zones that are not in the file', () => {
@@ -41,22 +65,32 @@ describe('survivesLoss', () => {
       balancer: 'external',
       etcd: { external: { endpoints: ['https://x:2379'], caFile: '', certFile: '', keyFile: '' } },
     }
+
     expect(survivesLoss(theirs, 'machine').survives).toBe(true)
   })
 
   it('reports a single worker', () => {
-    const one = cluster(...defaultCluster().machines.filter((m) => m.name !== 'w-2'))
-    expect(survivesLoss(one, 'machine').loses).toEqual([{ name: 'w-1', what: 'every node that runs pods' }])
+    const one = cluster(...defaultCluster().machines.filter((machine) => machine.name !== 'w-2'))
+    expect(survivesLoss(one, 'machine').loses).toEqual([
+      { name: 'w-1', what: 'every node that runs pods' },
+    ])
   })
 
   it('never returns true without a majority of etcd', () => {
     const counts = fc.integer({ min: 1, max: 9 })
     fc.assert(
       fc.property(counts, fc.integer({ min: 0, max: 9 }), (members, gone) => {
-        const all = cluster(...Array.from({ length: members }, (_, i) => machine(`m-${i}`, undefined, 'control-plane', 'etcd', 'balancer')))
+        const all = cluster(
+          ...Array.from({ length: members }, (_, i) =>
+            machine(`m-${i}`, undefined, 'control-plane', 'etcd', 'balancer'),
+          ),
+        )
+
         const lost = etcdMachines(all).slice(0, gone)
         const left = members - lost.length
-        expect(lostWith(all, lost).some((what) => what.startsWith('the majority'))).toBe(left < quorumOf(members))
+        expect(lostWith(all, lost).some((what) => what.startsWith('the majority'))).toBe(
+          left < quorumSize(members),
+        )
       }),
     )
   })

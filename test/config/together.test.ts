@@ -12,6 +12,7 @@ import { codes, describe as words } from '../../src/model/codes.js'
 import { cli } from '../cli/terminal.js'
 
 const first = defaultCluster()
+
 /** A second cluster without conflicts with the first. */
 const second: Cluster = {
   ...first,
@@ -19,9 +20,18 @@ const second: Cluster = {
   endpoint: { address: '10.99.0.110', port: 6443 },
   virtualRouterId: first.virtualRouterId === 9 ? 10 : 9,
   network: { ...first.network, podSubnet: '10.245.0.0/16' },
-  machines: first.machines.map((m) => ({ ...m, address: m.address.replace(/\.(\d+)$/, (_, n) => `.${Number(n) + 100}`) })),
+  machines: first.machines.map((machine) => ({
+    ...machine,
+    address: machine.address.replace(/\.(\d+)$/, (_, n) => `.${Number(n) + 100}`),
+  })),
 }
-const external = { endpoints: ['https://10.0.0.1:2379', 'https://10.0.0.2:2379'], caFile: '', certFile: '', keyFile: '' }
+
+const external = {
+  endpoints: ['https://10.0.0.1:2379', 'https://10.0.0.2:2379'],
+  caFile: '',
+  certFile: '',
+  keyFile: '',
+}
 
 const told = (...clusters: Cluster[]): string[] =>
   validateTogether(clusters).map((one) => {
@@ -38,16 +48,29 @@ describe('two clusters on one network', () => {
 
   const table: [string, Cluster, string[]][] = [
     ['endpoint', { ...second, endpoint: first.endpoint }, ['1 Q1601 spec.endpoint.address']],
-    ['router id', { ...second, virtualRouterId: first.virtualRouterId }, ['1 Q1602 spec.virtualRouterId']],
-    ['pods', { ...second, network: { ...second.network, podSubnet: '10.244.128.0/17' } }, ['1 Q1603 spec.network.podSubnet']],
+    [
+      'router id',
+      { ...second, virtualRouterId: first.virtualRouterId },
+      ['1 Q1602 spec.virtualRouterId'],
+    ],
+    [
+      'pods',
+      { ...second, network: { ...second.network, podSubnet: '10.244.128.0/17' } },
+      ['1 Q1603 spec.network.podSubnet'],
+    ],
     [
       'machine',
       { ...second, machines: [...second.machines.slice(1), ...first.machines.slice(0, 1)] },
       ['1 Q1604 spec.machines[6].address'],
     ],
     ['name', { ...second, name: first.name }, ['1 Q1605 metadata.name']],
-    ['pool', { ...second, loadBalancer: { addressPool: ['10.99.0.9-10.99.0.10'] } }, ['1 Q1607 spec.loadBalancer.addressPool[0]']],
+    [
+      'pool',
+      { ...second, loadBalancer: { addressPool: ['10.99.0.9-10.99.0.10'] } },
+      ['1 Q1607 spec.loadBalancer.addressPool[0]'],
+    ],
   ]
+
   it.each(table)('cannot share a %s', (_, other, expected) => {
     expect(told(first, other)).toEqual(expected)
   })
@@ -57,14 +80,23 @@ describe('two clusters on one network', () => {
       ...cluster,
       etcd: { external: { ...external, ...(prefix ? { prefix } : {}) } },
     })
+
     expect(told(own(first), own(second))).toEqual(['1 Q1606 spec.etcd.external.prefix'])
-    expect(told(own(first), own(second, '/registry'))).toEqual(['1 Q1606 spec.etcd.external.prefix'])
+    expect(told(own(first), own(second, '/registry'))).toEqual([
+      '1 Q1606 spec.etcd.external.prefix',
+    ])
     expect(told(own(first, '/a'), own(second, '/b'))).toEqual([])
   })
 
   it('can have the same router id or pods if these are not visible on the network', () => {
-    const routed = { ...second, virtualRouterId: first.virtualRouterId, balancer: 'node-local' as const }
+    const routed = {
+      ...second,
+      virtualRouterId: first.virtualRouterId,
+      balancer: 'node-local' as const,
+    }
+
     expect(told(first, routed)).toEqual([])
+
     const theirs = { ...second, network: { ...first.network, plugin: { kind: 'none' as const } } }
     expect(told(first, theirs)).toEqual([])
   })
@@ -72,9 +104,17 @@ describe('two clusters on one network', () => {
   it('can share a host cluster with different ports', () => {
     const guest = (cluster: Cluster, port: number): Cluster => ({
       ...cluster,
-      hosted: { host: { ...first, name: 'host' }, hostFile: '/host.yaml', replicas: 3, service: { type: 'NodePort', port } },
+      hosted: {
+        host: { ...first, name: 'host' },
+        hostFile: '/host.yaml',
+        replicas: 3,
+        service: { type: 'NodePort', port },
+      },
     })
-    expect(told(guest(first, 30443), guest(second, 30443))).toEqual(['1 Q1665 spec.controlPlane.hosted.service'])
+
+    expect(told(guest(first, 30443), guest(second, 30443))).toEqual([
+      '1 Q1665 spec.controlPlane.hosted.service',
+    ])
     expect(told(guest(first, 30443), guest(second, 30444))).toEqual([])
   })
 
@@ -86,39 +126,68 @@ describe('two clusters on one network', () => {
 })
 
 describe('loadTogether', () => {
-  const folder = mkdtempSync(join(tmpdir(), 'quorate-together-'))
-  afterAll(() => rmSync(folder, { recursive: true }))
+  const directory = mkdtempSync(join(tmpdir(), 'quorate-together-'))
+  afterAll(() => rmSync(directory, { recursive: true }))
+
   const write = (name: string, change: (text: string) => string): string => {
-    const file = join(folder, name)
-    writeFileSync(file, change(initText({ name: name.slice(0, 1), controlPlanes: 1, workers: 0, balancers: 0, zones: 0 })))
+    const file = join(directory, name)
+    writeFileSync(
+      file,
+      change(
+        initText({ name: name.slice(0, 1), controlPlanes: 1, workers: 0, balancers: 0, zones: 0 }),
+      ),
+    )
+
     return file
   }
 
   it('reports each conflict at its line of the later file', async () => {
     const a = write('a.yaml', (text) => text)
-    const b = write('b.yaml', (text) => text.replace('10.244', '10.245').replace(/10\.99\.0\.21/, '10.99.0.22'))
+    const b = write('b.yaml', (text) =>
+      text.replace('10.244', '10.245').replace(/10\.99\.0\.21/, '10.99.0.22'),
+    )
     const [first, second] = await loadTogether([a, b])
-    expect(first?.problems.filter((p) => p.severity === 'error')).toEqual([])
-    const [clash, ...more] = second?.problems.filter((p) => p.severity === 'error') ?? []
+
+    expect(first?.problems.filter((problem) => problem.severity === 'error')).toEqual([])
+
+    const [clash, ...more] =
+      second?.problems.filter((problem) => problem.severity === 'error') ?? []
     expect(more).toEqual([])
-    expect(clash).toMatchObject({ code: 'Q1601', at: { file: b, path: 'spec.endpoint.address', column: 14 } })
+    expect(clash).toMatchObject({
+      code: 'Q1601',
+      at: { file: b, path: 'spec.endpoint.address', column: 14 },
+    })
   })
 
   it('returns the clusters in the order of the files, also beside a missing file', async () => {
     const a = write('a.yaml', (text) => text)
-    const c = write('c.yaml', (text) => text.replace('10.244', '10.245').replaceAll('10.99.0.', '10.99.7.'))
-    const loaded = await loadTogether([join(folder, 'nowhere.yaml'), c, a])
+    const c = write('c.yaml', (text) =>
+      text.replace('10.244', '10.245').replaceAll('10.99.0.', '10.99.7.'),
+    )
+    const loaded = await loadTogether([join(directory, 'nowhere.yaml'), c, a])
+
     expect(loaded.map((one) => one.cluster?.name)).toEqual([undefined, 'c', 'a'])
-    expect(loaded.map((one) => one.problems.filter((p) => p.severity === 'error').map((p) => p.code))).toEqual([['Q1009'], [], []])
+    expect(
+      loaded.map((one) =>
+        one.problems
+          .filter((problem) => problem.severity === 'error')
+          .map((problem) => problem.code),
+      ),
+    ).toEqual([['Q1009'], [], []])
   })
 })
 
 it('config validate compares the clusters of several files', async () => {
-  const examples = ['stacked', 'single'].map((name) => fileURLToPath(new URL(`../../examples/${name}.yaml`, import.meta.url)))
-  for (const file of examples) expect(await cli(['config', 'validate', file])).toMatchObject({ status: 0 })
+  const examples = ['stacked', 'single'].map((name) =>
+    fileURLToPath(new URL(`../../examples/${name}.yaml`, import.meta.url)),
+  )
+  for (const file of examples)
+    expect(await cli(['config', 'validate', file])).toMatchObject({ status: 0 })
+
   const { status, err } = await cli(['config', 'validate', ...examples])
   expect(status).toBe(2)
   expect(err).toContain(`error Q1604`)
+
   const { out } = await cli(['config', 'validate', ...examples, '-o', 'json'])
   expect(JSON.parse(out)).toMatchObject([
     { file: examples[0], valid: true },

@@ -11,22 +11,49 @@ const expectHidden = async (spec: string): Promise<void> => {
 const fields = {
   'spec.registries.*.password': 'registries:\n  a.example:\n    username: me\n    password: ',
   'spec.proxy.password': 'proxy:\n  url: http://a.example\n  username: me\n  password: ',
-  'spec.addons.charts[].secretValues.*': 'addons:\n  charts:\n  - name: a\n    secretValues:\n      a.b: ',
+  'spec.addons.charts[].secretValues.*':
+    'addons:\n  charts:\n  - name: a\n    secretValues:\n      a.b: ',
   'spec.metrics.statsPage.password': 'metrics:\n  enabled: true\n  statsPage:\n    password: ',
 }
 
 it('every secret field is in this test', () => {
-  expect(fieldTable().flatMap(({ path, type }) => (type === secretType ? [path] : []))).toEqual(Object.keys(fields))
+  expect(fieldTable().flatMap(({ path, type }) => (type === secretType ? [path] : []))).toEqual(
+    Object.keys(fields),
+  )
 })
 
 describe.each(Object.entries(fields))('%s', (_, before) => {
   it('as text names where it belongs', async () => {
-    expect(await validated(`${before}s3cr3t`)).toMatchObject({ codes: ['Q1005'], text: expect.stringContaining('{ env: NAME }') })
+    expect(await validated(`${before}s3cr3t`)).toMatchObject({
+      codes: ['Q1005'],
+      text: expect.stringContaining('{ env: NAME }'),
+    })
   })
 
-  const values = ['s3cr3t', '8675309', '[s3cr3t]', '{s3cr3t}', '{ value: s3cr3t }', '{ env: A, value: s3cr3t }', '\n          s3cr3t']
-  const invalidYaml = ['*s3cr3t', '|s3cr3t', '@s3cr3t', '!a!s3cr3t', '"s3cr3t', 'a: s3cr3t', '\ns3cr3t', '\u201cs3cr3t\u201d']
-  it.each([...values, ...invalidYaml])('as %j is not printed', (value) => expectHidden(before + value))
+  const values = [
+    's3cr3t',
+    '8675309',
+    '[s3cr3t]',
+    '{s3cr3t}',
+    '{ value: s3cr3t }',
+    '{ env: A, value: s3cr3t }',
+    '\n          s3cr3t',
+  ]
+
+  const invalidYaml = [
+    '*s3cr3t',
+    '|s3cr3t',
+    '@s3cr3t',
+    '!a!s3cr3t',
+    '"s3cr3t',
+    'a: s3cr3t',
+    '\ns3cr3t',
+    '\u201cs3cr3t\u201d',
+  ]
+
+  it.each([...values, ...invalidYaml])('as %j is not printed', (value) =>
+    expectHidden(before + value),
+  )
 })
 
 it.each([

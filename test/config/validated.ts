@@ -7,9 +7,13 @@ import { cli } from '../cli/terminal.js'
 export const machine = (n: number, rest = 'roles: [control-plane, etcd, balancer]'): string =>
   `{ name: m-${n}, address: 10.99.0.2${n}, ${rest} }`
 
-export const machines = (...more: string[]): string => `machines: [${[machine(1), machine(2), machine(3), ...more].join(', ')}]`
+export const machines = (...more: string[]): string =>
+  `machines: [${[machine(1), machine(2), machine(3), ...more].join(', ')}]`
 
-/** Runs each `quorate config explain` that a text proposes. Its argument must mean the same in every shell. */
+/**
+ * Runs each `quorate config explain` that a text proposes. Its argument must mean the same in every
+ * shell.
+ */
 export const expectProposalsToRun = async (text: string): Promise<void> => {
   for (const [, field] of text.matchAll(/quorate config explain (?!FIELD)(\S+)/g)) {
     expect(field).toMatch(/^[\w.-]+$/)
@@ -17,20 +21,34 @@ export const expectProposalsToRun = async (text: string): Promise<void> => {
   }
 }
 
-/** What `config validate` prints for these lines of spec. The endpoint and the machines are added, unless a line or a comment names them. */
+/**
+ * What `config validate` prints for these lines of spec. The endpoint and the machines are added,
+ * unless a line or a comment names them.
+ */
 export const validated = async (spec: string, files: Record<string, string> = {}) => {
-  const usual = ['endpoint: { address: 10.99.0.10 }', machines()].filter((line) => !new RegExp(`^#?${line.split(' ')[0]}`, 'm').test(spec))
+  const usual = ['endpoint: { address: 10.99.0.10 }', machines()].filter(
+    (line) => !new RegExp(`^#?${line.split(' ')[0]}`, 'm').test(spec),
+  )
   const body = [...usual, spec].join('\n').replace(/^/gm, '  ')
   const own = `apiVersion: quorate.dev/v1alpha1\nkind: Cluster\nmetadata: { name: first }\nspec:\n${body}\n`
-  const folder = mkdtempSync(join(tmpdir(), 'quorate-first-'))
+  const directory = mkdtempSync(join(tmpdir(), 'quorate-first-'))
+
   try {
-    for (const [name, text] of Object.entries({ 'cluster.yaml': own, ...files })) writeFileSync(join(folder, name), text)
-    const command = ['config', 'validate', join(folder, 'cluster.yaml')]
+    for (const [name, text] of Object.entries({ 'cluster.yaml': own, ...files }))
+      writeFileSync(join(directory, name), text)
+
+    const command = ['config', 'validate', join(directory, 'cluster.yaml')]
     const { status, out, err } = await cli(command)
     const json = (await cli([...command, '-o', 'json'])).out
     await expectProposalsToRun(err)
-    return { status, text: err + out, json, codes: JSON.parse(json).problems.map(({ code }) => code) }
+
+    return {
+      status,
+      text: err + out,
+      json,
+      codes: JSON.parse(json).problems.map(({ code }) => code),
+    }
   } finally {
-    rmSync(folder, { recursive: true })
+    rmSync(directory, { recursive: true })
   }
 }

@@ -1,5 +1,9 @@
 import { describe, expect, it } from 'vitest'
-import { compareVersions, nextVersion, versionChangeProblem } from '../../src/config/version-change.js'
+import {
+  compareVersions,
+  nextVersion,
+  versionChangeProblem,
+} from '../../src/config/version-change.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
 
 describe('a change of the Kubernetes version', () => {
@@ -18,12 +22,9 @@ describe('a change of the Kubernetes version', () => {
 
   it('uses the newest possible version', () => {
     const known = ['v1.36.3', 'v1.36.10', 'v1.37.3', 'v1.38.0']
-    expect(['v1.35.9', 'v1.36.3', 'v1.37.3', 'v1.38.0'].map((from) => nextVersion(from, known))).toEqual([
-      'v1.36.10',
-      'v1.37.3',
-      'v1.38.0',
-      undefined,
-    ])
+    expect(
+      ['v1.35.9', 'v1.36.3', 'v1.37.3', 'v1.38.0'].map((from) => nextVersion(from, known)),
+    ).toEqual(['v1.36.10', 'v1.37.3', 'v1.38.0', undefined])
     expect(compareVersions('v1.36.10', 'v1.36.9')).toBeGreaterThan(0)
   })
 })

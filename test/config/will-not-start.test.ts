@@ -1,27 +1,55 @@
 import { expect, it } from 'vitest'
 import { machine, machines, validated } from './validated.js'
 
-const flags = (component: string, text: string): string => `controlPlane: { extraArgs: { ${component}: { ${text} } } }`
+const flags = (component: string, text: string): string =>
+  `controlPlane: { extraArgs: { ${component}: { ${text} } } }`
+
 const small = 'network: { plugin: none, podSubnet: 10.244.0.0/24 }'
 const many = 'kubelet: { config: { maxPods: 500 } }'
 
 it.each([
-  [flags('apiServer', 'oidc-issuer-url: "http://a.example", oidc-client-id: a'), 'error Q1741', 'https://'],
-  [flags('apiServer', 'oidc-issuer-url: "https://a.example/?b", oidc-client-id: a'), 'error Q1741', 'query'],
+  [
+    flags('apiServer', 'oidc-issuer-url: "http://a.example", oidc-client-id: a'),
+    'error Q1741',
+    'https://',
+  ],
+  [
+    flags('apiServer', 'oidc-issuer-url: "https://a.example/?b", oidc-client-id: a'),
+    'error Q1741',
+    'query',
+  ],
   [flags('apiServer', 'oidc-issuer-url: "https://a.example"'), 'warning Q1741', 'set both'],
   [flags('apiServer', 'oidc-client-id: a, authentication-config: /a'), 'warning Q1741', 'keep one'],
-  [flags('scheduler', 'feature-gates: "AllBeta=true, kube:EphemeralContainers=true"'), 'warning Q1741', 'remove EphemeralContainers'],
-  ['kubeProxy: { config: { featureGates: { IPv6DualStack: true } } }', 'warning Q1741', 'remove IPv6DualStack'],
   [
-    machines(machine(4, 'roles: [worker], kubelet: { extraArgs: { feature-gates: CPUManager=true } }')),
+    flags('scheduler', 'feature-gates: "AllBeta=true, kube:EphemeralContainers=true"'),
+    'warning Q1741',
+    'remove EphemeralContainers',
+  ],
+  [
+    'kubeProxy: { config: { featureGates: { IPv6DualStack: true } } }',
+    'warning Q1741',
+    'remove IPv6DualStack',
+  ],
+  [
+    machines(
+      machine(4, 'roles: [worker], kubelet: { extraArgs: { feature-gates: CPUManager=true } }'),
+    ),
     'warning Q1741',
     'remove CPUManager',
   ],
   [small, 'warning Q1110', 'at least a /22'],
   [small.replace('/24', '/25'), 'warning Q1110', 'the controller manager will'],
   [many, 'warning Q1720', 'at most 253'],
-  [machines(machine(4, 'roles: [worker], kubelet: { extraArgs: { max-pods: 254 } }')), 'warning Q1720', 'max-pods is 254'],
-  [`${many}\n${small}\n${flags('controllerManager', 'node-cidr-mask-size: 26')}`, 'warning Q1720', 'at most 61'],
+  [
+    machines(machine(4, 'roles: [worker], kubelet: { extraArgs: { max-pods: 254 } }')),
+    'warning Q1720',
+    'max-pods is 254',
+  ],
+  [
+    `${many}\n${small}\n${flags('controllerManager', 'node-cidr-mask-size: 26')}`,
+    'warning Q1720',
+    'at most 61',
+  ],
 ])('%s gets the %s', async (spec, problem, advice) => {
   const { text, codes } = await validated(spec)
   expect(codes).toHaveLength(1)
@@ -29,8 +57,15 @@ it.each([
 })
 
 it('an http:// issuer in an AuthenticationConfiguration is an error', async () => {
-  const files = { 'a.yaml': 'apiVersion: a\nkind: AuthenticationConfiguration\njwt: [{ issuer: { url: "http://a.example" } }]' }
-  const { text } = await validated('controlPlane: { files: { apiServer: { authentication-config: a.yaml } } }', files)
+  const files = {
+    'a.yaml':
+      'apiVersion: a\nkind: AuthenticationConfiguration\njwt: [{ issuer: { url: "http://a.example" } }]',
+  }
+  const { text } = await validated(
+    'controlPlane: { files: { apiServer: { authentication-config: a.yaml } } }',
+    files,
+  )
+
   expect(text).toMatch(/error Q1740.*jwt\[0\].issuer.url: the API server will not start/)
 })
 

@@ -28,7 +28,13 @@ const images: Readonly<Record<string, TestImage>> = {
   'glibc-dns-testing': {},
   'ipc-utils': {},
   // The test of image volumes reads these two files.
-  kitten: { ...fileServer, files: { 'data.json': '{ "image": "kitten.jpg" }\n', 'etc/os-release': 'NAME="Alpine Linux"\n' } },
+  kitten: {
+    ...fileServer,
+    files: {
+      'data.json': '{ "image": "kitten.jpg" }\n',
+      'etc/os-release': 'NAME="Alpine Linux"\n',
+    },
+  },
   nautilus: { ...fileServer, files: { 'data.json': '{ "image": "nautilus.jpg" }\n' } },
   nginx: { command: ['nginx', '-g', 'daemon off;'] },
   nonewprivs: { command: ['nnp'] },
@@ -53,26 +59,37 @@ const packages = [
   'procps',
   'wget',
 ]
+
 const fillRoot = packageFile('test/conformance/fill-root.sh')
 
-const makeRoot = async (out: string, programs: Readonly<Record<string, string>>, sources: string, signal: AbortSignal): Promise<void> => {
-  const folder = join(dirname(out), 'programs')
-  await mkdir(folder)
+const makeRoot = async (
+  out: string,
+  programs: Readonly<Record<string, string>>,
+  sources: string,
+  signal: AbortSignal,
+): Promise<void> => {
+  const directory = join(dirname(out), 'programs')
+  await mkdir(directory)
+
   const names = ['agnhost', 'coredns', 'nonewprivs', 'regression-issue-74839', 'sample-apiserver']
-  for (const name of names) await symlink(programs[name] ?? '', join(folder, name))
+  for (const name of names) await symlink(programs[name] ?? '', join(directory, name))
+
   const argv: [string, ...string[]] = [
     'mmdebstrap',
     '--quiet',
     '--variant=essential',
     '--mode=root',
     `--include=${packages.join(',')}`,
-    ...['man', 'doc', 'locale', 'info', 'lintian'].map((name) => `--dpkgopt=path-exclude=/usr/share/${name}/*`),
-    `--customize-hook=programs='${folder}' porter='${sources}/test/images/agnhost/porter' '${fillRoot}' "$1"`,
+    ...['man', 'doc', 'locale', 'info', 'lintian'].map(
+      (name) => `--dpkgopt=path-exclude=/usr/share/${name}/*`,
+    ),
+    `--customize-hook=programs='${directory}' porter='${sources}/test/images/agnhost/porter' '${fillRoot}' "$1"`,
     'bookworm',
     out,
   ]
+
   await runProcess(contained(argv, { alone: true }), { timeoutMs: 900_000, signal })
-  await rm(folder, { recursive: true })
+  await rm(directory, { recursive: true })
 }
 
 const layerOf = async (files: Readonly<Record<string, string>>): Promise<Buffer> => {
@@ -82,49 +99,70 @@ const layerOf = async (files: Readonly<Record<string, string>>): Promise<Buffer>
     if (path.includes('/')) await write(tarHeader(`${dirname(path)}/`, 0, 0o755, '5'))
     await tarText(write, path, content)
   }
+
   await write(tarEnd())
   return Buffer.concat(chunks)
 }
 
 /** Writes an object to the place where the registry in agnhost looks for it. */
-const store = async (folder: string, content: Buffer | string): Promise<{ digest: string; size: number }> => {
+const store = async (
+  directory: string,
+  content: Buffer | string,
+): Promise<{ digest: string; size: number }> => {
   const digest = sha256(content)
-  const path = objectPath(folder, digest)
+  const path = objectPath(directory, digest)
   await mkdir(dirname(path), { recursive: true })
   await writeFile(path, content)
+
   return { digest: `sha256:${digest}`, size: Buffer.byteLength(content) }
 }
 
-const objectPath = (folder: string, digest: string): string => join(folder, 'sha256', digest.slice(0, 2), digest, 'data')
+const objectPath = (directory: string, digest: string): string =>
+  join(directory, 'sha256', digest.slice(0, 2), digest, 'data')
 
 /** Writes one image with all its tags. `base` is the layer that all images share. */
-const writeImage = async (root: string, name: string, tags: readonly string[], base: { digest: string; size: number }): Promise<void> => {
+const writeImage = async (
+  root: string,
+  name: string,
+  tags: readonly string[],
+  base: { digest: string; size: number },
+): Promise<void> => {
   const { entrypoint, command, user, files } = images[name] ?? {}
   const blobs = join(root, 'blobs')
   const manifests = join(root, name, 'manifests')
   const layers = [base, ...(files ? [await store(blobs, await layerOf(files))] : [])]
   const Env = ['PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin']
+
   const config = {
     architecture: ownProcessor(),
     os: 'linux',
     config: { Env, Entrypoint: entrypoint, Cmd: command, User: user },
     rootfs: { type: 'layers', diff_ids: layers.map(({ digest }) => digest) },
   }
+
   const manifest = {
     schemaVersion: 2,
     mediaType: 'application/vnd.oci.image.manifest.v1+json',
-    config: { mediaType: 'application/vnd.oci.image.config.v1+json', ...(await store(blobs, JSON.stringify(config))) },
-    layers: layers.map((layer) => ({ mediaType: 'application/vnd.oci.image.layer.v1.tar', ...layer })),
+    config: {
+      mediaType: 'application/vnd.oci.image.config.v1+json',
+      ...(await store(blobs, JSON.stringify(config))),
+    },
+    layers: layers.map((layer) => ({
+      mediaType: 'application/vnd.oci.image.layer.v1.tar',
+      ...layer,
+    })),
   }
+
   const { digest } = await store(manifests, JSON.stringify(manifest))
   for (const tag of tags) await writeFile(join(manifests, tag), `${digest}\n`)
   await symlink('../blobs', join(root, name, 'blobs'))
 }
 
 /**
- * Creates a folder with the test images, from Debian packages and `programs`, in the layout that the registry in agnhost serves.
- * `references` are the images that the tests name; those of other names are for tests that do not run here. `sources` is the folder with the
- * sources of Kubernetes. Returns the path of the folder. The registry is its program `server`.
+ * Creates a directory with the test images, from Debian packages and `programs`, in the layout that
+ * the registry in agnhost serves. `references` are the images that the tests name; those of other
+ * names are for tests that do not run here. `sources` is the directory with the sources of
+ * Kubernetes. Returns the path of the directory. The registry is its program `server`.
  */
 export const testImages = async (
   cache: Cache,
@@ -138,6 +176,7 @@ export const testImages = async (
     const [name = '', tag = ''] = (reference.split('/').at(-1) ?? '').split(':')
     if (name in images) tags.set(name, [...(tags.get(name) ?? []), tag])
   }
+
   const label = `images-${keyOf([...tags], images, packages, programs, await readFile(fillRoot, 'utf8'))}`
   return cache.produce(
     label,
@@ -145,12 +184,15 @@ export const testImages = async (
       await copyFile(programs.agnhost ?? '', join(dir, 'server'))
       const tar = join(dir, 'base.tar')
       await makeRoot(tar, programs, sources, signal)
+
       const digest = await digestOfFile(tar, signal)
       const place = objectPath(join(dir, 'blobs'), digest)
       await mkdir(dirname(place), { recursive: true })
       await rename(tar, place)
+
       const { size } = await stat(place)
-      for (const [name, list] of tags) await writeImage(dir, name, list, { digest: `sha256:${digest}`, size })
+      for (const [name, list] of tags)
+        await writeImage(dir, name, list, { digest: `sha256:${digest}`, size })
     },
     { signal },
   )

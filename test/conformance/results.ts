@@ -6,7 +6,9 @@ export interface Result {
   state: 'passed' | 'skipped' | 'failed' | 'panicked' | 'timedout' | 'aborted'
   seconds: number
   reason?: string
-  /** How often the test has run, with this run. Null in results from before attempts were counted. */
+  /**
+   * How often the test has run, with this run. Null in results from before attempts were counted.
+   */
   attempts?: number | null
 }
 
@@ -37,40 +39,61 @@ export interface Summary extends Tested {
   uncounted: number
 }
 
-/** Reads the last result of each test, and counts its attempts. A line that a killed process did not complete does not count. */
+/**
+ * Reads the last result of each test, and counts its attempts. A line that a killed process did not
+ * complete does not count.
+ */
 export const readResults = (file: string): Map<string, Result> => {
   const results = new Map<string, Result>()
   if (!existsSync(file)) return results
+
   for (const line of readFileSync(file, 'utf8').split('\n')) {
     try {
       const result = JSON.parse(line) as Result
       const before = results.get(result.name)
       const counted = before?.attempts === null ? null : (before?.attempts ?? 0) + 1
-      results.set(result.name, { ...result, attempts: result.attempts === undefined ? counted : result.attempts })
+      results.set(result.name, {
+        ...result,
+        attempts: result.attempts === undefined ? counted : result.attempts,
+      })
     } catch {
       // The file ends with an empty line.
     }
   }
+
   return results
 }
 
-/** One line for each test, in the order of their names, so that a further run changes only the lines of its tests. */
+/**
+ * One line for each test, in the order of their names, so that a further run changes only the lines
+ * of its tests.
+ */
 export const linesOf = (results: ReadonlyMap<string, Result>): string =>
   [...results.values()]
     .sort((a, b) => (a.name < b.name ? -1 : 1))
     .map((result) => {
       const { name, state, seconds, attempts } = result
-      return `${JSON.stringify({ name, state, seconds: Math.round(seconds), attempts, ...(state === 'passed' ? {} : { reason: reasonOf(result) }) })}\n`
+      return `${JSON.stringify({ name, state, seconds: Math.round(seconds), attempts, ...(state === 'passed' ? {} : { reason: describeError(result) }) })}\n`
     })
     .join('')
 
-/** The first line of a failure names its cause. It can contain random names of objects, but no secrets. */
-const reasonOf = ({ reason = '' }: Result): string => (reason.split('\n').find((line) => line.trim() !== '') ?? '').trim().slice(0, 200)
+/**
+ * The first line of a failure names its cause. It can contain random names of objects, but no
+ * secrets.
+ */
+const describeError = ({ reason = '' }: Result): string =>
+  (reason.split('\n').find((line) => line.trim() !== '') ?? '').trim().slice(0, 200)
 
-export const summarise = (tested: Tested, date: string, tests: readonly string[], results: ReadonlyMap<string, Result>): Summary => {
+export const summarise = (
+  tested: Tested,
+  date: string,
+  tests: readonly string[],
+  results: ReadonlyMap<string, Result>,
+): Summary => {
   const known = tests.flatMap((name) => results.get(name) ?? [])
-  const list = (wanted: (result: Result) => boolean) =>
-    known.filter(wanted).map((result) => ({ name: result.name, reason: reasonOf(result) }))
+  const list = (desired: (result: Result) => boolean) =>
+    known.filter(desired).map((result) => ({ name: result.name, reason: describeError(result) }))
+
   return {
     ...tested,
     date,
@@ -78,27 +101,40 @@ export const summarise = (tested: Tested, date: string, tests: readonly string[]
     failed: list(({ state }) => state !== 'passed' && state !== 'skipped'),
     skipped: list(({ state }) => state === 'skipped'),
     notRun: tests.length - known.length,
-    repeated: known.flatMap(({ name, attempts }) => (attempts && attempts > 1 ? [{ name, attempts }] : [])),
+    repeated: known.flatMap(({ name, attempts }) =>
+      attempts && attempts > 1 ? [{ name, attempts }] : [],
+    ),
     uncounted: known.filter(({ attempts }) => attempts === null).length,
   }
 }
 
-const cell = (text: string): string => text.replaceAll('|', '\\|').replaceAll('<', '&lt;').replaceAll('`', "'")
+const cell = (text: string): string =>
+  text.replaceAll('|', '\\|').replaceAll('<', '&lt;').replaceAll('`', "'")
 
 const table = (title: string, rows: Summary['failed'], column = 'Reason'): string[] =>
   rows.length === 0
     ? []
-    : [[`| ${title} | ${column} |`, '| --- | --- |', ...rows.map((row) => `| ${cell(row.name)} | ${cell(row.reason)} |`)].join('\n')]
+    : [
+        [
+          `| ${title} | ${column} |`,
+          '| --- | --- |',
+          ...rows.map((row) => `| ${cell(row.name)} | ${cell(row.reason)} |`),
+        ].join('\n'),
+      ]
 
 const section = (summary: Summary): string => {
-  const { version, from, hardened, date, passed, failed, skipped, notRun, repeated, uncounted } = summary
+  const { version, from, hardened, date, passed, failed, skipped, notRun, repeated, uncounted } =
+    summary
   const all = passed + failed.length + skipped.length + notRun
   const counts = `${date}: ${passed} of ${all} tests passed, ${failed.length} failed, ${skipped.length} were skipped, ${notRun} were not run.`
+
   return [
     `## Kubernetes ${version}${from ? `, after an upgrade from ${from}` : ''}${hardened ? ', with the hardened profile' : ''}`,
     `${counts} [Result of each test](../../test/conformance/results/${nameOf(summary)}.jsonl).`,
     ...(uncounted > 0
-      ? [`The attempts of ${uncounted} tests were not recorded, so some of them may have passed only when they ran again.`]
+      ? [
+          `The attempts of ${uncounted} tests were not recorded, so some of them may have passed only when they ran again.`,
+        ]
       : []),
     ...table('Failed', failed),
     ...table(

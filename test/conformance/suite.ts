@@ -16,7 +16,7 @@ const alsoSelected = ['KubeProxy should set TCP CLOSE_WAIT timeout']
 
 /** The conformance tests of one version of Kubernetes, ready to run. */
 export interface Suite {
-  /** Folder for the results and the cluster. */
+  /** Directory for the results and the cluster. */
   dir: string
   program: string
   ginkgo: string
@@ -33,20 +33,45 @@ export interface Suite {
 export const prepare = async (version: string, emit: Emit, signal: AbortSignal): Promise<Suite> => {
   const dir = join(root, version)
   mkdirSync(join(dir, 'tmp'), { recursive: true })
+
   const cache = openCache(root)
   const bundle = await ensureBundle({ kubernetesVersion: version, source: 'auto', emit, signal })
   const { programs, sources } = await testPrograms(cache, version, emit, signal)
   const program = programs['conformance.test'] ?? ''
   const registries = join(dir, 'registries.yaml')
-  writeFileSync(registries, `promoterE2eRegistry: ${registry.host}\nbuildImageRegistry: ${registry.host}\n`)
-  const env = ['env', `KUBE_TEST_REPO_LIST=${registries}`, `HOME=${dir}`, `TMPDIR=${join(dir, 'tmp')}`] as const
+
+  writeFileSync(
+    registries,
+    `promoterE2eRegistry: ${registry.host}\nbuildImageRegistry: ${registry.host}\n`,
+  )
+
+  const env = [
+    'env',
+    `KUBE_TEST_REPO_LIST=${registries}`,
+    `HOME=${dir}`,
+    `TMPDIR=${join(dir, 'tmp')}`,
+  ] as const
+
   const list = async (what: string): Promise<string[]> =>
-    (await runProcess([...env, program, `--list-${what}`], { timeoutMs: 120_000, signal })).stdout.split('\n').map((line) => line.trim())
+    (await runProcess([...env, program, `--list-${what}`], { timeoutMs: 120_000, signal })).stdout
+      .split('\n')
+      .map((line) => line.trim())
+
   const named = (await list('tests')).map((line) => line.replace(/^\S+:\d+: /, ''))
-  const tests = named.filter((name) => name.includes('[Conformance]') || alsoSelected.some((other) => name.includes(other)))
+  const tests = named.filter(
+    (name) => name.includes('[Conformance]') || alsoSelected.some((other) => name.includes(other)),
+  )
   const listed = await list('images')
   const references = listed.filter((reference) => reference.startsWith(registry.host))
   const etcdImage = listed.find((reference) => reference.includes('/etcd:')) ?? ''
-  const images = await testImages(cache, references, { ...bundle.binaries, ...programs }, sources, signal)
+
+  const images = await testImages(
+    cache,
+    references,
+    { ...bundle.binaries, ...programs },
+    sources,
+    signal,
+  )
+
   return { dir, program, ginkgo: programs.ginkgo ?? '', env, tests, images, etcdImage, bundle }
 }

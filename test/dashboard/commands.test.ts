@@ -8,7 +8,7 @@ import { runCli } from '../../src/cli/run.js'
 import { stateOf } from '../../src/operate/state/state.js'
 import type { WatchOptions } from '../../src/operate/watch/watch.js'
 import { cli, recorder } from '../cli/terminal.js'
-import { ask, sampleSnapshot, scratch } from './sample.js'
+import { query, sampleSnapshot, scratch } from './sample.js'
 
 beforeEach(() => void vi.stubEnv('QUORATE_STATE', scratch()))
 afterEach(() => void vi.unstubAllEnvs())
@@ -18,23 +18,37 @@ const start = (argv: string[], env: Record<string, string> = {}) => {
   const [out, err] = [recorder(), recorder()]
   const stop = new AbortController()
   const watcher = { drift: undefined as boolean | undefined, closed: false }
+
   const watchCluster = async (_: unknown, { drift }: WatchOptions) => {
     watcher.drift = drift
     const close = async () => void Object.assign(watcher, { closed: true })
     const current = () => ({ ...sampleSnapshot(), troubles: ['the file has an error'] })
     return { state: stateOf('shop', 'hosts'), current, listen: () => () => {}, close }
   }
+
   const load = { ...loaders, watch: async () => ({ watchCluster }) }
-  const status = runCli(argv, { out, err, env, cwd: '/', signal: stop.signal, nowMs: Date.now, load })
+  const status = runCli(argv, {
+    out,
+    err,
+    env,
+    cwd: '/',
+    signal: stop.signal,
+    nowMs: Date.now,
+    load,
+  })
+
   const end = (): Promise<number> => {
     stop.abort()
     return status
   }
+
   onTestFinished(async () => void (await end()))
+
   const url = async (): Promise<string> => {
     await expect.poll(() => out.text() + err.text()).toMatch(/^http/)
     return out.text().trim()
   }
+
   return { url, err: err.text, status, end, watcher }
 }
 
@@ -45,12 +59,12 @@ describe.each(['exporter', 'dashboard'] as const)('quorate %s', (command) => {
     const { url, err, end, watcher } = start(serving[command])
     const address = await url()
     expect(address).toMatch(/^http:\/\/127\.0\.0\.1:/)
-    expect((await ask(address)).status).toBe(200)
+    expect((await query(address)).status).toBe(200)
     expect(err()).toContain('warning: the file has an error')
     expect(err()).not.toContain('browser')
     expect(await end()).toBe(130)
     expect(watcher).toEqual({ drift: true, closed: true })
-    await expect(ask(address)).rejects.toThrow('ECONNREFUSED')
+    await expect(query(address)).rejects.toThrow('ECONNREFUSED')
   })
 
   it('names a port that is in use', async () => {
@@ -63,7 +77,10 @@ describe.each(['exporter', 'dashboard'] as const)('quorate %s', (command) => {
   })
 
   it('names an unknown cluster', async () => {
-    expect(await cli([...serving[command], 'nowhere'])).toMatchObject({ out: '', err: expect.stringMatching(/Q\d{4}.*nowhere/s) })
+    expect(await cli([...serving[command], 'nowhere'])).toMatchObject({
+      out: '',
+      err: expect.stringMatching(/Q\d{4}.*nowhere/s),
+    })
   })
 })
 
@@ -86,13 +103,19 @@ it('--no-drift reaches the watcher', async () => {
 
 describe('the browser', () => {
   it('gets an address that leads to the page, without the secret', async () => {
-    const folder = scratch()
-    const given = join(folder, 'given')
-    writeFileSync(join(folder, 'browser'), `printf %s "$1" >${given}.new && mv ${given}.new ${given}`)
-    const { pathname } = new URL(await start(['dashboard'], { BROWSER: `/bin/sh ${folder}/browser %s` }).url())
+    const directory = scratch()
+    const given = join(directory, 'given')
+    writeFileSync(
+      join(directory, 'browser'),
+      `printf %s "$1" >${given}.new && mv ${given}.new ${given}`,
+    )
+
+    const { pathname } = new URL(
+      await start(['dashboard'], { BROWSER: `/bin/sh ${directory}/browser %s` }).url(),
+    )
     await expect.poll(() => existsSync(given)).toBe(true)
     expect(readFileSync(given, 'utf8')).not.toContain(pathname.slice(1, -1))
-    expect((await ask(readFileSync(given, 'utf8'))).headers.location).toBe(pathname)
+    expect((await query(readFileSync(given, 'utf8'))).headers.location).toBe(pathname)
   })
 
   it.each([
@@ -102,15 +125,20 @@ describe('the browser', () => {
   ])('is not needed: $says', async ({ env, says }) => {
     const { url, err } = start(['dashboard'], env)
     await expect.poll(err).toMatch(new RegExp(`${says}.*ssh -N -L`, 's'))
-    expect((await ask(await url())).status).toBe(200)
+    expect((await query(await url())).status).toBe(200)
   })
 
   it('runs as the user who typed sudo, without the variables of root', () => {
     const env = { DISPLAY: ':0', AWS_SECRET_ACCESS_KEY: 'key' }
     expect(openerFor(env, 1000)).toMatchObject({ program: 'xdg-open' })
     expect(openerFor(env, 0)).toHaveProperty('not')
+
     const opener = openerFor({ ...env, SUDO_USER: 'ada', SUDO_UID: '1000' }, 0)
-    expect(opener).toMatchObject({ program: 'runuser', args: ['-u', 'ada', '--', 'xdg-open'], env: { DISPLAY: ':0' } })
+    expect(opener).toMatchObject({
+      program: 'runuser',
+      args: ['-u', 'ada', '--', 'xdg-open'],
+      env: { DISPLAY: ':0' },
+    })
     expect(opener).not.toHaveProperty('env.AWS_SECRET_ACCESS_KEY')
   })
 })

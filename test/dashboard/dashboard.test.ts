@@ -6,14 +6,21 @@ import { createInterface } from 'node:readline'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { pause } from '../../src/base/clock.js'
 import { serveDashboard } from '../../src/dashboard/server/serve.js'
-import { ask, sampleSnapshot, scratch } from './sample.js'
+import { query, sampleSnapshot, scratch } from './sample.js'
 
 const start = async () => {
-  const folder = scratch()
-  const reportsDir = join(folder, 'drills')
+  const directory = scratch()
+  const reportsDir = join(directory, 'drills')
   mkdirSync(join(reportsDir, 'first'), { recursive: true })
-  const files = { 'app.js': 'script', 'app.css': 'style', 'report.html': 'outside', 'drills/first/report.html': 'report' }
-  for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text)
+
+  const files = {
+    'app.js': 'script',
+    'app.css': 'style',
+    'report.html': 'outside',
+    'drills/first/report.html': 'report',
+  }
+
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text)
   const state = { listeners: new Set<() => void>(), troubles: [] as string[], made: 0 }
   const source = {
     current: () => {
@@ -25,24 +32,32 @@ const start = async () => {
       return () => void state.listeners.delete(listener)
     },
   }
+
   const change = (text: string): void => {
     state.troubles = [text]
     for (const listener of state.listeners) listener()
   }
-  const dashboard = await serveDashboard({ source, port: 0, reportsDir, pageDir: folder })
+
+  const dashboard = await serveDashboard({ source, port: 0, reportsDir, pageDir: directory })
   onTestFinished(dashboard.close)
+
   const { origin, pathname } = new URL(dashboard.url)
   return { ...dashboard, origin, secret: pathname.replaceAll('/', ''), state, change }
 }
 
 const openEvents = async (url: string): Promise<IncomingMessage> => {
-  const [answer] = await once(get(`${url}events`, { agent: false, headers: { 'accept-encoding': 'gzip' } }), 'response')
-  return answer
+  const [response] = await once(
+    get(`${url}events`, { agent: false, headers: { 'accept-encoding': 'gzip' } }),
+    'response',
+  )
+
+  return response
 }
 
-const readUntil = async (lines: AsyncIterator<string>, wanted: RegExp): Promise<string> => {
-  for (let line = await lines.next(); !line.done; line = await lines.next()) if (wanted.test(line.value)) return line.value
-  throw new Error(`the stream ended without ${wanted}`)
+const readUntil = async (lines: AsyncIterator<string>, desired: RegExp): Promise<string> => {
+  for (let line = await lines.next(); !line.done; line = await lines.next())
+    if (desired.test(line.value)) return line.value
+  throw new Error(`the stream ended without ${desired}`)
 }
 
 const paths = ['', 'app.js', 'app.css', 'events', 'reports/first']
@@ -51,24 +66,43 @@ describe('the guards of the dashboard', () => {
   it('serve the page with a policy that allows nothing from outside', async () => {
     const { url } = await start()
     expect(url).toMatch(/^http:\/\/127\.0\.0\.1:\d+\/[0-9a-f]{32}\/$/)
-    const { status, headers, text } = await ask(url)
-    expect({ status, ...headers }).toMatchObject({ status: 200, 'referrer-policy': 'no-referrer', 'cache-control': 'no-store' })
-    expect(headers['content-security-policy']).toMatch(/^default-src 'none';.*frame-ancestors 'none'/)
+
+    const { status, headers, text } = await query(url)
+    expect({ status, ...headers }).toMatchObject({
+      status: 200,
+      'referrer-policy': 'no-referrer',
+      'cache-control': 'no-store',
+    })
+    expect(headers['content-security-policy']).toMatch(
+      /^default-src 'none';.*frame-ancestors 'none'/,
+    )
     expect(headers['content-security-policy']).not.toMatch(/unsafe|http|\*/)
     expect(text).toContain('src="app.js"')
-    expect([(await ask(`${url}app.js`)).text, (await ask(`${url}app.css`)).text]).toEqual(['script', 'style'])
-    expect((await ask(url.slice(0, -1))).headers.location).toBe(new URL(url).pathname)
+    expect([(await query(`${url}app.js`)).text, (await query(`${url}app.css`)).text]).toEqual([
+      'script',
+      'style',
+    ])
+    expect((await query(url.slice(0, -1))).headers.location).toBe(new URL(url).pathname)
   })
 
   it('need the secret of this start for every path', async () => {
     const { origin, secret, state } = await start()
-    for (const wrong of ['', '/', '/open', `/${secret.slice(1)}`, `/${secret}0`, `/${(await start()).secret}`, '/%zz']) {
+    for (const wrong of [
+      '',
+      '/',
+      '/open',
+      `/${secret.slice(1)}`,
+      `/${secret}0`,
+      `/${(await start()).secret}`,
+      '/%zz',
+    ]) {
       for (const path of paths) {
-        const answer = await ask(`${origin}${wrong}/${path}`)
-        expect([wrong, path, answer.status]).toEqual([wrong, path, 404])
-        expect(JSON.stringify(answer)).not.toContain(secret)
+        const response = await query(`${origin}${wrong}/${path}`)
+        expect([wrong, path, response.status]).toEqual([wrong, path, 404])
+        expect(JSON.stringify(response)).not.toContain(secret)
       }
     }
+
     expect(state.made).toBe(0)
   })
 
@@ -81,71 +115,82 @@ describe('the guards of the dashboard', () => {
     { origin: 'null' },
   ])('refuse %o', async (headers) => {
     const { url } = await start()
-    for (const path of paths) expect((await ask(url + path, { headers })).status).toBe(403)
+    for (const path of paths) expect((await query(url + path, { headers })).status).toBe(403)
   })
 
   it('accept a tunnel with another port', async () => {
     const headers = { host: 'localhost:9999', origin: 'http://localhost:9999' }
-    expect((await ask((await start()).url, { headers })).status).toBe(200)
+    expect((await query((await start()).url, { headers })).status).toBe(200)
   })
 
   it.each(['POST', 'PUT', 'DELETE', 'OPTIONS', 'HEAD'])('refuse %s', async (method) => {
     const { url, state } = await start()
-    expect((await ask(`${url}events`, { method })).status).toBe(405)
+    expect((await query(`${url}events`, { method })).status).toBe(405)
     expect(state.listeners.size).toBe(0)
   })
 
   it('serve reports in a sandbox, and no other file', async () => {
     const { url } = await start()
-    const { text, headers } = await ask(`${url}reports/first`)
+    const { text, headers } = await query(`${url}reports/first`)
     expect(text).toBe('report')
     expect(headers['content-security-policy']).toMatch(/; sandbox$/)
     for (const id of ['second', 'first%2F..%2F..', 'first%00', 'a'.repeat(300)])
-      expect([id, (await ask(`${url}reports/${id}`)).status]).toEqual([id, 404])
-    for (const id of ['..', '%2e%2e', '%252e%252e', '..%2F']) expect((await ask(`${url}reports/${id}`)).text).not.toContain('outside')
+      expect([id, (await query(`${url}reports/${id}`)).status]).toEqual([id, 404])
+    for (const id of ['..', '%2e%2e', '%252e%252e', '..%2F'])
+      expect((await query(`${url}reports/${id}`)).text).not.toContain('outside')
   })
 
   it('let the address for the browser work once, and only for a minute', async () => {
     const { origin, oneTimeUrl, secret } = await start()
     const once = oneTimeUrl()
     expect(once).not.toContain(secret)
-    expect((await ask(`${origin}/open/other`)).status).toBe(404)
-    expect((await ask(once)).headers.location).toBe(`/${secret}/`)
-    expect((await ask(once)).status).toBe(404)
+    expect((await query(`${origin}/open/other`)).status).toBe(404)
+    expect((await query(once)).headers.location).toBe(`/${secret}/`)
+    expect((await query(once)).status).toBe(404)
+
     const earlier = vi.spyOn(performance, 'now').mockReturnValue(performance.now() - 61_000)
     const old = oneTimeUrl()
     earlier.mockRestore()
-    expect((await ask(old)).status).toBe(404)
+    expect((await query(old)).status).toBe(404)
   })
 })
 
 describe('the events', () => {
   it('are the view, each change and heartbeats, until the browser leaves', async () => {
     const { url, change, state } = await start()
-    const answer = await openEvents(url)
-    const lines = createInterface({ input: answer })[Symbol.asyncIterator]()
+    const response = await openEvents(url)
+    const lines = createInterface({ input: response })[Symbol.asyncIterator]()
     const view = async () => JSON.parse((await readUntil(lines, /^data: \{/)).slice(6))
-    expect(await view()).toMatchObject({ at: expect.any(String), snapshot: { cluster: { name: 'shop' } } })
+
+    expect(await view()).toMatchObject({
+      at: expect.any(String),
+      snapshot: { cluster: { name: 'shop' } },
+    })
+
     change('one\n\ndata: two')
     expect((await view()).snapshot.troubles).toEqual(['one\n\ndata: two'])
+
     await readUntil(lines, /^event: heartbeat$/)
-    answer.destroy()
+    response.destroy()
     await expect.poll(() => state.listeners.size).toBe(0)
   })
 
   it('do not queue up for a browser that does not read, which then gets the latest view', async () => {
     const { url, change, state } = await start()
-    const answer = await openEvents(url)
+    const response = await openEvents(url)
+
     // Each is larger than the buffers of the connection.
     const large = 'x'.repeat(16_000_000)
     for (let round = 0; round < 10; round++) {
       change(large)
       await pause(150)
     }
+
     expect(state.made).toBeLessThanOrEqual(4)
+
     change('latest')
-    await readUntil(createInterface({ input: answer })[Symbol.asyncIterator](), /"latest"/)
-    answer.destroy()
+    await readUntil(createInterface({ input: response })[Symbol.asyncIterator](), /"latest"/)
+    response.destroy()
   })
 
   it('end when the server closes', async () => {
@@ -153,6 +198,7 @@ describe('the events', () => {
     const broken = once((await openEvents(url)).resume(), 'error')
     await close()
     await broken
+
     await expect.poll(() => state.listeners.size).toBe(0)
   })
 })

@@ -7,9 +7,18 @@ describe('the metrics', () => {
   const sample = sampleSnapshot(0)
 
   it('pass promtool, also with any text from the cluster', async () => {
-    const leases = { atMs: 0, staleAtMs: freshMs, items: [{ name: 'a', holder: '"} 1\nforged \\', transitions: 0 }] }
+    const leases = {
+      atMs: 0,
+      staleAtMs: freshMs,
+      items: [{ name: 'a', holder: '"} 1\nforged \\', transitions: 0 }],
+    }
+
     const input = await metricsText({ ...sample, leases }, 0, false)
     expect(input).not.toMatch(/^forged/m)
-    expect(spawnSync('promtool', ['check', 'metrics'], { input, encoding: 'utf8' })).toMatchObject({ status: 0, stdout: '', stderr: '' })
+    expect(spawnSync('promtool', ['check', 'metrics'], { input, encoding: 'utf8' })).toMatchObject({
+      status: 0,
+      stdout: '',
+      stderr: '',
+    })
   })
 })

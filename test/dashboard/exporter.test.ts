@@ -4,14 +4,16 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { metricsText, serveExporter } from '../../src/dashboard/exporter/exporter.js'
 import type { Snapshot } from '../../src/model/snapshot.js'
 import { takeLock } from '../../src/run/lock.js'
-import { ask, freshMs, sampleSnapshot, scratch } from './sample.js'
+import { freshMs, query, sampleSnapshot, scratch } from './sample.js'
 
 const seriesIn = (text: string): string[] =>
   text
     .split('\n')
     .filter((line) => line.startsWith('quorate_'))
     .map((line) => line.replace('quorate_', '').replace(/,cluster="shop"|\{cluster="shop"\}/, ''))
-const seriesOf = async (snapshot: Snapshot, nowMs = 1500): Promise<string[]> => seriesIn(await metricsText(snapshot, nowMs, false))
+
+const seriesOf = async (snapshot: Snapshot, nowMs = 1500): Promise<string[]> =>
+  seriesIn(await metricsText(snapshot, nowMs, false))
 
 describe('the metrics', () => {
   const sample = sampleSnapshot(0)
@@ -41,7 +43,11 @@ describe('the metrics', () => {
 
   it('say nothing about the cluster when all data is stale', async () => {
     const series = await seriesOf(sample, freshMs)
-    expect(series.filter((one) => !/^(exporter_|cluster_info|operation_running|check_status.* 0$)/.test(one))).toEqual([
+    expect(
+      series.filter(
+        (one) => !/^(exporter_|cluster_info|operation_running|check_status.* 0$)/.test(one),
+      ),
+    ).toEqual([
       'check_status{check="etcd/leader",status="unknown"} 1',
       'check_status{check="machines/reachable",status="unknown"} 1',
     ])
@@ -49,21 +55,48 @@ describe('the metrics', () => {
   })
 
   it('call the checks stale before their first result', async () => {
-    const series = await seriesOf({ v: 1, atMs: 0, cluster: sample.cluster, machines: [], layers: [], troubles: [] })
-    expect(series.slice(1)).toEqual(['exporter_data_stale{part="checks"} 1', 'exporter_troubles 0', 'operation_running 0'])
+    const series = await seriesOf({
+      v: 1,
+      atMs: 0,
+      cluster: sample.cluster,
+      machines: [],
+      layers: [],
+      troubles: [],
+    })
+
+    expect(series.slice(1)).toEqual([
+      'exporter_data_stale{part="checks"} 1',
+      'exporter_troubles 0',
+      'operation_running 0',
+    ])
   })
 
   it.each([
     { silent: ['lb-2'], counted: [] },
     { silent: [], counted: ['virtual_ip_holders 0'] },
-  ])('count no holder only if all balancers respond: silent $silent', async ({ silent, counted }) => {
-    const series = await seriesOf({ ...sample, virtualIp: { atMs: 0, staleAtMs: freshMs, address: '192.0.2.10', holders: [], silent } })
-    expect(series.filter((one) => one.startsWith('virtual_ip_holders'))).toEqual(counted)
-  })
+  ])(
+    'count no holder only if all balancers respond: silent $silent',
+    async ({ silent, counted }) => {
+      const series = await seriesOf({
+        ...sample,
+        virtualIp: { atMs: 0, staleAtMs: freshMs, address: '192.0.2.10', holders: [], silent },
+      })
+
+      expect(series.filter((one) => one.startsWith('virtual_ip_holders'))).toEqual(counted)
+    },
+  )
 
   it('are all in the documentation', async () => {
-    const page = readFileSync(new URL('../../docs/how-to/watch-a-cluster.md', import.meta.url), 'utf8')
-    expect((await seriesOf(sample)).map((one) => one.split(/[{ ]/)[0]).filter((name) => !page.includes(`\`${name}\``))).toEqual([])
+    const page = readFileSync(
+      new URL('../../docs/how-to/watch-a-cluster.md', import.meta.url),
+      'utf8',
+    )
+
+    expect(
+      (await seriesOf(sample))
+        .map((one) => one.split(/[{ ]/)[0])
+        .filter((name) => !page.includes(`\`${name}\``)),
+    ).toEqual([])
   })
 })
 
@@ -72,13 +105,17 @@ it('the exporter forgets a machine that has left, and sees a change that has the
   let snapshot = sampleSnapshot()
   const { origin, close } = await serveExporter({ current: () => snapshot, lock }, '127.0.0.1', 0)
   onTestFinished(close)
-  const first = await ask(`${origin}/metrics`)
+
+  const first = await query(`${origin}/metrics`)
   expect(first.headers['content-type']).toContain('version=0.0.4')
-  expect(seriesIn(first.text)).toEqual(expect.arrayContaining(['operation_running 0', 'machine_reachable{machine="lb-2",zone="b"} 0']))
+  expect(seriesIn(first.text)).toEqual(
+    expect.arrayContaining(['operation_running 0', 'machine_reachable{machine="lb-2",zone="b"} 0']),
+  )
 
   snapshot = { ...snapshot, machines: snapshot.machines.filter(({ name }) => name !== 'lb-2') }
   onTestFinished((await takeLock(lock, 'apply', () => new Date())).release)
-  const { text } = await ask(`${origin}/metrics`)
+
+  const { text } = await query(`${origin}/metrics`)
   expect(seriesIn(text)).toContain('operation_running 1')
   expect(text).not.toContain('lb-2')
 })

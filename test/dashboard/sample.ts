@@ -14,10 +14,29 @@ export const sampleSnapshot = (atMs = Date.now()): Snapshot => {
   return {
     v: 1,
     atMs,
-    cluster: { name: 'shop', version: 'v1.37.3', endpoint: '192.0.2.10:6443', balancer: 'haproxy-keepalived', observed: false },
+    cluster: {
+      name: 'shop',
+      version: 'v1.37.3',
+      endpoint: '192.0.2.10:6443',
+      balancer: 'haproxy-keepalived',
+      observed: false,
+    },
     machines: [
-      { name: 'lb-1', address: '192.0.2.11', zone: 'a', roles: ['balancer'], ssh, proxy: { ...seen, running: true, backends: [] } },
-      { name: 'lb-2', address: '192.0.2.12', zone: 'b', roles: ['balancer'], ssh: { ...seen, reachable: false } },
+      {
+        name: 'lb-1',
+        address: '192.0.2.11',
+        zone: 'a',
+        roles: ['balancer'],
+        ssh,
+        proxy: { ...seen, running: true, backends: [] },
+      },
+      {
+        name: 'lb-2',
+        address: '192.0.2.12',
+        zone: 'b',
+        roles: ['balancer'],
+        ssh: { ...seen, reachable: false },
+      },
       {
         name: 'cp-1',
         address: '192.0.2.21',
@@ -35,9 +54,27 @@ export const sampleSnapshot = (atMs = Date.now()): Snapshot => {
     checks: {
       ...seen,
       items: [
-        { id: 'etcd/leader', claim: 'etcd has one leader', verdict: 'True', evidence: 'cp-1', atMs: atMs - 5000 },
-        { id: 'machines/reachable', claim: 'all respond', verdict: 'False', evidence: 'lb-2', code: 'Q5001', severity: 'error' },
-        { id: 'nodes/cloud', claim: 'nodes are initialised', verdict: 'NotApplicable', evidence: '' },
+        {
+          id: 'etcd/leader',
+          claim: 'etcd has one leader',
+          verdict: 'True',
+          evidence: 'cp-1',
+          atMs: atMs - 5000,
+        },
+        {
+          id: 'machines/reachable',
+          claim: 'all respond',
+          verdict: 'False',
+          evidence: 'lb-2',
+          code: 'Q5001',
+          severity: 'error',
+        },
+        {
+          id: 'nodes/cloud',
+          claim: 'nodes are initialised',
+          verdict: 'NotApplicable',
+          evidence: '',
+        },
       ],
     },
     due: {
@@ -52,22 +89,31 @@ export const sampleSnapshot = (atMs = Date.now()): Snapshot => {
   }
 }
 
-/** A folder that is removed after the test. */
+/** A directory that is removed after the test. */
 export const scratch = (): string => {
-  const folder = mkdtempSync(join(tmpdir(), 'quorate-server-'))
-  onTestFinished(() => rmSync(folder, { recursive: true }))
-  return folder
+  const directory = mkdtempSync(join(tmpdir(), 'quorate-server-'))
+  onTestFinished(() => rmSync(directory, { recursive: true }))
+  return directory
 }
 
 /** Unlike fetch, it sends any Host, and the path as it is. */
-export const ask = (
+export const query = (
   url: string,
   { method = 'GET', headers = {} }: { method?: string; headers?: Record<string, string> } = {},
 ): Promise<{ status: number; headers: Record<string, unknown>; text: string }> =>
   new Promise((done, reject) => {
     const { origin } = new URL(url)
-    const sent = request(origin, { path: url.slice(origin.length), method, headers, agent: false }, async (answer) => {
-      done({ status: answer.statusCode ?? 0, headers: answer.headers, text: Buffer.concat(await answer.toArray()).toString() })
-    })
+    const sent = request(
+      origin,
+      { path: url.slice(origin.length), method, headers, agent: false },
+      async (response) => {
+        done({
+          status: response.statusCode ?? 0,
+          headers: response.headers,
+          text: Buffer.concat(await response.toArray()).toString(),
+        })
+      },
+    )
+
     sent.on('error', reject).end()
   })

@@ -11,9 +11,18 @@ import { sampleReport } from '../drill/report/sample.js'
 import { sampleSnapshot, scratch } from './sample.js'
 
 const at = '2026-12-26T10:00:00.000Z'
+
 const lines = (run: string, ...bodies: EventBody[]): string =>
   bodies.map((body, seq) => `${JSON.stringify({ v: 1, run, seq, at, ...body })}\n`).join('')
-const started = (verb: string): EventBody => ({ type: 'run.started', verb, cluster: 'shop', place: 'lab', machines: [] })
+
+const started = (verb: string): EventBody => ({
+  type: 'run.started',
+  verb,
+  cluster: 'shop',
+  place: 'lab',
+  machines: [],
+})
+
 const warning = (text: string): EventBody => ({ type: 'note', level: 'warning', text })
 
 describe('the reader of a journal', () => {
@@ -27,45 +36,76 @@ describe('the reader of a journal', () => {
     const { path, events, read } = open()
     writeFileSync(path, lines('first', started('up')))
     truncateSync(path, 8 * 2 ** 30)
+
     const notes = Array.from({ length: 5000 }, () => warning('é "type":"run.started"'))
-    appendFileSync(path, `\n${lines('before', started('up'))}${lines('last', started('apply'), ...notes)}`)
-    await read()
-    expect(events).toHaveLength(5001)
-    expect(new Set(events.map((one) => `${one.run} ${'text' in one ? one.text : ''}`))).toEqual(
-      new Set(['last ', 'last é "type":"run.started"']),
+    appendFileSync(
+      path,
+      `\n${lines('before', started('up'))}${lines('last', started('apply'), ...notes)}`,
     )
+    await read()
+
+    expect(events).toHaveLength(5001)
+    expect(
+      new Set(events.map((event) => `${event.run} ${'text' in event ? event.text : ''}`)),
+    ).toEqual(new Set(['last ', 'last é "type":"run.started"']))
   })
 
   it('waits for the file and for the end of a line, skips a broken line, and starts again in a new file', async () => {
     const { path, events, read } = open()
     expect(await read()).toBe(false)
+
     const line = lines('a', started('up'))
     writeFileSync(path, line.slice(0, 90))
     await read()
     expect(events).toEqual([])
+
     appendFileSync(path, `${line.slice(90)}{"v":1,"ru\nnull\n${lines('a', warning('w'))}`)
     expect([await read(), await read()]).toEqual([true, false])
+
     writeFileSync(path, lines('b', started('up')))
     await read()
-    expect(events.map(({ run, type }) => `${run} ${type}`)).toEqual(['a run.started', 'a note', 'b run.started'])
+    expect(events.map(({ run, type }) => `${run} ${type}`)).toEqual([
+      'a run.started',
+      'a note',
+      'b run.started',
+    ])
   })
 })
 
 describe('the views', () => {
   const start = async (before: (files: { journal: string; drills: string }) => void = () => {}) => {
-    const folder = scratch()
-    const files = { journal: join(folder, 'journal'), lock: join(folder, 'lock'), drills: join(folder, 'drills') }
+    const directory = scratch()
+    const files = {
+      journal: join(directory, 'journal'),
+      lock: join(directory, 'lock'),
+      drills: join(directory, 'drills'),
+    }
+
     before(files)
     const stop = new AbortController()
     onTestFinished(() => stop.abort())
-    const source = await followViews({ current: sampleSnapshot, listen: () => () => {} }, files, stop.signal)
+
+    const source = await followViews(
+      { current: sampleSnapshot, listen: () => () => {} },
+      files,
+      stop.signal,
+    )
+
     let view = source.current()
     source.listen(() => {
       view = source.current()
     })
-    const write = (...bodies: EventBody[]): void => appendFileSync(files.journal, lines('run', ...bodies))
-    return { files, write, view: () => view, lock: () => takeLock(files.lock, 'apply', () => new Date()) }
+    const write = (...bodies: EventBody[]): void =>
+      appendFileSync(files.journal, lines('run', ...bodies))
+
+    return {
+      files,
+      write,
+      view: () => view,
+      lock: () => takeLock(files.lock, 'apply', () => new Date()),
+    }
   }
+
   const addReport = (drills: string, id: string, text: string): void => {
     mkdirSync(join(drills, id), { recursive: true })
     writeFileSync(join(drills, id, 'report.json'), text)
@@ -74,10 +114,12 @@ describe('the views', () => {
   it('show a change with its steps and clients while it runs, and its result', async () => {
     const { write, view, lock } = await start()
     expect(view().activity).toBeUndefined()
+
     const held = await lock()
     const clients = [{ name: 'writes', requests: 10, failed: 1, longestMs: 200 }]
     const recent = { requests: 20, failed: 0, slowMs: 9 }
     const step = { step: 'b', title: 'restart etcd', machine: 'cp-1' }
+
     write(
       started('apply'),
       { type: 'steps.planned', steps: 3 },
@@ -86,6 +128,7 @@ describe('the views', () => {
       { type: 'of.a.later.release' } as never,
       { type: 'clients.sampled', clients, recent },
     )
+
     await expect
       .poll(() => view().activity)
       .toMatchObject({
@@ -96,12 +139,23 @@ describe('the views', () => {
         clients,
         requests: [{ at, ...recent }],
       })
+
     write(
-      { type: 'step.failed', ...step, ms: 1, problem: problem('unexpected-error', { reason: 'no room' }) },
+      {
+        type: 'step.failed',
+        ...step,
+        ms: 1,
+        problem: problem('unexpected-error', { reason: 'no room' }),
+      },
       { type: 'run.finished', verb: 'apply', ok: false, ms: 1, changed: 1 },
     )
+
     await held.release()
-    const log = [{ text: 'write files' }, { level: 'failed', text: expect.stringMatching(/^restart etcd: .*no room/) }]
+    const log = [
+      { text: 'write files' },
+      { level: 'failed', text: expect.stringMatching(/^restart etcd: .*no room/) },
+    ]
+
     await expect.poll(() => view().activity).toMatchObject({ state: 'failed', running: [], log })
   })
 
@@ -109,25 +163,50 @@ describe('the views', () => {
     const { write, view, lock } = await start()
     const held = await lock()
     const fault = { of: 2, fault: 'f', title: 'power off', victims: ['lb-1'], predictedMs: 500 }
-    const result = { verdict: 'pass', probe: 'p', spanMs: 400, longestMs: 400, redundancyMs: 1, safety: 'valid', ms: 1 } as const
+
+    const result = {
+      verdict: 'pass',
+      probe: 'p',
+      spanMs: 400,
+      longestMs: 400,
+      redundancyMs: 1,
+      safety: 'valid',
+      ms: 1,
+    } as const
+
     write(
       started('drill'),
       { type: 'drill.fault.done', n: 1, ...fault, ...result, reasons: [] },
       { type: 'drill.fault.started', n: 2, role: 'holder', ...fault },
       { type: 'drill.fault.phase', n: 2, fault: 'f', phase: 'hold' },
     )
+
     await expect
       .poll(() => view().activity)
-      .toMatchObject({ state: 'running', done: 1, fault: { phase: 'fault active' }, faults: [{ outageMs: 400 }] })
+      .toMatchObject({
+        state: 'running',
+        done: 1,
+        fault: { phase: 'fault active' },
+        faults: [{ outageMs: 400 }],
+      })
+
     await held.release()
     await expect.poll(() => view().activity?.state).toBe('killed')
     expect(view().activity?.fault).toBeUndefined()
   })
 
   it('stay small during a long run', async () => {
-    const sampled: EventBody = { type: 'clients.sampled', clients: [], recent: { requests: 1, failed: 0, slowMs: 1 } }
+    const sampled: EventBody = {
+      type: 'clients.sampled',
+      clients: [],
+      recent: { requests: 1, failed: 0, slowMs: 1 },
+    }
+
     const many = Array.from({ length: 3000 }, (_, index) => [sampled, warning(`${index}`)]).flat()
-    const { view } = await start(({ journal }) => writeFileSync(journal, lines('run', started('upgrade'), ...many)))
+    const { view } = await start(({ journal }) =>
+      writeFileSync(journal, lines('run', started('upgrade'), ...many)),
+    )
+
     expect(view().activity?.log.at(-1)?.text).toBe('2999')
     expect(JSON.stringify(view().activity).length).toBeLessThan(20_000)
   })
@@ -139,9 +218,13 @@ describe('the views', () => {
       addReport(drills, '2026-02', '{')
       mkdirSync(join(drills, '2026-03'))
     })
+
     const passed = report.faults.filter(({ verdict }) => verdict === 'pass').length
     expect(view().reports).toMatchObject([{ id: '2026-01', startedAt: report.startedAt, passed }])
-    expect(view().snapshot.troubles).toEqual([expect.stringContaining('2026-02/report.json cannot be read')])
+    expect(view().snapshot.troubles).toEqual([
+      expect.stringContaining('2026-02/report.json cannot be read'),
+    ])
+
     addReport(files.drills, '2026-04', reportJson(report))
     write(started('drill'), { type: 'run.finished', verb: 'drill', ok: true, ms: 1, changed: 0 })
     await expect.poll(() => view().reports.map(({ id }) => id)).toEqual(['2026-04', '2026-01'])
@@ -150,14 +233,22 @@ describe('the views', () => {
   it('count an application that has failed in a drill whose faults have passed', async () => {
     const report = sampleReport()
     const faults = report.faults.filter(({ verdict }) => verdict === 'pass')
-    const text = reportJson({ ...report, faults, applications: [{ verdict: 'fail' }, { verdict: 'pass' }] })
+    const text = reportJson({
+      ...report,
+      faults,
+      applications: [{ verdict: 'fail' }, { verdict: 'pass' }],
+    })
+
     const { view } = await start(({ drills }) => addReport(drills, '2026-01', text))
     expect(view().reports).toMatchObject([{ passed: faults.length, failed: 1 }])
   })
 
   it('name a journal that cannot be read, until it can', async () => {
-    const { files, view } = await start(({ journal }) => mkdirSync(join(journal, 'folder'), { recursive: true }))
+    const { files, view } = await start(({ journal }) =>
+      mkdirSync(join(journal, 'folder'), { recursive: true }),
+    )
     expect(view().snapshot.troubles).toEqual([expect.stringContaining('cannot be read')])
+
     rmSync(files.journal, { recursive: true })
     await expect.poll(() => view().snapshot.troubles).toEqual([])
   })

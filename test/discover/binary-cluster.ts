@@ -1,4 +1,4 @@
-import { withSurvey } from '../../src/discover/survey-cluster.js'
+import { withDiscovery } from '../../src/discover/survey-cluster.js'
 import { kubeconfig } from '../doctor/live/surveys.js'
 import type { Host, World } from './world.js'
 
@@ -33,7 +33,10 @@ const controlPlane = (n: number): Host => ({
 })
 
 /** Installed from binaries, with an API that does not answer. */
-export const hosts = ({ unicast = true, neighbours = { [vip]: 'aa', [ip(11)]: 'aa', [ip(99)]: 'bb' } } = {}): Host[] => [
+export const hosts = ({
+  unicast = true,
+  neighbours = { [vip]: 'aa', [ip(11)]: 'aa', [ip(99)]: 'bb' },
+} = {}): Host[] => [
   {
     name: 'w-1',
     addresses: [ip(31)],
@@ -53,5 +56,5 @@ export const hosts = ({ unicast = true, neighbours = { [vip]: 'aa', [ip(11)]: 'a
   { name: 'printer', addresses: [ip(99)] },
 ]
 
-export const surveyOf = (world: World, named = [`admin@${ip(31)}`], known = []) =>
-  withSurvey({ hosts: named, known }, async (survey) => survey, world)
+export const discoverOf = (world: World, named = [`admin@${ip(31)}`], known = []) =>
+  withDiscovery({ hosts: named, known }, async (discovery) => discovery, world)

@@ -3,8 +3,8 @@ import { readFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
-import { surveyKubeconfig } from '../../src/discover/survey-kubeconfig.js'
-import { askEtcd } from '../../src/discover/survey-servers.js'
+import { discoverKubeconfig } from '../../src/discover/survey-kubeconfig.js'
+import { queryEtcd } from '../../src/discover/survey-servers.js'
 import { doctor } from '../../src/operate/commands/doctor.js'
 import { ApiServer, apiServerBinary } from '../client/support/api-server.js'
 import { loopbackDial } from '../client/support/dial.js'
@@ -19,29 +19,59 @@ describe.skipIf(!etcd || !binary)('a live cluster', () => {
 
   const kubeconfigOf = (user: object, cluster: object = {}) => {
     const path = join(dir, 'config')
-    const entry = { server: `https://127.0.0.1:${server.port}`, 'certificate-authority': join(store.directory, 'ca.crt'), ...cluster }
+    const entry = {
+      server: `https://127.0.0.1:${server.port}`,
+      'certificate-authority': join(store.directory, 'ca.crt'),
+      ...cluster,
+    }
+
     const contexts = [{ name: 'x', context: { cluster: 'c', user: 'u' } }]
     writeFileSync(
       path,
-      JSON.stringify({ clusters: [{ name: 'c', cluster: entry }], users: [{ name: 'u', user }], contexts, 'current-context': 'x' }),
+      JSON.stringify({
+        clusters: [{ name: 'c', cluster: entry }],
+        users: [{ name: 'u', user }],
+        contexts,
+        'current-context': 'x',
+      }),
     )
+
     return path
   }
-  const program = (text: string) => ({ exec: { command: 'sh', args: ['-c', text], env: [{ name: 'WHO', value: 'admin' }] } })
+
+  const program = (text: string) => ({
+    exec: { command: 'sh', args: ['-c', text], env: [{ name: 'WHO', value: 'admin' }] },
+  })
 
   beforeAll(async () => {
     writeFileSync(join(dir, 'tokens'), 'admin-token,admin,1,system:masters\nguest-token,guest,2\n')
     store = await EtcdCluster.start(etcd, 1)
-    server = await ApiServer.start(binary, store, { 'authorization-mode': 'RBAC', 'token-auth-file': join(dir, 'tokens') })
-    for (const name of ['a', 'b']) await server.client.create({ apiVersion: 'v1', kind: 'Node', metadata: { name } })
-    await server.client.create({ apiVersion: 'v1', kind: 'ServiceAccount', metadata: { name: 'default', namespace: 'kube-system' } })
-    const metadata = { name: 'coredns-1', namespace: 'kube-system', labels: { 'k8s-app': 'kube-dns' } }
+    server = await ApiServer.start(binary, store, {
+      'authorization-mode': 'RBAC',
+      'token-auth-file': join(dir, 'tokens'),
+    })
+    for (const name of ['a', 'b'])
+      await server.client.create({ apiVersion: 'v1', kind: 'Node', metadata: { name } })
+
+    await server.client.create({
+      apiVersion: 'v1',
+      kind: 'ServiceAccount',
+      metadata: { name: 'default', namespace: 'kube-system' },
+    })
+
+    const metadata = {
+      name: 'coredns-1',
+      namespace: 'kube-system',
+      labels: { 'k8s-app': 'kube-dns' },
+    }
+
     await server.client.create({
       apiVersion: 'v1',
       kind: 'Pod',
       metadata,
       spec: { nodeName: 'a', containers: [{ name: 'c', image: 'none' }] },
     })
+
     await server.client.patch('/api/v1/namespaces/kube-system/pods/coredns-1/status', {
       status: { conditions: [{ type: 'Ready', status: 'True' }] },
     })
@@ -58,31 +88,54 @@ describe.skipIf(!etcd || !binary)('a live cluster', () => {
     ['a login program', program('echo "{\\"status\\":{\\"token\\":\\"$WHO-token\\"}}"')],
   ])('is examined with %s', async (_, user) => {
     const { findings, unexamined } = await doctor({ paths: [], kubeconfig: kubeconfigOf(user) })
-    // The authority of the test lasts a day.
-    expect(findings).toMatchObject([{ rule: 'cluster/certificate-ends' }, { rule: 'cluster/dns-on-one-node', host: 'a' }])
+    // The CA of the test lasts a day.
+    expect(findings).toMatchObject([
+      { rule: 'cluster/certificate-ends' },
+      { rule: 'cluster/dns-on-one-node', host: 'a' },
+    ])
     expect(unexamined).toEqual([{ what: 'the hosts', reason: expect.stringContaining('--ssh') }])
   })
 
   it('shows the policies of a network plugin that has only some of its kinds', async () => {
-    const names = { kind: 'CiliumClusterwideNetworkPolicy', plural: 'ciliumclusterwidenetworkpolicies' }
-    const schema = { openAPIV3Schema: { type: 'object', 'x-kubernetes-preserve-unknown-fields': true } }
+    const names = {
+      kind: 'CiliumClusterwideNetworkPolicy',
+      plural: 'ciliumclusterwidenetworkpolicies',
+    }
+    const schema = {
+      openAPIV3Schema: { type: 'object', 'x-kubernetes-preserve-unknown-fields': true },
+    }
+
     await server.client.create({
       apiVersion: 'apiextensions.k8s.io/v1',
       kind: 'CustomResourceDefinition',
       metadata: { name: `${names.plural}.cilium.io` },
-      spec: { group: 'cilium.io', names, scope: 'Cluster', versions: [{ name: 'v2', served: true, storage: true, schema }] },
+      spec: {
+        group: 'cilium.io',
+        names,
+        scope: 'Cluster',
+        versions: [{ name: 'v2', served: true, storage: true, schema }],
+      },
     })
-    const policy = { apiVersion: 'cilium.io/v2', kind: names.kind, metadata: { name: 'api' }, spec: { egress: [] } }
+
+    const policy = {
+      apiVersion: 'cilium.io/v2',
+      kind: names.kind,
+      metadata: { name: 'api' },
+      spec: { egress: [] },
+    }
+
     await vi.waitFor(() => server.client.create(policy), { timeout: 60_000, interval: 200 })
     await expect
-      .poll(() => surveyKubeconfig(kubeconfigOf({ token: 'admin-token' })))
+      .poll(() => discoverKubeconfig(kubeconfigOf({ token: 'admin-token' })))
       .toMatchObject({ api: { pluginPolicies: [policy] }, unexamined: [] })
   })
 
   it('names what a login may not read', async () => {
-    const { api, unexamined } = await surveyKubeconfig(kubeconfigOf({ token: 'guest-token' }))
+    const { api, unexamined } = await discoverKubeconfig(kubeconfigOf({ token: 'guest-token' }))
     expect(api.nodes).toBeUndefined()
-    expect(unexamined).toEqual([{ what: expect.stringContaining('nodes'), reason: 'this login may not read that' }])
+    expect(unexamined).toEqual([
+      { what: expect.stringContaining('nodes'), reason: 'this login may not read that' },
+    ])
   })
 
   it.each([
@@ -93,8 +146,13 @@ describe.skipIf(!etcd || !binary)('a live cluster', () => {
     ['insecure-skip-tls-verify', { token: 'admin-token' }, { 'insecure-skip-tls-verify': true }],
     ['certificate', { token: 'admin-token' }, { 'tls-server-name': 'other.example' }],
   ])('is refused: %s', async (reason, user, cluster) => {
-    const { problem } = await surveyKubeconfig(kubeconfigOf(user, cluster)).catch((error) => error)
-    expect(problem).toMatchObject({ code: 'Q8307', data: { reason: expect.stringContaining(reason) } })
+    const { problem } = await discoverKubeconfig(kubeconfigOf(user, cluster)).catch(
+      (error) => error,
+    )
+    expect(problem).toMatchObject({
+      code: 'Q8307',
+      data: { reason: expect.stringContaining(reason) },
+    })
     expect(JSON.stringify(problem)).not.toContain('admin-token')
   })
 
@@ -105,10 +163,23 @@ describe.skipIf(!etcd || !binary)('a live cluster', () => {
         join(store.directory, name),
       ]),
     )
+
     const flags = { 'etcd-servers': `https://localhost:${store.members[0].clientPort}` }
-    const live = { address: '127.0.0.1', addresses: { lo: ['127.0.0.1/8'] }, processes: [{ program: 'kube-apiserver', flags, paths }] }
+    const live = {
+      address: '127.0.0.1',
+      addresses: { lo: ['127.0.0.1/8'] },
+      processes: [{ program: 'kube-apiserver', flags, paths }],
+    }
+
     const machineOf = () => ({ read: (path: string) => readFile(path, 'utf8') })
-    const found = await askEtcd({ hosts: [{ name: 'cp-1', files: [], live }], machineOf, dial: loopbackDial() })
-    expect(found.etcd).toMatchObject([{ machine: 'cp-1', reachable: true, members: [{ name: 'm1' }] }])
+    const found = await queryEtcd({
+      hosts: [{ name: 'cp-1', files: [], live }],
+      machineOf,
+      dial: loopbackDial(),
+    })
+
+    expect(found.etcd).toMatchObject([
+      { machine: 'cp-1', reachable: true, members: [{ name: 'm1' }] },
+    ])
   })
 })

@@ -7,6 +7,7 @@ import { noSshd, type Sshd, startSshd } from '../machine/sshd.js'
 describe.skipIf(noSshd())('logins', () => {
   let sshd: Sshd
   let logins: Logins
+
   const behindItself = ({ port, identityFile, knownHostsFile } = sshd.target) => ({
     address: '127.0.0.1',
     ssh: { port, identityFile, knownHostsFile, jump: `root@127.0.0.1:${port}` },
@@ -15,9 +16,13 @@ describe.skipIf(noSshd())('logins', () => {
   beforeAll(async () => {
     sshd = await startSshd()
     const config = join(sshd.dir, 'ssh_config')
-    writeFileSync(config, 'Host prod\n HostName 192.0.2.21\n User admin\n Port 2200\n ProxyJump gate\nHost cp-2\n HostName 192.0.2.122\n')
+    writeFileSync(
+      config,
+      'Host prod\n HostName 192.0.2.21\n User admin\n Port 2200\n ProxyJump gate\nHost cp-2\n HostName 192.0.2.122\n',
+    )
     logins = new Logins(config)
   })
+
   afterAll(async () => {
     await logins?.close()
     await sshd?.stop()
@@ -31,7 +36,9 @@ describe.skipIf(noSshd())('logins', () => {
   })
 
   it('name the unknown key of a jump host', async () => {
-    await expect(logins.requireJumpHost(behindItself(sshd.withUnknownHostKey()))).rejects.toMatchObject({ problem: { code: 'Q3007' } })
+    await expect(
+      logins.requireJumpHost(behindItself(sshd.withUnknownHostKey())),
+    ).rejects.toMatchObject({ problem: { code: 'Q3007' } })
   })
 
   it('lend the settings of the first host to a machine that ssh_config does not know', async () => {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { observedCluster } from '../../src/discover/observed-cluster.js'
-import { withSurvey } from '../../src/discover/survey-cluster.js'
+import { withDiscovery } from '../../src/discover/survey-cluster.js'
 import { examine } from '../../src/doctor/examine.js'
 import { harmOf } from '../../src/drill/faults/on-hosts.js'
 import { faultTable } from '../../src/drill/faults/table.js'
@@ -19,39 +19,61 @@ const hosts = (): Host[] =>
     files: {
       '/etc/kubernetes/admin.conf': kubeconfig(`${vip}:8443`),
       '/etc/haproxy/haproxy.cfg': `listen kube-apiserver\n bind *:8443\n server a ${ip(11)}:6443 check\n server b ${ip(12)}:6443 check\n`,
-      '/etc/corosync/corosync.conf': sample('pacemaker/corosync.conf', 'version: 2', 'version: 2\nkey: c2VjcmV0').text,
+      '/etc/corosync/corosync.conf': sample(
+        'pacemaker/corosync.conf',
+        'version: 2',
+        'version: 2\nkey: c2VjcmV0',
+      ).text,
       '/var/lib/pacemaker/cib/cib.xml': sample('pacemaker/cib.xml').text,
     },
   }))
 
 const worldOf = (all: Host[]) => new World(all, [10, 11, 12, 13].map(ip))
-const surveyOf = (world: World) => withSurvey({ hosts: [vip] }, async (survey) => survey, world)
+
+const discoverOf = (world: World) =>
+  withDiscovery({ hosts: [vip] }, async (discovery) => discovery, world)
 
 it('finds the nodes of Corosync by their own addresses, and never its key', async () => {
   const world = worldOf(hosts())
-  const survey = await surveyOf(world)
-  expect(survey.hosts.map(({ live }) => live.address)).toEqual([11, 12, 13].map(ip))
-  expect(survey.unexamined.map(({ what }) => what).join()).not.toContain('balancers')
+  const discovery = await discoverOf(world)
+  expect(discovery.hosts.map(({ live }) => live.address)).toEqual([11, 12, 13].map(ip))
+  expect(discovery.unexamined.map(({ what }) => what).join()).not.toContain('balancers')
   expect(world.scripts.join()).not.toMatch(/authkey|corosync\/\*/)
-  expect(JSON.stringify(survey)).not.toContain('c2VjcmV0')
+  expect(JSON.stringify(discovery)).not.toContain('c2VjcmV0')
 })
 
 it.each<[string, (all: Host[]) => unknown, string[]]>([
   ['nothing', () => {}, []],
-  ['two holders', (all) => all[1].addresses.push(vip), ['virtual-ip-holders: corosync-quorumtool -s']],
-  ['a node without Pacemaker', (all) => all[2].runs.pop(), ['not-running: systemctl enable --now corosync pacemaker']],
+  [
+    'two holders',
+    (all) => all[1].addresses.push(vip),
+    ['virtual-ip-holders: corosync-quorumtool -s'],
+  ],
+  [
+    'a node without Pacemaker',
+    (all) => all[2].runs.pop(),
+    ['not-running: systemctl enable --now corosync pacemaker'],
+  ],
 ])('doctor reports %s', async (_, change, expected) => {
   const all = hosts()
   change(all)
-  const { findings } = examine(await surveyOf(worldOf(all)))
+
+  const { findings } = examine(await discoverOf(worldOf(all)))
   const live = findings.filter(({ rule }) => /^(cluster|pacemaker|corosync)/.test(rule))
-  expect(live.map(({ rule, correction }) => `${rule.split('/')[1]}: ${correction.at(-1)}`)).toEqual(expected)
+  expect(live.map(({ rule, correction }) => `${rule.split('/')[1]}: ${correction.at(-1)}`)).toEqual(
+    expected,
+  )
 })
 
 it('is observed as a load balancer of the owner, whose machines a drill does not cut off unasked', async () => {
-  const cluster = observedCluster(await surveyOf(worldOf(hosts())), 'shop', [])
+  const cluster = observedCluster(await discoverOf(worldOf(hosts())), 'shop', [])
   expect(cluster.balancer).toBe('external')
   expect(cluster.machines.map(({ roles }) => roles)).toEqual(Array(3).fill(['control-plane']))
-  const fault = faultTable.find(({ category, victim }) => category === 'network' && victim.includes('API server'))
-  expect(harmOf({ ...fault, namedOnHosts: undefined }, cluster, {})).toContain('Pacemaker runs on lb-1')
+
+  const fault = faultTable.find(
+    ({ category, victim }) => category === 'network' && victim.includes('API server'),
+  )
+  expect(harmOf({ ...fault, namedOnHosts: undefined }, cluster, {})).toContain(
+    'Pacemaker runs on lb-1',
+  )
 })

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { machinesOf } from '../../src/discover/machines.js'
 import { observedCluster } from '../../src/discover/observed-cluster.js'
-import { hosts, ip, surveyOf, vip } from './binary-cluster.js'
+import { discoverOf, hosts, ip, vip } from './binary-cluster.js'
 import { World } from './world.js'
 
 const namesIn = ({ hosts }) => hosts.map(({ name }) => name)
@@ -10,59 +10,82 @@ const all = ['cp-1', 'cp-2', 'cp-3', 'etcd-1', 'lb-1', 'lb-2', 'w-1']
 describe('the search for machines', () => {
   it('finds all from one worker, with its login, and tries no other address', async () => {
     const world = new World(hosts())
-    const survey = await surveyOf(world)
-    expect(namesIn(survey)).toEqual(all)
-    expect(survey.endpoint).toEqual({ host: vip, port: 6443, address: vip })
+    const discovery = await discoverOf(world)
+    expect(namesIn(discovery)).toEqual(all)
+    expect(discovery.endpoint).toEqual({ host: vip, port: 6443, address: vip })
     expect([...world.tried].sort()).toEqual([11, 12, 21, 22, 23, 31, 41].map(ip))
-    expect(machinesOf(survey)[0]).toEqual({ name: 'lb-1', address: ip(11), roles: ['balancer'], ssh: { user: 'admin' } })
-    expect(survey.unexamined.map(({ what }) => what)).toEqual(['the API', 'the members of etcd'])
+    expect(machinesOf(discovery)[0]).toEqual({
+      name: 'lb-1',
+      address: ip(11),
+      roles: ['balancer'],
+      ssh: { user: 'admin' },
+    })
+    expect(discovery.unexamined.map(({ what }) => what)).toEqual(['the API', 'the members of etcd'])
   })
 
   it('never keeps the virtual IP as the address of its holder', async () => {
-    const world = () => new World(hosts({ neighbours: {} }), [vip, ...[12, 21, 22, 23, 31, 41].map(ip)])
+    const world = () =>
+      new World(hosts({ neighbours: {} }), [vip, ...[12, 21, 22, 23, 31, 41].map(ip)])
+
     for (const named of [ip(31), vip]) {
-      const [holder] = machinesOf(await surveyOf(world(), [named]))
+      const [holder] = machinesOf(await discoverOf(world(), [named]))
       expect(holder).toMatchObject({ name: 'lb-1', address: ip(11), hostName: vip })
     }
   })
 
   it('says that it cannot find a peer of multicast, and takes it from the user', async () => {
     const world = () => new World(hosts({ unicast: false }))
-    const alone = await surveyOf(world())
+    const alone = await discoverOf(world())
     expect(namesIn(alone)).not.toContain('lb-2')
-    expect(alone.unexamined).toContainEqual({ what: 'other load balancers', reason: expect.stringContaining('multicast') })
-    const both = await surveyOf(world(), [ip(31), ip(12)])
+    expect(alone.unexamined).toContainEqual({
+      what: 'other load balancers',
+      reason: expect.stringContaining('multicast'),
+    })
+
+    const both = await discoverOf(world(), [ip(31), ip(12)])
     expect(namesIn(both)).toEqual(all)
     expect(both.unexamined.map(({ what }) => what)).not.toContain('other load balancers')
   })
 
   it('names a dead machine and one with an unknown host key, and goes on', async () => {
     const some = hosts().map((host) => ({ ...host, isDown: host.name === 'lb-2' }))
-    const survey = await surveyOf(new World(some, [11, 12, 21, 23, 31, 41].map(ip)))
-    expect(namesIn(survey)).toEqual(['cp-1', 'cp-3', 'etcd-1', 'lb-1', 'w-1'])
-    expect(survey.unreached).toMatchObject([
+    const discovery = await discoverOf(new World(some, [11, 12, 21, 23, 31, 41].map(ip)))
+    expect(namesIn(discovery)).toEqual(['cp-1', 'cp-3', 'etcd-1', 'lb-1', 'w-1'])
+    expect(discovery.unreached).toMatchObject([
       { address: ip(12), roles: ['balancer'] },
       { address: ip(22), reason: expect.stringContaining('not in known_hosts') },
     ])
   })
 
   it('keeps a dead load balancer of an earlier survey', async () => {
-    const earlier = machinesOf(await surveyOf(new World(hosts({ unicast: false })), [ip(31), ip(12)]))
-    const some = hosts({ unicast: false }).map((host) => ({ ...host, isDown: host.name === 'lb-2' }))
-    const { unreached } = await surveyOf(new World(some), [], earlier)
+    const earlier = machinesOf(
+      await discoverOf(new World(hosts({ unicast: false })), [ip(31), ip(12)]),
+    )
+    const some = hosts({ unicast: false }).map((host) => ({
+      ...host,
+      isDown: host.name === 'lb-2',
+    }))
+    const { unreached } = await discoverOf(new World(some), [], earlier)
+
     expect(unreached).toMatchObject([{ name: 'lb-2', roles: ['balancer'] }])
   })
 
   it('says that the endpoint is not its to read', async () => {
-    const survey = await surveyOf(new World(hosts({ neighbours: {} }).filter(({ name }) => !name.startsWith('lb'))))
-    expect(survey.unreached).toEqual([])
-    expect(survey.unexamined[0].what).toBe(`the load balancers at ${vip}`)
+    const discovery = await discoverOf(
+      new World(hosts({ neighbours: {} }).filter(({ name }) => !name.startsWith('lb'))),
+    )
+    expect(discovery.unreached).toEqual([])
+    expect(discovery.unexamined[0].what).toBe(`the load balancers at ${vip}`)
   })
 })
 
 it('an observed cluster has the timings and services that were found, and survives JSON', async () => {
-  const cluster = observedCluster(await surveyOf(new World(hosts())), 'shop', [ip(31)])
-  expect(cluster).toMatchObject({ balancer: 'haproxy-keepalived', virtualRouterId: 7, endpoint: { address: vip, port: 6443 } })
+  const cluster = observedCluster(await discoverOf(new World(hosts())), 'shop', [ip(31)])
+  expect(cluster).toMatchObject({
+    balancer: 'haproxy-keepalived',
+    virtualRouterId: 7,
+    endpoint: { address: vip, port: 6443 },
+  })
   expect(cluster.observed.timing).toMatchObject({
     vrrpAdvertMs: 2000,
     backendCheck: { intervalMs: 3000, fall: 4, rise: 2 },

@@ -1,15 +1,20 @@
 import { describe, expect, it } from 'vitest'
-import { hosts, surveyOf } from './binary-cluster.js'
+import { discoverOf, hosts } from './binary-cluster.js'
 import { World } from './world.js'
 
 describe('the search for machines', () => {
   it('fails with the problem of the named host', async () => {
-    await expect(surveyOf(new World(hosts(), []))).rejects.toMatchObject({ problem: { code: 'Q3007' } })
+    await expect(discoverOf(new World(hosts(), []))).rejects.toMatchObject({
+      problem: { code: 'Q3007' },
+    })
   })
 
-  it.each(['-oProxyCommand=x', 'a b', 'root@', 'host:99999', ''])('refuses the host "%s"', async (host) => {
-    const world = new World(hosts())
-    await expect(surveyOf(world, [host])).rejects.toMatchObject({ problem: { code: 'Q4903' } })
-    expect(world.tried.size).toBe(0)
-  })
+  it.each(['-oProxyCommand=x', 'a b', 'root@', 'host:99999', ''])(
+    'refuses the host "%s"',
+    async (host) => {
+      const world = new World(hosts())
+      await expect(discoverOf(world, [host])).rejects.toMatchObject({ problem: { code: 'Q4903' } })
+      expect(world.tried.size).toBe(0)
+    },
+  )
 })

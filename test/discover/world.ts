@@ -17,15 +17,37 @@ const base64 = (text: string) => Buffer.from(text).toString('base64')
 const factsOf = ({ name, addresses, runs = [], neighbours = {} }: Host) =>
   [
     `hostname\t${name}`,
-    ...addresses.map((one) => `address\t2: eth0    inet ${one}/24 scope global eth0`),
-    ...Object.entries(neighbours).map(([address, hardware]) => `neighbour\t${address} dev eth0 lladdr ${hardware} REACHABLE`),
+    ...addresses.map((address) => `address\t2: eth0    inet ${address}/24 scope global eth0`),
+    ...Object.entries(neighbours).map(
+      ([address, hardware]) => `neighbour\t${address} dev eth0 lladdr ${hardware} REACHABLE`,
+    ),
     ...runs.flatMap((line, i) => {
       const argv = line.split(' ')
       const [program] = argv
       const service = program === 'pacemakerd' ? 'pacemaker' : program
-      const unit = [`Id=${service}.service`, 'LoadState=loaded', 'ActiveState=active', 'UnitFileState=enabled', `MainPID=${i + 2}`, '']
+
+      const unit = [
+        `Id=${service}.service`,
+        'LoadState=loaded',
+        'ActiveState=active',
+        'UnitFileState=enabled',
+        `MainPID=${i + 2}`,
+        '',
+      ]
+
       const cgroup = `0::/system.slice/${service}.service`
-      const process = ['process', i + 2, program.slice(0, 15), 'host', cgroup, program, '/', base64(argv.join('\0')), '']
+      const process = [
+        'process',
+        i + 2,
+        program.slice(0, 15),
+        'host',
+        cgroup,
+        program,
+        '/',
+        base64(argv.join('\0')),
+        '',
+      ]
+
       return [process.join('\t'), ...unit.map((one) => `unit\t${one}`)]
     }),
   ].join('\n')
@@ -39,7 +61,10 @@ const answersOf = ({ files = {} }: Host, script: string) =>
     })
     .join('\n')
 
-/** Hosts in memory. Only `trusted` names and addresses have a known host key. Nothing connects: no port is open. */
+/**
+ * Hosts in memory. Only `trusted` names and addresses have a known host key. Nothing connects: no
+ * port is open.
+ */
 export class World extends Logins {
   /** The addresses at which a login was tried. */
   readonly tried = new Set<string>()
@@ -57,13 +82,16 @@ export class World extends Logins {
     const { address, hostName = address } = way
     const host = this.hosts.find(({ addresses }) => addresses.includes(address))
     const data = { address, user: 'root', port: 22, said: 'No route to host' }
+
     const fake = new FakeMachine(address, address, (script) => {
       this.tried.add(address)
       this.scripts.push(script)
       if (!host || host.isDown) throw problemError('ssh-connection-failed', data)
       if (!this.trusted.includes(hostName)) throw problemError('host-key-unknown', data)
+
       return { stdout: script.includes('facts.sh') ? factsOf(host) : answersOf(host, script) }
     })
+
     return Object.assign(fake, {
       argv: (extra: string[]) => real.argv(extra),
       login: async () => ({ isBehindProxy: true }),

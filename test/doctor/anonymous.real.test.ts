@@ -6,10 +6,17 @@ import { text as readAll } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { corrected } from '../../bench/consequences/corrected.js'
 import { ApiServer, apiServerBinary } from '../client/support/api-server.js'
-import { TestAuthority } from '../client/support/certificates.js'
+import { TestCa } from '../client/support/certificates.js'
 import { EtcdCluster, etcdBinary, freePort } from '../client/support/etcd-cluster.js'
 import { endChild } from '../end-child.js'
-import { asks, authentication, balancer, closed, findingsAmong, withCertificate } from './anonymous-files.js'
+import {
+  asks,
+  authentication,
+  balancer,
+  closed,
+  findingsAmong,
+  withCertificate,
+} from './anonymous-files.js'
 
 const binaries = { etcd: etcdBinary(), apiServer: apiServerBinary() }
 const configuration = authentication(true, '/livez')
@@ -21,58 +28,96 @@ describe.skipIf(!binaries.etcd || !binaries.apiServer).each([
   let store: EtcdCluster
   let server: ApiServer
   let count = 0
+
   const save = (content: string): string => {
     const path = join(store.directory, `file-${count++}`)
     writeFileSync(path, content)
     return path
   }
-  const certificateOf = async (authority: TestAuthority): Promise<string> => {
-    const { cert, key } = await authority.leaf('health check')
+
+  const certificateOf = async (ca: TestCa): Promise<string> => {
+    const { cert, key } = await ca.leaf('health check')
     return save(`${cert}\n${key}\n`)
   }
 
   beforeAll(async () => {
     store = await EtcdCluster.start(binaries.etcd ?? '', 1)
-    const flags = others === closed ? { 'anonymous-auth': 'false' } : { 'authentication-config': save(configuration) }
-    server = await ApiServer.start(binaries.apiServer ?? '', store, { 'authorization-mode': 'RBAC', ...flags })
+    const flags =
+      others === closed
+        ? { 'anonymous-auth': 'false' }
+        : { 'authentication-config': save(configuration) }
+
+    server = await ApiServer.start(binaries.apiServer ?? '', store, {
+      'authorization-mode': 'RBAC',
+      ...flags,
+    })
   })
+
   afterAll(async () => {
     await server?.stop()
     await store?.stop()
   })
 
-  /** Runs a file with all servers at the real one. The result polls their states with the status of the last check, such as `UP 200`. */
+  /**
+   * Runs a file with all servers at the real one. The result polls their states with the status of
+   * the last check, such as `UP 200`.
+   */
   const run = async (text: string, certificate = '') => {
     const socket = join(store.directory, `socket-${count++}`)
     const local = (certificate ? withCertificate(text, certificate) : text)
       .replace(/10\.0\.0\.\d:6443/g, `127.0.0.1:${server.port}`)
       .replace(':8443', `127.0.0.1:${await freePort()}`)
-    const haproxy = spawn('/usr/sbin/haproxy', ['-f', save(`global\n  stats socket ${socket}\n${local}`)], { stdio: 'inherit' })
+
+    const haproxy = spawn(
+      '/usr/sbin/haproxy',
+      ['-f', save(`global\n  stats socket ${socket}\n${local}`)],
+      { stdio: 'inherit' },
+    )
+
     onTestFinished(() => endChild(haproxy))
+
     const states = async (): Promise<string[]> => {
       const [names, ...rows] = (await readAll(connect(socket).end('show stat -1 4 -1\n')))
         .trim()
         .split('\n')
         .map((row) => row.split(','))
-      return [...new Set(rows.map((row) => ['status', 'check_code'].map((name) => row[names.indexOf(name)]).join(' ')))]
+
+      return [
+        ...new Set(
+          rows.map((row) =>
+            ['status', 'check_code'].map((name) => row[names.indexOf(name)]).join(' '),
+          ),
+        ),
+      ]
     }
+
     return () => expect.poll(states, { timeout: 40_000 })
   }
+
   const followed = (check: string[]): string =>
-    corrected(balancer(check), findingsAmong({ 'haproxy.cfg': balancer(check), ...others })[0].correction)
+    corrected(
+      balancer(check),
+      findingsAmong({ 'haproxy.cfg': balancer(check), ...others })[0].correction,
+    )
 
   it('marks all servers as down with an anonymous check, as doctor says', async () => {
     const text = balancer(asks('/readyz'))
-    expect(findingsAmong({ 'haproxy.cfg': text, ...others })).toMatchObject([{ rule: 'haproxy/check-fails', severity: 'error' }])
+    expect(findingsAmong({ 'haproxy.cfg': text, ...others })).toMatchObject([
+      { rule: 'haproxy/check-fails', severity: 'error' },
+    ])
+
     await (await run(text))().toEqual(['DOWN 401'])
   })
 
-  it.each([[['option tcp-check']], [asks('/readyz')], [asks('/livez')]])('keeps them up after the correction of %j', async (check) => {
-    await (await run(followed(check), await certificateOf(store.authority)))().toEqual(['UP 200'])
-  })
+  it.each([[['option tcp-check']], [asks('/readyz')], [asks('/livez')]])(
+    'keeps them up after the correction of %j',
+    async (check) => {
+      await (await run(followed(check), await certificateOf(store.authority)))().toEqual(['UP 200'])
+    },
+  )
 
   it('keeps them up without a certificate, and with one that is not valid', async () => {
-    for (const certificate of ['', await certificateOf(await TestAuthority.make())])
+    for (const certificate of ['', await certificateOf(await TestCa.make())])
       await (await run(followed([]), certificate))().toEqual(['UP 401'])
   })
 

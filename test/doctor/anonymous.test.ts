@@ -1,12 +1,26 @@
 import { describe, expect, it } from 'vitest'
 import { corrected } from '../../bench/consequences/corrected.js'
 import { examine } from '../../src/doctor/examine.js'
-import { asks, authentication, balancer, closed, findingsAmong, manifest, tls, virtualServer, withCertificate } from './anonymous-files.js'
+import {
+  asks,
+  authentication,
+  balancer,
+  closed,
+  findingsAmong,
+  manifest,
+  tls,
+  virtualServer,
+  withCertificate,
+} from './anonymous-files.js'
 import { keepalivedConf, requestScript } from './keepalived-files.js'
 
 const brief = (files) => findingsAmong(files).map(({ severity, rule }) => `${severity} ${rule}`)
 const fixOf = (files) => findingsAmong(files)[0].correction
-const beside = (port: number, address = '10.0.0.1') => ({ more: `listen other\n  bind :${port}\n  server s ${address}:${port}\n` })
+
+const beside = (port: number, address = '10.0.0.1') => ({
+  more: `listen other\n  bind :${port}\n  server s ${address}:${port}\n`,
+})
+
 const configured = (...given: Parameters<typeof authentication>) => ({
   'kube-apiserver.yaml': manifest('--authentication-config=/etc/kubernetes/authentication.yaml'),
   'authentication.yaml': authentication(...given),
@@ -20,38 +34,67 @@ describe.each([
   ['k0s', beside(8132), {}, 'warning'],
   ['k0s', beside(9443), {}, 'warning'],
   ['--anonymous-auth=false', {}, closed, 'error'],
-  ['--anonymous-auth=false', {}, { 'other.yaml': manifest('--anonymous-auth=false', '--advertise-address=10.9.0.1') }, 'warning'],
-  ['AlwaysAllow', {}, { 'kube-apiserver.yaml': manifest('--authorization-mode=AlwaysAllow') }, 'error'],
+  [
+    '--anonymous-auth=false',
+    {},
+    { 'other.yaml': manifest('--anonymous-auth=false', '--advertise-address=10.9.0.1') },
+    'warning',
+  ],
+  [
+    'AlwaysAllow',
+    {},
+    { 'kube-apiserver.yaml': manifest('--authorization-mode=AlwaysAllow') },
+    'error',
+  ],
   ['AuthenticationConfiguration', {}, configured(false), 'error'],
   ['AuthenticationConfiguration', {}, configured(true, '/livez'), 'error'],
-])('haproxy in front of API servers that refuse anonymous requests: %s (%#)', (reason, options, others, severity) => {
-  const files = (check: string[]) => ({ 'haproxy.cfg': balancer(check, options), ...others })
+])(
+  'haproxy in front of API servers that refuse anonymous requests: %s (%#)',
+  (reason, options, others, severity) => {
+    const files = (check: string[]) => ({ 'haproxy.cfg': balancer(check, options), ...others })
 
-  it('is warned of a check that does not ask, which still predicts an outage', () => {
-    expect(brief(files([]))).toEqual(['warning haproxy/no-readiness'])
-    expect(findingsAmong(files([]))[0].outages).toContainEqual({ fault: 'apiserver-freeze', span: 'until repaired' })
-  })
+    it('is warned of a check that does not ask, which still predicts an outage', () => {
+      expect(brief(files([]))).toEqual(['warning haproxy/no-readiness'])
+      expect(findingsAmong(files([]))[0].outages).toContainEqual({
+        fault: 'apiserver-freeze',
+        span: 'until repaired',
+      })
+    })
 
-  it('is told that an anonymous check fails', () => expect(brief(files(asks('/readyz')))).toEqual([`${severity} haproxy/check-fails`]))
+    it('is told that an anonymous check fails', () =>
+      expect(brief(files(asks('/readyz')))).toEqual([`${severity} haproxy/check-fails`]))
 
-  it.each([[[]], [asks('/readyz')], [asks('/livez')], [['option httpchk']], [[...asks('/readyz'), 'option tcp-check']]])(
-    'gets a certificate in the correction of %j',
-    (check) => {
+    it.each([
+      [[]],
+      [asks('/readyz')],
+      [asks('/livez')],
+      [['option httpchk']],
+      [[...asks('/readyz'), 'option tcp-check']],
+    ])('gets a certificate in the correction of %j', (check) => {
       const correction = fixOf(files(check))
       expect(correction[0]).toContain(reason)
       expect(correction[1]).toContain('add `crt /etc/haproxy/readyz.pem`')
+
       const after = corrected(balancer(check, options), correction)
       expect(after).toContain('http-check expect rstatus 200|401')
       expect(brief({ ...others, 'haproxy.cfg': after })).toEqual(['warning haproxy/no-readiness'])
-      expect(brief({ ...others, 'haproxy.cfg': withCertificate(after, '/etc/haproxy/readyz.pem') })).toEqual([])
-    },
-  )
-})
+      expect(
+        brief({ ...others, 'haproxy.cfg': withCertificate(after, '/etc/haproxy/readyz.pem') }),
+      ).toEqual([])
+    })
+  },
+)
 
 describe('haproxy', () => {
-  it.each([[[]], [asks('/healthz')], [['option httpchk']], [[...asks('/readyz'), 'option tcp-check']]])(
-    'begins the correction of %j with a test, if nothing is known',
-    (check) => expect(fixOf({ 'haproxy.cfg': balancer(check) })[0]).toMatch(/^# First confirm that `curl -k .*401.*stop the API/),
+  it.each([
+    [[]],
+    [asks('/healthz')],
+    [['option httpchk']],
+    [[...asks('/readyz'), 'option tcp-check']],
+  ])('begins the correction of %j with a test, if nothing is known', (check) =>
+    expect(fixOf({ 'haproxy.cfg': balancer(check) })[0]).toMatch(
+      /^# First confirm that `curl -k .*401.*stop the API/,
+    ),
   )
 
   it.each([
@@ -62,21 +105,32 @@ describe('haproxy', () => {
     [{}, { 'kube-apiserver.yaml': manifest(), 'unused.yaml': authentication(false) }],
     [
       {},
-      { 'a.yaml': manifest('--advertise-address=10.0.0.1'), 'b.yaml': manifest('--anonymous-auth=false', '--advertise-address=10.9.0.1') },
+      {
+        'a.yaml': manifest('--advertise-address=10.0.0.1'),
+        'b.yaml': manifest('--anonymous-auth=false', '--advertise-address=10.9.0.1'),
+      },
     ],
   ])('may check anonymously if the path is open (%#)', (options, others) => {
-    expect(brief({ 'haproxy.cfg': balancer(asks('/readyz?verbose'), options), ...others })).toEqual([])
-    expect(brief({ 'haproxy.cfg': balancer([], options), ...others })).toEqual(['error haproxy/no-readiness'])
+    expect(brief({ 'haproxy.cfg': balancer(asks('/readyz?verbose'), options), ...others })).toEqual(
+      [],
+    )
+    expect(brief({ 'haproxy.cfg': balancer([], options), ...others })).toEqual([
+      'error haproxy/no-readiness',
+    ])
   })
 
   it('takes a check that expects 401 as a sign of a refusal', () =>
-    expect(fixOf({ 'haproxy.cfg': balancer([...asks('/readyz'), 'http-check expect status 401']) })).toContain(
-      'http-check expect rstatus 200|401',
-    ))
+    expect(
+      fixOf({ 'haproxy.cfg': balancer([...asks('/readyz'), 'http-check expect status 401']) }),
+    ).toContain('http-check expect rstatus 200|401'))
 
   it('keeps the token of a check', () => {
-    const text = balancer(['option httpchk', 'http-check send meth GET uri /readyz hdr Authorization "Bearer hunter2hunter2"'])
+    const text = balancer([
+      'option httpchk',
+      'http-check send meth GET uri /readyz hdr Authorization "Bearer hunter2hunter2"',
+    ])
     const correction = fixOf({ 'haproxy.cfg': text, ...closed })
+
     expect(correction.join()).not.toContain('hunter2')
     expect(corrected(text, correction)).toContain('hunter2')
     expect(brief({ 'haproxy.cfg': corrected(text, correction), ...closed })).toEqual([])
@@ -91,17 +145,43 @@ describe('haproxy', () => {
   })
 
   const mirror = {
-    metadata: { name: 'a', labels: { component: 'kube-apiserver' }, annotations: { 'kubernetes.io/config.mirror': 'a' } },
+    metadata: {
+      name: 'a',
+      labels: { component: 'kube-apiserver' },
+      annotations: { 'kubernetes.io/config.mirror': 'a' },
+    },
     spec: { containers: [{ command: ['kube-apiserver'], args: ['--anonymous-auth=false'] }] },
   }
+
   it.each([
     [{ pods: [mirror] }, 'error'],
     [{ version: 'v1.34.3+k3s1' }, 'warning'],
-    [{ nodes: [{ metadata: { name: 'a' }, spec: {}, status: { nodeInfo: { osImage: 'Talos (v1.11.0)' } } }] }, 'warning'],
-  ])('is judged by what the API of a live cluster shows (%#)', (api, severity) => {
-    const hosts = [{ name: 'lb', files: [{ path: 'haproxy.cfg', text: balancer(asks('/readyz')) }] }]
-    const { findings } = examine({ hosts, api: { server: 'https://10.0.0.10', configMaps: {}, ...api }, unexamined: [] })
-    expect(findings.filter(({ rule }) => rule === 'haproxy/check-fails')).toMatchObject([{ severity }])
+    [
+      {
+        nodes: [
+          {
+            metadata: { name: 'a' },
+            spec: {},
+            status: { nodeInfo: { osImage: 'Talos (v1.11.0)' } },
+          },
+        ],
+      },
+      'warning',
+    ],
+  ])('is evaluated by what the API of a live cluster shows (%#)', (api, severity) => {
+    const hosts = [
+      { name: 'lb', files: [{ path: 'haproxy.cfg', text: balancer(asks('/readyz')) }] },
+    ]
+
+    const { findings } = examine({
+      hosts,
+      api: { server: 'https://10.0.0.10', configMaps: {}, ...api },
+      unexamined: [],
+    })
+
+    expect(findings.filter(({ rule }) => rule === 'haproxy/check-fails')).toMatchObject([
+      { severity },
+    ])
   })
 })
 
@@ -109,10 +189,14 @@ describe('keepalived', () => {
   const tcp = virtualServer('TCP_CHECK {\nconnect_timeout 2\n}')
 
   it('keeps the real servers that refuse anonymous requests', () => {
-    for (const files of [{ 'keepalived.conf': tcp, ...closed }, { 'keepalived.conf': tcp + tcp.replaceAll('6443', '9345') }]) {
+    for (const files of [
+      { 'keepalived.conf': tcp, ...closed },
+      { 'keepalived.conf': tcp + tcp.replaceAll('6443', '9345') },
+    ]) {
       expect(brief(files)).toEqual(['warning keepalived/no-readiness'])
       expect(fixOf(files)).toContain('    status_code 200 401')
     }
+
     expect(fixOf({ 'keepalived.conf': tcp })[0]).toMatch(/^# First confirm that `curl -k/)
   })
 
@@ -124,18 +208,36 @@ describe('keepalived', () => {
   describe.each([
     ['no-tracking', (script) => keepalivedConf({ script: [script], tracks: false })],
     ['owner-priority', (script) => keepalivedConf({ script: [script, 'weight -2'] }, 255)],
-    ['ignored-check', (script) => `${keepalivedConf({ tracks: true })}vrrp_script proxy {\n${script}\n}\n`],
-    ['nopreempt-weight', (script) => keepalivedConf({ script: [script, 'weight -20'], instance: ['nopreempt'] })],
-    ['slow-detection', (script) => keepalivedConf({ script: [script, 'interval 3', 'fall 10', 'weight -2'] })],
+    [
+      'ignored-check',
+      (script) => `${keepalivedConf({ tracks: true })}vrrp_script proxy {\n${script}\n}\n`,
+    ],
+    [
+      'nopreempt-weight',
+      (script) => keepalivedConf({ script: [script, 'weight -20'], instance: ['nopreempt'] }),
+    ],
+    [
+      'slow-detection',
+      (script) => keepalivedConf({ script: [script, 'interval 3', 'fall 10', 'weight -2'] }),
+    ],
   ])('the correction of %s, after which a check releases the address,', (id, conf) => {
     const fix = (script: string, others = {}) =>
-      findingsAmong({ 'keepalived.conf': conf(script), ...others }).find(({ rule }) => rule === `keepalived/${id}`).correction
+      findingsAmong({ 'keepalived.conf': conf(script), ...others }).find(
+        ({ rule }) => rule === `keepalived/${id}`,
+      ).correction
+
     const strict = requestScript.replace('-sk', '-sfk')
 
     it('first replaces a script that gets 401', () => {
-      const inFile = { 'check.sh': '#!/bin/sh\ncurl -sk \\\n  https://localhost:6443/healthz | grep -q ok\n', ...closed }
+      const inFile = {
+        'check.sh': '#!/bin/sh\ncurl -sk \\\n  https://localhost:6443/healthz | grep -q ok\n',
+        ...closed,
+      }
+
       for (const correction of [fix(strict, closed), fix('script check.sh', inFile)])
-        expect(correction.join('\n')).toMatch(/^# First .*--anonymous-auth=false.*Replace line \d+:\nscript "\S+curl -sk /s)
+        expect(correction.join('\n')).toMatch(
+          /^# First .*--anonymous-auth=false.*Replace line \d+:\nscript "\S+curl -sk /s,
+        )
     })
 
     it('first asks for a test of a script that may get 401', () => {
@@ -151,6 +253,10 @@ describe('keepalived', () => {
 })
 
 it('moves health checks before it closes the insecure port', () => {
-  const findings = findingsAmong({ 'kube-apiserver.yaml': manifest('--insecure-port=8080', '--insecure-bind-address=0.0.0.0') })
-  expect(findings.map(({ correction }) => correction[0])).toEqual(Array(3).fill(expect.stringMatching(/^# First move the health checks/)))
+  const findings = findingsAmong({
+    'kube-apiserver.yaml': manifest('--insecure-port=8080', '--insecure-bind-address=0.0.0.0'),
+  })
+  expect(findings.map(({ correction }) => correction[0])).toEqual(
+    Array(3).fill(expect.stringMatching(/^# First move the health checks/)),
+  )
 })

@@ -6,17 +6,31 @@ import { limits } from '../../src/doctor/limits.js'
 import { rules } from '../../src/doctor/programs.js'
 import { redactionFor } from '../../src/doctor/secrets.js'
 import { cli } from '../cli/terminal.js'
-import { asJson, doctor, folders } from './folders.js'
+import { asJson, directories, doctor } from './folders.js'
 import { sample } from './samples.js'
 
-const folderWith = folders()
+const directoryWith = directories()
 
 const sound = sample('etcd/etcd.service').text
-const two = sample('etcd/etcd.service', ',e3=https://10.0.0.3:2380', '', '=etcd', '=etcd of Kubernetes').text
+
+const two = sample(
+  'etcd/etcd.service',
+  ',e3=https://10.0.0.3:2380',
+  '',
+  '=etcd',
+  '=etcd of Kubernetes',
+).text
 
 describe('quorate doctor', () => {
   it('shows place, line, consequence and correction, errors first', async () => {
-    const { status, out } = await doctor(folderWith({ 'etcd.service': two.replace('Restart=on-failure', ''), 'notes.txt': 'hello' }), '.')
+    const { status, out } = await doctor(
+      directoryWith({
+        'etcd.service': two.replace('Restart=on-failure', ''),
+        'notes.txt': 'hello',
+      }),
+      '.',
+    )
+
     expect(status).toBe(4)
     expect(out).toMatchInlineSnapshot(`
       "error etcd/quorum
@@ -47,15 +61,29 @@ describe('quorate doctor', () => {
   })
 
   it('exits with 0 for warnings', async () => {
-    expect((await doctor(folderWith({ a: sound.replace('Restart=on-failure', '') }), 'a')).status).toBe(0)
+    expect(
+      (await doctor(directoryWith({ a: sound.replace('Restart=on-failure', '') }), 'a')).status,
+    ).toBe(0)
   })
 
   it('prints JSON with host, position and outages', async () => {
-    const { findings } = await asJson(folderWith({ 'e1/etc/systemd/system/etcd.service': two }), '.')
+    const { findings } = await asJson(
+      directoryWith({ 'e1/etc/systemd/system/etcd.service': two }),
+      '.',
+    )
+
     expect(findings).toMatchObject([
-      { rule: 'etcd/quorum', severity: 'error', host: 'e1', at: { file: 'e1/etc/systemd/system/etcd.service', line: 14 } },
+      {
+        rule: 'etcd/quorum',
+        severity: 'error',
+        host: 'e1',
+        at: { file: 'e1/etc/systemd/system/etcd.service', line: 14 },
+      },
     ])
-    expect(findings[0].outages).toContainEqual({ fault: 'control-plane-power', span: 'until repaired' })
+    expect(findings[0].outages).toContainEqual({
+      fault: 'control-plane-power',
+      span: 'until repaired',
+    })
   })
 
   it.each([
@@ -64,41 +92,55 @@ describe('quorate doctor', () => {
     [['notes'], 'Q8003'],
     [['notes', '--ignore', 'etcd/qourum'], 'did you mean etcd/quorum'],
   ])('refuses %j', async (words, text) => {
-    const { status, err } = await doctor(folderWith({ notes: 'hello' }), ...words)
+    const { status, err } = await doctor(directoryWith({ notes: 'hello' }), ...words)
     expect([status, err]).toEqual([2, expect.stringContaining(text)])
   })
 
   it('silences by flag and by comment, and still counts the finding', async () => {
-    const folder = folderWith({
+    const directory = directoryWith({
       'a/etcd.service': two,
       'b/etcd.service': `# quorate-doctor: ignore etcd/quorum, etcd/typo for a test\n${two.replaceAll('10.0.0.', '10.0.1.')}`,
     })
+
     for (const pattern of ['etcd/quorum', 'etcd/*', 'etcd/quorum@a', 'etcd/quorum@a/etcd.service'])
-      expect(await doctor(folder, '.', '--ignore', pattern)).toMatchObject({ status: 0, out: expect.stringContaining('2 silenced') })
-    const { findings, unexamined } = await asJson(folder, '.', '--ignore', 'etcd/quorum@b')
+      expect(await doctor(directory, '.', '--ignore', pattern)).toMatchObject({
+        status: 0,
+        out: expect.stringContaining('2 silenced'),
+      })
+
+    const { findings, unexamined } = await asJson(directory, '.', '--ignore', 'etcd/quorum@b')
     expect(findings.map(({ host }) => host)).toEqual(['a'])
-    expect(unexamined).toEqual([{ what: 'b/etcd.service', reason: 'a comment ignores etcd/typo, which is no rule' }])
+    expect(unexamined).toEqual([
+      { what: 'b/etcd.service', reason: 'a comment ignores etcd/typo, which is no rule' },
+    ])
   })
 
   it('escapes the control characters of files and of their names', async () => {
-    const { out } = await doctor(folderWith({ 'a\x1b[2J': sound.replace('=new', '=\x1b]0;x\x07\u202e'), 'b\n': '' }), '.')
+    const { out } = await doctor(
+      directoryWith({ 'a\x1b[2J': sound.replace('=new', '=\x1b]0;x\x07\u202e'), 'b\n': '' }),
+      '.',
+    )
+
     expect(out).toContain('a\\x1b[2J:16')
     expect(out.replaceAll('\n', '')).not.toMatch(/[\p{Cc}\p{Cf}]/u)
   })
 
   it('prints no password, in no format', async () => {
-    const folder = folderWith({
-      a: two.replace('e2=https://', 'e2=https://root:letmein@').replace('=new', '=old --discovery-password hunter2'),
+    const directory = directoryWith({
+      a: two
+        .replace('e2=https://', 'e2=https://root:letmein@')
+        .replace('=new', '=old --discovery-password hunter2'),
     })
+
     for (const format of ['text', 'json', 'yaml']) {
-      const { out } = await doctor(folder, 'a', '-o', format)
+      const { out } = await doctor(directory, 'a', '-o', format)
       expect(out).toContain('REDACTED')
       expect(out).not.toMatch(/letmein|hunter2/)
     }
   })
 
   it('names what it leaves out, and examines the rest', async () => {
-    const folder = folderWith({
+    const directory = directoryWith({
       'etcd.service': sound,
       'etcd.service.bak': two,
       binary: Buffer.from([1, 0, 2]),
@@ -111,12 +153,16 @@ describe('quorate doctor', () => {
       template: 'listen-client-urls: {{ range .urls }}',
       [`${'d/'.repeat(limits.folderDepth + 1)}etcd.service`]: two,
     })
-    symlinkSync('loop', join(folder, 'loop'))
-    symlinkSync('.', join(folder, 'again'))
-    symlinkSync(join(folderWith({ two }), 'two'), join(folder, 'outside'))
-    const { findings, examined, unexamined } = await asJson(folder, '.')
+
+    symlinkSync('loop', join(directory, 'loop'))
+    symlinkSync('.', join(directory, 'again'))
+    symlinkSync(join(directoryWith({ two }), 'two'), join(directory, 'outside'))
+
+    const { findings, examined, unexamined } = await asJson(directory, '.')
     expect([findings, examined.length]).toEqual([[], 1])
-    expect(unexamined.map(({ what, reason }) => `${what.replace(/(d\/)+/, '')}: ${reason}`).sort()).toMatchInlineSnapshot(`
+    expect(
+      unexamined.map(({ what, reason }) => `${what.replace(/(d\/)+/, '')}: ${reason}`).sort(),
+    ).toMatchInlineSnapshot(`
       [
         "again: it is a link to what is read under its own name",
         "aliases: it has more than 100 aliases",
@@ -135,19 +181,32 @@ describe('quorate doctor', () => {
   })
 
   it('refuses too much before it reads', async () => {
-    const names = Array.from({ length: limits.totalBytes / limits.fileBytes + 1 }, (_, i) => `f${i}`)
-    const folder = folderWith(Object.fromEntries(names.map((name) => [name, ''])))
-    for (const name of names) truncateSync(join(folder, name), limits.fileBytes)
-    expect(await doctor(folder, '.')).toMatchObject({ status: 2, out: '', err: expect.stringContaining('Q8002') })
+    const names = Array.from(
+      { length: limits.totalBytes / limits.fileBytes + 1 },
+      (_, i) => `f${i}`,
+    )
+    const directory = directoryWith(Object.fromEntries(names.map((name) => [name, ''])))
+
+    for (const name of names) truncateSync(join(directory, name), limits.fileBytes)
+    expect(await doctor(directory, '.')).toMatchObject({
+      status: 2,
+      out: '',
+      err: expect.stringContaining('Q8002'),
+    })
   })
 })
 
 it.each([
-  [['/c'], { '/c/lb-1/etc/nginx/x/a': 'lb-1', '/c/all/lb-2/a': 'lb-2', '/c/a': '', '/c/haproxy/a': '' }],
+  [
+    ['/c'],
+    { '/c/lb-1/etc/nginx/x/a': 'lb-1', '/c/all/lb-2/a': 'lb-2', '/c/a': '', '/c/haproxy/a': '' },
+  ],
   [['/c/lb-1', '/c/lb-2'], { '/c/lb-1/a': 'lb-1', '/c/lb-2/keepalived/a': 'lb-2' }],
   [['/c'], { '/c/test/lb/a': 'test/lb', '/c/prod/lb/a': 'prod/lb' }],
   [['/etc'], { '/etc/apt/a': '', '/etc/nginx/a': '' }],
-])('the files below %j belong to hosts', (roots, hosts) => expect(hostsOfPaths(Object.keys(hosts), roots)).toEqual(Object.values(hosts)))
+])('the files below %j belong to hosts', (roots, hosts) =>
+  expect(hostsOfPaths(Object.keys(hosts), roots)).toEqual(Object.values(hosts)),
+)
 
 describe('a secret', () => {
   it.each([
@@ -170,14 +229,19 @@ describe('a secret', () => {
 
   it('that is an ordinary word is not revealed by a gap in other text', () => {
     const hide = redactionFor(['auth_pass keepalived'])
-    expect(hide.sentence('keepalived ignores auth_pass here.')).toBe('keepalived ignores auth_pass here.')
-    expect(hide.line('proxy_pass api; --initial-cluster-token=shop')).toBe('proxy_pass api; --initial-cluster-token=shop')
+    expect(hide.sentence('keepalived ignores auth_pass here.')).toBe(
+      'keepalived ignores auth_pass here.',
+    )
+    expect(hide.line('proxy_pass api; --initial-cluster-token=shop')).toBe(
+      'proxy_pass api; --initial-cluster-token=shop',
+    )
   })
 })
 
 describe('quorate explain', () => {
   it('has a page for each rule', async () => {
     expect(new Set(rules.map(({ id }) => id)).size).toBe(rules.length)
+
     const list = (await cli(['explain', 'rules'])).out
     for (const { id, title } of rules) {
       expect(list).toContain(id)

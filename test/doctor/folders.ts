@@ -4,19 +4,26 @@ import { dirname, join } from 'node:path'
 import { afterAll } from 'vitest'
 import { cli } from '../cli/terminal.js'
 
-/** Returns a function that writes files into a new folder. All are removed at the end of the test file. */
-export const folders = () => {
+/**
+ * Returns a function that writes files into a new directory. All are removed at the end of the test
+ * file.
+ */
+export const directories = () => {
   const root = mkdtempSync(join(tmpdir(), 'quorate-doctor-'))
   afterAll(() => rmSync(root, { recursive: true }))
   return (files: Record<string, string | Buffer>): string => {
-    const folder = mkdtempSync(join(root, 'files-'))
+    const directory = mkdtempSync(join(root, 'files-'))
     for (const [path, content] of Object.entries(files)) {
-      mkdirSync(dirname(join(folder, path)), { recursive: true })
-      writeFileSync(join(folder, path), content)
+      mkdirSync(dirname(join(directory, path)), { recursive: true })
+      writeFileSync(join(directory, path), content)
     }
-    return folder
+
+    return directory
   }
 }
 
-export const doctor = (cwd: string, ...words: string[]) => cli(['doctor', ...words], { host: { cwd } })
-export const asJson = async (cwd: string, ...words: string[]) => JSON.parse((await doctor(cwd, ...words, '-o', 'json')).out)
+export const doctor = (cwd: string, ...words: string[]) =>
+  cli(['doctor', ...words], { host: { cwd } })
+
+export const asJson = async (cwd: string, ...words: string[]) =>
+  JSON.parse((await doctor(cwd, ...words, '-o', 'json')).out)

@@ -6,10 +6,13 @@ import { programs } from '../../src/doctor/programs.js'
 import { diagnose, fixtures } from './samples.js'
 
 // QUORATE_FUZZ_SEED and QUORATE_FUZZ_RUNS search further.
-const settings = { seed: Number(process.env.QUORATE_FUZZ_SEED ?? 1), numRuns: Number(process.env.QUORATE_FUZZ_RUNS ?? 100) }
+const settings = {
+  seed: Number(process.env.QUORATE_FUZZ_SEED ?? 1),
+  numRuns: Number(process.env.QUORATE_FUZZ_RUNS ?? 100),
+}
 
-const filesIn = (folder: string, pattern: RegExp) =>
-  readdirSync(folder, { recursive: true, withFileTypes: true })
+const filesIn = (directory: string, pattern: RegExp) =>
+  readdirSync(directory, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile() && pattern.test(entry.name))
     .map((entry) => join(entry.parentPath, entry.name))
     .sort()
@@ -17,8 +20,14 @@ const filesIn = (folder: string, pattern: RegExp) =>
 
 const samples = [
   ...filesIn(fixtures, /./),
-  ...filesIn(join(import.meta.dirname, '../render/golden'), /^(haproxy-fast|nginx-fast|keepalived-lb|kubeadm-ext)/),
-  { path: 'pki/apiserver.crt', text: '-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----\n' },
+  ...filesIn(
+    join(import.meta.dirname, '../render/golden'),
+    /^(haproxy-fast|nginx-fast|keepalived-lb|kubeadm-ext)/,
+  ),
+  {
+    path: 'pki/apiserver.crt',
+    text: '-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----\n',
+  },
 ]
 
 const piece = fc.oneof(
@@ -38,8 +47,12 @@ const piece = fc.oneof(
   fc.string({ unit: 'binary', maxLength: 8 }),
   fc.constantFrom(...new Set(samples.flatMap(({ text }) => text.split(/(?<=\n)|(?= )/)))),
 )
+
 /** Each edit replaces some words, so that most of the file still reaches the rules. */
-const edits = fc.array(fc.record({ at: fc.nat(), count: fc.constantFrom(0, 1, 1, 2, 5, 40), piece }), { minLength: 1, maxLength: 6 })
+const edits = fc.array(
+  fc.record({ at: fc.nat(), count: fc.constantFrom(0, 1, 1, 2, 5, 40), piece }),
+  { minLength: 1, maxLength: 6 },
+)
 
 const edited = (text: string, changes: { at: number; count: number; piece: string }[]): string => {
   const words = text.split(/(?=[\s=,:])|(?<=[\s=,:])/)
@@ -47,24 +60,37 @@ const edited = (text: string, changes: { at: number; count: number; piece: strin
   return words.join('')
 }
 
-it.each(programs.map((program) => ({ name: program.name, program })))('$name survives damaged files', ({ program }) => {
-  const own = samples.filter((file) => program.recognises(file))
-  expect(own).not.toEqual([])
-  fc.assert(
-    fc.property(fc.constantFrom(...own), edits, fc.constantFrom(...samples), ({ path, text }, changes, other) => {
-      const file = { path, text: edited(text, changes) }
-      const hosts = { a: [file, ...(other.path === path ? [] : [other])], b: [{ path, text }] }
-      const { findings, examined, unexamined } = diagnose(hosts)
-      expect(unexamined.filter(({ reason }) => reason.includes('quorate failed'))).toEqual([])
-      expect(
-        examined.some((one) => one.host === 'a' && one.file === path) || unexamined.some(({ what }) => what.startsWith(`a:${path}`)),
-      ).toBe(true)
-      for (const { at, source, message, consequence, correction } of findings) {
-        if (at) expect(source).toBeDefined()
-        expect(correction).not.toEqual([])
-        expect([source, message, consequence, ...correction].join(' ')).not.toMatch(/\p{Cc}|\bundefined\b|\bNaN\b|\[object/u)
-      }
-    }),
-    settings,
-  )
-})
+it.each(programs.map((program) => ({ name: program.name, program })))(
+  '$name survives damaged files',
+  ({ program }) => {
+    const own = samples.filter((file) => program.recognises(file))
+    expect(own).not.toEqual([])
+
+    fc.assert(
+      fc.property(
+        fc.constantFrom(...own),
+        edits,
+        fc.constantFrom(...samples),
+        ({ path, text }, changes, other) => {
+          const file = { path, text: edited(text, changes) }
+          const hosts = { a: [file, ...(other.path === path ? [] : [other])], b: [{ path, text }] }
+          const { findings, examined, unexamined } = diagnose(hosts)
+          expect(unexamined.filter(({ reason }) => reason.includes('quorate failed'))).toEqual([])
+          expect(
+            examined.some((one) => one.host === 'a' && one.file === path) ||
+              unexamined.some(({ what }) => what.startsWith(`a:${path}`)),
+          ).toBe(true)
+
+          for (const { at, source, message, consequence, correction } of findings) {
+            if (at) expect(source).toBeDefined()
+            expect(correction).not.toEqual([])
+            expect([source, message, consequence, ...correction].join(' ')).not.toMatch(
+              /\p{Cc}|\bundefined\b|\bNaN\b|\[object/u,
+            )
+          }
+        },
+      ),
+      settings,
+    )
+  },
+)

@@ -2,7 +2,10 @@ import { corrected } from '../../bench/consequences/corrected.js'
 import { examine } from '../../src/doctor/examine.js'
 import type { Finding } from '../../src/doctor/finding.js'
 
-/** The parts of a keepalived.conf. Of a repeated keyword the last one counts, so a line is changed by adding it. */
+/**
+ * The parts of a keepalived.conf. Of a repeated keyword the last one counts, so a line is changed
+ * by adding it.
+ */
 export interface Parts {
   globals?: readonly string[]
   /** Undefined: there is no script. */
@@ -11,13 +14,22 @@ export interface Parts {
   tracks?: boolean
 }
 
-export const requestScript = 'script "/usr/bin/curl -sk -o /dev/null --max-time 1 https://127.0.0.1:6443/livez"'
+export const requestScript =
+  'script "/usr/bin/curl -sk -o /dev/null --max-time 1 https://127.0.0.1:6443/livez"'
+
 export const processScript = 'script "/usr/bin/pgrep -x haproxy"'
 export const sound: Parts = { script: [requestScript, 'interval 2', 'fall 2'] }
 
-const block = (head: string, lines: readonly string[]): string[] => [`${head} {`, ...lines.map((line) => `  ${line}`), '}']
+const block = (head: string, lines: readonly string[]): string[] => [
+  `${head} {`,
+  ...lines.map((line) => `  ${line}`),
+  '}',
+]
 
-export const keepalivedConf = ({ globals = [], script, instance = [], tracks = script !== undefined }: Parts, priority = 101): string =>
+export const keepalivedConf = (
+  { globals = [], script, instance = [], tracks = script !== undefined }: Parts,
+  priority = 101,
+): string =>
   [
     ...block('global_defs', ['enable_script_security', 'script_user root', ...globals]),
     ...(script ? block('vrrp_script proxy', script) : []),
@@ -32,12 +44,20 @@ export const keepalivedConf = ({ globals = [], script, instance = [], tracks = s
     '',
   ].join('\n')
 
-/** What the rules of keepalived find in these files, by host and path. All of them preempt, which has tests of its own. */
+/**
+ * What the rules of keepalived find in these files, by host and path. All of them preempt, which
+ * has tests of its own.
+ */
 export const findingsIn = (hosts: Record<string, Record<string, string>>): Finding[] =>
   examine({
-    hosts: Object.entries(hosts).map(([name, files]) => ({ name, files: Object.entries(files).map(([path, text]) => ({ path, text })) })),
+    hosts: Object.entries(hosts).map(([name, files]) => ({
+      name,
+      files: Object.entries(files).map(([path, text]) => ({ path, text })),
+    })),
     unexamined: [],
-  }).findings.filter(({ rule }) => rule.startsWith('keepalived/') && rule !== 'keepalived/takes-back')
+  }).findings.filter(
+    ({ rule }) => rule.startsWith('keepalived/') && rule !== 'keepalived/takes-back',
+  )
 
 /** `holder`: lines that only lb-1 has. */
 export interface Case {
@@ -54,28 +74,55 @@ export const pairOf = (parts: Parts, holder: readonly string[] = []): [string, s
 ]
 
 export const findingsOfPair = ([first, second]: readonly [string, string]): Finding[] =>
-  findingsIn({ 'lb-1': { 'lb-1/keepalived.conf': first }, 'lb-2': { 'lb-2/keepalived.conf': second } })
+  findingsIn({
+    'lb-1': { 'lb-1/keepalived.conf': first },
+    'lb-2': { 'lb-2/keepalived.conf': second },
+  })
 
 /** Both files with all their corrections, and with the port that the user has to fill in. */
-export const correctedPair = (pair: readonly [string, string], order = (findings: Finding[]) => findings): [string, string] => {
-  const of = (host: string) => order(findingsOfPair(pair)).flatMap((one) => (one.host === host ? [one.correction] : []))
-  const correct = (text: string, host: string): string => corrected(text, ...of(host)).replaceAll(':PORT/', ':6443/')
+export const correctedPair = (
+  pair: readonly [string, string],
+  order = (findings: Finding[]) => findings,
+): [string, string] => {
+  const of = (host: string) =>
+    order(findingsOfPair(pair)).flatMap((one) => (one.host === host ? [one.correction] : []))
+
+  const correct = (text: string, host: string): string =>
+    corrected(text, ...of(host)).replaceAll(':PORT/', ':6443/')
+
   return [correct(pair[0], 'lb-1'), correct(pair[1], 'lb-2')]
 }
 
 /** One mistake each. bench/consequences/keepalived.ts runs them with the real keepalived. */
 export const cases: readonly Case[] = [
-  { rule: 'slow-detection', parts: { script: [requestScript, 'interval 3', 'fall 10', 'weight -2'] }, fault: 'proxy-stop' },
+  {
+    rule: 'slow-detection',
+    parts: { script: [requestScript, 'interval 3', 'fall 10', 'weight -2'] },
+    fault: 'proxy-stop',
+  },
   {
     rule: 'slow-detection',
     parts: { script: [requestScript.replace(' --max-time 1', ''), 'interval 3', 'fall 4'] },
     fault: 'proxy-freeze',
   },
-  { rule: 'owner-priority', parts: { script: [requestScript, 'interval 2', 'weight -2'] }, holder: ['priority 255'], fault: 'proxy-stop' },
-  { rule: 'process-check', parts: { script: [processScript, 'interval 2', 'weight 2'] }, fault: 'proxy-freeze' },
+  {
+    rule: 'owner-priority',
+    parts: { script: [requestScript, 'interval 2', 'weight -2'] },
+    holder: ['priority 255'],
+    fault: 'proxy-stop',
+  },
+  {
+    rule: 'process-check',
+    parts: { script: [processScript, 'interval 2', 'weight 2'] },
+    fault: 'proxy-freeze',
+  },
   { rule: 'no-tracking', parts: {}, fault: 'proxy-stop' },
   { rule: 'slow-advert', parts: { ...sound, instance: ['advert_int 5'] }, fault: 'holder-power' },
-  { rule: 'weight-too-small', parts: { script: [requestScript, 'interval 2', 'weight -1'] }, fault: 'proxy-stop' },
+  {
+    rule: 'weight-too-small',
+    parts: { script: [requestScript, 'interval 2', 'weight -1'] },
+    fault: 'proxy-stop',
+  },
   {
     rule: 'nopreempt-weight',
     parts: { script: [requestScript, 'interval 2', 'weight -20'], instance: ['nopreempt'] },

@@ -8,56 +8,96 @@ import { vrrpInstancesOf } from '../../src/doctor/keepalived/instances.js'
 import { otherUsesOf } from '../../src/doctor/keepalived/other-uses.js'
 import { keepalived } from '../../src/doctor/keepalived/program.js'
 import { openSite } from '../../src/doctor/site.js'
-import { cases, correctedPair, findingsIn, findingsOfPair, keepalivedConf, pairOf, requestScript, sound } from './keepalived-files.js'
+import {
+  cases,
+  correctedPair,
+  findingsIn,
+  findingsOfPair,
+  keepalivedConf,
+  pairOf,
+  requestScript,
+  sound,
+} from './keepalived-files.js'
 
-const shared = readFileSync(new URL('../fixtures/doctor/keepalived/keepalived.conf', import.meta.url), 'utf8')
+const shared = readFileSync(
+  new URL('../fixtures/doctor/keepalived/keepalived.conf', import.meta.url),
+  'utf8',
+)
+
 const good = keepalivedConf(sound)
-const short = (findings) => findings.map(({ rule, severity }) => `${rule.replace('keepalived/', '')} ${severity}`).sort()
+
+const short = (findings) =>
+  findings.map(({ rule, severity }) => `${rule.replace('keepalived/', '')} ${severity}`).sort()
+
 const alone = (text, more = {}) => short(findingsIn({ '': { 'keepalived.conf': text, ...more } }))
 const pair = (first, second) => short(findingsOfPair([first, second]))
-const diagnosis = (text) => examine({ hosts: [{ name: '', files: [{ path: 'keepalived.conf', text }] }], unexamined: [] })
+
+const diagnosis = (text) =>
+  examine({ hosts: [{ name: '', files: [{ path: 'keepalived.conf', text }] }], unexamined: [] })
+
 const withLines = (...instance) => keepalivedConf({ ...sound, instance })
+
 const haproxy = (bind, first = '10.99.0.21') =>
   `frontend api\n  bind ${bind}\n  default_backend api\nbackend api\n  server a ${first}:6443 check\n  server b 10.99.0.22:6443 check\n`
 
 describe('the parser of keepalived.conf', () => {
-  it.each(['\n', '\r\n'])('expands definitions and conditions for a host, with the line end %j', (end) => {
-    const files = [{ path: 'keepalived.conf', text: shared.replaceAll('\n', end) }]
-    expect(vrrpInstancesOf(files, 'lb-2')).toEqual([
-      {
-        name: 'api',
-        at: { file: 'keepalived.conf', line: 14 },
-        addresses: ['192.0.2.10'],
-        routerId: 61,
-        version: 2,
-        advertMs: 1000,
-        priority: 100,
-        preempts: true,
-        interface: 'eth0',
-        peers: ['192.0.2.11'],
-        checks: [{ kind: 'request', intervalMs: 2000, timeoutMs: 1000, fall: 2, rise: 1, weight: 0 }],
-      },
-    ])
-    expect(diagnosis(files[0].text)).toMatchObject({ findings: [{ rule: 'keepalived/takes-back' }], unexamined: [] })
-  })
+  it.each(['\n', '\r\n'])(
+    'expands definitions and conditions for a host, with the line end %j',
+    (end) => {
+      const files = [{ path: 'keepalived.conf', text: shared.replaceAll('\n', end) }]
+      expect(vrrpInstancesOf(files, 'lb-2')).toEqual([
+        {
+          name: 'api',
+          at: { file: 'keepalived.conf', line: 14 },
+          addresses: ['192.0.2.10'],
+          routerId: 61,
+          version: 2,
+          advertMs: 1000,
+          priority: 100,
+          preempts: true,
+          interface: 'eth0',
+          peers: ['192.0.2.11'],
+          checks: [
+            { kind: 'request', intervalMs: 2000, timeoutMs: 1000, fall: 2, rise: 1, weight: 0 },
+          ],
+        },
+      ])
+      expect(diagnosis(files[0].text)).toMatchObject({
+        findings: [{ rule: 'keepalived/takes-back' }],
+        unexamined: [],
+      })
+    },
+  )
 
   it('compares the machines that one file describes', () => {
-    expect(alone(shared.replace('@lb-2 192.0.2.11', '@lb-2 192.0.2.19'))).toEqual(['unicast-peers error'])
+    expect(alone(shared.replace('@lb-2 192.0.2.11', '@lb-2 192.0.2.19'))).toEqual([
+      'unicast-peers error',
+    ])
   })
 
   it('reports a finding in the included file, and assumes nothing about one that is missing', () => {
     const main = 'include conf.d/*.conf\n'
-    const found = findingsIn({ '': { 'keepalived.conf': main, 'conf.d/api.conf': keepalivedConf({}) } })
-    expect(found).toMatchObject([{ rule: 'keepalived/no-tracking', at: { file: 'conf.d/api.conf', line: 5 } }])
+    const found = findingsIn({
+      '': { 'keepalived.conf': main, 'conf.d/api.conf': keepalivedConf({}) },
+    })
+
+    expect(found).toMatchObject([
+      { rule: 'keepalived/no-tracking', at: { file: 'conf.d/api.conf', line: 5 } },
+    ])
     expect(alone(keepalivedConf({ instance: ['include tracks.conf'] }))).toEqual([])
   })
 
   it.each([
     ['a definition that contains itself', '$A=$A x\nvrrp_instance $A {\n}'],
-    ['definitions that double', `$A0=x\n${Array.from({ length: 30 }, (_, i) => `$A${i + 1}=\${A${i}} \\\n \${A${i}}\n`).join('')}$A30\n`],
+    [
+      'definitions that double',
+      `$A0=x\n${Array.from({ length: 30 }, (_, i) => `$A${i + 1}=\${A${i}} \\\n \${A${i}}\n`).join('')}$A30\n`,
+    ],
     ['deep blocks', `virtual_server a {\n${'b {\n'.repeat(100)}`],
   ])('refuses %s', (_, text) => {
-    expect(diagnosis(text).unexamined.map(({ reason }) => reason)).toEqual([expect.stringMatching(/nested|too many/)])
+    expect(diagnosis(text).unexamined.map(({ reason }) => reason)).toEqual([
+      expect.stringMatching(/nested|too many/),
+    ])
   })
 
   it('never fails on a mixture of its keywords', () => {
@@ -65,6 +105,7 @@ describe('the parser of keepalived.conf', () => {
       ...new Set(`${shared}\n${good}`.split('\n')),
       ...'{ } " \\ $ @ ~SEQ( {{ }} {% include weight vrrp_strict nopreempt'.split(' '),
     ]
+
     const more = [
       'virtual_server 10.0.0.1 6443 {',
       'real_server 10.0.0.2 6443 {',
@@ -74,15 +115,23 @@ describe('the parser of keepalived.conf', () => {
       'fall 1e999',
       'constructor',
     ]
+
     const text = fc.array(
-      fc.tuple(fc.oneof({ weight: 9, arbitrary: fc.constantFrom(...pieces, ...more) }, fc.string()), fc.constantFrom('\n', '\n', ' ')),
+      fc.tuple(
+        fc.oneof({ weight: 9, arbitrary: fc.constantFrom(...pieces, ...more) }, fc.string()),
+        fc.constantFrom('\n', '\n', ' '),
+      ),
       { maxLength: 60, size: 'max' },
     )
+
     fc.assert(
       fc.property(text, fc.nat(good.length), (parts, at) => {
-        const { findings, unexamined } = diagnosis(good.slice(0, at) + parts.flat().join('') + good.slice(at))
+        const { findings, unexamined } = diagnosis(
+          good.slice(0, at) + parts.flat().join('') + good.slice(at),
+        )
         expect(unexamined.filter(({ reason }) => reason.includes('quorate failed'))).toEqual([])
-        for (const { consequence } of findings) expect(consequence).not.toMatch(/NaN|undefined|Infinity/)
+        for (const { consequence } of findings)
+          expect(consequence).not.toMatch(/NaN|undefined|Infinity/)
       }),
       { seed: 7, numRuns: 500 },
     )
@@ -97,7 +146,11 @@ describe('the rules for keepalived', () => {
   })
 
   it('warns of a holder that is cut off, if the check asks only the proxy itself', () => {
-    const asking = (url) => findingsOfPair(pairOf({ script: [`script "/usr/bin/curl -fsk --max-time 1 ${url}"`, 'interval 2'] }))
+    const asking = (url) =>
+      findingsOfPair(
+        pairOf({ script: [`script "/usr/bin/curl -fsk --max-time 1 ${url}"`, 'interval 2'] }),
+      )
+
     const [finding] = asking('http://127.0.0.1:8404/ready')
     expect(finding).toMatchObject({ rule: 'keepalived/deaf-holder', severity: 'warning' })
     expect(finding.outages).toContainEqual({ fault: 'holder-deaf', span: 'until repaired' })
@@ -105,7 +158,11 @@ describe('the rules for keepalived', () => {
   })
 
   it('only warns of a check of the process if nothing shows that the address is that of the API', () => {
-    const text = keepalivedConf({ script: ['script "killall -0 haproxy"'] }).replace(' kube', ' VI_1')
+    const text = keepalivedConf({ script: ['script "killall -0 haproxy"'] }).replace(
+      ' kube',
+      ' VI_1',
+    )
+
     expect(alone(text)).toEqual(['process-check warning'])
     expect(alone(text, { 'haproxy.cfg': haproxy('*:6443') })).toEqual(['process-check error'])
   })
@@ -115,58 +172,113 @@ describe('the rules for keepalived', () => {
     expect(alone(text)).toEqual(['no-tracking warning'])
     expect(diagnosis(text).findings[0].consequence).not.toContain('API')
     expect(alone(text, { 'haproxy.cfg': haproxy('*:6443') })).toEqual(['no-tracking error'])
-    expect(findingsIn({ '': { 'k8s/keepalived.conf': text } })).toMatchObject([{ severity: 'error' }])
+    expect(findingsIn({ '': { 'k8s/keepalived.conf': text } })).toMatchObject([
+      { severity: 'error' },
+    ])
   })
 
   it('ignores the example and the copies beside keepalived.conf', () => {
-    expect(alone(good, { 'keepalived.conf.sample': keepalivedConf({}), 'keepalived.conf.bak': good.replace('id 51', 'id 5') })).toEqual([])
+    expect(
+      alone(good, {
+        'keepalived.conf.sample': keepalivedConf({}),
+        'keepalived.conf.bak': good.replace('id 51', 'id 5'),
+      }),
+    ).toEqual([])
   })
 
   it.each([
     [{}, []],
     [{ scripts: { '/usr/bin/curl': null } }, ['ignored-check error']],
     [{ scripts: { '/usr/bin/curl': { mode: 0o644, owner: 'root' } } }, ['ignored-check error']],
-    [{ addresses: { host0: ['10.0.2.15/24', '10.99.0.10/24'], eth1: ['10.99.0.11/24'] } }, ['wrong-interface error']],
+    [
+      { addresses: { host0: ['10.0.2.15/24', '10.99.0.10/24'], eth1: ['10.99.0.11/24'] } },
+      ['wrong-interface error'],
+    ],
     [{ nonlocalBind: false }, ['nonlocal-bind error']],
-  ])('judges a live host with %j', (facts, expected) => {
-    const usual = { address: '10.99.0.11', addresses: { host0: ['10.99.0.11/24'] }, scripts: {}, nonlocalBind: true }
+  ])('evaluates a live host with %j', (facts, expected) => {
+    const usual = {
+      address: '10.99.0.11',
+      addresses: { host0: ['10.99.0.11/24'] },
+      scripts: {},
+      nonlocalBind: true,
+    }
+
     const files = [
       { path: '/etc/keepalived/keepalived.conf', text: good },
       { path: '/etc/haproxy/haproxy.cfg', text: haproxy('10.99.0.10:6443') },
     ]
-    const site = openSite({ hosts: [{ name: 'lb-1', files, live: { ...usual, ...facts } }], unexamined: [] })
-    const found = keepalived.rules.flatMap(({ id, check }) => [...check(site)].map((one) => ({ rule: id, severity: severityOf(one) })))
+    const site = openSite({
+      hosts: [{ name: 'lb-1', files, live: { ...usual, ...facts } }],
+      unexamined: [],
+    })
+    const found = keepalived.rules.flatMap(({ id, check }) =>
+      [...check(site)].map((one) => ({ rule: id, severity: severityOf(one) })),
+    )
+
     expect(short(found)).toEqual(expected)
   })
 
   it('predicts detection and takeover', () => {
     const [{ outages }] = findingsOfPair(pairOf(cases[0].parts))
-    expect(outages[0]).toMatchObject({ fault: 'proxy-stop', span: { lowMs: 29_609, highMs: 33_759 } })
+    expect(outages[0]).toMatchObject({
+      fault: 'proxy-stop',
+      span: { lowMs: 29_609, highMs: 33_759 },
+    })
   })
 
   it.each([
-    ['a misspelt name', good.replace('vrrp_script proxy', 'vrrp_script other'), 'ignored-check error'],
-    ['a script after the instance', `${keepalivedConf({ tracks: true })}vrrp_script proxy {\n${requestScript}\n}`, 'ignored-check error'],
+    [
+      'a misspelt name',
+      good.replace('vrrp_script proxy', 'vrrp_script other'),
+      'ignored-check error',
+    ],
+    [
+      'a script after the instance',
+      `${keepalivedConf({ tracks: true })}vrrp_script proxy {\n${requestScript}\n}`,
+      'ignored-check error',
+    ],
     [
       'a weight in a sync group',
       `vrrp_sync_group g {\ngroup {\nkube\nb\n}\n}\n${good.replace('fall 2', 'weight -9')}`,
       'ignored-check error',
     ],
-    ['a script that nobody tracks', keepalivedConf({ ...sound, tracks: false }), 'no-tracking error'],
+    [
+      'a script that nobody tracks',
+      keepalivedConf({ ...sound, tracks: false }),
+      'no-tracking error',
+    ],
     ['a semicolon after the router ID', good.replace('id 51', 'id 51;'), 'broken error'],
     ['a router ID above 255', good.replace('id 51', 'id 300'), 'broken error'],
     ['no interface', good.replace('interface host0', ''), 'broken error'],
     ['an invalid address', good.replace('10.99.0.10', '10.99.0.310'), 'broken error'],
     ['a block that is not closed', good.replace('fall 2\n}', ''), 'broken error'],
-    ['unicast in strict mode', withLines('strict_mode on', 'unicast_peer { 10.99.0.12 }'), 'broken error'],
-    ['itself as the only peer', withLines('unicast_src_ip 10.99.0.11', 'unicast_peer { 10.99.0.11 }'), 'unicast-peers error'],
-    ['an address outside the subnet', withLines('unicast_src_ip 10.0.2.15'), 'wrong-interface warning'],
+    [
+      'unicast in strict mode',
+      withLines('strict_mode on', 'unicast_peer { 10.99.0.12 }'),
+      'broken error',
+    ],
+    [
+      'itself as the only peer',
+      withLines('unicast_src_ip 10.99.0.11', 'unicast_peer { 10.99.0.11 }'),
+      'unicast-peers error',
+    ],
+    [
+      'an address outside the subnet',
+      withLines('unicast_src_ip 10.0.2.15'),
+      'wrong-interface warning',
+    ],
     ['adverts every 2 s', withLines('advert_int 2'), 'slow-advert warning'],
   ])('finds %s', (_, text, expected) => expect(alone(text)).toEqual([expected]))
 
   it.each([
     ['a router', keepalivedConf({}).replace('10.99.0.10', '10.99.0.1').replace(' kube', ' office')],
-    ['a database', keepalivedConf({ script: ['script "/usr/bin/pgrep mysqld"', 'interval 30'] }).replace(' kube', ' db')],
+    [
+      'a database',
+      keepalivedConf({ script: ['script "/usr/bin/pgrep mysqld"', 'interval 30'] }).replace(
+        ' kube',
+        ' db',
+      ),
+    ],
     [
       'a template',
       good
@@ -191,11 +303,19 @@ describe('the rules for keepalived', () => {
   })
 
   it('reads the script if it is given', () => {
-    const text = keepalivedConf({ script: ['script /etc/keepalived/check.sh', 'weight -5'], instance: ['nopreempt'] })
+    const text = keepalivedConf({
+      script: ['script /etc/keepalived/check.sh', 'weight -5'],
+      instance: ['nopreempt'],
+    })
     const restarts = '#!/bin/sh\npidof haproxy || systemctl stop keepalived\n'
+
     expect(alone(text, { 'check.sh': restarts })).toEqual(['process-check error'])
-    expect(alone(text, { 'check.sh': '#!/bin/sh\n# not pidof \ncurl -m 1 localhost:8404' })).toEqual(['nopreempt-weight error'])
-    expect(diagnosis(text).unexamined).toEqual([{ what: 'keepalived.conf:6', reason: 'the check script is not among the given files' }])
+    expect(
+      alone(text, { 'check.sh': '#!/bin/sh\n# not pidof \ncurl -m 1 localhost:8404' }),
+    ).toEqual(['nopreempt-weight error'])
+    expect(diagnosis(text).unexamined).toEqual([
+      { what: 'keepalived.conf:6', reason: 'the check script is not among the given files' },
+    ])
   })
 
   it.each([
@@ -210,7 +330,12 @@ describe('the rules for keepalived', () => {
   it.each([
     ['router ID', good, good.replace('id 51', 'id 52')],
     ['version', good, withLines('version 3')],
-    ['password', ...['first', 'second'].map((word) => withLines(`authentication { auth_type PASS\nauth_pass ${word} }`))],
+    [
+      'password',
+      ...['first', 'second'].map((word) =>
+        withLines(`authentication { auth_type PASS\nauth_pass ${word} }`),
+      ),
+    ],
     ['addresses', good, good.replace('10.99.0.10', '10.99.0.100')],
     ['interval', withLines('advert_int 2'), good],
   ])('finds peers with another %s', (_, first, second) => {
@@ -220,7 +345,13 @@ describe('the rules for keepalived', () => {
   })
 
   it('accepts peers whose passwords differ after 8 characters, and intervals that differ in version 3', () => {
-    expect(pair(...['1', '2'].map((end) => withLines(`authentication { auth_type PASS\nauth_pass 12345678${end} }`)))).toEqual([])
+    expect(
+      pair(
+        ...['1', '2'].map((end) =>
+          withLines(`authentication { auth_type PASS\nauth_pass 12345678${end} }`),
+        ),
+      ),
+    ).toEqual([])
     expect(pair(withLines('version 3', 'advert_int 0.5'), withLines('version 3'))).toEqual([])
   })
 
@@ -235,14 +366,20 @@ describe('the rules for keepalived', () => {
     ['10.99.0.11:6443', {}, ['proxy-not-listening error']],
     ['10.99.0.10:6443 transparent', {}, []],
     ['10.99.0.10:6443', {}, ['nonlocal-bind warning']],
-    ['10.99.0.10:6443', { 'sysctl.conf': 'net.ipv4.ip_nonlocal_bind = 0' }, ['nonlocal-bind error']],
+    [
+      '10.99.0.10:6443',
+      { 'sysctl.conf': 'net.ipv4.ip_nonlocal_bind = 0' },
+      ['nonlocal-bind error'],
+    ],
     ['10.99.0.10:6443', { 'sysctl.conf': 'net.ipv4.ip_nonlocal_bind=1' }, []],
-  ])('judges a proxy that binds %s with %j', (bind, more, expected) => {
+  ])('evaluates a proxy that binds %s with %j', (bind, more, expected) => {
     expect(alone(good, { 'haproxy.cfg': haproxy(bind), ...more })).toEqual(expected)
   })
 
   it('finds the virtual IP among the servers of the proxy', () => {
-    expect(alone(good, { 'haproxy.cfg': haproxy('*:6443', '10.99.0.10') })).toEqual(['proxy-loop error'])
+    expect(alone(good, { 'haproxy.cfg': haproxy('*:6443', '10.99.0.10') })).toEqual([
+      'proxy-loop error',
+    ])
   })
 
   it('finds a single balancer only among several hosts', () => {
@@ -250,48 +387,71 @@ describe('the rules for keepalived', () => {
     expect(short(findingsIn({ 'lb-1': balancer }))).toEqual([])
     expect(short(findingsIn({ 'lb-1': balancer, 'cp-1': {} }))).toEqual(['one-balancer error'])
     expect(short(findingsIn({ 'lb-1': balancer, 'lb-2': balancer }))).toEqual([])
-    expect(short(findingsIn({ 'lb-1': { ...balancer, 'keepalived.conf': good }, 'cp-1': {} }))).toEqual(['one-balancer warning'])
+    expect(
+      short(findingsIn({ 'lb-1': { ...balancer, 'keepalived.conf': good }, 'cp-1': {} })),
+    ).toEqual(['one-balancer warning'])
   })
 
-  it('judges a virtual server for the API', () => {
+  it('evaluates a virtual server for the API', () => {
     const service = (check, count, port = 6443) =>
       `virtual_server 10.99.0.10 ${port} {\ndelay_loop 6\n${[21, 22]
         .slice(0, count)
         .map((n) => `real_server 10.99.0.${n} ${port} {\n${check}\n}\n`)
         .join('')}}\n`
+
     const ready = 'SSL_GET {\nurl {\npath /readyz\n}\nconnect_timeout 2\n}'
     expect(alone(service(ready, 2))).toEqual([])
     expect(alone(service(ready, 1))).toEqual(['one-real-server error'])
-    expect(alone(service('TCP_CHECK {\nconnect_timeout 8\n}', 2))).toEqual(['no-readiness error', 'slow-server-check error'])
+    expect(alone(service('TCP_CHECK {\nconnect_timeout 8\n}', 2))).toEqual([
+      'no-readiness error',
+      'slow-server-check error',
+    ])
     expect(alone(service('', 1, 80))).toEqual([])
   })
 })
 
 describe('what a load balancer does besides the API', () => {
   const api = haproxy('*:6443')
-  const stream = 'stream {\nupstream api {\nserver 10.99.0.21:6443;\n}\nserver {\nlisten 6443;\nproxy_pass api;\n}\n}\n'
+  const stream =
+    'stream {\nupstream api {\nserver 10.99.0.21:6443;\n}\nserver {\nlisten 6443;\nproxy_pass api;\n}\n}\n'
   const web = (line) => `${stream}http {\nserver {\nlisten 80;\n${line}\n}\n}\n`
+
   const usesOf = (files) =>
     otherUsesOf(
-      { name: 'lb-1', files: Object.entries({ 'keepalived.conf': good, ...files }).map(([path, text]) => ({ path, text })) },
+      {
+        name: 'lb-1',
+        files: Object.entries({ 'keepalived.conf': good, ...files }).map(([path, text]) => ({
+          path,
+          text,
+        })),
+      },
       { address: '10.99.0.10', port: 6443 },
     )
 
-  it.each([{ 'haproxy.cfg': `${api}listen stats\n  bind :9000\n  stats enable\n` }, { 'nginx.conf': web('root /var/www/html;') }])(
-    'is nothing with a status or welcome page',
-    (files) => expect(usesOf(files)).toEqual([]),
-  )
+  it.each([
+    { 'haproxy.cfg': `${api}listen stats\n  bind :9000\n  stats enable\n` },
+    { 'nginx.conf': web('root /var/www/html;') },
+  ])('is nothing with a status or welcome page', (files) => expect(usesOf(files)).toEqual([]))
 
   it.each([
     [
       { 'haproxy.cfg': `${api}listen ingress\n  bind :443\n  server w 10.99.0.31:30443\n` },
       'haproxy also serves something else (haproxy.cfg:9)',
     ],
-    [{ 'nginx.conf': web('location / { proxy_pass http://shop; }') }, 'nginx also serves something else (nginx.conf:13)'],
+    [
+      { 'nginx.conf': web('location / { proxy_pass http://shop; }') },
+      'nginx also serves something else (nginx.conf:13)',
+    ],
     [{ 'nginx.conf': web('root /srv/shop;') }, 'nginx also serves something else (nginx.conf:13)'],
     [{ 'haproxy.cfg': haproxy('*:6443,*:443') }, 'haproxy also offers the API at *:443'],
-    [{ 'haproxy.cfg': api, 'keepalived.conf': withLines('virtual_ipaddress { 10.99.0.80 }') }, 'keepalived also holds 10.99.0.80'],
-    [{ 'haproxy.cfg': api, 'keepalived.conf': withLines('notify_master /opt/move-address') }, 'keepalived uses notify_master'],
+    [
+      { 'haproxy.cfg': api, 'keepalived.conf': withLines('virtual_ipaddress { 10.99.0.80 }') },
+      'keepalived also holds 10.99.0.80',
+    ],
+    [
+      { 'haproxy.cfg': api, 'keepalived.conf': withLines('notify_master /opt/move-address') },
+      'keepalived uses notify_master',
+    ],
     [
       { 'haproxy.cfg': api, 'kubelet.conf': '    server: https://127.0.0.1:6443' },
       'kubelet.conf uses haproxy at another address than the virtual IP',

@@ -1,11 +1,12 @@
 import { describe, expect, it } from 'vitest'
-import { TestAuthority } from '../client/support/certificates.js'
+import { TestCa } from '../client/support/certificates.js'
 import { diagnose, found, sample } from './samples.js'
 
 const file =
   (name: string) =>
   (...edits) =>
     sample(`kubernetes/${name}`, ...edits)
+
 const [api, kubeadm, kubeconfig, kubelet, vip] = [
   'kube-apiserver.yaml',
   'kubeadm.yaml',
@@ -13,29 +14,61 @@ const [api, kubeadm, kubeconfig, kubelet, vip] = [
   'kubelet.service',
   'kube-vip.yaml',
 ].map(file)
+
 const last = '--allow-privileged=true'
 
 describe('one file', () => {
-  it.each([api(), kubeadm(), kubeconfig(), kubelet(), vip()])('$path is examined and sound', (one) => {
-    expect(diagnose([one])).toMatchObject({ findings: [], unexamined: [], examined: [{ file: one.path }] })
-  })
+  it.each([api(), kubeadm(), kubeconfig(), kubelet(), vip()])(
+    '$path is examined and sound',
+    (one) => {
+      expect(diagnose([one])).toMatchObject({
+        findings: [],
+        unexamined: [],
+        examined: [{ file: one.path }],
+      })
+    },
+  )
 
   it.each([
     ['no endpoint', kubeadm(/controlPlaneEndpoint.*\n/, ''), 'error kubeadm/no-endpoint 7'],
     ['a machine as endpoint', kubeadm('10.0.0.100', '10.0.0.1'), 'error kubeadm/no-endpoint 8'],
-    ['a certificate key', kubeadm('localAPI', `certificateKey: ${'ab'.repeat(32)}\nlocalAPI`), 'warning kubeadm/join-secret 3'],
+    [
+      'a certificate key',
+      kubeadm('localAPI', `certificateKey: ${'ab'.repeat(32)}\nlocalAPI`),
+      'warning kubeadm/join-secret 3',
+    ],
     ['foreign DNS', kubeadm('10.96.0.10', '10.254.0.10'), 'warning kubeadm/foreign-dns 17'],
     ['a short lease', kubeadm('15s', '5s'), 'error kubernetes/leader-election 13'],
-    ['no election', kubeadm('-lease-duration, value: 15s', ', value: "false"'), 'warning kubernetes/leader-election 13'],
+    [
+      'no election',
+      kubeadm('-lease-duration, value: 15s', ', value: "false"'),
+      'warning kubernetes/leader-election 13',
+    ],
     ['an open kubelet', kubeadm('Webhook', 'AlwaysAllow'), 'error kubernetes/open-kubelet 19'],
     ['a kubelet without a file', kubelet('$ARGS', ''), 'error kubernetes/open-kubelet 6'],
-    ['a removed flag', kubelet('$ARGS', '$ARGS --api_servers=http://a:8188'), 'warning kubernetes/removed-flag 6'],
-    ['a misspelt program', kubelet('bin/kubelet', 'bin/kube-controller-mansger'), 'warning systemd/misspelt-program 6'],
+    [
+      'a removed flag',
+      kubelet('$ARGS', '$ARGS --api_servers=http://a:8188'),
+      'warning kubernetes/removed-flag 6',
+    ],
+    [
+      'a misspelt program',
+      kubelet('bin/kubelet', 'bin/kube-controller-mansger'),
+      'warning systemd/misspelt-program 6',
+    ],
     ['a long dash', api(last, '–allow-privileged=true'), 'error kubernetes/broken 13'],
     ['the insecure port', api(last, '--address=0.0.0.0'), 'error kubernetes/insecure-port 13'],
-    ['etcd without TLS', api('https://127.0.0.1:2379', 'http://10.0.0.1:2379,http://10.0.0.2:2379'), 'error kubernetes/etcd-servers 12'],
+    [
+      'etcd without TLS',
+      api('https://127.0.0.1:2379', 'http://10.0.0.1:2379,http://10.0.0.2:2379'),
+      'error kubernetes/etcd-servers 12',
+    ],
     ['one remote member', api('127.0.0.1', '10.0.0.2'), 'warning kubernetes/etcd-servers 12'],
-    ['the old reconciler', api(last, '--endpoint-reconciler-type=master-count'), 'warning kubernetes/advertise-address 13'],
+    [
+      'the old reconciler',
+      api(last, '--endpoint-reconciler-type=master-count'),
+      'warning kubernetes/advertise-address 13',
+    ],
     ['a client without TLS', kubeconfig('https', 'http'), 'error kubeconfig/unverified 7'],
     ['a long lease of kube-vip', vip('"5"', '"15"'), 'error kube-vip/slow-lease 16'],
     ['a pull of kube-vip', vip('IfNotPresent', 'Always'), 'warning kube-vip/always-pulls 9'],
@@ -51,13 +84,25 @@ describe('one file', () => {
     ['no space after a colon', 'a\ndns:{}', 10],
     ['a key between two levels', 'a\ndns:\n    imageTag: a\n  imageRepository: b', 12],
   ])('is not YAML with %s', (_, value, line) => {
-    const file = kubeadm('networking:', `clusterName: ${value}\nnetworking:`, /---\napiVersion: kubelet.*/s, '')
+    const file = kubeadm(
+      'networking:',
+      `clusterName: ${value}\nnetworking:`,
+      /---\napiVersion: kubelet.*/s,
+      '',
+    )
+
     expect(found([file])).toEqual([`error kubernetes/broken ${line}`])
   })
 
-  it.each(['"a"# remark', '"a\nb"', 'a\napiServer:\n  certSANs: [a,\nb]', 'a\napiServer:\n  certSANs: [\n\ta]', 'a\n$MORE', '@NAME@'])(
-    'has no error with %j, which Go accepts or a script fills in',
-    (value) => expect(found([kubeadm('networking:', `clusterName: ${value}\nnetworking:`)])).toEqual([]),
+  it.each([
+    '"a"# remark',
+    '"a\nb"',
+    'a\napiServer:\n  certSANs: [a,\nb]',
+    'a\napiServer:\n  certSANs: [\n\ta]',
+    'a\n$MORE',
+    '@NAME@',
+  ])('has no error with %j, which Go accepts or a script fills in', (value) =>
+    expect(found([kubeadm('networking:', `clusterName: ${value}\nnetworking:`)])).toEqual([]),
   )
 
   it('shows the mistake behind a remark without #', () => {
@@ -68,7 +113,8 @@ describe('one file', () => {
   })
 
   it('with only variables is examined without its unit', () => {
-    const text = 'KUBE_APISERVER_OPTS="--v=2 \\\n--etcd-servers=http://10.0.0.1:2379,http://10.0.0.2:2379"\n'
+    const text =
+      'KUBE_APISERVER_OPTS="--v=2 \\\n--etcd-servers=http://10.0.0.1:2379,http://10.0.0.2:2379"\n'
     expect(found([{ path: 'apiserver', text }])).toEqual(['error kubernetes/etcd-servers 2'])
   })
 })
@@ -78,19 +124,27 @@ describe('several hosts', () => {
 
   it("show a kubelet that depends on another machine's API server", () => {
     expect(found({ 'cp-1': [api(), pinned], 'w-1': [kubeconfig()] })).toEqual([])
-    expect(found({ 'cp-1': [api()], 'w-1': [pinned] })).toEqual(['error kubeconfig/one-server w-1:7'])
+    expect(found({ 'cp-1': [api()], 'w-1': [pinned] })).toEqual([
+      'error kubeconfig/one-server w-1:7',
+    ])
   })
 
   it('show an endpoint that is one server of the proxy', () => {
-    expect(found([kubeadm('10.0.0.100', '192.0.2.2'), sample('haproxy/haproxy.cfg')])).toEqual(['error kubeadm/no-endpoint 8'])
+    expect(found([kubeadm('10.0.0.100', '192.0.2.2'), sample('haproxy/haproxy.cfg')])).toEqual([
+      'error kubeadm/no-endpoint 8',
+    ])
   })
 
   it('do not take a virtual IP for a machine', () => {
-    expect(found({ 'cp-1': [api('10.0.0.1', '10.0.0.100'), vip(), kubeadm()], 'w-1': [kubeconfig()] })).toEqual([])
+    expect(
+      found({ 'cp-1': [api('10.0.0.1', '10.0.0.100'), vip(), kubeadm()], 'w-1': [kubeconfig()] }),
+    ).toEqual([])
   })
 
   it('show a port on which etcd does not listen', () => {
-    expect(found([api('127.0.0.1:2379', '10.0.0.1:4001'), sample('etcd/etcd.service')])).toEqual(['error kubernetes/etcd-servers 12'])
+    expect(found([api('127.0.0.1:2379', '10.0.0.1:4001'), sample('etcd/etcd.service')])).toEqual([
+      'error kubernetes/etcd-servers 12',
+    ])
   })
 
   it('show API servers that all use one member', () => {
@@ -101,16 +155,22 @@ describe('several hosts', () => {
     ])
   })
 
-  it('show another authority and a certificate without the endpoint', async () => {
-    const [ours, other] = await Promise.all([TestAuthority.make(), TestAuthority.make()])
-    const host = async (authority: TestAuthority, ip: string) => [
+  it('show another CA and a certificate without the endpoint', async () => {
+    const [ours, other] = await Promise.all([TestCa.make(), TestCa.make()])
+
+    const host = async (ca: TestCa, ip: string) => [
       kubeconfig(),
-      { path: 'pki/ca.crt', text: authority.ca },
-      { path: 'pki/apiserver.crt', text: (await authority.leaf('api', { dns: [], ip: [ip] })).cert },
+      { path: 'pki/ca.crt', text: ca.ca },
+      { path: 'pki/apiserver.crt', text: (await ca.leaf('api', { dns: [], ip: [ip] })).cert },
     ]
+
     const a = await host(ours, '10.0.0.100')
     expect(found({ a, b: await host(ours, '10.0.0.100') })).toEqual([])
-    expect(found({ a, b: await host(other, '10.0.0.100') })).toEqual(['error certificates/hosts-differ b:1'])
-    expect(found({ a, b: await host(ours, '10.0.0.2') })).toEqual(['error certificates/missing-name b:1'])
+    expect(found({ a, b: await host(other, '10.0.0.100') })).toEqual([
+      'error certificates/hosts-differ b:1',
+    ])
+    expect(found({ a, b: await host(ours, '10.0.0.2') })).toEqual([
+      'error certificates/missing-name b:1',
+    ])
   })
 })

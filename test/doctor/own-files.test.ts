@@ -3,54 +3,88 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, it } from 'vitest'
 import { loadClusterFile } from '../../src/config/load.js'
-import { timingOf } from '../../src/config/timing.js'
+import { getTiming } from '../../src/config/timing.js'
 import { machineFiles } from '../../src/render/machine-files.js'
 import { renderCib } from '../../src/virtual-ip/pacemaker/cib.js'
 import { renderCorosync } from '../../src/virtual-ip/pacemaker/corosync.js'
 import { diagnose } from './samples.js'
 
 const examples = join(import.meta.dirname, '../../examples')
-const folder = mkdtempSync(join(tmpdir(), 'quorate-own-files-'))
-afterAll(() => rmSync(folder, { recursive: true }))
+const directory = mkdtempSync(join(tmpdir(), 'quorate-own-files-'))
+afterAll(() => rmSync(directory, { recursive: true }))
 
-/** These clusters really have a single point of failure, of which `config validate` warns too. doctor must name exactly that. */
-const intended: Record<string, string[]> = { 'single.yaml': ['haproxy/one-backend'], 'node-local.yaml': ['kubeadm/no-endpoint'] }
+/**
+ * These clusters really have a single point of failure, of which `config validate` warns too.
+ * doctor must name exactly that.
+ */
+const intended: Record<string, string[]> = {
+  'single.yaml': ['haproxy/one-backend'],
+  'node-local.yaml': ['kubeadm/no-endpoint'],
+}
 
-it.each(readdirSync(examples).filter((name) => name.endsWith('.yaml')))('the files for %s have no unintended error', async (name) => {
-  cpSync(join(examples, name), join(folder, name))
-  for (const file of ['etcd-ca.crt', 'etcd-client.crt']) writeFileSync(join(folder, file), '-----BEGIN CERTIFICATE-----\n')
-  writeFileSync(join(folder, 'etcd-client.key'), '-----BEGIN PRIVATE KEY-----\n')
-  const { cluster } = await loadClusterFile(join(folder, name))
-  for (const timing of ['fast', 'standard', 'wide-area'] as const) {
-    const filesOf = (machine) =>
-      machineFiles(cluster, machine, timingOf({ ...cluster, timing }), { lab: false, isHost: true, iface: 'eth0' }).map(
-        ({ path, content }) => ({ path, text: content }),
+it.each(readdirSync(examples).filter((name) => name.endsWith('.yaml')))(
+  'the files for %s have no unintended error',
+  async (name) => {
+    cpSync(join(examples, name), join(directory, name))
+    for (const file of ['etcd-ca.crt', 'etcd-client.crt'])
+      writeFileSync(join(directory, file), '-----BEGIN CERTIFICATE-----\n')
+    writeFileSync(join(directory, 'etcd-client.key'), '-----BEGIN PRIVATE KEY-----\n')
+
+    const { cluster } = await loadClusterFile(join(directory, name))
+    for (const timing of ['fast', 'standard', 'wide-area'] as const) {
+      const filesOf = (machine) =>
+        machineFiles(cluster, machine, getTiming({ ...cluster, timing }), {
+          lab: false,
+          isHost: true,
+          iface: 'eth0',
+        }).map(({ path, content }) => ({ path, text: content }))
+
+      const hosts = Object.fromEntries(
+        cluster.machines.map((machine) => [machine.name, filesOf(machine)]),
       )
-    const hosts = Object.fromEntries(cluster.machines.map((machine) => [machine.name, filesOf(machine)]))
-    const errorsIn = ({ findings }) => findings.filter(({ severity }) => severity === 'error')
-    const together = diagnose(hosts)
-    expect(together.examined.length).toBeGreaterThan(cluster.machines.length)
-    expect(together.unexamined.filter(({ reason }) => reason.includes('quorate failed'))).toEqual([])
-    const firstOfRoles = new Map(cluster.machines.toReversed().map(({ name, roles }) => [roles.join(), hosts[name]]))
-    const alone = timing === cluster.timing ? [...firstOfRoles.values()].flatMap((files) => [files, ...files.map((file) => [file])]) : []
-    const errors = [together, ...alone.map((files) => diagnose(files))].flatMap(errorsIn)
-    // With this timing, the proxy of each node checks so rarely that it can need 16.5 s.
-    const slow = cluster.balancer === 'node-local' && timing === 'wide-area' ? ['haproxy/slow-detection'] : []
-    const expected = [...slow, ...(intended[name] ?? [])]
-    expect(errors.filter(({ rule }) => !expected.includes(rule)).slice(0, 2), timing).toEqual([])
-    expect([...new Set(errors.map(({ rule }) => rule))].sort()).toEqual(expected)
-  }
-})
+      const errorsIn = ({ findings }) => findings.filter(({ severity }) => severity === 'error')
+      const together = diagnose(hosts)
+
+      expect(together.examined.length).toBeGreaterThan(cluster.machines.length)
+      expect(together.unexamined.filter(({ reason }) => reason.includes('quorate failed'))).toEqual(
+        [],
+      )
+
+      const firstOfRoles = new Map(
+        cluster.machines.toReversed().map(({ name, roles }) => [roles.join(), hosts[name]]),
+      )
+      const alone =
+        timing === cluster.timing
+          ? [...firstOfRoles.values()].flatMap((files) => [files, ...files.map((file) => [file])])
+          : []
+      const errors = [together, ...alone.map((files) => diagnose(files))].flatMap(errorsIn)
+
+      // With this timing, the proxy of each node checks so rarely that it can need 16.5 s.
+      const slow =
+        cluster.balancer === 'node-local' && timing === 'wide-area'
+          ? ['haproxy/slow-detection']
+          : []
+      const expected = [...slow, ...(intended[name] ?? [])]
+
+      expect(errors.filter(({ rule }) => !expected.includes(rule)).slice(0, 2), timing).toEqual([])
+      expect([...new Set(errors.map(({ rule }) => rule))].sort()).toEqual(expected)
+    }
+  },
+)
 
 it('the configuration of Corosync and Pacemaker has no finding, unless the address loses its check', async () => {
   const { cluster } = await loadClusterFile(join(examples, 'three-machines.yaml'))
-  const timing = timingOf(cluster)
+  const timing = getTiming(cluster)
   const cib = renderCib(cluster, timing)
+
   const withCib = (text: string) =>
     diagnose([
       { path: 'corosync.conf', text: renderCorosync(cluster, timing) },
       { path: 'cib.xml', text },
     ])
+
   expect(withCib(cib)).toMatchObject({ findings: [], unexamined: [] })
-  expect(withCib(cib.replace(/<constraints>.*<\/constraints>/s, '')).findings).toMatchObject([{ rule: 'pacemaker/proxy-not-tracked' }])
+  expect(withCib(cib.replace(/<constraints>.*<\/constraints>/s, '')).findings).toMatchObject([
+    { rule: 'pacemaker/proxy-not-tracked' },
+  ])
 })

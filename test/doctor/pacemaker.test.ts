@@ -10,17 +10,38 @@ const two = [/ {2}node \{\n {4}name: lb-3[^}]*\}\n/, '']
 const quorum = (lines: string) => ['corosync_votequorum', `corosync_votequorum\n${lines}`]
 const ignores = ['"stop"', '"ignore"']
 const fencing = ['value="false"', 'value="true"']
-const device = ['</resources>', '<primitive id="ipmi" class="stonith" type="fence_ipmilan"/></resources>']
+
+const device = [
+  '</resources>',
+  '<primitive id="ipmi" class="stonith" type="fence_ipmilan"/></resources>',
+]
+
 const property = (name: string, value: string) => [
   '</cluster_property_set>',
   `<nvpair name="${name}" value="${value}"/></cluster_property_set>`,
 ]
+
 const constraint = (xml: string) => ['</constraints>', `${xml}</constraints>`]
-const prefers = (score: string) => constraint(`<rsc_location id="home" rsc="vip" node="lb-1" score="${score}"/>`)
-const ban = (node: string) => constraint(`<rsc_location id="cli-ban-vip-on-${node}" rsc="vip" node="${node}" score="-INFINITY"/>`)
-const follows = (name: string) => constraint(`<rsc_location rsc="vip"><rule><expression attribute="${name}"/></rule></rsc_location>`)
+
+const prefers = (score: string) =>
+  constraint(`<rsc_location id="home" rsc="vip" node="lb-1" score="${score}"/>`)
+
+const ban = (node: string) =>
+  constraint(
+    `<rsc_location id="cli-ban-vip-on-${node}" rsc="vip" node="${node}" score="-INFINITY"/>`,
+  )
+
+const follows = (name: string) =>
+  constraint(
+    `<rsc_location rsc="vip"><rule><expression attribute="${name}"/></rule></rsc_location>`,
+  )
+
 const untied = [/<rsc_colocation.*/, '']
-const standby = ['uname="lb-3"/>', 'uname="lb-3"><instance_attributes><nvpair name="standby" value="on"/></instance_attributes></node>']
+
+const standby = [
+  'uname="lb-3"/>',
+  'uname="lb-3"><instance_attributes><nvpair name="standby" value="on"/></instance_attributes></node>',
+]
 
 /** The edits of cib.xml and of corosync.conf, and the findings. */
 const cases: Record<string, [Edits, Edits, ...string[]]> = {
@@ -49,26 +70,60 @@ const cases: Record<string, [Edits, Edits, ...string[]]> = {
   'fencing by default': [[/.*stonith-enabled.*/, ''], [], 'error pacemaker/no-fence-device 3'],
   'fencing with a watchdog': [[...fencing, ...property('stonith-watchdog-timeout', '10s')], []],
   'an address alone': [untied, [], 'error pacemaker/proxy-not-tracked 15'],
-  'an address that follows a ping': [[...untied, ...follows('pingd')], [], 'error pacemaker/proxy-not-tracked 15'],
+  'an address that follows a ping': [
+    [...untied, ...follows('pingd')],
+    [],
+    'error pacemaker/proxy-not-tracked 15',
+  ],
   'an address that follows an attribute': [[...untied, ...follows('proxy-answers')], []],
-  'a group': [[...untied, '<resources>', '<resources><group id="g">', '<clone id="proxies">', '', '</clone>', '</group>'], []],
-  'a set': [
+  'a group': [
     [
       ...untied,
-      ...constraint('<rsc_colocation><resource_set><resource_ref id="vip"/><resource_ref id="proxies"/></resource_set></rsc_colocation>'),
+      '<resources>',
+      '<resources><group id="g">',
+      '<clone id="proxies">',
+      '',
+      '</clone>',
+      '</group>',
     ],
     [],
   ],
-  'a proxy of systemd': [['class="ocf" provider="site"', 'class="systemd"'], [], 'error pacemaker/proxy-not-tracked 22'],
-  'a proxy without monitor': [['interval="2s"', 'interval="0s"'], [], 'error pacemaker/no-monitor 22'],
+  'a set': [
+    [
+      ...untied,
+      ...constraint(
+        '<rsc_colocation><resource_set><resource_ref id="vip"/><resource_ref id="proxies"/></resource_set></rsc_colocation>',
+      ),
+    ],
+    [],
+  ],
+  'a proxy of systemd': [
+    ['class="ocf" provider="site"', 'class="systemd"'],
+    [],
+    'error pacemaker/proxy-not-tracked 22',
+  ],
+  'a proxy without monitor': [
+    ['interval="2s"', 'interval="0s"'],
+    [],
+    'error pacemaker/no-monitor 22',
+  ],
   'an address without monitor': [[/<op id="vip.*?>/, ''], [], 'warning pacemaker/no-monitor 15'],
   'a weak preference': [prefers('50'), []],
   'a preference above the stickiness': [prefers('150'), [], 'warning pacemaker/moves-back 29'],
   'infinite preference and stickiness': [[...prefers('INFINITY'), '"100"', '"INFINITY"'], []],
   'maintenance mode': [property('maintenance-mode', 'true'), [], 'error pacemaker/left-behind 7'],
-  unmanaged: [['name="resource-stickiness" value="100"', 'name="is-managed" value="false"'], [], 'error pacemaker/left-behind 32'],
+  unmanaged: [
+    ['name="resource-stickiness" value="100"', 'name="is-managed" value="false"'],
+    [],
+    'error pacemaker/left-behind 32',
+  ],
   'a ban': [ban('lb-2'), [], 'warning pacemaker/left-behind 29'],
-  'no node is left': [[...ban('lb-2'), ...standby], [], 'error pacemaker/left-behind 12', 'error pacemaker/left-behind 29'],
+  'no node is left': [
+    [...ban('lb-2'), ...standby],
+    [],
+    'error pacemaker/left-behind 12',
+    'error pacemaker/left-behind 29',
+  ],
   'the address of a database': [[...untied, ...ignores, 'type="haproxy"', 'type="mysql"'], []],
 }
 
@@ -84,32 +139,64 @@ it('compares the lists of nodes, and examines only the newest CIB', () => {
     b: [conf(...two), cib(...ignores, 'epoch="12"', 'epoch="13"')],
     c: [conf(), cib(...ignores)],
   }
-  expect(found(hosts)).toEqual(['warning pacemaker/quorum-ignored b:6', 'warning corosync/nodes-differ b:11'])
+
+  expect(found(hosts)).toEqual([
+    'warning pacemaker/quorum-ignored b:6',
+    'warning corosync/nodes-differ b:11',
+  ])
 })
 
 it('examines the address beside a proxy for the API, whatever else the cluster runs', () => {
-  const proxy = { path: 'haproxy.cfg', text: 'listen kube-apiserver\n bind *:6443\n server a 192.0.2.21:6443\n' }
-  expect(found([cib(...ignores, 'type="haproxy"', 'type="mysql"'), proxy])).toContain('warning pacemaker/quorum-ignored 6')
+  const proxy = {
+    path: 'haproxy.cfg',
+    text: 'listen kube-apiserver\n bind *:6443\n server a 192.0.2.21:6443\n',
+  }
+
+  expect(found([cib(...ignores, 'type="haproxy"', 'type="mysql"'), proxy])).toContain(
+    'warning pacemaker/quorum-ignored 6',
+  )
 })
 
 it('has a case for every rule', () => {
-  const covered = Object.values(cases).flatMap(([, , ...expected]) => expected.map((one) => one.split(' ')[1]))
+  const covered = Object.values(cases).flatMap(([, , ...expected]) =>
+    expected.map((one) => one.split(' ')[1]),
+  )
   const own = rules.map(({ id }) => id).filter((id) => /^(corosync|pacemaker)/.test(id))
+
   expect(new Set([...covered, 'corosync/nodes-differ'])).toEqual(new Set(own))
 })
 
-it.each(['name="passwd" value="hunter 2"', "value='hunter 2' id='p' name='password'"])('does not print %s', (pair) => {
-  const oneLine = cib(...ignores, '</resources>', `<primitive class="stonith"><nvpair ${pair}/></primitive></resources>`, /\n\s*/g, '')
-  const [{ source }] = diagnose([oneLine]).findings
-  expect(source).toContain('REDACTED')
-  expect(source).not.toContain('hunter')
-})
+it.each(['name="passwd" value="hunter 2"', "value='hunter 2' id='p' name='password'"])(
+  'does not print %s',
+  (pair) => {
+    const oneLine = cib(
+      ...ignores,
+      '</resources>',
+      `<primitive class="stonith"><nvpair ${pair}/></primitive></resources>`,
+      /\n\s*/g,
+      '',
+    )
+
+    const [{ source }] = diagnose([oneLine]).findings
+    expect(source).toContain('REDACTED')
+    expect(source).not.toContain('hunter')
+  },
+)
 
 it.each([
   [cib('</nodes>', ''), 'it is not valid XML'],
   [{ ...cib(...ignores), path: 'cib-7.raw' }, 'earlier version'],
   [conf('192.0.2.11', '{{ address }}'), 'template'],
-  [{ path: 'corosync.conf', text: 'totem {\n}\nnodelist {\nnode {\nring0_addr: 127.0.0.1\n}\n}\n' }, 'example of the package'],
+  [
+    {
+      path: 'corosync.conf',
+      text: 'totem {\n}\nnodelist {\nnode {\nring0_addr: 127.0.0.1\n}\n}\n',
+    },
+    'example of the package',
+  ],
 ])('names what it does not examine: %#', (file, reason) => {
-  expect(diagnose([file])).toMatchObject({ findings: [], unexamined: [{ reason: expect.stringContaining(reason) }] })
+  expect(diagnose([file])).toMatchObject({
+    findings: [],
+    unexamined: [{ reason: expect.stringContaining(reason) }],
+  })
 })

@@ -2,12 +2,13 @@ import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { asJson, doctor, folders } from './folders.js'
+import { asJson, directories, doctor } from './folders.js'
 import { keepalivedConf, sound } from './keepalived-files.js'
 import { sample } from './samples.js'
 
-const folderWith = folders()
+const directoryWith = directories()
 const edited = (...edits) => sample('haproxy/haproxy.cfg', ...edits).text
+
 const careless = edited(
   '  option redispatch\n',
   '',
@@ -16,6 +17,7 @@ const careless = edited(
   '  bind :8443',
   '  timeout client 9s # short',
 )
+
 const repaired = careless
   .replace('client 9s', 'client 1h')
   .replace('  inter 10s', '')
@@ -26,10 +28,16 @@ const repaired = careless
 
 describe.each([[['git', 'apply']], [['patch', '-p1', '--fuzz=0']]])('%j', ([program, ...args]) => {
   const patched = async (files: Record<string, string>) => {
-    const cwd = folderWith(files)
+    const cwd = directoryWith(files)
     const { out } = await doctor(cwd, '.', '--diff')
-    const read = () => Object.fromEntries(Object.keys(files).map((path) => [path, readFileSync(join(cwd, path), 'utf8')]))
+
+    const read = () =>
+      Object.fromEntries(
+        Object.keys(files).map((path) => [path, readFileSync(join(cwd, path), 'utf8')]),
+      )
+
     expect(read()).toEqual(files)
+
     execFileSync(program, args, { cwd, input: out, stdio: 'pipe' })
     return read()
   }
@@ -47,22 +55,34 @@ describe.each([[['git', 'apply']], [['patch', '-p1', '--fuzz=0']]])('%j', ([prog
 
   it('applies one patch for several programs', async () => {
     const after = await patched({
-      'etcd.conf': 'ETCD_LISTEN_PEER_URLS=＂http://10.0.0.1:2380＂ # peers\nETCD_INITIAL_CLUSTER_STATE=＂exist＂\n',
+      'etcd.conf':
+        'ETCD_LISTEN_PEER_URLS=＂http://10.0.0.1:2380＂ # peers\nETCD_INITIAL_CLUSTER_STATE=＂exist＂\n',
       'kubelet.service': '[Service]\nExecStart=/usr/bin/kubelet --config=/a',
       'keepalived.conf': keepalivedConf({ ...sound, globals: ['vrrp_strict'] }),
     })
+
     expect(after).toEqual({
-      'etcd.conf': 'ETCD_LISTEN_PEER_URLS="http://10.0.0.1:2380"\nETCD_INITIAL_CLUSTER_STATE="existing"\n',
-      'kubelet.service': '[Service]\nRestart=on-failure\nRestartSec=1\nExecStart=/usr/bin/kubelet --config=/a',
+      'etcd.conf':
+        'ETCD_LISTEN_PEER_URLS="http://10.0.0.1:2380"\nETCD_INITIAL_CLUSTER_STATE="existing"\n',
+      'kubelet.service':
+        '[Service]\nRestart=on-failure\nRestartSec=1\nExecStart=/usr/bin/kubelet --config=/a',
       'keepalived.conf': keepalivedConf(sound),
     })
   })
 })
 
-it('leaves out what is silenced, and names the folder for files outside of this one', async () => {
-  const other = folderWith({ 'haproxy.cfg': careless })
-  const { patch } = await asJson(folderWith({}), other, '--diff', '--ignore', 'haproxy/idle-tiny')
+it('leaves out what is silenced, and names the directory for files outside of this one', async () => {
+  const other = directoryWith({ 'haproxy.cfg': careless })
+  const { patch } = await asJson(
+    directoryWith({}),
+    other,
+    '--diff',
+    '--ignore',
+    'haproxy/idle-tiny',
+  )
+
   expect(patch.text).not.toContain('+  timeout')
+
   execFileSync('patch', ['-p1', '-d', patch.folder], { input: patch.text })
   expect(readFileSync(join(other, 'haproxy.cfg'), 'utf8')).toContain('option redispatch 1')
 })

@@ -1,13 +1,17 @@
 import { describe, expect, it } from 'vitest'
 import { limits } from '../../src/doctor/limits.js'
 import { virtualServer } from './anonymous-files.js'
-import { asJson, doctor, folders } from './folders.js'
+import { asJson, directories, doctor } from './folders.js'
 import { keepalivedConf, sound } from './keepalived-files.js'
 import { sample } from './samples.js'
 
-const folderWith = folders()
-const inFolder = (files, ...words: string[]) => asJson(folderWith(files), '.', ...words)
-const found = async (files) => (await inFolder(files)).findings.map(({ severity, rule, at }) => `${severity} ${rule} ${at.file}:${at.line}`)
+const directoryWith = directories()
+const inDirectory = (files, ...words: string[]) => asJson(directoryWith(files), '.', ...words)
+
+const found = async (files) =>
+  (await inDirectory(files)).findings.map(
+    ({ severity, rule, at }) => `${severity} ${rule} ${at.file}:${at.line}`,
+  )
 
 const haproxy = (...edits) => sample('haproxy/haproxy.cfg', ...edits).text
 /** Its mistake is in line 7. */
@@ -16,56 +20,96 @@ const indented = (text: string, by: string): string => text.replace(/^(?=.)/gm, 
 
 describe('a configuration in another file', () => {
   it.each([
-    ['setup.sh', 9, `#!/bin/sh\ncat > /etc/haproxy/haproxy.cfg <<'EOF'\n${impatient}EOF\nsystemctl restart haproxy\n`],
-    ['tabs.sh', 8, `sudo tee /etc/haproxy/haproxy.cfg >/dev/null <<-END\n${indented(impatient, '\t')}\tEND\n`],
-    ['Vagrantfile', 9, `inline: <<-SHELL\n  cat <<E >lb.cfg\n${indented(impatient, '  ')}  E\nSHELL\n`],
-    ['map.yaml', 11, `apiVersion: v1\nkind: ConfigMap\ndata:\n  haproxy.cfg: |\n${indented(impatient, '    ')}  other: text\n`],
-    ['compose.yml', 11, `services: {}\nconfigs:\n  lb:\n    content: |\n${indented(impatient, '      ')}`],
+    [
+      'setup.sh',
+      9,
+      `#!/bin/sh\ncat > /etc/haproxy/haproxy.cfg <<'EOF'\n${impatient}EOF\nsystemctl restart haproxy\n`,
+    ],
+    [
+      'tabs.sh',
+      8,
+      `sudo tee /etc/haproxy/haproxy.cfg >/dev/null <<-END\n${indented(impatient, '\t')}\tEND\n`,
+    ],
+    [
+      'Vagrantfile',
+      9,
+      `inline: <<-SHELL\n  cat <<E >lb.cfg\n${indented(impatient, '  ')}  E\nSHELL\n`,
+    ],
+    [
+      'map.yaml',
+      11,
+      `apiVersion: v1\nkind: ConfigMap\ndata:\n  haproxy.cfg: |\n${indented(impatient, '    ')}  other: text\n`,
+    ],
+    [
+      'compose.yml',
+      11,
+      `services: {}\nconfigs:\n  lb:\n    content: |\n${indented(impatient, '      ')}`,
+    ],
     ['guide.md', 9, `# Balancer\n\`\`\`text\n${impatient}\`\`\`\n`],
-    ['windows.md', 10, `1. Write:\n   ~~~\n   $ cat haproxy.cfg\n${indented(impatient, '   ')}   $ ls\n   ~~~\n`.replaceAll('\n', '\r\n')],
+    [
+      'windows.md',
+      10,
+      `1. Write:\n   ~~~\n   $ cat haproxy.cfg\n${indented(impatient, '   ')}   $ ls\n   ~~~\n`.replaceAll(
+        '\n',
+        '\r\n',
+      ),
+    ],
     ['script.md', 9, `\`\`\`sh\ncat <<EOF > haproxy.cfg\n${impatient}EOF\n\`\`\`\n`],
   ])('is found in %s, with the line %i of that file', async (path, line, text) => {
-    const { findings, examined, unexamined } = await inFolder({ [path]: text })
+    const { findings, examined, unexamined } = await inDirectory({ [path]: text })
     expect(findings).toMatchObject([
-      { rule: 'haproxy/idle-tiny', severity: 'error', at: { file: path, line }, source: 'timeout client 9s' },
+      {
+        rule: 'haproxy/idle-tiny',
+        severity: 'error',
+        at: { file: path, line },
+        source: 'timeout client 9s',
+      },
     ])
     expect(findings[0].correction[0]).toBe(`# Add after line ${line + 3}:`)
     expect([examined, unexamined]).toEqual([[{ file: path, programs: ['haproxy'] }], []])
   })
 
-  it('is judged with the script that the same file writes', async () => {
+  it('is evaluated with the script that the same file writes', async () => {
     const conf = keepalivedConf({ script: ['script /etc/keepalived/check.sh'] })
     const text = `cat >/etc/keepalived/keepalived.conf <<E\n${conf}E\ncat >/etc/keepalived/check.sh <<E\npidof haproxy\nE\n`
     expect(await found({ 'lb.sh': text })).toEqual(['error keepalived/process-check lb.sh:7'])
   })
 
   it('is compared with the other balancer on the same page', async () => {
-    const block = (priority: number) => `\`\`\`\n${keepalivedConf({ script: [...sound.script, 'weight -2'] }, priority)}\`\`\`\n`
-    const { findings } = await inFolder({ 'docs/lb.md': block(150) + block(100) })
+    const block = (priority: number) =>
+      `\`\`\`\n${keepalivedConf({ script: [...sound.script, 'weight -2'] }, priority)}\`\`\`\n`
+
+    const { findings } = await inDirectory({ 'docs/lb.md': block(150) + block(100) })
     expect(findings[0]).toMatchObject({ rule: 'keepalived/weight-too-small', severity: 'error' })
     expect(findings[0].message).toContain('of line 25 of docs/lb.md.')
   })
 
   it('has no error of syntax if it may be an excerpt', async () => {
     const broken = haproxy('mode tcp', 'mode tpc')
-    expect(await found({ 'a.md': `\`\`\`\n${broken}\`\`\`\n`, 'b.sh': `cat <<E\n${broken}E\n` })).toEqual([
-      'error haproxy/broken b.sh:6',
-      'warning haproxy/broken a.md:6',
-    ])
+    expect(
+      await found({ 'a.md': `\`\`\`\n${broken}\`\`\`\n`, 'b.sh': `cat <<E\n${broken}E\n` }),
+    ).toEqual(['error haproxy/broken b.sh:6', 'warning haproxy/broken a.md:6'])
   })
 
   it('is silenced by a comment in the outer file', async () => {
-    expect(await found({ 'a.sh': `# quorate-doctor: ignore haproxy/idle-tiny\ncat <<E\n${impatient}E\n` })).toEqual([])
+    expect(
+      await found({
+        'a.sh': `# quorate-doctor: ignore haproxy/idle-tiny\ncat <<E\n${impatient}E\n`,
+      }),
+    ).toEqual([])
   })
 
   it('has the limits of every file', async () => {
     const words = Array.from({ length: limits.nesting + 2 }, (_, i) => `E${i}`)
-    const { findings, unexamined } = await inFolder({
+    const { findings, unexamined } = await inDirectory({
       'many.sh': `cat <<E\n${impatient}E\n`.repeat(limits.embedded + 1),
-      'deep.sh': [...words.map((word) => `cat <<${word}`), impatient, ...words.toReversed()].join('\n'),
+      'deep.sh': [...words.map((word) => `cat <<${word}`), impatient, ...words.toReversed()].join(
+        '\n',
+      ),
       'nested.sh': `cat <<E\nvirtual_server a {\n${'b {\n'.repeat(100)}E\n`,
       'open.sh': 'cat <<E\n'.repeat(100_000),
     })
+
     expect(findings).toEqual([])
     expect(unexamined.map(({ what, reason }) => `${what}: ${reason}`).sort()).toEqual([
       'deep.sh: it is nested more than 32 levels deep',
@@ -79,19 +123,34 @@ describe('a template', () => {
   const optional = (text: string): string => `{% if wanted %}\n${text}\n{% endif %}\n`
 
   it.each([
-    ['another section', 'frontend api', `${optional('frontend status\n  bind :{{ port }}')}frontend api`],
+    [
+      'another section',
+      'frontend api',
+      `${optional('frontend status\n  bind :{{ port }}')}frontend api`,
+    ],
     ['a line that does not matter', '  mode tcp\n', `  mode tcp\n${optional('  log global')}`],
     ['a server', '  server c', `${optional('  server a 192.0.2.4:6443 check')}  server c`],
     ['an option of a server', '.3:6443 check', '.3:6443 check{% if spare %} backup{% endif %}'],
-  ])('of haproxy is judged although it decides %s', async (_, from, to) => {
-    const { findings, examined } = await inFolder({ 'haproxy.cfg.j2': impatient.replace(from, to) })
+  ])('of haproxy is evaluated although it decides %s', async (_, from, to) => {
+    const { findings, examined } = await inDirectory({
+      'haproxy.cfg.j2': impatient.replace(from, to),
+    })
     expect([findings.map(({ rule }) => rule), examined.length]).toEqual([['haproxy/idle-tiny'], 1])
   })
 
   it('does not count if it hides a part, and that is said first', async () => {
-    const folder = folderWith({ 'haproxy.cfg.j2': haproxy('  default-server', `${optional('  option tcp-check')}  default-server`) })
-    const { status, out } = await doctor(folder, '.')
-    expect([status, out]).toEqual([2, expect.stringMatching(/^Examined only in part\n {2}haproxy.cfg.j2: a template/)])
+    const directory = directoryWith({
+      'haproxy.cfg.j2': haproxy(
+        '  default-server',
+        `${optional('  option tcp-check')}  default-server`,
+      ),
+    })
+
+    const { status, out } = await doctor(directory, '.')
+    expect([status, out]).toEqual([
+      2,
+      expect.stringMatching(/^Examined only in part\n {2}haproxy.cfg.j2: a template/),
+    ])
     expect(out).not.toContain('No findings')
   })
 
@@ -106,29 +165,46 @@ ${optional('  --force-new-cluster \\')}  --advertise-client-urls=http://{{ ip }}
   })
 
   it('of kubeadm lacks a field only if no part is hidden', async () => {
-    const start = 'apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\nnetworking:\n  podSubnet: {{ pods }}\n'
+    const start =
+      'apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\nnetworking:\n  podSubnet: {{ pods }}\n'
     const hiding = `${start}{% if one %}\n{% else %}\ncontrolPlaneEndpoint: api:6443\n{% endif %}\n`
-    expect(await found({ 'a.yaml.j2': start, 'b.yaml.j2': hiding })).toEqual(['error kubeadm/no-endpoint a.yaml.j2:2'])
-    expect(await inFolder({ 'b.yaml.j2': hiding })).toMatchObject({ examined: [], unexamined: [{ isPartial: true }] })
+    expect(await found({ 'a.yaml.j2': start, 'b.yaml.j2': hiding })).toEqual([
+      'error kubeadm/no-endpoint a.yaml.j2:2',
+    ])
+    expect(await inDirectory({ 'b.yaml.j2': hiding })).toMatchObject({
+      examined: [],
+      unexamined: [{ isPartial: true }],
+    })
   })
 })
 
 describe('"No findings"', () => {
   it('is not said of a proxy without a known backend for the API, which the user can name', async () => {
-    const folder = folderWith({ 'haproxy.cfg': impatient.replaceAll('apiservers', 'cluster').replaceAll('6443', '9000') })
-    expect(await doctor(folder, '.')).toMatchObject({ status: 2, out: expect.stringMatching(/only its syntax.*--api-backend/) })
-    expect((await asJson(folder, '.', '--api-backend', 'cluster')).findings).toMatchObject([
+    const directory = directoryWith({
+      'haproxy.cfg': impatient.replaceAll('apiservers', 'cluster').replaceAll('6443', '9000'),
+    })
+    expect(await doctor(directory, '.')).toMatchObject({
+      status: 2,
+      out: expect.stringMatching(/only its syntax.*--api-backend/),
+    })
+    expect((await asJson(directory, '.', '--api-backend', 'cluster')).findings).toMatchObject([
       { rule: 'haproxy/idle-tiny', severity: 'error' },
     ])
   })
 
   it('is not said of the unit of a kubelet that a drop-in completes', async () => {
-    const diagnosis = await inFolder({ 'kubelet.service': '[Service]\nExecStart=/usr/bin/kubelet\nRestart=always\n' })
-    expect(diagnosis).toMatchObject({ findings: [], examined: [], unexamined: [{ reason: expect.stringContaining('drop-in') }] })
+    const diagnosis = await inDirectory({
+      'kubelet.service': '[Service]\nExecStart=/usr/bin/kubelet\nRestart=always\n',
+    })
+    expect(diagnosis).toMatchObject({
+      findings: [],
+      examined: [],
+      unexamined: [{ reason: expect.stringContaining('drop-in') }],
+    })
   })
 
   it('names other balancers, and counts unrelated files', async () => {
-    const { unexamined, unrelated } = await inFolder({
+    const { unexamined, unrelated } = await inDirectory({
       Caddyfile: ':443 {\n}\n',
       'envoy.yaml': 'static_resources:\n  clusters: []\n',
       'traefik.toml': '[entryPoints]\n',
@@ -136,7 +212,10 @@ describe('"No findings"', () => {
       program: Buffer.from([0]),
       LICENSE: 'text',
     })
-    expect(unexamined.map(({ reason }) => reason)).toEqual(['Caddy', 'Envoy', 'Traefik'].map((name) => `${name} is not supported`))
+
+    expect(unexamined.map(({ reason }) => reason)).toEqual(
+      ['Caddy', 'Envoy', 'Traefik'].map((name) => `${name} is not supported`),
+    )
     expect(unrelated).toBe(3)
   })
 })
@@ -144,13 +223,20 @@ describe('"No findings"', () => {
 describe('an error', () => {
   const small = sample('etcd/etcd.service', ',e3=https://10.0.0.3:2380', '').text
 
-  it('needs evidence that the file serves Kubernetes, from the nearest folder that has any', async () => {
-    const files = { 'README.md': 'kubeadm', 'a.md': 'Kubernetes', 'db/README.md': 'Patroni', 'db/etcd.service': small }
-    expect(await found({ ...files, 'store/etcd.service': small.replaceAll('10.0.0', '10.0.1') })).toEqual([
-      'error etcd/quorum store/etcd.service:14',
-      'warning etcd/quorum db/etcd.service:14',
-    ])
-    expect((await inFolder({ 'etcd.service': small })).findings[0].doubt).toBe('Nothing shows that this file serves Kubernetes.')
+  it('needs evidence that the file serves Kubernetes, from the nearest directory that has any', async () => {
+    const files = {
+      'README.md': 'kubeadm',
+      'a.md': 'Kubernetes',
+      'db/README.md': 'Patroni',
+      'db/etcd.service': small,
+    }
+
+    expect(
+      await found({ ...files, 'store/etcd.service': small.replaceAll('10.0.0', '10.0.1') }),
+    ).toEqual(['error etcd/quorum store/etcd.service:14', 'warning etcd/quorum db/etcd.service:14'])
+    expect((await inDirectory({ 'etcd.service': small })).findings[0].doubt).toBe(
+      'Nothing shows that this file serves Kubernetes.',
+    )
   })
 
   it.each([
@@ -159,12 +245,17 @@ describe('an error', () => {
     ['keepalived-master.conf', 'keepalived-backup.conf', 'error'],
     ['lb-1/keepalived.conf', 'lb-2/keepalived.conf', 'error'],
   ])('needs evidence that %s and %s belong to one cluster: %s', async (one, other, severity) => {
-    const { findings } = await inFolder({ [one]: keepalivedConf(sound), [other]: keepalivedConf(sound).replace('id 51', 'id 52') })
+    const { findings } = await inDirectory({
+      [one]: keepalivedConf(sound),
+      [other]: keepalivedConf(sound).replace('id 51', 'id 52'),
+    })
+
     expect(findings).toMatchObject([{ rule: 'keepalived/peer-mismatch', severity }])
   })
 
   it('is a warning for a file of kubeadm that may only name a version', async () => {
-    const text = 'apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\nkubernetesVersion: v1.33.0\n'
+    const text =
+      'apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\nkubernetesVersion: v1.33.0\n'
     expect(await found({ 'a.yaml': text })).toEqual(['warning kubeadm/no-endpoint a.yaml:2'])
   })
 })
@@ -176,18 +267,23 @@ describe('in a repository', () => {
     expect(await found({ ...files, 'scripts/a.sh': 'apt install keepalived' })).toEqual([])
   })
 
-  it('the script of a role is found in its other folder', async () => {
+  it('the script of a role is found in its other directory', async () => {
     const conf = keepalivedConf({ script: ['script /etc/keepalived/check.sh'] })
-    expect(await found({ 'lb/templates/keepalived.conf.j2': conf, 'lb/files/check.sh': 'pidof haproxy' })).toEqual([
-      'error keepalived/process-check lb/templates/keepalived.conf.j2:6',
-    ])
+    expect(
+      await found({
+        'lb/templates/keepalived.conf.j2': conf,
+        'lb/files/check.sh': 'pidof haproxy',
+      }),
+    ).toEqual(['error keepalived/process-check lb/templates/keepalived.conf.j2:6'])
   })
 })
 
 describe('the habits of guides', () => {
   const page = (bind: string, login: string): string =>
     `${haproxy()}listen stats\n  bind ${bind}\n  mode http\n  stats uri /\n  stats auth ${login}\n`
-  const rulesIn = async (text: string) => (await inFolder({ 'keepalived.conf': text })).findings.map(({ rule }) => rule)
+
+  const rulesIn = async (text: string) =>
+    (await inDirectory({ 'keepalived.conf': text })).findings.map(({ rule }) => rule)
 
   it.each([
     [':9000', 'admin:admin123', 1],
@@ -195,23 +291,35 @@ describe('the habits of guides', () => {
     ['127.0.0.1:9000', 'admin:admin', 0],
     [':9000', 'admin:Xq7-pl0vw', 0],
   ])('a statistics page on %s with %s', async (bind, login, count) => {
-    const { findings } = await inFolder({ 'haproxy.cfg': page(bind, login) })
-    expect(findings).toMatchObject(Array(count).fill({ rule: 'haproxy/known-password', severity: 'warning' }))
+    const { findings } = await inDirectory({ 'haproxy.cfg': page(bind, login) })
+    expect(findings).toMatchObject(
+      Array(count).fill({ rule: 'haproxy/known-password', severity: 'warning' }),
+    )
     expect(JSON.stringify(findings)).not.toContain(login)
   })
 
   it('a holder that takes the address back', async () => {
-    expect(await rulesIn(keepalivedConf({ ...sound, instance: ['state MASTER'] }))).toEqual(['keepalived/takes-back'])
-    expect(await rulesIn(keepalivedConf({ ...sound, instance: ['state BACKUP', 'nopreempt'] }))).toEqual([])
+    expect(await rulesIn(keepalivedConf({ ...sound, instance: ['state MASTER'] }))).toEqual([
+      'keepalived/takes-back',
+    ])
+    expect(
+      await rulesIn(keepalivedConf({ ...sound, instance: ['state BACKUP', 'nopreempt'] })),
+    ).toEqual([])
   })
 
   it('persistence', async () => {
     const text = virtualServer('SSL_GET {\nconnect_timeout 1\n}')
-    expect([await rulesIn(text), await rulesIn(text.replace('\n', '\npersistence_timeout 50\n'))]).toEqual([[], ['keepalived/persistence']])
+    expect([
+      await rulesIn(text),
+      await rulesIn(text.replace('\n', '\npersistence_timeout 50\n')),
+    ]).toEqual([[], ['keepalived/persistence']])
   })
 })
 
 it('--fail-on warning fails for a warning', async () => {
-  const folder = folderWith({ 'haproxy.cfg': haproxy('client 1h', 'client 1m') })
-  expect([(await doctor(folder, '.')).status, (await doctor(folder, '.', '--fail-on', 'warning')).status]).toEqual([0, 4])
+  const directory = directoryWith({ 'haproxy.cfg': haproxy('client 1h', 'client 1m') })
+  expect([
+    (await doctor(directory, '.')).status,
+    (await doctor(directory, '.', '--fail-on', 'warning')).status,
+  ]).toEqual([0, 4])
 })

@@ -12,6 +12,7 @@ export const sample = (name: string, ...edits: (string | RegExp)[]) => {
     if (edited === text) throw new Error(`${name} lacks ${edits[i]}`)
     text = edited
   }
+
   return { path: basename(name), text }
 }
 
@@ -19,10 +20,18 @@ type Files = { path: string; text: string }[]
 
 export const diagnose = (hosts: Files | Record<string, Files>, ignore: string[] = []) =>
   examine(
-    { hosts: Object.entries(Array.isArray(hosts) ? { '': hosts } : hosts).map(([name, files]) => ({ name, files })), unexamined: [] },
+    {
+      hosts: Object.entries(Array.isArray(hosts) ? { '': hosts } : hosts).map(([name, files]) => ({
+        name,
+        files,
+      })),
+      unexamined: [],
+    },
     ignore,
   )
 
 /** Each finding as `SEVERITY RULE [HOST:]LINE`. */
 export const found = (hosts: Files | Record<string, Files>): string[] =>
-  diagnose(hosts).findings.map(({ severity, rule, host, at }) => `${severity} ${rule} ${host ? `${host}:` : ''}${at?.line}`)
+  diagnose(hosts).findings.map(
+    ({ severity, rule, host, at }) => `${severity} ${rule} ${host ? `${host}:` : ''}${at?.line}`,
+  )

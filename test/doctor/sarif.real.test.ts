@@ -2,10 +2,10 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { testCache } from '../in-use/images.js'
-import { doctor, folders } from './folders.js'
+import { directories, doctor } from './folders.js'
 import { sample } from './samples.js'
 
-const folderWith = folders()
+const directoryWith = directories()
 
 /** The schema of OASIS, from a package of Microsoft. */
 const schemas = await testCache.produce('sarif-schema-2.1.0', async (out) => {
@@ -15,26 +15,50 @@ const schemas = await testCache.produce('sarif-schema-2.1.0', async (out) => {
 })
 
 const faultsOf = (log: string): string => {
-  const args = ['-m', 'jsonschema', '-i', join(folderWith({ log }), 'log'), join(schemas, 'schema.json')]
+  const args = [
+    '-m',
+    'jsonschema',
+    '-i',
+    join(directoryWith({ log }), 'log'),
+    join(schemas, 'schema.json'),
+  ]
+
   const { status, stderr } = spawnSync('/usr/bin/python3', args, { encoding: 'utf8' })
   return status === 0 ? '' : stderr
 }
 
 it('-o sarif is valid by the schema, with places, suppressions and what was not examined', async () => {
-  const text = sample('haproxy/haproxy.cfg', 'client 1h', 'client 9s', '  option redispatch\n', '').text
+  const text = sample(
+    'haproxy/haproxy.cfg',
+    'client 1h',
+    'client 9s',
+    '  option redispatch\n',
+    '',
+  ).text
+
   const { status, out } = await doctor(
-    folderWith({ 'my lb/a.cfg': text, Caddyfile: '' }),
+    directoryWith({ 'my lb/a.cfg': text, Caddyfile: '' }),
     '.',
     '-o',
     'sarif',
     '--ignore',
     'haproxy/no-redispatch',
   )
+
   expect([status, faultsOf(out)]).toEqual([4, ''])
   expect(faultsOf(out.replace('"level": "error"', '"level": "grave"'))).toContain('grave')
+
   const [{ results, invocations, tool }] = JSON.parse(out).runs
   const physicalLocation = { artifactLocation: { uri: 'my%20lb/a.cfg' }, region: { startLine: 7 } }
-  expect(results).toMatchObject([{ level: 'error', locations: [{ physicalLocation }] }, { suppressions: [{}] }])
-  expect(results.map(({ ruleIndex }) => tool.driver.rules[ruleIndex].id)).toEqual(['haproxy/idle-tiny', 'haproxy/no-redispatch'])
-  expect(invocations[0].toolExecutionNotifications).toMatchObject([{ message: { text: 'Caddyfile: Caddy is not supported' } }])
+  expect(results).toMatchObject([
+    { level: 'error', locations: [{ physicalLocation }] },
+    { suppressions: [{}] },
+  ])
+  expect(results.map(({ ruleIndex }) => tool.driver.rules[ruleIndex].id)).toEqual([
+    'haproxy/idle-tiny',
+    'haproxy/no-redispatch',
+  ])
+  expect(invocations[0].toolExecutionNotifications).toMatchObject([
+    { message: { text: 'Caddyfile: Caddy is not supported' } },
+  ])
 })

@@ -7,27 +7,40 @@ import { problemCodes } from '../../src/model/problem-codes.js'
 import { ModelCluster } from './support/model.js'
 
 const options: DrainOptions = { how: 'drain' }
+
 const code = (name: keyof typeof problemCodes, data = {}) => ({
   problem: { code: problemCodes[name], data: expect.objectContaining(data) },
 })
 
 let cluster: ModelCluster
+
 beforeEach(() => {
   cluster = new ModelCluster()
   for (const name of ['w-1', 'w-2', 'w-3']) cluster.addNode(name)
 })
+
 const on = (node: string): string[] =>
-  [...cluster.pods.values()].filter((pod) => pod.spec?.nodeName === node).map((pod) => pod.metadata.name)
-const closed = async (node: string): Promise<boolean> => isCordoned(await readNode(cluster.access, node))
+  [...cluster.pods.values()]
+    .filter((pod) => pod.spec?.nodeName === node)
+    .map((pod) => pod.metadata.name)
+
+const closed = async (node: string): Promise<boolean> =>
+  isCordoned(await readNode(cluster.access, node))
 
 describe('draining a node', () => {
   it('evicts pods that can run on another node, but not DaemonSet and mirror pods', async () => {
     cluster.run('web', { replicas: 1, kind: 'ReplicaSet' }, ['w-1'])
     cluster.run('proxy', { replicas: 3, kind: 'DaemonSet' }, ['w-1'])
     cluster.run('static', { replicas: 1 }, ['w-1'])
+
     const mirror = cluster.pods.get(on('w-1')[2] ?? '')
     if (mirror) mirror.metadata.annotations = { 'kubernetes.io/config.mirror': 'x' }
-    expect(await drainNode(cluster.access, 'w-1', options)).toEqual({ evicted: ['default/web-1'], left: [], returned: [], held: [] })
+    expect(await drainNode(cluster.access, 'w-1', options)).toEqual({
+      evicted: ['default/web-1'],
+      left: [],
+      returned: [],
+      held: [],
+    })
     expect(on('w-1')).toEqual(['proxy-2', 'static-3'])
     expect(await closed('w-1')).toBe(true)
   })
@@ -44,7 +57,10 @@ describe('draining a node', () => {
     cluster.run('web', { replicas: 2, kind: 'ReplicaSet', startS: 8 }, ['w-1', 'w-1'])
     await drainNode(cluster.access, 'w-1', options)
     expect(cluster.fewest.get('web')).toBe(1)
-    expect(cluster.evictions.map((one) => one.atMs)).toEqual([0, expect.toSatisfy((ms: number) => ms >= 8000)])
+    expect(cluster.evictions.map((eviction) => eviction.atMs)).toEqual([
+      0,
+      expect.toSatisfy((ms: number) => ms >= 8000),
+    ])
   })
 
   it('keeps a replica ready if several nodes are drained at once', async () => {
@@ -59,9 +75,14 @@ describe('draining a node', () => {
     cluster.run('limping', { replicas: 4, kind: 'ReplicaSet', startS: 1 }, ['w-1', 'w-2', 'w-3'])
     await drainNode(cluster.access, 'w-1', options)
     expect(cluster.evictions[0]?.atMs).toBeGreaterThan(60_000)
+
     cluster.run('last', { replicas: 2, kind: 'ReplicaSet' }, ['w-2'])
-    await expect(drainNode(cluster.access, 'w-2', { ...options, withinMs: 200_000 })).rejects.toMatchObject(
-      code('drain-timed-out', { reason: expect.stringContaining('only 1 of 2 pods of ReplicaSet last are ready') }),
+    await expect(
+      drainNode(cluster.access, 'w-2', { ...options, withinMs: 200_000 }),
+    ).rejects.toMatchObject(
+      code('drain-timed-out', {
+        reason: expect.stringContaining('only 1 of 2 pods of ReplicaSet last are ready'),
+      }),
     )
   })
 
@@ -71,35 +92,58 @@ describe('draining a node', () => {
       500,
       '{"code":500,"message":"Internal error occurred: failed calling webhook \\"a.b\\""}',
     ],
-    ['a namespace is deleted', 403, '{"code":403,"message":"unable to create new content in namespace a because it is being terminated"}'],
+    [
+      'a namespace is deleted',
+      403,
+      '{"code":403,"message":"unable to create new content in namespace a because it is being terminated"}',
+    ],
     ['the API server is overloaded', 429, 'Too many requests, please try again later.'],
   ])('waits while %s', async (_, status, body) => {
     cluster.run('web', { replicas: 1, kind: 'ReplicaSet' }, ['w-1'])
     cluster.reject = () => (cluster.nowMs < 90_000 ? { status, body } : undefined)
     expect((await drainNode(cluster.access, 'w-1', options)).evicted).toEqual(['default/web-1'])
+
     cluster.run('api', { replicas: 1, kind: 'ReplicaSet' }, ['w-2'])
     cluster.reject = () => ({ status, body })
+
     const reason = expect.stringMatching(/webhook|terminated|Too many requests/)
-    await expect(drainNode(cluster.access, 'w-2', options)).rejects.toMatchObject(code('drain-timed-out', { reason }))
+    await expect(drainNode(cluster.access, 'w-2', options)).rejects.toMatchObject(
+      code('drain-timed-out', { reason }),
+    )
   })
 
   it('is refused while nodes of another zone are drained', async () => {
     const zones = { 'w-1': 'a', 'w-2': 'a', 'w-3': 'b' }
     for (const [name, zone] of Object.entries(zones))
-      Object.assign(cluster.nodes.get(name)?.metadata ?? {}, { labels: { 'topology.kubernetes.io/zone': zone } })
+      Object.assign(cluster.nodes.get(name)?.metadata ?? {}, {
+        labels: { 'topology.kubernetes.io/zone': zone },
+      })
+
     await requireOtherZonesInUse(cluster.access, 'w-1')
     await drainNode(cluster.access, 'w-1', options)
     await requireOtherZonesInUse(cluster.access, 'w-1')
     await requireOtherZonesInUse(cluster.access, 'w-2')
+
     await expect(requireOtherZonesInUse(cluster.access, 'w-3')).rejects.toMatchObject(
       code('other-zone-drained', { nodes: 'w-1', zone: 'a' }),
     )
   })
 
   it('takes as long as it makes progress, and as long as a pod may take to end', async () => {
-    cluster.run('db', { replicas: 4, kind: 'StatefulSet', startS: 400 }, ['w-1', 'w-1', 'w-1', 'w-2'])
+    cluster.run('db', { replicas: 4, kind: 'StatefulSet', startS: 400 }, [
+      'w-1',
+      'w-1',
+      'w-1',
+      'w-2',
+    ])
+
     cluster.protect('db', 3)
-    cluster.run('slow', { replicas: 1, kind: 'Job', spec: { terminationGracePeriodSeconds: 1800 } }, ['w-1'])
+    cluster.run(
+      'slow',
+      { replicas: 1, kind: 'Job', spec: { terminationGracePeriodSeconds: 1800 } },
+      ['w-1'],
+    )
+
     expect((await drainNode(cluster.access, 'w-1', options)).evicted).toHaveLength(4)
     expect(cluster.nowMs).toBeGreaterThanOrEqual(1_800_000)
   })
@@ -108,66 +152,100 @@ describe('draining a node', () => {
     cluster.run('engine', { replicas: 1, kind: 'InstanceManager' }, ['w-1'])
     cluster.pods.get('engine-1').metadata.ownerReferences[0].apiVersion = 'longhorn.io/v1beta2'
     cluster.protect('engine', 1)
-    cluster.reject = () => void (cluster.nodes.get('w-1').spec.unschedulable && cluster.nowMs > 5000 && cluster.budgets.pop())
+
+    cluster.reject = () =>
+      void (
+        cluster.nodes.get('w-1').spec.unschedulable &&
+        cluster.nowMs > 5000 &&
+        cluster.budgets.pop()
+      )
+
     expect((await drainNode(cluster.access, 'w-1', options)).evicted).toEqual(['default/engine-1'])
   })
 
   it('works beside a dead worker, also a cordoned one of another zone', async () => {
-    for (const [name, node] of cluster.nodes) node.metadata.labels['topology.kubernetes.io/zone'] = name
+    for (const [name, node] of cluster.nodes)
+      node.metadata.labels['topology.kubernetes.io/zone'] = name
     cluster.run('web', { replicas: 1, kind: 'ReplicaSet' }, ['w-1'])
     await cordon(cluster.access, 'w-2', 'drain')
     cluster.silence('w-2')
     await requireOtherZonesInUse(cluster.access, 'w-1')
     await drainNode(cluster.access, 'w-1', options)
+
     expect(on('w-3')).toEqual(['web-2'])
   })
 
   it('waits without a cordon for a node of the same batch that its pods need', async () => {
     for (const name of ['w-1', 'w-2']) cluster.nodes.get(name).metadata.labels.pool = 'a'
-    cluster.run('web', { replicas: 1, kind: 'ReplicaSet', spec: { nodeSelector: { pool: 'a' } } }, ['w-1'])
+    cluster.run('web', { replicas: 1, kind: 'ReplicaSet', spec: { nodeSelector: { pool: 'a' } } }, [
+      'w-1',
+    ])
+
     const { access } = cluster
     await drainNode(access, 'w-1', { how: 'reboot' })
+
     const seen = []
+
     const onWait = (what) => {
       seen.push(what, cluster.nodes.get('w-2').spec.unschedulable)
       cluster.nodes.get('w-1').spec.unschedulable = false
       endTurn(access, 'w-1')
     }
+
     cluster.advance(5000)
     await drainNode(access, 'w-2', { how: 'reboot', onWait })
     expect([seen, on('w-1')]).toEqual([['w-1 to return', undefined], ['web-3']])
   })
 
   it('waits for the replica on the machine before, even if losses are accepted', async () => {
-    cluster.run('db', { replicas: 2, kind: 'StatefulSet', spec: { nodeSelector: { disk: 'own' } } }, ['w-1', 'w-2'])
+    cluster.run(
+      'db',
+      { replicas: 2, kind: 'StatefulSet', spec: { nodeSelector: { disk: 'own' } } },
+      ['w-1', 'w-2'],
+    )
+
     cluster.pods.get('db-1').readyAtMs = 40_000
-    expect((await drainNode(cluster.access, 'w-2', { how: 'reboot', acceptLoss: true })).evicted).toEqual(['default/db-2'])
+    expect(
+      (await drainNode(cluster.access, 'w-2', { how: 'reboot', acceptLoss: true })).evicted,
+    ).toEqual(['default/db-2'])
     expect(cluster.evictions[0].atMs).toBeGreaterThanOrEqual(40_000)
   })
 
   it('uncordons the node after a timeout', async () => {
     cluster.run('db', { replicas: 3, kind: 'StatefulSet' }, ['w-1', 'w-2'])
     cluster.protect('db', 2)
-    await expect(drainNode(cluster.access, 'w-1', { ...options, withinMs: 5000 })).rejects.toMatchObject(code('drain-timed-out'))
+    await expect(
+      drainNode(cluster.access, 'w-1', { ...options, withinMs: 5000 }),
+    ).rejects.toMatchObject(code('drain-timed-out'))
     expect([await closed('w-1'), cluster.evictions]).toEqual([false, []])
   })
 
   it('keeps a node cordoned that another user cordoned, also after a timeout', async () => {
     cluster.run('db', { replicas: 3, kind: 'StatefulSet' }, ['w-1', 'w-2'])
     cluster.protect('db', 2)
+
     const node = cluster.nodes.get('w-1')
     if (node) node.spec.unschedulable = true
-    await expect(drainNode(cluster.access, 'w-1', { ...options, withinMs: 5000 })).rejects.toMatchObject(code('drain-timed-out'))
+    await expect(
+      drainNode(cluster.access, 'w-1', { ...options, withinMs: 5000 }),
+    ).rejects.toMatchObject(code('drain-timed-out'))
     expect(await closed('w-1')).toBe(true)
   })
 
   it('waits until the volumes of evicted pods are detached', async () => {
     cluster.run('web', { replicas: 1, kind: 'ReplicaSet' }, ['w-1'])
     const source = { persistentVolumeName: 'pv-1' }
-    cluster.attachments.push({ apiVersion: 'v1', kind: 'VolumeAttachment', metadata: { name: 'a' }, spec: { nodeName: 'w-1', source } })
-    await expect(drainNode(cluster.access, 'w-1', { ...options, withinMs: 9000 })).rejects.toMatchObject(
-      code('drain-timed-out', { reason: 'volume pv-1 to be detached' }),
-    )
+    cluster.attachments.push({
+      apiVersion: 'v1',
+      kind: 'VolumeAttachment',
+      metadata: { name: 'a' },
+      spec: { nodeName: 'w-1', source },
+    })
+
+    await expect(
+      drainNode(cluster.access, 'w-1', { ...options, withinMs: 9000 }),
+    ).rejects.toMatchObject(code('drain-timed-out', { reason: 'volume pv-1 to be detached' }))
+
     cluster.attachments.length = 0
     expect((await drainNode(cluster.access, 'w-1', options)).evicted).toEqual([])
   })
@@ -183,11 +261,22 @@ describe('draining a node fails without a change and reports', () => {
   it('a budget that can never be met', async () => {
     cluster.run('one', { replicas: 1, kind: 'ReplicaSet' }, ['w-1'])
     cluster.protect('guard', 1, { app: 'one' })
-    expect(await refused()).toMatchObject(code('pod-budget-never-met', { pod: 'default/one-1', budget: 'guard', rule: 'minAvailable: 1' }))
+    expect(await refused()).toMatchObject(
+      code('pod-budget-never-met', {
+        pod: 'default/one-1',
+        budget: 'guard',
+        rule: 'minAvailable: 1',
+      }),
+    )
   })
 
   it('two budgets for one pod', async () => {
-    cluster.run('web', { replicas: 3, kind: 'ReplicaSet', labels: { tier: 'front' } }, ['w-1', 'w-2', 'w-3'])
+    cluster.run('web', { replicas: 3, kind: 'ReplicaSet', labels: { tier: 'front' } }, [
+      'w-1',
+      'w-2',
+      'w-3',
+    ])
+
     cluster.protect('a', 1, { app: 'web' })
     cluster.protect('b', 1, { tier: 'front' })
     expect(await refused()).toMatchObject(code('pod-with-several-budgets', { budgets: 'a, b' }))
@@ -195,21 +284,32 @@ describe('draining a node fails without a change and reports', () => {
 
   it('pods without a controller, unless they are to be kept or deleted', async () => {
     cluster.run('alone', { replicas: 1 }, ['w-1'])
-    expect(await refused()).toMatchObject(code('pods-without-controller', { pods: 'default/alone-1' }))
-    expect(await drainNode(cluster.access, 'w-1', { ...options, standalone: 'leave' })).toMatchObject({
+    expect(await refused()).toMatchObject(
+      code('pods-without-controller', { pods: 'default/alone-1' }),
+    )
+    expect(
+      await drainNode(cluster.access, 'w-1', { ...options, standalone: 'leave' }),
+    ).toMatchObject({
       evicted: [],
       left: ['default/alone-1'],
     })
-    expect((await drainNode(cluster.access, 'w-1', { ...options, standalone: 'delete' })).evicted).toEqual(['default/alone-1'])
+    expect(
+      (await drainNode(cluster.access, 'w-1', { ...options, standalone: 'delete' })).evicted,
+    ).toEqual(['default/alone-1'])
   })
 
   it('that no other node can run the pods', async () => {
     cluster.run('web', { replicas: 1, kind: 'ReplicaSet' }, ['w-1'])
     await cordon(cluster.access, 'w-2', 'drain')
     cluster.nodes.delete('w-3')
-    cluster.addNode('cp-1', [{ key: 'node-role.kubernetes.io/control-plane', effect: 'NoSchedule' }])
+    cluster.addNode('cp-1', [
+      { key: 'node-role.kubernetes.io/control-plane', effect: 'NoSchedule' },
+    ])
+
     expect(await refused()).toMatchObject(
-      code('last-replica-without-place', { why: 'w-2: cordoned; cp-1: taint node-role.kubernetes.io/control-plane' }),
+      code('last-replica-without-place', {
+        why: 'w-2: cordoned; cp-1: taint node-role.kubernetes.io/control-plane',
+      }),
     )
   })
 })
@@ -220,19 +320,25 @@ it('uncordons a node only for the reason for which it was cordoned', async () =>
   expect(await cordon(access, 'w-1', 'reboot')).toBe(true)
   expect(await cordon(access, 'w-1', 'upgrade')).toBe(false)
   expect(cordonedFor(await readNode(access, 'w-1'))).toBe('reboot')
-  expect([await uncordon(access, 'w-1', 'upgrade'), await uncordon(access, 'w-1', 'reboot'), await closed('w-1')]).toEqual([
-    false,
-    true,
-    false,
-  ])
+  expect([
+    await uncordon(access, 'w-1', 'upgrade'),
+    await uncordon(access, 'w-1', 'reboot'),
+    await closed('w-1'),
+  ]).toEqual([false, true, false])
+
   const node = cluster.nodes.get('w-2')
   if (node) node.spec.unschedulable = true
-  expect([await uncordon(access, 'w-2', 'reboot'), await uncordon(access, 'w-2')]).toEqual([false, true])
+  expect([await uncordon(access, 'w-2', 'reboot'), await uncordon(access, 'w-2')]).toEqual([
+    false,
+    true,
+  ])
+
   // A user uncordons a node that quorate has cordoned. A later cordon by that user stays.
   await cordon(access, 'w-1', 'reboot')
   const own = cluster.nodes.get('w-1')
   if (own) own.spec.unschedulable = false
   expect(await uncordon(access, 'w-1', 'reboot')).toBe(false)
+
   if (own) own.spec.unschedulable = true
   expect([await uncordon(access, 'w-1', 'reboot'), await closed('w-1')]).toEqual([false, true])
   await expect(cordon(access, 'lb-1', 'reboot')).rejects.toMatchObject(code('node-not-registered'))

@@ -1,13 +1,15 @@
 import { expect, it } from 'vitest'
-import { thousandthsOf } from '../../src/base/quantity.js'
+import { parseMilliValue } from '../../src/base/quantity.js'
 import { lossesIn } from '../../src/drain/losses.js'
 
 const conditions = (status = 'True') => [{ type: 'Ready', status }]
+
 const node = (name, { spec = {}, ready = 'True' } = {}) => ({
   metadata: { name, labels: { host: name, zone: 'a', cores: '4' } },
   spec,
   status: { conditions: conditions(ready), allocatable: { cpu: '2', memory: '4Gi', pods: '110' } },
 })
+
 const pod = (app, nodeName, spec = {}, ready = 'True') => ({
   metadata: {
     name: `${app}-${nodeName}`,
@@ -18,15 +20,25 @@ const pod = (app, nodeName, spec = {}, ready = 'True') => ({
   spec: { nodeName, ...spec },
   status: { phase: 'Running', conditions: conditions(ready) },
 })
-const terms = (key, operator, ...values) => ({ nodeSelectorTerms: [{ matchExpressions: [{ key, operator, values }] }] })
-const affinity = (...term) => ({ affinity: { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: terms(...term) } } })
+
+const terms = (key, operator, ...values) => ({
+  nodeSelectorTerms: [{ matchExpressions: [{ key, operator, values }] }],
+})
+
+const affinity = (...term) => ({
+  affinity: { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: terms(...term) } },
+})
+
 const avoids = (app, more = {}) => ({
   affinity: {
     podAntiAffinity: {
-      requiredDuringSchedulingIgnoredDuringExecution: [{ labelSelector: { matchLabels: { app } }, topologyKey: 'host', ...more }],
+      requiredDuringSchedulingIgnoredDuringExecution: [
+        { labelSelector: { matchLabels: { app } }, topologyKey: 'host', ...more },
+      ],
     },
   },
 })
+
 const needs = (requests) => ({ containers: [{ resources: { requests } }] })
 const port = (more = {}) => ({ containers: [{ ports: [{ hostPort: 80, ...more }] }] })
 const tainted = { spec: { taints: [{ key: 'dedicated', value: 'db', effect: 'NoSchedule' }] } }
@@ -34,8 +46,10 @@ const pinned = { nodeSelector: { host: 'w-1' } }
 const claim = { volumes: [{ persistentVolumeClaim: { claimName: 'data' } }] }
 const local = { claim: 'shop/data', nodes: terms('host', 'In', 'w-1'), isLocal: true }
 
-const losses = (pods, { other = {}, volumes = [], how = 'drain', leaving = ['w-1'], staying = [] } = {}) =>
-  lossesIn({ nodes: [node('w-1'), node('w-2', other)], pods, volumes }, leaving, how, staying)
+const losses = (
+  pods,
+  { other = {}, volumes = [], how = 'drain', leaving = ['w-1'], staying = [] } = {},
+) => lossesIn({ nodes: [node('w-1'), node('w-2', other)], pods, volumes }, leaving, how, staying)
 
 it.each([
   ['not selected by its nodeSelector', pinned],
@@ -52,14 +66,22 @@ it.each([
 ])('names the application if the other node is ruled out: %s', (why, spec, neighbour, other) => {
   const pods = [pod('web', 'w-1', spec), ...(neighbour ? [pod('other', 'w-2', neighbour)] : [])]
   expect(losses(pods, { other, volumes: [local] })).toMatchObject([
-    { loses: 'replica', application: 'Deployment shop/web', problem: { machine: 'w-1', data: { why: `w-2: ${why}` } } },
+    {
+      loses: 'replica',
+      application: 'Deployment shop/web',
+      problem: { machine: 'w-1', data: { why: `w-2: ${why}` } },
+    },
   ])
 })
 
 it.each([
   ['it tolerates the taint', { tolerations: [{ key: 'dedicated', value: 'db' }] }, {}, tainted],
   ['its node affinity matches', affinity('cores', 'Lt', '8'), {}],
-  ['it fits exactly', needs({ cpu: '1100m', memory: '2048Mi' }), needs({ cpu: '0.9', memory: '2Gi' })],
+  [
+    'it fits exactly',
+    needs({ cpu: '1100m', memory: '2048Mi' }),
+    needs({ cpu: '0.9', memory: '2Gi' }),
+  ],
   ['it preempts a pod', { ...needs({ cpu: '2' }), priority: 10 }, needs({ cpu: '2' })],
   ['the port has another protocol', port(), port({ protocol: 'UDP' })],
   ['it avoids pods of another namespace', avoids('other', { namespaces: ['bank'] }), {}],
@@ -71,7 +93,9 @@ it('counts only the last ready replica', () => {
   expect(losses([pod('web', 'w-1', pinned), pod('web', 'w-2')])).toEqual([])
   expect(losses([pod('web', 'w-1', pinned, 'False')])).toEqual([])
   expect(losses([pod('web', 'w-1', pinned), pod('web', 'w-2', {}, 'False')])).toHaveLength(1)
-  expect(losses([pod('web', 'w-1'), pod('web', 'w-2')], { leaving: ['w-1', 'w-2'] })).toHaveLength(1)
+  expect(losses([pod('web', 'w-1'), pod('web', 'w-2')], { leaving: ['w-1', 'w-2'] })).toHaveLength(
+    1,
+  )
 })
 
 it('gives the room on a node to only one application', () => {
@@ -79,7 +103,12 @@ it('gives the room on a node to only one application', () => {
 })
 
 it('expects a place on a node that has yet to join, but no local volume', () => {
-  const found = losses([pod('web', 'w-1', pinned), pod('db', 'w-1', claim)], { volumes: [local], how: 'remove', staying: ['w-2', 'w-3'] })
+  const found = losses([pod('web', 'w-1', pinned), pod('db', 'w-1', claim)], {
+    volumes: [local],
+    how: 'remove',
+    staying: ['w-2', 'w-3'],
+  })
+
   expect(found).toMatchObject([{ loses: 'volume', application: 'Deployment shop/db' }])
 })
 
@@ -88,7 +117,7 @@ it('does not lose the disk of a zone with the last node there', () => {
 })
 
 it('reads quantities', () => {
-  expect(['250m', '1.5', '1e3', '1k', '1Ki', '2Mi'].map((text) => thousandthsOf(text))).toEqual([
+  expect(['250m', '1.5', '1e3', '1k', '1Ki', '2Mi'].map((text) => parseMilliValue(text))).toEqual([
     250, 1500, 1e6, 1e6, 1_024_000, 2_097_152_000,
   ])
 })

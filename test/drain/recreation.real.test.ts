@@ -5,127 +5,264 @@ import { recreationLosses } from '../../src/drain/recreation.js'
 import { ApiServer, apiServerBinary } from '../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
 
-describe.skipIf(!etcdBinary() || !apiServerBinary())('running pods that could not be created again', () => {
-  let store: EtcdCluster
-  let server: ApiServer
-  const patience = { timeout: 30_000, interval: 100 }
-  const create = (kind, namespace, name, rest = {}, apiVersion = 'v1') =>
-    server.client.create({ apiVersion, kind, metadata: { name, namespace }, ...rest })
-  const container = { name: 'c', image: 'none.invalid/none' }
-  const labels = { app: 'web' }
+describe.skipIf(!etcdBinary() || !apiServerBinary())(
+  'running pods that could not be created again',
+  () => {
+    let store: EtcdCluster
+    let server: ApiServer
+    const patience = { timeout: 30_000, interval: 100 }
+    const create = (kind, namespace, name, rest = {}, apiVersion = 'v1') =>
+      server.client.create({ apiVersion, kind, metadata: { name, namespace }, ...rest })
 
-  /** A namespace with a controller and its ready pods. There is no controller manager, so the test creates them. */
-  const application = async (namespace, { spec = {}, kind = 'ReplicaSet', more = {}, replicas = 1 } = {}) => {
-    await create('Namespace', undefined, namespace)
-    await create('ServiceAccount', namespace, 'default')
-    const template = { metadata: { labels }, spec: { containers: [container], ...spec } }
-    const { metadata } = await create(kind, namespace, 'web', { spec: { selector: { matchLabels: labels }, template, ...more } }, 'apps/v1')
-    const ownerReferences = [{ apiVersion: 'apps/v1', kind, name: 'web', uid: metadata.uid, controller: true }]
-    for (let n = 0; n < replicas; n++) {
-      const pod = { metadata: { name: `web-${n}`, namespace, labels, ownerReferences }, spec: { nodeName: 'w-1', containers: [container] } }
-      await vi.waitFor(() => create('Pod', namespace, '', pod), patience)
-      const status = { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] }
-      await server.client.patch(`/api/v1/namespaces/${namespace}/pods/web-${n}/status`, { status })
+    const container = { name: 'c', image: 'none.invalid/none' }
+    const labels = { app: 'web' }
+
+    /**
+     * A namespace with a controller and its ready pods. There is no controller manager, so the test
+     * creates them.
+     */
+    const application = async (
+      namespace,
+      { spec = {}, kind = 'ReplicaSet', more = {}, replicas = 1 } = {},
+    ) => {
+      await create('Namespace', undefined, namespace)
+      await create('ServiceAccount', namespace, 'default')
+
+      const template = { metadata: { labels }, spec: { containers: [container], ...spec } }
+      const { metadata } = await create(
+        kind,
+        namespace,
+        'web',
+        { spec: { selector: { matchLabels: labels }, template, ...more } },
+        'apps/v1',
+      )
+
+      const ownerReferences = [
+        { apiVersion: 'apps/v1', kind, name: 'web', uid: metadata.uid, controller: true },
+      ]
+
+      for (let n = 0; n < replicas; n++) {
+        const pod = {
+          metadata: { name: `web-${n}`, namespace, labels, ownerReferences },
+          spec: { nodeName: 'w-1', containers: [container] },
+        }
+        await vi.waitFor(() => create('Pod', namespace, '', pod), patience)
+
+        const status = { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] }
+        await server.client.patch(`/api/v1/namespaces/${namespace}/pods/web-${n}/status`, {
+          status,
+        })
+      }
     }
-  }
-  const podsIn = async (namespace) => (await server.client.list(`/api/v1/namespaces/${namespace}/pods`)).items
-  const lossesIn = async (namespace) => recreationLosses(server.client, await podsIn(namespace))
-  /** The admission plugins read objects from caches. */
-  const expectReason = (namespace, reason) =>
-    vi.waitFor(async () => expect((await lossesIn(namespace)).map((loss) => loss.problem.data.reason)).toEqual([reason]), patience)
-  const webhook = (namespace, rest) => {
-    const rules = [{ operations: ['CREATE'], apiGroups: [''], apiVersions: ['v1'], resources: ['pods'] }]
-    const namespaceSelector = { matchLabels: { 'kubernetes.io/metadata.name': namespace } }
-    return { name: 'policy.example.com', rules, namespaceSelector, sideEffects: 'None', admissionReviewVersions: ['v1'], ...rest }
-  }
 
-  beforeAll(async () => {
-    store = await EtcdCluster.start(etcdBinary(), 1)
-    server = await ApiServer.start(apiServerBinary(), store)
-  })
-  afterAll(async () => {
-    await server?.stop()
-    await store?.stop()
-  })
+    const podsIn = async (namespace) =>
+      (await server.client.list(`/api/v1/namespaces/${namespace}/pods`)).items
 
-  it('are found after Pod Security became stricter, without creating a pod', async () => {
-    await application('strict', { replicas: 2 })
-    expect(await lossesIn('strict')).toEqual([])
-    expect(await podsIn('strict')).toHaveLength(2)
-    await server.client.patch('/api/v1/namespaces/strict', { metadata: { labels: { 'pod-security.kubernetes.io/enforce': 'restricted' } } })
-    await expectReason('strict', expect.stringMatching(/^violates PodSecurity/))
-    expect(await lossesIn('strict')).toMatchObject([{ application: 'ReplicaSet strict/web', problem: { code: 'Q4421', machine: 'w-1' } }])
-  })
+    const lossesIn = async (namespace) => recreationLosses(server.client, await podsIn(namespace))
 
-  it('are named by the plan of a drain, and not evicted', async () => {
-    let nowMs = 0
-    const sleep = async (ms) => {
-      nowMs += ms
+    /** The admission plugins read objects from caches. */
+    const expectReason = (namespace, reason) =>
+      vi.waitFor(
+        async () =>
+          expect((await lossesIn(namespace)).map((loss) => loss.problem.data.reason)).toEqual([
+            reason,
+          ]),
+        patience,
+      )
+
+    const webhook = (namespace, rest) => {
+      const rules = [
+        { operations: ['CREATE'], apiGroups: [''], apiVersions: ['v1'], resources: ['pods'] },
+      ]
+      const namespaceSelector = { matchLabels: { 'kubernetes.io/metadata.name': namespace } }
+
+      return {
+        name: 'policy.example.com',
+        rules,
+        namespaceSelector,
+        sideEffects: 'None',
+        admissionReviewVersions: ['v1'],
+        ...rest,
+      }
     }
-    const access = { api: async () => server.client, forgetApi: () => {}, clock: { nowMs: () => nowMs, sleep } }
-    expect((await assessDrain(access, 'w-1', { how: 'drain' })).losses).toMatchObject([{ problem: { code: 'Q4421' } }])
-    await expect(drainNode(access, 'w-1', { how: 'drain' })).rejects.toMatchObject({ errors: [{ problem: { code: 'Q4421' } }] })
-    expect((await podsIn('strict')).map(({ metadata }) => metadata.deletionTimestamp)).toEqual([undefined, undefined])
-  })
 
-  it('are found below a lowered quota, but not in a full one', async () => {
-    await application('quota', { spec: { containers: [{ ...container, resources: { requests: { memory: '512Mi' } } }] } })
-    await create('ResourceQuota', 'quota', 'team', { spec: { hard: { 'requests.memory': '1Gi' } } })
-    const use = (amount) =>
-      server.client.patch('/api/v1/namespaces/quota/resourcequotas/team/status', {
-        status: { hard: { 'requests.memory': '1Gi' }, used: { 'requests.memory': amount } },
-      })
-    await use('1536Mi')
-    await expectReason('quota', expect.stringContaining('exceeded quota: team'))
-    await use('900Mi')
-    await vi.waitFor(async () => expect(await lossesIn('quota')).toEqual([]), patience)
-  })
-
-  it('are found for a StatefulSet with volumes whose service account is gone', async () => {
-    const claim = { metadata: { name: 'data' }, spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } } }
-    const containers = [{ ...container, volumeMounts: [{ name: 'data', mountPath: '/data' }] }]
-    await application('db', {
-      kind: 'StatefulSet',
-      spec: { containers, serviceAccountName: 'db' },
-      more: { volumeClaimTemplates: [claim] },
+    beforeAll(async () => {
+      store = await EtcdCluster.start(etcdBinary(), 1)
+      server = await ApiServer.start(apiServerBinary(), store)
     })
-    await expectReason('db', expect.stringContaining('serviceaccount "db" not found'))
-    await create('ServiceAccount', 'db', 'db')
-    expect(await lossesIn('db')).toEqual([])
-  })
+    afterAll(async () => {
+      await server?.stop()
+      await store?.stop()
+    })
 
-  it('are found if a required ConfigMap or Secret is gone', async () => {
-    const containers = [
-      { ...container, envFrom: [{ configMapRef: { name: 'extra', optional: true } }, { configMapRef: { name: 'site' } }] },
-    ]
-    await application('files', { spec: { containers, volumes: [{ name: 'tls', secret: { secretName: 'tls' } }] } })
-    await expectReason('files', 'the ConfigMap site does not exist')
-    await create('ConfigMap', 'files', 'site')
-    await expectReason('files', 'the Secret tls does not exist')
-    await create('Secret', 'files', 'tls')
-    expect(await lossesIn('files')).toEqual([])
-  })
+    it('are found after Pod Security became stricter, without creating a pod', async () => {
+      await application('strict', { replicas: 2 })
+      expect(await lossesIn('strict')).toEqual([])
+      expect(await podsIn('strict')).toHaveLength(2)
 
-  it('are found behind a webhook that does not answer', async () => {
-    await application('closed')
-    const webhooks = [webhook('closed', { clientConfig: { service: { namespace: 'gone', name: 'policy' } } })]
-    await create('ValidatingWebhookConfiguration', undefined, 'closed', { webhooks }, 'admissionregistration.k8s.io/v1')
-    await expectReason('closed', expect.stringContaining('failed calling webhook "policy.example.com"'))
-  })
+      await server.client.patch('/api/v1/namespaces/strict', {
+        metadata: { labels: { 'pod-security.kubernetes.io/enforce': 'restricted' } },
+      })
+      await expectReason('strict', expect.stringMatching(/^violates PodSecurity/))
+      expect(await lossesIn('strict')).toMatchObject([
+        { application: 'ReplicaSet strict/web', problem: { code: 'Q4421', machine: 'w-1' } },
+      ])
+    })
 
-  it.each([
-    ['its only pod', 'alone', 1, {}, ['Q4422']],
-    ['one of two pods', 'two', 2, {}, []],
-    ['a pod that it excludes', 'excluded', 1, { objectSelector: { matchLabels: { checked: 'yes' } } }, []],
-    ['a pod in a namespace that it excludes', 'exempt', 1, { namespaceSelector: { matchLabels: { checked: 'yes' } } }, []],
-    ['a pod that it may miss', 'open', 1, { failurePolicy: 'Ignore' }, []],
-  ])('judges a working webhook by %s', async (_, namespace, replicas, rest, codes) => {
-    await application(namespace, { replicas })
-    await create('Service', namespace, 'policy', { spec: { selector: labels, ports: [{ port: 443 }] } })
-    // No pod runs here that could serve the webhook. A version of pods that does not exist keeps the API server from calling it.
-    const rules = [{ operations: ['CREATE'], apiGroups: [''], apiVersions: ['v9'], resources: ['pods'] }]
-    const webhooks = [webhook(namespace, { rules, clientConfig: { service: { namespace, name: 'policy' } }, ...rest })]
-    await create('MutatingWebhookConfiguration', undefined, namespace, { webhooks }, 'admissionregistration.k8s.io/v1')
-    expect((await lossesIn(namespace)).map((loss) => loss.problem.code)).toEqual(codes)
-  })
-})
+    it('are named by the plan of a drain, and not evicted', async () => {
+      let nowMs = 0
+
+      const sleep = async (ms) => {
+        nowMs += ms
+      }
+
+      const access = {
+        api: async () => server.client,
+        forgetApi: () => {},
+        clock: { nowMs: () => nowMs, sleep },
+      }
+
+      expect((await assessDrain(access, 'w-1', { how: 'drain' })).losses).toMatchObject([
+        { problem: { code: 'Q4421' } },
+      ])
+      await expect(drainNode(access, 'w-1', { how: 'drain' })).rejects.toMatchObject({
+        errors: [{ problem: { code: 'Q4421' } }],
+      })
+      expect((await podsIn('strict')).map(({ metadata }) => metadata.deletionTimestamp)).toEqual([
+        undefined,
+        undefined,
+      ])
+    })
+
+    it('are found below a lowered quota, but not in a full one', async () => {
+      await application('quota', {
+        spec: { containers: [{ ...container, resources: { requests: { memory: '512Mi' } } }] },
+      })
+      await create('ResourceQuota', 'quota', 'team', {
+        spec: { hard: { 'requests.memory': '1Gi' } },
+      })
+
+      const use = (amount) =>
+        server.client.patch('/api/v1/namespaces/quota/resourcequotas/team/status', {
+          status: { hard: { 'requests.memory': '1Gi' }, used: { 'requests.memory': amount } },
+        })
+
+      await use('1536Mi')
+      await expectReason('quota', expect.stringContaining('exceeded quota: team'))
+
+      await use('900Mi')
+      await vi.waitFor(async () => expect(await lossesIn('quota')).toEqual([]), patience)
+    })
+
+    it('are found for a StatefulSet with volumes whose service account is gone', async () => {
+      const claim = {
+        metadata: { name: 'data' },
+        spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } },
+      }
+      const containers = [{ ...container, volumeMounts: [{ name: 'data', mountPath: '/data' }] }]
+
+      await application('db', {
+        kind: 'StatefulSet',
+        spec: { containers, serviceAccountName: 'db' },
+        more: { volumeClaimTemplates: [claim] },
+      })
+
+      await expectReason('db', expect.stringContaining('serviceaccount "db" not found'))
+
+      await create('ServiceAccount', 'db', 'db')
+      expect(await lossesIn('db')).toEqual([])
+    })
+
+    it('are found if a required ConfigMap or Secret is gone', async () => {
+      const containers = [
+        {
+          ...container,
+          envFrom: [
+            { configMapRef: { name: 'extra', optional: true } },
+            { configMapRef: { name: 'site' } },
+          ],
+        },
+      ]
+
+      await application('files', {
+        spec: { containers, volumes: [{ name: 'tls', secret: { secretName: 'tls' } }] },
+      })
+      await expectReason('files', 'the ConfigMap site does not exist')
+
+      await create('ConfigMap', 'files', 'site')
+      await expectReason('files', 'the Secret tls does not exist')
+
+      await create('Secret', 'files', 'tls')
+      expect(await lossesIn('files')).toEqual([])
+    })
+
+    it('are found behind a webhook that does not answer', async () => {
+      await application('closed')
+      const webhooks = [
+        webhook('closed', { clientConfig: { service: { namespace: 'gone', name: 'policy' } } }),
+      ]
+
+      await create(
+        'ValidatingWebhookConfiguration',
+        undefined,
+        'closed',
+        { webhooks },
+        'admissionregistration.k8s.io/v1',
+      )
+
+      await expectReason(
+        'closed',
+        expect.stringContaining('failed calling webhook "policy.example.com"'),
+      )
+    })
+
+    it.each([
+      ['its only pod', 'alone', 1, {}, ['Q4422']],
+      ['one of two pods', 'two', 2, {}, []],
+      [
+        'a pod that it excludes',
+        'excluded',
+        1,
+        { objectSelector: { matchLabels: { checked: 'yes' } } },
+        [],
+      ],
+      [
+        'a pod in a namespace that it excludes',
+        'exempt',
+        1,
+        { namespaceSelector: { matchLabels: { checked: 'yes' } } },
+        [],
+      ],
+      ['a pod that it may miss', 'open', 1, { failurePolicy: 'Ignore' }, []],
+    ])('evaluates a working webhook by %s', async (_, namespace, replicas, rest, codes) => {
+      await application(namespace, { replicas })
+      await create('Service', namespace, 'policy', {
+        spec: { selector: labels, ports: [{ port: 443 }] },
+      })
+
+      // No pod runs here that could serve the webhook. A version of pods that does not exist keeps
+      // the API server from calling it.
+      const rules = [
+        { operations: ['CREATE'], apiGroups: [''], apiVersions: ['v9'], resources: ['pods'] },
+      ]
+
+      const webhooks = [
+        webhook(namespace, {
+          rules,
+          clientConfig: { service: { namespace, name: 'policy' } },
+          ...rest,
+        }),
+      ]
+
+      await create(
+        'MutatingWebhookConfiguration',
+        undefined,
+        namespace,
+        { webhooks },
+        'admissionregistration.k8s.io/v1',
+      )
+
+      expect((await lossesIn(namespace)).map((loss) => loss.problem.code)).toEqual(codes)
+    })
+  },
+)

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
 import { drillSummary } from '../../src/cli/draw/drill-summary.js'
 import { runDrill } from '../../src/drill/drill.js'
-import { judgeRun } from '../../src/drill/judge-run.js'
+import { evaluateRun } from '../../src/drill/judge-run.js'
 import { causesOf } from '../../src/drill/report/application-causes.js'
 import { reportHtml } from '../../src/drill/report/html.js'
 import { reportJunit } from '../../src/drill/report/junit.js'
@@ -18,6 +18,7 @@ afterAll(() => rmSync(base, { recursive: true, force: true }))
 let runs = 0
 
 const url = 'http://web.shop.svc/?a=<b>'
+
 const replica = (machine, more = {}) => ({
   pod: `web-${machine}`,
   machine,
@@ -26,14 +27,20 @@ const replica = (machine, more = {}) => ({
   hasReadinessProbe: true,
   ...more,
 })
+
 const spread = [replica('w-1', { zone: 'a' }), replica('w-2', { zone: 'b' })]
-const pen = { paint: new Proxy({}, { get: () => (text) => text }), glyphs: { good: '+', bad: 'x', warn: '!', unknown: '?' } }
+
+const style = {
+  palette: new Proxy({}, { get: () => (text) => text }),
+  glyphs: { good: '+', bad: 'x', warn: '!', unknown: '?' },
+}
 
 const world = (scripts, replicas = spread) => {
   const environment = new FakeEnvironment({ 'quorum-lost': { outageMs: Infinity }, ...scripts })
   environment.application = replicas && { url, service: 'shop/web', replicas }
   return environment
 }
+
 const drill = (environment, select) =>
   runDrill(environment, {
     directory: join(base, String(++runs)),
@@ -45,49 +52,78 @@ const drill = (environment, select) =>
     signal: new AbortController().signal,
     pace: { holdMs: 350, settleMs: 120 },
   })
+
 const inFault = ({ report }, id) => report.faults.find((fault) => fault.id === id)
 
 describe.concurrent('a drill with a probe', () => {
   it('says what passed, then what was not tried and the command for it', async () => {
     const result = await drill(world({}), { only: ['apiserver-kill'] })
-    const [passed, basis, untried, command] = drillSummary(result, pen)
+    const [passed, basis, untried, command] = drillSummary(result, style)
     expect(passed).toBe('+ Passed: demo survived the fault that was tried without losing a write.')
     expect(basis).toContain(`${url} answered every request.`)
     expect(untried).toMatch(/^ {2}Not tried: the loss of lb-1, .*; \d+ other faults\.$/)
     expect(command).toBe('  To try more, run: quorate drill demo')
     expect(exitStatusOf(result.report)).toBe(0)
-    expect(inFault(result, 'apiserver-kill').timeline.lanes[0]).toMatchObject({ group: 'application', name: 'web.shop.svc/?a=<b>' })
+    expect(inFault(result, 'apiserver-kill').timeline.lanes[0]).toMatchObject({
+      group: 'application',
+      name: 'web.shop.svc/?a=<b>',
+    })
     expect(inFault(result, 'apiserver-kill').measured.map(({ probe }) => probe)).not.toContain(url)
   })
 
   it('keeps a fault active until the Service has excluded the lost replica', async () => {
-    const result = await drill(world({ 'worker-power': { application: { outageMs: 1500, every: 2 } } }), { only: ['worker-power'] })
+    const result = await drill(
+      world({ 'worker-power': { application: { outageMs: 1500, every: 2 } } }),
+      { only: ['worker-power'] },
+    )
     const { times, applications } = inFault(result, 'worker-power')
+
     expect(times.healedMs - times.effectiveMs).toBeGreaterThan(1500)
-    expect(applications).toMatchObject([{ verdict: 'pass', limitMs: 23_500, causes: [{ kind: 'replica-lost' }] }])
-    expect(summaryOf(result.report).basis).toMatch(/at worst, [45]\d % of its requests failed for 1\.\d+ s \(worker-power\)\.$/)
+    expect(applications).toMatchObject([
+      { verdict: 'pass', limitMs: 23_500, causes: [{ kind: 'replica-lost' }] },
+    ])
+    expect(summaryOf(result.report).basis).toMatch(
+      /at worst, [45]\d % of its requests failed for 1\.\d+ s \(worker-power\)\.$/,
+    )
   })
 
   it('fails an application that is down until the revert, names the cause in every format, and leaves the verdict of the cluster', async () => {
-    const environment = world({ 'zone-power': { application: { outageMs: Infinity } } }, [replica('w-1', { localVolume: 'db' })])
+    const environment = world({ 'zone-power': { application: { outageMs: Infinity } } }, [
+      replica('w-1', { localVolume: 'db' }),
+    ])
     const result = await drill(environment, { only: ['zone-power'], zone: 'a' })
     const { report } = result
+
     expect(report.faults.map(({ verdict }) => verdict)).toEqual(['pass', 'pass', 'pass'])
     expect(report.applications).toMatchObject([{ says: 'failed in zone-power' }])
     expect(inFault(result, 'zone-power').applications[0].limitMs).toBe(38_200)
     expect([exitStatusOf(report), summaryOf(report).label]).toEqual([4, 'Application failed'])
-    for (const text of [drillSummary(result, pen).join('\n'), reportHtml(report), reportMarkdown(report), reportJunit(report)]) {
+
+    for (const text of [
+      drillSummary(result, style).join('\n'),
+      reportHtml(report),
+      reportMarkdown(report),
+      reportJunit(report),
+    ]) {
       expect(text).toContain('it has one replica, on w-1')
       expect(text).toContain('local volume db')
     }
-    for (const text of [reportHtml(report), reportMarkdown(report), reportJunit(report)]) expect(text).not.toContain('a=<b>')
-    expect((await judgeRun(result.directory, { now: Date.now() })).report.applications).toEqual(report.applications)
+
+    for (const text of [reportHtml(report), reportMarkdown(report), reportJunit(report)])
+      expect(text).not.toContain('a=<b>')
+    expect((await evaluateRun(result.directory, { now: Date.now() })).report.applications).toEqual(
+      report.applications,
+    )
   })
 
   it('fails an application that needs the API, without voiding the score', async () => {
-    const result = await drill(world({ 'quorum-lost': { outageMs: Infinity, application: { outageMs: Infinity } } }), {
-      only: ['proxy-kill'],
-    })
+    const result = await drill(
+      world({ 'quorum-lost': { outageMs: Infinity, application: { outageMs: Infinity } } }),
+      {
+        only: ['proxy-kill'],
+      },
+    )
+
     expect(inFault(result, 'quorum-lost')).toMatchObject({
       verdict: 'pass',
       applications: [{ verdict: 'fail', causes: [{ kind: 'unknown' }] }],
@@ -96,26 +132,48 @@ describe.concurrent('a drill with a probe', () => {
   })
 
   it('does not judge an application that also fails without a fault', async () => {
-    const { report } = await drill(world({ 'no-fault': { application: { outageMs: 100 } } }), { only: ['proxy-kill'] })
-    expect(report.applications).toMatchObject([{ verdict: 'not-evaluated', says: expect.stringContaining('without any fault') }])
+    const { report } = await drill(world({ 'no-fault': { application: { outageMs: 100 } } }), {
+      only: ['proxy-kill'],
+    })
+    expect(report.applications).toMatchObject([
+      { verdict: 'not-evaluated', says: expect.stringContaining('without any fault') },
+    ])
     expect(exitStatusOf(report)).toBe(4)
   })
 
   it('injects nothing while the application is not ready, neither at the start nor later', async () => {
     const down = Object.assign(world({}), { notReady: 'refused' })
-    await expect(drill(down, { only: ['proxy-kill'] })).rejects.toMatchObject({ problem: { code: 'Q6505' } })
+    await expect(drill(down, { only: ['proxy-kill'] })).rejects.toMatchObject({
+      problem: { code: 'Q6505' },
+    })
     expect(down.done.filter((step) => step.startsWith('inject'))).toEqual([])
-    const later = world({ 'apiserver-kill': { onInject: () => Object.assign(later, { notReady: 'refused' }) } })
-    expect((await drill(later, { only: ['apiserver-kill', 'proxy-kill'] })).problem?.code).toBe('Q6505')
-    expect(later.done.filter((step) => step.startsWith('inject'))).toEqual(['inject no-fault', 'inject apiserver-kill'])
+
+    const later = world({
+      'apiserver-kill': { onInject: () => Object.assign(later, { notReady: 'refused' }) },
+    })
+    expect((await drill(later, { only: ['apiserver-kill', 'proxy-kill'] })).problem?.code).toBe(
+      'Q6505',
+    )
+    expect(later.done.filter((step) => step.startsWith('inject'))).toEqual([
+      'inject no-fault',
+      'inject apiserver-kill',
+    ])
   })
 })
 
 it('shows no score after a failed control, and gives the reason once', async () => {
-  const result = await drill(world({ 'no-fault': { redundancyMs: Infinity } }, null), { profile: 'quick' })
+  const result = await drill(world({ 'no-fault': { redundancyMs: Infinity } }, null), {
+    profile: 'quick',
+  })
   const { report } = result
+
   expect(report.score).toMatchObject({ void: true, value: expect.any(Number) })
-  for (const text of [drillSummary(result, pen).join('\n'), reportHtml(report), reportMarkdown(report)]) {
+
+  for (const text of [
+    drillSummary(result, style).join('\n'),
+    reportHtml(report),
+    reportMarkdown(report),
+  ]) {
     expect(text).not.toContain('of 100')
     expect(text.split('while the drill sends its requests')).toHaveLength(2)
   }
@@ -125,7 +183,10 @@ it.each([
   [['one-replica'], { replicas: [replica('w-1'), replica('w-2', { ready: false })] }],
   [['one-machine'], { replicas: [replica('w-1'), replica('w-1')] }],
   [['one-zone'], { replicas: [replica('w-1', { zone: 'a' }), replica('w-3', { zone: 'a' })] }],
-  [['replica-lost', 'no-readiness-probe'], { replicas: [replica('w-1'), replica('w-2', { hasReadinessProbe: false })] }],
+  [
+    ['replica-lost', 'no-readiness-probe'],
+    { replicas: [replica('w-1'), replica('w-2', { hasReadinessProbe: false })] },
+  ],
   [['replica-lost'], { replicas: [replica('w-1'), replica('w-2', { localVolume: 'elsewhere' })] }],
   [['address-of-machine'], { machine: 'w-1', replicas: spread }],
   [['unknown'], { replicas: [replica('w-2')] }],

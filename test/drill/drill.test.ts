@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, it, vi } from 'vitest'
 import { type DrillResult, runDrill } from '../../src/drill/drill.js'
-import { judgeRun } from '../../src/drill/judge-run.js'
+import { evaluateRun } from '../../src/drill/judge-run.js'
 import { summaryOf } from '../../src/drill/report/summary.js'
 import type { EventBody } from '../../src/model/event.js'
 import { ProblemError } from '../../src/model/problem.js'
@@ -19,7 +19,11 @@ let runs = 0
 const blind: Script = { outageMs: 0 }
 const outage: Script = { outageMs: Number.POSITIVE_INFINITY }
 
-const drill = (world: FakeEnvironment, only: string[], more: Partial<Parameters<typeof runDrill>[1]> = {}): Promise<DrillResult> =>
+const drill = (
+  world: FakeEnvironment,
+  only: string[],
+  more: Partial<Parameters<typeof runDrill>[1]> = {},
+): Promise<DrillResult> =>
   runDrill(world, {
     directory: join(base, String(++runs)),
     quorate: '0.0.0',
@@ -40,17 +44,23 @@ const told = async (world: FakeEnvironment, only: string[]): Promise<EventBody[]
 }
 
 const verdicts = (result: DrillResult): Record<string, string> =>
-  Object.fromEntries(result.report.faults.map((one) => [one.id, one.verdict]))
+  Object.fromEntries(result.report.faults.map((fault) => [fault.id, fault.verdict]))
+
 const reasons = (result: DrillResult, id: string): string[] =>
-  result.report.faults.find((one) => one.id === id)?.reasons.map((one) => one.kind) ?? []
+  result.report.faults.find((fault) => fault.id === id)?.reasons.map((reason) => reason.kind) ?? []
 
 describe.concurrent('a drill', () => {
   it('passes a short outage with proofs, no lost write and a revert, between both controls', async () => {
     const world = new FakeEnvironment({ 'apiserver-kill': { outageMs: 60 }, 'quorum-lost': outage })
     const result = await drill(world, ['apiserver-kill'])
-    expect(verdicts(result)).toEqual({ 'no-fault': 'pass', 'apiserver-kill': 'pass', 'quorum-lost': 'pass' })
+    expect(verdicts(result)).toEqual({
+      'no-fault': 'pass',
+      'apiserver-kill': 'pass',
+      'quorum-lost': 'pass',
+    })
     expect(result.complete).toBe(true)
-    const [fault] = result.report.faults.filter((one) => one.id === 'apiserver-kill')
+
+    const [fault] = result.report.faults.filter((candidate) => candidate.id === 'apiserver-kill')
     expect(fault?.measured[0]).toMatchObject({ probe: 'new connection' })
     expect(fault?.measured[0]?.spanMs).toBeGreaterThan(20)
     expect(fault?.measured[0]?.spanMs).toBeLessThan(150)
@@ -58,7 +68,11 @@ describe.concurrent('a drill', () => {
     expect(fault?.victim).toEqual({ role: 'API server behind the endpoint', machines: ['cp-1'] })
     expect(fault?.domains).toEqual([{ kind: 'component', name: 'API server' }])
     expect(result.report.score.because.join()).not.toContain('detector')
-    expect(world.done.filter((one) => one.startsWith('inject'))).toEqual(['inject no-fault', 'inject apiserver-kill', 'inject quorum-lost'])
+    expect(world.done.filter((one) => one.startsWith('inject'))).toEqual([
+      'inject no-fault',
+      'inject apiserver-kill',
+      'inject quorum-lost',
+    ])
   })
 
   it('fails because of a long outage, a lost write, or missing redundancy; the last one ends the drill', async () => {
@@ -68,6 +82,7 @@ describe.concurrent('a drill', () => {
       'proxy-stop': { redundancyMs: Number.POSITIVE_INFINITY },
       'quorum-lost': outage,
     })
+
     const result = await drill(world, ['apiserver-kill', 'proxy-kill', 'proxy-stop'])
     expect(verdicts(result)).toEqual({
       'no-fault': 'pass',
@@ -93,11 +108,18 @@ describe.concurrent('a drill', () => {
       'scheduler-kill': { injectFails: 'no such process' },
       'quorum-lost': outage,
     })
+
     const result = await drill(world, ['apiserver-kill', 'proxy-kill', 'scheduler-kill'])
-    expect(verdicts(result)).toMatchObject({ 'apiserver-kill': 'not-evaluated', 'proxy-kill': 'fail', 'scheduler-kill': 'not-evaluated' })
+    expect(verdicts(result)).toMatchObject({
+      'apiserver-kill': 'not-evaluated',
+      'proxy-kill': 'fail',
+      'scheduler-kill': 'not-evaluated',
+    })
     expect(reasons(result, 'apiserver-kill')).toContain('fault-not-effective')
     expect(reasons(result, 'proxy-kill')).toEqual(['fault-not-undone'])
-    expect(result.report.faults.find((one) => one.id === 'scheduler-kill')?.reasons[0]?.says).toContain('no such process')
+    expect(
+      result.report.faults.find((fault) => fault.id === 'scheduler-kill')?.reasons[0]?.says,
+    ).toContain('no such process')
     // A partial injection is reverted, too.
     expect(world.done).toContain('undo scheduler-kill')
   })
@@ -110,9 +132,16 @@ describe.concurrent('a drill', () => {
         world.suspended += 40_000
       },
     }
+
     const result = await drill(world, ['proxy-kill'])
-    expect(verdicts(result)).toEqual({ 'no-fault': 'pass', 'proxy-kill': 'not-evaluated', 'quorum-lost': 'pass' })
-    expect(result.report.faults[1]?.reasons[0]?.says).toContain('this computer was suspended for 40 s')
+    expect(verdicts(result)).toEqual({
+      'no-fault': 'pass',
+      'proxy-kill': 'not-evaluated',
+      'quorum-lost': 'pass',
+    })
+    expect(result.report.faults[1]?.reasons[0]?.says).toContain(
+      'this computer was suspended for 40 s',
+    )
   })
 
   it('fails if the control with a real outage does not detect it', async () => {
@@ -120,38 +149,59 @@ describe.concurrent('a drill', () => {
     expect(verdicts(result)).toMatchObject({ 'apiserver-kill': 'pass', 'quorum-lost': 'fail' })
     expect(reasons(result, 'quorum-lost')).toEqual(['control-missed'])
     expect(result.report.score.value).toBeLessThanOrEqual(79)
-    expect(result.report.domains.filter((one) => one.verdict === 'proven')).toEqual([])
+    expect(result.report.domains.filter((domain) => domain.verdict === 'proven')).toEqual([])
     expect(result.report.score).toMatchObject({ void: true, because: ['a control failed'] })
     expect(summaryOf(result.report).sentence).toContain('the measurements are not reliable')
   })
 
   it('disproves nothing if requests also failed without a fault', async () => {
-    const domainOf = (result: DrillResult): string | undefined => result.report.domains.find((one) => one.domain === 'API server')?.verdict
-    const quiet = await drill(new FakeEnvironment({ 'apiserver-kill': outage, 'quorum-lost': outage }), ['apiserver-kill'])
+    const domainOf = (result: DrillResult): string | undefined =>
+      result.report.domains.find((domain) => domain.domain === 'API server')?.verdict
+
+    const quiet = await drill(
+      new FakeEnvironment({ 'apiserver-kill': outage, 'quorum-lost': outage }),
+      ['apiserver-kill'],
+    )
+
     expect(domainOf(quiet)).toBe('disproved')
-    const noisy = await drill(new FakeEnvironment({ 'no-fault': { outageMs: 80 }, 'apiserver-kill': outage, 'quorum-lost': outage }), [
-      'apiserver-kill',
-    ])
+
+    const noisy = await drill(
+      new FakeEnvironment({
+        'no-fault': { outageMs: 80 },
+        'apiserver-kill': outage,
+        'quorum-lost': outage,
+      }),
+      ['apiserver-kill'],
+    )
+
     expect(reasons(noisy, 'no-fault')).toEqual(['control-disturbed'])
     expect(domainOf(noisy)).toBe('not proven')
     expect(summaryOf(noisy.report).sentence).toContain('also failed without a fault')
   })
 
-  it('fails if a required claim did not detect the fault', async () => {
-    const claim = 'virtual-ip/one-holder'
-    const seen = await drill(new FakeEnvironment({ 'keepalived-freeze': { seenClaims: [claim] }, 'quorum-lost': outage }), [
+  it('fails if a required check did not detect the fault', async () => {
+    const check = 'virtual-ip/one-holder'
+    const seen = await drill(
+      new FakeEnvironment({ 'keepalived-freeze': { seenClaims: [check] }, 'quorum-lost': outage }),
+      ['keepalived-freeze'],
+    )
+
+    expect(verdicts(seen)).toMatchObject({ 'keepalived-freeze': 'pass' })
+
+    const unseen = await drill(new FakeEnvironment({ 'quorum-lost': outage }), [
       'keepalived-freeze',
     ])
-    expect(verdicts(seen)).toMatchObject({ 'keepalived-freeze': 'pass' })
-    const unseen = await drill(new FakeEnvironment({ 'quorum-lost': outage }), ['keepalived-freeze'])
     expect(reasons(unseen, 'keepalived-freeze')).toEqual(['claim-not-seen'])
   })
 
   it('rejects an unhealthy cluster unless forced', async () => {
     const world = new FakeEnvironment({ 'quorum-lost': outage })
     world.healthy = false
-    await expect(drill(world, ['apiserver-kill'])).rejects.toMatchObject({ problem: { code: 'Q6302' } })
+    await expect(drill(world, ['apiserver-kill'])).rejects.toMatchObject({
+      problem: { code: 'Q6302' },
+    })
     expect(world.done).toEqual(['undo open faults'])
+
     const forced = await drill(world, ['apiserver-kill'], { force: true })
     expect(forced.report.faults).toHaveLength(3)
   })
@@ -162,7 +212,10 @@ describe.concurrent('a drill', () => {
       { what: 'cp-1: rules of a cut network', ok: true },
       { what: 'w-1: no answer: connection refused', ok: false },
     ]
-    const notes = (await told(world, ['proxy-kill'])).flatMap((one) => (one.type === 'note' ? [one.text] : []))
+
+    const notes = (await told(world, ['proxy-kill'])).flatMap((one) =>
+      one.type === 'note' ? [one.text] : [],
+    )
     expect(notes).toEqual([
       'left by an earlier drill, reverted: cp-1: rules of a cut network',
       'faults may be left on w-1: no answer: connection refused',
@@ -177,26 +230,41 @@ describe.concurrent('a drill', () => {
         if (event.type === 'drill.fault.done' && event.fault === 'proxy-kill') world.healthy = false
       },
     })
-    expect(verdicts(result)).toMatchObject({ 'proxy-kill': 'pass', 'keepalived-kill': 'not-evaluated', 'quorum-lost': 'not-evaluated' })
+
+    expect(verdicts(result)).toMatchObject({
+      'proxy-kill': 'pass',
+      'keepalived-kill': 'not-evaluated',
+      'quorum-lost': 'not-evaluated',
+    })
     expect(result.problem?.code).toBe('Q6303')
     expect(world.done).not.toContain('inject keepalived-kill')
   })
 
   it('injects nothing if the cluster already fails under the requests of the drill', async () => {
-    const world = new FakeEnvironment({ 'no-fault': { redundancyMs: Number.POSITIVE_INFINITY }, 'quorum-lost': outage })
+    const world = new FakeEnvironment({
+      'no-fault': { redundancyMs: Number.POSITIVE_INFINITY },
+      'quorum-lost': outage,
+    })
     const waits = vi.spyOn(world, 'waitForClaims')
     const result = await drill(world, ['proxy-kill'])
+
     expect(result.problem?.code).toBe('Q6307')
     expect(world.done).not.toContain('inject proxy-kill')
     // The first wait is before the requests begin.
-    expect(waits.mock.calls.slice(1).reduce((sumMs, [deadlineMs]) => sumMs + deadlineMs, 0)).toBeLessThanOrEqual(20_000)
+    expect(
+      waits.mock.calls.slice(1).reduce((sumMs, [deadlineMs]) => sumMs + deadlineMs, 0),
+    ).toBeLessThanOrEqual(20_000)
   })
 
   it('does not wait for the watch of an unresponsive server after Ctrl-C', async () => {
     const stop = new AbortController()
     const world = new FakeEnvironment({})
     const measure = world.measure.bind(world)
-    world.measure = async (sink) => ({ ...(await measure(sink)), endSet: () => new Promise(() => setImmediate(() => stop.abort())) })
+    world.measure = async (sink) => ({
+      ...(await measure(sink)),
+      endSet: () => new Promise(() => setImmediate(() => stop.abort())),
+    })
+
     const result = await drill(world, ['proxy-kill'], { signal: stop.signal })
     expect(result.head.state).toBe('interrupted')
     expect(verdicts(result)).toMatchObject({ 'no-fault': 'not-evaluated' })
@@ -209,13 +277,16 @@ describe.concurrent('a drill', () => {
       undoProven: false,
       onInject: () => world.leftovers.push({ what: 'lb-1: Proxy killed: still there', ok: false }),
     }
+
     const result = await drill(world, ['proxy-kill', 'keepalived-kill'], { force: true })
     expect(result.problem?.code).toBe('Q6303')
     expect(world.done).not.toContain('inject keepalived-kill')
   })
 
   it('rejects an unknown fault', async () => {
-    const thrown = await drill(new FakeEnvironment({}), ['apiserver-kil']).catch((error: AggregateError) => error)
+    const thrown = await drill(new FakeEnvironment({}), ['apiserver-kil']).catch(
+      (error: AggregateError) => error,
+    )
     expect((thrown as AggregateError).errors[0]).toBeInstanceOf(ProblemError)
     expect((thrown as AggregateError).errors[0].problem.code).toBe('Q6001')
   })
@@ -226,7 +297,10 @@ describe.concurrent('a drill', () => {
       'proxy-kill': { outageMs: Number.POSITIVE_INFINITY, onInject: () => stop.abort() },
       'quorum-lost': outage,
     })
-    const result = await drill(world, ['apiserver-kill', 'proxy-kill', 'keepalived-kill'], { signal: stop.signal })
+    const result = await drill(world, ['apiserver-kill', 'proxy-kill', 'keepalived-kill'], {
+      signal: stop.signal,
+    })
+
     expect(world.done.slice(-2)).toEqual(['inject proxy-kill', 'undo proxy-kill'])
     expect(result.complete).toBe(false)
     expect(result.head.state).toBe('interrupted')
@@ -235,22 +309,31 @@ describe.concurrent('a drill', () => {
       'keepalived-kill': 'not-evaluated',
       'quorum-lost': 'not-evaluated',
     })
-    expect(result.report.faults.find((one) => one.id === 'proxy-kill')?.reasons[0]?.says).toContain('interrupted')
+    expect(
+      result.report.faults.find((fault) => fault.id === 'proxy-kill')?.reasons[0]?.says,
+    ).toContain('interrupted')
   })
 
   it('ends if the measurement ends, and evaluates the finished part', async () => {
     const world = new FakeEnvironment({ 'quorum-lost': outage })
     world.scripts['proxy-kill'] = { onInject: () => world.killWatcher('SIGKILL') }
+
     const result = await drill(world, ['proxy-kill', 'keepalived-kill'])
     expect(result.problem?.code).toBe('Q6502')
-    expect(verdicts(result)).toMatchObject({ 'no-fault': 'pass', 'keepalived-kill': 'not-evaluated' })
+    expect(verdicts(result)).toMatchObject({
+      'no-fault': 'pass',
+      'keepalived-kill': 'not-evaluated',
+    })
   })
 
   it('repeats in rounds and merges the results; controls run once', async () => {
     const world = new FakeEnvironment({ 'quorum-lost': outage })
-    const result = await drill(world, ['apiserver-kill'], { select: { only: ['apiserver-kill'], repeat: 3 } })
+    const result = await drill(world, ['apiserver-kill'], {
+      select: { only: ['apiserver-kill'], repeat: 3 },
+    })
+
     expect(world.done.filter((one) => one.startsWith('inject'))).toHaveLength(5)
-    expect(result.report.faults.map((one) => [one.id, one.repeats.length])).toEqual([
+    expect(result.report.faults.map((fault) => [fault.id, fault.repeats.length])).toEqual([
       ['no-fault', 0],
       ['apiserver-kill', 3],
       ['quorum-lost', 0],
@@ -259,26 +342,50 @@ describe.concurrent('a drill', () => {
 
   it('drills each zone, or the selected one', async () => {
     const world = new FakeEnvironment({ 'quorum-lost': outage })
-    const result = await drill(world, ['zone-power'], { select: { only: ['zone-power'], zone: 'b' } })
-    const zone = result.report.faults.find((one) => one.id === 'zone-power')
+    const result = await drill(world, ['zone-power'], {
+      select: { only: ['zone-power'], zone: 'b' },
+    })
+    const zone = result.report.faults.find((fault) => fault.id === 'zone-power')
+
     expect(zone?.victim.role).toBe('zone b')
-    expect(zone?.victim.machines).toEqual(world.cluster.machines.filter((m) => m.zone === 'b').map((m) => m.name))
-    await expect(drill(world, [], { select: { only: ['zone-power'], zone: 'x' } })).rejects.toMatchObject({ problem: { code: 'Q6304' } })
+    expect(zone?.victim.machines).toEqual(
+      world.cluster.machines
+        .filter((machine) => machine.zone === 'b')
+        .map((machine) => machine.name),
+    )
+    await expect(
+      drill(world, [], { select: { only: ['zone-power'], zone: 'x' } }),
+    ).rejects.toMatchObject({ problem: { code: 'Q6304' } })
   })
 
   it('gives the same result when it is evaluated again from its directory', async () => {
     const now = Date.parse('2030-01-01T00:00:00Z')
-    const world = new FakeEnvironment({ 'apiserver-kill': { outageMs: 300 }, 'proxy-kill': { loses: true }, 'quorum-lost': outage })
+    const world = new FakeEnvironment({
+      'apiserver-kill': { outageMs: 300 },
+      'proxy-kill': { loses: true },
+      'quorum-lost': outage,
+    })
+
     const first = await drill(world, ['apiserver-kill', 'proxy-kill'], { now: () => now })
-    const again = await judgeRun(first.directory, { now })
+    const again = await evaluateRun(first.directory, { now })
+
     const plain = (value: unknown): unknown =>
-      JSON.parse(JSON.stringify(value, (key, one) => (key === 'tookMs' && typeof one === 'number' ? 0 : one)))
+      JSON.parse(
+        JSON.stringify(value, (key, one) =>
+          key === 'tookMs' && typeof one === 'number' ? 0 : one,
+        ),
+      )
+
     expect(plain(again.report)).toEqual(plain(first.report))
   })
 
   it('emits the result of each fault', async () => {
-    const events = await told(new FakeEnvironment({ 'quorum-lost': outage, 'proxy-kill': { outageMs: 60 } }), ['proxy-kill'])
-    const own = events.filter((one) => 'fault' in one && one.fault === 'proxy-kill')
+    const events = await told(
+      new FakeEnvironment({ 'quorum-lost': outage, 'proxy-kill': { outageMs: 60 } }),
+      ['proxy-kill'],
+    )
+    const own = events.filter((event) => 'fault' in event && event.fault === 'proxy-kill')
+
     expect(own.map((one) => (one.type === 'drill.fault.phase' ? one.phase : one.type))).toEqual([
       'drill.fault.started',
       'prepare',
@@ -290,6 +397,12 @@ describe.concurrent('a drill', () => {
       'redundancy',
       'drill.fault.done',
     ])
-    expect(own.at(-1)).toMatchObject({ verdict: 'pass', victims: ['lb-1'], predictedMs: 150, safety: 'valid', reasons: [] })
+    expect(own.at(-1)).toMatchObject({
+      verdict: 'pass',
+      victims: ['lb-1'],
+      predictedMs: 150,
+      safety: 'valid',
+      reasons: [],
+    })
   })
 })

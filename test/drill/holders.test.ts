@@ -5,7 +5,7 @@ import { predictFault } from '../../src/drill/predict.js'
 import { MachineClock } from '../../src/drill/probes/samplers/clock.js'
 import { Ownership } from '../../src/drill/probes/samplers/owners.js'
 import type { FaultReport } from '../../src/drill/report/drill-report.js'
-import { judgeFault } from '../../src/drill/report/verdict.js'
+import { evaluateFault } from '../../src/drill/report/verdict.js'
 import { holderLines } from '../../src/drill/report/virtual-ip.js'
 import type { Cluster } from '../../src/model/cluster.js'
 import { example } from './faults/support/examples.js'
@@ -15,27 +15,57 @@ const endMs = 9100
 
 /** The reports of a sampler, 20 in a second. */
 const beats = (fromMs: number, toMs: number, has: 0 | 1): string[] =>
-  Array.from({ length: Math.floor((toMs - fromMs) / 50) }, (_, i) => `. ${fromMs + 50 * (i + 1)} ${has}`)
-const losesAt = (ms: number): string[] => ['hello 0', '+ 0', ...beats(0, ms, 1), `- ${ms}`, ...beats(ms, endMs, 0)]
-const gainsAt = (ms: number): string[] => ['hello 0', '- 0', ...beats(0, ms, 0), `+ ${ms}`, ...beats(ms, endMs, 1)]
+  Array.from(
+    { length: Math.floor((toMs - fromMs) / 50) },
+    (_, i) => `. ${fromMs + 50 * (i + 1)} ${has}`,
+  )
+
+const losesAt = (ms: number): string[] => [
+  'hello 0',
+  '+ 0',
+  ...beats(0, ms, 1),
+  `- ${ms}`,
+  ...beats(ms, endMs, 0),
+]
+
+const gainsAt = (ms: number): string[] => [
+  'hello 0',
+  '- 0',
+  ...beats(0, ms, 0),
+  `+ ${ms}`,
+  ...beats(ms, endMs, 1),
+]
+
 const idle = ['hello 0', '- 0', ...beats(0, endMs, 0)]
 
 const holdersFrom = (lines: Record<string, string[]>) => {
   const machines = Object.entries(lines).map(([label, own]) => {
     const seen = new Ownership()
     for (const line of own) seen.line(line, new MachineClock(true, 0))
-    const unseen = [...seen.unseen, { fromMs: seen.knownMs, toMs: endMs }].map((one) => ({ ...one, label }))
+
+    const unseen = [...seen.unseen, { fromMs: seen.knownMs, toMs: endMs }].map((one) => ({
+      ...one,
+      label,
+    }))
+
     return { held: seen.intervals(label), unseen }
   })
-  const [owners, unseen] = [machines.flatMap((one) => one.held), machines.flatMap((one) => one.unseen)]
+
+  const [owners, unseen] = [
+    machines.flatMap((machine) => machine.held),
+    machines.flatMap((machine) => machine.unseen),
+  ]
+
   return holdersOf({ mayHold: Object.keys(lines), owners, moments, oneHolder: { unseen } })
 }
 
 /** A fault that passes, apart from these members. */
-const judged = (more: Partial<FaultReport>, headline: object = {}) => {
-  const { verdict, reasons } = judgeFault({
+const evaluated = (more: Partial<FaultReport>, headline: object = {}) => {
+  const { verdict, reasons } = evaluateFault({
     predicted: { probe: 'new connection', worstMs: null, formula: '' },
-    measured: [{ probe: 'new connection', total: 100, failed: 0, voided: 0, spanMs: 0, ...headline }],
+    measured: [
+      { probe: 'new connection', total: 100, failed: 0, voided: 0, spanMs: 0, ...headline },
+    ],
     times: { plannedMs: 0, effectiveMs: 1000, healedMs: 6000 },
     effectProof: { proven: true },
     undoProof: { proven: true },
@@ -43,9 +73,11 @@ const judged = (more: Partial<FaultReport>, headline: object = {}) => {
     redundancy: { back: true },
     ...more,
   } as FaultReport)
+
   return [verdict, ...reasons.map(({ kind }) => kind)]
 }
-const verdictOf = (lines: Record<string, string[]>) => judged({ virtualIp: holdersFrom(lines) })
+
+const verdictOf = (lines: Record<string, string[]>) => evaluated({ virtualIp: holdersFrom(lines) })
 
 describe('a single holder under a partition', () => {
   it('is proven if one lets go before the next takes the address', () => {
@@ -55,25 +87,40 @@ describe('a single holder under a partition', () => {
   })
 
   it('fails with an overlap that is shorter than the time between two reports', () => {
-    expect(verdictOf({ a: losesAt(3012), b: gainsAt(3010), c: idle })).toEqual(['fail', 'virtual-ip-split'])
+    expect(verdictOf({ a: losesAt(3012), b: gainsAt(3010), c: idle })).toEqual([
+      'fail',
+      'virtual-ip-split',
+    ])
   })
 
   it('fails with a second holder after clients have recovered, while the parts meet again', () => {
     const c = ['hello 0', '- 0', ...beats(0, 8500, 0), '+ 8510', '- 8520', ...beats(8550, endMs, 0)]
-    expect(verdictOf({ a: losesAt(3000), b: gainsAt(4000), c })).toEqual(['fail', 'virtual-ip-split'])
+    expect(verdictOf({ a: losesAt(3000), b: gainsAt(4000), c })).toEqual([
+      'fail',
+      'virtual-ip-split',
+    ])
   })
 
   it.each([
     ['never reports', []],
     ['falls silent', idle.slice(0, 100)],
-    ['loses its session for a second', ['hello 0', '- 0', ...beats(0, 5000, 0), 'hello 6000', '- 6001', ...beats(6000, endMs, 0)]],
+    [
+      'loses its session for a second',
+      ['hello 0', '- 0', ...beats(0, 5000, 0), 'hello 6000', '- 6001', ...beats(6000, endMs, 0)],
+    ],
   ])('is not proven if a balancer %s', (_, c) => {
-    expect(verdictOf({ a: losesAt(3000), b: gainsAt(4000), c })).toEqual(['not-evaluated', 'virtual-ip-unknown'])
+    expect(verdictOf({ a: losesAt(3000), b: gainsAt(4000), c })).toEqual([
+      'not-evaluated',
+      'virtual-ip-unknown',
+    ])
   })
 
   it('is not proven if the sampler of the next holder stood still during the move', () => {
     const b = ['hello 0', '- 0', ...beats(0, 2500, 0), '+ 3400', ...beats(3400, endMs, 1)]
-    expect(holdersFrom({ a: losesAt(3000), b, c: idle })).toMatchObject({ splitMs: 0, possibleSplitMs: 500 })
+    expect(holdersFrom({ a: losesAt(3000), b, c: idle })).toMatchObject({
+      splitMs: 0,
+      possibleSplitMs: 500,
+    })
   })
 })
 
@@ -82,104 +129,184 @@ it('reports how long a holder kept the address after its thaw', () => {
     { label: 'a', fromMs: 0, toMs: 6250 },
     { label: 'b', fromMs: 5000, toMs: endMs },
   ]
-  const virtualIp = holdersOf({ mayHold: ['a', 'b'], owners, moments, thawSeen: true, splitExpected: true })
-  expect(judged({ virtualIp })).toEqual(['pass'])
+
+  const virtualIp = holdersOf({
+    mayHold: ['a', 'b'],
+    owners,
+    moments,
+    thawSeen: true,
+    splitExpected: true,
+  })
+
+  expect(evaluated({ virtualIp })).toEqual(['pass'])
   expect(holderLines([{ id: 'holder-freeze', effectProof: { proven: true }, virtualIp }])).toEqual([
     'on two machines for 0.25 s after the thaw: holder-freeze',
   ])
 })
 
 it('fails if the address moves or vanishes while no balancer can do better', () => {
-  const verdictWith = (...owners) => judged({ virtualIp: holdersOf({ mayHold: ['a', 'b'], owners, moments, holderStays: true }) })
+  const verdictWith = (...owners) =>
+    evaluated({ virtualIp: holdersOf({ mayHold: ['a', 'b'], owners, moments, holderStays: true }) })
+
   const untilMs = moments.brokenMs + 500
   expect(verdictWith({ label: 'a', fromMs: 0, toMs: endMs })).toEqual(['pass'])
   expect(verdictWith({ label: 'a', fromMs: 0, toMs: untilMs })).toEqual(['fail', 'virtual-ip-left'])
-  expect(verdictWith({ label: 'a', fromMs: 0, toMs: untilMs }, { label: 'b', fromMs: untilMs, toMs: endMs })).toEqual([
-    'fail',
-    'virtual-ip-left',
-  ])
+  expect(
+    verdictWith(
+      { label: 'a', fromMs: 0, toMs: untilMs },
+      { label: 'b', fromMs: untilMs, toMs: endMs },
+    ),
+  ).toEqual(['fail', 'virtual-ip-left'])
 })
 
 it('expects no holder without a majority, and the service back after the revert', () => {
-  const fault = (gapMs: number) => ({ apiExpected: 'unreachable' as const, virtualIp: { gapMs, splitMs: 0, possibleSplitMs: 0 } })
-  expect(judged(fault(5000), { failed: 50, returnedMs: 7000 })).toEqual(['pass'])
-  expect(judged(fault(5000), { failed: 50 })).toEqual(['fail', 'service-never-returned'])
-  expect(judged(fault(0))).toEqual(['fail', 'virtual-ip-kept'])
+  const fault = (gapMs: number) => ({
+    apiExpected: 'unreachable' as const,
+    virtualIp: { gapMs, splitMs: 0, possibleSplitMs: 0 },
+  })
+
+  expect(evaluated(fault(5000), { failed: 50, returnedMs: 7000 })).toEqual(['pass'])
+  expect(evaluated(fault(5000), { failed: 50 })).toEqual(['fail', 'service-never-returned'])
+  expect(evaluated(fault(0))).toEqual(['fail', 'virtual-ip-kept'])
 })
 
 it('limits each run of failures if short outages repeat by design', () => {
   const predicted = { probe: 'new connection', worstMs: 500, formula: '' }
-  const failures = (longestMs: number) => ({ failed: 11, spanMs: 5000, longestMs, returnedMs: 5900, uncertaintyMs: 20 })
-  expect(judged({ predicted: { ...predicted, repeats: true } }, failures(30))).toEqual(['pass'])
-  expect(judged({ predicted: { ...predicted, repeats: true } }, failures(900))).toEqual(['fail', 'outage-over-budget'])
-  expect(judged({ predicted: { ...predicted, repeats: true } }, { ...failures(30), returnedMs: 6010 })).toEqual(['pass'])
-  expect(judged({ predicted }, failures(30))).toEqual(['fail', 'outage-over-budget'])
+
+  const failures = (longestMs: number) => ({
+    failed: 11,
+    spanMs: 5000,
+    longestMs,
+    returnedMs: 5900,
+    uncertaintyMs: 20,
+  })
+
+  expect(evaluated({ predicted: { ...predicted, repeats: true } }, failures(30))).toEqual(['pass'])
+  expect(evaluated({ predicted: { ...predicted, repeats: true } }, failures(900))).toEqual([
+    'fail',
+    'outage-over-budget',
+  ])
+  expect(
+    evaluated(
+      { predicted: { ...predicted, repeats: true } },
+      { ...failures(30), returnedMs: 6010 },
+    ),
+  ).toEqual(['pass'])
+  expect(evaluated({ predicted }, failures(30))).toEqual(['fail', 'outage-over-budget'])
 })
 
 describe('the faults of a cluster', () => {
   const keepalived = example('three-machines')
   const pacemaker: Cluster = { ...keepalived, balancer: 'haproxy-pacemaker' }
+
   const planOf = (cluster: Cluster, lab: boolean, select = {}) => {
-    const { steps, leftOut } = planDrill(cluster, lab, select, (spec) => predictFault(spec, cluster))
+    const { steps, leftOut } = planDrill(cluster, lab, select, (spec) =>
+      predictFault(spec, cluster),
+    )
     const specs = steps.map(({ spec }) => spec)
-    return { specs, ids: specs.map(({ id }) => id), why: Object.fromEntries(leftOut.map(({ id, because }) => [id, because])) }
+
+    return {
+      specs,
+      ids: specs.map(({ id }) => id),
+      why: Object.fromEntries(leftOut.map(({ id, because }) => [id, because])),
+    }
   }
 
   it('are those of its own manager', () => {
-    const mentioned = (cluster: Cluster) => Object.keys(planOf(cluster, true).why).concat(planOf(cluster, true).ids)
+    const mentioned = (cluster: Cluster) =>
+      Object.keys(planOf(cluster, true).why).concat(planOf(cluster, true).ids)
+
     expect(mentioned(keepalived).join()).not.toMatch(/corosync|pacemaker/)
     expect(mentioned(pacemaker).join()).not.toMatch(/keepalived|vrrp/)
     expect(planOf(pacemaker, true, { profile: 'quick' }).ids).toContain('pacemaker-stop')
-    expect(planOf(keepalived, true, { only: ['corosync-kill'] }).why['corosync-kill']).toContain('Pacemaker')
+    expect(planOf(keepalived, true, { only: ['corosync-kill'] }).why['corosync-kill']).toContain(
+      'Pacemaker',
+    )
   })
 
   it('require a single holder under every partition, and last until the address has moved', () => {
     const slow: Cluster = { ...pacemaker, timing: 'wide-area' }
-    const cuts = planOf(slow, true, { only: ['network'] }).specs.filter(({ control, id }) => !control && id !== 'rogue-virtual-ip')
+    const cuts = planOf(slow, true, { only: ['network'] }).specs.filter(
+      ({ control, id }) => !control && id !== 'rogue-virtual-ip',
+    )
+
     const moveMs = Math.max(
-      ...cuts.filter(({ id }) => id === 'corosync-holder-cut').map((one) => predictFault(one, slow).headline.worstMs ?? 0),
+      ...cuts
+        .filter(({ id }) => id === 'corosync-holder-cut')
+        .map((cut) => predictFault(cut, slow).headline.worstMs ?? 0),
     )
+
     expect(cuts.map(({ id }) => id)).toEqual(
-      expect.arrayContaining(['holder-isolated', 'holder-deaf', 'corosync-pair-cut', 'control-plane-mute']),
+      expect.arrayContaining([
+        'holder-isolated',
+        'holder-deaf',
+        'corosync-pair-cut',
+        'control-plane-mute',
+      ]),
     )
+
     for (const { id, expects, holdMs } of cuts) {
       expect([expects.oneHolder, expects.splitIsTheFault], id).toEqual([true, undefined])
       expect(holdMs, id).toBeGreaterThan(moveMs)
     }
+
     expect(planOf(keepalived, true).specs.filter(({ expects }) => expects.oneHolder)).toEqual([])
   })
 
   it('allow a second holder with keepalived only until a balancer that is cut off has noticed', () => {
-    const expectsOf = (cluster: Cluster, id: string) => planOf(cluster, true).specs.find((spec) => spec.id === id).expects
+    const expectsOf = (cluster: Cluster, id: string) =>
+      planOf(cluster, true).specs.find((spec) => spec.id === id).expects
+
     for (const id of ['control-plane-isolated', 'control-plane-deaf', 'control-plane-mute']) {
       expect(expectsOf(example('stacked'), id), id).toEqual({})
+
       const { splitLimitMs, ...others } = expectsOf(keepalived, id)
       expect(others, id).toEqual({})
+
       const verdictAfter = (splitMs: number) => {
         const owners = [
           { label: 'a', fromMs: 0, toMs: endMs },
           { label: 'b', fromMs: moments.brokenMs, toMs: moments.brokenMs + splitMs },
         ]
-        return judged({ virtualIp: holdersOf({ mayHold: ['a', 'b'], owners, moments, splitLimitMs }) })
+
+        return evaluated({
+          virtualIp: holdersOf({ mayHold: ['a', 'b'], owners, moments, splitLimitMs }),
+        })
       }
+
       expect(verdictAfter(1500), id).toEqual(['pass'])
-      expect(verdictAfter(moments.healedMs - moments.brokenMs), id).toEqual(['fail', 'virtual-ip-split'])
+      expect(verdictAfter(moments.healedMs - moments.brokenMs), id).toEqual([
+        'fail',
+        'virtual-ip-split',
+      ])
     }
   })
 
   it('include an outage by design only on request', () => {
-    expect(planOf(pacemaker, false, { only: ['network'] }).why['corosync-all-cut']).toContain('until the revert')
-    expect(planOf(pacemaker, false, { only: ['corosync-all-cut'] }).ids).toContain('corosync-all-cut')
+    expect(planOf(pacemaker, false, { only: ['network'] }).why['corosync-all-cut']).toContain(
+      'until the revert',
+    )
+    expect(planOf(pacemaker, false, { only: ['corosync-all-cut'] }).ids).toContain(
+      'corosync-all-cut',
+    )
   })
 
   it('include those that cut the holder off, with every manager', () => {
     for (const cluster of [keepalived, pacemaker])
-      expect(planOf(cluster, true).ids).toEqual(expect.arrayContaining(['holder-deaf', 'holder-without-servers']))
+      expect(planOf(cluster, true).ids).toEqual(
+        expect.arrayContaining(['holder-deaf', 'holder-without-servers']),
+      )
   })
 
   it('take each machine in turn if there are no zones', () => {
-    const zoneless = { ...keepalived, machines: keepalived.machines.map(({ zone: _, ...machine }) => machine) }
-    expect(planOf(zoneless, true).ids.filter((id) => id === 'machine-power')).toHaveLength(zoneless.machines.length)
+    const zoneless = {
+      ...keepalived,
+      machines: keepalived.machines.map(({ zone: _, ...machine }) => machine),
+    }
+
+    expect(planOf(zoneless, true).ids.filter((id) => id === 'machine-power')).toHaveLength(
+      zoneless.machines.length,
+    )
     expect(planOf(keepalived, true).ids).not.toContain('machine-power')
   })
 })
@@ -190,9 +317,21 @@ it('limits the number and the length of outages if a fault can cause several', (
     const timeline = { lanes: [{ group: 'probe', name: 'new connection', segments }] }
     const longestMs = Math.max(...failing.map(([from, to]) => to - from))
     const returnedMs = failing.at(-1)[1]
-    const measured = { failed: 3, spanMs: returnedMs - failing[0][0], longestMs, returnedMs, uncertaintyMs: 20 }
-    return judged({ timeline, predicted: { probe: 'new connection', worstMs: 1000, formula: '', outages } }, measured)[0]
+
+    const measured = {
+      failed: 3,
+      spanMs: returnedMs - failing[0][0],
+      longestMs,
+      returnedMs,
+      uncertaintyMs: 20,
+    }
+
+    return evaluated(
+      { timeline, predicted: { probe: 'new connection', worstMs: 1000, formula: '', outages } },
+      measured,
+    )[0]
   }
+
   expect(verdictOf(2, [0, 200], [600, 800], [5000, 5200])).toBe('pass')
   expect(verdictOf(undefined, [0, 200], [600, 800], [5000, 5200])).toBe('fail')
   expect(verdictOf(2, [0, 200], [2500, 2700], [5000, 5200])).toBe('fail')
@@ -202,17 +341,34 @@ it('limits the number and the length of outages if a fault can cause several', (
   expect(verdictOf(2, [5500, 6100])).toBe('fail')
 })
 
-it('judges IPv6 by the prediction for IPv4', () => {
+it('evaluates IPv6 by the prediction for IPv4', () => {
   const verdictWith = (second: object) => {
-    const result = { total: 100, voided: 0, failed: 0, spanMs: 0, longestMs: 0, uncertaintyMs: 20, errors: {} }
+    const result = {
+      total: 100,
+      voided: 0,
+      failed: 0,
+      spanMs: 0,
+      longestMs: 0,
+      uncertaintyMs: 20,
+      errors: {},
+    }
+
     const measured = [
       { ...result, probe: 'new connection' },
       { ...result, probe: 'new connection, IPv6', ...second },
     ]
-    return judged({ measured, predicted: { probe: 'new connection', worstMs: 1000, formula: '' } })
+
+    return evaluated({
+      measured,
+      predicted: { probe: 'new connection', worstMs: 1000, formula: '' },
+    })
   }
+
   expect(verdictWith({ failed: 3, spanMs: 900, returnedMs: 2000 })).toEqual(['pass'])
-  expect(verdictWith({ failed: 9, spanMs: 2000, returnedMs: 3000 })).toEqual(['fail', 'outage-over-budget'])
+  expect(verdictWith({ failed: 9, spanMs: 2000, returnedMs: 3000 })).toEqual([
+    'fail',
+    'outage-over-budget',
+  ])
   expect(verdictWith({ failed: 9, spanMs: 900 })).toEqual(['fail', 'service-never-returned'])
   expect(verdictWith({ total: 0 })).toEqual(['not-evaluated', 'too-few-samples'])
 })

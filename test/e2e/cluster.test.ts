@@ -15,26 +15,40 @@ const file = write(name, initText({ name, controlPlanes: 3, workers: 2, balancer
 const before = hostNetwork()
 
 describe('the default cluster', () => {
-  it('starts, and every claim holds', async () => {
+  it('starts, and every check passes', async () => {
     const { out } = await ok(['up', file, '-o', 'json'])
-    const result = JSON.parse(out) as { checks: { verdict: string }[]; alreadyUp: boolean; changed: number }
+    const result = JSON.parse(out) as {
+      checks: { verdict: string }[]
+      alreadyUp: boolean
+      changed: number
+    }
+
     expect(result.changed).toBeGreaterThan(20)
     expect(result.checks.length).toBeGreaterThanOrEqual(25)
-    expect(result.checks.filter((one) => one.verdict !== 'True')).toEqual([])
+    expect(result.checks.filter((check) => check.verdict !== 'True')).toEqual([])
   })
 
   it('has nothing to do the second time, and an empty plan', async () => {
     const { out } = await ok(['up', file, '-o', 'json'])
     expect(JSON.parse(out)).toMatchObject({ alreadyUp: true, changed: 0, changes: [] })
-    const plan = JSON.parse((await ok(['plan', file, '-o', 'json'])).out) as { steps: { id: string; state: string }[] }
+
+    const plan = JSON.parse((await ok(['plan', file, '-o', 'json'])).out) as {
+      steps: { id: string; state: string }[]
+    }
     expect(plan.steps.filter((step) => step.state !== 'done')).toEqual([])
   })
 
   it('is checked, displayed and listed by read-only commands', async () => {
     await ok(['check', file])
-    const seen = JSON.parse((await ok(['status', file, '-o', 'json'])).out) as { observed: { virtualIpHolders: string[] } }
+    const seen = JSON.parse((await ok(['status', file, '-o', 'json'])).out) as {
+      observed: { virtualIpHolders: string[] }
+    }
+
     expect(seen.observed.virtualIpHolders).toHaveLength(1)
-    const rows = JSON.parse((await ok(['machines', file, '-o', 'json'])).out) as { status: string }[]
+
+    const rows = JSON.parse((await ok(['machines', file, '-o', 'json'])).out) as {
+      status: string
+    }[]
     expect(rows.map((row) => row.status)).toEqual(Array.from({ length: 7 }, () => 'running'))
   })
 
@@ -51,21 +65,36 @@ describe('the default cluster', () => {
 
   it('lists its etcd members, moves their leader, defragments them and saves their data', async () => {
     type Row = { member: string; role: string }
-    const members = async (): Promise<Row[]> => JSON.parse((await ok(['etcd', 'status', file, '-o', 'json'])).out)
-    const leader = (await members()).find((one) => one.role === 'leader')?.member ?? 'none'
+    const members = async (): Promise<Row[]> =>
+      JSON.parse((await ok(['etcd', 'status', file, '-o', 'json'])).out)
+
+    const leader = (await members()).find((member) => member.role === 'leader')?.member ?? 'none'
     await ok(['etcd', 'move-leader', leader, file])
+
     const after = await members()
     expect(after.map((one) => one.role).sort()).toEqual(['follower', 'follower', 'leader'])
     expect(after.find((one) => one.member === leader)?.role).toBe('follower')
-    expect(JSON.parse((await ok(['etcd', 'defrag', '--always', file, '-o', 'json'])).out)).toHaveLength(3)
-    const saved = JSON.parse((await ok(['etcd', 'snapshot', join(cwd, 'data.db'), file, '-o', 'json'])).out) as { bytes: number }
+    expect(
+      JSON.parse((await ok(['etcd', 'defrag', '--always', file, '-o', 'json'])).out),
+    ).toHaveLength(3)
+
+    const saved = JSON.parse(
+      (await ok(['etcd', 'snapshot', join(cwd, 'data.db'), file, '-o', 'json'])).out,
+    ) as { bytes: number }
     expect(readFileSync(join(cwd, 'data.db')).length).toBeGreaterThanOrEqual(saved.bytes)
+
     await ok(['check', file])
   })
 
   it('is accessible with kubectl from this computer, and with a shell on a machine', async () => {
     const { out } = await ok(['kubectl', '--file', file, 'get', 'nodes', '-o', 'name'])
-    expect(out.trim().split('\n').sort()).toEqual(['node/cp-1', 'node/cp-2', 'node/cp-3', 'node/w-1', 'node/w-2'])
+    expect(out.trim().split('\n').sort()).toEqual([
+      'node/cp-1',
+      'node/cp-2',
+      'node/cp-3',
+      'node/w-1',
+      'node/w-2',
+    ])
     expect((await ok(['ssh', '--file', file, 'w-1', 'hostname'])).out).toBe('w-1\n')
     expect((await ok(['ssh', '--file', file, 'w-1', '--', 'hostname'])).out).toBe('w-1\n')
     expect((await run(['ssh', '--file', file, 'w-1', 'exit 7'])).exit).toBe(7)
@@ -73,18 +102,26 @@ describe('the default cluster', () => {
 
   it('is compatible with kubeadm', async () => {
     const kubeconfig = '--kubeconfig /tmp/admin.conf'
-    const admin = (await ok(['kubeconfig', file])).out.replace(/server: .*/, 'server: https://10.99.0.10:6443')
+    const admin = (await ok(['kubeconfig', file])).out.replace(
+      /server: .*/,
+      'server: https://10.99.0.10:6443',
+    )
     const script = `umask 077; cat > /tmp/admin.conf <<'END'\n${admin}\nEND\nkubeadm certs check-expiration ${kubeconfig} && kubeadm upgrade plan v1.36.3 ${kubeconfig} --ignore-preflight-errors=all 2>&1; s=$?; rm -f /tmp/admin.conf; exit $s`
     const { out } = await ok(['ssh', '--file', file, 'cp-1', script])
+
     expect(out).toMatch(/^apiserver-etcd-client .* 36\dd /m)
     expect(out).toContain('etcd-server')
   })
 
   it('neither logs errors nor restarts units while nothing happens', async () => {
-    const script = 'sleep 12; journalctl --since=-11s -o cat --no-pager | grep -E "^[EF][0-9]{4} |^Start(ed|ing) " | grep -v -i ssh'
+    const script =
+      'sleep 12; journalctl --since=-11s -o cat --no-pager | grep -E "^[EF][0-9]{4} |^Start(ed|ing) " | grep -v -i ssh'
     const logs = await Promise.all(
-      ['cp-1', 'w-1', 'lb-1'].map(async (name) => (await run(['ssh', '--file', file, name, '--', script])).out),
+      ['cp-1', 'w-1', 'lb-1'].map(
+        async (name) => (await run(['ssh', '--file', file, name, '--', script])).out,
+      ),
     )
+
     expect(logs).toEqual(['', '', ''])
   })
 
@@ -100,27 +137,57 @@ describe('the default cluster', () => {
         second = run(['up', file]).finally(() => process.kill(running.pid, 'SIGCONT'))
       },
     })
+
     expect((await first.ended).exit).toBe(0)
+
     const refused = await second
     expect(refused?.err).toContain('Q4002')
     expect(refused?.exit).not.toBe(0)
   })
 
   it('is repaired after manual changes: a stopped proxy, an empty file, deleted objects, a removed static pod', async () => {
-    await ok(['kubectl', '--file', file, '--', '-n', 'kube-system', 'delete', 'deployment', 'coredns'])
-    await ok(['kubectl', '--file', file, '--', '-n', 'default', 'delete', 'endpointslice', 'kubernetes'])
+    await ok([
+      'kubectl',
+      '--file',
+      file,
+      '--',
+      '-n',
+      'kube-system',
+      'delete',
+      'deployment',
+      'coredns',
+    ])
+
+    await ok([
+      'kubectl',
+      '--file',
+      file,
+      '--',
+      '-n',
+      'default',
+      'delete',
+      'endpointslice',
+      'kubernetes',
+    ])
+
     await ok(['ssh', '--file', file, 'lb-1', 'systemctl stop haproxy'])
     await ok(['ssh', '--file', file, 'lb-2', ': > /etc/keepalived/keepalived.conf'])
     await ok(['ssh', '--file', file, 'cp-2', 'rm /etc/kubernetes/manifests/etcd.yaml'])
+
     const look = await run(['check', file])
     expect(look.exit).toBe(4)
     expect(look.out + look.err).toContain('lb-1')
-    const plan = JSON.parse((await ok(['plan', file, '-o', 'json'])).out) as { steps: { id: string; state: string }[] }
+
+    const plan = JSON.parse((await ok(['plan', file, '-o', 'json'])).out) as {
+      steps: { id: string; state: string }[]
+    }
     const open = plan.steps.filter((step) => step.state !== 'done').map((step) => step.id)
+
     expect(open).toContain('balancer/start/lb-1')
     expect(open).toContain('machines/configure/lb-2')
     expect(open).toContain('cluster/objects')
     expect(open).toContain('control-plane/start/cp-2')
+
     await ok(['up', file])
     await ok(['check', file])
   })
@@ -134,14 +201,21 @@ describe('the default cluster', () => {
   it('is not recovered while it has a quorum, or while lab machines with newer data are only switched off', async () => {
     const recover = async (): Promise<string> => (await run(['recover', file, '--yes', name])).err
     expect(await recover()).toContain(problemCodes['etcd-has-quorum'])
+
     await ssh(file, 'cp-1', 'systemctl stop kubelet; kill -KILL $(pidof etcd)')
     await expect
-      .poll(() => kubectl(file, 'create', 'configmap', 'newer').then(({ out }) => out, String), { timeout: 60_000 })
+      .poll(() => kubectl(file, 'create', 'configmap', 'newer').then(({ out }) => out, String), {
+        timeout: 60_000,
+      })
       .toMatch(/created|already exists/)
+
     const lab = openLab((await loadClusterFile(file)).cluster, state)
     await Promise.all(['cp-2', 'cp-3'].map((host) => lab.powerOff(host)))
     await lab.fleet.close()
-    expect(await recover()).toMatch(new RegExp(`${problemCodes['etcd-has-quorum']}|${problemCodes['etcd-members-stopped']}`))
+    expect(await recover()).toMatch(
+      new RegExp(`${problemCodes['etcd-has-quorum']}|${problemCodes['etcd-members-stopped']}`),
+    )
+
     await ok(['up', file])
     await kubectl(file, 'get', 'configmap', 'newer')
   })
@@ -150,10 +224,14 @@ describe('the default cluster', () => {
     const rules = 'nft list map ip kube-proxy service-ips'
     const before = (await ok(['ssh', '--file', file, 'w-1', rules])).out
     expect(before).toContain('goto service-')
+
     const again = `old=$(pidof kube-proxy); kill -9 $old; while p=$(pidof kube-proxy); [ -z "$p" ] || [ "$p" = "$old" ]; do sleep 0.2; done`
     // Enough time for its first comparison with the kernel's rules.
     await ok(['ssh', '--file', file, 'w-1', `${again}; sleep 5`])
-    expect((await ok(['ssh', '--file', file, 'w-1', rules])).out.match(/goto/g)).toHaveLength(before.match(/goto/g)?.length ?? 0)
+    expect((await ok(['ssh', '--file', file, 'w-1', rules])).out.match(/goto/g)).toHaveLength(
+      before.match(/goto/g)?.length ?? 0,
+    )
+
     await ok(['check', file])
   })
 

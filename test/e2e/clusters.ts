@@ -13,50 +13,82 @@ import { type Ended, quorate, type RunOptions, startProgram } from './quorate.js
 import { labState } from './support.js'
 import { tracesOf } from './traces.js'
 
-export const machine = (name: string, last: number, roles: Role[]) => ({ name, address: `10.99.0.${last}`, roles })
+export const machine = (name: string, last: number, roles: Role[]) => ({
+  name,
+  address: `10.99.0.${last}`,
+  roles,
+})
+
 export const started =
   (step: string) =>
   (event: Event): boolean =>
     event.type === 'step.started' && event.step.startsWith(step)
-/** In `certs rotate-ca`, the new authority signs the certificates of the first control plane, but not yet those of the others. */
-export const whenNewAuthoritySigns = (): ((event: Event) => boolean) => {
+
+/**
+ * In `certs rotate-ca`, the new CA signs the certificates of the first control plane, but not yet
+ * those of the others.
+ */
+export const whenNewCaSigns = (): ((event: Event) => boolean) => {
   let phase = ''
   return (event) => {
     if (event.type === 'note' && event.text.startsWith('phase')) phase = event.text
-    return phase.startsWith('phase 2') && event.type === 'step.done' && event.step.startsWith('control-plane/start') && event.changed
+    return (
+      phase.startsWith('phase 2') &&
+      event.type === 'step.done' &&
+      event.step.startsWith('control-plane/start') &&
+      event.changed
+    )
   }
 }
-export const ids = (checks: readonly CheckResult[]): string[] => checks.map((one) => one.id)
+
+export const ids = (checks: readonly CheckResult[]): string[] => checks.map((check) => check.id)
 
 const succeeded = (args: readonly string[], ended: Ended, state: string): Ended => {
-  const said = `${args.join(' ')}\n${ended.out}\n${ended.err}`
-  expect(ended.exit, ended.exit !== 0 && said.includes('etcd') ? `${said}\n${etcdWarnings(state)}` : said).toBe(0)
+  const output = `${args.join(' ')}\n${ended.out}\n${ended.err}`
+  expect(
+    ended.exit,
+    ended.exit !== 0 && output.includes('etcd') ? `${output}\n${etcdWarnings(state)}` : output,
+  ).toBe(0)
+
   return ended
 }
 
 /**
- * Functions for a test file that runs quorate on clusters with these names. At the end of the file, even after a failure, they are removed
- * in this order. Names must be unique among all test files, because these run at the same time.
+ * Functions for a test file that runs quorate on clusters with these names. At the end of the file,
+ * even after a failure, they are removed in this order. Names must be unique among all test files,
+ * because these run at the same time.
  */
 export const clusters = (...names: string[]) => {
   const { root: state, clean } = labState(...names)
   const cwd = mkdtempSync(join(state, 'files-'))
-  const run = (args: readonly string[], more: Partial<RunOptions> = {}): Promise<Ended> => quorate(args, { state, cwd, ...more }).ended
+  const run = (args: readonly string[], more: Partial<RunOptions> = {}): Promise<Ended> =>
+    quorate(args, { state, cwd, ...more }).ended
+
   const ok = async (args: readonly string[], more: Partial<RunOptions> = {}): Promise<Ended> =>
     succeeded(args, await run(args, more), state)
+
   const direct = async (command: readonly string[], args: readonly string[]): Promise<Ended> =>
     succeeded(args, await startProgram([...command, ...args], { state, cwd }).ended, state)
+
   afterAll(async () => {
     for (const name of names) await run(['down', name])
     await clean()
   })
-  /** A second `up` must have nothing to do. If it did something, its progress is part of the error. */
+
+  /**
+   * A second `up` must have nothing to do. If it did something, its progress is part of the error.
+   */
   const settled = async (path: string): Promise<void> => {
     const { out, err } = await ok(['up', path, '-o', 'json'])
     expect(JSON.parse(out), err).toMatchObject({ alreadyUp: true, changed: 0, changes: [] })
   }
+
   /** Sends a signal to a command when an event matches. Fails if the command has ended before. */
-  const killedAt = async (args: readonly string[], matches: (event: Event) => boolean, signal: NodeJS.Signals = 'SIGKILL') => {
+  const killedAt = async (
+    args: readonly string[],
+    matches: (event: Event) => boolean,
+    signal: NodeJS.Signals = 'SIGKILL',
+  ) => {
     let hit = false
     const ended = await run([...args, '-o', 'events'], {
       onEvent: (event, { pid }) => {
@@ -65,9 +97,12 @@ export const clusters = (...names: string[]) => {
         process.kill(pid, signal)
       },
     })
+
     expect(hit, ended.out.slice(-2000) + ended.err).toBe(true)
+
     return ended
   }
+
   return {
     state,
     cwd,
@@ -75,7 +110,7 @@ export const clusters = (...names: string[]) => {
     ok,
     settled,
     killedAt,
-    /** Writes a cluster file to the folder of this test. */
+    /** Writes a cluster file to the directory of this test. */
     write: (name: string, text: string): string => {
       const path = join(cwd, `${name}.yaml`)
       writeFileSync(path, text)
@@ -85,17 +120,32 @@ export const clusters = (...names: string[]) => {
     file: (name: string, spec: Record<string, unknown>, called = name): string => {
       const path = join(cwd, `${called}.yaml`)
       const whole = { endpoint: { address: '10.99.0.10' }, ...spec }
-      writeFileSync(path, stringify({ apiVersion: 'quorate.dev/v1alpha1', kind: 'Cluster', metadata: { name }, spec: whole }))
+      writeFileSync(
+        path,
+        stringify({
+          apiVersion: 'quorate.dev/v1alpha1',
+          kind: 'Cluster',
+          metadata: { name },
+          spec: whole,
+        }),
+      )
+
       return path
     },
-    /** Runs `up` twice. The second run must have nothing to do. Returns the claims, which all hold. */
+    /**
+     * Runs `up` twice. The second run must have nothing to do. Returns the checks, which all hold.
+     */
     upTwice: async (path: string): Promise<CheckResult[]> => {
-      const { checks } = JSON.parse((await ok(['up', path, '-o', 'json'])).out) as { checks: CheckResult[] }
-      expect(checks.filter((one) => one.verdict !== 'True')).toEqual([])
+      const { checks } = JSON.parse((await ok(['up', path, '-o', 'json'])).out) as {
+        checks: CheckResult[]
+      }
+      expect(checks.filter((check) => check.verdict !== 'True')).toEqual([])
+
       await settled(path)
       return checks
     },
-    kubectl: async (path: string, ...args: string[]): Promise<Ended> => direct(await kubectlCommand(state, path), args),
+    kubectl: async (path: string, ...args: string[]): Promise<Ended> =>
+      direct(await kubectlCommand(state, path), args),
     ssh: async (path: string, name: string, script: string): Promise<string> =>
       (await direct(await sshCommand(state, path, name), [script])).out,
     /** Runs a program of this computer in the network of the first cluster. */

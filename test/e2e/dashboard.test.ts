@@ -17,32 +17,46 @@ const patiently = { timeout: 240_000 }
 
 it('shows how the virtual IP leaves a machine without power, the remedy, and the repair', async () => {
   await ok(['up', file])
-  const server = spawn(process.execPath, [packageProgram('cli/main'), 'dashboard', file, '--no-open'], {
-    cwd,
-    env: { ...process.env, QUORATE_STATE: state },
-    stdio: ['ignore', 'pipe', 'inherit'],
-  })
+  const server = spawn(
+    process.execPath,
+    [packageProgram('cli/main'), 'dashboard', file, '--no-open'],
+    {
+      cwd,
+      env: { ...process.env, QUORATE_STATE: state },
+      stdio: ['ignore', 'pipe', 'inherit'],
+    },
+  )
+
   onTestFinished(() => endChild(server))
-  const [url] = await once(createInterface({ input: server.stdout }), 'line', { signal: AbortSignal.timeout(patiently.timeout) })
+  const [url] = await once(createInterface({ input: server.stdout }), 'line', {
+    signal: AbortSignal.timeout(patiently.timeout),
+  })
   const browser = await startBrowser()
+
   onTestFinished(() => browser.close())
   const { page, complaints } = await openPage(browser, url)
   const headline = () => page.locator('h1').textContent()
   const spare = () => page.locator('.layer .figure b').allTextContents()
-  const hasAddress = async (machine: string): Promise<boolean> => (await ssh(file, machine, 'ip -o addr')).includes(' 10.99.0.10/')
+  const hasAddress = async (machine: string): Promise<boolean> =>
+    (await ssh(file, machine, 'ip -o addr')).includes(' 10.99.0.10/')
 
   await expect.poll(headline, patiently).toBe(`${name} is redundant`)
   await expect.poll(() => drawnWith(page, 'data-holds'), patiently).toHaveLength(1)
   expect(await spare()).toEqual(['1', '2', '1'])
+
   const [holder, standby] = (await hasAddress('lb-1')) ? ['lb-1', 'lb-2'] : ['lb-2', 'lb-1']
   expect(await drawnWith(page, 'data-holds')).toEqual([holder])
 
   const lab = openLab(machinesOnly(name, 0, '10.99.0.0/24'), state)
   onTestFinished(() => lab.fleet.close())
   await lab.powerOff(holder)
+
   const stoppedMs = performance.now()
   await page.locator(`[data-machine=${standby}][data-holds]`).waitFor(patiently)
-  console.log(`The page showed the new holder ${Math.round(performance.now() - stoppedMs)} ms after the power loss.`)
+  console.log(
+    `The page showed the new holder ${Math.round(performance.now() - stoppedMs)} ms after the power loss.`,
+  )
+
   expect(await hasAddress(standby)).toBe(true)
   await expect.poll(() => drawnWith(page, 'data-holds'), patiently).toEqual([standby])
   await expect.poll(() => drawnWith(page, 'data-mark=bad'), patiently).toEqual([holder])
@@ -51,9 +65,12 @@ it('shows how the virtual IP leaves a machine without power, the remedy, and the
 
   const remedy = page.locator('.hero .command code').first()
   await expect.poll(() => remedy.textContent(), patiently).toMatch(/^quorate up /)
+
   await ok(((await remedy.textContent()) ?? '').split(' ').slice(1))
   await expect.poll(headline, patiently).toBe(`${name} is redundant`)
-  await expect.poll(() => page.getByRole('region', { name: 'quorate up' }).textContent(), patiently).toContain('done')
+  await expect
+    .poll(() => page.getByRole('region', { name: 'quorate up' }).textContent(), patiently)
+    .toContain('done')
   expect(complaints).toEqual([])
 
   server.kill('SIGINT')

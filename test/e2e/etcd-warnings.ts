@@ -7,5 +7,9 @@ const script = `for log in labs/*/machines/*/upper/var/log/pods/kube-system_etcd
 done
 head -n 1 /proc/pressure/cpu /proc/pressure/io; date -u +%FT%T`
 
-/** The last warnings of each etcd member in the labs of a state directory. They tell a slow disk or processor from an election or a rejected certificate. */
-export const etcdWarnings = (state: string): string => spawnSync('sh', ['-c', script], { cwd: state, encoding: 'utf8' }).stdout
+/**
+ * The last warnings of each etcd member in the labs of a state directory. They tell a slow disk or
+ * CPU from an election or a rejected certificate.
+ */
+export const etcdWarnings = (state: string): string =>
+  spawnSync('sh', ['-c', script], { cwd: state, encoding: 'utf8' }).stdout

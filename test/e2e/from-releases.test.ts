@@ -9,24 +9,45 @@ import { defaults } from '../../src/config/defaults.js'
 import { mirrorOf } from '../bundle/mirror.js'
 import { releaseServer } from '../bundle/release-server.js'
 
-const wanted = { kubernetesVersion: defaults.kubernetesVersion, source: 'auto', emit: () => undefined } as const
+const desired = {
+  kubernetesVersion: defaults.kubernetesVersion,
+  source: 'auto',
+  emit: () => undefined,
+} as const
+
 const dir = await mkdtemp('/var/tmp/quorate-from-releases-')
+
 afterAll(async () => {
   vi.unstubAllEnvs()
   await rm(dir, { recursive: true, force: true })
 })
 
-it('prepares the disks of machines during a download, and continues after its failure', async ({ onTestFinished }) => {
-  const original = await ensureBundle(wanted)
+it('prepares the disks of machines during a download, and continues after its failure', async ({
+  onTestFinished,
+}) => {
+  const original = await ensureBundle(desired)
   const { files, pinsDir } = await mirrorOf([original], dir, { isCompressed: false })
   const cache = openCache(join(dir, 'cache'))
-  const namesIn = async (folder: string): Promise<string[]> =>
-    (await readdir(join(cache.root, folder)).catch(() => [])).map((label) => label.replace(/-[^-]*$/, ''))
+
+  const namesIn = async (directory: string): Promise<string[]> =>
+    (await readdir(join(cache.root, directory)).catch(() => [])).map((label) =>
+      label.replace(/-[^-]*$/, ''),
+    )
+
   // The root file system does not depend on the source of the programs.
   await mkdir(join(cache.root, 'objects'), { recursive: true })
-  await symlink(dirname(original.rootfs), cache.place(rootfsLabel((await readPins(wanted.kubernetesVersion)).debian)))
+  await symlink(
+    dirname(original.rootfs),
+    cache.place(rootfsLabel((await readPins(desired.kubernetesVersion)).debian)),
+  )
 
-  const early = expect.arrayContaining(['image-etcd', 'image-coredns', 'image-pause', 'image-agnhost'])
+  const early = expect.arrayContaining([
+    'image-etcd',
+    'image-coredns',
+    'image-pause',
+    'image-agnhost',
+  ])
+
   const expectEarly = async (): Promise<void> => expect(await namesIn('objects')).toEqual(early)
   let isDamaged = true
   const server = await releaseServer(files, async ({ method, url = '' }, response) => {
@@ -35,9 +56,10 @@ it('prepares the disks of machines during a download, and continues after its fa
     response.end('something else')
     return true
   })
+
   onTestFinished(server.close)
   vi.stubEnv('QUORATE_RELEASES_URL', server.url)
-  const build = () => prepareBundle({ ...wanted, source: 'releases', cache, pinsDir })
+  const build = () => prepareBundle({ ...desired, source: 'releases', cache, pinsDir })
 
   await expect(build()).rejects.toMatchObject({ problem: { code: 'Q2006' } })
   await expectEarly()
@@ -47,7 +69,12 @@ it('prepares the disks of machines during a download, and continues after its fa
   const [first, second] = await Promise.all([build(), build()])
   expect(second.bundle).toEqual(first.bundle)
   expect(first.bundle.digest).toBe(original.digest)
-  expect(first.bundle.images.map(({ digest }) => digest)).toEqual(original.images.map(({ digest }) => digest))
-  const unpacked = await readdir(join(first.bundle.containerd, 'io.containerd.snapshotter.v1.overlayfs/snapshots'))
+  expect(first.bundle.images.map(({ digest }) => digest)).toEqual(
+    original.images.map(({ digest }) => digest),
+  )
+
+  const unpacked = await readdir(
+    join(first.bundle.containerd, 'io.containerd.snapshotter.v1.overlayfs/snapshots'),
+  )
   expect(unpacked).toHaveLength(original.images.length)
 })

@@ -13,25 +13,41 @@ import { type Ended, quorate, type RunOptions } from './quorate.js'
 import { labImage, labState } from './support.js'
 
 /**
- * Tests existing hosts: bare Debian machines that quorate reaches like real ones, with addresses, keys and known hosts from a file. Nothing
- * of the bundle is installed on them. They are lab machines only because the test needs some machines.
+ * Tests existing hosts: bare Debian machines that quorate reaches like real ones, with addresses,
+ * keys and known hosts from a file. Nothing of the bundle is installed on them. They are lab
+ * machines only because the test needs some machines.
  */
 const name = 't-hosts'
 const { root: labRoot, clean } = labState(name)
 const cwd = mkdtempSync(join(tmpdir(), 'quorate-hosts-'))
 const state = join(cwd, 'state')
 const file = join(cwd, 'cluster.yaml')
-const plain = initText({ name, controlPlanes: 3, workers: 0, balancers: 0, zones: 3, hardened: true }).replaceAll(
-  '[control-plane, etcd, balancer]',
-  '[control-plane, etcd, worker, balancer]',
-)
+
+const plain = initText({
+  name,
+  controlPlanes: 3,
+  workers: 0,
+  balancers: 0,
+  zones: 3,
+  hardened: true,
+}).replaceAll('[control-plane, etcd, balancer]', '[control-plane, etcd, worker, balancer]')
+
 const { cluster } = loadCluster(plain, file)
 if (!cluster) throw new Error('the file of this test does not load')
+
 /** Two more hosts for a second cluster. */
-const more: MachineSpec[] = [1, 2].map((n) => ({ name: `g-${n}`, address: `10.99.0.${50 + n}`, roles: ['worker'] }))
+const more: MachineSpec[] = [1, 2].map((n) => ({
+  name: `g-${n}`,
+  address: `10.99.0.${50 + n}`,
+  roles: ['worker'],
+}))
+
 let lab: Lab
 
-/** A host in service: a firewall that drops what it does not know, a page for users, and files that quorate has to replace. */
+/**
+ * A host in service: a firewall that drops what it does not know, a page for users, and files that
+ * quorate has to replace.
+ */
 const inService = `set -e
 nft -f - <<END
 table inet filter {
@@ -57,20 +73,34 @@ disabled_plugins = ["io.containerd.grpc.v1.cri"]
 [plugins."io.containerd.grpc.v1.cri".registry.mirrors."docker.io"]
   endpoint = ["https://mirror.example"]
 END`
+
 const listener = `systemd-run --quiet --unit=t-listener perl -MIO::Socket::INET -e '
   my $socket = IO::Socket::INET->new(LocalPort => 10250, Listen => 1) or die; sleep 1 while 1'
 until ss -Hltn sport = :10250 | grep -q LISTEN; do sleep 0.1; done`
+
 const administrator = `useradd --create-home --password '*' admin
 cp -r /root/.ssh /home/admin/ && chown -R admin /home/admin/.ssh`
+
 /** What must be the same after the cluster has left. */
 const ownersState = `find /etc /usr/local /opt /var/www -xdev -type f -exec sha256sum {} + | sort -k2
 nft list ruleset; ip -4 route; sysctl net.ipv4.tcp_retries2; curl -s http://127.0.0.1/`
+
 let before = ''
 
-const login = () => ({ user: 'root', identityFile: lab.paths.identity, knownHostsFile: lab.paths.knownHosts })
+const login = () => ({
+  user: 'root',
+  identityFile: lab.paths.identity,
+  knownHostsFile: lab.paths.knownHosts,
+})
 
 const run = (args: readonly string[], onEvent?: RunOptions['onEvent']): Promise<Ended> =>
-  quorate(args, { state, cwd, prefix: inNamespace(lab.paths), limitMs: 400_000, ...(onEvent ? { onEvent } : {}) }).ended
+  quorate(args, {
+    state,
+    cwd,
+    prefix: inNamespace(lab.paths),
+    limitMs: 400_000,
+    ...(onEvent ? { onEvent } : {}),
+  }).ended
 
 /** Fails with the output of the command. */
 const ok = async (args: readonly string[]): Promise<Ended> => {
@@ -83,13 +113,23 @@ beforeAll(async () => {
   const image = await labImage()
   const empty = join(cwd, 'empty')
   mkdirSync(empty)
+
   const all = { ...cluster, machines: [...cluster.machines, ...more] }
   lab = openLab(all, labRoot)
   await lab.prepare()
-  await Promise.all(all.machines.map((m) => lab.boot(m.name, { ...image, layer: empty, containerd: empty, digest: 'nothing' })))
+
+  await Promise.all(
+    all.machines.map((machine) =>
+      lab.boot(machine.name, { ...image, layer: empty, containerd: empty, digest: 'nothing' }),
+    ),
+  )
+
   await lab.fleet.machine('g-1').sh(inService)
   before = (await lab.fleet.machine('g-1').sh(ownersState)).stdout
-  writeFileSync(file, plain.replace('  machines:\n', `  ssh: ${JSON.stringify(login())}\n  machines:\n`))
+  writeFileSync(
+    file,
+    plain.replace('  machines:\n', `  ssh: ${JSON.stringify(login())}\n  machines:\n`),
+  )
 })
 
 afterAll(async () => {
@@ -104,14 +144,22 @@ describe('hosts over SSH', () => {
     writeFileSync(join(cwd, 'nobody'), '')
     writeFileSync(
       strange,
-      plain.replace('  machines:\n', `  ssh: { user: root, identityFile: ${lab.paths.identity}, knownHostsFile: nobody }\n  machines:\n`),
+      plain.replace(
+        '  machines:\n',
+        `  ssh: { user: root, identityFile: ${lab.paths.identity}, knownHostsFile: nobody }\n  machines:\n`,
+      ),
     )
+
     const ended = await run(['apply', strange])
     expect(ended.exit).not.toBe(0)
     expect(ended.err).toContain('Q3007')
-    expect((await lab.fleet.machine('cp-1').sh('ls /usr/local/bin /etc/kubernetes 2>&1', { allowFailure: true })).stdout).not.toContain(
-      'kubelet',
-    )
+    expect(
+      (
+        await lab.fleet
+          .machine('cp-1')
+          .sh('ls /usr/local/bin /etc/kubernetes 2>&1', { allowFailure: true })
+      ).stdout,
+    ).not.toContain('kubelet')
   })
 
   it.each([
@@ -120,78 +168,136 @@ describe('hosts over SSH', () => {
   ])('changes nothing if %s', async (_, code, user, prepare) => {
     const host = lab.fleet.machine('g-2')
     await host.sh(prepare)
+
     const unready = join(cwd, 'unready.yaml')
     const spec = {
       endpoint: { address: '10.99.0.41' },
       ssh: { ...login(), user },
-      machines: [{ name: 'g-2', address: host.address, roles: ['control-plane', 'etcd', 'worker', 'balancer'] }],
+      machines: [
+        {
+          name: 'g-2',
+          address: host.address,
+          roles: ['control-plane', 'etcd', 'worker', 'balancer'],
+        },
+      ],
     }
-    writeFileSync(unready, stringify({ apiVersion: 'quorate.dev/v1alpha1', kind: 'Cluster', metadata: { name: 't-unready' }, spec }))
+
+    writeFileSync(
+      unready,
+      stringify({
+        apiVersion: 'quorate.dev/v1alpha1',
+        kind: 'Cluster',
+        metadata: { name: 't-unready' },
+        spec,
+      }),
+    )
+
     // Without the page of g-1, the last command fails.
-    const state = async (): Promise<string> => (await host.sh(ownersState, { allowFailure: true })).stdout
+    const state = async (): Promise<string> =>
+      (await host.sh(ownersState, { allowFailure: true })).stdout
+
     const had = await state()
     const refused = await run(['apply', unready])
     expect(refused.exit).not.toBe(0)
     expect(refused.err).toContain(`error ${code}: g-2`)
     expect(await state()).toBe(had)
+
     await host.sh('systemctl stop t-listener 2>/dev/null; userdel -r admin 2>/dev/null; true')
   })
 
   it('plans the installation of bare hosts', async () => {
-    const { steps } = JSON.parse((await run(['plan', file, '-o', 'json'])).out) as { steps: { id: string; state: string }[] }
-    expect(steps.filter((s) => s.id.startsWith('lab/'))).toEqual([])
-    expect(steps.find((s) => s.id === 'machines/install/cp-1')?.state).toBe('todo')
+    const { steps } = JSON.parse((await run(['plan', file, '-o', 'json'])).out) as {
+      steps: { id: string; state: string }[]
+    }
+    expect(steps.filter((step) => step.id.startsWith('lab/'))).toEqual([])
+    expect(steps.find((step) => step.id === 'machines/install/cp-1')?.state).toBe('todo')
   })
 
   it('installs the bundle and creates the cluster, and has nothing to do the second time', async () => {
     await ok(['apply', file])
-    expect(JSON.parse((await run(['apply', file, '-o', 'json'])).out)).toMatchObject({ alreadyUp: true, changes: [] })
+    expect(JSON.parse((await run(['apply', file, '-o', 'json'])).out)).toMatchObject({
+      alreadyUp: true,
+      changes: [],
+    })
+
     await ok(['check', file])
     // The kubelet deletes other images when the disk is nearly full.
-    const images = await lab.fleet.machine('cp-1').sh('ctr --namespace k8s.io images ls | grep "^registry.k8s.io/"')
-    expect(images.stdout.split('\n').filter((line) => line && !line.includes('io.cri-containerd.pinned=pinned'))).toEqual([])
+    const images = await lab.fleet
+      .machine('cp-1')
+      .sh('ctr --namespace k8s.io images ls | grep "^registry.k8s.io/"')
+
+    expect(
+      images.stdout
+        .split('\n')
+        .filter((line) => line && !line.includes('io.cri-containerd.pinned=pinned')),
+    ).toEqual([])
   })
 
   const desk = mkdtempSync(join(cwd, 'desk-'))
   /** The second computer has no Kubernetes components, and needs none. */
   const cache = join(cwd, 'cache-2')
+
   const second = (args: readonly string[], onEvent?: RunOptions['onEvent']): Promise<Ended> =>
     quorate(args, {
-      ...{ state: join(cwd, 'state-2'), cwd: desk, prefix: inNamespace(lab.paths), limitMs: 400_000 },
+      ...{
+        state: join(cwd, 'state-2'),
+        cwd: desk,
+        prefix: inNamespace(lab.paths),
+        limitMs: 400_000,
+      },
       env: { QUORATE_CACHE: cache },
       ...(onEvent ? { onEvent } : {}),
     }).ended
+
   const adopt = (): string[] => {
     // Usually ssh_config contains the host keys and the login key.
     const access = ['--identity', lab.paths.identity, '--known-hosts', lab.paths.knownHosts]
     return ['adopt', `root@${cluster.machines[0]?.address}`, ...access, '-o', 'json']
   }
+
   let fetched = ''
 
   it('cannot be changed from another computer until its operator has adopted it', async () => {
-    const before = (await lab.fleet.machine('cp-1').sh('cat /etc/kubernetes/pki/*.crt | sha256sum')).stdout
+    const before = (await lab.fleet.machine('cp-1').sh('cat /etc/kubernetes/pki/*.crt | sha256sum'))
+      .stdout
     const refused = await second(['apply', file])
     expect([refused.exit, refused.err]).toEqual([1, expect.stringContaining('quorate adopt root@')])
-    expect((await lab.fleet.machine('cp-1').sh('cat /etc/kubernetes/pki/*.crt | sha256sum')).stdout).toBe(before)
+    expect(
+      (await lab.fleet.machine('cp-1').sh('cat /etc/kubernetes/pki/*.crt | sha256sum')).stdout,
+    ).toBe(before)
+
     const adopted = await second(adopt())
     expect(adopted.exit, adopted.err).toBe(0)
+
     fetched = (JSON.parse(adopted.out) as { file: string }).file
     expect((await second(['check', fetched])).exit).toBe(0)
-    expect(JSON.parse((await second(['apply', fetched, '-o', 'json'])).out)).toMatchObject({ alreadyUp: true, changes: [] })
+    expect(JSON.parse((await second(['apply', fetched, '-o', 'json'])).out)).toMatchObject({
+      alreadyUp: true,
+      changes: [],
+    })
     expect(existsSync(cache)).toBe(false)
-    expect(JSON.parse((await ok(['apply', file, '-o', 'json'])).out)).toMatchObject({ alreadyUp: true, changes: [] })
+    expect(JSON.parse((await ok(['apply', file, '-o', 'json'])).out)).toMatchObject({
+      alreadyUp: true,
+      changes: [],
+    })
   })
 
   it('cannot be changed with previous keys while another operator replaces them', async () => {
-    await second(['certs', 'rotate-ca', fetched, '--only', 'front-proxy', '--yes', name, '-o', 'events'], ({ type }, { pid }) => {
-      if (type === 'steps.planned') process.kill(pid, 'SIGINT')
-    })
+    await second(
+      ['certs', 'rotate-ca', fetched, '--only', 'front-proxy', '--yes', name, '-o', 'events'],
+      ({ type }, { pid }) => {
+        if (type === 'steps.planned') process.kill(pid, 'SIGINT')
+      },
+    )
+
     const refused = await run(['apply', file])
     expect([refused.exit, refused.err]).toEqual([1, expect.stringContaining('Q4050')])
+
     await ok(adopt())
     await run(['apply', file, '-o', 'events'], ({ type }, { pid }) => {
       if (type === 'steps.planned') process.kill(pid, 'SIGKILL')
     })
+
     // The lock of the killed command on the hosts does not prevent the next one on this computer.
     await ok(['apply', file])
   })
@@ -202,16 +308,41 @@ describe('hosts over SSH', () => {
   })
 
   it('drills hosts after a confirmation, and excludes faults that need access from outside', async () => {
-    const args = ['drill', file, '--only', 'etcd-follower-kill,holder-power', '--yes', name, '--out', join(cwd, 'drill'), '-o', 'json']
+    const args = [
+      'drill',
+      file,
+      '--only',
+      'etcd-follower-kill,holder-power',
+      '--yes',
+      name,
+      '--out',
+      join(cwd, 'drill'),
+      '-o',
+      'json',
+    ]
+
     const ended = await run(args)
     expect([0, 4], ended.err).toContain(ended.exit)
+
     const { faults } = JSON.parse(ended.out) as DrillReport
-    expect(faults.map((one) => one.id)).toEqual(['no-fault', 'etcd-follower-kill', 'probe-path-cut'])
-    expect(readFileSync(join(cwd, 'drill', 'run.json'), 'utf8')).toContain('only machines made by quorate can be acted on from outside')
-    const [drilled] = faults.filter((one) => one.id === 'etcd-follower-kill')
-    const said = JSON.stringify(drilled?.reasons)
-    expect([drilled?.effectProof.proven, drilled?.undoProof.proven, drilled?.safety.verdict], said).toEqual([true, true, 'valid'])
-    expect((await lab.fleet.machine('cp-1').sh('ls /run/quorate/operator', { allowFailure: true })).exit).not.toBe(0)
+    expect(faults.map((fault) => fault.id)).toEqual([
+      'no-fault',
+      'etcd-follower-kill',
+      'probe-path-cut',
+    ])
+    expect(readFileSync(join(cwd, 'drill', 'run.json'), 'utf8')).toContain(
+      'only machines made by quorate can be acted on from outside',
+    )
+
+    const [drilled] = faults.filter((fault) => fault.id === 'etcd-follower-kill')
+    const output = JSON.stringify(drilled?.reasons)
+    expect(
+      [drilled?.effectProof.proven, drilled?.undoProof.proven, drilled?.safety.verdict],
+      output,
+    ).toEqual([true, true, 'valid'])
+    expect(
+      (await lab.fleet.machine('cp-1').sh('ls /run/quorate/operator', { allowFailure: true })).exit,
+    ).not.toBe(0)
   })
 
   it('run the control plane of a second cluster, with an existing etcd', async () => {
@@ -221,11 +352,18 @@ describe('hosts over SSH', () => {
       'etcd.crt': 'apiserver-etcd-client.crt',
       'etcd.key': 'apiserver-etcd-client.key',
     }))
-      writeFileSync(join(cwd, own), (await machine('cp-1').sh(`cat /etc/kubernetes/pki/${there}`)).stdout, { mode: 0o600 })
+      writeFileSync(
+        join(cwd, own),
+        (await machine('cp-1').sh(`cat /etc/kubernetes/pki/${there}`)).stdout,
+        { mode: 0o600 },
+      )
+
     const guest = join(cwd, 'guest.yaml')
     const spec = {
       endpoint: { address: '10.99.0.40' },
-      controlPlane: { hosted: { cluster: 'cluster.yaml', service: { type: 'NodePort', port: 30443 } } },
+      controlPlane: {
+        hosted: { cluster: 'cluster.yaml', service: { type: 'NodePort', port: 30443 } },
+      },
       etcd: {
         external: {
           endpoints: cluster.machines.map((m) => `https://${m.address}:2379`),
@@ -236,34 +374,67 @@ describe('hosts over SSH', () => {
       ssh: login(),
       machines: more,
     }
-    writeFileSync(guest, stringify({ apiVersion: 'quorate.dev/v1alpha1', kind: 'Cluster', metadata: { name: 't-hosted' }, spec }))
+
+    writeFileSync(
+      guest,
+      stringify({
+        apiVersion: 'quorate.dev/v1alpha1',
+        kind: 'Cluster',
+        metadata: { name: 't-hosted' },
+        spec,
+      }),
+    )
+
     await ok(['apply', guest])
-    expect(JSON.parse((await run(['apply', guest, '-o', 'json'])).out)).toMatchObject({ alreadyUp: true, changes: [] })
+    expect(JSON.parse((await run(['apply', guest, '-o', 'json'])).out)).toMatchObject({
+      alreadyUp: true,
+      changes: [],
+    })
+
     await ok(['check', guest])
     const keys = await machine('cp-1').sh(
       `etcdctl --endpoints=https://127.0.0.1:2379 --cacert=/etc/kubernetes/pki/etcd/ca.crt --cert=/etc/kubernetes/pki/apiserver-etcd-client.crt --key=/etc/kubernetes/pki/apiserver-etcd-client.key get /guest/minions --prefix --keys-only`,
     )
-    expect(keys.stdout.split('\n').filter(Boolean)).toEqual(['/guest/minions/g-1', '/guest/minions/g-2'])
+
+    expect(keys.stdout.split('\n').filter(Boolean)).toEqual([
+      '/guest/minions/g-1',
+      '/guest/minions/g-2',
+    ])
+
     await ok(['check', file])
-    expect((await machine('g-1').sh('curl -s http://127.0.0.1/')).stdout).toBe('hello from the owner\n')
-    const used = await machine('g-1').sh('containerd --config /run/quorate-containerd/config.toml config dump')
+    expect((await machine('g-1').sh('curl -s http://127.0.0.1/')).stdout).toBe(
+      'hello from the owner\n',
+    )
+
+    const used = await machine('g-1').sh(
+      'containerd --config /run/quorate-containerd/config.toml config dump',
+    )
     expect(used.stdout).toContain("endpoint = ['https://mirror.example']")
   })
 
   it('are restored when the cluster leaves them', async () => {
     const guest = join(cwd, 'guest.yaml')
-    expect(await run(['leave', guest])).toMatchObject({ exit: 2, err: expect.stringContaining('Q4101') })
+    expect(await run(['leave', guest])).toMatchObject({
+      exit: 2,
+      err: expect.stringContaining('Q4101'),
+    })
     expect((await run(['leave', file, '--yes', name])).err).toContain('t-hosted')
+
     const left = await ok(['leave', guest, '--yes', 't-hosted', '-o', 'json'])
     expect(JSON.parse(left.out)).toMatchObject({ removed: ['g-1', 'g-2'] })
     expect((await lab.fleet.machine('g-1').sh(ownersState)).stdout).toBe(before)
-    expect(JSON.parse((await run(['leave', guest, '--yes', 't-hosted', '-o', 'json'])).out)).toMatchObject({ removed: [] })
+    expect(
+      JSON.parse((await run(['leave', guest, '--yes', 't-hosted', '-o', 'json'])).out),
+    ).toMatchObject({ removed: [] })
   })
 
   it('never removes hosts', async () => {
     const ended = await run(['down', file])
     expect(ended.out).not.toContain('removed')
-    expect((await lab.fleet.machine('cp-1').sh('systemctl is-active kubelet')).stdout).toBe('active\n')
+    expect((await lab.fleet.machine('cp-1').sh('systemctl is-active kubelet')).stdout).toBe(
+      'active\n',
+    )
+
     await ok(['check', file])
   })
 })

@@ -7,7 +7,15 @@ import { tracesOf } from './traces.js'
 
 const name = 't-installed'
 const { state, cwd, write } = clusters(name)
-const file = write(name, readFileSync(packageFile('examples/single.yaml'), 'utf8').replace(/^ {2}name: .*/m, `  name: ${name}`))
+
+const file = write(
+  name,
+  readFileSync(packageFile('examples/single.yaml'), 'utf8').replace(
+    /^ {2}name: .*/m,
+    `  name: ${name}`,
+  ),
+)
+
 const { archive, gitUrl, globally, asDependency } = installations()
 
 it.each([
@@ -19,8 +27,9 @@ it.each([
   const quorate = (...args: string[]) => run(cwd, [command, ...args], { QUORATE_STATE: state })
   const { checks, alreadyUp } = JSON.parse(quorate('up', file, '-o', 'json'))
   expect(alreadyUp).toBe(false)
-  expect([...new Set(checks.map((one) => one.verdict))]).toEqual(['True'])
+  expect([...new Set(checks.map((check) => check.verdict))]).toEqual(['True'])
   expect(quorate('kubectl', '--file', file, 'get', 'nodes', '--no-headers')).toMatch(/^\S+ +Ready /)
+
   quorate('down', name)
   expect(tracesOf(name, state)).toEqual([])
 })

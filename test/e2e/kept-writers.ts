@@ -12,54 +12,86 @@ interface Client {
 
 export interface Access {
   server: string
-  /** Called for each connection, so that a client follows new authorities as a pod does. */
+  /** Called for each connection, so that a client follows new CAs as a pod does. */
   tls: () => object
   token: string
 }
 
 const limitMs = 30_000
-/** The API server repeats a patch after each conflict. So a backlog of patches for one object would overload the cluster. */
+/**
+ * The API server repeats a patch after each conflict. So a backlog of patches for one object would
+ * overload the cluster.
+ */
 const mostRunning = 6
-const headersOf = ({ token }: Access) => ({ 'content-type': 'application/merge-patch+json', authorization: `Bearer ${token}` })
+
+const headersOf = ({ token }: Access) => ({
+  'content-type': 'application/merge-patch+json',
+  authorization: `Bearer ${token}`,
+})
+
 const requireOk = (status: number | undefined, body: string): void => {
-  if (status !== 200) throw new Error(`${status ?? 'closed'} ${/"message": ?"(.*)"/.exec(body)?.[1]?.slice(0, 200) ?? body}`)
+  if (status !== 200)
+    throw new Error(
+      `${status ?? 'closed'} ${/"message": ?"(.*)"/.exec(body)?.[1]?.slice(0, 200) ?? body}`,
+    )
 }
 
-/** A pool of HTTP/1.1 connections. A server that ends closes all idle ones at once, and Node notices that only when it uses the next one. */
+/**
+ * A pool of HTTP/1.1 connections. A server that ends closes all idle ones at once, and Node notices
+ * that only when it uses the next one.
+ */
 const http1 = (access: Access): Client => {
   const agent = new Agent({ keepAlive: true })
   agent.createConnection = (options) => connect({ ...options, ...access.tls() })
+
   const patch = (path, body) =>
     new Promise<void>((resolve, reject) => {
-      const options = { agent, method: 'PATCH', headers: headersOf(access), signal: AbortSignal.timeout(limitMs) }
+      const options = {
+        agent,
+        method: 'PATCH',
+        headers: headersOf(access),
+        signal: AbortSignal.timeout(limitMs),
+      }
+
       const sent = request(access.server + path, options, (response) => {
         text(response)
           .then((answer) => requireOk(response.statusCode, answer))
           .then(resolve, reject)
       })
+
       sent.on('error', ({ message }) => {
         for (const idle of Object.values(agent.freeSockets).flat()) idle.destroy()
         reject(new Error(`${message} on a ${sent.reusedSocket ? 'kept' : 'new'} connection`))
       })
       sent.end(body)
     })
+
   return { patch, close: () => agent.destroy() }
 }
 
 /** One HTTP/2 connection, which is replaced after GOAWAY or an error. */
 const http2 = (access: Access): Client => {
   let session: ClientHttp2Session | undefined
+
   const patch = async (path, body) => {
     // The streams report the errors of their session.
-    if (!session || session.closed || session.destroyed) session = connectHttp2(access.server, access.tls()).on('error', () => undefined)
-    const stream = session.request({ ':method': 'PATCH', ':path': path, ...headersOf(access) }, { signal: AbortSignal.timeout(limitMs) })
+    if (!session || session.closed || session.destroyed)
+      session = connectHttp2(access.server, access.tls()).on('error', () => undefined)
+
+    const stream = session.request(
+      { ':method': 'PATCH', ':path': path, ...headersOf(access) },
+      { signal: AbortSignal.timeout(limitMs) },
+    )
     let status: number | undefined
+
     stream.on('response', (headers) => {
       status = headers[':status']
     })
-    const answer = await text(stream.end(body))
-    requireOk(status, answer)
+
+    const response = await text(stream.end(body))
+    requireOk(status, response)
   }
+
   return { patch, close: () => session?.destroy() }
 }
 
@@ -68,22 +100,31 @@ const clients = { http1, http2 }
 /** Each client writes to the ConfigMap with its name, in the namespace `default`. */
 export const writerNames = Object.keys(clients)
 
-/** The server and the authorities that a kubeconfig has at the time of each connection. */
+/** The server and the CAs that a kubeconfig has at the time of each connection. */
 export const accessOf = (kubeconfig: string, token: string): Access => {
-  const field = (name: string): string => new RegExp(`${name}: (\\S+)`).exec(readFileSync(kubeconfig, 'utf8'))?.[1] ?? ''
-  return { server: field('server'), tls: () => ({ ca: Buffer.from(field('certificate-authority-data'), 'base64') }), token }
+  const field = (name: string): string =>
+    new RegExp(`${name}: (\\S+)`).exec(readFileSync(kubeconfig, 'utf8'))?.[1] ?? ''
+
+  return {
+    server: field('server'),
+    tls: () => ({ ca: Buffer.from(field('certificate-authority-data'), 'base64') }),
+    token,
+  }
 }
 
 /**
- * Writes ten times a second with each client until `stop`, unless `mostRunning` writes have not ended. A write that fails is repeated once,
- * without a pause. `retried` and `failed` have a line for each write that failed once or twice, with the times and the reasons.
+ * Writes ten times a second with each client until `stop`, unless `mostRunning` writes have not
+ * ended. A write that fails is repeated once, without a pause. `retried` and `failed` have a line
+ * for each write that failed once or twice, with the times and the reasons.
  */
 export const startKeptWriters = (access: Access) => {
   const result = { writes: 0, retried: [] as string[], failed: [] as string[] }
   const running = new Set<Promise<void>>()
   const opened = Object.entries(clients).map(([name, open]) => ({ name, ...open(access) }))
+
   const write = async ({ name, patch }: (typeof opened)[number]): Promise<void> => {
     const body = JSON.stringify({ data: { n: String(++result.writes) } })
+
     const attempt = (): Promise<string | undefined> => {
       const start = new Date()
       return patch(`/api/v1/namespaces/default/configmaps/${name}`, body).then(
@@ -91,18 +132,25 @@ export const startKeptWriters = (access: Access) => {
         ({ message }) => `${start.toISOString()} +${Date.now() - start.getTime()} ms: ${message}`,
       )
     }
+
     const first = await attempt()
     if (first === undefined) return
+
     const second = await attempt()
-    result[second === undefined ? 'retried' : 'failed'].push([name, first, second].filter(Boolean).join(' | '))
+    result[second === undefined ? 'retried' : 'failed'].push(
+      [name, first, second].filter(Boolean).join(' | '),
+    )
   }
+
   const timer = setInterval(() => {
     if (running.size >= mostRunning) return
+
     for (const client of opened) {
       const one = write(client).finally(() => running.delete(one))
       running.add(one)
     }
   }, 100)
+
   return {
     stop: async () => {
       clearInterval(timer)

@@ -7,7 +7,9 @@ import { hostNetwork, tracesOf } from './traces.js'
 
 const name = 't-killed-up'
 const { state, cwd, write, ok, killedAt } = clusters(name)
-// The smallest cluster with redundancy: three machines with all roles. It starts quickly and is interrupted often.
+
+// The smallest cluster with redundancy: three machines with all roles. It starts quickly and is
+// interrupted often.
 const file = write(
   name,
   initText({ name, controlPlanes: 3, workers: 0, balancers: 0, zones: 3 }).replaceAll(
@@ -15,6 +17,7 @@ const file = write(
     '[control-plane, etcd, worker, balancer]',
   ),
 )
+
 const before = hostNetwork()
 
 describe('a quorate process that is killed', () => {
@@ -32,7 +35,10 @@ describe('a quorate process that is killed', () => {
   it('the cluster is healthy after all interruptions', async () => {
     await ok(['up', file])
     await ok(['check', file])
-    expect(JSON.parse((await ok(['up', file, '-o', 'json'])).out)).toMatchObject({ alreadyUp: true, changes: [] })
+    expect(JSON.parse((await ok(['up', file, '-o', 'json'])).out)).toMatchObject({
+      alreadyUp: true,
+      changes: [],
+    })
   })
 
   it('stops at the next safe point after Ctrl-C, and continues in the next run', async () => {
@@ -47,6 +53,7 @@ describe('a quorate process that is killed', () => {
     setTimeout(() => process.kill(first.pid, 'SIGKILL'), 500)
     await first.ended
     await ok(['down', file])
+
     expect(tracesOf(name, state)).toEqual([])
     expect(hostNetwork()).toBe(before)
   })

@@ -14,10 +14,17 @@ import { openLaptop } from '../laptop/laptop.js'
 import { machine } from './clusters.js'
 import { labImage, labState, machinesOnly } from './support.js'
 
-/** The life of a cluster on three hosts, from a computer that can run none of its programs. Each test needs the one before. */
+/**
+ * The life of a cluster on three hosts, from a computer that can run none of its programs. Each
+ * test needs the one before.
+ */
 const name = 't-laptop'
 const { kubernetesVersion } = defaults
-const machines = [1, 2, 3].map((n) => machine(`cp-${n}`, 20 + n, ['control-plane', 'etcd', 'worker', 'balancer']))
+
+const machines = [1, 2, 3].map((n) =>
+  machine(`cp-${n}`, 20 + n, ['control-plane', 'etcd', 'worker', 'balancer']),
+)
+
 const { root, clean } = labState(name)
 const lab = openLab({ ...machinesOnly(name, 0, '10.99.0.0/24'), machines }, root)
 let laptop: Awaited<ReturnType<typeof openLaptop>>
@@ -27,24 +34,46 @@ const ok = async (...args: string[]) => {
   expect(ended.exit, `${args.join(' ')}\n${ended.out}\n${ended.err}`).toBe(0)
   return ended
 }
+
 const sh = async (host: string, script: string) => (await lab.fleet.machine(host).sh(script)).stdout
+
 const write = (fields: object = {}) => {
-  const spec = { endpoint: { address: '10.99.0.10' }, timing: 'standard', ssh: laptop.ssh, machines, ...fields }
-  writeFileSync(laptop.at('cluster.yaml'), stringify({ apiVersion: 'quorate.dev/v1alpha1', kind: 'Cluster', metadata: { name }, spec }))
+  const spec = {
+    endpoint: { address: '10.99.0.10' },
+    timing: 'standard',
+    ssh: laptop.ssh,
+    machines,
+    ...fields,
+  }
+
+  writeFileSync(
+    laptop.at('cluster.yaml'),
+    stringify({ apiVersion: 'quorate.dev/v1alpha1', kind: 'Cluster', metadata: { name }, spec }),
+  )
 }
+
 const expectNoTrials = async () => {
-  for (const host of machines) expect(await sh(host.name, 'ls /usr/local; pgrep -lu 65533 || true')).not.toMatch(/quorate-try|^\d/m)
+  for (const host of machines)
+    expect(await sh(host.name, 'ls /usr/local; pgrep -lu 65533 || true')).not.toMatch(
+      /quorate-try|^\d/m,
+    )
 }
 
 beforeAll(async () => {
   const empty = join(root, 'empty')
   mkdirSync(empty)
+
   const bare = { ...(await labImage()), layer: empty, containerd: empty, digest: 'nothing' }
   await lab.prepare(undefined, { pulls: false })
   await Promise.all(machines.map((host) => lab.boot(host.name, bare)))
+
   const bundle = await ensureBundle({ kubernetesVersion, source: 'auto', emit: () => undefined })
-  const [path, kubectl] = [`/dl.k8s.io/${kubernetesVersion}/bin/darwin/${otherProcessor}/kubectl`, readFileSync(bundle.binaries.kubectl)]
+  const [path, kubectl] = [
+    `/dl.k8s.io/${kubernetesVersion}/bin/darwin/${otherProcessor}/kubectl`,
+    readFileSync(bundle.binaries.kubectl),
+  ]
   const checksum = Buffer.from(createHash('sha512').update(kubectl).digest('hex'))
+
   laptop = await openLaptop(lab.paths, bundle, { [path]: kubectl, [`${path}.sha512`]: checksum })
 })
 
@@ -56,12 +85,21 @@ afterAll(async () => {
 
 it('up names the container, and elect names Linux', async () => {
   const { exit, err } = await laptop.run(['up'])
-  expect([exit, err]).toEqual([2, expect.stringMatching(`${problemCodes['linux-required']}[^]*container`)])
-  expect((await laptop.run(['elect', '--lock', 'a', '--etcd', 'http://127.0.0.1:1', '--', 'node'])).err).toContain('needs Linux')
+  expect([exit, err]).toEqual([
+    2,
+    expect.stringMatching(`${problemCodes['linux-required']}[^]*container`),
+  ])
+  expect(
+    (await laptop.run(['elect', '--lock', 'a', '--etcd', 'http://127.0.0.1:1', '--', 'node'])).err,
+  ).toContain('needs Linux')
 })
 
 it('apply downloads the programs for the hosts, and lets a host read the settings first', async () => {
-  write({ kubelet: { config: { maxPodz: 5 } }, controlPlane: { extraArgs: { scheduler: { 'no-such': 'flag' } } } })
+  write({
+    kubelet: { config: { maxPodz: 5 } },
+    controlPlane: { extraArgs: { scheduler: { 'no-such': 'flag' } } },
+  })
+
   const { exit, err } = await laptop.run(['apply', 'cluster.yaml'])
   expect([exit, err]).toEqual([2, expect.stringContaining('unknown field maxPodz')])
   expect(err).toContain('unknown flag: --no-such')
@@ -73,18 +111,34 @@ it('the bundle goes through an archive, and builds the cluster without the mirro
   renameSync(laptop.at('.cache'), laptop.at('former-cache'))
   await ok('bundle', 'import', 'bundle.tar')
   await ok('bundle', 'verify')
+
   // The hosts share the disk of this computer, which may be nearly full.
-  write({ kubelet: { config: { maxPods: 50, evictionHard: { 'nodefs.available': '1Gi', 'imagefs.available': '1Gi' } } } })
-  const built = await laptop.run(['apply', 'cluster.yaml'], { env: { QUORATE_RELEASES_URL: 'http://127.0.0.1:1' } })
+  write({
+    kubelet: {
+      config: {
+        maxPods: 50,
+        evictionHard: { 'nodefs.available': '1Gi', 'imagefs.available': '1Gi' },
+      },
+    },
+  })
+
+  const built = await laptop.run(['apply', 'cluster.yaml'], {
+    env: { QUORATE_RELEASES_URL: 'http://127.0.0.1:1' },
+  })
   expect(built.exit, built.err).toBe(0)
   expect(built.err).not.toContain('not checked')
-  expect(JSON.parse((await ok('apply', 'cluster.yaml', '-o', 'json')).out)).toMatchObject({ alreadyUp: true })
+  expect(JSON.parse((await ok('apply', 'cluster.yaml', '-o', 'json')).out)).toMatchObject({
+    alreadyUp: true,
+  })
 })
 
 it('status, check, kubectl and doctor work', async () => {
   await ok('status', 'cluster.yaml')
   await ok('check', 'cluster.yaml')
-  expect((await ok('kubectl', '--file', 'cluster.yaml', '--', 'get', 'nodes', '-o', 'name')).out).toBe('node/cp-1\nnode/cp-2\nnode/cp-3\n')
+  expect(
+    (await ok('kubectl', '--file', 'cluster.yaml', '--', 'get', 'nodes', '-o', 'name')).out,
+  ).toBe('node/cp-1\nnode/cp-2\nnode/cp-3\n')
+
   writeFileSync(laptop.at('haproxy.cfg'), await sh('cp-1', 'cat /etc/haproxy/haproxy.cfg'))
   await ok('doctor', 'haproxy.cfg')
 })
@@ -96,15 +150,36 @@ it('report has the failure of an exec probe, without the password in its command
   const image = images.split('\n').find((reference) => reference.includes('/pause:'))
 
   // The image has no redis-cli, so the kubelet logs the whole command.
-  const readinessProbe = { periodSeconds: 2, exec: { command: ['redis-cli', '-a', password, 'ping'] } }
-  const spec = { nodeName: 'cp-1', terminationGracePeriodSeconds: 1, containers: [{ name: 'cache', image, readinessProbe }] }
-  writeFileSync(laptop.at('pod.yaml'), stringify({ apiVersion: 'v1', kind: 'Pod', metadata: { name: 'cache' }, spec }))
+  const readinessProbe = {
+    periodSeconds: 2,
+    exec: { command: ['redis-cli', '-a', password, 'ping'] },
+  }
+
+  const spec = {
+    nodeName: 'cp-1',
+    terminationGracePeriodSeconds: 1,
+    containers: [{ name: 'cache', image, readinessProbe }],
+  }
+
+  writeFileSync(
+    laptop.at('pod.yaml'),
+    stringify({ apiVersion: 'v1', kind: 'Pod', metadata: { name: 'cache' }, spec }),
+  )
   await kubectl('apply', '--filename', laptop.at('pod.yaml'))
-  await expect.poll(() => sh('cp-1', 'journalctl --unit kubelet --lines 50'), { timeout: 120_000, interval: 1000 }).toContain(password)
+
+  await expect
+    .poll(() => sh('cp-1', 'journalctl --unit kubelet --lines 50'), {
+      timeout: 120_000,
+      interval: 1000,
+    })
+    .toContain(password)
 
   for (const cluster of ['cluster.yaml', name]) {
     const { err } = await ok('report', cluster, '--to', 'report.tar.gz')
-    const content = execFileSync('tar', ['-xOzf', laptop.at('report.tar.gz')], { encoding: 'utf8', maxBuffer: 2 ** 26 })
+    const content = execFileSync('tar', ['-xOzf', laptop.at('report.tar.gz')], {
+      encoding: 'utf8',
+      maxBuffer: 2 ** 26,
+    })
 
     expect(err).toContain('No filter can recognise')
     expect(content).toMatch(/ExecSync cmd from runtime service failed.*executable file not found/)
@@ -116,10 +191,17 @@ it('report has the failure of an exec probe, without the password in its command
 })
 
 it('image load takes the image for the hosts, and not that for this computer', async () => {
-  const { archive, layers } = makeImage(laptop.at('images'), { name: 'example.com/web:1', processors: [otherProcessor, ownProcessor()] })
+  const { archive, layers } = makeImage(laptop.at('images'), {
+    name: 'example.com/web:1',
+    processors: [otherProcessor, ownProcessor()],
+  })
   await ok('image', 'load', '--file', 'cluster.yaml', archive)
+
   const content = await sh('cp-2', '/usr/local/bin/ctr --namespace k8s.io content ls -q')
-  expect([ownProcessor(), otherProcessor].map((one) => content.includes(layers[one]))).toEqual([true, false])
+  expect([ownProcessor(), otherProcessor].map((one) => content.includes(layers[one]))).toEqual([
+    true,
+    false,
+  ])
 })
 
 it('a drill measures a fault', async () => {
@@ -130,12 +212,17 @@ it('restore reads a snapshot of etcd on a host, and brings its data back', async
   const kubectl = (...args: string[]) => ok('kubectl', '--file', 'cluster.yaml', '--', ...args)
   await kubectl('create', 'configmap', 'kept')
   await ok('backup', 'create', 'cluster.yaml', '--to', laptop.at('tmp'))
+
   const keys = '--cacert ca.crt --cert healthcheck-client.crt --key healthcheck-client.key'
-  await sh('cp-1', `cd /etc/kubernetes/pki/etcd && /usr/local/bin/etcdctl ${keys} snapshot save /root/raw.db`)
+  await sh(
+    'cp-1',
+    `cd /etc/kubernetes/pki/etcd && /usr/local/bin/etcdctl ${keys} snapshot save /root/raw.db`,
+  )
   writeFileSync(laptop.at('raw.db'), Buffer.from(await sh('cp-1', 'base64 /root/raw.db'), 'base64'))
   await kubectl('delete', 'configmap', 'kept')
   await ok('restore', 'raw.db', 'cluster.yaml', '--yes', name)
   await kubectl('get', 'configmap', 'kept')
+
   await expectNoTrials()
 })
 

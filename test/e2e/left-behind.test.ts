@@ -11,21 +11,46 @@ const dir = mkdtempSync(join(tmpdir(), 'quorate-left-'))
 afterAll(() => rmSync(dir, { recursive: true }))
 
 describe('a test file that creates machines', () => {
-  it.each(['fails', 'killed', 'orphaned'])('leaves nothing on this computer if the process ends this way: %s', async (how) => {
-    const before = hostNetwork()
-    const [name, found] = [`t-left-${how}`, join(dir, how)]
-    // Without the variables that vitest sets for its workers, because this process is one of them.
-    const env = Object.fromEntries(Object.entries(process.env).filter(([key]) => !key.startsWith('VITEST')))
-    const vitest = spawnSync(packageFile('node_modules/.bin/vitest'), ['run', '--root', join(import.meta.dirname, 'failing')], {
-      env: { ...env, HOW: how, NAME: name, FOUND: found },
-      encoding: 'utf8',
-    })
-    expect(vitest.status, vitest.stdout + vitest.stderr).toBe(1)
-    const { root, traces } = JSON.parse(readFileSync(found, 'utf8')) as { root: string; traces: string[] }
-    expect(traces.map((one) => one.split(' ')[0])).toEqual(expect.arrayContaining(['process', 'mount', 'cgroup']))
-    // Its cleanup process is dead too, so the next test cleans up.
-    if (how === 'orphaned') await labState().clean()
-    await expect.poll(() => [...tracesOf(name, root), ...(existsSync(root) ? [root] : [])], { timeout: 20_000 }).toEqual([])
-    expect(hostNetwork()).toBe(before)
-  })
+  it.each(['fails', 'killed', 'orphaned'])(
+    'leaves nothing on this computer if the process ends this way: %s',
+    async (how) => {
+      const before = hostNetwork()
+      const [name, found] = [`t-left-${how}`, join(dir, how)]
+
+      // Without the variables that vitest sets for its workers, because this process is one of
+      // them.
+      const env = Object.fromEntries(
+        Object.entries(process.env).filter(([key]) => !key.startsWith('VITEST')),
+      )
+
+      const vitest = spawnSync(
+        packageFile('node_modules/.bin/vitest'),
+        ['run', '--root', join(import.meta.dirname, 'failing')],
+        {
+          env: { ...env, HOW: how, NAME: name, FOUND: found },
+          encoding: 'utf8',
+        },
+      )
+
+      expect(vitest.status, vitest.stdout + vitest.stderr).toBe(1)
+
+      const { root, traces } = JSON.parse(readFileSync(found, 'utf8')) as {
+        root: string
+        traces: string[]
+      }
+
+      expect(traces.map((trace) => trace.split(' ')[0])).toEqual(
+        expect.arrayContaining(['process', 'mount', 'cgroup']),
+      )
+
+      // Its cleanup process is dead too, so the next test cleans up.
+      if (how === 'orphaned') await labState().clean()
+      await expect
+        .poll(() => [...tracesOf(name, root), ...(existsSync(root) ? [root] : [])], {
+          timeout: 20_000,
+        })
+        .toEqual([])
+      expect(hostNetwork()).toBe(before)
+    },
+  )
 })

@@ -13,59 +13,110 @@ import { previewed } from './previewed.js'
 import type { Ended } from './quorate.js'
 import { labImage, labState, machinesOnly } from './support.js'
 
-/** A cluster on three bare Debian hosts, which quorate reaches over SSH, from `apply` to `leave`. Each test needs the one before. */
+/**
+ * A cluster on three bare Debian hosts, which quorate reaches over SSH, from `apply` to `leave`.
+ * Each test needs the one before.
+ */
 const name = 't-life'
-const machines = [1, 2, 3].map((n) => machine(`cp-${n}`, 20 + n, ['control-plane', 'etcd', 'worker', 'balancer']))
+
+const machines = [1, 2, 3].map((n) =>
+  machine(`cp-${n}`, 20 + n, ['control-plane', 'etcd', 'worker', 'balancer']),
+)
+
 const { root, clean } = labState(name)
 const lab = openLab({ ...machinesOnly(name, 0, '10.99.0.0/24'), machines }, root)
 const operator = clusters()
 
 const ssh = { user: 'root', identityFile: lab.paths.identity, knownHostsFile: lab.paths.knownHosts }
-const fileWith = (fields: object, called: string): string => operator.file(name, { ssh, machines, ...fields }, called)
-const file = fileWith({ addons: { manifests: ['shop.yaml'], charts: [{ name: 'till', path: 'till' }] } }, 'cluster')
+
+const fileWith = (fields: object, called: string): string =>
+  operator.file(name, { ssh, machines, ...fields }, called)
+
+const file = fileWith(
+  { addons: { manifests: ['shop.yaml'], charts: [{ name: 'till', path: 'till' }] } },
+  'cluster',
+)
+
 const withoutAddons = fileWith({}, 'without-addons')
 const withoutDns = fileWith({ dns: { enabled: false } }, 'without-dns')
 
-const options = { prefix: inNamespace(lab.paths), env: { PATH: `${dirname(await findHelm())}:${process.env.PATH}` } }
+const options = {
+  prefix: inNamespace(lab.paths),
+  env: { PATH: `${dirname(await findHelm())}:${process.env.PATH}` },
+}
+
 const run = (...args: string[]): Promise<Ended> => operator.run(args, options)
 const ok = (...args: string[]): Promise<Ended> => operator.ok(args, options)
+
 /** Also tests that the command does only what its dry run shows. */
 const okAsPreviewed = async (...args: string[]): Promise<Ended> => {
-  const expectAsPreviewed = await previewed(journalOf(name, 'hosts', operator.state), (words) => run(...words), args)
+  const expectAsPreviewed = await previewed(
+    journalOf(name, 'hosts', operator.state),
+    (words) => run(...words),
+    args,
+  )
+
   const ended = await ok(...args)
   expectAsPreviewed()
+
   return ended
 }
-const kubectl = async (...args: string[]): Promise<string> => (await ok('kubectl', '--file', name, '--', ...args)).out
-const sh = async (host: string, script: string): Promise<string> => (await lab.fleet.machine(host).sh(script)).stdout
+
+const kubectl = async (...args: string[]): Promise<string> =>
+  (await ok('kubectl', '--file', name, '--', ...args)).out
+
+const sh = async (host: string, script: string): Promise<string> =>
+  (await lab.fleet.machine(host).sh(script)).stdout
 
 /** The names of those objects that exist and are not being deleted. */
 const living = async (...words: string[]): Promise<string[]> => {
-  const fields = 'jsonpath={range .items[*]}{.metadata.name}{.metadata.deletionTimestamp}{"\\n"}{end}'
+  const fields =
+    'jsonpath={range .items[*]}{.metadata.name}{.metadata.deletionTimestamp}{"\\n"}{end}'
   return (await kubectl('get', ...words, '-o', fields)).split('\n')
 }
+
 const expectData = async (): Promise<void> => {
   expect(await living('namespaces')).toContain('shop')
   expect(await living('secrets,persistentvolumeclaims,deployments', '--all-namespaces')).toEqual(
-    expect.arrayContaining(['by-hand', 'of-manifest', 'of-chart', 'sh.helm.release.v1.till.v1', 'coredns']),
+    expect.arrayContaining([
+      'by-hand',
+      'of-manifest',
+      'of-chart',
+      'sh.helm.release.v1.till.v1',
+      'coredns',
+    ]),
   )
 }
 
 const hostState = `find /etc /usr/local /opt /var/lib/etcd /var/lib/kubelet -xdev -type f -exec sha256sum {} + 2>/dev/null | sort -k2
 nft list ruleset; ip -4 route; ip -4 -brief address; ss -Hltn | awk '{ print $4 }' | sort
 pgrep -l 'kube|etcd|containerd|coredns|haproxy|keepalived' || true`
-const stateOfHosts = (): Promise<string[]> => Promise.all(machines.map((host) => sh(host.name, hostState)))
+
+const stateOfHosts = (): Promise<string[]> =>
+  Promise.all(machines.map((host) => sh(host.name, hostState)))
+
 let before: string[]
 
 beforeAll(async () => {
-  const claim = (called: string, namespace?: string) => ({ ...objects.claim(called), metadata: { name: called, namespace } })
+  const check = (called: string, namespace?: string) => ({
+    ...objects.claim(called),
+    metadata: { name: called, namespace },
+  })
+
   const files = {
-    'shop.yaml': { apiVersion: 'v1', kind: 'List', items: [objects.namespace('shop'), claim('of-manifest', 'shop')] },
+    'shop.yaml': {
+      apiVersion: 'v1',
+      kind: 'List',
+      items: [objects.namespace('shop'), check('of-manifest', 'shop')],
+    },
     'till/Chart.yaml': { apiVersion: 'v2', name: 'till', version: '1.0.0' },
     'till/templates/secret.yaml': { ...objects.secret('open'), metadata: { name: 'of-chart' } },
   }
-  for (const folder of ['till/templates', 'empty']) mkdirSync(join(operator.cwd, folder), { recursive: true })
-  for (const [path, content] of Object.entries(files)) writeFileSync(join(operator.cwd, path), stringify(content))
+
+  for (const directory of ['till/templates', 'empty'])
+    mkdirSync(join(operator.cwd, directory), { recursive: true })
+  for (const [path, content] of Object.entries(files))
+    writeFileSync(join(operator.cwd, path), stringify(content))
 
   const empty = join(operator.cwd, 'empty')
   const bare = { ...(await labImage()), layer: empty, containerd: empty, digest: 'nothing' }
@@ -83,34 +134,53 @@ it('apply builds the cluster with its add-ons, and has nothing to do the second 
   await ok('apply', file)
   await kubectl('--namespace', 'shop', 'create', 'secret', 'generic', 'by-hand')
   await expectData()
-  expect(JSON.parse((await ok('apply', file, '-o', 'json')).out)).toMatchObject({ alreadyUp: true, changes: [] })
+  expect(JSON.parse((await ok('apply', file, '-o', 'json')).out)).toMatchObject({
+    alreadyUp: true,
+    changes: [],
+  })
 })
 
 it('recover continues with the data of the last member, and leaves the add-ons alone', async () => {
-  const lose = 'systemctl stop kubelet; kill -KILL $(pidof etcd); rm -rf /var/lib/etcd/member; systemctl start kubelet'
+  const lose =
+    'systemctl stop kubelet; kill -KILL $(pidof etcd); rm -rf /var/lib/etcd/member; systemctl start kubelet'
   await Promise.all(['cp-2', 'cp-3'].map((host) => sh(host, lose)))
   expect((await run('recover', file)).err).toContain(problemCodes['name-not-confirmed'])
+
   const { err } = await okAsPreviewed('recover', withoutAddons, '--yes', name)
   await expectData()
   expect(err).toMatch(/differ from the files.*Namespace shop.*Release \S+\/till.*quorate apply/s)
 })
 
 it('restore brings back the add-ons that were removed by mistake, and the next apply asks before it deletes them', async () => {
-  const backup = JSON.parse((await ok('backup', 'create', name, '--to', operator.cwd, '-o', 'json')).out)
+  const backup = JSON.parse(
+    (await ok('backup', 'create', name, '--to', operator.cwd, '-o', 'json')).out,
+  )
   await okAsPreviewed('apply', withoutDns, '--accept-loss')
+
   expect(await living('namespaces')).not.toContain('shop')
-  await expect.poll(() => living('secrets,deployments', '--all-namespaces')).not.toContainEqual(expect.stringMatching(/of-chart|coredns/))
+  await expect
+    .poll(() => living('secrets,deployments', '--all-namespaces'))
+    .not.toContainEqual(expect.stringMatching(/of-chart|coredns/))
 
   const { err } = await okAsPreviewed('restore', join(operator.cwd, backup.name), '--yes', name)
   await expectData()
-  expect(err).toMatch(/differ from the files.*CoreDNS.*Namespace shop.*Release \S+\/till.*quorate apply/s)
+  expect(err).toMatch(
+    /differ from the files.*CoreDNS.*Namespace shop.*Release \S+\/till.*quorate apply/s,
+  )
 
   const refused = await run('apply', withoutAddons)
-  expect([refused.exit, refused.err]).toEqual([1, expect.stringContaining(problemCodes['addon-removal-loses'])])
+  expect([refused.exit, refused.err]).toEqual([
+    1,
+    expect.stringContaining(problemCodes['addon-removal-loses']),
+  ])
+
   // With the mistake corrected, the restored add-ons need no change.
-  const { changes } = JSON.parse((await ok('apply', file, '-o', 'json')).out) as { changes: { step: string }[] }
+  const { changes } = JSON.parse((await ok('apply', file, '-o', 'json')).out) as {
+    changes: { step: string }[]
+  }
   expect(changes.filter(({ step }) => step.startsWith('addons/'))).toEqual([])
   await expectData()
+
   await ok('check', file)
 })
 

@@ -5,16 +5,22 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Fleet } from '../../src/machine/fleet.js'
 import { packageFile } from '../../src/package.js'
 
-/** The way from an operator's computer to the machines of a lab: a relay on loopback for SSH, the API and etcd. */
+/**
+ * The way from an operator's computer to the machines of a lab: a relay on loopback for SSH, the
+ * API and etcd.
+ */
 export interface Link {
   /** Words before a command that runs on that computer. */
   prefix: string[]
   roundTripMs: number
   /** Bytes that the operator has sent. */
   sent: number
-  /** `silent`: nothing arrives any more, as without a radio signal. `reset`: connections end at once, as when a VPN stops. */
+  /**
+   * `silent`: nothing arrives any more, as without a radio signal. `reset`: connections end at
+   * once, as when a VPN stops.
+   */
   cut(how: 'silent' | 'reset'): void
-  /** New connections work again. The former ones stay lost. */
+  /** New connections work again. The previous ones stay lost. */
   mend(): void
   close(): void
 }
@@ -22,7 +28,16 @@ export interface Link {
 const mostWaitingBytes = 4 << 20
 
 export const openLink = async (fleet: Pick<Fleet, 'dial'>, subnet: string): Promise<Link> => {
-  const argv = ['--net', process.execPath, packageFile('test/e2e/link-ports.mjs'), subnet, '22', '2379', '6443']
+  const argv = [
+    '--net',
+    process.execPath,
+    packageFile('test/e2e/link-ports.mjs'),
+    subnet,
+    '22',
+    '2379',
+    '6443',
+  ]
+
   const holder = spawn('unshare', argv, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
   const [servers, open, lost] = [[] as Server[], new Set<Duplex>(), new WeakSet<Duplex>()]
   let state: 'up' | 'silent' | 'reset' = 'up'
@@ -31,8 +46,10 @@ export const openLink = async (fleet: Pick<Fleet, 'dial'>, subnet: string): Prom
     open.add(socket.on('error', () => undefined).once('close', () => open.delete(socket)))
     if (state !== 'up') lost.add(socket)
   }
+
   const carry = (from: Duplex, to: Duplex, onBytes = (_: number): void => {}): void => {
     let [last, waiting] = [Promise.resolve(), 0]
+
     const later = (deliver: () => unknown): void => {
       const dueMs = performance.now() + link.roundTripMs / 2
       last = last.then(async () => {
@@ -40,28 +57,36 @@ export const openLink = async (fleet: Pick<Fleet, 'dial'>, subnet: string): Prom
         if (!lost.has(from)) await deliver()
       })
     }
+
     from.on('data', (chunk: Buffer) => {
       onBytes(chunk.length)
       waiting += chunk.length
       if (waiting > mostWaitingBytes) from.pause()
+
       later(async () => {
         await new Promise((resolve) => to.write(chunk, resolve))
         waiting -= chunk.length
         from.resume()
       })
     })
+
     from.once('close', () => later(() => to.end())).resume()
   }
+
   const accept = async (client: Socket): Promise<void> => {
     keep(client.setNoDelay())
     if (state === 'reset') return void client.resetAndDestroy()
     if (state === 'silent') return
+
     // The handshake of TCP with the relay has taken no time.
     const handshake = sleep(link.roundTripMs)
-    const server = await fleet.dial(client.localAddress ?? '', client.localPort ?? 0, { timeoutMs: 5000 }).catch(() => undefined)
+    const server = await fleet
+      .dial(client.localAddress ?? '', client.localPort ?? 0, { timeoutMs: 5000 })
+      .catch(() => undefined)
     if (server) keep(server)
     await handshake
     if (!server || client.destroyed) return void [client, server].map((socket) => socket?.destroy())
+
     carry(client, server, (bytes) => {
       link.sent += bytes
     })
@@ -85,9 +110,13 @@ export const openLink = async (fleet: Pick<Fleet, 'dial'>, subnet: string): Prom
       holder.disconnect()
     },
   }
+
   await new Promise<void>((resolve, reject) => {
     holder.once('exit', () => reject(new Error('the network of the operator was not created')))
-    holder.on('message', (_, server) => (server ? servers.push((server as Server).on('connection', accept)) : resolve()))
+    holder.on('message', (_, server) =>
+      server ? servers.push((server as Server).on('connection', accept)) : resolve(),
+    )
   })
+
   return link
 }

@@ -27,18 +27,22 @@ const all = [three, twin, killed, foreign, removed, broken]
 
 let state: ReturnType<typeof labState>
 let image: LabImage
+
 const up = async (cluster: Cluster): Promise<Lab> => {
   const lab = openLab(cluster, state.root)
   await lab.prepare()
-  await Promise.all(cluster.machines.map((m) => lab.boot(m.name, image)))
+  await Promise.all(cluster.machines.map((machine) => lab.boot(machine.name, image)))
   return lab
 }
-const launchers = (cluster: Cluster, machine: string): number => processesNaming(`--machine=${containerName(cluster.name, machine)}`).length
+
+const launchers = (cluster: Cluster, machine: string): number =>
+  processesNaming(`--machine=${containerName(cluster.name, machine)}`).length
 
 beforeAll(async () => {
   state = labState(...all.map((c) => c.name))
   image = await labImage()
 })
+
 afterAll(() => state?.clean())
 
 describe('three machines', () => {
@@ -50,18 +54,26 @@ describe('three machines', () => {
   })
 
   it('are reachable by name over SSH, each with its own host key', async () => {
-    const said = await Promise.all(
-      three.machines.map((m) => lab.fleet.machine(m.name).sh('hostname; cat /etc/ssh/ssh_host_ed25519_key.pub')),
+    const output = await Promise.all(
+      three.machines.map((machine) =>
+        lab.fleet.machine(machine.name).sh('hostname; cat /etc/ssh/ssh_host_ed25519_key.pub'),
+      ),
     )
-    expect(said.map((r) => r.stdout.split('\n')[0])).toEqual(['m-1', 'm-2', 'm-3'])
-    expect(new Set(said.map((r) => r.stdout.split('\n')[1])).size).toBe(3)
+
+    expect(output.map((r) => r.stdout.split('\n')[0])).toEqual(['m-1', 'm-2', 'm-3'])
+    expect(new Set(output.map((r) => r.stdout.split('\n')[1])).size).toBe(3)
   })
 
   it("run systemd and resolve each other's names", async () => {
     const { stdout } = await lab.fleet
       .machine('m-1')
-      .sh('cat /proc/1/comm; for m in m-1 m-2 m-3; do getent hosts $m; done; ssh-keyscan -T 2 m-3 2>/dev/null | wc -l')
-    expect(stdout.replace(/ +/g, ' ')).toMatch(/^systemd\n10\.97\.5\.11 m-1\n10\.97\.5\.12 m-2\n10\.97\.5\.13 m-3\n[1-9]/)
+      .sh(
+        'cat /proc/1/comm; for m in m-1 m-2 m-3; do getent hosts $m; done; ssh-keyscan -T 2 m-3 2>/dev/null | wc -l',
+      )
+
+    expect(stdout.replace(/ +/g, ' ')).toMatch(
+      /^systemd\n10\.97\.5\.11 m-1\n10\.97\.5\.12 m-2\n10\.97\.5\.13 m-3\n[1-9]/,
+    )
   })
 
   it('cannot reach this computer or the outside, and their name server rejects them at once', async () => {
@@ -69,21 +81,41 @@ describe('three machines', () => {
     const port = await new Promise((resolve) =>
       onLoopback.once('listening', () => resolve((onLoopback.address() as { port: number }).port)),
     )
-    // 198.51.100.1 belongs to no one (RFC 5737). Each connection must be rejected: a timeout would make programs hang.
-    const targets = ['198.51.100.1/80', `127.0.0.1/${port}`, '10.97.5.254/22', ...hostAddresses().map((a) => `${a}/22`)]
-    const tries = targets.map((t) => `timeout 5 bash -c ': < /dev/tcp/${t}' 2>/dev/null; echo "$? ${t}"`).join('\n')
+
+    // 198.51.100.1 belongs to no one (RFC 5737). Each connection must be rejected: a timeout would
+    // make programs hang.
+    const targets = [
+      '198.51.100.1/80',
+      `127.0.0.1/${port}`,
+      '10.97.5.254/22',
+      ...hostAddresses().map((a) => `${a}/22`),
+    ]
+
+    const tries = targets
+      .map((t) => `timeout 5 bash -c ': < /dev/tcp/${t}' 2>/dev/null; echo "$? ${t}"`)
+      .join('\n')
     const machine = lab.fleet.machine('m-2')
     const { stdout } = await machine.sh(tries)
+
     onLoopback.close()
     expect(stdout).toBe(targets.map((t) => `1 ${t}\n`).join(''))
-    expect((await machine.sh('ping -c 1 -W 1 198.51.100.1', { allowFailure: true })).exit).not.toBe(0)
+    expect((await machine.sh('ping -c 1 -W 1 198.51.100.1', { allowFailure: true })).exit).not.toBe(
+      0,
+    )
+
     // With these options, a name server that stays silent takes longer than the command may.
     const lookUp = 'RES_OPTIONS="timeout:30 attempts:5" getent hosts quorate.invalid'
     expect((await machine.sh(lookUp, { allowFailure: true, timeoutMs: 25_000 })).exit).not.toBe(0)
+
     const routes = await runProcess(['ip', '-n', lab.paths.namespace, 'route'])
     expect(routes.stdout.trim()).toMatch(/^10\.97\.5\.0\/24 dev br0 .*$/)
+
     const links = await runProcess(['ip', '-n', lab.paths.namespace, '-br', 'link'])
-    expect(links.stdout.split('\n').filter((line) => line && !/^(lo|br0|vb-q[0-9a-f]+@if\d+) /.test(line))).toEqual([])
+    expect(
+      links.stdout
+        .split('\n')
+        .filter((line) => line && !/^(lo|br0|vb-q[0-9a-f]+@if\d+) /.test(line)),
+    ).toEqual([])
   })
 
   it('do not change the network of this computer', () => {
@@ -97,58 +129,86 @@ describe('three machines', () => {
     const { stdout } = await machine.sh(`echo 77 >${path}; cat ${path}`)
     const after = readFileSync(path, 'utf8')
     if (after !== seconds) writeFileSync(path, seconds)
+
     expect([stdout, after]).toEqual(['77\n', seconds])
-    expect((await machine.sh('/lib/systemd/systemd-sysctl --cat-config')).stdout).not.toMatch(/^-?(kernel|fs|vm)\./m)
+    expect((await machine.sh('/lib/systemd/systemd-sysctl --cat-config')).stdout).not.toMatch(
+      /^-?(kernel|fs|vm)\./m,
+    )
   })
 
   it('are reachable through the relay, whose port forwards to the endpoint', async () => {
     const port = (await lab.relayPort()) ?? 0
     expect(port).toBeGreaterThan(0)
     expect(await answerOf(port)).toBe('')
+
     const machine = lab.fleet.machine('m-3')
     const { address } = three.endpoint
-    await machine.write([{ path: '/root/answer.pl', content: answer }])
-    await machine.sh(`ip addr add ${address}/32 dev host0; systemd-run --quiet --unit=t-answer perl /root/answer.pl ${three.endpoint.port}`)
+    await machine.write([{ path: '/root/answer.pl', content: response }])
+    await machine.sh(
+      `ip addr add ${address}/32 dev host0; systemd-run --quiet --unit=t-answer perl /root/answer.pl ${three.endpoint.port}`,
+    )
+
     const endMs = performance.now() + 60_000
-    let said = ''
-    while (said === '' && performance.now() < endMs) said = await answerOf(port)
+    let output = ''
+    while (output === '' && performance.now() < endMs) output = await answerOf(port)
     // The server closes the connection right after writing. No data may be lost.
-    expect(said.length).toBe(3_000_003)
+    expect(output.length).toBe(3_000_003)
+
     const socket = await lab.fleet.dial(address, three.endpoint.port, { timeoutMs: 30_000 })
     socket.destroy()
     await machine.sh('systemctl stop t-answer')
-    const refused = await faultOf(lab.fleet.dial(address, three.endpoint.port, { timeoutMs: 30_000 }))
+
+    const refused = await faultOf(
+      lab.fleet.dial(address, three.endpoint.port, { timeoutMs: 30_000 }),
+    )
     expect(refused.problem).toMatchObject({ code: 'Q3010', data: { reason: 'connection refused' } })
-    expect((await faultOf(lab.fleet.dial('10.97.5.77', 1, { timeoutMs: 300 }))).problem.code).toBe('Q3010')
-    await expect(lab.fleet.dial('10.97.5.77', 1, { timeoutMs: 9000, signal: AbortSignal.timeout(200) })).rejects.toThrow(/timeout/)
+    expect((await faultOf(lab.fleet.dial('10.97.5.77', 1, { timeoutMs: 300 }))).problem.code).toBe(
+      'Q3010',
+    )
+    await expect(
+      lab.fleet.dial('10.97.5.77', 1, { timeoutMs: 9000, signal: AbortSignal.timeout(200) }),
+    ).rejects.toThrow(/timeout/)
   })
 
   it('keep running, with their connections, when the lab is opened again', async () => {
     const bootIds = (): Promise<string[]> =>
       Promise.all(
         three.machines.map(
-          async (m) =>
-            (await lab.fleet.machine(m.name).sh('cat /proc/sys/kernel/random/boot_id /proc/1/stat; echo $SSH_CONNECTION')).stdout,
+          async (machine) =>
+            (
+              await lab.fleet
+                .machine(machine.name)
+                .sh('cat /proc/sys/kernel/random/boot_id /proc/1/stat; echo $SSH_CONNECTION')
+            ).stdout,
         ),
       )
+
     const first = await bootIds()
     await lab.fleet.close()
+
     const relay = await lab.relayPort()
     lab = await up(three)
-    expect((await bootIds()).map((text) => text.split('\n').at(-2))).toEqual(first.map((text) => text.split('\n').at(-2)))
+    expect((await bootIds()).map((text) => text.split('\n').at(-2))).toEqual(
+      first.map((text) => text.split('\n').at(-2)),
+    )
     expect(await lab.relayPort()).toBe(relay)
-    expect(three.machines.map((m) => launchers(three, m.name))).toEqual([1, 1, 1])
+    expect(three.machines.map((machine) => launchers(three, machine.name))).toEqual([1, 1, 1])
   })
 
   it('are not affected by another lab with the same addresses', async () => {
     const other = await up(twin)
     const names = await Promise.all(
-      [other, lab].map(async (l) => (await l.fleet.machine('m-1').sh('hostname; cat /etc/machine-id')).stdout),
+      [other, lab].map(
+        async (l) => (await l.fleet.machine('m-1').sh('hostname; cat /etc/machine-id')).stdout,
+      ),
     )
+
     expect(names[0]).not.toBe(names[1])
     expect(await listLabs(state.root)).toEqual(['t-three', 't-twin'])
     expect(await removeLab(twin.name, state.root)).toEqual(['m-1'])
-    expect((await lab.fleet.machine('m-1').sh('hostname; cat /etc/machine-id')).stdout).toBe(names[1])
+    expect((await lab.fleet.machine('m-1').sh('hostname; cat /etc/machine-id')).stdout).toBe(
+      names[1],
+    )
   })
 
   it('keep their disk after a power loss, and the old connection is replaced', async () => {
@@ -156,6 +216,7 @@ describe('three machines', () => {
     await machine.sh('echo kept > /root/kept; sync')
     await lab.powerOff('m-2')
     expect(await lab.isRunning('m-2')).toBe(false)
+
     await lab.boot('m-2', image)
     expect((await machine.sh('cat /root/kept')).stdout).toBe('kept\n')
   })
@@ -170,8 +231,10 @@ describe('three machines', () => {
   it('are removed completely, including a frozen one', async () => {
     const namespace = await namespaceAt(`/run/netns/${lab.paths.namespace}`)
     expect(tracesOf(three.name, state.root, namespace)).not.toEqual([])
+
     await lab.freeze('m-1')
     expect(await removeLab(three.name, state.root)).toEqual(['m-1', 'm-2', 'm-3'])
+
     await lab.fleet.close()
     expect(tracesOf(three.name, state.root, namespace)).toEqual([])
     expect(hostNetwork()).toBe(before)
@@ -183,8 +246,14 @@ describe('the removal of a lab', () => {
   it('unmounts what newer versions of systemd-nspawn mount', async () => {
     const lab = await up(twin)
     const at = `/run/systemd/nspawn/unix-export/${containerName(twin.name, 'm-1')}`
-    await runProcess(['sh', '-c', `mkdir -p ${at}; mountpoint -q ${at} || mount -t tmpfs tmpfs ${at}`])
+    await runProcess([
+      'sh',
+      '-c',
+      `mkdir -p ${at}; mountpoint -q ${at} || mount -t tmpfs tmpfs ${at}`,
+    ])
+
     expect(await removeLab(twin.name, state.root)).toEqual(['m-1'])
+
     await lab.fleet.close()
     expect(tracesOf(twin.name, state.root)).toEqual([])
   })
@@ -192,14 +261,19 @@ describe('the removal of a lab', () => {
   it('removes all other parts if one cannot be removed, and that one the next time', async () => {
     const lab = await up(removed)
     await lab.fleet.close()
+
     const held = join(lab.paths.machine('m-1').upper, 'held')
     await runProcess(['sh', '-c', `touch ${held}; chattr +i ${held}`])
-    const error = await removeLab(removed.name, state.root).catch((thrown: AggregateError) => thrown)
+
+    const error = await removeLab(removed.name, state.root).catch(
+      (thrown: AggregateError) => thrown,
+    )
     expect((error as AggregateError).errors.map((one: ProblemError) => one.problem)).toMatchObject([
       { code: 'Q3511', data: { cluster: removed.name, what: 'machine m-1' } },
     ])
     expect(existsSync(lab.paths.machine('m-2').dir)).toBe(false)
     expect(existsSync(`/run/netns/${lab.paths.namespace}`)).toBe(false)
+
     await runProcess(['chattr', '-i', held])
     expect(await removeLab(removed.name, state.root)).toEqual(['m-1'])
     expect(tracesOf(removed.name, state.root)).toEqual([])
@@ -207,29 +281,45 @@ describe('the removal of a lab', () => {
 })
 
 describe('a lab whose process is killed', () => {
-  /** Boots in a separate process, which is killed after this many milliseconds or when it prints this word. */
+  /**
+   * Boots in a separate process, which is killed after this many milliseconds or when it prints
+   * this word.
+   */
   const bootAndKill = (after: number | string): Promise<string> =>
     new Promise((resolve) => {
       const script = fileURLToPath(new URL('./boot-child.mjs', import.meta.url))
-      const child = spawn(process.execPath, [script, JSON.stringify(killed), JSON.stringify(image), state.root], {
-        stdio: ['ignore', 'pipe', 'inherit'],
-      })
-      let said = ''
+      const child = spawn(
+        process.execPath,
+        [script, JSON.stringify(killed), JSON.stringify(image), state.root],
+        {
+          stdio: ['ignore', 'pipe', 'inherit'],
+        },
+      )
+
+      let output = ''
       child.stdout.on('data', (chunk: Buffer) => {
-        said += chunk.toString('utf8')
-        if (said.includes(typeof after === 'string' ? after : 'begins'))
+        output += chunk.toString('utf8')
+        if (output.includes(typeof after === 'string' ? after : 'begins'))
           setTimeout(() => child.kill('SIGKILL'), typeof after === 'number' ? after : 0)
       })
-      child.once('exit', () => resolve(said))
+
+      child.once('exit', () => resolve(output))
     })
 
   it.each([5, 60, 'prepared', 250])('is completed by the next call, after %s', async (after) => {
-    const said = await bootAndKill(after)
-    expect(said).not.toContain('booted')
+    const output = await bootAndKill(after)
+    expect(output).not.toContain('booted')
+
     const lab = await up(killed)
-    const names = await Promise.all(killed.machines.map((m) => lab.fleet.machine(m.name).sh('hostname; systemctl is-active ssh')))
-    expect(names.map((r) => r.stdout)).toEqual(['m-1\nactive\n', 'm-2\nactive\n'])
-    expect(killed.machines.map((m) => launchers(killed, m.name))).toEqual([1, 1])
+    const names = await Promise.all(
+      killed.machines.map((machine) =>
+        lab.fleet.machine(machine.name).sh('hostname; systemctl is-active ssh'),
+      ),
+    )
+
+    expect(names.map((name) => name.stdout)).toEqual(['m-1\nactive\n', 'm-2\nactive\n'])
+    expect(killed.machines.map((machine) => launchers(killed, machine.name))).toEqual([1, 1])
+
     await lab.fleet.close()
     const namespace = await namespaceAt(`/run/netns/${lab.paths.namespace}`)
     await removeLab(killed.name, state.root)
@@ -241,6 +331,7 @@ describe('a lab whose process is killed', () => {
     const namespace = await namespaceAt(`/run/netns/${labPaths(state.root, killed.name).namespace}`)
     await removeLab(killed.name, state.root)
     await sleep(500)
+
     expect(tracesOf(killed.name, state.root, namespace)).toEqual([])
   })
 })
@@ -251,38 +342,55 @@ describe('errors', () => {
     await runProcess(['ip', 'netns', 'add', namespace])
     try {
       const lab = openLab(foreign, state.root)
-      expect((await faultOf(lab.prepare())).problem).toMatchObject({ code: 'Q3504', data: { namespace } })
+      expect((await faultOf(lab.prepare())).problem).toMatchObject({
+        code: 'Q3504',
+        data: { namespace },
+      })
+
       await removeLab(foreign.name, state.root)
       expect(await namespaceAt(`/run/netns/${namespace}`)).toBeDefined()
     } finally {
       await runProcess(['ip', 'netns', 'delete', namespace])
     }
+
     expect(tracesOf(foreign.name, state.root)).toEqual([])
   })
 
   it('a subnet that this computer uses itself is reported, and nothing is changed', async () => {
     const lab = openLab(machinesOnly('t-foreign', 1, '127.0.0.0/24'), state.root)
-    expect((await faultOf(lab.prepare())).problem).toMatchObject({ code: 'Q3506', data: { subnet: '127.0.0.0/24', interface: 'lo' } })
+    expect((await faultOf(lab.prepare())).problem).toMatchObject({
+      code: 'Q3506',
+      data: { subnet: '127.0.0.0/24', interface: 'lo' },
+    })
     expect(tracesOf('t-foreign', state.root)).toEqual([])
   })
 
   it('an image that does not boot is reported with the console output', async () => {
     const lab = openLab(broken, state.root)
     await lab.prepare()
+
     const empty = join(state.root, 'empty')
     await runProcess(['mkdir', '-p', `${empty}/etc`, `${empty}/usr`, `${empty}/containerd`])
+
     const { problem } = await faultOf(
-      lab.boot('m-1', { rootfs: empty, layer: image.layer, containerd: `${empty}/containerd`, digest: 'x' }),
+      lab.boot('m-1', {
+        rootfs: empty,
+        layer: image.layer,
+        containerd: `${empty}/containerd`,
+        digest: 'x',
+      }),
     )
+
     expect(problem).toMatchObject({ code: 'Q3503', machine: 'm-1' })
     expect(String(problem.data.console)).not.toBe('')
+
     await removeLab(broken.name, state.root)
     expect(tracesOf(broken.name, state.root)).toEqual([])
   })
 })
 
 /** A server that sends a lot of data and closes the connection. */
-const answer = `use IO::Socket::INET;
+const response = `use IO::Socket::INET;
 my $s = IO::Socket::INET->new(LocalPort => $ARGV[0], Listen => 5, ReuseAddr => 1) or die;
 while (my $c = $s->accept) { print $c "x" x 3000000, "end"; close $c }
 `

@@ -29,7 +29,9 @@ export interface RunOptions {
   env?: Readonly<Record<string, string>>
 }
 
-/** Runs a program in a separate folder. It is killed after the time limit (default 15 minutes). */
+/**
+ * Runs a program in a separate directory. It is killed after the time limit (default 15 minutes).
+ */
 export const startProgram = (
   argv: readonly string[],
   { state, cwd, onEvent, limitMs = 900_000, prefix = [], env: more = {} }: RunOptions,
@@ -39,19 +41,27 @@ export const startProgram = (
   const [program = '', ...rest] = [...prefix, ...argv]
   const child = spawn(program, rest, { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] })
   let [out, err] = ['', '']
+
   child.stderr.on('data', (chunk: Buffer) => {
     err += chunk.toString('utf8')
   })
+
   const running: Running = {
     pid: child.pid ?? 0,
     ended: new Promise((resolve) => {
       const timer = setTimeout(() => child.kill('SIGKILL'), limitMs)
       child.once('close', (code, signal) => {
         clearTimeout(timer)
-        resolve({ exit: code ?? (signal === 'SIGKILL' ? 137 : 128), out, err, ms: performance.now() - startedMs })
+        resolve({
+          exit: code ?? (signal === 'SIGKILL' ? 137 : 128),
+          out,
+          err,
+          ms: performance.now() - startedMs,
+        })
       })
     }),
   }
+
   if (onEvent) {
     createInterface({ input: child.stdout }).on('line', (line) => {
       out += `${line}\n`
@@ -62,8 +72,10 @@ export const startProgram = (
       out += chunk.toString('utf8')
     })
   }
+
   return running
 }
 
 /** Runs the command like a user. */
-export const quorate = (args: readonly string[], options: RunOptions): Running => startProgram([process.execPath, main, ...args], options)
+export const quorate = (args: readonly string[], options: RunOptions): Running =>
+  startProgram([process.execPath, main, ...args], options)

@@ -25,7 +25,11 @@ export const machinesOnly = (name: string, count: number, subnet = '10.97.5.0/24
     virtualRouterId: 7,
     etcd: {},
     dns: { replicas: 2 },
-    machines: Array.from({ length: count }, (_, i) => ({ name: `m-${i + 1}`, address: `${base}.${11 + i}`, roles: ['worker'] })),
+    machines: Array.from({ length: count }, (_, i) => ({
+      name: `m-${i + 1}`,
+      address: `${base}.${11 + i}`,
+      roles: ['worker'],
+    })),
   }
 }
 
@@ -36,21 +40,24 @@ export const labImage = async (): Promise<LabImage> => {
     source: 'auto',
     emit: () => undefined,
   })
+
   return { rootfs, layer, containerd, digest }
 }
 
 /**
- * Creates a state directory on a real disk, and a cleanup process that removes it and these labs even if the tests are killed. Call the
- * function at the end.
+ * Creates a state directory on a real disk, and a cleanup process that removes it and these labs
+ * even if the tests are killed. Call the function at the end.
  */
 export const labState = (...labs: string[]): { root: string; clean: () => Promise<void> } => {
   const rootPrefix = '/var/tmp/quorate-lab-'
   removeOrphans(rootPrefix)
+
   const root = mkdtempSync(rootPrefix)
   const janitor = spawn(process.execPath, [janitorProgram, root, ...labs], {
     stdio: ['pipe', 'ignore', 'inherit'],
     detached: true,
   })
+
   recordJanitor(root, janitor.pid, labs)
   const ended = new Promise<void>((resolve) => janitor.once('exit', () => resolve()))
   return {

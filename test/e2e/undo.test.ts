@@ -12,25 +12,37 @@ import { labImage, labState, machinesOnly } from './support.js'
 import { processesNaming } from './traces.js'
 
 const cluster = machinesOnly('t-undo', 3, '10.97.11.0/24')
-const [cut, frozen, dark] = cluster.machines.map((m) => m.name) as [string, string, string]
+
+const [cut, frozen, dark] = cluster.machines.map((machine) => machine.name) as [
+  string,
+  string,
+  string,
+]
+
 const pairs = [`holder-isolated=${cut}`, `worker-freeze=${frozen}`, `worker-power=${dark}`]
 
 let state: ReturnType<typeof labState>
 let lab: Lab
+
 beforeAll(async () => {
   state = labState(cluster.name)
   const image = await labImage()
   lab = openLab(cluster, state.root)
   await lab.prepare()
-  await Promise.all(cluster.machines.map((m) => lab.boot(m.name, image)))
+  await Promise.all(cluster.machines.map((machine) => lab.boot(machine.name, image)))
 })
+
 afterAll(async () => {
   await lab?.fleet.close()
   await state?.clean()
 })
 
-const address = (name: string): string => cluster.machines.find((m) => m.name === name)?.address ?? ''
-const bootIds = (): Promise<(string | undefined)[]> => Promise.all(cluster.machines.map((m) => bootIdOf(lab.fleet.machine(m.name), 3000)))
+const address = (name: string): string =>
+  cluster.machines.find((machine) => machine.name === name)?.address ?? ''
+
+const bootIds = (): Promise<(string | undefined)[]> =>
+  Promise.all(cluster.machines.map((machine) => bootIdOf(lab.fleet.machine(machine.name), 3000)))
+
 const traces = async (name: string): Promise<string> =>
   (
     await lab.fleet
@@ -43,25 +55,33 @@ const traces = async (name: string): Promise<string> =>
 /** Injects all three faults and is killed before it can revert them. */
 const breakAndDie = async (undoAfterMs: number): Promise<number> => {
   const program = fileURLToPath(new URL('./fault-child.mjs', import.meta.url))
-  const child = spawn(process.execPath, [program, JSON.stringify(cluster), state.root, String(undoAfterMs), ...pairs], {
-    stdio: ['ignore', 'pipe', 'pipe'],
-  })
-  let said = ''
+  const child = spawn(
+    process.execPath,
+    [program, JSON.stringify(cluster), state.root, String(undoAfterMs), ...pairs],
+    {
+      stdio: ['ignore', 'pipe', 'pipe'],
+    },
+  )
+
+  let output = ''
   child.stderr.on('data', (chunk: Buffer) => {
-    said += chunk.toString()
+    output += chunk.toString()
   })
   await new Promise<void>((resolve, reject) => {
     child.stdout.once('data', () => resolve())
-    child.once('exit', () => reject(new Error(said)))
+    child.once('exit', () => reject(new Error(output)))
   })
   child.kill('SIGKILL')
+
   return performance.now()
 }
 
 const areBroken = async (): Promise<void> => {
   // Cut off, except for SSH.
   expect(await greeting(lab.fleet, address(cut), 22, 2000)).toBe('greets')
-  await expect(lab.fleet.dial(address(cut), 9999, { timeoutMs: 300 })).rejects.toMatchObject({ problem: { data: { reason: /no answer/ } } })
+  await expect(lab.fleet.dial(address(cut), 9999, { timeoutMs: 300 })).rejects.toMatchObject({
+    problem: { data: { reason: /no answer/ } },
+  })
   expect(await greeting(lab.fleet, address(frozen), 22, 500)).toBe('silent')
   expect(await greeting(lab.fleet, address(dark), 22, 300)).toBe('none')
   expect(await lab.isRunning(dark)).toBe(false)
@@ -72,7 +92,9 @@ const areWhole = async (before: readonly (string | undefined)[]): Promise<void> 
   expect(after.slice(0, 2)).toEqual(before.slice(0, 2))
   expect(after[2]).toBeTruthy()
   expect(after[2]).not.toBe(before[2])
-  await expect(lab.fleet.dial(address(cut), 9999, { timeoutMs: 1000 })).rejects.toMatchObject({ problem: { data: { reason: /refused/ } } })
+  await expect(lab.fleet.dial(address(cut), 9999, { timeoutMs: 1000 })).rejects.toMatchObject({
+    problem: { data: { reason: /refused/ } },
+  })
   expect(await traces(cut)).toBe('')
   expect(await listRecords(lab.paths)).toEqual([])
   expect(processesNaming(`${lab.paths.dir}/faults/`)).toEqual([])
@@ -82,11 +104,13 @@ it('revert themselves on time and completely if quorate is killed', async () => 
   const before = await bootIds()
   const killedMs = await breakAndDie(12_000)
   await areBroken()
+
   const endMs = killedMs + 60_000
   while (performance.now() < endMs) {
     if ((await listRecords(lab.paths)).length === 0 && (await traces(cut)) === '') break
     await sleep(300)
   }
+
   await sleep(500)
   await areWhole(before)
 }, 120_000)
@@ -95,10 +119,12 @@ it('are reverted by quorate heal, which reports them and finds nothing the secon
   const before = await bootIds()
   await breakAndDie(600_000)
   await areBroken()
+
   const healed = await undoOpenFaults({ cluster, fleet: lab.fleet, lab })
   expect(healed.map(({ machine, id, ok }) => `${machine} ${id} ${ok}`).sort()).toEqual(
     pairs.map((pair) => pair.split('=')).map(([id, machine]) => `${machine} t-${id} true`),
   )
+
   await sleep(1000)
   await areWhole(before)
   expect(await undoOpenFaults({ cluster, fleet: lab.fleet, lab })).toEqual([])

@@ -33,9 +33,11 @@ describe.skipIf(!binary)('a lock that is a key of a real etcd', () => {
       ttlMs,
       requestMs: 30_000,
     })
+
     open.push(made)
     return made
   }
+
   const taken = async (one: EtcdLock): Promise<Term> => {
     for (;;) {
       await one.untilFree(() => {}, AbortSignal.timeout(60_000))
@@ -43,7 +45,12 @@ describe.skipIf(!binary)('a lock that is a key of a real etcd', () => {
       if (term) return term
     }
   }
-  const elector = (name: string, more: readonly string[], command: readonly string[]): ElectorProcess => {
+
+  const elector = (
+    name: string,
+    more: readonly string[],
+    command: readonly string[],
+  ): ElectorProcess => {
     const made = new ElectorProcess([...flags(name), ...more, '--', ...command])
     processes.push(made)
     return made
@@ -52,16 +59,31 @@ describe.skipIf(!binary)('a lock that is a key of a real etcd', () => {
   beforeAll(async () => {
     etcd = await EtcdCluster.start(binary ?? '', 3)
     const { cert, key } = await etcd.authority.leaf('elector')
-    for (const [name, text] of Object.entries({ 'elector.crt': cert, 'elector.key': key })) writeFileSync(join(etcd.directory, name), text)
+    for (const [name, text] of Object.entries({ 'elector.crt': cert, 'elector.key': key }))
+      writeFileSync(join(etcd.directory, name), text)
+
     flags = (name) => [
-      ...['--lock', name, '--ttl', '2s', '--etcd', etcd.members.map((member) => `https://127.0.0.1:${member.clientPort}`).join(',')],
+      ...[
+        '--lock',
+        name,
+        '--ttl',
+        '2s',
+        '--etcd',
+        etcd.members.map((member) => `https://127.0.0.1:${member.clientPort}`).join(','),
+      ],
       ...['--cacert', join(etcd.directory, 'ca.crt')],
-      ...['--cert', join(etcd.directory, 'elector.crt'), '--key', join(etcd.directory, 'elector.key')],
+      ...[
+        '--cert',
+        join(etcd.directory, 'elector.crt'),
+        '--key',
+        join(etcd.directory, 'elector.key'),
+      ],
     ]
   })
+
   afterAll(async () => {
     for (const one of open) one.close()
-    for (const one of processes) await one.end()
+    for (const process of processes) await process.end()
     await etcd?.stop()
   })
 
@@ -78,8 +100,10 @@ describe.skipIf(!binary)('a lock that is a key of a real etcd', () => {
       const [one, other] = n % 2 === 0 ? [a, b] : [b, a]
       const term = await taken(one)
       expect(BigInt(term.token)).toBeGreaterThan(last)
+
       last = BigInt(term.token)
       expect((await other.read({ deadlineMs: 30_000 }))?.token).toBe(term.token)
+
       await one.release(term)
     }
   })
@@ -89,6 +113,7 @@ describe.skipIf(!binary)('a lock that is a key of a real etcd', () => {
     const first = await taken(a)
     const second = await taken(b)
     const passedMs = second.renewedAt.monoMs - first.renewedAt.monoMs
+
     expect(passedMs).toBeGreaterThanOrEqual(first.ttlMs)
     expect(await a.renew(first, { deadlineMs: 30_000 })).toBe('lost')
     expect(await b.renew(second, { deadlineMs: 30_000 })).not.toBe('lost')
@@ -105,13 +130,18 @@ describe.skipIf(!binary)('a lock that is a key of a real etcd', () => {
     const [a, b] = [await lock('removed'), await lock('removed')]
     const term = await taken(a)
     const steps = []
-    const waiting = b.untilFree(() => steps.push('seen'), AbortSignal.timeout(60_000)).then(() => steps.push('free'))
+    const waiting = b
+      .untilFree(() => steps.push('seen'), AbortSignal.timeout(60_000))
+      .then(() => steps.push('free'))
+
     await expect.poll(() => steps).toContain('seen')
+
     await etcd.client(0).txn({ compare: [], success: [{ remove: '/test/removed' }] })
     await new Promise((resolve) => setTimeout(resolve, 1000))
     steps.push('released')
     await a.release(term)
     await waiting
+
     expect(steps.indexOf('free')).toBeGreaterThan(steps.indexOf('released'))
   })
 
@@ -123,25 +153,36 @@ describe.skipIf(!binary)('a lock that is a key of a real etcd', () => {
   })
 
   it('is renewed through another member if one does not respond', async () => {
-    const proxies = await Promise.all(etcd.members.map((member) => CuttableProxy.to(member.clientPort)))
+    const proxies = await Promise.all(
+      etcd.members.map((member) => CuttableProxy.to(member.clientPort)),
+    )
     const a = await lock('silent', { ports: proxies.map(({ port }) => port) })
     const term = await taken(a)
     const silent = proxies.find(({ port }) => a.endpoint.endsWith(`:${port}`))
+
     silent?.cut()
     await expect(a.renew(term, { deadlineMs: 200 })).rejects.toThrow()
     expect(await a.renew(term, { deadlineMs: 30_000 })).not.toBe('lost')
+
     a.close()
     for (const proxy of proxies) proxy.stop()
   })
 
   it('returns the exit status of COMMAND and releases the lock', async () => {
-    const one = elector('status', [], ['sh', '-c', 'echo "$QUORATE_LOCK $QUORATE_FENCING_TOKEN"; exit 7'])
+    const one = elector(
+      'status',
+      [],
+      ['sh', '-c', 'echo "$QUORATE_LOCK $QUORATE_FENCING_TOKEN"; exit 7'],
+    )
+
     let out = ''
     one.process.stdout?.on('data', (part) => {
       out += part
     })
+
     expect(await one.exit).toBe(7)
     expect(out).toMatch(/^status \d+\n$/)
+
     const killed = elector('status', [], ['sh', '-c', 'kill -9 $$'])
     expect(await killed.exit).toBe(137)
   })
@@ -155,16 +196,26 @@ describe.skipIf(!binary)('a lock that is a key of a real etcd', () => {
     ])
     const more = ['--keep', '--identity', 'first', '--status-file', statusFile, ...hooks]
     const one = elector('hooks', more, ['sh', '-c', 'exit 3'])
-    await one.until('two terms', ({ said }) => said.filter(({ type }) => type === 'released').length >= 2)
+
+    await one.until(
+      'two terms',
+      ({ said }) => said.filter(({ type }) => type === 'released').length >= 2,
+    )
     one.process.kill('SIGTERM')
+
     expect(await one.exit).toBe(0)
+
     const { readFileSync } = await import('node:fs')
     expect(readFileSync(log, 'utf8').split('\n').slice(0, 3)).toEqual([
       'on-elected active first',
       'on-change active first',
       'on-lost standby',
     ])
-    expect(JSON.parse(readFileSync(statusFile, 'utf8'))).toMatchObject({ lock: 'hooks', identity: 'first', role: 'standby' })
+    expect(JSON.parse(readFileSync(statusFile, 'utf8'))).toMatchObject({
+      lock: 'hooks',
+      identity: 'first',
+      role: 'standby',
+    })
   })
 
   it('rejects invalid options before the election', async () => {
@@ -178,6 +229,7 @@ describe.skipIf(!binary)('a lock that is a key of a real etcd', () => {
       [[], ['/nowhere/program'], 'Q7904'],
       [['--status-file', '/nowhere/status.json'], ['true'], 'Q7906'],
     ]
+
     for (const [more, command, code] of cases) {
       const one = elector('refused', more, command)
       expect([await one.exit, /Q\d+/.exec(one.stderr)?.[0]]).toEqual([2, code])
@@ -188,12 +240,17 @@ describe.skipIf(!binary)('a lock that is a key of a real etcd', () => {
   it('is given up if etcd loses its quorum', async () => {
     const one = elector('quorum', [], ['sh', '-c', 'trap "" TERM; while :; do sleep 0.1; done'])
     await one.until('COMMAND', ({ said }) => said.some(({ type }) => type === 'started'))
+
     const worker = Number(one.said.find(({ type }) => type === 'started')?.pid)
     await etcd.kill(1)
     await etcd.kill(2)
     await expect.poll(() => isAlive(worker), { interval: 5 }).toBe(false)
-    await one.until('stepping down', ({ said }) => said.some(({ type, reason }) => type === 'lost' && reason === 'not renewed'))
+
+    await one.until('stepping down', ({ said }) =>
+      said.some(({ type, reason }) => type === 'lost' && reason === 'not renewed'),
+    )
     expect(one.running).toBe(true)
+
     one.process.kill('SIGTERM')
     expect(await one.exit).toBe(0)
   })

@@ -22,15 +22,20 @@ describe('a guard', () => {
   let guard: Guard
   let directory: string
   const file = (name: string) => join(directory, name)
+
   const pidIn = async (name: string): Promise<number> => {
-    await expect.poll(() => existsSync(file(name)) && readFileSync(file(name), 'utf8').trim()).toMatch(/^\d+$/)
+    await expect
+      .poll(() => existsSync(file(name)) && readFileSync(file(name), 'utf8').trim())
+      .toMatch(/^\d+$/)
     return Number(readFileSync(file(name), 'utf8'))
   }
+
   const env = { PATH: process.env.PATH, QUORATE_LOCK: 'guard-test' }
 
   beforeEach(() => {
     directory = mkdtempSync(join(tmpdir(), 'quorate-guard-'))
   })
+
   afterEach(() => {
     if (guard.pid) signal([guard.pid], 'SIGCONT')
     guard.kill()
@@ -76,7 +81,10 @@ describe('a guard', () => {
   })
 
   it('kills COMMAND and its children if they do not end, without another message', async () => {
-    await start(`trap "" TERM; sleep 1000 & echo $! > ${file('below')}; while :; do sleep 0.01; done`)
+    await start(
+      `trap "" TERM; sleep 1000 & echo $! > ${file('below')}; while :; do sleep 0.01; done`,
+    )
+
     const below = await pidIn('below')
     guard.feed(within(200, 400))
     expect(await guard.ended).toEqual({ code: null, signal: 'SIGKILL' })
@@ -84,12 +92,15 @@ describe('a guard', () => {
   })
 
   it('lets COMMAND continue while the lease is renewed', async () => {
-    await start(`echo $$ > ${file('ready')}; until [ -e ${file('go')} ]; do sleep 0.05; done; exit 5`)
+    await start(
+      `echo $$ > ${file('ready')}; until [ -e ${file('go')} ]; do sleep 0.05; done; exit 5`,
+    )
     await pidIn('ready')
     guard.feed(within(3000))
     guard.feed(within(neverMs))
     await sleep(3500)
     writeFileSync(file('go'), '')
+
     expect(await guard.ended).toEqual({ code: 5, signal: null })
   })
 
@@ -98,8 +109,13 @@ describe('a guard', () => {
       `setsid sh -c 'trap "" TERM; echo $$ > ${file('daemon')}; while :; do sleep 0.1; done' &
       while ! [ -s ${file('daemon')} ]; do sleep 0.01; done; exit 0`,
     )
+
     const told: string[] = []
-    guard.on('message', (message) => message.say === 'signalled' && told.push(`${message.signal} ${message.why}`))
+    guard.on(
+      'message',
+      (message) => message.say === 'signalled' && told.push(`${message.signal} ${message.why}`),
+    )
+
     const daemon = await pidIn('daemon')
     expect(await guard.ended).toEqual({ code: 0, signal: null })
     expect(isAlive(daemon)).toBe(false)
@@ -120,6 +136,7 @@ describe('a guard', () => {
     const pid = await pidIn('hung')
     signal([guard.pid ?? 0], 'SIGSTOP')
     guard.feed(within(100, 300))
+
     await expect.poll(() => isAlive(pid), { interval: 5 }).toBe(false)
     expect(await guard.ended).toEqual({ code: null, signal: 'SIGKILL' })
   })
@@ -132,13 +149,18 @@ describe('a guard', () => {
   })
 
   it('leaves processes if it dies together with its elector, and they are found by the name of the lock', async () => {
-    await start(`setsid sh -c 'echo $$ > ${file('orphan')}; while :; do sleep 0.1; done' & sleep 1000`)
+    await start(
+      `setsid sh -c 'echo $$ > ${file('orphan')}; while :; do sleep 0.1; done' & sleep 1000`,
+    )
+
     const orphan = await pidIn('orphan')
     expect(orphansOf('guard-test')).not.toContain(orphan)
+
     // This process is the elector. It must not clean up, as if it had died at the same time.
     const { pid } = guard
     const { kill } = process
     process.kill = () => true
+
     try {
       kill.call(process, pid ?? 0, 'SIGKILL')
       // Its threads end one after another, and the process exists until the last one has ended.
@@ -148,6 +170,7 @@ describe('a guard', () => {
     } finally {
       process.kill = kill
     }
+
     endOrphans('guard-test')
     await expect.poll(() => isAlive(orphan)).toBe(false)
   })

@@ -15,7 +15,17 @@ const etcdPath = etcdBinary()
 const apiPath = apiServerBinary()
 const leases = '/apis/coordination.k8s.io/v1/namespaces/default/leases'
 const places = [0, 1, 2]
-const round: readonly Fault[] = ['clean', 'kill', 'freeze', 'partition', 'kill both', 'freeze all', 'clean', 'freeze both']
+
+const round: readonly Fault[] = [
+  'clean',
+  'kill',
+  'freeze',
+  'partition',
+  'kill both',
+  'freeze all',
+  'clean',
+  'freeze both',
+]
 
 describe.skipIf(!etcdPath || !apiPath)('a lock that is a Lease of a real API server', () => {
   let etcd: EtcdCluster
@@ -23,7 +33,10 @@ describe.skipIf(!etcdPath || !apiPath)('a lock that is a Lease of a real API ser
   let kubeconfig: string
   const open: KubernetesLock[] = []
 
-  /** The deadlines of its requests follow from `ttlMs`, so it is short only where a test waits for it. From 10 s on, they are the longest. */
+  /**
+   * The deadlines of its requests follow from `ttlMs`, so it is short only where a test waits for
+   * it. From 10 s on, they are the longest.
+   */
   const lock = (name: string, ttlMs = 120_000): KubernetesLock => {
     const access = readKubeconfig(kubeconfig)
     const instance = randomUUID()
@@ -35,10 +48,14 @@ describe.skipIf(!etcdPath || !apiPath)('a lock that is a Lease of a real API ser
       claimant: { identity: `me-${instance.slice(0, 4)}`, instance },
       ttlMs,
     })
+
     open.push(made)
     return made
   }
-  const free = async (one: KubernetesLock): Promise<void> => one.untilFree(() => {}, AbortSignal.timeout(30_000))
+
+  const free = async (one: KubernetesLock): Promise<void> =>
+    one.untilFree(() => {}, AbortSignal.timeout(30_000))
+
   const taken = async (one: KubernetesLock): Promise<Term> => {
     await free(one)
     const term = await one.take()
@@ -51,6 +68,7 @@ describe.skipIf(!etcdPath || !apiPath)('a lock that is a Lease of a real API ser
     api = await ApiServer.start(apiPath ?? '', etcd)
     kubeconfig = await api.kubeconfig('admin')
   }, 300_000)
+
   afterAll(async () => {
     for (const one of open) one.close()
     await api?.stop()
@@ -71,16 +89,22 @@ describe.skipIf(!etcdPath || !apiPath)('a lock that is a Lease of a real API ser
     const waiting = b.untilFree((holder) => {
       seen = holder ?? seen
     }, AbortSignal.timeout(100_000))
+
     await a.renew(first, { deadlineMs: 30_000 })
     await expect.poll(() => seen?.token).toBe(first.token)
+
     await a.release()
     await waiting
+
     const second = (await b.take()) as Term
     expect(BigInt(second.token)).toBeGreaterThan(BigInt(first.token))
+
     const lease = await api.client.get<{ spec: { leaseTransitions: number } }>(`${leases}/given`)
     expect(lease.spec.leaseTransitions).toBe(1)
+
     await api.client.delete(`${leases}/given`)
     expect(await b.renew(second, { deadlineMs: 30_000 })).toBe('lost')
+
     const third = await taken(a)
     expect(BigInt(third.token)).toBeGreaterThan(BigInt(second.token))
   })
@@ -90,9 +114,11 @@ describe.skipIf(!etcdPath || !apiPath)('a lock that is a Lease of a real API ser
     const begun = performance.now()
     const first = await taken(a)
     const second = await taken(b)
+
     expect(performance.now() - begun).toBeGreaterThanOrEqual(9950)
     expect(await a.renew(first, { deadlineMs: 30_000 })).toBe('lost')
     expect(await b.renew(second, { deadlineMs: 30_000 })).not.toBe('lost')
+
     // A late release must not affect the new holder.
     await a.release()
     expect((await a.read({ deadlineMs: 30_000 }))?.token).toBe(second.token)
@@ -106,11 +132,14 @@ describe.skipIf(!etcdPath || !apiPath)('a lock that is a Lease of a real API ser
     const first = await taken(a)
     let seen = false
     const waiting = b.untilFree(() => (seen = true), AbortSignal.timeout(60_000))
+
     await expect.poll(() => seen).toBe(true)
+
     const begun = performance.now()
     await a.renew(first, { deadlineMs: 30_000 })
     await remove()
     await waiting
+
     expect(performance.now() - begun).toBeGreaterThanOrEqual(9950)
     expect(await b.take()).toBeDefined()
     expect(await a.renew(first, { deadlineMs: 30_000 })).toBe('lost')
@@ -121,7 +150,10 @@ describe.skipIf(!etcdPath || !apiPath)('a lock that is a Lease of a real API ser
     const term = await taken(a)
     await api.client.patch(`${leases}/labelled`, { metadata: { labels: { team: 'a' } } })
     expect(await a.renew(term, { deadlineMs: 30_000 })).not.toBe('lost')
-    const lease = await api.client.get<{ metadata: { labels: Record<string, string> } }>(`${leases}/labelled`)
+
+    const lease = await api.client.get<{ metadata: { labels: Record<string, string> } }>(
+      `${leases}/labelled`,
+    )
     expect(lease.metadata.labels).toEqual({ team: 'a' })
   })
 
@@ -131,24 +163,45 @@ describe.skipIf(!etcdPath || !apiPath)('a lock that is a Lease of a real API ser
       apiVersion: 'coordination.k8s.io/v1',
       kind: 'Lease',
       metadata: { name: 'foreign', namespace: 'default' },
-      spec: { holderIdentity: 'client-go', leaseDurationSeconds: 3, acquireTime: now, renewTime: now, leaseTransitions: 4 },
+      spec: {
+        holderIdentity: 'client-go',
+        leaseDurationSeconds: 3,
+        acquireTime: now,
+        renewTime: now,
+        leaseTransitions: 4,
+      },
     })
+
     const a = lock('foreign')
     const begun = performance.now()
     await taken(a)
     expect(performance.now() - begun).toBeGreaterThanOrEqual(2950)
+
     const lease = await api.client.get<{ spec: { leaseTransitions: number } }>(`${leases}/foreign`)
     expect(lease.spec.leaseTransitions).toBe(5)
   })
 
   it('never has two active holders, whatever fails', async () => {
     const proxies = await Promise.all(places.map(() => CuttableProxy.to(api.port)))
-    const files = await Promise.all(places.map((place) => api.kubeconfig(`place-${place}`, proxies[place]?.port)))
+    const files = await Promise.all(
+      places.map((place) => api.kubeconfig(`place-${place}`, proxies[place]?.port)),
+    )
+
     const stage = new Stage(
-      (place) => ['--lock', 'stage', '--ttl', '2s', '--stop-timeout', '100ms', '--kubeconfig', files[place] ?? ''],
+      (place) => [
+        '--lock',
+        'stage',
+        '--ttl',
+        '2s',
+        '--stop-timeout',
+        '100ms',
+        '--kubeconfig',
+        files[place] ?? '',
+      ],
       (place) => proxies[place]?.cut(),
       (place) => proxies[place]?.heal(),
     )
+
     try {
       for (const place of places) stage.start(place)
       for (const fault of round) await stage.takeover(fault)
@@ -157,6 +210,7 @@ describe.skipIf(!etcdPath || !apiPath)('a lock that is a Lease of a real API ser
       await stage.stop()
       for (const proxy of proxies) proxy.stop()
     }
+
     await expect.poll(() => stage.family.filter(isAlive)).toEqual([])
   })
 })

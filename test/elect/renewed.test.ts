@@ -9,69 +9,102 @@ import { afterEach, expect, it } from 'vitest'
 import { HttpClient } from '../../src/client/http.js'
 import { newClaimant, openLock } from '../../src/elect/open-lock.js'
 import { renewed } from '../../src/elect/renewed.js'
-import { TestAuthority } from '../client/support/certificates.js'
+import { TestCa } from '../client/support/certificates.js'
 import { loopbackDial } from '../client/support/dial.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-renewed-'))
 const open: (() => void)[] = [() => rmSync(dir, { recursive: true, force: true })]
+
 afterEach(() => {
   for (const close of open.splice(0).reverse()) close()
 })
 
 it('uses a renewed client certificate for the next connection, when its key was renewed, too', async () => {
-  const authority = await TestAuthority.make()
+  const ca = await TestCa.make()
   const server = createServer(
-    { ...(await authority.leaf('server', { ip: ['127.0.0.1'] })), ca: authority.ca, requestCert: true },
+    { ...(await ca.leaf('server', { ip: ['127.0.0.1'] })), ca: ca.ca, requestCert: true },
     (request, response) => {
       response.setHeader('connection', 'close')
       response.end((request.socket as TLSSocket).getPeerCertificate().subject.CN)
     },
   )
+
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
   open.push(() => server.close())
-  const write = async (name: string, parts: readonly ('cert' | 'key')[] = ['cert', 'key']): Promise<void> => {
-    const leaf = await authority.identity(name)
+
+  const write = async (
+    name: string,
+    parts: readonly ('cert' | 'key')[] = ['cert', 'key'],
+  ): Promise<void> => {
+    const leaf = await ca.identity(name)
     for (const part of parts) writeFileSync(join(dir, part), leaf[part] ?? '')
   }
+
   await write('first')
-  const read = () => ({ ca: authority.ca, cert: readFileSync(join(dir, 'cert'), 'utf8'), key: readFileSync(join(dir, 'key'), 'utf8') })
+
+  const read = () => ({
+    ca: ca.ca,
+    cert: readFileSync(join(dir, 'cert'), 'utf8'),
+    key: readFileSync(join(dir, 'key'), 'utf8'),
+  })
+
   const { port } = server.address() as AddressInfo
-  const http = new HttpClient({ host: '127.0.0.1', port, dial: loopbackDial(), tls: renewed(read) }, 5000)
+  const http = new HttpClient(
+    { host: '127.0.0.1', port, dial: loopbackDial(), tls: renewed(read) },
+    5000,
+  )
+
   open.push(() => http.close())
-  const shown = async (): Promise<string> => String((await http.request({ method: 'GET', path: '/' })).body)
+  const shown = async (): Promise<string> =>
+    String((await http.request({ method: 'GET', path: '/' })).body)
+
   expect(await shown()).toBe('first')
+
   await write('half', ['cert'])
   expect(await shown()).toBe('first')
+
   await write('second')
   expect(await shown()).toBe('second')
 })
 
 it('uses a renewed client certificate when the server refuses the one of an open connection', async () => {
-  const authority = await TestAuthority.make()
+  const ca = await TestCa.make()
   const valid = { name: 'first' }
   const handled: string[] = []
+
   const server = createServer(
-    { ...(await authority.leaf('server', { ip: ['127.0.0.1'] })), ca: authority.ca, requestCert: true },
+    { ...(await ca.leaf('server', { ip: ['127.0.0.1'] })), ca: ca.ca, requestCert: true },
     (request, response) => {
-      // Like an API server, which checks the certificate for each request, not only for each connection.
+      // Like an API server, which checks the certificate for each request, not only for each
+      // connection.
       const name = (request.socket as TLSSocket).getPeerCertificate().subject.CN
       response.statusCode = name === valid.name ? 200 : 401
       if (name === valid.name) handled.push(`${request.method} ${name}`)
       response.end(name)
     },
   )
+
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
   open.push(() => server.close())
-  let identity = await authority.identity('first')
+
+  let identity = await ca.identity('first')
   const { port } = server.address() as AddressInfo
-  const http = new HttpClient({ host: '127.0.0.1', port, dial: loopbackDial(), tls: renewed(() => identity) }, 5000)
+  const http = new HttpClient(
+    { host: '127.0.0.1', port, dial: loopbackDial(), tls: renewed(() => identity) },
+    5000,
+  )
+
   open.push(() => http.close())
-  const put = async (): Promise<number> => (await http.request({ method: 'PUT', path: '/', body: {} })).status
+  const put = async (): Promise<number> =>
+    (await http.request({ method: 'PUT', path: '/', body: {} })).status
+
   expect(await put()).toBe(200)
-  identity = await authority.identity('second')
+
+  identity = await ca.identity('second')
   valid.name = 'second'
   expect(await put()).toBe(200)
   expect(handled).toEqual(['PUT first', 'PUT second'])
+
   // Without another certificate, the answer of the server counts.
   valid.name = 'third'
   expect(await put()).toBe(401)
@@ -84,12 +117,16 @@ it('uses a renewed token of a kubeconfig', async () => {
     response.statusCode = 404
     response.end('{}')
   })
+
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
   open.push(() => server.close())
+
   const { port } = server.address() as AddressInfo
-  const folder = mkdtempSync(join(tmpdir(), 'quorate-token-'))
-  open.push(() => rmSync(folder, { recursive: true, force: true }))
-  const kubeconfig = join(folder, 'config')
+  const directory = mkdtempSync(join(tmpdir(), 'quorate-token-'))
+  open.push(() => rmSync(directory, { recursive: true, force: true }))
+
+  const kubeconfig = join(directory, 'config')
+
   const write = (token: string): void =>
     writeFileSync(
       kubeconfig,
@@ -100,12 +137,14 @@ it('uses a renewed token of a kubeconfig', async () => {
         users: [{ name: 'a', user: { token } }],
       }),
     )
+
   write('one')
   const lock = openLock({ name: 'x', kubeconfig }, newClaimant(), 5000)
   open.push(() => lock.close())
   await lock.read({ deadlineMs: 5000 })
   write('two')
   await lock.read({ deadlineMs: 5000 })
+
   // While the file is being replaced, the last token stays in use.
   writeFileSync(kubeconfig, '')
   await lock.read({ deadlineMs: 5000 })

@@ -23,6 +23,7 @@ const round: readonly Fault[] = [
   'freeze both',
   'clean',
 ]
+
 const rounds = 5
 
 describe.skipIf(!binary)('takeovers over a real etcd', () => {
@@ -33,19 +34,27 @@ describe.skipIf(!binary)('takeovers over a real etcd', () => {
   beforeAll(async () => {
     etcd = await EtcdCluster.start(binary ?? '', 3)
     const identity = await etcd.authority.leaf('elector')
+
     const file = (name: string, text: string): string => {
       writeFileSync(join(etcd.directory, name), text, { mode: 0o600 })
       return join(etcd.directory, name)
     }
+
     const cert = file('elector.crt', identity.cert)
     const key = file('elector.key', identity.key)
     for (const place of places) {
-      proxies[place] = await Promise.all(etcd.members.map((member) => CuttableProxy.to(member.clientPort)))
+      proxies[place] = await Promise.all(
+        etcd.members.map((member) => CuttableProxy.to(member.clientPort)),
+      )
     }
+
     stage = new Stage(
       (place) => [
         ...['--lock', 'takeovers', '--ttl', '2s', '--stop-timeout', '100ms'],
-        ...['--etcd', (proxies[place] ?? []).map(({ port }) => `https://127.0.0.1:${port}`).join(',')],
+        ...[
+          '--etcd',
+          (proxies[place] ?? []).map(({ port }) => `https://127.0.0.1:${port}`).join(','),
+        ],
         ...['--cacert', join(etcd.directory, 'ca.crt'), '--cert', cert, '--key', key],
       ],
       (place) => {
@@ -55,6 +64,7 @@ describe.skipIf(!binary)('takeovers over a real etcd', () => {
         for (const proxy of proxies[place] ?? []) proxy.heal()
       },
     )
+
     for (const place of places) stage.start(place)
     await stage.active()
   })
@@ -63,6 +73,7 @@ describe.skipIf(!binary)('takeovers over a real etcd', () => {
     await stage?.stop()
     for (const proxy of proxies.flat()) proxy.stop()
     await etcd?.stop()
+
     // A guard ends after its elector.
     await vi.waitFor(() => expect(stage?.family.filter(isAlive)).toEqual([]), 30_000)
   })

@@ -16,16 +16,22 @@ const problemOf = (work: () => unknown): string => {
 describe('the times within one lease', () => {
   it('are in order for every valid lease and grace period, with time for two failed renewals', () => {
     fc.assert(
-      fc.property(fc.integer({ min: 1, max: 3600 }), fc.option(fc.double({ min: 0, max: 0.4, noNaN: true })), (seconds, share) => {
-        const ttlMs = seconds * 1000
-        const t = share === null ? electTiming(ttlMs) : electTiming(ttlMs, Math.floor(ttlMs * share))
-        expect(t.renewEveryMs + t.attemptMs).toBeLessThan(t.termMs)
-        expect(t.renewEveryMs + 1.5 * t.attemptMs).toBeLessThan(t.termMs)
-        expect(t.termMs).toBeLessThanOrEqual(t.killMs)
-        expect(t.killMs - t.termMs).toBeCloseTo(t.graceMs)
-        // The clocks of two machines differ by less than 0.1 %. The margin allows for that, plus time to kill.
-        expect(t.ttlMs - t.killMs).toBeGreaterThanOrEqual(Math.max(100, ttlMs / 1000))
-      }),
+      fc.property(
+        fc.integer({ min: 1, max: 3600 }),
+        fc.option(fc.double({ min: 0, max: 0.4, noNaN: true })),
+        (seconds, share) => {
+          const ttlMs = seconds * 1000
+          const t =
+            share === null ? electTiming(ttlMs) : electTiming(ttlMs, Math.floor(ttlMs * share))
+          expect(t.renewEveryMs + t.attemptMs).toBeLessThan(t.termMs)
+          expect(t.renewEveryMs + 1.5 * t.attemptMs).toBeLessThan(t.termMs)
+          expect(t.termMs).toBeLessThanOrEqual(t.killMs)
+          expect(t.killMs - t.termMs).toBeCloseTo(t.graceMs)
+          // The clocks of two machines differ by less than 0.1 %. The margin allows for that, plus
+          // time to kill.
+          expect(t.ttlMs - t.killMs).toBeGreaterThanOrEqual(Math.max(100, ttlMs / 1000))
+        },
+      ),
     )
   })
 
@@ -39,10 +45,11 @@ describe('the times within one lease', () => {
   })
 
   it('are parsed from common notations', () => {
-    expect(['5s', '5', '1500ms', '0.5s', '1m', '1h'].map((text) => parseDurationMs(text, '--ttl'))).toEqual([
-      5000, 5000, 1500, 500, 60_000, 3_600_000,
-    ])
-    for (const text of ['', 's', '5 s', '-5s', '5d', '1e3']) expect(problemOf(() => parseDurationMs(text, '--ttl'))).toBe('Q7902')
+    expect(
+      ['5s', '5', '1500ms', '0.5s', '1m', '1h'].map((text) => parseDurationMs(text, '--ttl')),
+    ).toEqual([5000, 5000, 1500, 500, 60_000, 3_600_000])
+    for (const text of ['', 's', '5 s', '-5s', '5d', '1e3'])
+      expect(problemOf(() => parseDurationMs(text, '--ttl'))).toBe('Q7902')
   })
 
   it('vary by at most a quarter', () => {
@@ -60,6 +67,7 @@ describe('the clock', () => {
   it('advances and is the same for all processes of a machine', async () => {
     const from = readClock()
     await new Promise((done) => setTimeout(done, 60))
+
     const to = readClock()
     expect(elapsedMs(from, to)).toBeGreaterThanOrEqual(55)
     expect(to.bootMs - from.bootMs).toBeGreaterThan(30)

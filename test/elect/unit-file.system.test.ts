@@ -13,8 +13,16 @@ describe('the example unit', () => {
     const directory = mkdtempSync(join(tmpdir(), 'quorate-unit-'))
     try {
       const file = join(directory, 'report-daemon.service')
-      writeFileSync(file, text.replaceAll('/usr/bin/quorate', '/bin/true').replaceAll('/usr/bin/report-daemon', '/bin/true'))
-      const run = spawnSync('systemd-analyze', ['verify', '--recursive-errors=no', file], { encoding: 'utf8' })
+      writeFileSync(
+        file,
+        text
+          .replaceAll('/usr/bin/quorate', '/bin/true')
+          .replaceAll('/usr/bin/report-daemon', '/bin/true'),
+      )
+
+      const run = spawnSync('systemd-analyze', ['verify', '--recursive-errors=no', file], {
+        encoding: 'utf8',
+      })
       expect(run.stderr.split('\n').filter((line) => line.includes('report-daemon'))).toEqual([])
     } finally {
       rmSync(directory, { recursive: true, force: true })

@@ -6,7 +6,11 @@ import { examineAlarms } from '../../src/etcd/alarms.js'
 const mebibyte = 1024 ** 2
 
 /** Three members with these sizes and hashes, and the alarms of etcd. */
-const etcd = (alarms: { memberId: string; alarm: string }[], sizes = [100, 100, 100], hashes = ['a', 'a', 'a']) => {
+const etcd = (
+  alarms: { memberId: string; alarm: string }[],
+  sizes = [100, 100, 100],
+  hashes = ['a', 'a', 'a'],
+) => {
   const members = sizes.map((_, i) => ({
     id: `${i}`,
     name: `m${i}`,
@@ -14,21 +18,33 @@ const etcd = (alarms: { memberId: string; alarm: string }[], sizes = [100, 100, 
     clientUrls: [`https://10.0.0.${i}:2379`],
     isLearner: false,
   }))
+
   const clients = members.map(({ id }, i) => ({
     endpoint: `10.0.0.${i}:2379`,
-    status: async () => ({ memberId: id, revision: 7, dbSizeBytes: (sizes[i] ?? 0) * mebibyte, dbQuotaBytes: 1000 * mebibyte }),
+    status: async () => ({
+      memberId: id,
+      revision: 7,
+      dbSizeBytes: (sizes[i] ?? 0) * mebibyte,
+      dbQuotaBytes: 1000 * mebibyte,
+    }),
     memberList: async () => members,
     alarms: async () => [...alarms],
     alarmDisarm: async (one: object) => void alarms.splice(alarms.indexOf(one as never), 1),
     hashKv: async () => ({ hash: hashes[i], hashRevision: 7, compactRevision: 1 }),
     close: () => undefined,
   }))
+
   const access: EtcdAccess = {
     cluster: defaultCluster(),
-    etcd: clients.map((client, i) => ({ machine: `m${i}`, client: client as unknown as MemberClient })),
+    etcd: clients.map((client, i) => ({
+      machine: `m${i}`,
+      client: client as unknown as MemberClient,
+    })),
   }
+
   return { alarms, access }
 }
+
 const full = { memberId: '1', alarm: 'NOSPACE' }
 const corrupt = { memberId: '2', alarm: 'CORRUPT' }
 
@@ -46,12 +62,19 @@ describe('an alarm of etcd', () => {
     ['the data of a member differs', corrupt, undefined, ['a', 'a', 'b'], 'differs'],
   ])('remains while %s', async (_, alarm, sizes, hashes, cause) => {
     const { alarms, access } = etcd([alarm], sizes, hashes)
-    expect(await examineAlarms(access, { disarm: true })).toMatchObject([{ ended: false, cause: expect.stringContaining(cause) }])
+    expect(await examineAlarms(access, { disarm: true })).toMatchObject([
+      { ended: false, cause: expect.stringContaining(cause) },
+    ])
     expect(alarms).toEqual([alarm])
   })
 
   it('of a removed member is ended', async () => {
-    const { alarms, access } = etcd([{ memberId: 'gone', alarm: 'CORRUPT' }], undefined, ['a', 'a', 'b'])
+    const { alarms, access } = etcd([{ memberId: 'gone', alarm: 'CORRUPT' }], undefined, [
+      'a',
+      'a',
+      'b',
+    ])
+
     await examineAlarms(access, { disarm: true })
     expect(alarms).toEqual([])
   })

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { parse } from 'yaml'
-import { timingOf } from '../../src/config/timing.js'
+import { getTiming } from '../../src/config/timing.js'
 import { clusterIdIn } from '../../src/etcd/data-owner.js'
 import { joinParameters } from '../../src/etcd/join.js'
 import { guestScript } from '../../src/machine/guest-script.js'
@@ -13,11 +13,18 @@ import { clusterOf, machineOf } from './support/model.js'
 
 describe('a joining member', () => {
   const cluster = clusterOf(1, 2, 3)
-  const joining = parse(joinParameters(cluster, machineOf(3), timingOf(cluster)).join_config ?? '') as Record<string, unknown>
-  const later = parse(renderEtcdConfig(cluster, machineOf(3), timingOf(cluster))) as Record<string, unknown>
+  const joining = parse(
+    joinParameters(cluster, machineOf(3), getTiming(cluster)).join_config ?? '',
+  ) as Record<string, unknown>
+  const later = parse(renderEtcdConfig(cluster, machineOf(3), getTiming(cluster))) as Record<
+    string,
+    unknown
+  >
 
   it('has its final settings: with a smaller quota, it would stop the writes of the whole cluster', () => {
-    const differing = Object.keys(later).filter((key) => JSON.stringify(joining[key]) !== JSON.stringify(later[key]))
+    const differing = Object.keys(later).filter(
+      (key) => JSON.stringify(joining[key]) !== JSON.stringify(later[key]),
+    )
     expect(differing.sort()).toEqual(['data-dir', 'listen-client-urls', 'listen-metrics-urls'])
     expect(joining['quota-backend-bytes']).toBe(4 * 1024 ** 3)
   })
@@ -30,22 +37,36 @@ describe('a joining member', () => {
     const data_dir = mkdtempSync(join(tmpdir(), 'quorate-join-'))
     const programs = join(data_dir, 'programs')
     mkdirSync(programs)
+
     const begin = async (snapshot: string): Promise<string> => {
       const snapshots = join(data_dir, '.join/member/snap')
-      writeFileSync(join(programs, 'systemd-run'), `#!/bin/sh\nmkdir -p ${snapshots}; : >${snapshots}/${snapshot}`, { mode: 0o755 })
+      writeFileSync(
+        join(programs, 'systemd-run'),
+        `#!/bin/sh\nmkdir -p ${snapshots}; : >${snapshots}/${snapshot}`,
+        { mode: 0o755 },
+      )
+
       const functions = guestScript('etcd/join.sh', { data_dir, join_config: 'x' })
       const script = `PATH=${programs}:$PATH; sleep() { :; }; systemctl() { echo "$1"; }\n${functions}\nbegin_join a=b`
       return (await runProcess(['sh'], { stdin: script })).stdout
     }
+
     expect(await begin('2-85.snap')).toContain('restart')
     expect(await begin('db')).not.toContain('restart')
+
     rmSync(data_dir, { recursive: true })
   })
 
-  it('keeps the data of each former member in a folder of its own, if the disk has room for it', async () => {
+  it('keeps the data of each previous member in a directory of its own, if the disk has room for it', async () => {
     const data_dir = mkdtempSync(join(tmpdir(), 'quorate-join-'))
+
     const call = async (command: string) =>
-      (await runProcess(['sh'], { stdin: `${guestScript('etcd/join.sh', { data_dir, join_config: 'x' })}\n${command}` })).stdout.trim()
+      (
+        await runProcess(['sh'], {
+          stdin: `${guestScript('etcd/join.sh', { data_dir, join_config: 'x' })}\n${command}`,
+        })
+      ).stdout.trim()
+
     const kept = []
     for (const write of ['first', 'second']) {
       mkdirSync(join(data_dir, 'member/wal'), { recursive: true })
@@ -53,18 +74,25 @@ describe('a joining member', () => {
       expect(await call('df() { echo 5M; }; lack_of_room')).toBe('5 129')
       kept.push(await call('keep_former_data'))
     }
-    expect(kept.map((folder) => readFileSync(join(folder, 'member/wal/0.wal'), 'utf8'))).toEqual(['first', 'second'])
+
+    expect(
+      kept.map((directory) => readFileSync(join(directory, 'member/wal/0.wal'), 'utf8')),
+    ).toEqual(['first', 'second'])
     expect(await call('df() { echo 5M; }; lack_of_room; keep_former_data')).toBe('')
+
     rmSync(data_dir, { recursive: true })
   })
 
   it('keeps its copy if kubelet has started etcd without data meanwhile, which creates an empty store', async () => {
     const data_dir = mkdtempSync(join(tmpdir(), 'quorate-join-'))
-    for (const folder of ['member/snap', '.join/member/wal']) mkdirSync(join(data_dir, folder), { recursive: true })
+    for (const directory of ['member/snap', '.join/member/wal'])
+      mkdirSync(join(data_dir, directory), { recursive: true })
     writeFileSync(join(data_dir, 'member/snap/db'), '')
+
     const script = `systemctl() { :; }\n${guestScript('etcd/join.sh', { data_dir, join_config: 'x' })}\njoin_state; end_join; join_state`
     expect((await runProcess(['sh'], { stdin: script })).stdout).toBe('begun\njoined\n')
     expect(existsSync(join(data_dir, 'member/wal'))).toBe(true)
+
     rmSync(data_dir, { recursive: true })
   })
 })
@@ -75,6 +103,7 @@ const frame = (record: readonly number[]): Buffer => {
   const head = Buffer.alloc(8)
   head.writeUInt32LE(record.length)
   if (padding) head[7] = 0x80 | padding
+
   return Buffer.concat([head, Buffer.from(record), Buffer.alloc(padding)])
 }
 
@@ -84,7 +113,14 @@ describe('the cluster of a data directory', () => {
   const checksum = frame([0x08, 0x04, 0x10, 0x00])
 
   it('is read from the record after the checksum', () => {
-    expect(clusterIdIn(Buffer.concat([checksum, frame([0x08, 0x01, 0x10, 0x07, 0x1a, metadata.length, ...metadata])]))).toBe('1234')
+    expect(
+      clusterIdIn(
+        Buffer.concat([
+          checksum,
+          frame([0x08, 0x01, 0x10, 0x07, 0x1a, metadata.length, ...metadata]),
+        ]),
+      ),
+    ).toBe('1234')
   })
 
   it('is unknown if the log is empty, incomplete or something else', () => {

@@ -19,8 +19,14 @@ describe.skipIf(!binary)('the leader of real members', () => {
     hosts = await HostCluster.make(binary ?? '', 1, 2, 3)
     await hosts.begin()
     writer = new Writers([...hosts.clients.values()])
+
     const { acknowledged } = writer
-    const writesContinue = () => expect.poll(() => acknowledged.length, { timeout: 120_000 }).toBeGreaterThan(acknowledged.length + 5)
+
+    const writesContinue = () =>
+      expect
+        .poll(() => acknowledged.length, { timeout: 120_000 })
+        .toBeGreaterThan(acknowledged.length + 5)
+
     for (const kind of ['killed', 'stopped', 'handedOver', 'killed', 'handedOver']) {
       await writesContinue()
       const name = await hosts.leader()
@@ -28,16 +34,21 @@ describe.skipIf(!binary)('the leader of real members', () => {
         await prepareToStop(hosts.ctx, name)
         expect(await hosts.leader()).not.toBe(name)
       }
+
       await hosts.end(name, kind === 'killed' ? 'SIGKILL' : 'SIGTERM')
       await writesContinue()
       await hosts.start(name)
       await hosts.ready(name)
+
       // etcd rejects a transfer to a member that was connected only recently.
       await new Promise((done) => setTimeout(done, 1000))
     }
+
     await writer.stop()
-    const keys = () => hosts.client('m1').range('written/', { prefix: true, keysOnly: true, deadlineMs: 60_000 })
-    const present = new Set((await vi.waitFor(keys, 120_000)).kvs.map((one) => one.key))
+    const keys = () =>
+      hosts.client('m1').range('written/', { prefix: true, keysOnly: true, deadlineMs: 60_000 })
+
+    const present = new Set((await vi.waitFor(keys, 120_000)).kvs.map((kv) => kv.key))
     expect(acknowledged.filter((key) => !present.has(key))).toEqual([])
     expect(memberAt((await agreedMembers(hosts.ctx))?.members ?? [], hostOf(1))).toBeDefined()
   })

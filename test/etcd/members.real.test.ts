@@ -23,13 +23,19 @@ describe.skipIf(!binary)('real members on three hosts', () => {
     await hosts.start(name)
     await promoteEtcd.run(hosts.ctx, name)
   }
+
   const names = async (): Promise<string[]> =>
-    ((await agreedMembers(hosts.ctx))?.members ?? []).map((one) => `${one.name}${one.isLearner ? '?' : ''}`)
+    ((await agreedMembers(hosts.ctx))?.members ?? []).map(
+      (member) => `${member.name}${member.isLearner ? '?' : ''}`,
+    )
+
   /** Repeats the request, because a member rejects it until it has applied its own promotion. */
   const keysOn = (name: string): Promise<string[]> =>
     vi.waitFor(async () => {
-      const { kvs } = await hosts.client(name).range('written/', { prefix: true, keysOnly: true, deadlineMs: 5000 })
-      return kvs.map((one) => one.key)
+      const { kvs } = await hosts
+        .client(name)
+        .range('written/', { prefix: true, keysOnly: true, deadlineMs: 5000 })
+      return kvs.map((kv) => kv.key)
     }, 60_000)
 
   it('a member without its data is replaced during writes, and no acknowledged write is lost', async () => {
@@ -38,18 +44,31 @@ describe.skipIf(!binary)('real members on three hosts', () => {
     writer = new Writers(['m1', 'm2'].map((name) => hosts.client(name)))
     await hosts.end('m3')
     await hosts.wipe('m3')
-    expect(await initialiseEtcd.observe(hosts.ctx, 'm3')).toMatchObject({ state: 'blocked', problem: { code: 'Q4015' } })
-    await expect(initialiseEtcd.run(hosts.ctx, 'm3')).rejects.toMatchObject({ problem: { code: 'Q4015' } })
+
+    expect(await initialiseEtcd.observe(hosts.ctx, 'm3')).toMatchObject({
+      state: 'blocked',
+      problem: { code: 'Q4015' },
+    })
+    await expect(initialiseEtcd.run(hosts.ctx, 'm3')).rejects.toMatchObject({
+      problem: { code: 'Q4015' },
+    })
     expect((await names()).sort()).toEqual(['m1', 'm2', 'm3'])
 
     hosts.dataLost.add('m3')
-    expect(await initialiseEtcd.observe(hosts.ctx, 'm3')).toMatchObject({ state: 'todo', reason: expect.stringContaining('lost') })
+    expect(await initialiseEtcd.observe(hosts.ctx, 'm3')).toMatchObject({
+      state: 'todo',
+      reason: expect.stringContaining('lost'),
+    })
+
     // The step asks the joining member for its status until it has the data.
     const asked = vi.spyOn(hosts.client('m3'), 'status')
     await initialiseEtcd.run(hosts.ctx, 'm3')
-    const joiningQuota = asked.mock.settledResults.findLast(({ type }) => type === 'fulfilled')?.value.dbQuotaBytes
+
+    const joiningQuota = asked.mock.settledResults.findLast(({ type }) => type === 'fulfilled')
+      ?.value.dbQuotaBytes
     // With the default of 2 GiB, the joining member would stop the writes of the whole cluster.
     expect(joiningQuota).toBe((await hosts.client('m1').status()).dbQuotaBytes)
+
     await hosts.start('m3')
     await promoteEtcd.run(hosts.ctx, 'm3')
     expect((await names()).sort()).toEqual(['m1', 'm2', 'm3'])
@@ -57,6 +76,7 @@ describe.skipIf(!binary)('real members on three hosts', () => {
     expect(await initialiseEtcd.observe(hosts.ctx, 'm3')).toEqual({ state: 'done' })
 
     await expect.poll(() => writer?.acknowledged.length).toBeGreaterThan(100)
+
     const acknowledged = await writer.stop()
     const present = new Set(await keysOn('m3'))
     expect(acknowledged.filter((key) => !present.has(key))).toEqual([])
@@ -68,9 +88,14 @@ describe.skipIf(!binary)('real members on three hosts', () => {
       await initialiseEtcd.run(hosts.ctx, name)
       await hosts.start(name)
     }
+
     await vi.waitFor(() => hosts.client('m1').put('written/1', 'x'), 60_000)
     hosts.served = true
-    expect(await initialiseEtcd.observe(hosts.ctx, 'm3')).toEqual({ state: 'todo', reason: 'is joining' })
+    expect(await initialiseEtcd.observe(hosts.ctx, 'm3')).toEqual({
+      state: 'todo',
+      reason: 'is joining',
+    })
+
     await joined('m3')
     expect(await keysOn('m3')).toEqual(['written/1'])
     expect((await names()).sort()).toEqual(['m1', 'm2', 'm3'])
@@ -81,10 +106,16 @@ describe.skipIf(!binary)('real members on three hosts', () => {
     await hosts.begin()
     await hosts.client('m1').put('written/1', 'x')
     await hosts.raiseAlarm('m3', 'CORRUPT')
+
     await expect(hosts.client('m1').put('written/2', 'x')).rejects.toThrow(/corrupt/)
     expect(await initialiseEtcd.observe(hosts.ctx, 'm3')).toEqual({ state: 'done' })
+
     hosts.dataLost.add('m3')
-    expect(await initialiseEtcd.observe(hosts.ctx, 'm3')).toMatchObject({ state: 'todo', reason: expect.stringContaining('joins again') })
+    expect(await initialiseEtcd.observe(hosts.ctx, 'm3')).toMatchObject({
+      state: 'todo',
+      reason: expect.stringContaining('joins again'),
+    })
+
     await joined('m3')
     await hosts.client('m1').put('written/3', 'x')
     expect(await keysOn('m3')).toEqual(['written/1', 'written/3'])
@@ -97,6 +128,7 @@ describe.skipIf(!binary)('real members on three hosts', () => {
     await hosts.end('m3')
     await hosts.name(1, 2, 4)
     await joined('m4')
+
     expect((await names()).sort()).toEqual(['m1', 'm2', 'm4'])
     expect(await retireEtcd.observe(hosts.ctx, '')).toEqual({ state: 'done' })
   })
@@ -105,12 +137,20 @@ describe.skipIf(!binary)('real members on three hosts', () => {
     hosts = await HostCluster.make(binary ?? '', 1)
     await hosts.begin()
     expect((await hosts.client('m1').status()).clusterId).toBe(initialClusterId(hosts.cluster))
-    expect(await clusterIdOfData(hosts.ctx.fleet.machine('m1'))).toBe(initialClusterId(hosts.cluster))
+    expect(await clusterIdOfData(hosts.ctx.fleet.machine('m1'))).toBe(
+      initialClusterId(hosts.cluster),
+    )
+
     await hosts.end('m1')
     hosts.served = false
+
     const { name } = hosts.cluster
     hosts.cluster = { ...hosts.cluster, name: 'another' }
-    expect(await initialiseEtcd.observe(hosts.ctx, 'm1')).toMatchObject({ state: 'blocked', problem: { code: 'Q4029' } })
+    expect(await initialiseEtcd.observe(hosts.ctx, 'm1')).toMatchObject({
+      state: 'blocked',
+      problem: { code: 'Q4029' },
+    })
+
     hosts.cluster = { ...hosts.cluster, name }
     expect(await initialiseEtcd.observe(hosts.ctx, 'm1')).toEqual({ state: 'done' })
   })
@@ -122,7 +162,12 @@ describe.skipIf(!binary)('real members on three hosts', () => {
     await retireEtcd.run(hosts.ctx, '')
     await hosts.end('m3')
     await hosts.name(1, 2, 3)
-    expect(await initialiseEtcd.observe(hosts.ctx, 'm3')).toMatchObject({ state: 'todo', reason: expect.stringContaining('removed') })
+
+    expect(await initialiseEtcd.observe(hosts.ctx, 'm3')).toMatchObject({
+      state: 'todo',
+      reason: expect.stringContaining('removed'),
+    })
+
     await joined('m3')
     expect((await names()).sort()).toEqual(['m1', 'm2', 'm3'])
   })

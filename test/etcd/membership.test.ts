@@ -13,7 +13,10 @@ it('a new member has more time to copy a larger store', async () => {
     const model = Object.assign(new MemberModel(1, 2, 3), { dbSizeBytes, copiedAtMs: 900_000 })
     return joinMember(model.access(clusterOf(1, 2, 3, 4)), machineOf(4))
   }
-  await expect(joinSlowly(2e6)).rejects.toMatchObject({ problem: { data: { what: 'copying the data' } } })
+
+  await expect(joinSlowly(2e6)).rejects.toMatchObject({
+    problem: { data: { what: 'copying the data' } },
+  })
   await expect(joinSlowly(2e9)).resolves.toBeUndefined()
 })
 
@@ -23,8 +26,12 @@ describe('a dead member of three', () => {
     const access = model.access(clusterOf(1, 2, 3))
     model.stop('m3')
     model.data.delete('m3')
-    await expect(joinMember(access, machineOf(3))).rejects.toMatchObject({ problem: { code: 'Q4015' } })
+
+    await expect(joinMember(access, machineOf(3))).rejects.toMatchObject({
+      problem: { code: 'Q4015' },
+    })
     expect(model.done).toEqual([])
+
     await joinMember(access, machineOf(3), { dataLost: true })
     model.start('m3')
     await promote(access, machineOf(3))
@@ -34,6 +41,7 @@ describe('a dead member of three', () => {
   it('is not replaced if it starts with its data, even if the operator believes that they are lost', async () => {
     const model = new MemberModel(1, 2, 3)
     model.stop('m3')
+
     const access = model.access(clusterOf(1, 2, 3))
     const clock: Clock = {
       nowMs: () => model.nowMs,
@@ -42,6 +50,7 @@ describe('a dead member of three', () => {
         if (model.nowMs >= 90_000) model.start('m3')
       },
     }
+
     await joinMember({ ...access, clock }, machineOf(3), { dataLost: true })
     expect(model.done).toEqual([])
   })
@@ -56,7 +65,9 @@ describe('a dead member of three', () => {
   it('is not removed for a new machine if it is still in the file', async () => {
     const model = new MemberModel(1, 2, 3)
     model.stop('m3')
-    await expect(addLearner(model.access(clusterOf(1, 2, 3, 4)), machineOf(4))).rejects.toMatchObject({
+    await expect(
+      addLearner(model.access(clusterOf(1, 2, 3, 4)), machineOf(4)),
+    ).rejects.toMatchObject({
       problem: { code: 'Q4021', data: { reason: expect.stringContaining('unhealthy cluster') } },
     })
     expect(model.done).toEqual([])
@@ -65,7 +76,9 @@ describe('a dead member of three', () => {
   it('is not removed for a new machine if it responds', async () => {
     const model = new MemberModel(1, 2, 3)
     model.stop('m2')
-    await expect(addLearner(model.access(clusterOf(1, 2, 4)), machineOf(4))).rejects.toMatchObject({ problem: { code: 'Q4021' } })
+    await expect(addLearner(model.access(clusterOf(1, 2, 4)), machineOf(4))).rejects.toMatchObject({
+      problem: { code: 'Q4021' },
+    })
     expect(model.done).toEqual([])
   })
 })
@@ -78,29 +91,46 @@ describe('a learner that an interrupted join left', () => {
     model.data.set('m4', model.at('m4')?.id ?? '')
     model.start('m4')
     await addLearner(model.access(clusterOf(1, 2, 3, 5, 6)), machineOf(5))
+
     expect(model.done).toEqual(['add m4', 'remove m4', 'add m5'])
   })
 })
 
-type Command = { kind: 'kill' | 'revive' | 'restart' | 'replace'; on: number } | { kind: 'file'; names: number[] }
+type Command =
+  | { kind: 'kill' | 'revive' | 'restart' | 'replace'; on: number }
+  | { kind: 'file'; names: number[] }
 
 const machines = [1, 2, 3, 4, 5, 6]
+
 const command: fc.Arbitrary<Command> = fc.oneof(
-  fc.record({ kind: fc.constantFrom('kill', 'revive', 'restart', 'replace'), on: fc.constantFrom(...machines) }),
+  fc.record({
+    kind: fc.constantFrom('kill', 'revive', 'restart', 'replace'),
+    on: fc.constantFrom(...machines),
+  }),
   fc.record({
     kind: fc.constant('file'),
-    names: fc.subarray(machines, { minLength: 1, maxLength: 5 }).filter((all) => all.length % 2 === 1),
+    names: fc
+      .subarray(machines, { minLength: 1, maxLength: 5 })
+      .filter((all) => all.length % 2 === 1),
   }),
 )
 
-/** Applies a changed file like the steps do: new members join and are promoted, then members that are not in the file are removed. */
-const applyFile = async (model: MemberModel, cluster: Cluster, dataLost?: string): Promise<void> => {
+/**
+ * Applies a changed file like the steps do: new members join and are promoted, then members that
+ * are not in the file are removed.
+ */
+const applyFile = async (
+  model: MemberModel,
+  cluster: Cluster,
+  dataLost?: string,
+): Promise<void> => {
   const access = model.access(cluster)
   for (const machine of cluster.machines) {
     await joinMember(access, machine, { dataLost: machine.name === dataLost })
     model.start(machine.name)
     await promote(access, machine)
   }
+
   for (const member of staleMembers(access, model.members)) await removeMember(access, member)
 }
 
@@ -111,27 +141,35 @@ describe('membership', () => {
       fc.asyncProperty(fc.array(command, { minLength: 1, maxLength: 10 }), async (commands) => {
         const model = new MemberModel(1, 2, 3)
         let cluster = clusterOf(1, 2, 3)
-        for (const one of commands) {
-          const name = one.kind === 'file' ? '' : `m${one.on}`
-          if (one.kind === 'kill') model.stop(name)
-          else if (one.kind === 'revive') model.start(name)
+        for (const command of commands) {
+          const name = command.kind === 'file' ? '' : `m${command.on}`
+          if (command.kind === 'kill') model.stop(name)
+          else if (command.kind === 'revive') model.start(name)
           // The steps only change machines in the file.
-          else if (one.kind === 'file' || cluster.machines.some((machine) => machine.name === name)) {
+          else if (
+            command.kind === 'file' ||
+            cluster.machines.some((machine) => machine.name === name)
+          ) {
             const had = model.hasQuorum
+
             const work = async (): Promise<void> => {
-              if (one.kind === 'file') cluster = clusterOf(...one.names)
-              if (one.kind !== 'restart') return applyFile(model, cluster, name)
+              if (command.kind === 'file') cluster = clusterOf(...command.names)
+              if (command.kind !== 'restart') return applyFile(model, cluster, name)
+
               await prepareToStop(model.access(cluster), name)
               const isVoter = model.voters.some((member) => member.machine === name)
               model.stop(name)
+
               // A single member has no others.
               if (had && isVoter && model.voters.length > 1) expect(model.hasQuorum).toBe(true)
               model.start(name)
             }
-            if (one.kind === 'replace') {
+
+            if (command.kind === 'replace') {
               model.stop(name)
               model.data.delete(name)
             }
+
             const refused = await work().then(
               () => false,
               (error: { problem?: { code: string } }) => {
@@ -139,15 +177,20 @@ describe('membership', () => {
                 return true
               },
             )
+
             counts[refused ? 'refused' : 'done']++
           }
+
           expect(model.costQuorum).toEqual([])
+
           model.nowMs += 10_000
         }
+
         counts.changes += model.done.length
       }),
       { numRuns: 300 },
     )
+
     // Sequences without successful changes would prove nothing.
     expect(counts.done).toBeGreaterThan(150)
     expect(counts.changes).toBeGreaterThan(300)

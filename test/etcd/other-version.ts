@@ -3,16 +3,29 @@ import { describe, expect, it } from 'vitest'
 import { ensureBundle } from '../../src/bundle/ensure.js'
 import { defaults } from '../../src/config/defaults.js'
 
-/** Adds the tests of everything that reads or edits the files of etcd, or changes its members, with another minor version. */
+/**
+ * Adds the tests of everything that reads or edits the files of etcd, or changes its members, with
+ * another minor version.
+ */
 export const withEtcd = async (minor: '3.5' | '3.7'): Promise<void> => {
   const { kubernetesVersion } = defaults
-  const { binaries } = await ensureBundle({ kubernetesVersion, optional: [`etcd-${minor}`], source: 'auto', emit: () => undefined })
+  const { binaries } = await ensureBundle({
+    kubernetesVersion,
+    optional: [`etcd-${minor}`],
+    source: 'auto',
+    emit: () => undefined,
+  })
+
   process.env.QUORATE_ETCD_BINARY = binaries.etcd
-  it('has this version', () => expect(execFileSync(binaries.etcd, ['--version'], { encoding: 'utf8' })).toContain(`Version: ${minor}.`))
+  it('has this version', () =>
+    expect(execFileSync(binaries.etcd, ['--version'], { encoding: 'utf8' })).toContain(
+      `Version: ${minor}.`,
+    ))
   describe('client', () => import('../client/etcd.real.test.js'))
   describe('recovery', () => import('./recover.real.test.js'))
   describe('space', () => import('./reclaim.real.test.js'))
   describe('upkeep', () => import('./upkeep.real.test.js'))
+
   describe('members', () => import('./members.real.test.js'))
   describe('restore', () => import('../backup/restore.real.test.js'))
 }

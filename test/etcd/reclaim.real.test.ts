@@ -12,22 +12,33 @@ describe.skipIf(!binary)('three real members with a small quota', () => {
   let cluster: EtcdCluster
   let access: EtcdAccess
   beforeAll(async () => {
-    cluster = await EtcdCluster.start(binary ?? '', 3, ['--quota-backend-bytes', String(4 * 1024 ** 2)])
-    access = { cluster: demo, etcd: cluster.members.map(({ name }, i) => ({ machine: name, client: cluster.client(i) })) }
+    cluster = await EtcdCluster.start(binary ?? '', 3, [
+      '--quota-backend-bytes',
+      String(4 * 1024 ** 2),
+    ])
+    access = {
+      cluster: demo,
+      etcd: cluster.members.map(({ name }, i) => ({ machine: name, client: cluster.client(i) })),
+    }
   })
+
   afterAll(() => cluster?.stop())
 
   const fill = async (keyOf: (n: number) => string): Promise<void> => {
     const write = async (): Promise<void> => {
       for (let n = 0; n < 200; n++) await cluster.client(0).put(keyOf(n), value)
     }
+
     await expect(write()).rejects.toMatchObject({ codeName: 'RESOURCE_EXHAUSTED' })
-    await expect.poll(async () => (await cluster.client(1).status()).alarms.map((one) => one.alarm)).toContain('NOSPACE')
+    await expect
+      .poll(async () => (await cluster.client(1).status()).alarms.map((alarm) => alarm.alarm))
+      .toContain('NOSPACE')
   }
 
   it('accept writes again after one command, if their history filled them', async () => {
     await fill(() => 'one')
     expect((await reclaimSpace(access)).map((one) => one.member).sort()).toEqual(['m1', 'm2', 'm3'])
+
     await cluster.client(0).put('one', 'again')
     expect((await cluster.client(0).status()).alarms).toEqual([])
     expect(await reclaimSpace(access)).toEqual([])
@@ -38,10 +49,13 @@ describe.skipIf(!binary)('three real members with a small quota', () => {
     await fill((n) => `many/a${n}`)
     await reclaimSpace(access).catch(() => undefined)
     await fill((n) => `many/b${n}`)
+
     const code = problemCodes['etcd-still-full']
     await expect(reclaimSpace(access)).rejects.toMatchObject({ problem: { code } })
+
     await cluster.client(0).txn({ compare: [], success: [{ remove: 'many/', prefix: true }] })
     expect(await reclaimSpace(access)).toHaveLength(3)
+
     for (let n = 0; n < 20; n++) await cluster.client(0).put('one', value)
   })
 })

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import type { MemberClient } from '../../src/etcd/access.js'
 import { handOverLeader } from '../../src/etcd/leader.js'
 import { prepareToStop, prepareToStopAfterApiServer } from '../../src/etcd/stop.js'
-import { quorumOf } from '../../src/model/cluster.js'
+import { quorumSize } from '../../src/model/cluster.js'
 import { clusterOf, MemberModel } from './support/model.js'
 
 const codeOf = (work: Promise<unknown>): Promise<string | undefined> =>
@@ -20,11 +20,17 @@ describe('before a member is stopped', () => {
         const model = new MemberModel(...numbers)
         const machine = `m${(chosen % size) + 1}`
         for (const n of numbers) if (mask & (1 << n)) model.stop(`m${n}`)
-        const others = model.voters.filter((one) => one.up && one.machine !== machine).length
-        const mayStop = size === 1 || others >= quorumOf(size)
-        expect(await codeOf(prepareToStop(model.access(clusterOf(...numbers)), machine))).toBe(mayStop ? undefined : 'Q4020')
+
+        const others = model.voters.filter((voter) => voter.up && voter.machine !== machine).length
+        const mayStop = size === 1 || others >= quorumSize(size)
+        expect(await codeOf(prepareToStop(model.access(clusterOf(...numbers)), machine))).toBe(
+          mayStop ? undefined : 'Q4020',
+        )
+
         if (!mayStop || size === 1) return
+
         expect(model.leaderId).not.toBe(model.at(machine)?.id)
+
         model.stop(machine)
         expect(model.hasQuorum).toBe(true)
       }),
@@ -36,6 +42,7 @@ describe('before a member is stopped', () => {
     const access = model.access(clusterOf(1, 2, 3))
     await prepareToStop(access, 'm2')
     expect(model.done).toEqual([])
+
     await prepareToStop(access, 'm1')
     expect(model.done).toEqual(['lead m2'])
   })
@@ -50,19 +57,29 @@ describe('before a member is stopped', () => {
       (model, access) => {
         for (const { client } of access.etcd) {
           const { status } = client
-          client.status = async () => ({ ...(await status()), alarms: [{ memberId: model.member('m2').id, alarm: 'CORRUPT' }] })
+          client.status = async () => ({
+            ...(await status()),
+            alarms: [{ memberId: model.member('m2').id, alarm: 'CORRUPT' }],
+          })
         }
       },
       ['lead m3'],
     ],
-  ])('after its API server, the transfer is left to etcd only where that is safe: %s', async (_, roles, spoil, done) => {
-    const model = new MemberModel(1, 2, 3, 4, 5)
-    const cluster = clusterOf(1, 2, 3, 4, 5)
-    const access = model.access({ ...cluster, machines: cluster.machines.map((one) => ({ ...one, roles })) })
-    spoil(model, access)
-    await prepareToStopAfterApiServer(access, 'm1')
-    expect(model.done).toEqual(done)
-  })
+  ])(
+    'after its API server, the transfer is left to etcd only where that is safe: %s',
+    async (_, roles, spoil, done) => {
+      const model = new MemberModel(1, 2, 3, 4, 5)
+      const cluster = clusterOf(1, 2, 3, 4, 5)
+      const access = model.access({
+        ...cluster,
+        machines: cluster.machines.map((machine) => ({ ...machine, roles })),
+      })
+
+      spoil(model, access)
+      await prepareToStopAfterApiServer(access, 'm1')
+      expect(model.done).toEqual(done)
+    },
+  )
 
   it('the follower with the longest log becomes the leader', async () => {
     const model = new MemberModel(1, 2, 3)
@@ -74,11 +91,16 @@ describe('before a member is stopped', () => {
   it('a follower with an alarm does not become the leader while another one has none', async () => {
     const model = new MemberModel(1, 2, 3)
     model.member('m2').raftIndex = 200
+
     const access = model.access(clusterOf(1, 2, 3))
     for (const { client } of access.etcd) {
       const { status } = client
-      client.status = async () => ({ ...(await status()), alarms: [{ memberId: model.member('m2').id, alarm: 'CORRUPT' }] })
+      client.status = async () => ({
+        ...(await status()),
+        alarms: [{ memberId: model.member('m2').id, alarm: 'CORRUPT' }],
+      })
     }
+
     await handOverLeader(access, model.member('m1'))
     expect(model.done).toEqual(['lead m3'])
   })
@@ -93,6 +115,7 @@ describe('before a member is stopped', () => {
       throw new Error('no response within 2 s')
     }
     await handOverLeader(access, model.member('m1'))
+
     expect(model.done).toEqual(['lead m2'])
   })
 
@@ -102,19 +125,26 @@ describe('before a member is stopped', () => {
     const client = access.etcd[0]?.client as { moveLeader: (id: string) => Promise<void> }
     const { moveLeader } = client
     const asked: string[] = []
+
     client.moveLeader = async (id) => {
       asked.push(id)
-      if (id === model.member('m2').id) throw new Error('request timed out, leader transfer took too long')
+      if (id === model.member('m2').id)
+        throw new Error('request timed out, leader transfer took too long')
       return moveLeader(id)
     }
+
     await handOverLeader(access, model.member('m1'))
     expect(model.done).toEqual(['lead m3'])
     expect(asked).toHaveLength(2)
+
     model.leaderId = model.member('m1').id
     client.moveLeader = async () => {
       throw new Error('leader transfer took too long')
     }
-    await expect(handOverLeader(access, model.member('m1'))).rejects.toMatchObject({ problem: { code: 'Q4028', data: { member: 'm1' } } })
+
+    await expect(handOverLeader(access, model.member('m1'))).rejects.toMatchObject({
+      problem: { code: 'Q4028', data: { member: 'm1' } },
+    })
   })
 
   it('members that are no longer in the file count for the quorum', async () => {
@@ -122,6 +152,7 @@ describe('before a member is stopped', () => {
     const access = model.access(clusterOf(1))
     await prepareToStop(access, 'm1')
     expect(model.done).toEqual(['lead m2'])
+
     model.stop('m3')
     expect(await codeOf(prepareToStop(access, 'm1'))).toBe('Q4020')
   })
@@ -131,16 +162,21 @@ describe('before a member is stopped', () => {
     const access = model.access(clusterOf(1, 2, 3))
     const learner = model.add('https://10.0.0.3:2380')
     await prepareToStop(access, 'm3')
+
     expect(model.done).toEqual(['add m3'])
+
     const { clock } = model
+
     const sleep = (ms: number): Promise<void> => {
       if (!model.done.includes('promote m3')) {
         model.data.set('m3', learner.id)
         model.start('m3')
         model.promote(learner.id)
       }
+
       return clock.sleep(ms)
     }
+
     access.clock = { ...clock, sleep }
     await prepareToStop(access, 'm1')
     expect(model.done).toEqual(['add m3', 'promote m3', 'lead m2'])

@@ -25,6 +25,7 @@ describe.skipIf(!binary)('upkeep of three real members', () => {
     hosts = await HostCluster.make(binary ?? '', 1, 2, 3)
     await hosts.begin()
   })
+
   afterAll(async () => {
     await hosts.stop()
     await rm(directory, { recursive: true, force: true })
@@ -37,6 +38,7 @@ describe.skipIf(!binary)('upkeep of three real members', () => {
     expect(saved.machine).not.toBe(await hosts.leader())
     expect(saved.revision).toBeGreaterThanOrEqual(revision)
     expect((await stat(path)).mode & 0o777).toBe(0o600)
+
     const restored = await runProcess([
       join(hosts.programs, 'etcdutl'),
       'snapshot',
@@ -45,14 +47,15 @@ describe.skipIf(!binary)('upkeep of three real members', () => {
       '--data-dir',
       join(directory, 'restored'),
     ])
+
     expect(restored.exit).toBe(0)
   })
 
   it('compares the stores of all members at the same revision', async () => {
     const hashes = await compareStores(hosts.ctx.etcd, { withinMs: 10_000, deadlineMs: 5000 })
-    expect(hashes.map((one) => one.machine)).toEqual(['m1', 'm2', 'm3'])
+    expect(hashes.map((hash) => hash.machine)).toEqual(['m1', 'm2', 'm3'])
     expect(areComparable(hashes)).toBe(true)
-    expect(new Set(hashes.map((one) => one.hash)).size).toBe(1)
+    expect(new Set(hashes.map((hash) => hash.hash)).size).toBe(1)
   })
 
   /** Writes and deletes so much that every member is fragmented. */
@@ -60,16 +63,21 @@ describe.skipIf(!binary)('upkeep of three real members', () => {
     const client = hosts.client('m1')
     const value = 'x'.repeat(mebibyte)
     for (let n = 0; n < 120; n++) await client.put(`ballast/${n % 10}`, value)
+
     const { revision } = await client.put('last', 'x')
     await client.compact(revision, { physical: true })
+
     // A member counts the pages that a compaction has freed only after the next write.
     await client.put('last', 'y')
     for (const { client: member } of hosts.ctx.etcd)
-      await expect.poll(async () => isFragmented(await member.status()), { timeout: 60_000 }).toBe(true)
+      await expect
+        .poll(async () => isFragmented(await member.status()), { timeout: 60_000 })
+        .toBe(true)
   }
 
   it('defragments the members in sequence, the leader last, and only if they are fragmented', async () => {
     expect(await defragment(hosts.ctx)).toEqual([])
+
     await fragment()
     const leader = await hosts.leader()
     const done = await defragment(hosts.ctx)
@@ -83,20 +91,40 @@ describe.skipIf(!binary)('upkeep of three real members', () => {
     const pki = join(directory, 'pki')
     const { ca = '', cert = '', key = '' } = await hosts.authority.identity('control-plane')
     await mkdir(join(pki, 'etcd'), { recursive: true })
-    const files = { 'etcd/ca.crt': ca, 'etcd/healthcheck-client.crt': cert, 'etcd/healthcheck-client.key': key }
+
+    const files = {
+      'etcd/ca.crt': ca,
+      'etcd/healthcheck-client.crt': cert,
+      'etcd/healthcheck-client.key': key,
+    }
+
     for (const [name, text] of Object.entries(files)) await writeFile(join(pki, name), text)
     const path = join(directory, 'defragment')
-    await writeFile(path, guestFile('services/defragment.sh').replace('/etc/kubernetes/pki', pki), { mode: 0o755 })
+    await writeFile(path, guestFile('services/defragment.sh').replace('/etc/kubernetes/pki', pki), {
+      mode: 0o755,
+    })
+
     const { machines } = hosts.cluster
+
     /** At the same time, so the members are protected only by the lock. */
     const run = async (): Promise<string[]> => {
       const runs = machines.map((machine) => {
-        const settings = Object.entries({ ...defragmentSettings(machine, machines), DATA: directory }).map((pair) => pair.join('='))
-        return runProcess(['env', `PATH=${hosts.programs}:${process.env.PATH}`, ...settings, path], { timeoutMs: 100_000 })
+        const settings = Object.entries({
+          ...defragmentSettings(machine, machines),
+          DATA: directory,
+        }).map((pair) => pair.join('='))
+
+        return runProcess(
+          ['env', `PATH=${hosts.programs}:${process.env.PATH}`, ...settings, path],
+          { timeoutMs: 100_000 },
+        )
       })
+
       return (await Promise.all(runs)).map((one) => one.stdout)
     }
+
     expect((await run()).join('')).toBe('')
+
     await fragment()
     const done = await run()
     for (const [i, machine] of machines.entries())
@@ -104,16 +132,26 @@ describe.skipIf(!binary)('upkeep of three real members', () => {
   })
 
   it('does not fill a disk, because a member without room for its log stops', async () => {
-    const fleet = { machine: () => ({ sh: async () => ({ stdout: 'space /var/lib/etcd 125829120 /dev/a /\n' }) }) } as unknown as Fleet
+    const fleet = {
+      machine: () => ({ sh: async () => ({ stdout: 'space /var/lib/etcd 125829120 /dev/a /\n' }) }),
+    } as unknown as Fleet
     const code = problemCodes['machine-disk-too-small']
-    await expect(defragment({ ...hosts.ctx, fleet }, { always: true })).rejects.toMatchObject({ problem: { code } })
+
+    await expect(defragment({ ...hosts.ctx, fleet }, { always: true })).rejects.toMatchObject({
+      problem: { code },
+    })
   })
 
   it('saves a snapshot without a quorum, and refuses to defragment', async () => {
     await hosts.end('m1')
-    await expect(defragment(hosts.ctx, { always: true })).rejects.toMatchObject({ problem: { code: 'Q4020' } })
+    await expect(defragment(hosts.ctx, { always: true })).rejects.toMatchObject({
+      problem: { code: 'Q4020' },
+    })
+
     await hosts.end('m2')
     expect((await saveSnapshot(hosts.ctx, join(directory, 'last.db'))).machine).toBe('m3')
-    await expect(defragment(hosts.ctx, { always: true })).rejects.toMatchObject({ problem: { code: 'Q4021' } })
+    await expect(defragment(hosts.ctx, { always: true })).rejects.toMatchObject({
+      problem: { code: 'Q4021' },
+    })
   })
 })

@@ -10,10 +10,14 @@ it('a hash has more time for a larger store', async () => {
     machine: String(dbSizeBytes),
     client: {
       status: async () => ({ dbSizeBytes }),
-      hashKv: async (_, { deadlineMs }) => (deadlineMs < dbSizeBytes / 10_000 ? Promise.reject(new Error('too late')) : hashed),
+      hashKv: async (_, { deadlineMs }) =>
+        deadlineMs < dbSizeBytes / 10_000 ? Promise.reject(new Error('too late')) : hashed,
     },
   })
-  expect(await hashStores([member(2e6), member(2e9), member(8e9)], 7, { deadlineMs: 2000 })).toHaveLength(3)
+
+  expect(
+    await hashStores([member(2e6), member(2e9), member(8e9)], 7, { deadlineMs: 2000 }),
+  ).toHaveLength(3)
 })
 
 it('a hash ends when its member no longer responds, whatever the size of its store', async () => {
@@ -21,8 +25,10 @@ it('a hash ends when its member no longer responds, whatever the size of its sto
   const client = {
     status: async () => ({ dbSizeBytes: 8e9 }),
     memberList: () => Promise.reject(new Error('no answer')),
-    hashKv: (_, { signal }) => new Promise(() => signal.addEventListener('abort', () => (wasEnded = true))),
+    hashKv: (_, { signal }) =>
+      new Promise(() => signal.addEventListener('abort', () => (wasEnded = true))),
   }
+
   expect(await hashStores([{ machine: 'frozen', client }], 7, { deadlineMs: 2000 })).toEqual([])
   expect(wasEnded).toBe(true)
 })
@@ -34,15 +40,23 @@ it('a hash continues while its member reports no status, because etcd blocks tha
     memberList: async () => finish(),
     hashKv: () => new Promise((resolve) => (finish = () => resolve(hashed))),
   }
+
   expect(await hashStores([{ machine: 'busy', client }], 7, { deadlineMs: 2000 })).toHaveLength(1)
 })
 
 it('a check asks for no hash if a store is so large that writes would wait for it', async () => {
   const member = (dbSizeBytes) => ({
     machine: 'cp',
-    client: { status: async () => ({ dbSizeBytes, revision: 7 }), memberList: async () => [], hashKv: async () => hashed },
+    client: {
+      status: async () => ({ dbSizeBytes, revision: 7 }),
+      memberList: async () => [],
+      hashKv: async () => hashed,
+    },
   })
-  const hashesOf = async (...sizes) => (await observeEtcd(sizes.map(member), { deadlineMs: 2000, hash: true })).map(({ hash }) => hash)
+
+  const hashesOf = async (...sizes) =>
+    (await observeEtcd(sizes.map(member), { deadlineMs: 2000, hash: true })).map(({ hash }) => hash)
+
   expect(await hashesOf(2e6, 100e6)).toEqual(['ff', 'ff'])
   expect(await hashesOf(2e6, 200e6)).toEqual([undefined, undefined])
 })

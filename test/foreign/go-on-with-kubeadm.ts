@@ -5,53 +5,74 @@ import { packageFile } from '../../src/package.js'
 type Shell = (machine: string, script: string) => Promise<string>
 
 const page = readFileSync(packageFile('docs/how-to/go-on-with-kubeadm.md'), 'utf8')
-const [onEveryNode, once, renew, upgradeFirst, upgradeOthers, token, pack, join] = [...page.matchAll(/^```sh\n(.*?)\n```$/gms)].map(
-  ([, commands]) => commands,
-)
+
+const [onEveryNode, once, renew, upgradeFirst, upgradeOthers, token, pack, join] = [
+  ...page.matchAll(/^```sh\n(.*?)\n```$/gms),
+].map(([, commands]) => commands)
 
 const patience = { timeout: 240_000, interval: 2000 }
 /** Machines that share a kernel fail checks of kubeadm that real ones pass. */
 const anyway = '--ignore-preflight-errors=all'
 
 /**
- * Runs the commands of docs/how-to/go-on-with-kubeadm.md on a cluster that quorate has taken over. kubeadm renews the certificates of the first
- * control plane and upgrades it to its own version, and the last one leaves and joins again.
+ * Runs the commands of docs/how-to/go-on-with-kubeadm.md on a cluster that quorate has taken over.
+ * kubeadm renews the certificates of the first control plane and upgrades it to its own version,
+ * and the last one leaves and joins again.
  */
-export const goOnWithKubeadm = async (sh: Shell, planes = ['cp-1', 'cp-2', 'cp-3'], workers = ['w-1']): Promise<void> => {
+export const goOnWithKubeadm = async (
+  sh: Shell,
+  planes = ['cp-1', 'cp-2', 'cp-3'],
+  workers = ['w-1'],
+): Promise<void> => {
   const [first, last] = [planes[0], planes.at(-1)]
-  const kubectl = (words: string) => sh(first, `kubectl --kubeconfig /etc/kubernetes/admin.conf --request-timeout 20s ${words}`)
-  const awaitControlPlanes = () =>
+  const kubectl = (words: string) =>
+    sh(first, `kubectl --kubeconfig /etc/kubernetes/admin.conf --request-timeout 20s ${words}`)
+
+  const waitForControlPlanes = () =>
     vi.waitFor(async () => {
       await kubectl('wait nodes --all --for condition=Ready --timeout 0')
-      const ready = await kubectl('-n kube-system wait pods -l tier=control-plane --for condition=Ready --timeout 0')
+      const ready = await kubectl(
+        '-n kube-system wait pods -l tier=control-plane --for condition=Ready --timeout 0',
+      )
+
       expect(ready.trim().split('\n')).toHaveLength(4 * planes.length)
     }, patience)
 
   for (const node of [...planes, ...workers]) await sh(node, onEveryNode)
   await sh(first, `cd /root\n${once}`)
 
-  const serial = () => sh(first, 'openssl x509 -noout -serial -in /etc/kubernetes/pki/apiserver.crt')
+  const serial = () =>
+    sh(first, 'openssl x509 -noout -serial -in /etc/kubernetes/pki/apiserver.crt')
+
   const before = await serial()
   await sh(first, renew)
   expect(await serial()).not.toBe(before)
 
-  expect(await sh(first, upgradeFirst.replace('CoreDNSMigration', '$&,SystemVerification'))).toContain('SUCCESS')
-  await awaitControlPlanes()
+  expect(
+    await sh(first, upgradeFirst.replace('CoreDNSMigration', '$&,SystemVerification')),
+  ).toContain('SUCCESS')
+
+  await waitForControlPlanes()
   await sh(planes[1], `${upgradeOthers} ${anyway}`)
-  await awaitControlPlanes()
+  await waitForControlPlanes()
 
   const address = await kubectl(`get pod -n kube-system etcd-${last} -o jsonpath={.status.hostIP}`)
   await sh(last, 'kubeadm reset --force')
   await kubectl(`delete node ${last}`)
+
   const archive = await sh(first, `${pack}\nbase64 /root/shared.tar.gz\nrm /root/shared.tar.gz`)
   const command = `${(await sh(first, token)).trim()} ${anyway}`
   await sh(
     last,
     `echo '${archive}' | base64 -d > /root/shared.tar.gz\naddress=${address}\njoin='${command}'\n${join}\nrm /root/shared.tar.gz`,
   )
-  await awaitControlPlanes()
+  await waitForControlPlanes()
+
   await vi.waitFor(
-    async () => expect(await kubectl(`-n kube-system logs etcd-${last}`)).toContain('ready to serve client requests'),
+    async () =>
+      expect(await kubectl(`-n kube-system logs etcd-${last}`)).toContain(
+        'ready to serve client requests',
+      ),
     patience,
   )
 }

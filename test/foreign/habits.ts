@@ -8,7 +8,9 @@ export interface Habits {
   entry?: 'services' | 'static pods'
   /** Absent = that of kubeadm. */
   layout?: 'kubespray'
-  /** A version of containerd 1, with its format of the configuration. Absent = that of the bundle. */
+  /**
+   * A version of containerd 1, with its format of the configuration. Absent = that of the bundle.
+   */
   containerd?: string
   cgroupDriver?: 'systemd'
   /** A user with sudo, in place of the login as root. */

@@ -6,33 +6,41 @@ import { type Hosts, virtualIp } from './hosts.js'
 const initOf = ({ lab }: Hosts, machine: string): number => {
   const isInit = (pid: number): boolean => {
     try {
-      return /^Name:\tsystemd\n[\s\S]*^NSpid:.*\t1$/m.test(readFileSync(`/proc/${pid}/status`, 'utf8'))
+      return /^Name:\tsystemd\n[\s\S]*^NSpid:.*\t1$/m.test(
+        readFileSync(`/proc/${pid}/status`, 'utf8'),
+      )
     } catch {
       return false
     }
   }
+
   const pid = mountedCgroups(lab.paths.cgroup).processesOf(machine).find(isInit)
   if (pid === undefined) throw new Error(`${machine} does not run`)
+
   return pid
 }
 
 /**
- * Watches which machines have the virtual IP, from outside of them. The returned function ends this and returns each change, such as
- * ['lb-1', '', 'lb-2']; two holders at once are 'lb-1+lb-2'.
+ * Watches which machines have the virtual IP, from outside of them. The returned function ends this
+ * and returns each change, such as ['lb-1', '', 'lb-2']; two holders at once are 'lb-1+lb-2'.
  */
 export const watchHolders = (on: Hosts, machines: readonly string[]): (() => string[]) => {
   const tables = machines.map((name) => ({ name, path: `/proc/${initOf(on, name)}/net/fib_trie` }))
+
   const holders = (): string =>
     tables
       .filter(({ path }) => readFileSync(path, 'utf8').includes(` ${virtualIp}\n`))
       .map(({ name }) => name)
       .join('+')
+
   const changes = [holders()]
+
   const look = (): void => {
     // The address can move between the reads of two machines, but not twice.
     const now = holders()
     if (now !== changes.at(-1) && now === holders()) changes.push(now)
   }
+
   const timer = setInterval(look, 20).unref()
   return () => {
     clearInterval(timer)

@@ -22,7 +22,10 @@ const host = (name: string, last: number, kind: Host['kind'], role: Role): Host 
   kind,
   roles: [role],
 })
-const controlPlane = (n: number, kind: Host['kind'] = 'node'): Host => host(`cp-${n}`, 20 + n, kind, 'control-plane')
+
+const controlPlane = (n: number, kind: Host['kind'] = 'node'): Host =>
+  host(`cp-${n}`, 20 + n, kind, 'control-plane')
+
 const balancer = (n: number): Host => host(`lb-${n}`, 10 + n, 'balancer', 'balancer')
 const worker = host('w-1', 31, 'node', 'worker')
 
@@ -33,10 +36,17 @@ export const shapes = {
   colocated: [controlPlane(1), controlPlane(2), controlPlane(3), worker],
   pair: [controlPlane(1), worker],
 }
+
 export type Shape = keyof typeof shapes
 
 /** Lab machines that stand for somebody's hosts. Nothing runs before `boot`. */
-export const openHosts = (shape: Shape, release: Release, name: string, stateRoot: string, habits: Habits = {}) => {
+export const openHosts = (
+  shape: Shape,
+  release: Release,
+  name: string,
+  stateRoot: string,
+  habits: Habits = {},
+) => {
   const hosts = shapes[shape]
   const lab = openLab({ ...machinesOnly(name, 0, '10.99.0.0/24'), machines: hosts }, stateRoot)
   const [sshConfig, names] = [join(lab.paths.dir, 'ssh_config'), join(lab.paths.dir, 'hosts')]
@@ -47,18 +57,27 @@ export const openHosts = (shape: Shape, release: Release, name: string, stateRoo
   const boot = async (): Promise<void> => {
     const images = await machineImages(release, habits)
     await lab.prepare(undefined, { pulls: false })
-    const aliases = hosts.map((one) => `Host ${one.name}\n  HostKeyAlias ${one.address}\n`).join('')
+
+    const aliases = hosts
+      .map((host) => `Host ${host.name}\n  HostKeyAlias ${host.address}\n`)
+      .join('')
     const login = `User ${habits.user ?? 'root'}\n  IdentityFile ${lab.paths.identity}\n  UserKnownHostsFile ${lab.paths.knownHosts}`
     await writeFile(sshConfig, `${aliases}Host *\n  ${login}\n  KexAlgorithms curve25519-sha256\n`)
-    await writeFile(names, `127.0.0.1 localhost\n${hosts.map((one) => `${one.address} ${one.name}\n`).join('')}`)
+    await writeFile(
+      names,
+      `127.0.0.1 localhost\n${hosts.map((host) => `${host.address} ${host.name}\n`).join('')}`,
+    )
+
     await Promise.all(
-      hosts.map(async (one) => {
-        const isNew = !existsSync(lab.paths.machine(one.name).written)
-        await lab.boot(one.name, images[one.kind])
+      hosts.map(async (host) => {
+        const isNew = !existsSync(lab.paths.machine(host.name).written)
+        await lab.boot(host.name, images[host.kind])
+
         // A lab notes its bundle there.
         if (!isNew) return
-        await sh(one.name, 'rm -r /var/lib/quorate')
-        await addUser(one.name)
+
+        await sh(host.name, 'rm -r /var/lib/quorate')
+        await addUser(host.name)
       }),
     )
   }
@@ -74,6 +93,7 @@ export const openHosts = (shape: Shape, release: Release, name: string, stateRoo
   const addUser = async (machine: string): Promise<void> => {
     const { user } = habits
     if (!user) return
+
     await copyFile(await sudoPackage(), join(lab.paths.machine(machine).root, 'root/sudo.deb'))
     await sh(
       machine,
@@ -87,11 +107,14 @@ install -D -o ${user} -m 600 /root/.ssh/authorized_keys /home/${user}/.ssh/autho
     const images = await machineImages(release, habits)
     const ended = work.then(Boolean, Boolean).then(() => true)
     while (!(await Promise.race([ended, sleep(500, false)])))
-      for (const { name, kind } of hosts) if (!(await lab.isRunning(name))) await lab.boot(name, images[kind])
+      for (const { name, kind } of hosts)
+        if (!(await lab.isRunning(name))) await lab.boot(name, images[kind])
+
     return work
   }
 
-  const mounts = 'mount --bind "$1" /etc/ssh/ssh_config && mount --bind "$2" /etc/hosts && shift 2 && exec "$@"'
+  const mounts =
+    'mount --bind "$1" /etc/ssh/ssh_config && mount --bind "$2" /etc/hosts && shift 2 && exec "$@"'
   return {
     shape,
     release,
@@ -103,9 +126,23 @@ install -D -o ${user} -m 600 /root/.ssh/authorized_keys /home/${user}/.ssh/autho
     withRestarts,
     sh,
     /** Runs the owner's kubectl on cp-1. `words` is shell text. */
-    kubectl: (words: string): Promise<string> => sh('cp-1', `kubectl --kubeconfig /root/.kube/config ${words}`),
-    /** Words before a command that runs as on the owner's computer: in the network of the hosts, where `ssh cp-1` works. */
-    prefix: [...inNamespace(lab.paths), 'unshare', '--mount', 'sh', '-c', mounts, 'sh', sshConfig, names],
+    kubectl: (words: string): Promise<string> =>
+      sh('cp-1', `kubectl --kubeconfig /root/.kube/config ${words}`),
+    /**
+     * Words before a command that runs as on the owner's computer: in the network of the hosts,
+     * where `ssh cp-1` works.
+     */
+    prefix: [
+      ...inNamespace(lab.paths),
+      'unshare',
+      '--mount',
+      'sh',
+      '-c',
+      mounts,
+      'sh',
+      sshConfig,
+      names,
+    ],
   }
 }
 

@@ -7,21 +7,48 @@ import type { Release } from './releases.js'
 
 export const file = 'shop.yaml'
 
-/** The application answers through its Service, all checks pass, and the cluster needs no change. */
+/**
+ * The application answers through its Service, all checks pass, and the cluster needs no change.
+ */
 export const expectServing = async ({ ok }: Owner): Promise<void> => {
   const kubectl = (...args: string[]) => ok('kubectl', '--file', file, '--', '-n', 'shop', ...args)
   await vi.waitFor(async () => {
-    expect(await kubectl('exec', 'deployment/web', '--', 'curl', '-sS', '-m', '5', 'http://web.shop/hostname')).toMatch(/^web-/)
+    expect(
+      await kubectl(
+        'exec',
+        'deployment/web',
+        '--',
+        'curl',
+        '-sS',
+        '-m',
+        '5',
+        'http://web.shop/hostname',
+      ),
+    ).toMatch(/^web-/)
   }, patience)
+
   await ok('check', file)
   expect(JSON.parse(await ok('apply', file, '-o', 'json'))).toMatchObject({ changed: 0 })
 }
 
-/** The application has one node, and a pod without a controller, so each drain needs --accept-loss. */
+/**
+ * The application has one node, and a pod without a controller, so each drain needs --accept-loss.
+ */
 export const upgradeTo = async (owner: Owner, release: Release): Promise<void> => {
   await owner.provide(release)
   await owner.ok('upgrade', file, '--to', release.version, '--accept-loss')
-  const versions = await owner.ok('kubectl', '--file', file, '--', 'get', 'nodes', '-o', 'jsonpath={..kubeletVersion}')
+
+  const versions = await owner.ok(
+    'kubectl',
+    '--file',
+    file,
+    '--',
+    'get',
+    'nodes',
+    '-o',
+    'jsonpath={..kubeletVersion}',
+  )
+
   expect([...new Set(versions.split(' '))]).toEqual([release.version])
   await expectServing(owner)
 }
@@ -45,7 +72,10 @@ export const takeoverAndLife = (owner: Owner): void => {
   lifeGoesOn(owner)
 }
 
-/** Adds the tests of a cluster that was taken over and has three control planes. Each test needs the one before. */
+/**
+ * Adds the tests of a cluster that was taken over and has three control planes. Each test needs the
+ * one before.
+ */
 export const lifeGoesOn = (owner: Owner): void => {
   const { ok, kubectl, expectUndisturbed } = owner
   const configMaps = () => kubectl('-n shop get configmaps -o name')
@@ -66,12 +96,16 @@ export const lifeGoesOn = (owner: Owner): void => {
     await kubectl('-n shop create configmap later')
     const { name } = JSON.parse(await ok('backup', 'create', file, '--to', owner.cwd, '-o', 'json'))
     const state = join(owner.cwd, 'state')
-    const first = readdirSync(state, { recursive: true, encoding: 'utf8' }).find((path) => basename(path).includes('before-takeover'))
+    const first = readdirSync(state, { recursive: true, encoding: 'utf8' }).find((path) =>
+      basename(path).includes('before-takeover'),
+    )
+
     const subnets = () => kubectl("get nodes -o jsonpath='{..podCIDR}'")
     const before = await subnets()
     await ok('restore', join(state, first), '--yes', 'shop')
     expect(await subnets()).toBe(before)
     expect(await configMaps()).not.toContain('later')
+
     await ok('restore', name, '--yes', 'shop')
     expect(await configMaps()).toContain('later')
     await expectServing(owner)

@@ -6,7 +6,10 @@ import { ownersFile } from './programs.js'
 
 const ssl = '/etc/ssl/etcd/ssl'
 
-/** An authority, and for each member a certificate as a server and one as a client. Prints them as an archive. */
+/**
+ * A CA, and for each member a certificate as a server and one as a client. Prints them as an
+ * archive.
+ */
 const certificates = (members: readonly Host[]): string => `mkdir -p ${ssl}; cd ${ssl}
 new='openssl req -x509 -days 3650 -newkey rsa:2048 -nodes'
 $new -subj /CN=etcd-ca -keyout ca-key.pem -out ca.pem
@@ -47,7 +50,9 @@ WantedBy=multi-user.target
 `,
 })
 
-const nginxOf = (servers: readonly Host[]): string => `load_module /usr/lib/nginx/modules/ngx_stream_module.so;
+const nginxOf = (
+  servers: readonly Host[],
+): string => `load_module /usr/lib/nginx/modules/ngx_stream_module.so;
 events {}
 stream {
   upstream kube_apiserver {
@@ -66,42 +71,69 @@ ${servers.map(({ address }) => `    server ${address}:6443;`).join('\n')}
 const toLoopback = "sed 's#server: .*#server: https://127.0.0.1:6443#'"
 
 /**
- * Builds a cluster with the layout that Kubespray leaves: etcd as a service that reads its environment, certificates in other folders than
- * kubeadm's, and no common address. A control plane uses its own API server, and a worker has nginx in a static pod.
+ * Builds a cluster with the layout that Kubespray leaves: etcd as a service that reads its
+ * environment, certificates in other directories than kubeadm's, and no common address. A control
+ * plane uses its own API server, and a worker has nginx in a static pod.
  */
 export const buildLikeKubespray = async (on: Hosts): Promise<void> => {
   await on.boot()
   const planes = on.hosts.filter(({ roles }) => roles.includes('control-plane'))
   const archive = await on.sh('cp-1', certificates(planes))
+
   await Promise.all(
     on.hosts.map(async (host) => {
       await setUpNode(on, host.name)
       // kubeadm before 1.31 uses crictl to pull images, which these machines have.
-      await on.sh(host.name, 'ln -s /bin/true /usr/bin/crictl; mkdir -p /etc/kubernetes/ssl; ln -s ssl /etc/kubernetes/pki')
+      await on.sh(
+        host.name,
+        'ln -s /bin/true /usr/bin/crictl; mkdir -p /etc/kubernetes/ssl; ln -s ssl /etc/kubernetes/pki',
+      )
       if (!planes.includes(host)) return
-      await copyFile(join(await on.release.etcd(), 'etcd'), join(on.lab.paths.machine(host.name).root, 'usr/local/bin/etcd'))
+
+      await copyFile(
+        join(await on.release.etcd(), 'etcd'),
+        join(on.lab.paths.machine(host.name).root, 'usr/local/bin/etcd'),
+      )
       await put(on, host.name, { ...etcdFiles(host, planes), '/root/ssl': archive })
-      await on.sh(host.name, `mkdir -p ${ssl}; base64 -d /root/ssl | tar -x -C ${ssl}; systemctl enable -q --now etcd`)
+      await on.sh(
+        host.name,
+        `mkdir -p ${ssl}; base64 -d /root/ssl | tar -x -C ${ssl}; systemctl enable -q --now etcd`,
+      )
     }),
   )
-  const own = ownersFile('kubespray.yaml').replace('VERSION', on.release.version).replace('COREDNS', on.release.tags.coredns)
-  await put(on, 'cp-1', { '/root/kubeadm.yaml': ownersFile('kubeadm.yaml').replace(/^.*?(?=^---)/ms, own) })
-  const printed = await on.sh('cp-1', `kubeadm init --config /root/kubeadm.yaml --upload-certs ${anyway}`)
+
+  const own = ownersFile('kubespray.yaml')
+    .replace('VERSION', on.release.version)
+    .replace('COREDNS', on.release.tags.coredns)
+  await put(on, 'cp-1', {
+    '/root/kubeadm.yaml': ownersFile('kubeadm.yaml').replace(/^.*?(?=^---)/ms, own),
+  })
+
+  const printed = await on.sh(
+    'cp-1',
+    `kubeadm init --config /root/kubeadm.yaml --upload-certs ${anyway}`,
+  )
   const joins = printed.replaceAll('\\\n', ' ').match(/kubeadm join .*/g) ?? []
+
   await on.sh('cp-1', 'install -D -m 600 /etc/kubernetes/admin.conf /root/.kube/config')
-  await on.kubectl(`-n kube-system get configmap kube-proxy -o yaml | ${toLoopback} | kubectl replace -f -`)
+  await on.kubectl(
+    `-n kube-system get configmap kube-proxy -o yaml | ${toLoopback} | kubectl replace -f -`,
+  )
   await put(on, 'w-1', {
     '/etc/nginx/nginx.conf': nginxOf(planes),
     '/etc/kubernetes/manifests/nginx-proxy.yml': ownersFile('nginx-proxy.yaml'),
   })
+
   for (const host of on.hosts) {
-    if (host.name !== 'cp-1') await on.sh(host.name, `${joins.at(planes.includes(host) ? 0 : -1)} ${anyway}`)
+    if (host.name !== 'cp-1')
+      await on.sh(host.name, `${joins.at(planes.includes(host) ? 0 : -1)} ${anyway}`)
     await on.sh(
       host.name,
       `cd /etc/kubernetes; ${toLoopback} -i *.conf; cp /var/lib/kubelet/config.yaml kubelet-config.yaml
       echo KUBELET_EXTRA_ARGS=--config=/etc/kubernetes/kubelet-config.yaml > /etc/default/kubelet; systemctl restart kubelet`,
     )
   }
+
   await put(on, 'cp-1', { '/root/network.yaml': ownersFile('network.yaml') })
   await on.kubectl('apply -f /root/network.yaml')
   await on.kubectl('-n kube-system delete pods -l k8s-app=kube-proxy')

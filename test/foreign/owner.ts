@@ -12,8 +12,16 @@ import { startCluster } from './saved.js'
 
 export const patience = { timeout: 180_000, interval: 1000 }
 
-/** A cluster that kubeadm built, and the computer of its owner, for a test file. Call `start` first. It is removed at the end of the file. */
-export const ownersCluster = (shape: Shape, labName: string, release: Release = unpinned, habits: Habits = {}) => {
+/**
+ * A cluster that kubeadm built, and the computer of its owner, for a test file. Call `start` first.
+ * It is removed at the end of the file.
+ */
+export const ownersCluster = (
+  shape: Shape,
+  labName: string,
+  release: Release = unpinned,
+  habits: Habits = {},
+) => {
   const { root, clean } = labState(labName)
   const cwd = mkdtempSync(join(root, 'owner-'))
   const on = openHosts(shape, release, labName, root, habits)
@@ -24,22 +32,33 @@ export const ownersCluster = (shape: Shape, labName: string, release: Release = 
 
   const run = (args: readonly string[], more: Partial<RunOptions> = {}): Promise<Ended> =>
     quorate(args, { state: join(cwd, 'state'), cwd, prefix: on.prefix, ...more }).ended
+
   /** Runs quorate and returns its output. Fails unless it ends with this status. */
-  const ends = async (exit: number, args: readonly string[], more: Partial<RunOptions> = {}): Promise<string> => {
+  const ends = async (
+    exit: number,
+    args: readonly string[],
+    more: Partial<RunOptions> = {},
+  ): Promise<string> => {
     const ended = await run(args, more)
     expect(ended.exit, `${args.join(' ')}\n${ended.out.slice(-8000)}\n${ended.err}`).toBe(exit)
     return ended.out
   }
+
   const ok = (...args: string[]): Promise<string> => ends(0, args)
 
   /** Kills a command when an event matches. Fails if it ends before. */
-  const killedAt = async (args: readonly string[], matches: (event: Event) => boolean): Promise<void> => {
+  const killedAt = async (
+    args: readonly string[],
+    matches: (event: Event) => boolean,
+  ): Promise<void> => {
     let isKilled = false
+
     const onEvent: RunOptions['onEvent'] = (event, { pid }) => {
       if (isKilled || !matches(event)) return
       isKilled = true
       process.kill(pid, 'SIGKILL')
     }
+
     await ends(137, [...args, '-o', 'events'], { onEvent })
   }
 
@@ -48,31 +67,62 @@ export const ownersCluster = (shape: Shape, labName: string, release: Release = 
     const pod = '{.metadata.name} {.metadata.uid} {.status.podIP} {..containerID} {..restartCount}'
     return {
       pods: await on.kubectl(`-n shop get pods -o jsonpath='{range .items[*]}${pod}{"\\n"}{end}'`),
-      keys: await on.sh('cp-1', 'cd /etc/kubernetes/pki; sha256sum ca.* sa.* etcd/ca.* front-proxy-ca.*'),
-      worker: await on.kubectl(`get node w-1 -o jsonpath='{.metadata.uid} {.spec.podCIDR} {.metadata.labels.shop\\.example/tier}'`),
-      programs: await on.sh('w-1', 'for name in kubelet containerd; do readlink "/proc/$(pgrep -x $name)/exe"; done; ls /etc/cni/net.d'),
+      keys: await on.sh(
+        'cp-1',
+        'cd /etc/kubernetes/pki; sha256sum ca.* sa.* etcd/ca.* front-proxy-ca.*',
+      ),
+      worker: await on.kubectl(
+        `get node w-1 -o jsonpath='{.metadata.uid} {.spec.podCIDR} {.metadata.labels.shop\\.example/tier}'`,
+      ),
+      programs: await on.sh(
+        'w-1',
+        'for name in kubelet containerd; do readlink "/proc/$(pgrep -x $name)/exe"; done; ls /etc/cni/net.d',
+      ),
     }
   }
+
   let before: Awaited<ReturnType<typeof lasting>>
 
-  /** Fails unless the application works and was never restarted, and the owner's settings apply. It uses the kubeconfig from `kubeadm init`. */
+  /**
+   * Fails unless the application works and was never restarted, and the owner's settings apply. It
+   * uses the kubeconfig from `kubeadm init`.
+   */
   const expectUndisturbed = async (): Promise<void> => {
     expect(await lasting()).toEqual(before)
     expect(await on.kubectl('-n shop logs till')).toContain('the till is open')
-    const curl = (words: string): Promise<string> => on.kubectl(`-n shop exec till -- sh -c 'curl -sS -m 20 ${words} 2>&1 || :'`)
+
+    const curl = (words: string): Promise<string> =>
+      on.kubectl(`-n shop exec till -- sh -c 'curl -sS -m 20 ${words} 2>&1 || :'`)
+
     expect(await curl('http://web.shop/hostname')).toMatch(/^web-/)
-    expect(await curl('-v --connect-timeout 2 http://db.shop.example:1')).toContain('Trying 10.99.0.99')
-    expect(JSON.parse(await on.kubectl('get --raw /api/v1/nodes/w-1/proxy/configz')).kubeletconfig.maxPods).toBe(150)
-    for (const name of (await on.kubectl('get nodes -l node-role.kubernetes.io/control-plane -o name')).match(/cp-\d/g) ?? []) {
+    expect(await curl('-v --connect-timeout 2 http://db.shop.example:1')).toContain(
+      'Trying 10.99.0.99',
+    )
+    expect(
+      JSON.parse(await on.kubectl('get --raw /api/v1/nodes/w-1/proxy/configz')).kubeletconfig
+        .maxPods,
+    ).toBe(150)
+
+    for (const name of (
+      await on.kubectl('get nodes -l node-role.kubernetes.io/control-plane -o name')
+    ).match(/cp-\d/g) ?? []) {
       expect(await on.sh(name, 'pgrep -a kube-apiserver'), name).toContain('--event-ttl=2h')
+
       const { address } = on.lab.fleet.machine(name)
       const asOwner = `--server https://${address}:6443 --tls-server-name api.shop.example -n shop logs till`
       expect(await on.kubectl(asOwner), name).toContain('the till is open')
-      await vi.waitFor(() => on.sh(name, 'grep -q pods/till/log /var/log/kubernetes/*audit*.log'), patience)
+
+      await vi.waitFor(
+        () => on.sh(name, 'grep -q pods/till/log /var/log/kubernetes/*audit*.log'),
+        patience,
+      )
     }
   }
 
-  /** Gives quorate the programs of a version and of its etcd. The owner's computer has no way out of the lab to download them. */
+  /**
+   * Gives quorate the programs of a version and of its etcd. The owner's computer has no way out of
+   * the lab to download them.
+   */
   const provide = async ({ version, programs, tags }: Release): Promise<void> => {
     const etcd = `etcd-${tags.etcd.split('.', 2).join('.')}`
     const flags = [

@@ -20,16 +20,26 @@ const minutes = { timeoutMs: 300_000 }
 
 /** Path of Debian's package of sudo, which the machines lack. */
 export const sudoPackage = async (): Promise<string> => {
-  const download = (out: string) => runProcess(['sh', '-c', 'cd "$0" && apt-get download sudo && mv sudo_*.deb sudo.deb', out], minutes)
-  return join(await testCache.produce(`sudo-${process.arch}`, async (out) => void (await download(out))), 'sudo.deb')
+  const download = (out: string) =>
+    runProcess(
+      ['sh', '-c', 'cd "$0" && apt-get download sudo && mv sudo_*.deb sudo.deb', out],
+      minutes,
+    )
+
+  return join(
+    await testCache.produce(`sudo-${process.arch}`, async (out) => void (await download(out))),
+    'sudo.deb',
+  )
 }
 
 /** Text of a file in files/. */
-export const ownersFile = (name: string): string => readFileSync(packageFile(`test/foreign/files/${name}`), 'utf8')
+export const ownersFile = (name: string): string =>
+  readFileSync(packageFile(`test/foreign/files/${name}`), 'utf8')
 
 /**
- * The images under the names that kubeadm expects. CoreDNS, and by default etcd, are those of the bundle, so they can be newer than their tags say. Like the
- * official image, that of kube-proxy has iptables and nft.
+ * The images under the names that kubeadm expects. CoreDNS, and by default etcd, are those of the
+ * bundle, so they can be newer than their tags say. Like the official image, that of kube-proxy has
+ * iptables and nft.
  */
 const imagesOf = async (
   release: Release,
@@ -40,14 +50,25 @@ const imagesOf = async (
 ): Promise<ImageSpec[]> => {
   const { version, tags } = release
   const etcd = (await release.etcd?.()) ?? dirname(binaries.etcd)
-  const file = (path: string, source = binaries[basename(path)] ?? '') => ({ path, source, mode: 0o755 })
+
+  const file = (path: string, source = binaries[basename(path)] ?? '') => ({
+    path,
+    source,
+    mode: 0o755,
+  })
+
   const program = (name: string) => file(`/usr/local/bin/${name}`, join(kubernetes, name))
+
   const debian = async (...paths: string[]) => {
     const files = (await Promise.all(paths.map((path) => libraryClosure(rootfs, path)))).flat()
     return [...new Map(files.map(({ path, source }) => [path, file(path, source)])).values()]
   }
+
   const libraries = `/usr/lib/${(await readdir(join(rootfs, 'usr/lib'))).find((name) => name.endsWith('-linux-gnu'))}`
-  const extensions = (await readdir(join(rootfs, libraries, 'xtables'))).map((name) => `${libraries}/xtables/${name}`)
+  const extensions = (await readdir(join(rootfs, libraries, 'xtables'))).map(
+    (name) => `${libraries}/xtables/${name}`,
+  )
+
   // conda-forge's programs need the dynamic loader, although they load no library.
   const loader = (await debian('/bin/sh')).filter(({ path }) => path.includes('/ld-linux'))
   const multi = '/usr/sbin/xtables-nft-multi'
@@ -55,7 +76,16 @@ const imagesOf = async (
   const iptables = ['iptables', 'ip6tables'].flatMap((name) =>
     ['', '-save', '-restore'].map((end) => file(`/usr/sbin/${name}${end}`, xtables)),
   )
-  const tools = [multi, '/usr/sbin/nft', '/usr/sbin/conntrack', '/etc/protocols', '/etc/services', `${libraries}/libm.so.6`]
+
+  const tools = [
+    multi,
+    '/usr/sbin/nft',
+    '/usr/sbin/conntrack',
+    '/etc/protocols',
+    '/etc/services',
+    `${libraries}/libm.so.6`,
+  ]
+
   const ofNginx = ['/usr/lib/nginx/modules/ngx_stream_module.so', '/etc/passwd', '/etc/group']
   return [
     ...['kube-apiserver', 'kube-controller-manager', 'kube-scheduler'].map((name) => ({
@@ -68,10 +98,21 @@ const imagesOf = async (
     },
     {
       reference: `registry.k8s.io/etcd:${tags.etcd}`,
-      files: ['etcd', 'etcdctl', 'etcdutl'].map((name) => file(`/usr/local/bin/${name}`, join(etcd, name))),
+      files: ['etcd', 'etcdctl', 'etcdutl'].map((name) =>
+        file(`/usr/local/bin/${name}`, join(etcd, name)),
+      ),
     },
-    { reference: `registry.k8s.io/coredns/coredns:${tags.coredns}`, files: [file('/coredns')], entrypoint: ['/coredns'] },
-    { reference: `registry.k8s.io/pause:${tags.pause}`, files: [file('/pause')], entrypoint: ['/pause'], user: '65535:65535' },
+    {
+      reference: `registry.k8s.io/coredns/coredns:${tags.coredns}`,
+      files: [file('/coredns')],
+      entrypoint: ['/coredns'],
+    },
+    {
+      reference: `registry.k8s.io/pause:${tags.pause}`,
+      files: [file('/pause')],
+      entrypoint: ['/pause'],
+      user: '65535:65535',
+    },
     {
       reference: 'registry.example/podnet:1.0',
       files: [program('kubectl'), ...(await debian('/bin/sh', '/bin/ip', '/bin/mv', '/bin/sleep'))],
@@ -79,26 +120,57 @@ const imagesOf = async (
     ...(entry === 'static pods'
       ? [
           { reference: 'registry.example/haproxy:1.0', files: await debian('/usr/sbin/haproxy') },
-          { reference: 'registry.example/keepalived:1.0', files: await debian('/usr/sbin/keepalived', '/bin/sh', '/usr/bin/curl') },
+          {
+            reference: 'registry.example/keepalived:1.0',
+            files: await debian('/usr/sbin/keepalived', '/bin/sh', '/usr/bin/curl'),
+          },
         ]
       : []),
-    ...(layout ? [{ reference: 'registry.example/nginx:1.0', files: await debian('/usr/sbin/nginx', ...ofNginx) }] : []),
-    { reference: 'registry.example/shop:1.0', files: [file('/agnhost'), ...(await debian('/bin/sh', '/usr/bin/curl'))] },
+    ...(layout
+      ? [
+          {
+            reference: 'registry.example/nginx:1.0',
+            files: await debian('/usr/sbin/nginx', ...ofNginx),
+          },
+        ]
+      : []),
+    {
+      reference: 'registry.example/shop:1.0',
+      files: [file('/agnhost'), ...(await debian('/bin/sh', '/usr/bin/curl'))],
+    },
   ]
 }
 
 /** What the Debian packages of Kubernetes and containerd install. */
-const installPackages = async (layer: string, kubernetes: string, { binaries }: Bundle, habits: Habits): Promise<void> => {
-  const containerd = habits.containerd ? await containerdOf(habits.containerd) : dirname(binaries.containerd)
+const installPackages = async (
+  layer: string,
+  kubernetes: string,
+  { binaries }: Bundle,
+  habits: Habits,
+): Promise<void> => {
+  const containerd = habits.containerd
+    ? await containerdOf(habits.containerd)
+    : dirname(binaries.containerd)
   const own = (name: string): string => packageFile(`test/foreign/files/${name}`)
+
   const files = [
     ...['kubeadm', 'kubelet', 'kubectl'].map((name) => [`usr/bin/${name}`, join(kubernetes, name)]),
-    ...['containerd', 'containerd-shim-runc-v2', 'ctr'].map((name) => [`usr/bin/${name}`, join(containerd, name)]),
+    ...['containerd', 'containerd-shim-runc-v2', 'ctr'].map((name) => [
+      `usr/bin/${name}`,
+      join(containerd, name),
+    ]),
     ['usr/bin/runc', binaries.runc],
-    ...['bridge', 'host-local', 'loopback', 'portmap'].map((name) => [`opt/cni/bin/${name}`, binaries[name]]),
-    ...['kubelet.service', 'containerd.service'].map((name) => [`usr/lib/systemd/system/${name}`, own(name)]),
+    ...['bridge', 'host-local', 'loopback', 'portmap'].map((name) => [
+      `opt/cni/bin/${name}`,
+      binaries[name],
+    ]),
+    ...['kubelet.service', 'containerd.service'].map((name) => [
+      `usr/lib/systemd/system/${name}`,
+      own(name),
+    ]),
     ['usr/lib/systemd/system/kubelet.service.d/10-kubeadm.conf', own('10-kubeadm.conf')],
   ]
+
   for (const [path = '', source = ''] of files) {
     await mkdir(dirname(join(layer, path)), { recursive: true })
     await copyFile(source, join(layer, path))
@@ -106,19 +178,32 @@ const installPackages = async (layer: string, kubernetes: string, { binaries }: 
 }
 
 /**
- * What machines boot from: a `node` has the packages, the others have Debian alone. No machine can pull, so a `node` and a `spare` one have
- * all images in /var/lib/containerd, also that of a drill's probe.
+ * What machines boot from: a `node` has the packages, the others have Debian alone. No machine can
+ * pull, so a `node` and a `spare` one have all images in /var/lib/containerd, also that of a
+ * drill's probe.
  */
-export const machineImages = async (release: Release, habits: Habits): Promise<Record<'node' | 'spare' | 'balancer', LabImage>> => {
-  const bundle = await ensureBundle({ kubernetesVersion: defaults.kubernetesVersion, source: 'auto', emit: () => undefined })
+export const machineImages = async (
+  release: Release,
+  habits: Habits,
+): Promise<Record<'node' | 'spare' | 'balancer', LabImage>> => {
+  const bundle = await ensureBundle({
+    kubernetesVersion: defaults.kubernetesVersion,
+    source: 'auto',
+    emit: () => undefined,
+  })
+
   const { rootfs = '', binaries } = bundle
   const kubernetes = await release.programs()
-  const recipe = ['../programs.ts', 'kubelet.service', 'containerd.service', '10-kubeadm.conf'].map(ownersFile)
+  const recipe = ['../programs.ts', 'kubelet.service', 'containerd.service', '10-kubeadm.conf'].map(
+    ownersFile,
+  )
+
   const dir = await testCache.produce(
     `kubeadm-${keyOf(recipe, release.version, release.tags, habits.containerd, habits.entry, habits.layout, habits.plugin?.images, rootfs, binaries)}`,
     async (out) => {
       await mkdir(join(out, 'empty'))
       await installPackages(join(out, 'layer'), kubernetes, bundle, habits)
+
       const { signal } = new AbortController()
       const archive = join(out, 'image.tar')
       await withImageStore(
@@ -130,18 +215,38 @@ export const machineImages = async (release: Release, habits: Habits): Promise<R
             await writeImage(archive, image)
             await add(archive, signal)
           }
+
           for (const image of habits.plugin?.images ?? []) {
             await rm(archive)
-            await runProcess(['skopeo', 'copy', `oci-archive:${image.archive}`, `docker-archive:${archive}:${image.reference}`], minutes)
+            await runProcess(
+              [
+                'skopeo',
+                'copy',
+                `oci-archive:${image.archive}`,
+                `docker-archive:${archive}:${image.reference}`,
+              ],
+              minutes,
+            )
+
             await add(archive, signal)
           }
-          for (const image of bundle.images) if (image.reference.includes('/agnhost:')) await add(image.archive, signal)
+
+          for (const image of bundle.images)
+            if (image.reference.includes('/agnhost:')) await add(image.archive, signal)
         },
       )
+
       await rm(archive)
     },
   )
-  const balancer = { rootfs, layer: join(dir, 'empty'), containerd: join(dir, 'empty'), digest: 'nothing' }
+
+  const balancer = {
+    rootfs,
+    layer: join(dir, 'empty'),
+    containerd: join(dir, 'empty'),
+    digest: 'nothing',
+  }
+
   const spare = { ...balancer, containerd: join(dir, 'root') }
   return { balancer, spare, node: { ...spare, layer: join(dir, 'layer') } }
 }

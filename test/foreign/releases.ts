@@ -9,9 +9,9 @@ import { etcdOf } from '../go-programs.js'
 /** The Kubernetes that the owner of a cluster has installed. */
 export interface Release {
   version: string
-  /** Returns the folder with its programs. */
+  /** Returns the directory with its programs. */
   programs(): Promise<string>
-  /** Returns the folder with the programs of its etcd. Absent = those of the bundle. */
+  /** Returns the directory with the programs of its etcd. Absent = those of the bundle. */
   etcd?(): Promise<string>
   /** Of the other images that its kubeadm uses. */
   tags: Record<'etcd' | 'coredns' | 'pause', string>
@@ -29,13 +29,25 @@ export const unpinned: Release = {
   settings: [],
 }
 
-const tags = { etcd: imageOfProgram('etcd').tag, coredns: imageOfProgram('coredns').tag, pause: pauseImage.split(':')[1] }
+const tags = {
+  etcd: imageOfProgram('etcd').tag,
+  coredns: imageOfProgram('coredns').tag,
+  pause: pauseImage.split(':')[1],
+}
 
-/** The programs of quorate's default bundle, which need no download. Their kubeadm would choose other versions of etcd and CoreDNS. */
+/**
+ * The programs of quorate's default bundle, which need no download. Their kubeadm would choose
+ * other versions of etcd and CoreDNS.
+ */
 export const bundled: Release = {
   version: defaults.kubernetesVersion,
   programs: async () => {
-    const { binaries } = await ensureBundle({ kubernetesVersion: defaults.kubernetesVersion, source: 'auto', emit: () => undefined })
+    const { binaries } = await ensureBundle({
+      kubernetesVersion: defaults.kubernetesVersion,
+      source: 'auto',
+      emit: () => undefined,
+    })
+
     return dirname(binaries.kubeadm)
   },
   tags,

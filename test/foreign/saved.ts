@@ -2,10 +2,13 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { keyOf } from '../../src/bundle/digest.js'
 import { runProcess } from '../../src/machine/process.js'
-import { awaitPods, buildWithKubeadm } from './build.js'
+import { buildWithKubeadm, waitForPods } from './build.js'
 import type { Hosts } from './hosts.js'
 
-/** Without the state of containerd: a machine gets the images again when it boots, and has no containers. */
+/**
+ * Without the state of containerd: a machine gets the images again when it boots, and has no
+ * containers.
+ */
 const copyDisks = `set -e
 rm -rf "$2.new"; mkdir -p "$2.new"; cd "$1"
 cp -a --sparse=always --parents id id.pub keys machines/*/upper machines/*/data/kubelet machines/*/data/etcd machines/*/image.json machines/*/written "$2.new"
@@ -13,21 +16,26 @@ rm -rf "$2.new"/machines/*/upper/var/lib/cni
 mv -T "$2.new" "$2"`
 
 /**
- * Starts the cluster. If QUORATE_TEST_SAVED names a folder, the first call saves the disks there and later calls boot a copy, which is
- * faster while you work on a test. Delete the folder after a change in test/foreign/.
+ * Starts the cluster. If QUORATE_TEST_SAVED names a directory, the first call saves the disks there
+ * and later calls boot a copy, which is faster while you work on a test. Delete the directory after
+ * a change in test/foreign/.
  */
 export const startCluster = async (on: Hosts): Promise<void> => {
-  const folder = process.env.QUORATE_TEST_SAVED
-  if (!folder) return buildWithKubeadm(on)
-  const saved = join(folder, `${on.shape}-${on.release.version}-${keyOf(on.habits)}`)
-  const copy = (from: string, to: string) => runProcess(['sh', '-c', copyDisks, 'sh', from, to], { timeoutMs: 120_000 })
+  const directory = process.env.QUORATE_TEST_SAVED
+  if (!directory) return buildWithKubeadm(on)
+
+  const saved = join(directory, `${on.shape}-${on.release.version}-${keyOf(on.habits)}`)
+  const copy = (from: string, to: string) =>
+    runProcess(['sh', '-c', copyDisks, 'sh', from, to], { timeoutMs: 120_000 })
+
   if (existsSync(saved)) await copy(saved, on.lab.paths.dir)
   else {
     await buildWithKubeadm(on)
     await Promise.all(on.hosts.map(({ name }) => on.lab.powerOff(name)))
     await copy(on.lab.paths.dir, saved)
   }
+
   const bootMs = Date.now()
   await on.boot()
-  await awaitPods(on, bootMs)
+  await waitForPods(on, bootMs)
 }

@@ -10,12 +10,13 @@ import { ownProcessor } from '../../src/base/processor.js'
 import { sha256 } from '../../src/base/sha256.js'
 import { tarEnd, tarHeader, tarPadding } from '../../src/bundle/tar-write.js'
 
-export const run = async (program: string, ...args: string[]) => (await promisify(execFile)(program, args)).stdout
+export const run = async (program: string, ...args: string[]) =>
+  (await promisify(execFile)(program, args)).stdout
 
 export const otherProcessor = ownProcessor() === 'amd64' ? 'arm64' : 'amd64'
 
-/** Returns a function that creates folders. They are deleted after the tests of the file. */
-export const folders = (parent = tmpdir()) => {
+/** Returns a function that creates directories. They are deleted after the tests of the file. */
+export const directories = (parent = tmpdir()) => {
   const root = mkdtempSync(join(parent, 'quorate-images-'))
   afterAll(() => rmSync(root, { recursive: true, force: true }))
   return () => mkdtempSync(join(root, 'f'))
@@ -40,35 +41,57 @@ interface Content {
 }
 
 /** Writes an OCI archive of a new image with a compressed layer. */
-export const makeImage = (folder: string, { name, processors = [ownProcessor()], program }: Content = {}) => {
+export const makeImage = (
+  directory: string,
+  { name, processors = [ownProcessor()], program }: Content = {},
+) => {
   const files: Record<string, Buffer | string> = { 'oci-layout': '{"imageLayoutVersion":"1.0.0"}' }
+
   const add = (type: string, content: Buffer | object) => {
     const mediaType = `application/vnd.oci.image.${type}`
-    const bytes = Buffer.isBuffer(content) ? content : Buffer.from(JSON.stringify({ schemaVersion: 2, mediaType, ...content }))
+    const bytes = Buffer.isBuffer(content)
+      ? content
+      : Buffer.from(JSON.stringify({ schemaVersion: 2, mediaType, ...content }))
     files[`blobs/sha256/${sha256(bytes)}`] = bytes
+
     return { mediaType, digest: `sha256:${sha256(bytes)}`, size: bytes.length }
   }
+
   const layers: Record<string, string> = {}
   const manifests = processors.map((architecture) => {
-    const plain = tarOf({ id: randomUUID(), ...(program ? { program: readFileSync(program) } : {}) })
+    const plain = tarOf({
+      id: randomUUID(),
+      ...(program ? { program: readFileSync(program) } : {}),
+    })
     const platform = { os: 'linux', architecture }
+
     const settings = {
       ...platform,
       config: { Entrypoint: ['/program'] },
       rootfs: { type: 'layers', diff_ids: [`sha256:${sha256(plain)}`] },
     }
+
     const layer = add('layer.v1.tar+gzip', gzipSync(plain))
     layers[architecture] = layer.digest
     return {
-      ...add('manifest.v1+json', { config: add('config.v1+json', Buffer.from(JSON.stringify(settings))), layers: [layer] }),
+      ...add('manifest.v1+json', {
+        config: add('config.v1+json', Buffer.from(JSON.stringify(settings))),
+        layers: [layer],
+      }),
       platform,
     }
   })
-  const { platform: _, ...top } = { platform: undefined, ...(manifests.length > 1 ? add('index.v1+json', { manifests }) : manifests[0]) }
+
+  const { platform: _, ...top } = {
+    platform: undefined,
+    ...(manifests.length > 1 ? add('index.v1+json', { manifests }) : manifests[0]),
+  }
   const annotations = name ? { 'org.opencontainers.image.ref.name': name } : {}
+
   files['index.json'] = JSON.stringify({ schemaVersion: 2, manifests: [{ ...top, annotations }] })
-  mkdirSync(folder, { recursive: true })
-  const archive = join(folder, `${randomUUID()}.tar`)
+  mkdirSync(directory, { recursive: true })
+
+  const archive = join(directory, `${randomUUID()}.tar`)
   writeFileSync(archive, tarOf(files))
   return { archive, digest: String(top.digest), layer: layers[ownProcessor()] ?? '', layers, files }
 }

@@ -7,25 +7,30 @@ import { sha256 } from '../../src/base/sha256.js'
 import { packageFile } from '../../src/package.js'
 import { pauseImage } from '../../src/render/containerd.js'
 import { quorate } from '../e2e/quorate.js'
-import { folders, makeImage, otherProcessor, run, tarOf } from './images.js'
+import { directories, makeImage, otherProcessor, run, tarOf } from './images.js'
 import { freePort, startRegistry } from './registry.js'
 
-const folder = folders()
-const registry = await startRegistry(folder())
+const directory = directories()
+const registry = await startRegistry(directory())
 afterAll(registry.stop)
 
 // Nothing here needs machines: a cluster that is not built yet only stores its images.
 let [state, cwd, env] = ['', '', {} as Record<string, string>]
+
 beforeEach(() => {
-  ;[state, cwd] = [folder(), folder()]
+  ;[state, cwd] = [directory(), directory()]
+
   const storage = `[storage]\ndriver = "vfs"\ngraphroot = "${cwd}/graph"\nrunroot = "${cwd}/run"\n`
   env = {
     QUORATE_FILE: packageFile('examples/single.yaml'),
-    QUORATE_CACHE: folder(),
+    QUORATE_CACHE: directory(),
     QUORATE_REGISTRIES: 'localhost',
     DOCKER_HOST: `unix://${cwd}/docker.sock`,
     CONTAINERS_STORAGE_CONF: file('storage.conf', storage),
-    CONTAINERS_CONF: file('containers.conf', `[engine]\ntmp_dir = "${cwd}/tmp"\nevents_logger = "none"\nlock_type = "file"\n`),
+    CONTAINERS_CONF: file(
+      'containers.conf',
+      `[engine]\ntmp_dir = "${cwd}/tmp"\nevents_logger = "none"\nlock_type = "file"\n`,
+    ),
   }
 })
 
@@ -33,23 +38,41 @@ const file = (name: string, content: Buffer | string) => {
   writeFileSync(join(cwd, name), content)
   return join(cwd, name)
 }
+
 const image = (...args: string[]) => quorate(['image', ...args], { state, cwd, env }).ended
+
 const json = async (...args: string[]) => {
   const { exit, out, err } = await image(...args, '-o', 'json')
   expect(exit, err).toBe(0)
   return JSON.parse(out)
 }
-const stored = () => readdirSync(join(state, 'labs/single/images/blobs/sha256')).map((name) => `sha256:${name}`)
+
+const stored = () =>
+  readdirSync(join(state, 'labs/single/images/blobs/sha256')).map((name) => `sha256:${name}`)
+
 const dockerArchive = async (name: string) => {
-  const path = join(folder(), 'saved.tar')
-  await run('skopeo', 'copy', `oci-archive:${makeImage(folder()).archive}`, `docker-archive:${path}:${name}`)
+  const path = join(directory(), 'saved.tar')
+  await run(
+    'skopeo',
+    'copy',
+    `oci-archive:${makeImage(directory()).archive}`,
+    `docker-archive:${path}:${name}`,
+  )
+
   return path
 }
 
 describe('image load reads', () => {
   it('an OCI archive with several platforms, and keeps only the one for the machines', async () => {
-    const { archive, digest, layers } = makeImage(cwd, { name: 'example.com/web:1', processors: [otherProcessor, ownProcessor()] })
-    expect(await json('load', archive)).toMatchObject({ images: [{ name: 'example.com/web:1', digest }], machines: [] })
+    const { archive, digest, layers } = makeImage(cwd, {
+      name: 'example.com/web:1',
+      processors: [otherProcessor, ownProcessor()],
+    })
+
+    expect(await json('load', archive)).toMatchObject({
+      images: [{ name: 'example.com/web:1', digest }],
+      machines: [],
+    })
     expect(Object.values(layers).map((one) => stored().includes(one))).toEqual([false, true])
   })
 
@@ -57,75 +80,170 @@ describe('image load reads', () => {
     const archive = await dockerArchive('web:1')
     const { images } = await json('load', archive)
     expect(images).toMatchObject([{ name: 'docker.io/library/web:1' }])
-    expect((await json('load', file('web.tgz', gzipSync(readFileSync(archive))))).images).toEqual(images)
+    expect((await json('load', file('web.tgz', gzipSync(readFileSync(archive))))).images).toEqual(
+      images,
+    )
     expect(await json('list')).toMatchObject(images)
   })
 
   it('a Docker archive with compressed layers and two names', async () => {
     const layer = tarOf({ file: 'text' })
-    const config = JSON.stringify({ os: 'linux', architecture: ownProcessor(), rootfs: { diff_ids: [`sha256:${sha256(layer)}`] } })
-    const list = JSON.stringify([{ Config: 'config', RepoTags: ['a:1', 'b:1'], Layers: ['layer.tar.gz'] }])
-    const archive = (content: Buffer) => file('web.tar', tarOf({ config, 'layer.tar.gz': gzipSync(content), 'manifest.json': list }))
-    expect((await image('load', archive(layer), '-o', 'name')).out).toBe('docker.io/library/a:1\ndocker.io/library/b:1\n')
-    expect((await image('load', archive(tarOf({ file: 'other' })))).err).toContain('layer 1 is missing or damaged')
+    const config = JSON.stringify({
+      os: 'linux',
+      architecture: ownProcessor(),
+      rootfs: { diff_ids: [`sha256:${sha256(layer)}`] },
+    })
+
+    const list = JSON.stringify([
+      { Config: 'config', RepoTags: ['a:1', 'b:1'], Layers: ['layer.tar.gz'] },
+    ])
+    const archive = (content: Buffer) =>
+      file('web.tar', tarOf({ config, 'layer.tar.gz': gzipSync(content), 'manifest.json': list }))
+
+    expect((await image('load', archive(layer), '-o', 'name')).out).toBe(
+      'docker.io/library/a:1\ndocker.io/library/b:1\n',
+    )
+    expect((await image('load', archive(tarOf({ file: 'other' })))).err).toContain(
+      'layer 1 is missing or damaged',
+    )
   })
 
   it('an image of podman, under the name that the user typed', async () => {
-    const podman = (...args: string[]) => run('env', ...Object.entries(env).map((one) => one.join('=')), 'podman', ...args)
+    const podman = (...args: string[]) =>
+      run('env', ...Object.entries(env).map((entry) => entry.join('=')), 'podman', ...args)
+
     await podman('import', file('root.tar', tarOf({ file: 'text' })), 'localhost/built:1')
-    expect((await json('load', 'built:1')).images).toMatchObject([{ name: 'docker.io/library/built:1' }])
-    expect(stored()).toContain(`sha256:${(await podman('image', 'inspect', '--format={{.Id}}', 'built:1')).trim()}`)
+    expect((await json('load', 'built:1')).images).toMatchObject([
+      { name: 'docker.io/library/built:1' },
+    ])
+    expect(stored()).toContain(
+      `sha256:${(await podman('image', 'inspect', '--format={{.Id}}', 'built:1')).trim()}`,
+    )
   })
 
   it('an image of a registry, whose cache can be pruned without losing it', async () => {
-    const { archive, digest, layer } = makeImage(cwd, { processors: [otherProcessor, ownProcessor()] })
+    const { archive, digest, layer } = makeImage(cwd, {
+      processors: [otherProcessor, ownProcessor()],
+    })
     await registry.push(archive, 'web:1')
-    expect((await json('load', `${registry.host}/web:1`)).images).toMatchObject([{ name: `${registry.host}/web:1`, digest }])
+
+    expect((await json('load', `${registry.host}/web:1`)).images).toMatchObject([
+      { name: `${registry.host}/web:1`, digest },
+    ])
+
     const { bytes } = await json('prune', '--dry-run')
-    expect([bytes > 0, await json('prune'), await json('prune')]).toEqual([true, { bytes }, { bytes: 0 }])
+    expect([bytes > 0, await json('prune'), await json('prune')]).toEqual([
+      true,
+      { bytes },
+      { bytes: 0 },
+    ])
     expect(stored()).toContain(layer)
   })
 })
 
 describe('image load gives one message, and stores nothing, for', () => {
   const good = () => makeImage(cwd, { name: 'web:1' })
-  const flipped = (bytes: Buffer, text: string) => bytes.fill(1, bytes.indexOf(text) + 20, bytes.indexOf(text) + 24)
+  const flipped = (bytes: Buffer, text: string) =>
+    bytes.fill(1, bytes.indexOf(text) + 20, bytes.indexOf(text) + 24)
+
   const cases: [string, () => string | Promise<string>, string][] = [
-    ['a missing file', () => 'web.tar', 'Q2501: web.tar is neither a file nor the name of an image'],
-    ['a text file', () => file('web.tar', 'text\n'.repeat(200)), 'not a tar archive'],
-    ['a file system', () => file('web.tar', tarOf({ 'bin/sh': '' })), 'neither index.json nor manifest.json'],
-    ['half an archive', () => file('web.tar', readFileSync(good().archive).subarray(0, 2000)), 'ends too early'],
-    ['half a compressed archive', () => file('web.tgz', gzipSync(readFileSync(good().archive)).subarray(0, 400)), 'unexpected end of file'],
-    ['another compression', () => file('web.tar.zst', Buffer.from('28b52ffd00', 'hex')), 'compressed with zstd'],
-    ['a changed layer', () => file('web.tar', flipped(readFileSync(good().archive), '\x1f')), 'is missing or damaged'],
-    ['a changed layer of Docker', async () => file('web.tar', flipped(readFileSync(await dockerArchive('web:1')), 'id\0')), 'layer 1 is'],
-    ['a path as a digest', () => file('web.tar', tarOf({ 'index.json': '{"manifests":[{"digest":"../x","size":1}]}' })), 'unknown format'],
-    ['an archive without a name', () => makeImage(cwd).archive, 'Q2503'],
-    ['an archive with only a tag', () => makeImage(cwd, { name: 'latest' }).archive, '--name web:1.0'],
     [
-      'another processor',
+      'a missing file',
+      () => 'web.tar',
+      'Q2501: web.tar is neither a file nor the name of an image',
+    ],
+    ['a text file', () => file('web.tar', 'text\n'.repeat(200)), 'not a tar archive'],
+    [
+      'a file system',
+      () => file('web.tar', tarOf({ 'bin/sh': '' })),
+      'neither index.json nor manifest.json',
+    ],
+    [
+      'half an archive',
+      () => file('web.tar', readFileSync(good().archive).subarray(0, 2000)),
+      'ends too early',
+    ],
+    [
+      'half a compressed archive',
+      () => file('web.tgz', gzipSync(readFileSync(good().archive)).subarray(0, 400)),
+      'unexpected end of file',
+    ],
+    [
+      'another compression',
+      () => file('web.tar.zst', Buffer.from('28b52ffd00', 'hex')),
+      'compressed with zstd',
+    ],
+    [
+      'a changed layer',
+      () => file('web.tar', flipped(readFileSync(good().archive), '\x1f')),
+      'is missing or damaged',
+    ],
+    [
+      'a changed layer of Docker',
+      async () => file('web.tar', flipped(readFileSync(await dockerArchive('web:1')), 'id\0')),
+      'layer 1 is',
+    ],
+    [
+      'a path as a digest',
+      () => file('web.tar', tarOf({ 'index.json': '{"manifests":[{"digest":"../x","size":1}]}' })),
+      'unknown format',
+    ],
+    ['an archive without a name', () => makeImage(cwd).archive, 'Q2503'],
+    [
+      'an archive with only a tag',
+      () => makeImage(cwd, { name: 'latest' }).archive,
+      '--name web:1.0',
+    ],
+    [
+      'another CPU',
       () => makeImage(cwd, { name: 'web:1', processors: [otherProcessor] }).archive,
       `is for linux/${otherProcessor}, but`,
     ],
-    ['other processors', () => makeImage(cwd, { name: 'web:1', processors: ['s390x', 'riscv64'] }).archive, 'linux/s390x, linux/riscv64'],
+    [
+      'other CPUs',
+      () => makeImage(cwd, { name: 'web:1', processors: ['s390x', 'riscv64'] }).archive,
+      'linux/s390x, linux/riscv64',
+    ],
     ['an image of the cluster', () => makeImage(cwd, { name: pauseImage }).archive, 'Q2507'],
-    ['an unreachable registry', async () => `localhost:${await freePort()}/web`, 'is unreachable: connection refused'],
+    [
+      'an unreachable registry',
+      async () => `localhost:${await freePort()}/web`,
+      'is unreachable: connection refused',
+    ],
     ['an unknown image', () => `${registry.host}/unknown`, 'has no such image'],
-    ['a registry that is not allowed', () => `127.0.0.1:${registry.port}/web:1`, 'QUORATE_REGISTRIES does not allow'],
+    [
+      'a registry that is not allowed',
+      () => `127.0.0.1:${registry.port}/web:1`,
+      'QUORATE_REGISTRIES does not allow',
+    ],
   ]
+
   it.each(cases)('%s', async (_, source, message) => {
     const { exit, err } = await image('load', await source())
     expect(err.match(/Q25\d\d(?=[: ])/g), err).toHaveLength(1)
     expect(err).toContain(message)
-    expect([exit === 0, existsSync(join(state, 'labs')), readdirSync(join(state, 'loading'))]).toEqual([false, false, []])
+    expect([
+      exit === 0,
+      existsSync(join(state, 'labs')),
+      readdirSync(join(state, 'loading')),
+    ]).toEqual([false, false, []])
   })
 })
 
 it('image load leaves out the images of the cluster, unless they get another name', async () => {
   const pause = makeImage(cwd, { name: pauseImage }).archive
-  const { out, err } = await image('load', pause, makeImage(cwd, { name: 'web:1' }).archive, '-o', 'name')
+  const { out, err } = await image(
+    'load',
+    pause,
+    makeImage(cwd, { name: 'web:1' }).archive,
+    '-o',
+    'name',
+  )
+
   expect([out, err]).toEqual(['docker.io/library/web:1\n', expect.stringContaining(pauseImage)])
-  expect((await image('load', pause, '--name', 'mine', '-o', 'name')).out).toBe('docker.io/library/mine:latest\n')
+  expect((await image('load', pause, '--name', 'mine', '-o', 'name')).out).toBe(
+    'docker.io/library/mine:latest\n',
+  )
 })
 
 it('the files of a replaced or removed image are deleted', async () => {
@@ -135,5 +253,9 @@ it('the files of a replaced or removed image are deleted', async () => {
   expect([first.layer, second.layer].map((one) => stored().includes(one))).toEqual([false, true])
   expect((await image('remove', 'web:2')).err).toContain('Q2509')
   expect((await json('remove', 'web:1')).images).toMatchObject([{ digest: second.digest }])
-  expect([stored(), await json('list'), (await json('remove', 'web:1')).images]).toEqual([[], [], []])
+  expect([stored(), await json('list'), (await json('remove', 'web:1')).images]).toEqual([
+    [],
+    [],
+    [],
+  ])
 })

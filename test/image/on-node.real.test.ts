@@ -7,51 +7,92 @@ import { readArchive } from '../../src/image/read-archive.js'
 import { withArchive } from '../../src/image/write-archive.js'
 import { mayUnshare, runInside } from '../real/inside.js'
 import { findPrograms } from '../real/programs.js'
-import { folders, makeImage, run } from './images.js'
+import { directories, makeImage, run } from './images.js'
 
-const folder = folders()
+const directory = directories()
 const { root, bin } = await findPrograms()
 
 /** What a node receives for an archive of the user, as base64. */
 const sent = async (archive: string, name: string) => {
-  const [scratch, store] = [folder(), folder()]
+  const [scratch, store] = [directory(), directory()]
   const entries = await readArchive(archive, scratch)
   let content = ''
-  for (const image of await addLoaded(store, scratch, await Promise.all(entries.map(async (one) => ({ name, image: await one.read() })))))
+
+  for (const image of await addLoaded(
+    store,
+    scratch,
+    await Promise.all(entries.map(async (entry) => ({ name, image: await entry.read() }))),
+  ))
     await withArchive(store, image, async (path) => {
       content = await readFile(path, 'base64')
     })
+
   return content
 }
 
-it.skipIf(!mayUnshare() || !bin)('a node whose containerd has never run imports, pins and deletes images', async () => {
-  // containerd on amd64 would also look for 386.
-  const multi = makeImage(folder(), { processors: ['386', 's390x', ownProcessor()] })
-  const saved = `${folder()}/saved.tar`
-  await run('skopeo', 'copy', `oci-archive:${makeImage(folder()).archive}`, `docker-archive:${saved}:db:1`)
-  const [one, two, db] = ['localhost:5000/web:1', 'localhost:5000/web:2', 'docker.io/library/db:1']
-  const script = (work: Parameters<typeof nodeScript>[1]) => nodeScript({ programs: '/programs' }, work)
-  const files = {
-    '/usr/local/bin/systemctl': '#!/bin/sh\nexit 3\n',
-    '/1.tar': await sent(multi.archive, one),
-    '/2.tar': await sent(multi.archive, two),
-    '/3.tar': await sent(saved, db),
-    ...Object.fromEntries([one, two, db].map((loaded, i) => [`/${i + 1}`, script({ archive: `/run/${i + 1}.tar`, loaded })])),
-    '/4': script({ remove: `${one} ${db} unknown:1` }),
-    '/5': script({ remove: two }),
-  }
-  const steps = `mount -t tmpfs tmpfs /run; mkdir -p /var/lib/containerd; mount -t tmpfs tmpfs /var/lib/containerd
+it.skipIf(!mayUnshare() || !bin)(
+  'a node whose containerd has never run imports, pins and deletes images',
+  async () => {
+    // containerd on amd64 would also look for 386.
+    const multi = makeImage(directory(), { processors: ['386', 's390x', ownProcessor()] })
+    const saved = `${directory()}/saved.tar`
+    await run(
+      'skopeo',
+      'copy',
+      `oci-archive:${makeImage(directory()).archive}`,
+      `docker-archive:${saved}:db:1`,
+    )
+
+    const [one, two, db] = [
+      'localhost:5000/web:1',
+      'localhost:5000/web:2',
+      'docker.io/library/db:1',
+    ]
+
+    const script = (work: Parameters<typeof nodeScript>[1]) =>
+      nodeScript({ programs: '/programs' }, work)
+
+    const files = {
+      '/usr/local/bin/systemctl': '#!/bin/sh\nexit 3\n',
+      '/1.tar': await sent(multi.archive, one),
+      '/2.tar': await sent(multi.archive, two),
+      '/3.tar': await sent(saved, db),
+      ...Object.fromEntries(
+        [one, two, db].map((loaded, i) => [
+          `/${i + 1}`,
+          script({ archive: `/run/${i + 1}.tar`, loaded }),
+        ]),
+      ),
+      '/4': script({ remove: `${one} ${db} unknown:1` }),
+      '/5': script({ remove: two }),
+    }
+
+    const steps = `mount -t tmpfs tmpfs /run; mkdir -p /var/lib/containerd; mount -t tmpfs tmpfs /var/lib/containerd
 for step in 1 2 3; do base64 -d /$step.tar > /run/$step.tar; done
 for step in 1 2 3 4 5; do sh /$step || exit; done; find /run -name "*.tar"`
-  const { exit, output } = await runInside(root, files, ['/bin/sh', '-c', steps], { programs: bin ?? '' })
-  expect(exit, output).toBe(0)
-  const lists = output
-    .split(/^REF .*\n/m)
-    .slice(1)
-    .map((list) =>
-      (list.match(/^(?!processor ).+$/gm) ?? []).map((line) => `${line.split(' ')[0]}${line.includes('pinned=pinned') ? ' pinned' : ''}`),
-    )
-  const exact = `localhost:5000/web@${multi.digest}`
-  expect(lists[2]).toEqual([`${db} pinned`, expect.stringContaining('db@sha256:'), `${one} pinned`, `${two} pinned`, exact])
-  expect(lists.slice(3)).toEqual([[`${two} pinned`, exact], []])
-})
+    const { exit, output } = await runInside(root, files, ['/bin/sh', '-c', steps], {
+      programs: bin ?? '',
+    })
+
+    expect(exit, output).toBe(0)
+
+    const lists = output
+      .split(/^REF .*\n/m)
+      .slice(1)
+      .map((list) =>
+        (list.match(/^(?!processor ).+$/gm) ?? []).map(
+          (line) => `${line.split(' ')[0]}${line.includes('pinned=pinned') ? ' pinned' : ''}`,
+        ),
+      )
+
+    const exact = `localhost:5000/web@${multi.digest}`
+    expect(lists[2]).toEqual([
+      `${db} pinned`,
+      expect.stringContaining('db@sha256:'),
+      `${one} pinned`,
+      `${two} pinned`,
+      exact,
+    ])
+    expect(lists.slice(3)).toEqual([[`${two} pinned`, exact], []])
+  },
+)

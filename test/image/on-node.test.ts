@@ -6,27 +6,54 @@ import { FakeMachine } from '../../src/machine/fake.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
 import { nodeAccess } from '../../src/steps/loaded-images.js'
 import { released } from '../features/takeover/clusters.js'
-import { folders, makeImage } from './images.js'
+import { directories, makeImage } from './images.js'
 
-const folder = folders()
-const [store, scratch] = [folder(), folder()]
+const directory = directories()
+const [store, scratch] = [directory(), directory()]
 const name = 'example.com/web:1'
-const { archive, digest } = makeImage(folder())
+const { archive, digest } = makeImage(directory())
 const entries = await readArchive(archive, scratch)
-await addLoaded(store, scratch, await Promise.all(entries.map(async (one) => ({ name, image: await one.read() }))))
+
+await addLoaded(
+  store,
+  scratch,
+  await Promise.all(entries.map(async (entry) => ({ name, image: await entry.read() }))),
+)
+
 const loaded = await readLoaded(store)
 
 const gib = 1024 ** 3
+
 /** A host with a disk of 100 GiB. */
 const host = (listing: string, freeGiB = 50, config = {}) => {
-  const spaces = ['quorate', 'containerd'].map((one) => `space /var/lib/${one} ${freeGiB * gib} /dev/sda /\n`).join('')
+  const spaces = ['quorate', 'containerd']
+    .map((one) => `space /var/lib/${one} ${freeGiB * gib} /dev/sda /\n`)
+    .join('')
+
   const machine = new FakeMachine('w-1', '10.99.0.31', (script) => ({
-    stdout: script.includes('free-space.sh') ? spaces : script.includes('stat --file-system') ? `${(100 * gib) / 4096} 4096\n` : listing,
+    stdout: script.includes('free-space.sh')
+      ? spaces
+      : script.includes('stat --file-system')
+        ? `${(100 * gib) / 4096} 4096\n`
+        : listing,
   }))
-  return nodeAccess({ cluster: { ...released, kubelet: { config } }, fleet: { isLab: false, machine: () => machine } }, 'w-1')
+
+  return nodeAccess(
+    {
+      cluster: { ...released, kubelet: { config } },
+      fleet: { isLab: false, machine: () => machine },
+    },
+    'w-1',
+  )
 }
-const row = (labels: string, has = digest) => `${name} application/vnd.oci.image.manifest.v1+json ${has} 1.0 KiB linux/amd64 ${labels}\n`
-const [pinned, other] = ['io.cri-containerd.pinned=pinned,quorate-loaded=true', `sha256:${'0'.repeat(64)}`]
+
+const row = (labels: string, has = digest) =>
+  `${name} application/vnd.oci.image.manifest.v1+json ${has} 1.0 KiB linux/amd64 ${labels}\n`
+
+const [pinned, other] = [
+  'io.cri-containerd.pinned=pinned,quorate-loaded=true',
+  `sha256:${'0'.repeat(64)}`,
+]
 
 it.each([
   ['has it', row(pinned), 0, 1],
@@ -35,7 +62,9 @@ it.each([
   ['runs an image of the bundle under its name', row('quorate=bundle', other), 0, 0],
 ])('a host that %s', async (_, listing, imports, deletions) => {
   expect((await compareNode(host(listing), loaded))?.missing).toHaveLength(imports)
-  expect((await compareNode(host(listing), { images: [], removed: [name] }))?.stale).toHaveLength(deletions)
+  expect((await compareNode(host(listing), { images: [], removed: [name] }))?.stale).toHaveLength(
+    deletions,
+  )
 })
 
 it.each([
@@ -44,6 +73,10 @@ it.each([
   [{ evictionSoft: { 'nodefs.available': '40Gi' } }, 40],
   [{ evictionHard: { 'imagefs.available': '5%', 'nodefs.available': '2%' } }, 5],
 ])('a host gets no image that would make its kubelet evict pods, with %j', async (config, gibs) => {
-  await expect(reconcileNode(host('', gibs, config), store, loaded, {})).rejects.toThrow(problemCodes['machine-disk-too-small'])
-  expect((await reconcileNode(host('', gibs + 1, config), store, loaded, {})).missing).toEqual(loaded.images)
+  await expect(reconcileNode(host('', gibs, config), store, loaded, {})).rejects.toThrow(
+    problemCodes['machine-disk-too-small'],
+  )
+  expect((await reconcileNode(host('', gibs + 1, config), store, loaded, {})).missing).toEqual(
+    loaded.images,
+  )
 })

@@ -6,21 +6,41 @@ import { startRegistry } from './registry.js'
 /** With characters that are special in URLs, TOML, units and shells. */
 export const login = { username: 'robot$ci', password: `p@ss:"wörd"'%h$HOME\\#/` }
 
-/** The files for a docker-registry with TLS and a login, by name. `data.tar` is its storage, with one image under each of `images`. */
-export const privateRegistry = async (folder: string, subjects: string, images: string[]) => {
-  const at = (name: string) => join(folder, name)
-  const image = makeImage(folder)
-  const open = await startRegistry(folder)
+/**
+ * The files for a docker-registry with TLS and a login, by name. `data.tar` is its storage, with
+ * one image under each of `images`.
+ */
+export const privateRegistry = async (directory: string, subjects: string, images: string[]) => {
+  const at = (name: string) => join(directory, name)
+  const image = makeImage(directory)
+  const open = await startRegistry(directory)
+
   try {
     for (const name of images) await open.push(image.archive, name)
   } finally {
     await open.stop()
   }
-  await run('tar', '-cf', at('data.tar'), '-C', folder, 'data')
+
+  await run('tar', '-cf', at('data.tar'), '-C', directory, 'data')
   await run('htpasswd', '-Bbc', at('htpasswd'), login.username, login.password)
+
   const key = ['-newkey', 'rsa:2048', '-nodes', '-keyout', at('tls.key')]
-  await run('openssl', 'req', '-x509', ...key, '-out', at('tls.crt'), '-subj', '/CN=registry', '-addext', `subjectAltName=${subjects}`)
-  const files = Object.fromEntries(['data.tar', 'htpasswd', 'tls.key', 'tls.crt'].map((name) => [name, readFileSync(at(name))]))
+  await run(
+    'openssl',
+    'req',
+    '-x509',
+    ...key,
+    '-out',
+    at('tls.crt'),
+    '-subj',
+    '/CN=registry',
+    '-addext',
+    `subjectAltName=${subjects}`,
+  )
+
+  const files = Object.fromEntries(
+    ['data.tar', 'htpasswd', 'tls.key', 'tls.crt'].map((name) => [name, readFileSync(at(name))]),
+  )
   return { files, caFile: at('tls.crt'), digest: image.digest }
 }
 
@@ -34,6 +54,11 @@ export const registryConfig = (
     version: 0.1,
     log: { level: 'error' },
     storage: { filesystem: { rootdirectory: '/srv/data' } },
-    http: { addr, secret: 'test', tls: { certificate: '/srv/tls.crt', key: '/srv/tls.key' }, ...http },
+    http: {
+      addr,
+      secret: 'test',
+      tls: { certificate: '/srv/tls.crt', key: '/srv/tls.key' },
+      ...http,
+    },
     auth,
   })

@@ -14,10 +14,22 @@ it.each([
   [`example.com/web:1@${digest}`, `example.com/web@${digest}`],
 ])('%s is %s', (given, name) => expect(normalName(given)).toBe(name))
 
-it.each(['', 'Web', '-web', 'web:', 'web:-1', 'a//b', '../web', './web', '/web', 'web@sha256:1', 'a b', 'web\n', 'a$(b)', 'a'.repeat(256)])(
-  '%j is not a name',
-  (given) => expect(normalName(given)).toBeUndefined(),
-)
+it.each([
+  '',
+  'Web',
+  '-web',
+  'web:',
+  'web:-1',
+  'a//b',
+  '../web',
+  './web',
+  '/web',
+  'web@sha256:1',
+  'a b',
+  'web\n',
+  'a$(b)',
+  'a'.repeat(256),
+])('%j is not a name', (given) => expect(normalName(given)).toBeUndefined())
 
 it('replaces the tag with a digest, but not the port', () => {
   for (const name of ['localhost:5000/web:1', `localhost:5000/web@${digest}`])
@@ -25,17 +37,25 @@ it('replaces the tag with a digest, but not the port', () => {
 })
 
 it('allows the listed hosts, with any port unless the list has one', () => {
-  const registries = ['localhost:5000', 'localhost.example', 'a.example:443', 'a.example', 'docker.io']
-  expect(registries.filter((one) => isAllowed(one, 'localhost, a.example:443'))).toEqual(['localhost:5000', 'a.example:443'])
-  expect(registries.filter((one) => isAllowed(one, undefined))).toEqual(registries)
+  const registries = [
+    'localhost:5000',
+    'localhost.example',
+    'a.example:443',
+    'a.example',
+    'docker.io',
+  ]
+
+  expect(registries.filter((registry) => isAllowed(registry, 'localhost, a.example:443'))).toEqual([
+    'localhost:5000',
+    'a.example:443',
+  ])
+  expect(registries.filter((registry) => isAllowed(registry, undefined))).toEqual(registries)
 })
 
 it('knows loopback only by its exact names', () => {
-  expect(['localhost:1', '127.0.0.2', '[::1]:1', 'localhost.example', '127.0.0.1.example'].map(isLoopback)).toEqual([
-    true,
-    true,
-    true,
-    false,
-    false,
-  ])
+  expect(
+    ['localhost:1', '127.0.0.2', '[::1]:1', 'localhost.example', '127.0.0.1.example'].map(
+      isLoopback,
+    ),
+  ).toEqual([true, true, true, false, false])
 })

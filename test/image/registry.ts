@@ -10,6 +10,7 @@ import { run } from './images.js'
 export const freePort = async () => {
   const server = createServer().listen(0, '127.0.0.1')
   await once(server, 'listening')
+
   const { port } = server.address() as AddressInfo
   await new Promise((done) => server.close(done))
   return port
@@ -17,7 +18,10 @@ export const freePort = async () => {
 
 const isOpen = (port: number) =>
   new Promise((done) => {
-    const socket = connect(port, '127.0.0.1', () => done(socket.end() !== undefined)).on('error', () => done(false))
+    const socket = connect(port, '127.0.0.1', () => done(socket.end() !== undefined)).on(
+      'error',
+      () => done(false),
+    )
   })
 
 /** Starts a server on loopback that ends with the tests. */
@@ -29,6 +33,7 @@ export const serve = async (argv: [string, ...string[]], port: number) => {
     stream.on('data', (chunk) => {
       log += chunk
     })
+
   const ended = once(child, 'exit')
   await vi.waitFor(async () => expect(await isOpen(port), log).toBe(true), { timeout: 30_000 })
   return {
@@ -43,25 +48,42 @@ export const serve = async (argv: [string, ...string[]], port: number) => {
 }
 
 /** Debian's docker-registry. `more` is added to its configuration. */
-export const startRegistry = async (folder: string, more: { tls?: object; auth?: object } = {}) => {
+export const startRegistry = async (
+  directory: string,
+  more: { tls?: object; auth?: object } = {},
+) => {
   const port = await freePort()
   const config = {
     version: 0.1,
     log: { level: 'error' },
-    storage: { filesystem: { rootdirectory: join(folder, 'data') }, delete: { enabled: true } },
+    storage: { filesystem: { rootdirectory: join(directory, 'data') }, delete: { enabled: true } },
     http: { addr: `127.0.0.1:${port}`, secret: 'test', tls: more.tls },
     auth: more.auth,
   }
-  writeFileSync(join(folder, 'config.json'), JSON.stringify(config))
+
+  writeFileSync(join(directory, 'config.json'), JSON.stringify(config))
   // It would read the variable of podman as one of its settings.
-  const server = await serve(['env', '-u', 'REGISTRY_AUTH_FILE', 'docker-registry', 'serve', join(folder, 'config.json')], port)
+  const server = await serve(
+    ['env', '-u', 'REGISTRY_AUTH_FILE', 'docker-registry', 'serve', join(directory, 'config.json')],
+    port,
+  )
   const host = `localhost:${port}`
+
   return {
     ...server,
     host,
     push: (archive: string, name: string, ...flags: string[]) =>
-      run('skopeo', 'copy', '--all', '--dest-tls-verify=false', ...flags, `oci-archive:${archive}`, `docker://${host}/${name}`),
+      run(
+        'skopeo',
+        'copy',
+        '--all',
+        '--dest-tls-verify=false',
+        ...flags,
+        `oci-archive:${archive}`,
+        `docker://${host}/${name}`,
+      ),
     /** How often a blob was downloaded. */
-    downloads: (digest: string) => server.log().match(new RegExp(`"GET /v2/\\S+/blobs/${digest} `, 'g'))?.length ?? 0,
+    downloads: (digest: string) =>
+      server.log().match(new RegExp(`"GET /v2/\\S+/blobs/${digest} `, 'g'))?.length ?? 0,
   }
 }

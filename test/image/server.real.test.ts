@@ -1,5 +1,12 @@
 import { once } from 'node:events'
-import { mkdirSync, readdirSync, readFileSync, truncateSync, utimesSync, writeFileSync } from 'node:fs'
+import {
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  truncateSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import { join } from 'node:path'
 import { afterAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
@@ -12,78 +19,137 @@ import { openPuller } from '../../src/image/pull.js'
 import { readArchive } from '../../src/image/read-archive.js'
 import { imageServer } from '../../src/image/server.js'
 import { mayUnshare } from '../real/inside.js'
-import { folders, makeImage, otherProcessor, run } from './images.js'
+import { directories, makeImage, otherProcessor, run } from './images.js'
 import { freePort, serve, startRegistry } from './registry.js'
 
-const folder = folders()
-const plain = await startRegistry(folder())
+const directory = directories()
+const plain = await startRegistry(directory())
 afterAll(plain.stop)
 
 beforeEach(() => {
   vi.unstubAllEnvs()
   for (const name of Object.keys(process.env))
-    if (/_proxy$|^(SUDO_UID|DOCKER_CONFIG|XDG_CONFIG_HOME)$/i.test(name)) vi.stubEnv(name, undefined)
-  vi.stubEnv('HOME', folder())
-  vi.stubEnv('REGISTRY_AUTH_FILE', join(folder(), 'auth.json'))
+    if (/_proxy$|^(SUDO_UID|DOCKER_CONFIG|XDG_CONFIG_HOME)$/i.test(name))
+      vi.stubEnv(name, undefined)
+
+  vi.stubEnv('HOME', directory())
+  vi.stubEnv('REGISTRY_AUTH_FILE', join(directory(), 'auth.json'))
 })
 
-const startServer = async ({ cache = folder(), allowed = 'localhost', prefix = [] as string[], answerMs = 60_000 } = {}) => {
-  const labs = folder()
+const startServer = async ({
+  cache = directory(),
+  allowed = 'localhost',
+  prefix = [] as string[],
+  answerMs = 60_000,
+} = {}) => {
+  const labs = directory()
   const pull = openPuller({ folder: cache, prefix, allowed, onOffline: () => {} })
-  const server = imageServer({ cache, pull, loadedOf: (lab) => join(labs, lab), log: () => {}, answerMs }).listen(0, '127.0.0.1')
+  const server = imageServer({
+    cache,
+    pull,
+    loadedOf: (lab) => join(labs, lab),
+    log: () => {},
+    answerMs,
+  }).listen(0, '127.0.0.1')
+
   await once(server, 'listening')
   onTestFinished(() => void server.close().closeAllConnections())
+
   const base = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
   const ask = (registry: string, path: string, init: RequestInit = {}, lab = 'demo') =>
     fetch(`${base}/${lab}/v2/${path}?ns=${registry}`, init)
-  /** Like containerd: resolves the name, then reads each part by its digest. Returns the digest of the image, or the status line. */
+
+  /**
+   * Like containerd: resolves the name, then reads each part by its digest. Returns the digest of
+   * the image, or the status line.
+   */
   const pullAs = async (registry: string, version: string, lab = 'demo') => {
     const head = await ask(registry, `web/manifests/${version}`, { method: 'HEAD' }, lab)
     if (!head.ok) return `${head.status} ${head.statusText}`
+
     const read = async (kind: string, digest: string) => {
-      const bytes = Buffer.from(await (await ask(registry, `web/${kind}/${digest}`, {}, lab)).arrayBuffer())
+      const bytes = Buffer.from(
+        await (await ask(registry, `web/${kind}/${digest}`, {}, lab)).arrayBuffer(),
+      )
       expect(`sha256:${sha256(bytes)}`).toBe(digest)
+
       return bytes.toString()
     }
+
     const digest = String(head.headers.get('docker-content-digest'))
     let manifest = JSON.parse(await read('manifests', digest))
     expect(head.headers.get('content-type')).toBe(manifest.mediaType)
-    const own = manifest.manifests?.find((one: { platform: { architecture: string } }) => one.platform.architecture === ownProcessor())
+
+    const own = manifest.manifests?.find(
+      (candidate: { platform: { architecture: string } }) =>
+        candidate.platform.architecture === ownProcessor(),
+    )
     if (own) manifest = JSON.parse(await read('manifests', own.digest))
     for (const blob of [manifest.config, ...manifest.layers]) await read('blobs', blob.digest)
+
     return digest
   }
+
   return { base, cache, labs, ask, pull: pullAs }
 }
 
 const pushed = async (tag: string, processors?: string[], registry = plain) => {
-  const image = makeImage(folder(), processors ? { processors } : {})
+  const image = makeImage(directory(), processors ? { processors } : {})
   await registry.push(image.archive, `web:${tag}`)
   return image
 }
 
 describe('a pull', () => {
   it('keeps the digest with a skopeo that has no --preserve-digests', async () => {
-    const [bin, image] = [folder(), makeImage(folder())]
+    const [bin, image] = [directory(), makeImage(directory())]
     const name = `docker://${plain.host}/web:old`
-    await run('skopeo', 'copy', '--format=v2s2', '--dest-tls-verify=false', `oci-archive:${image.archive}`, name)
+    await run(
+      'skopeo',
+      'copy',
+      '--format=v2s2',
+      '--dest-tls-verify=false',
+      `oci-archive:${image.archive}`,
+      name,
+    )
+
     const digest = `sha256:${sha256(await run('skopeo', 'inspect', '--raw', '--tls-verify=false', name))}`
     const refuse = `case "$*" in *--preserve-digests*) echo 'time="now" level=fatal msg="unknown flag: --preserve-digests"' >&2; exit 1 ;; esac`
-    writeFileSync(join(bin, 'skopeo'), `#!/bin/sh\n${refuse}\nexec /usr/bin/skopeo "$@"\n`, { mode: 0o755 })
+    writeFileSync(join(bin, 'skopeo'), `#!/bin/sh\n${refuse}\nexec /usr/bin/skopeo "$@"\n`, {
+      mode: 0o755,
+    })
     vi.stubEnv('PATH', `${bin}:${process.env.PATH}`)
+
     expect(await (await startServer()).pull(plain.host, 'old')).toBe(digest)
   })
 
   it('downloads the layers of one platform once for all machines, and keeps the digest of the index', async () => {
-    const [server, image] = await Promise.all([startServer(), pushed('multi', [otherProcessor, ownProcessor()])])
+    const [server, image] = await Promise.all([
+      startServer(),
+      pushed('multi', [otherProcessor, ownProcessor()]),
+    ])
     const versions = ['multi', 'multi', 'multi', image.digest, image.digest]
-    expect(await Promise.all(versions.map((version) => server.pull(plain.host, version)))).toEqual(versions.map(() => image.digest))
+
+    expect(await Promise.all(versions.map((version) => server.pull(plain.host, version)))).toEqual(
+      versions.map(() => image.digest),
+    )
     expect(Object.values(image.layers).map(plain.downloads)).toEqual([0, 1])
   })
 
   it('keeps the digest of a manifest in the format of Docker', async () => {
-    await plain.push(makeImage(folder(), { processors: [otherProcessor, ownProcessor()] }).archive, 'web:docker', '--format=v2s2')
-    const raw = await run('skopeo', 'inspect', '--raw', '--tls-verify=false', `docker://${plain.host}/web:docker`)
+    await plain.push(
+      makeImage(directory(), { processors: [otherProcessor, ownProcessor()] }).archive,
+      'web:docker',
+      '--format=v2s2',
+    )
+
+    const raw = await run(
+      'skopeo',
+      'inspect',
+      '--raw',
+      '--tls-verify=false',
+      `docker://${plain.host}/web:docker`,
+    )
+
     expect(raw).toContain('vnd.docker.distribution.manifest.list')
     expect(await (await startServer()).pull(plain.host, 'docker')).toBe(`sha256:${sha256(raw)}`)
   })
@@ -94,6 +160,7 @@ describe('a pull', () => {
       const { digest } = await pushed('moves')
       expect(await server.pull(plain.host, 'moves')).toBe(digest)
     }
+
     await run('skopeo', 'delete', '--tls-verify=false', `docker://${plain.host}/web:moves`)
     expect(await server.pull(plain.host, 'moves')).toBe(`404 ${plain.host} has no such image`)
   })
@@ -101,7 +168,10 @@ describe('a pull', () => {
   it('continues a layer from a position', async () => {
     const [server, image] = await Promise.all([startServer(), pushed('range')])
     await server.pull(plain.host, 'range')
-    const rest = await server.ask(plain.host, `web/blobs/${image.layer}`, { headers: { range: 'bytes=10-' } })
+
+    const rest = await server.ask(plain.host, `web/blobs/${image.layer}`, {
+      headers: { range: 'bytes=10-' },
+    })
     expect([rest.status, Buffer.from(await rest.arrayBuffer())]).toEqual([
       206,
       readFileSync(blobPath(server.cache, image.layer)).subarray(10),
@@ -114,6 +184,7 @@ describe('a pull', () => {
     const released = new Promise<void>((done) => {
       release = done
     })
+
     const slow = createServer((client) => {
       const registry = connect(plain.port, '127.0.0.1').on('error', () => {})
       registry.pipe(client.on('error', () => {}))
@@ -122,20 +193,35 @@ describe('a pull', () => {
         registry.write(chunk)
       })
     }).listen(0, '127.0.0.1')
+
     await once(slow, 'listening')
     onTestFinished(() => void slow.close())
-    const [server, host] = [await startServer({ answerMs: 100 }), `localhost:${(slow.address() as AddressInfo).port}`]
-    expect((await server.ask(host, 'web/manifests/slow')).headers.get('docker-content-digest')).toBe(digest)
-    const answer = await server.ask(host, `web/blobs/${layer}`)
+
+    const [server, host] = [
+      await startServer({ answerMs: 100 }),
+      `localhost:${(slow.address() as AddressInfo).port}`,
+    ]
+
+    expect(
+      (await server.ask(host, 'web/manifests/slow')).headers.get('docker-content-digest'),
+    ).toBe(digest)
+
+    const response = await server.ask(host, `web/blobs/${layer}`)
     release()
-    expect(`sha256:${sha256(Buffer.from(await answer.arrayBuffer()))}`).toBe(layer)
+    expect(`sha256:${sha256(Buffer.from(await response.arrayBuffer()))}`).toBe(layer)
   })
 
   it('prefers the loaded images of its own lab', async () => {
-    const [server, scratch, ofRegistry] = [await startServer(), folder(), await pushed('loaded')]
-    const own = makeImage(folder(), { processors: [otherProcessor, ownProcessor()] })
+    const [server, scratch, ofRegistry] = [await startServer(), directory(), await pushed('loaded')]
+    const own = makeImage(directory(), { processors: [otherProcessor, ownProcessor()] })
     const [entry] = await readArchive(own.archive, scratch)
-    await addLoaded(join(server.labs, 'guest'), scratch, entry ? [{ name: `${plain.host}/web:loaded`, image: await entry.read() }] : [])
+
+    await addLoaded(
+      join(server.labs, 'guest'),
+      scratch,
+      entry ? [{ name: `${plain.host}/web:loaded`, image: await entry.read() }] : [],
+    )
+
     expect(await server.pull(plain.host, 'loaded', 'guest')).toBe(own.digest)
     expect(await server.pull(plain.host, 'loaded', 'host')).toBe(ofRegistry.digest)
   })
@@ -143,24 +229,38 @@ describe('a pull', () => {
 
 describe('the cache', () => {
   it('answers a later server while the registry hangs or is gone, until it is pruned', async () => {
-    const registry = await startRegistry(folder())
+    const registry = await startRegistry(directory())
     onTestFinished(registry.stop)
-    const [first, image] = [await startServer(), await pushed('1', [otherProcessor, ownProcessor()], registry)]
+
+    const [first, image] = [
+      await startServer(),
+      await pushed('1', [otherProcessor, ownProcessor()], registry),
+    ]
     await first.pull(registry.host, '1')
+
     const later = await startServer({ cache: first.cache })
     process.kill(registry.pid, 'SIGSTOP')
     expect(await later.pull(registry.host, '1')).toBe(image.digest)
+
     await registry.stop()
 
     const age = () => {
-      for (const name of readdirSync(first.cache, { recursive: true })) utimesSync(join(first.cache, String(name)), 1, 1)
+      for (const name of readdirSync(first.cache, { recursive: true }))
+        utimesSync(join(first.cache, String(name)), 1, 1)
     }
+
     age()
-    expect([await later.pull(registry.host, '1'), await later.pull(registry.host, image.digest)]).toEqual([image.digest, image.digest])
+    expect([
+      await later.pull(registry.host, '1'),
+      await later.pull(registry.host, image.digest),
+    ]).toEqual([image.digest, image.digest])
     expect(await pruneImageCache(first.cache, unusedMs)).toEqual({ bytes: 0 })
+
     age()
     expect((await pruneImageCache(first.cache, unusedMs)).bytes).toBeGreaterThan(0)
-    expect(await later.pull(registry.host, '1')).toBe(`502 ${registry.host} is unreachable: connection refused`)
+    expect(await later.pull(registry.host, '1')).toBe(
+      `502 ${registry.host} is unreachable: connection refused`,
+    )
   })
 
   it('replaces a layer that was cut off', async () => {
@@ -172,92 +272,159 @@ describe('the cache', () => {
 })
 
 describe('the cause of a failure is in the status line', () => {
-  it.each([[[otherProcessor]], [[otherProcessor, 'riscv64']]])('an image for %s', async (processors) => {
-    await pushed(`other-${processors.length}`, processors)
-    expect(await (await startServer()).pull(plain.host, `other-${processors.length}`)).toBe(
-      `403 the image is for ${processors.map((one) => `linux/${one}`).join(', ')}, but the machines need linux/${ownProcessor()}`,
-    )
-  })
+  it.each([[[otherProcessor]], [[otherProcessor, 'riscv64']]])(
+    'an image for %s',
+    async (processors) => {
+      await pushed(`other-${processors.length}`, processors)
+      expect(await (await startServer()).pull(plain.host, `other-${processors.length}`)).toBe(
+        `403 the image is for ${processors.map((processor) => `linux/${processor}`).join(', ')}, but the machines need linux/${ownProcessor()}`,
+      )
+    },
+  )
 
   it('a damaged layer in the registry', async () => {
-    const data = folder()
+    const data = directory()
     const registry = await startRegistry(data)
     onTestFinished(registry.stop)
+
     const hex = (await pushed('1', undefined, registry)).layer.slice(7)
     const path = join(data, 'data/docker/registry/v2/blobs/sha256', hex.slice(0, 2), hex, 'data')
     writeFileSync(path, readFileSync(path).fill(0, 30, 40))
-    expect(await (await startServer()).pull(registry.host, '1')).toBe(`502 ${registry.host} sent content that does not match its digest`)
+    expect(await (await startServer()).pull(registry.host, '1')).toBe(
+      `502 ${registry.host} sent content that does not match its digest`,
+    )
   })
 
   it.skipIf(!mayUnshare())('a computer without a network', async () => {
     const server = await startServer({ prefix: ['unshare', '--net'], allowed: 'registry.test' })
-    expect(await server.pull('registry.test', '1')).toBe('502 the name registry.test cannot be resolved: check DNS or set HTTPS_PROXY')
+    expect(await server.pull('registry.test', '1')).toBe(
+      '502 the name registry.test cannot be resolved: check DNS or set HTTPS_PROXY',
+    )
   })
 
   it('a computer without skopeo', async () => {
-    const server = await startServer({ prefix: ['env', `PATH=${folder()}`] })
+    const server = await startServer({ prefix: ['env', `PATH=${directory()}`] })
     expect(await server.pull(plain.host, '1')).toContain('skopeo is not installed')
   })
 })
 
 it('lets nothing reach a registry but pulls from those that are allowed', async () => {
-  const registry = await startRegistry(folder())
+  const registry = await startRegistry(directory())
   onTestFinished(registry.stop)
+
   const { host } = registry
   const server = await startServer()
   const asked = [
     ...['PUT', 'DELETE'].map((method) => server.ask(host, 'web/manifests/1', { method })),
     server.ask(host, 'web/blobs/uploads/', { method: 'POST' }),
-    ...['_catalog', 'web/tags/list', 'web/blobs/latest', 'web/manifests/--help', 'a%2f..%2fb/manifests/1'].map((path) =>
-      server.ask(host, path),
-    ),
+    ...[
+      '_catalog',
+      'web/tags/list',
+      'web/blobs/latest',
+      'web/manifests/--help',
+      'a%2f..%2fb/manifests/1',
+    ].map((path) => server.ask(host, path)),
     server.ask(`127.0.0.1:${registry.port}`, 'web/manifests/1'),
   ]
-  expect((await Promise.all(asked)).map(({ status }) => status)).toEqual([405, 405, 405, 404, 404, 404, 404, 404, 403])
-  const tunnel = connect(Number(new URL(server.base).port), '127.0.0.1').end(`CONNECT ${host} HTTP/1.1\r\nHost: ${host}\r\n\r\n`)
+
+  expect((await Promise.all(asked)).map(({ status }) => status)).toEqual([
+    405, 405, 405, 404, 404, 404, 404, 404, 403,
+  ])
+
+  const tunnel = connect(Number(new URL(server.base).port), '127.0.0.1').end(
+    `CONNECT ${host} HTTP/1.1\r\nHost: ${host}\r\n\r\n`,
+  )
   expect((await tunnel.toArray()).join('')).toBe('')
   expect(registry.log()).not.toContain('HTTP/1.1')
 })
 
-describe.skipIf(!mayUnshare())('a registry with a private authority and a login', async () => {
-  const keys = folder()
-  const [certificate, key, htpasswd] = [join(keys, 'ca.crt'), join(keys, 'key.pem'), join(keys, 'htpasswd')]
+describe.skipIf(!mayUnshare())('a registry with a private CA and a login', async () => {
+  const keys = directory()
+  const [certificate, key, htpasswd] = [
+    join(keys, 'ca.crt'),
+    join(keys, 'key.pem'),
+    join(keys, 'htpasswd'),
+  ]
+
   const subject = ['-subj', '/CN=test', '-addext', 'subjectAltName=DNS:registry.test']
-  await run('openssl', 'req', '-x509', '-newkey', 'rsa:2048', '-nodes', '-days', '2', ...subject, '-keyout', key, '-out', certificate)
+  await run(
+    'openssl',
+    'req',
+    '-x509',
+    '-newkey',
+    'rsa:2048',
+    '-nodes',
+    '-days',
+    '2',
+    ...subject,
+    '-keyout',
+    key,
+    '-out',
+    certificate,
+  )
+
   await run('htpasswd', '-Bbc', htpasswd, 'ada', 'secret')
-  const registry = await startRegistry(folder(), { tls: { certificate, key }, auth: { htpasswd: { realm: 'test', path: htpasswd } } })
+  const registry = await startRegistry(directory(), {
+    tls: { certificate, key },
+    auth: { htpasswd: { realm: 'test', path: htpasswd } },
+  })
+
   afterAll(registry.stop)
-  const image = makeImage(folder())
+  const image = makeImage(directory())
   await registry.push(image.archive, 'web:1', '--dest-creds=ada:secret')
+
   const host = `registry.test:${registry.port}`
   const auth = Buffer.from('ada:secret').toString('base64')
 
-  // Names of loopback are exempt from TLS and from proxies, so the registry has another name, in a private /etc/hosts.
+  // Names of loopback are exempt from TLS and from proxies, so the registry has another name, in a
+  // private /etc/hosts.
   writeFileSync(join(keys, 'hosts'), '127.0.0.1 localhost registry.test\n')
-  const prefix = ['unshare', '--mount', 'sh', '-c', 'mount --bind "$0" /etc/hosts && exec "$@"', join(keys, 'hosts')]
+  const prefix = [
+    'unshare',
+    '--mount',
+    'sh',
+    '-c',
+    'mount --bind "$0" /etc/hosts && exec "$@"',
+    join(keys, 'hosts'),
+  ]
+
   const pull = async () => (await startServer({ allowed: 'registry.test', prefix })).pull(host, '1')
+
   const write = (path: string, content: object | string) => {
     mkdirSync(join(path, '..'), { recursive: true })
-    writeFileSync(path, typeof content === 'string' ? content : JSON.stringify(content), { mode: 0o700 })
+    writeFileSync(path, typeof content === 'string' ? content : JSON.stringify(content), {
+      mode: 0o700,
+    })
   }
-  const docker = (content: object | string) => write(join(String(process.env.HOME), '.docker/config.json'), content)
+
+  const docker = (content: object | string) =>
+    write(join(String(process.env.HOME), '.docker/config.json'), content)
+
   beforeEach(() => void vi.stubEnv('SSL_CERT_FILE', certificate))
 
-  it('is not trusted without the authority', async () => {
+  it('is not trusted without the CA', async () => {
     vi.stubEnv('SSL_CERT_FILE', undefined)
-    expect(await pull()).toBe(`502 the certificate of ${host} has an unknown authority: add it as /etc/docker/certs.d/${host}/ca.crt`)
+    expect(await pull()).toBe(
+      `502 the certificate of ${host} has an unknown authority: add it as /etc/docker/certs.d/${host}/ca.crt`,
+    )
   })
 
   it('denies access without a login, or with a wrong one', async () => {
     expect(await pull()).toContain(`403 ${host} denies access`)
+
     docker({ auths: { [host]: { auth: Buffer.from('ada:wrong').toString('base64') } } })
     expect(await pull()).toContain(`docker login ${host}`)
+
     docker(`{"auths": ${auth}`)
-    expect(await pull()).toBe(`403 ${host} requires a login, but ${process.env.HOME}/.docker/config.json is not valid JSON`)
+    expect(await pull()).toBe(
+      `403 ${host} requires a login, but ${process.env.HOME}/.docker/config.json is not valid JSON`,
+    )
   })
 
   it('accepts the login of podman', async () => {
-    write(String(process.env.REGISTRY_AUTH_FILE), { auths: { [`${host}/web`]: { auth }, [host]: { auth: 'b3RoZXI6eA==' } } })
+    write(String(process.env.REGISTRY_AUTH_FILE), {
+      auths: { [`${host}/web`]: { auth }, [host]: { auth: 'b3RoZXI6eA==' } },
+    })
     expect(await pull()).toBe(image.digest)
   })
 
@@ -266,13 +433,14 @@ describe.skipIf(!mayUnshare())('a registry with a private authority and a login'
     ['credHelpers', { credHelpers: { [host]: 'test' } }],
     ['credsStore', { auths: { [host]: {} }, credsStore: 'test' }],
   ])('accepts the login of Docker in %s', async (_, config) => {
-    const programs = folder()
+    const programs = directory()
     write(
       join(programs, 'docker-credential-test'),
       `#!/bin/sh\n[ "$1 $(cat)" = 'get ${host}' ] && echo '{"Username":"ada","Secret":"secret"}'\n`,
     )
     vi.stubEnv('PATH', `${programs}:${process.env.PATH}`)
     docker(config)
+
     expect(await pull()).toBe(image.digest)
   })
 
@@ -283,13 +451,20 @@ describe.skipIf(!mayUnshare())('a registry with a private authority and a login'
       join(keys, 'proxy.conf'),
       `Port ${port}\nListen 127.0.0.1\nTimeout 60\nMaxClients 20\nLogLevel Connect\nConnectPort ${registry.port}\n`,
     )
-    const proxy = await serve(['env', ...prefix, 'stdbuf', '-oL', 'tinyproxy', '-d', '-c', join(keys, 'proxy.conf')], port)
+
+    const proxy = await serve(
+      ['env', ...prefix, 'stdbuf', '-oL', 'tinyproxy', '-d', '-c', join(keys, 'proxy.conf')],
+      port,
+    )
     onTestFinished(proxy.stop)
     vi.stubEnv('HTTPS_PROXY', `http://127.0.0.1:${port}`)
+
     expect(await pull()).toBe(image.digest)
     expect(proxy.log()).toContain(`CONNECT ${host}`)
+
     await proxy.stop()
     expect(await pull()).toBe('502 the proxy in HTTPS_PROXY is unreachable: connection refused')
+
     vi.stubEnv('NO_PROXY', 'registry.test')
     expect(await pull()).toBe(image.digest)
   })

@@ -6,7 +6,10 @@ import { keyOf } from '../../src/bundle/digest.js'
 import { runProcess } from '../../src/machine/process.js'
 import { packageFile } from '../../src/package.js'
 
-/** What tests create once and keep between runs. It is apart from the bundle, so that `quorate bundle prune` leaves it alone. */
+/**
+ * What tests create once and keep between runs. It is apart from the bundle, so that `quorate
+ * bundle prune` leaves it alone.
+ */
 export const testCache = openCache(join(cacheRoot(), 'tests'))
 
 /** Installs Debian packages on this computer if they are missing. */
@@ -14,12 +17,20 @@ export const installPackages = async (...packages: string[]): Promise<void> => {
   await runProcess([packageFile('scripts/install-packages'), ...packages], { timeoutMs: 900_000 })
 }
 
-/** Folder with the OCI archives that a script assembles with test/image-functions.sh. The first call on a computer runs it. */
+/**
+ * Directory with the OCI archives that a script assembles with test/image-functions.sh. The first
+ * call on a computer runs it.
+ */
 export const assembledImages = (script: string, ...args: string[]): Promise<string> => {
-  const texts = [script, 'test/image-functions.sh'].map((path) => readFileSync(packageFile(path), 'utf8'))
+  const texts = [script, 'test/image-functions.sh'].map((path) =>
+    readFileSync(packageFile(path), 'utf8'),
+  )
+
   return testCache.produce(`images-${keyOf(texts, args, process.arch)}`, async (out) => {
     await installPackages('mmdebstrap', 'debian-archive-keyring', 'umoci')
-    await runProcess(contained([packageFile(script), out, ...args], { alone: true }), { timeoutMs: 900_000 })
+    await runProcess(contained([packageFile(script), out, ...args], { alone: true }), {
+      timeoutMs: 900_000,
+    })
   })
 }
 

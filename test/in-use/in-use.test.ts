@@ -14,15 +14,26 @@ const { file, state, cwd, write, ok, run, kubectl, settled, down } = inUse
 const { up, image, shop, helm, product, sql, acknowledgedRows, lostRows, expectWorking } = inUse
 
 const slow = { limitMs: 900_000 }
-const addressOf = (node) => shop('get', 'node', node, '-o', 'jsonpath={.status.addresses[?(@.type=="InternalIP")].address}')
-const nodesOf = async (app) => (await shop('get', 'pods', '-l', `app=${app}`, '-o', 'jsonpath={.items[*].spec.nodeName}')).split(' ').sort()
+
+const addressOf = (node) =>
+  shop('get', 'node', node, '-o', 'jsonpath={.status.addresses[?(@.type=="InternalIP")].address}')
+
+const nodesOf = async (app) =>
+  (await shop('get', 'pods', '-l', `app=${app}`, '-o', 'jsonpath={.items[*].spec.nodeName}'))
+    .split(' ')
+    .sort()
 
 const kinds = (causes) => causes.map(({ kind }) => kind)
 
 /** Status 4 is allowed, because the length of an outage depends on the load of this computer. */
 const drill = async (...selection) => {
-  const { exit, out, err } = await run(['drill', file, ...selection, '--probe', probes.web, '--probe', probes.db, '-o', 'json'], slow)
+  const { exit, out, err } = await run(
+    ['drill', file, ...selection, '--probe', probes.web, '--probe', probes.db, '-o', 'json'],
+    slow,
+  )
+
   expect([0, 4], err).toContain(exit)
+
   return JSON.parse(out)
 }
 
@@ -37,19 +48,35 @@ describe('a cluster with an application', () => {
   })
 
   it('runs the example of the tutorial, and forwards a port of this computer to it', async () => {
-    const example = write('web', readFileSync(packageFile('examples/application/web.yaml'), 'utf8').replace('nginx:stable', image('nginx')))
+    const example = write(
+      'web',
+      readFileSync(packageFile('examples/application/web.yaml'), 'utf8').replace(
+        'nginx:stable',
+        image('nginx'),
+      ),
+    )
+
     await kubectl(file, 'apply', '-f', example)
     await kubectl(file, 'rollout', 'status', 'deployment/web', '--timeout=180s')
+
     const port = await freePort()
     const page = async () => (await fetch(`http://127.0.0.1:${port}`)).text()
-    const forward = quorate(['kubectl', '--file', file, 'port-forward', 'service/web', `${port}:80`], { state, cwd })
+    const forward = quorate(
+      ['kubectl', '--file', file, 'port-forward', 'service/web', `${port}:80`],
+      { state, cwd },
+    )
+
     try {
-      expect(await vi.waitFor(page, { timeout: 60_000, interval: 500 })).toContain('Welcome to nginx!')
+      expect(await vi.waitFor(page, { timeout: 60_000, interval: 500 })).toContain(
+        'Welcome to nginx!',
+      )
     } finally {
       process.kill(forward.pid, 'SIGTERM')
       await forward.ended
     }
+
     await expect(page()).rejects.toThrow()
+
     await kubectl(file, 'delete', '-f', example)
   })
 
@@ -66,6 +93,7 @@ describe('a cluster with an application', () => {
       report,
       quickFaults.filter((id) => !['no-fault', 'quorum-lost', 'pacemaker-stop'].includes(id)),
     )
+
     const [web, db] = report.applications
     expect(web, web.says).toMatchObject({ service: 'shop/web', verdict: 'pass', weaknesses: [] })
     expect(db, db.says).toMatchObject({ service: 'shop/db', verdict: 'pass' })
@@ -76,9 +104,13 @@ describe('a cluster with an application', () => {
   it('learns why its database is gone with zone c, and loses no row with the power', async () => {
     const report = await drill('--only', 'zone-power', '--zone', 'c')
     expectProven(report, ['zone-power'])
+
     const [web, db] = report.faults.find(({ id }) => id === 'zone-power').applications
     expect(web.verdict, web.says).toBe('pass')
-    expect([db.verdict, kinds(db.causes)], db.says).toEqual(['fail', ['one-replica', 'local-volume']])
+    expect([db.verdict, kinds(db.causes)], db.says).toEqual([
+      'fail',
+      ['one-replica', 'local-volume'],
+    ])
     await expectWorking()
   })
 
@@ -86,8 +118,11 @@ describe('a cluster with an application', () => {
     const reboot = ['machine', 'reboot', 'w-3', file, '--probe', probes.web, '-o', 'json']
     const refused = await run(reboot)
     expect([refused.exit, refused.err]).toEqual([1, expect.stringContaining('StatefulSet shop/db')])
+
     const { clients } = JSON.parse((await ok([...reboot, '--accept-loss'], slow)).out)
-    expect(clients.find((client) => client.name === new URL(probes.web).href)?.requests).toBeGreaterThan(0)
+    expect(
+      clients.find((client) => client.name === new URL(probes.web).href)?.requests,
+    ).toBeGreaterThan(0)
     await expectWorking()
   })
 
@@ -100,6 +135,7 @@ describe('a cluster with an application', () => {
   it('replaces another worker, and the new one runs the application', async () => {
     await ok(['machine', 'replace', 'w-2', file, '--address', '10.99.0.34'], slow)
     expect(await addressOf('w-2')).toBe('10.99.0.34')
+
     await shop('rollout', 'restart', 'deployment/web')
     await shop('rollout', 'status', 'deployment/web', '--timeout=180s')
     expect(await nodesOf('web')).toContain('w-2')
@@ -117,6 +153,7 @@ describe('a cluster with an application', () => {
     await shop('delete', 'product', 'tea')
     await shop(...product('cake', 5))
     await ok(['restore', join(cwd, backup.name), file, '--yes', name], slow)
+
     expect(await shop('get', 'products', '-o', 'jsonpath={.items[*].metadata.name}')).toBe('tea')
     expect(JSON.parse(await helm('status', 'shop', '-o', 'json')).info.status).toBe('deployed')
     await expectWorking()

@@ -7,27 +7,55 @@ import { diffLines } from '../../src/steps/edits/compare.js'
 export type Snapshot = Map<string, string>
 
 /** Kubernetes changes these by itself. */
-const volatile = /^(events|leases|endpoints|endpointslices|ipaddresses|pods|componentstatuses|certificatesigningrequests)(\.|$)/
+const volatile =
+  /^(events|leases|endpoints|endpointslices|ipaddresses|pods|componentstatuses|certificatesigningrequests)(\.|$)/
 
 const isDerived = ({ metadata: { ownerReferences = [], labels = {} } }): boolean =>
-  ownerReferences.some(({ controller }) => controller) || 'kube-aggregator.kubernetes.io/automanaged' in labels
+  ownerReferences.some(({ controller }) => controller) ||
+  'kube-aggregator.kubernetes.io/automanaged' in labels
 
-const declaredIn = ({ status: _, metadata: { resourceVersion: __, managedFields: ___, ...metadata }, ...rest }): string =>
-  stringify({ ...rest, metadata, ...(rest.kind === 'Secret' ? { data: sha256(JSON.stringify(rest.data ?? {})) } : {}) })
+const declaredIn = ({
+  status: _,
+  metadata: { resourceVersion: __, managedFields: ___, ...metadata },
+  ...rest
+}): string =>
+  stringify({
+    ...rest,
+    metadata,
+    ...(rest.kind === 'Secret' ? { data: sha256(JSON.stringify(rest.data ?? {})) } : {}),
+  })
 
-/** The objects of every kind that the cluster has, without their status. `kubectl` returns the output of that program. */
-export const objectsOf = async (kubectl: (...args: string[]) => Promise<string>): Promise<Snapshot> => {
-  const kinds = (await kubectl('api-resources', '--verbs=list', '-o', 'name')).split('\n').filter((kind) => kind && !volatile.test(kind))
+/**
+ * The objects of every kind that the cluster has, without their status. `kubectl` returns the
+ * output of that program.
+ */
+export const objectsOf = async (
+  kubectl: (...args: string[]) => Promise<string>,
+): Promise<Snapshot> => {
+  const kinds = (await kubectl('api-resources', '--verbs=list', '-o', 'name'))
+    .split('\n')
+    .filter((kind) => kind && !volatile.test(kind))
   const { items } = JSON.parse(await kubectl('get', kinds.join(), '--all-namespaces', '-o', 'json'))
-  return new Map(items.filter((object) => !isDerived(object)).map((object) => [nameOf(object), declaredIn(object)]))
+
+  return new Map(
+    items
+      .filter((object) => !isDerived(object))
+      .map((object) => [nameOf(object), declaredIn(object)]),
+  )
 }
 
 /** Each change of something that is not allowed to change, with its differences. */
-export const changesOutside = (isAllowed: (name: string) => boolean, before: Snapshot, after: Snapshot): string[] =>
+export const changesOutside = (
+  isAllowed: (name: string) => boolean,
+  before: Snapshot,
+  after: Snapshot,
+): string[] =>
   [...new Set([...before.keys(), ...after.keys()])].flatMap((name) => {
     const [from, to] = [before.get(name), after.get(name)]
     if (from === to || isAllowed(name)) return []
-    if (from === undefined || to === undefined) return [`${name} was ${from === undefined ? 'created' : 'deleted'}`]
+    if (from === undefined || to === undefined)
+      return [`${name} was ${from === undefined ? 'created' : 'deleted'}`]
+
     return [`${name} has changed:\n${diffLines(from, to).slice(0, 30).join('\n')}`]
   })
 
@@ -36,7 +64,9 @@ export const ownRecords =
   /^\w+ kube-(system|public)\/(quorate-written(-kubeadm)?|quorate-addons-built-in|kubeadm-config|kubelet-config|cluster-info)$/
 
 /** What quorate and helm note about the add-ons of `addonFiles`. */
-export const addonRecords = /^Secret (kube-system\/quorate-addons-(manifests|charts)|extras\/sh\.helm\.release\.v1\.till\.v\d+)$/
+export const addonRecords =
+  /^Secret (kube-system\/quorate-addons-(manifests|charts)|extras\/sh\.helm\.release\.v1\.till\.v\d+)$/
 
 /** Whether an object is one that quorate declares for itself, and not one of the user. */
-export const isOfQuorate = (name: string): boolean => /^(Node|ClusterRole|ClusterRoleBinding) |^\w+ (kube|quorate)-system\//.test(name)
+export const isOfQuorate = (name: string): boolean =>
+  /^(Node|ClusterRole|ClusterRoleBinding) |^\w+ (kube|quorate)-system\//.test(name)

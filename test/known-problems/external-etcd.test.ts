@@ -12,21 +12,41 @@ import { patience } from './support.js'
 
 const name = 't-known-etcd'
 const lab = clusters(name)
-const { binaries } = await ensureBundle({ kubernetesVersion: defaults.kubernetesVersion, source: 'auto', emit: () => undefined })
+
+const { binaries } = await ensureBundle({
+  kubernetesVersion: defaults.kubernetesVersion,
+  source: 'auto',
+  emit: () => undefined,
+})
+
 const addresses = ['10.99.0.15', '10.99.0.16', '10.99.0.17']
 const { start, ...files } = await userEtcd(join(lab.cwd, 'etcd'), binaries.etcd, addresses)
+
 const file = lab.file(name, {
   kubernetesVersion: 'v1.34.0',
-  etcd: { external: { endpoints: addresses.map((address) => `https://${address}:2379`), ...files } },
+  etcd: {
+    external: { endpoints: addresses.map((address) => `https://${address}:2379`), ...files },
+  },
   machines: [machine('cp-1', 21, ['control-plane', 'balancer', 'worker'])],
 })
+
 let members: number[]
 
 beforeAll(async () => {
   for (const version of ['1.34.0', '1.34.3'])
-    await lab.ok(['bundle', 'build', `v${version}`, '--from', await kubernetesOfConda(version), '--source', 'modules'])
+    await lab.ok([
+      'bundle',
+      'build',
+      `v${version}`,
+      '--from',
+      await kubernetesOfConda(version),
+      '--source',
+      'modules',
+    ])
+
   // This creates the network, in which the members can then start.
   expect((await lab.run(['up', file])).err).toContain('Q4024')
+
   members = start(labPaths(lab.state, name).namespace)
   await lab.ok(['up', file])
 })
@@ -34,28 +54,49 @@ beforeAll(async () => {
 it('restore refuses the backup of an upgrade, and etcdutl restores its snapshot', async () => {
   await lab.kubectl(file, 'create', 'configmap', 'before-the-upgrade')
   await lab.ok(['upgrade', file, '--to', '1.34.3', '--accept-loss'])
+
   const find = (pattern: RegExp) =>
     join(
       lab.state,
       readdirSync(lab.state, { recursive: true }).find((path) => pattern.test(path)),
     )
+
   const backup = find(/\.tar\.gz\.age$/)
   expect((await lab.run(['restore', backup, file, '--yes', name])).err).toContain('Q4105')
+
   const byHand =
     'age --decrypt -i "$1" "$2" | tar xz && "$3" snapshot restore etcd.db --data-dir data 2> log && grep -rl before-the-upgrade data'
-  const found = execFileSync('sh', ['-c', byHand, 'sh', find(/backup-key/), backup, binaries.etcdutl], { cwd: lab.cwd, encoding: 'utf8' })
+  const found = execFileSync(
+    'sh',
+    ['-c', byHand, 'sh', find(/backup-key/), backup, binaries.etcdutl],
+    { cwd: lab.cwd, encoding: 'utf8' },
+  )
+
   expect(found).toContain('member/snap/db')
 })
 
 it('a member that hangs makes requests hang, until it is stopped', async () => {
-  const request = 'kubectl --kubeconfig /etc/kubernetes/admin.conf --request-timeout 2s get --raw /api/v1/namespaces/default'
-  const failures = async () => Number(await lab.ssh(file, 'cp-1', `for n in $(seq 9); do ${request} >/dev/null 2>&1 || echo; done | wc -l`))
+  const request =
+    'kubectl --kubeconfig /etc/kubernetes/admin.conf --request-timeout 2s get --raw /api/v1/namespaces/default'
+
+  const failures = async () =>
+    Number(
+      await lab.ssh(
+        file,
+        'cp-1',
+        `for n in $(seq 9); do ${request} >/dev/null 2>&1 || echo; done | wc -l`,
+      ),
+    )
+
   expect(await failures()).toBe(0)
+
   process.kill(members[0], 'SIGSTOP')
   // The first requests can also fail because the others elect a leader.
   await failures()
+
   const whileHanging = await failures()
   process.kill(members[0], 'SIGKILL')
   expect(whileHanging).toBeGreaterThan(0)
+
   await vi.waitFor(async () => expect(await failures()).toBe(0), patience)
 })

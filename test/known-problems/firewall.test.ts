@@ -3,13 +3,18 @@ import { clusters, machine } from '../e2e/clusters.js'
 
 const name = 't-known-firewall'
 const lab = clusters(name)
+
 const machines = [
   machine('lb-1', 11, ['balancer']),
   machine('lb-2', 12, ['balancer']),
   machine('cp-1', 21, ['control-plane', 'etcd', 'balancer']),
 ]
-const fileWith = (balancer: string, more = {}): string => lab.file(name, { machines, balancer, ...more })
+
+const fileWith = (balancer: string, more = {}): string =>
+  lab.file(name, { machines, balancer, ...more })
+
 const file = fileWith('haproxy-keepalived')
+
 const rules = `nft 'add table inet owner; add chain inet owner input { type filter hook input priority 0; };
   add rule inet owner input iif != lo udp dport 5405 drop'`
 
@@ -18,11 +23,18 @@ beforeAll(async () => {
   await Promise.all(machines.map((host) => lab.ssh(file, host.name, rules)))
 })
 
-/** Changes to Pacemaker and back. Returns whether the port of Corosync was closed on a balancer while Pacemaker ran there. */
+/**
+ * Changes to Pacemaker and back. Returns whether the port of Corosync was closed on a balancer
+ * while Pacemaker ran there.
+ */
 const closesEarly = async (more = {}): Promise<boolean> => {
   await lab.ok(['up', fileWith('haproxy-pacemaker', more)])
   const watch = `while systemctl is-active -q pacemaker; do nft list ruleset | grep -q 'dport 5405 accept' || echo closed; sleep 0.1; done`
-  const [seen] = await Promise.all([lab.ssh(file, 'lb-1', watch), lab.ok(['up', fileWith('haproxy-keepalived', more)])])
+  const [seen] = await Promise.all([
+    lab.ssh(file, 'lb-1', watch),
+    lab.ok(['up', fileWith('haproxy-keepalived', more)]),
+  ])
+
   return seen.includes('closed')
 }
 
@@ -31,5 +43,9 @@ it('a change from Pacemaker to keepalived closes the port of Corosync before kee
 })
 
 it('the port stays open if the cluster file names it', async () => {
-  expect(await closesEarly({ firewall: { ports: [{ port: 5405, protocol: 'udp', roles: ['balancer'] }] } })).toBe(false)
+  expect(
+    await closesEarly({
+      firewall: { ports: [{ port: 5405, protocol: 'udp', roles: ['balancer'] }] },
+    }),
+  ).toBe(false)
 })

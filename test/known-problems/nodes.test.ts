@@ -5,17 +5,24 @@ import { deployment, documents, patience } from './support.js'
 
 const name = 't-known-nodes'
 const lab = clusters(name)
+
 const machines = [
   machine('cp-1', 21, ['control-plane', 'etcd', 'balancer']),
   machine('w-1', 31, ['worker']),
   machine('w-2', 32, ['worker']),
 ]
+
 const fileWith = (more = {}): string => lab.file(name, { machines, ...more })
 const file = fileWith()
 const kubectl = async (...args: string[]): Promise<string> => (await lab.kubectl(file, ...args)).out
-const create = (...objects: object[]) => kubectl('create', '-f', lab.write('objects', documents(...objects)))
+
+const create = (...objects: object[]) =>
+  kubectl('create', '-f', lab.write('objects', documents(...objects)))
+
 const ready = (app: string) => kubectl('rollout', 'status', `deployment/${app}`, '--timeout=120s')
-const podsOf = (app: string, field: string) => kubectl('get', 'pods', '-l', `app=${app}`, '-o', `jsonpath={.items[*].${field}}`)
+
+const podsOf = (app: string, field: string) =>
+  kubectl('get', 'pods', '-l', `app=${app}`, '-o', `jsonpath={.items[*].${field}}`)
 
 it('plan accepts a patch of Kubernetes that does not exist, and the download fails', async () => {
   fileWith({ kubernetesVersion: 'v1.37.99' })
@@ -26,46 +33,91 @@ it('plan accepts a patch of Kubernetes that does not exist, and the download fai
 
 it('no API server of a new cluster starts with a wrong field in its audit policy, until it is corrected', async () => {
   const policy = (stage: string) =>
-    lab.write('audit', documents({ apiVersion: 'audit.k8s.io/v1', kind: 'Policy', rules: [{ level: 'None', omitStages: [stage] }] }))
+    lab.write(
+      'audit',
+      documents({
+        apiVersion: 'audit.k8s.io/v1',
+        kind: 'Policy',
+        rules: [{ level: 'None', omitStages: [stage] }],
+      }),
+    )
+
   const controlPlane = {
     files: { apiServer: { 'audit-policy-file': policy('Never') } },
     extraArgs: { apiServer: { 'audit-log-path': '-' } },
   }
   fileWith({ controlPlane })
-  await lab.killedAt(['up', file], (event) => event.type === 'note' && event.text.includes('no API server is ready'), 'SIGINT')
-  const log = () => lab.ssh(file, 'cp-1', 'tail -n 5 /var/log/pods/kube-system_kube-apiserver-*/*/*.log || true')
+
+  await lab.killedAt(
+    ['up', file],
+    (event) => event.type === 'note' && event.text.includes('no API server is ready'),
+    'SIGINT',
+  )
+
+  const log = () =>
+    lab.ssh(file, 'cp-1', 'tail -n 5 /var/log/pods/kube-system_kube-apiserver-*/*/*.log || true')
+
   await expect.poll(log, patience).toContain('allowed stages are')
+
   policy('Panic')
   await lab.ok(['up', file])
 })
 
 it('a kubelet that reserves more ends a pod without a warning in the plan; a drain names the pod first', async () => {
   await lab.ok(['up', fileWith()])
-  const containers = [{ name: 'large', image: pauseImage, resources: { requests: { memory: '2Gi' } } }]
-  await create({ apiVersion: 'v1', kind: 'Pod', metadata: { name: 'large' }, spec: { nodeName: 'w-1', containers } })
+  const containers = [
+    { name: 'large', image: pauseImage, resources: { requests: { memory: '2Gi' } } },
+  ]
+
+  await create({
+    apiVersion: 'v1',
+    kind: 'Pod',
+    metadata: { name: 'large' },
+    spec: { nodeName: 'w-1', containers },
+  })
+
   await kubectl('wait', 'pod/large', '--for=condition=Ready', '--timeout=120s')
   expect((await lab.run(['machine', 'drain', 'w-1', file])).err).toMatch(/Q4072.*default\/large/s)
 
-  const capacity = Number.parseInt(await kubectl('get', 'node', 'w-1', '-o', 'jsonpath={.status.capacity.memory}'), 10)
+  const capacity = Number.parseInt(
+    await kubectl('get', 'node', 'w-1', '-o', 'jsonpath={.status.capacity.memory}'),
+    10,
+  )
   const kubelet = { config: { systemReserved: { memory: `${capacity - 2 ** 21}Ki` } } }
+
   fileWith({ machines: machines.with(1, { ...machines[1], kubelet }) })
   expect((await lab.ok(['plan', file])).out).not.toContain('default/large')
+
   await lab.ok(['up', file])
-  await expect.poll(() => kubectl('get', 'pod', 'large', '-o', 'jsonpath={.status.phase}'), patience).not.toBe('Running')
+  await expect
+    .poll(() => kubectl('get', 'pod', 'large', '-o', 'jsonpath={.status.phase}'), patience)
+    .not.toBe('Running')
   expect(await kubectl('describe', 'pod', 'large')).toContain('OutOfmemory')
 })
 
 it('a drain leaves a pod Pending that has a topology spread constraint, until a machine is added', async () => {
   const labelSelector = { matchLabels: { shop: 'one' } }
   const topologySpreadConstraints = [
-    { maxSkew: 1, topologyKey: 'kubernetes.io/hostname', whenUnsatisfiable: 'DoNotSchedule', labelSelector },
+    {
+      maxSkew: 1,
+      topologyKey: 'kubernetes.io/hostname',
+      whenUnsatisfiable: 'DoNotSchedule',
+      labelSelector,
+    },
   ]
+
   const apps = ['cart', 'till']
-  await create(...apps.map((app) => deployment(app, { topologySpreadConstraints }, { app, shop: 'one' })))
+  await create(
+    ...apps.map((app) => deployment(app, { topologySpreadConstraints }, { app, shop: 'one' })),
+  )
   for (const app of apps) await ready(app)
+
   const node = await podsOf('cart', 'spec.nodeName')
   await lab.ok(['machine', 'drain', node, file])
-  await expect.poll(() => podsOf('cart', 'status.conditions[0].message'), patience).toContain('topology spread')
+  await expect
+    .poll(() => podsOf('cart', 'status.conditions[0].message'), patience)
+    .toContain('topology spread')
+
   await lab.ok(['machine', 'add', 'w-3', '--file', file])
   await ready('cart')
   await lab.ok(['machine', 'uncordon', node, file])

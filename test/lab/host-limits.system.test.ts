@@ -8,16 +8,20 @@ import type { EventBody } from '../../src/model/event.js'
 import { faultOf } from '../machine/contract.js'
 import { mayMount } from '../machine/may-mount.js'
 
-/** Uses a temporary folder instead of /proc/sys, whose values would stay changed. */
+/** Uses a temporary directory instead of /proc/sys, whose values would stay changed. */
 describe('limits of the computer', () => {
   let root: string
   let events: EventBody[]
   const instances = 'fs/inotify/max_user_instances'
+
   const set = (path: string, value: number): void => {
     mkdirSync(dirname(join(root, path)), { recursive: true })
     writeFileSync(join(root, path), `${value}\n`)
   }
-  const raise = (machines: number): Promise<void> => raiseHostLimits(machines, (body) => void events.push(body), root)
+
+  const raise = (machines: number): Promise<void> =>
+    raiseHostLimits(machines, (body) => void events.push(body), root)
+
   beforeEach(() => {
     root = mkdtempSync(join(tmpdir(), 'q-limits-'))
     events = []
@@ -27,17 +31,27 @@ describe('limits of the computer', () => {
   it('that cannot be raised cause an error only if they are too low', async (context) => {
     const asRoot = process.getuid?.() === 0
     if (asRoot && !mayMount()) return context.skip('root that may not mount can write everything')
+
     set(instances, 128)
     chmodSync(join(root, instances), 0o444)
+
     // Root can write in spite of file modes, but not to a read-only mount.
-    if (asRoot) execFileSync('mount', ['--bind', '-o', 'ro', join(root, instances), join(root, instances)])
+    if (asRoot)
+      execFileSync('mount', ['--bind', '-o', 'ro', join(root, instances), join(root, instances)])
     try {
       await raise(3)
       expect(events).toEqual([])
+
       const { problem } = await faultOf(raise(7))
       expect(problem).toMatchObject({
         code: 'Q3507',
-        data: { name: 'fs.inotify.max_user_instances', now: 128, needed: 180, wanted: 8192, machines: 7 },
+        data: {
+          name: 'fs.inotify.max_user_instances',
+          now: 128,
+          needed: 180,
+          wanted: 8192,
+          machines: 7,
+        },
       })
     } finally {
       if (asRoot) execFileSync('umount', [join(root, instances)])

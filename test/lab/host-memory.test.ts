@@ -12,8 +12,13 @@ import { faultOf } from '../machine/contract.js'
 describe('the memory of this computer', () => {
   const dir = mkdtempSync(join(tmpdir(), 'q-memory-'))
   const meminfo = join(dir, 'meminfo')
+
   const available = (mib: number): void =>
-    writeFileSync(meminfo, `MemTotal: 4000000 kB\nMemAvailable:   ${mib * 1024} kB\nSwapFree: 9000000 kB\n`)
+    writeFileSync(
+      meminfo,
+      `MemTotal: 4000000 kB\nMemAvailable:   ${mib * 1024} kB\nSwapFree: 9000000 kB\n`,
+    )
+
   afterAll(() => rmSync(dir, { recursive: true, force: true }))
 
   it('must be sufficient for the machines; otherwise nothing starts and the values are reported', async () => {
@@ -21,18 +26,21 @@ describe('the memory of this computer', () => {
     available(3000)
     await requireMemory(machines, meminfo)
     available(1500)
+
     expect((await faultOf(requireMemory(machines, meminfo))).problem).toMatchObject({
       code: 'Q3513',
       data: { needed: 2320, available: 1500, machines: 7 },
     })
+
     await requireMemory([], meminfo)
   })
 
   it('determines the built-in cluster; the small one also survives the loss of a machine', () => {
     expect(builtInCluster(roomyBytes)).toMatchObject(defaultCluster())
     expect(builtInCluster(roomyBytes - 1)).toMatchObject(smallCluster())
-    expect(smallCluster().machines.map((m) => m.name)).toEqual(['cp-1', 'cp-2', 'cp-3'])
-    for (const { roles: own } of smallCluster().machines) expect([...own].sort()).toEqual([...roles].sort())
+    expect(smallCluster().machines.map((machine) => machine.name)).toEqual(['cp-1', 'cp-2', 'cp-3'])
+    for (const { roles: own } of smallCluster().machines)
+      expect([...own].sort()).toEqual([...roles].sort())
     expect(survivesLoss(smallCluster(), 'machine').survives).toBe(true)
   })
 })

@@ -5,6 +5,7 @@ import { afterEach, expect, it, vi } from 'vitest'
 import { loadBridgeFilter } from '../../src/lab/host-modules.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'q-modules-'))
+
 afterEach(() => {
   vi.unstubAllEnvs()
   rmSync(dir, { recursive: true, force: true })
@@ -12,8 +13,11 @@ afterEach(() => {
 
 it('does not send packets between virtual machines of this computer through its firewall', async () => {
   const settings = join(dir, 'bridge')
-  const names = ['iptables', 'ip6tables', 'arptables'].map((protocol) => `${settings}/bridge-nf-call-${protocol}`)
+  const names = ['iptables', 'ip6tables', 'arptables'].map(
+    (protocol) => `${settings}/bridge-nf-call-${protocol}`,
+  )
   const load = `#!/bin/sh\nmkdir ${settings}\nfor name in ${names.join(' ')}; do echo 1 > $name; done\n`
+
   writeFileSync(join(dir, 'modprobe'), load, { mode: 0o755 })
   vi.stubEnv('PATH', `${dir}:${process.env.PATH}`)
   await loadBridgeFilter(undefined, settings)

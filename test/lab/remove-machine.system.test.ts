@@ -13,6 +13,7 @@ it.runIf(mayMount())('removes a machine whose state directory is a symbolic link
   mkdirSync(root, { recursive: true })
   symlinkSync(join(dir, 'disk'), join(dir, 'link'))
   execFileSync('mount', ['-t', 'tmpfs', 'tmpfs', root])
+
   try {
     await removeMachine(labPaths(join(dir, 'link'), 't-remove'), 't-remove', 'm-1')
     expect(existsSync(root)).toBe(false)

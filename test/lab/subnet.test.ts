@@ -4,6 +4,7 @@ import { prefixLength, subnetsOverlap } from '../../src/base/ipv4.js'
 import { gatewayOf } from '../../src/lab/subnet.js'
 
 const octet = fc.integer({ min: 0, max: 255 })
+
 const subnet = fc
   .tuple(octet, octet, octet, octet, fc.integer({ min: 8, max: 30 }))
   .map(([a, b, c, d, length]) => `${a}.${b}.${c}.${d}/${length}`)
@@ -28,6 +29,7 @@ describe('a subnet', () => {
     expect(subnetsOverlap('10.99.0.0/24', '10.99.1.0/24')).toBe(false)
     expect(subnetsOverlap('0.0.0.0/0', '10.99.1.0/24')).toBe(true)
     expect(subnetsOverlap('127.0.0.0/8', '128.0.0.0/8')).toBe(false)
+
     fc.assert(fc.property(subnet, subnet, (a, b) => subnetsOverlap(a, b) === subnetsOverlap(b, a)))
   })
 })

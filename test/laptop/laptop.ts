@@ -1,5 +1,13 @@
 import { execFileSync, spawn } from 'node:child_process'
-import { chmodSync, cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import {
+  chmodSync,
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { Bundle } from '../../src/bundle/bundle.js'
 import { inNamespace } from '../../src/lab/network.js'
@@ -13,30 +21,51 @@ import { likeAMac } from './like-a-mac.js'
 const nobody = 65_534
 
 /**
- * An installed quorate for a user without rights, on a computer that reports macOS and the other processor type. It has no /proc, and
- * its PATH has only Node, ssh and the tar of BSD. It reaches the network of a lab, and a mirror of the releases on the loopback there.
- * That also has the files in `more`, and the programs of `others`.
+ * An installed quorate for a user without rights, on a computer that reports macOS and the other
+ * architecture. It has no /proc, and its PATH has only Node, ssh and the tar of BSD. It reaches the
+ * network of a lab, and a mirror of the releases on the loopback there. That also has the files in
+ * `more`, and the programs of `others`.
  */
-export const openLaptop = async (lab: LabPaths, bundle: Bundle, more: Record<string, Buffer>, others: readonly Mirrored[] = []) => {
+export const openLaptop = async (
+  lab: LabPaths,
+  bundle: Bundle,
+  more: Record<string, Buffer>,
+  others: readonly Mirrored[] = [],
+) => {
   const home = mkdtempSync('/var/tmp/quorate-laptop-')
+
   const at = (path: string) => {
     mkdirSync(dirname(join(home, path)), { recursive: true })
     return join(home, path)
   }
+
   for (const part of ['dist', 'guest', 'bundle', 'schema', 'package.json'])
     cpSync(packageFile(part), at(`quorate/${part}`), { recursive: true })
+
   const { archive } = bundle.images.find(({ reference }) => reference.includes('kube-proxy'))
-  const inImage = (path: string) => execFileSync('tar', ['-xOf', archive, path], { maxBuffer: 2 ** 30 })
+  const inImage = (path: string) =>
+    execFileSync('tar', ['-xOf', archive, path], { maxBuffer: 2 ** 30 })
+
   const bases = { kubernetes: inImage(JSON.parse(String(inImage('manifest.json')))[0].Layers[0]) }
-  const { files, pinsDir } = await mirrorOf([{ ...bundle, bases }, ...others], at('work'), { isCompressed: false })
+  const { files, pinsDir } = await mirrorOf([{ ...bundle, bases }, ...others], at('work'), {
+    isCompressed: false,
+  })
   cpSync(join(pinsDir, 'releases.sum'), at('quorate/bundle/releases.sum'))
   rmSync(at('work'), { recursive: true })
-  for (const [path, content] of Object.entries({ ...files, ...more })) writeFileSync(at(`mirror${path}`), content)
-  for (const [name, path] of Object.entries({ node: process.execPath, ssh: '/usr/bin/ssh', tar: '/usr/bin/bsdtar' }))
+  for (const [path, content] of Object.entries({ ...files, ...more }))
+    writeFileSync(at(`mirror${path}`), content)
+
+  for (const [name, path] of Object.entries({
+    node: process.execPath,
+    ssh: '/usr/bin/ssh',
+    tar: '/usr/bin/bsdtar',
+  }))
     symlinkSync(path, at(`bin/${name}`))
+
   cpSync(lab.identity, at('key'))
   cpSync(lab.knownHosts, at('known_hosts'))
   mkdirSync(at('tmp'))
+
   const variables = {
     ...likeAMac(home),
     HOME: home,
@@ -45,23 +74,64 @@ export const openLaptop = async (lab: LabPaths, bundle: Bundle, more: Record<str
     NO_COLOR: '1',
     QUORATE_RELEASES_URL: 'http://127.0.0.1:8080',
   }
+
   execFileSync('chown', ['-R', `${nobody}`, home])
   chmodSync(home, 0o755)
 
   const [enter = '', ...words] = inNamespace(lab)
-  const mirror = spawn(enter, [...words, 'python3', '-m', 'http.server', '--bind', '127.0.0.1', '--directory', at('mirror'), '8080'], {
-    stdio: 'ignore',
-  })
+  const mirror = spawn(
+    enter,
+    [
+      ...words,
+      'python3',
+      '-m',
+      'http.server',
+      '--bind',
+      '127.0.0.1',
+      '--directory',
+      at('mirror'),
+      '8080',
+    ],
+    {
+      stdio: 'ignore',
+    },
+  )
+
   const withoutProc = ['unshare', '--mount', '--', 'sh', '-c', 'umount -l /proc && exec "$@"', 'sh']
-  const asUser = ['setpriv', `--reuid=${nobody}`, `--regid=${nobody}`, '--clear-groups', '--', 'env', '-i']
+  const asUser = [
+    'setpriv',
+    `--reuid=${nobody}`,
+    `--regid=${nobody}`,
+    '--clear-groups',
+    '--',
+    'env',
+    '-i',
+  ]
+
   const run = (args: readonly string[], { env, ...options }: Partial<RunOptions> = {}) => {
     const set = Object.entries({ ...variables, ...env }).map(([name, value]) => `${name}=${value}`)
-    const argv = [...inNamespace(lab), ...withoutProc, ...asUser, ...set, 'node', at('quorate/dist/cli/main.js'), ...args]
+    const argv = [
+      ...inNamespace(lab),
+      ...withoutProc,
+      ...asUser,
+      ...set,
+      'node',
+      at('quorate/dist/cli/main.js'),
+      ...args,
+    ]
+
     return startProgram(argv, { state: '', cwd: home, ...options }).ended
   }
+
   const close = async () => {
     await endChild(mirror)
     rmSync(home, { recursive: true, force: true })
   }
-  return { at, run, close, ssh: { user: 'root', identityFile: at('key'), knownHostsFile: at('known_hosts') } }
+
+  return {
+    at,
+    run,
+    close,
+    ssh: { user: 'root', identityFile: at('key'), knownHostsFile: at('known_hosts') },
+  }
 }

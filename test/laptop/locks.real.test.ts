@@ -5,10 +5,10 @@ import { rmSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { expect, it, onTestFinished } from 'vitest'
 import { sha256 } from '../../src/base/sha256.js'
-import { folders } from '../image/images.js'
+import { directories } from '../image/images.js'
 import { likeAMac } from './like-a-mac.js'
 
-const env = { ...process.env, ...likeAMac(folders()()) }
+const env = { ...process.env, ...likeAMac(directories()()) }
 const key = randomUUID()
 
 /** A process that answers each line with the result of that call. */
@@ -17,13 +17,19 @@ const start = () => {
 let lock
 const calls = { take: async () => !!(lock = await tryProcessLock('${key}')), ask: () => isProcessLockHeld('${key}'), release: () => lock.release() }
 for await (const line of (await import('node:readline')).createInterface(process.stdin)) console.log(String(await calls[line]()))`
-  const child = spawn(process.execPath, ['--input-type=module', '-e', script], { env, stdio: ['pipe', 'pipe', 'inherit'] })
+  const child = spawn(process.execPath, ['--input-type=module', '-e', script], {
+    env,
+    stdio: ['pipe', 'pipe', 'inherit'],
+  })
+
   onTestFinished(() => void child.kill('SIGKILL'))
   const lines = createInterface(child.stdout)[Symbol.asyncIterator]()
+
   const call = async (name: string) => {
     child.stdin.write(`${name}\n`)
     return (await lines.next()).value
   }
+
   return { child, call }
 }
 
@@ -32,8 +38,10 @@ it('on macOS, one process holds a lock until it releases it or is killed', async
   const [first, second] = [start(), start()]
   expect([await second.call('ask'), await first.call('take')]).toEqual(['false', 'true'])
   expect([await second.call('ask'), await second.call('take')]).toEqual(['true', 'false'])
+
   await first.call('release')
   expect([await second.call('take'), await first.call('take')]).toEqual(['true', 'false'])
+
   second.child.kill('SIGKILL')
   await once(second.child, 'exit')
   expect(await first.call('take')).toBe('true')

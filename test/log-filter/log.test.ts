@@ -3,7 +3,13 @@ import { describe, expect, it } from 'vitest'
 import { filterLog } from '../../src/log-filter/log.js'
 
 const klog = 'E0102 10:00:00.000001     812 remote_runtime.go:724] '
-const envelopes = ['', '2026-01-02T10:00:00+0000 cp-1 kubelet[812]: ', '2026-01-02T10:00:00.000000001Z stderr F ']
+
+const envelopes = [
+  '',
+  '2026-01-02T10:00:00+0000 cp-1 kubelet[812]: ',
+  '2026-01-02T10:00:00.000000001Z stderr F ',
+]
+
 const names = new Set(['cp-1'])
 const quote = JSON.stringify
 
@@ -24,7 +30,12 @@ const plantSecret = (secret: string): string[] => [
   `Mounting arguments: -t cifs -o user=u,pw=${secret} //localhost/share`,
   `Output: denied for ${secret}`,
   `time="2026-01-02T10:00:00Z" level=debug msg=${quote(`ExecSync for "ab12" with command [login ${secret}] and timeout 1 (s)`)}`,
-  quote({ level: 'warn', msg: 'apply request took too long', request: `key:"${secret}"`, args: [secret] }),
+  quote({
+    level: 'warn',
+    msg: 'apply request took too long',
+    request: `key:"${secret}"`,
+    args: [secret],
+  }),
   `{"level":"info","msg":"Running: ","args":["${secret}`,
   `[ALERT]    (1) : config : parsing [/etc/haproxy/haproxy.cfg:9] : unknown keyword '${secret}'`,
 ]
@@ -33,9 +44,13 @@ describe.each(envelopes)('after the prefix %j', (envelope) => {
   const filter = (entry: string) => filterLog(entry.replace(/^/gm, envelope), names)
 
   // "leader" and 987 would pass in a sentence, so only the structure of the entry hides them.
-  it.each(['tr0ub4dor', 'leader', '987', 'leader election', 'my-secret-value'])('hides %j in the data of applications', (secret) => {
-    for (const entry of plantSecret(secret)) expect.soft(filter(entry), entry).not.toContain(secret)
-  })
+  it.each(['tr0ub4dor', 'leader', '987', 'leader election', 'my-secret-value'])(
+    'hides %j in the data of applications',
+    (secret) => {
+      for (const entry of plantSecret(secret))
+        expect.soft(filter(entry), entry).not.toContain(secret)
+    },
+  )
 
   it.each([
     'Error: unknown flag: --no-suchh',
@@ -58,29 +73,59 @@ describe.each(envelopes)('after the prefix %j', (envelope) => {
 
 it("keeps etcd's fatal entries", () => {
   const error = 'write /var/lib/etcd/member/snap/db: no space left on device'
-  const fatal = quote({ level: 'fatal', caller: 'etcdmain/etcd.go:204', msg: 'discovery failed', error })
-  expect(filterLog(fatal)).toBe(`level="fatal" caller="etcdmain/etcd.go:204" msg="discovery failed" error="${error}"`)
+  const fatal = quote({
+    level: 'fatal',
+    caller: 'etcdmain/etcd.go:204',
+    msg: 'discovery failed',
+    error,
+  })
 
-  const panic = 'panic: tocommit(4711) is out of range [lastIndex(0)]. Was the raft log corrupted, truncated, or lost?'
-  expect(filterLog(`${panic}\n\tgo.etcd.io/raft/v3@v3.6.0/log.go:324 +0xf3`)).toBe(`${panic}\n\tlog.go:324`)
+  expect(filterLog(fatal)).toBe(
+    `level="fatal" caller="etcdmain/etcd.go:204" msg="discovery failed" error="${error}"`,
+  )
+
+  const panic =
+    'panic: tocommit(4711) is out of range [lastIndex(0)]. Was the raft log corrupted, truncated, or lost?'
+  expect(filterLog(`${panic}\n\tgo.etcd.io/raft/v3@v3.6.0/log.go:324 +0xf3`)).toBe(
+    `${panic}\n\tlog.go:324`,
+  )
 })
 
 it('names a known cause in hidden data, also after a very long dump', () => {
-  expect(filterLog(`${klog}"Probe failed" output="tr0ub4dor: Connection refused"`)).toContain('output="(hidden: connection refused)"')
-  expect(filterLog(`failed: {${'a '.repeat(50_000)}}: no space left on device`)).toBe('failed: (hidden: no space left on device)')
+  expect(filterLog(`${klog}"Probe failed" output="tr0ub4dor: Connection refused"`)).toContain(
+    'output="(hidden: connection refused)"',
+  )
+  expect(filterLog(`failed: {${'a '.repeat(50_000)}}: no space left on device`)).toBe(
+    'failed: (hidden: no space left on device)',
+  )
 })
 
 it('hides the rest of a line that the runtime has split', () => {
-  const log = '2026-01-02T10:00:00Z stderr P failed: "login\n2026-01-02T10:00:00Z stderr F leader election"'
+  const log =
+    '2026-01-02T10:00:00Z stderr P failed: "login\n2026-01-02T10:00:00Z stderr F leader election"'
   expect(filterLog(log)).not.toContain('leader')
 })
 
 it('hides an unknown word, whatever surrounds it', () => {
-  const pieces = [...' "\'\\[]{}()=:/-\n\t', klog, 'err=', 'time="', ' > ', 'failed', '/etc/', '-index=1']
+  const pieces = [
+    ...' "\'\\[]{}()=:/-\n\t',
+    klog,
+    'err=',
+    'time="',
+    ' > ',
+    'failed',
+    '/etc/',
+    '-index=1',
+  ]
+
   const noise = fc.array(fc.constantFrom(...pieces)).map((chosen) => chosen.join(''))
 
   fc.assert(
-    fc.property(noise, noise, (before, after) => !filterLog(`${before}xkqzvbw${after}`).includes('xkqzvbw')),
+    fc.property(
+      noise,
+      noise,
+      (before, after) => !filterLog(`${before}xkqzvbw${after}`).includes('xkqzvbw'),
+    ),
     { numRuns: 5000 },
   )
 })

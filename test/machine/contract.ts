@@ -18,7 +18,10 @@ export const faultOf = async (work: Promise<unknown>): Promise<ProblemError> => 
     (error: unknown) => error,
   )
   if (!(ended instanceof ProblemError))
-    throw new Error(`expected a ProblemError, got ${ended instanceof Error ? ended.stack : JSON.stringify(ended)}`)
+    throw new Error(
+      `expected a ProblemError, got ${ended instanceof Error ? ended.stack : JSON.stringify(ended)}`,
+    )
+
   return ended
 }
 
@@ -40,8 +43,15 @@ const hostile = [
   'a\tb',
 ]
 
-/** Requirements for every kind of machine, so that steps can use all of them. A fake has no processes and no disk. */
-export const machineContract = (kind: string, open: () => Promise<Subject>, { isFake = false } = {}): void => {
+/**
+ * Requirements for every kind of machine, so that steps can use all of them. A fake has no
+ * processes and no disk.
+ */
+export const machineContract = (
+  kind: string,
+  open: () => Promise<Subject>,
+  { isFake = false } = {},
+): void => {
   describe(`a machine: ${kind}`, () => {
     let subject: Subject
     let machine: Machine
@@ -63,7 +73,11 @@ export const machineContract = (kind: string, open: () => Promise<Subject>, { is
 
     it('throws Q3001 with command, status and last output if a command fails', async () => {
       const { problem } = await faultOf(machine.sh('echo why >&2; exit 3'))
-      expect(problem).toMatchObject({ code: 'Q3001', machine: machine.name, data: { exit: 3, command: 'echo why >&2; exit 3' } })
+      expect(problem).toMatchObject({
+        code: 'Q3001',
+        machine: machine.name,
+        data: { exit: 3, command: 'echo why >&2; exit 3' },
+      })
       expect(String(problem.data.stderr)).toContain('why')
     })
 
@@ -77,39 +91,62 @@ export const machineContract = (kind: string, open: () => Promise<Subject>, { is
     it('passes arguments unchanged, with any characters', async () => {
       const result = await machine.exec(['printf', '%s\\0', ...hostile])
       expect(result.stdout.split('\0').slice(0, -1)).toEqual(hostile)
-      expect((await machine.sh('ls /tmp/quorate-was-here', { allowFailure: true })).exit).not.toBe(0)
+      expect((await machine.sh('ls /tmp/quorate-was-here', { allowFailure: true })).exit).not.toBe(
+        0,
+      )
     })
 
     it('passes standard input to the command, without the script itself', async () => {
       expect((await machine.sh('cat; echo after')).stdout).toBe('after\n')
+
       const text = `${hostile.join('\n')}\nno newline at the end`
       expect((await machine.sh('cat; echo after', { stdin: text })).stdout).toBe(`${text}after\n`)
+
       const bytes = randomBytes(200_000)
-      expect((await machine.sh('sha256sum | cut -d" " -f1; wc -c < /dev/null', { stdin: bytes })).stdout).toMatch(/^[0-9a-f]{64}\n0\n$/)
+      expect(
+        (await machine.sh('sha256sum | cut -d" " -f1; wc -c < /dev/null', { stdin: bytes })).stdout,
+      ).toMatch(/^[0-9a-f]{64}\n0\n$/)
       expect((await machine.exec(['wc', '-c'], { stdin: bytes })).stdout.trim()).toBe('200000')
     })
 
     it('ignores that a command does not read its input', async () => {
-      expect((await machine.sh('echo done', { stdin: randomBytes(3_000_000) })).stdout).toBe('done\n')
+      expect((await machine.sh('echo done', { stdin: randomBytes(3_000_000) })).stdout).toBe(
+        'done\n',
+      )
     })
 
     it('does not start if the signal has already aborted', async () => {
-      await expect(machine.sh('true', { signal: AbortSignal.abort(new Error('stopped')) })).rejects.toThrow('stopped')
+      await expect(
+        machine.sh('true', { signal: AbortSignal.abort(new Error('stopped')) }),
+      ).rejects.toThrow('stopped')
     })
 
     it('writes files once, with their mode, and returns the changed ones', async () => {
       const files = [
         { path: `${dir}/plain`, content: hostile.join('\n') },
-        { path: `${dir}/deep/er/secret key`, content: new Uint8Array([0, 1, 2, 255, 10, 0]), mode: 0o600 },
+        {
+          path: `${dir}/deep/er/secret key`,
+          content: new Uint8Array([0, 1, 2, 255, 10, 0]),
+          mode: 0o600,
+        },
         { path: `${dir}/empty`, content: '', mode: 0o755 },
       ]
-      expect((await machine.write(files)).sort()).toEqual(files.map((f) => f.path).sort())
+
+      expect((await machine.write(files)).sort()).toEqual(files.map((file) => file.path).sort())
       expect(await machine.write(files)).toEqual([])
       expect(await machine.read(`${dir}/plain`)).toBe(hostile.join('\n'))
       expect(await machine.read(`${dir}/empty`)).toBe('')
       expect(await machine.read(`${dir}/none`)).toBeUndefined()
-      const [plain, secret, empty] = files as [(typeof files)[0], (typeof files)[0], (typeof files)[0]]
-      expect(await machine.write([plain, { ...secret, mode: 0o640 }, { ...empty, content: 'x' }])).toEqual([secret.path, empty.path])
+
+      const [plain, secret, empty] = files as [
+        (typeof files)[0],
+        (typeof files)[0],
+        (typeof files)[0],
+      ]
+
+      expect(
+        await machine.write([plain, { ...secret, mode: 0o640 }, { ...empty, content: 'x' }]),
+      ).toEqual([secret.path, empty.path])
       expect(await machine.write([])).toEqual([])
     })
   })
@@ -128,20 +165,33 @@ export const machineContract = (kind: string, open: () => Promise<Subject>, { is
       if (subject) await machine.sh(`rm -rf ${dir}`)
       await subject?.close()
     })
+
     const processes = async (mark: string): Promise<number> =>
-      Number((await machine.sh(`cat /proc/[0-9]*/cmdline 2>/dev/null | tr '\\0' '\\n' | grep -c '^${mark}$' || true`)).stdout)
+      Number(
+        (
+          await machine.sh(
+            `cat /proc/[0-9]*/cmdline 2>/dev/null | tr '\\0' '\\n' | grep -c '^${mark}$' || true`,
+          )
+        ).stdout,
+      )
 
     it('ends the processes on the machine, too, at the deadline', async () => {
       const script = `sleep 3141.59 & sh -c 'sleep 3141.59; true' & sleep 3141.59`
       const { problem } = await faultOf(machine.sh(script, { timeoutMs: 400 }))
-      expect(problem).toMatchObject({ code: 'Q3002', machine: machine.name, data: { command: script, timeoutMs: 400 } })
+      expect(problem).toMatchObject({
+        code: 'Q3002',
+        machine: machine.name,
+        data: { command: script, timeoutMs: 400 },
+      })
       await expect.poll(() => processes('3141\\.59')).toBe(0)
     })
 
     it('ends the processes on the machine, too, when the signal aborts', async () => {
       const stop = new AbortController()
       setTimeout(() => stop.abort(new Error('stopped')), 300)
-      await expect(machine.sh('sleep 2718.28; echo late', { signal: stop.signal })).rejects.toThrow('stopped')
+      await expect(machine.sh('sleep 2718.28; echo late', { signal: stop.signal })).rejects.toThrow(
+        'stopped',
+      )
       await expect.poll(() => processes('2718\\.28')).toBe(0)
     })
 
@@ -157,6 +207,7 @@ export const machineContract = (kind: string, open: () => Promise<Subject>, { is
       const script = `echo one >&2; until [ -e ${dir}/heard ]; do sleep 0.05; done; printf "tw" >&2; printf "ö\\nthree" >&2`
       const running = machine.sh(script, { onLine: (line) => lines.push(line) })
       await expect.poll(() => lines).toEqual(['one'])
+
       await machine.sh(`mkdir -p ${dir}; touch ${dir}/heard`)
       await running
       await machine.sh(`rm ${dir}/heard`)
@@ -165,7 +216,8 @@ export const machineContract = (kind: string, open: () => Promise<Subject>, { is
 
     it('never shows input or script in a process list', async () => {
       const secret = `s3cret${randomBytes(6).toString('hex')}`
-      // printf is a builtin of the shell, and the text to search is read from a file, so that neither appears in a process list.
+      // printf is a builtin of the shell, and the text to search is read from a file, so that
+      // neither appears in a process list.
       const search = `cat > /dev/null; f=$(mktemp); printf %s ${secret} > $f
 cat /proc/[0-9]*/cmdline /proc/[0-9]*/environ 2>/dev/null | tr '\\0' '\\n' | grep -cFf $f; rm $f`
       expect((await machine.sh(search, { stdin: secret })).stdout.trim()).toBe('0')
@@ -176,26 +228,37 @@ cat /proc/[0-9]*/cmdline /proc/[0-9]*/environ 2>/dev/null | tr '\\0' '\\n' | gre
       await machine.sh(
         `mkdir -p ${dir}; echo target > ${dir}/target; ln -s target ${path}; echo left > ${dir}/.config.quorate-new; chmod 666 ${dir}/.config.quorate-new`,
       )
+
       expect(await machine.write([{ path, content: 'key\n', mode: 0o600 }])).toEqual([path])
-      const shown = await machine.sh(`stat -c '%F %a %u:%g' ${path}; cat ${dir}/target; ls -A ${dir}`)
+
+      const shown = await machine.sh(
+        `stat -c '%F %a %u:%g' ${path}; cat ${dir}/target; ls -A ${dir}`,
+      )
       expect(shown.stdout).toBe('regular file 600 0:0\ntarget\nconfig\ntarget\n')
-      // A different owner counts as a difference, too. The inode shows whether the file was replaced.
+
+      // A different owner counts as a difference, too. The inode shows whether the file was
+      // replaced.
       const inode = async (): Promise<string> => (await machine.sh(`stat -c %i ${path}`)).stdout
       const before = await inode()
       expect(await machine.write([{ path, content: 'key\n', mode: 0o600 }])).toEqual([])
       expect(await inode()).toBe(before)
+
       await machine.sh(`chown 1:1 ${path}`)
       expect(await machine.write([{ path, content: 'key\n', mode: 0o600 }])).toEqual([path])
     })
 
     it('writes nothing if the disk is full, and reports that', async () => {
-      await machine.sh(`mkdir -p ${dir}/full && mount -t tmpfs -o size=64k tmpfs ${dir}/full && echo old > ${dir}/full/a`)
+      await machine.sh(
+        `mkdir -p ${dir}/full && mount -t tmpfs -o size=64k tmpfs ${dir}/full && echo old > ${dir}/full/a`,
+      )
+
       const files = [
         { path: `${dir}/full/a`, content: 'new\n' },
         { path: `${dir}/full/b`, content: 'x'.repeat(200_000) },
       ]
       const { problem } = await faultOf(machine.write(files))
       const left = await machine.sh(`cat ${dir}/full/a; ls -A ${dir}/full; umount ${dir}/full`)
+
       expect(problem).toMatchObject({ code: 'Q3012', machine: machine.name })
       expect(String(problem.data.command)).toContain(`${dir}/full/a`)
       expect(left.stdout).toBe('old\na\n')
@@ -206,14 +269,22 @@ cat /proc/[0-9]*/cmdline /proc/[0-9]*/environ 2>/dev/null | tr '\\0' '\\n' | gre
       const local = join(here, 'local')
       const bytes = randomBytes(5_000_000)
       writeFileSync(local, bytes)
+
       const place = `${dir}/up/it's there`
       let sent = 0
+
       const onProgress = (count: number): void => {
         sent = count
       }
+
       await machine.upload(local, place, { mode: 0o755, onProgress })
-      const there = await machine.sh(`sha256sum < "${place}"; stat -c '%a %s' "${place}"; ls -A ${dir}/up`)
-      expect(there.stdout).toBe(`${createHash('sha256').update(bytes).digest('hex')}  -\n755 ${bytes.length}\nit's there\n`)
+      const there = await machine.sh(
+        `sha256sum < "${place}"; stat -c '%a %s' "${place}"; ls -A ${dir}/up`,
+      )
+
+      expect(there.stdout).toBe(
+        `${createHash('sha256').update(bytes).digest('hex')}  -\n755 ${bytes.length}\nit's there\n`,
+      )
       expect(sent).toBe(bytes.length)
 
       await machine.sh(`mkdir -p ${dir}/full && mount -t tmpfs -o size=64k tmpfs ${dir}/full`)
@@ -221,7 +292,10 @@ cat /proc/[0-9]*/cmdline /proc/[0-9]*/environ 2>/dev/null | tr '\\0' '\\n' | gre
       const left = await machine.sh(`ls -A ${dir}/full; umount ${dir}/full`)
       expect(problem).toMatchObject({ code: 'Q3012', machine: machine.name })
       expect(left.stdout).toBe('')
-      await expect(machine.upload(local, `${dir}/x`, { signal: AbortSignal.abort(new Error('stopped')) })).rejects.toThrow('stopped')
+      await expect(
+        machine.upload(local, `${dir}/x`, { signal: AbortSignal.abort(new Error('stopped')) }),
+      ).rejects.toThrow('stopped')
+
       rmSync(here, { recursive: true })
     })
   })

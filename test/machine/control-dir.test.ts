@@ -8,15 +8,17 @@ afterEach(() => {
   vi.restoreAllMocks()
 })
 
-it('the folder for sockets is not in that of another user, which su leaves in the environment, and its path is short', () => {
-  const folder = (uid: number, dir: string): string => {
+it('the directory for sockets is not in that of another user, which su leaves in the environment, and its path is short', () => {
+  const directory = (uid: number, dir: string): string => {
     vi.spyOn(process, 'getuid').mockReturnValue(uid)
     vi.stubEnv('XDG_RUNTIME_DIR', dir)
     return dirname(controlDirOf('prod'))
   }
+
   const own = process.getuid?.() || 0
-  expect(folder(own + 12_345, import.meta.dirname)).toBe(tmpdir())
-  expect(folder(own + 12_345, '/run/user/none')).toBe(tmpdir())
+  expect(directory(own + 12_345, import.meta.dirname)).toBe(tmpdir())
+  expect(directory(own + 12_345, '/run/user/none')).toBe(tmpdir())
+
   vi.stubEnv('TMPDIR', `/builds/${'long/'.repeat(12)}tmp`)
-  expect(folder(own + 12_345, '/run/user/none')).toBe('/tmp')
+  expect(directory(own + 12_345, '/run/user/none')).toBe('/tmp')
 })

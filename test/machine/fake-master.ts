@@ -24,7 +24,9 @@ const uint32 = (value: number): Buffer => {
   bytes.writeUInt32BE(value)
   return bytes
 }
-const string = (value: string | Buffer): Buffer => Buffer.concat([uint32(Buffer.byteLength(value)), Buffer.from(value)])
+
+const string = (value: string | Buffer): Buffer =>
+  Buffer.concat([uint32(Buffer.byteLength(value)), Buffer.from(value)])
 
 interface Session {
   line?: string
@@ -38,13 +40,18 @@ interface Session {
 }
 
 /**
- * The control socket of an OpenSSH master in proxy mode. Its machine is this computer: commands run in a real sh. Like sshd, it closes the
- * connection if the client exceeds its window.
+ * The control socket of an OpenSSH master in proxy mode. Its machine is this computer: commands run
+ * in a real sh. Like sshd, it closes the connection if the client exceeds its window.
  */
-export const fakeMaster = (path: string, manners: Manners = {}): Promise<Server & { closed: number[] }> => {
+export const fakeMaster = (
+  path: string,
+  manners: Manners = {},
+): Promise<Server & { closed: number[] }> => {
   const closed: number[] = []
   const server = createServer((socket) => serve(socket, manners, closed))
-  return new Promise((resolve) => server.listen(path, () => resolve(Object.assign(server, { closed }))))
+  return new Promise((resolve) =>
+    server.listen(path, () => resolve(Object.assign(server, { closed }))),
+  )
 }
 
 const serve = (socket: Socket, manners: Manners, closed: number[]): void => {
@@ -53,24 +60,38 @@ const serve = (socket: Socket, manners: Manners, closed: number[]): void => {
   let next = 100
   let received = Buffer.alloc(0)
   let proxied = false
+
   const write = (bytes: Buffer): void => {
     if (manners.dribbles) for (const byte of bytes) socket.write(Buffer.from([byte]))
     else socket.write(bytes)
   }
-  const sendMux = (type: number, ...fields: Buffer[]): void => write(string(Buffer.concat([uint32(type), ...fields])))
-  const send = (type: number, ...fields: Buffer[]): void => write(string(Buffer.concat([Buffer.from([0, type]), ...fields])))
+
+  const sendMux = (type: number, ...fields: Buffer[]): void =>
+    write(string(Buffer.concat([uint32(type), ...fields])))
+
+  const send = (type: number, ...fields: Buffer[]): void =>
+    write(string(Buffer.concat([Buffer.from([0, type]), ...fields])))
 
   const flush = (session: Session): void => {
     for (;;) {
       const first = session.waiting[0]
       if (!first || session.room === 0) break
+
       const part = first.data.subarray(0, Math.min(session.room, 32 * 1024))
       session.room -= part.length
-      send(first.type, uint32(session.client), ...(first.type === 95 ? [uint32(1)] : []), string(part))
+      send(
+        first.type,
+        uint32(session.client),
+        ...(first.type === 95 ? [uint32(1)] : []),
+        string(part),
+      )
+
       if (part.length === first.data.length) session.waiting.shift()
       else first.data = first.data.subarray(part.length)
     }
+
     if (session.waiting.length > 0 || !session.status) return
+
     if (!manners.forgetsStatus) send(98, uint32(session.client), session.status)
     send(96, uint32(session.client))
     send(97, uint32(session.client))
@@ -78,7 +99,12 @@ const serve = (socket: Socket, manners: Manners, closed: number[]): void => {
   }
 
   const start = (session: Session, line: string): void => {
-    const child = spawn('sh', ['-c', manners.greeting ? `echo '${manners.greeting}'; ${line}` : line], { stdio: 'pipe' })
+    const child = spawn(
+      'sh',
+      ['-c', manners.greeting ? `echo '${manners.greeting}'; ${line}` : line],
+      { stdio: 'pipe' },
+    )
+
     session.child = child
     child.stdout.on('data', (data: Buffer) => {
       session.waiting.push({ type: 94, data })
@@ -88,33 +114,48 @@ const serve = (socket: Socket, manners: Manners, closed: number[]): void => {
       session.waiting.push({ type: 95, data })
       flush(session)
     })
+
     child.stdin.on('error', () => undefined)
     child.on('close', (code, signal) => {
       const no = Buffer.from([0])
       session.status =
         signal === null
           ? Buffer.concat([string('exit-status'), no, uint32(code ?? 1)])
-          : Buffer.concat([string('exit-signal'), no, string(signal.replace('SIG', '')), no, string(''), string('')])
+          : Buffer.concat([
+              string('exit-signal'),
+              no,
+              string(signal.replace('SIG', '')),
+              no,
+              string(''),
+              string(''),
+            ])
+
       flush(session)
     })
   }
 
   const handle = (message: Buffer): void => {
     const type = message[1]
-    const id = type === 90 ? message.readUInt32BE(2 + 4 + 'session'.length) : message.readUInt32BE(2)
+    const id =
+      type === 90 ? message.readUInt32BE(2 + 4 + 'session'.length) : message.readUInt32BE(2)
+
     if (type === 90) {
       if (manners.refusesSessions) {
         send(92, uint32(id), uint32(1), string('open failed'), string(''))
         return
       }
+
       const window = message.readUInt32BE(2 + 4 + 'session'.length + 4)
       sessions.set(next, { client: id, room: window, waiting: [], taken: 0 })
       send(91, uint32(id), uint32(next), uint32(room), uint32(400))
       next++
+
       return
     }
+
     const session = sessions.get(id)
     if (!session) return
+
     if (type === 98) {
       if (manners.hangsUp) return void socket.destroy()
       const at = 6 + 4 + 'exec'.length + 1
@@ -124,6 +165,7 @@ const serve = (socket: Socket, manners: Manners, closed: number[]): void => {
       const data = message.subarray(10)
       session.taken += data.length
       if (data.length > 400 || session.taken > room) return void socket.destroy()
+
       session.child?.stdin?.write(data)
       if (session.taken === room) {
         session.taken = 0

@@ -3,9 +3,16 @@ import { describe, expect, it } from 'vitest'
 import { FakeMachine, fakeFleet, type Responder } from '../../src/machine/fake.js'
 import { machineContract } from './contract.js'
 
-/** Runs the scripts of a fake machine with this computer's shell. The fake itself must not change them. */
+/**
+ * Runs the scripts of a fake machine with this computer's shell. The fake itself must not change
+ * them.
+ */
 const localShell: Responder = (script, _, { stdin = '' }) => {
-  const { status, stdout, stderr } = spawnSync('sh', ['-c', script], { input: stdin, encoding: 'utf8' })
+  const { status, stdout, stderr } = spawnSync('sh', ['-c', script], {
+    input: stdin,
+    encoding: 'utf8',
+  })
+
   return { exit: status ?? 137, stdout, stderr }
 }
 

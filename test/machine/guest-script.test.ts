@@ -10,6 +10,8 @@ it('passes every character of a parameter to the shell', () => {
 })
 
 it('is named by its path in errors, without its parameters', () => {
-  expect(nameOfScript(guestScript('install/import-images.sh', { archives: '/a '.repeat(50) }))).toBe('guest/install/import-images.sh')
+  expect(
+    nameOfScript(guestScript('install/import-images.sh', { archives: '/a '.repeat(50) })),
+  ).toBe('guest/install/import-images.sh')
   expect(nameOfScript('set -e\nsystemctl start x\n')).toBe('set -e; systemctl start x')
 })

@@ -13,7 +13,8 @@ const serve = async (answer: string): Promise<number> => {
 describe('the environment of a script on a machine', () => {
   it('sends requests for the cluster past the proxy of the host, and all others to it', async () => {
     const [proxy, api] = [await serve('proxy'), await serve('api')]
-    const curl = (direct: string[]) => run([`http_proxy=http://127.0.0.2:${proxy}`], `curl -s http://127.0.0.2:${api}/`, direct)
+    const curl = (direct: string[]) =>
+      run([`http_proxy=http://127.0.0.2:${proxy}`], `curl -s http://127.0.0.2:${api}/`, direct)
     expect([await curl([]), await curl(['127.0.0.2'])]).toEqual(['proxy', 'api'])
   })
 })

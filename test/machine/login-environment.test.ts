@@ -10,12 +10,28 @@ describe('the environment of a script on a machine', () => {
 
   it("keeps the owner's exceptions, and gives Go and curl the same list", async () => {
     const direct = directHosts(demo, '10.99.0.21')
-    const lists = await run(['HTTPS_PROXY=p', 'no_proxy=.corp,localhost', 'NO_PROXY=git'], 'printenv no_proxy NO_PROXY', direct)
+    const lists = await run(
+      ['HTTPS_PROXY=p', 'no_proxy=.corp,localhost', 'NO_PROXY=git'],
+      'printenv no_proxy NO_PROXY',
+      direct,
+    )
+
     const [lower, upper] = lists.split('\n')
     expect(upper).toBe(lower)
+
     const { podSubnet, serviceSubnet, machineSubnet } = demo.network
-    for (const host of ['.corp', 'git', '10.99.0.21', demo.endpoint.address, podSubnet, serviceSubnet, machineSubnet, '.svc'])
+    for (const host of [
+      '.corp',
+      'git',
+      '10.99.0.21',
+      demo.endpoint.address,
+      podSubnet,
+      serviceSubnet,
+      machineSubnet,
+      '.svc',
+    ])
       expect(lower.split(',')).toContain(host)
+
     expect(await run(['https_proxy=p', 'NO_PROXY=*'], 'printenv no_proxy', direct)).toBe('*')
   })
 })

@@ -13,11 +13,14 @@ describe('a process lock', () => {
     const lock = await tryProcessLock(key)
     expect(lock).toBeDefined()
     expect(await tryProcessLock(key)).toBeUndefined()
+
     const other = await tryProcessLock(`${key}/other`)
     expect(other).toBeDefined()
+
     await Promise.all([lock?.release(), other?.release()])
     const again = await tryProcessLock(key)
     expect(again).toBeDefined()
+
     await again?.release()
   })
 
@@ -33,15 +36,20 @@ describe('a process lock', () => {
 await tryProcessLock(${JSON.stringify(key)})
 console.log('held')
 setInterval(() => {}, 1000)`
-    const child = spawn(process.execPath, ['--input-type=module', '-e', script], { stdio: ['ignore', 'pipe', 'inherit'] })
+    const child = spawn(process.execPath, ['--input-type=module', '-e', script], {
+      stdio: ['ignore', 'pipe', 'inherit'],
+    })
+
     try {
       await new Promise((done) => child.stdout.once('data', done))
       expect(await tryProcessLock(key)).toBeUndefined()
     } finally {
       await endChild(child)
     }
+
     const lock = await tryProcessLock(key)
     expect(lock).toBeDefined()
+
     await lock?.release()
   })
 })

@@ -7,7 +7,15 @@ import { faultOf } from './contract.js'
 
 /** Number of processes with this argument. */
 const countOf = async (word: string): Promise<number> =>
-  Number((await runProcess(['sh', '-c', `cat /proc/[0-9]*/cmdline | tr "\\0" "\\n" | grep -c "^${word}$" || true`])).stdout)
+  Number(
+    (
+      await runProcess([
+        'sh',
+        '-c',
+        `cat /proc/[0-9]*/cmdline | tr "\\0" "\\n" | grep -c "^${word}$" || true`,
+      ])
+    ).stdout,
+  )
 
 describe('an argument for the shell', () => {
   it('is unchanged after the shell has parsed it, with any characters', async () => {
@@ -18,7 +26,13 @@ describe('an argument for the shell', () => {
   })
 
   it('is not quoted unnecessarily', () => {
-    expect(['a-b_c', '/etc/x.conf', 'k=v', '', "it's"].map(shellQuote)).toEqual(['a-b_c', '/etc/x.conf', 'k=v', "''", "'it'\\''s'"])
+    expect(['a-b_c', '/etc/x.conf', 'k=v', '', "it's"].map(shellQuote)).toEqual([
+      'a-b_c',
+      '/etc/x.conf',
+      'k=v',
+      "''",
+      "'it'\\''s'",
+    ])
   })
 })
 
@@ -28,17 +42,24 @@ describe('a program on this computer', () => {
       code: 'Q3001',
       data: { exit: 127, command: "'/no/such program' x" },
     })
-    expect((await faultOf(runProcess(['sh', '-c', 'echo out; exit 2']))).problem.data).toMatchObject({ exit: 2, stderr: 'out' })
+    expect(
+      (await faultOf(runProcess(['sh', '-c', 'echo out; exit 2']))).problem.data,
+    ).toMatchObject({ exit: 2, stderr: 'out' })
     expect((await runProcess(['sh', '-c', 'kill -TERM $$'], { allowFailure: true })).exit).toBe(143)
   })
 
   it('ends in Q3012 if the disk is full', async () => {
     const { problem } = await faultOf(runProcess(['sh', '-c', 'head -c 9 /dev/zero > /dev/full']))
-    expect(problem).toMatchObject({ code: 'Q3012', data: { said: expect.stringContaining('No space left on device') } })
+    expect(problem).toMatchObject({
+      code: 'Q3012',
+      data: { said: expect.stringContaining('No space left on device') },
+    })
   })
 
   it('is killed at its deadline with all processes that it started', async () => {
-    const { problem } = await faultOf(runProcess(['sh', '-c', 'sleep 1618.03 & echo $!; wait'], { timeoutMs: 200 }))
+    const { problem } = await faultOf(
+      runProcess(['sh', '-c', 'sleep 1618.03 & echo $!; wait'], { timeoutMs: 200 }),
+    )
     expect(problem).toMatchObject({ code: 'Q3002', data: { timeoutMs: 200 } })
     await expect.poll(() => countOf('1618.03')).toBe(0)
   })
@@ -51,13 +72,19 @@ describe('a program on this computer', () => {
   })
 
   it('times out at its deadline even if its output ends soon after', async () => {
-    const { problem } = await faultOf(runProcess(['sh', '-c', 'setsid sleep 1.5 & exit 0'], { timeoutMs: 300 }))
+    const { problem } = await faultOf(
+      runProcess(['sh', '-c', 'setsid sleep 1.5 & exit 0'], { timeoutMs: 300 }),
+    )
     expect(problem).toMatchObject({ code: 'Q3002' })
   })
 
   it('ends when the signal aborts, with its reason', async () => {
-    await expect(runProcess(['sleep', '900'], { signal: AbortSignal.timeout(100) })).rejects.toThrow(/timeout/)
-    await expect(runProcess(['sleep', '900'], { signal: AbortSignal.abort(new Error('stopped')) })).rejects.toThrow('stopped')
+    await expect(
+      runProcess(['sleep', '900'], { signal: AbortSignal.timeout(100) }),
+    ).rejects.toThrow(/timeout/)
+    await expect(
+      runProcess(['sleep', '900'], { signal: AbortSignal.abort(new Error('stopped')) }),
+    ).rejects.toThrow('stopped')
   })
 
   it('ends when this process ends', async () => {
@@ -66,6 +93,7 @@ describe('a program on this computer', () => {
     const script = `import { runProcess } from ${JSON.stringify(built)}
 runProcess(['sh', '-c', 'echo $$; exec sleep 1414.21'], {}).catch(() => {})
 setTimeout(() => process.exit(3), 300)`
+
     expect(spawnSync(process.execPath, ['--input-type=module', '-e', script]).status).toBe(3)
     await expect.poll(() => countOf('1414.21')).toBe(0)
   })

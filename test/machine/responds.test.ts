@@ -5,9 +5,10 @@ import { respondsEventually } from '../../src/machine/responds.js'
 import { connectionError } from '../../src/machine/ssh-errors.js'
 
 const login = { name: 'w-1', address: '10.0.0.1', user: 'root', port: 22, isBehindProxy: false }
-const failing = (said: string, isFailing = () => true): FakeMachine =>
+
+const failing = (output: string, isFailing = () => true): FakeMachine =>
   new FakeMachine('w-1', '10.0.0.1', () => {
-    if (isFailing()) throw connectionError(login, said, 'true')
+    if (isFailing()) throw connectionError(login, output, 'true')
     return {}
   })
 
@@ -19,8 +20,12 @@ it('a machine that misses some answers is not gone, one that stays silent is', a
       nowMs += ms
     },
   }
-  const silentFor = (ms: number) => failing('ssh: connect to host 10.0.0.1 port 22: No route to host', () => nowMs < ms)
+
+  const silentFor = (ms: number) =>
+    failing('ssh: connect to host 10.0.0.1 port 22: No route to host', () => nowMs < ms)
+
   expect(await respondsEventually(silentFor(7000), 20_000, clock)).toBe(true)
+
   nowMs = 0
   expect(await respondsEventually(silentFor(60_000), 20_000, clock)).toBe(false)
   expect(nowMs).toBeLessThanOrEqual(20_000)
@@ -31,6 +36,8 @@ it.each([
   ['Received disconnect from 10.0.0.1 port 22:2: Too many authentication failures', 'Q3004'],
   ['Host key verification failed.', 'Q3003'],
   ['ssh: connect to host 10.0.0.1 port 22: Connection refused', 'Q3005'],
-])('a machine that refuses is not gone: %s', async (said, code) => {
-  await expect(respondsEventually(failing(said), 0)).rejects.toMatchObject({ problem: { code, machine: 'w-1' } })
+])('a machine that refuses is not gone: %s', async (output, code) => {
+  await expect(respondsEventually(failing(output), 0)).rejects.toMatchObject({
+    problem: { code, machine: 'w-1' },
+  })
 })

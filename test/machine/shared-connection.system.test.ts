@@ -10,11 +10,12 @@ import { cleanUpAfterEachTest, open, socketPath } from './shared-connection-fixt
 cleanUpAfterEachTest()
 
 describe('a machine whose connection is shared', () => {
-  it('uses its master, but not in a folder where other users can create a socket', async () => {
+  it('uses its master, but not in a directory where other users can create a socket', async () => {
     const controlDir = dirname(await socketPath())
     const target = { name: 'm', address: '127.0.0.1', user: 'root', port: 1, controlDir }
     const master = await fakeMaster(controlPathOf(target))
     open.push(async () => void master.close())
+
     const machine = new SshMachine({ ...target, keepConnection: true })
     open.push(() => machine.close())
     expect((await machine.sh('echo here')).stdout).toBe('here\n')
@@ -23,21 +24,30 @@ describe('a machine whose connection is shared', () => {
     master.on('connection', () => greeted++)
     await chmod(controlDir, 0o755)
     for (const other of [machine, new SshMachine(target)])
-      expect((await faultOf(other.sh('true'))).problem).toMatchObject({ code: 'Q3013', data: { dir: controlDir } })
+      expect((await faultOf(other.sh('true'))).problem).toMatchObject({
+        code: 'Q3013',
+        data: { dir: controlDir },
+      })
     expect(greeted).toBe(0)
   })
+
   it('returns only the output of the command, in English, whatever its login shell prints and uses', async () => {
     const controlDir = dirname(await socketPath())
     const target = { name: 'm', address: '127.0.0.1', user: 'root', port: 1, controlDir }
     vi.stubEnv('LC_ALL', 'de_DE.UTF-8')
-    const master = await fakeMaster(controlPathOf(target), { greeting: 'Welcome to m\nLast login: today' })
+
+    const master = await fakeMaster(controlPathOf(target), {
+      greeting: 'Welcome to m\nLast login: today',
+    })
     open.push(async () => void master.close())
+
     const machine = new SshMachine({ ...target, keepConnection: true })
     open.push(() => machine.close())
     expect((await machine.exec(['echo', 'here'])).stdout).toBe('here\n')
     expect((await machine.sh('echo $LC_ALL')).stdout).toBe('C\n')
     expect(await machine.read('/proc/sys/kernel/ostype')).toBe('Linux\n')
     expect((await machine.exec(['true'])).stdout).toBe('')
+
     vi.unstubAllEnvs()
   })
 })

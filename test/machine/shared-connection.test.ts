@@ -1,15 +1,22 @@
 import type { Server } from 'node:net'
 import { describe, expect, it } from 'vitest'
-import { ConnectionLost, NotStarted, SharedConnection } from '../../src/machine/shared-connection.js'
+import {
+  ConnectionLost,
+  NotStarted,
+  SharedConnection,
+} from '../../src/machine/shared-connection.js'
 import { fakeMaster, type Manners } from './fake-master.js'
 import { cleanUpAfterEachTest, open, socketPath } from './shared-connection-fixture.js'
 
 cleanUpAfterEachTest()
 
-const connected = async (manners: Manners = {}): Promise<{ connection: SharedConnection; master: Server & { closed: number[] } }> => {
+const connected = async (
+  manners: Manners = {},
+): Promise<{ connection: SharedConnection; master: Server & { closed: number[] } }> => {
   const path = await socketPath()
   const master = await fakeMaster(path, manners)
   open.push(async () => void master.close())
+
   const connection = await SharedConnection.open(path)
   open.push(async () => connection.close())
   return { connection, master }
@@ -48,20 +55,30 @@ describe('a command over a shared connection', () => {
   it('returns standard error line by line', async () => {
     const { connection } = await connected({ dribbles: true })
     const lines: string[] = []
-    await connection.exec("printf 'one\\ntwo\\nthr' >&2; printf 'ee' >&2", { onLine: (line) => lines.push(line) })
+    await connection.exec("printf 'one\\ntwo\\nthr' >&2; printf 'ee' >&2", {
+      onLine: (line) => lines.push(line),
+    })
+
     expect(lines).toEqual(['one', 'two', 'three'])
   })
 
   it('runs in parallel with others', async () => {
     const { connection } = await connected({ dribbles: true })
-    const results = await Promise.all(Array.from({ length: 20 }, (_, i) => connection.exec(`cat; echo ${i}`, { stdin: `${i} ` })))
-    expect(results.map((one) => one.stdout)).toEqual(Array.from({ length: 20 }, (_, i) => `${i} ${i}\n`))
+    const results = await Promise.all(
+      Array.from({ length: 20 }, (_, i) => connection.exec(`cat; echo ${i}`, { stdin: `${i} ` })),
+    )
+
+    expect(results.map((result) => result.stdout)).toEqual(
+      Array.from({ length: 20 }, (_, i) => `${i} ${i}\n`),
+    )
   })
 
   it('times out at its deadline, and others continue', async () => {
     const { connection, master } = await connected()
     const other = connection.exec('sleep 0.6; echo here')
-    await expect(connection.exec('sleep 30', { timeoutMs: 200 })).rejects.toMatchObject({ problem: { code: 'Q3002' } })
+    await expect(connection.exec('sleep 30', { timeoutMs: 200 })).rejects.toMatchObject({
+      problem: { code: 'Q3002' },
+    })
     expect((await other).stdout).toBe('here\n')
     expect(master.closed.length).toBeGreaterThan(0)
   })
@@ -71,6 +88,7 @@ describe('a command over a shared connection', () => {
     const stop = new AbortController()
     const running = connection.exec('sleep 30', { signal: stop.signal })
     setTimeout(() => stop.abort(new Error('enough')), 100)
+
     await expect(running).rejects.toThrow('enough')
     await expect(connection.exec('true', { signal: stop.signal })).rejects.toThrow('enough')
     expect((await connection.exec('echo still')).stdout).toBe('still\n')
@@ -98,6 +116,7 @@ describe('a connection that fails', () => {
 
   it('to a missing or incompatible master is reported as not started', async () => {
     await expect(SharedConnection.open(await socketPath())).rejects.toBeInstanceOf(NotStarted)
+
     for (const manners of [{ version: 3 }, { withoutProxy: true }]) {
       const path = await socketPath()
       const master = await fakeMaster(path, manners)

@@ -8,6 +8,7 @@ describe('slots', () => {
     let inside = 0
     let most = 0
     const order: number[] = []
+
     await Promise.all(
       Array.from({ length: 20 }, (_, i) =>
         slots.use(async () => {
@@ -18,6 +19,7 @@ describe('slots', () => {
         }),
       ),
     )
+
     expect(most).toBe(3)
     expect(order).toEqual(Array.from({ length: 20 }, (_, i) => i))
   })
@@ -35,8 +37,10 @@ describe('slots', () => {
     const first = slots.use(() => new Promise<void>((done) => (leave = done)))
     const second = slots.use(async () => 'second', stop.signal)
     const third = slots.use(async () => 'third')
+
     stop.abort(new Error('stopped'))
     await expect(second).rejects.toThrow('stopped')
+
     leave()
     await first
     expect(await third).toBe('third')

@@ -12,10 +12,15 @@ import { noSshd, type Sshd, startSshd } from './sshd.js'
 describe.skipIf(noSshd())('a machine that ssh reaches by a name', () => {
   let sshd: Sshd
   const at = (name: string): string => join(sshd.dir, name)
+
   const open = (spec, knownHostsFile = at('known')) => {
     const { user, identityFile, controlDir } = sshd.target
     const ssh = { user, identityFile, knownHostsFile, ...spec.ssh }
-    const machine = sshMachineOf({ name: 'w-1', roles: [], ...spec, ssh }, { controlDir, configFile: at('ssh_config') })
+    const machine = sshMachineOf(
+      { name: 'w-1', roles: [], ...spec, ssh },
+      { controlDir, configFile: at('ssh_config') },
+    )
+
     onTestFinished(() => machine.close())
     return machine
   }
@@ -23,15 +28,29 @@ describe.skipIf(noSshd())('a machine that ssh reaches by a name', () => {
   beforeAll(async () => {
     sshd = await startSshd()
     // In place of DNS, HostName moves the host name to an address without a server.
-    const hosts = ['Host gate', 'HostName 127.0.0.1', 'Host w-1.corp.example', 'HostName 127.0.0.9', 'Host *', `Port ${sshd.target.port}`]
+    const hosts = [
+      'Host gate',
+      'HostName 127.0.0.1',
+      'Host w-1.corp.example',
+      'HostName 127.0.0.9',
+      'Host *',
+      `Port ${sshd.target.port}`,
+    ]
+
     writeFileSync(at('ssh_config'), `${hosts.join('\n')}\n`)
-    writeFileSync(at('known-by-name'), readFileSync(at('known'), 'utf8').replace('127.0.0.1', '127.0.0.9'))
+    writeFileSync(
+      at('known-by-name'),
+      readFileSync(at('known'), 'utf8').replace('127.0.0.1', '127.0.0.9'),
+    )
   })
+
   afterAll(() => sshd.stop())
 
   it('runs commands through an alias of ssh_config, and keeps the address of its node', async () => {
     const machine = open({ address: '127.0.0.1', ssh: { address: 'gate' } })
-    expect((await machine.sh('cat; exit 1', { stdin: 'input', allowFailure: true })).stdout).toBe('input')
+    expect((await machine.sh('cat; exit 1', { stdin: 'input', allowFailure: true })).stdout).toBe(
+      'input',
+    )
     expect(machine.address).toBe('127.0.0.1')
     expect((await machine.login()).isBehindProxy).toBe(false)
   })
@@ -47,9 +66,19 @@ describe.skipIf(noSshd())('a machine that ssh reaches by a name', () => {
     const server = createServer((socket) => socket.end('hello')).listen(0, '127.0.0.1')
     onTestFinished(() => void server.close())
     await once(server, 'listening')
-    const machine = open({ address: '127.0.0.1', ssh: { address: '::ffff:127.0.0.1' } }, at('known-mapped'))
-    writeFileSync(at('known-mapped'), readFileSync(at('known'), 'utf8').replace('127.0.0.1', '::ffff:127.0.0.1'))
-    const socket = await dialHosts([machine])('127.0.0.1', server.address().port, { timeoutMs: 60_000 })
+
+    const machine = open(
+      { address: '127.0.0.1', ssh: { address: '::ffff:127.0.0.1' } },
+      at('known-mapped'),
+    )
+    writeFileSync(
+      at('known-mapped'),
+      readFileSync(at('known'), 'utf8').replace('127.0.0.1', '::ffff:127.0.0.1'),
+    )
+
+    const socket = await dialHosts([machine])('127.0.0.1', server.address().port, {
+      timeoutMs: 60_000,
+    })
     expect(socket.remotePort).toBeUndefined()
     expect((await socket.toArray()).join('')).toBe('hello')
   })

@@ -6,7 +6,9 @@ import { dialHosts } from '../../src/machine/dial.js'
 import { SshMachine } from '../../src/machine/ssh.js'
 import { noSshd, type Sshd, startSshd } from './sshd.js'
 
-/** A host with its name, port and user in ssh_config, which is reachable only through another host. */
+/**
+ * A host with its name, port and user in ssh_config, which is reachable only through another host.
+ */
 describe.skipIf(noSshd())('a host behind a jump host', () => {
   let sshd: Sshd
   let machine: SshMachine
@@ -14,6 +16,7 @@ describe.skipIf(noSshd())('a host behind a jump host', () => {
     sshd = await startSshd()
     const { user, port, identityFile, knownHostsFile, controlDir } = sshd.target
     const configFile = join(sshd.dir, 'ssh_config')
+
     writeFileSync(
       configFile,
       `Host *
@@ -32,26 +35,39 @@ Host inside
   RemoteCommand tmux attach
 `,
     )
+
     machine = new SshMachine({ name: 'm-1', address: 'inside', controlDir, configFile })
   })
+
   afterAll(async () => {
     await machine?.close()
     await sshd?.stop()
   })
 
   it('can be reached with the settings in ssh_config', async () => {
-    expect(await machine.login()).toMatchObject({ user: sshd.target.user, port: sshd.target.port, isBehindProxy: true })
+    expect(await machine.login()).toMatchObject({
+      user: sshd.target.user,
+      port: sshd.target.port,
+      isBehindProxy: true,
+    })
     expect((await machine.sh('id -u')).stdout).toBe('0\n')
   })
 
   it('accepts connections to any port through SSH', async () => {
     const server = createServer((socket) => socket.end('hello')).listen(0, '127.0.0.1')
     await new Promise((done) => server.once('listening', done))
+
     const { port } = server.address() as { port: number }
     const dial = dialHosts([machine])
-    for (const _ of [1, 2]) expect(String((await (await dial('127.0.0.1', port, { timeoutMs: 60_000 })).toArray()).join(''))).toBe('hello')
+    for (const _ of [1, 2])
+      expect(
+        String((await (await dial('127.0.0.1', port, { timeoutMs: 60_000 })).toArray()).join('')),
+      ).toBe('hello')
+
     await new Promise((done) => server.close(done))
     // The server is closed.
-    expect(await (await dial('127.0.0.1', port, { timeoutMs: 60_000 })).toArray().catch(() => [])).toEqual([])
+    expect(
+      await (await dial('127.0.0.1', port, { timeoutMs: 60_000 })).toArray().catch(() => []),
+    ).toEqual([])
   })
 })

@@ -16,9 +16,17 @@ describe('a fleet over SSH', () => {
 
   it('logs in with the settings of the file, never with a password or an unknown host key', () => {
     const controlDir = controlDirOf(cluster.name)
-    const words = new SshMachine({ name: 'a', address: '127.0.0.1', user: 'admin', port: 2222, identityFile: '/keys/id', controlDir })
+    const words = new SshMachine({
+      name: 'a',
+      address: '127.0.0.1',
+      user: 'admin',
+      port: 2222,
+      identityFile: '/keys/id',
+      controlDir,
+    })
       .argv()
       .join(' ')
+
     const [spec] = cluster.machines
     if (spec) expect(sshMachineOf(spec, { controlDir }).argv().join(' ')).toBe(words)
     expect(words).toMatch(
@@ -28,7 +36,10 @@ describe('a fleet over SSH', () => {
 
   it('shares no connection with another command for the same cluster', () => {
     const socketOf = (): string | undefined =>
-      (sshFleet(cluster).machine('a') as SshMachine).argv().find((word) => word.startsWith('ControlPath='))
+      (sshFleet(cluster).machine('a') as SshMachine)
+        .argv()
+        .find((word) => word.startsWith('ControlPath='))
+
     expect(socketOf()).toMatch(/^ControlPath=/)
     expect(socketOf()).not.toBe(socketOf())
   })

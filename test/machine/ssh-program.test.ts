@@ -6,17 +6,32 @@ import { SshMachine } from '../../src/machine/ssh.js'
 import { faultOf } from './contract.js'
 
 let dir = ''
+
 /** Replaces the program `ssh`. Its machine is this computer: it runs the last argument. */
 const writeSsh = (script: string): void =>
-  writeFileSync(join(dir, 'ssh'), `#!/bin/sh\necho x >> ${dir}/calls\n${script}\nfor line; do :; done; eval "$line"\n`, { mode: 0o755 })
+  writeFileSync(
+    join(dir, 'ssh'),
+    `#!/bin/sh\necho x >> ${dir}/calls\n${script}\nfor line; do :; done; eval "$line"\n`,
+    { mode: 0o755 },
+  )
+
 const calls = (): number => readFileSync(join(dir, 'calls'), 'utf8').split('\n').length - 1
+
 const machine = (): SshMachine =>
-  new SshMachine({ name: 'm', address: '10.0.0.1', user: 'root', port: 22, configFile: 'none', controlDir: join(dir, 'c') })
+  new SshMachine({
+    name: 'm',
+    address: '10.0.0.1',
+    user: 'root',
+    port: 22,
+    configFile: 'none',
+    controlDir: join(dir, 'c'),
+  })
 
 beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), 'quorate-ssh-'))
   vi.stubEnv('PATH', `${dir}:${process.env.PATH}`)
 })
+
 afterEach(() => {
   vi.unstubAllEnvs()
   rmSync(dir, { recursive: true })
@@ -28,15 +43,19 @@ it.each([
     'kex_exchange_identification: Connection closed by remote host\\nConnection closed by UNKNOWN port 65535',
   ],
   ['other commands have taken all sessions', 'Failed to connect to new control master'],
-])('logs in again if sshd turned it away, because %s', async (_, said) => {
-  writeSsh(`if [ "$(wc -l < ${dir}/calls)" -lt 3 ]; then printf '${said}\\n' >&2; exit 255; fi`)
+])('logs in again if sshd turned it away, because %s', async (_, output) => {
+  writeSsh(`if [ "$(wc -l < ${dir}/calls)" -lt 3 ]; then printf '${output}\\n' >&2; exit 255; fi`)
   expect((await machine().sh('echo here')).stdout).toBe('here\n')
   expect(calls()).toBe(3)
 })
 
 it('does not repeat a command that itself ends with these words of ssh', async () => {
   writeSsh('')
-  const { exit } = await machine().sh('echo Failed to connect to new control master >&2; exit 255', { allowFailure: true })
+  const { exit } = await machine().sh(
+    'echo Failed to connect to new control master >&2; exit 255',
+    { allowFailure: true },
+  )
+
   expect([exit, calls()]).toEqual([255, 1])
 })
 
@@ -50,6 +69,7 @@ it('evaluates ssh_config again after a failure', async () => {
   const one = new SshMachine({ name: 'm', address: '10.0.0.1', controlDir: join(dir, 'c') })
   vi.stubEnv('PATH', join(dir, 'none'))
   await expect(one.login()).rejects.toThrow()
+
   vi.stubEnv('PATH', `${dir}:/usr/bin:/bin`)
   writeSsh('echo "user ops"; exit 0')
   expect(await one.login()).toMatchObject({ user: 'ops' })

@@ -1,5 +1,14 @@
 import { once } from 'node:events'
-import { existsSync, linkSync, mkdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  linkSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
 import { connect, createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
@@ -11,7 +20,11 @@ import { faultOf, machineContract } from './contract.js'
 import { noSshd, type Sshd, startSshd } from './sshd.js'
 
 const why = noSshd()
-if (why) console.error(`SKIPPED: the SSH half of the machine contract, for ${why}. The lab tests run it on machines made for it.`)
+
+if (why)
+  console.error(
+    `SKIPPED: the SSH half of the machine contract, for ${why}. The lab tests run it on machines made for it.`,
+  )
 
 if (!why)
   machineContract('over SSH to this computer', async () => {
@@ -29,11 +42,13 @@ if (!why)
 describe.skipIf(why)('the SSH connection', () => {
   let sshd: Sshd
   const open: SshMachine[] = []
+
   const machineAt = (target = sshd.target): SshMachine => {
     const machine = new SshMachine(target)
     open.push(machine)
     return machine
   }
+
   beforeAll(async () => {
     sshd = await startSshd()
   })
@@ -45,11 +60,17 @@ describe.skipIf(why)('the SSH connection', () => {
   it('is shared by ten parallel commands, and private', async () => {
     const target = { ...sshd.target, name: 'ten' }
     const machine = machineAt(target)
-    const results = await Promise.all(Array.from({ length: 10 }, (_, i) => machine.sh(`sleep 0.05; echo ${i} $SSH_CONNECTION`)))
-    expect(results.map((r) => r.stdout.split(' ')[0])).toEqual(Array.from({ length: 10 }, (_, i) => String(i)))
+    const results = await Promise.all(
+      Array.from({ length: 10 }, (_, i) => machine.sh(`sleep 0.05; echo ${i} $SSH_CONNECTION`)),
+    )
+
+    expect(results.map((result) => result.stdout.split(' ')[0])).toEqual(
+      Array.from({ length: 10 }, (_, i) => String(i)),
+    )
     // The client's port: another connection would have a different one.
-    expect(new Set(results.map((r) => r.stdout.trim().split(' ')[2])).size).toBe(1)
+    expect(new Set(results.map((result) => result.stdout.trim().split(' ')[2])).size).toBe(1)
     expect(statSync(sshd.target.controlDir).mode & 0o777).toBe(0o700)
+
     await machine.close()
     expect(existsSync(controlPathOf(target))).toBe(false)
   })
@@ -59,14 +80,20 @@ describe.skipIf(why)('the SSH connection', () => {
     const mark = join(sshd.dir, 'second')
     const slow = machine.sh(`until [ -e ${mark} ]; do sleep 0.05; done; echo slow`)
     await machine.sh(`touch ${mark}`)
+
     expect((await slow).stdout).toBe('slow\n')
+
     await machine.close()
   })
 
   it('is never shared between users or keys', () => {
-    const paths = [sshd.target, { ...sshd.target, user: 'x' }, { ...sshd.target, port: 1 }, { ...sshd.target, identityFile: '/x' }].map(
-      controlPathOf,
-    )
+    const paths = [
+      sshd.target,
+      { ...sshd.target, user: 'x' },
+      { ...sshd.target, port: 1 },
+      { ...sshd.target, identityFile: '/x' },
+    ].map(controlPathOf)
+
     expect(new Set(paths).size).toBe(4)
   })
 
@@ -74,27 +101,36 @@ describe.skipIf(why)('the SSH connection', () => {
     const target = { ...sshd.target, name: 'stale' }
     const socket = controlPathOf(target)
     mkdirSync(target.controlDir, { recursive: true, mode: 0o700 })
+
     const server = createServer().listen(socket)
     await once(server, 'listening')
-    // Simulates a killed master. Node removes the socket of a closed server, so another link to it is restored.
+
+    // Simulates a killed master. Node removes the socket of a closed server, so another link to it
+    // is restored.
     linkSync(socket, `${socket}-kept`)
     server.close()
     await once(server, 'close')
     renameSync(`${socket}-kept`, socket)
+
     const machine = machineAt(target)
     expect((await machine.sh('echo fine')).stdout).toBe('fine\n')
+
     await machine.close()
   })
 
   it('stays open for the next quorate process if the target requests that', async () => {
     const target = { ...sshd.target, name: 'kept', keepConnection: true, persistSeconds: 60 }
     const first = machineAt(target)
-    const port = async (machine: SshMachine): Promise<string | undefined> => (await machine.sh('echo $SSH_CONNECTION')).stdout.split(' ')[1]
+    const port = async (machine: SshMachine): Promise<string | undefined> =>
+      (await machine.sh('echo $SSH_CONNECTION')).stdout.split(' ')[1]
+
     const before = await port(first)
     await first.close()
     expect(await port(machineAt(target))).toBe(before)
+
     await first.disconnect()
     expect(await port(machineAt(target))).not.toBe(before)
+
     await first.disconnect()
   })
 
@@ -102,7 +138,11 @@ describe.skipIf(why)('the SSH connection', () => {
     const machine = machineAt({ ...sshd.target, port: 1, name: 'nobody' })
     const faults = await Promise.all(Array.from({ length: 5 }, () => faultOf(machine.sh('true'))))
     for (const { problem } of faults)
-      expect(problem).toMatchObject({ code: 'Q3005', machine: 'nobody', data: { address: '127.0.0.1', port: 1 } })
+      expect(problem).toMatchObject({
+        code: 'Q3005',
+        machine: 'nobody',
+        data: { address: '127.0.0.1', port: 1 },
+      })
   })
 
   it.each([
@@ -112,7 +152,10 @@ describe.skipIf(why)('the SSH connection', () => {
   ])('ends in %s before anything is sent', async (code, target) => {
     const mark = join(sshd.dir, `sent-${code}`)
     const machine = machineAt({ ...target(), name: code })
-    const { problem } = await faultOf(machine.write([{ path: mark, content: 'secret', mode: 0o600 }]))
+    const { problem } = await faultOf(
+      machine.write([{ path: mark, content: 'secret', mode: 0o600 }]),
+    )
+
     expect(problem).toMatchObject({ code, machine: code })
     expect((await faultOf(machine.upload(process.execPath, mark))).problem.code).toBe(code)
     expect(existsSync(mark)).toBe(false)
@@ -123,19 +166,23 @@ describe.skipIf(why)('the SSH connection', () => {
       .createServer((socket) => socket.end('HTTP/1.1 400 Bad Request\r\n\r\n'))
       .listen(0, '127.0.0.1')
     await once(server, 'listening')
+
     const { port } = server.address() as { port: number }
     const { problem } = await faultOf(machineAt({ ...sshd.target, port }).sh('true'))
     server.close()
     expect(problem.code).toBe('Q3006')
   })
 
-  it('ends in Q3013 if other users can create a socket in its folder', async () => {
+  it('ends in Q3013 if other users can create a socket in its directory', async () => {
     const controlDir = join(sshd.dir, 'open')
     mkdirSync(controlDir, { mode: 0o755 })
-    expect((await faultOf(machineAt({ ...sshd.target, controlDir }).sh('true'))).problem).toMatchObject({
+    expect(
+      (await faultOf(machineAt({ ...sshd.target, controlDir }).sh('true'))).problem,
+    ).toMatchObject({
       code: 'Q3013',
       data: { dir: controlDir },
     })
+
     rmSync(controlDir, { recursive: true })
     writeFileSync(controlDir, '')
     await expect(machineAt({ ...sshd.target, controlDir }).sh('true')).rejects.toThrow()
@@ -144,44 +191,69 @@ describe.skipIf(why)('the SSH connection', () => {
   it('is opened for several machines behind an sshd that turns logins away while it handles others', async () => {
     const own = await startSshd('MaxStartups 3\nLogLevel VERBOSE')
     onTestFinished(own.stop)
+
     // A connection that sshd greets counts as a login until it is closed.
     const others: Socket[] = []
     while (others.length < 3) {
       const socket = connect(own.target.port, '127.0.0.1').on('error', () => undefined)
-      const greeting = await new Promise((resolve) => socket.once('data', resolve).once('close', resolve))
+      const greeting = await new Promise((resolve) =>
+        socket.once('data', resolve).once('close', resolve),
+      )
       if (String(greeting).startsWith('SSH-')) others.push(socket)
     }
+
     const logged = own.said().length
-    const machines = Array.from({ length: 3 }, (_, i) => machineAt({ ...own.target, name: `startup-${i}` }))
+    const machines = Array.from({ length: 3 }, (_, i) =>
+      machineAt({ ...own.target, name: `startup-${i}` }),
+    )
     const running = Promise.allSettled(machines.map((machine) => machine.sh('echo here')))
+
     await expect.poll(() => own.said().slice(logged), { interval: 10 }).toContain('drop connection')
+
     for (const socket of others) socket.destroy()
     const results = await running
-    expect(results.map((one) => (one.status === 'fulfilled' ? one.value.stdout : String(one.reason)))).toEqual(machines.map(() => 'here\n'))
+    expect(
+      results.map((result) =>
+        result.status === 'fulfilled' ? result.value.stdout : String(result.reason),
+      ),
+    ).toEqual(machines.map(() => 'here\n'))
+
     await Promise.all(machines.map((machine) => machine.close()))
   })
 
   it('carries all commands of a host that accepts one session per connection', async () => {
     const own = await startSshd('MaxSessions 1')
     onTestFinished(own.stop)
+
     const machine = machineAt({ ...own.target, name: 'one-session' })
-    const results = await Promise.all(Array.from({ length: 8 }, (_, i) => machine.sh(`sleep 0.3; echo ${i}`)))
-    expect(results.map((one) => one.stdout)).toEqual(results.map((_, i) => `${i}\n`))
+    const results = await Promise.all(
+      Array.from({ length: 8 }, (_, i) => machine.sh(`sleep 0.3; echo ${i}`)),
+    )
+
+    expect(results.map((result) => result.stdout)).toEqual(results.map((_, i) => `${i}\n`))
+
     await machine.close()
   })
 
   it('ends in Q3004 if the agent offers more keys than the host accepts', async () => {
     const own = await startSshd('MaxAuthTries 1')
     onTestFinished(own.stop)
+
     const others = ['other', 'host'].map((key) => `IdentityFile=${join(own.dir, key)}`)
-    const { problem } = await faultOf(machineAt({ ...own.target, name: 'keys', options: others }).sh('true'))
+    const { problem } = await faultOf(
+      machineAt({ ...own.target, name: 'keys', options: others }).sh('true'),
+    )
+
     expect(problem.code).toBe('Q3004')
   })
 
   it('ends in Q3004 if the host has no algorithm in common', async () => {
     const own = await startSshd('Ciphers aes128-ctr')
     onTestFinished(own.stop)
-    const { problem } = await faultOf(machineAt({ ...own.target, name: 'old', options: ['Ciphers=aes256-ctr'] }).sh('true'))
+
+    const { problem } = await faultOf(
+      machineAt({ ...own.target, name: 'old', options: ['Ciphers=aes256-ctr'] }).sh('true'),
+    )
     expect(problem.code).toBe('Q3004')
   })
 
@@ -189,12 +261,15 @@ describe.skipIf(why)('the SSH connection', () => {
   const loseDuring = async (name: string, timeoutMs: number) => {
     const own = await startSshd()
     onTestFinished(own.stop)
+
     const machine = machineAt({ ...own.target, name })
     await machine.sh('true')
+
     const mark = join(own.dir, 'pid')
     const command = `echo $$ > ${mark}; exec sleep 600`
     const running = faultOf(machine.sh(command, { timeoutMs }))
     await expect.poll(() => readFileSync(mark, 'utf8')).toMatch(/\d\n/)
+
     const pid = Number(readFileSync(mark, 'utf8'))
     onTestFinished(() => void (hasEnded(pid) || process.kill(pid, 'SIGKILL')))
     own.cut()

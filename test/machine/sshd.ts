@@ -14,7 +14,8 @@ const program = '/usr/sbin/sshd'
 /** The reason why sshd cannot run here; undefined if it can. */
 export const noSshd = (): string | undefined => {
   if (!existsSync(program)) return 'there is no /usr/sbin/sshd here (Debian package openssh-server)'
-  if (!mayMount()) return 'it needs root that may mount: files belong to root, and a full disk is a small mount'
+  if (!mayMount())
+    return 'it needs root that may mount: files belong to root, and a full disk is a small mount'
   return undefined
 }
 
@@ -47,37 +48,51 @@ const listens = (port: number): Promise<boolean> =>
     setTimeout(() => socket.destroy(), 100)
   })
 
-/** Starts a real sshd on a free port of 127.0.0.1 with its own keys and further lines of sshd_config(5). The caller ends it. */
+/**
+ * Starts a real sshd on a free port of 127.0.0.1 with its own keys and further lines of
+ * sshd_config(5). The caller ends it.
+ */
 export const startSshd = async (settings = ''): Promise<Sshd> => {
   const dir = mkdtempSync(join(tmpdir(), 'q-sshd-'))
   const at = (name: string): string => join(dir, name)
-  for (const key of ['id', 'host', 'other']) await runProcess(['ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-f', at(key)])
+  for (const key of ['id', 'host', 'other'])
+    await runProcess(['ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-f', at(key)])
+
   const port = await freePort()
+
   const publicOf = (key: string): string =>
     readFileSync(at(`${key}.pub`), 'utf8')
       .split(' ')
       .slice(0, 2)
       .join(' ')
+
   writeFileSync(at('authorized'), readFileSync(at('id.pub')), { mode: 0o600 })
   writeFileSync(at('known'), `[127.0.0.1]:${port} ${publicOf('host')}\n`)
   writeFileSync(at('known-wrong'), `[127.0.0.1]:${port} ${publicOf('other')}\n`)
   writeFileSync(at('known-none'), '')
+
   writeFileSync(
     at('config'),
     `ListenAddress 127.0.0.1\nPort ${port}\nHostKey ${at('host')}\nAuthorizedKeysFile ${at('authorized')}\nPidFile none\nStrictModes no\nUsePAM no
 PasswordAuthentication no\nPermitRootLogin prohibit-password\nSetEnv HOME=${dir}\n${settings}\n`,
   )
+
   // sshd needs this directory to drop its privileges. Usually Debian's unit creates it.
   mkdirSync('/run/sshd', { recursive: true })
-  const child: ChildProcess = spawn(program, ['-D', '-e', '-f', at('config')], { stdio: ['ignore', 'ignore', 'pipe'], detached: true })
-  let said = ''
+  const child: ChildProcess = spawn(program, ['-D', '-e', '-f', at('config')], {
+    stdio: ['ignore', 'ignore', 'pipe'],
+    detached: true,
+  })
+  let output = ''
+
   child.stderr?.on('data', (chunk: Buffer) => {
-    said += chunk.toString('utf8')
+    output += chunk.toString('utf8')
   })
   for (let i = 0; !(await listens(port)); i++) {
-    if (i > 2000) throw new Error(`sshd does not listen: ${said}`)
+    if (i > 2000) throw new Error(`sshd does not listen: ${output}`)
     await sleep(30)
   }
+
   const target: SshTarget = {
     name: 'real',
     address: '127.0.0.1',
@@ -87,20 +102,23 @@ PasswordAuthentication no\nPermitRootLogin prohibit-password\nSetEnv HOME=${dir}
     knownHostsFile: at('known'),
     controlDir: at('c'),
   }
+
   const cut = (): void => {
     for (const pid of sessionsOf(child.pid)) kill(pid)
   }
+
   const onExit = (): void => {
     cut()
     rmSync(dir, { recursive: true, force: true })
   }
+
   process.once('exit', onExit)
   return {
     target,
     dir,
     withWrongHostKey: () => ({ ...target, knownHostsFile: at('known-wrong') }),
     withUnknownHostKey: () => ({ ...target, knownHostsFile: at('known-none') }),
-    said: () => said,
+    said: () => output,
     cut,
     stop: async () => {
       process.off('exit', onExit)
@@ -119,17 +137,30 @@ const kill = (pid: number): void => {
   }
 }
 
-/** sshd and its child processes that are sshd, too. The test must not kill the commands that they run. */
+/**
+ * sshd and its child processes that are sshd, too. The test must not kill the commands that they
+ * run.
+ */
 const sessionsOf = (listener: number | undefined): number[] => {
   if (listener === undefined) return []
+
   const own = [listener]
   for (const pid of own) {
     try {
-      const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').split(' ').filter(Boolean).map(Number)
-      own.push(...children.filter((child) => readFileSync(`/proc/${child}/comm`, 'utf8').trim() === 'sshd'))
+      const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8')
+        .split(' ')
+        .filter(Boolean)
+        .map(Number)
+
+      own.push(
+        ...children.filter(
+          (child) => readFileSync(`/proc/${child}/comm`, 'utf8').trim() === 'sshd',
+        ),
+      )
     } catch {
       // The process has just ended.
     }
   }
+
   return own
 }

@@ -7,11 +7,12 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { SshMachine } from '../../src/machine/ssh.js'
 import { onThisComputer } from '../../src/machine/workplace.js'
 import { onHost } from '../../src/machine/workplace-on-host.js'
-import { folders } from '../image/images.js'
+import { directories } from '../image/images.js'
 import { noSshd, type Sshd, startSshd } from './sshd.js'
 
-const dir = folders()()
+const dir = directories()()
 const binaries = { shell: '/bin/sh', perl: '/usr/bin/perl' }
+
 const upperCase = `use IO::Socket::UNIX; $s = IO::Socket::UNIX->new(Local => 'here', Listen => 1); print STDERR "$$\\n";
 while ($c = $s->accept) { print $c uc <$c> . ''; close $c }`
 
@@ -24,45 +25,66 @@ describe.skipIf(noSshd())('a workplace', () => {
     writeFileSync(join(sshd.dir, '.bashrc'), 'echo welcome\n')
     machine = new SshMachine(sshd.target)
   })
+
   afterAll(async () => {
     await machine.close()
     await sshd.stop()
   })
-  const places = { 'this computer': () => onThisComputer(binaries), 'a host': () => onHost(machine, binaries) }
 
-  it.each(Object.keys(places))('on %s runs programs with their files, and leaves nothing', async (where) => {
-    writeFileSync(join(dir, 'brought'), 'c', { mode: 0o600 })
-    const { stdout } = await places[where]()(async (place) => {
-      const args = ['-c', 'echo "$(cat in/file)$B$(cat "$0")"; pwd; touch new', await place.bring(join(dir, 'brought'))]
-      return place.run('shell', args, { files: { 'in/file': 'a' }, env: { B: "b'" } })
-    })
-    const [said, folder] = stdout.split('\n')
-    expect([said, existsSync(folder)]).toEqual(["ab'c", false])
-  })
+  const places = {
+    'this computer': () => onThisComputer(binaries),
+    'a host': () => onHost(machine, binaries),
+  }
 
-  it.each(Object.keys(places))('on %s reaches a server, which ends with its input', async (where) => {
-    await places[where]()(async (place) => {
-      const server = await place.start('perl', ['-e', upperCase])
-      const pid = String((await once(server.stderr, 'data'))[0]).trim()
-      const socket = connect(await place.socket('here'))
-      socket.write('hello\n')
-      expect(await text(socket)).toBe('HELLO\n')
-      expect(readFileSync(`/proc/${pid}/status`, 'utf8')).toMatch(where === 'a host' ? /^Uid:\s65533/m : /^Uid:\s0/m)
-      server.stdout.resume()
-      server.stdin.end()
-      await once(server, 'close')
-      await expect.poll(() => existsSync(`/proc/${pid}/exe`)).toBe(false)
-    })
-  })
+  it.each(Object.keys(places))(
+    'on %s runs programs with their files, and leaves nothing',
+    async (where) => {
+      writeFileSync(join(dir, 'brought'), 'c', { mode: 0o600 })
+      const { stdout } = await places[where]()(async (place) => {
+        const args = [
+          '-c',
+          'echo "$(cat in/file)$B$(cat "$0")"; pwd; touch new',
+          await place.bring(join(dir, 'brought')),
+        ]
+
+        return place.run('shell', args, { files: { 'in/file': 'a' }, env: { B: "b'" } })
+      })
+
+      const [output, directory] = stdout.split('\n')
+      expect([output, existsSync(directory)]).toEqual(["ab'c", false])
+    },
+  )
+
+  it.each(Object.keys(places))(
+    'on %s reaches a server, which ends with its input',
+    async (where) => {
+      await places[where]()(async (place) => {
+        const server = await place.start('perl', ['-e', upperCase])
+        const pid = String((await once(server.stderr, 'data'))[0]).trim()
+        const socket = connect(await place.socket('here'))
+        socket.write('hello\n')
+
+        expect(await text(socket)).toBe('HELLO\n')
+        expect(readFileSync(`/proc/${pid}/status`, 'utf8')).toMatch(
+          where === 'a host' ? /^Uid:\s65533/m : /^Uid:\s0/m,
+        )
+
+        server.stdout.resume()
+        server.stdin.end()
+        await once(server, 'close')
+        await expect.poll(() => existsSync(`/proc/${pid}/exe`)).toBe(false)
+      })
+    },
+  )
 
   it('on a host is removed if the connection breaks', async () => {
     await onHost(
       machine,
       binaries,
     )(async (place) => {
-      const folder = (await place.run('shell', ['-c', 'pwd'])).stdout.trim()
+      const directory = (await place.run('shell', ['-c', 'pwd'])).stdout.trim()
       await machine.disconnect()
-      await expect.poll(() => existsSync(folder), { timeout: 20_000 }).toBe(false)
+      await expect.poll(() => existsSync(directory), { timeout: 20_000 }).toBe(false)
     })
   })
 })

@@ -24,30 +24,50 @@ describe('encoded files', () => {
     dir = mkdtempSync(join(tmpdir(), 'q-write-'))
   })
   afterEach(() => rmSync(dir, { recursive: true, force: true }))
-  // Here, the script comes from the command line. On a machine, it comes before the files on standard input.
+
+  // Here, the script comes from the command line. On a machine, it comes before the files on
+  // standard input.
   const unpack = async (stdin: Buffer): Promise<string[]> => {
     const { stdout } = await runProcess(['sh', '-c', unpackScript], { stdin })
     return stdout.split('\n').filter(Boolean)
   }
+
   /** The written files belong to root. */
   const asRoot = it.skipIf(process.getuid?.() !== 0)
 
   asRoot('arrive as they were sent, whatever is in them', async () => {
     const content = fc.oneof(fc.uint8Array({ maxLength: 300 }), fc.string({ unit: 'grapheme' }))
-    const name = fc.string({ unit: fc.constantFrom('a', ' ', "'", '"', '$', '*', '\\', 'ü', '-', '%'), minLength: 1, maxLength: 9 })
-    const files = fc.uniqueArray(fc.record({ name, content, mode: fc.constantFrom(0o600, 0o644, 0o755, 0o400) }), {
-      selector: (f) => f.name,
-      maxLength: 6,
+    const name = fc.string({
+      unit: fc.constantFrom('a', ' ', "'", '"', '$', '*', '\\', 'ü', '-', '%'),
+      minLength: 1,
+      maxLength: 9,
     })
+
+    const files = fc.uniqueArray(
+      fc.record({ name, content, mode: fc.constantFrom(0o600, 0o644, 0o755, 0o400) }),
+      {
+        selector: (f) => f.name,
+        maxLength: 6,
+      },
+    )
+
     await fc.assert(
       fc.asyncProperty(files, async (some) => {
-        const specs = some.map((f) => ({ path: `${dir}/x/${f.name}`, content: f.content, mode: f.mode }))
-        expect(await unpack(packFiles(specs))).toEqual(specs.map((f) => f.path))
-        for (const f of specs) {
-          expect(readFileSync(f.path).equals(Buffer.from(f.content as string))).toBe(true)
-          expect(statSync(f.path).mode & 0o7777).toBe(f.mode)
+        const specs = some.map((f) => ({
+          path: `${dir}/x/${f.name}`,
+          content: f.content,
+          mode: f.mode,
+        }))
+
+        expect(await unpack(packFiles(specs))).toEqual(specs.map((spec) => spec.path))
+
+        for (const spec of specs) {
+          expect(readFileSync(spec.path).equals(Buffer.from(spec.content as string))).toBe(true)
+          expect(statSync(spec.path).mode & 0o7777).toBe(spec.mode)
         }
+
         expect(await unpack(packFiles(specs))).toEqual([])
+
         rmSync(`${dir}/x`, { recursive: true, force: true })
       }),
       { numRuns: 25 },
@@ -63,42 +83,78 @@ describe('encoded files', () => {
     },
   )
 
-  asRoot('get the mode and the owner they should have, and take the place of a link without following it', async () => {
-    const [path, target] = [join(dir, 'deep', 'er', 'file'), join(dir, 'target')]
-    const spec = { path, content: 'x', mode: 0o600 }
-    await unpack(packFiles([spec]))
-    chmodSync(path, 0o644)
-    expect(await unpack(packFiles([spec]))).toEqual([path])
-    chownSync(path, 1, 1)
-    expect(await unpack(packFiles([spec]))).toEqual([path])
-    writeFileSync(target, 'x', { mode: 0o600 })
-    rmSync(path)
-    symlinkSync(target, path)
-    expect(await unpack(packFiles([spec, { path: target, content: 'y' }]))).toEqual([path, target])
-    expect(lstatSync(path)).toMatchObject({ uid: 0, gid: 0, mode: 0o100600 })
-    expect(readFileSync(path, 'utf8')).toBe('x')
-  })
+  asRoot(
+    'get the mode and the owner they should have, and take the place of a link without following it',
+    async () => {
+      const [path, target] = [join(dir, 'deep', 'er', 'file'), join(dir, 'target')]
+      const spec = { path, content: 'x', mode: 0o600 }
+      await unpack(packFiles([spec]))
+      chmodSync(path, 0o644)
 
-  asRoot('say what stood in the way, and leave what was to be written later as it was', async () => {
-    const [first, later] = [join(dir, 'first'), join(dir, 'later')]
-    mkdirSync(join(dir, 'folder', 'full'), { recursive: true })
-    writeFileSync(later, 'old')
-    const packed = packFiles([first, join(dir, 'folder'), later].map((path) => ({ path, content: 'new' })))
-    const result = await runProcess(['sh', '-c', unpackScript], { stdin: packed, allowFailure: true })
-    expect(result).toMatchObject({ exit: 1, stdout: '', stderr: `${join(dir, 'folder')}: Is a directory\n` })
-    expect(readFileSync(later, 'utf8')).toBe('old')
-    expect(readdirSync(dir).sort()).toEqual(['first', 'folder', 'later'])
-  })
+      expect(await unpack(packFiles([spec]))).toEqual([path])
+
+      chownSync(path, 1, 1)
+      expect(await unpack(packFiles([spec]))).toEqual([path])
+
+      writeFileSync(target, 'x', { mode: 0o600 })
+      rmSync(path)
+      symlinkSync(target, path)
+      expect(await unpack(packFiles([spec, { path: target, content: 'y' }]))).toEqual([
+        path,
+        target,
+      ])
+      expect(lstatSync(path)).toMatchObject({ uid: 0, gid: 0, mode: 0o100600 })
+      expect(readFileSync(path, 'utf8')).toBe('x')
+    },
+  )
+
+  asRoot(
+    'say what stood in the way, and leave what was to be written later as it was',
+    async () => {
+      const [first, later] = [join(dir, 'first'), join(dir, 'later')]
+      mkdirSync(join(dir, 'folder', 'full'), { recursive: true })
+      writeFileSync(later, 'old')
+
+      const packed = packFiles(
+        [first, join(dir, 'folder'), later].map((path) => ({ path, content: 'new' })),
+      )
+      const result = await runProcess(['sh', '-c', unpackScript], {
+        stdin: packed,
+        allowFailure: true,
+      })
+
+      expect(result).toMatchObject({
+        exit: 1,
+        stdout: '',
+        stderr: `${join(dir, 'folder')}: Is a directory\n`,
+      })
+      expect(readFileSync(later, 'utf8')).toBe('old')
+      expect(readdirSync(dir).sort()).toEqual(['first', 'folder', 'later'])
+    },
+  )
 
   asRoot('leave everything as it was when the stream ends early, wherever that is', async () => {
     const path = join(dir, 'kept')
     writeFileSync(path, 'old')
+
     const packed = packFiles([
       { path, content: 'new' },
       { path: join(dir, 'more'), content: 'x'.repeat(40) },
     ])
-    for (const length of [0, 3, packed.length - 60, packed.length - 20, packed.length - 5, packed.length - 1]) {
-      const result = await runProcess(['sh', '-c', unpackScript], { stdin: packed.subarray(0, length), allowFailure: true })
+
+    for (const length of [
+      0,
+      3,
+      packed.length - 60,
+      packed.length - 20,
+      packed.length - 5,
+      packed.length - 1,
+    ]) {
+      const result = await runProcess(['sh', '-c', unpackScript], {
+        stdin: packed.subarray(0, length),
+        allowFailure: true,
+      })
+
       expect(result.exit, `${length} of ${packed.length} bytes`).not.toBe(0)
       expect(result.stdout).toBe('')
       expect(readFileSync(path, 'utf8')).toBe('old')

@@ -11,7 +11,7 @@ import { promisify } from 'node:util'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { guestScript } from '../../src/machine/guest-script.js'
 import { parseEntry } from '../../src/observe/entries.js'
-import { TestAuthority } from '../client/support/certificates.js'
+import { TestCa } from '../client/support/certificates.js'
 
 interface Backend {
   status?: number
@@ -22,21 +22,30 @@ interface Backend {
 
 /** Runs the script against a balancer on loopback, which uses each backend once. */
 const queryBackends = async (prelude: string, backends: Backend[], timeout = 30) => {
-  const authority = await TestAuthority.make()
+  const authority = await TestCa.make()
   const directory = await mkdtemp(join(tmpdir(), 'quorate-api-answers-'))
   onTestFinished(() => rm(directory, { recursive: true }))
+
   const ca = join(directory, 'ca.crt')
   await writeFile(ca, authority.ca)
 
   const names = new Map<string, string>()
   const servers = await Promise.all(
     backends.map(async ({ status = 200, hangs, hasOtherCa, maxVersion = 'TLSv1.3' }, index) => {
-      const issuer = hasOtherCa ? await TestAuthority.make() : authority
+      const issuer = hasOtherCa ? await TestCa.make() : authority
       const { cert, key } = await issuer.leaf('kube-apiserver', { ip: ['127.0.0.1'] })
       names.set(new X509Certificate(cert).serialNumber, `cp-${index + 1}`)
 
       // Like an API server, it offers HTTP/2 and asks for a client certificate.
-      const options = { cert: `${cert}\n${issuer.ca}`, key, maxVersion, allowHTTP1: true, requestCert: true, rejectUnauthorized: false }
+      const options = {
+        cert: `${cert}\n${issuer.ca}`,
+        key,
+        maxVersion,
+        allowHTTP1: true,
+        requestCert: true,
+        rejectUnauthorized: false,
+      }
+
       return createSecureServer(options, (_request, response) => {
         if (!hangs) response.writeHead(status).end('ok')
       })
@@ -49,7 +58,10 @@ const queryBackends = async (prelude: string, backends: Backend[], timeout = 30)
 
   const url = `https://127.0.0.1:${(balancer.address() as AddressInfo).port}`
   const script = guestScript('observe/api-answers.sh', { url, ca, tries: backends.length, timeout })
-  const { stdout } = await promisify(execFile)('sh', ['-c', `${prelude}\n${script}`], { env: { PATH: process.env.PATH } })
+  const { stdout } = await promisify(execFile)('sh', ['-c', `${prelude}\n${script}`], {
+    env: { PATH: process.env.PATH },
+  })
+
   return parseEntry('worker-1', stdout, (serial) => names.get(serial))
 }
 
@@ -58,7 +70,12 @@ export const describeApiAnswers = (getPrelude: () => string): void => {
   describe('requests through a balancer', () => {
     it('identify each server, with TLS 1.2 and 1.3', async () => {
       const result = await queryBackends(getPrelude(), [{}, { maxVersion: 'TLSv1.2' }, {}])
-      expect(result).toEqual({ node: 'worker-1', tries: 3, failed: 0, servers: ['cp-1', 'cp-2', 'cp-3'] })
+      expect(result).toEqual({
+        node: 'worker-1',
+        tries: 3,
+        failed: 0,
+        servers: ['cp-1', 'cp-2', 'cp-3'],
+      })
     })
 
     it('name the server that is not ready', async () => {
@@ -68,12 +85,20 @@ export const describeApiAnswers = (getPrelude: () => string): void => {
 
     it('reject a server of another cluster, and continue', async () => {
       const result = await queryBackends(getPrelude(), [{ hasOtherCa: true }, {}])
-      expect(result).toMatchObject({ failed: 1, servers: ['cp-2'], error: expect.stringMatching(/certificate/) })
+      expect(result).toMatchObject({
+        failed: 1,
+        servers: ['cp-2'],
+        error: expect.stringMatching(/certificate/),
+      })
     })
 
     it('report a server that hangs', async () => {
       const result = await queryBackends(getPrelude(), [{ hangs: true }], 1)
-      expect(result).toMatchObject({ tries: 1, failed: 1, error: expect.stringMatching(/timed out|timeout/) })
+      expect(result).toMatchObject({
+        tries: 1,
+        failed: 1,
+        error: expect.stringMatching(/timed out|timeout/),
+      })
     })
   })
 }

@@ -6,15 +6,37 @@ import { demo } from '../demo.js'
 import { neverMs } from '../never.js'
 
 let world: World
+
 beforeEach(async () => {
   world = await World.start(demo)
 })
+
 afterEach(() => world.stop())
 
-const statusParts: readonly Part[] = ['machines', 'etcd', 'api-servers', 'endpoint', 'balancers', 'leases', 'nodes', 'pods']
+const statusParts: readonly Part[] = [
+  'machines',
+  'etcd',
+  'api-servers',
+  'endpoint',
+  'balancers',
+  'leases',
+  'nodes',
+  'pods',
+]
 
-const look = async ({ parts = statusParts, ...rest }: Partial<ObserveOptions> & { parts?: readonly Part[] } = {}) => {
-  const options = { cluster: demo, fleet: world.fleet, adminTls: world.admin, etcdTls: world.admin, deadlineMs: 60_000, ...rest }
+const look = async ({
+  parts = statusParts,
+  ...rest
+}: Partial<ObserveOptions> & { parts?: readonly Part[] } = {}) => {
+  const options = {
+    cluster: demo,
+    fleet: world.fleet,
+    adminTls: world.admin,
+    etcdTls: world.admin,
+    deadlineMs: 60_000,
+    ...rest,
+  }
+
   return (await lookAtParts(options, parts)).observed
 }
 
@@ -23,7 +45,7 @@ describe('a healthy cluster', () => {
     const startedMs = Date.now()
     const seen = await look()
     expect(seen.unseen).toBeUndefined()
-    expect(seen.machines.map((m) => m.reachable)).toEqual(demo.machines.map(() => true))
+    expect(seen.machines.map((machine) => machine.reachable)).toEqual(demo.machines.map(() => true))
     expect(seen.etcd.map((e) => [e.machine, e.memberId, e.leaderId, e.clusterId])).toEqual([
       ['cp-1', 'aaa1', 'aaa2', 'c1'],
       ['cp-2', 'aaa2', 'aaa2', 'c1'],
@@ -43,17 +65,21 @@ describe('a healthy cluster', () => {
     expect(seen.nodes).toHaveLength(5)
     expect(seen.pods).toHaveLength(9)
     expect(seen.leases.map((l) => l.name)).toContain('kube-scheduler')
-    expect(seen.leases[0]?.renewAgeMs).toBeLessThanOrEqual((world.observed.leases[0]?.renewAgeMs ?? 0) + Date.now() - startedMs)
+    expect(seen.leases[0]?.renewAgeMs).toBeLessThanOrEqual(
+      (world.observed.leases[0]?.renewAgeMs ?? 0) + Date.now() - startedMs,
+    )
   })
 
   it('gets one request for each fact', async () => {
-    // On a busy computer, an answer can be late. Without timers, the next server is only queried after a failure.
+    // On a busy computer, an answer can be late. Without timers, the next server is only queried
+    // after a failure.
     vi.useFakeTimers({ toFake: ['setTimeout'] })
     try {
       await look()
     } finally {
       vi.useRealTimers()
     }
+
     const count = (text: string) => world.asked.filter((one) => one.endsWith(text)).length
     expect(count('/api/v1/nodes')).toBe(1)
     expect(count('/readyz')).toBe(4)
@@ -64,9 +90,9 @@ describe('a healthy cluster', () => {
   it('is observed only in the requested parts', async () => {
     const seen = await look({ parts: ['nodes'] })
     expect(seen.nodes).toHaveLength(5)
-    expect(new Set(world.asked.filter((one) => !one.startsWith('dial')).map((one) => one.split(' ')[1]))).toEqual(
-      new Set(['/api/v1/nodes']),
-    )
+    expect(
+      new Set(world.asked.filter((one) => !one.startsWith('dial')).map((one) => one.split(' ')[1])),
+    ).toEqual(new Set(['/api/v1/nodes']))
   })
 })
 
@@ -75,8 +101,16 @@ describe('a failed part does not affect the others', () => {
     world.takeDown('10.99.0.21', 'cp-1')
     const seen = await look()
     expect(seen.unseen).toBeUndefined()
-    expect(seen.machines.find((m) => m.machine === 'cp-1')).toMatchObject({ reachable: false, error: 'no route to host' })
-    expect(seen.etcd[0]).toEqual({ machine: 'cp-1', endpoint: '10.99.0.21:2379', reachable: false, error: 'connection refused' })
+    expect(seen.machines.find((machine) => machine.machine === 'cp-1')).toMatchObject({
+      reachable: false,
+      error: 'no route to host',
+    })
+    expect(seen.etcd[0]).toEqual({
+      machine: 'cp-1',
+      endpoint: '10.99.0.21:2379',
+      reachable: false,
+      error: 'connection refused',
+    })
     expect(seen.apiServers[0]).toMatchObject({ ready: false, failed: ['connection refused'] })
     expect(seen.nodes).toHaveLength(5)
     expect(seen.etcd[1]?.reachable).toBe(true)
@@ -95,7 +129,7 @@ describe('a failed part does not affect the others', () => {
     world.darken()
     const seen = await look()
     expect(Object.keys(seen.unseen ?? {}).sort()).toEqual(['leases', 'nodes', 'pods'])
-    expect(seen.machines.every((m) => m.reachable)).toBe(true)
+    expect(seen.machines.every((machine) => machine.reachable)).toBe(true)
     expect(seen.balancers.every((b) => b.running)).toBe(true)
     expect(seen.endpoint).toMatchObject({ ready: false, error: 'connection refused' })
   })
@@ -103,7 +137,12 @@ describe('a failed part does not affect the others', () => {
   it('a balancer and its address', async () => {
     world.down.add('lb-2')
     const seen = await look()
-    expect(seen.balancers[1]).toMatchObject({ machine: 'lb-2', reachable: false, running: false, error: 'no route to host' })
+    expect(seen.balancers[1]).toMatchObject({
+      machine: 'lb-2',
+      reachable: false,
+      running: false,
+      error: 'no route to host',
+    })
   })
 })
 
@@ -114,17 +153,25 @@ it('detects an unknown machine with the virtual IP', async () => {
     machine: (name: string) => {
       const machine = plain.machine(name)
       if (name !== 'w-1') return machine
-      const ip = JSON.stringify([{ ifname: 'host0', addr_info: [{ family: 'inet', local: '10.99.0.10', prefixlen: 24 }] }])
-      return { ...machine, sh: async () => ({ exit: 0, stdout: `clock 1\nip ${ip}\nclock 1\n`, stderr: '', ms: 1 }) }
+
+      const ip = JSON.stringify([
+        { ifname: 'host0', addr_info: [{ family: 'inet', local: '10.99.0.10', prefixlen: 24 }] },
+      ])
+      return {
+        ...machine,
+        sh: async () => ({ exit: 0, stdout: `clock 1\nip ${ip}\nclock 1\n`, stderr: '', ms: 1 }),
+      }
     },
   }
+
   expect((await look({ fleet })).virtualIpHolders).toEqual(['lb-1', 'w-1'])
 })
 
 it("throws the reason of the caller's signal at once", async () => {
-  for (const m of demo.machines) world.silent.add(m.address)
+  for (const machine of demo.machines) world.silent.add(machine.address)
   const stop = new AbortController()
   const seen = look({ signal: stop.signal, deadlineMs: neverMs })
   setTimeout(() => stop.abort(new Error('stopped by hand')), 50)
+
   await expect(seen).rejects.toThrow('stopped by hand')
 })

@@ -9,16 +9,16 @@ import { dialDirectly as dial } from '../../src/machine/dial.js'
 import { openConnections } from '../../src/observe/connections.js'
 import { observeName } from '../../src/observe/endpoint-name.js'
 import { withApiRelay } from '../../src/operate/access/api-relay.js'
-import { TestAuthority } from '../client/support/certificates.js'
+import { TestCa } from '../client/support/certificates.js'
 import { demo } from '../demo.js'
 
 const name = 'api.corp.example'
-const [own, other] = await Promise.all([TestAuthority.make(), TestAuthority.make()])
+const [own, other] = await Promise.all([TestCa.make(), TestCa.make()])
 const tls = await own.identity('operator')
 const call = { deadlineMs: 60_000 }
 
-const serve = async (authority: TestAuthority, dns: string[], host = '127.0.0.1', port = 0): Promise<number> => {
-  const server = createServer(await authority.leaf('api', { dns }), (_, response) => response.end('ok'))
+const serve = async (ca: TestCa, dns: string[], host = '127.0.0.1', port = 0): Promise<number> => {
+  const server = createServer(await ca.leaf('api', { dns }), (_, response) => response.end('ok'))
   onTestFinished(() => void server.close().closeAllConnections())
   await once(server.listen(port, host), 'listening')
   return server.address().port
@@ -26,15 +26,32 @@ const serve = async (authority: TestAuthority, dns: string[], host = '127.0.0.1'
 
 const observe = (port: number, resolve) => {
   const cluster = { ...demo, endpoint: { ...demo.endpoint, name, port } }
-  return observeName(cluster, openConnections({ cluster, fleet: { dial }, adminTls: tls, etcdTls: tls }), call, resolve)
+  return observeName(
+    cluster,
+    openConnections({ cluster, fleet: { dial }, adminTls: tls, etcdTls: tls }),
+    call,
+    resolve,
+  )
 }
 
 it('tests each record of the name that is no address of the cluster', async () => {
   const port = await serve(own, [name])
   await serve(other, [name], '127.0.0.2', port)
   await serve(own, ['kubernetes'], '127.0.0.3', port)
-  const { addresses } = await observe(port, async () => [demo.endpoint.address, '127.0.0.1', '127.0.0.2', '127.0.0.3'])
-  expect(addresses.map(({ fault }) => fault)).toEqual(['', '', expect.stringMatching(/certificate/), expect.stringContaining(name)])
+
+  const { addresses } = await observe(port, async () => [
+    demo.endpoint.address,
+    '127.0.0.1',
+    '127.0.0.2',
+    '127.0.0.3',
+  ])
+
+  expect(addresses.map(({ fault }) => fault)).toEqual([
+    '',
+    '',
+    expect.stringMatching(/certificate/),
+    expect.stringContaining(name),
+  ])
 })
 
 it('reports why a name does not resolve', async () => {
@@ -46,15 +63,24 @@ it('reports why a name does not resolve', async () => {
 
 it('gives kubectl a kubeconfig that needs no DNS, and removes it', async () => {
   const port = await serve(own, ['kubernetes'])
-  const folder = mkdtempSync(join(tmpdir(), 'quorate-relay-'))
-  onTestFinished(() => rmSync(folder, { recursive: true }))
-  writeFileSync(join(folder, 'kubeconfig'), `clusters:\n- cluster:\n    server: https://${name}:${port}\n`)
-  const target = { cluster: { ...demo, endpoint: { address: '127.0.0.1', port, name } }, fleet: { dial, close: async () => {} } }
-  const answer = await withApiRelay(target, join(folder, 'kubeconfig'), (path) => {
+  const directory = mkdtempSync(join(tmpdir(), 'quorate-relay-'))
+  onTestFinished(() => rmSync(directory, { recursive: true }))
+  writeFileSync(
+    join(directory, 'kubeconfig'),
+    `clusters:\n- cluster:\n    server: https://${name}:${port}\n`,
+  )
+
+  const target = {
+    cluster: { ...demo, endpoint: { address: '127.0.0.1', port, name } },
+    fleet: { dial, close: async () => {} },
+  }
+
+  const response = await withApiRelay(target, join(directory, 'kubeconfig'), (path) => {
     const [, local] = /server: https:\/\/127.0.0.1:(\d+)/.exec(readFileSync(path, 'utf8'))
     const client = new KubernetesClient({ host: '127.0.0.1', port: Number(local), tls, dial })
     return client.readyz(call).finally(() => client.close())
   })
-  expect(answer.ready).toBe(true)
-  expect(readdirSync(folder)).toEqual(['kubeconfig'])
+
+  expect(response.ready).toBe(true)
+  expect(readdirSync(directory)).toEqual(['kubeconfig'])
 })

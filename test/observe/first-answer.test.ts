@@ -1,62 +1,77 @@
 import { describe, expect, it } from 'vitest'
 import { pause } from '../../src/base/clock.js'
 import type { KubernetesClient } from '../../src/client/kubernetes.js'
-import { FirstAnswer } from '../../src/observe/first-answer.js'
+import { FirstResponse } from '../../src/observe/first-answer.js'
 
-type Answer = 'ready' | 'not ready' | 'refused' | 'silent'
+type Response = 'ready' | 'not ready' | 'refused' | 'silent'
 
 /** An API server that returns these responses in turn, and then repeats the last one. */
-const server = (...answers: Answer[]): KubernetesClient => {
+const server = (...responses: Response[]): KubernetesClient => {
   const readyz = async ({ signal }: { signal: AbortSignal }) => {
-    const now = (answers.length > 1 ? answers.shift() : answers[0]) ?? 'refused'
+    const now = (responses.length > 1 ? responses.shift() : responses[0]) ?? 'refused'
     if (now === 'silent') await pause(60_000, signal)
     if (now === 'refused' || now === 'silent') throw new Error(now)
     return { ready: now === 'ready', failed: [] }
   }
+
   return { readyz } as unknown as KubernetesClient
 }
 
 describe('a request that takes long', () => {
   const asking = async (servers: KubernetesClient[], linkMs = 0) => {
     const asked: number[] = []
-    const answer = await new FirstAnswer(servers, () => linkMs).ask(async (client, signal) => {
+    const answer = await new FirstResponse(servers, () => linkMs).ask(async (client, signal) => {
       const index = servers.indexOf(client)
       asked.push(index)
       if (index === 0) await pause(600, signal)
       return index
     })
+
     return { asked, answer }
   }
 
   it('is not sent to other servers while the first one is ready', async () => {
-    expect(await asking([server('ready'), server('ready'), server('ready')])).toEqual({ asked: [0], answer: 0 })
+    expect(await asking([server('ready'), server('ready'), server('ready')])).toEqual({
+      asked: [0],
+      answer: 0,
+    })
   })
 
   it('is not late if the link explains its time', async () => {
-    expect(await asking([server('refused'), server('ready')], 60_000)).toEqual({ asked: [0], answer: 0 })
+    expect(await asking([server('refused'), server('ready')], 60_000)).toEqual({
+      asked: [0],
+      answer: 0,
+    })
   })
 
-  it.each(['not ready', 'refused'] as const)('is sent to the next server if the first one is %s', async (state) => {
-    expect(await asking([server(state), server('ready'), server('ready')])).toEqual({ asked: [0, 1], answer: 1 })
-  })
+  it.each(['not ready', 'refused'] as const)(
+    'is sent to the next server if the first one is %s',
+    async (state) => {
+      expect(await asking([server(state), server('ready'), server('ready')])).toEqual({
+        asked: [0, 1],
+        answer: 1,
+      })
+    },
+  )
 })
 
 describe('the first server that is ready', () => {
   it('is found if others do not respond or reject connections', async () => {
     const good = server('ready')
-    expect(await new FirstAnswer([server('silent'), server('refused'), good]).ready(0)).toBe(good)
+    expect(await new FirstResponse([server('silent'), server('refused'), good]).ready(0)).toBe(good)
   })
 
   it('is awaited while all of them start', async () => {
     const late = server('refused', 'not ready', 'ready')
-    expect(await new FirstAnswer([server('refused'), late]).ready(10_000)).toBe(late)
+    expect(await new FirstResponse([server('refused'), late]).ready(10_000)).toBe(late)
   })
 
   it('is undefined at the deadline, without any server, and after an abort', async () => {
-    expect(await new FirstAnswer([server('not ready')]).ready(0)).toBeUndefined()
-    expect(await new FirstAnswer([]).ready(0)).toBeUndefined()
+    expect(await new FirstResponse([server('not ready')]).ready(0)).toBeUndefined()
+    expect(await new FirstResponse([]).ready(0)).toBeUndefined()
+
     const stop = new AbortController()
-    const waiting = new FirstAnswer([server('silent')]).ready(600_000, { signal: stop.signal })
+    const waiting = new FirstResponse([server('silent')]).ready(600_000, { signal: stop.signal })
     stop.abort(new Error('interrupted'))
     expect(await waiting).toBeUndefined()
   })

@@ -6,7 +6,12 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { Machine, RunOptions } from '../../src/machine/machine.js'
 import { problemError } from '../../src/model/problem.js'
-import { addressesOf, carries, observeMachine, parseMachineFacts } from '../../src/observe/machine-facts.js'
+import {
+  addressesOf,
+  carries,
+  observeMachine,
+  parseMachineFacts,
+} from '../../src/observe/machine-facts.js'
 
 /** This computer as a machine: scripts run in a real sh. */
 const here: Machine = {
@@ -23,6 +28,7 @@ const here: Machine = {
       child.stderr.on('data', (part: Buffer) => {
         stderr += part
       })
+
       child.on('error', reject)
       child.on('close', (exit) => resolve({ exit: exit ?? 1, stdout, stderr, ms: 0 }))
       child.stdin.end(script)
@@ -44,11 +50,13 @@ describe('this computer', () => {
     await symlink(small, link)
     await writeFile(large, '')
     await truncate(large, 64 * 1024 * 1024)
+
     const facts = await observeMachine(here, {
       files: [small, link, large, join(directory, 'absent'), directory],
       exists: [large, '/nowhere'],
       units: ['nothing-of-that-name.service'],
     })
+
     const sum = createHash('sha256').update('content').digest('hex')
     expect(facts).toMatchObject({ machine: 'here', reachable: true, hostname: hostname() })
     expect(facts.error).toBeUndefined()
@@ -64,6 +72,7 @@ describe('this computer', () => {
     const large = join(directory, 'larger')
     await writeFile(large, '')
     await truncate(large, 64 * 1024 * 1024)
+
     const facts = await observeMachine(here, { files: [large], units: [] })
     expect(facts.files).toEqual({ [large]: `size-${64 * 1024 * 1024}` })
   })
@@ -90,6 +99,7 @@ version etcd=3.6.16
 something new
 clock 1700000000700000000
 `
+
   it('is parsed line by line', () => {
     const facts = parseMachineFacts('cp-1', text, 1_700_000_000_000, 1_700_000_000_200)
     expect(facts).toMatchObject({
@@ -119,17 +129,32 @@ clock 1700000000700000000
 })
 
 describe('a machine that does not answer', () => {
-  const machine = (sh: Machine['sh']): Machine => ({ name: 'cp-1', address: '10.99.0.21', sh }) as unknown as Machine
+  const machine = (sh: Machine['sh']): Machine =>
+    ({ name: 'cp-1', address: '10.99.0.21', sh }) as unknown as Machine
+
   it('is reported as unreachable, with the reason', async () => {
-    const refused = machine(() => Promise.reject(problemError('machine-port-unreachable', { reason: 'connection refused' })))
-    expect(await observeMachine(refused, { files: [], units: [] })).toMatchObject({ reachable: false, error: 'connection refused' })
-    const garbled = machine(() => Promise.resolve({ exit: 255, stdout: '', stderr: 'banner\nssh: broken pipe\n', ms: 1 }))
-    expect(await observeMachine(garbled, { files: [], units: [] })).toMatchObject({ reachable: false, error: 'ssh: broken pipe' })
+    const refused = machine(() =>
+      Promise.reject(problemError('machine-port-unreachable', { reason: 'connection refused' })),
+    )
+    expect(await observeMachine(refused, { files: [], units: [] })).toMatchObject({
+      reachable: false,
+      error: 'connection refused',
+    })
+
+    const garbled = machine(() =>
+      Promise.resolve({ exit: 255, stdout: '', stderr: 'banner\nssh: broken pipe\n', ms: 1 }),
+    )
+    expect(await observeMachine(garbled, { files: [], units: [] })).toMatchObject({
+      reachable: false,
+      error: 'ssh: broken pipe',
+    })
   })
 
   it("throws the reason of the caller's signal", async () => {
     const stop = AbortSignal.abort(new Error('stopped by hand'))
     const slow = machine(() => Promise.reject(new Error('aborted')))
-    await expect(observeMachine(slow, { files: [], units: [] }, { signal: stop })).rejects.toThrow('stopped by hand')
+    await expect(observeMachine(slow, { files: [], units: [] }, { signal: stop })).rejects.toThrow(
+      'stopped by hand',
+    )
   })
 })

@@ -15,13 +15,23 @@ it('lists what quorate has set aside, and no data that is in use or belongs to s
     '/var/lib/etcd/before-restore-20260101T000000/': 'etcd',
     '/var/lib/quorate/set-aside/20260101T000000Z/': 'files',
   }
-  for (const path of [...Object.keys(aside), '/var/lib/etcd/member/', '/var/lib/etcd/before-my-upgrade/']) {
+
+  for (const path of [
+    ...Object.keys(aside),
+    '/var/lib/etcd/member/',
+    '/var/lib/etcd/before-my-upgrade/',
+  ]) {
     const file = join(root, path.replace(/\/$/, '/content'))
     mkdirSync(dirname(file), { recursive: true })
     writeFileSync(file, 'x')
   }
-  const found = await setAsideOn({ name: 'm', sh: (stdin: string) => runProcess(['sh'], { stdin }) }, root)
+
+  const found = await setAsideOn(
+    { name: 'm', sh: (stdin: string) => runProcess(['sh'], { stdin }) },
+    root,
+  )
   rmSync(root, { recursive: true })
+
   expect(found.map(({ path, kind }) => `${path.slice(root.length)} ${kind}`).sort()).toEqual(
     Object.entries(aside).map(([path, kind]) => `${path.replace(/\/$/, '')} ${kind}`),
   )

@@ -14,20 +14,30 @@ case "$*" in
   'is-enabled --quiet'* | is-active*) [ -n "$enabled" ] ;;
   is-enabled*) [ -n "$enabled" ] && echo enabled || echo disabled ;;
 esac`
+
 const kubelet = `#!/bin/sh
 case "$*" in *--gone*) echo 'err="failed to parse kubelet flag: unknown flag: --gone"' >&2; exit 1 ;; esac`
 
-/** Runs a script with scratch folders for /etc, /run and /var/lib, after `first`. Returns its findings. */
+/**
+ * Runs a script with scratch directories for /etc, /run and /var/lib, after `first`. Returns its
+ * findings.
+ */
 const findings = (script, first) => {
   const dir = mkdtempSync(join(tmpdir(), 'quorate-startup-'))
   onTestFinished(() => rmSync(dir, { recursive: true, force: true }))
-  for (const folder of ['run', 'etc/default', 'lib/kubelet', 'lib/etcd']) mkdirSync(join(dir, folder), { recursive: true })
-  for (const [name, text] of Object.entries({ systemctl, kubelet, script })) writeFileSync(join(dir, 'run', name), text, { mode: 0o755 })
+  for (const directory of ['run', 'etc/default', 'lib/kubelet', 'lib/etcd'])
+    mkdirSync(join(dir, directory), { recursive: true })
+  for (const [name, text] of Object.entries({ systemctl, kubelet, script }))
+    writeFileSync(join(dir, 'run', name), text, { mode: 0o755 })
+
   const steps = `set -ea; cp -a /etc/ld.so.* ${dir}/etc; cd ${dir}; touch etc/fstab etc/resolv.conf lib/kubelet/config.yaml
 mount -n --bind etc /etc; mount -n --bind lib /var/lib; mount -n --bind run /run; cd /var/lib
 ${first}
 PATH=/run:$PATH sh /run/script`
-  const out = execFileSync('unshare', ['--mount', '--propagation', 'private', 'sh', '-c', steps], { encoding: 'utf8' })
+  const out = execFileSync('unshare', ['--mount', '--propagation', 'private', 'sh', '-c', steps], {
+    encoding: 'utf8',
+  })
+
   return out
     .split('\n')
     .filter((line) => line.startsWith('boot '))
@@ -37,20 +47,31 @@ PATH=/run:$PATH sh /run/script`
 describe.runIf(mayMount())('before a reboot', () => {
   const disk = 'mount -t tmpfs disk etcd'
   const entry = (options) => `${disk}; echo 'disk /var/lib/etcd tmpfs ${options} 0 0' > /etc/fstab`
-  const byHand = /^boot \S+ is on a file system that neither \/etc\/fstab nor a unit mounts at \/var\/lib\/etcd$/
+  const byHand =
+    /^boot \S+ is on a file system that neither \/etc\/fstab nor a unit mounts at \/var\/lib\/etcd$/
 
   it.each([
     ['mounted by hand', disk, byHand],
-    ['mounted by hand behind a link', 'rmdir etcd; mkdir ssd; mount -t tmpfs disk ssd; ln -s ssd etcd', /mounts at \/var\/lib\/ssd$/],
+    [
+      'mounted by hand behind a link',
+      'rmdir etcd; mkdir ssd; mount -t tmpfs disk ssd; ln -s ssd etcd',
+      /mounts at \/var\/lib\/ssd$/,
+    ],
     ['with noauto', entry('rw,noauto'), byHand],
     ['in fstab', entry('defaults'), /^$/],
     ['with automount', entry('noauto,x-systemd.automount'), /^$/],
     ['with a unit', `${disk}; enabled=yes`, /^$/],
     ['mounted during the boot', `${disk}; since=50`, /^$/],
-    ['without inodes', `${disk} -o nr_inodes=1; since=50`, /^boot \/var\/lib\/etcd has no free inodes$/],
+    [
+      'without inodes',
+      `${disk} -o nr_inodes=1; since=50`,
+      /^boot \/var\/lib\/etcd has no free inodes$/,
+    ],
     ['without a limit of inodes', `${disk} -o nr_inodes=0; since=50`, /^$/],
-  ])('judges a disk of etcd %s', (_, first, found) => {
-    const script = guestScript('observe/startup-disks.sh', { folders: '/var/lib/etcd /var/lib/etcd/. /var/lib/etcd/member' })
+  ])('evaluates a disk of etcd %s', (_, first, found) => {
+    const script = guestScript('observe/startup-disks.sh', {
+      folders: '/var/lib/etcd /var/lib/etcd/. /var/lib/etcd/member',
+    })
     expect(findings(script, first)).toMatch(found)
   })
 
@@ -62,21 +83,50 @@ describe.runIf(mayMount())('before a reboot', () => {
   it.each([
     ['the defaults', state, /^$/],
     ['a missing resolvConf', config('resolvConf: /etc/gone'), /^boot \/etc\/gone is missing/],
-    ['a dangling /etc/resolv.conf', 'ln -sf gone /etc/resolv.conf', /^boot \/etc\/resolv.conf is missing/],
-    ['a flag that replaces resolvConf', `${config('resolvConf: /etc/gone')}; ${flags('--resolv-conf /etc/resolv.conf')}`, /^$/],
+    [
+      'a dangling /etc/resolv.conf',
+      'ln -sf gone /etc/resolv.conf',
+      /^boot \/etc\/resolv.conf is missing/,
+    ],
+    [
+      'a flag that replaces resolvConf',
+      `${config('resolvConf: /etc/gone')}; ${flags('--resolv-conf /etc/resolv.conf')}`,
+      /^$/,
+    ],
     ['an empty resolvConf', `rm /etc/resolv.conf; ${config('resolvConf: ""')}`, /^$/],
     ['systemd-resolved', `${resolved}; enabled=yes`, /^$/],
     ['the file of a disabled systemd-resolved', resolved, /systemd-resolved is turned off$/],
-    ['an unknown flag', flags('--max-pods=5 --gone=1'), /^boot kubelet does not know --gone in \S+$/],
-    ['another CPU manager policy', `${state}; ${config('cpuManagerPolicy: static')}`, /does not match the CPU manager policy static$/],
-    ['that policy as a flag', `${state}; ${flags('--cpu-manager-policy=static')}`, /policy static$/],
+    [
+      'an unknown flag',
+      flags('--max-pods=5 --gone=1'),
+      /^boot kubelet does not know --gone in \S+$/,
+    ],
+    [
+      'another CPU manager policy',
+      `${state}; ${config('cpuManagerPolicy: static')}`,
+      /does not match the CPU manager policy static$/,
+    ],
+    [
+      'that policy as a flag',
+      `${state}; ${flags('--cpu-manager-policy=static')}`,
+      /policy static$/,
+    ],
     ['that policy without a state', config('cpuManagerPolicy: static'), /^$/],
-  ])('judges a kubelet with %s', (_, first, found) => {
-    expect(findings(guestScript('observe/startup-kubelet.sh', {}, 'observe/kubelet-flags.sh'), first)).toMatch(found)
+  ])('evaluates a kubelet with %s', (_, first, found) => {
+    expect(
+      findings(guestScript('observe/startup-kubelet.sh', {}, 'observe/kubelet-flags.sh'), first),
+    ).toMatch(found)
   })
 
   it('finds a missing key that a manifest names', () => {
-    const script = guestScript('observe/startup.sh', { enabled: '', wanted: '', validator: '', files: '', readers: '/etc/pod.yaml' })
+    const script = guestScript('observe/startup.sh', {
+      enabled: '',
+      wanted: '',
+      validator: '',
+      files: '',
+      readers: '/etc/pod.yaml',
+    })
+
     const first = `p=/etc/kubernetes/pki; mkdir -p $p; echo x > $p/a.crt
 printf '%s\\n' "- --cert=$p/a.crt" "- --key=$p/a.key" "# - --old=$p/b.key" > /etc/pod.yaml`
     expect(findings(script, first)).toBe('boot /etc/kubernetes/pki/a.key is missing or empty')

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { startupClaims } from '../../src/check/startup.js'
+import { startupChecks } from '../../src/check/startup.js'
 import { emptyObserved } from '../../src/observe/cluster-facts.js'
 import { parseStartup } from '../../src/observe/startup.js'
 import { renderCniConfig } from '../../src/render/cni.js'
@@ -8,55 +8,116 @@ import { demo } from '../demo.js'
 
 const machine = { name: 'cp-1', address: '10.99.0.21', roles: ['control-plane'] }
 const base64 = (text) => Buffer.from(text).toString('base64')
+
 const manifest = (name, file = `${name}.yaml`) => {
   const containers = [{ image: `registry.k8s.io/${name}:1`, command: [name, '--a=1'] }]
   const pod = { metadata: { name, namespace: 'kube-system' }, spec: { containers } }
   return `manifest ${base64(JSON.stringify(pod))} /etc/kubernetes/manifests/${file}`
 }
+
 const process = (...words) => `process ${base64(`${words.join('\0')}\0`)}`
-const network = (content, file = '10-quorate.conflist') => `network ${base64(content)} /etc/cni/net.d/${file}`
+
+const network = (content, file = '10-quorate.conflist') =>
+  `network ${base64(content)} /etc/cni/net.d/${file}`
+
 const own = network(renderCniConfig('10.244.0.0/24'))
 const names = ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler']
+
 const healthy = [
-  ...names.flatMap((name) => [manifest(name), process(name, '--a=1'), `image registry.k8s.io/${name}:1`]),
+  ...names.flatMap((name) => [
+    manifest(name),
+    process(name, '--a=1'),
+    `image registry.k8s.io/${name}:1`,
+  ]),
   `image ${pauseImage}`,
   'image registry.k8s.io/kube-proxy:1',
   own,
   ...['loopback', 'ptp', 'host-local', 'portmap'].map((name) => `plugin ${name}`),
   'end',
 ]
+
 const findings = (removed, ...added) => {
-  const { boot, stale } = parseStartup(demo, machine, [...added, ...healthy.filter((line) => line !== removed)].join('\n'))
+  const { boot, stale } = parseStartup(
+    demo,
+    machine,
+    [...added, ...healthy.filter((line) => line !== removed)].join('\n'),
+  )
+
   return [...boot, ...stale].join('\n')
 }
+
 const scheduler = 'kube-scheduler'
 
 it.each([
   ['nothing', /^$/, ''],
-  ["nothing in the owner's static pods", /^$/, '', manifest('own'), `manifest ${base64('{')} /etc/kubernetes/manifests/broken.yaml`],
-  ['a copy of a manifest', /old copy also declares kube-scheduler/, '', manifest(scheduler, 'old copy')],
+  [
+    "nothing in the owner's static pods",
+    /^$/,
+    '',
+    manifest('own'),
+    `manifest ${base64('{')} /etc/kubernetes/manifests/broken.yaml`,
+  ],
+  [
+    'a copy of a manifest',
+    /old copy also declares kube-scheduler/,
+    '',
+    manifest(scheduler, 'old copy'),
+  ],
   ['a missing manifest', /kube-scheduler.yaml is missing$/, manifest(scheduler)],
-  ['an invalid manifest', /is not valid$/, manifest(scheduler), `manifest ${base64('a: [')} /etc/kubernetes/manifests/${scheduler}.yaml`],
+  [
+    'an invalid manifest',
+    /is not valid$/,
+    manifest(scheduler),
+    `manifest ${base64('a: [')} /etc/kubernetes/manifests/${scheduler}.yaml`,
+  ],
   ['a standby that is down', /^kube-scheduler is not running$/, process(scheduler, '--a=1')],
   ['nothing in a restart for renewed certificates', /^$/, process(scheduler, '--a=1'), 'renewing'],
-  ['an API server that is down meanwhile', /^kube-apiserver is not running$/, process(names[0], '--a=1'), 'renewing'],
-  ['an old process', /runs with other arguments/, process(scheduler, '--a=1'), process(scheduler, '--a=2')],
+  [
+    'an API server that is down meanwhile',
+    /^kube-apiserver is not running$/,
+    process(names[0], '--a=1'),
+    'renewing',
+  ],
+  [
+    'an old process',
+    /runs with other arguments/,
+    process(scheduler, '--a=1'),
+    process(scheduler, '--a=2'),
+  ],
   ['a missing image', /^the image \S+pause\S+ is missing$/, `image ${pauseImage}`],
-  ['an invalid configuration of the kubelet', /config.yaml is not valid/, '', `kubelet ${base64('kind: [')}`],
+  [
+    'an invalid configuration of the kubelet',
+    /config.yaml is not valid/,
+    '',
+    `kubelet ${base64('kind: [')}`,
+  ],
   ['a missing network plugin', /lacks host-local$/, 'plugin host-local'],
-  ['the file of a former network plugin', /10-flannel.conf, but \S+ lacks flannel$/, own, network('{"type":"flannel"}', '10-flannel.conf')],
+  [
+    'the file of a previous network plugin',
+    /10-flannel.conf, but \S+ lacks flannel$/,
+    own,
+    network('{"type":"flannel"}', '10-flannel.conf'),
+  ],
 ])('finds %s', (_, found, removed, ...added) => {
   expect(findings(removed, ...added)).toMatch(found)
 })
 
 it('concludes nothing from an answer that was cut off', () => {
-  expect(parseStartup(demo, machine, healthy[0])).toEqual({ machine: 'cp-1', error: 'the answer is incomplete' })
+  expect(parseStartup(demo, machine, healthy[0])).toEqual({
+    machine: 'cp-1',
+    error: 'the answer is incomplete',
+  })
 })
 
 it('lets check name a node without a graceful shutdown', () => {
   const cluster = { ...demo, machines: [machine] }
-  const { evaluate } = startupClaims.find(({ id }) => id === 'machines/startup')
-  const resultOf = (lines) => evaluate(cluster, emptyObserved('demo'), { startup: [parseStartup(cluster, machine, lines.join('\n'))] })
+  const { evaluate } = startupChecks.find(({ id }) => id === 'machines/startup')
+
+  const resultOf = (lines) =>
+    evaluate(cluster, emptyObserved('demo'), {
+      startup: [parseStartup(cluster, machine, lines.join('\n'))],
+    })
+
   expect(resultOf(healthy).notes).toBeUndefined()
   expect(resultOf(['abrupt', ...healthy])).toMatchObject({
     verdict: 'True',

@@ -32,6 +32,7 @@ describe.skipIf(!etcdPath || !apiPath)('a login with OIDC on a real API server',
     writeFileSync(join(etcd.directory, name), text)
     return join(etcd.directory, name)
   }
+
   const withFlags = () => ({
     extraArgs: {
       apiServer: {
@@ -45,39 +46,92 @@ describe.skipIf(!etcdPath || !apiPath)('a login with OIDC on a real API server',
     },
     files: { apiServer: { 'oidc-ca-file': provider.caFile } },
   })
-  const withFile = () => ({ files: { apiServer: { 'authentication-config': write('own.yaml', stringify(provider.configuration)) } } })
 
-  /** The flags for authentication of a hardened cluster file. Their files are in the folder of this test. */
+  const withFile = () => ({
+    files: {
+      apiServer: { 'authentication-config': write('own.yaml', stringify(provider.configuration)) },
+    },
+  })
+
+  /**
+   * The flags for authentication of a hardened cluster file. Their files are in the directory of
+   * this test.
+   */
   const flagsFor = async (controlPlane: object): Promise<Record<string, string>> => {
-    const spec = { endpoint: demo.endpoint, machines: demo.machines, security: { profile: 'hardened' }, controlPlane }
-    const text = stringify({ apiVersion: 'quorate.dev/v1alpha1', kind: 'Cluster', metadata: { name: 'demo' }, spec })
+    const spec = {
+      endpoint: demo.endpoint,
+      machines: demo.machines,
+      security: { profile: 'hardened' },
+      controlPlane,
+    }
+
+    const text = stringify({
+      apiVersion: 'quorate.dev/v1alpha1',
+      kind: 'Cluster',
+      metadata: { name: 'demo' },
+      spec,
+    })
+
     const { cluster } = await loadClusterFile(write('cluster.yaml', text))
     const { flags, files } = partOf(cluster, 'apiServer', cluster.machines[2])
     for (const { name, content } of files) if (content) write(name, content)
-    const own = Object.entries(flags).filter(([name]) => /^(oidc|authentication|anonymous)-/.test(name))
-    return Object.fromEntries(own.map(([name, value]) => [name, value.replace(partsDir, etcd.directory)]))
+
+    const own = Object.entries(flags).filter(([name]) =>
+      /^(oidc|authentication|anonymous)-/.test(name),
+    )
+    return Object.fromEntries(
+      own.map(([name, value]) => [name, value.replace(partsDir, etcd.directory)]),
+    )
   }
 
   it.each([
     { name: 'flags', fields: withFlags, anonymous: 403 },
     { name: 'an AuthenticationConfiguration', fields: withFile, anonymous: 401 },
   ])('works with $name', async ({ fields, anonymous }) => {
-    const api = await ApiServer.start(apiPath, etcd, { 'authorization-mode': 'RBAC', ...(await flagsFor(fields())) })
+    const api = await ApiServer.start(apiPath, etcd, {
+      'authorization-mode': 'RBAC',
+      ...(await flagsFor(fields())),
+    })
     onTestFinished(() => api.stop())
+
     /** Without a client certificate. */
-    const ask = (path: string, token?: string, body?: object) =>
+    const query = (path: string, token?: string, body?: object) =>
       new Promise((resolve, reject) => {
-        const headers = { 'content-type': 'application/json', ...(token && { authorization: `Bearer ${token}` }) }
-        const options = { ca: etcd.authority.ca, agent: false, method: body ? 'POST' : 'GET', headers }
-        request(`https://127.0.0.1:${api.port}${path}`, options, resolve).on('error', reject).end(JSON.stringify(body))
+        const headers = {
+          'content-type': 'application/json',
+          ...(token && { authorization: `Bearer ${token}` }),
+        }
+
+        const options = {
+          ca: etcd.authority.ca,
+          agent: false,
+          method: body ? 'POST' : 'GET',
+          headers,
+        }
+
+        request(`https://127.0.0.1:${api.port}${path}`, options, resolve)
+          .on('error', reject)
+          .end(JSON.stringify(body))
       })
-    const statusOf = async (path: string, token?: string) => (await ask(path, token)).resume().statusCode
+
+    const statusOf = async (path: string, token?: string) =>
+      (await query(path, token)).resume().statusCode
+
     const configMaps = '/api/v1/namespaces/default/configmaps'
 
     const token = await provider.logIn('alice')
     await expect.poll(() => statusOf(configMaps, token), soon).toBe(403)
-    const review = await json(await ask('/apis/authentication.k8s.io/v1/selfsubjectreviews', token, { kind: 'SelfSubjectReview' }))
-    expect(review.status.userInfo).toMatchObject({ username: 'oidc:alice@corp.example', groups: ['oidc:dev', 'system:authenticated'] })
+
+    const review = await json(
+      await query('/apis/authentication.k8s.io/v1/selfsubjectreviews', token, {
+        kind: 'SelfSubjectReview',
+      }),
+    )
+
+    expect(review.status.userInfo).toMatchObject({
+      username: 'oidc:alice@corp.example',
+      groups: ['oidc:dev', 'system:authenticated'],
+    })
 
     await api.client.create({
       apiVersion: 'rbac.authorization.k8s.io/v1',
@@ -86,9 +140,13 @@ describe.skipIf(!etcdPath || !apiPath)('a login with OIDC on a real API server',
       roleRef: { kind: 'ClusterRole', name: 'cluster-admin' },
       subjects: [{ kind: 'Group', name: 'oidc:dev' }],
     })
+
     await expect.poll(() => statusOf(configMaps, token), soon).toBe(200)
     expect(await statusOf(configMaps, await provider.logIn('alice', 'wiki'))).toBe(401)
     expect([await statusOf('/readyz'), await statusOf(configMaps)]).toEqual([200, anonymous])
-    await api.client.delete('/apis/rbac.authorization.k8s.io/v1/namespaces/default/rolebindings/dev')
+
+    await api.client.delete(
+      '/apis/rbac.authorization.k8s.io/v1/namespaces/default/rolebindings/dev',
+    )
   })
 })

@@ -1,5 +1,6 @@
 // An OpenID provider, and a client that logs in there as a browser would. provider.ts starts it.
-// Arguments: address, certificate, key. Prints the issuer. Then answers each line `CLIENT NAME` with an ID token. Ends with its input.
+// Arguments: address, certificate, key. Prints the issuer. Then answers each line `CLIENT NAME`
+// with an ID token. Ends with its input.
 import { createHash, generateKeyPairSync, randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
@@ -16,8 +17,16 @@ const redirect = 'http://localhost:8000/'
 const seconds = 6 * 3600
 
 const provider = new Provider(issuer, {
-  clients: ['kubernetes', 'wiki'].map((client_id) => ({ client_id, redirect_uris: [redirect], token_endpoint_auth_method: 'none' })),
-  jwks: { keys: [generateKeyPairSync('rsa', { modulusLength: 2048 }).privateKey.export({ format: 'jwk' })] },
+  clients: ['kubernetes', 'wiki'].map((client_id) => ({
+    client_id,
+    redirect_uris: [redirect],
+    token_endpoint_auth_method: 'none',
+  })),
+  jwks: {
+    keys: [
+      generateKeyPairSync('rsa', { modulusLength: 2048 }).privateKey.export({ format: 'jwk' }),
+    ],
+  },
   cookies: { keys: [randomBytes(32).toString('hex')] },
   claims: { email: ['email', 'email_verified'], groups: ['groups'] },
   conformIdTokenClaims: false,
@@ -25,33 +34,70 @@ const provider = new Provider(issuer, {
     accountId: sub,
     claims: () => ({ sub, email: `${sub}@corp.example`, email_verified: true, groups: ['dev'] }),
   }),
-  ttl: { AccessToken: seconds, Grant: seconds, IdToken: seconds, Interaction: seconds, Session: seconds },
+  ttl: {
+    AccessToken: seconds,
+    Grant: seconds,
+    IdToken: seconds,
+    Interaction: seconds,
+    Session: seconds,
+  },
 })
+
 server.on('request', provider.callback())
 
 /** The authorization code flow with PKCE, through the provider's own forms. */
 const logIn = async (client_id, login) => {
   const cookies = new Map()
+
   const visit = async (url, form) => {
     const headers = { cookie: [...cookies.values()].join('; ') }
-    const answer = await fetch(url, { redirect: 'manual', headers, ...(form && { method: 'POST', body: new URLSearchParams(form) }) })
-    for (const [pair] of answer.headers.getSetCookie().map((line) => line.split(';'))) cookies.set(pair.split('=')[0], pair)
-    const [location, text] = [answer.headers.get('location'), await answer.text()]
-    if (!location) throw new Error(`${url} answered ${answer.status}: ${text}`)
+    const response = await fetch(url, {
+      redirect: 'manual',
+      headers,
+      ...(form && { method: 'POST', body: new URLSearchParams(form) }),
+    })
+
+    for (const [pair] of response.headers.getSetCookie().map((line) => line.split(';')))
+      cookies.set(pair.split('=')[0], pair)
+
+    const [location, text] = [response.headers.get('location'), await response.text()]
+    if (!location) throw new Error(`${url} answered ${response.status}: ${text}`)
+
     return new URL(location, issuer)
   }
+
   const code_verifier = randomBytes(32).toString('base64url')
   const code_challenge = createHash('sha256').update(code_verifier).digest('base64url')
   const client = { client_id, redirect_uri: redirect }
-  const query = { ...client, response_type: 'code', scope: 'openid email groups', code_challenge, code_challenge_method: 'S256' }
+
+  const query = {
+    ...client,
+    response_type: 'code',
+    scope: 'openid email groups',
+    code_challenge,
+    code_challenge_method: 'S256',
+  }
+
   let page = await visit(`${issuer}/auth?${new URLSearchParams(query)}`)
-  for (const form of [{ prompt: 'login', login, password: 'any' }, { prompt: 'consent' }]) page = await visit(await visit(page, form))
-  const body = new URLSearchParams({ ...client, grant_type: 'authorization_code', code: page.searchParams.get('code'), code_verifier })
+  for (const form of [{ prompt: 'login', login, password: 'any' }, { prompt: 'consent' }])
+    page = await visit(await visit(page, form))
+
+  const body = new URLSearchParams({
+    ...client,
+    grant_type: 'authorization_code',
+    code: page.searchParams.get('code'),
+    code_verifier,
+  })
+
   const tokens = await (await fetch(`${issuer}/token`, { method: 'POST', body })).json()
   if (!tokens.id_token) throw new Error(`no token after ${page}: ${JSON.stringify(tokens)}`)
+
   return tokens.id_token
 }
 
 console.log(`answer ${issuer}`)
-for await (const line of createInterface(process.stdin)) console.log(`answer ${await logIn(...line.split(' '))}`)
+
+for await (const line of createInterface(process.stdin))
+  console.log(`answer ${await logIn(...line.split(' '))}`)
+
 process.exit()

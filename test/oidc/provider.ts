@@ -2,31 +2,51 @@ import { spawn } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { TestAuthority } from '../client/support/certificates.js'
+import { TestCa } from '../client/support/certificates.js'
 import { endChild } from '../end-child.js'
 
 export type OidcProvider = Awaited<ReturnType<typeof startProvider>>
 
-/** Starts the package oidc-provider with an authority of its own. `prefix` is a command that runs it in another network. */
+/**
+ * Starts the package oidc-provider with a CA of its own. `prefix` is a command that runs it in
+ * another network.
+ */
 export const startProvider = async (directory: string, address: string, prefix: string[] = []) => {
-  const authority = await TestAuthority.make()
-  const { cert, key } = await authority.leaf('provider', { ip: [address] })
-  const [caFile, ...pair] = Object.entries({ 'oidc-ca.crt': authority.ca, 'oidc.crt': cert, 'oidc.key': key }).map(([name, text]) => {
+  const ca = await TestCa.make()
+  const { cert, key } = await ca.leaf('provider', { ip: [address] })
+  const [caFile, ...pair] = Object.entries({
+    'oidc-ca.crt': ca.ca,
+    'oidc.crt': cert,
+    'oidc.key': key,
+  }).map(([name, text]) => {
     writeFileSync(join(directory, name), text, { mode: 0o600 })
     return join(directory, name)
   })
-  const [program, ...args] = [...prefix, process.execPath, join(import.meta.dirname, 'provider.mjs'), address, ...pair]
-  const child = spawn(program, args, { env: { PATH: process.env.PATH, NODE_EXTRA_CA_CERTS: caFile } })
+
+  const [program, ...args] = [
+    ...prefix,
+    process.execPath,
+    join(import.meta.dirname, 'provider.mjs'),
+    address,
+    ...pair,
+  ]
+
+  const child = spawn(program, args, {
+    env: { PATH: process.env.PATH, NODE_EXTRA_CA_CERTS: caFile },
+  })
   let log = ''
   child.stderr.on('data', (part) => {
     log += part
   })
+
   const lines = createInterface(child.stdout)[Symbol.asyncIterator]()
+
   const answer = async (): Promise<string> => {
     const { done, value } = await lines.next()
     if (done) throw new Error(`the provider has ended: ${log}`)
     return value.startsWith('answer ') ? value.slice('answer '.length) : answer()
   }
+
   const issuer = await answer()
   return {
     issuer,
@@ -37,8 +57,11 @@ export const startProvider = async (directory: string, address: string, prefix: 
       kind: 'AuthenticationConfiguration',
       jwt: [
         {
-          issuer: { url: issuer, audiences: ['kubernetes'], certificateAuthority: authority.ca },
-          claimMappings: { username: { claim: 'email', prefix: 'oidc:' }, groups: { claim: 'groups', prefix: 'oidc:' } },
+          issuer: { url: issuer, audiences: ['kubernetes'], certificateAuthority: ca.ca },
+          claimMappings: {
+            username: { claim: 'email', prefix: 'oidc:' },
+            groups: { claim: 'groups', prefix: 'oidc:' },
+          },
         },
       ],
     },

@@ -6,7 +6,7 @@ import type { Cluster, MachineSpec } from '../../src/model/cluster.js'
 import { ProblemError } from '../../src/model/problem.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
 import { refusalsOf } from '../../src/operate/change/guards.js'
-import type { Former } from '../../src/operate/reconcile/machines/previous-machines.js'
+import type { PreviousCluster } from '../../src/operate/reconcile/machines/previous-machines.js'
 import { buildCluster, planCluster } from '../../src/operate/reconcile/plan/build.js'
 import { ModelCluster } from '../drain/support/model.js'
 import { baselineOf } from './baseline.js'
@@ -15,39 +15,59 @@ import { changeOf } from './state-root.js'
 
 const cluster = defaultCluster()
 let world: World
+
 beforeEach(() => {
   world = fakeWorld(cluster)
 })
+
 afterEach(() => world.remove())
 
 /** The code of the first problem, or the text of another error. */
-const reasonOf = (error: unknown): string => {
+const describeError = (error: unknown): string => {
   const first = error instanceof AggregateError ? error.errors[0] : error
   return first instanceof ProblemError ? first.problem.code : String(first)
 }
 
-/** Starts a change of a cluster that was created from the file `applied`. Returns why it stopped. */
+/**
+ * Starts a change of a cluster that was created from the file `applied`. Returns why it stopped.
+ */
 const change = async (applied: Cluster): Promise<string> => {
   const session = await world.session()
   writeFileSync(session.state.cluster, JSON.stringify(changeOf(applied)))
+
   const onAccepted = async (): Promise<never> => {
     throw new Error('accepted')
   }
-  return buildCluster(session, undefined, () => false, { onAccepted }).then(() => 'done', reasonOf)
+
+  return buildCluster(session, undefined, () => false, { onAccepted }).then(
+    () => 'done',
+    describeError,
+  )
 }
 
-/** The codes with which the guards refuse the removal of the node w-9. They come before the work of a command, which saves the file. */
+/**
+ * The codes with which the guards refuse the removal of the node w-9. They come before the work of
+ * a command, which saves the file.
+ */
 const refusalsOfRemoval = async (api: ModelCluster): Promise<string[]> => {
   const session = await world.session()
   const machines: MachineSpec[] = [{ name: 'w-9', address: '10.99.0.39', roles: ['worker'] }]
   const before = { ...cluster, machines: [...cluster.machines, ...machines] }
-  const target = { fleet: fakeFleet(machines) } as unknown as Former['target']
+  const target = { fleet: fakeFleet(machines) } as unknown as PreviousCluster['target']
   Object.assign(session.ctx, api.access, { inService: async () => true })
   writeFileSync(session.state.cluster, JSON.stringify(changeOf(before)))
-  const plan = await planCluster(session, undefined, { former: { machines, before, begun: [], target, responds: async () => true } })
+
+  const plan = await planCluster(session, undefined, {
+    previous: { machines, before, begun: [], target, responds: async () => true },
+  })
+
   // The fake machines have no etcd, which blocks other steps.
   const steps = plan.steps.filter(({ id }) => id.startsWith('leave/'))
-  return refusalsOf(baselineOf({ kind: 'apply', leaving: ['w-9'] }, { cluster }, before), { ...plan, steps }, {}).map(({ code }) => code)
+  return refusalsOf(
+    baselineOf({ kind: 'apply', leaving: ['w-9'] }, { cluster }, before),
+    { ...plan, steps },
+    {},
+  ).map(({ code }) => code)
 }
 
 describe('an edited cluster file', () => {
@@ -57,14 +77,20 @@ describe('an edited cluster file', () => {
 
   it('is not saved if the cluster refuses the change', async () => {
     const podSubnet = '10.77.0.0/16'
-    expect(await change({ ...cluster, network: { ...cluster.network, podSubnet } })).not.toContain('accepted')
+    expect(await change({ ...cluster, network: { ...cluster.network, podSubnet } })).not.toContain(
+      'accepted',
+    )
   })
 
   it('is not saved if the pods of a removed machine cannot move', async () => {
     const api = new ModelCluster()
     for (const name of ['w-1', 'w-9']) api.addNode(name)
-    Object.assign(api.nodes.get('w-9')?.status ?? {}, { addresses: [{ type: 'InternalIP', address: '10.99.0.39' }] })
+    Object.assign(api.nodes.get('w-9')?.status ?? {}, {
+      addresses: [{ type: 'InternalIP', address: '10.99.0.39' }],
+    })
+
     expect(await refusalsOfRemoval(api)).toEqual([])
+
     api.run('standalone', { replicas: 1 }, ['w-9'])
     expect(await refusalsOfRemoval(api)).toContain(problemCodes['pods-without-controller'])
   })

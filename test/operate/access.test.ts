@@ -13,24 +13,41 @@ it('reports a machine without a connection, and returns the exit status of a com
   const file = join(root, 'cluster.yaml')
   const text = initText({ name: 't-access', controlPlanes: 1, workers: 0, balancers: 1, zones: 0 })
   writeFileSync(file, text.replace('# ssh: {', 'ssh: {'))
+
   // A program in place of ssh: `exit 255` is how ssh itself reports that it has no connection.
-  const sshExits = (script: string): void => writeFileSync(join(root, 'ssh'), `#!/bin/sh\n${script}\n`, { mode: 0o755 })
+  const sshExits = (script: string): void =>
+    writeFileSync(join(root, 'ssh'), `#!/bin/sh\n${script}\n`, { mode: 0o755 })
+
   vi.stubEnv('PATH', `${root}:${process.env.PATH}`)
-  const run = (): Promise<number> => ssh(file, 'cp-1', ['true'], { emit: () => {}, signal: new AbortController().signal })
+  const run = (): Promise<number> =>
+    ssh(file, 'cp-1', ['true'], { emit: () => {}, signal: new AbortController().signal })
+
   sshExits('exit 7')
   expect(await run()).toBe(7)
+
   sshExits('echo "ssh: connect to host: No route to host" >&2; exit 255')
   await expect(run()).rejects.toMatchObject({ problem: { code: 'Q4012', machine: 'cp-1' } })
 })
 
 it('ends the program that has the terminal when quorate is asked to stop', async () => {
   const file = join(root, 'cluster.yaml')
-  writeFileSync(file, initText({ name: 't-access', controlPlanes: 1, workers: 0, balancers: 1, zones: 0 }).replace('# ssh: {', 'ssh: {'))
-  writeFileSync(join(root, 'ssh'), `#!/bin/sh\ntouch ${root}/started\nexec sleep 20\n`, { mode: 0o755 })
+  writeFileSync(
+    file,
+    initText({ name: 't-access', controlPlanes: 1, workers: 0, balancers: 1, zones: 0 }).replace(
+      '# ssh: {',
+      'ssh: {',
+    ),
+  )
+
+  writeFileSync(join(root, 'ssh'), `#!/bin/sh\ntouch ${root}/started\nexec sleep 20\n`, {
+    mode: 0o755,
+  })
   vi.stubEnv('PATH', `${root}:${process.env.PATH}`)
+
   const stop = new AbortController()
   const status = ssh(file, 'cp-1', ['sleep', '20'], { emit: () => {}, signal: stop.signal })
   await expect.poll(() => existsSync(join(root, 'started'))).toBe(true)
+
   stop.abort()
   expect(await status).toBe(143)
 })
@@ -40,12 +57,22 @@ it('uses the installed kubectl if this computer has no bundle, and only in a ver
   vi.stubEnv('QUORATE_CACHE', join(root, 'empty'))
   vi.stubEnv('PATH', `${root}:${process.env.PATH}`)
   vi.stubEnv('QUORATE_RELEASES_URL', 'http://127.0.0.1:1')
+
   const quiet = { emit: () => {}, signal: new AbortController().signal }
+
   const install = (minor: number): void =>
-    writeFileSync(join(root, 'kubectl'), `#!/bin/sh\necho '{"clientVersion": {"gitVersion": "v1.${minor}.0"}}'\n`, { mode: 0o755 })
+    writeFileSync(
+      join(root, 'kubectl'),
+      `#!/bin/sh\necho '{"clientVersion": {"gitVersion": "v1.${minor}.0"}}'\n`,
+      { mode: 0o755 },
+    )
+
   const { minor } = parseVersion(cluster.kubernetesVersion)
   install(minor - 1)
   expect(await kubectlFor(cluster, quiet)).toBe('kubectl')
+
   install(minor - 2)
-  await expect(kubectlFor(cluster, quiet)).rejects.toMatchObject({ problem: { data: { version: cluster.kubernetesVersion } } })
+  await expect(kubectlFor(cluster, quiet)).rejects.toMatchObject({
+    problem: { data: { version: cluster.kubernetesVersion } },
+  })
 })

@@ -3,9 +3,13 @@ import { expect, it } from 'vitest'
 import { defaultCluster } from '../../src/config/init.js'
 import { fakeFleet } from '../../src/machine/fake.js'
 import type { Cluster } from '../../src/model/cluster.js'
-import { formerBalancers } from '../../src/operate/access/former-balancers.js'
+import { previousBalancers } from '../../src/operate/access/former-balancers.js'
 import { targetOf } from '../../src/operate/access/place.js'
-import { clusterWithBoth, formerMachines, leavingBefore } from '../../src/operate/reconcile/machines/previous-machines.js'
+import {
+  clusterWithBoth,
+  leavingBefore,
+  previousMachines,
+} from '../../src/operate/reconcile/machines/previous-machines.js'
 import {
   possibleFiles,
   readApplied,
@@ -23,19 +27,28 @@ import { changeOf, newStateForEachTest } from './state-root.js'
 newStateForEachTest()
 
 const cluster = { ...defaultCluster(), name: 'prod' }
-const without = (...names: string[]): Cluster => ({ ...cluster, machines: cluster.machines.filter((one) => !names.includes(one.name)) })
+
+const without = (...names: string[]): Cluster => ({
+  ...cluster,
+  machines: cluster.machines.filter((machine) => !names.includes(machine.name)),
+})
+
 const fleet = fakeFleet(cluster.machines)
 const recorded = (some: Cluster) => ({ cluster: some, fleet, state: stateOf('prod', 'hosts') })
 const state = () => stateOf('prod', 'hosts')
-const former = async (some: Cluster): Promise<string[]> =>
-  (await formerMachines(targetOf(some, 'hosts')))?.machines.map((one) => one.name) ?? []
+
+const previous = async (some: Cluster): Promise<string[]> =>
+  (await previousMachines(targetOf(some, 'hosts')))?.machines.map((machine) => machine.name) ?? []
 
 it('a change is known on the hosts before it begins, and its machines leave even if it failed', async () => {
   mkdirSync(state().dir, { recursive: true })
   await openPki(state().pki)
   await recordIntended(recorded(without('w-2')))
-  expect(JSON.parse((await fleet.machine('cp-1').read(intendedPath)) ?? '') as Applied).toMatchObject({ generation: 1 })
-  expect(await former(without('w-1', 'w-2'))).toEqual(['w-1'])
+  expect(
+    JSON.parse((await fleet.machine('cp-1').read(intendedPath)) ?? '') as Applied,
+  ).toMatchObject({ generation: 1 })
+  expect(await previous(without('w-1', 'w-2'))).toEqual(['w-1'])
+
   await recordApplied(recorded(without('w-2')))
   expect(await readIntended(state())).toBeUndefined()
   expect(await readApplied(state())).toMatchObject({ generation: 1 })
@@ -43,13 +56,14 @@ it('a change is known on the hosts before it begins, and its machines leave even
   // w-2 was added, and the change failed.
   await recordIntended(recorded(cluster))
   expect(await readIntended(state())).toMatchObject({ generation: 2 })
-  expect(await former(without('w-2'))).toEqual(['w-2'])
-  expect(await former(cluster)).toEqual([])
+  expect(await previous(without('w-2'))).toEqual(['w-2'])
+  expect(await previous(cluster)).toEqual([])
 
   // The previous file is applied again. Other operators must see that as a change.
   await recordIntended(recorded(without('w-2')))
   await recordApplied(recorded(without('w-2')))
   expect(await readApplied(state())).toMatchObject({ generation: 3 })
+
   await recordIntended(recorded(without('w-2')))
   expect(await readIntended(state())).toBeUndefined()
 })
@@ -57,74 +71,106 @@ it('a change is known on the hosts before it begins, and its machines leave even
 it('machines of several unfinished changes leave until a change completes, also if they are hosts of one machine', async () => {
   mkdirSync(state().dir, { recursive: true })
   await openPki(state().pki)
+
   const movedTo = (address: string): Cluster => ({
     ...without('w-2'),
-    machines: without('w-2').machines.map((one) => (one.name === 'w-1' ? { ...one, address } : one)),
+    machines: without('w-2').machines.map((machine) =>
+      machine.name === 'w-1' ? { ...machine, address } : machine,
+    ),
   })
+
   await recordIntended(recorded(without('w-2')))
   await recordApplied(recorded(without('w-2')))
+
   // Adding w-2 fails, and so does its removal.
   await recordIntended(recorded(cluster))
   await recordIntended(recorded(without('w-2')))
-  expect(await former(without('w-2'))).toEqual(['w-2'])
+  expect(await previous(without('w-2'))).toEqual(['w-2'])
+
   // The first new host of w-1 cannot be installed, so there is a second one.
   await recordIntended(recorded(movedTo('10.99.0.91')))
   await recordIntended(recorded(movedTo('10.99.0.92')))
-  expect(await former(movedTo('10.99.0.92'))).toEqual(['w-1', 'w-2', 'w-1@10.99.0.91'])
-  expect(JSON.parse((await fleet.machine('cp-1').read(intendedPath)) ?? '') as Applied).toMatchObject({
+  expect(await previous(movedTo('10.99.0.92'))).toEqual(['w-1', 'w-2', 'w-1@10.99.0.91'])
+  expect(
+    JSON.parse((await fleet.machine('cp-1').read(intendedPath)) ?? '') as Applied,
+  ).toMatchObject({
     earlier: [{ name: 'w-2' }, {}, {}],
   })
+
   await recordApplied(recorded(movedTo('10.99.0.92')))
-  expect(await former(movedTo('10.99.0.92'))).toEqual([])
+  expect(await previous(movedTo('10.99.0.92'))).toEqual([])
   expect(await readApplied(state())).not.toHaveProperty('earlier')
 })
 
 it('the load balancers and the endpoint of an interrupted change are known until a change completes', async () => {
   mkdirSync(state().dir, { recursive: true })
   await openPki(state().pki)
+
   const moved: Cluster = {
     ...cluster,
-    machines: cluster.machines.map((one) => (one.name === 'w-1' ? { ...one, roles: [...one.roles, 'balancer'] } : one)),
+    machines: cluster.machines.map((machine) =>
+      machine.name === 'w-1' ? { ...machine, roles: [...machine.roles, 'balancer'] } : machine,
+    ),
   }
+
   await recordIntended(recorded(cluster))
   await recordApplied(recorded(cluster))
-  const former = async (): Promise<string[]> => formerBalancers(await possibleFiles(state()), cluster).map((one) => one.name)
+  const previous = async (): Promise<string[]> =>
+    previousBalancers(await possibleFiles(state()), cluster).map((balancer) => balancer.name)
+
   await recordIntended(recorded(moved))
-  expect(await former()).toEqual(['w-1'])
+  expect(await previous()).toEqual(['w-1'])
+
   await recordIntended(recorded(cluster))
   await recordIntended(recorded({ ...cluster, dns: { replicas: 5 } }))
-  expect(await former()).toEqual(['w-1'])
+  expect(await previous()).toEqual(['w-1'])
   expect((await readIntended(state()))?.abandoned).toHaveLength(1)
+
   await recordApplied(recorded(cluster))
-  expect([await former(), await readApplied(state())]).toEqual([[], expect.not.objectContaining({ abandoned: expect.anything() })])
+  expect([await previous(), await readApplied(state())]).toEqual([
+    [],
+    expect.not.objectContaining({ abandoned: expect.anything() }),
+  ])
 })
 
 it('a machine that leaves is reached with the settings that changed for all others in the file', async () => {
   mkdirSync(state().dir, { recursive: true })
+
   const by = (identityFile: string, some: Cluster): Cluster => ({
     ...some,
-    machines: some.machines.map((one) => ({ ...one, ssh: { identityFile, ...(one.name === 'w-2' ? { port: 2222 } : {}) } })),
+    machines: some.machines.map((machine) => ({
+      ...machine,
+      ssh: { identityFile, ...(machine.name === 'w-2' ? { port: 2222 } : {}) },
+    })),
   })
+
   writeFileSync(state().cluster, JSON.stringify(changeOf(by('/keys/2025', cluster))))
-  const found = await formerMachines(targetOf(by('/keys/2026', without('w-2')), 'hosts'))
-  expect(found?.machines).toMatchObject([{ name: 'w-2', ssh: { identityFile: '/keys/2026', port: 2222 } }])
+  const found = await previousMachines(targetOf(by('/keys/2026', without('w-2')), 'hosts'))
+  expect(found?.machines).toMatchObject([
+    { name: 'w-2', ssh: { identityFile: '/keys/2026', port: 2222 } },
+  ])
 })
 
 it('another operator knows which versions the machines may run after an interrupted upgrade', async () => {
   mkdirSync(state().dir, { recursive: true })
   await openPki(state().pki)
+
   const [old, next] = ['v1.36.3', 'v1.37.3']
   const at = (kubernetesVersion: string) => recorded({ ...cluster, kubernetesVersion })
-  const onHost = async (): Promise<unknown> => (JSON.parse((await fleet.machine('cp-1').read(intendedPath)) ?? '') as Applied).versionChange
+  const onHost = async (): Promise<unknown> =>
+    (JSON.parse((await fleet.machine('cp-1').read(intendedPath)) ?? '') as Applied).versionChange
+
   await recordIntended(at(old))
   await recordApplied(at(old))
   expect(await readVersionRecord(state())).toBeUndefined()
 
   await recordIntended(at(next))
   expect(await onHost()).toEqual({ from: old, to: next, ended: false })
+
   // A return to the version of the last completed change is a downgrade, too.
   await recordIntended(at(old))
   expect(await onHost()).toEqual({ from: next, to: old, ended: false })
+
   await recordIntended(at(next))
   await recordApplied(at(next))
   expect(await readVersionRecord(state())).toEqual({ from: old, to: next, ended: true })
@@ -138,34 +184,58 @@ it('a machine that a failed change has added is still new: it is completed befor
   mkdirSync(state().dir, { recursive: true })
   writeFileSync(state().cluster, JSON.stringify(changeOf(without('w-2'))))
   await recordIntended(recorded(without('w-1')))
-  const found = await formerMachines(targetOf(without('w-1'), 'hosts'))
+
+  const found = await previousMachines(targetOf(without('w-1'), 'hosts'))
   if (!found) throw new Error('w-1 does not leave')
+
   const responding = { ...found, responds: async () => true }
-  expect((await clusterWithBoth(targetOf(without('w-1'), 'hosts'), responding))?.machines.map((one) => one.name)).toContain('w-1')
+  expect(
+    (await clusterWithBoth(targetOf(without('w-1'), 'hosts'), responding))?.machines.map(
+      (machine) => machine.name,
+    ),
+  ).toContain('w-1')
 })
 
 it('machines leave before others join if these have their names, or if only a failed change has added them', async () => {
   mkdirSync(state().dir, { recursive: true })
   writeFileSync(state().cluster, JSON.stringify(changeOf(without('w-2'))))
   await recordIntended(recorded(cluster))
+
   // The host of cp-3 is replaced, w-1 and w-2 are removed, w-3 is added.
   const last = cluster.machines.at(-1)
   if (!last) throw new Error('no machine')
-  const staying = without('w-1', 'w-2').machines.map((one) => (one.name === 'cp-3' ? { ...one, address: '10.99.0.93' } : one))
-  const wanted = { ...cluster, machines: [...staying, { ...last, name: 'w-3', address: '10.99.0.94' }] }
-  const found = await formerMachines(targetOf(wanted, 'hosts'))
+
+  const staying = without('w-1', 'w-2').machines.map((machine) =>
+    machine.name === 'cp-3' ? { ...machine, address: '10.99.0.93' } : machine,
+  )
+  const desired = {
+    ...cluster,
+    machines: [...staying, { ...last, name: 'w-3', address: '10.99.0.94' }],
+  }
+  const found = await previousMachines(targetOf(desired, 'hosts'))
   if (!found) throw new Error('nothing leaves')
-  const both = await clusterWithBoth(targetOf(wanted, 'hosts'), { ...found, responds: async () => true })
+
+  const both = await clusterWithBoth(targetOf(desired, 'hosts'), {
+    ...found,
+    responds: async () => true,
+  })
   if (!both) throw new Error('nothing joins')
-  expect(both.machines.map((one) => one.name).slice(-2)).toEqual(['w-3', 'w-1'])
-  expect(leavingBefore(both, found)?.machines.map((one) => one.name)).toEqual(['cp-3', 'w-2'])
+
+  expect(both.machines.map((machine) => machine.name).slice(-2)).toEqual(['w-3', 'w-1'])
+  expect(leavingBefore(both, found)?.machines.map((machine) => machine.name)).toEqual([
+    'cp-3',
+    'w-2',
+  ])
 })
 
 it('a lab with scheduled backups can be created, although none of its machines runs yet', async () => {
   const lab = stateOf('prod', 'lab')
   mkdirSync(lab.dir, { recursive: true })
+
   const off = fakeFleet(cluster.machines)
-  for (const machine of off.fakes.values()) machine.write = () => Promise.reject(new Error('No route to host'))
+  for (const machine of off.fakes.values())
+    machine.write = () => Promise.reject(new Error('No route to host'))
+
   const backup = { folder: '/mnt/backups', everyHours: 6, keep: 28, recipients: ['age1'] }
   await recordIntended({ cluster: { ...cluster, backup }, fleet: off, state: lab })
   expect(await readIntended(lab)).toMatchObject({ generation: 1 })

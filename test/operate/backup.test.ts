@@ -12,22 +12,39 @@ import type { Applied } from '../../src/operate/state/change-record.js'
 import { stateOf } from '../../src/operate/state/state.js'
 import { readCertificate } from '../../src/pki/authorities.js'
 import { openPki } from '../../src/pki/pki.js'
-import { authorityDigest } from '../../src/render/identity.js'
+import { caDigest } from '../../src/render/identity.js'
 import { demo } from '../demo.js'
 
 const root = mkdtempSync(join(tmpdir(), 'quorate-backup-'))
-const applied: Applied = { v: 1, generation: 3, at: '2026-01-03T10:00:00Z', by: 'ann@desk', certificates: '', cluster: demo }
-/** All hosts respond with this text, except those whose address contains `silent`. etcd does not run. */
+
+const applied: Applied = {
+  v: 1,
+  generation: 3,
+  at: '2026-01-03T10:00:00Z',
+  by: 'ann@desk',
+  certificates: '',
+  cluster: demo,
+}
+
+/**
+ * All hosts respond with this text, except those whose address contains `silent`. etcd does not
+ * run.
+ */
 const hostsSay = (text: string, silent = 'nobody'): void => {
   const silence = `case "$*" in *${silent}*) echo 'ssh: connect to host: No route to host' >&2; exit 255 ;; esac`
-  writeFileSync(join(root, 'ssh'), `#!/bin/sh\ncat > /dev/null\n${silence}\necho '${text}'\n`, { mode: 0o755 })
+  writeFileSync(join(root, 'ssh'), `#!/bin/sh\ncat > /dev/null\n${silence}\necho '${text}'\n`, {
+    mode: 0o755,
+  })
 }
+
 const codeOf = (work: Promise<unknown>): Promise<string> =>
   work.then(
     () => 'no error',
     (error) => (error.errors?.[0] ?? error).problem?.code ?? String(error),
   )
-const backUp = (): Promise<string> => codeOf(createBackup('demo', { emit: () => {}, signal: new AbortController().signal, to: root }))
+
+const backUp = (): Promise<string> =>
+  codeOf(createBackup('demo', { emit: () => {}, signal: new AbortController().signal, to: root }))
 
 beforeAll(async () => {
   vi.stubEnv('QUORATE_STATE', root)
@@ -35,39 +52,69 @@ beforeAll(async () => {
   const pki = await openPki(stateOf('demo', 'hosts').pki)
   await Promise.all([pki.adminTls(), pki.etcdTls(demo)])
 })
+
 beforeEach(() => keepApplied(stateOf('demo', 'hosts'), applied))
+
 afterAll(() => {
   vi.unstubAllEnvs()
   rmSync(root, { recursive: true, force: true })
 })
 
 it('a backup is refused if another operator has changed the cluster, because its file and keys would be outdated', async () => {
-  const authority = `authority ${authorityDigest((await readCertificate(stateOf('demo', 'hosts').pki)) ?? '')}`
-  const record = (generation: number): string => JSON.stringify({ ...applied, generation, at: `2026-01-0${generation}T10:00:00Z` })
-  hostsSay(`${authority}\napplied ${record(4)}`)
+  const ca = `CA ${caDigest((await readCertificate(stateOf('demo', 'hosts').pki)) ?? '')}`
+  const record = (generation: number): string =>
+    JSON.stringify({ ...applied, generation, at: `2026-01-0${generation}T10:00:00Z` })
+
+  hostsSay(`${ca}\napplied ${record(4)}`)
   expect(await backUp()).toBe(problemCodes['cluster-changed-elsewhere'])
-  hostsSay(`${authority}\napplied ${record(3)}`, controlPlanes(demo)[0]?.address)
+
+  hostsSay(`${ca}\napplied ${record(3)}`, controlPlanes(demo)[0]?.address)
   expect(await backUp()).toBe(problemCodes['etcd-snapshot-failed'])
+
   hostsSay('', '10.99')
   expect(await backUp()).toBe(problemCodes['ssh-connection-failed'])
 })
 
 it('a backup has the keys with which some API servers may already encrypt, if a change was not completed', async () => {
   const [old, later] = ['/etc/kubernetes/old.yaml', '/etc/kubernetes/new.yaml']
-  const using = (path: string): Cluster => ({ ...demo, extraArgs: { apiServer: { 'encryption-provider-config': path } } })
+
+  const using = (path: string): Cluster => ({
+    ...demo,
+    extraArgs: { apiServer: { 'encryption-provider-config': path } },
+  })
+
   const fleet = fakeFleet(demo.machines)
   const files = (begun?: Cluster) => readFlagFiles(fleet, using(old), begun)
   expect(await codeOf(files())).toBe(problemCodes['backup-file-missing'])
-  const store = (path: string) => Promise.all(controlPlanes(demo).map(({ name }) => fleet.machine(name).write([{ path, content: path }])))
+
+  const store = (path: string) =>
+    Promise.all(
+      controlPlanes(demo).map(({ name }) => fleet.machine(name).write([{ path, content: path }])),
+    )
+
   await store(old)
   expect(await files(using(later))).toEqual({ 'flags/encryption-provider-config': old })
+
   await store(later)
   expect(await files(using(later))).toEqual({ 'flags/encryption-provider-config': later })
-  expect(await readFlagFiles(fleet, demo, using(later))).toEqual({ 'flags/encryption-provider-config': later })
+  expect(await readFlagFiles(fleet, demo, using(later))).toEqual({
+    'flags/encryption-provider-config': later,
+  })
 })
 
 it('a backup of an external etcd is refused, because it could not be restored', async () => {
-  const external = { endpoints: ['https://10.99.0.9:2379'], caFile: 'ca', certFile: 'cert', keyFile: 'key', prefix: '/demo' }
-  await keepApplied(stateOf('demo', 'hosts'), { ...applied, cluster: { ...demo, etcd: { external } } })
+  const external = {
+    endpoints: ['https://10.99.0.9:2379'],
+    caFile: 'ca',
+    certFile: 'cert',
+    keyFile: 'key',
+    prefix: '/demo',
+  }
+
+  await keepApplied(stateOf('demo', 'hosts'), {
+    ...applied,
+    cluster: { ...demo, etcd: { external } },
+  })
+
   expect(await backUp()).toBe(problemCodes['etcd-is-external'])
 })

@@ -8,10 +8,22 @@ import { demo } from '../demo.js'
 import { changeOf } from './state-root.js'
 
 export const holds = (id: string): CheckResult => ({ id, claim: id, verdict: 'True', evidence: '' })
-export const fails = (id: string, ...machines: string[]): CheckResult => ({ ...holds(id), verdict: 'False', machines })
 
-/** A healthy cluster on hosts that was built from the file `running`. By default, that is still its file. */
-export const baselineOf = (intent: Intent, more: Partial<Baseline> = {}, running = more.cluster ?? demo): Baseline => ({
+export const fails = (id: string, ...machines: string[]): CheckResult => ({
+  ...holds(id),
+  verdict: 'False',
+  machines,
+})
+
+/**
+ * A healthy cluster on hosts that was built from the file `running`. By default, that is still its
+ * file.
+ */
+export const baselineOf = (
+  intent: Intent,
+  more: Partial<Baseline> = {},
+  running = more.cluster ?? demo,
+): Baseline => ({
   intent,
   cluster: running,
   place: 'hosts',
@@ -21,7 +33,12 @@ export const baselineOf = (intent: Intent, more: Partial<Baseline> = {}, running
   files: [running],
   served: true,
   off: [],
-  owners: new Map((more.cluster ?? running).machines.map(({ name }) => [name, { authority: 'own', name: running.name }])),
+  owners: new Map(
+    (more.cluster ?? running).machines.map(({ name }) => [
+      name,
+      { authority: 'own', name: running.name },
+    ]),
+  ),
   unanswered: new Map(),
   absent: [],
   checks: [holds('endpoint/answers')],
@@ -33,9 +50,20 @@ export const planWith = (...steps: Partial<PlannedStep>[]): Plan => ({
   cluster: demo.name,
   stages: [],
   batches: [],
-  steps: steps.map((step, i) => ({ id: `step/${i}`, stage: '', title: '', needs: [], lane: 'any', risk: 'none', state: 'todo', ...step })),
+  steps: steps.map((step, i) => ({
+    id: `step/${i}`,
+    stage: '',
+    title: '',
+    needs: [],
+    lane: 'any',
+    risk: 'none',
+    state: 'todo',
+    ...step,
+  })),
 })
 
 /** Each problem as its name, followed by its machine if it has one. */
 export const namesOf = (problems: readonly Problem[]): string[] =>
-  problems.map(({ code, machine = '' }) => `${Object.entries(problemCodes).find(([, known]) => known === code)?.[0]} ${machine}`.trim())
+  problems.map(({ code, machine = '' }) =>
+    `${Object.entries(problemCodes).find(([, known]) => known === code)?.[0]} ${machine}`.trim(),
+  )

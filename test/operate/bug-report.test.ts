@@ -12,8 +12,15 @@ import { filterRecord } from '../../src/operate/bug-report/records.js'
 import { keepApplied } from '../../src/operate/state/applied.js'
 import { stateOf } from '../../src/operate/state/state.js'
 
-const [inFile, inVariable, inValues, inComment] = ['correct leader', 'b@ttery/staple', 'tr0ub4dor', 'letmein']
+const [inFile, inVariable, inValues, inComment] = [
+  'correct leader',
+  'b@ttery/staple',
+  'tr0ub4dor',
+  'letmein',
+]
+
 const key = '-----BEGIN PRIVATE KEY-----\nc2hvcnQga2V5\n-----END PRIVATE KEY-----'
+
 const text = `apiVersion: quorate.dev/v1alpha1
 kind: Cluster
 metadata: { name: planted }
@@ -39,6 +46,7 @@ spec:
         version: 1.0.0
         values: { db: ${inValues} }
 `
+
 let dir: string
 
 beforeEach(() => {
@@ -55,16 +63,31 @@ afterEach(() => {
 const reportOf = async (clusterFile: string, name?: string) => {
   const [file, path] = [join(dir, 'cluster.yaml'), join(dir, 'report.tar.gz')]
   writeFileSync(file, clusterFile)
-  const report = await bugReport(name ?? file, path, { emit: () => {}, signal: new AbortController().signal })
+
+  const report = await bugReport(name ?? file, path, {
+    emit: () => {},
+    signal: new AbortController().signal,
+  })
+
   expect(statSync(path).mode & 0o777).toBe(0o600)
+
   const content = String(execFileSync('tar', ['-xOzf', path]))
-  for (const secret of [inFile, inVariable, encodeURIComponent(inVariable), btoa(inFile), inValues, inComment, 'c2hvcnQga2V5'])
+  for (const secret of [
+    inFile,
+    inVariable,
+    encodeURIComponent(inVariable),
+    btoa(inFile),
+    inValues,
+    inComment,
+    'c2hvcnQga2V5',
+  ])
     expect(content).not.toContain(secret)
+
   return { ...report, content }
 }
 
 it('has the file and the journal of a cluster that does not run, without the planted secrets', async () => {
-  const said = [
+  const output = [
     `denied for ${inFile}`,
     `GET /?q=${encodeURIComponent(inVariable)}`,
     btoa(inFile),
@@ -72,12 +95,30 @@ it('has the file and the journal of a cluster that does not run, without the pla
     key,
     'an ordinary note',
   ]
+
   mkdirSync(join(dir, 'state/journal'), { recursive: true })
-  writeFileSync(join(dir, 'state/journal/lab-planted.ndjson'), `{"cut\n${said.map((text) => `${JSON.stringify({ text })}\n`).join('')}`)
+  writeFileSync(
+    join(dir, 'state/journal/lab-planted.ndjson'),
+    `{"cut\n${output.map((text) => `${JSON.stringify({ text })}\n`).join('')}`,
+  )
+
   const { files, missing, content } = await reportOf(text)
-  expect(files, missing.join()).toEqual(['versions.json', 'cluster.yaml', 'journal.ndjson', 'missing.txt'])
-  expect(missing.map((what) => what.split(':')[0]).sort()).toEqual(['the checks', 'the logs of m-1'])
-  for (const kept of ['{"text":"an ordinary note"}', '{"text":"denied for (hidden)"}', 'address: 10.99.0.21'])
+  expect(files, missing.join()).toEqual([
+    'versions.json',
+    'cluster.yaml',
+    'journal.ndjson',
+    'missing.txt',
+  ])
+  expect(missing.map((what) => what.split(':')[0]).sort()).toEqual([
+    'the checks',
+    'the logs of m-1',
+  ])
+
+  for (const kept of [
+    '{"text":"an ordinary note"}',
+    '{"text":"denied for (hidden)"}',
+    'address: 10.99.0.21',
+  ])
     expect(content).toContain(kept)
 })
 
@@ -91,13 +132,21 @@ it('has only the field names of a file that is not YAML, and the reason', async 
 it('has neither patches nor values of flags for a cluster that is given by its name', async () => {
   const patch = `spec: { containers: [{ name: kube-scheduler, env: [{ name: ID, value: ${inValues} }] }] }`
   writeFileSync(join(dir, 'kube-scheduler.yaml'), patch)
+
   const patched = `${text}  controlPlane: { patches: [kube-scheduler.yaml], extraArgs: { apiServer: { oidc-client-id: ${inComment} } } }\n`
   const { cluster } = loadCluster(patched, join(dir, 'cluster.yaml'))
   expect(JSON.stringify(cluster)).toContain(patch)
 
   const state = stateOf('planted', 'lab')
   mkdirSync(dirname(state.cluster), { recursive: true })
-  await keepApplied(state, { v: 1, cluster, certificates: '', generation: 1, by: 'test', at: '2026-01-02T10:00:00.000Z' })
+  await keepApplied(state, {
+    v: 1,
+    cluster,
+    certificates: '',
+    generation: 1,
+    by: 'test',
+    at: '2026-01-02T10:00:00.000Z',
+  })
 
   const { content } = await reportOf('', 'planted')
   expect(content).toContain('address: 10.99.0.21')
@@ -140,7 +189,10 @@ it('keeps the topology and the limits of components', () => {
     balancer: 'node-local',
     endpoint: { address: '10.99.0.10', port: 8443, ipv6Address: 'fd00::10' },
     etcd: { extraArgs: { 'quota-backend-bytes': 8589934592 } },
-    kubelet: { config: { maxPods: 50, syncFrequency: '1m' }, extraArgs: { 'feature-gates': 'A=true,B=false' } },
+    kubelet: {
+      config: { maxPods: 50, syncFrequency: '1m' },
+      extraArgs: { 'feature-gates': 'A=true,B=false' },
+    },
     registries: { 'localhost:5000': { mirrors: ['http://127.0.0.1:5001'], plainHttp: true } },
     machines: [{ name: 'm-1', address: '10.99.0.21', roles: ['etcd'] }],
   }
@@ -151,7 +203,11 @@ it('keeps the topology and the limits of components', () => {
 it('keeps the step, code and cause of a failure, and hides fields that it does not know', () => {
   const step = { type: 'step.failed', step: 'etcd/start/m-1', machine: 'm-1', ms: 12345 }
   const data = { exit: 1, stderr: 'no space left on device' }
-  const event = { ...step, diff: ['leader'], problem: { code: 'Q4002', data: { ...data, found: 123456, command: 'login leader' } } }
+  const event = {
+    ...step,
+    diff: ['leader'],
+    problem: { code: 'Q4002', data: { ...data, found: 123456, command: 'login leader' } },
+  }
 
   expect(filterRecord(event, new Set())).toEqual({
     ...step,

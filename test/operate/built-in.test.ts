@@ -8,10 +8,12 @@ import { fitBuiltIn, loadBuiltIn } from '../../src/operate/access/built-in.js'
 import { stateOf } from '../../src/operate/state/state.js'
 
 let root: string
+
 beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), 'built-in-'))
   vi.stubEnv('QUORATE_STATE', root)
 })
+
 afterEach(() => {
   vi.unstubAllEnvs()
   rmSync(root, { recursive: true })
@@ -23,6 +25,7 @@ const fit = async (power: number) => {
     (event) => event.type === 'warned' && warnings.push(describe(event.problem).message),
     () => power,
   )
+
   return { timing, warnings }
 }
 
@@ -35,17 +38,29 @@ const recordLab = (timing: string) => {
 
 it('gives a new lab on a slow computer the profile standard, and says so', async () => {
   expect(await fit(1)).toEqual({ timing: 'fast', warnings: [] })
-  expect(await fit(0.35)).toEqual({ timing: 'standard', warnings: [expect.stringMatching(/has 50 % .* gets the profile standard/)] })
+  expect(await fit(0.35)).toEqual({
+    timing: 'standard',
+    warnings: [expect.stringMatching(/has 50 % .* gets the profile standard/)],
+  })
 })
 
 it('keeps the profile of an existing lab in all commands, whatever the next measurement shows', async () => {
   recordLab('standard')
-  expect([await fit(8), (await loadBuiltIn()).timing]).toEqual([{ timing: 'standard', warnings: [] }, 'standard'])
+  expect([await fit(8), (await loadBuiltIn()).timing]).toEqual([
+    { timing: 'standard', warnings: [] },
+    'standard',
+  ])
+
   recordLab('fast')
   expect(await fit(0.1)).toEqual({ timing: 'fast', warnings: [] })
 })
 
 it('measures this computer, and knows the quota of a container', () => {
   expect(processorPower()).toBeGreaterThan(0)
-  expect(['50000 100000', 'max 100000', '-1 100000', ' '].map(quotaOf)).toEqual([0.5, Infinity, Infinity, Infinity])
+  expect(['50000 100000', 'max 100000', '-1 100000', ' '].map(quotaOf)).toEqual([
+    0.5,
+    Infinity,
+    Infinity,
+    Infinity,
+  ])
 })

@@ -16,33 +16,51 @@ import { changeOf, newStateForEachTest } from './state-root.js'
 
 newStateForEachTest()
 
-/** Never edit these files: earlier versions of quorate have written such records, and they still exist on machines and in backups. */
-const folder = resolve(import.meta.dirname, '../fixtures/records')
-const old = readdirSync(folder).map((name) => [name, readFileSync(join(folder, name), 'utf8')] as const)
+/**
+ * Never edit these files: earlier versions of quorate have written such records, and they still
+ * exist on machines and in backups.
+ */
+const directory = resolve(import.meta.dirname, '../fixtures/records')
+
+const old = readdirSync(directory).map(
+  (name) => [name, readFileSync(join(directory, name), 'utf8')] as const,
+)
 
 const state = () => stateOf('prod', 'hosts')
+
 const keep = (text: string): void => {
   mkdirSync(state().dir, { recursive: true })
   writeFileSync(state().cluster, text)
 }
+
 const codeOf = (work: Promise<unknown>): Promise<unknown> =>
   work.then(
     () => 'none',
     (error: ProblemError) => error.problem?.code ?? error,
   )
 
-it.each(old)('the record %s of an earlier version works, and applying the same file is no change', async (_, text) => {
-  keep(text)
-  const applied = (await readApplied(state())) as Applied
-  expect(applied).toMatchObject(JSON.parse(text))
-  await openPki(state().pki)
-  const { cluster } = applied
-  await recordIntended({ cluster: reversed(cluster), fleet: fakeFleet(cluster.machines), state: state() })
-  expect(existsSync(state().intended)).toBe(false)
-})
+it.each(old)(
+  'the record %s of an earlier version works, and applying the same file is no change',
+  async (_, text) => {
+    keep(text)
+    const applied = (await readApplied(state())) as Applied
+    expect(applied).toMatchObject(JSON.parse(text))
+
+    await openPki(state().pki)
+    const { cluster } = applied
+    await recordIntended({
+      cluster: reversed(cluster),
+      fleet: fakeFleet(cluster.machines),
+      state: state(),
+    })
+
+    expect(existsSync(state().intended)).toBe(false)
+  },
+)
 
 /** The same cluster with its fields in another order, as a later version may write them. */
-const reversed = (cluster: Cluster): Cluster => Object.fromEntries(Object.entries(cluster).reverse()) as unknown as Cluster
+const reversed = (cluster: Cluster): Cluster =>
+  Object.fromEntries(Object.entries(cluster).reverse()) as unknown as Cluster
 
 it('reads all fields of a record that this version writes', () => {
   for (const [file, cluster] of examples) {
@@ -53,7 +71,10 @@ it('reads all fields of a record that this version writes', () => {
       earlier: cluster.machines,
       abandoned: [cluster],
     })
-    expect(parseChange(JSON.stringify(change), file), file).toEqual(JSON.parse(JSON.stringify(change)))
+
+    expect(parseChange(JSON.stringify(change), file), file).toEqual(
+      JSON.parse(JSON.stringify(change)),
+    )
   }
 })
 
@@ -61,20 +82,34 @@ describe('a record that this version cannot read', () => {
   const record = JSON.parse(old[0]?.[1] ?? '') as Applied
   const { cluster } = record
   const newer = {
-    'an unknown field': { ...record, cluster: { ...cluster, network: { ...cluster.network, ipv6: true } } },
+    'an unknown field': {
+      ...record,
+      cluster: { ...cluster, network: { ...cluster.network, ipv6: true } },
+    },
     'an unknown value': { ...record, cluster: { ...cluster, balancer: 'envoy' } },
     'another version of the format': { ...record, v: 2 },
   }
 
-  it.each(Object.entries(newer))('stops all commands, and says to update quorate: %s', async (_, change) => {
-    const text = JSON.stringify(change)
-    keep(text)
-    expect(await codeOf(findTarget('prod', () => {}))).toBe('Q4053')
-    expect(await codeOf(recordIntended({ cluster, fleet: fakeFleet(cluster.machines), state: state() }))).toBe('Q4053')
-    expect(() => targetOf({ ...cluster, versionByDefault: true }, 'hosts')).toThrow(expect.objectContaining({ name: 'ProblemError' }))
-    expect(() => appliedIn({ texts: { 'applied.json': text } } as never)).toThrow(expect.objectContaining({ name: 'ProblemError' }))
-    expect(readFileSync(state().cluster, 'utf8')).toBe(text)
-  })
+  it.each(Object.entries(newer))(
+    'stops all commands, and says to update quorate: %s',
+    async (_, change) => {
+      const text = JSON.stringify(change)
+      keep(text)
+      expect(await codeOf(findTarget('prod', () => {}))).toBe('Q4053')
+      expect(
+        await codeOf(
+          recordIntended({ cluster, fleet: fakeFleet(cluster.machines), state: state() }),
+        ),
+      ).toBe('Q4053')
+      expect(() => targetOf({ ...cluster, versionByDefault: true }, 'hosts')).toThrow(
+        expect.objectContaining({ name: 'ProblemError' }),
+      )
+      expect(() => appliedIn({ texts: { 'applied.json': text } } as never)).toThrow(
+        expect.objectContaining({ name: 'ProblemError' }),
+      )
+      expect(readFileSync(state().cluster, 'utf8')).toBe(text)
+    },
+  )
 
   it('is not taken for a new cluster if it is damaged', async () => {
     keep('{"v": 1, "gene')

@@ -24,12 +24,19 @@ import {
   renewCertificates,
 } from '../../src/operate/index.js'
 import { planCluster } from '../../src/operate/reconcile/plan/build.js'
-import { examineVersionChange } from '../../src/operate/reconcile/versions/kubernetes.js'
+import { validateVersionChange } from '../../src/operate/reconcile/versions/kubernetes.js'
 import { keepApplied, keepIntended } from '../../src/operate/state/applied.js'
 import { stateOf } from '../../src/operate/state/state.js'
 import { startRun } from '../../src/run/journal.js'
 import { baselineOf, fails, namesOf, planWith } from './baseline.js'
-import { changeOptions, dryRunOf, fakeHosts, ownedBy, recordServing, thrownBy } from './fake-hosts.js'
+import {
+  changeOptions,
+  dryRunOf,
+  fakeHosts,
+  ownedBy,
+  recordServing,
+  thrownBy,
+} from './fake-hosts.js'
 import { fakeWorld } from './fake-world.js'
 import { changeOf, newStateForEachTest, root } from './state-root.js'
 
@@ -44,32 +51,54 @@ const options = { emit: () => {}, signal: new AbortController().signal }
 const unhealthy = (from: string, to: string, more: Partial<Baseline> = {}): Baseline =>
   baselineOf(
     { kind: 'apply', version: 'any' },
-    { cluster: { ...cluster, kubernetesVersion: to }, checks: [fails('nodes/ready', 'w-1')], ...more },
+    {
+      cluster: { ...cluster, kubernetesVersion: to },
+      checks: [fails('nodes/ready', 'w-1')],
+      ...more,
+    },
     { ...cluster, kubernetesVersion: from },
   )
-const refused = (baseline: Baseline): string[] => namesOf([...firstRefusals(baseline), ...refusalsOf(baseline, planWith(), {})])
+
+const refused = (baseline: Baseline): string[] =>
+  namesOf([...firstRefusals(baseline), ...refusalsOf(baseline, planWith(), {})])
 
 it('a return to the previous version only requires an API server, because it is often a repair', async () => {
   const baseline = unhealthy(next, old)
-  const examine = (ready: boolean) =>
-    examineVersionChange({ baseline, session: async () => ({ ctx: { api: async () => (ready ? {} : undefined) } }) } as unknown as Context)
-  expect([refused(baseline), await examine(true)]).toEqual([[], []])
-  await expect(examine(false)).rejects.toThrow('Q4')
+
+  const validate = (ready: boolean) =>
+    validateVersionChange({
+      baseline,
+      session: async () => ({ ctx: { api: async () => (ready ? {} : undefined) } }),
+    } as unknown as Context)
+
+  expect([refused(baseline), await validate(true)]).toEqual([[], []])
+  await expect(validate(false)).rejects.toThrow('Q4')
 })
 
 it('an upgrade does not leave a kubelet more than three minor versions behind', async () => {
   const keep = { kubelet: '/usr/bin/kubelet', cgroupDriver: 'systemd', kubeletVersion: 'v1.30.2' }
-  const before = { ...cluster, kubernetesVersion: 'v1.33.4', machines: cluster.machines.map((machine) => ({ ...machine, keep })) }
-  const examine = (kubernetesVersion: string) =>
-    examineVersionChange({
-      baseline: baselineOf({ kind: 'apply', version: 'any' }, { cluster: { ...cluster, kubernetesVersion }, checks: [] }, before),
+  const before = {
+    ...cluster,
+    kubernetesVersion: 'v1.33.4',
+    machines: cluster.machines.map((machine) => ({ ...machine, keep })),
+  }
+
+  const validate = (kubernetesVersion: string) =>
+    validateVersionChange({
+      baseline: baselineOf(
+        { kind: 'apply', version: 'any' },
+        { cluster: { ...cluster, kubernetesVersion }, checks: [] },
+        before,
+      ),
       session: async () => ({ ctx: {} }),
     })
-  expect(namesOf(await examine('v1.34.3'))).toEqual(['kubelets-too-old'])
-  expect(await examine('v1.33.5')).toEqual([])
+
+  expect(namesOf(await validate('v1.34.3'))).toEqual(['kubelets-too-old'])
+  expect(await validate('v1.33.5')).toEqual([])
 })
 
-const previewOf = (change) => dryRunOf(applyMachineChange(change, { ...changeOptions(), dryRun: true }))
+const previewOf = (change) =>
+  dryRunOf(applyMachineChange(change, { ...changeOptions(), dryRun: true }))
 
 describe('a file with a newer version', () => {
   it('is not applied unless all checks pass', () => {
@@ -80,7 +109,11 @@ describe('a file with a newer version', () => {
 
   it('is applied without them after an interruption, because the machines run both versions', () => {
     const versionChange = { from: old, to: next, ended: false }
-    const intended = changeOf({ ...cluster, kubernetesVersion: next }, { generation: 2, versionChange })
+    const intended = changeOf(
+      { ...cluster, kubernetesVersion: next },
+      { generation: 2, versionChange },
+    )
+
     expect(refused(unhealthy(old, next, { intended }))).toEqual([])
     expect(refused(unhealthy(old, old, { intended }))).toEqual([])
   })
@@ -89,12 +122,20 @@ describe('a file with a newer version', () => {
 it('new workers wait for the API servers in an upgrade, also in one that was interrupted', async () => {
   const { state } = targetOf(cluster, 'hosts')
   mkdirSync(state.dir, { recursive: true })
+
   const changeTo = async (kubernetesVersion: string) => {
-    const session = { cluster: { ...cluster, kubernetesVersion }, state, ctx: { facts: async () => undefined } } as unknown as Session
+    const session = {
+      cluster: { ...cluster, kubernetesVersion },
+      state,
+      ctx: { facts: async () => undefined },
+    } as unknown as Session
+
     return (await servingOf(session, new Set())).versionChange
   }
+
   await keepApplied(state, changeOf({ ...cluster, kubernetesVersion: old }))
   expect([await changeTo(next), await changeTo(old)]).toEqual(['upgrade', undefined])
+
   const versionChange = { from: old, to: next, ended: false }
   await keepIntended(state, changeOf(cluster, { generation: 2, versionChange }))
   expect([await changeTo(next), await changeTo(old)]).toEqual(['upgrade', 'downgrade'])
@@ -105,6 +146,7 @@ describe('a new file for an older cluster', () => {
     const state = stateOf(cluster.name, place)
     mkdirSync(state.dir, { recursive: true })
     await keepApplied(state, changeOf({ ...cluster, kubernetesVersion: old }))
+
     const file = join(root, 'new.yaml')
     writeFileSync(file, text)
     return file
@@ -113,25 +155,46 @@ describe('a new file for an older cluster', () => {
   it('upgrades the cluster with no command that has another purpose', async () => {
     const file = await existing('lab')
     const all = { ...startRun(), ...options, source: 'auto' } as const
-    const remains = { cluster: cluster.name, members: 3, copies: [], damaged: [], unexamined: [], empty: [], silent: [] }
+    const remains = {
+      cluster: cluster.name,
+      members: 3,
+      copies: [],
+      damaged: [],
+      unexamined: [],
+      empty: [],
+      silent: [],
+    }
+
     const commands = {
-      'machine add': async () => applyMachineChange(await prepareAdd(file, { machines: [{ name: 'w-9' }] }), all),
+      'machine add': async () =>
+        applyMachineChange(await prepareAdd(file, { machines: [{ name: 'w-9' }] }), all),
       'machine remove': async () => applyMachineChange(await prepareRemove(file, ['w-2']), all),
       'machine replace': async () => applyMachineChange(await prepareReplace(file, 'w-1'), all),
-      'machine replace --address': async () => applyMachineChange(await prepareMove(file, 'w-1', '10.99.0.99'), all),
+      'machine replace --address': async () =>
+        applyMachineChange(await prepareMove(file, 'w-1', '10.99.0.99'), all),
       recover: () => recover(file, remains, cluster.name, all),
     }
+
     for (const [verb, command] of Object.entries(commands))
-      await expect(command(), verb).rejects.toMatchObject({ problem: { code: 'Q4158', data: { from: old, to: next, file } } })
+      await expect(command(), verb).rejects.toMatchObject({
+        problem: { code: 'Q4158', data: { from: old, to: next, file } },
+      })
     expect(readFileSync(file, 'utf8')).toBe(text)
+
     writeFileSync(file, text.replace(next, old))
-    expect((await previewOf(await prepareAdd(file, { machines: [{ name: 'w-9' }] }))).refusals).toEqual([])
+    expect(
+      (await previewOf(await prepareAdd(file, { machines: [{ name: 'w-9' }] }))).refusals,
+    ).toEqual([])
   })
 
   it('does not stop these commands while an interrupted upgrade continues', async () => {
     const file = await existing('lab')
     const versionChange = { from: old, to: next, ended: false }
-    await keepIntended(stateOf(cluster.name, 'lab'), changeOf(cluster, { generation: 2, versionChange }))
+    await keepIntended(
+      stateOf(cluster.name, 'lab'),
+      changeOf(cluster, { generation: 2, versionChange }),
+    )
+
     const planned = await previewOf(await prepareReplace(file, 'w-1'))
     expect(planned).toMatchObject({ version: { from: old, to: next }, refusals: [] })
   })
@@ -141,29 +204,45 @@ describe('a new file for an older cluster', () => {
     const file = await existing('hosts')
     const applied = JSON.stringify(changeOf(cluster, { generation: 2, at: '2026-12-25T10:00:00Z' }))
     fakeHosts(ownedBy(`${owner}applied ${applied}\n`))
-    expect(await thrownBy(renewCertificates(file, changeOptions()))).toMatchObject([{ code: 'Q4050' }])
+
+    expect(await thrownBy(renewCertificates(file, changeOptions()))).toMatchObject([
+      { code: 'Q4050' },
+    ])
   })
 
   it('is an upgrade for apply, which the plan shows first', async () => {
     const file = await existing('lab')
     const { plan: planned } = await plan(file, options)
     expect(planned.version).toEqual({ from: old, to: next })
-    const pen = { glyphs: glyphsFor({}), paint: palette(false), columns: 80 }
-    for (const first of [planLines(planned, pen)[0], planTable(planned, pen).split('\n')[0]])
+
+    const style = { glyphs: glyphsFor({}), palette: palette(false), columns: 80 }
+    for (const first of [planLines(planned, style)[0], planTable(planned, style).split('\n')[0]])
       expect(first).toContain(`${old} becomes ${next}`)
   })
 })
 
 it('a return to an older version adds no control plane, unless an unfinished change has begun with it', async () => {
   const added = { name: 'cp-4', address: '10.99.0.24', roles: ['control-plane', 'etcd'] as Role[] }
-  const larger: Cluster = { ...cluster, kubernetesVersion: old, machines: [...cluster.machines, added] }
+  const larger: Cluster = {
+    ...cluster,
+    kubernetesVersion: old,
+    machines: [...cluster.machines, added],
+  }
+
   const world = fakeWorld(larger)
   try {
     const session = await world.session()
     mkdirSync(session.state.dir, { recursive: true })
     await keepApplied(session.state, changeOf({ ...cluster, kubernetesVersion: next }))
-    await expect(planCluster(session, undefined)).rejects.toMatchObject({ problem: { code: 'Q4163', data: { names: 'cp-4' } } })
-    await keepIntended(session.state, changeOf({ ...larger, kubernetesVersion: next }, { generation: 2 }))
+    await expect(planCluster(session, undefined)).rejects.toMatchObject({
+      problem: { code: 'Q4163', data: { names: 'cp-4' } },
+    })
+
+    await keepIntended(
+      session.state,
+      changeOf({ ...larger, kubernetesVersion: next }, { generation: 2 }),
+    )
+
     expect((await planCluster(session, undefined)).cluster).toBe(cluster.name)
   } finally {
     world.remove()

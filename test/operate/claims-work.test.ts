@@ -7,7 +7,7 @@ import { type Excused, nothingExcused } from '../../src/model/excused.js'
 import { openConnections } from '../../src/observe/connections.js'
 import type { Session } from '../../src/operate/access/session.js'
 import { observeBaseline } from '../../src/operate/change/baseline.js'
-import { claimsWork, observing } from '../../src/operate/change/claims-work.js'
+import { checksWork, observing } from '../../src/operate/change/claims-work.js'
 import { warnOfBaseline } from '../../src/operate/change/compare.js'
 import type { Context } from '../../src/operate/change/context.js'
 import { excusesOf } from '../../src/operate/change/excuses.js'
@@ -17,14 +17,20 @@ import { neverMs } from '../never.js'
 import { baselineOf, planWith } from './baseline.js'
 
 const endpoints = controlPlanes(demo).map(({ address }) => `https://${address}:2379`)
-const cluster: Cluster = { ...demo, etcd: { external: { endpoints, caFile: 'a', certFile: 'b', keyFile: 'c' } } }
+
+const cluster: Cluster = {
+  ...demo,
+  etcd: { external: { endpoints, caFile: 'a', certFile: 'b', keyFile: 'c' } },
+}
 
 let world: World
 let session: Session
 const events: EventBody[] = []
+
 beforeEach(async () => {
   events.length = 0
   world = await World.start(demo)
+
   const tls = { adminTls: world.admin, etcdTls: world.admin }
   session = {
     cluster,
@@ -34,14 +40,23 @@ beforeEach(async () => {
     ctx: { emit: (one: EventBody) => events.push(one), inService: async () => true },
   } as unknown as Session
 })
+
 afterEach(() => {
   session.connections?.close()
   world.stop()
 })
 
-/** What the path excuses before the file is applied. Emits its warnings. No request times out, because that would be excused, too. */
+/**
+ * What the path excuses before the file is applied. Emits its warnings. No request times out,
+ * because that would be excused, too.
+ */
 const begin = async (): Promise<Excused> => {
-  const checks = await checkCluster({ ...(await observing(session)), withAdvice: false, deadlineMs: neverMs })
+  const checks = await checkCluster({
+    ...(await observing(session)),
+    withAdvice: false,
+    deadlineMs: neverMs,
+  })
+
   const baseline = { ...baselineOf({ kind: 'apply' }, { cluster }), checks }
   const excused = excusesOf(baseline)
   warnOfBaseline({ baseline, options: { emit: session.ctx.emit, excused } } as Context, planWith())
@@ -50,32 +65,43 @@ const begin = async (): Promise<Excused> => {
 
 const finish = async (excused: Excused): Promise<CheckResult[]> => {
   let results: CheckResult[] = []
+
   const hold = (now: CheckResult[]): void => {
     results = now
   }
-  await claimsWork({ ...session, excused }, { changed: () => true, hold }).run(session.ctx, '')
+
+  await checksWork({ ...session, excused }, { changed: () => true, hold }).run(session.ctx, '')
   return results
 }
 
 it("warns before a change about a member of the user's own etcd that is down, and does not wait for it", async () => {
   world.observed.etcd = world.observed.etcd.filter(({ machine }) => machine !== 'cp-3')
   const excused = await begin()
-  expect(events).toMatchObject([{ type: 'warned', problem: { severity: 'warning', data: { name: '10.99.0.23:2379' } } }])
+  expect(events).toMatchObject([
+    { type: 'warned', problem: { severity: 'warning', data: { name: '10.99.0.23:2379' } } },
+  ])
+
   const results = await finish(excused)
-  const failed = results.filter((one) => one.verdict !== 'True').map((one) => one.id)
+  const failed = results.filter((result) => result.verdict !== 'True').map((result) => result.id)
   expect(failed).toContain('etcd/members')
   expect(failed.filter((id) => !id.startsWith('etcd/'))).toEqual([])
 })
 
 it('waits for what the change can repair', async () => {
   world.takeDown('10.99.0.23')
-  const baseline = await observeBaseline(baselineOf({ kind: 'apply' }, { cluster }), async () => session)
+  const baseline = await observeBaseline(
+    baselineOf({ kind: 'apply' }, { cluster }),
+    async () => session,
+  )
+
   expect(baseline.checks.find(({ id }) => id === 'control-plane/ready')?.verdict).toBe('False')
   expect(Object.keys(excusesOf(baseline).claims)).not.toContain('control-plane/ready')
+
   const dials = (): number => world.asked.filter((one) => one === 'dial 10.99.0.23').length
   const before = dials()
   const finished = finish(nothingExcused)
   await expect.poll(dials).toBeGreaterThan(before + 10)
+
   world.down.clear()
   expect((await finished).every((one) => one.verdict === 'True')).toBe(true)
 })

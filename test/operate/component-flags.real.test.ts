@@ -6,7 +6,7 @@ import { createInterface } from 'node:readline'
 import { describe, expect, it } from 'vitest'
 import { parse, stringify } from 'yaml'
 import { runProcess } from '../../src/machine/process.js'
-import { examineComponentFlags } from '../../src/operate/reconcile/validation/component-flags.js'
+import { validateComponentFlags } from '../../src/operate/reconcile/validation/component-flags.js'
 import { renderEtcdConfig } from '../../src/render/etcd.js'
 import { apiServerBinary } from '../client/support/api-server.js'
 import { etcdBinary, freePort } from '../client/support/etcd-cluster.js'
@@ -17,16 +17,25 @@ const programs = { etcd: etcdBinary(), 'kube-apiserver': apiServerBinary() }
 
 describe.skipIf(!programs.etcd || !programs['kube-apiserver'])('flags of the user', () => {
   const rejected = async (apiServer, extraArgs) => {
-    const run = (program: string, args) => runProcess([programs[program], ...args], { allowFailure: true })
-    return (await examineComponentFlags(stacked({ extraArgs: { apiServer }, etcd: { extraArgs } }), run)).map(({ path }) => path.at(-1))
+    const run = (program: string, args) =>
+      runProcess([programs[program], ...args], { allowFailure: true })
+
+    return (
+      await validateComponentFlags(stacked({ extraArgs: { apiServer }, etcd: { extraArgs } }), run)
+    ).map(({ path }) => path.at(-1))
   }
 
   it('are accepted if their programs know them', async () =>
-    expect(await rejected({ 'event-ttl': '2h' }, { 'quota-backend-bytes': '8589934592' })).toEqual([]))
+    expect(await rejected({ 'event-ttl': '2h' }, { 'quota-backend-bytes': '8589934592' })).toEqual(
+      [],
+    ))
 
   it('are each named if their programs reject the name, the value or a feature gate', async () =>
     expect(
-      await rejected({ v: '2', 'event-tll': '2h', 'event-ttl': '2x', 'feature-gates': 'None=true' }, { quota: '1', 'pre-vote': 'maybe' }),
+      await rejected(
+        { v: '2', 'event-tll': '2h', 'event-ttl': '2x', 'feature-gates': 'None=true' },
+        { quota: '1', 'pre-vote': 'maybe' },
+      ),
     ).toEqual(['event-tll', 'event-ttl', 'feature-gates', 'quota', 'pre-vote']))
 
   it('mean the same in the configuration file of etcd', async () => {
@@ -38,10 +47,15 @@ describe.skipIf(!programs.etcd || !programs['kube-apiserver'])('flags of the use
       'log-outputs': 'stderr',
       'feature-gates': 'StopGRPCServiceOnDefrag=true',
     }
+
     const cluster = stacked({ etcd: { extraArgs } })
     const dir = mkdtempSync(join(tmpdir(), 'quorate-etcd-'))
-    const [client, peer] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`]
+    const [client, peer] = [
+      `http://127.0.0.1:${await freePort()}`,
+      `http://127.0.0.1:${await freePort()}`,
+    ]
     const rendered = Object.entries(parse(renderEtcdConfig(cluster, named(cluster, 'cp-1'), fast)))
+
     const local = {
       name: 'a',
       'data-dir': dir,
@@ -49,23 +63,31 @@ describe.skipIf(!programs.etcd || !programs['kube-apiserver'])('flags of the use
       'listen-client-urls': client,
       'advertise-client-urls': client,
     }
+
     const config = {
       ...Object.fromEntries(rendered.filter(([name]) => name in extraArgs)),
       ...local,
       'listen-peer-urls': peer,
       'initial-advertise-peer-urls': peer,
     }
+
     writeFileSync(join(dir, 'etcd.yaml'), stringify(config))
-    const etcd = spawn(programs.etcd, [`--config-file=${dir}/etcd.yaml`], { stdio: ['ignore', 'ignore', 'pipe'] })
+    const etcd = spawn(programs.etcd, [`--config-file=${dir}/etcd.yaml`], {
+      stdio: ['ignore', 'ignore', 'pipe'],
+    })
+
     try {
       let last = ''
-      for await (last of createInterface(etcd.stderr)) if (last.includes('starting an etcd server')) break
+      for await (last of createInterface(etcd.stderr))
+        if (last.includes('starting an etcd server')) break
       expect(JSON.parse(last)).toMatchObject({
         'quota-backend-bytes': 8589934592,
         'corrupt-check-time-interval': '1h30m0s',
         'auto-compaction-retention': '8h0m0s',
         'pre-vote': false,
-        'feature-gates': expect.stringMatching(/CompactHashCheck=true.*StopGRPCServiceOnDefrag=true/),
+        'feature-gates': expect.stringMatching(
+          /CompactHashCheck=true.*StopGRPCServiceOnDefrag=true/,
+        ),
       })
     } finally {
       await endChild(etcd)

@@ -1,4 +1,14 @@
-import { chmodSync, chownSync, lstatSync, mkdtempSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
+import {
+  chmodSync,
+  chownSync,
+  lstatSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
@@ -8,11 +18,13 @@ import { editClusterFile } from '../../src/operate/commands/edit-cluster-file.js
 const text = initText({ name: 'prod', controlPlanes: 3, workers: 2, balancers: 2, zones: 3 })
 let root = ''
 let file = ''
+
 beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), 'quorate-edit-'))
   file = join(root, 'prod.yaml')
   writeFileSync(file, text)
 })
+
 afterEach(() => rmSync(root, { recursive: true, force: true }))
 
 const edit = () => editClusterFile(file, (before) => `# by quorate\n${before}`)
@@ -29,6 +41,7 @@ it('a change with several parts saves the cluster file once, so later edits stay
   const { save } = await edit()
   await save()
   expect(readFileSync(file, 'utf8')).toBe(`# by quorate\n${text}`)
+
   writeFileSync(file, text)
   await save()
   expect(readFileSync(file, 'utf8')).toBe(text)
@@ -37,13 +50,16 @@ it('a change with several parts saves the cluster file once, so later edits stay
 it('a cluster file stays behind its symbolic link, with its mode and the owner who ran sudo', async () => {
   const link = join(root, 'cluster.yaml')
   symlinkSync('prod.yaml', link)
+
   const isRoot = process.getuid?.() === 0
   if (isRoot) chownSync(file, 1234, 1234)
   chmodSync(file, 0o664)
+
   const { save } = await editClusterFile(link, (before) => `# by quorate\n${before}`)
   await save()
   expect(lstatSync(link).isSymbolicLink()).toBe(true)
   expect(readFileSync(file, 'utf8')).toBe(`# by quorate\n${text}`)
   expect(statSync(file).mode & 0o777).toBe(0o664)
+
   if (isRoot) expect(statSync(file)).toMatchObject({ uid: 1234, gid: 1234 })
 })

@@ -11,5 +11,7 @@ it.each([
   [['3.7.4', '3.7.4'], '3.6', '3.7'],
   [['3.7'], '3.6', '3.7'],
 ])('members with %j and the version %s in the file need %s first', (versions, to, needed) => {
-  expect(etcdVersionRefusals(versions, to).map(({ data }) => data.version)).toEqual(needed ? [needed] : [])
+  expect(etcdVersionRefusals(versions, to).map(({ data }) => data.version)).toEqual(
+    needed ? [needed] : [],
+  )
 })

@@ -1,14 +1,25 @@
 import { expect, it } from 'vitest'
-import { allExaminations, runExaminations } from '../../src/operate/reconcile/validation/validations.js'
+import {
+  allValidations,
+  runValidations,
+} from '../../src/operate/reconcile/validation/validations.js'
 import { stacked } from '../render/clusters.js'
 
 it('runs only the examinations that a command selects', async () => {
   const running = stacked()
-  const cluster = stacked({ registries: { 'registry.example': { username: 'a', password: { file: '/absent/password' } } } })
-  const context = { target: { cluster, fleet: { isLab: false } }, baseline: { files: [{ ...running, registries: cluster.registries }] } }
+  const cluster = stacked({
+    registries: { 'registry.example': { username: 'a', password: { file: '/absent/password' } } },
+  })
+  const context = {
+    target: { cluster, fleet: { isLab: false } },
+    baseline: { files: [{ ...running, registries: cluster.registries }] },
+  }
   const lost = ['cp-1']
-  expect(allExaminations).toContain('pullPasswords')
-  expect(await runExaminations(['hostedFiles', 'pullPasswords'], context, lost)).toMatchObject([{ data: { source: '/absent/password' } }])
-  expect(await runExaminations(['pullPasswords'], context)).toEqual([])
-  expect(await runExaminations(['hostedFiles'], context, lost)).toEqual([])
+
+  expect(allValidations).toContain('pullPasswords')
+  expect(await runValidations(['hostedFiles', 'pullPasswords'], context, lost)).toMatchObject([
+    { data: { source: '/absent/password' } },
+  ])
+  expect(await runValidations(['pullPasswords'], context)).toEqual([])
+  expect(await runValidations(['hostedFiles'], context, lost)).toEqual([])
 })

@@ -4,13 +4,14 @@ import { isSilence } from '../../src/machine/ssh-errors.js'
 import { problemError } from '../../src/model/problem.js'
 import { openConnections } from '../../src/observe/connections.js'
 import { hasPassed, observeBaseline } from '../../src/operate/change/baseline.js'
-import { claimsWork } from '../../src/operate/change/claims-work.js'
+import { checksWork } from '../../src/operate/change/claims-work.js'
 import { failingFast } from '../../src/operate/change/fail-fast.js'
 import { World } from '../check/support/world.js'
 import { demo } from '../demo.js'
 import { baselineOf, fails, holds } from './baseline.js'
 
 const login = { address: '10.99.0.23', user: 'root', port: 22, said: 'no' }
+
 const unanswered = new Map([
   ['cp-3', problemError('ssh-connection-failed', login)],
   ['cp-2', problemError('ssh-login-refused', login)],
@@ -18,30 +19,65 @@ const unanswered = new Map([
 
 it('asks every machine again, except one that was silent or off', async () => {
   const baseline = baselineOf({ kind: 'apply' }, { unanswered, off: ['w-1'] })
-  const ask = (name, address = demo.machines.find((one) => one.name === name).address) =>
+
+  const query = (name, address = demo.machines.find((machine) => machine.name === name).address) =>
     failingFast({ machine: () => new FakeMachine(name, address) }, baseline)
       .machine(name)
       .sh('true')
       .then(() => 'asked', isSilence)
-  expect(await Promise.all([ask('cp-1'), ask('cp-2'), ask('cp-3'), ask('w-1')])).toEqual(['asked', 'asked', true, true])
+
+  expect(await Promise.all([query('cp-1'), query('cp-2'), query('cp-3'), query('w-1')])).toEqual([
+    'asked',
+    'asked',
+    true,
+    true,
+  ])
   // The running cluster has another host with this name.
-  expect(await ask('cp-3', '10.99.0.99')).toBe('asked')
+  expect(await query('cp-3', '10.99.0.99')).toBe('asked')
 })
 
-it('the baseline sends no command to a silent machine, but sees that its etcd member serves', async ({ onTestFinished }) => {
+it('the baseline sends no command to a silent machine, but sees that its etcd member serves', async ({
+  onTestFinished,
+}) => {
   const world = await World.start(demo)
-  const connections = openConnections({ cluster: demo, fleet: world.fleet, adminTls: world.admin, etcdTls: world.admin })
+  const connections = openConnections({
+    cluster: demo,
+    fleet: world.fleet,
+    adminTls: world.admin,
+    etcdTls: world.admin,
+  })
+
   onTestFinished(() => {
     connections.close()
     world.stop()
   })
+
   const silent = new FakeMachine('cp-3', login.address)
-  const fleet = { ...world.fleet, machine: (name) => (name === 'cp-3' ? silent : world.fleet.machine(name)) }
-  const session = { cluster: demo, fleet, connections, credentials: { api: world.admin, etcd: world.admin }, ctx: {} }
-  const observe = async () => {
-    const { checks } = await observeBaseline(baselineOf({ kind: 'maintenance' }, { unanswered }), async () => session)
-    return [checks.find(({ id }) => id === 'etcd/members').verdict, checks.find(({ verdict }) => verdict !== 'True').machines]
+  const fleet = {
+    ...world.fleet,
+    machine: (name) => (name === 'cp-3' ? silent : world.fleet.machine(name)),
   }
+
+  const session = {
+    cluster: demo,
+    fleet,
+    connections,
+    credentials: { api: world.admin, etcd: world.admin },
+    ctx: {},
+  }
+
+  const observe = async () => {
+    const { checks } = await observeBaseline(
+      baselineOf({ kind: 'maintenance' }, { unanswered }),
+      async () => session,
+    )
+
+    return [
+      checks.find(({ id }) => id === 'etcd/members').verdict,
+      checks.find(({ verdict }) => verdict !== 'True').machines,
+    ]
+  }
+
   // The baseline has real deadlines, which a busy computer can miss.
   await expect.poll(observe, { timeout: 100_000 }).toEqual(['True', ['cp-3']])
   expect(silent.scripts).toEqual([])
@@ -49,14 +85,33 @@ it('the baseline sends no command to a silent machine, but sees that its etcd me
 
 it('a plan reports the failures of the baseline without checking again', async () => {
   const before = [holds('endpoint/answers'), fails('nodes/ready', 'cp-3')]
-  const seen = await claimsWork({ connections: {} }, { changed: () => false, hold: () => {}, before }).observe()
-  expect(seen).toEqual({ state: 'todo', reason: expect.stringContaining('1 of 2 checks fail: nodes/ready') })
+  const seen = await checksWork(
+    { connections: {} },
+    { changed: () => false, hold: () => {}, before },
+  ).observe()
+
+  expect(seen).toEqual({
+    state: 'todo',
+    reason: expect.stringContaining('1 of 2 checks fail: nodes/ready'),
+  })
 })
 
 it('the checks of the baseline stand for a cluster only if it runs whole, and all of them have passed', () => {
-  const passed = { ...baselineOf({ kind: 'apply' }), files: [demo], absent: [], checks: [holds('nodes/ready')] }
+  const passed = {
+    ...baselineOf({ kind: 'apply' }),
+    files: [demo],
+    absent: [],
+    checks: [holds('nodes/ready')],
+  }
+
   expect(hasPassed(passed, structuredClone(demo))).toBe(true)
   expect(hasPassed(passed, { ...demo, machines: demo.machines.slice(1) })).toBe(false)
-  for (const other of [{ checks: [] }, { checks: [fails('nodes/ready', 'w-1')] }, { absent: ['w-1'] }, { files: [demo, demo] }])
+
+  for (const other of [
+    { checks: [] },
+    { checks: [fails('nodes/ready', 'w-1')] },
+    { absent: ['w-1'] },
+    { files: [demo, demo] },
+  ])
     expect(hasPassed({ ...passed, ...other }, demo), JSON.stringify(Object.keys(other))).toBe(false)
 })

@@ -20,21 +20,25 @@ const started: Promise<unknown>[] = []
 const asksOwner = (script: string): boolean => script.startsWith('# guest/observe/owner.sh')
 
 /** The lock logs in with `true` first. */
-const isLock = (script: string): boolean => script === 'true' || script.startsWith('# guest/machine/operator-lock.sh')
+const isLock = (script: string): boolean =>
+  script === 'true' || script.startsWith('# guest/machine/operator-lock.sh')
 
 /**
- * Until the test ends, every host is a machine in memory, also in the fleets that a command opens itself. No program ssh runs and no port is
- * dialed. `others` returns what was sent apart from the lock and the question of identity.
+ * Until the test ends, every host is a machine in memory, also in the fleets that a command opens
+ * itself. No program ssh runs and no port is dialed. `others` returns what was sent apart from the
+ * lock and the question of identity.
  */
 export const fakeHosts = (respond?: Responder): { sent: string[]; others: () => string[] } => {
   const sent: string[] = []
   const fakes = new Map<string, FakeMachine>()
+
   const fakeOf = ({ name, address }: SshMachine, request: string): FakeMachine => {
     sent.push(request)
     const fake = fakes.get(`${name} ${address}`) ?? new FakeMachine(name, address, respond)
     fakes.set(`${name} ${address}`, fake)
     return fake
   }
+
   const ssh = SshMachine.prototype
   const spies = [
     vi.spyOn(ssh, 'sh').mockImplementation(function (script, options) {
@@ -58,39 +62,64 @@ export const fakeHosts = (respond?: Responder): { sent: string[]; others: () => 
     }),
     vi.spyOn(ssh, 'forward').mockImplementation(async (host, port) => {
       sent.push(`dial ${host}:${port}`)
-      throw problemError('machine-port-unreachable', { host, port, reason: 'fake machines accept no connections' })
+      throw problemError('machine-port-unreachable', {
+        host,
+        port,
+        reason: 'fake machines accept no connections',
+      })
     }),
   ]
+
   onTestFinished(async () => {
     // After a timeout, a command still runs, and must not reach real hosts.
     await Promise.allSettled(started.splice(0))
     for (const spy of spies) spy.mockRestore()
   })
-  return { sent, others: () => sent.filter((script) => !isLock(script) && !asksOwner(script)).map((script) => script.split('\n')[0]) }
+
+  return {
+    sent,
+    others: () =>
+      sent
+        .filter((script) => !isLock(script) && !asksOwner(script))
+        .map((script) => script.split('\n')[0]),
+  }
 }
 
-/** Records a cluster on hosts as one that serves. Returns what its hosts answer to the question of identity. */
+/**
+ * Records a cluster on hosts as one that serves. Returns what its hosts answer to the question of
+ * identity.
+ */
 export const recordServing = async (cluster: Cluster): Promise<string> => {
   const state = stateOf(cluster.name, 'hosts')
   mkdirSync(state.dir, { recursive: true })
   await writeReadyKeys(state.pki)
+
   const pki = await openPki(state.pki)
   await Promise.all([pki.adminTls(), pki.etcdTls(cluster)])
   await keepApplied(state, changeOf(cluster))
   writeFileSync(state.served, '')
+
   return String(identityFile(cluster, (await readCertificate(state.pki)) ?? '').content)
 }
 
 /** Hosts that give this answer to the question of identity. */
 export const ownedBy =
-  (answer: string): Responder =>
+  (response: string): Responder =>
   (script) =>
-    asksOwner(script) ? { stdout: answer } : undefined
+    asksOwner(script) ? { stdout: response } : undefined
 
-/** Hosts that cannot be inspected. Then a change is refused without a plan, which would wait for the API. */
-export const withoutFacts: Responder = (script) => (script.includes('guest/preflight/facts.sh') ? { exit: 1 } : undefined)
+/**
+ * Hosts that cannot be inspected. Then a change is refused without a plan, which would wait for the
+ * API.
+ */
+export const withoutFacts: Responder = (script) =>
+  script.includes('guest/preflight/facts.sh') ? { exit: 1 } : undefined
 
-export const changeOptions = () => ({ ...startRun(), signal: new AbortController().signal, source: 'auto' as const })
+export const changeOptions = () => ({
+  ...startRun(),
+  signal: new AbortController().signal,
+  source: 'auto' as const,
+})
 
 const problemsIn = (error: unknown): Problem[] => {
   if (error instanceof AggregateError) return error.errors.flatMap(problemsIn)

@@ -16,11 +16,12 @@ import { entryConfigPaths } from '../../src/steps/units.js'
 import { type Keys, readKeys, writeKeys } from '../pki/ready.js'
 import { bootstrap } from '../plan/bootstrap.js'
 
-const words = (text: string): string[] => text.split(/\s+/).filter((word) => word.endsWith('.service') || word.endsWith('.socket'))
+const words = (text: string): string[] =>
+  text.split(/\s+/).filter((word) => word.endsWith('.service') || word.endsWith('.socket'))
 
 /**
- * Simulates the effect of the steps' scripts on systemd and etcdutl, and reports the resulting facts like a real machine. Everything except
- * these programs is real.
+ * Simulates the effect of the steps' scripts on systemd and etcdutl, and reports the resulting
+ * facts like a real machine. Everything except these programs is real.
  */
 const respond =
   (units: Map<string, Set<string>>): Responder =>
@@ -28,10 +29,13 @@ const respond =
     const active = units.get(machine.name) ?? new Set<string>()
     units.set(machine.name, active)
     if (script.includes('echo "clock')) {
-      const digests = Object.entries(machine.digests()).map(([path, digest]) => `${digest}  ${path}`)
+      const digests = Object.entries(machine.digests()).map(
+        ([path, digest]) => `${digest}  ${path}`,
+      )
       const present = machine.files.has(memberStamp) ? [`present ${etcdLog}`] : []
       const states = [...active].flatMap((unit) => [`Id=${unit}`, 'ActiveState=active'])
       const clock = `clock ${Date.now()}000000`
+
       const lines = [
         clock,
         `hostname ${machine.name}`,
@@ -42,29 +46,40 @@ const respond =
         ...states,
         ...digests,
         ...present,
-        ...entryConfigPaths.filter((path) => machine.files.has(path)).map((path) => `written ${path}`),
+        ...entryConfigPaths
+          .filter((path) => machine.files.has(path))
+          .map((path) => `written ${path}`),
         ...entryPrograms.map((path) => `present ${path}`),
         clock,
       ]
+
       return { stdout: `${lines.join('\n')}\n` }
     }
+
     if (script.startsWith('# guest/install/install-programs.sh')) {
       const stamp = machine.files.get(uploadStamp)
       if (stamp) machine.files.set(stampPath('bundle'), stamp)
       machine.files.delete(uploadStamp)
     }
+
     for (const line of script.split('\n')) {
-      if (/systemctl (start|restart|enable --now)/.test(line)) for (const unit of words(line)) active.add(unit)
-      if (/systemctl (stop|disable --now)/.test(line)) for (const unit of words(line)) active.delete(unit)
+      if (/systemctl (start|restart|enable --now)/.test(line))
+        for (const unit of words(line)) active.add(unit)
+      if (/systemctl (stop|disable --now)/.test(line))
+        for (const unit of words(line)) active.delete(unit)
+
       const removed = /^rm -f (\/var\/lib\/quorate\/\S+)/.exec(line)
       if (removed?.[1]) machine.files.delete(removed[1])
     }
+
     // The parameters of a guest script are variables at its start.
     for (const unit of words(/^units='?([^'\n]*)/m.exec(script)?.[1] ?? '')) active.add(unit)
     for (const path of /^manifests='?([^'\n]*)/m.exec(script)?.[1]?.split(' ') ?? [])
       machine.files.set(path, { content: Buffer.from(path), mode: 0o600 })
     if (script.includes('kubeadm init')) active.add('kubelet.service').add('containerd.service')
-    if (script.includes('etcdutl snapshot restore')) machine.files.set(memberStamp, { content: Buffer.from(machine.name), mode: 0o600 })
+    if (script.includes('etcdutl snapshot restore'))
+      machine.files.set(memberStamp, { content: Buffer.from(machine.name), mode: 0o600 })
+
     return {}
   }
 
@@ -77,7 +92,10 @@ export interface World {
   remove(): void
 }
 
-/** Keys of the previous world, which the next one continues to use: issuing all certificates again would take most of the time. */
+/**
+ * Keys of the previous world, which the next one continues to use: issuing all certificates again
+ * would take most of the time.
+ */
 let keys: Keys = new Map()
 
 /** A cluster of fake machines with a temporary state directory. */
@@ -86,13 +104,18 @@ export const fakeWorld = (cluster: Cluster, emit: Emit = () => {}): World => {
   const state = stateOf(cluster.name, 'hosts', root)
   const units = new Map<string, Set<string>>()
   let connected = true
-  const answer = respond(units)
-  const fleet = fakeFleet(cluster.machines, (...asked) => (connected ? answer(...asked) : { exit: 255, stderr: 'connection refused' }))
+  const response = respond(units)
+  const fleet = fakeFleet(cluster.machines, (...asked) =>
+    connected ? response(...asked) : { exit: 255, stderr: 'connection refused' },
+  )
   const done = new Set<string>()
+
   const remembered = (id: string): StepWork => ({
-    observe: async (_, machine) => (done.has(`${id}/${machine}`) ? { state: 'done' } : { state: 'todo', reason: 'not yet' }),
+    observe: async (_, machine) =>
+      done.has(`${id}/${machine}`) ? { state: 'done' } : { state: 'todo', reason: 'not yet' },
     run: async (_, machine) => void done.add(`${id}/${machine}`),
   })
+
   const whole = [
     'etcd/promote',
     'etcd/retire',
@@ -105,6 +128,7 @@ export const fakeWorld = (cluster: Cluster, emit: Emit = () => {}): World => {
     'claims/hold',
     'dns/placement',
   ]
+
   return {
     session: (readOnly = false, dataLost = []) => {
       if (!readOnly && !existsSync(state.pki)) writeKeys(state.pki, keys)
@@ -115,7 +139,8 @@ export const fakeWorld = (cluster: Cluster, emit: Emit = () => {}): World => {
           bundleDigest: 'bundle',
           readOnly,
           dataLost,
-          upload: async (name) => void (await fleet.machine(name).write([{ path: uploadStamp, content: 'bundle\n' }])),
+          upload: async (name) =>
+            void (await fleet.machine(name).write([{ path: uploadStamp, content: 'bundle\n' }])),
         },
       )
     },

@@ -6,7 +6,7 @@ import { stringify } from 'yaml'
 import { loadLocated } from '../../src/config/load.js'
 import { toYaml } from '../../src/config/to-yaml.js'
 import { describe } from '../../src/model/codes.js'
-import { formerHosts } from '../../src/operate/change/former-hosts.js'
+import { previousHosts } from '../../src/operate/change/former-hosts.js'
 import { keepApplied, keepIntended } from '../../src/operate/state/applied.js'
 import { findRecordedHost } from '../../src/operate/state/recorded-hosts.js'
 import { stateOf } from '../../src/operate/state/state.js'
@@ -34,12 +34,24 @@ const fileWith = (worker) =>
       ],
     },
   })
+
 const byName = fileWith({ address: 'w-1.corp.example' })
 const dnsDown = () => Promise.reject(new Error('no name server answers'))
+
 const load = (addresses?: string[], text = byName) =>
-  loadLocated(text, 'demo.yaml', findRecordedHost('hosts', addresses ? async () => addresses : dnsDown))
-const errorsOf = ({ problems }) => problems.flatMap((one) => (one.severity === 'error' ? [`${one.at.line} ${describe(one).message}`] : []))
+  loadLocated(
+    text,
+    'demo.yaml',
+    findRecordedHost('hosts', addresses ? async () => addresses : dnsDown),
+  )
+
+const errorsOf = ({ problems }) =>
+  problems.flatMap((problem) =>
+    problem.severity === 'error' ? [`${problem.at.line} ${describe(problem).message}`] : [],
+  )
+
 const changeOf = (cluster) => ({ v: 1, generation: 1, at: '', by: '', certificates: '', cluster })
+
 const record = async (keep, place, cluster) => {
   mkdirSync(stateOf('demo', place).dir, { recursive: true })
   await keep(stateOf('demo', place), changeOf(cluster))
@@ -51,12 +63,15 @@ it('takes the address of a new host from DNS, and writes its name again', async 
   expect(toYaml(cluster)).toContain('address: w-1.corp.example')
 })
 
-it.each([keepApplied, keepIntended])('keeps the recorded address when DNS changes or fails (%#)', async (keep) => {
-  const { cluster } = await load(['10.99.0.31'])
-  await record(keep, 'hosts', cluster)
-  expect((await load(['10.99.0.77'])).cluster).toEqual(cluster)
-  expect((await load()).cluster).toEqual(cluster)
-})
+it.each([keepApplied, keepIntended])(
+  'keeps the recorded address when DNS changes or fails (%#)',
+  async (keep) => {
+    const { cluster } = await load(['10.99.0.31'])
+    await record(keep, 'hosts', cluster)
+    expect((await load(['10.99.0.77'])).cluster).toEqual(cluster)
+    expect((await load()).cluster).toEqual(cluster)
+  },
+)
 
 it('does not take the address of a host from a lab', async () => {
   await record(keepApplied, 'lab', (await load(['10.99.0.31'])).cluster)
@@ -64,8 +79,12 @@ it('does not take the address of a host from a lab', async () => {
 })
 
 it('refuses a name without exactly one usable address, at its line', async () => {
-  expect(errorsOf(await load())).toEqual([expect.stringMatching(/^19 .*w-1.corp.example: no name server answers/)])
-  expect(errorsOf(await load(['10.99.0.31', '10.99.0.32']))).toEqual([expect.stringContaining('10.99.0.31 and 10.99.0.32')])
+  expect(errorsOf(await load())).toEqual([
+    expect.stringMatching(/^19 .*w-1.corp.example: no name server answers/),
+  ])
+  expect(errorsOf(await load(['10.99.0.31', '10.99.0.32']))).toEqual([
+    expect.stringContaining('10.99.0.31 and 10.99.0.32'),
+  ])
   expect(errorsOf(await load(['127.0.1.1']))).toEqual([expect.stringContaining('loopback')])
 })
 
@@ -75,12 +94,26 @@ it('does not resolve a mistyped address', async () => {
   ])
 })
 
-it.each(['-oProxyCommand=x', 'admin@gate', 'gate:22', 'a b'])('refuses the SSH address %s', async (address) => {
-  expect(errorsOf(await load([], fileWith({ address: '10.99.0.31', ssh: { address } })))).toEqual([expect.stringContaining('ssh.address')])
-})
+it.each(['-oProxyCommand=x', 'admin@gate', 'gate:22', 'a b'])(
+  'refuses the SSH address %s',
+  async (address) => {
+    expect(errorsOf(await load([], fileWith({ address: '10.99.0.31', ssh: { address } })))).toEqual(
+      [expect.stringContaining('ssh.address')],
+    )
+  },
+)
 
 it('reaches a replaced host at its own SSH address', async () => {
-  const at = async (address, gate) => (await load([], fileWith({ address, ssh: { address: gate } }))).cluster
-  const former = formerHosts(await at('10.99.0.32', 'new'), changeOf(await at('10.99.0.31', 'old')), undefined)
-  expect(former).toMatchObject([{ address: '10.99.0.31', ssh: { address: 'old', user: 'admin' } }])
+  const at = async (address, gate) =>
+    (await load([], fileWith({ address, ssh: { address: gate } }))).cluster
+
+  const previous = previousHosts(
+    await at('10.99.0.32', 'new'),
+    changeOf(await at('10.99.0.31', 'old')),
+    undefined,
+  )
+
+  expect(previous).toMatchObject([
+    { address: '10.99.0.31', ssh: { address: 'old', user: 'admin' } },
+  ])
 })

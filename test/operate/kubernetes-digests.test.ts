@@ -2,7 +2,12 @@ import { mkdirSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { defaultCluster } from '../../src/config/init.js'
 import { fakeFleet } from '../../src/machine/fake.js'
-import { readApplied, recordApplied, recordedDigest, recordIntended } from '../../src/operate/state/applied.js'
+import {
+  readApplied,
+  recordApplied,
+  recordedDigest,
+  recordIntended,
+} from '../../src/operate/state/applied.js'
 import { stateOf } from '../../src/operate/state/state.js'
 import { openPki } from '../../src/pki/pki.js'
 import { appliedPath, intendedPath } from '../../src/render/identity.js'
@@ -14,14 +19,19 @@ it('a cluster knows the programs of its version and of the one before, also on i
   const state = stateOf('prod', 'hosts')
   mkdirSync(state.dir, { recursive: true })
   await openPki(state.pki)
+
   const fleet = fakeFleet(defaultCluster().machines)
+
   const change = (kubernetesVersion: string, kubernetesDigest?: string) => ({
     cluster: { ...defaultCluster(), name: 'prod', kubernetesVersion },
     fleet,
     state,
     kubernetesDigest,
   })
-  const onHost = async (path: string) => JSON.parse(await fleet.machine('cp-1').read(path)).kubernetesDigests
+
+  const onHost = async (path: string) =>
+    JSON.parse(await fleet.machine('cp-1').read(path)).kubernetesDigests
+
   const apply = async (version: string, digest?: string) => {
     await recordIntended(change(version, digest))
     await recordApplied(change(version, digest))
@@ -30,11 +40,17 @@ it('a cluster knows the programs of its version and of the one before, also on i
 
   await recordIntended(change('v1.35.1'))
   await recordIntended(change('v1.35.1', 'a'))
-  expect([await recordedDigest(state, 'v1.35.1'), await onHost(intendedPath)]).toEqual(['a', { 'v1.35.1': 'a' }])
+  expect([await recordedDigest(state, 'v1.35.1'), await onHost(intendedPath)]).toEqual([
+    'a',
+    { 'v1.35.1': 'a' },
+  ])
   expect(await apply('v1.35.1', 'a')).toEqual({ 'v1.35.1': 'a' })
 
   const { generation } = await readApplied(state)
-  expect([await apply('v1.35.1', 'a'), await apply('v1.35.1')]).toEqual([{ 'v1.35.1': 'a' }, { 'v1.35.1': 'a' }])
+  expect([await apply('v1.35.1', 'a'), await apply('v1.35.1')]).toEqual([
+    { 'v1.35.1': 'a' },
+    { 'v1.35.1': 'a' },
+  ])
   expect(await readApplied(state)).toMatchObject({ generation })
 
   expect(await apply('v1.35.2', 'b')).toEqual({ 'v1.35.1': 'a', 'v1.35.2': 'b' })

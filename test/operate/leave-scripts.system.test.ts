@@ -22,12 +22,14 @@ import { removalScript } from '../../src/operate/reconcile/machines/remove-clust
 import { mayMount } from '../machine/may-mount.js'
 
 const parameters = { programs: installedPrograms().join(' ') }
+
 const install = guestScript('install/remember-host.sh', {
   ...parameters,
   settings: 'x',
   written: '',
   units: 'haproxy.service containerd.service',
 })
+
 const remove = removalScript(['ours'])
 const restore = packageScript('leave/restore-host.sh')
 
@@ -46,43 +48,72 @@ esac`,
   nft: '',
   ip: '',
 }
+
 /** kubelet writes it, so that it can end pods before a reboot. */
 const delays = 'etc/systemd/logind.conf.d/99-kubelet.conf'
 const unit = (text: string): string => `[Service]\nExecStart=/usr/local/bin/${text}\n`
 
-/** Runs the scripts for real, with scratch folders in the place of those that they change. */
+/** Runs the scripts for real, with scratch directories in the place of those that they change. */
 describe.runIf(mayMount())('a host that a cluster leaves', () => {
   let dir = ''
-  const folders = ['etc', 'var/lib', 'usr/local', 'opt', 'run']
+  const directories = ['etc', 'var/lib', 'usr/local', 'opt', 'run']
   const at = (path: string): string => join(dir, path)
+
   const write = (path: string, text: string, mode = 0o644): void => {
     mkdirSync(dirname(at(path)), { recursive: true })
     writeFileSync(at(path), text)
     chmodSync(at(path), mode)
   }
-  const read = (path: string): string | undefined => (existsSync(at(path)) ? readFileSync(at(path), 'utf8') : undefined)
+
+  const read = (path: string): string | undefined =>
+    existsSync(at(path)) ? readFileSync(at(path), 'utf8') : undefined
+
   const run = (script: string): number => {
     // This computer can have a containerd, too.
     const mounts = [
-      ...folders.map((folder) => `mount --bind ${dir}/${folder} /${folder}`),
+      ...directories.map((directory) => `mount --bind ${dir}/${directory} /${directory}`),
       'mount --bind /dev/null /usr/bin/containerd 2>&1',
     ].join('\n')
     writeFileSync(at('script'), script)
+
     const text = `exec 3<${dir}/script\n${mounts}\nexport PATH=/run/bin:$PATH\numask 027\nsh /dev/fd/3; exit $?`
     try {
-      execFileSync('unshare', ['--mount', '--net', '--pid', '--fork', '--mount-proc', '--propagation', 'private', 'sh', '-c', text], {
-        stdio: 'pipe',
-      })
+      execFileSync(
+        'unshare',
+        [
+          '--mount',
+          '--net',
+          '--pid',
+          '--fork',
+          '--mount-proc',
+          '--propagation',
+          'private',
+          'sh',
+          '-c',
+          text,
+        ],
+        {
+          stdio: 'pipe',
+        },
+      )
+
       return 0
     } catch (error) {
       return (error as { status: number | null }).status ?? 137
     }
   }
+
   /** The files of a node, as quorate writes them. */
   const joinCluster = (): void => {
     expect(run(install)).toBe(0)
-    write('etc/quorate/cluster', 'authority ours\nname prod\n')
-    write('etc/hosts', `${read('etc/hosts')}# quorate begin prod\n10.0.0.1 cp-1\n# quorate end prod\n`, 0o644)
+
+    write('etc/quorate/cluster', 'CA ours\nname prod\n')
+    write(
+      'etc/hosts',
+      `${read('etc/hosts')}# quorate begin prod\n10.0.0.1 cp-1\n# quorate end prod\n`,
+      0o644,
+    )
+
     write('usr/local/share/quorate/versions', 'kubectl v1\ncontainerd v2\n')
     for (const name of ['kubectl', 'containerd']) write(`usr/local/bin/${name}`, 'of the bundle')
     for (const name of ['containerd', 'kubelet'])
@@ -92,27 +123,33 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
     write('var/lib/containerd/content', 'images')
     write('etc/kubernetes/pki/ca.key', 'secret')
     if (!read(delays)) write(delays, 'of kubelet')
+
     write('var/lib/quorate/stamps/bundle', 'x')
   }
 
   beforeEach(() => {
     dir = mkdtempSync(join(tmpdir(), 'quorate-leave-'))
-    for (const folder of folders) mkdirSync(at(folder), { recursive: true })
+    for (const directory of directories) mkdirSync(at(directory), { recursive: true })
     execFileSync('sh', ['-c', `cp -a /etc/alternatives /etc/ld.so.* ${dir}/etc/`])
     write('etc/hosts', '127.0.0.1 localhost\n')
     write('run/namespaces', 'k8s.io\n')
     write('run/changed', '')
-    for (const [name, text] of Object.entries(programs)) write(`run/bin/${name}`, `#!/bin/sh\n${text}\n`, 0o755)
+    for (const [name, text] of Object.entries(programs))
+      write(`run/bin/${name}`, `#!/bin/sh\n${text}\n`, 0o755)
   })
+
   afterEach(() => rmSync(dir, { recursive: true, force: true }))
 
   it('has no part of the cluster any more', () => {
     joinCluster()
     write('var/lib/quorate/stamps/etcd-member', 'x')
     for (const name of ['member', '.recovered']) write(`var/lib/etcd/${name}/wal/0.wal`, 'x')
+
     // A later cluster with the same name would delete the backups of this one.
-    for (const name of ['backup-authorities', 'proven-backup', 'newest-backup']) write(`var/lib/quorate/${name}`, 'x')
+    for (const name of ['backup-authorities', 'proven-backup', 'newest-backup'])
+      write(`var/lib/quorate/${name}`, 'x')
     expect([run(remove), run(restore)]).toEqual([0, 0])
+
     for (const path of [
       'etc/systemd/logind.conf.d',
       'etc/kubernetes',
@@ -123,12 +160,23 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
       'usr/local/bin/kubectl',
     ])
       expect(existsSync(at(path)), path).toBe(false)
+
     expect(read('etc/hosts')).toBe('127.0.0.1 localhost\n')
   })
 
-  it("of an adopted cluster keeps its owner's programs and configuration, no key, and starts no former keepalived", () => {
-    const owners = ['usr/local/bin/runc', 'etc/kubernetes/audit-policy.yaml', 'etc/kubernetes/manifests/own.yaml']
-    const ofCluster = ['etc/kubernetes/pki/sa.key', 'etc/kubernetes/super-admin.conf', 'etc/kubernetes/manifests/etcd.yaml']
+  it("of an adopted cluster keeps its owner's programs and configuration, no key, and starts no previous keepalived", () => {
+    const owners = [
+      'usr/local/bin/runc',
+      'etc/kubernetes/audit-policy.yaml',
+      'etc/kubernetes/manifests/own.yaml',
+    ]
+
+    const ofCluster = [
+      'etc/kubernetes/pki/sa.key',
+      'etc/kubernetes/super-admin.conf',
+      'etc/kubernetes/manifests/etcd.yaml',
+    ]
+
     for (const path of [...owners, ...ofCluster]) write(path, 'of the owner')
     const folder = '/var/lib/quorate/set-aside/1'
     const parameters = {
@@ -139,32 +187,49 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
       patches: '/none',
       stamp: '/var/lib/quorate/stamps/adopted',
     }
+
     expect(run(guestScript('steps/set-owners-files-aside.sh', parameters))).toBe(0)
+
     joinCluster()
     write('var/lib/quorate/before/active', 'keepalived.service\n')
     write('etc/systemd/system/keepalived.service', unit('keepalived'))
     write('etc/keepalived/keepalived.conf', '# Written by quorate\n')
+
     expect([run(remove), run(restore)]).toEqual([0, 0])
-    for (const path of [...owners, 'var/lib/quorate/before-takeover/etc/kubernetes/manifests/etcd.yaml'])
+
+    for (const path of [
+      ...owners,
+      'var/lib/quorate/before-takeover/etc/kubernetes/manifests/etcd.yaml',
+    ])
       expect(read(path), path).toBe('of the owner')
-    for (const path of [...ofCluster, 'var/lib/quorate/before-takeover/etc/kubernetes/pki/sa.key', 'run/active/keepalived.service'])
+
+    for (const path of [
+      ...ofCluster,
+      'var/lib/quorate/before-takeover/etc/kubernetes/pki/sa.key',
+      'run/active/keepalived.service',
+    ])
       expect(read(path), path).toBeUndefined()
   })
 
-  it('keeps the data of volumes and folders that are mounted from the same disk, also with a space in the path', () => {
+  it('keeps the data of volumes and directories that are mounted from the same disk, also with a space in the path', () => {
     joinCluster()
     const mounts = {
       'var/lib/db': '/var/lib/kubelet/plugins/my volume',
       'var/lib/layers': '/var/lib/containerd/of the owner',
       'etc/audit': '/etc/kubernetes/audit',
     }
+
     for (const source of Object.keys(mounts)) {
       write(`${source}/rows`, 'acknowledged')
       mkdirSync(at(`${source}/empty`))
     }
-    const mounting = Object.entries(mounts).map(([source, target]) => `mkdir -p '${target}' && mount --bind /${source} '${target}'\n`)
+
+    const mounting = Object.entries(mounts).map(
+      ([source, target]) => `mkdir -p '${target}' && mount --bind /${source} '${target}'\n`,
+    )
     expect([run(mounting.join('') + remove), run(restore)]).toEqual([0, 0])
-    for (const source of Object.keys(mounts)) expect(readdirSync(at(source)), source).toEqual(['empty', 'rows'])
+    for (const source of Object.keys(mounts))
+      expect(readdirSync(at(source)), source).toEqual(['empty', 'rows'])
     for (const path of ['var/lib/kubelet', 'var/lib/containerd/content', 'etc/kubernetes/pki'])
       expect(existsSync(at(path)), path).toBe(false)
   })
@@ -174,10 +239,14 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
     write('opt/disk/kubelet/pods/1/token/mounted', '')
     mkdirSync(at('opt/disk/containerd'))
     symlinkSync('../opt/disk/kubernetes', at('etc/kubernetes'))
-    for (const name of ['kubelet', 'containerd']) symlinkSync(`../../opt/disk/${name}`, at(`var/lib/${name}`))
+    for (const name of ['kubelet', 'containerd'])
+      symlinkSync(`../../opt/disk/${name}`, at(`var/lib/${name}`))
     joinCluster()
+
     const mounted = '/opt/disk/kubelet/pods/1/token'
-    expect(run(`mount -t tmpfs pod ${mounted}\n${remove}\ngrep ${mounted} /proc/mounts > /run/left`)).toBe(1)
+    expect(
+      run(`mount -t tmpfs pod ${mounted}\n${remove}\ngrep ${mounted} /proc/mounts > /run/left`),
+    ).toBe(1)
     expect([read('run/left'), run(restore)]).toEqual(['', 0])
     expect(readdirSync(at('opt/disk'), { recursive: true }).sort()).toEqual([
       'containerd',
@@ -185,13 +254,17 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
       'kubernetes',
       'kubernetes/other.conf',
     ])
-    for (const link of ['etc/kubernetes', 'var/lib/kubelet', 'var/lib/containerd']) expect(existsSync(at(link)), link).toBe(true)
+    for (const link of ['etc/kubernetes', 'var/lib/kubelet', 'var/lib/containerd'])
+      expect(existsSync(at(link)), link).toBe(true)
   })
 
   it('keeps the keys of all clusters and backups, if it is the computer of their operator', () => {
-    const kept = ['backup-key.txt', 'clusters/prod/pki/ca.key', 'labs/demo/lab.json'].map((name) => `var/lib/quorate/${name}`)
+    const kept = ['backup-key.txt', 'clusters/prod/pki/ca.key', 'labs/demo/lab.json'].map(
+      (name) => `var/lib/quorate/${name}`,
+    )
     for (const path of kept) write(path, 'x')
     joinCluster()
+
     expect([run(remove), run(restore)]).toEqual([0, 0])
     for (const path of kept) expect(read(path), path).toBe('x')
     expect(existsSync(at('var/lib/quorate/stamps'))).toBe(false)
@@ -202,22 +275,45 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
     write(delays, 'of another kubelet')
     joinCluster()
     write('etc/systemd/system/etcd.service', unit('etcd'))
-    for (const path of ['run/active/etcd.service', 'var/lib/etcd/default/member/wal', 'var/lib/etcd/member/wal', 'usr/local/bin/etcd'])
+
+    for (const path of [
+      'run/active/etcd.service',
+      'var/lib/etcd/default/member/wal',
+      'var/lib/etcd/member/wal',
+      'usr/local/bin/etcd',
+    ])
       write(path, 'x')
+
     write('run/namespaces', 'k8s.io\nmoby\n')
     expect([run(remove), run(restore)]).toEqual([0, 0])
-    for (const path of ['run/active/etcd.service', 'var/lib/etcd/default/member/wal', 'var/lib/etcd/member/wal', 'usr/local/bin/etcd'])
+
+    for (const path of [
+      'run/active/etcd.service',
+      'var/lib/etcd/default/member/wal',
+      'var/lib/etcd/member/wal',
+      'usr/local/bin/etcd',
+    ])
       expect(read(path), path).toBe('x')
+
     expect(read('var/lib/containerd/content')).toBe('images')
-    expect([read('etc/kubernetes/other.conf'), read('etc/kubernetes/pki/ca.key')]).toEqual(['x', undefined])
+    expect([read('etc/kubernetes/other.conf'), read('etc/kubernetes/pki/ca.key')]).toEqual([
+      'x',
+      undefined,
+    ])
     expect(read(delays)).toBe('of another kubelet')
   })
 
   /** Runs the script with a program that kills it when it is called with this word. */
   const runUntil = (script: string, name: string, word: string): void => {
     const text = read(`run/bin/${name}`) ?? `#!/bin/sh\nexec /usr/bin/${name} "$@"`
-    write(`run/bin/${name}`, text.replace('#!/bin/sh', `#!/bin/sh\ncase "$*" in *"${word}"*) kill -9 $PPID ;; esac`), 0o755)
+    write(
+      `run/bin/${name}`,
+      text.replace('#!/bin/sh', `#!/bin/sh\ncase "$*" in *"${word}"*) kill -9 $PPID ;; esac`),
+      0o755,
+    )
+
     expect(run(script)).not.toBe(0)
+
     write(`run/bin/${name}`, text, 0o755)
   }
 
@@ -227,25 +323,35 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
     ['everything is deleted', remove, 'touch', 'removed.new'],
     ['files are restored', restore, 'systemctl', 'daemon-reload'],
     ['the record is deleted', restore, 'rmdir', '/var/lib/quorate'],
-  ])('has its previous programs and services, even if a run ends when %s', (_, script, name, word) => {
-    write('usr/local/bin/kubectl', 'of the owner')
-    write('etc/systemd/system/containerd.service', unit('containerd'))
-    write('etc/containerd/config.toml', 'of the owner')
-    write('run/active/containerd.service', '')
-    write('var/lib/containerd/content', 'of the owner')
-    expect(run(install)).toBe(0)
-    write('etc/systemd/system/containerd.service.before-quorate', unit('containerd'))
-    joinCluster()
-    if (script === restore) expect(run(remove)).toBe(0)
-    runUntil(script, name, word)
-    // As in src/operate/commands/leave.ts.
-    if (existsSync(at('var/lib/quorate/before'))) expect([run(remove), run(restore)]).toEqual([0, 0])
-    expect(read('usr/local/bin/kubectl')).toBe('of the owner')
-    expect(read('etc/systemd/system/containerd.service')).toBe(unit('containerd'))
-    expect([read('etc/containerd/config.toml'), read('etc/containerd/quorate.toml')]).toEqual(['of the owner', undefined])
-    expect(existsSync(at('run/active/containerd.service'))).toBe(true)
-    expect(existsSync(at('var/lib/containerd/content'))).toBe(true)
-  })
+  ])(
+    'has its previous programs and services, even if a run ends when %s',
+    (_, script, name, word) => {
+      write('usr/local/bin/kubectl', 'of the owner')
+      write('etc/systemd/system/containerd.service', unit('containerd'))
+      write('etc/containerd/config.toml', 'of the owner')
+      write('run/active/containerd.service', '')
+      write('var/lib/containerd/content', 'of the owner')
+
+      expect(run(install)).toBe(0)
+
+      write('etc/systemd/system/containerd.service.before-quorate', unit('containerd'))
+      joinCluster()
+      if (script === restore) expect(run(remove)).toBe(0)
+      runUntil(script, name, word)
+
+      // As in src/operate/commands/leave.ts.
+      if (existsSync(at('var/lib/quorate/before')))
+        expect([run(remove), run(restore)]).toEqual([0, 0])
+      expect(read('usr/local/bin/kubectl')).toBe('of the owner')
+      expect(read('etc/systemd/system/containerd.service')).toBe(unit('containerd'))
+      expect([read('etc/containerd/config.toml'), read('etc/containerd/quorate.toml')]).toEqual([
+        'of the owner',
+        undefined,
+      ])
+      expect(existsSync(at('run/active/containerd.service'))).toBe(true)
+      expect(existsSync(at('var/lib/containerd/content'))).toBe(true)
+    },
+  )
 
   it.each([
     [
@@ -255,12 +361,19 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
     ],
     ['does not stop containers of Docker that containerd 2 can take over', 'v2.1.5', undefined],
   ])('%s', (_, version, calls) => {
-    write('usr/local/bin/containerd', `#!/bin/sh\necho containerd containerd.io ${version} 05044ec`, 0o755)
+    write(
+      'usr/local/bin/containerd',
+      `#!/bin/sh\necho containerd containerd.io ${version} 05044ec`,
+      0o755,
+    )
+
     joinCluster()
     write('run/namespaces', 'k8s.io\nmoby\n')
+
     const task = 'run/containerd/io.containerd.runtime.v2.task/moby/web'
     write(`${task}/bootstrap.json`, '{"version":3}')
     write(`${task}/shim-binary-path`, '/usr/local/bin/containerd-shim-runc-v2')
+
     const docker = `case $1 in ps|inspect) echo web ;; stop) rm -r /${task} ;; esac\ncase $1 in stop|restart) echo "$*" >> /run/docker ;; esac`
     write('run/bin/docker', `#!/bin/sh\n${docker}\n`, 0o755)
     runUntil(remove, 'systemctl', 'stop containerd.service')
@@ -279,22 +392,37 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
     joinCluster()
     write('etc/haproxy/haproxy.cfg', config)
     rmSync(at('run/active/haproxy.service'))
+
     expect([run(remove), run(restore)]).toEqual([0, 0])
     expect(existsSync(at('run/active/haproxy.service'))).toBe(runs)
   })
 
   it.each([
     ['stops forwarding packets, as before', '', '', '0'],
-    ['forwards packets if a file that its owner has written since says so', 'net.ipv4.ip_forward = 1', '', '1'],
+    [
+      'forwards packets if a file that its owner has written since says so',
+      'net.ipv4.ip_forward = 1',
+      '',
+      '1',
+    ],
     ['forwards packets if containers or virtual machines may need it', '', 'docker0', '1'],
   ])('%s', (_, file, bridge, forwards) => {
     joinCluster()
     write('var/lib/quorate/before/sysctl.conf', 'net.ipv4.ip_forward = 0\n')
     write('etc/sysctl.d/99-vpn.conf', file)
     write('run/bin/sysctl', '#!/bin/sh\nexec /usr/sbin/sysctl "$@"', 0o755)
-    write('run/bin/ip', `#!/bin/sh\n[ "$*" != "-o link show type bridge" ] || echo ${bridge}`, 0o755)
+
+    write(
+      'run/bin/ip',
+      `#!/bin/sh\n[ "$*" != "-o link show type bridge" ] || echo ${bridge}`,
+      0o755,
+    )
+
     const setting = '/proc/sys/net/ipv4/ip_forward'
-    expect([run(remove), run(`echo 1 > ${setting}\n${restore}\ncat ${setting} > /run/forwards`)]).toEqual([0, 0])
+    expect([
+      run(remove),
+      run(`echo 1 > ${setting}\n${restore}\ncat ${setting} > /run/forwards`),
+    ]).toEqual([0, 0])
     expect(read('run/forwards')).toBe(`${forwards}\n`)
   })
 
@@ -302,9 +430,11 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
     joinCluster()
     const full = read('etc/hosts')
     expect(run(remove)).toBe(0)
+
     write('run/bin/sed', '#!/bin/sh\nhead -c 9 /etc/hosts; exit 4', 0o755)
     expect(run(restore)).toBe(1)
     expect(read('etc/hosts')).toBe(full)
+
     rmSync(at('run/bin/sed'))
     expect(run(restore)).toBe(0)
     expect(read('etc/hosts')).toBe('127.0.0.1 localhost\n')
@@ -312,40 +442,82 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
   })
 
   describe('with Pacemaker', () => {
-    const [config, key, cib] = ['etc/corosync/corosync.conf', 'etc/corosync/authkey', 'var/lib/pacemaker/cib/cib.xml']
+    const [config, key, cib] = [
+      'etc/corosync/corosync.conf',
+      'etc/corosync/authkey',
+      'var/lib/pacemaker/cib/cib.xml',
+    ]
+
     const ours = '# Written by quorate\n  cluster_name: quorate-prod\n'
     const running = ['corosync', 'pacemaker'].map((name) => `run/active/${name}.service`)
+
     const find = (): string | undefined => {
       expect(run(`(\n${guestScript('virtual-ip/pacemaker/other-use.sh')}) > /run/found`)).toBe(0)
       return read('run/found')?.trim()
     }
+
     beforeEach(() => {
       write(config, 'of Debian')
-      write('run/bin/dpkg-query', `#!/bin/sh\necho " /${config} ${createHash('md5').update('of Debian').digest('hex')}"`, 0o755)
+      write(
+        'run/bin/dpkg-query',
+        `#!/bin/sh\necho " /${config} ${createHash('md5').update('of Debian').digest('hex')}"`,
+        0o755,
+      )
     })
 
     it.each<[string, Record<string, string>, RegExp]>([
       ['free after an installation', {}, /^$/],
-      ['idle with the defaults of Debian', { 'run/active/corosync.service': '', [cib]: '<resources/>' }, /^idle$/],
-      ['in use with another configuration, even if it is stopped', { [config]: 'cluster_name: db' }, /^other-use .*corosync.conf/],
-      ['in use with a resource on one node', { [cib]: '<primitive class="ocf" id="db"/>' }, /^other-use .*has resources/],
-      ['in use as a remote node', { 'run/active/pacemaker_remote.service': '' }, /^other-use pacemaker_remote/],
+      [
+        'idle with the defaults of Debian',
+        { 'run/active/corosync.service': '', [cib]: '<resources/>' },
+        /^idle$/,
+      ],
+      [
+        'in use with another configuration, even if it is stopped',
+        { [config]: 'cluster_name: db' },
+        /^other-use .*corosync.conf/,
+      ],
+      [
+        'in use with a resource on one node',
+        { [cib]: '<primitive class="ocf" id="db"/>' },
+        /^other-use .*has resources/,
+      ],
+      [
+        'in use as a remote node',
+        { 'run/active/pacemaker_remote.service': '' },
+        /^other-use pacemaker_remote/,
+      ],
       ['in use with a key on a new host', { [key]: 'x' }, /^other-use .*authkey/],
-      ['part of the cluster, even with further resources', { [config]: ours, [cib]: '<primitive id="db"/>' }, /^$/],
-      ['part of the cluster after an edit', { [config]: 'cluster_name: quorate-prod', [`var/lib/quorate/written/${config}`]: ours }, /^$/],
-      ['in use with another cluster name', { [config]: 'cluster_name: db', [`var/lib/quorate/written/${config}`]: ours }, /^other-use/],
-    ])('is %s', (_, files, said) => {
+      [
+        'part of the cluster, even with further resources',
+        { [config]: ours, [cib]: '<primitive id="db"/>' },
+        /^$/,
+      ],
+      [
+        'part of the cluster after an edit',
+        { [config]: 'cluster_name: quorate-prod', [`var/lib/quorate/written/${config}`]: ours },
+        /^$/,
+      ],
+      [
+        'in use with another cluster name',
+        { [config]: 'cluster_name: db', [`var/lib/quorate/written/${config}`]: ours },
+        /^other-use/,
+      ],
+    ])('is %s', (_, files, output) => {
       for (const [path, text] of Object.entries(files)) write(path, text)
-      expect(find()).toMatch(said)
+      expect(find()).toMatch(output)
     })
 
     it('loses key and CIB, and gets the idle cluster of Debian back', () => {
       write(cib, 'of one node')
       for (const path of running) write(path, '')
-      for (const name of ['corosync', 'pacemaker']) write(`etc/systemd/system/${name}.service`, unit(name))
+      for (const name of ['corosync', 'pacemaker'])
+        write(`etc/systemd/system/${name}.service`, unit(name))
       joinCluster()
+
       expect(run(guestScript('virtual-ip/pacemaker/free.sh'))).toBe(0)
       expect(find()).toBe('')
+
       write(`${config}.before-quorate`, 'of Debian')
       for (const path of [config, key, cib, ...running]) write(path, ours)
       expect([run(remove), run(restore)]).toEqual([0, 0])
@@ -358,16 +530,20 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
       write(`var/lib/quorate/written/${config}`, ours)
       for (const path of [config, key, cib, ...running]) write(path, 'of the owner')
       expect([run(remove), run(restore)]).toEqual([0, 0])
-      for (const path of [config, key, cib, ...running]) expect(read(path), path).toBe('of the owner')
+      for (const path of [config, key, cib, ...running])
+        expect(read(path), path).toBe('of the owner')
     })
   })
 
   it('keeps packages that its owner uses', () => {
     joinCluster()
-    const packages = ['haproxy', 'keepalived', 'nginx', 'nftables'].map((name) => `${name}.service ${name}\n`)
+    const packages = ['haproxy', 'keepalived', 'nginx', 'nftables'].map(
+      (name) => `${name}.service ${name}\n`,
+    )
     write('var/lib/quorate/before/packages', `- socat\n${packages.join('')}`)
     write('run/active/nginx.service', '')
     write('run/changed', '??5?????? c /etc/haproxy/haproxy.cfg haproxy\n')
+
     expect([run(remove), run(restore)]).toEqual([0, 0])
     expect(read('run/purged')).toBe('keepalived\n')
   })

@@ -15,17 +15,24 @@ it('keeps the state of a cluster until each host was restored or is gone for goo
   const text = initText({ name: 'prod', controlPlanes: 1, workers: 0, balancers: 0, zones: 1 })
   const file = join(root, 'prod.yaml')
   writeFileSync(file, text.replace('  machines:\n', '  ssh: {}\n  machines:\n'))
+
   // No host responds.
-  writeFileSync(join(root, 'ssh'), '#!/bin/sh\necho No route to host >&2; exit 255\n', { mode: 0o755 })
+  writeFileSync(join(root, 'ssh'), '#!/bin/sh\necho No route to host >&2; exit 255\n', {
+    mode: 0o755,
+  })
   vi.stubEnv('PATH', `${root}:${process.env.PATH}`)
+
   const { dir } = stateOf('prod', 'hosts')
   mkdirSync(dir, { recursive: true })
+
   const options = { ...startRun(), signal: new AbortController().signal, confirm: 'prod' }
   await expect(leave(file, options)).rejects.toMatchObject({
     errors: [{}, { problem: { code: 'Q4225', data: { gone: 'cp-1' } } }],
   })
   expect(existsSync(dir)).toBe(true)
-  await expect(leave(file, { ...options, gone: ['cp-9'] })).rejects.toMatchObject({ problem: { code: 'Q4030' } })
+  await expect(leave(file, { ...options, gone: ['cp-9'] })).rejects.toMatchObject({
+    problem: { code: 'Q4030' },
+  })
   expect(await leave(file, { ...options, gone: ['cp-1'] })).toMatchObject({ removed: [] })
   expect(existsSync(dir)).toBe(false)
 })
@@ -34,18 +41,31 @@ it('also leaves hosts that only an unfinished change has added, and those that a
   const text = initText({ name: 'prod', controlPlanes: 1, workers: 2, balancers: 0, zones: 1 })
   const { cluster } = loadCluster(text, 'prod.yaml')
   if (!cluster) throw new Error('the file does not load')
+
   writeFileSync(join(root, 'ssh'), '#!/bin/sh\nexit 255\n', { mode: 0o755 })
   vi.stubEnv('PATH', `${root}:${process.env.PATH}`)
+
   const state = stateOf('prod', 'hosts')
   mkdirSync(state.dir, { recursive: true })
+
   const change = { v: 1, at: '', by: '', certificates: '' } as const
-  await keepApplied(state, { ...change, generation: 1, cluster: { ...cluster, machines: cluster.machines.slice(0, -1) } })
+  await keepApplied(state, {
+    ...change,
+    generation: 1,
+    cluster: { ...cluster, machines: cluster.machines.slice(0, -1) },
+  })
+
   await keepIntended(state, { ...change, generation: 2, cluster })
+
   const hosts = async (word: string): Promise<string[]> =>
-    (await planLeave(word, { ...startRun(), signal: new AbortController().signal })).hosts.map((one) => one.machine)
-  const names = cluster.machines.map((one) => one.name)
+    (await planLeave(word, { ...startRun(), signal: new AbortController().signal })).hosts.map(
+      (host) => host.machine,
+    )
+
+  const names = cluster.machines.map((machine) => machine.name)
   expect(await hosts('prod')).toEqual(names)
-  const w1 = cluster.machines.find((one) => one.name === 'w-1')?.address ?? ''
+
+  const w1 = cluster.machines.find((machine) => machine.name === 'w-1')?.address ?? ''
   const file = join(root, 'prod.yaml')
   writeFileSync(file, text.replace(`${w1},`, '10.99.0.91,'))
   expect(await hosts(file)).toEqual([...names, `w-1@${w1}`])
@@ -55,9 +75,11 @@ it('says first which hosts restart containers of Docker', async () => {
   const file = join(root, 'prod.yaml')
   const text = initText({ name: 'prod', controlPlanes: 1, workers: 0, balancers: 0, zones: 1 })
   writeFileSync(file, text.replace('  machines:\n', '  ssh: {}\n  machines:\n'))
-  const answer = 'case "$(cat)" in *containers_to_restart*) echo 2 ;; *) echo authority own ;; esac'
-  writeFileSync(join(root, 'ssh'), `#!/bin/sh\n${answer}\n`, { mode: 0o755 })
+
+  const response = 'case "$(cat)" in *containers_to_restart*) echo 2 ;; *) echo CA own ;; esac'
+  writeFileSync(join(root, 'ssh'), `#!/bin/sh\n${response}\n`, { mode: 0o755 })
   vi.stubEnv('PATH', `${root}:${process.env.PATH}`)
+
   const { hosts } = await planLeave(file, { ...startRun(), signal: new AbortController().signal })
   expect(hosts).toMatchObject([{ machine: 'cp-1', status: 'member', restarts: 2 }])
 })

@@ -21,11 +21,19 @@ const targetWithFault = (): { target: Target; done: string[] } => {
   const done: string[] = []
   const fleet = fakeFleet(cluster.machines, (script, { name }) => {
     if (name !== 'cp-2') return undefined
-    if (script.startsWith('# guest/faults/undo/find.sh')) return { stdout: done.includes('reverted') ? '' : 'fault f1 network cut\n' }
+    if (script.startsWith('# guest/faults/undo/find.sh'))
+      return { stdout: done.includes('reverted') ? '' : 'fault f1 network cut\n' }
+
     if (script.includes('/f1/end.sh')) done.push('reverted')
     return undefined
   })
-  const lab = { paths: labPaths(root, cluster.name), fleet, isRunning: async () => true } as unknown as Lab
+
+  const lab = {
+    paths: labPaths(root, cluster.name),
+    fleet,
+    isRunning: async () => true,
+  } as unknown as Lab
+
   const state = stateOf(cluster.name, 'lab')
   mkdirSync(dirname(state.cluster), { recursive: true })
   return { target: { cluster, fleet, lab, state }, done }
@@ -34,11 +42,22 @@ const targetWithFault = (): { target: Target; done: string[] } => {
 it('a change first reverts what a killed drill left', async () => {
   const { target, done } = targetWithFault()
   await keepApplied(target.state, changeOf(cluster))
+
   const events: Event[] = []
-  const options = { ...startRun((event) => events.push(event)), signal: new AbortController().signal }
+  const options = {
+    ...startRun((event) => events.push(event)),
+    signal: new AbortController().signal,
+  }
+
   const work = async (): Promise<void> => void done.push('changed')
-  await change({ verb: 'apply', intent: { kind: 'apply' }, run: work, outcomeOf: () => ({ changed: 1 }) }, target, options)
+  await change(
+    { verb: 'apply', intent: { kind: 'apply' }, run: work, outcomeOf: () => ({ changed: 1 }) },
+    target,
+    options,
+  )
+
   expect(done).toEqual(['reverted', 'changed'])
+
   const notes = events.flatMap((event) => (event.type === 'note' ? [event.text] : []))
   expect(notes).toEqual([expect.stringMatching(/^left by a drill, reverted: cp-2: network cut/)])
 })
@@ -46,13 +65,31 @@ it('a change first reverts what a killed drill left', async () => {
 it('no drill starts during a change that was interrupted', async () => {
   const { target } = targetWithFault()
   await keepApplied(target.state, changeOf(cluster))
+
   const options = { ...startRun(), signal: new AbortController().signal }
+
   const drill = (force: boolean): Promise<string> =>
-    change({ verb: 'drill', intent: { kind: 'drill', force }, run: async () => 'ran', outcomeOf: () => ({ changed: 0 }) }, target, options)
+    change(
+      {
+        verb: 'drill',
+        intent: { kind: 'drill', force },
+        run: async () => 'ran',
+        outcomeOf: () => ({ changed: 0 }),
+      },
+      target,
+      options,
+    )
+
   expect(await drill(false)).toBe('ran')
-  await keepIntended(target.state, changeOf(cluster, { generation: 2, at: '2026-11-21T04:00:00.000Z' }))
+
+  await keepIntended(
+    target.state,
+    changeOf(cluster, { generation: 2, at: '2026-11-21T04:00:00.000Z' }),
+  )
+
   await expect(drill(false)).rejects.toMatchObject({ problem: { code: 'Q6306' } })
   expect(await drill(true)).toBe('ran')
+
   rmSync(target.state.intended)
   expect(await drill(false)).toBe('ran')
 })

@@ -11,12 +11,25 @@ newStateForEachTest()
 
 const exporter = '127.0.0.1:8407'
 const out = (): string => join(root, 'monitoring')
-/** The cluster has no spec.metrics, so nothing connects to it. test/changes/metrics.test.ts reads the token. */
+
+/**
+ * The cluster has no spec.metrics, so nothing connects to it. test/changes/metrics.test.ts reads
+ * the token.
+ */
 const write = (request: Partial<MetricsConfigRequest>) => {
   const file = join(root, 'prod.yaml')
-  writeFileSync(file, initText({ name: 'prod', controlPlanes: 3, workers: 2, balancers: 2, zones: 3 }))
-  return metricsConfig(file, { out: out(), ...request }, { emit: () => {}, signal: new AbortController().signal })
+  writeFileSync(
+    file,
+    initText({ name: 'prod', controlPlanes: 3, workers: 2, balancers: 2, zones: 3 }),
+  )
+
+  return metricsConfig(
+    file,
+    { out: out(), ...request },
+    { emit: () => {}, signal: new AbortController().signal },
+  )
 }
+
 const read = (name: string): string => readFileSync(join(out(), name), 'utf8')
 
 describe('quorate metrics config', () => {
@@ -25,7 +38,11 @@ describe('quorate metrics config', () => {
     await write({ exporter, runbookUrl: 'https://docs.example/codes.md' })
     expect(readdirSync(out()).sort()).toEqual(['prometheus.yml', 'quorate-rules.yml'])
     expect(parse(read('prometheus.yml')).scrape_configs).toMatchObject([
-      { static_configs: [{ targets: [exporter], labels: { job: 'quorate-exporter', cluster: 'prod' } }] },
+      {
+        static_configs: [
+          { targets: [exporter], labels: { job: 'quorate-exporter', cluster: 'prod' } },
+        ],
+      },
     ])
     expect(read('quorate-rules.yml')).toContain('https://docs.example/codes.md#q5951-')
   })
@@ -49,12 +66,19 @@ describe('quorate metrics config', () => {
   it("leaves somebody else's prometheus.yml alone", async () => {
     mkdirSync(out())
     writeFileSync(join(out(), 'prometheus.yml'), 'global: {}\n')
-    await expect(write({ exporter })).rejects.toMatchObject({ problem: { code: problemCodes['prometheus-config-exists'] } })
-    expect([readdirSync(out()), read('prometheus.yml')]).toEqual([['prometheus.yml'], 'global: {}\n'])
+    await expect(write({ exporter })).rejects.toMatchObject({
+      problem: { code: problemCodes['prometheus-config-exists'] },
+    })
+    expect([readdirSync(out()), read('prometheus.yml')]).toEqual([
+      ['prometheus.yml'],
+      'global: {}\n',
+    ])
   })
 
-  it('names a folder that it cannot create', async () => {
+  it('names a directory that it cannot create', async () => {
     writeFileSync(out(), '')
-    await expect(write({ exporter })).rejects.toMatchObject({ problem: { code: problemCodes['file-access-failed'] } })
+    await expect(write({ exporter })).rejects.toMatchObject({
+      problem: { code: problemCodes['file-access-failed'] },
+    })
   })
 })

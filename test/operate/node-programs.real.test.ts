@@ -3,45 +3,81 @@ import { dirname, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { pathText } from '../../src/config/finding.js'
 import { onThisComputer } from '../../src/machine/workplace.js'
-import { examineNodePrograms } from '../../src/operate/reconcile/validation/node-components.js'
+import { validateNodePrograms } from '../../src/operate/reconcile/validation/node-components.js'
 import { apiServerBinary } from '../client/support/api-server.js'
 import { stacked } from '../render/clusters.js'
 
 const pathOf = (program: string): string => join(dirname(apiServerBinary() ?? '/none'), program)
 
 const rejected = async (spec: object, ofWorker?: object): Promise<string[]> => {
-  const machines = stacked().machines.map((one) => (one.name === 'w-1' && ofWorker ? { ...one, kubelet: ofWorker } : one))
-  const findings = await examineNodePrograms({ ...stacked(), ...spec, machines }, (program, args, more) =>
-    onThisComputer({ [program]: pathOf(program) })((place) => place.run(program, args, { ...more, allowFailure: true })),
+  const machines = stacked().machines.map((machine) =>
+    machine.name === 'w-1' && ofWorker ? { ...machine, kubelet: ofWorker } : machine,
   )
-  return findings.map(({ path, problem }) => `${pathText(path).replace(/\[\d\]/, '[]')}: ${problem.data.complaint}`)
+
+  const findings = await validateNodePrograms(
+    { ...stacked(), ...spec, machines },
+    (program, args, more) =>
+      onThisComputer({ [program]: pathOf(program) })((place) =>
+        place.run(program, args, { ...more, allowFailure: true }),
+      ),
+  )
+
+  return findings.map(
+    ({ path, problem }) => `${pathText(path).replace(/\[\d\]/, '[]')}: ${problem.data.complaint}`,
+  )
 }
 
 describe.skipIf(!existsSync(pathOf('kubelet')))('the real kubelet and kube-proxy', () => {
   it('accept correct settings', async () => {
-    const kubelet = { config: { maxPods: 200, systemReserved: { memory: '256Mi' }, logging: { format: 'json' } }, extraArgs: { v: '2' } }
-    const spec = { kubelet, cloudProvider: 'external', kubeProxy: { config: { metricsBindAddress: '0.0.0.0:10249' } } }
-    expect(await rejected(spec, { config: { evictionHard: { 'memory.available': '1Gi' } } })).toEqual([])
+    const kubelet = {
+      config: { maxPods: 200, systemReserved: { memory: '256Mi' }, logging: { format: 'json' } },
+      extraArgs: { v: '2' },
+    }
+
+    const spec = {
+      kubelet,
+      cloudProvider: 'external',
+      kubeProxy: { config: { metricsBindAddress: '0.0.0.0:10249' } },
+    }
+
+    expect(
+      await rejected(spec, { config: { evictionHard: { 'memory.available': '1Gi' } } }),
+    ).toEqual([])
   })
 
   it('name each unknown field once, where the file has it', async () => {
-    const spec = { kubelet: { config: { maxpods: 3 } }, kubeProxy: { config: { nftables: { sync: '1s' } } } }
-    expect(await rejected(spec, { config: { authentication: { webhook: { on: true } } } })).toEqual([
-      'spec.kubelet.config.maxpods: unknown field maxpods',
-      'spec.machines[].kubelet.config.authentication.webhook.on: unknown field authentication.webhook.on',
-      'spec.kubeProxy.config.nftables.sync: unknown field nftables.sync',
-    ])
+    const spec = {
+      kubelet: { config: { maxpods: 3 } },
+      kubeProxy: { config: { nftables: { sync: '1s' } } },
+    }
+
+    expect(await rejected(spec, { config: { authentication: { webhook: { on: true } } } })).toEqual(
+      [
+        'spec.kubelet.config.maxpods: unknown field maxpods',
+        'spec.machines[].kubelet.config.authentication.webhook.on: unknown field authentication.webhook.on',
+        'spec.kubeProxy.config.nftables.sync: unknown field nftables.sync',
+      ],
+    )
   })
 
   it.each([
     [{ extraArgs: { v: '2', 'max-pod': '3' } }, 'extraArgs.max-pod: unknown flag: --max-pod'],
     [{ extraArgs: { 'max-pods': 'many' } }, 'extraArgs.max-pods: invalid argument "many"'],
-    [{ config: { podPidsLimit: 9, maxPods: 'many' } }, 'config.maxPods: json: cannot unmarshal string'],
+    [
+      { config: { podPidsLimit: 9, maxPods: 'many' } },
+      'config.maxPods: json: cannot unmarshal string',
+    ],
     [{ config: { syncFrequency: '3x' } }, 'config.syncFrequency: time: unknown unit "x"'],
-    [{ config: { featureGates: { Foo: true } } }, 'config.featureGates: unrecognized feature gate: Foo'],
-    [{ config: { imageGCHighThresholdPercent: 120 } }, 'config.imageGCHighThresholdPercent: imageGCHighThresholdPercent'],
-  ])('refuse %j', async (kubelet, said) => {
-    expect(await rejected({ kubelet })).toEqual([expect.stringContaining(`spec.kubelet.${said}`)])
+    [
+      { config: { featureGates: { Foo: true } } },
+      'config.featureGates: unrecognized feature gate: Foo',
+    ],
+    [
+      { config: { imageGCHighThresholdPercent: 120 } },
+      'config.imageGCHighThresholdPercent: imageGCHighThresholdPercent',
+    ],
+  ])('refuse %j', async (kubelet, output) => {
+    expect(await rejected({ kubelet })).toEqual([expect.stringContaining(`spec.kubelet.${output}`)])
   })
 
   it('refuse a value for kube-proxy', async () => {

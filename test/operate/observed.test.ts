@@ -21,12 +21,13 @@ beforeEach(async () => {
   vi.stubEnv('QUORATE_STATE', root)
   await keepObserved(stateOf('shop', 'hosts'), { cluster, credentials })
 })
+
 afterEach(() => {
   vi.unstubAllEnvs()
   rmSync(root, { recursive: true })
 })
 
-it('an observed cluster is found by its name, with its credentials and without authorities', async () => {
+it('an observed cluster is found by its name, with its credentials and without CAs', async () => {
   const session = await openReader(await findRunning('shop', options.emit), options)
   await session.close()
   expect(session).toMatchObject({ cluster, credentials, pki: undefined })
@@ -36,7 +37,9 @@ it('an observed cluster is found by its name, with its credentials and without a
 
 it('refuses changes, and names the command that takes it over', async () => {
   const work = vi.fn(async () => {})
-  const locked = (verb: string) => changing(verb, [{ cluster, state: { place: 'hosts' } }], options, work, () => ({ changed: 0 }))
+  const locked = (verb: string) =>
+    changing(verb, [{ cluster, state: { place: 'hosts' } }], options, work, () => ({ changed: 0 }))
+
   for (const command of [
     () => apply('shop', options),
     () => plan('shop', options),
@@ -45,8 +48,12 @@ it('refuses changes, and names the command that takes it over', async () => {
     () => prepareMove('shop', 'w-1', '10.0.0.9'),
     () => locked('etcd defrag'),
   ])
-    await expect(command()).rejects.toMatchObject({ problem: { code: 'Q8301', data: { host: 'admin@cp-1' } } })
+    await expect(command()).rejects.toMatchObject({
+      problem: { code: 'Q8301', data: { host: 'admin@cp-1' } },
+    })
+
   expect(work).not.toHaveBeenCalled()
+
   await locked('drill')
   expect(work).toHaveBeenCalled()
 })
@@ -56,6 +63,7 @@ it('is forgotten with its credentials, but not after a takeover', async () => {
   writeFileSync(state.cluster, '{}')
   expect(await readObserved(state)).toBeUndefined()
   await expect(forget('shop', options)).rejects.toMatchObject({ problem: { code: 'Q8305' } })
+
   rmSync(state.cluster)
   await forget('shop', options)
   expect(existsSync(state.dir)).toBe(false)

@@ -9,9 +9,17 @@ import { mayRun, withConsequences } from '../../src/plan/consequences.js'
 import { planSteps, runSteps } from '../../src/run/runner.js'
 import { fakeWorld } from './fake-world.js'
 
-/** Steps that each need some earlier ones. One that runs can make later ones necessary, and so can somebody else after the plan. */
+/**
+ * Steps that each need some earlier ones. One that runs can make later ones necessary, and so can
+ * somebody else after the plan.
+ */
 const graphs = fc.array(
-  fc.record({ needs: fc.array(fc.nat(), { maxLength: 2 }), isOpen: fc.boolean(), opens: fc.nat(), drifts: fc.integer({ min: 0, max: 5 }) }),
+  fc.record({
+    needs: fc.array(fc.nat(), { maxLength: 2 }),
+    isOpen: fc.boolean(),
+    opens: fc.nat(),
+    drifts: fc.integer({ min: 0, max: 5 }),
+  }),
   { minLength: 1, maxLength: 12, size: 'max' },
 )
 
@@ -28,9 +36,15 @@ const performedAfter = async (graph) => {
       open.add(i + 1 + (opens % 3))
     },
   }))
+
   const plan = { steps: withConsequences(await planSteps(steps), []) }
   for (const [i, { drifts }] of graph.entries()) if (drifts === 0) open.add(i)
-  const { results } = await runSteps(onlyPlanned(steps, plan, { everyMs: 1, withinMs: 0 }), { emit: () => {}, nowMs: () => 0 })
+
+  const { results } = await runSteps(onlyPlanned(steps, plan, { everyMs: 1, withinMs: 0 }), {
+    emit: () => {},
+    nowMs: () => 0,
+  })
+
   return { named: plan.steps.filter(mayRun).map(({ id }) => id), performed, results }
 }
 
@@ -39,25 +53,44 @@ it('no run performs a step that its plan does not name, whatever has changed sin
   const property = fc.asyncProperty(graphs, async (graph) => {
     const { named, performed, results } = await performedAfter(graph)
     expect(named).toEqual(expect.arrayContaining(performed))
+
     for (const { step, problem } of results.filter(({ outcome }) => outcome === 'blocked')) {
       blocked++
-      expect([named.includes(step), problem.code, problem.data.step]).toEqual([false, problemCodes['plan-outdated'], step])
+      expect([named.includes(step), problem.code, problem.data.step]).toEqual([
+        false,
+        problemCodes['plan-outdated'],
+        step,
+      ])
     }
   })
+
   await fc.assert(property, { numRuns: 300 })
   expect(blocked).toBeGreaterThan(0)
 })
 
 it('a step that looks open only for a moment is not blocked', async () => {
-  const answers = [{ state: 'todo', reason: 'the API responds too slowly' }, { state: 'done' }]
-  const [step] = onlyPlanned([{ id: 'a', observe: async () => answers.shift() }], { steps: [] }, { everyMs: 1, withinMs: 60_000 })
+  const responses = [{ state: 'todo', reason: 'the API responds too slowly' }, { state: 'done' }]
+  const [step] = onlyPlanned(
+    [{ id: 'a', observe: async () => responses.shift() }],
+    { steps: [] },
+    { everyMs: 1, withinMs: 60_000 },
+  )
+
   expect(await step.observe()).toEqual({ state: 'done' })
 })
 
 it('a plan shows a step as open if it always follows an open one, and as conditional if it only waits for one', () => {
   const step = (id, state, ...needs) => ({ id, title: `title of ${id}`, state, needs })
-  const steps = [step('drain', 'todo'), step('start', 'done', 'drain'), step('uncordon', 'done', 'start'), step('other', 'done')]
-  expect(withConsequences(steps, [{ id: 'uncordon', follows: [{ phase: 'drain', of: 'all' }] }])).toEqual([
+  const steps = [
+    step('drain', 'todo'),
+    step('start', 'done', 'drain'),
+    step('uncordon', 'done', 'start'),
+    step('other', 'done'),
+  ]
+
+  expect(
+    withConsequences(steps, [{ id: 'uncordon', follows: [{ phase: 'drain', of: 'all' }] }]),
+  ).toEqual([
     steps[0],
     { ...steps[1], conditional: true },
     { ...steps[2], state: 'todo', reason: 'after: title of drain' },
@@ -66,9 +99,16 @@ it('a plan shows a step as open if it always follows an open one, and as conditi
 })
 
 it('the plan of the real phases names every step that repairs damaged machines', async () => {
-  const { cluster } = loadCluster(initText({ name: 'fake', controlPlanes: 3, workers: 2, balancers: 2, zones: 3 }), 'fake.yaml')
+  const { cluster } = loadCluster(
+    initText({ name: 'fake', controlPlanes: 3, workers: 2, balancers: 2, zones: 3 }),
+    'fake.yaml',
+  )
   const world = fakeWorld(cluster)
-  const damages = fc.array(fc.record({ machine: fc.constantFrom(...cluster.machines), file: fc.nat() }), { minLength: 1, maxLength: 4 })
+  const damages = fc.array(
+    fc.record({ machine: fc.constantFrom(...cluster.machines), file: fc.nat() }),
+    { minLength: 1, maxLength: 4 },
+  )
+
   let repairs = 0
   try {
     await runTree(await world.session(), world.tree)
@@ -80,12 +120,19 @@ it('the plan of the real phases names every step that repairs damaged machines',
         const paths = [...files.keys()].filter((path) => !path.includes('etcd-member'))
         files.delete(paths[file % paths.length])
       }
+
       const plan = await planTree(await world.session(true), world.tree)
       const { results } = await runTree(await world.session(), world.tree)
-      const performed = results.flatMap(({ step, outcome }) => (outcome === 'changed' ? [step] : []))
+      const performed = results.flatMap(({ step, outcome }) =>
+        outcome === 'changed' ? [step] : [],
+      )
+
       repairs += performed.length
-      expect(plan.steps.filter(mayRun).map(({ id }) => id)).toEqual(expect.arrayContaining(performed))
+      expect(plan.steps.filter(mayRun).map(({ id }) => id)).toEqual(
+        expect.arrayContaining(performed),
+      )
     })
+
     await fc.assert(property, { numRuns: 10 })
     expect(repairs).toBeGreaterThan(0)
   } finally {

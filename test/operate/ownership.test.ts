@@ -12,81 +12,115 @@ import { stateOf } from '../../src/operate/state/state.js'
 import { readCertificate } from '../../src/pki/authorities.js'
 import { openPki } from '../../src/pki/pki.js'
 import { beginRotation, enterPhase } from '../../src/pki/rotation.js'
-import { authorityDigest } from '../../src/render/identity.js'
+import { caDigest } from '../../src/render/identity.js'
 
 const cluster: Cluster = { ...defaultCluster(), name: 'prod' }
 let root: string
+
 beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), 'quorate-owner-'))
 })
+
 afterEach(() => rmSync(root, { recursive: true, force: true }))
 
 /** Output of guest/observe/owner.sh by machine. */
-const hosts = (lines: Record<string, string>) => fakeFleet(cluster.machines, (_, machine) => ({ stdout: lines[machine.name] ?? '' }))
-const all = (line: string): Record<string, string> => Object.fromEntries(cluster.machines.map(({ name }) => [name, line]))
-const ask = (lines: Record<string, string>): Promise<string[]> =>
+const hosts = (lines: Record<string, string>) =>
+  fakeFleet(cluster.machines, (_, machine) => ({ stdout: lines[machine.name] ?? '' }))
+
+const all = (line: string): Record<string, string> =>
+  Object.fromEntries(cluster.machines.map(({ name }) => [name, line]))
+
+const query = (lines: Record<string, string>): Promise<string[]> =>
   requireOwnership({ cluster, fleet: hosts(lines), state: stateOf('prod', 'hosts', root) }).then(
     () => [],
     (error) => [error].flatMap((one) => one.errors ?? [one]).map((one) => one.problem.code),
   )
-const change = (generation: number, at: string): Applied => ({ v: 1, generation, at, by: 'ann@desk', certificates: '', cluster })
+
+const change = (generation: number, at: string): Applied => ({
+  v: 1,
+  generation,
+  at,
+  by: 'ann@desk',
+  certificates: '',
+  cluster,
+})
 
 const digestHere = async (): Promise<string> => {
   const { pki } = stateOf('prod', 'hosts', root)
   await openPki(pki)
-  return authorityDigest((await readCertificate(pki)) ?? '')
+  return caDigest((await readCertificate(pki)) ?? '')
 }
 
 it('accepts hosts without an owner, and its own', async () => {
-  expect(await ask({})).toEqual([])
-  expect(await ask(all(`authority ${await digestHere()}\nname prod\n`))).toEqual([])
+  expect(await query({})).toEqual([])
+  expect(await query(all(`CA ${await digestHere()}\nname prod\n`))).toEqual([])
 })
 
 it('tells a second operator to use `adopt`, and creates no keys', async () => {
-  expect(await ask(all(`authority ${'a'.repeat(64)}\nname prod\n`))).toEqual(['Q4049'])
+  expect(await query(all(`CA ${'a'.repeat(64)}\nname prod\n`))).toEqual(['Q4049'])
   expect(await readCertificate(stateOf('prod', 'hosts', root).pki)).toBeUndefined()
 })
 
 it('tells an operator to use `adopt` again after another one replaced the certificate authorities', async () => {
   const mine = await digestHere()
-  expect(await ask(all(`authority ${'a'.repeat(64)}\nname prod\n`))).toEqual(['Q4049'])
+  expect(await query(all(`CA ${'a'.repeat(64)}\nname prod\n`))).toEqual(['Q4049'])
+
   // While they are replaced, machines have either of them.
   const { pki } = stateOf('prod', 'hosts', root)
   const rotation = await beginRotation(pki, ['ca'])
-  for (const phase of ['trust', 'issue'] as const) await enterPhase(pki, rotation, phase, Date.now())
+  for (const phase of ['trust', 'issue'] as const)
+    await enterPhase(pki, rotation, phase, Date.now())
+
   expect(await digestHere()).not.toBe(mine)
-  expect(await ask({ ...all(`authority ${mine}\nname prod\n`), 'cp-1': `authority ${await digestHere()}\nname prod\n` })).toEqual([])
+  expect(
+    await query({
+      ...all(`CA ${mine}\nname prod\n`),
+      'cp-1': `CA ${await digestHere()}\nname prod\n`,
+    }),
+  ).toEqual([])
 })
 
 it('rejects each host of another cluster, whether quorate created that one or not', async () => {
   await digestHere()
-  expect(await ask({ 'cp-1': `authority ${'a'.repeat(64)}\nname other\n`, 'w-1': `authority ${'b'.repeat(64)}\n` })).toEqual([
-    'Q4048',
-    'Q4048',
-  ])
+  expect(
+    await query({ 'cp-1': `CA ${'a'.repeat(64)}\nname other\n`, 'w-1': `CA ${'b'.repeat(64)}\n` }),
+  ).toEqual(['Q4048', 'Q4048'])
 })
 
 it('rejects a change that is based on an older one than that of another operator', async () => {
-  const mine = `authority ${await digestHere()}\nname prod\n`
+  const mine = `CA ${await digestHere()}\nname prod\n`
   const state = stateOf('prod', 'hosts', root)
   await keepApplied(state, change(3, '2026-01-03T10:00:00Z'))
-  const applied = (one: Applied): Record<string, string> => ({ ...all(mine), 'cp-1': `${mine}applied ${JSON.stringify(one)}\n` })
-  expect(await ask(applied(change(3, '2026-01-03T10:00:00Z')))).toEqual([])
-  expect(await ask(applied(change(4, '2026-01-04T10:00:00Z')))).toEqual(['Q4050'])
+
+  const applied = (one: Applied): Record<string, string> => ({
+    ...all(mine),
+    'cp-1': `${mine}applied ${JSON.stringify(one)}\n`,
+  })
+
+  expect(await query(applied(change(3, '2026-01-03T10:00:00Z')))).toEqual([])
+  expect(await query(applied(change(4, '2026-01-04T10:00:00Z')))).toEqual(['Q4050'])
   // Two operators made their third change at the same time.
-  expect(await ask(applied(change(3, '2026-01-03T11:00:00Z')))).toEqual(['Q4050'])
+  expect(await query(applied(change(3, '2026-01-03T11:00:00Z')))).toEqual(['Q4050'])
+
   // Another operator began a change, and it was not completed.
-  const begun = (one: Applied) => ({ ...all(mine), 'cp-1': `${mine}intended ${JSON.stringify(one)}\n` })
-  expect(await ask(begun(change(4, '2026-01-04T10:00:00Z')))).toEqual(['Q4050'])
+  const begun = (one: Applied) => ({
+    ...all(mine),
+    'cp-1': `${mine}intended ${JSON.stringify(one)}\n`,
+  })
+
+  expect(await query(begun(change(4, '2026-01-04T10:00:00Z')))).toEqual(['Q4050'])
+
   await keepIntended(state, change(4, '2026-01-04T10:00:00Z'))
-  expect(await ask(begun(change(4, '2026-01-04T10:00:00Z')))).toEqual([])
+  expect(await query(begun(change(4, '2026-01-04T10:00:00Z')))).toEqual([])
   // quorate was killed before it stored the record on the hosts.
-  expect(await ask(applied(change(2, '2026-01-02T10:00:00Z')))).toEqual([])
+  expect(await query(applied(change(2, '2026-01-02T10:00:00Z')))).toEqual([])
 })
 
 it('rejects a change if a host has a record of a newer quorate, which this one could revert', async () => {
-  const mine = `authority ${await digestHere()}\nname prod\n`
+  const mine = `CA ${await digestHere()}\nname prod\n`
   const record = { ...change(4, '2026-01-04T10:00:00Z'), cluster: { ...cluster, newField: true } }
-  expect(await ask({ ...all(mine), 'cp-2': `${mine}applied ${JSON.stringify(record)}\n` })).toEqual(['Q4053'])
-  expect(await ask({ ...all(mine), 'cp-2': `${mine}applied \n` })).toEqual(['Q4054'])
+  expect(
+    await query({ ...all(mine), 'cp-2': `${mine}applied ${JSON.stringify(record)}\n` }),
+  ).toEqual(['Q4053'])
+  expect(await query({ ...all(mine), 'cp-2': `${mine}applied \n` })).toEqual(['Q4054'])
 })

@@ -1,16 +1,21 @@
 import { expect, it } from 'vitest'
-import { asClientsKnow, formerEntry, pinnedIn } from '../../src/operate/reconcile/machines/pinned-clients.js'
+import {
+  asClientsKnow,
+  pinnedIn,
+  previousEntry,
+} from '../../src/operate/reconcile/machines/pinned-clients.js'
 import { named, stacked } from '../render/clusters.js'
 
 it('looks for clients only after the endpoint has left a control plane', () => {
   const now = stacked()
   const first = named(now, 'cp-1')
   const at = (address: string) => ({ ...now, endpoint: { ...now.endpoint, address } })
-  expect(formerEntry(at(first.address), now)).toBe(first)
+  expect(previousEntry(at(first.address), now)).toBe(first)
   expect(asClientsKnow(at(first.address), now)).toEqual(at(first.address))
   expect(asClientsKnow(at('10.99.0.9'), now)).toBe(now)
-  for (const before of [undefined, now, at('10.99.0.9')]) expect(formerEntry(before, now)).toBeUndefined()
-  expect(formerEntry(at(first.address), at(first.address))).toBeUndefined()
+  for (const before of [undefined, now, at('10.99.0.9')])
+    expect(previousEntry(before, now)).toBeUndefined()
+  expect(previousEntry(at(first.address), at(first.address))).toBeUndefined()
 })
 
 it("lists the kubeconfigs that name it, without those of the machine's own programs", () => {
@@ -20,7 +25,11 @@ it("lists the kubeconfigs that name it, without those of the machine's own progr
     '/home/a b/.kube/config https://cp-1:6443/',
     '/root/.kube/config https://10.99.0.210:6443',
   ].join('\n')
+
   const users = ['/etc/kubernetes/super-admin.conf', '/home/a b/.kube/config']
   expect(pinnedIn(output, ['10.99.0.21', 'cp-1'], true)).toEqual(users)
-  expect(pinnedIn(output, ['10.99.0.21', 'cp-1'], false)).toEqual(['/etc/kubernetes/kubelet.conf', ...users])
+  expect(pinnedIn(output, ['10.99.0.21', 'cp-1'], false)).toEqual([
+    '/etc/kubernetes/kubelet.conf',
+    ...users,
+  ])
 })

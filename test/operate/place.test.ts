@@ -18,11 +18,13 @@ import { drillsOf, stateOf } from '../../src/operate/state/state.js'
 import { changeOf } from './state-root.js'
 
 let root = ''
+
 beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), 'quorate-place-'))
   vi.stubEnv('QUORATE_STATE', root)
   Object.assign(subject, { place: undefined, file: undefined })
 })
+
 afterEach(() => {
   vi.unstubAllEnvs()
   rmSync(root, { recursive: true, force: true })
@@ -37,19 +39,26 @@ it('finds the hosts of an earlier apply, even if the file has no SSH settings', 
 
 it('does not guess between a lab and hosts with the same file or name', async () => {
   const cluster = defaultCluster()
+
   const found = (only?: 'hosts') =>
     findTarget(cluster.name, () => {}, only).then(
       ({ state }) => state.place,
       (error: ProblemError) => error.problem.code,
     )
+
   for (const state of [stateOf(cluster.name, 'hosts'), stateOf(cluster.name, 'lab')]) {
     mkdirSync(state.dir, { recursive: true })
     await keepApplied(state, changeOf(cluster))
   }
-  expect(() => placeOf(cluster)).toThrow(expect.objectContaining({ problem: expect.objectContaining({ code: 'Q4052' }) }))
+
+  expect(() => placeOf(cluster)).toThrow(
+    expect.objectContaining({ problem: expect.objectContaining({ code: 'Q4052' }) }),
+  )
   expect([await found(), await found('hosts')]).toEqual(['Q4052', 'hosts'])
+
   vi.stubEnv('QUORATE_PLACE', 'lab')
   expect([placeOf(cluster), await found(), await found('hosts')]).toEqual(['lab', 'lab', 'hosts'])
+
   vi.stubEnv('QUORATE_PLACE', 'host')
   expect(await found()).toBe('Q4903')
 })
@@ -57,30 +66,43 @@ it('does not guess between a lab and hosts with the same file or name', async ()
 it('makes remedies name the command for its place', () => {
   const next = (): string => describe(problem('etcd-member-is-learner')).remedy
   expect(next()).toBe('quorate apply (in a lab: quorate up)')
+
   targetOf(defaultCluster(), 'lab')
   expect(next()).toBe('quorate up')
+
   targetOf(defaultCluster(), 'hosts')
   subject.file = 'prod.yaml'
   expect(next()).toBe('quorate apply prod.yaml')
 })
 
 it('keeps the Kubernetes version of a running cluster if its file names none', async () => {
-  const { cluster = defaultCluster() } = loadCluster(toYaml(defaultCluster()).replace(/ *kubernetesVersion: .*\n/, ''), 'x.yaml')
+  const { cluster = defaultCluster() } = loadCluster(
+    toYaml(defaultCluster()).replace(/ *kubernetesVersion: .*\n/, ''),
+    'x.yaml',
+  )
   const versionNow = (given = cluster): string => targetOf(given, 'hosts').cluster.kubernetesVersion
+
   expect(versionNow()).toBe(defaults.kubernetesVersion)
+
   const state = stateOf(cluster.name, 'hosts')
-  const runs = (kubernetesVersion: string) => keepApplied(state, changeOf({ ...cluster, kubernetesVersion }))
+  const runs = (kubernetesVersion: string) =>
+    keepApplied(state, changeOf({ ...cluster, kubernetesVersion }))
+
   mkdirSync(state.dir, { recursive: true })
   await runs('v1.36.3')
   expect(versionNow()).toBe('v1.36.3')
   expect(versionNow({ ...builtInCluster(), name: cluster.name })).toBe('v1.36.3')
   expect(versionNow(defaultCluster())).toBe(defaults.kubernetesVersion)
-  // A later release may not include it any more. Another version would be an upgrade that nobody asked for.
+
+  // A later release may not include it any more. Another version would be an upgrade that nobody
+  // asked for.
   await runs('v1.30.0')
-  expect(versionNow).toThrow(expect.objectContaining({ problem: expect.objectContaining({ code: 'Q1901' }) }))
+  expect(versionNow).toThrow(
+    expect.objectContaining({ problem: expect.objectContaining({ code: 'Q1901' }) }),
+  )
 })
 
-it('stores results of drills outside of the folder that is removed with the lab', () => {
+it('stores results of drills outside of the directory that is removed with the lab', () => {
   expect(relative(labPaths(root, 'demo').dir, drillsOf('demo', 'lab'))).toMatch(/^\.\./)
   expect(drillsOf('demo', 'lab')).not.toBe(drillsOf('demo', 'hosts'))
 })
@@ -89,12 +111,19 @@ it('finds the nodes of a host cluster that has changed since the last change of 
   const hostedBy = (host: Cluster): Cluster => ({
     ...defaultCluster(),
     kubernetesVersion: host.kubernetesVersion,
-    hosted: { host, hostFile: '/host.yaml', replicas: 3, service: { type: 'NodePort', port: 30443 } },
+    hosted: {
+      host,
+      hostFile: '/host.yaml',
+      replicas: 3,
+      service: { type: 'NodePort', port: 30443 },
+    },
   })
-  const [before, now] = ['v1.36.3', 'v1.37.3'].map((kubernetesVersion) => ({ ...builtInCluster(), kubernetesVersion })) as [
-    Cluster,
-    Cluster,
-  ]
+
+  const [before, now] = ['v1.36.3', 'v1.37.3'].map((kubernetesVersion) => ({
+    ...builtInCluster(),
+    kubernetesVersion,
+  })) as [Cluster, Cluster]
   const running = reachedAs(hostedBy(now), hostedBy(before))
+
   expect([running.kubernetesVersion, running.hosted?.host]).toEqual([before.kubernetesVersion, now])
 })

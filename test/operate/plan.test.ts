@@ -13,7 +13,12 @@ import { stepWork } from '../../src/steps/work.js'
 import { bootstrap } from '../plan/bootstrap.js'
 import { fakeWorld } from './fake-world.js'
 
-const sized = (controlPlanes: number, workers: number, balancers: number, balancer: BalancerKind = 'haproxy-keepalived'): Cluster => {
+const sized = (
+  controlPlanes: number,
+  workers: number,
+  balancers: number,
+  balancer: BalancerKind = 'haproxy-keepalived',
+): Cluster => {
   const text = initText({ name: 'fake', controlPlanes, workers, balancers, zones: 3 }, balancer)
   const { cluster, problems } = loadCluster(text, 'fake.yaml')
   if (!cluster) throw new Error(JSON.stringify(problems))
@@ -27,11 +32,18 @@ const clusters = fc
     balancers: fc.constantFrom(0, 2, 3),
     balancer: fc.constantFrom(...balancerKinds),
   })
-  .map(({ controlPlanes, workers, balancers, balancer }): Cluster => ({ ...sized(controlPlanes, workers, balancers), balancer }))
+  .map(
+    ({ controlPlanes, workers, balancers, balancer }): Cluster => ({
+      ...sized(controlPlanes, workers, balancers),
+      balancer,
+    }),
+  )
 
 describe('the tree of phases', () => {
   it('has work for every phase, and no work without a phase', () => {
-    const phases = [...bootstrap, addonStage].flatMap((stage) => stage.phases.map((p) => p.id))
+    const phases = [...bootstrap, addonStage].flatMap((stage) =>
+      stage.phases.map((phase) => phase.id),
+    )
     expect(Object.keys({ ...stepWork, ...finalChecks({}, {}) }).sort()).toEqual(phases.sort())
   })
 
@@ -40,7 +52,8 @@ describe('the tree of phases', () => {
       fc.property(clusters, (cluster) => {
         const slots = expand(cluster, bootstrap)
         const at = new Map(slots.map((slot, i) => [slot.id, i]))
-        for (const [i, slot] of slots.entries()) for (const need of slot.needs) expect(at.get(need)).toBeLessThan(i)
+        for (const [i, slot] of slots.entries())
+          for (const need of slot.needs) expect(at.get(need)).toBeLessThan(i)
       }),
     )
   })
@@ -48,7 +61,8 @@ describe('the tree of phases', () => {
 
 describe('a plan', () => {
   it('is empty after it was applied, in any cluster; and planning writes nothing', async () => {
-    // These machines cannot run Corosync. test/changes/pacemaker.test.ts tests the same on real ones.
+    // These machines cannot run Corosync. test/changes/pacemaker.test.ts tests the same on real
+    // ones.
     const withoutCorosync = clusters.filter(({ balancer }) => balancer !== 'haproxy-pacemaker')
     await fc.assert(
       fc.asyncProperty(withoutCorosync, async (cluster) => {
@@ -64,7 +78,9 @@ describe('a plan', () => {
           expect(outcome.ok).toBe(true)
 
           const again = await world.session()
-          expect((await planTree(again, world.tree)).steps.filter((step) => step.state !== 'done')).toEqual([])
+          expect(
+            (await planTree(again, world.tree)).steps.filter((step) => step.state !== 'done'),
+          ).toEqual([])
           expect((await runTree(again, world.tree)).changed).toBe(0)
         } finally {
           world.remove()
@@ -81,8 +97,15 @@ describe('a plan', () => {
       await runTree(session, world.tree)
       writeFileSync(session.state.served, '')
       world.disconnect()
+
       const { batches } = await planTree(await world.session(), world.tree)
-      expect(batches.slice(0, 5).map((batch) => batch.machines)).toEqual([['lb-1'], ['lb-2'], ['cp-1'], ['cp-2'], ['cp-3']])
+      expect(batches.slice(0, 5).map((batch) => batch.machines)).toEqual([
+        ['lb-1'],
+        ['lb-2'],
+        ['cp-1'],
+        ['cp-2'],
+        ['cp-3'],
+      ])
       expect(batches.filter((batch) => batch.gate.length === 0)).toEqual([])
 
       // A machine that replaces a lost one does not wait until the lost one serves again.
@@ -90,7 +113,8 @@ describe('a plan', () => {
       const atOnce = replaced.batches.filter((batch) => batch.gate.length === 0)
       expect(new Set(atOnce.flatMap((batch) => batch.machines))).toEqual(new Set(['cp-2']))
 
-      // A machine that is still to be created interrupts nothing, so it joins before the others change.
+      // A machine that is still to be created interrupts nothing, so it joins before the others
+      // change.
       const isRunning = async (name: string): Promise<boolean> => name !== 'cp-2'
       const grown = await planTree(await world.session(), { ...world.tree, isRunning })
       expect(grown.batches.flatMap((batch) => batch.machines)).not.toContain('cp-2')
@@ -109,9 +133,16 @@ describe('a plan', () => {
       await recordApplied(session)
       writeFileSync(session.state.served, '')
       world.disconnect()
+
       const { steps } = await planTree(await world.session(true), world.tree)
-      const reasons = steps.flatMap((one) => (one.machine === 'cp-1' && one.state !== 'done' ? [one.reason] : []))
-      expect([...new Set(reasons)]).toEqual(['connection refused', 'not known until the machine responds'])
+      const reasons = steps.flatMap((step) =>
+        step.machine === 'cp-1' && step.state !== 'done' ? [step.reason] : [],
+      )
+
+      expect([...new Set(reasons)]).toEqual([
+        'connection refused',
+        'not known until the machine responds',
+      ])
     } finally {
       world.remove()
     }

@@ -7,9 +7,21 @@ import { FakeMachine } from '../../src/machine/fake.js'
 import { runProcess } from '../../src/machine/process.js'
 import { connectionError } from '../../src/machine/ssh-errors.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
-import { dataSize, type Remains, recoverScript, requireLoss } from '../../src/operate/commands/recover.js'
+import {
+  dataSize,
+  type Remains,
+  recoverScript,
+  requireLoss,
+} from '../../src/operate/commands/recover.js'
 
-const copy = (machine: string) => ({ machine, revision: 10, hash: 'a', compactRevision: 1, objects: 5 })
+const copy = (machine: string) => ({
+  machine,
+  revision: 10,
+  hash: 'a',
+  compactRevision: 1,
+  objects: 5,
+})
+
 const remains = (rest: Partial<Remains>): Remains => ({
   cluster: 'prod',
   members: 3,
@@ -20,6 +32,7 @@ const remains = (rest: Partial<Remains>): Remains => ({
   silent: [],
   ...rest,
 })
+
 const codeOf = (one: Remains): string | undefined => {
   try {
     requireLoss(one)
@@ -30,54 +43,88 @@ const codeOf = (one: Remains): string | undefined => {
 }
 
 it('the data of a member that refuses the login is not examined, and not given up like that of a silent one', async () => {
-  const failing = (said: string) =>
+  const failing = (output: string) =>
     new FakeMachine('cp-1', '10.0.0.1', () => {
-      throw connectionError({ name: 'cp-1', address: '10.0.0.1', user: 'root', port: 22, isBehindProxy: false }, said, 'true')
+      throw connectionError(
+        { name: 'cp-1', address: '10.0.0.1', user: 'root', port: 22, isBehindProxy: false },
+        output,
+        'true',
+      )
     })
-  expect(await dataSize(failing('ssh: connect to host 10.0.0.1 port 22: No route to host'))).toBeUndefined()
-  await expect(dataSize(failing('root@10.0.0.1: Permission denied (publickey).'))).rejects.toMatchObject({
+
+  expect(
+    await dataSize(failing('ssh: connect to host 10.0.0.1 port 22: No route to host')),
+  ).toBeUndefined()
+  await expect(
+    dataSize(failing('root@10.0.0.1: Permission denied (publickey).')),
+  ).rejects.toMatchObject({
     problem: { code: problemCodes['ssh-login-refused'] },
   })
 })
 
 describe('a recovery', () => {
   it('is rejected if enough members have their data, or none has any', () => {
-    expect(codeOf(remains({ copies: [copy('a'), copy('b')], empty: ['c'] }))).toBe(problemCodes['etcd-members-stopped'])
-    expect(codeOf(remains({ empty: ['a', 'b'], silent: ['c'] }))).toBe(problemCodes['etcd-data-gone'])
+    expect(codeOf(remains({ copies: [copy('a'), copy('b')], empty: ['c'] }))).toBe(
+      problemCodes['etcd-members-stopped'],
+    )
+    expect(codeOf(remains({ empty: ['a', 'b'], silent: ['c'] }))).toBe(
+      problemCodes['etcd-data-gone'],
+    )
     expect(codeOf(remains({ copies: [copy('a')], empty: ['b', 'c'] }))).toBeUndefined()
-    expect(codeOf(remains({ copies: [copy('a')], damaged: [{ machine: 'b', reason: 'crc' }], silent: ['c'] }))).toBeUndefined()
+    expect(
+      codeOf(
+        remains({ copies: [copy('a')], damaged: [{ machine: 'b', reason: 'crc' }], silent: ['c'] }),
+      ),
+    ).toBeUndefined()
   })
 
   it('does not count the data of a member that an earlier recovery removed', () => {
-    const former = copy('c')
-    const newest = { ...copy('a'), revision: former.revision + 1_000_000_000 }
-    expect(codeOf(remains({ copies: [newest, former], empty: ['b'] }))).toBeUndefined()
-    expect(codeOf(remains({ copies: [newest, { ...newest, revision: newest.revision - 1000 }, former] }))).toBe(
-      problemCodes['etcd-members-stopped'],
-    )
+    const previous = copy('c')
+    const newest = { ...copy('a'), revision: previous.revision + 1_000_000_000 }
+    expect(codeOf(remains({ copies: [newest, previous], empty: ['b'] }))).toBeUndefined()
+    expect(
+      codeOf(
+        remains({ copies: [newest, { ...newest, revision: newest.revision - 1000 }, previous] }),
+      ),
+    ).toBe(problemCodes['etcd-members-stopped'])
   })
 
   it('is rejected while data that could be newer was not examined', () => {
     const unexamined = [{ machine: 'b', reason: 'disk full', unexamined: true as const }]
-    expect(codeOf(remains({ copies: [copy('a')], unexamined, silent: ['c'] }))).toBe(problemCodes['etcd-data-not-examined'])
-    expect(codeOf(remains({ unexamined, empty: ['a', 'c'] }))).toBe(problemCodes['etcd-data-not-examined'])
-    expect(codeOf(remains({ copies: [copy('a'), copy('c')], unexamined }))).toBe(problemCodes['etcd-members-stopped'])
+    expect(codeOf(remains({ copies: [copy('a')], unexamined, silent: ['c'] }))).toBe(
+      problemCodes['etcd-data-not-examined'],
+    )
+    expect(codeOf(remains({ unexamined, empty: ['a', 'c'] }))).toBe(
+      problemCodes['etcd-data-not-examined'],
+    )
+    expect(codeOf(remains({ copies: [copy('a'), copy('c')], unexamined }))).toBe(
+      problemCodes['etcd-members-stopped'],
+    )
   })
 
   it('keeps the previous data of a member if it runs again, when etcd has created an empty store', async () => {
     const root = mkdtempSync(join(tmpdir(), 'quorate-recover-'))
+
     const store = (...path: string[]): void => {
       mkdirSync(join(root, ...path.slice(0, -1)), { recursive: true })
       writeFileSync(join(root, ...path), '')
     }
+
     const leave = (): Promise<unknown> =>
-      runProcess(['sh'], { stdin: recoverScript('stop_control_plane() { :; }\nleave_former_cluster', root) })
+      runProcess(['sh'], {
+        stdin: recoverScript('stop_control_plane() { :; }\nleave_former_cluster', root),
+      })
+
     store('member', 'wal', '0.wal')
     await leave()
     store('member', 'snap', 'db')
     await leave()
-    const found = [join('before-recovery', 'member', 'wal', '0.wal'), 'member'].map((path) => existsSync(join(root, path)))
+
+    const found = [join('before-recovery', 'member', 'wal', '0.wal'), 'member'].map((path) =>
+      existsSync(join(root, path)),
+    )
     rmSync(root, { recursive: true })
+
     expect(found).toEqual([true, false])
   })
 

@@ -1,5 +1,8 @@
 import { describe, expect, it } from 'vitest'
-import { deprecatedRequests, objectsOfRemovedApis } from '../../src/operate/reconcile/versions/removed-apis.js'
+import {
+  deprecatedRequests,
+  objectsOfRemovedApis,
+} from '../../src/operate/reconcile/versions/removed-apis.js'
 import type { StepContext } from '../../src/steps/context.js'
 
 const metrics = `# TYPE apiserver_requested_deprecated_apis gauge
@@ -18,14 +21,20 @@ const cluster = (objects: readonly string[] | undefined): StepContext => {
           { name: 'podgroups/status', verbs: ['get'] },
         ],
       },
-    list: async () => ({ items: objects?.map((name) => ({ metadata: { name, namespace: 'default' } })), metadata: {} }),
+    list: async () => ({
+      items: objects?.map((name) => ({ metadata: { name, namespace: 'default' } })),
+      metadata: {},
+    }),
   }
+
   return { api: async () => client, forgetApi: () => {} } as unknown as StepContext
 }
 
 describe('APIs that a new version removes', () => {
   it('are reported if clients use them', () => {
-    expect(deprecatedRequests(metrics, 37)).toEqual(['flowschemas of flowcontrol.apiserver.k8s.io/v1beta3'])
+    expect(deprecatedRequests(metrics, 37)).toEqual([
+      'flowschemas of flowcontrol.apiserver.k8s.io/v1beta3',
+    ])
   })
 
   it('prevent the upgrade only if objects of them exist', async () => {

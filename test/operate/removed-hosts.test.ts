@@ -5,8 +5,16 @@ import { stringify } from 'yaml'
 import { initText } from '../../src/config/init.js'
 import { loadCluster } from '../../src/config/load.js'
 import { targetOf } from '../../src/operate/access/place.js'
-import { apply, applyMachineChange, prepareAdd, prepareMove, prepareRemove, prepareReplace, upgrade } from '../../src/operate/index.js'
-import { formerMachines } from '../../src/operate/reconcile/machines/previous-machines.js'
+import {
+  apply,
+  applyMachineChange,
+  prepareAdd,
+  prepareMove,
+  prepareRemove,
+  prepareReplace,
+  upgrade,
+} from '../../src/operate/index.js'
+import { previousMachines } from '../../src/operate/reconcile/machines/previous-machines.js'
 import { keepApplied, keepIntended } from '../../src/operate/state/applied.js'
 import { stateOf } from '../../src/operate/state/state.js'
 import { changeOptions, fakeHosts, thrownBy, withoutFacts } from './fake-hosts.js'
@@ -19,25 +27,39 @@ it('no command removes hosts because they are missing from the file', async () =
   const text = newest.replace(/kubernetesVersion: \S+/, 'kubernetesVersion: v1.36.3')
   const { cluster } = loadCluster(text, 'prod.yaml')
   if (!cluster) throw new Error('the file does not load')
+
   const state = stateOf('prod', 'hosts')
   mkdirSync(state.dir, { recursive: true })
   await keepApplied(state, { v: 1, generation: 1, at: '', by: '', certificates: '', cluster })
   writeFileSync(state.served, '')
+
   const hosts = fakeHosts(withoutFacts)
   const file = join(root, 'prod.yaml')
   writeFileSync(file, text.replace(/^.*\bw-[23]\b.*\n/gm, ''))
+
   const options = changeOptions()
   const edited = readFileSync(file, 'utf8')
   const commands = {
     apply: () => apply(file, options),
-    'machine add': async () => applyMachineChange(await prepareAdd(file, { machines: [{ name: 'w-9', address: '10.99.0.99' }] }), options),
+    'machine add': async () =>
+      applyMachineChange(
+        await prepareAdd(file, { machines: [{ name: 'w-9', address: '10.99.0.99' }] }),
+        options,
+      ),
     'machine replace': async () => applyMachineChange(await prepareReplace(file, 'w-1'), options),
-    'machine replace --address': async () => applyMachineChange(await prepareMove(file, 'w-1', '10.99.0.99'), options),
+    'machine replace --address': async () =>
+      applyMachineChange(await prepareMove(file, 'w-1', '10.99.0.99'), options),
     upgrade: () => upgrade(file, options),
   }
-  const missing = async (command: Promise<unknown>) => (await thrownBy(command)).find(({ code }) => code === 'Q4084')?.data.names
-  for (const [verb, command] of Object.entries(commands)) expect(await missing(command()), verb).toMatch(/^w-2 \(.*\), w-3 \(.*\)$/)
-  expect(await missing(applyMachineChange(await prepareRemove(file, ['w-2']), options))).toMatch(/^w-3 \(.*\)$/)
+
+  const missing = async (command: Promise<unknown>) =>
+    (await thrownBy(command)).find(({ code }) => code === 'Q4084')?.data.names
+
+  for (const [verb, command] of Object.entries(commands))
+    expect(await missing(command()), verb).toMatch(/^w-2 \(.*\), w-3 \(.*\)$/)
+  expect(await missing(applyMachineChange(await prepareRemove(file, ['w-2']), options))).toMatch(
+    /^w-3 \(.*\)$/,
+  )
   expect(hosts.others().filter((request) => /^(write|upload) /.test(request))).toEqual([])
   expect(readFileSync(file, 'utf8')).toBe(edited)
 })
@@ -46,11 +68,18 @@ it('a machine that only an unfinished change has added can be removed by its nam
   const text = initText({ name: 'prod', controlPlanes: 3, workers: 2, balancers: 2, zones: 3 })
   const { cluster } = loadCluster(text, 'prod.yaml')
   if (!cluster) throw new Error('the file does not load')
+
   const state = stateOf('prod', 'hosts')
   mkdirSync(state.dir, { recursive: true })
+
   const change = { v: 1, at: '', by: '', certificates: '', cluster } as const
   await keepApplied(state, { ...change, generation: 1 })
-  await keepIntended(state, { ...change, generation: 3, earlier: [{ name: 'w-9', address: '10.99.0.99', roles: ['worker'] }] })
+  await keepIntended(state, {
+    ...change,
+    generation: 3,
+    earlier: [{ name: 'w-9', address: '10.99.0.99', roles: ['worker'] }],
+  })
+
   writeFileSync(state.served, '')
   const file = join(root, 'prod.yaml')
   writeFileSync(file, text)
@@ -59,29 +88,70 @@ it('a machine that only an unfinished change has added can be removed by its nam
 })
 
 it('a removed machine whose address refuses the login counts as gone only if the operator says so', async () => {
-  const { cluster } = loadCluster(initText({ name: 'prod', controlPlanes: 1, workers: 2, balancers: 0, zones: 1 }), 'prod.yaml')
+  const { cluster } = loadCluster(
+    initText({ name: 'prod', controlPlanes: 1, workers: 2, balancers: 0, zones: 1 }),
+    'prod.yaml',
+  )
   if (!cluster) throw new Error('the file does not load')
+
   const state = stateOf('prod', 'hosts')
   mkdirSync(state.dir, { recursive: true })
   await keepApplied(state, { v: 1, generation: 1, at: '', by: '', certificates: '', cluster })
-  writeFileSync(join(root, 'ssh'), '#!/bin/sh\necho "root@10.99.0.32: Permission denied (publickey)." >&2; exit 255\n', { mode: 0o755 })
+
+  writeFileSync(
+    join(root, 'ssh'),
+    '#!/bin/sh\necho "root@10.99.0.32: Permission denied (publickey)." >&2; exit 255\n',
+    { mode: 0o755 },
+  )
+
   vi.stubEnv('PATH', `${root}:${process.env.PATH}`)
-  const target = targetOf({ ...cluster, machines: cluster.machines.filter((one) => one.name !== 'w-2') }, 'hosts')
-  const responds = async (gone: readonly string[]) => (await formerMachines(target, gone))?.responds('w-2')
-  await expect(responds([])).rejects.toMatchObject({ problem: { code: 'Q4088', data: { name: 'w-2' } } })
+  const target = targetOf(
+    { ...cluster, machines: cluster.machines.filter((machine) => machine.name !== 'w-2') },
+    'hosts',
+  )
+
+  const responds = async (gone: readonly string[]) =>
+    (await previousMachines(target, gone))?.responds('w-2')
+
+  await expect(responds([])).rejects.toMatchObject({
+    problem: { code: 'Q4088', data: { name: 'w-2' } },
+  })
   await expect(responds(['w-1'])).rejects.toMatchObject({ problem: { code: 'Q4088' } })
   expect(await responds(['w-2'])).toBe(false)
 })
 
 it('with dual stack, a new host does not inherit the IPv6 address of the previous one', async () => {
   const machines = [
-    { name: 'cp-1', address: '10.99.0.21', ipv6Address: 'fd00::21', roles: ['control-plane', 'etcd', 'balancer', 'worker'] },
+    {
+      name: 'cp-1',
+      address: '10.99.0.21',
+      ipv6Address: 'fd00::21',
+      roles: ['control-plane', 'etcd', 'balancer', 'worker'],
+    },
   ]
-  const spec = { endpoint: { address: '10.99.0.10' }, network: { ipv6: {} }, ssh: { user: 'root' }, machines }
+
+  const spec = {
+    endpoint: { address: '10.99.0.10' },
+    network: { ipv6: {} },
+    ssh: { user: 'root' },
+    machines,
+  }
+
   const file = join(root, 'prod.yaml')
-  writeFileSync(file, stringify({ apiVersion: 'quorate.dev/v1alpha1', kind: 'Cluster', metadata: { name: 'prod' }, spec }))
+  writeFileSync(
+    file,
+    stringify({
+      apiVersion: 'quorate.dev/v1alpha1',
+      kind: 'Cluster',
+      metadata: { name: 'prod' },
+      spec,
+    }),
+  )
+
   mkdirSync(stateOf('prod', 'hosts').dir, { recursive: true })
   const [refusal] = await thrownBy(prepareMove(file, 'cp-1', '10.99.0.22'))
   expect(refusal?.data.remedy).toBe('write --address 10.99.0.22,IPV6')
-  await expect(prepareMove(file, 'cp-1', '10.99.0.22,fd00::22')).resolves.toMatchObject({ verb: 'machine replace' })
+  await expect(prepareMove(file, 'cp-1', '10.99.0.22,fd00::22')).resolves.toMatchObject({
+    verb: 'machine replace',
+  })
 })

@@ -19,16 +19,30 @@ import type { ApplyOptions } from '../../src/operate/options.js'
 import { keepApplied, keepIntended } from '../../src/operate/state/applied.js'
 import type { Applied } from '../../src/operate/state/change-record.js'
 import { stateOf } from '../../src/operate/state/state.js'
-import { exportAuthorities, readCertificate } from '../../src/pki/authorities.js'
+import { exportCAs, readCertificate } from '../../src/pki/authorities.js'
 import { openPki } from '../../src/pki/pki.js'
-import { authorityDigest } from '../../src/render/identity.js'
+import { caDigest } from '../../src/render/identity.js'
 import { startRun } from '../../src/run/journal.js'
 import { demo } from '../demo.js'
 
 const root = mkdtempSync(join(tmpdir(), 'quorate-restore-'))
-const options: ApplyOptions = { ...startRun(), signal: new AbortController().signal, source: 'auto' }
+
+const options: ApplyOptions = {
+  ...startRun(),
+  signal: new AbortController().signal,
+  source: 'auto',
+}
+
 const snapshot = Buffer.from('a snapshot')
-const applied: Applied = { v: 1, generation: 1, at: '', by: '', certificates: '', cluster: { ...demo, name: 'known' } }
+
+const applied: Applied = {
+  v: 1,
+  generation: 1,
+  at: '',
+  by: '',
+  certificates: '',
+  cluster: { ...demo, name: 'known' },
+}
 
 beforeAll(async () => {
   vi.stubEnv('QUORATE_STATE', root)
@@ -36,54 +50,83 @@ beforeAll(async () => {
   await Promise.all(['known', 'former'].map((name) => openPki(stateOf(name, 'hosts').pki)))
   await keepApplied(stateOf('known', 'hosts'), applied)
 })
+
 afterAll(() => {
   vi.unstubAllEnvs()
   rmSync(root, { recursive: true, force: true })
 })
 
-/** Backs up a cluster called `cluster` with the authorities of the cluster `from`. Returns the path. */
+/** Backs up a cluster called `cluster` with the CAs of the cluster `from`. Returns the path. */
 const backup = async (
   cluster: string,
   from: string,
   versions: Partial<Manifest['versions']> = {},
   records: { applied?: Partial<Cluster>; begun?: Partial<Cluster> } = {},
 ): Promise<string> => {
-  const authorities = await exportAuthorities(stateOf(from, 'hosts').pki)
+  const cas = await exportCAs(stateOf(from, 'hosts').pki)
+
   const record = (generation: number, changes?: Partial<Cluster>): string =>
-    JSON.stringify({ ...applied, generation, by: 'ann@desk', at: '2026-12-16T10:15:02Z', cluster: { ...demo, ...changes, name: cluster } })
+    JSON.stringify({
+      ...applied,
+      generation,
+      by: 'ann@desk',
+      at: '2026-12-16T10:15:02Z',
+      cluster: { ...demo, ...changes, name: cluster },
+    })
+
   const texts = {
     'applied.json': record(1, records.applied),
     ...(records.begun ? { 'intended.json': record(2, records.begun) } : {}),
   }
-  const digestOf = (bytes: Buffer) => ({ bytes: bytes.length, sha256: createHash('sha256').update(bytes).digest('hex') })
+
+  const digestOf = (bytes: Buffer) => ({
+    bytes: bytes.length,
+    sha256: createHash('sha256').update(bytes).digest('hex'),
+  })
+
   const manifest: Manifest = {
     v: 1,
     cluster,
-    authority: authorityDigest(authorities['ca.crt'] ?? ''),
+    authority: caDigest(cas['ca.crt'] ?? ''),
     at: '2026-12-17T10:15:02.000Z',
     place: 'hosts',
     versions: { quorate: '0.1.0', kubernetes: 'v1.36.3', etcd: '3.6.16', ...versions },
     etcd: { revision: 5, hash: 'ff', compactRevision: 1, objects: 3, machine: 'cp-1' },
-    files: { 'applied.json': digestOf(Buffer.from(texts['applied.json'])), 'etcd.db': digestOf(snapshot) },
+    files: {
+      'applied.json': digestOf(Buffer.from(texts['applied.json'])),
+      'etcd.db': digestOf(snapshot),
+    },
   }
+
   const { encrypter } = await encrypterFor({}, root)
   const name = backupName(manifest)
   await openPlace(root).write(name, await pack(manifest, texts, join(root, 'etcd.db'), encrypter))
   return join(root, name)
 }
+
 const codeOf = (work: Promise<unknown>): Promise<string> =>
   work.then(
     () => 'no error',
     (error) => error.problem?.code ?? String(error),
   )
+
 const decrypted = (): string[] => readdirSync(root).filter((name) => name.startsWith('restore'))
 
 it('an interrupted restore to new machines continues there, without the file', async () => {
-  const machines = demo.machines.map((one) => ({ ...one, address: one.address.replace('10.99', '10.98') }))
+  const machines = demo.machines.map((machine) => ({
+    ...machine,
+    address: machine.address.replace('10.99', '10.98'),
+  }))
   const state = stateOf('moved', 'hosts')
+
   mkdirSync(state.dir)
   await keepApplied(state, applied)
-  await keepIntended(state, { ...applied, generation: 2, cluster: { ...demo, name: 'moved', machines } })
+  await keepIntended(state, {
+    ...applied,
+    generation: 2,
+    cluster: { ...demo, name: 'moved', machines },
+  })
+
   const opened = await openBackup(await backup('moved', 'former'), undefined, options)
   await opened.discard()
   rmSync(state.dir, { recursive: true })
@@ -96,6 +139,7 @@ describe('a cluster that is known only from its backup', () => {
     const emit: ApplyOptions['emit'] = (body) => notes.push(body)
     const opened = await openBackup(await backup(...given), undefined, { ...options, emit })
     await opened.discard()
+
     return { ...opened.target.cluster, notes: JSON.stringify(notes) }
   }
 
@@ -104,19 +148,35 @@ describe('a cluster that is known only from its backup', () => {
     const begun = { kubernetesVersion: 'v1.37.3', machines: cp ? [cp] : [] }
     const found = await restored('new', 'former', {}, { begun })
     expect([found.kubernetesVersion, found.machines]).toEqual(['v1.37.3', demo.machines])
-    expect(found.notes).toContain('the change by ann@desk from 2026-12-16 10:15 UTC was not completed')
+    expect(found.notes).toContain(
+      'the change by ann@desk from 2026-12-16 10:15 UTC was not completed',
+    )
     expect((await restored('new', 'former')).notes).toBe('[]')
   })
 
   it('is reached with the keys of this computer if it does not have those of the other one', async () => {
-    const ssh = { user: 'root', identityFile: join(root, 'etcd.db'), knownHostsFile: '/nowhere/known_hosts' }
-    const { machines } = await restored('new', 'former', {}, { applied: { machines: demo.machines.map((one) => ({ ...one, ssh })) } })
+    const ssh = {
+      user: 'root',
+      identityFile: join(root, 'etcd.db'),
+      knownHostsFile: '/nowhere/known_hosts',
+    }
+
+    const { machines } = await restored(
+      'new',
+      'former',
+      {},
+      { applied: { machines: demo.machines.map((machine) => ({ ...machine, ssh })) } },
+    )
+
     expect(machines[0]?.ssh).toEqual({ user: 'root', identityFile: ssh.identityFile })
   })
 
   it('gets the version that wrote the data, also if it is not pinned', async () => {
     const versions = { kubernetes: 'v1.36.1' }
-    expect((await restored('new', 'former', versions, { applied: { kubernetesVersion: 'v1.36.1' } })).kubernetesVersion).toBe('v1.36.1')
+    expect(
+      (await restored('new', 'former', versions, { applied: { kubernetesVersion: 'v1.36.1' } }))
+        .kubernetesVersion,
+    ).toBe('v1.36.1')
   })
 })
 
@@ -128,15 +188,24 @@ it('a restore leaves out workers and load balancers that do not respond, but no 
     if (silent.includes(name)) throw problemError('ssh-connection-failed')
     return {}
   })
-  expect(await silentHosts({ cluster: demo, fleet, lab: undefined }, clock)).toEqual(['lb-2', 'w-1'])
+
+  expect(await silentHosts({ cluster: demo, fleet, lab: undefined }, clock)).toEqual([
+    'lb-2',
+    'w-1',
+  ])
 })
 
 it('a restored cluster begins above every revision that clients have seen', () => {
   const etcd = { revision: 500, hash: '', compactRevision: 1, objects: 1, machine: 'cp-1' }
+
   const first = (revision: number, nowMs: number, present?: number): number => {
-    const now = present === undefined ? {} : { present: { revision: present, objects: 1, machine: 'cp-1' } }
-    return revision + raiseFor({ manifest: { etcd: { ...etcd, revision } } as Manifest, ...now }, nowMs)
+    const now =
+      present === undefined ? {} : { present: { revision: present, objects: 1, machine: 'cp-1' } }
+    return (
+      revision + raiseFor({ manifest: { etcd: { ...etcd, revision } } as Manifest, ...now }, nowMs)
+    )
   }
+
   const nowMs = Date.now()
   const once = first(500, nowMs)
   // The same backup is restored again a minute later. Meanwhile, there were 50,000 writes.
@@ -148,21 +217,38 @@ it('a restored cluster begins above every revision that clients have seen', () =
 })
 
 it('a restore to another version of Kubernetes shows it before the user confirms', () => {
-  const manifest = { at: '', etcd: { objects: 1, revision: 1 }, versions: { kubernetes: 'v1.36.3' } } as Manifest
+  const manifest = {
+    at: '',
+    etcd: { objects: 1, revision: 1 },
+    versions: { kubernetes: 'v1.36.3' },
+  } as Manifest
+
   const linesAt = (kubernetesVersion: string): string =>
-    restoreLines({ name: 'backup', cluster: 'demo', manifest, target: { cluster: { ...demo, kubernetesVersion } } }).join('\n')
+    restoreLines({
+      name: 'backup',
+      cluster: 'demo',
+      manifest,
+      target: { cluster: { ...demo, kubernetesVersion } },
+    }).join('\n')
+
   expect(linesAt('v1.36.3')).not.toContain('v1.36.3')
   expect(linesAt('v1.37.3')).toContain('will run Kubernetes v1.37.3')
 })
 
 describe('a restore is refused before any change', () => {
-  it('if the backup is of another cluster, or of a former one with the same name', async () => {
+  it('if the backup is of another cluster, or of a previous one with the same name', async () => {
     const code = problemCodes['backup-of-another-cluster']
     expect(await codeOf(openBackup(await backup('known', 'former'), undefined, options))).toBe(code)
+
     const file = join(root, 'known.yaml')
-    const machine = '{ name: m, address: 10.9.0.2, roles: [control-plane, etcd, balancer], ssh: { user: root } }'
+    const machine =
+      '{ name: m, address: 10.9.0.2, roles: [control-plane, etcd, balancer], ssh: { user: root } }'
     const spec = `spec: { endpoint: { address: 10.9.0.1 }, machines: [${machine}] }`
-    writeFileSync(file, `apiVersion: quorate.dev/v1alpha1\nkind: Cluster\nmetadata: { name: known }\n${spec}\n`)
+    writeFileSync(
+      file,
+      `apiVersion: quorate.dev/v1alpha1\nkind: Cluster\nmetadata: { name: known }\n${spec}\n`,
+    )
+
     expect(await codeOf(openBackup(await backup('other', 'former'), file, options))).toBe(code)
     expect(decrypted()).toEqual([])
   })
@@ -170,19 +256,28 @@ describe('a restore is refused before any change', () => {
   it('if a newer or much older version of etcd or Kubernetes wrote the data', async () => {
     const code = problemCodes['backup-version-unsupported']
     for (const versions of [{ etcd: '3.9.0' }, { etcd: '3.4.0' }, { kubernetes: 'v1.99.0' }])
-      expect(await codeOf(openBackup(await backup('new', 'former', versions), undefined, options))).toBe(code)
+      expect(
+        await codeOf(openBackup(await backup('new', 'former', versions), undefined, options)),
+      ).toBe(code)
     expect(decrypted()).toEqual([])
   })
 
   it('if machines that are not in the file would continue the previous cluster', async () => {
     const state = stateOf('known', 'hosts')
     writeFileSync(state.served, '')
+
     // Every host responds and belongs to the cluster.
-    const own = authorityDigest((await readCertificate(state.pki)) ?? '')
-    writeFileSync(join(root, 'ssh'), `#!/bin/sh\ncat > /dev/null\necho authority ${own}\n`, { mode: 0o755 })
+    const own = caDigest((await readCertificate(state.pki)) ?? '')
+    writeFileSync(join(root, 'ssh'), `#!/bin/sh\ncat > /dev/null\necho CA ${own}\n`, {
+      mode: 0o755,
+    })
     vi.stubEnv('PATH', `${root}:${process.env.PATH}`)
+
     const code = problemCodes['machines-not-in-file']
-    expect(await codeOf(openBackup(await backup('known', 'known'), join(root, 'known.yaml'), options))).toBe(code)
+    expect(
+      await codeOf(openBackup(await backup('known', 'known'), join(root, 'known.yaml'), options)),
+    ).toBe(code)
+
     rmSync(state.served)
   })
 
@@ -193,6 +288,7 @@ describe('a restore is refused before any change', () => {
       expect(await codeOf(restore(opened, typed, options))).toBe(problemCodes['name-not-confirmed'])
       expect(decrypted()).toEqual([])
     }
+
     expect(readdirSync(join(root, 'clusters')).sort()).toEqual(['former', 'known'])
   })
 })

@@ -3,25 +3,34 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { pemBlocks } from '../../src/base/pem.js'
-import { signedByFormer } from '../../src/operate/commands/rotate-ca.js'
+import { signedByPrevious } from '../../src/operate/commands/rotate-ca.js'
 import { openPki } from '../../src/pki/pki.js'
 import { beginRotation, enterPhase } from '../../src/pki/rotation.js'
 import { named, stacked } from '../render/clusters.js'
 
-it('ends a rotation when no certificate of the former authority is left, in whatever order a worker trusts both', async () => {
+it('ends a rotation when no certificate of the previous CA is left, in whatever order a worker trusts both', async () => {
   const dir = await mkdtemp(join(tmpdir(), 'quorate-rotate-'))
   const pki = join(dir, 'pki')
+
   const certificates = async () => {
     const cluster = stacked()
     const files = await (await openPki(pki)).filesFor(cluster, named(cluster, 'w-1'))
-    // A file with two authorities, as if each were the first.
-    return files.flatMap(({ path, content }) => (path.endsWith('.crt') ? pemBlocks(String(content)).map((pem) => ({ path, pem })) : []))
+
+    // A file with two CAs, as if each were the first.
+    return files.flatMap(({ path, content }) =>
+      path.endsWith('.crt') ? pemBlocks(String(content)).map((pem) => ({ path, pem })) : [],
+    )
   }
+
   await openPki(pki)
   const rotation = await beginRotation(pki, ['ca'])
   await enterPhase(pki, rotation, 'trust', Date.now())
-  expect(signedByFormer(await certificates(), rotation)).toEqual(['/var/lib/kubelet/pki/kubelet.crt'])
+  expect(signedByPrevious(await certificates(), rotation)).toEqual([
+    '/var/lib/kubelet/pki/kubelet.crt',
+  ])
+
   await enterPhase(pki, rotation, 'issue', Date.now())
-  expect(signedByFormer(await certificates(), rotation)).toEqual([])
+  expect(signedByPrevious(await certificates(), rotation)).toEqual([])
+
   await rm(dir, { recursive: true, force: true })
 })

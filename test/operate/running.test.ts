@@ -10,7 +10,9 @@ import { newStateForEachTest, root } from './state-root.js'
 describe('a command for a lab that does not run', () => {
   newStateForEachTest()
   const cluster = { ...defaultCluster(), name: 't-nowhere' }
-  const problem = async () => (await faultOf(requireRunning(targetOf(cluster, 'lab'), 'ssh --file NAME cp-1'))).problem
+  const problem = async () =>
+    (await faultOf(requireRunning(targetOf(cluster, 'lab'), 'ssh --file NAME cp-1'))).problem
+
   const built = (dir: string): void => {
     mkdirSync(join(root, dir), { recursive: true })
     writeFileSync(join(root, dir, 'cluster.json'), '')
@@ -20,7 +22,10 @@ describe('a command for a lab that does not run', () => {
     built('clusters/prod')
     // A lab that ended when the computer was shut down.
     built('labs/t-ended/cluster')
-    expect(await problem()).toMatchObject({ code: 'Q3512', data: { running: 'prod', command: 'ssh --file prod cp-1' } })
+    expect(await problem()).toMatchObject({
+      code: 'Q3512',
+      data: { running: 'prod', command: 'ssh --file prod cp-1' },
+    })
   })
 
   it('reports that the lab does not run if there is no other cluster', async () => {

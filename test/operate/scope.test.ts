@@ -4,18 +4,37 @@ import { changedFields } from '../../src/config/changed-fields.js'
 import { defaultCluster } from '../../src/config/init.js'
 import { targetOf } from '../../src/operate/access/place.js'
 import { planCluster } from '../../src/operate/reconcile/plan/build.js'
-import { isHalfApplied, withoutOtherEdits } from '../../src/operate/reconcile/validation/other-edits.js'
+import {
+  isHalfApplied,
+  withoutOtherEdits,
+} from '../../src/operate/reconcile/validation/other-edits.js'
 import { keepApplied, keepIntended } from '../../src/operate/state/applied.js'
 import { fakeWorld } from './fake-world.js'
 import { changeOf, newStateForEachTest } from './state-root.js'
 
 newStateForEachTest()
 const cluster = defaultCluster()
-const edited = { ...cluster, kubernetesVersion: 'v1.36.3', machines: cluster.machines.slice(0, -1), kubelet: { config: { maxPods: 50 } } }
+
+const edited = {
+  ...cluster,
+  kubernetesVersion: 'v1.36.3',
+  machines: cluster.machines.slice(0, -1),
+  kubelet: { config: { maxPods: 50 } },
+}
 
 describe('the add-ons in the plan of a command', () => {
-  const plugin = { kind: 'manifest', path: '/plugin.yaml', text: 'apiVersion: v1\nkind: ConfigMap\nmetadata: { name: plugin }\n' }
-  const withAddons = { ...cluster, network: { ...cluster.network, plugin }, addons: { localStorage: true } }
+  const plugin = {
+    kind: 'manifest',
+    path: '/plugin.yaml',
+    text: 'apiVersion: v1\nkind: ConfigMap\nmetadata: { name: plugin }\n',
+  }
+
+  const withAddons = {
+    ...cluster,
+    network: { ...cluster.network, plugin },
+    addons: { localStorage: true },
+  }
+
   const all = ['addons/built-in', 'addons/charts', 'addons/manifests', 'cluster/plugin']
 
   it.each([
@@ -30,8 +49,11 @@ describe('the add-ons in the plan of a command', () => {
       const session = await world.session(true)
       mkdirSync(session.state.dir, { recursive: true })
       if (isBuilt) writeFileSync(session.state.cluster, JSON.stringify(changeOf(withAddons)))
+
       const { steps } = await planCluster(session, undefined, options)
-      expect(steps.flatMap(({ id, state }) => (all.includes(id) && state !== 'done' ? [id] : [])).sort()).toEqual(expected)
+      expect(
+        steps.flatMap(({ id, state }) => (all.includes(id) && state !== 'done' ? [id] : [])).sort(),
+      ).toEqual(expected)
     } finally {
       world.remove()
     }
@@ -50,7 +72,13 @@ describe('a command that changes only keys', () => {
     const notes = []
     const target = await withoutOtherEdits(await built(), ({ text }) => notes.push(text))
     expect(target.cluster).toEqual(cluster)
-    for (const words of ['spec.kubernetesVersion', 'spec.machines.w-2', 'spec.kubelet', 'quorate apply'])
+
+    for (const words of [
+      'spec.kubernetesVersion',
+      'spec.machines.w-2',
+      'spec.kubelet',
+      'quorate apply',
+    ])
       expect(notes.join()).toContain(words)
   })
 
@@ -58,6 +86,7 @@ describe('a command that changes only keys', () => {
     const target = await built()
     await keepIntended(target.state, changeOf(cluster, { generation: 2 }))
     expect(await isHalfApplied(target)).toBe(false)
+
     await keepIntended(target.state, changeOf(edited, { generation: 3 }))
     expect(await isHalfApplied(target)).toBe(true)
   })
@@ -66,6 +95,12 @@ describe('a command that changes only keys', () => {
 it('an edit of a file that a setting names is a change, but a login or a default version is none', () => {
   const withPolicy = (text) => ({ ...cluster, localFiles: { '/policy.yaml': text } })
   expect(changedFields(withPolicy('a'), withPolicy('b'))).toEqual(['/policy.yaml'])
+
   const machines = cluster.machines.map((machine) => ({ ...machine, ssh: { user: 'other' } }))
-  expect(changedFields({ ...cluster, kubernetesVersion: 'v1.36.3' }, { ...cluster, machines, versionByDefault: true })).toEqual([])
+  expect(
+    changedFields(
+      { ...cluster, kubernetesVersion: 'v1.36.3' },
+      { ...cluster, machines, versionByDefault: true },
+    ),
+  ).toEqual([])
 })

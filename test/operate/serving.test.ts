@@ -16,7 +16,9 @@ it('a worker that does not serve gets a newer kubelet only after the API servers
   expect(mayRepair(worker, 'v1.36.3', 'v1.36.3')).toBe(true)
   expect(mayRepair(worker, '', 'v1.37.3')).toBe(true)
   expect(mayRepair({ ...worker, roles: ['balancer', 'worker'] }, 'v1.36.3', 'v1.37.3')).toBe(false)
-  expect(mayRepair({ ...worker, roles: ['control-plane', 'etcd'] }, 'v1.36.3', 'v1.37.3')).toBe(true)
+  expect(mayRepair({ ...worker, roles: ['control-plane', 'etcd'] }, 'v1.36.3', 'v1.37.3')).toBe(
+    true,
+  )
 })
 
 it('a machine needs no repair because of an election', async () => {
@@ -24,14 +26,23 @@ it('a machine needs no repair because of an election', async () => {
   const { etcd } = model.access(clusterOf(1, 2, 3))
   const { leaderId } = model
   model.leaderId = '0'
+
   const sleep = async (ms: number): Promise<void> => {
     model.leaderId = leaderId
     await model.clock.sleep(ms / 10)
   }
+
   const readyz = async () => ({ ready: model.leaderId !== '0' })
-  const connections = { etcd, apiServers: new Map([['m2', { readyz }]]) } as unknown as Parameters<typeof observeApi>[0]
+  const connections = { etcd, apiServers: new Map([['m2', { readyz }]]) } as unknown as Parameters<
+    typeof observeApi
+  >[0]
   const seen = await observeApi(connections, new Set(['m1', 'm2', 'm3']), { ...model.clock, sleep })
+
   expect(seen).toEqual({ impaired: new Set(), leads: new Set(['m1']) })
+
   model.stop('m3')
-  expect((await observeApi(connections, new Set(['m1', 'm2', 'm3']), { ...model.clock, sleep })).impaired).toEqual(new Set(['m3']))
+  expect(
+    (await observeApi(connections, new Set(['m1', 'm2', 'm3']), { ...model.clock, sleep }))
+      .impaired,
+  ).toEqual(new Set(['m3']))
 })

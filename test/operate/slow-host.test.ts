@@ -12,22 +12,36 @@ afterAll(() => rmSync(root, { recursive: true, force: true }))
 
 it('renders the files of a host only after its response, and uses its network interface', async () => {
   const cluster = defaultCluster()
-  const links = (address: string) => JSON.stringify([{ ifname: 'ens7', addr_info: [{ family: 'inet', local: address, prefixlen: 22 }] }])
-  let answers = false
+
+  const links = (address: string) =>
+    JSON.stringify([
+      { ifname: 'ens7', addr_info: [{ family: 'inet', local: address, prefixlen: 22 }] },
+    ])
+
+  let responses = false
   const fleet = fakeFleet(cluster.machines, (_, { address }) =>
-    answers ? { stdout: `clock ${Date.now()}000000\nip ${links(address)}\n` } : { exit: 255, stderr: 'no answer within 10000 ms' },
+    responses
+      ? { stdout: `clock ${Date.now()}000000\nip ${links(address)}\n` }
+      : { exit: 255, stderr: 'no answer within 10000 ms' },
   )
+
   const state = stateOf(cluster.name, 'hosts', root)
   const session = await openSession(
     { cluster, fleet: { ...fleet, isLab: false }, state },
     { emit: () => {}, bundleDigest: '', readOnly: false },
   )
+
   await expect(session.ctx.desired('lb-1')).rejects.toMatchObject({
     problem: { code: 'Q4012', data: { reason: 'no answer within 10000 ms' } },
   })
-  answers = true
-  const keepalived = (await session.ctx.desired('lb-1'))?.find(({ path }) => path === '/etc/keepalived/keepalived.conf')
+
+  responses = true
+  const keepalived = (await session.ctx.desired('lb-1'))?.find(
+    ({ path }) => path === '/etc/keepalived/keepalived.conf',
+  )
+
   expect(keepalived?.content).toContain('interface ens7')
   expect(keepalived?.content).toContain('10.99.0.10/32 dev ens7')
+
   await session.close()
 })

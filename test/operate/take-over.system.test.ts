@@ -1,43 +1,67 @@
-import { appendFileSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import {
+  appendFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { takeOverSurveyed } from '../../src/features/takeover/operate/take-over.js'
+import { takeOverDiscovered } from '../../src/features/takeover/operate/take-over.js'
 import { FakeMachine } from '../../src/machine/fake.js'
 import { describe as words } from '../../src/model/codes.js'
 import { stateOf } from '../../src/operate/state/state.js'
 import { readCertificate } from '../../src/pki/authorities.js'
 import { startRun } from '../../src/run/journal.js'
 import { kubeadmCluster } from '../features/takeover/adopt/survey.js'
-import { folderWith, kinds, madeByOpenssl } from '../pki/foreign.js'
+import { directoryWith, kinds, madeByOpenssl } from '../pki/foreign.js'
 
 let root = ''
 const here = (...names: string[]): string => join(root, 'here', ...names)
+
 beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), 'quorate-take-over-'))
   mkdirSync(here())
   vi.stubEnv('QUORATE_STATE', join(root, 'state'))
   vi.spyOn(process, 'cwd').mockReturnValue(here())
+
   // No host responds after the survey, so the command ends before it writes its records.
   writeFileSync(join(root, 'ssh'), '#!/bin/sh\nexit 255\n', { mode: 0o755 })
   vi.stubEnv('PATH', `${root}:${process.env.PATH}`)
 })
+
 afterEach(() => {
   vi.unstubAllEnvs()
   vi.restoreAllMocks()
   rmSync(root, { recursive: true, force: true })
 })
 
-const keys = () => folderWith(madeByOpenssl(root, kinds.Ed25519))
+const keys = () => directoryWith(madeByOpenssl(root, kinds.Ed25519))
 
 /** Returns the problems of the command. */
-const adopt = async ({ survey }: ReturnType<typeof kubeadmCluster>, files: Record<string, string | undefined>) => {
+const adopt = async (
+  { discovery }: ReturnType<typeof kubeadmCluster>,
+  files: Record<string, string | undefined>,
+) => {
   const machine = new FakeMachine('cp-1', '10.99.0.21')
   await machine.write(
-    Object.entries(files).flatMap(([name, content]) => (content ? [{ path: `/etc/kubernetes/pki/${name}`, content }] : [])),
+    Object.entries(files).flatMap(([name, content]) =>
+      content ? [{ path: `/etc/kubernetes/pki/${name}`, content }] : [],
+    ),
   )
+
   const request = { host: 'root@cp-1', ...startRun(), signal: new AbortController().signal }
-  const error = await takeOverSurveyed(survey, { hosts: survey.hosts as never, machineOf: () => machine }, request).catch((one) => one)
+  const error = await takeOverDiscovered(
+    discovery,
+    { hosts: discovery.hosts as never, machineOf: () => machine },
+    request,
+  ).catch((one) => one)
+
   return (error.errors ?? [error]).map(({ problem }) => ({ code: problem.code, ...words(problem) }))
 }
 
@@ -46,7 +70,7 @@ it('names all obstacles, also those of keys and of the rules for cluster files, 
   cluster.addFlags('kube-apiserver', '--anonymous-auth=false')
   cluster.node('w-1').status.nodeInfo.containerRuntimeVersion = 'docker://27.0.0'
   expect(await adopt(cluster, { ...keys(), 'ca.key': undefined })).toMatchObject([
-    { code: 'Q8501', message: expect.stringContaining('external authority') },
+    { code: 'Q8501', message: expect.stringContaining('external CA') },
     { code: 'Q8501', message: expect.stringContaining('Docker Engine') },
     { code: 'Q8501', message: expect.stringContaining('anonymous') },
     { code: 'Q8502', remedy: expect.stringContaining('quorate adopt --observe root@cp-1') },
@@ -58,13 +82,19 @@ it('names all obstacles, also those of keys and of the rules for cluster files, 
 it('continues with its own files, replaces none of the user, and keeps secrets in the state directory', async () => {
   const cluster = kubeadmCluster()
   cluster.addFlags('kube-apiserver', '--token-auth-file=/etc/kubernetes/pki/tokens.csv')
+
   const files = { ...keys(), 'tokens.csv': 'hunter2,anna,1\n' }
   const state = stateOf('kubernetes', 'hosts')
-  for (const _ of [1, 2]) expect(await adopt(cluster, files)).toMatchObject([{ code: expect.stringMatching(/^Q30/) }])
+  for (const _ of [1, 2])
+    expect(await adopt(cluster, files)).toMatchObject([{ code: expect.stringMatching(/^Q30/) }])
   expect(readdirSync(here())).toEqual(['kubernetes.yaml'])
   expect(await readCertificate(state.pki)).toBe(files['ca.crt'])
+
   const copy = join(state.dir, 'kubernetes-files', 'token-auth.csv')
-  expect([readFileSync(copy, 'utf8'), statSync(copy).mode & 0o777]).toEqual([files['tokens.csv'], 0o600])
+  expect([readFileSync(copy, 'utf8'), statSync(copy).mode & 0o777]).toEqual([
+    files['tokens.csv'],
+    0o600,
+  ])
   expect(readFileSync(here('kubernetes.yaml'), 'utf8')).toContain(copy)
 
   appendFileSync(here('kubernetes.yaml'), '# mine\n')

@@ -5,7 +5,7 @@ import { rotateKey } from '../../src/features/encryption/operate/rotate-key.js'
 import type { Cluster } from '../../src/model/cluster.js'
 import { findRunning, findTarget } from '../../src/operate/access/target.js'
 import { prepareReplace } from '../../src/operate/commands/edit-machines.js'
-import { rotateAuthorities } from '../../src/operate/commands/rotate-ca.js'
+import { rotateCAs } from '../../src/operate/commands/rotate-ca.js'
 import { keepApplied, keepIntended } from '../../src/operate/state/applied.js'
 import { stateOf } from '../../src/operate/state/state.js'
 import { changeOptions, fakeHosts, thrownBy, withoutFacts } from './fake-hosts.js'
@@ -14,15 +14,18 @@ import { changeOf, newStateForEachTest } from './state-root.js'
 newStateForEachTest()
 
 it('tells that a machine is not the name of a cluster', async () => {
-  await expect(findTarget('cp-1', () => {})).rejects.toMatchObject({ problem: { code: 'Q4909', data: { name: 'cp-1' } } })
+  await expect(findTarget('cp-1', () => {})).rejects.toMatchObject({
+    problem: { code: 'Q4909', data: { name: 'cp-1' } },
+  })
 })
 
-it('finds a cluster by name, even if there is a folder with this name', async () => {
-  // A folder of this repository, where the tests run.
+it('finds a cluster by name, even if there is a directory with this name', async () => {
+  // A directory of this repository, where the tests run.
   const name = 'docs'
   const { dir, cluster: path } = stateOf(name, 'hosts')
   mkdirSync(dir, { recursive: true })
   writeFileSync(path, JSON.stringify(changeOf({ ...defaultCluster(), name })))
+
   expect((await findTarget(name, () => {})).cluster.name).toBe(name)
 })
 
@@ -32,12 +35,17 @@ const interrupted = async (before: Cluster, begun: Cluster): Promise<void> => {
   mkdirSync(state.dir, { recursive: true })
   writeFileSync(state.served, '')
   await keepApplied(state, changeOf(before))
+
   const [from, to] = [before, begun].map((one) => one.kubernetesVersion)
   await keepIntended(
     state,
-    changeOf(begun, { generation: 2, ...(from && to && from !== to ? { versionChange: { from, to, ended: false } } : {}) }),
+    changeOf(begun, {
+      generation: 2,
+      ...(from && to && from !== to ? { versionChange: { from, to, ended: false } } : {}),
+    }),
   )
 }
+
 const running: Cluster = { ...defaultCluster(), name: 'prod', kubernetesVersion: 'v1.36.3' }
 
 it('a command that builds a cluster by its name continues an unfinished upgrade, others use the last completed change', async () => {
@@ -46,22 +54,33 @@ it('a command that builds a cluster by its name continues an unfinished upgrade,
   expect((await findRunning('prod', () => {})).cluster.kubernetesVersion).toBe('v1.36.3')
 })
 
-it('authorities are not replaced while a machine that leaves would keep the previous ones', async () => {
-  await interrupted(running, { ...running, machines: running.machines.filter((one) => one.name !== 'w-2') })
+it('CAs are not replaced while a machine that leaves would keep the previous ones', async () => {
+  await interrupted(running, {
+    ...running,
+    machines: running.machines.filter((machine) => machine.name !== 'w-2'),
+  })
   fakeHosts(withoutFacts)
-  const problems = await thrownBy(rotateAuthorities('prod', undefined, 'prod', changeOptions()))
+
+  const problems = await thrownBy(rotateCAs('prod', undefined, 'prod', changeOptions()))
   expect(problems.map(({ code }) => code)).toContain('Q4084')
 })
 
 it.each([
-  ['certs rotate-ca', () => rotateAuthorities('prod', undefined, 'prod', changeOptions())],
+  ['certs rotate-ca', () => rotateCAs('prod', undefined, 'prod', changeOptions())],
   ['secrets rotate-key', () => rotateKey('prod', changeOptions())],
-])('%s does not try a setting again at which a change has stopped, but continues its own work', async (_, command) => {
-  fakeHosts(withoutFacts)
-  const codesAfter = async (begun) => {
-    await interrupted(running, begun)
-    return (await thrownBy(command())).map(({ code }) => code)
-  }
-  expect(await codesAfter({ ...running, kubelet: { config: { resolvConf: '/absent' } } })).toContain('Q4448')
-  expect(await codesAfter(running)).not.toContain('Q4448')
-})
+])(
+  '%s does not try a setting again at which a change has stopped, but continues its own work',
+  async (_, command) => {
+    fakeHosts(withoutFacts)
+
+    const codesAfter = async (begun) => {
+      await interrupted(running, begun)
+      return (await thrownBy(command())).map(({ code }) => code)
+    }
+
+    expect(
+      await codesAfter({ ...running, kubelet: { config: { resolvConf: '/absent' } } }),
+    ).toContain('Q4448')
+    expect(await codesAfter(running)).not.toContain('Q4448')
+  },
+)

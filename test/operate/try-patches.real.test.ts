@@ -1,7 +1,7 @@
 import { dirname, join } from 'node:path'
 import { expect, it } from 'vitest'
 import { onThisComputer } from '../../src/machine/workplace.js'
-import { examinePatches } from '../../src/operate/reconcile/validation/kubeadm-patches.js'
+import { validatePatches } from '../../src/operate/reconcile/validation/kubeadm-patches.js'
 import { apiServerBinary } from '../client/support/api-server.js'
 import { stacked } from '../render/clusters.js'
 
@@ -13,12 +13,17 @@ it.skipIf(!apiServerBinary())('the real kubeadm names the patch that it cannot a
     [good]: JSON.stringify([{ op: 'add', path: '/metadata/labels/own', value: 'yes' }]),
     [bad]: JSON.stringify([{ op: 'remove', path: '/spec/nothing' }]),
   }
+
   const rejected = (...patches: string[]) =>
     onThisComputer({ kubeadm })((place) =>
-      examinePatches({ ...stacked(), localFiles, controlPlane: { patches } }, (program, args, more) =>
-        place.run(program, args, { ...more, allowFailure: true }),
+      validatePatches(
+        { ...stacked(), localFiles, controlPlane: { patches } },
+        (program, args, more) => place.run(program, args, { ...more, allowFailure: true }),
       ),
     )
+
   expect(await rejected(good)).toEqual([])
-  expect(await rejected(good, bad)).toMatchObject([{ problem: { data: { path: bad, complaint: expect.stringContaining('nothing') } } }])
+  expect(await rejected(good, bad)).toMatchObject([
+    { problem: { data: { path: bad, complaint: expect.stringContaining('nothing') } } },
+  ])
 })

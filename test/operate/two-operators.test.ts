@@ -2,7 +2,12 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { beginningWith, keepEncryption, makeKey, reading } from '../../src/features/encryption/pki.js'
+import {
+  beginningWith,
+  keepEncryption,
+  makeKey,
+  reading,
+} from '../../src/features/encryption/pki.js'
 import { readEncryption } from '../../src/features/encryption/render.js'
 import { type FakeMachine, fakeFleet } from '../../src/machine/fake.js'
 import type { Fleet } from '../../src/machine/fleet.js'
@@ -10,10 +15,15 @@ import type { Cluster } from '../../src/model/cluster.js'
 import type { EventBody } from '../../src/model/event.js'
 import { requireOwnership } from '../../src/operate/access/ownership.js'
 import { adoptFrom } from '../../src/operate/commands/adopt.js'
-import { keepApplied, readApplied, recordApplied, recordIntended } from '../../src/operate/state/applied.js'
+import {
+  keepApplied,
+  readApplied,
+  recordApplied,
+  recordIntended,
+} from '../../src/operate/state/applied.js'
 import { stateOf } from '../../src/operate/state/state.js'
 import { openPki } from '../../src/pki/pki.js'
-import { renewAuthorities } from '../../src/pki/renew-authorities.js'
+import { renewCAs } from '../../src/pki/renew-authorities.js'
 import {
   beginRotation,
   enterPhase,
@@ -28,12 +38,19 @@ import { named, stacked } from '../render/clusters.js'
 
 /** What guest/observe/owner.sh prints. */
 const ownerOf = (_: string, { files }: FakeMachine): { stdout: string } => {
-  const text = (name: string): string | undefined => files.get(`/etc/quorate/${name}`)?.content.toString()
-  const records = ['applied', 'intended'].flatMap((one) => (text(`${one}.json`) ? [`${one} ${text(`${one}.json`)}`] : []))
+  const text = (name: string): string | undefined =>
+    files.get(`/etc/quorate/${name}`)?.content.toString()
+
+  const records = ['applied', 'intended'].flatMap((one) =>
+    text(`${one}.json`) ? [`${one} ${text(`${one}.json`)}`] : [],
+  )
   return { stdout: `${text('cluster') ?? ''}${records.join('\n')}\n` }
 }
 
-/** A machine with the keys of all authorities and one with its own: more of them would only repeat the same certificates. */
+/**
+ * A machine with the keys of all CAs and one with its own: more of them would only repeat the same
+ * certificates.
+ */
 const small = (rest: Partial<Cluster> = {}): Cluster => {
   const cluster = stacked(rest)
   return { ...cluster, machines: [named(cluster, 'cp-1'), named(cluster, 'w-1')] }
@@ -50,38 +67,60 @@ beforeEach(async () => {
   fleet = fakeFleet(small().machines, ownerOf)
   await writeReadyKeys(stateOfOperator('ann').pki)
 })
+
 afterEach(() => {
   vi.unstubAllEnvs()
   vi.restoreAllMocks()
   rmSync(root, { recursive: true, force: true })
 })
 
-/** Applies a file as far as operators share it: checks, records and keys. Returns the number of changed files. */
+/**
+ * Applies a file as far as operators share it: checks, records and keys. Returns the number of
+ * changed files.
+ */
 const apply = async (who: Operator, given?: Cluster): Promise<number> => {
   const state = stateOfOperator(who)
   const cluster = given ?? (await readApplied(state))?.cluster ?? small()
   await requireOwnership({ cluster, fleet, state })
+
   const pki = await openPki(state.pki)
   await recordIntended({ cluster, fleet, state })
-  const written = cluster.machines.map(async ({ name }) => fleet.machine(name).write(await pki.filesFor(cluster, named(cluster, name))))
+
+  const written = cluster.machines.map(async ({ name }) =>
+    fleet.machine(name).write(await pki.filesFor(cluster, named(cluster, name))),
+  )
   const changed = (await Promise.all(written)).flat().length
   await recordApplied({ cluster, fleet, state })
+
   return changed
 }
+
 /** Returns the notes for the operator. */
 const adopt = async (who: Operator): Promise<string[]> => {
   vi.stubEnv('QUORATE_STATE', join(root, who))
   const notes: string[] = []
   const emit = (body: EventBody): void => void (body.type === 'note' && notes.push(body.text))
-  await adoptFrom(fleet.machine('cp-1'), { user: 'root' }, { ...startRun(), emit, signal: new AbortController().signal })
+
+  await adoptFrom(
+    fleet.machine('cp-1'),
+    { user: 'root' },
+    { ...startRun(), emit, signal: new AbortController().signal },
+  )
+
   return notes
 }
+
 /** Only changes the keys on the operator's computer. */
-const enter = async (who: Operator, name: RotationName, ...phases: RotationPhase[]): Promise<void> => {
+const enter = async (
+  who: Operator,
+  name: RotationName,
+  ...phases: RotationPhase[]
+): Promise<void> => {
   const { pki } = stateOfOperator(who)
   const rotation = (await unfinishedRotation(pki)) ?? (await beginRotation(pki, [name]))
   for (const phase of phases) await enterPhase(pki, rotation, phase, Date.now())
 }
+
 const refused = { problem: { code: 'Q4050' } }
 
 it.each<RotationName>(['sa', 'ca', 'etcd/ca', 'front-proxy-ca'])(
@@ -90,9 +129,11 @@ it.each<RotationName>(['sa', 'ca', 'etcd/ca', 'front-proxy-ca'])(
     await apply('ann')
     await adopt('bob')
     expect([await apply('bob'), await apply('ann')], 'both have the same keys').toEqual([0, 0])
+
     await enter('ann', name, 'trust')
     await apply('ann')
     await expect(apply('bob')).rejects.toMatchObject(refused)
+
     await adopt('bob')
     expect(await apply('bob')).toBe(0)
   },
@@ -104,24 +145,30 @@ it('nobody puts back the keys of Secrets that another operator has changed', asy
   await keepEncryption(ann, first)
   await apply('ann', small({ security: { profile: 'hardened' } }))
   await adopt('bob')
+
   expect(await apply('bob')).toBe(0)
+
   await keepEncryption(ann, reading(first, makeKey()))
   await apply('ann')
   await expect(apply('bob')).rejects.toMatchObject(refused)
+
   await adopt('bob')
   expect(await apply('bob')).toBe(0)
   expect(await readEncryption(bob)).toEqual(await readEncryption(ann))
 })
 
-it('nobody puts back authorities that another operator has issued again', async () => {
+it('nobody puts back CAs that another operator has issued again', async () => {
   await apply('ann')
   await adopt('bob')
-  await renewAuthorities(stateOfOperator('ann').pki, 4000 * 86_400_000, Date.now())
+  await renewCAs(stateOfOperator('ann').pki, 4000 * 86_400_000, Date.now())
   await apply('ann')
+
   await expect(apply('bob')).rejects.toMatchObject(refused)
+
   // Also after bob has issued his own, because nobody could work any more.
-  await renewAuthorities(stateOfOperator('bob').pki, 4000 * 86_400_000, Date.now())
+  await renewCAs(stateOfOperator('bob').pki, 4000 * 86_400_000, Date.now())
   await expect(apply('bob')).rejects.toMatchObject(refused)
+
   await adopt('bob')
   expect([await apply('bob'), await apply('ann')]).toEqual([0, 0])
 })
@@ -131,17 +178,30 @@ it('other operators are refused as soon as a change of keys begins', async () =>
   await adopt('bob')
   await enter('ann', 'etcd/ca', 'trust')
   await recordIntended({ cluster: small(), fleet, state: stateOfOperator('ann') })
+
   await expect(apply('bob')).rejects.toMatchObject(refused)
 })
 
 it("nobody puts back credentials for the user's own etcd that another operator has replaced", async () => {
-  const [caFile, certFile, keyFile] = ['ca', 'cert', 'key'].map((name) => join(root, name)) as [string, string, string]
+  const [caFile, certFile, keyFile] = ['ca', 'cert', 'key'].map((name) => join(root, name)) as [
+    string,
+    string,
+    string,
+  ]
+
   for (const path of [caFile, certFile, keyFile]) writeFileSync(path, 'first\n')
-  const base = small({ etcd: { external: { endpoints: ['https://10.99.0.200:2379'], caFile, certFile, keyFile } } })
-  const machines = base.machines.map((one) => ({ ...one, roles: one.roles.filter((role) => role !== 'etcd') }))
+  const base = small({
+    etcd: { external: { endpoints: ['https://10.99.0.200:2379'], caFile, certFile, keyFile } },
+  })
+  const machines = base.machines.map((machine) => ({
+    ...machine,
+    roles: machine.roles.filter((role) => role !== 'etcd'),
+  }))
+
   await apply('ann', { ...base, machines })
   await adopt('bob')
   expect([await apply('bob'), await apply('ann')]).toEqual([0, 0])
+
   writeFileSync(certFile, 'second\n')
   await apply('ann')
   await expect(apply('bob')).rejects.toMatchObject(refused)
@@ -150,14 +210,17 @@ it("nobody puts back credentials for the user's own etcd that another operator h
 it('records of an earlier version of quorate, without the keys, do not count as a change', async () => {
   await apply('ann')
   await adopt('bob')
+
   const earlier = async (who: Operator): Promise<void> => {
     const { authorities: _, ...record } = (await readApplied(stateOfOperator(who))) ?? ({} as never)
     await keepApplied(stateOfOperator(who), record)
   }
+
   await earlier('ann')
   await earlier('bob')
   expect([await apply('ann'), await apply('bob'), await apply('ann')]).toEqual([0, 0, 0])
   expect(await readApplied(stateOfOperator('bob'))).toMatchObject({ generation: 1 })
+
   // A rotation is one, even if it is the first command of the new version.
   await earlier('ann')
   await enter('ann', 'sa', 'trust')
@@ -172,10 +235,12 @@ it.each<RotationPhase>(['trust', 'forget'])(
     await enter('ann', 'ca', 'trust')
     await apply('ann')
     expect(await adopt('bob')).toEqual([expect.stringContaining('quorate certs rotate-ca')])
+
     for (const phase of rotationPhases.slice(0, rotationPhases.indexOf(last) + 1)) {
       await enter('bob', 'ca', phase)
       await apply('bob')
     }
+
     await adopt('ann')
     expect(await unfinishedRotation(stateOfOperator('ann').pki)).toBeUndefined()
   },
@@ -187,7 +252,11 @@ it('an interrupted rotation continues after a change of another operator', async
   await apply('ann')
   await adopt('bob')
   await apply('bob', { ...small(), dns: { replicas: 3 } })
+
   expect(await adopt('ann')).toEqual([expect.stringContaining('--only service-accounts')])
+
   const { pki } = stateOfOperator('ann')
-  expect(await enterPhase(pki, (await unfinishedRotation(pki)) ?? {}, 'forget', Date.now())).toBe(true)
+  expect(await enterPhase(pki, (await unfinishedRotation(pki)) ?? {}, 'forget', Date.now())).toBe(
+    true,
+  )
 })

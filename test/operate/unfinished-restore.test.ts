@@ -4,7 +4,11 @@ import { join } from 'node:path'
 import { afterAll, beforeEach, describe, expect, it } from 'vitest'
 import { fakeFleet } from '../../src/machine/fake.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
-import { checkRestore, recordRestore, withUnfinishedRestore as withRestore } from '../../src/operate/backup/unfinished-restore.js'
+import {
+  checkRestore,
+  recordRestore,
+  withUnfinishedRestore as withRestore,
+} from '../../src/operate/backup/unfinished-restore.js'
 import { firstRefusals } from '../../src/operate/change/guards.js'
 import { identifyMachines } from '../../src/operate/change/identify.js'
 import { preview } from '../../src/operate/change/path.js'
@@ -27,6 +31,7 @@ const state = stateOf('demo', 'hosts', root)
 const target = { cluster: demo, fleet: fakeFleet(demo.machines), state }
 const snapshot = join(root, 'etcd.db')
 const keys = '/etc/kubernetes/pki/encryption.yaml'
+
 const data: RestoredData = {
   path: snapshot,
   sha256: '',
@@ -37,13 +42,18 @@ const data: RestoredData = {
     { path: '/etc/audit.yaml', content: 'old', replaces: false },
   ],
 }
+
 type Uploading = { onProgress(bytes: number): void }
 const seen: string[] = []
+
 const reached: OnRestoreStage = async (stage) => {
   seen.push(stage)
   await recordRestore(target, 'b.age', stage)
 }
-const withUnfinishedRestore = (to: typeof target, intent: BuildOptions, serves = false) => withRestore(to, intent, async () => serves)
+
+const withUnfinishedRestore = (to: typeof target, intent: BuildOptions, serves = false) =>
+  withRestore(to, intent, async () => serves)
+
 const codeOf = (work: Promise<unknown>): Promise<string | undefined> =>
   work.then(
     () => undefined,
@@ -59,9 +69,13 @@ beforeEach(() => {
 
 describe('an interrupted restore', () => {
   const machines = ['cp-1', 'cp-2', 'cp-3']
+
   const contextOf = (respond?: Parameters<typeof fakeFleet>[1]) => {
     const fleet = fakeFleet(demo.machines, respond)
-    return { fleet, ctx: { cluster: demo, fleet, forget: () => {}, emit: () => {} } as unknown as StepContext }
+    return {
+      fleet,
+      ctx: { cluster: demo, fleet, forget: () => {}, emit: () => {} } as unknown as StepContext,
+    }
   }
 
   it('can be continued only by a restore while some machines have the previous data', async () => {
@@ -70,32 +84,54 @@ describe('an interrupted restore', () => {
       return {}
     })
     fleet.fakes.get('cp-1')?.files.set(keys, { content: Buffer.from('later keys'), mode: 0o600 })
-    fleet.fakes.get('cp-1')?.files.set('/etc/audit.yaml', { content: Buffer.from('later'), mode: 0o600 })
+    fleet.fakes
+      .get('cp-1')
+      ?.files.set('/etc/audit.yaml', { content: Buffer.from('later'), mode: 0o600 })
+
     const work = restoreWork(data, reached)['restore/stop']
     await Promise.all(['cp-1', 'cp-2'].map((name) => work?.run(ctx, name)))
-    // With several records, the hosts and this computer could keep different ones. Then the restore could not run again.
+    // With several records, the hosts and this computer could keep different ones. Then the restore
+    // could not run again.
     expect(seen).toEqual(['stop'])
+
     const hosts = { cluster: demo, lab: undefined, fleet, state }
-    const refused = async (kind: 'apply' | 'maintenance' | 'restore') => namesOf(firstRefusals(await identifyMachines(hosts, { kind })))
-    expect([await refused('apply'), await refused('maintenance')]).toEqual([['restore-unfinished'], ['restore-unfinished']])
+    const refused = async (kind: 'apply' | 'maintenance' | 'restore') =>
+      namesOf(firstRefusals(await identifyMachines(hosts, { kind })))
+
+    expect([await refused('apply'), await refused('maintenance')]).toEqual([
+      ['restore-unfinished'],
+      ['restore-unfinished'],
+    ])
     expect(await refused('restore')).toEqual([])
+
     const options = { emit: () => {}, signal: new AbortController().signal }
-    expect(await codeOf(preview(proposalToApply({}), hosts, options))).toBe(problemCodes['restore-unfinished'])
+    expect(await codeOf(preview(proposalToApply({}), hosts, options))).toBe(
+      problemCodes['restore-unfinished'],
+    )
+
     await work?.run(ctx, 'cp-3')
-    // All machines have the data of the backup. The cluster must begin with it, and its nodes must still learn of it.
+    // All machines have the data of the backup. The cluster must begin with it, and its nodes must
+    // still learn of it.
     const intent = await withUnfinishedRestore(target, { dataLost: ['x'] })
     expect([intent.beginsAgain, intent.dataLost, Object.keys(intent.restore?.work ?? {})]).toEqual([
       true,
       ['x'],
       ['restore/alarms', 'restore/serve', 'restore/follow'],
     ])
+
     await intent.restore?.work['restore/serve']?.run(ctx, '')
     // Users write again, so the data must not be replaced any more.
-    expect([(await withUnfinishedRestore(target, {})).beginsAgain, existsSync(state.served)]).toEqual([false, true])
+    expect([
+      (await withUnfinishedRestore(target, {})).beginsAgain,
+      existsSync(state.served),
+    ]).toEqual([false, true])
+
     await reached('done')
     expect(await withUnfinishedRestore(target, {})).toEqual({})
 
-    const textOf = async (path: string) => Promise.all(machines.map((name) => fleet.machine(name).read(path)))
+    const textOf = async (path: string) =>
+      Promise.all(machines.map((name) => fleet.machine(name).read(path)))
+
     expect(await textOf(keys)).toEqual(machines.map(() => 'keys of the backup'))
     expect(await textOf(`${keys}.before-restore-now`)).toEqual(['later keys', undefined, undefined])
     expect(await textOf('/etc/audit.yaml')).toEqual(['later', 'old', 'old'])
@@ -111,26 +147,45 @@ describe('an interrupted restore', () => {
 
   it('is known to `check` and to other operators, who could begin a second cluster with apply', async () => {
     const onHosts = async (): Promise<(Applied | undefined)[]> =>
-      Promise.all(machines.map(async (name) => JSON.parse((await target.fleet.machine(name).read(intendedPath)) ?? 'null') as Applied))
+      Promise.all(
+        machines.map(
+          async (name) =>
+            JSON.parse((await target.fleet.machine(name).read(intendedPath)) ?? 'null') as Applied,
+        ),
+      )
+
     await recordRestore(target, 'b.age', 'stop')
-    expect((await checkRestore(state)).map((one) => one.problem?.data.next)).toEqual(['restore b.age'])
+    expect((await checkRestore(state)).map((one) => one.problem?.data.next)).toEqual([
+      'restore b.age',
+    ])
+
     const [first] = await onHosts()
-    expect((await onHosts()).map((one) => one?.restore)).toEqual(machines.map(() => ({ backup: 'b.age', stage: 'stop' })))
+    expect((await onHosts()).map((host) => host?.restore)).toEqual(
+      machines.map(() => ({ backup: 'b.age', stage: 'stop' })),
+    )
+
     // The number shows an operator who has adopted the cluster meanwhile that it has changed again.
     await recordRestore(target, 'b.age', 'begin')
     expect((await checkRestore(state)).map((one) => one.problem?.data.next)).toEqual(['apply'])
-    expect((await onHosts()).map((one) => one?.generation)).toEqual(machines.map(() => (first?.generation ?? 0) + 1))
+    expect((await onHosts()).map((host) => host?.generation)).toEqual(
+      machines.map(() => (first?.generation ?? 0) + 1),
+    )
+
     await recordRestore(target, 'b.age', 'done')
     expect(await checkRestore(state)).toEqual([])
-    expect((await onHosts()).map((one) => one?.restore)).toEqual(machines.map(() => undefined))
+    expect((await onHosts()).map((host) => host?.restore)).toEqual(machines.map(() => undefined))
   })
 
   it('does not allow changes that would leave its clients behind, when it already serves', async () => {
     await recordRestore(target, 'b.age', 'follow')
     writeFileSync(state.cluster, JSON.stringify(changeOf(demo)))
+
     const cluster = { ...demo, endpoint: { ...demo.endpoint, address: '10.99.0.99' } }
     const { restore } = await withUnfinishedRestore(target, {})
-    await expect(requirePossible({ cluster, state }, restore)).rejects.toMatchObject({ errors: [{ problem: { code: 'Q4065' } }] })
+    await expect(requirePossible({ cluster, state }, restore)).rejects.toMatchObject({
+      errors: [{ problem: { code: 'Q4065' } }],
+    })
+
     await requirePossible({ cluster, state }, { stages: [], work: restoreWork(data, reached) })
   })
 
@@ -140,6 +195,7 @@ describe('an interrupted restore', () => {
       if (script.trim().endsWith('begin_again')) throw new Error('killed')
       return { stdout: '1\n' }
     })
+
     await expect(beginWork(state).run({ ...ctx, etcd: [] }, 'cp-1')).rejects.toThrow('killed')
     expect([await withUnfinishedRestore(target, {}), existsSync(state.served)]).toEqual([{}, true])
   })
@@ -147,16 +203,26 @@ describe('an interrupted restore', () => {
   it('reports how much of the backup each machine has', async () => {
     const { ctx, fleet } = contextOf()
     const events: unknown[] = []
-    Object.assign(fleet.fakes.get('cp-1') ?? {}, { upload: async (_from: string, _to: string, { onProgress }: Uploading) => onProgress(3) })
-    await restoreWork(data, reached)['restore/upload']?.run({ ...ctx, emit: (body) => events.push(body) }, 'cp-1')
+    Object.assign(fleet.fakes.get('cp-1') ?? {}, {
+      upload: async (_from: string, _to: string, { onProgress }: Uploading) => onProgress(3),
+    })
+    await restoreWork(data, reached)['restore/upload']?.run(
+      { ...ctx, emit: (body) => events.push(body) },
+      'cp-1',
+    )
+
     expect(events).toMatchObject([{ type: 'step.progress', done: 3, total: 'data'.length }])
   })
 
   it('is prevented if a disk is too small', async () => {
-    const { ctx } = contextOf((script) => ({ stdout: script.includes('etcd/room.sh') ? '100 700\n' : '' }))
-    expect(await codeOf(restoreWork(data, reached)['restore/upload']?.run(ctx, 'cp-1') ?? Promise.resolve())).toBe(
-      problemCodes['machine-disk-too-small'],
-    )
+    const { ctx } = contextOf((script) => ({
+      stdout: script.includes('etcd/room.sh') ? '100 700\n' : '',
+    }))
+    expect(
+      await codeOf(
+        restoreWork(data, reached)['restore/upload']?.run(ctx, 'cp-1') ?? Promise.resolve(),
+      ),
+    ).toBe(problemCodes['machine-disk-too-small'])
     expect(seen).toEqual([])
   })
 })

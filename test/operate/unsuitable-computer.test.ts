@@ -13,33 +13,54 @@ import { applying } from '../../src/operate/reconcile/apply.js'
 const variables = ['PATH', 'QUORATE_CACHE', 'QUORATE_STATE'] as const
 const before = variables.map((name) => process.env[name])
 let dir: string
+
 beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), 'quorate-unsuitable-'))
   // Without Go, a bundle from modules fails at once.
-  Object.assign(process.env, { PATH: '/nowhere', QUORATE_CACHE: join(dir, 'cache'), QUORATE_STATE: join(dir, 'state') })
+  Object.assign(process.env, {
+    PATH: '/nowhere',
+    QUORATE_CACHE: join(dir, 'cache'),
+    QUORATE_STATE: join(dir, 'state'),
+  })
 })
+
 afterEach(() => {
   for (const [i, name] of variables.entries()) {
     if (before[i] === undefined) delete process.env[name]
     else process.env[name] = before[i]
   }
+
   rmSync(dir, { recursive: true, force: true })
 })
 
 it('a computer that cannot run the lab is refused before the bundle is prepared', async () => {
-  const text = initText({ name: 't-unsuitable', controlPlanes: 1, workers: 0, balancers: 0, zones: 1 })
+  const text = initText({
+    name: 't-unsuitable',
+    controlPlanes: 1,
+    workers: 0,
+    balancers: 0,
+    zones: 1,
+  })
+
   const { cluster } = loadCluster(text, 'cluster.yaml')
   if (!cluster) throw new Error('the file of this test does not load')
+
   const target = targetOf(cluster, 'lab')
   if (!target.lab) throw new Error('no lab')
-  const requireHost = () => Promise.reject(problemError('memory-too-small', { needed: 2, available: 1, machines: 1 }))
+
+  const requireHost = () =>
+    Promise.reject(problemError('memory-too-small', { needed: 2, available: 1, machines: 1 }))
+
   const options = {
     emit: () => undefined,
     listen: () => () => undefined,
     signal: new AbortController().signal,
     source: 'modules',
   } as const
-  await expect(change(applying('up', {}), { ...target, lab: { ...target.lab, requireHost } }, options)).rejects.toMatchObject({
+
+  await expect(
+    change(applying('up', {}), { ...target, lab: { ...target.lab, requireHost } }, options),
+  ).rejects.toMatchObject({
     problem: { code: problemCodes['memory-too-small'] },
   })
   // The state directory has only the journal of the command.

@@ -6,12 +6,48 @@ const record = (from: string, to: string, ended: boolean): VersionRecord => ({ f
 
 describe('a change of the Kubernetes version', () => {
   it.each<[string, string, VersionRecord | undefined, { to?: string; back: boolean }, object]>([
-    ['begins with the newest version', old, undefined, { back: false }, { from: old, to: next, continues: false }],
-    ['continues after an interruption', old, record(old, next, false), { back: false }, { from: old, to: next, continues: true }],
-    ['returns from an interrupted upgrade', old, record(old, next, false), { back: true }, { from: next, to: old, continues: true }],
-    ['continues this return', old, record(next, old, false), { back: true }, { from: next, to: old, continues: true }],
-    ['returns from a completed upgrade', next, record(old, next, true), { back: true }, { from: next, to: old, continues: false }],
-    ['continues this return, too', next, record(next, old, false), { back: true }, { from: next, to: old, continues: true }],
+    [
+      'begins with the newest version',
+      old,
+      undefined,
+      { back: false },
+      { from: old, to: next, continues: false },
+    ],
+    [
+      'continues after an interruption',
+      old,
+      record(old, next, false),
+      { back: false },
+      { from: old, to: next, continues: true },
+    ],
+    [
+      'returns from an interrupted upgrade',
+      old,
+      record(old, next, false),
+      { back: true },
+      { from: next, to: old, continues: true },
+    ],
+    [
+      'continues this return',
+      old,
+      record(next, old, false),
+      { back: true },
+      { from: next, to: old, continues: true },
+    ],
+    [
+      'returns from a completed upgrade',
+      next,
+      record(old, next, true),
+      { back: true },
+      { from: next, to: old, continues: false },
+    ],
+    [
+      'continues this return, too',
+      next,
+      record(next, old, false),
+      { back: true },
+      { from: next, to: old, continues: true },
+    ],
     [
       'checks an upgrade after an interrupted return',
       next,
@@ -24,11 +60,17 @@ describe('a change of the Kubernetes version', () => {
   })
 
   it('needs --back for an older version, even while an upgrade is interrupted', () => {
-    expect(() => chooseVersion(next, record(old, next, true), { to: old, back: false })).toThrow('Q4151')
-    expect(() => chooseVersion(old, record(old, next, false), { to: old, back: false })).toThrow('Q4151')
+    expect(() => chooseVersion(next, record(old, next, true), { to: old, back: false })).toThrow(
+      'Q4151',
+    )
+    expect(() => chooseVersion(old, record(old, next, false), { to: old, back: false })).toThrow(
+      'Q4151',
+    )
   })
 
   it('does not skip a version that only some machines run', () => {
-    expect(() => chooseVersion(old, record(old, next, false), { to: 'v1.38.0', back: false })).toThrow('Q4150')
+    expect(() =>
+      chooseVersion(old, record(old, next, false), { to: 'v1.38.0', back: false }),
+    ).toThrow('Q4150')
   })
 })

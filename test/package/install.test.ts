@@ -6,18 +6,28 @@ import { installations, run } from './installations.js'
 
 const { dir, ...ways } = installations()
 let [archive, gitUrl] = ['', '']
+
 beforeAll(() => {
   archive = ways.archive()
   gitUrl = ways.gitUrl()
 })
 
-/** A plan reads the scripts for machines and the pins of the bundle, so it needs more of the package than the program. */
+/**
+ * A plan reads the scripts for machines and the pins of the bundle, so it needs more of the package
+ * than the program.
+ */
 const expectCommand = (quorate: string): void => {
   expect(realpathSync(quorate)).toContain(realpathSync(dir))
   expect(run(dir, [quorate, '--help'])).toMatch(/^Start here/m)
   expect(run(dir, [quorate, 'version'])).toContain(packageVersion)
+
   writeFileSync(join(dir, 'cluster.yaml'), run(dir, [quorate, 'init', '--name', 'elsewhere']))
-  const plan = JSON.parse(run(dir, [quorate, 'plan', 'cluster.yaml', '-o', 'json'], { QUORATE_STATE: join(dir, 'state') }))
+  const plan = JSON.parse(
+    run(dir, [quorate, 'plan', 'cluster.yaml', '-o', 'json'], {
+      QUORATE_STATE: join(dir, 'state'),
+    }),
+  )
+
   expect(plan.steps.length).toBeGreaterThan(20)
 }
 
@@ -25,8 +35,11 @@ const expectCommand = (quorate: string): void => {
 const expectLibrary = (project: string): void => {
   copyFileSync(packageFile('examples/library.mjs'), join(dir, project, 'library.mjs'))
   const state = join(dir, project, 'state')
-  const said = run(join(dir, project), ['node', 'library.mjs', '../cluster.yaml'], { QUORATE_STATE: state })
-  expect(said).toMatch(/^elsewhere: 7 machines, \d+ of \d+ steps to do$/m)
+  const output = run(join(dir, project), ['node', 'library.mjs', '../cluster.yaml'], {
+    QUORATE_STATE: state,
+  })
+
+  expect(output).toMatch(/^elsewhere: 7 machines, \d+ of \d+ steps to do$/m)
   expect(existsSync(state)).toBe(false)
 }
 
@@ -35,8 +48,11 @@ it('the archive has everything that quorate reads, and no sources or tests', () 
     .trim()
     .split('\n')
     .map((path) => path.replace(/^package\//, ''))
-  const read = ['guest', 'bundle'].flatMap((folder) => run(packageFile('.'), ['find', folder, '-type', 'f']).trim().split('\n'))
-  const wanted = [
+  const read = ['guest', 'bundle'].flatMap((directory) =>
+    run(packageFile('.'), ['find', directory, '-type', 'f']).trim().split('\n'),
+  )
+
+  const desired = [
     'dist/cli/main.js',
     'dist/page/app.js',
     'dist/page/app.css',
@@ -46,7 +62,8 @@ it('the archive has everything that quorate reads, and no sources or tests', () 
     'CHANGELOG.md',
     ...read,
   ]
-  expect(wanted.filter((path) => !files.includes(path))).toEqual([])
+
+  expect(desired.filter((path) => !files.includes(path))).toEqual([])
   expect(files.filter((path) => /^(src|test|node_modules|\.quorate)\//.test(path))).toEqual([])
 })
 

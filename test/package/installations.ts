@@ -5,19 +5,36 @@ import { basename, join } from 'node:path'
 import { afterAll } from 'vitest'
 import { packageFile } from '../../src/package.js'
 
-/** Without what `npm test` tells its scripts, such as the folder of this clone. A user's shell has none of it. */
-const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^npm_(?!config_(registry|cache|userconfig)$)/.test(name)))
+/**
+ * Without what `npm test` tells its scripts, such as the directory of this clone. A user's shell
+ * has none of it.
+ */
+const env = Object.fromEntries(
+  Object.entries(process.env).filter(
+    ([name]) => !/^npm_(?!config_(registry|cache|userconfig)$)/.test(name),
+  ),
+)
 
 /** Returns standard output. The error of a failed program contains its standard error. */
 export const run = (cwd: string, [program = '', ...args]: string[], more = {}): string =>
-  execFileSync(program, args, { cwd, env: { ...env, ...more }, encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'], timeout: 540_000 })
+  execFileSync(program, args, {
+    cwd,
+    env: { ...env, ...more },
+    encoding: 'utf8',
+    stdio: ['ignore', 'pipe', 'pipe'],
+    timeout: 540_000,
+  })
 
 const ignored = ['.git', '.quorate', 'node_modules', 'dist']
 
-/** The ways to install quorate outside of its clone. Each returns the path of the command. All is removed at the end of the file. */
+/**
+ * The ways to install quorate outside of its clone. Each returns the path of the command. All is
+ * removed at the end of the file.
+ */
 export const installations = () => {
   const dir = mkdtempSync(join(tmpdir(), 'quorate-installed-'))
   afterAll(() => rmSync(dir, { recursive: true, force: true }))
+
   const install = ['npm', 'install', '--prefer-offline', '--no-audit', '--no-fund']
 
   return {
@@ -30,10 +47,22 @@ export const installations = () => {
     gitUrl: (): string => {
       const repository = mkdtempSync(join(dir, 'repository-'))
       const root = packageFile('.')
-      cpSync(root, repository, { recursive: true, filter: (path) => path === root || !ignored.includes(basename(path)) })
+      cpSync(root, repository, {
+        recursive: true,
+        filter: (path) => path === root || !ignored.includes(basename(path)),
+      })
       run(repository, ['git', 'init', '--quiet'])
       run(repository, ['git', 'add', '--all'])
-      const author = ['-c', 'user.name=test', '-c', 'user.email=test@example.com', '-c', 'commit.gpgSign=false']
+
+      const author = [
+        '-c',
+        'user.name=test',
+        '-c',
+        'user.email=test@example.com',
+        '-c',
+        'commit.gpgSign=false',
+      ]
+
       run(repository, ['git', ...author, 'commit', '--quiet', '--message', 'test'])
       return `git+file://${repository}`
     },

@@ -6,22 +6,28 @@ import { openPki } from '../../src/pki/pki.js'
 import { ApiServer, apiServerBinary } from '../client/support/api-server.js'
 import { loopbackDial } from '../client/support/dial.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
-import { folderWith, keepForeign, kinds, madeByOpenssl } from './foreign.js'
+import { directoryWith, keepForeign, kinds, madeByOpenssl } from './foreign.js'
 
 const [etcdPath, apiPath] = [etcdBinary(), apiServerBinary()]
 
-describe.skipIf(!etcdPath || !apiPath)('authorities of other programs on a real API server', () => {
+describe.skipIf(!etcdPath || !apiPath)('CAs of other programs on a real API server', () => {
   let etcd: EtcdCluster
   let api: ApiServer
   const made = new Map<string, ReturnType<typeof madeByOpenssl>>()
 
   beforeAll(async () => {
     etcd = await EtcdCluster.start(etcdPath, 1)
-    for (const [name, kind] of Object.entries(kinds)) made.set(name, madeByOpenssl(etcd.directory, kind))
+    for (const [name, kind] of Object.entries(kinds))
+      made.set(name, madeByOpenssl(etcd.directory, kind))
+
     const clientCa = join(etcd.directory, 'clients.crt')
     writeFileSync(clientCa, [...made.values()].map((one) => one.cert).join('') + etcd.authority.ca)
-    api = await ApiServer.start(apiPath, etcd, { 'authorization-mode': 'RBAC', 'client-ca-file': clientCa })
+    api = await ApiServer.start(apiPath, etcd, {
+      'authorization-mode': 'RBAC',
+      'client-ca-file': clientCa,
+    })
   }, 240_000)
+
   afterAll(async () => {
     await api?.stop()
     await etcd?.stop()
@@ -31,11 +37,24 @@ describe.skipIf(!etcdPath || !apiPath)('authorities of other programs on a real 
     '%s: its certificate is accepted',
     async (name) => {
       const dir = join(etcd.directory, encodeURIComponent(name))
-      await keepForeign(dir, folderWith(made.get(name)))
+      await keepForeign(dir, directoryWith(made.get(name)))
+
       const tls = { ...(await (await openPki(dir)).adminTls()), ca: etcd.authority.ca }
-      const client = new KubernetesClient({ host: '127.0.0.1', port: api.port, tls, dial: loopbackDial(), deadlineMs: 30_000 })
+      const client = new KubernetesClient({
+        host: '127.0.0.1',
+        port: api.port,
+        tls,
+        dial: loopbackDial(),
+        deadlineMs: 30_000,
+      })
+
       onTestFinished(() => client.close())
-      const { status } = await client.create({ apiVersion: 'authentication.k8s.io/v1', kind: 'SelfSubjectReview', metadata: {} })
+      const { status } = await client.create({
+        apiVersion: 'authentication.k8s.io/v1',
+        kind: 'SelfSubjectReview',
+        metadata: {},
+      })
+
       expect(status.userInfo.username).toBe('quorate')
     },
     60_000,

@@ -1,41 +1,92 @@
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { adoptAuthorities, authorityNames } from '../../src/pki/authorities.js'
-import { foreignAuthorities } from '../../src/pki/foreign-authorities.js'
+import { adoptCAs, caNames } from '../../src/pki/authorities.js'
+import { foreignCAs } from '../../src/pki/foreign-authorities.js'
 
 const rsa = 'genrsa -traditional 2048'
-const usual = ['basicConstraints=critical,CA:true', 'keyUsage=critical,digitalSignature,keyCertSign']
 
-/** Authorities as other programs make them. Since Go 1.25, kubeadm's key identifier is no SHA-1 of the key. */
+const usual = [
+  'basicConstraints=critical,CA:true',
+  'keyUsage=critical,digitalSignature,keyCertSign',
+]
+
+/**
+ * CAs as other programs make them. Since Go 1.25, kubeadm's key identifier is no SHA-1 of the key.
+ */
 export const kinds = {
-  'RSA as PKCS#1, with its own key identifier': { key: rsa, extensions: [...usual, `subjectKeyIdentifier=${'ab'.repeat(20)}`] },
-  'RSA without key identifier': { key: rsa, extensions: [...usual, 'subjectKeyIdentifier=none', 'authorityKeyIdentifier=none'] },
-  'P-384 with its parameters in the file': { key: 'ecparam -genkey -name secp384r1', extensions: usual },
+  'RSA as PKCS#1, with its own key identifier': {
+    key: rsa,
+    extensions: [...usual, `subjectKeyIdentifier=${'ab'.repeat(20)}`],
+  },
+  'RSA without key identifier': {
+    key: rsa,
+    extensions: [...usual, 'subjectKeyIdentifier=none', 'authorityKeyIdentifier=none'],
+  },
+  'P-384 with its parameters in the file': {
+    key: 'ecparam -genkey -name secp384r1',
+    extensions: usual,
+  },
   'P-521': { key: 'ecparam -genkey -noout -name secp521r1', extensions: usual },
   Ed25519: { key: 'genpkey -algorithm ed25519', extensions: usual },
   'intermediate, with the root in its file': { key: rsa, extensions: usual, hasRoot: true },
 }
 
-export const madeByOpenssl = (folder: string, kind: { key: string; extensions: string[]; hasRoot?: boolean }) => {
-  const cwd = mkdtempSync(join(folder, 'openssl-'))
-  const openssl = (...args: string[]) => execFileSync('openssl', args, { cwd, encoding: 'utf8', stdio: 'pipe' })
+export const madeByOpenssl = (
+  directory: string,
+  kind: { key: string; extensions: string[]; hasRoot?: boolean },
+) => {
+  const cwd = mkdtempSync(join(directory, 'openssl-'))
+  const openssl = (...args: string[]) =>
+    execFileSync('openssl', args, { cwd, encoding: 'utf8', stdio: 'pipe' })
+
   const make = (name: string, subject: string, more: string[]) => {
     writeFileSync(join(cwd, `${name}.key`), openssl(...kind.key.split(' ')))
-    const added = kind.extensions.flatMap((one) => ['-addext', one])
+    const added = kind.extensions.flatMap((extension) => ['-addext', extension])
     const common = ['req', '-x509', '-new', '-config', '/dev/null', '-utf8', '-days', '100']
-    openssl(...common, '-key', `${name}.key`, '-subj', subject, '-out', `${name}.crt`, ...added, ...more)
+
+    openssl(
+      ...common,
+      '-key',
+      `${name}.key`,
+      '-subj',
+      subject,
+      '-out',
+      `${name}.crt`,
+      ...added,
+      ...more,
+    )
+
     return readFileSync(join(cwd, `${name}.crt`), 'utf8')
   }
+
   const root = kind.hasRoot ? make('root', '/CN=root', []) : ''
-  const cert = make('ca', '/DC=example/C=DE/O=Müller+OU=IT/CN=kubernetes', root ? ['-CA', 'root.crt', '-CAkey', 'root.key'] : [])
-  return { cert: cert + root, root, key: readFileSync(join(cwd, 'ca.key'), 'utf8'), pub: openssl('pkey', '-in', 'ca.key', '-pubout') }
+  const cert = make(
+    'ca',
+    '/DC=example/C=DE/O=Müller+OU=IT/CN=kubernetes',
+    root ? ['-CA', 'root.crt', '-CAkey', 'root.key'] : [],
+  )
+
+  return {
+    cert: cert + root,
+    root,
+    key: readFileSync(join(cwd, 'ca.key'), 'utf8'),
+    pub: openssl('pkey', '-in', 'ca.key', '-pubout'),
+  }
 }
 
-/** kubeadm's certificate folder, with one authority for everything. */
-export const folderWith = ({ cert, key, pub }: { cert: string; key: string; pub: string }): Record<string, string> => ({
+/** kubeadm's certificate folder, with one CA for everything. */
+export const directoryWith = ({
+  cert,
+  key,
+  pub,
+}: {
+  cert: string
+  key: string
+  pub: string
+}): Record<string, string> => ({
   ...Object.fromEntries(
-    authorityNames.flatMap((name) => [
+    caNames.flatMap((name) => [
       [`${name}.crt`, cert],
       [`${name}.key`, key],
     ]),
@@ -45,7 +96,7 @@ export const folderWith = ({ cert, key, pub }: { cert: string; key: string; pub:
 })
 
 export const keepForeign = async (dir: string, texts: Record<string, string>): Promise<void> => {
-  const { files, unusable } = await foreignAuthorities(texts, authorityNames)
+  const { files, unusable } = await foreignCAs(texts, caNames)
   if (unusable.length > 0) throw new Error(JSON.stringify(unusable))
-  await adoptAuthorities(dir, files)
+  await adoptCAs(dir, files)
 }

@@ -15,6 +15,7 @@ let dir: string
 beforeAll(async () => {
   dir = join(await mkdtemp(join(tmpdir(), 'quorate-pki-')), 'state')
 })
+
 afterAll(() => rm(join(dir, '..'), { recursive: true, force: true }))
 
 describe('certificates', () => {
@@ -22,12 +23,14 @@ describe('certificates', () => {
     const cluster = stacked()
     const pki = await openPki(dir)
     const files = await filesOf(pki, cluster, named(cluster, 'cp-1'))
-    const folder = join(dir, '..', 'pem')
+    const directory = join(dir, '..', 'pem')
+
     const write = async (name: string, text: string | undefined): Promise<string> => {
-      const path = `${folder}-${name.replaceAll('/', '-')}`
+      const path = `${directory}-${name.replaceAll('/', '-')}`
       await writeFile(path, text ?? '')
       return path
     }
+
     const pairs = [
       ['apiserver', 'ca', 'sslserver'],
       ['apiserver-kubelet-client', 'ca', 'sslclient'],
@@ -37,12 +40,23 @@ describe('certificates', () => {
       ['etcd/peer', 'etcd/ca', 'sslserver'],
       ['apiserver-etcd-client', 'etcd/ca', 'sslclient'],
     ] as const
+
     for (const [leaf, authority, purpose] of pairs) {
       const ca = await write(authority, files.get(`/etc/kubernetes/pki/${authority}.crt`))
       const cert = await write(leaf, files.get(`/etc/kubernetes/pki/${leaf}.crt`))
-      const { stdout } = await run('openssl', ['verify', '-x509_strict', '-purpose', purpose, '-CAfile', ca, cert])
+      const { stdout } = await run('openssl', [
+        'verify',
+        '-x509_strict',
+        '-purpose',
+        purpose,
+        '-CAfile',
+        ca,
+        cert,
+      ])
+
       expect(stdout).toContain('OK')
     }
+
     const foreign = await write('etcd/ca', files.get('/etc/kubernetes/pki/etcd/ca.crt'))
     const api = await write('apiserver', files.get('/etc/kubernetes/pki/apiserver.crt'))
     await expect(run('openssl', ['verify', '-CAfile', foreign, api])).rejects.toThrow()

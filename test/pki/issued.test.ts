@@ -15,6 +15,7 @@ let dir: string
 beforeAll(async () => {
   dir = join(await mkdtemp(join(tmpdir(), 'quorate-pki-')), 'state')
 })
+
 afterAll(() => rm(join(dir, '..'), { recursive: true, force: true }))
 
 describe('files of a machine', () => {
@@ -69,7 +70,8 @@ describe('files of a machine', () => {
     const pki = await openPki(dir)
     for (const machine of cluster.machines) {
       for (const file of await pki.filesFor(cluster, machine)) {
-        if (/PRIVATE KEY|client-key/.test(String(file.content))) expect(file.mode, file.path).toBe(0o600)
+        if (/PRIVATE KEY|client-key/.test(String(file.content)))
+          expect(file.mode, file.path).toBe(0o600)
       }
     }
   })
@@ -77,7 +79,11 @@ describe('files of a machine', () => {
   it('contain only what workers, balancers and etcd machines need', async () => {
     const cluster = externalEtcd()
     const pki = await openPki(dir)
-    const names = async (name: string): Promise<string[]> => [...(await filesOf(pki, cluster, named(cluster, name))).keys()]
+
+    const names = async (name: string): Promise<string[]> => [
+      ...(await filesOf(pki, cluster, named(cluster, name))).keys(),
+    ]
+
     expect(await names('lb-1')).toEqual(['/etc/haproxy/ca.crt', '/etc/quorate/cluster'])
     expect(await names('w-1')).toEqual([
       '/etc/kubernetes/kubelet.conf',
@@ -97,6 +103,7 @@ describe('files of a machine', () => {
       '/etc/kubernetes/pki/etcd/server.key',
       '/etc/quorate/cluster',
     ])
+
     const controlPlane = await names('cp-1')
     expect(controlPlane).toContain('/etc/kubernetes/pki/apiserver-etcd-client.key')
     expect(controlPlane).toContain('/etc/kubernetes/pki/etcd/ca.crt')
@@ -105,24 +112,43 @@ describe('files of a machine', () => {
     expect(controlPlane).not.toContain('/etc/kubernetes/pki/etcd/peer.crt')
   })
 
-  it("include the credentials for the user's own etcd, and restart API servers when its authority changes", async () => {
+  it("include the credentials for the user's own etcd, and restart API servers when its CA changes", async () => {
     const own = join(dir, '..')
-    for (const name of ['ca', 'cert', 'key']) await writeFile(join(own, name), `${name} of the user\n`)
-    const paths = { caFile: join(own, 'ca'), certFile: join(own, 'cert'), keyFile: join(own, 'key') }
-    const cluster = stacked({ etcd: { external: { endpoints: ['https://10.9.9.9:2379'], ...paths } } })
+    for (const name of ['ca', 'cert', 'key'])
+      await writeFile(join(own, name), `${name} of the user\n`)
+
+    const paths = {
+      caFile: join(own, 'ca'),
+      certFile: join(own, 'cert'),
+      keyFile: join(own, 'key'),
+    }
+
+    const cluster = stacked({
+      etcd: { external: { endpoints: ['https://10.9.9.9:2379'], ...paths } },
+    })
     const pki = await openPki(dir)
     const files = await filesOf(pki, cluster, named(cluster, 'cp-1'))
+
     expect(files.get('/etc/kubernetes/pki/etcd/ca.crt')).toBe('ca of the user\n')
     expect(files.get('/etc/kubernetes/pki/apiserver-etcd-client.key')).toBe('key of the user\n')
     expect(files.has('/etc/kubernetes/pki/etcd/peer.crt')).toBe(false)
-    expect(await pki.etcdTls(cluster)).toEqual({ ca: 'ca of the user\n', cert: 'cert of the user\n', key: 'key of the user\n' })
+    expect(await pki.etcdTls(cluster)).toEqual({
+      ca: 'ca of the user\n',
+      cert: 'cert of the user\n',
+      key: 'key of the user\n',
+    })
 
     // API servers read this file only at start.
     const patch = '/etc/kubernetes/patches/kube-apiserver-files+strategic.yaml'
     await writeFile(paths.caFile, 'next ca of the user\n')
-    expect((await filesOf(pki, cluster, named(cluster, 'cp-1'))).get(patch)).not.toBe(files.get(patch))
+    expect((await filesOf(pki, cluster, named(cluster, 'cp-1'))).get(patch)).not.toBe(
+      files.get(patch),
+    )
+
     await rm(paths.keyFile)
-    await expect(pki.filesFor(cluster, named(cluster, 'cp-1'))).rejects.toMatchObject({ problem: { code: 'Q7004' } })
+    await expect(pki.filesFor(cluster, named(cluster, 'cp-1'))).rejects.toMatchObject({
+      problem: { code: 'Q7004' },
+    })
   })
 })
 
@@ -131,9 +157,12 @@ describe('certificates', () => {
     const cluster = stacked()
     const nowMs = Date.now()
     const files = await filesOf(await openPki(dir), cluster, named(cluster, 'cp-2'))
-    const at = (name: string): X509Certificate => certificateIn(files, `/etc/kubernetes/pki/${name}.crt`)
+    const at = (name: string): X509Certificate =>
+      certificateIn(files, `/etc/kubernetes/pki/${name}.crt`)
+
     const api = at('apiserver')
     expect(api.subject).toBe('CN=kube-apiserver')
+
     for (const name of [
       'kubernetes',
       'kubernetes.default',
@@ -145,20 +174,32 @@ describe('certificates', () => {
     ]) {
       expect(api.checkHost(name), name).toBe(name)
     }
-    for (const ip of ['10.96.0.1', '127.0.0.1', '10.99.0.10', '10.99.0.21', '10.99.0.22', '10.99.0.23'])
+
+    for (const ip of [
+      '10.96.0.1',
+      '127.0.0.1',
+      '10.99.0.10',
+      '10.99.0.21',
+      '10.99.0.22',
+      '10.99.0.23',
+    ])
       expect(api.checkIP(ip), ip).toBe(ip)
+
     expect(api.checkHost('w-1')).toBeUndefined()
     expect(api.keyUsage).toEqual(['1.3.6.1.5.5.7.3.1'])
     expect(api.ca).toBe(false)
     expect(at('ca').ca).toBe(true)
     expect(at('ca').checkHost('kubernetes')).toBe('kubernetes')
     expect(at('etcd/ca').subject).toBe('CN=etcd-ca')
-    expect(at('apiserver-kubelet-client').subject).toBe('O=kubeadm:cluster-admins\nCN=kube-apiserver-kubelet-client')
+    expect(at('apiserver-kubelet-client').subject).toBe(
+      'O=kubeadm:cluster-admins\nCN=kube-apiserver-kubelet-client',
+    )
     expect(at('apiserver-etcd-client').subject).toBe('CN=kube-apiserver-etcd-client')
     expect(at('front-proxy-client').subject).toBe('CN=front-proxy-client')
     expect(at('etcd/healthcheck-client').subject).toBe('CN=kube-etcd-healthcheck-client')
     expect(at('etcd/peer').keyUsage).toEqual(['1.3.6.1.5.5.7.3.1', '1.3.6.1.5.5.7.3.2'])
     expect(at('etcd/peer').checkIP('10.99.0.22')).toBe('10.99.0.22')
+
     const kubelet = certificateIn(files, '/var/lib/kubelet/pki/kubelet.crt')
     expect([kubelet.subject, kubelet.checkHost('cp-2'), kubelet.checkIP('10.99.0.22')]).toEqual([
       'O=system:nodes\nCN=system:node:cp-2',
@@ -174,8 +215,11 @@ describe('certificates', () => {
   it('include a key pair that signs service account tokens', async () => {
     const cluster = stacked()
     const files = await filesOf(await openPki(dir), cluster, named(cluster, 'cp-1'))
-    const fromPrivate = createPublicKey(createPrivateKey(files.get('/etc/kubernetes/pki/sa.key') ?? ''))
+    const fromPrivate = createPublicKey(
+      createPrivateKey(files.get('/etc/kubernetes/pki/sa.key') ?? ''),
+    )
     const fromPublic = createPublicKey(files.get('/etc/kubernetes/pki/sa.pub') ?? '')
+
     expect(fromPrivate.equals(fromPublic)).toBe(true)
   })
 })
@@ -185,36 +229,61 @@ describe('kubeconfigs', () => {
     const cluster = stacked()
     const pki = await openPki(dir)
     const cp = await filesOf(pki, cluster, named(cluster, 'cp-1'))
+
     const who = Object.fromEntries(
       ['admin.conf', 'controller-manager.conf', 'scheduler.conf'].map((name) => {
         const { certificate, server, user } = inKubeconfig(cp.get(`/etc/kubernetes/${name}`))
         return [name, [certificate.subject.replace('\n', ' '), user, server]]
       }),
     )
+
     const own = 'https://10.99.0.21:6443'
     expect(who).toEqual({
       'admin.conf': ['O=kubeadm:cluster-admins CN=kubernetes-admin', 'kubernetes-admin', own],
-      'controller-manager.conf': ['CN=system:kube-controller-manager', 'system:kube-controller-manager', own],
+      'controller-manager.conf': [
+        'CN=system:kube-controller-manager',
+        'system:kube-controller-manager',
+        own,
+      ],
       'scheduler.conf': ['CN=system:kube-scheduler', 'system:kube-scheduler', own],
     })
+
     const kubeletServer = async (c: Cluster, name: string): Promise<string> =>
-      inKubeconfigServer((await filesOf(pki, c, named(c, name))).get('/etc/kubernetes/kubelet.conf'))
+      inKubeconfigServer(
+        (await filesOf(pki, c, named(c, name))).get('/etc/kubernetes/kubelet.conf'),
+      )
+
     const inKubeconfigServer = (text = ''): string => /server: (.*)/.exec(text)?.[1] ?? ''
     expect(await kubeletServer(cluster, 'cp-1')).toBe(own)
     expect(await kubeletServer(cluster, 'w-1')).toBe('https://10.99.0.10:6443')
-    expect(await kubeletServer(stacked({ balancer: 'node-local' }), 'w-1')).toBe('https://127.0.0.1:7443')
-    expect(cp.get('/etc/kubernetes/kubelet.conf')).toContain('client-certificate: /var/lib/kubelet/pki/kubelet-client-current.pem')
-    const issued = new X509Certificate(cp.get('/var/lib/kubelet/pki/kubelet-client-issued.pem') ?? '')
+    expect(await kubeletServer(stacked({ balancer: 'node-local' }), 'w-1')).toBe(
+      'https://127.0.0.1:7443',
+    )
+    expect(cp.get('/etc/kubernetes/kubelet.conf')).toContain(
+      'client-certificate: /var/lib/kubelet/pki/kubelet-client-current.pem',
+    )
+
+    const issued = new X509Certificate(
+      cp.get('/var/lib/kubelet/pki/kubelet-client-issued.pem') ?? '',
+    )
     expect(issued.subject).toBe('O=system:nodes\nCN=system:node:cp-1')
   })
 
   it('give users a revocable administrator, and quorate one that works before any role exists', async () => {
     const pki = await openPki(dir)
-    const { certificate, server } = inKubeconfig(await pki.adminKubeconfig(stacked(), 'https://127.0.0.1:9999'))
-    expect([certificate.subject, server]).toEqual(['O=kubeadm:cluster-admins\nCN=kubernetes-admin', 'https://127.0.0.1:9999'])
+    const { certificate, server } = inKubeconfig(
+      await pki.adminKubeconfig(stacked(), 'https://127.0.0.1:9999'),
+    )
+
+    expect([certificate.subject, server]).toEqual([
+      'O=kubeadm:cluster-admins\nCN=kubernetes-admin',
+      'https://127.0.0.1:9999',
+    ])
+
     const tls = await pki.adminTls()
     expect(new X509Certificate(tls.cert).subject).toBe('O=system:masters\nCN=quorate')
     expect(new X509Certificate(tls.cert).verify(new X509Certificate(tls.ca).publicKey)).toBe(true)
+
     const etcd = await pki.etcdTls()
     expect(new X509Certificate(etcd.cert).verify(new X509Certificate(etcd.ca).publicKey)).toBe(true)
   })

@@ -16,14 +16,17 @@ let dir: string
 beforeEach(async () => {
   dir = join(await mkdtemp(join(tmpdir(), 'quorate-pki-')), 'state')
 })
+
 afterEach(() => rm(join(dir, '..'), { recursive: true, force: true }))
 
 describe('the second run', () => {
   /** More machines would only repeat the same certificates. */
   const small = { ...stacked(), machines: ['cp-1', 'w-1'].map((name) => named(stacked(), name)) }
+
   const everything = async (pki: Pki, cluster: Cluster): Promise<string> =>
-    JSON.stringify(await Promise.all(cluster.machines.map((m) => pki.filesFor(cluster, m)))) +
-    (await pki.adminKubeconfig(cluster, 'https://x'))
+    JSON.stringify(
+      await Promise.all(cluster.machines.map((machine) => pki.filesFor(cluster, machine))),
+    ) + (await pki.adminKubeconfig(cluster, 'https://x'))
 
   it('returns the same bytes', async () => {
     const first = await everything(await openPki(dir), small)
@@ -31,7 +34,9 @@ describe('the second run', () => {
   })
 
   it('returns the same bytes to processes that start at the same time', async () => {
-    const all = await Promise.all([1, 2, 3, 4].map(async () => everything(await openPki(dir), small)))
+    const all = await Promise.all(
+      [1, 2, 3, 4].map(async () => everything(await openPki(dir), small)),
+    )
     expect(new Set(all).size).toBe(1)
     expect((await readdir(dir)).sort()).toEqual(['authorities', 'leaves'])
   })
@@ -43,19 +48,40 @@ describe('the second run', () => {
     const was = await filesOf(pki, before, named(before, 'cp-1'))
     const after = stacked({ endpoint: { address: '10.99.0.99', port: 6443 } })
     const is = await filesOf(pki, after, named(after, 'cp-1'))
-    const changed = [...is].filter(([path, content]) => was.get(path) !== content).map(([path]) => path)
-    expect(changed).toEqual(['/etc/kubernetes/pki/apiserver.crt', '/etc/kubernetes/pki/apiserver.key'])
-    expect(certificateIn(is, '/etc/kubernetes/pki/apiserver.crt').checkIP('10.99.0.99')).toBe('10.99.0.99')
+    const changed = [...is]
+      .filter(([path, content]) => was.get(path) !== content)
+      .map(([path]) => path)
+
+    expect(changed).toEqual([
+      '/etc/kubernetes/pki/apiserver.crt',
+      '/etc/kubernetes/pki/apiserver.key',
+    ])
+    expect(certificateIn(is, '/etc/kubernetes/pki/apiserver.crt').checkIP('10.99.0.99')).toBe(
+      '10.99.0.99',
+    )
   })
 
   it('issues certificates again with less than 30 days left, and not with 31', async () => {
     await writeReadyKeys(dir)
     const cluster = stacked()
-    const read = async (afterDays: number, machine = 'cp-1', path = '/etc/kubernetes/pki/apiserver.crt'): Promise<string | undefined> =>
-      (await filesOf(await openPki(dir, { now: () => Date.now() + afterDays * day }), cluster, named(cluster, machine))).get(path)
+
+    const read = async (
+      afterDays: number,
+      machine = 'cp-1',
+      path = '/etc/kubernetes/pki/apiserver.crt',
+    ): Promise<string | undefined> =>
+      (
+        await filesOf(
+          await openPki(dir, { now: () => Date.now() + afterDays * day }),
+          cluster,
+          named(cluster, machine),
+        )
+      ).get(path)
+
     const first = await read(0)
     expect(await read(365 - 31)).toBe(first)
     expect(await read(365 - 29)).not.toBe(first)
+
     // Nothing on a worker can renew this one.
     const kubelet = ['w-1', '/var/lib/kubelet/pki/kubelet.crt'] as const
     const server = await read(0, ...kubelet)
@@ -64,21 +90,31 @@ describe('the second run', () => {
     expect(await read(366)).not.toBe(await read(9 * 365))
   })
 
-  it('issues certificates for as long as their authority where nothing renews them', async () => {
+  it('issues certificates for as long as their CA where nothing renews them', async () => {
     await writeReadyKeys(dir)
     const path = '/etc/kubernetes/pki/apiserver-etcd-client.crt'
+
     const read = async (cluster: Cluster) => {
       const files = await filesOf(await openPki(dir), cluster, named(cluster, 'cp-1'))
-      return [certificateIn(files, path).validTo, certificateIn(files, '/etc/kubernetes/pki/etcd/ca.crt').validTo]
+      return [
+        certificateIn(files, path).validTo,
+        certificateIn(files, '/etc/kubernetes/pki/etcd/ca.crt').validTo,
+      ]
     }
-    // kubeadm renews this one, and not the same one for separate etcd machines. The second call replaces it.
+
+    // kubeadm renews this one, and not the same one for separate etcd machines. The second call
+    // replaces it.
     const [year, decade] = await read(stacked())
     expect(year).not.toBe(decade)
     expect(await read(externalEtcd())).toEqual([decade, decade])
+
     const secrets = await (await openPki(dir)).hostedSecrets(externalEtcd())
-    const { 'apiserver.crt': served = '', 'apiserver-kubelet-client.crt': client = '' } = secrets['kube-apiserver']
+    const { 'apiserver.crt': served = '', 'apiserver-kubelet-client.crt': client = '' } =
+      secrets['kube-apiserver']
     for (const text of [served, client])
-      expect(new X509Certificate(text).validTo).toBe(new X509Certificate(secrets['kube-apiserver']['ca.crt'] ?? '').validTo)
+      expect(new X509Certificate(text).validTo).toBe(
+        new X509Certificate(secrets['kube-apiserver']['ca.crt'] ?? '').validTo,
+      )
   })
 
   it('issues all certificates again on request, once', async () => {
@@ -87,39 +123,55 @@ describe('the second run', () => {
     const laterMs = Date.now() + 10 * day
     const read = async (nowMs = laterMs): Promise<Map<string, string>> =>
       filesOf(await openPki(dir, { now: () => nowMs }), cluster, named(cluster, 'cp-1'))
+
     const before = await read(Date.now())
     expect(await read()).toEqual(before)
+
     await renewLeaves(dir, laterMs)
     const after = await read()
-    const same = [...after].filter(([path, content]) => before.get(path) === content).map(([path]) => path)
+    const same = [...after]
+      .filter(([path, content]) => before.get(path) === content)
+      .map(([path]) => path)
+
     expect(
-      same.filter((path) => !/ca\.(crt|key)$|sa\.(key|pub)$|kubelet\.conf$|quorate\/cluster$|patches|backup-server/.test(path)),
+      same.filter(
+        (path) =>
+          !/ca\.(crt|key)$|sa\.(key|pub)$|kubelet\.conf$|quorate\/cluster$|patches|backup-server/.test(
+            path,
+          ),
+      ),
     ).toEqual([])
     expect(await read()).toEqual(after)
   })
 
   it('does not issue certificates again and again after a renewal with a clock in the future', async () => {
     const [cluster, nowMs] = [stacked(), Date.now()]
-    const read = async (atMs: number) => filesOf(await openPki(dir, { now: () => atMs }), cluster, named(cluster, 'w-1'))
+    const read = async (atMs: number) =>
+      filesOf(await openPki(dir, { now: () => atMs }), cluster, named(cluster, 'w-1'))
+
     await renewLeaves(dir, nowMs + 400 * day)
     const first = await read(nowMs)
     expect(await read(nowMs + 60_000)).toEqual(first)
   })
 
-  it('issues damaged certificates and those of another authority again', async () => {
+  it('issues damaged certificates and those of another CA again', async () => {
     const cluster = stacked()
     const worker = named(cluster, 'w-1')
     const path = join(dir, 'leaves/w-1/kubelet.pem')
     await (await openPki(dir)).filesFor(cluster, worker)
+
     const good = await readFile(path, 'utf8')
     await writeFile(path, good.slice(0, 200))
     await (await openPki(dir)).filesFor(cluster, worker)
+
     const second = await readFile(path, 'utf8')
     expect(second).not.toBe(good)
+
     const otherDir = join(dir, '..', 'other')
     await (await openPki(otherDir)).filesFor(cluster, worker)
     await writeFile(path, await readFile(join(otherDir, 'leaves/w-1/kubelet.pem')))
     await (await openPki(dir)).filesFor(cluster, worker)
+
     const third = new X509Certificate(await readFile(path, 'utf8'))
     const ca = new X509Certificate(await readFile(join(dir, 'authorities/ca.crt'), 'utf8'))
     expect(third.verify(ca.publicKey)).toBe(true)
@@ -139,52 +191,76 @@ describe('stored keys', () => {
   it('are read by a plan without writing', async () => {
     const cluster = stacked()
     expect(await findPki(dir)).toBeUndefined()
+
     await openPki(dir)
     const before = await readdir(dir, { recursive: true })
     const kept = await findPki(dir)
     expect(await kept?.filesFor(cluster, named(cluster, 'cp-1'))).toBeUndefined()
     expect((await kept?.adminTls())?.cert).toContain('BEGIN CERTIFICATE')
     expect(await readdir(dir, { recursive: true })).toEqual(before)
+
     const issued = await (await openPki(dir)).filesFor(cluster, named(cluster, 'cp-1'))
     expect(await (await findPki(dir))?.filesFor(cluster, named(cluster, 'cp-1'))).toEqual(issued)
   })
 
-  it.each([340, 400])('are sufficient for read-only commands after %i days, without writing', async (days) => {
-    await writeReadyKeys(dir)
-    const cluster = stacked()
-    const pki = await openPki(dir)
-    await Promise.all([
-      pki.adminTls(),
-      pki.etcdTls(),
-      pki.adminKubeconfig(cluster, 'https://x'),
-      pki.filesFor(cluster, named(cluster, 'cp-1')),
-    ])
-    const before = await readFile(join(dir, 'leaves/operator/api.pem'), 'utf8')
-    const now = Date.now() + days * day
-    const later = await findPki(dir, { now: () => now })
-    for (const { cert } of [await later?.adminTls(), await later?.etcdTls()].flatMap((one) => one ?? []))
-      expect(Date.parse(new X509Certificate(cert).validTo)).toBeGreaterThan(now)
-    expect(inKubeconfig(await later?.adminKubeconfig(cluster, 'https://x')).user).toBe('kubernetes-admin')
-    expect(await later?.filesFor(cluster, named(cluster, 'cp-1')), 'certificates of machines are for apply to renew').toBeUndefined()
-    expect(await readFile(join(dir, 'leaves/operator/api.pem'), 'utf8')).toBe(before)
-  })
+  it.each([340, 400])(
+    'are sufficient for read-only commands after %i days, without writing',
+    async (days) => {
+      await writeReadyKeys(dir)
+      const cluster = stacked()
+      const pki = await openPki(dir)
+
+      await Promise.all([
+        pki.adminTls(),
+        pki.etcdTls(),
+        pki.adminKubeconfig(cluster, 'https://x'),
+        pki.filesFor(cluster, named(cluster, 'cp-1')),
+      ])
+
+      const before = await readFile(join(dir, 'leaves/operator/api.pem'), 'utf8')
+      const now = Date.now() + days * day
+      const later = await findPki(dir, { now: () => now })
+      for (const { cert } of [await later?.adminTls(), await later?.etcdTls()].flatMap(
+        (one) => one ?? [],
+      ))
+        expect(Date.parse(new X509Certificate(cert).validTo)).toBeGreaterThan(now)
+
+      expect(inKubeconfig(await later?.adminKubeconfig(cluster, 'https://x')).user).toBe(
+        'kubernetes-admin',
+      )
+      expect(
+        await later?.filesFor(cluster, named(cluster, 'cp-1')),
+        'certificates of machines are for apply to renew',
+      ).toBeUndefined()
+      expect(await readFile(join(dir, 'leaves/operator/api.pem'), 'utf8')).toBe(before)
+    },
+  )
 
   it('are listed with their remaining days, earliest expiry first', async () => {
     const cluster = stacked()
     const pki = await openPki(dir)
     await pki.filesFor(cluster, named(cluster, 'w-1'))
+
     const list = await pki.expiry()
-    expect(list.map((e) => e.name).sort()).toEqual(['ca', 'etcd/ca', 'front-proxy-ca', 'w-1/kubelet', 'w-1/kubelet-client'])
+    expect(list.map((e) => e.name).sort()).toEqual([
+      'ca',
+      'etcd/ca',
+      'front-proxy-ca',
+      'w-1/kubelet',
+      'w-1/kubelet-client',
+    ])
     expect(list[0]?.daysLeft).toBe(364)
     expect(list.at(-1)?.daysLeft).toBe(3649)
+
     const later = await (await openPki(dir, { now: () => Date.now() + 400 * day })).expiry()
     expect(later[0]?.daysLeft).toBe(-36)
   })
 
-  it('are rejected if the authorities are damaged, and never created again', async () => {
+  it('are rejected if the CAs are damaged, and never created again', async () => {
     await openPki(dir)
     await writeFile(join(dir, 'authorities/ca.key'), 'nonsense')
     await expect(openPki(dir)).rejects.toMatchObject({ problem: { code: 'Q7001' } })
+
     await rm(join(dir, 'authorities/ca.key'))
     await expect(openPki(dir)).rejects.toMatchObject({ problem: { code: 'Q7001' } })
   })

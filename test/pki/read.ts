@@ -10,8 +10,12 @@ import type { Pki } from '../../src/pki/pki.js'
 
 const run = promisify(execFile)
 
-export const filesOf = async (pki: Pki, cluster: Cluster, machine: MachineSpec): Promise<Map<string, string>> =>
-  new Map((await pki.filesFor(cluster, machine)).map((f) => [f.path, String(f.content)]))
+export const filesOf = async (
+  pki: Pki,
+  cluster: Cluster,
+  machine: MachineSpec,
+): Promise<Map<string, string>> =>
+  new Map((await pki.filesFor(cluster, machine)).map((file) => [file.path, String(file.content)]))
 
 export const certificateIn = (files: Map<string, string>, path: string): X509Certificate => {
   const text = files.get(path)
@@ -19,24 +23,46 @@ export const certificateIn = (files: Map<string, string>, path: string): X509Cer
   return new X509Certificate(text)
 }
 
-export const inKubeconfig = (text: string | undefined): { certificate: X509Certificate; server: string; user: string } => {
+export const inKubeconfig = (
+  text: string | undefined,
+): { certificate: X509Certificate; server: string; user: string } => {
   const config = parse(text ?? '') as {
     clusters: { cluster: { server: string } }[]
     users: { name: string; user: { 'client-certificate-data': string } }[]
   }
   const user = config.users[0]
+
   return {
-    certificate: new X509Certificate(Buffer.from(user?.user['client-certificate-data'] ?? '', 'base64')),
+    certificate: new X509Certificate(
+      Buffer.from(user?.user['client-certificate-data'] ?? '', 'base64'),
+    ),
     server: config.clusters[0]?.cluster.server ?? '',
     user: user?.name ?? '',
   }
 }
 
-/** Whether a program with these trusted authorities accepts a certificate, together with the ones that are sent with it. Writes files to `folder`. */
-export const acceptedBy = async (folder: string, trusted: string | undefined, presented: string | undefined): Promise<boolean> => {
-  const [ca, leaf, chain] = ['ca', 'leaf', 'chain'].map((name) => join(folder, name)) as [string, string, string]
+/**
+ * Whether a program with these trusted CAs accepts a certificate, together with the ones that are
+ * sent with it. Writes files to `folder`.
+ */
+export const acceptedBy = async (
+  directory: string,
+  trusted: string | undefined,
+  presented: string | undefined,
+): Promise<boolean> => {
+  const [ca, leaf, chain] = ['ca', 'leaf', 'chain'].map((name) => join(directory, name)) as [
+    string,
+    string,
+    string,
+  ]
+
   const [first = '', ...more] = pemBlocks(presented ?? '')
-  await Promise.all([writeFile(ca, trusted ?? ''), writeFile(leaf, first), writeFile(chain, more.join(''))])
+  await Promise.all([
+    writeFile(ca, trusted ?? ''),
+    writeFile(leaf, first),
+    writeFile(chain, more.join('')),
+  ])
+
   const untrusted = more.length > 0 ? ['-untrusted', chain] : []
   return run('openssl', ['verify', '-x509_strict', '-CAfile', ca, ...untrusted, leaf]).then(
     () => true,

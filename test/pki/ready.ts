@@ -4,12 +4,15 @@ import { dirname, join } from 'node:path'
 import { openPki } from '../../src/pki/pki.js'
 import { named, stacked } from '../render/clusters.js'
 
-/** Files of a folder with keys, by path. */
+/** Files of a directory with keys, by path. */
 export type Keys = ReadonlyMap<string, string>
 
 export const readKeys = (dir: string): Keys => {
-  const files = readdirSync(dir, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile())
+  const files = readdirSync(dir, { recursive: true, withFileTypes: true }).filter((entry) =>
+    entry.isFile(),
+  )
   const paths = files.map((entry) => join(entry.parentPath, entry.name))
+
   return new Map(paths.map((path) => [path.slice(dir.length), readFileSync(path, 'utf8')]))
 }
 
@@ -30,11 +33,13 @@ const issue = async (): Promise<Keys> => {
     rmSync(dir, { recursive: true })
   }
 }
+
 let issued: Promise<Keys> | undefined
 
 /**
- * Writes authorities and the certificates of cp-1 and w-1 to a folder, as if an earlier run of quorate had issued them. They are the same for
- * all tests, because issuing them takes longer than most tests.
+ * Writes CAs and the certificates of cp-1 and w-1 to a directory, as if an earlier run of quorate
+ * had issued them. They are the same for all tests, because issuing them takes longer than most
+ * tests.
  */
 export const writeReadyKeys = async (dir: string): Promise<void> => {
   issued ??= issue()

@@ -11,7 +11,7 @@ export const pkiDir = '/etc/kubernetes/pki'
 export let root = ''
 export let dir = ''
 
-/** Files of a control plane. Authorities are created with the first ones. */
+/** Files of a control plane. CAs are created with the first ones. */
 export const files = async (nowMs = Date.now()): Promise<Map<string, string>> => {
   const cluster = stacked()
   return filesOf(await openPki(dir, { now: () => nowMs }), cluster, named(cluster, 'cp-1'))

@@ -13,9 +13,19 @@ export let dir: string
 
 /** Files of one machine in the current phase. */
 export const filesOf = async (name = 'cp-1'): Promise<Map<string, string>> =>
-  new Map((await (await openPki(dir)).filesFor(cluster, named(cluster, name))).map((f) => [f.path, String(f.content)]))
+  new Map(
+    (await (await openPki(dir)).filesFor(cluster, named(cluster, name))).map((file) => [
+      file.path,
+      String(file.content),
+    ]),
+  )
 
-export const leaves = { ca: 'apiserver-kubelet-client', 'etcd/ca': 'etcd/server', 'front-proxy-ca': 'front-proxy-client' } as const
+export const leaves = {
+  ca: 'apiserver-kubelet-client',
+  'etcd/ca': 'etcd/server',
+  'front-proxy-ca': 'front-proxy-client',
+} as const
+
 export const names = Object.keys(leaves) as (keyof typeof leaves)[]
 
 export const newKeysForEachTest = (): void => {
@@ -24,5 +34,6 @@ export const newKeysForEachTest = (): void => {
     dir = join(root, 'pki')
     await writeReadyKeys(dir)
   })
+
   afterEach(() => rm(root, { recursive: true, force: true }))
 }

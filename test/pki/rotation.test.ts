@@ -3,10 +3,16 @@ import { cp } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { pemBlocks } from '../../src/base/pem.js'
-import { exportAuthorities } from '../../src/pki/authorities.js'
+import { exportCAs } from '../../src/pki/authorities.js'
 import { openPki } from '../../src/pki/pki.js'
-import { renewAuthorities } from '../../src/pki/renew-authorities.js'
-import { beginRotation, endRotation, enterPhase, type RotationPhase, unfinishedRotation } from '../../src/pki/rotation.js'
+import { renewCAs } from '../../src/pki/renew-authorities.js'
+import {
+  beginRotation,
+  endRotation,
+  enterPhase,
+  type RotationPhase,
+  unfinishedRotation,
+} from '../../src/pki/rotation.js'
 import { dir, filesOf, names, newKeysForEachTest, pkiDir, root } from './rotation-fixture.js'
 
 newKeysForEachTest()
@@ -14,16 +20,19 @@ newKeysForEachTest()
 const day = 86_400_000
 
 describe('a rotation', () => {
-  it('continues with authorities whose certificates were issued again', async () => {
+  it('continues with CAs whose certificates were issued again', async () => {
     await openPki(dir)
     const rotation = await beginRotation(dir, names)
     await enterPhase(dir, rotation, 'trust', Date.now())
-    await renewAuthorities(dir, 4000 * day, Date.now())
+    await renewCAs(dir, 4000 * day, Date.now())
+
     const then = (await unfinishedRotation(dir)) ?? {}
     expect(await enterPhase(dir, then, 'trust', Date.now()), 'has been reached').toBe(false)
-    const successor = pemBlocks((await exportAuthorities(dir))['ca.crt'] ?? '')[1]
-    for (const phase of ['issue', 'forget'] as const) expect(await enterPhase(dir, then, phase, Date.now())).toBe(true)
-    expect((await exportAuthorities(dir))['ca.crt']).toBe(successor)
+
+    const successor = pemBlocks((await exportCAs(dir))['ca.crt'] ?? '')[1]
+    for (const phase of ['issue', 'forget'] as const)
+      expect(await enterPhase(dir, then, phase, Date.now())).toBe(true)
+    expect((await exportCAs(dir))['ca.crt']).toBe(successor)
   })
 
   it('gives programs that sign the key of the first certificate', async () => {
@@ -37,6 +46,7 @@ describe('a rotation', () => {
         const [key = ''] = pemBlocks(files.get(`${pkiDir}/${name}.key`) ?? '')
         expect(new X509Certificate(cert).checkPrivateKey(createPrivateKey(key))).toBe(true)
       }
+
       const signing = files.get(`${pkiDir}/signing-ca.crt`) ?? ''
       expect(pemBlocks(signing)).toEqual([pemBlocks(files.get(`${pkiDir}/ca.crt`) ?? '')[0]])
     }
@@ -49,15 +59,18 @@ describe('a rotation', () => {
         files.get(`/etc/kubernetes/patches/${one}-files+strategic.yaml`),
       )
     }
+
     let last = await patches()
     const rotation = await beginRotation(dir, ['etcd/ca'])
     const changed: boolean[][] = []
+
     for (const phase of ['trust', 'issue', 'forget'] as const) {
       await enterPhase(dir, rotation, phase, Date.now())
       const next = await patches()
       changed.push(next.map((one, i) => one !== last[i]))
       last = next
     }
+
     expect(changed).toEqual([
       [true, true, false],
       [false, false, false],
@@ -69,20 +82,25 @@ describe('a rotation', () => {
     await openPki(dir)
     const rotation = await beginRotation(dir, ['ca'])
     const order: RotationPhase[] = ['trust', 'issue', 'forget']
+
     for (const phase of order) {
       const before = join(root, `before-${phase}`)
       await cp(dir, before, { recursive: true })
       await enterPhase(dir, rotation, phase, Date.now())
+
       // The key file is written first, and cleaned up last.
-      if (phase === 'trust') await cp(join(before, 'authorities/ca.crt'), join(dir, 'authorities/ca.crt'))
-      if (phase === 'forget') await cp(join(before, 'authorities/ca.key'), join(dir, 'authorities/ca.key'))
+      if (phase === 'trust')
+        await cp(join(before, 'authorities/ca.crt'), join(dir, 'authorities/ca.crt'))
+      if (phase === 'forget')
+        await cp(join(before, 'authorities/ca.key'), join(dir, 'authorities/ca.key'))
       await filesOf()
       await enterPhase(dir, (await unfinishedRotation(dir)) ?? {}, phase, Date.now())
       await filesOf()
     }
+
     await endRotation(dir)
     expect(await unfinishedRotation(dir)).toBeUndefined()
-    expect(pemBlocks((await exportAuthorities(dir))['ca.key'] ?? '')).toHaveLength(1)
+    expect(pemBlocks((await exportCAs(dir))['ca.key'] ?? '')).toHaveLength(1)
   })
 })
 
@@ -90,14 +108,18 @@ it('replaces the key for service accounts, and accepts both until the last phase
   await openPki(dir)
   const rotation = await beginRotation(dir, ['sa'])
   const keys: string[][] = [pemBlocks((await filesOf()).get(`${pkiDir}/sa.pub`) ?? '')]
+
   for (const phase of ['trust', 'issue', 'forget'] as const) {
     expect(await enterPhase(dir, rotation, phase, Date.now())).toBe(true)
+
     const files = await filesOf()
     const accepted = pemBlocks(files.get(`${pkiDir}/sa.pub`) ?? '')
     const [signing = ''] = pemBlocks(files.get(`${pkiDir}/sa.key`) ?? '')
     expect(createPublicKey(signing).equals(createPublicKey(accepted[0] ?? ''))).toBe(true)
+
     keys.push(accepted)
   }
+
   const [before = [], , , after = []] = keys
   expect(keys).toEqual([before, [...before, ...after], [...after, ...before], after])
   expect(after).not.toEqual(before)

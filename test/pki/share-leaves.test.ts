@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, it } from 'vitest'
-import { adoptAuthorities, authorityFileNames } from '../../src/pki/authorities.js'
+import { adoptCAs, caFileNames } from '../../src/pki/authorities.js'
 import { openPki } from '../../src/pki/pki.js'
 import { exportLeaves, importLeaves } from '../../src/pki/share-leaves.js'
 import { named, stacked } from '../render/clusters.js'
@@ -15,15 +15,21 @@ it('gives another operator the same files for every machine, without the credent
   const cluster = stacked()
   const pki = await openPki(first)
   await pki.adminTls()
+
   const files = await pki.filesFor(cluster, named(cluster, 'cp-1'))
   const text = await exportLeaves(first)
   expect(text).not.toContain('operator/')
-  const authority = (name: string): string => String(files.find((file) => file.path === `/etc/kubernetes/pki/${name}`)?.content)
-  await adoptAuthorities(second, Object.fromEntries(authorityFileNames.map((name) => [name, authority(name)])))
+
+  const ca = (name: string): string =>
+    String(files.find((file) => file.path === `/etc/kubernetes/pki/${name}`)?.content)
+
+  await adoptCAs(second, Object.fromEntries(caFileNames.map((name) => [name, ca(name)])))
   await importLeaves(second, text)
   expect(await (await openPki(second)).filesFor(cluster, named(cluster, 'cp-1'))).toEqual(files)
 })
 
-it('writes nothing outside its folder', async () => {
-  await expect(importLeaves(root, JSON.stringify({ '../../evil/x': '' }))).rejects.toThrow(SyntaxError)
+it('writes nothing outside its directory', async () => {
+  await expect(importLeaves(root, JSON.stringify({ '../../evil/x': '' }))).rejects.toThrow(
+    SyntaxError,
+  )
 })

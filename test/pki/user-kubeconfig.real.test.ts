@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { KubernetesClient } from '../../src/client/kubernetes.js'
 import { readKubeconfig } from '../../src/elect/kubeconfig.js'
-import { type KeyPair, makeAuthority } from '../../src/pki/issue.js'
+import { type KeyPair, makeCa } from '../../src/pki/issue.js'
 import { renderKubeconfig } from '../../src/pki/kubeconfig.js'
 import { issueKubeconfig, userOf } from '../../src/pki/user-kubeconfig.js'
 import { ApiServer, apiServerBinary } from '../client/support/api-server.js'
@@ -16,41 +16,68 @@ const hour = 3_600_000
 describe.skipIf(!etcdPath || !apiPath)("a user's kubeconfig on a real API server", () => {
   let etcd: EtcdCluster
   let api: ApiServer
-  let authority: KeyPair
+  let ca: KeyPair
 
   beforeAll(async () => {
     etcd = await EtcdCluster.start(etcdPath, 1)
-    authority = await makeAuthority('kubernetes', Date.now() - 24 * hour)
+    ca = await makeCa('kubernetes', Date.now() - 24 * hour)
+
     const clientCa = join(etcd.directory, 'clients.crt')
-    writeFileSync(clientCa, authority.cert + etcd.authority.ca)
-    api = await ApiServer.start(apiPath, etcd, { 'authorization-mode': 'RBAC', 'client-ca-file': clientCa })
+    writeFileSync(clientCa, ca.cert + etcd.authority.ca)
+    api = await ApiServer.start(apiPath, etcd, {
+      'authorization-mode': 'RBAC',
+      'client-ca-file': clientCa,
+    })
   }, 240_000)
+
   afterAll(async () => {
     await api?.stop()
     await etcd?.stop()
   }, 60_000)
 
   const clientOf = async (issuedMs: number): Promise<KubernetesClient> => {
-    const admin = renderKubeconfig('demo', `https://127.0.0.1:${api.port}`, etcd.authority.ca, { name: 'admin', credentials: authority })
+    const admin = renderKubeconfig('demo', `https://127.0.0.1:${api.port}`, etcd.authority.ca, {
+      name: 'admin',
+      credentials: ca,
+    })
+
     const { text } = await issueKubeconfig(
       userOf({ user: 'alice@corp.example', groups: ['dev', 'on call'], ttl: '8h' }),
       admin,
-      authority,
+      ca,
       issuedMs,
     )
+
     const path = join(etcd.directory, 'alice.kubeconfig')
     writeFileSync(path, text)
-    const client = new KubernetesClient({ ...readKubeconfig(path), dial: loopbackDial(), deadlineMs: 30_000 })
+
+    const client = new KubernetesClient({
+      ...readKubeconfig(path),
+      dial: loopbackDial(),
+      deadlineMs: 30_000,
+    })
+
     onTestFinished(() => client.close())
     return client
   }
-  const readStatus = async (client: KubernetesClient) => (await client.raw('GET', '/api/v1/namespaces/default/configmaps')).status
+
+  const readStatus = async (client: KubernetesClient) =>
+    (await client.raw('GET', '/api/v1/namespaces/default/configmaps')).status
 
   it('has its name and groups, and rights only while a role is bound', async () => {
     const alice = await clientOf(Date.now())
-    const { status } = await alice.create({ apiVersion: 'authentication.k8s.io/v1', kind: 'SelfSubjectReview', metadata: {} })
-    expect(status.userInfo).toMatchObject({ username: 'alice@corp.example', groups: ['dev', 'on call', 'system:authenticated'] })
+    const { status } = await alice.create({
+      apiVersion: 'authentication.k8s.io/v1',
+      kind: 'SelfSubjectReview',
+      metadata: {},
+    })
+
+    expect(status.userInfo).toMatchObject({
+      username: 'alice@corp.example',
+      groups: ['dev', 'on call', 'system:authenticated'],
+    })
     expect(await readStatus(alice)).toBe(403)
+
     await api.client.create({
       apiVersion: 'rbac.authorization.k8s.io/v1',
       kind: 'RoleBinding',
@@ -58,8 +85,12 @@ describe.skipIf(!etcdPath || !apiPath)("a user's kubeconfig on a real API server
       roleRef: { kind: 'ClusterRole', name: 'cluster-admin' },
       subjects: [{ kind: 'Group', name: 'on call' }],
     })
+
     await expect.poll(() => readStatus(alice), { timeout: 60_000 }).toBe(200)
-    await api.client.delete('/apis/rbac.authorization.k8s.io/v1/namespaces/default/rolebindings/on-call')
+
+    await api.client.delete(
+      '/apis/rbac.authorization.k8s.io/v1/namespaces/default/rolebindings/on-call',
+    )
     await expect.poll(() => readStatus(alice), { timeout: 60_000 }).toBe(403)
   }, 180_000)
 

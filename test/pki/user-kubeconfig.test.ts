@@ -4,16 +4,29 @@ import { parse } from 'yaml'
 import { runCli } from '../../src/cli/run.js'
 import { lifetimes } from '../../src/config/lifetimes.js'
 import { userKubeconfig } from '../../src/operate/commands/user-kubeconfig.js'
-import { makeAuthority } from '../../src/pki/issue.js'
+import { makeCa } from '../../src/pki/issue.js'
 import { renderKubeconfig } from '../../src/pki/kubeconfig.js'
 import { issueKubeconfig, userOf } from '../../src/pki/user-kubeconfig.js'
 import { recorder } from '../cli/terminal.js'
 
 const now = Date.parse('2030-01-01T00:00:00Z')
-const issue = async (request, authorityMadeMs = now) => {
-  const authority = await makeAuthority('kubernetes', authorityMadeMs)
-  const admin = renderKubeconfig('demo', 'https://10.0.0.1:6443', authority.cert, { name: 'admin', credentials: authority })
-  return { admin, ...(await issueKubeconfig(userOf({ user: 'alice', groups: [], ttl: '8h', ...request }), admin, authority, now)) }
+
+const issue = async (request, caMadeMs = now) => {
+  const ca = await makeCa('kubernetes', caMadeMs)
+  const admin = renderKubeconfig('demo', 'https://10.0.0.1:6443', ca.cert, {
+    name: 'admin',
+    credentials: ca,
+  })
+
+  return {
+    admin,
+    ...(await issueKubeconfig(
+      userOf({ user: 'alice', groups: [], ttl: '8h', ...request }),
+      admin,
+      ca,
+      now,
+    )),
+  }
 }
 
 it.each([
@@ -24,15 +37,19 @@ it.each([
   expect((await issue({ ttl })).expires).toBe(end)
 })
 
-it('ends with its authority', async () => {
-  expect((await issue({}, now - lifetimes.authorityMs + 3_600_000)).expires).toBe('2030-01-01T01:00:00.000Z')
+it('ends with its CA', async () => {
+  expect((await issue({}, now - lifetimes.authorityMs + 3_600_000)).expires).toBe(
+    '2030-01-01T01:00:00.000Z',
+  )
 })
 
 it("keeps a name as text, and has the server but not the key of the administrator's file", async () => {
   const { text, admin } = await issue({ user: 'Zoë: #1', groups: ['dev', 'ops', 'dev'] })
   const { users, clusters } = parse(text)
   expect(users.map(({ name }) => name)).toEqual(['Zoë: #1@demo'])
-  expect(new X509Certificate(atob(users[0].user['client-certificate-data'])).subject).toBe('O=dev\nO=ops\nCN=Zoë: #1')
+  expect(new X509Certificate(atob(users[0].user['client-certificate-data'])).subject).toBe(
+    'O=dev\nO=ops\nCN=Zoë: #1',
+  )
   expect(clusters).toEqual(parse(admin).clusters)
   expect(text).not.toContain(parse(admin).users[0].user['client-key-data'])
 })
@@ -52,11 +69,20 @@ it.each([
   [['--group', 'dev'], 'need --user'],
   [['--ttl', '1h'], 'need --user'],
   [['--user', 'a', '--path'], 'no path'],
-])('refuses %j', async (flags, said) => {
+])('refuses %j', async (flags, output) => {
   const [out, err] = [recorder(), recorder()]
   const load = { verbs: async () => ({ userKubeconfig }) }
-  const host = { out, err, env: { QUORATE_FILE: 'absent.yaml' }, cwd: '/', signal: new AbortController().signal, nowMs: () => 0, load }
+  const host = {
+    out,
+    err,
+    env: { QUORATE_FILE: 'absent.yaml' },
+    cwd: '/',
+    signal: new AbortController().signal,
+    nowMs: () => 0,
+    load,
+  }
+
   expect(await runCli(['kubeconfig', ...flags], host)).toBe(2)
-  expect(err.text().replace(/\s+/g, ' ')).toContain(said)
+  expect(err.text().replace(/\s+/g, ' ')).toContain(output)
   expect(out.text()).toBe('')
 })

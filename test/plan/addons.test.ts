@@ -6,7 +6,8 @@ import { bootstrap } from './bootstrap.js'
 
 describe('the steps of add-ons', () => {
   const slots = expand(demo, [...bootstrap, addonStage])
-  const before = (id) => slots.find((slot) => slot.id === id).needs.flatMap((need) => [need, ...before(need)])
+  const before = (id) =>
+    slots.find((slot) => slot.id === id).needs.flatMap((need) => [need, ...before(need)])
 
   it('keep no other step waiting', () => {
     expect(slots.flatMap(({ needs }) => needs).filter((id) => id.startsWith('addons/'))).toEqual([])

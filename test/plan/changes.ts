@@ -12,20 +12,41 @@ import { rollOut, type Serving } from '../../src/plan/rollout.js'
 import { demo } from '../demo.js'
 import { bootstrap } from './bootstrap.js'
 
-export const commands = 'build add remove replace move upgrade back reboot update restore recover leave'.split(' ')
+export const commands =
+  'build add remove replace move upgrade back reboot update restore recover leave'.split(' ')
 
-/** `dead` does not answer, `impaired` answers but does not serve, and a `moved` machine gets another host. */
+/**
+ * `dead` does not answer, `impaired` answers but does not serve, and a `moved` machine gets another
+ * host.
+ */
 type State = 'healthy' | 'dead' | 'impaired' | 'new' | 'moved'
 
-/** The states that a command accepts. `replace` gives a machine an empty host, and `move` also adds and removes others. */
+/**
+ * The states that a command accepts. `replace` gives a machine an empty host, and `move` also adds
+ * and removes others.
+ */
 const statesOf = (command: string): State[] => {
   if (command === 'build') return ['new']
-  const joining: Record<string, State[]> = { add: ['new'], upgrade: ['new', 'moved'], replace: ['moved'], move: ['new', 'moved'] }
+
+  const joining: Record<string, State[]> = {
+    add: ['new'],
+    upgrade: ['new', 'moved'],
+    replace: ['moved'],
+    move: ['new', 'moved'],
+  }
+
   return ['healthy', 'healthy', 'healthy', 'dead', 'impaired', ...(joining[command] ?? [])]
 }
 
 const external = { endpoints: ['https://10.0.0.1:2379'], caFile: '', certFile: '', keyFile: '' }
-const hosted = { host: demo, hostFile: '/host.yaml', replicas: 3, service: { type: 'NodePort', port: 30443 } } as const
+
+const hosted = {
+  host: demo,
+  hostFile: '/host.yaml',
+  replicas: 3,
+  service: { type: 'NodePort', port: 30443 },
+} as const
+
 const topologies: Record<string, { required: Role[][]; rest: Partial<Cluster> }> = {
   stacked: { required: [['control-plane', 'etcd']], rest: {} },
   'separate etcd': { required: [['control-plane'], ['etcd']], rest: {} },
@@ -36,7 +57,9 @@ const topologies: Record<string, { required: Role[][]; rest: Partial<Cluster> }>
 const hostsOf = (command: string, roles: Role[], minLength: number) =>
   fc.array(
     fc.record({
-      roles: fc.subarray<Role>(['worker', 'balancer']).map((more) => [...new Set([...roles, ...(roles.includes('worker') ? [] : more)])]),
+      roles: fc
+        .subarray<Role>(['worker', 'balancer'])
+        .map((more) => [...new Set([...roles, ...(roles.includes('worker') ? [] : more)])]),
       zone: fc.constantFrom('a', 'b', 'c'),
       state: fc.constantFrom(...statesOf(command)),
       leads: fc.boolean(),
@@ -53,7 +76,11 @@ export const situations = (command: string) =>
     fc.record({
       command: fc.constant(command),
       topology: fc.constant(topology),
-      balancer: fc.constantFrom<Cluster['balancer']>('haproxy-keepalived', 'node-local', 'external'),
+      balancer: fc.constantFrom<Cluster['balancer']>(
+        'haproxy-keepalived',
+        'node-local',
+        'external',
+      ),
       isLab: fc.boolean(),
       hosts: fc
         .tuple(
@@ -76,8 +103,20 @@ export interface Change {
   precedes: (first: Slot, second: Slot) => boolean
 }
 
-const treeOf = (command: string, cluster: Cluster, leaving: MachineSpec[], isLab: boolean, dead: string[]): readonly Stage[] => {
-  const building = [...(leaving.length > 0 ? [leaveStage(cluster, leaving)] : []), ...(isLab ? [labStage] : []), ...bootstrap, imagesStage]
+const treeOf = (
+  command: string,
+  cluster: Cluster,
+  leaving: MachineSpec[],
+  isLab: boolean,
+  dead: string[],
+): readonly Stage[] => {
+  const building = [
+    ...(leaving.length > 0 ? [leaveStage(cluster, leaving)] : []),
+    ...(isLab ? [labStage] : []),
+    ...bootstrap,
+    imagesStage,
+  ]
+
   const best = cluster.machines.find(({ roles }) => roles.includes('etcd'))?.name ?? ''
   const trees = {
     reboot: rebootStages(new Set(cluster.machines.map(({ name }) => name))),
@@ -86,45 +125,70 @@ const treeOf = (command: string, cluster: Cluster, leaving: MachineSpec[], isLab
     recover: recoveryStages(best, dead),
     leave: removalStages,
   }
+
   return trees[command] ?? building
 }
 
-/** Plans a change with the observations that operate/change/engine.ts and serving.ts make in this situation. */
+/**
+ * Plans a change with the observations that operate/change/engine.ts and serving.ts make in this
+ * situation.
+ */
 export const changeOf = ({ command, topology, balancer, isLab, hosts }): Change => {
   const all = hosts.map((host, i) => ({ ...host, name: `m-${i}`, address: `10.99.0.${20 + i}` }))
-  const removed = ['remove', 'move'].includes(command) ? all.filter((host, i) => i > 0 && host.leaves && host.state !== 'new') : []
+  const removed = ['remove', 'move'].includes(command)
+    ? all.filter((host, i) => i > 0 && host.leaves && host.state !== 'new')
+    : []
   const machines = all.filter((host) => !removed.includes(host))
+
   const inState = (...states: State[]) => machines.filter(({ state }) => states.includes(state))
   const names = (some: MachineSpec[]): string[] => some.map(({ name }) => name)
   const cluster: Cluster = { ...demo, balancer, machines, ...topologies[topology].rest }
   const leaving = [...removed, ...inState('moved')]
-  const expanded = expand(cluster, treeOf(command, cluster, leaving, isLab, names(inState('dead'))), { isDowngrade: command === 'back' })
-  const interrupting = inState('healthy', 'impaired', 'dead').flatMap(({ name, state, interrupts }) =>
-    expanded.filter((slot) => slot.rollout && slot.machine === name).filter((_, i) => state === 'dead' || (interrupts >> i) & 1),
+
+  const expanded = expand(
+    cluster,
+    treeOf(command, cluster, leaving, isLab, names(inState('dead'))),
+    { isDowngrade: command === 'back' },
   )
+
+  const interrupting = inState('healthy', 'impaired', 'dead').flatMap(
+    ({ name, state, interrupts }) =>
+      expanded
+        .filter((slot) => slot.rollout && slot.machine === name)
+        .filter((_, i) => state === 'dead' || (interrupts >> i) & 1),
+  )
+
   // A restore begins again, as a first build does.
   const interrupts = new Set(command === 'restore' ? [] : interrupting.map(({ id }) => id))
-  const isNode = ({ roles }: MachineSpec): boolean => roles.includes('worker') || roles.includes('control-plane')
+  const isNode = ({ roles }: MachineSpec): boolean =>
+    roles.includes('worker') || roles.includes('control-plane')
+
   const isMoving = command === 'upgrade' && inState('moved').length > 0
   const serving: Serving = {
     interrupts,
     impaired: names(inState('impaired')),
     unseen: names(inState('dead')),
     leads: names(machines.filter(({ leads }) => leads)),
-    // The previous host of a moved machine still serves when the change is planned. In an upgrade, the new one joins after the gates.
+    // The previous host of a moved machine still serves when the change is planned. In an upgrade,
+    // the new one joins after the gates.
     holds: inState('new', 'dead', 'impaired').some(isNode) || isMoving ? [] : oneByOne.podGate,
     newEntry: false,
     movedMembers: [],
     ...(command === 'upgrade' ? { versionChange: 'upgrade' } : {}),
     ...(command === 'back' ? { versionChange: 'downgrade', nodesFirst: true } : {}),
   }
+
   const slots = interrupts.size > 0 ? rollOut(cluster, expanded, serving).slots : expanded
   const earlier = new Map<string, Set<string>>()
   for (const { id, needs } of slots) {
     const found = new Set<string>()
-    for (const need of needs) if (!found.has(need)) for (const step of [need, ...(earlier.get(need) ?? [])]) found.add(step)
+    for (const need of needs)
+      if (!found.has(need)) for (const step of [need, ...(earlier.get(need) ?? [])]) found.add(step)
     earlier.set(id, found)
   }
-  const precedes = (first: Slot, second: Slot): boolean => earlier.get(second.id)?.has(first.id) === true
+
+  const precedes = (first: Slot, second: Slot): boolean =>
+    earlier.get(second.id)?.has(first.id) === true
+
   return { cluster, slots, joining: inState('new', 'moved'), leaving, interrupts, precedes }
 }

@@ -15,8 +15,18 @@ import { followStages, restoreStages } from '../../src/plan/restore-phases.js'
 import { demo } from '../demo.js'
 import { bootstrap } from './bootstrap.js'
 
-const machine = (name: string, i: number, ...roles: Role[]): MachineSpec => ({ name, address: `10.99.0.${i}`, roles })
-const cluster = (machines: MachineSpec[], rest: Partial<Cluster> = {}): Cluster => ({ ...demo, machines, ...rest })
+const machine = (name: string, i: number, ...roles: Role[]): MachineSpec => ({
+  name,
+  address: `10.99.0.${i}`,
+  roles,
+})
+
+const cluster = (machines: MachineSpec[], rest: Partial<Cluster> = {}): Cluster => ({
+  ...demo,
+  machines,
+  ...rest,
+})
+
 const stacked = cluster([
   machine('lb-1', 11, 'balancer'),
   machine('lb-2', 12, 'balancer'),
@@ -30,16 +40,26 @@ describe('expand', () => {
   it('starts all control planes in parallel', () => {
     const starts = expand(stacked, bootstrap).filter((s) => s.phase === 'control-plane/start')
     expect(starts).toHaveLength(3)
-    for (const start of starts) expect(start.needs.every((need) => need.endsWith(start.machine ?? '?'))).toBe(true)
+    for (const start of starts)
+      expect(start.needs.every((need) => need.endsWith(start.machine ?? '?'))).toBe(true)
   })
 
   it("runs etcd as a service only on its own machines, and not at all if it is the user's", () => {
-    const apart = cluster([machine('e-1', 41, 'etcd'), machine('cp-1', 21, 'control-plane'), machine('w-1', 31, 'worker')])
+    const apart = cluster([
+      machine('e-1', 41, 'etcd'),
+      machine('cp-1', 21, 'control-plane'),
+      machine('w-1', 31, 'worker'),
+    ])
+
     expect(expand(apart, bootstrap).map((s) => s.id)).toContain('etcd/start/e-1')
     expect(expand(stacked, bootstrap).some((s) => s.phase === 'etcd/start')).toBe(false)
+
     const brought = cluster([machine('cp-1', 21, 'control-plane')], {
-      etcd: { external: { endpoints: ['https://e:2379'], caFile: 'a', certFile: 'b', keyFile: 'c' } },
+      etcd: {
+        external: { endpoints: ['https://e:2379'], caFile: 'a', certFile: 'b', keyFile: 'c' },
+      },
     })
+
     expect(
       new Set(
         expand(brought, bootstrap)
@@ -54,24 +74,53 @@ describe('expand', () => {
     const guest = cluster([machine('e-1', 41, 'etcd'), machine('g-1', 51, 'worker')], {
       name: 'guest',
       balancer: 'node-local',
-      hosted: { host, hostFile: '/host.yaml', replicas: 3, service: { type: 'NodePort', port: 30443 } },
+      hosted: {
+        host,
+        hostFile: '/host.yaml',
+        replicas: 3,
+        service: { type: 'NodePort', port: 30443 },
+      },
     })
+
     const slots = expand(guest, bootstrap)
-    const phases = new Set(slots.map((s) => s.phase))
-    for (const id of ['hosted/host', 'hosted/images', 'hosted/version', 'hosted/routes', 'hosted/declare', 'control-plane/answer'])
+    const phases = new Set(slots.map((slot) => slot.phase))
+    for (const id of [
+      'hosted/host',
+      'hosted/images',
+      'hosted/version',
+      'hosted/routes',
+      'hosted/declare',
+      'control-plane/answer',
+    ])
       expect(phases).toContain(id)
-    for (const id of ['control-plane/start', 'cluster/kubeadm', 'balancer/external']) expect(phases).not.toContain(id)
-    expect(slots.find((s) => s.id === 'hosted/declare')?.needs).toEqual(['hosted/version', 'etcd/start/e-1'])
-    expect(slots.find((s) => s.id === 'control-plane/answer')?.needs).toEqual(['hosted/declare', 'etcd/start/e-1'])
-    expect(slots.find((s) => s.id === 'cluster/objects')?.needs).toContain('cluster/nodes-first')
+
+    for (const id of ['control-plane/start', 'cluster/kubeadm', 'balancer/external'])
+      expect(phases).not.toContain(id)
+    expect(slots.find((slot) => slot.id === 'hosted/declare')?.needs).toEqual([
+      'hosted/version',
+      'etcd/start/e-1',
+    ])
+    expect(slots.find((slot) => slot.id === 'control-plane/answer')?.needs).toEqual([
+      'hosted/declare',
+      'etcd/start/e-1',
+    ])
+    expect(slots.find((slot) => slot.id === 'cluster/objects')?.needs).toContain(
+      'cluster/nodes-first',
+    )
     // The host cluster must respond before any machine is changed.
-    expect(slots.find((s) => s.id === 'machines/upload/g-1')?.needs).toContain('hosted/host')
+    expect(slots.find((slot) => slot.id === 'machines/upload/g-1')?.needs).toContain('hosted/host')
     expect(expand(host, bootstrap).some((s) => s.phase.startsWith('hosted/'))).toBe(false)
   })
 
-  it('ends with the claims and the placement of CoreDNS', () => {
-    for (const c of [stacked, cluster([machine('all', 21, 'control-plane', 'etcd', 'worker')], { balancer: 'external' })])
-      expect(expand(c, bootstrap).slice(-2)).toMatchObject([{ id: 'claims/hold' }, { id: 'dns/placement', needs: ['claims/hold'] }])
+  it('ends with the checks and the placement of CoreDNS', () => {
+    for (const c of [
+      stacked,
+      cluster([machine('all', 21, 'control-plane', 'etcd', 'worker')], { balancer: 'external' }),
+    ])
+      expect(expand(c, bootstrap).slice(-2)).toMatchObject([
+        { id: 'claims/hold' },
+        { id: 'dns/placement', needs: ['claims/hold'] },
+      ])
   })
 
   it('knows the ids of exactly the phases that these trees define in their areas, so that no dependency names a phase that never runs', () => {
@@ -89,13 +138,23 @@ describe('expand', () => {
       followStages,
       removalStages,
     ]
-    const phases = [...trees, recoveryStages('cp-1', []), [takeoverStage({ machines: [], releasesPort: false })]]
+
+    const phases = [
+      ...trees,
+      recoveryStages('cp-1', []),
+      [takeoverStage({ machines: [], releasesPort: false })],
+    ]
       .flat()
       .flatMap((stage) => stage.phases)
+
     const defined = phases.map(({ id }) => id)
     const areaOf = (id: string): string | undefined => id.split('/')[0]
-    expect([...defined].sort()).toEqual(phaseIds.filter((id) => defined.map(areaOf).includes(areaOf(id))))
-    for (const { id, needs } of phases) for (const need of needs) expect(defined, `a dependency of ${id}`).toContain(need.phase)
+    expect([...defined].sort()).toEqual(
+      phaseIds.filter((id) => defined.map(areaOf).includes(areaOf(id))),
+    )
+
+    for (const { id, needs } of phases)
+      for (const need of needs) expect(defined, `a dependency of ${id}`).toContain(need.phase)
   })
 
   it('reports cycles and unknown dependencies', () => {

@@ -3,18 +3,28 @@ import { describe, expect, it } from 'vitest'
 import { defaultCluster } from '../../src/config/init.js'
 import { type Cluster, controlPlanes, type Role } from '../../src/model/cluster.js'
 import { expand, type Slot } from '../../src/plan/expand.js'
-import { stayingClaims } from '../../src/plan/machine-removal-phases.js'
+import { stayingChecks } from '../../src/plan/machine-removal-phases.js'
 import { rollOut, type Serving, sparingQuorum, withRunningNodes } from '../../src/plan/rollout.js'
 import { bootstrap } from './bootstrap.js'
 
 const cluster = defaultCluster()
 const slots = expand(cluster, bootstrap)
-const nobody: Serving = { interrupts: new Set(), impaired: [], leads: [], newEntry: false, movedMembers: [] }
-const restarts = (...machines: string[]): ReadonlySet<string> => new Set(machines.map((name) => `control-plane/start/${name}`))
+
+const nobody: Serving = {
+  interrupts: new Set(),
+  impaired: [],
+  leads: [],
+  newEntry: false,
+  movedMembers: [],
+}
+
+const restarts = (...machines: string[]): ReadonlySet<string> =>
+  new Set(machines.map((name) => `control-plane/start/${name}`))
 
 /** All steps that must be done before a step. */
 const before = (all: readonly Slot[], id: string): Set<string> => {
   const found = new Set<string>()
+
   const walk = (one: string): void => {
     for (const need of all.find((slot) => slot.id === one)?.needs ?? []) {
       if (found.has(need)) continue
@@ -22,6 +32,7 @@ const before = (all: readonly Slot[], id: string): Set<string> => {
       walk(need)
     }
   }
+
   walk(id)
   return found
 }
@@ -31,48 +42,79 @@ describe('a change of a cluster in service', () => {
     const serving = { ...nobody, interrupts: restarts('cp-1', 'cp-2', 'cp-3'), leads: ['cp-1'] }
     const { slots: ordered, batches } = rollOut(cluster, slots, serving)
     expect(batches.map((batch) => batch.machines)).toEqual([['cp-2'], ['cp-3'], ['cp-1']])
-    expect(batches.every((batch) => batch.gate.includes('etcd/one-leader') && batch.gate.includes('endpoint/answers'))).toBe(true)
+    expect(
+      batches.every(
+        (batch) =>
+          batch.gate.includes('etcd/one-leader') && batch.gate.includes('endpoint/answers'),
+      ),
+    ).toBe(true)
+
     const last = before(ordered, 'machines/install/cp-1')
-    for (const step of ['control-plane/start/cp-2', 'control-plane/start/cp-3', 'etcd/promote/cp-3', 'gate/nodes/drain/cp-1'])
+    for (const step of [
+      'control-plane/start/cp-2',
+      'control-plane/start/cp-3',
+      'etcd/promote/cp-3',
+      'gate/nodes/drain/cp-1',
+    ])
       expect(last).toContain(step)
+
     expect(before(ordered, 'machines/install/cp-2')).not.toContain('control-plane/start/cp-3')
   })
 
   it('declares pods only when the running nodes have their images, also those that it does not interrupt', () => {
-    const { slots: ordered } = rollOut(cluster, withRunningNodes(slots, ['cp-1', 'w-1']), { ...nobody, interrupts: restarts('cp-1') })
+    const { slots: ordered } = rollOut(cluster, withRunningNodes(slots, ['cp-1', 'w-1']), {
+      ...nobody,
+      interrupts: restarts('cp-1'),
+    })
+
     expect(before(ordered, 'cluster/objects')).toContain('machines/upload/w-1')
     expect(before(ordered, 'cluster/objects')).not.toContain('machines/upload/w-2')
   })
 
   it('uploads to one etcd member at a time, and to all other machines at once', () => {
-    const { slots: ordered } = rollOut(cluster, sparingQuorum(cluster, slots), { ...nobody, interrupts: restarts('cp-1') })
+    const { slots: ordered } = rollOut(cluster, sparingQuorum(cluster, slots), {
+      ...nobody,
+      interrupts: restarts('cp-1'),
+    })
     const uploads = ordered.filter(({ phase }) => phase === 'machines/upload')
-    expect(uploads.filter(({ lane }) => lane !== 'any').map(({ machine, lane }) => `${machine} ${lane}`)).toEqual([
-      'cp-1 etcd-disk',
-      'cp-2 etcd-disk',
-      'cp-3 etcd-disk',
-    ])
+
+    expect(
+      uploads.filter(({ lane }) => lane !== 'any').map(({ machine, lane }) => `${machine} ${lane}`),
+    ).toEqual(['cp-1 etcd-disk', 'cp-2 etcd-disk', 'cp-3 etcd-disk'])
   })
 
   it('interrupts or removes no load balancer before another one can take over', () => {
-    const { batches } = rollOut(cluster, slots, { ...nobody, interrupts: new Set(['balancer/start/lb-1']), leads: ['lb-1'] })
-    expect(batches.map((batch) => batch.gate)).toEqual([expect.arrayContaining(['virtual-ip/standby'])])
-    expect(stayingClaims).toContain('virtual-ip/standby')
+    const { batches } = rollOut(cluster, slots, {
+      ...nobody,
+      interrupts: new Set(['balancer/start/lb-1']),
+      leads: ['lb-1'],
+    })
+
+    expect(batches.map((batch) => batch.gate)).toEqual([
+      expect.arrayContaining(['virtual-ip/standby']),
+    ])
+    expect(stayingChecks).toContain('virtual-ip/standby')
   })
 
   it("does not wait for members of the user's own etcd, which it does not interrupt", () => {
     const external = { endpoints: ['https://10.0.0.1:2379'], caFile: '', certFile: '', keyFile: '' }
-    const { batches } = rollOut({ ...cluster, etcd: { external } }, slots, { ...nobody, interrupts: restarts('cp-1', 'cp-2') })
+    const { batches } = rollOut({ ...cluster, etcd: { external } }, slots, {
+      ...nobody,
+      interrupts: restarts('cp-1', 'cp-2'),
+    })
     const gates = batches.flatMap((batch) => batch.gate)
+
     expect(gates).toContain('control-plane/ready')
-    expect(gates.filter((claim) => claim.startsWith('etcd/'))).toEqual([])
+    expect(gates.filter((check) => check.startsWith('etcd/'))).toEqual([])
   })
 
   it('first repairs a machine that does not serve, without a gate', () => {
     const serving = { ...nobody, interrupts: restarts('cp-1', 'cp-2', 'cp-3'), impaired: ['cp-3'] }
     const { slots: ordered, batches } = rollOut(cluster, slots, serving)
     expect(batches[0]).toEqual({ machines: ['cp-3'], gate: [] })
-    expect([...before(ordered, 'machines/install/cp-3')].filter((id) => id.startsWith('gate/'))).toEqual([])
+    expect(
+      [...before(ordered, 'machines/install/cp-3')].filter((id) => id.startsWith('gate/')),
+    ).toEqual([])
     expect(before(ordered, 'machines/install/cp-1')).toContain('control-plane/start/cp-3')
   })
 
@@ -83,9 +125,16 @@ describe('a change of a cluster in service', () => {
     expect(all.batches.every((batch) => batch.gate.length > 0)).toBe(true)
 
     const interrupts = new Set([...restarts('cp-1', 'cp-2'), 'worker/start/w-1'])
-    const { slots: ordered, batches } = rollOut(cluster, slots, { ...nobody, interrupts, unseen: ['w-1'] })
+    const { slots: ordered, batches } = rollOut(cluster, slots, {
+      ...nobody,
+      interrupts,
+      unseen: ['w-1'],
+    })
+
     expect(batches.map((batch) => batch.machines)).toEqual([['cp-1'], ['cp-2'], ['w-1']])
-    expect([...before(ordered, 'control-plane/start/cp-2')].filter((id) => id.endsWith('/w-1'))).toEqual([])
+    expect(
+      [...before(ordered, 'control-plane/start/cp-2')].filter((id) => id.endsWith('/w-1')),
+    ).toEqual([])
   })
 
   it('changes an API server that could not be observed before the workers, whose kubelets must not be newer', () => {
@@ -101,25 +150,40 @@ describe('a change of a cluster in service', () => {
   })
 
   it('checks the cluster after all uploads, and after all machines with the API have responded', () => {
-    const names = cluster.machines.map((one) => one.name)
+    const names = cluster.machines.map((machine) => machine.name)
     const interrupts = new Set(names.map((name) => `machines/install/${name}`))
-    const { slots: ordered, batches } = rollOut(cluster, slots, { ...nobody, interrupts, unseen: ['cp-3'] })
+    const { slots: ordered, batches } = rollOut(cluster, slots, {
+      ...nobody,
+      interrupts,
+      unseen: ['cp-3'],
+    })
+
     const done = before(ordered, `gate/nodes/drain/${batches[0]?.machines[0]}`)
     for (const name of names) expect(done).toContain(`machines/upload/${name}`)
   })
 
   it('does not check an endpoint that the change replaces', () => {
-    const { batches } = rollOut(cluster, slots, { ...nobody, interrupts: restarts('cp-1'), newEntry: true })
+    const { batches } = rollOut(cluster, slots, {
+      ...nobody,
+      interrupts: restarts('cp-1'),
+      newEntry: true,
+    })
+
     expect(batches[0]?.gate).not.toContain('endpoint/answers')
   })
 
   it('waits for pods and DNS before each batch, but not if they failed before, because the change may be the repair', () => {
     const interrupts = new Set(['machines/install/w-1', 'machines/install/w-2'])
-    const gates = (holds: string[]) => rollOut(cluster, slots, { ...nobody, interrupts, holds }).batches.map(({ gate }) => gate)
+    const gates = (holds: string[]) =>
+      rollOut(cluster, slots, { ...nobody, interrupts, holds }).batches.map(({ gate }) => gate)
+
     for (const gate of gates(['workload/ready', 'dns/replicas'])) {
-      expect(gate).toEqual(expect.arrayContaining(['etcd/voting', 'workload/ready', 'dns/replicas']))
+      expect(gate).toEqual(
+        expect.arrayContaining(['etcd/voting', 'workload/ready', 'dns/replicas']),
+      )
       expect(gate).not.toContain('nodes/ready')
     }
+
     expect(gates([]).flat()).not.toContain('workload/ready')
   })
 
@@ -139,11 +203,15 @@ describe('a change of a cluster in service', () => {
           roles: ['worker' as const],
           ...(one ? { zone: one } : {}),
         }))
+
         const large = { ...cluster, machines: [...controlPlanes(cluster), ...added] }
         const interrupts = new Set(added.map(({ name }) => `machines/install/${name}`))
         const { batches } = rollOut(large, expand(large, bootstrap), { ...nobody, interrupts })
-        expect(batches.flatMap((batch) => batch.machines).sort()).toEqual(added.map(({ name }) => name).sort())
+        expect(batches.flatMap((batch) => batch.machines).sort()).toEqual(
+          added.map(({ name }) => name).sort(),
+        )
         expect(batches[0]?.machines).toHaveLength(1)
+
         for (const { machines } of batches) {
           expect(machines.length).toBeLessThanOrEqual(Math.max(1, zones.length / 3))
           expect(new Set(machines.map((name) => zones[Number(name.slice(2))])).size).toBe(1)
@@ -154,9 +222,18 @@ describe('a change of a cluster in service', () => {
   })
 
   it('installs programs only after all uploads, and changes kube-proxy after the kubelets', () => {
-    const interrupts = new Set(['cp-1', 'cp-2', 'cp-3', 'w-1', 'w-2'].map((name) => `machines/install/${name}`))
+    const interrupts = new Set(
+      ['cp-1', 'cp-2', 'cp-3', 'w-1', 'w-2'].map((name) => `machines/install/${name}`),
+    )
     const { slots: ordered, batches } = rollOut(cluster, slots, { ...nobody, interrupts })
-    expect(batches.map((batch) => batch.machines)).toEqual([['cp-1'], ['cp-2'], ['cp-3'], ['w-1'], ['w-2']])
+
+    expect(batches.map((batch) => batch.machines)).toEqual([
+      ['cp-1'],
+      ['cp-2'],
+      ['cp-3'],
+      ['w-1'],
+      ['w-2'],
+    ])
     expect(before(ordered, 'machines/install/cp-1')).toContain('machines/upload/w-2')
     expect(before(ordered, 'cluster/objects')).toContain('worker/start/w-2')
     // While a cluster is created, fast machines do not wait for slow ones.
@@ -165,48 +242,116 @@ describe('a change of a cluster in service', () => {
   })
 
   it('starts the kubelet of a new worker after the API servers in an upgrade, and at once otherwise', () => {
-    const interrupts = new Set(['cp-1', 'cp-2', 'cp-3', 'w-1'].map((name) => `machines/install/${name}`))
+    const interrupts = new Set(
+      ['cp-1', 'cp-2', 'cp-3', 'w-1'].map((name) => `machines/install/${name}`),
+    )
+
     const first = (serving: Partial<Serving>) =>
-      before(rollOut(cluster, slots, { ...nobody, interrupts, ...serving }).slots, 'worker/start/w-2')
+      before(
+        rollOut(cluster, slots, { ...nobody, interrupts, ...serving }).slots,
+        'worker/start/w-2',
+      )
+
     const upgraded = first({ versionChange: 'upgrade' })
-    for (const name of ['cp-1', 'cp-2', 'cp-3']) expect(upgraded).toContain(`control-plane/start/${name}`)
+    for (const name of ['cp-1', 'cp-2', 'cp-3'])
+      expect(upgraded).toContain(`control-plane/start/${name}`)
     expect(upgraded).not.toContain('worker/start/w-1')
     expect(first({})).not.toContain('control-plane/start/cp-1')
   })
 
   it('changes load balancers and etcd members that are also workers after the API servers in an upgrade, and before them in a downgrade', () => {
-    const roles: Record<string, Role[]> = { 'lb-1': ['balancer', 'worker'], 'lb-2': ['balancer', 'worker'] }
-    const machines = cluster.machines.map((one) => ({ ...one, roles: roles[one.name] ?? one.roles }))
-    const mixed = { ...cluster, machines: [...machines].sort((a, b) => b.name.localeCompare(a.name)) }
+    const roles: Record<string, Role[]> = {
+      'lb-1': ['balancer', 'worker'],
+      'lb-2': ['balancer', 'worker'],
+    }
+    const machines = cluster.machines.map((machine) => ({
+      ...machine,
+      roles: roles[machine.name] ?? machine.roles,
+    }))
+    const mixed = {
+      ...cluster,
+      machines: [...machines].sort((a, b) => b.name.localeCompare(a.name)),
+    }
+
     const orderOf = (serving: Partial<Serving>, interrupted: readonly string[]): string[] => {
       const interrupts = new Set(interrupted.map((name) => `machines/install/${name}`))
-      const { batches } = rollOut(mixed, expand(mixed, bootstrap), { ...nobody, leads: ['cp-1', 'lb-1'], interrupts, ...serving })
+      const { batches } = rollOut(mixed, expand(mixed, bootstrap), {
+        ...nobody,
+        leads: ['cp-1', 'lb-1'],
+        interrupts,
+        ...serving,
+      })
+
       return batches.flatMap((batch) => batch.machines)
     }
+
     const names = ['cp-1', 'cp-2', 'cp-3', 'lb-1', 'lb-2', 'w-1']
-    expect(orderOf({ versionChange: 'upgrade' }, names)).toEqual(['cp-3', 'cp-2', 'cp-1', 'lb-2', 'lb-1', 'w-1'])
-    expect(orderOf({ versionChange: 'downgrade', nodesFirst: true }, names)).toEqual(['w-1', 'lb-2', 'lb-1', 'cp-3', 'cp-2', 'cp-1'])
+    expect(orderOf({ versionChange: 'upgrade' }, names)).toEqual([
+      'cp-3',
+      'cp-2',
+      'cp-1',
+      'lb-2',
+      'lb-1',
+      'w-1',
+    ])
+    expect(orderOf({ versionChange: 'downgrade', nodesFirst: true }, names)).toEqual([
+      'w-1',
+      'lb-2',
+      'lb-1',
+      'cp-3',
+      'cp-2',
+      'cp-1',
+    ])
     expect(orderOf({}, names)).toEqual(['lb-2', 'cp-3', 'cp-2', 'lb-1', 'cp-1', 'w-1'])
   })
 
   it('starts a new load balancer before an upgrade, and its kubelet after the API servers', () => {
-    const machines = cluster.machines.map((one) => (one.name === 'lb-2' ? { ...one, roles: ['balancer', 'worker'] as Role[] } : one))
+    const machines = cluster.machines.map((machine) =>
+      machine.name === 'lb-2' ? { ...machine, roles: ['balancer', 'worker'] as Role[] } : machine,
+    )
     const mixed = { ...cluster, machines }
     const interrupts = new Set(['cp-1', 'cp-2', 'cp-3'].map((name) => `machines/install/${name}`))
-    const { slots: ordered } = rollOut(mixed, expand(mixed, bootstrap), { ...nobody, interrupts, versionChange: 'upgrade' })
+
+    const { slots: ordered } = rollOut(mixed, expand(mixed, bootstrap), {
+      ...nobody,
+      interrupts,
+      versionChange: 'upgrade',
+    })
+
     expect(before(ordered, 'machines/install/cp-1')).toContain('balancer/start/lb-2')
     expect(before(ordered, 'worker/start/lb-2')).toContain('control-plane/start/cp-3')
   })
 
   it('changes kube-proxy and the kubelets before the API servers in a downgrade', () => {
     const reordered = expand(cluster, bootstrap, { isDowngrade: true })
-    const interrupts = new Set(['cp-1', 'cp-2', 'cp-3', 'w-1', 'w-2'].map((name) => `machines/install/${name}`))
-    const { slots: ordered, batches } = rollOut(cluster, reordered, { ...nobody, interrupts, nodesFirst: true })
-    expect(batches.map((batch) => batch.machines)).toEqual([['w-1'], ['w-2'], ['cp-1'], ['cp-2'], ['cp-3']])
+    const interrupts = new Set(
+      ['cp-1', 'cp-2', 'cp-3', 'w-1', 'w-2'].map((name) => `machines/install/${name}`),
+    )
+
+    const { slots: ordered, batches } = rollOut(cluster, reordered, {
+      ...nobody,
+      interrupts,
+      nodesFirst: true,
+    })
+
+    expect(batches.map((batch) => batch.machines)).toEqual([
+      ['w-1'],
+      ['w-2'],
+      ['cp-1'],
+      ['cp-2'],
+      ['cp-3'],
+    ])
     expect(before(ordered, 'machines/install/w-1')).toContain('cluster/objects')
     expect(before(ordered, 'cluster/objects')).toContain('machines/upload/w-2')
+
     // A return to an older version is often a repair. It does not wait for a silent worker.
-    const { slots: repair } = rollOut(cluster, reordered, { ...nobody, interrupts, nodesFirst: true, unseen: ['w-2'] })
+    const { slots: repair } = rollOut(cluster, reordered, {
+      ...nobody,
+      interrupts,
+      nodesFirst: true,
+      unseen: ['w-2'],
+    })
+
     expect(before(repair, 'machines/install/cp-3')).not.toContain('machines/upload/w-2')
   })
 
@@ -215,34 +360,65 @@ describe('a change of a cluster in service', () => {
       { name: 'e-1', address: '10.99.0.41', roles: ['etcd', 'worker'] as Role[] },
       { name: 'g-1', address: '10.99.0.51', roles: ['worker'] as Role[] },
     ]
-    const hosted = { host: cluster, hostFile: '/host.yaml', replicas: 3, service: { type: 'NodePort', port: 30443 } } as const
+
+    const hosted = {
+      host: cluster,
+      hostFile: '/host.yaml',
+      replicas: 3,
+      service: { type: 'NodePort', port: 30443 },
+    } as const
+
     const guest: Cluster = { ...cluster, name: 'guest', machines, balancer: 'node-local', hosted }
     const interrupts = new Set(['machines/install/e-1', 'machines/install/g-1'])
     const up = rollOut(guest, expand(guest, bootstrap), { ...nobody, interrupts }).slots
-    for (const name of ['e-1', 'g-1']) expect(before(up, `nodes/drain/${name}`)).toContain('hosted/version')
+    for (const name of ['e-1', 'g-1'])
+      expect(before(up, `nodes/drain/${name}`)).toContain('hosted/version')
     // The images are on all machines of both clusters before the first pod is replaced.
-    for (const id of ['hosted/images', 'machines/upload/e-1', 'machines/upload/g-1']) expect(before(up, 'hosted/version')).toContain(id)
-    const back = rollOut(guest, expand(guest, bootstrap, { isDowngrade: true }), { ...nobody, interrupts, nodesFirst: true }).slots
-    for (const id of ['cluster/objects', 'worker/start/e-1', 'worker/start/g-1']) expect(before(back, 'hosted/version')).toContain(id)
+    for (const id of ['hosted/images', 'machines/upload/e-1', 'machines/upload/g-1'])
+      expect(before(up, 'hosted/version')).toContain(id)
+
+    const back = rollOut(guest, expand(guest, bootstrap, { isDowngrade: true }), {
+      ...nobody,
+      interrupts,
+      nodesFirst: true,
+    }).slots
+
+    for (const id of ['cluster/objects', 'worker/start/e-1', 'worker/start/g-1'])
+      expect(before(back, 'hosted/version')).toContain(id)
     expect(before(back, 'hosted/declare')).toContain('hosted/version')
   })
 
   it('never changes two API machines at the same time, for every set of changes', () => {
     const rolling = slots.filter((slot) => slot.rollout).map((slot) => slot.id)
-    const names = cluster.machines.map((m) => m.name)
+    const names = cluster.machines.map((machine) => machine.name)
     fc.assert(
       fc.property(
         fc.subarray(rolling, { minLength: 1 }),
         fc.subarray(names),
         fc.subarray(names),
-        fc.constantFrom<Partial<Serving>>({}, { versionChange: 'upgrade' }, { versionChange: 'downgrade', nodesFirst: true }),
+        fc.constantFrom<Partial<Serving>>(
+          {},
+          { versionChange: 'upgrade' },
+          { versionChange: 'downgrade', nodesFirst: true },
+        ),
         (ids, impaired, leads, more) => {
-          const { slots: ordered } = rollOut(cluster, slots, { ...nobody, interrupts: new Set(ids), impaired, leads, ...more })
+          const { slots: ordered } = rollOut(cluster, slots, {
+            ...nobody,
+            interrupts: new Set(ids),
+            impaired,
+            leads,
+            ...more,
+          })
+
           const api = ids.filter((id) => /(cp|lb)-\d$/.test(id))
           for (const a of api) {
             for (const b of api) {
               if (a.split('/').at(-1) === b.split('/').at(-1)) continue
-              expect(before(ordered, a).has(b) || before(ordered, b).has(a), `${a} beside ${b}`).toBe(true)
+
+              expect(
+                before(ordered, a).has(b) || before(ordered, b).has(a),
+                `${a} beside ${b}`,
+              ).toBe(true)
             }
           }
         },

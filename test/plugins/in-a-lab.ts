@@ -14,6 +14,7 @@ import type { Plugin } from './plugins.js'
 export const patience = { timeout: 180_000, interval: 1000 }
 
 const labels = { app: 'web' }
+
 const web = {
   apiVersion: 'apps/v1',
   kind: 'Deployment',
@@ -37,7 +38,11 @@ const web = {
             name: 'web',
             image: agnhostImage(defaults),
             args: ['netexec', '--http-port=8080'],
-            readinessProbe: { httpGet: { path: '/healthz', port: 8080 }, periodSeconds: 2, timeoutSeconds: 5 },
+            readinessProbe: {
+              httpGet: { path: '/healthz', port: 8080 },
+              periodSeconds: 2,
+              timeoutSeconds: 5,
+            },
           },
         ],
       },
@@ -45,41 +50,71 @@ const web = {
   },
 }
 
-/** The example of a plugin in a lab, with an application. Adds the tests that all plugins share; each needs the one before. */
+/**
+ * The example of a plugin in a lab, with an application. Adds the tests that all plugins share;
+ * each needs the one before.
+ */
 export const exampleInLab = async (plugin: Plugin) => {
   const name = `t-${plugin.name}`
   const lab = clusters(name)
-  const options = { env: { PATH: `${dirname(await findHelm())}:${process.env.PATH}` }, limitMs: 1_200_000 }
+  const options = {
+    env: { PATH: `${dirname(await findHelm())}:${process.env.PATH}` },
+    limitMs: 1_200_000,
+  }
+
   const run = (...args: string[]) => lab.run(args, options)
   const ok = (...args: string[]) => lab.ok(args, options)
   const fileWith = (more = {}): string => lab.file(name, { ...plugin.spec, ...more })
   const file = fileWith()
-  const kubectl = async (...args: string[]): Promise<string> => (await lab.kubectl(file, ...args)).out
+  const kubectl = async (...args: string[]): Promise<string> =>
+    (await lab.kubectl(file, ...args)).out
 
   const pods = async () =>
-    JSON.parse(await kubectl('get', 'pods', '-l', 'app=web', '--field-selector=status.phase=Running', '-o', 'json')).items.map(
-      ({ metadata, spec, status }) => ({ name: metadata.name, node: spec.nodeName, address: status.podIP }),
-    )
-  /** The name of the pod that answers when `from` connects to a host. Needs no API. Undefined if none does. */
+    JSON.parse(
+      await kubectl(
+        'get',
+        'pods',
+        '-l',
+        'app=web',
+        '--field-selector=status.phase=Running',
+        '-o',
+        'json',
+      ),
+    ).items.map(({ metadata, spec, status }) => ({
+      name: metadata.name,
+      node: spec.nodeName,
+      address: status.podIP,
+    }))
+
+  /**
+   * The name of the pod that answers when `from` connects to a host. Needs no API. Undefined if
+   * none does.
+   */
   const answerOf = async (from, host: string, port: number): Promise<string | undefined> => {
     const url = `http://${from.address}:8080/dial?request=hostname&protocol=http&tries=1&host=${host}&port=${port}`
-    return JSON.parse(await lab.ssh(file, from.node, `curl -sS -m 60 --noproxy '*' '${url}'`)).responses?.[0]
+    return JSON.parse(await lab.ssh(file, from.node, `curl -sS -m 60 --noproxy '*' '${url}'`))
+      .responses?.[0]
   }
+
   const expectConnected = async ([one, other]): Promise<void> => {
     expect(await answerOf(one, other.address, 8080)).toBe(other.name)
     expect(await answerOf(other, one.address, 8080)).toBe(one.name)
     expect(await answerOf(one, 'web.default.svc', 80)).toMatch(/^web-/)
   }
+
   const expectWorking = async (): Promise<void> => {
     await kubectl('rollout', 'status', 'deployment/web', '--timeout=180s')
     await vi.waitFor(async () => expectConnected(await pods()), patience)
-    // After a power loss, `up` does not wait for the readiness probes of the plugin on control planes.
+
+    // After a power loss, `up` does not wait for the readiness probes of the plugin on control
+    // planes.
     await vi.waitFor(() => ok('check', file), { timeout: 60_000, interval: 3000 })
   }
 
   inOrder()
   beforeAll(async () => {
-    for (const { archive, reference } of plugin.images) await ok('image', 'load', '--file', file, archive, '--name', reference)
+    for (const { archive, reference } of plugin.images)
+      await ok('image', 'load', '--file', file, archive, '--name', reference)
   })
 
   it('comes up, passes its checks, and needs no change', async () => {
@@ -87,15 +122,26 @@ export const exampleInLab = async (plugin: Plugin) => {
     await ok('check', file)
     await kubectl('create', '-f', lab.write('web', JSON.stringify(web)))
     await kubectl('expose', 'deployment/web', '--port=80', '--target-port=8080')
+
     await expectWorking()
     expect((await pods()).map(({ node }) => node).sort()).toEqual(['w-1', 'w-2'])
     expect(JSON.parse((await ok('up', file, '-o', 'json')).out)).toMatchObject({ changed: 0 })
   })
 
   it('survives the quick drill, and the application keeps answering', async () => {
-    const { exit, out, err } = await run('drill', file, '--quick', '--probe', 'http://web.default.svc/', '-o', 'json')
+    const { exit, out, err } = await run(
+      'drill',
+      file,
+      '--quick',
+      '--probe',
+      'http://web.default.svc/',
+      '-o',
+      'json',
+    )
+
     // The length of an outage depends on the load of this computer.
     expect([0, 4], err).toContain(exit)
+
     const report = JSON.parse(out)
     expectProven(
       report,
@@ -109,9 +155,15 @@ export const exampleInLab = async (plugin: Plugin) => {
     const running = await pods()
     const machines = openLab(await loadOrDefault(file, () => {}), lab.state)
     await Promise.all(['cp-1', 'cp-2', 'cp-3'].map((machine) => machines.powerOff(machine)))
+
     // Longer than the leases of the plugin, and than its clients wait for the API.
-    for (const endMs = Date.now() + 75_000; Date.now() < endMs; await new Promise((resolve) => setTimeout(resolve, 2000)))
+    for (
+      const endMs = Date.now() + 75_000;
+      Date.now() < endMs;
+      await new Promise((resolve) => setTimeout(resolve, 2000))
+    )
       await expectConnected(running)
+
     await ok('up', file)
     await expectWorking()
   })
@@ -129,9 +181,12 @@ export const exampleInLab = async (plugin: Plugin) => {
   })
 
   it('restores a backup', async () => {
-    const backup = JSON.parse((await ok('backup', 'create', file, '--to', lab.cwd, '-o', 'json')).out)
+    const backup = JSON.parse(
+      (await ok('backup', 'create', file, '--to', lab.cwd, '-o', 'json')).out,
+    )
     await kubectl('delete', 'service,deployment', 'web')
     await ok('restore', join(lab.cwd, backup.name), file, '--yes', name)
+
     await expectWorking()
   })
 

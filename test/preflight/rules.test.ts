@@ -31,8 +31,13 @@ name-server 10.0.0.1 yes
 latency 1200
 clock 1700000001000000000
 `
+
 const factsOf = (address: string, more = ''): HostFacts =>
-  parseHostFacts(printed.replace('ADDRESS', address) + largeDisk + more, 1_700_000_000_000, 1_700_000_001_000)
+  parseHostFacts(
+    printed.replace('ADDRESS', address) + largeDisk + more,
+    1_700_000_000_000,
+    1_700_000_001_000,
+  )
 
 const named = (problems: readonly Problem[]): string[] =>
   problems.map(({ code, severity }) => {
@@ -43,12 +48,19 @@ const named = (problems: readonly Problem[]): string[] =>
 /** The problems of a control plane with these additional lines or facts. */
 const found = (more: string | Partial<HostFacts>, machine = cp): string[] => {
   if (!machine) throw new Error('no such machine')
-  const facts = typeof more === 'string' ? factsOf(machine.address, more) : { ...factsOf(machine.address), ...more }
+
+  const facts =
+    typeof more === 'string'
+      ? factsOf(machine.address, more)
+      : { ...factsOf(machine.address), ...more }
+
   return named(rules.flatMap((rule) => rule({ cluster, machine, facts, allowUntestedOs: false })))
 }
 
 it('parses the facts of a host', () => {
-  expect(factsOf('10.99.0.21', 'container-of moby\ncontainer-of moby\ndrops inet filter input input\n')).toMatchObject({
+  expect(
+    factsOf('10.99.0.21', 'container-of moby\ncontainer-of moby\ndrops inet filter input input\n'),
+  ).toMatchObject({
     processor: 'amd64',
     os: { id: 'debian', version: '12', name: 'Debian GNU/Linux 12 (bookworm)' },
     mtu: { eth0: 1500 },
@@ -72,17 +84,24 @@ it('measures each disk on which quorate and Kubernetes write', () => {
   /** Mount points with their free space in MiB. */
   const missing = (disks: Record<string, number>): unknown[] => {
     if (!cp) throw new Error('no control plane')
+
     const spaces = Object.keys(diskNeeds).flatMap((folder) => {
       const mount = disks[folder] === undefined ? '/' : folder
       const freeMiB = disks[mount]
-      return freeMiB === undefined ? [] : [{ folder, freeBytes: freeMiB * 1024 ** 2, disk: mount, mount }]
+      return freeMiB === undefined
+        ? []
+        : [{ folder, freeBytes: freeMiB * 1024 ** 2, disk: mount, mount }]
     })
+
     const facts = { ...factsOf(cp.address), spaces }
     return disk({ cluster, machine: cp, facts, allowUntestedOs: false }).map(({ data }) => data)
   }
+
   expect(missing({ '/': 4095 })).toEqual([{ folder: '/', freeMiB: 4095, needMiB: 4096 }])
   expect(missing({ '/': 4096 })).toEqual([])
-  expect(missing({ '/': 4096, '/var/lib/etcd': 300, '/var/log': 300, '/opt/cni/bin': 300 })).toEqual([
+  expect(
+    missing({ '/': 4096, '/var/lib/etcd': 300, '/var/log': 300, '/opt/cni/bin': 300 }),
+  ).toEqual([
     { folder: '/var/lib/etcd', freeMiB: 300, needMiB: 1280 },
     { folder: '/var/log', freeMiB: 300, needMiB: 384 },
   ])
@@ -91,14 +110,28 @@ it('measures each disk on which quorate and Kubernetes write', () => {
 })
 
 const debian = { id: 'debian', version: '12', name: 'Debian' }
-const rocky = { os: { id: 'rocky', version: '9.4', name: 'Rocky Linux' }, packageManager: 'dnf' } as const
+
+const rocky = {
+  os: { id: 'rocky', version: '9.4', name: 'Rocky Linux' },
+  packageManager: 'dnf',
+} as const
+
 const cases: [Partial<HostFacts> | string, string[]][] = [
   [{ os: { ...debian, version: '11' }, systemd: 247 }, ['operating-system-unsupported']],
-  [{ os: { id: 'alpine', version: '3', name: 'Alpine' }, packageManager: 'none' }, ['operating-system-unsupported']],
+  [
+    { os: { id: 'alpine', version: '3', name: 'Alpine' }, packageManager: 'none' },
+    ['operating-system-unsupported'],
+  ],
   [rocky, ['operating-system-not-tried (warning)']],
   [{ ...rocky, systemd: 239 }, ['operating-system-unsupported']],
-  [{ ...rocky, lacks: ['perl'], selinux: true }, ['operating-system-not-tried (warning)', 'host-lacks-programs', 'selinux-enforcing']],
-  [{ os: { id: 'ubuntu', version: '24.04', name: 'Ubuntu' } }, ['operating-system-not-tried (warning)']],
+  [
+    { ...rocky, lacks: ['perl'], selinux: true },
+    ['operating-system-not-tried (warning)', 'host-lacks-programs', 'selinux-enforcing'],
+  ],
+  [
+    { os: { id: 'ubuntu', version: '24.04', name: 'Ubuntu' } },
+    ['operating-system-not-tried (warning)'],
+  ],
   [{ processor: 'arm64' }, []],
   [{ processor: 'riscv64' }, ['processor-type-differs']],
   [{ kernel: '5.10.0-30-amd64' }, ['kernel-too-old']],
@@ -122,7 +155,10 @@ const cases: [Partial<HostFacts> | string, string[]][] = [
   [{ trusted: ['10.244.0.0/16'] }, ['firewalld-blocks-cluster']],
   [{ trusted: ['10.244.0.0/16', '10.99.0.0/24'] }, []],
   [{ virtualIpHolder: '02:00:00:00:00:01' }, ['virtual-ip-in-use']],
-  [{ leftovers: ['/var/lib/etcd/member', '/etc/cni/net.d/87-podman.conflist'] }, ['cluster-leftovers']],
+  [
+    { leftovers: ['/var/lib/etcd/member', '/etc/cni/net.d/87-podman.conflist'] },
+    ['cluster-leftovers'],
+  ],
   [{ leftovers: ['/etc/cni/net.d/10-flannel.conflist'] }, ['cluster-leftovers']],
   [{ leftovers: ['/etc/cni/net.d/87-podman.conflist'] }, []],
   ['containerd-folder /data/containerd\n', ['containerd-folder-differs']],
@@ -132,13 +168,25 @@ const cases: [Partial<HostFacts> | string, string[]][] = [
 it.each(cases)('%j: %j', (facts, problems) => expect(found(facts)).toEqual(problems))
 
 it('find a program on the ports of MetalLB only if the cluster has it', () => {
-  const worker = cluster.machines.find((one) => one.name === 'w-1') as (typeof cluster.machines)[number]
+  const worker = cluster.machines.find(
+    (machine) => machine.name === 'w-1',
+  ) as (typeof cluster.machines)[number]
   const swarm = factsOf(worker.address, 'listens *:7946 dockerd\n')
+
   const check = (loadBalancer: Cluster['loadBalancer']): string[] => {
-    const subject = { cluster: { ...cluster, ...(loadBalancer ? { loadBalancer } : {}) }, machine: worker, facts: swarm }
+    const subject = {
+      cluster: { ...cluster, ...(loadBalancer ? { loadBalancer } : {}) },
+      machine: worker,
+      facts: swarm,
+    }
+
     return named(rules.flatMap((rule) => rule({ ...subject, allowUntestedOs: false })))
   }
-  expect([check(undefined), check({ addressPool: ['10.99.0.200-10.99.0.210'] })]).toEqual([[], ['port-in-use']])
+
+  expect([check(undefined), check({ addressPool: ['10.99.0.200-10.99.0.210'] })]).toEqual([
+    [],
+    ['port-in-use'],
+  ])
 })
 
 it('reject a balancer if its service is in use or its address is on no interface', () => {
@@ -148,31 +196,55 @@ it('reject a balancer if its service is in use or its address is on no interface
   expect(found({ addresses: {} }, lb)).toEqual(['address-on-no-interface'])
 })
 
-const common = (change: Record<string, Partial<HostFacts>>, failures: Failure[] = []): [string | undefined, string][] => {
+const common = (
+  change: Record<string, Partial<HostFacts>>,
+  failures: Failure[] = [],
+): [string | undefined, string][] => {
   const facts = new Map(
-    cluster.machines.map(({ name, address }) => [name, { ...factsOf(address), bootId: name, ...change[name] }] as const),
+    cluster.machines.map(
+      ({ name, address }) =>
+        [name, { ...factsOf(address), bootId: name, ...change[name] }] as const,
+    ),
   )
+
   const problems = commonRules.flatMap((rule) => rule({ cluster, facts, failures }))
-  return problems.map((one) => [one.machine, named([one])[0] ?? ''])
+  return problems.map((problem) => [problem.machine, named([problem])[0] ?? ''])
 }
 
 it('compare hosts', () => {
   expect(common({})).toEqual([])
-  expect(common({ 'cp-2': { clock: { leastMs: 59_000, mostMs: 61_000 } } })).toEqual([['cp-2', 'host-clock-wrong']])
+  expect(common({ 'cp-2': { clock: { leastMs: 59_000, mostMs: 61_000 } } })).toEqual([
+    ['cp-2', 'host-clock-wrong'],
+  ])
   // A slow response does not prove a difference.
   expect(common({ 'cp-2': { clock: { leastMs: -3000, mostMs: 61_000 } } })).toEqual([])
-  const all = Object.fromEntries(cluster.machines.map(({ name }) => [name, { clock: { leastMs: -90_000, mostMs: -89_000 } }]))
+
+  const all = Object.fromEntries(
+    cluster.machines.map(({ name }) => [name, { clock: { leastMs: -90_000, mostMs: -89_000 } }]),
+  )
   expect(common(all)).toEqual([['this computer', 'host-clock-wrong']])
   expect(common({ 'cp-2': { bootId: 'cp-1' } })).toEqual([['cp-2', 'same-host-twice']])
   expect(common({ 'cp-2': { bootId: 'cp-1', container: 'lxc' } })).toEqual([])
-  expect(common({ 'w-1': { mtu: { eth0: 1400 } } })).toEqual([['w-1', 'packet-size-differs (warning)']])
+  expect(common({ 'w-1': { mtu: { eth0: 1400 } } })).toEqual([
+    ['w-1', 'packet-size-differs (warning)'],
+  ])
 })
 
 it('report a host that others cannot reach, unless its own firewall is the reason', () => {
-  const blocked: Failure[] = ['cp-1', 'cp-3'].map((from) => ({ from, to: 'cp-2', port: 2380, reason: 'blocked' }))
+  const blocked: Failure[] = ['cp-1', 'cp-3'].map((from) => ({
+    from,
+    to: 'cp-2',
+    port: 2380,
+    reason: 'blocked',
+  }))
+
   expect(common({}, blocked)).toEqual([['cp-2', 'host-port-blocked']])
   expect(common({ 'cp-2': { filters: ['ip filter INPUT input'] } }, blocked)).toEqual([])
   expect(common({ 'cp-2': { trusted: [] } }, blocked)).toEqual([])
-  expect(common({ 'cp-2': { trusted: ['10.244.0.0/16', '10.99.0.0/24'] } }, blocked)).toEqual([['cp-2', 'host-port-blocked']])
-  expect(common({}, [{ from: 'cp-1', to: 'cp-2', port: 2380, reason: 'stalled' }])).toEqual([['cp-2', 'large-packets-lost']])
+  expect(common({ 'cp-2': { trusted: ['10.244.0.0/16', '10.99.0.0/24'] } }, blocked)).toEqual([
+    ['cp-2', 'host-port-blocked'],
+  ])
+  expect(common({}, [{ from: 'cp-1', to: 'cp-2', port: 2380, reason: 'stalled' }])).toEqual([
+    ['cp-2', 'large-packets-lost'],
+  ])
 })

@@ -1,5 +1,13 @@
 import { execFileSync } from 'node:child_process'
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { afterAll, expect, it, vi } from 'vitest'
 import { openCache } from '../../src/bundle/cache.js'
@@ -20,14 +28,28 @@ if (!existsSync(kubeadm)) console.warn('SKIPPED: no kubeadm in the bundle')
 const dir = mkdtempSync('/var/tmp/quorate-images-')
 afterAll(() => rmSync(dir, { recursive: true, force: true }))
 
-it.skipIf(!existsSync(kubeadm))('the bundle contains the images that kubeadm requires with our configuration, and our probe', async () => {
-  const cluster = { ...stacked(), kubernetesVersion: defaults.kubernetesVersion }
-  const pins = select(await readPins(cluster.kubernetesVersion), {})
-  writeFileSync(join(dir, 'kubeadm.yaml'), renderKubeadmConfig(cluster, named(cluster, 'cp-1'), fast, { lab: true }))
-  const asked = execFileSync(kubeadm, ['config', 'images', 'list', '--config', join(dir, 'kubeadm.yaml')], { encoding: 'utf8' })
-  const probe = pins.images.find((image) => image.program === 'agnhost')?.reference
-  expect(pins.images.map((image) => image.reference).sort()).toEqual([...asked.trim().split('\n'), probe].sort())
-})
+it.skipIf(!existsSync(kubeadm))(
+  'the bundle contains the images that kubeadm requires with our configuration, and our probe',
+  async () => {
+    const cluster = { ...stacked(), kubernetesVersion: defaults.kubernetesVersion }
+    const pins = select(await readPins(cluster.kubernetesVersion), {})
+    writeFileSync(
+      join(dir, 'kubeadm.yaml'),
+      renderKubeadmConfig(cluster, named(cluster, 'cp-1'), fast, { lab: true }),
+    )
+
+    const asked = execFileSync(
+      kubeadm,
+      ['config', 'images', 'list', '--config', join(dir, 'kubeadm.yaml')],
+      { encoding: 'utf8' },
+    )
+
+    const probe = pins.images.find((image) => image.program === 'agnhost')?.reference
+    expect(pins.images.map((image) => image.reference).sort()).toEqual(
+      [...asked.trim().split('\n'), probe].sort(),
+    )
+  },
+)
 
 const bundle = await findBundle({ kubernetesVersion: defaults.kubernetesVersion })
 
@@ -37,9 +59,23 @@ it.skipIf(!bundle).each([
   ['kube-scheduler', 'usr/local/bin/kube-scheduler'],
 ])('the program in the image of %s reports the version in its tag', (name, path) => {
   const { archive } = bundle.images.find(({ reference }) => reference.includes(`/${name}:`))
-  const [{ Layers, RepoTags }] = JSON.parse(execFileSync('tar', ['-xOf', archive, 'manifest.json'], { encoding: 'utf8' }))
-  execFileSync('sh', ['-c', 'tar -xOf "$1" "$2" | tar -xC "$3" "$4"', 'sh', archive, Layers[0], dir, path])
-  const [reported] = /\d+\.\d+\.\d+/.exec(execFileSync(join(dir, path), ['--version'], { encoding: 'utf8' }))
+  const [{ Layers, RepoTags }] = JSON.parse(
+    execFileSync('tar', ['-xOf', archive, 'manifest.json'], { encoding: 'utf8' }),
+  )
+
+  execFileSync('sh', [
+    '-c',
+    'tar -xOf "$1" "$2" | tar -xC "$3" "$4"',
+    'sh',
+    archive,
+    Layers[0],
+    dir,
+    path,
+  ])
+
+  const [reported] = /\d+\.\d+\.\d+/.exec(
+    execFileSync(join(dir, path), ['--version'], { encoding: 'utf8' }),
+  )
   expect(RepoTags[0].replace(/^.*:v?/, '').replace(/-0$/, '')).toBe(reported)
 })
 
@@ -51,38 +87,85 @@ it.skipIf(!coredns)('the CoreDNS of the bundle has every plugin in the Corefile'
   const has = execFileSync(coredns ?? '', ['-plugins'], { encoding: 'utf8' }).split('\n')
   const text = JSON.stringify(corednsObjects(stacked()))
   const [, corefile = ''] = /"Corefile":"((?:[^"\\]|\\.)*)"/.exec(text) ?? []
-  const named = [...corefile.replaceAll('\\n', '\n').matchAll(/^ {4}(\w+)/gm)].map(([, name]) => name)
+  const named = [...corefile.replaceAll('\\n', '\n').matchAll(/^ {4}(\w+)/gm)].map(
+    ([, name]) => name,
+  )
+
   expect(named.length).toBeGreaterThan(8)
-  expect(has.map((line) => line.trim().replace(/^dns\./, ''))).toEqual(expect.arrayContaining(named))
+  expect(has.map((line) => line.trim().replace(/^dns\./, ''))).toEqual(
+    expect.arrayContaining(named),
+  )
 })
 
-it.skipIf(!programs)('the servers do not contain the tracing that keeps unused code in them', () => {
-  for (const name of ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler', 'kube-proxy', 'kubelet'])
-    expect(readFileSync(programs?.[name] ?? '').includes('golang.org/x/net/trace.'), name).toBe(false)
-})
+it.skipIf(!programs)(
+  'the servers do not contain the tracing that keeps unused code in them',
+  () => {
+    for (const name of [
+      'kube-apiserver',
+      'kube-controller-manager',
+      'kube-scheduler',
+      'kube-proxy',
+      'kubelet',
+    ])
+      expect(readFileSync(programs?.[name] ?? '').includes('golang.org/x/net/trace.'), name).toBe(
+        false,
+      )
+  },
+)
 
-it.skipIf(!bundle)('the bundle of the last release gets the new tags, and keeps its programs and other images', async () => {
-  const cache = openCache(join(dir, 'cache'))
-  mkdirSync(join(cache.root, 'objects'), { recursive: true })
-  // Its images have other labels, and that of etcd has another tag.
-  const inCache = (path: string, label = basename(dirname(path))): string => {
-    if (!cache.find(label)) symlinkSync(dirname(path), cache.place(label))
-    return join(cache.place(label), basename(path))
-  }
-  const images = bundle.images.map((one, i) => ({
-    ...one,
-    reference: one.reference.replace(/etcd:.*/, 'etcd:3.7.0-0'),
-    archive: inCache(one.archive, `image-${i}`),
-  }))
-  const binaries = Object.fromEntries(Object.entries(bundle.binaries).map(([name, path]) => [name, inCache(path)]))
-  const layer = inCache(bundle.layer)
-  const former = { ...bundle, rootfs: undefined, containerd: undefined, layer, emptyEtcdSnapshot: layer, binaries, images }
-  await writeReady(cache.root, 'abc', { ...former, digest: sameProgramsAs[bundle.digest] })
-  vi.stubEnv('QUORATE_DEBIAN_MIRROR', 'http://127.0.0.1:1/debian')
-  vi.stubEnv('QUORATE_RELEASES_URL', 'http://127.0.0.1:1')
-  const wanted = { kubernetesVersion: defaults.kubernetesVersion, source: 'auto', forLab: false, neededBytes: 0 } as const
-  const { bundle: next, made } = await prepareBundle({ ...wanted, cache, emit: () => {} }).finally(() => vi.unstubAllEnvs())
-  expect([made, next.digest, next.binaries]).toEqual([2, bundle.digest, binaries])
-  const contents = ({ images }) => images.map(({ reference, digest }) => `${reference} ${digest}`)
-  expect(contents(next)).toEqual(contents(bundle))
-})
+it.skipIf(!bundle)(
+  'the bundle of the last release gets the new tags, and keeps its programs and other images',
+  async () => {
+    const cache = openCache(join(dir, 'cache'))
+    mkdirSync(join(cache.root, 'objects'), { recursive: true })
+
+    // Its images have other labels, and that of etcd has another tag.
+    const inCache = (path: string, label = basename(dirname(path))): string => {
+      if (!cache.find(label)) symlinkSync(dirname(path), cache.place(label))
+      return join(cache.place(label), basename(path))
+    }
+
+    const images = bundle.images.map((image, i) => ({
+      ...image,
+      reference: image.reference.replace(/etcd:.*/, 'etcd:3.7.0-0'),
+      archive: inCache(image.archive, `image-${i}`),
+    }))
+
+    const binaries = Object.fromEntries(
+      Object.entries(bundle.binaries).map(([name, path]) => [name, inCache(path)]),
+    )
+    const layer = inCache(bundle.layer)
+
+    const previous = {
+      ...bundle,
+      rootfs: undefined,
+      containerd: undefined,
+      layer,
+      emptyEtcdSnapshot: layer,
+      binaries,
+      images,
+    }
+
+    await writeReady(cache.root, 'abc', { ...previous, digest: sameProgramsAs[bundle.digest] })
+    vi.stubEnv('QUORATE_DEBIAN_MIRROR', 'http://127.0.0.1:1/debian')
+    vi.stubEnv('QUORATE_RELEASES_URL', 'http://127.0.0.1:1')
+
+    const desired = {
+      kubernetesVersion: defaults.kubernetesVersion,
+      source: 'auto',
+      forLab: false,
+      neededBytes: 0,
+    } as const
+
+    const { bundle: next, made } = await prepareBundle({
+      ...desired,
+      cache,
+      emit: () => {},
+    }).finally(() => vi.unstubAllEnvs())
+
+    expect([made, next.digest, next.binaries]).toEqual([2, bundle.digest, binaries])
+
+    const contents = ({ images }) => images.map(({ reference, digest }) => `${reference} ${digest}`)
+    expect(contents(next)).toEqual(contents(bundle))
+  },
+)

@@ -5,23 +5,31 @@ import { describe, expect, it } from 'vitest'
 import { corrected } from '../../bench/consequences/corrected.js'
 import { stepsOf } from '../../src/doctor/correction.js'
 import { etcdBinary } from '../client/support/etcd-cluster.js'
-import { folders } from '../doctor/folders.js'
+import { directories } from '../doctor/folders.js'
 import { diagnose } from '../doctor/samples.js'
 import { hasProgram, mayUnshare, runInside } from './inside.js'
 import { findPrograms } from './programs.js'
 
-/** Files are put together from lines that people write. QUORATE_FUZZ_SEED and QUORATE_FUZZ_RUNS search further. */
+/**
+ * Files are put together from lines that people write. QUORATE_FUZZ_SEED and QUORATE_FUZZ_RUNS
+ * search further.
+ */
 const settings = {
   seed: Number(process.env.QUORATE_FUZZ_SEED ?? 1),
   numRuns: Number(process.env.QUORATE_FUZZ_RUNS ?? 20),
   endOnFailure: true,
 }
+
 const { root } = await findPrograms()
 
 /** A text with one of the alternatives of each `«a|b»`. Lines that become empty are left out. */
 const variantsOf = (pattern: string) =>
   fc
-    .tuple(...pattern.split(/«(.*?)»/s).map((part, i) => (i % 2 ? fc.constantFrom(...part.split('|')) : fc.constant(part))))
+    .tuple(
+      ...pattern
+        .split(/«(.*?)»/s)
+        .map((part, i) => (i % 2 ? fc.constantFrom(...part.split('|')) : fc.constant(part))),
+    )
     .map((parts) => parts.join('').replace(/^ *\n/gm, ''))
 
 const haproxy = `global
@@ -66,6 +74,7 @@ stream {
 
 const script = (command: string): string =>
   `global_defs {\n  enable_script_security\n  script_user root\n}\nvrrp_script haproxy {\n  script "${command}"\n`
+
 const instance = (tracks: string): string => `vrrp_instance kube «{|\n{»
   «state MASTER|state BACKUP|state BACKUP\n  nopreempt|»
   interface host0
@@ -79,7 +88,9 @@ const instance = (tracks: string): string => `vrrp_instance kube «{|\n{»
 }
 «|virtual_server 10.99.0.10 6443 {\n  delay_loop 20\n  lb_algo rr\n  lb_kind NAT\n  protocol TCP\n  persistence_timeout 50\n${[1, 2].map((n) => `  real_server 10.99.0.2${n} 6443 {\n    TCP_CHECK {\n      connect_timeout 5\n    }\n  }\n`).join('')}}»
 `
+
 const withoutScript = `«|global_defs {\n  router_id a\n}|global_defs {\n  script_user root\n  vrrp_strict\n}»\n${instance('')}`
+
 const withScript = `«${script('/usr/bin/pgrep -x haproxy')}|${script('/usr/bin/curl -sfk https://localhost:6443/healthz')}»
   «interval 2|interval 10|interval 3\n  timeout 3|»
   «fall 10|fall 2|»
@@ -104,20 +115,37 @@ Description=Kubernetes
 «Restart=no|Restart=on-success\nRestartSec=5|»
 `
 
-const folderWith = folders()
-const keys = folderWith({})
-const newKey = 'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=etcd -keyout server.key -out server.crt'
-execFileSync('sh', ['-c', `openssl ${newKey} && cp server.crt ca.crt && cp ${etcdBinary()} etcd && ln -s etcd kube-scheduler`], {
-  cwd: keys,
-  stdio: 'pipe',
-})
+const directoryWith = directories()
+const keys = directoryWith({})
 
-/** etcd has no test of its settings, so it runs until it serves. The user has made the certificates that a correction asks for. */
+const newKey =
+  'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=etcd -keyout server.key -out server.crt'
+
+execFileSync(
+  'sh',
+  [
+    '-c',
+    `openssl ${newKey} && cp server.crt ca.crt && cp ${etcdBinary()} etcd && ln -s etcd kube-scheduler`,
+  ],
+  {
+    cwd: keys,
+    stdio: 'pipe',
+  },
+)
+
+/**
+ * etcd has no test of its settings, so it runs until it serves. The user has made the certificates
+ * that a correction asks for.
+ */
 const runEtcd = `mkdir -p /etc/etcd; ln -s /programs /etc/etcd/pki; set -a; . /etcd.conf; /programs/etcd >/log 2>&1 &
 until grep -q 'ready to serve client requests' /log; do kill -0 $! || { cat /log; exit 1; }; sleep 0.1; done`
 
 const programs = [
-  { name: 'haproxy.cfg', pattern: haproxy, argv: ['/usr/sbin/haproxy', '-c', '-f', '/haproxy.cfg'] },
+  {
+    name: 'haproxy.cfg',
+    pattern: haproxy,
+    argv: ['/usr/sbin/haproxy', '-c', '-f', '/haproxy.cfg'],
+  },
   { name: 'nginx.conf', pattern: nginx, argv: ['/usr/sbin/nginx', '-t', '-c', '/nginx.conf'] },
   ...[withoutScript, withScript].map((pattern) => ({
     name: 'keepalived.conf',
@@ -128,30 +156,43 @@ const programs = [
   { name: 'etcd.conf', pattern: etcd, argv: ['/bin/sh', '-c', runEtcd] },
 ]
 
-describe.skipIf(!mayUnshare() || !hasProgram(root, '/usr/sbin/keepalived'))('with all corrections', () => {
-  it.each(programs)('$name is still accepted, has no new finding, and is otherwise unchanged', async ({ name, pattern, argv }) => {
-    const run = (text: string) => runInside(root, { [`/${name}`]: text }, argv, { programs: keys })
-    const findingsOf = (text: string) => diagnose([{ path: name, text }]).findings
-    let changed = 0
-    const property = fc.asyncProperty(variantsOf(pattern), async (text) => {
-      fc.pre((await run(text)).exit === 0)
-      const before = findingsOf(text)
-      const after = corrected(text, ...before.map(({ correction }) => correction)).replace(/ADDRESS-(\d)/g, '192.0.2.10$1')
-      if (after !== text) changed++
-      expect(await run(after), after).toMatchObject({ exit: 0 })
+describe.skipIf(!mayUnshare() || !hasProgram(root, '/usr/sbin/keepalived'))(
+  'with all corrections',
+  () => {
+    it.each(programs)(
+      '$name is still accepted, has no new finding, and is otherwise unchanged',
+      async ({ name, pattern, argv }) => {
+        const run = (text: string) =>
+          runInside(root, { [`/${name}`]: text }, argv, { programs: keys })
 
-      const known = before.map(({ rule }) => rule)
-      expect(
-        findingsOf(after).filter(({ rule }) => !known.includes(rule)),
-        after,
-      ).toEqual([])
+        const findingsOf = (text: string) => diagnose([{ path: name, text }]).findings
+        let changed = 0
+        const property = fc.asyncProperty(variantsOf(pattern), async (text) => {
+          fc.pre((await run(text)).exit === 0)
+          const before = findingsOf(text)
+          const after = corrected(text, ...before.map(({ correction }) => correction)).replace(
+            /ADDRESS-(\d)/g,
+            '192.0.2.10$1',
+          )
+          if (after !== text) changed++
 
-      const steps = before.flatMap(({ correction }) => stepsOf(correction, name).steps)
-      const named = steps.filter(({ verb }) => !verb.startsWith('Add')).map(({ at }) => at.line)
-      const others = text.split(/(?<=\n)/).filter((_, index) => !named.includes(index + 1))
-      expect(diffLines(others.join(''), after).filter(({ removed }) => removed)).toEqual([])
-    })
-    await fc.assert(property, settings)
-    expect(changed).toBeGreaterThan(settings.numRuns / 2)
-  })
-})
+          expect(await run(after), after).toMatchObject({ exit: 0 })
+
+          const known = before.map(({ rule }) => rule)
+          expect(
+            findingsOf(after).filter(({ rule }) => !known.includes(rule)),
+            after,
+          ).toEqual([])
+
+          const steps = before.flatMap(({ correction }) => stepsOf(correction, name).steps)
+          const named = steps.filter(({ verb }) => !verb.startsWith('Add')).map(({ at }) => at.line)
+          const others = text.split(/(?<=\n)/).filter((_, index) => !named.includes(index + 1))
+          expect(diffLines(others.join(''), after).filter(({ removed }) => removed)).toEqual([])
+        })
+
+        await fc.assert(property, settings)
+        expect(changed).toBeGreaterThan(settings.numRuns / 2)
+      },
+    )
+  },
+)

@@ -15,48 +15,87 @@ import { hasProgram, mayUnshare, runInside } from './inside.js'
 import { findPrograms } from './programs.js'
 
 const { root } = await findPrograms()
-const check = (text: string) => runInside(root, { '/keepalived.conf': text }, ['/usr/sbin/keepalived', '-t', '-f', '/keepalived.conf'])
+
+const check = (text: string) =>
+  runInside(root, { '/keepalived.conf': text }, [
+    '/usr/sbin/keepalived',
+    '-t',
+    '-f',
+    '/keepalived.conf',
+  ])
+
 const good = keepalivedConf(sound)
 
-describe.skipIf(!mayUnshare() || !hasProgram(root, '/usr/sbin/keepalived'))('doctor and the real keepalived', () => {
-  it.each(cases)('keepalived accepts the correction of $rule without a warning', async ({ parts, holder }) => {
-    expect(await check(correctedPair(pairOf(parts, holder))[0])).toEqual({ exit: 0, output: '' })
-  })
+describe.skipIf(!mayUnshare() || !hasProgram(root, '/usr/sbin/keepalived'))(
+  'doctor and the real keepalived',
+  () => {
+    it.each(cases)(
+      'keepalived accepts the correction of $rule without a warning',
+      async ({ parts, holder }) => {
+        expect(await check(correctedPair(pairOf(parts, holder))[0])).toEqual({
+          exit: 0,
+          output: '',
+        })
+      },
+    )
 
-  it('keepalived accepts all corrections of one file together', async () => {
-    const parts = { globals: ['vrrp_strict'], script: [processScript, 'interval 5', 'fall 5', 'weight -1'], instance: ['advert_int 5'] }
-    const findings = findingsOfPair(pairOf(parts)).filter(({ host }) => host === 'lb-1')
-    expect(findings).toHaveLength(5)
-    for (const order of [(all) => all, (all) => all.toReversed()]) {
-      const after = correctedPair(pairOf(parts), order)
-      expect(await check(after[0])).toEqual({ exit: 0, output: '' })
-      expect(findingsOfPair(after)).toEqual([])
-    }
-  })
+    it('keepalived accepts all corrections of one file together', async () => {
+      const parts = {
+        globals: ['vrrp_strict'],
+        script: [processScript, 'interval 5', 'fall 5', 'weight -1'],
+        instance: ['advert_int 5'],
+      }
 
-  it('keepalived accepts the check for API servers that refuse anonymous requests', async () => {
-    const [{ correction }] = findingsAmong({ 'keepalived.conf': virtualServer('TCP_CHECK {\nconnect_timeout 2\n}'), ...closed })
-    expect(correction).toContain('    status_code 200 401')
-    expect(await check(virtualServer(correction.join('\n')))).toEqual({ exit: 0, output: '' })
-  })
+      const findings = findingsOfPair(pairOf(parts)).filter(({ host }) => host === 'lb-1')
+      expect(findings).toHaveLength(5)
 
-  it.each([
-    ['CRLF', good.replaceAll('\n', '\r\n'), undefined, /^$/],
-    ['blocks on one line', good.replace(/\{\n\s+(proxy|10\S+)\n\s+\}/g, '{$1}'), undefined, /^$/],
-    ['comments', good.replace('priority 101', "priority 101! it's {\n# }"), undefined, /^$/],
-    ['definitions', `$N=5\n$ID=virtual_router_id $${'{N}'}1\n${good.replace('virtual_router_id 51', '@^other $ID')}`, undefined, /^$/],
-    ['a semicolon', good.replace('id 51', 'id 51;'), 'broken', /virtual router id must be set/],
-    ['no interface', good.replace('interface host0', ''), 'broken', /Unknown interface/],
-    ['an open block', good.replace('fall 2\n}', ''), 'broken', /Unknown keyword 'vrrp_instance'/],
-    [
-      'a late script',
-      `${keepalivedConf({ tracks: true })}vrrp_script proxy {\n${requestScript}\n}\n`,
-      'ignored-check',
-      /not found, ignoring/,
-    ],
-    ['priority 255', good.replace('101', '255').replace('fall 2', 'weight 2'), 'owner-priority', /ignoring tracked script/],
-  ])('both agree about %s', async (_, text, rule, said) => {
-    expect((await check(text)).output).toMatch(said)
-    expect(findingsIn({ '': { 'keepalived.conf': text } }).map((one) => one.rule)).toEqual(rule ? [`keepalived/${rule}`] : [])
-  })
-})
+      for (const order of [(all) => all, (all) => all.toReversed()]) {
+        const after = correctedPair(pairOf(parts), order)
+        expect(await check(after[0])).toEqual({ exit: 0, output: '' })
+        expect(findingsOfPair(after)).toEqual([])
+      }
+    })
+
+    it('keepalived accepts the check for API servers that refuse anonymous requests', async () => {
+      const [{ correction }] = findingsAmong({
+        'keepalived.conf': virtualServer('TCP_CHECK {\nconnect_timeout 2\n}'),
+        ...closed,
+      })
+
+      expect(correction).toContain('    status_code 200 401')
+      expect(await check(virtualServer(correction.join('\n')))).toEqual({ exit: 0, output: '' })
+    })
+
+    it.each([
+      ['CRLF', good.replaceAll('\n', '\r\n'), undefined, /^$/],
+      ['blocks on one line', good.replace(/\{\n\s+(proxy|10\S+)\n\s+\}/g, '{$1}'), undefined, /^$/],
+      ['comments', good.replace('priority 101', "priority 101! it's {\n# }"), undefined, /^$/],
+      [
+        'definitions',
+        `$N=5\n$ID=virtual_router_id $${'{N}'}1\n${good.replace('virtual_router_id 51', '@^other $ID')}`,
+        undefined,
+        /^$/,
+      ],
+      ['a semicolon', good.replace('id 51', 'id 51;'), 'broken', /virtual router id must be set/],
+      ['no interface', good.replace('interface host0', ''), 'broken', /Unknown interface/],
+      ['an open block', good.replace('fall 2\n}', ''), 'broken', /Unknown keyword 'vrrp_instance'/],
+      [
+        'a late script',
+        `${keepalivedConf({ tracks: true })}vrrp_script proxy {\n${requestScript}\n}\n`,
+        'ignored-check',
+        /not found, ignoring/,
+      ],
+      [
+        'priority 255',
+        good.replace('101', '255').replace('fall 2', 'weight 2'),
+        'owner-priority',
+        /ignoring tracked script/,
+      ],
+    ])('both agree about %s', async (_, text, rule, output) => {
+      expect((await check(text)).output).toMatch(output)
+      expect(
+        findingsIn({ '': { 'keepalived.conf': text } }).map((finding) => finding.rule),
+      ).toEqual(rule ? [`keepalived/${rule}`] : [])
+    })
+  },
+)

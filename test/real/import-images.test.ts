@@ -9,7 +9,9 @@ import { findPrograms } from './programs.js'
 
 const { root, bin } = await findPrograms()
 const allowed = mayUnshare() && bin !== undefined
-if (!allowed) console.warn('SKIPPED: importing images needs root on Linux, and containerd in the bundle')
+
+if (!allowed)
+  console.warn('SKIPPED: importing images needs root on Linux, and containerd in the bundle')
 
 const reference = 'registry.k8s.io/kube-apiserver:v1.0.0'
 
@@ -18,37 +20,60 @@ const archive = async (): Promise<string> => {
   const dir = await mkdtemp(join(tmpdir(), 'quorate-import-'))
   try {
     const path = join(dir, 'image.tar')
-    await writeImage(path, { reference, files: [{ path: '/file', source: import.meta.filename, mode: 0o644 }] })
+    await writeImage(path, {
+      reference,
+      files: [{ path: '/file', source: import.meta.filename, mode: 0o644 }],
+    })
+
     return (await readFile(path)).toString('base64')
   } finally {
     await rm(dir, { recursive: true, force: true })
   }
 }
 
-it.skipIf(!allowed)('an image stays pinned until neither its cluster nor a hosted one uses it', async () => {
-  const script = (owner: string, pinned: string, archives = ''): string =>
-    guestScript('install/import-images.sh', { archives, tags: '', pinned, owner, programs: '/programs' })
-  const config = `version = 3
+it.skipIf(!allowed)(
+  'an image stays pinned until neither its cluster nor a hosted one uses it',
+  async () => {
+    const script = (owner: string, pinned: string, archives = ''): string =>
+      guestScript('install/import-images.sh', {
+        archives,
+        tags: '',
+        pinned,
+        owner,
+        programs: '/programs',
+      })
+
+    const config = `version = 3
 disabled_plugins = ["io.containerd.cri.v1.images", "io.containerd.cri.v1.runtime", "io.containerd.grpc.v1.cri"]
 `
-  const files = {
-    '/image': await archive(),
-    '/containerd.toml': config,
-    '/usr/local/bin/systemctl': '#!/bin/sh\n',
-    '/1': script('quorate', reference, '/run/image.tar'),
-    '/2': script('quorate-t-guest', reference),
-    '/3': script('quorate', ''),
-    '/4': script('quorate-t-guest', ''),
-  }
-  const steps = `export PATH=/usr/local/bin:/programs:$PATH
+
+    const files = {
+      '/image': await archive(),
+      '/containerd.toml': config,
+      '/usr/local/bin/systemctl': '#!/bin/sh\n',
+      '/1': script('quorate', reference, '/run/image.tar'),
+      '/2': script('quorate-t-guest', reference),
+      '/3': script('quorate', ''),
+      '/4': script('quorate-t-guest', ''),
+    }
+
+    const steps = `export PATH=/usr/local/bin:/programs:$PATH
 mount -t tmpfs tmpfs /run; mkdir -p /var/lib/containerd; mount -t tmpfs tmpfs /var/lib/containerd
 containerd --config /containerd.toml > /run/log 2>&1 &
 until ctr version > /dev/null 2>&1; do kill -0 $! || { cat /run/log; exit 1; }; sleep 0.1; done
 base64 -d /image > /run/image.tar
 for step in 1 2 3 4; do sh /$step || exit; echo "$step $(ctr --namespace k8s.io images ls | tail -n 1)"; done`
-  const { exit, output } = await runInside(root, files, ['/bin/sh', '-c', steps], { programs: bin ?? '' })
-  expect(exit, output).toBe(0)
-  const seen = output.split('\n').map((line) => (line.match(/(quorate[a-z-]*|pinned)=\w+/g) ?? []).sort())
-  const [host, guest, pinned] = ['quorate=bundle', 'quorate-t-guest=bundle', 'pinned=pinned']
-  expect(seen.slice(0, 4)).toEqual([[pinned, host], [pinned, guest, host], [pinned, guest], []])
-})
+
+    const { exit, output } = await runInside(root, files, ['/bin/sh', '-c', steps], {
+      programs: bin ?? '',
+    })
+    expect(exit, output).toBe(0)
+
+    const seen = output
+      .split('\n')
+      .map((line) => (line.match(/(quorate[a-z-]*|pinned)=\w+/g) ?? []).sort())
+    const [host, guest, pinned] = ['quorate=bundle', 'quorate-t-guest=bundle', 'pinned=pinned']
+
+    expect(seen.slice(0, 4)).toEqual([[pinned, host], [pinned, guest, host], [pinned, guest], []])
+  },
+)

@@ -4,7 +4,10 @@ import { mkdir, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 
-/** Runs published programs with rendered files and leaves no trace: mounts, writes and the network are in temporary namespaces. */
+/**
+ * Runs published programs with rendered files and leaves no trace: mounts, writes and the network
+ * are in temporary namespaces.
+ */
 
 export interface Ran {
   exit: number
@@ -16,8 +19,9 @@ export const hasProgram = (root: string, path: string): boolean => existsSync(jo
 const quote = (word: string): string => `'${word.replaceAll("'", "'\\''")}'`
 
 /**
- * Runs `argv` in a root file system (`/` is this computer's own) with `files` at their real paths. An overlay in memory takes all writes.
- * There is one interface, host0, with the given address. `programs` is a directory of this computer that is mounted at /programs.
+ * Runs `argv` in a root file system (`/` is this computer's own) with `files` at their real paths.
+ * An overlay in memory takes all writes. There is one interface, host0, with the given address.
+ * `programs` is a directory of this computer that is mounted at /programs.
  */
 export const runInside = async (
   root: string,
@@ -32,6 +36,7 @@ export const runInside = async (
       await mkdir(dirname(target), { recursive: true })
       await writeFile(target, content, { mode: content.startsWith('#!') ? 0o755 : 0o644 })
     }
+
     const script = `set -e
 ip link set lo up
 ip link add host0 type bridge
@@ -48,13 +53,25 @@ mount --rbind /dev memory/root/dev
 ${options.programs ? `mkdir -p memory/root/programs && mount --bind ${quote(options.programs)} memory/root/programs` : ''}
 exec chroot memory/root ${argv.map(quote).join(' ')}
 `
+
     writeFileSync(join(scratch, 'run'), script)
     return await new Promise<Ran>((done) => {
       execFile(
         'unshare',
-        ['--net', '--mount', '--pid', '--fork', '--kill-child', '--propagation', 'private', 'sh', join(scratch, 'run')],
+        [
+          '--net',
+          '--mount',
+          '--pid',
+          '--fork',
+          '--kill-child',
+          '--propagation',
+          'private',
+          'sh',
+          join(scratch, 'run'),
+        ],
         { timeout: options.timeoutMs ?? 30_000, killSignal: 'SIGKILL' },
-        (error, stdout, stderr) => done({ exit: error ? Number(error.code ?? -1) : 0, output: stdout + stderr }),
+        (error, stdout, stderr) =>
+          done({ exit: error ? Number(error.code ?? -1) : 0, output: stdout + stderr }),
       )
     })
   } finally {

@@ -8,7 +8,12 @@ import { timingNames } from '../../src/model/cluster.js'
 import { machineFiles } from '../../src/render/machine-files.js'
 import { renderCib } from '../../src/virtual-ip/pacemaker/cib.js'
 import { renderCorosync } from '../../src/virtual-ip/pacemaker/corosync.js'
-import { corosyncConfigPath, corosyncKeyPath, proxyAttribute, quorumWatchScript } from '../../src/virtual-ip/pacemaker/names.js'
+import {
+  corosyncConfigPath,
+  corosyncKeyPath,
+  proxyAttribute,
+  quorumWatchScript,
+} from '../../src/virtual-ip/pacemaker/names.js'
 import { colocated, named } from '../render/clusters.js'
 import { mayUnshare, runInside } from './inside.js'
 
@@ -18,7 +23,18 @@ if (!allowed) console.warn('SKIPPED: checks by the real programs need root on Li
 const cluster = colocated({ balancer: 'haproxy-pacemaker' })
 const machine = named(cluster, 'm-1')
 const { address } = cluster.endpoint
-const tools = ['bash', 'dash', 'coreutils', 'sed', 'grep', 'iproute2', 'mount', 'systemd', 'haproxy']
+
+const tools = [
+  'bash',
+  'dash',
+  'coreutils',
+  'sed',
+  'grep',
+  'iproute2',
+  'mount',
+  'systemd',
+  'haproxy',
+]
 
 /** What the scripts of the packages and quorate's steps would have created. */
 const installed = {
@@ -55,78 +71,136 @@ const emptyCib = (nodes: readonly Node[], quorum: boolean): string =>
   <nodes>${nodes.map((_, i) => `<node id="${i + 1}" uname="m-${i + 1}"/>`).join('')}</nodes><resources/><constraints/></configuration>
   <status>${nodes.map(stateOf).join('')}</status></cib>`
 
-describe.skipIf(!allowed).each(['bookworm', 'trixie'])('Corosync and Pacemaker of Debian %s', (suite) => {
-  let dir: string
-  beforeAll(async () => {
-    dir = await mkdtemp(join(tmpdir(), 'quorate-pacemaker-'))
-    await unpackDebian(suite, ['corosync', 'pacemaker', 'pacemaker-cli-utils', ...tools], join(dir, 'root'), { onlyRelease: true })
-  })
-  afterAll(() => rm(dir, { recursive: true, force: true }))
+describe.skipIf(!allowed).each(['bookworm', 'trixie'])(
+  'Corosync and Pacemaker of Debian %s',
+  (suite) => {
+    let dir: string
+    beforeAll(async () => {
+      dir = await mkdtemp(join(tmpdir(), 'quorate-pacemaker-'))
+      await unpackDebian(
+        suite,
+        ['corosync', 'pacemaker', 'pacemaker-cli-utils', ...tools],
+        join(dir, 'root'),
+        { onlyRelease: true },
+      )
+    })
 
-  const run = (script: string, more: Record<string, string> = {}, timing = timings.fast) => {
-    const rendered = machineFiles(cluster, machine, timing, { lab: false, iface: 'host0' }).map((f) => [f.path, String(f.content)])
-    const files = { ...installed, ...Object.fromEntries(rendered), '/ours.xml': renderCib(cluster, timing), ...more }
-    return runInside(join(dir, 'root'), files, ['/bin/bash', '-ec', script], { address: machine.address, timeoutMs: 90_000 })
-  }
-  const load = 'CIB_file=/cib.xml cibadmin --modify --scope configuration --xml-file /ours.xml'
+    afterAll(() => rm(dir, { recursive: true, force: true }))
 
-  it.each(timingNames)('accept the files of the timing %s', async (name) => {
-    const script = `corosync -t; ${load}; crm_verify --xml-file /cib.xml; grep -c IPaddr2 /cib.xml`
-    const { exit, output } = await run(script, { '/cib.xml': emptyCib([], true) }, timings[name])
-    expect([exit, output]).toEqual([0, expect.not.stringMatching(/error|deprecated/i)])
-  })
+    const run = (script: string, more: Record<string, string> = {}, timing = timings.fast) => {
+      const rendered = machineFiles(cluster, machine, timing, { lab: false, iface: 'host0' }).map(
+        (file) => [file.path, String(file.content)],
+      )
 
-  it('reject a cipher that does not exist, which proves that the check works', async () => {
-    expect((await run(`sed -i s/aes256/aes257/ ${corosyncConfigPath}; corosync -t`)).exit).not.toBe(0)
-  })
+      const files = {
+        ...installed,
+        ...Object.fromEntries(rendered),
+        '/ours.xml': renderCib(cluster, timing),
+        ...more,
+      }
 
-  it('have units that systemd accepts', async () => {
-    const units = 'corosync.service pacemaker.service quorate-proxy-watch.service quorate-quorum-watch.service'
-    const { exit, output } = await run(`systemd-analyze verify --man=no ${units}`)
-    expect([exit, output]).toEqual([0, expect.not.stringMatching(/quorate|cycle/)])
-  })
+      return runInside(join(dir, 'root'), files, ['/bin/bash', '-ec', script], {
+        address: machine.address,
+        timeoutMs: 90_000,
+      })
+    }
 
-  it.each<[string, Node[], boolean, string]>([
-    ['start the address only where haproxy answers', [{}, { proxy: 0 }, { proxy: 1 }], true, 'Started m-3'],
-    ['do not move it back', [{ proxy: 1 }, { proxy: 1 }, { proxy: 1, holds: true }], true, 'Started m-3'],
-    ['move it away from a silent haproxy', [{ proxy: 0, holds: true }, { proxy: 1 }, {}], true, 'Started m-2'],
-    ['stop it without a quorum', [{ proxy: 1, holds: true }, { proxy: 1 }, { proxy: 1 }], false, 'Stopped'],
-  ])('%s', async (_, nodes, quorum, expected) => {
-    const { output } = await run(`${load}; crm_simulate --simulate --xml-file /cib.xml`, { '/cib.xml': emptyCib(nodes, quorum) })
-    expect([...output.matchAll(/IPaddr2\):\s+(.*)/g)].at(-1)?.[1]?.trim(), output).toBe(expected)
-  })
+    const load = 'CIB_file=/cib.xml cibadmin --modify --scope configuration --xml-file /ours.xml'
 
-  describe('with the watcher of the quorum', () => {
-    const alone = { [corosyncConfigPath]: renderCorosync(cluster, timings.fast, [machine]) }
-    /** One real Corosync. This shell stands in for Pacemaker's controller. */
-    const watch = async (steps: string, files: Record<string, string> = {}): Promise<string> => {
-      const script = `mount -t tmpfs tmpfs /dev/shm; ip address add ${address}/32 dev host0
+    it.each(timingNames)('accept the files of the timing %s', async (name) => {
+      const script = `corosync -t; ${load}; crm_verify --xml-file /cib.xml; grep -c IPaddr2 /cib.xml`
+      const { exit, output } = await run(script, { '/cib.xml': emptyCib([], true) }, timings[name])
+      expect([exit, output]).toEqual([0, expect.not.stringMatching(/error|deprecated/i)])
+    })
+
+    it('reject a cipher that does not exist, which proves that the check works', async () => {
+      expect(
+        (await run(`sed -i s/aes256/aes257/ ${corosyncConfigPath}; corosync -t`)).exit,
+      ).not.toBe(0)
+    })
+
+    it('have units that systemd accepts', async () => {
+      const units =
+        'corosync.service pacemaker.service quorate-proxy-watch.service quorate-quorum-watch.service'
+      const { exit, output } = await run(`systemd-analyze verify --man=no ${units}`)
+      expect([exit, output]).toEqual([0, expect.not.stringMatching(/quorate|cycle/)])
+    })
+
+    it.each<[string, Node[], boolean, string]>([
+      [
+        'start the address only where haproxy answers',
+        [{}, { proxy: 0 }, { proxy: 1 }],
+        true,
+        'Started m-3',
+      ],
+      [
+        'do not move it back',
+        [{ proxy: 1 }, { proxy: 1 }, { proxy: 1, holds: true }],
+        true,
+        'Started m-3',
+      ],
+      [
+        'move it away from a silent haproxy',
+        [{ proxy: 0, holds: true }, { proxy: 1 }, {}],
+        true,
+        'Started m-2',
+      ],
+      [
+        'stop it without a quorum',
+        [{ proxy: 1, holds: true }, { proxy: 1 }, { proxy: 1 }],
+        false,
+        'Stopped',
+      ],
+    ])('%s', async (_, nodes, quorum, expected) => {
+      const { output } = await run(`${load}; crm_simulate --simulate --xml-file /cib.xml`, {
+        '/cib.xml': emptyCib(nodes, quorum),
+      })
+      expect([...output.matchAll(/IPaddr2\):\s+(.*)/g)].at(-1)?.[1]?.trim(), output).toBe(expected)
+    })
+
+    describe('with the watcher of the quorum', () => {
+      const alone = { [corosyncConfigPath]: renderCorosync(cluster, timings.fast, [machine]) }
+
+      /** One real Corosync. This shell stands in for Pacemaker's controller. */
+      const watch = async (steps: string, files: Record<string, string> = {}): Promise<string> => {
+        const script = `mount -t tmpfs tmpfs /dev/shm; ip address add ${address}/32 dev host0
 corosync -f > /dev/null 2>&1 & corosync=$!
 until corosync-cmapctl -g totem.version > /dev/null 2>&1; do kill -0 $corosync; sleep 0.1; done
 ${quorumWatchScript} > /said 2>&1 & watcher=$!
 until [ -s /run/quorate-ring ]; do sleep 0.1; done
 ${steps}
 cat /said; ip -o address show to ${address} | grep -q . && echo held || echo gone`
-      return (await run(script, files)).output
-    }
-    const takeTurn = 'echo $$ > /run/quorate-turn'
-    const ended = 'wait $watcher || :'
 
-    it('keep the address beyond the lease while the token arrives', async () => {
-      expect(await watch(`${takeTurn}; sleep 6`, alone)).toBe('held\n')
+        return (await run(script, files)).output
+      }
+
+      const takeTurn = 'echo $$ > /run/quorate-turn'
+      const ended = 'wait $watcher || :'
+
+      it('keep the address beyond the lease while the token arrives', async () => {
+        expect(await watch(`${takeTurn}; sleep 6`, alone)).toBe('held\n')
+      })
+      it('lose it without a majority', async () => {
+        expect(await watch(`${takeTurn}; ${ended}`)).toMatch(/not in a majority.*gone\n$/s)
+      })
+
+      it('lose it if Corosync hangs', async () => {
+        expect(await watch(`${takeTurn}; kill -STOP $corosync; ${ended}`, alone)).toMatch(
+          /no token.*gone\n$/s,
+        )
+      })
+
+      it("lose it if Pacemaker's controller has ended", async () => {
+        expect(await watch(`bash -c '${takeTurn}'; ${ended}`, alone)).toMatch(
+          /controller.*gone\n$/s,
+        )
+      })
+
+      it('leave the address of another program alone, and yield to a majority', async () => {
+        const yields =
+          "until corosync-cmapctl -g runtime.config.totem.consensus | grep -q '= 6000$'; do sleep 0.1; done"
+        expect(await watch(`${yields}; sleep 1`)).toBe('held\n')
+      })
     })
-    it('lose it without a majority', async () => {
-      expect(await watch(`${takeTurn}; ${ended}`)).toMatch(/not in a majority.*gone\n$/s)
-    })
-    it('lose it if Corosync hangs', async () => {
-      expect(await watch(`${takeTurn}; kill -STOP $corosync; ${ended}`, alone)).toMatch(/no token.*gone\n$/s)
-    })
-    it("lose it if Pacemaker's controller has ended", async () => {
-      expect(await watch(`bash -c '${takeTurn}'; ${ended}`, alone)).toMatch(/controller.*gone\n$/s)
-    })
-    it('leave the address of another program alone, and yield to a majority', async () => {
-      const yields = "until corosync-cmapctl -g runtime.config.totem.consensus | grep -q '= 6000$'; do sleep 0.1; done"
-      expect(await watch(`${yields}; sleep 1`)).toBe('held\n')
-    })
-  })
-})
+  },
+)

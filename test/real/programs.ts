@@ -11,14 +11,20 @@ export interface Programs {
 }
 
 /**
- * Finds the published programs: in the bundle, which the runner builds before these tests, or at the paths in two variables. Tests without
- * their program are skipped with a message.
+ * Finds the published programs: in the bundle, which the runner builds before these tests, or at
+ * the paths in two variables. Tests without their program are skipped with a message.
  */
 export const findPrograms = async (): Promise<Programs> => {
   const bin = process.env.QUORATE_TEST_PROGRAMS
   const root = process.env.QUORATE_TEST_ROOTFS
   if (bin || root) return { root: root ?? '/', ...(bin && existsSync(bin) ? { bin } : {}) }
   if (process.getuid?.() !== 0) return { root: '/' }
-  const bundle = await ensureBundle({ kubernetesVersion: defaults.kubernetesVersion, source: 'auto', emit: () => undefined })
+
+  const bundle = await ensureBundle({
+    kubernetesVersion: defaults.kubernetesVersion,
+    source: 'auto',
+    emit: () => undefined,
+  })
+
   return { root: bundle.rootfs ?? '/', bin: join(bundle.layer, 'usr/local/bin') }
 }

@@ -6,18 +6,21 @@ import { machineScript } from '../../src/observe/machine-script.js'
 import { containerdFiles } from '../../src/render/containerd.js'
 import { networkFiles } from '../../src/render/routes.js'
 import { recordPath } from '../../src/steps/edits/last-written.js'
-import { pullFolders } from '../../src/steps/pull-settings.js'
-import { folders } from '../image/images.js'
+import { pullDirectories } from '../../src/steps/pull-settings.js'
+import { directories } from '../image/images.js'
 import { login, privateRegistry, registryConfig } from '../image/private-registry.js'
 import { named, podCidrOf, stacked } from '../render/clusters.js'
 import { mayUnshare, runInside } from './inside.js'
 import { findPrograms } from './programs.js'
 
 const { bin } = await findPrograms()
-const folder = folders()
+const directory = directories()
 const hosts = ['private.test', 'token.test', 'open.test', 'mirror.test']
 
-/** Gives a token to those with the login, and writes down what the registry on port 5003 is sent. That one has no image. */
+/**
+ * Gives a token to those with the login, and writes down what the registry on port 5003 is sent.
+ * That one has no image.
+ */
 const helpers = `const fs = require('fs'), tls = { cert: fs.readFileSync('/srv/tls.crt'), key: fs.readFileSync('/srv/tls.key') }
 const { header, token } = require('/srv/token.json')
 require('https').createServer(tls, (q, r) => q.headers.authorization === header ? r.end(JSON.stringify({ token })) : r.writeHead(401).end()).listen(5004)
@@ -26,7 +29,10 @@ require('https').createServer(tls, (q, r) => {
   r.writeHead(401, { 'www-authenticate': 'Basic realm="other"' }).end()
 }).listen(5003)`
 
-/** In front of the registry with tokens (5005) and that with passwords (5006). Port 5007 redirects blobs to a store on another host. */
+/**
+ * In front of the registry with tokens (5005) and that with passwords (5006). Port 5007 redirects
+ * blobs to a store on another host.
+ */
 const nginx = `pid /run/nginx.pid; user root; events {}
 http {
   access_log off; ssl_certificate /srv/tls.crt; ssl_certificate_key /srv/tls.key;
@@ -43,41 +49,73 @@ http {
 
 let servers: Record<string, string> = {}
 let ca: Pick<Cluster, 'localFiles'> = {}
+
 beforeAll(async () => {
-  const { files } = await privateRegistry(folder(), hosts.map((host) => `DNS:${host}`).join(), ['web:1', 'project/db:1'])
+  const { files } = await privateRegistry(directory(), hosts.map((host) => `DNS:${host}`).join(), [
+    'web:1',
+    'project/db:1',
+  ])
   const encode = (value: object) => Buffer.from(JSON.stringify(value)).toString('base64url')
   const x5c = [new X509Certificate(files['tls.crt']).raw.toString('base64')]
   const access = [{ type: 'repository', name: 'web', actions: ['pull'] }]
-  const claims = `${encode({ alg: 'RS256', typ: 'JWT', x5c })}.${encode({ iss: 'test', aud: 'test', exp: 2 ** 32, access })}`
-  const token = `${claims}.${sign('sha256', Buffer.from(claims), createPrivateKey(files['tls.key'])).toString('base64url')}`
-  const tokens = { realm: 'https://token.test:5004/', service: 'test', issuer: 'test', rootcertbundle: '/srv/tls.crt' }
+  const checks = `${encode({ alg: 'RS256', typ: 'JWT', x5c })}.${encode({ iss: 'test', aud: 'test', exp: 2 ** 32, access })}`
+  const token = `${checks}.${sign('sha256', Buffer.from(checks), createPrivateKey(files['tls.key'])).toString('base64url')}`
+
+  const tokens = {
+    realm: 'https://token.test:5004/',
+    service: 'test',
+    issuer: 'test',
+    rootcertbundle: '/srv/tls.crt',
+  }
+
   ca = { localFiles: { '/ca.pem': String(files['tls.crt']) } }
   servers = {
     ...Object.fromEntries(
-      Object.entries(files).map(([name, content]) => [`/srv/${name}`, content.toString(name === 'data.tar' ? 'base64' : 'utf8')]),
+      Object.entries(files).map(([name, content]) => [
+        `/srv/${name}`,
+        content.toString(name === 'data.tar' ? 'base64' : 'utf8'),
+      ]),
     ),
     '/srv/5000.json': registryConfig(':5000'),
     '/srv/5001.json': registryConfig(':5001', { token: tokens }),
     '/srv/5002.json': registryConfig(':5002', {}, { tls: {} }),
-    '/srv/token.json': JSON.stringify({ header: `Basic ${Buffer.from(`${login.username}:${login.password}`).toString('base64')}`, token }),
+    '/srv/token.json': JSON.stringify({
+      header: `Basic ${Buffer.from(`${login.username}:${login.password}`).toString('base64')}`,
+      token,
+    }),
     '/srv/nginx.conf': nginx,
     '/srv/helpers.cjs': helpers,
-    '/srv/tinyproxy.conf': 'Port 3128\nBasicAuth puller wall\nLogLevel Connect\nLogFile "/run/proxy.log"\n',
+    '/srv/tinyproxy.conf':
+      'Port 3128\nBasicAuth puller wall\nLogLevel Connect\nLogFile "/run/proxy.log"\n',
     '/etc/hosts': `127.0.0.1 localhost\n10.99.0.11 ${hosts.join(' ')}\n`,
   }
 })
 
-/** Starts containerd as its unit does on a host, in a network of its own. `pull IMAGE` asks it as the kubelet does. */
-const onHost = async (settings: Partial<Cluster>, steps: string, owner: Record<string, string> = {}, lab = false): Promise<string[]> => {
+/**
+ * Starts containerd as its unit does on a host, in a network of its own. `pull IMAGE` asks it as
+ * the kubelet does.
+ */
+const onHost = async (
+  settings: Partial<Cluster>,
+  steps: string,
+  owner: Record<string, string> = {},
+  lab = false,
+): Promise<string[]> => {
   vi.stubEnv('REGISTRY_PASSWORD', login.password)
   vi.stubEnv('PROXY_PASSWORD', 'wall')
+
   const rendered = containerdFiles(stacked({ ...ca, ...settings }), { lab, isHost: !lab })
   const files = Object.fromEntries(
-    rendered.map(({ path, content, filled }) => (filled ? [filled.path, filled.content()] : [path, String(content)])),
+    rendered.map(({ path, content, filled }) =>
+      filled ? [filled.path, filled.content()] : [path, String(content)],
+    ),
   )
+
   vi.unstubAllEnvs()
   const unit = files['/etc/systemd/system/containerd.service']
-  const lines = (key: string) => [...unit.matchAll(new RegExp(`^${key}=-?(.*)`, 'gm'))].map(([, value]) => value)
+  const lines = (key: string) =>
+    [...unit.matchAll(new RegExp(`^${key}=-?(.*)`, 'gm'))].map(([, value]) => value)
+
   const script = `export PATH=/programs:$PATH; unset REGISTRY_AUTH_FILE $(env | grep -io '^[a-z]*_proxy')
 mount -t tmpfs tmpfs /run; mkdir -p /var/lib/containerd /run/quorate-containerd; mount -t tmpfs tmpfs /var/lib/containerd
 ln -sf /programs/containerd /usr/local/bin/containerd; base64 -d /srv/data.tar | tar -x -C /srv
@@ -94,14 +132,21 @@ pull() {
   if grep -q 'grpc-status: 0' /run/answer; then echo "pulled $1"; else grep -i 'grpc-message' /run/answer || cat /run/answer; fi
 }
 ${steps}`
-  const { output } = await runInside('/', { ...servers, ...files, ...owner }, ['/bin/sh', '-c', script], { programs: bin ?? '' })
+
+  const { output } = await runInside(
+    '/',
+    { ...servers, ...files, ...owner },
+    ['/bin/sh', '-c', script],
+    { programs: bin ?? '' },
+  )
+
   return output.trim().split(/\r?\n/)
 }
 
 const own = { caFile: '/ca.pem', username: login.username, password: { env: 'REGISTRY_PASSWORD' } }
 
 describe.skipIf(!mayUnshare() || !bin)('containerd on a host', () => {
-  it('pulls with the login and the authority of each host, and gives no login to another', async () => {
+  it('pulls with the login and the CA of each host, and gives no login to another', async () => {
     const registries = {
       'private.test:5000': { ...own, mirrors: ['https://mirror.test:5003'] },
       'token.test:5001': own,
@@ -109,10 +154,21 @@ describe.skipIf(!mayUnshare() || !bin)('containerd on a host', () => {
       'mirror.test:5000': { caFile: '/ca.pem' },
       'open.test:5002': { plainHttp: true },
     }
-    const images = ['private.test:5000', 'token.test:5001', 'open.test:5002', 'mirror.test:5000', 'open.test:5000'].map(
-      (host) => `${host}/web:1`,
-    )
-    expect(await onHost({ registries }, `${images.map((image) => `pull ${image}`).join('; ')}; sort -u /run/empty.log`)).toEqual([
+
+    const images = [
+      'private.test:5000',
+      'token.test:5001',
+      'open.test:5002',
+      'mirror.test:5000',
+      'open.test:5000',
+    ].map((host) => `${host}/web:1`)
+
+    expect(
+      await onHost(
+        { registries },
+        `${images.map((image) => `pull ${image}`).join('; ')}; sort -u /run/empty.log`,
+      ),
+    ).toEqual([
       ...images.slice(0, 3).map((image) => `pulled ${image}`),
       expect.stringContaining('no basic auth credentials'),
       expect.stringContaining('unknown authority'),
@@ -126,25 +182,35 @@ describe.skipIf(!mayUnshare() || !bin)('containerd on a host', () => {
     ['tokens', 'token.test:5005'],
     ['passwords', 'private.test:5006'],
   ])('pulls from a registry with %s behind nginx, also as a mirror', async (_, host) => {
-    const registries = { [host]: own, 'any.test': { mirrors: [`https://${host}`], fallback: false } }
-    expect(await onHost({ registries }, `${startNginx}; pull ${host}/web:1; pull any.test/web:1`)).toEqual([
-      `pulled ${host}/web:1`,
-      'pulled any.test/web:1',
-    ])
+    const registries = {
+      [host]: own,
+      'any.test': { mirrors: [`https://${host}`], fallback: false },
+    }
+
+    expect(
+      await onHost({ registries }, `${startNginx}; pull ${host}/web:1; pull any.test/web:1`),
+    ).toEqual([`pulled ${host}/web:1`, 'pulled any.test/web:1'])
   })
 
   it('follows a redirect to another host without the login or the token', async () => {
     const steps = `${startNginx}; pull token.test:5007/web:1; sort -u /run/store.log`
-    expect(await onHost({ registries: { 'token.test:5007': own } }, steps)).toEqual(['pulled token.test:5007/web:1', 'open.test [-]'])
+    expect(await onHost({ registries: { 'token.test:5007': own } }, steps)).toEqual([
+      'pulled token.test:5007/web:1',
+      'open.test [-]',
+    ])
   })
 
   it('uses mirrors with their own logins, and no registry without fallback', async () => {
     const registries = {
       '*': { mirrors: ['https://private.test:5000/'], fallback: false, caFile: '/ca.pem' },
       'private.test:5000': { username: own.username, password: own.password },
-      'harbor.test': { mirrors: ['https://mirror.test:5003', 'https://private.test:5000/v2/project'], fallback: false },
+      'harbor.test': {
+        mirrors: ['https://mirror.test:5003', 'https://private.test:5000/v2/project'],
+        fallback: false,
+      },
       'open.test:5002': { plainHttp: true, mirrors: ['https://mirror.test:5003'], fallback: false },
     }
+
     const steps =
       'pull any.test/web:1; pull private.test:5000/web:1; pull harbor.test/db:1; pull open.test:5002/web:1; sort -u /run/empty.log'
     expect(await onHost({ registries }, steps)).toEqual([
@@ -158,29 +224,59 @@ describe.skipIf(!mayUnshare() || !bin)('containerd on a host', () => {
     ['/etc/containerd/certs.d', {}],
     [
       '/etc/mine',
-      { '/etc/containerd/config.toml': 'version = 2\n[plugins."io.containerd.grpc.v1.cri".registry]\nconfig_path = "/etc/mine"\n' },
+      {
+        '/etc/containerd/config.toml':
+          'version = 2\n[plugins."io.containerd.grpc.v1.cri".registry]\nconfig_path = "/etc/mine"\n',
+      },
     ],
-  ])("keeps the owner's registries in %s, and reads changes without a restart", async (dir, config) => {
-    const owner = { ...config, [`${dir}/mine.test/hosts.toml`]: "server = 'http://open.test:5002'\n" }
-    const steps = 'pull mine.test/web:1; pull private.test:5000/web:1; rm -r /etc/quorate/registries/private*; pull private.test:5000/web:1'
-    expect(await onHost({ registries: { 'private.test:5000': own } }, steps, owner)).toEqual([
-      'pulled mine.test/web:1',
-      'pulled private.test:5000/web:1',
-      expect.stringContaining('unknown authority'),
+  ])(
+    "keeps the owner's registries in %s, and reads changes without a restart",
+    async (dir, config) => {
+      const owner = {
+        ...config,
+        [`${dir}/mine.test/hosts.toml`]: "server = 'http://open.test:5002'\n",
+      }
+      const steps =
+        'pull mine.test/web:1; pull private.test:5000/web:1; rm -r /etc/quorate/registries/private*; pull private.test:5000/web:1'
+
+      expect(await onHost({ registries: { 'private.test:5000': own } }, steps, owner)).toEqual([
+        'pulled mine.test/web:1',
+        'pulled private.test:5000/web:1',
+        expect.stringContaining('unknown authority'),
+      ])
+    },
+  )
+
+  it('without spec.registries, reads /etc/containerd/certs.d only if the owner names that directory', async () => {
+    const owner = {
+      '/etc/containerd/certs.d/open.test:5002/hosts.toml': "server = 'http://open.test:5002'\n",
+    }
+    const config =
+      "version = 3\n[plugins.'io.containerd.cri.v1.images'.registry]\nconfig_path = '/etc/containerd/certs.d'\n"
+    const steps = 'pull open.test:5002/web:1'
+
+    expect(await onHost({}, steps, owner)).toEqual([
+      expect.stringContaining('HTTP response to HTTPS client'),
+    ])
+    expect(await onHost({}, steps, { ...owner, '/etc/containerd/config.toml': config })).toEqual([
+      'pulled open.test:5002/web:1',
     ])
   })
 
-  it('without spec.registries, reads /etc/containerd/certs.d only if the owner names that folder', async () => {
-    const owner = { '/etc/containerd/certs.d/open.test:5002/hosts.toml': "server = 'http://open.test:5002'\n" }
-    const config = "version = 3\n[plugins.'io.containerd.cri.v1.images'.registry]\nconfig_path = '/etc/containerd/certs.d'\n"
-    const steps = 'pull open.test:5002/web:1'
-    expect(await onHost({}, steps, owner)).toEqual([expect.stringContaining('HTTP response to HTTPS client')])
-    expect(await onHost({}, steps, { ...owner, '/etc/containerd/config.toml': config })).toEqual(['pulled open.test:5002/web:1'])
-  })
-
   it('pulls through the proxy, except from machines and from the hosts in noProxy', async () => {
-    const registries = { 'private.test:5000': own, 'open.test:5002': { plainHttp: true }, '10.99.0.11:5002': { plainHttp: true } }
-    const proxy = { url: 'http://10.99.0.11:3128', username: 'puller', password: { env: 'PROXY_PASSWORD' }, noProxy: ['open.test'] }
+    const registries = {
+      'private.test:5000': own,
+      'open.test:5002': { plainHttp: true },
+      '10.99.0.11:5002': { plainHttp: true },
+    }
+
+    const proxy = {
+      url: 'http://10.99.0.11:3128',
+      username: 'puller',
+      password: { env: 'PROXY_PASSWORD' },
+      noProxy: ['open.test'],
+    }
+
     const images = Object.keys(registries).map((host) => `${host}/web:1`)
     const steps = `${images.map((image) => `pull ${image}`).join('; ')}; sed -n 's/.*Request ([^)]*): //p' /run/proxy.log | sort -u`
     expect(await onHost({ registries, proxy }, steps)).toEqual([
@@ -190,31 +286,65 @@ describe.skipIf(!mayUnshare() || !bin)('containerd on a host', () => {
   })
 })
 
-it.skipIf(!mayUnshare() || !bin)('a lab machine uses a mirror on its network, and the mirror of the lab for all else', async () => {
-  const registries = { 'near.test': { mirrors: ['http://10.99.0.11:5002'] }, 'open.test:5002': { plainHttp: true } }
-  const steps = 'ip address add 10.99.0.254/32 dev host0; pull near.test/web:1; pull open.test:5002/web:1; pull other.test/web:1'
-  const asked = expect.stringContaining('http://10.99.0.254:5000/demo/v2/web/')
-  expect(await onHost({ registries }, steps, {}, true)).toEqual(['pulled near.test/web:1', asked, asked])
-})
+it.skipIf(!mayUnshare() || !bin)(
+  'a lab machine uses a mirror on its network, and the mirror of the lab for all else',
+  async () => {
+    const registries = {
+      'near.test': { mirrors: ['http://10.99.0.11:5002'] },
+      'open.test:5002': { plainHttp: true },
+    }
+    const steps =
+      'ip address add 10.99.0.254/32 dev host0; pull near.test/web:1; pull open.test:5002/web:1; pull other.test/web:1'
+    const asked = expect.stringContaining('http://10.99.0.254:5000/demo/v2/web/')
 
-it.skipIf(!mayUnshare())('a machine lists the files of registries, and removes them with their records and folders', async () => {
-  const [gone, stays] = ['/etc/quorate/registries/a.test/hosts.toml', '/etc/quorate/registries/b.test/hosts.toml']
-  const files = {
-    ...Object.fromEntries([gone, stays, recordPath(gone)].map((path) => [path, 'text'])),
-    '/remove': guestScript('steps/remove-unused-files.sh', { files: gone, folders: pullFolders.join('\n') }),
-    '/facts': machineScript({ files: [], folders: pullFolders, units: [] }),
-  }
-  const script =
-    'sh /remove && sh /facts | grep -o "/etc/quorate.*"; ls /etc/quorate/registries /var/lib/quorate/written/etc/quorate | xargs'
-  const { output } = await runInside('/', files, ['/bin/sh', '-c', script])
-  expect(output).toBe(`${stays}\n/etc/quorate/registries: b.test /var/lib/quorate/written/etc/quorate:\n`)
-})
+    expect(await onHost({ registries }, steps, {}, true)).toEqual([
+      'pulled near.test/web:1',
+      asked,
+      asked,
+    ])
+  },
+)
 
-it.skipIf(!mayUnshare())('a host returns a record with the lines of a certificate unchanged', async () => {
-  const record = JSON.stringify(ca)
-  const files = { '/etc/quorate/applied.json': `${record}\n`, '/owner': guestScript('observe/owner.sh') }
-  expect((await runInside('/', files, ['/bin/sh', '/owner'])).output).toContain(`applied ${record}\n`)
-})
+it.skipIf(!mayUnshare())(
+  'a machine lists the files of registries, and removes them with their records and directories',
+  async () => {
+    const [gone, stays] = [
+      '/etc/quorate/registries/a.test/hosts.toml',
+      '/etc/quorate/registries/b.test/hosts.toml',
+    ]
+
+    const files = {
+      ...Object.fromEntries([gone, stays, recordPath(gone)].map((path) => [path, 'text'])),
+      '/remove': guestScript('steps/remove-unused-files.sh', {
+        files: gone,
+        folders: pullDirectories.join('\n'),
+      }),
+      '/facts': machineScript({ files: [], folders: pullDirectories, units: [] }),
+    }
+
+    const script =
+      'sh /remove && sh /facts | grep -o "/etc/quorate.*"; ls /etc/quorate/registries /var/lib/quorate/written/etc/quorate | xargs'
+    const { output } = await runInside('/', files, ['/bin/sh', '-c', script])
+    expect(output).toBe(
+      `${stays}\n/etc/quorate/registries: b.test /var/lib/quorate/written/etc/quorate:\n`,
+    )
+  },
+)
+
+it.skipIf(!mayUnshare())(
+  'a host returns a record with the lines of a certificate unchanged',
+  async () => {
+    const record = JSON.stringify(ca)
+    const files = {
+      '/etc/quorate/applied.json': `${record}\n`,
+      '/owner': guestScript('observe/owner.sh'),
+    }
+
+    expect((await runInside('/', files, ['/bin/sh', '/owner'])).output).toContain(
+      `applied ${record}\n`,
+    )
+  },
+)
 
 describe.skipIf(!mayUnshare())('further ports', () => {
   const ports = [
@@ -224,9 +354,17 @@ describe.skipIf(!mayUnshare())('further ports', () => {
     { port: 8005, roles: ['balancer'] },
     { port: 8006, protocol: 'udp' },
   ]
+
   const filesOf = (cluster: Cluster, prefix: string) =>
-    networkFiles(cluster, named(cluster, 'w-1'), podCidrOf).map(({ path, content }) => [`${prefix}${path}`, String(content)])
-  const files = Object.fromEntries([...filesOf(stacked({ firewall: { ports } }), '/with'), ...filesOf(stacked(), '/without')])
+    networkFiles(cluster, named(cluster, 'w-1'), podCidrOf).map(({ path, content }) => [
+      `${prefix}${path}`,
+      String(content),
+    ])
+
+  const files = Object.fromEntries([
+    ...filesOf(stacked({ firewall: { ports } }), '/with'),
+    ...filesOf(stacked(), '/without'),
+  ])
 
   it.each([
     [
@@ -244,7 +382,10 @@ open() { perl -MIO::Socket::INET -le 'print join " ", grep { my $server = IO::So
   IO::Socket::INET->new(LocalAddr => $ARGV[0], PeerAddr => "10.99.0.31:$_") } 8001 .. 8006' $1; }
 firewall with open; open 10.99.0.31; open 192.168.7.1; firewall without open; open 10.99.0.31
 firewall with open; firewall with close; open 10.99.0.31`
-    const { output } = await runInside('/', files, ['/bin/sh', '-c', script], { address: '10.99.0.31' })
+
+    const { output } = await runInside('/', files, ['/bin/sh', '-c', script], {
+      address: '10.99.0.31',
+    })
     expect(output.trim().split('\n')).toEqual(['8001 8002 8003', '8002 8003 8004', '8003', '8003'])
   })
 })

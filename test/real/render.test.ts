@@ -8,10 +8,14 @@ import { guestRouteFiles, guestUnit } from '../../src/features/hosted/render/gue
 import { packageScript } from '../../src/machine/package-script.js'
 import { type Cluster, timingNames } from '../../src/model/cluster.js'
 import { guestFile } from '../../src/package.js'
-import { makeAuthority } from '../../src/pki/issue.js'
+import { makeCa } from '../../src/pki/issue.js'
 import { openPki } from '../../src/pki/pki.js'
 import { apiGateUnit } from '../../src/render/api-health-gate.js'
-import { containerdConfigPath, containerdFiles, renderContainerdConfig } from '../../src/render/containerd.js'
+import {
+  containerdConfigPath,
+  containerdFiles,
+  renderContainerdConfig,
+} from '../../src/render/containerd.js'
 import { etcdConfigPath, renderEtcdConfig } from '../../src/render/etcd.js'
 import { haproxyConfigPath, haproxySessionsPath, renderHaproxy } from '../../src/render/haproxy.js'
 import { hostsBlockPath } from '../../src/render/hosts.js'
@@ -25,15 +29,20 @@ import { colocated, externalEtcd, fast, named, stacked } from '../render/cluster
 import { hasProgram, mayUnshare, runInside } from './inside.js'
 import { findPrograms } from './programs.js'
 
-/** Tests every rendered file with the program that reads it, because golden files do not prove that the program accepts them. */
+/**
+ * Tests every rendered file with the program that reads it, because golden files do not prove that
+ * the program accepts them.
+ */
 
 const { root, bin } = await findPrograms()
 const allowed = mayUnshare()
 if (!allowed) console.warn('SKIPPED: checks by the real programs need root on Linux')
+
 const withProgram = (path: string) => {
   if (allowed && !hasProgram(root, path)) console.warn(`SKIPPED: no ${path} in ${root}`)
   return it.skipIf(!allowed || !hasProgram(root, path))
 }
+
 const withBinary = (name: string) => {
   const present = bin !== undefined && existsSync(join(bin, name))
   if (allowed && !present) console.warn(`SKIPPED: no ${name} in the bundle`)
@@ -43,12 +52,15 @@ const withBinary = (name: string) => {
 /** Every file of one machine, by path. */
 const filesOf = (cluster: Cluster, name: string, lab = true): Record<string, string> =>
   Object.fromEntries(
-    machineFiles(cluster, named(cluster, name), fast, { lab, isHost: !lab, iface: 'host0' }).map((f) => [f.path, String(f.content)]),
+    machineFiles(cluster, named(cluster, name), fast, { lab, isHost: !lab, iface: 'host0' }).map(
+      (file) => [file.path, String(file.content)],
+    ),
   )
 
 /** Shell text that starts the program of a unit with the settings of that unit. */
 const asStarted = (unit: string, setting = 'ExecStart'): string => {
-  const valuesOf = (name: string): string => `$(sed -n 's/^${name}=//p' /etc/systemd/system/${unit})`
+  const valuesOf = (name: string): string =>
+    `$(sed -n 's/^${name}=//p' /etc/systemd/system/${unit})`
   return `(set -a; for file in ${valuesOf('EnvironmentFile')}; do . $file; done; exec env ${valuesOf('Environment')} ${valuesOf(setting)})`
 }
 
@@ -58,12 +70,16 @@ const dualStack = (): Cluster => {
     ...cluster,
     endpoint: { ...cluster.endpoint, ipv6Address: 'fd00:1::10' },
     network: { ...cluster.network, ipv6: {} },
-    machines: cluster.machines.map((machine, i) => ({ ...machine, ipv6Address: `fd00:1::${i + 1}` })),
+    machines: cluster.machines.map((machine, i) => ({
+      ...machine,
+      ipv6Address: `fd00:1::${i + 1}`,
+    })),
   }
 }
 
 let dir: string
 let certificates: Record<string, string>
+
 beforeAll(async () => {
   dir = await mkdtemp(join(tmpdir(), 'quorate-render-'))
   const pki = await openPki(dir)
@@ -72,15 +88,30 @@ beforeAll(async () => {
     pki.filesFor(stacked(), named(stacked(), 'cp-1')),
     pki.filesFor(externalEtcd(), named(externalEtcd(), 'etcd-2')),
   ])
+
   certificates = Object.fromEntries(files.flat().map((f) => [f.path, String(f.content)]))
 })
+
 afterAll(() => rm(dir, { recursive: true, force: true }))
 
 describe('haproxy', () => {
   const check = async (config: string): Promise<string> => {
-    const files = { ...certificates, [haproxyConfigPath]: config, [haproxySessionsPath]: guestFile('haproxy/shutdown-sessions.lua') }
-    const { exit, output } = await runInside(root, files, ['/usr/sbin/haproxy', '-c', '-V', '-f', haproxyConfigPath])
+    const files = {
+      ...certificates,
+      [haproxyConfigPath]: config,
+      [haproxySessionsPath]: guestFile('haproxy/shutdown-sessions.lua'),
+    }
+
+    const { exit, output } = await runInside(root, files, [
+      '/usr/sbin/haproxy',
+      '-c',
+      '-V',
+      '-f',
+      haproxyConfigPath,
+    ])
+
     expect([exit, output]).toEqual([0, expect.stringContaining('valid')])
+
     return output
   }
 
@@ -90,20 +121,36 @@ describe('haproxy', () => {
       expect(output).not.toMatch(/WARNING/)
     })
   }
+
   withProgram('/usr/sbin/haproxy')('accepts a second virtual IP', async () => {
-    expect(await check(renderHaproxy(dualStack(), named(dualStack(), 'm-1'), fast))).not.toMatch(/WARNING/)
+    expect(await check(renderHaproxy(dualStack(), named(dualStack(), 'm-1'), fast))).not.toMatch(
+      /WARNING/,
+    )
   })
+
   withProgram('/usr/sbin/haproxy')('accepts the file of a node', async () => {
-    expect(await check(renderNodeLocal(stacked(), named(stacked(), 'w-1'), fast))).not.toMatch(/WARNING/)
+    expect(await check(renderNodeLocal(stacked(), named(stacked(), 'w-1'), fast))).not.toMatch(
+      /WARNING/,
+    )
   })
-  withProgram('/usr/sbin/haproxy')('rejects a file with an additional word, which proves that the check works', async () => {
-    const files = {
-      ...certificates,
-      [haproxySessionsPath]: guestFile('haproxy/shutdown-sessions.lua'),
-      [haproxyConfigPath]: renderHaproxy(stacked(), named(stacked(), 'lb-1'), fast).replace('leastconn', 'leastcon'),
-    }
-    expect((await runInside(root, files, ['/usr/sbin/haproxy', '-c', '-f', haproxyConfigPath])).exit).toBe(1)
-  })
+
+  withProgram('/usr/sbin/haproxy')(
+    'rejects a file with an additional word, which proves that the check works',
+    async () => {
+      const files = {
+        ...certificates,
+        [haproxySessionsPath]: guestFile('haproxy/shutdown-sessions.lua'),
+        [haproxyConfigPath]: renderHaproxy(stacked(), named(stacked(), 'lb-1'), fast).replace(
+          'leastconn',
+          'leastcon',
+        ),
+      }
+
+      expect(
+        (await runInside(root, files, ['/usr/sbin/haproxy', '-c', '-f', haproxyConfigPath])).exit,
+      ).toBe(1)
+    },
+  )
 })
 
 describe('keepalived', () => {
@@ -112,7 +159,9 @@ describe('keepalived', () => {
       root,
       {
         [keepalivedConfigPath]: config,
-        '/usr/local/libexec/quorate/proxy-health-check': guestFile('services/proxy-health-check.sh'),
+        '/usr/local/libexec/quorate/proxy-health-check': guestFile(
+          'services/proxy-health-check.sh',
+        ),
         '/usr/local/libexec/quorate/vrrp-state': guestFile('virtual-ip/keepalived/vrrp-state.sh'),
       },
       ['/usr/sbin/keepalived', '-t', '-f', keepalivedConfigPath],
@@ -120,41 +169,67 @@ describe('keepalived', () => {
     )
 
   for (const name of timingNames) {
-    withProgram('/usr/sbin/keepalived')(`accepts the file of ${name} without warnings`, async () => {
-      const { exit, output } = await check(renderKeepalived(stacked(), named(stacked(), 'lb-1'), timings[name], 'host0'))
-      expect([exit, output]).toEqual([0, ''])
-    })
+    withProgram('/usr/sbin/keepalived')(
+      `accepts the file of ${name} without warnings`,
+      async () => {
+        const { exit, output } = await check(
+          renderKeepalived(stacked(), named(stacked(), 'lb-1'), timings[name], 'host0'),
+        )
+        expect([exit, output]).toEqual([0, ''])
+      },
+    )
   }
+
   withProgram('/usr/sbin/keepalived')('accepts the file of a machine with all roles', async () => {
     const config = renderKeepalived(colocated(), named(colocated(), 'm-2'), fast, 'host0')
     expect((await check(config, '10.99.0.22')).exit).toBe(0)
   })
+
   withProgram('/usr/sbin/keepalived')('accepts a second virtual IP', async () => {
-    expect(await check(renderKeepalived(dualStack(), named(dualStack(), 'm-2'), fast, 'host0'), '10.99.0.22')).toMatchObject({
+    expect(
+      await check(
+        renderKeepalived(dualStack(), named(dualStack(), 'm-2'), fast, 'host0'),
+        '10.99.0.22',
+      ),
+    ).toMatchObject({
       exit: 0,
       output: '',
     })
   })
-  withProgram('/usr/sbin/keepalived')('rejects a reference to a missing check, which proves that the check works', async () => {
-    const config = renderKeepalived(stacked(), named(stacked(), 'lb-1'), fast, 'host0').replace('vrrp_script proxy', 'vrrp_script other')
-    expect((await check(config)).exit).not.toBe(0)
-  })
+
+  withProgram('/usr/sbin/keepalived')(
+    'rejects a reference to a missing check, which proves that the check works',
+    async () => {
+      const config = renderKeepalived(stacked(), named(stacked(), 'lb-1'), fast, 'host0').replace(
+        'vrrp_script proxy',
+        'vrrp_script other',
+      )
+
+      expect((await check(config)).exit).not.toBe(0)
+    },
+  )
 })
 
 describe('nginx', () => {
-  const check = (config: string) => runInside(root, { [nginxConfigPath]: config }, ['/usr/sbin/nginx', '-t', '-c', nginxConfigPath])
+  const check = (config: string) =>
+    runInside(root, { [nginxConfigPath]: config }, ['/usr/sbin/nginx', '-t', '-c', nginxConfigPath])
+
   const nginx = { balancer: 'nginx-keepalived' } as const
 
-  withProgram('/usr/sbin/nginx')('accepts the files of a load balancer, alone and on a control plane', async () => {
-    for (const config of [renderNginx(stacked(nginx), named(stacked(), 'lb-1'), fast)]) {
-      const { exit, output } = await check(config)
-      expect([exit, output]).toEqual([0, expect.stringContaining('test is successful')])
-      expect(output).not.toContain('[warn]')
-    }
-    // With the virtual IP, `nginx -t` opens a socket and needs the kernel setting from sysctl.ts.
-    const { output } = await check(renderNginx(colocated(nginx), named(colocated(), 'm-1'), fast))
-    expect(output).toMatch(/test is successful|Cannot assign requested address/)
-  })
+  withProgram('/usr/sbin/nginx')(
+    'accepts the files of a load balancer, alone and on a control plane',
+    async () => {
+      for (const config of [renderNginx(stacked(nginx), named(stacked(), 'lb-1'), fast)]) {
+        const { exit, output } = await check(config)
+        expect([exit, output]).toEqual([0, expect.stringContaining('test is successful')])
+        expect(output).not.toContain('[warn]')
+      }
+
+      // With the virtual IP, `nginx -t` opens a socket and needs the kernel setting from sysctl.ts.
+      const { output } = await check(renderNginx(colocated(nginx), named(colocated(), 'm-1'), fast))
+      expect(output).toMatch(/test is successful|Cannot assign requested address/)
+    },
+  )
 })
 
 describe('kubeadm', () => {
@@ -164,11 +239,15 @@ describe('kubeadm', () => {
     ['a control plane with etcd elsewhere', externalEtcd(), 'cp-1', false],
     ['a control plane with dual stack', dualStack(), 'm-1', false],
   ]
+
   for (const [what, cluster, name, lab] of shapes) {
     withBinary('kubeadm')(`accepts the file of ${what}`, async () => {
       const config = renderKubeadmConfig(cluster, named(cluster, name), fast, { lab })
       const argv = ['/programs/kubeadm', 'config', 'validate', '--config', kubeadmConfigPath]
-      const { exit, output } = await runInside(root, { [kubeadmConfigPath]: config }, argv, { programs: bin ?? '' })
+      const { exit, output } = await runInside(root, { [kubeadmConfigPath]: config }, argv, {
+        programs: bin ?? '',
+      })
+
       expect([exit, output.trim()]).toEqual([0, 'ok'])
     })
   }
@@ -176,14 +255,24 @@ describe('kubeadm', () => {
   withBinary('kubeadm')('writes static pods with all our settings', async () => {
     const cluster = stacked()
     const files = filesOf(cluster, 'cp-1')
-    const phases = ['etcd local', 'control-plane all'].map((phase) => `/programs/kubeadm init phase ${phase} --config ${kubeadmConfigPath}`)
+    const phases = ['etcd local', 'control-plane all'].map(
+      (phase) => `/programs/kubeadm init phase ${phase} --config ${kubeadmConfigPath}`,
+    )
     const script = `${phases.join(' && ')} && cat /etc/kubernetes/manifests/*.yaml`
-    const { exit, output } = await runInside(root, { ...certificates, ...files }, ['/bin/sh', '-c', script], {
-      programs: bin ?? '',
-      address: '10.99.0.21',
-    })
+
+    const { exit, output } = await runInside(
+      root,
+      { ...certificates, ...files },
+      ['/bin/sh', '-c', script],
+      {
+        programs: bin ?? '',
+        address: '10.99.0.21',
+      },
+    )
+
     expect([exit, output]).toEqual([0, expect.any(String)])
-    for (const wanted of [
+
+    for (const desired of [
       '--initial-cluster-state=existing',
       '--initial-cluster=cp-1=https://10.99.0.21:2380',
       '--heartbeat-interval=50',
@@ -199,26 +288,45 @@ describe('kubeadm', () => {
       'HTTP2_PING_TIMEOUT_SECONDS',
       'terminationGracePeriodSeconds: 68',
     ]) {
-      expect(output).toContain(wanted)
+      expect(output).toContain(desired)
     }
+
     expect(output.match(/--initial-cluster=/g)).toHaveLength(1)
     expect(output.match(/--feature-gates=/g)).toHaveLength(1)
   })
 
-  withBinary('kubeadm')('finds its certificates and kubeconfigs at the expected paths', async () => {
-    const script = `/programs/kubeadm certs check-expiration --config ${kubeadmConfigPath}`
-    const config = renderKubeadmConfig(stacked(), named(stacked(), 'cp-1'), fast, { lab: true })
-    const { exit, output } = await runInside(root, { ...certificates, [kubeadmConfigPath]: config }, ['/bin/sh', '-c', script], {
-      programs: bin ?? '',
-      address: '10.99.0.21',
-    })
-    expect([exit, output]).toEqual([0, expect.any(String)])
-    // Only the first control plane of kubeadm has this file. quorate leaves no credentials without authorization on any machine.
-    expect(output.replace(/^!MISSING! super-admin.conf.*$/m, '')).not.toMatch(/MISSING|invalid/)
-    for (const name of ['admin.conf', 'apiserver', 'etcd-peer', 'front-proxy-client', 'scheduler.conf', 'etcd-ca']) {
-      expect(output).toMatch(new RegExp(`^!?${name} .*(364d|9y)`, 'm'))
-    }
-  })
+  withBinary('kubeadm')(
+    'finds its certificates and kubeconfigs at the expected paths',
+    async () => {
+      const script = `/programs/kubeadm certs check-expiration --config ${kubeadmConfigPath}`
+      const config = renderKubeadmConfig(stacked(), named(stacked(), 'cp-1'), fast, { lab: true })
+      const { exit, output } = await runInside(
+        root,
+        { ...certificates, [kubeadmConfigPath]: config },
+        ['/bin/sh', '-c', script],
+        {
+          programs: bin ?? '',
+          address: '10.99.0.21',
+        },
+      )
+
+      expect([exit, output]).toEqual([0, expect.any(String)])
+      // Only the first control plane of kubeadm has this file. quorate leaves no credentials
+      // without authorization on any machine.
+      expect(output.replace(/^!MISSING! super-admin.conf.*$/m, '')).not.toMatch(/MISSING|invalid/)
+
+      for (const name of [
+        'admin.conf',
+        'apiserver',
+        'etcd-peer',
+        'front-proxy-client',
+        'scheduler.conf',
+        'etcd-ca',
+      ]) {
+        expect(output).toMatch(new RegExp(`^!?${name} .*(364d|9y)`, 'm'))
+      }
+    },
+  )
 })
 
 describe('etcd', () => {
@@ -230,6 +338,7 @@ describe('etcd', () => {
     )
     const pki = '/etc/kubernetes/pki/etcd'
     const tls = `--cacert ${pki}/ca.crt --cert ${pki}/healthcheck-client.crt --key ${pki}/healthcheck-client.key`
+
     const script = `mkdir -p /var/lib/etcd; chmod 700 /var/lib/etcd
 timeout 15 /programs/etcd --config-file ${etcdConfigPath} >/tmp/log 2>&1 &
 for n in 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20; do
@@ -238,10 +347,17 @@ for n in 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20; do
 done
 /programs/etcdctl --endpoints https://127.0.0.1:2379 --cacert ${pki}/ca.crt --command-timeout 1s endpoint health; echo without certificate: $?
 kill %1 2>/dev/null; grep -E 'heartbeat-interval|feature|quota-backend' /tmp/log | head -5`
-    const { output } = await runInside(root, { ...certificates, [etcdConfigPath]: config }, ['/bin/bash', '-c', script], {
-      programs: bin ?? '',
-      address: '10.99.0.42',
-    })
+
+    const { output } = await runInside(
+      root,
+      { ...certificates, [etcdConfigPath]: config },
+      ['/bin/bash', '-c', script],
+      {
+        programs: bin ?? '',
+        address: '10.99.0.42',
+      },
+    )
+
     expect(output).toContain('"leader"')
     expect(output).toContain('without certificate: 1')
     expect(output).toContain('"heartbeat-interval":"50ms"')
@@ -253,16 +369,32 @@ describe('containerd', () => {
   withBinary('containerd')('reads its file in a lab', async () => {
     const path = containerdConfigPath({ lab: true })
     const argv = ['/programs/containerd', '--config', path, 'config', 'dump']
-    const { exit, output } = await runInside(root, { [path]: renderContainerdConfig({ lab: true }) }, argv, { programs: bin ?? '' })
+    const { exit, output } = await runInside(
+      root,
+      { [path]: renderContainerdConfig({ lab: true }) },
+      argv,
+      { programs: bin ?? '' },
+    )
+
     expect([exit, output]).toEqual([0, expect.stringContaining('SystemdCgroup = false')])
     expect(output).toContain('restrict_oom_score_adj = true')
     expect(output).not.toMatch(/level=(warn|error)/)
   })
 
   const main = '/etc/containerd/config.toml'
-  /** Starts containerd as its unit does on a host, and returns its configuration, its main plugin and the files of the owner. */
+
+  /**
+   * Starts containerd as its unit does on a host, and returns its configuration, its main plugin
+   * and the files of the owner.
+   */
   const startOnHost = async (owner: Record<string, string>): Promise<string> => {
-    const files = Object.fromEntries(containerdFiles(stacked(), { lab: false, isHost: true }).map((f) => [f.path, String(f.content)]))
+    const files = Object.fromEntries(
+      containerdFiles(stacked(), { lab: false, isHost: true }).map((file) => [
+        file.path,
+        String(file.content),
+      ]),
+    )
+
     const script = `export PATH=/programs:$PATH
 mount -t tmpfs tmpfs /run; mkdir -p /var/lib/containerd /run/quorate-containerd; mount -t tmpfs tmpfs /var/lib/containerd
 ln -sf /programs/containerd /usr/local/bin/containerd
@@ -271,8 +403,14 @@ containerd --config /run/quorate-containerd/config.toml config dump
 ${asStarted('containerd.service')} >/run/log 2>&1 &
 until ctr version >/dev/null 2>&1; do kill -0 $! 2>/dev/null || { grep ^containerd: /run/log; exit; }; sleep 0.1; done
 ctr plugins ls | grep 'grpc.v1 *cri '; cat ${main}; ls /etc/containerd`
-    return (await runInside(root, { ...files, ...owner }, ['/bin/sh', '-c', script], { programs: bin ?? '' })).output
+
+    return (
+      await runInside(root, { ...files, ...owner }, ['/bin/sh', '-c', script], {
+        programs: bin ?? '',
+      })
+    ).output
   }
+
   const mirror = `version = 2
 imports = ["/etc/containerd/more/*.toml"]
 root = "/data"
@@ -283,32 +421,50 @@ runtime_type = "io.containerd.runc.v2"
 [plugins."io.containerd.grpc.v1.cri".containerd.runtimes.nvidia.options]
 BinaryName = "/usr/bin/nvidia-container-runtime"
 `
+
   const more = `version = 3\n[plugins.'io.containerd.cri.v1.runtime'.cni]\nbin_dirs = ['/elsewhere']\n`
 
-  withBinary('containerd')("uses the configuration of the host's owner, except where the cluster needs another", async () => {
-    const output = await startOnHost({ [main]: mirror, '/etc/containerd/more/1.toml': more })
-    for (const part of [
-      "endpoint = ['https://mirror.example']",
-      "BinaryName = '/usr/bin/nvidia-container-runtime'",
-      "root = '/var/lib/containerd'",
-      "bin_dirs = ['/opt/cni/bin']",
-    ])
-      expect(output).toContain(part)
-    expect(output.match(/SystemdCgroup = \w+/g)).toEqual(['SystemdCgroup = true', 'SystemdCgroup = true'])
-    expect(output).toMatch(/cri .* ok/)
-    expect(output).toContain(mirror)
-  })
+  withBinary('containerd')(
+    "uses the configuration of the host's owner, except where the cluster needs another",
+    async () => {
+      const output = await startOnHost({ [main]: mirror, '/etc/containerd/more/1.toml': more })
+      for (const part of [
+        "endpoint = ['https://mirror.example']",
+        "BinaryName = '/usr/bin/nvidia-container-runtime'",
+        "root = '/var/lib/containerd'",
+        "bin_dirs = ['/opt/cni/bin']",
+      ])
+        expect(output).toContain(part)
 
-  withBinary('containerd')('runs pods although the packages of Docker disable this, and without a file of the owner', async () => {
-    expect(await startOnHost({ [main]: 'disabled_plugins = ["cri"]\n' })).toMatch(/cri .* ok/)
-    expect(await startOnHost({})).toMatch(/cri .* ok/)
-  })
+      expect(output.match(/SystemdCgroup = \w+/g)).toEqual([
+        'SystemdCgroup = true',
+        'SystemdCgroup = true',
+      ])
+      expect(output).toMatch(/cri .* ok/)
+      expect(output).toContain(mirror)
+    },
+  )
 
-  withBinary('containerd')('uses the file again that an earlier version of quorate replaced', async () => {
-    const output = await startOnHost({ [main]: '# Written by quorate; x\n', [`${main}.before-quorate`]: mirror })
-    expect(output).toContain("endpoint = ['https://mirror.example']")
-    expect(output).not.toContain('before-quorate')
-  })
+  withBinary('containerd')(
+    'runs pods although the packages of Docker disable this, and without a file of the owner',
+    async () => {
+      expect(await startOnHost({ [main]: 'disabled_plugins = ["cri"]\n' })).toMatch(/cri .* ok/)
+      expect(await startOnHost({})).toMatch(/cri .* ok/)
+    },
+  )
+
+  withBinary('containerd')(
+    'uses the file again that an earlier version of quorate replaced',
+    async () => {
+      const output = await startOnHost({
+        [main]: '# Written by quorate; x\n',
+        [`${main}.before-quorate`]: mirror,
+      })
+
+      expect(output).toContain("endpoint = ['https://mirror.example']")
+      expect(output).not.toContain('before-quorate')
+    },
+  )
 
   withBinary('containerd')('does not start if it cannot run pods', async () => {
     const wrong = `version = 2\n[plugins."io.containerd.grpc.v1.cri".containerd]\ndefault_runtime_name = "missing"\n`
@@ -325,23 +481,42 @@ describe('systemd', () => {
       [stacked({ balancer: 'node-local' }), 'w-1'],
       [externalEtcd(), 'etcd-1'],
     ]
-    const boot = async (cluster: Cluster, name: string, more: Record<string, string> = {}): Promise<string> => {
+
+    const boot = async (
+      cluster: Cluster,
+      name: string,
+      more: Record<string, string> = {},
+    ): Promise<string> => {
       const all = { ...filesOf(cluster, name), ...more }
-      const units = [...new Set(Object.keys(all).flatMap((path) => /system\/([^/]+\.(service|socket))(\.d\/|$)/.exec(path)?.[1] ?? []))]
+      const units = [
+        ...new Set(
+          Object.keys(all).flatMap(
+            (path) => /system\/([^/]+\.(service|socket))(\.d\/|$)/.exec(path)?.[1] ?? [],
+          ),
+        ),
+      ]
+
       const wants = units.map(
-        (unit) => `ln -sf "$(ls -d /etc/systemd/system/${unit} /lib/systemd/system/${unit} 2>/dev/null | head -1)" $wants/${unit}`,
+        (unit) =>
+          `ln -sf "$(ls -d /etc/systemd/system/${unit} /lib/systemd/system/${unit} 2>/dev/null | head -1)" $wants/${unit}`,
       )
+
       const script = [
         'wants=/etc/systemd/system/multi-user.target.wants; mkdir -p $wants',
         ...wants,
         'systemd-analyze verify --man=no default.target',
       ]
+
       return (await runInside(root, all, ['/bin/sh', '-c', script.join('\n')])).output
     }
+
     for (const [cluster, name] of clusters) expect(await boot(cluster, name)).not.toMatch(/cycle/)
+
     const early = {
-      '/etc/systemd/system/quorate-api.socket.d/x.conf': '[Unit]\nWants=quorate-network.service\nAfter=quorate-network.service\n',
+      '/etc/systemd/system/quorate-api.socket.d/x.conf':
+        '[Unit]\nWants=quorate-network.service\nAfter=quorate-network.service\n',
     }
+
     expect(await boot(colocated(), 'm-1', early)).toMatch(/Found ordering cycle/)
   })
 
@@ -350,64 +525,120 @@ describe('systemd', () => {
       [
         stacked(),
         'lb-1',
-        ['haproxy.service', 'keepalived.service', 'quorate-api.socket', 'quorate-api-held.service', 'quorate-network.service'],
+        [
+          'haproxy.service',
+          'keepalived.service',
+          'quorate-api.socket',
+          'quorate-api-held.service',
+          'quorate-network.service',
+        ],
       ],
       [colocated(), 'm-1', ['kubelet.service', 'containerd.service', 'haproxy.service']],
       [externalEtcd(), 'etcd-1', ['etcd.service']],
       [stacked({ balancer: 'nginx-keepalived' }), 'lb-1', ['nginx.service']],
     ]
+
     for (const [cluster, name, units] of clusters) {
       const files = filesOf(cluster, name, false)
       const argv = ['/usr/bin/systemd-analyze', 'verify', '--man=no', ...units]
-      // The programs are in the layer of the bundle. This test does not need them, only files that are executable.
-      const programs = Object.fromEntries(['kubelet', 'containerd', 'etcd'].map((p) => [`/usr/local/bin/${p}`, '#!/bin/sh\n']))
+
+      // The programs are in the layer of the bundle. This test does not need them, only files that
+      // are executable.
+      const programs = Object.fromEntries(
+        ['kubelet', 'containerd', 'etcd'].map((p) => [`/usr/local/bin/${p}`, '#!/bin/sh\n']),
+      )
       const { exit, output } = await runInside(root, { ...programs, ...files }, argv)
-      const ours = output.split('\n').filter((line) => /quorate|haproxy|keepalived|nginx|kubelet|containerd|etcd/.test(line))
+      const ours = output
+        .split('\n')
+        .filter((line) => /quorate|haproxy|keepalived|nginx|kubelet|containerd|etcd/.test(line))
+
       expect([name, exit, ours]).toEqual([name, 0, []])
     }
   })
 
-  withProgram('/usr/bin/systemd-analyze')('starts the kubelet of the cluster on a host with the package kubeadm', async () => {
-    const files = {
-      ...filesOf(stacked(), 'w-1', false),
-      '/usr/local/bin/kubelet': '#!/bin/sh\n',
-      '/usr/lib/systemd/system/kubelet.service.d/10-kubeadm.conf':
-        '[Service]\nExecStart=\nExecStart=/usr/bin/kubelet $KUBELET_KUBEADM_ARGS\n',
-    }
-    // systemd reports commands that do not exist, such as /usr/bin/kubelet. As process 1 it would not print them.
-    const { output } = await runInside(root, files, ['/bin/sh', '-c', 'systemd-analyze verify --man=no kubelet.service; echo end'])
-    expect(output).toBe('end\n')
-  })
+  withProgram('/usr/bin/systemd-analyze')(
+    'starts the kubelet of the cluster on a host with the package kubeadm',
+    async () => {
+      const files = {
+        ...filesOf(stacked(), 'w-1', false),
+        '/usr/local/bin/kubelet': '#!/bin/sh\n',
+        '/usr/lib/systemd/system/kubelet.service.d/10-kubeadm.conf':
+          '[Service]\nExecStart=\nExecStart=/usr/bin/kubelet $KUBELET_KUBEADM_ARGS\n',
+      }
+
+      // systemd reports commands that do not exist, such as /usr/bin/kubelet. As process 1 it would
+      // not print them.
+      const { output } = await runInside(root, files, [
+        '/bin/sh',
+        '-c',
+        'systemd-analyze verify --man=no kubelet.service; echo end',
+      ])
+
+      expect(output).toBe('end\n')
+    },
+  )
 })
 
 describe('the facts of a host', () => {
   const factsWith = async (files: Record<string, string>): Promise<string[]> => {
-    const names = ['modules', 'programs', 'units', 'configs', 'disk', 'address', 'latency', 'network', 'firewall', 'virtual_ip']
-    const facts = packageScript('preflight/facts.sh', Object.fromEntries(names.map((name) => [name, ''])))
+    const names = [
+      'modules',
+      'programs',
+      'units',
+      'configs',
+      'disk',
+      'address',
+      'latency',
+      'network',
+      'firewall',
+      'virtual_ip',
+    ]
+
+    const facts = packageScript(
+      'preflight/facts.sh',
+      Object.fromEntries(names.map((name) => [name, ''])),
+    )
     const { output } = await runInside(root, { '/facts': facts, ...files }, ['/bin/sh', '/facts'])
+
     return output.split('\n')
   }
-  const foldersOf = async (config: string): Promise<string[]> =>
-    (await factsWith({ '/etc/containerd/config.toml': config })).filter((line) => line.startsWith('containerd-folder'))
+
+  const directoriesOf = async (config: string): Promise<string[]> =>
+    (await factsWith({ '/etc/containerd/config.toml': config })).filter((line) =>
+      line.startsWith('containerd-folder'),
+    )
 
   withProgram('/usr/bin/apt-config')('contain the time of automatic reboots', async () => {
     const rebootsWith = async (settings: string): Promise<string[]> => {
-      const files = { '/usr/local/bin/unattended-upgrade': '#!/bin/sh\n', '/etc/apt/apt.conf.d/99-own': settings }
+      const files = {
+        '/usr/local/bin/unattended-upgrade': '#!/bin/sh\n',
+        '/etc/apt/apt.conf.d/99-own': settings,
+      }
+
       return (await factsWith(files)).filter((line) => line.startsWith('reboots'))
     }
+
     const on = 'Unattended-Upgrade::Automatic-Reboot "true";\n'
-    expect(await rebootsWith(`${on}Unattended-Upgrade::Automatic-Reboot-Time "02:00";\n`)).toEqual(['reboots 02:00'])
+    expect(await rebootsWith(`${on}Unattended-Upgrade::Automatic-Reboot-Time "02:00";\n`)).toEqual([
+      'reboots 02:00',
+    ])
     expect(await rebootsWith(on)).toEqual(['reboots now'])
     expect(await rebootsWith('')).toEqual([])
   })
 
-  withProgram('/usr/bin/realpath')('contain the folders of containerd that are not the default', async () => {
-    expect(await foldersOf('version = 2\nroot = "/data/containerd"\nstate = \'/run/other\'\n')).toEqual([
-      'containerd-folder /data/containerd',
-      'containerd-folder /run/other',
-    ])
-    expect(await foldersOf('root = "/var/lib/containerd/"\nstate = "/var/run/containerd"\n[a]\n  root = "/other"\n')).toEqual([])
-  })
+  withProgram('/usr/bin/realpath')(
+    'contain the folders of containerd that are not the default',
+    async () => {
+      expect(
+        await directoriesOf('version = 2\nroot = "/data/containerd"\nstate = \'/run/other\'\n'),
+      ).toEqual(['containerd-folder /data/containerd', 'containerd-folder /run/other'])
+      expect(
+        await directoriesOf(
+          'root = "/var/lib/containerd/"\nstate = "/var/run/containerd"\n[a]\n  root = "/other"\n',
+        ),
+      ).toEqual([])
+    },
+  )
 })
 
 describe('the network script of a node', () => {
@@ -416,17 +647,25 @@ describe('the network script of a node', () => {
     async () => {
       const cluster = stacked()
       const files = filesOf(cluster, 'w-1')
-      const stale = '127.0.0.1 localhost\n# quorate begin demo\n10.99.0.99 gone\n# quorate end demo\n10.1.1.1 mine\n'
-      const show = 'cat /etc/hosts; ip -4 route; nft list ruleset; cat /proc/sys/net/ipv4/ip_forward'
+      const stale =
+        '127.0.0.1 localhost\n# quorate begin demo\n10.99.0.99 gone\n# quorate end demo\n10.1.1.1 mine\n'
+      const show =
+        'cat /etc/hosts; ip -4 route; nft list ruleset; cat /proc/sys/net/ipv4/ip_forward'
       const script = `ip route add 10.244.99.0/24 via 10.99.0.99 proto 114
 ip route add 10.55.0.0/24 via 10.99.0.99
 ${asStarted(networkUnit)} && (${show}) > /tmp/first && ls -i /etc/hosts > /tmp/inode
 ${asStarted(networkUnit)} && (${show}) > /tmp/second && ls -i /etc/hosts | cmp - /tmp/inode && cmp /tmp/first /tmp/second && cat /tmp/first`
+
       const all = { ...files, '/etc/hosts': stale }
-      const { exit, output } = await runInside(root, all, ['/bin/sh', '-c', script], { address: '10.99.0.31' })
+      const { exit, output } = await runInside(root, all, ['/bin/sh', '-c', script], {
+        address: '10.99.0.31',
+      })
+
       expect([exit, output]).toEqual([0, expect.any(String)])
+
       const hosts = `127.0.0.1 localhost\n10.1.1.1 mine\n${files[hostsBlockPath]}`
       expect(output.startsWith(hosts)).toBe(true)
+
       const routes = output.split('\n').filter((line) => /^10\.(244|55)\./.test(line))
       expect(routes.map((line) => line.split(' ').slice(0, 3).join(' '))).toEqual([
         '10.55.0.0/24 via 10.99.0.99',
@@ -446,14 +685,22 @@ ${asStarted(networkUnit)} && (${show}) > /tmp/second && ls -i /etc/hosts | cmp -
 describe('the network watch of a node', () => {
   withProgram('/usr/sbin/nft')('changes nothing while everything is there', async () => {
     const programs = {
-      '/usr/local/bin/sleep': '#!/bin/sh\necho >> /tmp/checks; [ "$(wc -l < /tmp/checks)" -le 2 ]\n',
+      '/usr/local/bin/sleep':
+        '#!/bin/sh\necho >> /tmp/checks; [ "$(wc -l < /tmp/checks)" -le 2 ]\n',
       '/usr/local/bin/systemctl': '#!/bin/sh\necho "systemctl $*"\n',
     }
+
     const watch = '/usr/local/libexec/quorate/network-watch'
     const script = `mkdir -p /run/lock; ${asStarted(networkUnit)}; ${watch}; echo end; nft flush ruleset; rm /tmp/checks; ${watch}`
-    const { output } = await runInside(root, { ...filesOf(stacked(), 'w-1'), ...programs }, ['/bin/sh', '-c', script], {
-      address: '10.99.0.31',
-    })
+    const { output } = await runInside(
+      root,
+      { ...filesOf(stacked(), 'w-1'), ...programs },
+      ['/bin/sh', '-c', script],
+      {
+        address: '10.99.0.31',
+      },
+    )
+
     const restart = 'systemctl restart quorate-network.service\n'
     expect(output).toBe(`end\n${restart}${restart}`)
   })
@@ -461,82 +708,135 @@ describe('the network watch of a node', () => {
 
 describe('the firewall of a host', () => {
   const base = (hook: string): string => `type filter hook ${hook} priority 0; policy drop;`
-  withProgram('/usr/sbin/xtables-nft-multi')('gets the rules of the cluster once, and loses only them', async () => {
-    const owners: Record<string, string> = {
-      iptables: 'iptables -P INPUT DROP; iptables -P FORWARD DROP; iptables -A INPUT -p tcp --dport 22 -m comment --comment mine -j ACCEPT',
-      'nftables with the names of iptables': `nft 'table ip filter { chain INPUT { ${base('input')} tcp dport 22 accept; }; chain FORWARD { ${base('forward')} }; }'`,
-      nftables: `nft 'table inet own { chain input { ${base('input')} tcp dport 22 accept; }; chain forward { ${base('forward')} }; }'`,
-    }
-    for (const [owner, prepare] of Object.entries(owners)) {
-      const script = `mkdir -p /run/lock; show() { nft -s list ruleset 2>/dev/null; }; rules() { show | grep -c accept; }
+  withProgram('/usr/sbin/xtables-nft-multi')(
+    'gets the rules of the cluster once, and loses only them',
+    async () => {
+      const owners: Record<string, string> = {
+        iptables:
+          'iptables -P INPUT DROP; iptables -P FORWARD DROP; iptables -A INPUT -p tcp --dport 22 -m comment --comment mine -j ACCEPT',
+        'nftables with the names of iptables': `nft 'table ip filter { chain INPUT { ${base('input')} tcp dport 22 accept; }; chain FORWARD { ${base('forward')} }; }'`,
+        nftables: `nft 'table inet own { chain input { ${base('input')} tcp dport 22 accept; }; chain forward { ${base('forward')} }; }'`,
+      }
+
+      for (const [owner, prepare] of Object.entries(owners)) {
+        const script = `mkdir -p /run/lock; show() { nft -s list ruleset 2>/dev/null; }; rules() { show | grep -c accept; }
 ${prepare}; show >/tmp/before
 set -a; . /etc/quorate/network; firewall=/usr/local/libexec/quorate/firewall
 $firewall check || echo closed; $firewall open && $firewall check && first=$(rules)
 $firewall open; [ "$(rules)" = "$first" ] && [ "$first" -gt 7 ] || echo "$first rules, then $(rules)"
 MACHINES=10.99.0.99 $firewall open; show | grep 10.99.0.22
 $firewall close; show | diff /tmp/before - && echo restored`
-      const { output } = await runInside(root, filesOf(stacked(), 'cp-1'), ['/bin/sh', '-c', script], { address: '10.99.0.21' })
-      expect([owner, output]).toEqual([owner, 'closed\nrestored\n'])
-    }
-  })
 
-  withProgram('/usr/sbin/xtables-nft-multi')('gets rules for each family with dual stack, behind those of kube-proxy', async () => {
-    const script = `mkdir -p /run/lock; show() { nft -s list ruleset 2>/dev/null; }
+        const { output } = await runInside(
+          root,
+          filesOf(stacked(), 'cp-1'),
+          ['/bin/sh', '-c', script],
+          { address: '10.99.0.21' },
+        )
+
+        expect([owner, output]).toEqual([owner, 'closed\nrestored\n'])
+      }
+    },
+  )
+
+  withProgram('/usr/sbin/xtables-nft-multi')(
+    'gets rules for each family with dual stack, behind those of kube-proxy',
+    async () => {
+      const script = `mkdir -p /run/lock; show() { nft -s list ruleset 2>/dev/null; }
 ip6tables -P FORWARD DROP; ip6tables -N KUBE-FORWARD; ip6tables -A FORWARD -j KUBE-FORWARD
 nft 'table inet own { chain input { ${base('input')} }; }'; show >/tmp/before
 set -a; . /etc/quorate/network; PODS6=fd00:1::/48 MACHINES6=fd00:2::1,fd00:2::2 IPVS_SERVICES=10.96.0.0/16,fd00:3::/112
 firewall=/usr/local/libexec/quorate/firewall; $firewall open && $firewall check
 ip6tables -S FORWARD | sed -n 's/ -m comment.*//; /^-A/p'; nft list table inet own | grep -o 'ip6* daddr [^ ]*\\|ip6 saddr.* tcp' | sort
 env -i PATH="$PATH" $firewall close; show | diff /tmp/before - && echo restored`
-    const { output } = await runInside(root, filesOf(stacked(), 'cp-1'), ['/bin/sh', '-c', script], { address: '10.99.0.21' })
-    expect(output.trim().split('\n')).toEqual([
-      ...['-j KUBE-FORWARD', '-d fd00:1::/48', '-s fd00:1::/48'].map((rule) => `-A FORWARD ${rule}`),
-      ...[
-        'ip daddr 10.96.0.0/16',
-        'ip6 daddr fd00:3::/112',
-        'ip6 saddr fd00:1::/48 tcp',
-        'ip6 saddr { fd00:2::1, fd00:2::2 } tcp',
-        'restored',
-      ],
-    ])
-  })
 
-  withProgram('/usr/sbin/xtables-nft-multi')('accepts no packet of a pod before the network plugin has applied its policies', async () => {
-    const script = `mkdir -p /run/lock
+      const { output } = await runInside(
+        root,
+        filesOf(stacked(), 'cp-1'),
+        ['/bin/sh', '-c', script],
+        { address: '10.99.0.21' },
+      )
+
+      expect(output.trim().split('\n')).toEqual([
+        ...['-j KUBE-FORWARD', '-d fd00:1::/48', '-s fd00:1::/48'].map(
+          (rule) => `-A FORWARD ${rule}`,
+        ),
+        ...[
+          'ip daddr 10.96.0.0/16',
+          'ip6 daddr fd00:3::/112',
+          'ip6 saddr fd00:1::/48 tcp',
+          'ip6 saddr { fd00:2::1, fd00:2::2 } tcp',
+          'restored',
+        ],
+      ])
+    },
+  )
+
+  withProgram('/usr/sbin/xtables-nft-multi')(
+    'accepts no packet of a pod before the network plugin has applied its policies',
+    async () => {
+      const script = `mkdir -p /run/lock
 nft 'table ip calico { chain filter-FORWARD { type filter hook forward priority 0; ip saddr 10.244.0.0/16 accept comment "quorate-1"; drop; }; }'
 iptables -P FORWARD DROP; iptables -N cali-FORWARD; iptables -A FORWARD -j cali-FORWARD; iptables -A FORWARD -j REJECT
 set -a; . /etc/quorate/network; firewall=/usr/local/libexec/quorate/firewall
 $firewall open && $firewall check && $firewall list | grep calico
 nft list table ip calico | grep quorate; iptables -S FORWARD | sed -n 's/.* -j \\([^ ]*\\).*/\\1/p'`
-    const { output } = await runInside(root, filesOf(stacked(), 'cp-1'), ['/bin/sh', '-c', script], { address: '10.99.0.21' })
-    expect(output.trim().split('\n')).toEqual(['cali-FORWARD', 'ACCEPT', 'ACCEPT', 'REJECT'])
-  })
+
+      const { output } = await runInside(
+        root,
+        filesOf(stacked(), 'cp-1'),
+        ['/bin/sh', '-c', script],
+        { address: '10.99.0.21' },
+      )
+
+      expect(output.trim().split('\n')).toEqual(['cali-FORWARD', 'ACCEPT', 'ACCEPT', 'REJECT'])
+    },
+  )
 })
 
 describe('the routes to the pods of a hosted cluster', () => {
   withProgram('/usr/sbin/nft')('are set, updated from their file and removed', async () => {
     const cluster = stacked()
-    const files = Object.fromEntries(guestRouteFiles(cluster).map(({ path, content }) => [path, String(content)]))
-    const [up, down] = [asStarted(guestUnit(cluster.name)), asStarted(guestUnit(cluster.name), 'ExecStop')]
+    const files = Object.fromEntries(
+      guestRouteFiles(cluster).map(({ path, content }) => [path, String(content)]),
+    )
+    const [up, down] = [
+      asStarted(guestUnit(cluster.name)),
+      asStarted(guestUnit(cluster.name), 'ExecStop'),
+    ]
     const show = "ip -4 route show proto 115 | sed 's/ dev .*//'"
+
     const script = `${up}; ${show}; sed -i 2,5d /etc/quorate/guest-*-pod-routes; ${up}; ${show}; ${down}; ${show}; echo end`
-    const { exit, output } = await runInside(root, files, ['/bin/sh', '-c', script], { address: '10.99.0.9' })
+    const { exit, output } = await runInside(root, files, ['/bin/sh', '-c', script], {
+      address: '10.99.0.9',
+    })
     const all = ['21', '22', '23', '31', '32'].map((n) => `10.244.${n}.0/24 via 10.99.0.${n}`)
+
     expect([exit, output.trim().split('\n')]).toEqual([0, [...all, all[0], 'end']])
   })
 })
 
 describe('the health gate of an API server', () => {
-  /** Accepts connections without responding, or responds like etcd. It replaces both programs, which this test does not cover. */
+  /**
+   * Accepts connections without responding, or responds like etcd. It replaces both programs, which
+   * this test does not cover.
+   */
   const server = String.raw`use IO::Socket::INET; my ($at, $port) = @ARGV;
 my $l = IO::Socket::INET->new(LocalAddr => $at, LocalPort => $port, Listen => 9, ReuseAddr => 1) or die; print "up\n"; close STDOUT;
 while (my $c = $l->accept) { if ($port == 2381) { while (sysread $c, my $q, 4096) { syswrite $c, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok" } } }`
   const connect = String.raw`use IO::Socket::INET; print IO::Socket::INET->new(PeerAddr => $ARGV[0], PeerPort => 6443, Timeout => 5) ? "open\n" : "$!\n"`
 
-  withProgram('/usr/sbin/nft')('rejects connections with the real nft while etcd does not respond, and leaves no rules', async () => {
-    const files = { ...filesOf(stacked(), 'cp-1'), '/run/server': server, '/run/connect': connect }
-    // A load balancer on the same machine listens at the same port of the virtual IP.
-    const script = `ip address add 10.99.0.10/32 dev lo
+  withProgram('/usr/sbin/nft')(
+    'rejects connections with the real nft while etcd does not respond, and leaves no rules',
+    async () => {
+      const files = {
+        ...filesOf(stacked(), 'cp-1'),
+        '/run/server': server,
+        '/run/connect': connect,
+      }
+
+      // A load balancer on the same machine listens at the same port of the virtual IP.
+      const script = `ip address add 10.99.0.10/32 dev lo
 asked() { for at in 10.99.0.21 10.99.0.10; do perl /run/connect $at; done; }
 until_is() { n=0; until [ "$(asked)" = "$1" ]; do n=$((n + 1)); [ $n -lt 100 ] || { echo "never '$1': $(asked)"; exit 1; }; sleep 0.1; done; echo "$1"; }
 perl /run/server 0.0.0.0 6443 & api=$!
@@ -560,24 +860,34 @@ open"
 kill $gate $api $etcd; wait 2>/dev/null
 nft delete table inet quorate_api_gate && nft list ruleset
 echo end`
-    const { exit, output } = await runInside(root, files, ['/bin/bash', '-c', script], { address: '10.99.0.21' })
-    const lines = output.split('\n').filter((line) => /^(open|Connection refused|rejecting|accepting|never|end|nft|table)/.test(line))
-    expect([exit, lines]).toEqual([
-      0,
-      [
-        ...['open', 'open'],
-        ...['Connection refused', 'open'],
-        ...['Connection refused', 'open'],
-        ...['open', 'open'],
-        ...['Connection refused', 'open'],
-        ...['open', 'open', 'end'],
-        'rejecting connections to the API server: etcd refuses connections',
-        'accepting connections again: etcd answers',
-        'rejecting connections to the API server: etcd did not answer for 0.3 s',
-        'accepting connections again: etcd answers',
-      ],
-    ])
-  })
+
+      const { exit, output } = await runInside(root, files, ['/bin/bash', '-c', script], {
+        address: '10.99.0.21',
+      })
+
+      const lines = output
+        .split('\n')
+        .filter((line) =>
+          /^(open|Connection refused|rejecting|accepting|never|end|nft|table)/.test(line),
+        )
+
+      expect([exit, lines]).toEqual([
+        0,
+        [
+          ...['open', 'open'],
+          ...['Connection refused', 'open'],
+          ...['Connection refused', 'open'],
+          ...['open', 'open'],
+          ...['Connection refused', 'open'],
+          ...['open', 'open', 'end'],
+          'rejecting connections to the API server: etcd refuses connections',
+          'accepting connections again: etcd answers',
+          'rejecting connections to the API server: etcd did not answer for 0.3 s',
+          'accepting connections again: etcd answers',
+        ],
+      ])
+    },
+  )
 })
 
 describe('the kubelet certificate script', () => {
@@ -586,34 +896,46 @@ describe('the kubelet certificate script', () => {
     '/var/lib/kubelet/pki/kubelet-client-issued.pem': 'issued\n',
     '/run/link': guestFile('services/kubelet-certificate.sh'),
   }
-  const run = async (script: string): Promise<string> =>
-    (await runInside(root, files, ['/bin/sh', '-c', `cd /var/lib/kubelet/pki; ${script}`])).output.trim()
 
-  it.skipIf(!allowed)('links the issued certificate first, keeps a renewed one, and links a newer one', async () => {
-    const issued = '/var/lib/kubelet/pki/kubelet-client-issued.pem'
-    const renewed = '/var/lib/kubelet/pki/kubelet-client-2027.pem'
-    expect(await run(`/run/link && ${link}`)).toBe(issued)
-    const renew = `/run/link; touch -d 2001-01-01 ${issued}; echo new > ${renewed}; ln -sfn ${renewed} kubelet-client-current.pem`
-    expect(await run(`${renew}; /run/link && ${link}`)).toBe(renewed)
-    expect(await run(`${renew}; touch -d '+1 hour' ${issued}; /run/link && ${link}`)).toBe(issued)
-    expect(await run(`ln -s /nowhere kubelet-client-current.pem; /run/link && ${link}`)).toBe(issued)
-  })
+  const run = async (script: string): Promise<string> =>
+    (
+      await runInside(root, files, ['/bin/sh', '-c', `cd /var/lib/kubelet/pki; ${script}`])
+    ).output.trim()
+
+  it.skipIf(!allowed)(
+    'links the issued certificate first, keeps a renewed one, and links a newer one',
+    async () => {
+      const issued = '/var/lib/kubelet/pki/kubelet-client-issued.pem'
+      const renewed = '/var/lib/kubelet/pki/kubelet-client-2027.pem'
+      expect(await run(`/run/link && ${link}`)).toBe(issued)
+
+      const renew = `/run/link; touch -d 2001-01-01 ${issued}; echo new > ${renewed}; ln -sfn ${renewed} kubelet-client-current.pem`
+      expect(await run(`${renew}; /run/link && ${link}`)).toBe(renewed)
+      expect(await run(`${renew}; touch -d '+1 hour' ${issued}; /run/link && ${link}`)).toBe(issued)
+      expect(await run(`ln -s /nowhere kubelet-client-current.pem; /run/link && ${link}`)).toBe(
+        issued,
+      )
+    },
+  )
 
   withProgram('/usr/bin/openssl')('replaces a certificate that is not valid now', async () => {
     const year = 365 * 86_400_000
-    const at = async (nowMs: number): Promise<string> => (await makeAuthority('kubelet', nowMs)).cert
+    const at = async (nowMs: number): Promise<string> => (await makeCa('kubelet', nowMs)).cert
     const valid = await at(Date.now())
+
     const outcomes: [string, string][] = [
       [await at(Date.now() + year), 'issued'],
       [await at(Date.now() - 11 * year), 'issued'],
       [await at(Date.now() - 5 * year), 'other'],
     ]
+
     for (const [other, expected] of outcomes) {
       const both = {
         ...files,
         '/var/lib/kubelet/pki/kubelet-client-issued.pem': valid,
         '/var/lib/kubelet/pki/kubelet-client-other.pem': other,
       }
+
       const script = `cd /var/lib/kubelet/pki; touch -d 2001-01-01 *issued.pem; ln -s kubelet-client-other.pem kubelet-client-current.pem; /run/link; ${link}`
       const { output } = await runInside(root, both, ['/bin/sh', '-c', script])
       expect(output).toContain(`kubelet-client-${expected}.pem`)

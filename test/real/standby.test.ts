@@ -15,7 +15,11 @@ if (!isPossible) console.warn('SKIPPED: keepalived needs root on Linux and the b
 
 const facts = balancerScript(stacked(), 'lb-2')
 const haproxy = 'haproxy -D -p /run/haproxy.pid -f /etc/haproxy/haproxy.cfg'
-/** Prints the facts of a standby that works, with another virtual IP, without its proxy, with it again, and with a frozen keepalived. */
+
+/**
+ * Prints the facts of a standby that works, with another virtual IP, without its proxy, with it
+ * again, and with a frozen keepalived.
+ */
 const life = `
 ${haproxy}
 keepalived --dont-fork --dont-respawn -p /run/parent.pid -r /run/vrrp.pid -f ${keepalivedConfigPath} > /dev/null 2>&1 &
@@ -29,18 +33,32 @@ kill -STOP $(cat /run/vrrp.pid); sleep 1; echo 1 > /run/keepalived-check; sleep 
 it.skipIf(!isPossible)(
   'the state of keepalived shows whether a standby works',
   async () => {
-    const config = renderKeepalived(stacked(), named(stacked(), 'lb-2'), timings['wide-area'], 'host0')
+    const config = renderKeepalived(
+      stacked(),
+      named(stacked(), 'lb-2'),
+      timings['wide-area'],
+      'host0',
+    )
+
     const files = {
       '/facts': facts,
       // There is no systemd in the namespace.
       '/usr/bin/systemctl': '#!/bin/sh\necho active\n',
-      '/etc/haproxy/haproxy.cfg': 'defaults\n mode http\n timeout client 5s\nfrontend alive\n bind 127.0.0.1:8404\n monitor-uri /ready\n',
+      '/etc/haproxy/haproxy.cfg':
+        'defaults\n mode http\n timeout client 5s\nfrontend alive\n bind 127.0.0.1:8404\n monitor-uri /ready\n',
       [keepalivedConfigPath]: config,
       [proxyHealthCheck]: guestFile('services/proxy-health-check.sh'),
       [`${libexec}/vrrp-state`]: guestFile('virtual-ip/keepalived/vrrp-state.sh'),
     }
-    const { output } = await runInside(root, files, ['sh', '-c', life], { address: '10.99.0.12', timeoutMs: 55_000 })
-    const seen = output.split(/^(?=unit )/m).map((text) => parseBalancer(stacked(), 'lb-2', text, []).facts)
+
+    const { output } = await runInside(root, files, ['sh', '-c', life], {
+      address: '10.99.0.12',
+      timeoutMs: 55_000,
+    })
+    const seen = output
+      .split(/^(?=unit )/m)
+      .map((text) => parseBalancer(stacked(), 'lb-2', text, []).facts)
+
     expect(seen.map((one) => one.standby)).toEqual([
       'ready',
       'ready',

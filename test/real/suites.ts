@@ -26,9 +26,13 @@ const packages = [
   'curl',
 ]
 
-/** A tree with the programs of a suite, unpacked once. Delete `tests/suites` in the cache to get newer ones. */
+/**
+ * A tree with the programs of a suite, unpacked once. Delete `tests/suites` in the cache to get
+ * newer ones.
+ */
 export const rootOfSuite = async (suite: string): Promise<string> => {
   const cache = openCache(join(cacheRoot(), 'tests/suites'))
-  const make = (dir: string) => unpackDebian(suite, packages, join(dir, 'root'), { onlyRelease: true })
+  const make = (dir: string) =>
+    unpackDebian(suite, packages, join(dir, 'root'), { onlyRelease: true })
   return join(await cache.produce(`${suite}-${keyOf(packages, process.arch)}`, make), 'root')
 }

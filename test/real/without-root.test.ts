@@ -1,5 +1,14 @@
 import { execFileSync } from 'node:child_process'
-import { chownSync, cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  chownSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { afterAll, afterEach, expect, it, vi } from 'vitest'
 import { unpackDebian, withDebianSource } from '../../src/bundle/debian-packages.js'
@@ -16,46 +25,62 @@ const { kubernetesVersion } = defaults
 const bundle = await findBundle({ kubernetesVersion })
 const nobody = 65_534
 
-it.skipIf(!bundle || !mayUnshare())('a user without root builds the bundle for existing hosts, with a working nft', async () => {
-  // The programs are taken over, because compiling them takes minutes.
-  const objects = join(dir, 'cache/objects')
-  mkdirSync(objects, { recursive: true })
-  for (const folder of new Set(Object.values(bundle?.binaries ?? {}).map(dirname)))
-    cpSync(folder, join(objects, basename(folder)), { recursive: true })
-  execFileSync('chown', ['-R', `${nobody}`, dir])
-  chownSync(dir, nobody, nobody)
-  // Everything is loaded as root, because others may not be able to read the clone.
-  const script = `import { cpSync } from 'node:fs'
+it.skipIf(!bundle || !mayUnshare())(
+  'a user without root builds the bundle for existing hosts, with a working nft',
+  async () => {
+    // The programs are taken over, because compiling them takes minutes.
+    const objects = join(dir, 'cache/objects')
+    mkdirSync(objects, { recursive: true })
+    for (const directory of new Set(Object.values(bundle?.binaries ?? {}).map(dirname)))
+      cpSync(directory, join(objects, basename(directory)), { recursive: true })
+    execFileSync('chown', ['-R', `${nobody}`, dir])
+    chownSync(dir, nobody, nobody)
+
+    // Everything is loaded as root, because others may not be able to read the clone.
+    const script = `import { cpSync } from 'node:fs'
 const { ensureBundle } = await import(${JSON.stringify(new URL('../../dist/bundle/ensure.js', import.meta.url))})
 cpSync(${JSON.stringify(new URL('../../bundle', import.meta.url).pathname)}, '${dir}/pins', { recursive: true })
 process.setgroups([]); process.setgid(${nobody}); process.setuid(${nobody})
 const options = { kubernetesVersion: '${kubernetesVersion}', source: '${bundle?.source}', forLab: false, pinsDir: '${dir}/pins', emit: () => {} }
 console.log(JSON.stringify(await ensureBundle(options)))`
-  writeFileSync(join(dir, 'build.mjs'), script)
-  const env = { ...process.env, HOME: dir, QUORATE_CACHE: join(dir, 'cache') }
-  const built = JSON.parse(execFileSync(process.execPath, ['build.mjs'], { cwd: dir, env, encoding: 'utf8' }))
-  expect(built.digest).toBe(bundle?.digest)
-  expect(readdirSync(objects).filter((label) => /^(rootfs|store)-/.test(label))).toEqual([])
 
-  const { archive } = built.images.find(({ reference }) => reference.includes('kube-proxy'))
-  const root = join(dir, 'image')
-  mkdirSync(root)
-  const [{ Layers }] = JSON.parse(execFileSync('tar', ['-xOf', archive, 'manifest.json'], { encoding: 'utf8' }))
-  execFileSync('sh', ['-c', 'tar -xOf "$1" "$2" | tar -xC "$3"', 'sh', archive, Layers[0], root])
-  const files = { '/proc/.keep': '', '/dev/.keep': '' }
-  expect(await runInside(root, files, ['/usr/sbin/nft', '--json', 'list', 'tables'])).toEqual({
-    exit: 0,
-    output: expect.stringContaining('metainfo'),
-  })
-  expect(existsSync(join(root, 'etc/protocols'))).toBe(true)
-})
+    writeFileSync(join(dir, 'build.mjs'), script)
+    const env = { ...process.env, HOME: dir, QUORATE_CACHE: join(dir, 'cache') }
+    const built = JSON.parse(
+      execFileSync(process.execPath, ['build.mjs'], { cwd: dir, env, encoding: 'utf8' }),
+    )
+
+    expect(built.digest).toBe(bundle?.digest)
+    expect(readdirSync(objects).filter((label) => /^(rootfs|store)-/.test(label))).toEqual([])
+
+    const { archive } = built.images.find(({ reference }) => reference.includes('kube-proxy'))
+    const root = join(dir, 'image')
+    mkdirSync(root)
+
+    const [{ Layers }] = JSON.parse(
+      execFileSync('tar', ['-xOf', archive, 'manifest.json'], { encoding: 'utf8' }),
+    )
+    execFileSync('sh', ['-c', 'tar -xOf "$1" "$2" | tar -xC "$3"', 'sh', archive, Layers[0], root])
+
+    const files = { '/proc/.keep': '', '/dev/.keep': '' }
+    expect(await runInside(root, files, ['/usr/sbin/nft', '--json', 'list', 'tables'])).toEqual({
+      exit: 0,
+      output: expect.stringContaining('metainfo'),
+    })
+    expect(existsSync(join(root, 'etc/protocols'))).toBe(true)
+  },
+)
 
 it('the keys of Debian 11 are sufficient for Debian 13, and other keys are named as the cause', async () => {
   const old = join(dir, 'old-keys')
   await unpackDebian('bookworm', ['debian-archive-keyring'], old, { onlyRelease: true })
   const keys = (name: string) => join(old, `usr/share/keyrings/debian-archive-${name}.gpg`)
   vi.stubEnv('QUORATE_DEBIAN_KEYRING', keys('bullseye-automatic'))
-  expect(await withDebianSource('trixie', {}, async ({ keyring }) => keyring)).not.toBe(keys('bullseye-automatic'))
+
+  expect(await withDebianSource('trixie', {}, async ({ keyring }) => keyring)).not.toBe(
+    keys('bullseye-automatic'),
+  )
+
   vi.stubEnv('QUORATE_DEBIAN_KEYRING', keys('removed-keys'))
   await expect(withDebianSource('trixie', {}, async () => {})).rejects.toMatchObject({
     problem: { code: problemCodes['debian-keys-too-old'] },
@@ -64,7 +89,13 @@ it('the keys of Debian 11 are sufficient for Debian 13, and other keys are named
 
 it('a mirror that does not answer is named without its password', async () => {
   vi.stubEnv('QUORATE_DEBIAN_MIRROR', 'http://user:secret@127.0.0.1:1/debian')
-  const { problem } = await unpackDebian('bookworm', ['netbase'], join(dir, 'none')).catch((error) => error)
-  expect(problem).toMatchObject({ code: problemCodes['debian-packages-failed'], data: { mirror: 'http://127.0.0.1:1/debian' } })
+  const { problem } = await unpackDebian('bookworm', ['netbase'], join(dir, 'none')).catch(
+    (error) => error,
+  )
+
+  expect(problem).toMatchObject({
+    code: problemCodes['debian-packages-failed'],
+    data: { mirror: 'http://127.0.0.1:1/debian' },
+  })
   expect(JSON.stringify(problem)).not.toContain('secret')
 })

@@ -7,7 +7,11 @@ import { decrypterFor } from '../../src/backup/keys.js'
 import { type Unpacked, unpack } from '../../src/backup/unpack.js'
 import { releasesRecord } from '../../src/features/addons/steps/releases.js'
 import { reconcileBuiltIn, reconcileManifests } from '../../src/features/addons/steps/sets.js'
-import { encryptionName, parseEncryption, renderEncryptionConfig } from '../../src/features/encryption/render.js'
+import {
+  encryptionName,
+  parseEncryption,
+  renderEncryptionConfig,
+} from '../../src/features/encryption/render.js'
 import { runProcess } from '../../src/machine/process.js'
 import { onThisComputer } from '../../src/machine/workplace.js'
 import type { Cluster } from '../../src/model/cluster.js'
@@ -22,86 +26,123 @@ import { backupOf, filesIn, fixture, recordedReleases, unpackTo } from './fixtur
 
 const [etcd, apiServer] = [etcdBinary(), apiServerBinary()]
 
-describe.skipIf(!etcd || !apiServer).each(recordedReleases)('the backup of %s, in a real etcd and API server', (release) => {
-  const etcdutl = join(dirname(etcd ?? ''), 'etcdutl')
-  let root: string
-  let saved: Unpacked
-  let store: EtcdCluster
-  let server: ApiServer
-  const snapshot = () => ({ name: 'backup', path: join(root, 'etcd.db'), withWorkplace: onThisComputer({ etcd, etcdutl }) })
+describe.skipIf(!etcd || !apiServer).each(recordedReleases)(
+  'the backup of %s, in a real etcd and API server',
+  (release) => {
+    const etcdutl = join(dirname(etcd ?? ''), 'etcdutl')
+    let root: string
+    let saved: Unpacked
+    let store: EtcdCluster
+    let server: ApiServer
 
-  beforeAll(async () => {
-    root = unpackTo(mkdtempSync(join(tmpdir(), 'quorate-released-')), fixture(release, 'lab.tar.gz'))
-    const { name, path } = snapshot()
-    saved = await unpack(createReadStream(backupOf(release)), await decrypterFor({}, root), { name, snapshotPath: path })
-    // Only the backup may supply the keys of Secrets.
-    rmSync(join(root, 'labs/recorded/cluster'), { recursive: true })
-
-    store = await EtcdCluster.start(etcd, 1)
-    await store.kill(0)
-    const [{ name: member, peerUrl }] = store.members
-    const data = join(store.directory, member)
-    rmSync(data, { recursive: true })
-    const flags = [
-      `--name=${member}`,
-      `--data-dir=${data}`,
-      `--initial-cluster=${member}=${peerUrl}`,
-      `--initial-advertise-peer-urls=${peerUrl}`,
-    ]
-    await runProcess([etcdutl, 'snapshot', 'restore', path, ...flags])
-    store.restart(0)
-
-    const config = join(root, 'encryption.yaml')
-    writeFileSync(config, renderEncryptionConfig(parseEncryption(saved.texts[encryptionName], encryptionName)))
-    server = await ApiServer.start(apiServer, store, { 'encryption-provider-config': config })
-  })
-  afterAll(async () => {
-    await server?.stop()
-    await store?.stop()
-    rmSync(root, { recursive: true })
-  })
-
-  /** The context of a step that applies the cluster in the backup, with these manifests. */
-  const contextWith = (manifests: string[], more: Partial<Cluster> = {}) => {
-    const cluster = { ...clusterIn(saved), addons: { manifests }, ...more }
-    return contextOn(server, cluster.addons, { cluster, inService: async () => true })
-  }
-  const deleted = ({ differences }: Effects): string[] => differences.flatMap(({ of, action }) => (action === 'delete' ? [of] : []))
-
-  it('has the data that its manifest describes', () => compareContent(saved.manifest, snapshot()))
-
-  it('has an encrypted Secret, which its keys decrypt', async () => {
-    const { kvs } = await store.client(0).range('/registry/secrets/default/settings')
-    expect(kvs[0].value.toString('latin1')).toMatch(/^k8s:enc:secretbox:v1:quorate-/)
-    expect(kvs[0].value.includes('sesame')).toBe(false)
-    expect(atob((await server.client.get('/api/v1/namespaces/default/secrets/settings')).data.word)).toBe('sesame')
-  })
-
-  it('has the record of its manifest, so an edit is kept and an object that leaves is deleted', async () => {
-    const manifests = filesIn(root).flatMap((path) => (path.endsWith('objects.yaml') ? [join(root, path)] : []))
-    expect(await reconcileManifests.observe(contextWith(manifests), '')).toMatchObject({
-      state: 'done',
-      edits: [{ of: 'ConfigMap default/settings', kept: true }],
+    const snapshot = () => ({
+      name: 'backup',
+      path: join(root, 'etcd.db'),
+      withWorkplace: onThisComputer({ etcd, etcdutl }),
     })
-    expect(deleted(await reconcileManifests.observe(contextWith([]), ''))).toEqual([
-      'ConfigMap default/settings',
-      'Secret default/settings',
-    ])
-  })
 
-  it('has the record of the built-in add-ons, so they can be switched off', async () => {
-    const seen = await reconcileBuiltIn.observe(contextWith([], { metrics: { enabled: false } }), '')
-    expect(deleted(seen)).toContain('ServiceAccount kube-system/quorate-metrics')
-    expect(seen.losses).toEqual([])
-  })
+    beforeAll(async () => {
+      root = unpackTo(
+        mkdtempSync(join(tmpdir(), 'quorate-released-')),
+        fixture(release, 'lab.tar.gz'),
+      )
 
-  it('has the record of its chart', async () => {
-    expect([...(await readRecord(server.client, releasesRecord)).values()]).toMatchObject([{ metadata: { name: 'app' }, revision: 1 }])
-  })
+      const { name, path } = snapshot()
+      saved = await unpack(createReadStream(backupOf(release)), await decrypterFor({}, root), {
+        name,
+        snapshotPath: path,
+      })
 
-  it("has the record of quorate's own objects, none of which counts as edited", async () => {
-    const context = contextWith([])
-    expect([...(await readRecord(server.client, clusterSet(context).record)).keys()]).toContain('Deployment kube-system/coredns')
-    expect((await declareObjects.observe(context, '')).edits).toBeUndefined()
-  })
-})
+      // Only the backup may supply the keys of Secrets.
+      rmSync(join(root, 'labs/recorded/cluster'), { recursive: true })
+
+      store = await EtcdCluster.start(etcd, 1)
+      await store.kill(0)
+
+      const [{ name: member, peerUrl }] = store.members
+      const data = join(store.directory, member)
+      rmSync(data, { recursive: true })
+
+      const flags = [
+        `--name=${member}`,
+        `--data-dir=${data}`,
+        `--initial-cluster=${member}=${peerUrl}`,
+        `--initial-advertise-peer-urls=${peerUrl}`,
+      ]
+
+      await runProcess([etcdutl, 'snapshot', 'restore', path, ...flags])
+      store.restart(0)
+
+      const config = join(root, 'encryption.yaml')
+      writeFileSync(
+        config,
+        renderEncryptionConfig(parseEncryption(saved.texts[encryptionName], encryptionName)),
+      )
+      server = await ApiServer.start(apiServer, store, { 'encryption-provider-config': config })
+    })
+
+    afterAll(async () => {
+      await server?.stop()
+      await store?.stop()
+      rmSync(root, { recursive: true })
+    })
+
+    /** The context of a step that applies the cluster in the backup, with these manifests. */
+    const contextWith = (manifests: string[], more: Partial<Cluster> = {}) => {
+      const cluster = { ...clusterIn(saved), addons: { manifests }, ...more }
+      return contextOn(server, cluster.addons, { cluster, inService: async () => true })
+    }
+
+    const deleted = ({ differences }: Effects): string[] =>
+      differences.flatMap(({ of, action }) => (action === 'delete' ? [of] : []))
+
+    it('has the data that its manifest describes', () => compareContent(saved.manifest, snapshot()))
+
+    it('has an encrypted Secret, which its keys decrypt', async () => {
+      const { kvs } = await store.client(0).range('/registry/secrets/default/settings')
+      expect(kvs[0].value.toString('latin1')).toMatch(/^k8s:enc:secretbox:v1:quorate-/)
+      expect(kvs[0].value.includes('sesame')).toBe(false)
+      expect(
+        atob((await server.client.get('/api/v1/namespaces/default/secrets/settings')).data.word),
+      ).toBe('sesame')
+    })
+
+    it('has the record of its manifest, so an edit is kept and an object that leaves is deleted', async () => {
+      const manifests = filesIn(root).flatMap((path) =>
+        path.endsWith('objects.yaml') ? [join(root, path)] : [],
+      )
+      expect(await reconcileManifests.observe(contextWith(manifests), '')).toMatchObject({
+        state: 'done',
+        edits: [{ of: 'ConfigMap default/settings', kept: true }],
+      })
+      expect(deleted(await reconcileManifests.observe(contextWith([]), ''))).toEqual([
+        'ConfigMap default/settings',
+        'Secret default/settings',
+      ])
+    })
+
+    it('has the record of the built-in add-ons, so they can be switched off', async () => {
+      const seen = await reconcileBuiltIn.observe(
+        contextWith([], { metrics: { enabled: false } }),
+        '',
+      )
+
+      expect(deleted(seen)).toContain('ServiceAccount kube-system/quorate-metrics')
+      expect(seen.losses).toEqual([])
+    })
+
+    it('has the record of its chart', async () => {
+      expect([...(await readRecord(server.client, releasesRecord)).values()]).toMatchObject([
+        { metadata: { name: 'app' }, revision: 1 },
+      ])
+    })
+
+    it("has the record of quorate's own objects, none of which counts as edited", async () => {
+      const context = contextWith([])
+      expect([...(await readRecord(server.client, clusterSet(context).record)).keys()]).toContain(
+        'Deployment kube-system/coredns',
+      )
+      expect((await declareObjects.observe(context, '')).edits).toBeUndefined()
+    })
+  },
+)

@@ -3,22 +3,25 @@ import { mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Event } from '../../src/model/event.js'
 
-export const fixture = (...path: string[]): string => join(import.meta.dirname, '../fixtures/releases', ...path)
+export const fixture = (...path: string[]): string =>
+  join(import.meta.dirname, '../fixtures/releases', ...path)
 
-/** Returns the folder. */
-export const unpackTo = (folder: string, archive: string): string => {
-  mkdirSync(folder, { recursive: true })
-  execFileSync('tar', ['--no-same-owner', '-xzf', archive, '-C', folder])
-  return folder
+/** Returns the directory. */
+export const unpackTo = (directory: string, archive: string): string => {
+  mkdirSync(directory, { recursive: true })
+  execFileSync('tar', ['--no-same-owner', '-xzf', archive, '-C', directory])
+  return directory
 }
 
-export const filesIn = (folder: string): string[] =>
-  readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter((path) => statSync(join(folder, path)).isFile())
+export const filesIn = (directory: string): string[] =>
+  readdirSync(directory, { recursive: true, encoding: 'utf8' }).filter((path) =>
+    statSync(join(directory, path)).isFile(),
+  )
 
 /** Without their paths, which a migration may change. */
-export const contents = (folder: string): string[] =>
-  filesIn(folder)
-    .map((path) => readFileSync(join(folder, path), 'utf8'))
+export const contents = (directory: string): string[] =>
+  filesIn(directory)
+    .map((path) => readFileSync(join(directory, path), 'utf8'))
     .filter(Boolean)
     .sort()
 

@@ -1,4 +1,7 @@
-/** Makes the fixtures of a release on real machines. ../fixtures/releases/README.md says how to run it. */
+/**
+ * Makes the fixtures of a release on real machines. ../fixtures/releases/README.md says how to run
+ * it.
+ */
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
@@ -14,21 +17,38 @@ import { surfaceOf } from '../releases/surface.js'
 const out = resolve('.quorate/release')
 mkdirSync(out, { recursive: true })
 
-const pack = (name: string, folder: string, ...words: string[]): void => {
-  execFileSync('tar', ['--sort=name', '-I', 'gzip -9', '-cf', join(out, `${name}.tar.gz`), '-C', folder, ...words])
+const pack = (name: string, directory: string, ...words: string[]): void => {
+  execFileSync('tar', [
+    '--sort=name',
+    '-I',
+    'gzip -9',
+    '-cf',
+    join(out, `${name}.tar.gz`),
+    '-C',
+    directory,
+    ...words,
+  ])
 }
 
-/** What quorate keeps on a machine, and the files that it has records of. Programs and images are left out. */
-const packMachine = async (name: string, sh: (script: string) => Promise<string>): Promise<void> => {
+/**
+ * What quorate keeps on a machine, and the files that it has records of. Programs and images are
+ * left out.
+ */
+const packMachine = async (
+  name: string,
+  sh: (script: string) => Promise<string>,
+): Promise<void> => {
   const script = `set -e; cd /
 { find etc/quorate etc/kubernetes var/lib/quorate -path var/lib/quorate/install -prune -o ! -type d -print
   find var/lib/quorate/written -type f -printf '%P\\n' | while read -r path; do [ ! -e "$path" ] || echo "$path"; done
 } | sort -u | tar -czf /tmp/recorded.tar.gz -T -
 base64 /tmp/recorded.tar.gz`
+
   writeFileSync(join(out, `${name}.tar.gz`), Buffer.from(await sh(script), 'base64'))
 }
 
-it('surface', async () => writeFileSync(join(out, 'surface.txt'), `${(await surfaceOf(resolve('.'))).join('\n')}\n`))
+it('surface', async () =>
+  writeFileSync(join(out, 'surface.txt'), `${(await surfaceOf(resolve('.'))).join('\n')}\n`))
 
 describe('lab', () => {
   const name = 'recorded'
@@ -41,7 +61,9 @@ describe('lab', () => {
     '--exclude',
     `labs/${name}/registry.*`,
   ]
-  const packState = (archive: string): void => pack(archive, lab.state, ...withoutMachines, '--exclude', 'drills', '.')
+
+  const packState = (archive: string): void =>
+    pack(archive, lab.state, ...withoutMachines, '--exclude', 'drills', '.')
 
   it('is built, edited, saved, drilled and interrupted', async () => {
     const metadata = { name: 'settings', namespace: 'default' }
@@ -50,9 +72,14 @@ describe('lab', () => {
       { apiVersion: 'v1', kind: 'Secret', metadata, stringData: { word: 'sesame' } },
     ]
     const manifest = lab.write('objects', objects.map((object) => stringify(object)).join('---\n'))
+
     mkdirSync(join(lab.cwd, 'chart/templates'), { recursive: true })
     lab.write('chart/Chart', stringify({ apiVersion: 'v2', name: 'app', version: '1.0.0' }))
-    lab.write('chart/templates/app', stringify({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'app' } }))
+    lab.write(
+      'chart/templates/app',
+      stringify({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'app' } }),
+    )
+
     const spec = {
       security: { profile: 'hardened' },
       metrics: { enabled: true },
@@ -66,16 +93,27 @@ describe('lab', () => {
         ipv6Address: `fd00:10:99::2${n}`,
       })),
     }
+
     const file = lab.file(name, spec)
     process.env.PATH = `${dirname(await findHelm())}:${process.env.PATH}`
     await lab.ok(['up', file, '--source', 'modules'])
-    await lab.ok(['image', 'load', '--file', file, '--name', 'example.com/app:1', makeImage(lab.cwd).archive])
+
+    await lab.ok([
+      'image',
+      'load',
+      '--file',
+      file,
+      '--name',
+      'example.com/app:1',
+      makeImage(lab.cwd).archive,
+    ])
 
     await lab.kubectl(file, 'patch', 'configmap', 'settings', '-p', '{"data":{"colour":"red"}}')
     await lab.ok(['backup', 'create', file, '--to', out])
 
     const { exit, err } = await lab.run(['drill', file, '--only', 'etcd-leader-kill'])
     expect([0, 4], err).toContain(exit)
+
     pack('drill', lab.state, 'drills')
     packState('lab')
     await lab.ssh(file, 'cp-1', "echo '# by hand' >> /etc/haproxy/haproxy.cfg")

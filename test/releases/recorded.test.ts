@@ -7,7 +7,7 @@ import { sha256 } from '../../src/base/sha256.js'
 import { loadClusterFile } from '../../src/config/load.js'
 import { activityOf, reduceActivity } from '../../src/dashboard/server/activity.js'
 import { reportLister } from '../../src/dashboard/server/reports.js'
-import { judgeRun } from '../../src/drill/judge-run.js'
+import { evaluateRun } from '../../src/drill/judge-run.js'
 import { reportHtml } from '../../src/drill/report/html.js'
 import { parseReport } from '../../src/drill/report/json.js'
 import { readEncryption } from '../../src/features/encryption/render.js'
@@ -22,7 +22,7 @@ import { parseChange } from '../../src/operate/state/change-record.js'
 import { readObserved } from '../../src/operate/state/observed.js'
 import { findRecordedHost } from '../../src/operate/state/recorded-hosts.js'
 import { drillsOf, journalOf, lockOf, placeOfName, stateOf } from '../../src/operate/state/state.js'
-import { authoritiesDigest } from '../../src/pki/authorities.js'
+import { casDigest } from '../../src/pki/authorities.js'
 import { findPki } from '../../src/pki/pki.js'
 import { exportLeaves } from '../../src/pki/share-leaves.js'
 import { appliedPath, intendedPath, sharedLeavesPath } from '../../src/render/identity.js'
@@ -30,7 +30,15 @@ import { takeLock } from '../../src/run/lock.js'
 import { compare } from '../../src/steps/edits/compare.js'
 import { readVersions } from '../../src/steps/edits/last-written.js'
 import { newStateForEachTest, root } from '../operate/state-root.js'
-import { backupOf, contents, eventsIn, filesIn, fixture, recordedReleases, unpackTo } from './fixtures.js'
+import {
+  backupOf,
+  contents,
+  eventsIn,
+  filesIn,
+  fixture,
+  recordedReleases,
+  unpackTo,
+} from './fixtures.js'
 
 newStateForEachTest()
 
@@ -38,22 +46,33 @@ describe.each(recordedReleases)('%s', (release) => {
   const archive = (name: string): string => fixture(release, `${name}.tar.gz`)
   const jsonIn = (path: string) => JSON.parse(readFileSync(path, 'utf8'))
 
-  /** The archives of the kubeadm cluster have the owner's folder, with the state directory in it. */
+  /**
+   * The archives of the kubeadm cluster have the owner's directory, with the state directory in it.
+   */
   const open = (name: string) => {
     unpackTo(root, archive(name))
-    const [cluster, place] = name.startsWith('lab') ? (['recorded', 'lab'] as const) : (['shop', 'hosts'] as const)
+    const [cluster, place] = name.startsWith('lab')
+      ? (['recorded', 'lab'] as const)
+      : (['shop', 'hosts'] as const)
     if (place === 'hosts') vi.stubEnv('QUORATE_STATE', join(root, 'state'))
+
     const before = contents(root)
     expect(placeOfName(cluster)).toBe(place)
     expect(contents(root)).toEqual(before)
+
     return { state: stateOf(cluster, place), journal: journalOf(cluster, place) }
   }
 
   /** Reads the files of a machine by their paths there. */
   const openMachine = (name: string) => {
-    const folder = unpackTo(join(root, 'machine'), archive(name))
-    const read = async (path: string) => (existsSync(join(folder, path)) ? readFileSync(join(folder, path), 'utf8') : undefined)
-    return { read, recorded: filesIn(join(folder, 'var/lib/quorate/written')).map((path) => `/${path}`) }
+    const directory = unpackTo(join(root, 'machine'), archive(name))
+    const read = async (path: string) =>
+      existsSync(join(directory, path)) ? readFileSync(join(directory, path), 'utf8') : undefined
+
+    return {
+      read,
+      recorded: filesIn(join(directory, 'var/lib/quorate/written')).map((path) => `/${path}`),
+    }
   }
 
   it.each([
@@ -65,15 +84,19 @@ describe.each(recordedReleases)('%s', (release) => {
     const activities = [...new Set(events.map(({ run }) => run))].map((id) =>
       activityOf(events.filter(({ run }) => run === id).reduce(reduceActivity, undefined), false),
     )
+
     expect(activities.map(({ verb, state }) => `${verb} ${state}`)).toEqual(runs)
   })
 
-  it.each(['lab', 'adopted', 'taken-over'])('the state %s has its last change with all fields, and no open one', async (name) => {
-    const { state } = open(name)
-    expect(await readApplied(state)).toMatchObject(jsonIn(state.cluster))
-    expect(await readIntended(state)).toBeUndefined()
-    expect(await readObserved(state)).toBeUndefined()
-  })
+  it.each(['lab', 'adopted', 'taken-over'])(
+    'the state %s has its last change with all fields, and no open one',
+    async (name) => {
+      const { state } = open(name)
+      expect(await readApplied(state)).toMatchObject(jsonIn(state.cluster))
+      expect(await readIntended(state)).toBeUndefined()
+      expect(await readObserved(state)).toBeUndefined()
+    },
+  )
 
   describe.each([
     ['lab', ['/etc/haproxy/haproxy.cfg']],
@@ -82,14 +105,24 @@ describe.each(recordedReleases)('%s', (release) => {
     it('have the same keys and certificates, so none is issued again', async () => {
       const { state } = open(name)
       const { cluster, at, authorities, certificates } = await readApplied(state)
-      expect([await authoritiesDigest(state.pki, cluster.etcd), sha256(await exportLeaves(state.pki))]).toEqual([authorities, certificates])
+      expect([
+        await casDigest(state.pki, cluster.etcd),
+        sha256(await exportLeaves(state.pki)),
+      ]).toEqual([authorities, certificates])
+
       const pki = await findPki(state.pki, { now: () => Date.parse(at) })
       const files = await pki.filesFor(
         cluster,
         cluster.machines.find((machine) => machine.name === 'cp-1'),
       )
-      const keys = files.filter(({ path }) => /^\/etc\/(kubernetes\/(pki\/|encryption-keys)|quorate\/cluster$)/.test(path))
-      expect(keys.map(({ path }) => path)).toEqual(expect.arrayContaining(['/etc/kubernetes/pki/apiserver.key', '/etc/quorate/cluster']))
+      const keys = files.filter(({ path }) =>
+        /^\/etc\/(kubernetes\/(pki\/|encryption-keys)|quorate\/cluster$)/.test(path),
+      )
+
+      expect(keys.map(({ path }) => path)).toEqual(
+        expect.arrayContaining(['/etc/kubernetes/pki/apiserver.key', '/etc/quorate/cluster']),
+      )
+
       const { read } = openMachine(`${name}-machine`)
       for (const { path, content } of keys) expect(await read(path), path).toBe(content)
     })
@@ -97,11 +130,18 @@ describe.each(recordedReleases)('%s', (release) => {
     it('tell an edited file from those that the release wrote', async () => {
       const machine = openMachine(`${name}-machine`)
       expect(machine.recorded).toEqual(
-        expect.arrayContaining(['/etc/kubernetes/manifests/kube-apiserver.yaml', '/etc/kubernetes/kubeadm.yaml']),
+        expect.arrayContaining([
+          '/etc/kubernetes/manifests/kube-apiserver.yaml',
+          '/etc/kubernetes/kubeadm.yaml',
+        ]),
       )
+
       const results = await Promise.all(
-        machine.recorded.map(async (path) => compare(path, { ...(await readVersions(machine, path)), wanted: 'a later version\n' })),
+        machine.recorded.map(async (path) =>
+          compare(path, { ...(await readVersions(machine, path)), desired: 'a later version\n' }),
+        ),
       )
+
       expect(results.flatMap(({ edit }) => edit?.of ?? [])).toEqual(edited)
       expect(results.filter(({ setAside }) => setAside)).toHaveLength(edited.length)
     })
@@ -112,44 +152,63 @@ describe.each(recordedReleases)('%s', (release) => {
       const { state } = open('lab')
       const { forms, keys } = await readEncryption(state.pki)
       expect(keys.map(({ name }) => name)).toEqual(forms)
-      expect(await openMachine('lab-machine').read('/etc/kubernetes/quorate/hardened-encryption.yaml')).toContain(keys[0].secret)
+      expect(
+        await openMachine('lab-machine').read('/etc/kubernetes/quorate/hardened-encryption.yaml'),
+      ).toContain(keys[0].secret)
     })
 
     it('has its image, with every part', async () => {
-      const { images: folder } = open('lab').state
-      const { images } = await readLoaded(folder)
-      expect(images.map(({ name, parts }) => [name, parts.length])).toEqual([['example.com/app:1', 3]])
-      expect((await readImage(folder, images[0].digest)).top.digest).toBe(images[0].digest)
-      for (const part of images[0].parts) expect(`sha256:${sha256(readFileSync(blobPath(folder, part)))}`).toBe(part)
+      const { images: directory } = open('lab').state
+      const { images } = await readLoaded(directory)
+      expect(images.map(({ name, parts }) => [name, parts.length])).toEqual([
+        ['example.com/app:1', 3],
+      ])
+      expect((await readImage(directory, images[0].digest)).top.digest).toBe(images[0].digest)
+      for (const part of images[0].parts)
+        expect(`sha256:${sha256(readFileSync(blobPath(directory, part)))}`).toBe(part)
     })
 
     it('continues the change of a killed command, whose lock is free', async () => {
       const { state } = open('lab-interrupted')
       expect(await readIntended(state)).toMatchObject({ ...jsonIn(state.intended), generation: 2 })
       expect((await readApplied(state)).cluster.kubelet).toBeUndefined()
-      expect((await findTarget('recorded', () => {})).cluster.kubelet).toEqual({ config: { maxPods: 99 } })
+      expect((await findTarget('recorded', () => {})).cluster.kubelet).toEqual({
+        config: { maxPods: 99 },
+      })
       expect(existsSync(lockOf('recorded', 'lab'))).toBe(true)
+
       await (await takeLock(lockOf('recorded', 'lab'), 'up', () => new Date())).release()
     })
 
     it('has a backup that is listed and opens', async () => {
       open('lab')
       expect(await listBackups(fixture(release))).toMatchObject([{ cluster: 'recorded' }])
-      expect(Object.keys((await verifyBackup(backupOf(release), {})).files)).toContain('encryption-keys.json')
+      expect(Object.keys((await verifyBackup(backupOf(release), {})).files)).toContain(
+        'encryption-keys.json',
+      )
     })
 
-    it('has a drill that is judged as then, and a report that is listed and drawn', async () => {
+    it('has a drill that is evaluated as then, and a report that is listed and drawn', async () => {
       unpackTo(root, archive('drill'))
       const drills = drillsOf('recorded', 'lab')
       const [id] = readdirSync(drills)
-      const stored = parseReport(readFileSync(join(drills, id, 'report.json'), 'utf8'), 'report.json')
-      const { report, complete } = await judgeRun(join(drills, id), {
+      const stored = parseReport(
+        readFileSync(join(drills, id, 'report.json'), 'utf8'),
+        'report.json',
+      )
+      const { report, complete } = await evaluateRun(join(drills, id), {
         now: Date.parse(stored.startedAt),
         against: { report: stored, name: 'then' },
       })
+
       const results = ({ faults }: typeof report) =>
         faults.map(({ id, verdict, measured, safety }) => [id, verdict, measured, safety.verdict])
-      expect(stored.faults.map((fault) => fault.id)).toEqual(['no-fault', 'etcd-leader-kill', 'quorum-lost'])
+
+      expect(stored.faults.map((fault) => fault.id)).toEqual([
+        'no-fault',
+        'etcd-leader-kill',
+        'quorum-lost',
+      ])
       expect([complete, results(report)]).toMatchObject([true, results(stored)])
       expect(await reportLister(drills)()).toMatchObject({ reports: [{ id }], troubles: [] })
       expect(reportHtml(stored)).toContain(stored.faults[1].title)
@@ -163,8 +222,14 @@ describe.each(recordedReleases)('%s', (release) => {
       const found = await readObserved(state)
       expect(found).toMatchObject({ cluster: { ...cluster, observed }, credentials })
       expect(found.cluster.machines.map(({ name }) => name)).toEqual(['cp-1', 'w-1'])
-      expect(new X509Certificate(found.credentials.api.cert).checkIssued(new X509Certificate(found.credentials.api.ca))).toBe(true)
-      await expect(findTarget('shop', () => {})).rejects.toMatchObject({ problem: { code: problemCodes['cluster-only-observed'] } })
+      expect(
+        new X509Certificate(found.credentials.api.cert).checkIssued(
+          new X509Certificate(found.credentials.api.ca),
+        ),
+      ).toBe(true)
+      await expect(findTarget('shop', () => {})).rejects.toMatchObject({
+        problem: { code: problemCodes['cluster-only-observed'] },
+      })
     })
 
     it('waits for its takeover after adopt', async () => {
@@ -177,10 +242,19 @@ describe.each(recordedReleases)('%s', (release) => {
     it.each(['adopted', 'taken-over'])('has a file that describes it when %s', async (name) => {
       const withoutDns = () => expect.unreachable('the address of each host is recorded')
       const { state } = open(name)
-      const { cluster, problems } = await loadClusterFile(join(root, 'shop.yaml'), findRecordedHost('hosts', withoutDns))
+      const { cluster, problems } = await loadClusterFile(
+        join(root, 'shop.yaml'),
+        findRecordedHost('hosts', withoutDns),
+      )
+
       expect(problems.filter(({ severity }) => severity === 'error')).toEqual([])
+
       // The record has the full paths of the files that the cluster file names.
-      const recorded = JSON.stringify((await readApplied(state)).cluster).replace(/\/var\/tmp\/quorate-lab-\w+\/owner-\w+/g, root)
+      const recorded = JSON.stringify((await readApplied(state)).cluster).replace(
+        /\/var\/tmp\/quorate-lab-\w+\/owner-\w+/g,
+        root,
+      )
+
       expect(cluster).toEqual(JSON.parse(recorded))
     })
 
@@ -190,14 +264,24 @@ describe.each(recordedReleases)('%s', (release) => {
       const applied = await readApplied(state)
       expect(await readTakeover(state)).toBeUndefined()
       expect(parseChange(await read(appliedPath), appliedPath)).toEqual(applied)
-      expect(parseChange(await read(intendedPath), intendedPath).generation).toBe(applied.generation)
+      expect(parseChange(await read(intendedPath), intendedPath).generation).toBe(
+        applied.generation,
+      )
       expect(await read(sharedLeavesPath)).toBe(await exportLeaves(state.pki))
     })
 
     it('has the backup from before the takeover', async () => {
       const { state } = open('taken-over')
-      const manifest = await verifyBackup(join(state.dir, 'snapshots/before-takeover.tar.gz.age'), {})
-      expect(manifest).toMatchObject({ cluster: 'shop', place: 'hosts', versions: { kubernetes: 'v1.34.3' } })
+      const manifest = await verifyBackup(
+        join(state.dir, 'snapshots/before-takeover.tar.gz.age'),
+        {},
+      )
+
+      expect(manifest).toMatchObject({
+        cluster: 'shop',
+        place: 'hosts',
+        versions: { kubernetes: 'v1.34.3' },
+      })
     })
   })
 })

@@ -1,5 +1,12 @@
 import { execFileSync } from 'node:child_process'
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import { describe, expect, it } from 'vitest'
@@ -9,9 +16,9 @@ import { readPins, select } from '../../src/bundle/pins.js'
 import { verifyObjects } from '../../src/bundle/verify.js'
 import { loadCluster, loadClusterFile } from '../../src/config/load.js'
 import { toYaml } from '../../src/config/to-yaml.js'
-import { judgeRun } from '../../src/drill/judge-run.js'
+import { evaluateRun } from '../../src/drill/judge-run.js'
 import { parseReport } from '../../src/drill/report/json.js'
-import { hasEtcdPod, topologyOf } from '../../src/model/cluster.js'
+import { getTopology, hasEtcdPod } from '../../src/model/cluster.js'
 import { verifyBackup } from '../../src/operate/commands/backup.js'
 import { readApplied } from '../../src/operate/state/applied.js'
 import { migrateState } from '../../src/operate/state/migrations/directory.js'
@@ -23,6 +30,7 @@ import { newStateForEachTest, root } from '../operate/state-root.js'
 import { backupOf, contents, fixture, unpackTo } from './fixtures.js'
 
 newStateForEachTest()
+
 const unpack = (release: string, to = root) => {
   mkdirSync(join(to, 'labs/demo'), { recursive: true })
   unpackTo(to, fixture(release, 'state.tar.gz'))
@@ -36,9 +44,16 @@ describe.each(['713051b', '91f987d'])('the state of %s', (release) => {
     unpack(release)
     const before = contents(root)
     expect(placeOfName(name)).toBe(place)
+
     const state = stateOf(name, place)
     const { cluster } = await loadClusterFile(fixture(release, `${name}.yaml`))
-    const { versionByDefault: _, kubernetesVersion: __, machines: ___, ...fields } = cluster ?? expect.unreachable()
+    const {
+      versionByDefault: _,
+      kubernetesVersion: __,
+      machines: ___,
+      ...fields
+    } = cluster ?? expect.unreachable()
+
     expect((await readApplied(state))?.cluster).toMatchObject({
       ...fields,
       kubernetesVersion: release === '713051b' ? 'v1.36.3' : 'v1.37.3',
@@ -52,17 +67,25 @@ describe.each(['713051b', '91f987d'])('the state of %s', (release) => {
     unpack(release)
     const { cluster = expect.unreachable() } = await loadClusterFile(fixture(release, 'prod.yaml'))
     const [machine] = withRecordedLogin(cluster, stateOf('prod', 'hosts')).machines
-    expect(machine?.ssh).toEqual(release === '713051b' ? { user: 'root', port: 22 } : { user: 'admin' })
+    expect(machine?.ssh).toEqual(
+      release === '713051b' ? { user: 'root', port: 22 } : { user: 'admin' },
+    )
   })
 })
 
 describe('the migration of the first layout', () => {
-  it('keeps drills, which are judged as then', async () => {
+  it('keeps drills, which are evaluated as then', async () => {
     unpack('713051b')
     const run = join(drillsOf('prod', 'hosts'), readdirSync(drillsOf('prod', 'hosts'))[0] ?? '')
     const stored = parseReport(readFileSync(join(run, 'report.json'), 'utf8'), 'report.json')
-    const { report, complete } = await judgeRun(run, { now: Date.now(), against: { report: stored, name: 'then' } })
-    const verdicts = (of: typeof report) => of.faults.map(({ id, verdict, measured }) => [id, verdict, measured[0]?.failed])
+    const { report, complete } = await evaluateRun(run, {
+      now: Date.now(),
+      against: { report: stored, name: 'then' },
+    })
+
+    const verdicts = (of: typeof report) =>
+      of.faults.map(({ id, verdict, measured }) => [id, verdict, measured[0]?.failed])
+
     expect([complete, report.faults.length, verdicts(report)]).toEqual([true, 3, verdicts(stored)])
   })
 
@@ -72,6 +95,7 @@ describe('the migration of the first layout', () => {
     renameSync(join(root, 'clusters/demo'), join(root, 'labs/demo/cluster'))
     migrateState(root)
     migrateState(root)
+
     expect(readdirSync(join(root, 'journal'))).toEqual(['hosts-prod.ndjson', 'lab-demo.ndjson'])
     expect(contents(root)).toEqual(before)
   })
@@ -82,6 +106,7 @@ describe('the migration of the first layout', () => {
       mkdirSync(join(root, path, '..'), { recursive: true })
       writeFileSync(join(root, path), 'later')
     }
+
     const before = contents(root)
     expect(placeOfName('demo')).toBe('lab')
     expect(existsSync(join(root, 'set-aside/demo/pki'))).toBe(true)
@@ -92,14 +117,20 @@ describe('the migration of the first layout', () => {
     unpack('713051b')
     mkdirSync(join(root, 'labs/prod'))
     writeFileSync(join(root, 'clusters/prod/lab'), '')
+
     const keys = contents(join(root, 'clusters/prod/pki'))
-    expect([contents(stateOf('prod', 'lab').pki), contents(stateOf('prod', 'hosts').pki)]).toEqual([keys, keys])
+    expect([contents(stateOf('prod', 'lab').pki), contents(stateOf('prod', 'hosts').pki)]).toEqual([
+      keys,
+      keys,
+    ])
   })
 
   it('copies the clusters of a user from the shared directory', async () => {
     unpack('713051b', join(root, 'shared'))
     migrateState(join(root, 'own'), join(root, 'shared'))
-    expect((await readApplied(stateOf('prod', 'hosts', join(root, 'own'))))?.cluster.name).toBe('prod')
+    expect((await readApplied(stateOf('prod', 'hosts', join(root, 'own'))))?.cluster.name).toBe(
+      'prod',
+    )
     expect(existsSync(journalOf('prod', 'hosts', join(root, 'own')))).toBe(true)
   })
 
@@ -108,13 +139,18 @@ describe('the migration of the first layout', () => {
     const lock = await takeLock(join(root, 'clusters/demo/lock'), 'up', () => new Date())
     expect(() => migrateState(root)).toThrow('Q4002')
     expect(existsSync(join(root, 'clusters/demo/pki'))).toBe(true)
+
     await lock.release()
   })
 })
 
 it('a backup of 91f987d opens', async () => {
   unpack('91f987d')
-  expect(await verifyBackup(backupOf('91f987d'), {})).toMatchObject({ v: 1, cluster: 'demo', etcd: { objects: 1 } })
+  expect(await verifyBackup(backupOf('91f987d'), {})).toMatchObject({
+    v: 1,
+    cluster: 'demo',
+    etcd: { objects: 1 },
+  })
 })
 
 it('a file of 713051b may have the timing guide, and etcd on only some control planes', () => {
@@ -123,32 +159,52 @@ it('a file of 713051b may have the timing guide, and etcd on only some control p
     readFileSync(fixture('713051b/prod.yaml'), 'utf8') + members.join(''),
     'f',
   )
+
   expect(problems.map(({ code }) => code)).toEqual(expect.arrayContaining(['Q1902', 'Q1309']))
-  expect([cluster.timing, topologyOf(cluster), cluster.machines.some(hasEtcdPod)]).toEqual(['standard', 'external-etcd', false])
+  expect([cluster.timing, getTopology(cluster), cluster.machines.some(hasEtcdPod)]).toEqual([
+    'standard',
+    'external-etcd',
+    false,
+  ])
   expect(loadCluster(toYaml(cluster), 'f').cluster?.machines).toEqual(cluster.machines)
 })
 
 describe('a bundle archive', () => {
   const archiveOf = (release: string) => {
-    writeFileSync(join(root, 'bundle.tar'), gunzipSync(readFileSync(fixture(release, 'bundle.tar.gz'))))
+    writeFileSync(
+      join(root, 'bundle.tar'),
+      gunzipSync(readFileSync(fixture(release, 'bundle.tar.gz'))),
+    )
+
     return join(root, 'bundle.tar')
   }
 
-  it.each(['713051b', '91f987d'])('of %s opens, and its files match their digests', async (release) => {
-    const { objects } = await readArchive(archiveOf(release))
-    execFileSync('tar', ['-xpf', 'bundle.tar'], { cwd: root })
-    const problems = await verifyObjects({ at: join(root, 'objects'), objects, emit: () => {} })
-    // Only root can unpack files with their owner.
-    const withoutOwner = (text: unknown) => String(text).replace(/ \d+:\d+/, '')
-    expect(problems.filter(({ data }) => withoutOwner(data.expected) !== withoutOwner(data.found))).toEqual([])
-    expect(Object.keys(objects)).toHaveLength(5)
-  })
+  it.each(['713051b', '91f987d'])(
+    'of %s opens, and its files match their digests',
+    async (release) => {
+      const { objects } = await readArchive(archiveOf(release))
+      execFileSync('tar', ['-xpf', 'bundle.tar'], { cwd: root })
+
+      const problems = await verifyObjects({ at: join(root, 'objects'), objects, emit: () => {} })
+      // Only root can unpack files with their owner.
+      const withoutOwner = (text: unknown) => String(text).replace(/ \d+:\d+/, '')
+      expect(
+        problems.filter(({ data }) => withoutOwner(data.expected) !== withoutOwner(data.found)),
+      ).toEqual([])
+      expect(Object.keys(objects)).toHaveLength(5)
+    },
+  )
 
   it('gives only programs with the pinned version', async () => {
     const pins = select(await readPins('v1.36.3'), {})
     const binaries = { kubelet: 'objects/kubernetes-1/kubelet', etcd: 'objects/etcd-1/etcd' }
-    const former = { kubernetesVersion: 'v1.36.3', source: 'modules' as const, binaries }
-    expect(usablePrograms(former, pins).get('kubelet')).toBe('kubernetes-1')
-    expect([...usablePrograms({ ...former, versions: { kubelet: 'v1.36.3', etcd: 'v3.5.0' } }, pins).keys()]).toEqual(['kubelet'])
+    const previous = { kubernetesVersion: 'v1.36.3', source: 'modules' as const, binaries }
+    expect(usablePrograms(previous, pins).get('kubelet')).toBe('kubernetes-1')
+    expect([
+      ...usablePrograms(
+        { ...previous, versions: { kubelet: 'v1.36.3', etcd: 'v3.5.0' } },
+        pins,
+      ).keys(),
+    ]).toEqual(['kubelet'])
   })
 })

@@ -3,8 +3,8 @@ import { join } from 'node:path'
 import { beforeAll, expect, it } from 'vitest'
 import { parse } from '../../src/cli/parse.js'
 import { commands, groups } from '../../src/cli/table.js'
-import { formerTimings } from '../../src/config/former-values.js'
-import { formerCodes } from '../../src/model/codes/releases.js'
+import { previousTimings } from '../../src/config/former-values.js'
+import { previousCodes } from '../../src/model/codes/releases.js'
 import { newStateForEachTest, root } from '../operate/state-root.js'
 import { eventsIn, filesIn, fixture, recordedReleases, unpackTo } from './fixtures.js'
 import { stepLine } from './running-surface.js'
@@ -12,26 +12,38 @@ import { surfaceOf } from './surface.js'
 
 newStateForEachTest()
 let present: Set<string>
+
 beforeAll(async () => {
   present = new Set(await surfaceOf(join(import.meta.dirname, '../..')))
-  for (const [former, code] of Object.entries(formerCodes)) if (present.has(`code ${code}`)) present.add(`code ${former}`)
-  for (const former of formerTimings.keys()) present.add(`value .spec.timing ${former}`)
+  for (const [previous, code] of Object.entries(previousCodes))
+    if (present.has(`code ${code}`)) present.add(`code ${previous}`)
+  for (const previous of previousTimings.keys()) present.add(`value .spec.timing ${previous}`)
 })
 
-it.each(['713051b', '91f987d', ...recordedReleases])('nothing that %s offered was removed', (release) => {
-  const offered = readFileSync(fixture(release, 'surface.txt'), 'utf8')
-  expect(offered.split('\n').filter((line) => line !== '' && !present.has(line))).toEqual([])
-})
+it.each(['713051b', '91f987d', ...recordedReleases])(
+  'nothing that %s offered was removed',
+  (release) => {
+    const offered = readFileSync(fixture(release, 'surface.txt'), 'utf8')
+    expect(offered.split('\n').filter((line) => line !== '' && !present.has(line))).toEqual([])
+  },
+)
 
-const withJournals = recordedReleases.flatMap((release) => ['lab-interrupted', 'taken-over'].map((name) => [name, release]))
+const withJournals = recordedReleases.flatMap((release) =>
+  ['lab-interrupted', 'taken-over'].map((name) => [name, release]),
+)
 
 it.each(withJournals)('the steps in the journal of %s by %s keep their names', (name, release) => {
-  const journals = filesIn(unpackTo(root, fixture(release, `${name}.tar.gz`))).filter((path) => path.endsWith('.ndjson'))
-  const steps = journals.flatMap((path) => eventsIn(join(root, path))).flatMap((event) => ('step' in event ? [event.step] : []))
+  const journals = filesIn(unpackTo(root, fixture(release, `${name}.tar.gz`))).filter((path) =>
+    path.endsWith('.ndjson'),
+  )
+  const steps = journals
+    .flatMap((path) => eventsIn(join(root, path)))
+    .flatMap((event) => ('step' in event ? [event.step] : []))
+
   expect(steps).toContain('control-plane/start/cp-1')
   expect(steps.filter((step) => !present.has(stepLine(step)))).toEqual([])
 })
 
-it('the former name of a flag sets the present one', () => {
+it('the previous name of a flag sets the present one', () => {
   expect(parse(['drill', '--confirm', 'prod'], commands, groups).flags.yes).toBe('prod')
 })

@@ -11,8 +11,8 @@ import { fast, named, stacked } from './clusters.js'
 import { otherControlPlanes } from './other-control-planes.js'
 
 /**
- * Runs the health gate with the real perl and the settings of its unit, against a simulated member. nft is replaced by a program that
- * records its input.
+ * Runs the health gate with the real perl and the settings of its unit, against a simulated member.
+ * nft is replaced by a program that records its input.
  */
 
 let dir: string
@@ -20,30 +20,40 @@ let member: Server
 let port: number
 let asked: number
 let program: ChildProcess
-let said: string
+let output: string
 let onQuestion: (socket: Socket) => void
 const open = new Set<Socket>()
 
 const answer = (status: string, body: string) =>
   `HTTP/1.1 ${status}\r\nContent-Type: text/plain\r\nDate: now\r\nContent-Length: ${body.length}\r\n\r\n${body}`
+
 const answers = (socket: Socket): void => void socket.write(answer('200 OK', 'ok'))
 const isSilent = (): void => undefined
 
-const listen = (at = 0): Promise<void> => new Promise((done) => member.listen(at, '127.0.0.1', done))
+const listen = (at = 0): Promise<void> =>
+  new Promise((done) => member.listen(at, '127.0.0.1', done))
+
 const end = async (): Promise<void> => {
   const closed = new Promise((done) => member.close(done))
   for (const socket of open) socket.destroy()
   await closed
 }
 
-/** The long timeout prevents failures on a busy computer. Tests of an unresponsive member use a short one. */
+/**
+ * The long timeout prevents failures on a busy computer. Tests of an unresponsive member use a
+ * short one.
+ */
 const start = async (silentMs = 600_000, more: Record<string, string> = {}): Promise<void> => {
   const timing = { ...fast, etcd: { ...fast.etcd, lookMs: 20, silentMs } }
-  const [script, unit] = apiGateFiles(named(stacked(), 'cp-1'), timing).map(({ content }) => String(content))
+  const [script, unit] = apiGateFiles(named(stacked(), 'cp-1'), timing).map(({ content }) =>
+    String(content),
+  )
   await writeFile(join(dir, 'api-health-gate'), script ?? '', { mode: 0o755 })
+
   const environment = [...(unit ?? '').matchAll(/^Environment=(.*)$/gm)].flatMap(([, line = '']) =>
     line.split(' ').map((one) => one.split('=')),
   )
+
   program = spawn(join(dir, 'api-health-gate'), {
     stdio: ['ignore', 'ignore', 'pipe'],
     env: {
@@ -56,38 +66,54 @@ const start = async (silentMs = 600_000, more: Record<string, string> = {}): Pro
       PATH: `${dir}:${process.env.PATH}`,
     },
   })
+
   program.stderr?.on('data', (data: Buffer) => {
-    said += data.toString()
+    output += data.toString()
   })
-  await vi.waitFor(() => expect(told()).toContain('table inet quorate_api_gate {'), { timeout: 30_000 })
+  await vi.waitFor(() => expect(told()).toContain('table inet quorate_api_gate {'), {
+    timeout: 30_000,
+  })
 }
 
-const told = (): string => (existsSync(join(dir, 'told')) ? readFileSync(join(dir, 'told'), 'utf8') : '')
+const told = (): string =>
+  existsSync(join(dir, 'told')) ? readFileSync(join(dir, 'told'), 'utf8') : ''
+
 const count = (text: string): number => told().split(text).length - 1
 const rejecting = ' timeout 3s }'
-const isRejecting = (): boolean | undefined => told().split('table inet quorate_api_gate {').at(-1)?.includes(rejecting)
-const says = (text: string | RegExp): Promise<void> => vi.waitFor(() => expect(said).toMatch(text), { timeout: 30_000, interval: 10 })
+
+const isRejecting = (): boolean | undefined =>
+  told().split('table inet quorate_api_gate {').at(-1)?.includes(rejecting)
+
+const says = (text: string | RegExp): Promise<void> =>
+  vi.waitFor(() => expect(output).toMatch(text), { timeout: 30_000, interval: 10 })
+
 const looks = (more: number): Promise<void> => {
   const until = asked + more
-  return vi.waitFor(() => expect(asked).toBeGreaterThanOrEqual(until), { timeout: 30_000, interval: 10 })
+  return vi.waitFor(() => expect(asked).toBeGreaterThanOrEqual(until), {
+    timeout: 30_000,
+    interval: 10,
+  })
 }
 
 describe('the health gate of an API server', () => {
   beforeEach(async () => {
     dir = await mkdtemp(join(tmpdir(), 'quorate-gate-'))
     asked = 0
-    said = ''
+    output = ''
     onQuestion = answers
+
     member = createServer((socket) => {
       open.add(socket)
       socket.on('error', () => undefined)
       socket.on('close', () => open.delete(socket))
+
       socket.on('data', (data) => {
         expect(data.toString()).toBe('GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n')
         asked++
         onQuestion(socket)
       })
     })
+
     await listen()
     const address = member.address()
     port = typeof address === 'object' && address ? address.port : 0
@@ -105,7 +131,7 @@ describe('the health gate of an API server', () => {
   it('accepts connections while the member responds, over one connection', async () => {
     await start()
     await looks(10)
-    expect([count(rejecting), said, open.size]).toEqual([0, '', 1])
+    expect([count(rejecting), output, open.size]).toEqual([0, '', 1])
   })
 
   it('rejects connections while a stopping member passes its probe but accepts no clients', async () => {
@@ -113,10 +139,12 @@ describe('the health gate of an API server', () => {
     const open = (at = 0) => new Promise<void>((done) => forClients.listen(at, '127.0.0.1', done))
     onTestFinished(() => void forClients.close())
     await open()
+
     const { port: clientPort } = forClients.address()
     await start(undefined, { ETCD_CLIENT_PORT: String(clientPort) })
     await looks(3)
-    expect(said).toBe('')
+    expect(output).toBe('')
+
     forClients.close()
     await says('etcd accepts no clients')
     await open(clientPort)
@@ -129,34 +157,57 @@ describe('the health gate of an API server', () => {
       createServer((socket) => socket.on('error', () => undefined)).listen(0, '127.0.0.1'),
     ]
     await once(forClients, 'listening')
+
     const { port: clientPort } = forClients.address()
     const clients = [connect(clientPort, '127.0.0.1')]
-    onTestFinished(() => void [others.close(), forClients.close(), ...clients.map((one) => one.destroy())])
-    await start(undefined, { ...others.environment, ETCD_CLIENT_PORT: String(clientPort), COUNT_INTERVAL: '0' })
+    onTestFinished(
+      () => void [others.close(), forClients.close(), ...clients.map((client) => client.destroy())],
+    )
+
+    await start(undefined, {
+      ...others.environment,
+      ETCD_CLIENT_PORT: String(clientPort),
+      COUNT_INTERVAL: '0',
+    })
+
     const restart = async (meanwhile = async () => {}) => {
       await looks(5)
-      said = ''
+      output = ''
       await end()
+
       // A long outage gives the clients time to return.
       const rejected = count(rejecting)
-      await vi.waitFor(() => expect(count(rejecting)).toBeGreaterThan(rejected + 4), { timeout: 30_000 })
+      await vi.waitFor(() => expect(count(rejecting)).toBeGreaterThan(rejected + 4), {
+        timeout: 30_000,
+      })
       clients.pop().resetAndDestroy()
       await meanwhile()
       await listen(port)
       await looks(4)
     }
+
     await restart()
-    expect(said).not.toContain('accepting')
+    expect(output).not.toContain('accepting')
+
     clients.push(connect(clientPort, '127.0.0.1'))
     await says('accepting connections again')
+
     const newServer = createServer()
     onTestFinished(() => void newServer.close())
-    await restart(async () => void (await once(newServer.listen(Number(others.environment.API_PORT), '127.0.0.9'), 'listening')))
-    expect(said).toContain('accepting')
+    await restart(
+      async () =>
+        void (await once(
+          newServer.listen(Number(others.environment.API_PORT), '127.0.0.9'),
+          'listening',
+        )),
+    )
+
+    expect(output).toContain('accepting')
+
     clients.push(connect(clientPort, '127.0.0.1'))
     others.statuses = [500, 500]
     await restart()
-    expect(said).toContain('accepting')
+    expect(output).toContain('accepting')
   })
 
   it('accepts a response in several parts, and an idle connection that the member closes', async () => {
@@ -167,10 +218,11 @@ describe('the health gate of an API server', () => {
       setTimeout(() => socket.write(text.slice(30, -1)), 10)
       setTimeout(() => socket.write(text.slice(-1)), 20)
     }
+
     await looks(3)
     onQuestion = (socket) => socket.end(answer('200 OK', 'ok'))
     await looks(3)
-    expect([count(rejecting), said]).toEqual([0, ''])
+    expect([count(rejecting), output]).toEqual([0, ''])
   })
 
   it('rejects connections from the end of the member until it has recovered', async () => {
@@ -178,28 +230,34 @@ describe('the health gate of an API server', () => {
     await looks(2)
     await end()
     await says('rejecting connections to the API server: etcd refuses connections\n')
+
     // The kernel would accept connections again after 3 s, so the rule must be renewed in time.
     await vi.waitFor(() => expect(count(rejecting)).toBeGreaterThanOrEqual(2), { timeout: 30_000 })
     expect(told()).toContain('elements = { 6443 timeout 3s }')
     expect(isRejecting()).toBe(true)
+
     await listen(port)
     await says('accepting connections again: etcd answers\n')
     await vi.waitFor(() => expect(isRejecting()).toBe(false), { timeout: 30_000 })
   })
 
   it('rejects connections after the timeout, not earlier, and accepts them after the response to the old request', async () => {
-    // If a real etcd on this computer is busy, the gate takes the member for slow, and asks the others.
+    // If a real etcd on this computer is busy, the gate takes the member for slow, and asks the
+    // others.
     const others = await otherControlPlanes()
     onTestFinished(others.close)
+
     let waiting: Socket | undefined
     onQuestion = (socket) => {
       waiting = socket
     }
+
     const since = performance.now()
     await start(400, others.environment)
     await says(/etcd did not answer for [0-9.]+ s\n/)
     expect(performance.now() - since).toBeGreaterThanOrEqual(400)
     await expect.poll(() => asked).toBe(1)
+
     onQuestion = answers
     waiting?.write(answer('200 OK', 'ok'))
     await says('accepting connections again: etcd answers\n')
@@ -215,30 +273,40 @@ describe('the health gate of an API server', () => {
       others = await otherControlPlanes()
       onQuestion = isSilent
     })
+
     afterEach(() => {
       busy.kill('SIGKILL')
       others.close()
     })
+
     const asksOthers = (rounds: number): Promise<void> => {
       const until = others.asked + 2 * rounds
-      return vi.waitFor(() => expect(others.asked).toBeGreaterThanOrEqual(until), { timeout: 30_000 })
+      return vi.waitFor(() => expect(others.asked).toBeGreaterThanOrEqual(until), {
+        timeout: 30_000,
+      })
     }
 
     it('waits longer, and rejects connections only while the other API servers are ready', async () => {
       await start(200, others.environment)
       await says(/rejecting connections to the API server: etcd did not answer for .* s\n/)
-      expect(Number(/for (.*) s/.exec(said)?.[1])).toBeGreaterThanOrEqual(1)
+      expect(Number(/for (.*) s/.exec(output)?.[1])).toBeGreaterThanOrEqual(1)
+
       others.statuses = [500, 500]
-      await says('accepting connections again: etcd is slow, but the other API servers are not ready either\n')
+      await says(
+        'accepting connections again: etcd is slow, but the other API servers are not ready either\n',
+      )
       await vi.waitFor(() => expect(isRejecting()).toBe(false), { timeout: 30_000 })
     })
 
-    it.each([[[500, 500]], [[200, 500]]])('keeps accepting connections while the others answer %j', async (statuses) => {
-      others.statuses = statuses
-      await start(200, others.environment)
-      await asksOthers(3)
-      expect([count(rejecting), said]).toEqual([0, ''])
-    })
+    it.each([[[500, 500]], [[200, 500]]])(
+      'keeps accepting connections while the others answer %j',
+      async (statuses) => {
+        others.statuses = statuses
+        await start(200, others.environment)
+        await asksOthers(3)
+        expect([count(rejecting), output]).toEqual([0, ''])
+      },
+    )
   })
 
   it('rejects connections when the member cannot read its store', async () => {

@@ -4,17 +4,37 @@ import { demo } from '../demo.js'
 
 /** Clusters in the format of config/, small enough to read in a test. */
 
-const machine = (name: string, address: string, zone: string, ...roles: Role[]): MachineSpec => ({ name, address, zone, roles })
+const machine = (name: string, address: string, zone: string, ...roles: Role[]): MachineSpec => ({
+  name,
+  address,
+  zone,
+  roles,
+})
 
-export const base = (machines: MachineSpec[], rest: Partial<Cluster> = {}): Cluster => ({ ...structuredClone(demo), machines, ...rest })
+export const base = (machines: MachineSpec[], rest: Partial<Cluster> = {}): Cluster => ({
+  ...structuredClone(demo),
+  machines,
+  ...rest,
+})
 
-/** Three control planes with etcd, two balancers, two workers, three zones: what `up` builds without a file. */
-export const stacked = (rest: Partial<Cluster> = {}): Cluster => ({ ...structuredClone(demo), ...rest })
+/**
+ * Three control planes with etcd, two balancers, two workers, three zones: what `up` builds without
+ * a file.
+ */
+export const stacked = (rest: Partial<Cluster> = {}): Cluster => ({
+  ...structuredClone(demo),
+  ...rest,
+})
 
-/** The smallest cluster with redundancy: every machine has all roles, and the proxy shares its machine with an API server. */
+/**
+ * The smallest cluster with redundancy: every machine has all roles, and the proxy shares its
+ * machine with an API server.
+ */
 export const colocated = (rest: Partial<Cluster> = {}): Cluster =>
   base(
-    [1, 2, 3].map((n) => machine(`m-${n}`, `10.99.0.2${n}`, 'abc'.charAt(n - 1), 'control-plane', 'etcd', 'balancer')),
+    [1, 2, 3].map((n) =>
+      machine(`m-${n}`, `10.99.0.2${n}`, 'abc'.charAt(n - 1), 'control-plane', 'etcd', 'balancer'),
+    ),
     rest,
   )
 
@@ -52,16 +72,23 @@ export const fast: Timing = {
   retries: 2,
   etcd: { heartbeatMs: 50, electionMs: 500, readyCheckMs: 500, lookMs: 100, silentMs: 300 },
   lease: { durationMs: 5000, renewMs: 3000, retryMs: 1000 },
-  node: { statusUpdateMs: 4000, monitorGraceMs: 20_000, monitorPeriodMs: 2000, leaseDurationMs: 20_000, tolerationMs: 30_000 },
+  node: {
+    statusUpdateMs: 4000,
+    monitorGraceMs: 20_000,
+    monitorPeriodMs: 2000,
+    leaseDurationMs: 20_000,
+    tolerationMs: 30_000,
+  },
   http2: { readIdleMs: 5000, pingMs: 3000 },
   apiShutdownDelayMs: 3000,
 }
 
 export const named = (cluster: Cluster, name: string): MachineSpec => {
-  const found = cluster.machines.find((m) => m.name === name)
+  const found = cluster.machines.find((machine) => machine.name === name)
   if (!found) throw new Error(`no machine ${name}`)
   return found
 }
 
 /** Pod subnets for tests. config/ calculates the real ones. */
-export const podCidrOf = (machine: MachineSpec): string => `10.244.${Number(machine.address.split('.')[3])}.0/24`
+export const podCidrOf = (machine: MachineSpec): string =>
+  `10.244.${Number(machine.address.split('.')[3])}.0/24`

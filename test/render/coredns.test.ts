@@ -3,23 +3,43 @@ import { corednsObjects } from '../../src/render/coredns.js'
 import { demo } from '../demo.js'
 
 const planes = demo.machines.filter(({ roles }) => !roles.includes('worker'))
-const worker = (n, more = {}) => ({ name: `w-${n}`, address: `10.99.0.3${n}`, roles: ['worker'], ...more })
+
+const worker = (n, more = {}) => ({
+  name: `w-${n}`,
+  address: `10.99.0.3${n}`,
+  roles: ['worker'],
+  ...more,
+})
+
 const podOn = (workers, replicas = 2) =>
-  corednsObjects({ ...demo, dns: { ...demo.dns, replicas }, machines: [...planes, ...workers] }).find(({ kind }) => kind === 'Deployment')
-    .spec.template.spec
+  corednsObjects({
+    ...demo,
+    dns: { ...demo.dns, replicas },
+    machines: [...planes, ...workers],
+  }).find(({ kind }) => kind === 'Deployment').spec.template.spec
 
 it.each([
   [2, 1],
   [3, 2],
 ])('prefers two workers for %i replicas, with at most %i on each', (replicas, maxSkew) => {
   const { affinity, topologySpreadConstraints } = podOn([worker(1), worker(2)], replicas)
-  expect(JSON.stringify(affinity)).toContain('"key":"node-role.kubernetes.io/control-plane","operator":"DoesNotExist"')
+  expect(JSON.stringify(affinity)).toContain(
+    '"key":"node-role.kubernetes.io/control-plane","operator":"DoesNotExist"',
+  )
   expect(JSON.stringify(affinity)).not.toContain('required')
-  expect(topologySpreadConstraints[0]).toMatchObject({ whenUnsatisfiable: 'DoNotSchedule', minDomains: 2, maxSkew })
+  expect(topologySpreadConstraints[0]).toMatchObject({
+    whenUnsatisfiable: 'DoNotSchedule',
+    minDomains: 2,
+    maxSkew,
+  })
 })
 
 it('uses the control planes if fewer than two workers accept a replica', () => {
-  for (const workers of [[], [worker(1)], [worker(1), worker(2, { taints: ['dedicated=db:NoSchedule'] })]]) {
+  for (const workers of [
+    [],
+    [worker(1)],
+    [worker(1), worker(2, { taints: ['dedicated=db:NoSchedule'] })],
+  ]) {
     const { affinity, topologySpreadConstraints } = podOn(workers)
     expect([affinity, topologySpreadConstraints[0].minDomains]).toEqual([undefined, undefined])
   }

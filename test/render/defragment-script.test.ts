@@ -21,20 +21,40 @@ const prepare = () => {
   onTestFinished(() => rmSync(dir, { recursive: true, force: true }))
   mkdirSync(join(dir, 'bin'))
   writeFileSync(join(dir, 'bin/etcdctl'), etcdctl, { mode: 0o755 })
-  writeFileSync(join(dir, 'script'), guestFile('services/defragment.sh').replace('/run/quorate/operator', join(dir, 'lock')))
+  writeFileSync(
+    join(dir, 'script'),
+    guestFile('services/defragment.sh').replace('/run/quorate/operator', join(dir, 'lock')),
+  )
+
   const run = async (more: Record<string, string> = {}): Promise<string> => {
-    const settings = { MEMBER: '1', ETCD: '1 2', DATA: dir, FREE_BYTES: '100', FREE_PERCENT: '45', RESERVE_BYTES: '0', ...more }
-    const env = [`PATH=${dir}/bin:${process.env.PATH}`, ...Object.entries(settings).map(([name, value]) => `${name}=${value}`)]
+    const settings = {
+      MEMBER: '1',
+      ETCD: '1 2',
+      DATA: dir,
+      FREE_BYTES: '100',
+      FREE_PERCENT: '45',
+      RESERVE_BYTES: '0',
+      ...more,
+    }
+
+    const env = [
+      `PATH=${dir}/bin:${process.env.PATH}`,
+      ...Object.entries(settings).map(([name, value]) => `${name}=${value}`),
+    ]
+
     return (await runProcess(['env', ...env, 'sh', join(dir, 'script'), 'locked'])).stdout
   }
+
   return { run, lock: join(dir, 'lock') }
 }
 
 it('interrupts no member of etcd while an operator changes the cluster', async () => {
   const { run, lock } = prepare()
   expect(await run()).toBe('defragmented 1\n')
+
   writeFileSync(lock, '')
   expect(await run()).toBe('an operator changes the cluster, so the member is not interrupted\n')
+
   // Its owner has died.
   utimesSync(lock, 0, 0)
   expect(await run()).toBe('defragmented 1\n')
@@ -43,6 +63,8 @@ it('interrupts no member of etcd while an operator changes the cluster', async (
 it('defragments a member only if it is worthwhile and its disk has room, and not while it is the leader', async () => {
   const { run } = prepare()
   expect(await run({ FREE_BYTES: '991' })).toBe('')
-  expect(await run({ RESERVE_BYTES: `${2 ** 60}` })).toMatch(/^the disk of .* has no room for a second file\n$/)
+  expect(await run({ RESERVE_BYTES: `${2 ** 60}` })).toMatch(
+    /^the disk of .* has no room for a second file\n$/,
+  )
   expect(await run({ MEMBER: '2' })).toBe('leader 1\ndefragmented 2\n')
 })

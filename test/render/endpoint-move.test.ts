@@ -7,32 +7,50 @@ import { fast, named, stacked } from './clusters.js'
 
 const previous: RoutedEntry = { address: '10.99.0.10', port: 6443, virtualRouterId: 77 }
 const next: RoutedEntry = { address: '10.99.0.9', port: 6443, virtualRouterId: 78 }
+
 const at = ({ virtualRouterId, ...endpoint }: RoutedEntry, ...also: RoutedEntry[]): Cluster =>
   stacked({ endpoint: { ...endpoint, ...(also.length > 0 ? { also } : {}) }, virtualRouterId })
-const [before, ...steps] = [at(previous), at(previous, next), at(next, previous), at(next)] as [Cluster, ...Cluster[]]
+
+const [before, ...steps] = [at(previous), at(previous, next), at(next, previous), at(next)] as [
+  Cluster,
+  ...Cluster[],
+]
 
 const instancesOf = (cluster: Cluster): string[] =>
   renderKeepalived(cluster, named(cluster, 'lb-1'), fast, 'eth0')
     .split('vrrp_instance ')
     .slice(1)
-    .map((text) => `${text.split(' ')[0]} ${/virtual_router_id \d+/.exec(text)} ${/[\d.]+\/32/g.exec(text)}`)
+    .map(
+      (text) =>
+        `${text.split(' ')[0]} ${/virtual_router_id \d+/.exec(text)} ${/[\d.]+\/32/g.exec(text)}`,
+    )
     .sort()
 
 describe('the move to another endpoint', () => {
   it('never changes the VRRP instance of an address, so that exactly one balancer has it', () => {
-    const [one, two] = ['api-10.99.0.10 virtual_router_id 77 10.99.0.10/32', 'api-10.99.0.9 virtual_router_id 78 10.99.0.9/32']
+    const [one, two] = [
+      'api-10.99.0.10 virtual_router_id 77 10.99.0.10/32',
+      'api-10.99.0.9 virtual_router_id 78 10.99.0.9/32',
+    ]
+
     expect([before, ...steps].map(instancesOf)).toEqual([[one], [one, two], [one, two], [two]])
   })
 
   it('lets load balancers listen on both addresses', () => {
     const binds = steps.map(
-      (one) => renderHaproxy(one, named(one, 'lb-1'), fast).match(/^ {2}(bind|presetenv) .*10\.99\.0\.\d+:6443.*$/gm)?.length,
+      (step) =>
+        renderHaproxy(step, named(step, 'lb-1'), fast).match(
+          /^ {2}(bind|presetenv) .*10\.99\.0\.\d+:6443.*$/gm,
+        )?.length,
     )
+
     expect(binds).toEqual([2, 2, 1])
   })
 
   it('restarts no control plane', () => {
-    const configs = [before, ...steps].map((one) => renderKubeadmConfig(one, named(one, 'cp-1'), fast, { lab: true }))
+    const configs = [before, ...steps].map((one) =>
+      renderKubeadmConfig(one, named(one, 'cp-1'), fast, { lab: true }),
+    )
     expect(new Set(configs).size).toBe(4)
     expect(new Set(configs.map(withoutEndpoint)).size).toBe(1)
   })

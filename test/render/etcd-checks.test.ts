@@ -4,7 +4,11 @@ import { externalEtcd, stacked } from './clusters.js'
 
 describe('the checks of separate etcd members', () => {
   it('run only on control planes with separate members', () => {
-    const on = (cluster) => cluster.machines.filter((machine) => needsEtcdChecks(cluster, machine)).map(({ roles }) => roles)
+    const on = (cluster) =>
+      cluster.machines
+        .filter((machine) => needsEtcdChecks(cluster, machine))
+        .map(({ roles }) => roles)
+
     expect(new Set(on(externalEtcd()).flat())).toEqual(new Set(['control-plane']))
     expect(on(stacked())).toEqual([])
   })

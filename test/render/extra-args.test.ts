@@ -5,7 +5,10 @@ import { renderKubeadmConfig } from '../../src/render/kubeadm.js'
 import { fast, named, stacked } from './clusters.js'
 
 describe('flags of the user', () => {
-  const extraArgs = { apiServer: { 'goaway-chance': '0.5', 'audit-log-maxage': '30' }, scheduler: { v: '4' } }
+  const extraArgs = {
+    apiServer: { 'goaway-chance': '0.5', 'audit-log-maxage': '30' },
+    scheduler: { v: '4' },
+  }
 
   it("are passed to their component, and replace quorate's flags of the same name", () => {
     const cluster = stacked({ extraArgs })
@@ -13,8 +16,12 @@ describe('flags of the user', () => {
     const configuration = parseAllDocuments(text)
       .map((document) => document.toJS())
       .find((one) => one.kind === 'ClusterConfiguration')
+
     const values = (part: string, name: string): string[] =>
-      configuration[part].extraArgs.filter((one: { name: string }) => one.name === name).map((one: { value: string }) => one.value)
+      configuration[part].extraArgs
+        .filter((arg: { name: string }) => arg.name === name)
+        .map((arg: { value: string }) => arg.value)
+
     expect(values('apiServer', 'goaway-chance')).toEqual(['0.5'])
     expect(values('apiServer', 'audit-log-maxage')).toEqual(['30'])
     expect(values('scheduler', 'v')).toEqual(['4'])

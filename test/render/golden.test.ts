@@ -10,7 +10,11 @@ import { renderEtcdConfig, renderEtcdUnit } from '../../src/render/etcd.js'
 import { etcdGateFiles, etcdGateUnit } from '../../src/render/etcd-health-gate.js'
 import { renderHaproxy } from '../../src/render/haproxy.js'
 import { renderHostsBlock } from '../../src/render/hosts.js'
-import { renderApiServerPatch, renderEtcdPatch, renderKubeadmConfig } from '../../src/render/kubeadm.js'
+import {
+  renderApiServerPatch,
+  renderEtcdPatch,
+  renderKubeadmConfig,
+} from '../../src/render/kubeadm.js'
 import { renderNginx } from '../../src/render/nginx.js'
 import { renderNodeLocal } from '../../src/render/node-local.js'
 import { networkFiles, networkUnit } from '../../src/render/routes.js'
@@ -33,26 +37,37 @@ const networkSettings = (cluster: Cluster, name: string): string =>
     .map(({ path, content }) => `# ${path}\n${content}`)
     .join('\n')
 
-/** Name of the golden file, and its expected text. `npx vitest -u` updates the files; check the difference before you commit. */
+/**
+ * Name of the golden file, and its expected text. `npx vitest -u` updates the files; check the
+ * difference before you commit.
+ */
 const texts: Record<string, () => string> = {
   'haproxy-fast': () => renderHaproxy(stacked(), named(stacked(), 'lb-1'), fast),
   'haproxy-node-local': () => renderNodeLocal(stacked(local), named(stacked(), 'w-1'), fast),
   'nginx-fast': () => renderNginx(stacked(nginx), named(stacked(), 'lb-1'), fast),
   'nginx-colocated': () => renderNginx(colocated(nginx), named(colocated(), 'm-1'), fast),
-  'keepalived-lb-1-fast': () => renderKeepalived(stacked(), named(stacked(), 'lb-1'), fast, 'host0'),
-  'keepalived-m-2-fast': () => renderKeepalived(colocated(), named(colocated(), 'm-2'), fast, 'eth1'),
+  'keepalived-lb-1-fast': () =>
+    renderKeepalived(stacked(), named(stacked(), 'lb-1'), fast, 'host0'),
+  'keepalived-m-2-fast': () =>
+    renderKeepalived(colocated(), named(colocated(), 'm-2'), fast, 'eth1'),
   'kubeadm-stacked-lab': () => renderKubeadmConfig(stacked(), named(stacked(), 'cp-1'), fast, lab),
   'kubelet-worker-lab': () =>
-    renderWorkerKubeletConfig(stacked(), named(stacked(), 'w-1'), fast, lab) + renderKubeletFlags(stacked(), named(stacked(), 'w-1')),
-  'kubelet-worker-hosts': () => renderWorkerKubeletConfig(stacked(), named(stacked(), 'w-1'), fast, hosts),
+    renderWorkerKubeletConfig(stacked(), named(stacked(), 'w-1'), fast, lab) +
+    renderKubeletFlags(stacked(), named(stacked(), 'w-1')),
+  'kubelet-worker-hosts': () =>
+    renderWorkerKubeletConfig(stacked(), named(stacked(), 'w-1'), fast, hosts),
   'api-server-patch': () => renderApiServerPatch(fast),
-  'etcd-patch': () => renderEtcdPatch(stacked(), { processors: 2 }) + renderEtcdPatch(stacked(), { processors: 1 }),
-  'kubeadm-colocated-hosts': () => renderKubeadmConfig(colocated(), named(colocated(), 'm-3'), fast, hosts),
-  'kubeadm-external-etcd': () => renderKubeadmConfig(externalEtcd(), named(externalEtcd(), 'cp-1'), fast, hosts),
+  'etcd-patch': () =>
+    renderEtcdPatch(stacked(), { processors: 2 }) + renderEtcdPatch(stacked(), { processors: 1 }),
+  'kubeadm-colocated-hosts': () =>
+    renderKubeadmConfig(colocated(), named(colocated(), 'm-3'), fast, hosts),
+  'kubeadm-external-etcd': () =>
+    renderKubeadmConfig(externalEtcd(), named(externalEtcd(), 'cp-1'), fast, hosts),
   'etcd-config': () => renderEtcdConfig(externalEtcd(), named(externalEtcd(), 'etcd-2'), fast),
   'api-health-gate': () => String(apiGateFiles(named(stacked(), 'cp-1'), fast)[1]?.content),
   'etcd-health-gate': () => String(etcdGateFiles()[1]?.content),
-  'etcd-unit-hosts': () => renderEtcdUnit([networkUnit, etcdGateUnit], ['quorate-defragment.timer'], hosts),
+  'etcd-unit-hosts': () =>
+    renderEtcdUnit([networkUnit, etcdGateUnit], ['quorate-defragment.timer'], hosts),
   'containerd-config-lab': () => renderContainerdConfig(lab),
   'containerd-config-hosts': () => renderContainerdConfig(hosts),
   'containerd-unit-hosts': () => renderContainerdUnit(hosts),
@@ -60,7 +75,7 @@ const texts: Record<string, () => string> = {
   'haproxy-drop-in': () => String(renderProxyDropIn('haproxy', hosts).content),
   'api-socket': () =>
     apiSocketFiles('10.99.0.10:6443')
-      .map((f) => String(f.content))
+      .map((file) => String(file.content))
       .join('\n'),
   'nginx-drop-in': () => String(renderProxyDropIn('nginx', lab).content),
   'keepalived-drop-in': () => String(renderKeepalivedDropIn('haproxy', fast, hosts).content),

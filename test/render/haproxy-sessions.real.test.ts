@@ -21,6 +21,7 @@ const withSessions = async (backendCheck = {}) => {
   const tls = await apiServerTls()
   const planes = controlPlanes(stacked())
   const ready = planes.map(() => true)
+
   /** Whether a server answers the checks that it fails. */
   const answers = planes.map(() => true)
   let failedChecks = 0
@@ -31,8 +32,13 @@ const withSessions = async (backendCheck = {}) => {
       if (ready[i] || answers[i]) response.writeHead(ready[i] ? 200 : 500).end()
     }),
   )
+
   const port = await listenOnAll(servers)
-  const timing = { ...fast, backendCheck: { ...fast.backendCheck, timeoutMs: 10_000, ...backendCheck } }
+  const timing = {
+    ...fast,
+    backendCheck: { ...fast.backendCheck, timeoutMs: 10_000, ...backendCheck },
+  }
+
   const config = planes
     .reduce(
       (text, { address }, i) => text.replaceAll(`${address}:6443`, `127.0.0.${i + 2}:${port}`),
@@ -43,25 +49,37 @@ const withSessions = async (backendCheck = {}) => {
     .replace('127.0.0.1:8404', `${dir}/alive`)
     .replace(haproxySessionsPath, packageFile('guest/haproxy/shutdown-sessions.lua'))
     .replaceAll('/etc/haproxy/', `${dir}/`)
-  await Promise.all([writeFile(join(dir, 'ca.crt'), tls.ca), writeFile(join(dir, 'haproxy.cfg'), config)])
-  const haproxy = spawn('/usr/sbin/haproxy', ['-db', '-n', '100', '-f', join(dir, 'haproxy.cfg')], { stdio: 'ignore' })
+
+  await Promise.all([
+    writeFile(join(dir, 'ca.crt'), tls.ca),
+    writeFile(join(dir, 'haproxy.cfg'), config),
+  ])
+
+  const haproxy = spawn('/usr/sbin/haproxy', ['-db', '-n', '100', '-f', join(dir, 'haproxy.cfg')], {
+    stdio: 'ignore',
+  })
+
   onTestFinished(async () => {
     haproxy.kill('SIGKILL')
     for (const server of servers) server.close()
     await rm(dir, { recursive: true })
   })
+
   await once(haproxy, 'spawn')
 
   const open = async (): Promise<[string, TLSSocket]> => {
     const socket = connect({ path: join(dir, 'api'), ca: tls.ca, servername: 'kubernetes' })
     socket.write('GET /name HTTP/1.1\r\nHost: kubernetes\r\n\r\n')
-    const [answer] = await once(socket, 'data')
-    return [String(answer).slice(-8), socket.on('error', () => undefined).resume()]
+    const [response] = await once(socket, 'data')
+    return [String(response).slice(-8), socket.on('error', () => undefined).resume()]
   }
+
   // On a busy computer, a server can miss its first checks.
   const sessions = new Map<string, TLSSocket>()
   await vi.waitFor(async () => expect(sessions.set(...(await open())).size).toBe(3), patience)
-  const alive = () => [...sessions].flatMap(([name, socket]) => (socket.destroyed ? [] : [name])).sort()
+  const alive = () =>
+    [...sessions].flatMap(([name, socket]) => (socket.destroyed ? [] : [name])).sort()
+
   expect(alive()).toEqual(['server 0', 'server 1', 'server 2'])
 
   const forTwiceTheLimit = async () => {
@@ -69,7 +87,16 @@ const withSessions = async (backendCheck = {}) => {
     const until = failedChecks + (2 * ready.filter((one) => !one).length * cutMs) / downIntervalMs
     await vi.waitFor(() => expect(failedChecks).toBeGreaterThan(until), patience)
   }
-  return { servers, ready, answers, open, alive, forTwiceTheLimit, failedChecks: () => failedChecks }
+
+  return {
+    servers,
+    ready,
+    answers,
+    open,
+    alive,
+    forTwiceTheLimit,
+    failedChecks: () => failedChecks,
+  }
 }
 
 it('closes the sessions of a slow API server only if most others are ready', async () => {
@@ -89,9 +116,11 @@ it('closes the sessions of a slow API server only if most others are ready', asy
 
 it('keeps the sessions of a server that passes a check now and then', async () => {
   const { servers, ready, answers, alive, failedChecks } = await withSessions({ timeoutMs: 800 })
+
   const passEveryThird = ({ url }) => {
     if (url === '/readyz') ready[0] = !ready[0] && failedChecks() % 2 === 0
   }
+
   answers[0] = false
   servers[0].on('request', passEveryThird)
   await vi.waitFor(() => expect(failedChecks()).toBeGreaterThan(8), patience)
@@ -110,5 +139,6 @@ it('closes the sessions of a server that rejects connections, unless it has anno
   closePort(0)
   closePort(1)
   await vi.waitFor(() => expect(alive()).not.toContain('server 1'), patience)
+
   expect(alive()).toEqual(['server 0', 'server 2'])
 })

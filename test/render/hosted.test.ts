@@ -11,10 +11,24 @@ import { renderSysctl } from '../../src/render/sysctl.js'
 import { base, colocated, fast, named, podCidrOf } from './clusters.js'
 
 const host = colocated({ name: 'host' })
-const machine = (name: string, last: number, role: 'etcd' | 'worker') => ({ name, address: `10.99.0.${last}`, roles: [role] })
 
-const guest = (service: HostedService = { type: 'NodePort', port: 30443 }, replicas = 3): Cluster => {
-  const plain = base([machine('e-1', 41, 'etcd'), machine('e-2', 42, 'etcd'), machine('e-3', 43, 'etcd'), machine('g-1', 51, 'worker')])
+const machine = (name: string, last: number, role: 'etcd' | 'worker') => ({
+  name,
+  address: `10.99.0.${last}`,
+  roles: [role],
+})
+
+const guest = (
+  service: HostedService = { type: 'NodePort', port: 30443 },
+  replicas = 3,
+): Cluster => {
+  const plain = base([
+    machine('e-1', 41, 'etcd'),
+    machine('e-2', 42, 'etcd'),
+    machine('e-3', 43, 'etcd'),
+    machine('g-1', 51, 'worker'),
+  ])
+
   return {
     ...plain,
     name: 'guest',
@@ -40,13 +54,13 @@ describe('the objects of a hosted control plane', () => {
   it('match the golden file', async () => {
     await expect(
       objectsOf(guest())
-        .map((one) => stringify(one, { lineWidth: 0 }))
+        .map((object) => stringify(object, { lineWidth: 0 }))
         .join('---\n'),
     ).toMatchFileSnapshot('golden/hosted-objects.golden')
   })
 
   it('contain keys only in Secrets', () => {
-    const text = JSON.stringify(objectsOf(guest()).filter((one) => one.kind !== 'Secret'))
+    const text = JSON.stringify(objectsOf(guest()).filter((object) => object.kind !== 'Secret'))
     for (const file of Object.values(secrets).flatMap((files) => Object.values(files))) {
       expect(text).not.toContain(file)
       expect(text).not.toContain(Buffer.from(file).toString('base64'))
@@ -54,23 +68,46 @@ describe('the objects of a hosted control plane', () => {
   })
 
   it('restart only the pods of the component whose keys changed', () => {
-    const changed = objectsOf(guest(), { ...secrets, 'kube-scheduler': { 'scheduler.conf': 'another' } })
-    const before = new Map(objectsOf(guest()).map((one) => [`${one.kind} ${one.metadata.name}`, one.metadata.annotations?.[hostedDigest]]))
-    const differ = changed.filter((one) => before.get(`${one.kind} ${one.metadata.name}`) !== one.metadata.annotations?.[hostedDigest])
-    expect(differ.map((one) => `${one.kind} ${one.metadata.name}`)).toEqual(['Secret kube-scheduler', 'Deployment kube-scheduler'])
+    const changed = objectsOf(guest(), {
+      ...secrets,
+      'kube-scheduler': { 'scheduler.conf': 'another' },
+    })
+
+    const before = new Map(
+      objectsOf(guest()).map((object) => [
+        `${object.kind} ${object.metadata.name}`,
+        object.metadata.annotations?.[hostedDigest],
+      ]),
+    )
+
+    const differ = changed.filter(
+      (one) =>
+        before.get(`${one.kind} ${one.metadata.name}`) !== one.metadata.annotations?.[hostedDigest],
+    )
+
+    expect(differ.map((one) => `${one.kind} ${one.metadata.name}`)).toEqual([
+      'Secret kube-scheduler',
+      'Deployment kube-scheduler',
+    ])
   })
 
   it('have at most as many pods as the host cluster has nodes', () => {
-    const replicas = objectsOf(guest(undefined, 7)).flatMap((one) =>
-      one.kind === 'Deployment' ? [(one.spec as { replicas: number }).replicas] : [],
+    const replicas = objectsOf(guest(undefined, 7)).flatMap((object) =>
+      object.kind === 'Deployment' ? [(object.spec as { replicas: number }).replicas] : [],
     )
     expect(replicas).toEqual([3, 3, 3])
   })
 
   it('request one address from the pool of the host cluster', () => {
-    const service = objectsOf(guest({ type: 'LoadBalancer', address: '10.99.0.200' })).find((one) => one.kind === 'Service')
+    const service = objectsOf(guest({ type: 'LoadBalancer', address: '10.99.0.200' })).find(
+      (object) => object.kind === 'Service',
+    )
     expect(service?.metadata.annotations?.['metallb.io/loadBalancerIPs']).toBe('10.99.0.200')
-    expect(service?.spec).toMatchObject({ type: 'LoadBalancer', externalTrafficPolicy: 'Local', ports: [{ port: 6443 }] })
+    expect(service?.spec).toMatchObject({
+      type: 'LoadBalancer',
+      externalTrafficPolicy: 'Local',
+      ports: [{ port: 6443 }],
+    })
   })
 
   it('are in a namespace with a short enough name', () => {
@@ -81,22 +118,32 @@ describe('the objects of a hosted control plane', () => {
 
 describe('the addresses of a hosted control plane', () => {
   it('are every node of the host cluster, or one address', () => {
-    expect(apiEndpoints(guest()).map((one) => `${one.name} ${one.address}:${one.port}`)).toEqual([
-      'm-1 10.99.0.21:30443',
-      'm-2 10.99.0.22:30443',
-      'm-3 10.99.0.23:30443',
-    ])
+    expect(
+      apiEndpoints(guest()).map(
+        (endpoint) => `${endpoint.name} ${endpoint.address}:${endpoint.port}`,
+      ),
+    ).toEqual(['m-1 10.99.0.21:30443', 'm-2 10.99.0.22:30443', 'm-3 10.99.0.23:30443'])
+
     const balanced = guest({ type: 'LoadBalancer', address: '10.99.0.200' })
     expect(apiEndpoints(balanced)).toEqual([{ name: 'host', address: '10.99.0.200', port: 6443 }])
-    expect([endpointUrl(guest()), endpointUrl(balanced)]).toEqual(['https://10.99.0.21:30443', 'https://10.99.0.200:6443'])
+    expect([endpointUrl(guest()), endpointUrl(balanced)]).toEqual([
+      'https://10.99.0.21:30443',
+      'https://10.99.0.200:6443',
+    ])
   })
 
   it('are used by the proxy of each node, which has the endpoint address for its pods', () => {
     const proxy = renderNodeLocal(guest(), named(guest(), 'g-1'), fast)
     expect(proxy).toContain('bind 10.99.0.40:6443 transparent')
     expect(proxy).toMatch(/server m-2 10\.99\.0\.22:30443 check check-ssl verify required/)
+
     const settings = (name: string) =>
-      String(networkFiles(guest(), named(guest(), name), podCidrOf).find(({ path }) => path === '/etc/quorate/network')?.content)
+      String(
+        networkFiles(guest(), named(guest(), name), podCidrOf).find(
+          ({ path }) => path === '/etc/quorate/network',
+        )?.content,
+      )
+
     expect(settings('g-1')).toContain('API_ADDRESS=10.99.0.40\n')
     expect(settings('e-1')).not.toContain('10.99.0.40')
     expect(renderSysctl(guest(), named(guest(), 'g-1'))).toContain('arp_ignore = 3')
@@ -106,12 +153,14 @@ describe('the addresses of a hosted control plane', () => {
   it('reach its pods with routes on the nodes of the host cluster, if both are on one network segment', async () => {
     const cluster = guest()
     if (!cluster.hosted) throw new Error('not hosted')
+
     expect(needsGuestRoutes(cluster, cluster.hosted)).toBe(true)
+
     const away = { ...host, network: { ...host.network, machineSubnet: '10.98.0.0/24' } }
     expect(needsGuestRoutes(cluster, { ...cluster.hosted, host: away })).toBe(false)
     await expect(
       guestRouteFiles(cluster)
-        .map((one) => `# ${one.path}\n${String(one.content)}`)
+        .map((file) => `# ${file.path}\n${String(file.content)}`)
         .join('\n'),
     ).toMatchFileSnapshot('golden/guest-routes.golden')
   })

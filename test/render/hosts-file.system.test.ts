@@ -1,5 +1,14 @@
 import { execFileSync, spawnSync } from 'node:child_process'
-import { lstatSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import {
+  lstatSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
@@ -11,21 +20,29 @@ const block = '# quorate begin prod\n10.0.0.1 cp-1\n# quorate end prod\n'
 describe.runIf(mayMount())('/etc/hosts on a machine', () => {
   let dir = ''
   const at = (path: string): string => join(dir, path)
-  /** Runs the network script with scratch folders for /etc and /run, after `first`. */
+
+  /** Runs the network script with scratch directories for /etc and /run, after `first`. */
   const run = (first = '') => {
     const script = `set -e; exec 3<${dir}/network; mount --bind ${dir}/etc /etc; mount --bind ${dir}/run /run; ${first}
 PATH=/run:$PATH CLUSTER=prod ADDRESS=10.0.0.1 sh /dev/fd/3`
-    return spawnSync('unshare', ['--mount', '--net', '--propagation', 'private', 'sh', '-c', script], { encoding: 'utf8' })
+    return spawnSync(
+      'unshare',
+      ['--mount', '--net', '--propagation', 'private', 'sh', '-c', script],
+      { encoding: 'utf8' },
+    )
   }
+
   beforeEach(() => {
     dir = mkdtempSync(join(tmpdir(), 'quorate-hosts-file-'))
-    for (const folder of ['run', 'etc/quorate']) mkdirSync(at(folder), { recursive: true })
+    for (const directory of ['run', 'etc/quorate']) mkdirSync(at(directory), { recursive: true })
     execFileSync('sh', ['-c', `cp -a /etc/alternatives /etc/ld.so.* ${dir}/etc/`])
-    for (const name of ['sysctl', 'ip', 'nft', 'modprobe']) writeFileSync(at(`run/${name}`), '#!/bin/sh\n', { mode: 0o755 })
+    for (const name of ['sysctl', 'ip', 'nft', 'modprobe'])
+      writeFileSync(at(`run/${name}`), '#!/bin/sh\n', { mode: 0o755 })
     writeFileSync(at('network'), guestFile('services/network.sh'))
     writeFileSync(at('etc/quorate/hosts'), block)
     writeFileSync(at('etc/hosts'), '127.0.0.1 localhost\n')
   })
+
   afterEach(() => rmSync(dir, { recursive: true, force: true }))
 
   it('does not fail the network service if it cannot be written', () => {
@@ -39,6 +56,7 @@ PATH=/run:$PATH CLUSTER=prod ADDRESS=10.0.0.1 sh /dev/fd/3`
     renameSync(at('etc/hosts'), at('etc/hosts.managed'))
     symlinkSync('hosts.managed', at('etc/hosts'))
     run()
+
     expect(lstatSync(at('etc/hosts')).isSymbolicLink()).toBe(true)
     expect(readFileSync(at('etc/hosts'), 'utf8')).toBe(`10.0.0.9 git\n${block}`)
   })
@@ -48,6 +66,7 @@ PATH=/run:$PATH CLUSTER=prod ADDRESS=10.0.0.1 sh /dev/fd/3`
     writeFileSync(at('etc/hosts'), block + owners)
     run()
     expect(readFileSync(at('etc/hosts'), 'utf8')).toBe(block + owners)
+
     writeFileSync(at('etc/hosts'), block.replace('cp-1', 'old') + owners)
     run()
     expect(readFileSync(at('etc/hosts'), 'utf8')).toBe(owners + block)

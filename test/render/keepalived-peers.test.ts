@@ -4,7 +4,9 @@ import { renderKeepalived, withPeers } from '../../src/virtual-ip/keepalived/con
 import { colocated, fast, named, stacked } from './clusters.js'
 
 const lb3: MachineSpec = { ...named(stacked(), 'lb-2'), name: 'lb-3', address: '10.99.0.13' }
-const render = (cluster: Cluster, name: string): string => renderKeepalived(cluster, named(cluster, name), fast, 'eth0')
+
+const render = (cluster: Cluster, name: string): string =>
+  renderKeepalived(cluster, named(cluster, name), fast, 'eth0')
 
 it.each<[string, Cluster, Cluster]>([
   ['a third balancer', stacked(), stacked({ machines: [...stacked().machines, lb3] })],
@@ -15,14 +17,24 @@ it.each<[string, Cluster, Cluster]>([
   ],
   [
     'an additional address',
-    stacked({ endpoint: { address: '10.99.0.10', port: 6443, also: [{ address: '10.99.0.9', port: 6443, virtualRouterId: 78 }] } }),
     stacked({
-      endpoint: { address: '10.99.0.10', port: 6443, also: [{ address: '10.99.0.9', port: 6443, virtualRouterId: 78 }] },
+      endpoint: {
+        address: '10.99.0.10',
+        port: 6443,
+        also: [{ address: '10.99.0.9', port: 6443, virtualRouterId: 78 }],
+      },
+    }),
+    stacked({
+      endpoint: {
+        address: '10.99.0.10',
+        port: 6443,
+        also: [{ address: '10.99.0.9', port: 6443, virtualRouterId: 78 }],
+      },
       machines: [...stacked().machines, lb3],
     }),
   ],
 ])('a running balancer gets new peers as in its next configuration: %s', (_, before, after) => {
-  const [first] = before.machines.filter((m) => m.roles.includes('balancer'))
+  const [first] = before.machines.filter((machine) => machine.roles.includes('balancer'))
   const name = first?.name ?? ''
   const config = withPeers(render(before, name), after, named(after, name))
   expect(config).toBe(render(after, name))
@@ -30,7 +42,12 @@ it.each<[string, Cluster, Cluster]>([
 })
 
 it('a balancer that will leave stays a peer until then', () => {
-  const after = stacked({ machines: [...stacked().machines.filter((m) => m.name !== 'lb-2'), lb3] })
+  const after = stacked({
+    machines: [...stacked().machines.filter((machine) => machine.name !== 'lb-2'), lb3],
+  })
   const config = withPeers(render(stacked(), 'lb-1'), after, named(after, 'lb-1'))
-  expect(config).toContain(`  unicast_peer {\n    10.99.0.13\n    ${named(stacked(), 'lb-2').address}\n  }`)
+
+  expect(config).toContain(
+    `  unicast_peer {\n    10.99.0.13\n    ${named(stacked(), 'lb-2').address}\n  }`,
+  )
 })

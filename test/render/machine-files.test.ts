@@ -4,8 +4,9 @@ import { machineFiles } from '../../src/render/machine-files.js'
 import { colocated, externalEtcd, fast, named, stacked } from './clusters.js'
 
 const options = { lab: true, iface: 'host0' }
+
 const paths = (cluster: Cluster, name: string, timing = fast): string[] =>
-  machineFiles(cluster, named(cluster, name), timing, options).map((f) => f.path)
+  machineFiles(cluster, named(cluster, name), timing, options).map((file) => file.path)
 
 const everywhere = [
   '/etc/quorate/hosts',
@@ -17,6 +18,7 @@ const everywhere = [
   '/usr/local/libexec/quorate/network',
   '/usr/local/libexec/quorate/network-watch',
 ]
+
 const node = [
   '/etc/systemd/system/quorate-shutdown-watch.service',
   '/usr/local/libexec/quorate/shutdown-watch',
@@ -29,6 +31,7 @@ const node = [
   '/etc/systemd/system/kubelet.service',
   '/usr/local/libexec/quorate/kubelet-certificate',
 ]
+
 const kubeadm = [
   '/etc/kubernetes/kubeadm.yaml',
   '/etc/kubernetes/patches/kube-apiserver+json.yaml',
@@ -43,15 +46,26 @@ const kubeadm = [
   '/usr/local/libexec/quorate/reload-kubeconfigs',
   '/usr/local/libexec/quorate/renew-certificates',
 ]
+
 const defragment = [
   '/etc/systemd/system/quorate-defragment.service',
   '/etc/systemd/system/quorate-defragment.timer',
   '/usr/local/libexec/quorate/defragment',
 ]
+
 const kubelet = ['/var/lib/kubelet/config.yaml', '/var/lib/kubelet/kubeadm-flags.env']
 const etcdPatch = ['/etc/kubernetes/patches/etcd+strategic.yaml']
-const etcdGate = ['/etc/systemd/system/quorate-etcd-gate.service', '/usr/local/libexec/quorate/etcd-health-gate']
-const apiGate = ['/etc/systemd/system/quorate-api-gate.service', '/usr/local/libexec/quorate/api-health-gate']
+
+const etcdGate = [
+  '/etc/systemd/system/quorate-etcd-gate.service',
+  '/usr/local/libexec/quorate/etcd-health-gate',
+]
+
+const apiGate = [
+  '/etc/systemd/system/quorate-api-gate.service',
+  '/usr/local/libexec/quorate/api-health-gate',
+]
+
 const proxy = [
   '/etc/haproxy/haproxy.cfg',
   '/etc/haproxy/shutdown-sessions.lua',
@@ -60,6 +74,7 @@ const proxy = [
   '/etc/systemd/system/quorate-api.socket',
   '/usr/local/libexec/quorate/proxy-ended',
 ]
+
 const virtualIp = [
   '/etc/systemd/system/quorate-reach-watch.service',
   '/usr/local/libexec/quorate/reach-watch',
@@ -68,37 +83,66 @@ const virtualIp = [
   '/usr/local/libexec/quorate/proxy-health-check',
   '/usr/local/libexec/quorate/vrrp-state',
 ]
+
 const sorted = (...lists: string[][]): string[] => lists.flat().sort()
 
 describe('files of a machine', () => {
   it('depend on its roles', () => {
     expect(paths(stacked(), 'lb-1')).toEqual(sorted(everywhere, proxy, virtualIp))
-    expect(paths(stacked(), 'cp-1')).toEqual(sorted(everywhere, node, kubeadm, defragment, etcdPatch, etcdGate, apiGate))
+    expect(paths(stacked(), 'cp-1')).toEqual(
+      sorted(everywhere, node, kubeadm, defragment, etcdPatch, etcdGate, apiGate),
+    )
     expect(paths(stacked(), 'w-1')).toEqual(sorted(everywhere, node, kubelet))
-    expect(paths(colocated(), 'm-1')).toEqual(sorted(everywhere, node, kubeadm, defragment, etcdPatch, etcdGate, apiGate, proxy, virtualIp))
+    expect(paths(colocated(), 'm-1')).toEqual(
+      sorted(everywhere, node, kubeadm, defragment, etcdPatch, etcdGate, apiGate, proxy, virtualIp),
+    )
     expect(paths(externalEtcd(), 'etcd-1')).toEqual(
-      sorted(everywhere, etcdGate, defragment, ['/etc/etcd/etcd.yaml', '/etc/systemd/system/etcd.service']),
+      sorted(everywhere, etcdGate, defragment, [
+        '/etc/etcd/etcd.yaml',
+        '/etc/systemd/system/etcd.service',
+      ]),
     )
   })
 
   it("include quorate's settings of containerd on a host, but not the file that belongs to its owner", () => {
-    const onHost = machineFiles(stacked(), named(stacked(), 'w-1'), fast, { ...options, isHost: true }).map((f) => f.path)
-    expect(onHost.filter((path) => path.startsWith('/etc/containerd/'))).toEqual(['/etc/containerd/quorate.toml'])
+    const onHost = machineFiles(stacked(), named(stacked(), 'w-1'), fast, {
+      ...options,
+      isHost: true,
+    }).map((file) => file.path)
+
+    expect(onHost.filter((path) => path.startsWith('/etc/containerd/'))).toEqual([
+      '/etc/containerd/quorate.toml',
+    ])
   })
 
   it('start a member after its health gate if there are several members', () => {
     const unitOf = (cluster: Cluster): string =>
-      String(machineFiles(cluster, named(cluster, 'etcd-1'), fast, options).find((f) => f.path.endsWith('/etcd.service'))?.content)
+      String(
+        machineFiles(cluster, named(cluster, 'etcd-1'), fast, options).find((file) =>
+          file.path.endsWith('/etcd.service'),
+        )?.content,
+      )
+
     const cluster = externalEtcd()
     expect(unitOf(cluster)).toMatch(/^Wants=.* quorate-etcd-gate\.service /m)
     expect(unitOf(cluster)).toMatch(/^After=.* quorate-etcd-gate\.service$/m)
-    const alone = { ...cluster, machines: cluster.machines.filter((m) => !/^etcd-[2-9]/.test(m.name)) }
+
+    const alone = {
+      ...cluster,
+      machines: cluster.machines.filter((machine) => !/^etcd-[2-9]/.test(machine.name)),
+    }
+
     expect(unitOf(alone)).not.toContain('gate')
   })
 
   it('depend on the kind of balancer', () => {
-    expect(paths(stacked({ balancer: 'node-local' }), 'w-1')).toEqual(sorted(everywhere, node, kubelet, proxy))
-    expect(paths(stacked({ balancer: 'external' }), 'w-1')).toEqual(sorted(everywhere, node, kubelet))
+    expect(paths(stacked({ balancer: 'node-local' }), 'w-1')).toEqual(
+      sorted(everywhere, node, kubelet, proxy),
+    )
+    expect(paths(stacked({ balancer: 'external' }), 'w-1')).toEqual(
+      sorted(everywhere, node, kubelet),
+    )
+
     const nginx = paths(stacked({ balancer: 'nginx-keepalived' }), 'lb-1')
     expect(nginx).toContain('/etc/nginx/nginx.conf')
     expect(nginx).not.toContain('/etc/haproxy/haproxy.cfg')
@@ -107,7 +151,7 @@ describe('files of a machine', () => {
   it("do not configure the pod network if it is the user's", () => {
     const cluster = stacked()
     cluster.network.plugin = { kind: 'none' }
-    expect(paths(cluster, 'w-1').some((p) => p.includes('cni'))).toBe(false)
+    expect(paths(cluster, 'w-1').some((path) => path.includes('cni'))).toBe(false)
   })
 
   it('have an existing unit, executable scripts and no secrets', () => {
@@ -117,8 +161,10 @@ describe('files of a machine', () => {
           const text = String(file.content)
           expect(text.endsWith('\n'), file.path).toBe(true)
           expect(text, file.path).not.toMatch(/undefined|\[object|NaN|PRIVATE KEY/)
+
           if (text.startsWith('#!')) expect(file.mode, file.path).toBe(0o755)
-          if (/haproxy\.cfg|keepalived\.conf$/.test(file.path)) expect(file.action, file.path).toBe('reload')
+          if (/haproxy\.cfg|keepalived\.conf$/.test(file.path))
+            expect(file.action, file.path).toBe('reload')
           if (file.unit) expect(file.unit).toMatch(/\.(service|socket|timer)$/)
         }
       }

@@ -11,23 +11,34 @@ interface Spec {
   names?: { kind: string }
   versions?: { name: string; storage: boolean }[]
   template?: {
-    spec: { containers: { image: string; args: string[] }[]; tolerations?: unknown; volumes?: { secret?: { secretName: string } }[] }
+    spec: {
+      containers: { image: string; args: string[] }[]
+      tolerations?: unknown
+      volumes?: { secret?: { secretName: string } }[]
+    }
   }
 }
+
 const specOf = (object: KubernetesObject | undefined): Spec => (object?.spec ?? {}) as Spec
-const find = (kind: string, name: string) => clusterObjects(pooled).find((o) => o.kind === kind && o.metadata.name === name)
+
+const find = (kind: string, name: string) =>
+  clusterObjects(pooled).find((o) => o.kind === kind && o.metadata.name === name)
 
 it('exists only if the file has a pool', () => {
   expect(metallbObjects(demo)).toEqual([])
   expect(clusterObjects(demo).filter((o) => o.metadata.name === 'web')).toEqual([])
-  expect(find('IPAddressPool', 'quorate')?.spec).toMatchObject({ addresses: ['10.99.0.200-10.99.0.220'] })
+  expect(find('IPAddressPool', 'quorate')?.spec).toMatchObject({
+    addresses: ['10.99.0.200-10.99.0.220'],
+  })
 })
 
 it('declares every kind that its caches request, each with one stored version', () => {
   const kinds = metallbObjects(pooled).filter((o) => o.kind === 'CustomResourceDefinition')
-  const wanted = 'BFDProfile BGPAdvertisement BGPPeer Community IPAddressPool L2Advertisement ServiceBGPStatus ServiceL2Status'
-  expect(kinds.map((o) => specOf(o).names?.kind).sort()).toEqual(wanted.split(' '))
+  const desired =
+    'BFDProfile BGPAdvertisement BGPPeer Community IPAddressPool L2Advertisement ServiceBGPStatus ServiceL2Status'
+  expect(kinds.map((o) => specOf(o).names?.kind).sort()).toEqual(desired.split(' '))
   for (const kind of kinds) expect(specOf(kind).versions?.filter((v) => v.storage)).toHaveLength(1)
+
   const peer = kinds.find((o) => specOf(o).names?.kind === 'BGPPeer')
   expect(specOf(peer).versions?.map((v) => v.name)).toEqual(['v1beta1', 'v1beta2'])
 })

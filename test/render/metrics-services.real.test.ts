@@ -14,7 +14,7 @@ import { apiServerTls } from './other-control-planes.js'
 
 const patience = { timeout: 60_000 }
 
-const folder = (): string => {
+const directory = (): string => {
   const dir = mkdtempSync(join(tmpdir(), 'quorate-metrics-'))
   onTestFinished(() => rmSync(dir, { recursive: true }))
   return dir
@@ -22,7 +22,12 @@ const folder = (): string => {
 
 /** In its own process group, because the server forks. */
 const start = (program: string, args: string[], env: Record<string, string> = {}) => {
-  const child = spawn(program, args, { env: { PATH: process.env.PATH, ...env }, detached: true, stdio: ['ignore', 'ignore', 'pipe'] })
+  const child = spawn(program, args, {
+    env: { PATH: process.env.PATH, ...env },
+    detached: true,
+    stdio: ['ignore', 'ignore', 'pipe'],
+  })
+
   onTestFinished(() => {
     if (child.pid && !child.signalCode && !child.exitCode) process.kill(-child.pid, 'SIGKILL')
   })
@@ -46,53 +51,85 @@ const serving = async (variable: string, env: Record<string, string>): Promise<s
   return `http://127.0.0.1:${port}`
 }
 
-const statusOf = async (url: string, init?: RequestInit): Promise<number> => (await fetch(url, init)).status
+const statusOf = async (url: string, init?: RequestInit): Promise<number> =>
+  (await fetch(url, init)).status
 
 it('serves the metrics of haproxy to everybody, and its page only with the password', async () => {
-  const dir = folder()
+  const dir = directory()
   writeFileSync(join(dir, 'password'), 'pä ss:$word\n')
-  const cluster = stacked({ metrics: { enabled: true, statsPage: { password: { file: join(dir, 'password') } } } })
+
+  const cluster = stacked({
+    metrics: { enabled: true, statsPage: { password: { file: join(dir, 'password') } } },
+  })
   const machine = named(cluster, 'lb-1')
   const section = /^frontend metrics\n.*/ms.exec(renderHaproxy(cluster, machine, fast))?.[0] ?? ''
   const HAPROXY = join(dir, 'socket')
-  writeFileSync(join(dir, 'haproxy.cfg'), section.replace(haproxyMetricsSocket, HAPROXY).replace(' group haproxy', ''))
-  const login = metricsFiles(cluster, machine).flatMap(({ filled }) => filled?.content().trim().split('\n') ?? [])
-  const url = await serving('HAPROXY_PORT', { HAPROXY, ...Object.fromEntries(login.map((line) => line.split('='))) })
+
+  writeFileSync(
+    join(dir, 'haproxy.cfg'),
+    section.replace(haproxyMetricsSocket, HAPROXY).replace(' group haproxy', ''),
+  )
+
+  const login = metricsFiles(cluster, machine).flatMap(
+    ({ filled }) => filled?.content().trim().split('\n') ?? [],
+  )
+  const url = await serving('HAPROXY_PORT', {
+    HAPROXY,
+    ...Object.fromEntries(login.map((line) => line.split('='))),
+  })
+
   expect(await statusOf(`${url}/metrics`)).toBe(503)
 
   start('/usr/sbin/haproxy', ['-db', '-n', '100', '-f', join(dir, 'haproxy.cfg')])
-  await vi.waitFor(async () => expect(await (await fetch(`${url}/metrics`)).text()).toContain('haproxy_process_uptime_seconds'), patience)
-  const as = (credentials: string) => ({ headers: { authorization: `Basic ${Buffer.from(credentials).toString('base64')}` } })
-  expect(await (await fetch(`${url}/stats`, as('stats:pä ss:$word'))).text()).toContain('Statistics Report')
-  for (const path of ['/stats', '/stats;csv', '/stats?x']) expect(await statusOf(url + path)).toBe(401)
+  await vi.waitFor(
+    async () =>
+      expect(await (await fetch(`${url}/metrics`)).text()).toContain(
+        'haproxy_process_uptime_seconds',
+      ),
+    patience,
+  )
+
+  const as = (credentials: string) => ({
+    headers: { authorization: `Basic ${Buffer.from(credentials).toString('base64')}` },
+  })
+
+  expect(await (await fetch(`${url}/stats`, as('stats:pä ss:$word'))).text()).toContain(
+    'Statistics Report',
+  )
+  for (const path of ['/stats', '/stats;csv', '/stats?x'])
+    expect(await statusOf(url + path)).toBe(401)
   expect(await statusOf(`${url}/stats`, as('stats:wrong'))).toBe(401)
   expect(await statusOf(`${url}/stats/`)).toBe(404)
   expect(await statusOf(`${url}/stats`, { ...as('stats:pä ss:$word'), method: 'POST' })).toBe(405)
 })
 
 it('answers beside a silent client and then ends it, and serves no old values', async () => {
-  const METRICS = join(folder(), 'machine.prom')
+  const METRICS = join(directory(), 'machine.prom')
   const url = await serving('MACHINE_PORT', { METRICS })
   expect(await statusOf(`${url}/metrics`)).toBe(503)
+
   writeFileSync(METRICS, 'some 1\n')
   const ended = once(connect(Number(new URL(url).port), '127.0.0.1').resume(), 'close')
   expect(await (await fetch(`${url}/metrics`)).text()).toBe('some 1\n')
+
   utimesSync(METRICS, 1, 1)
   expect(await statusOf(`${url}/metrics`)).toBe(503)
+
   await ended
 })
 
 it('says which port is in use', async () => {
   const { server, port } = await occupy()
   const child = serve({ MACHINE_PORT: port })
-  const [[said], [exit]] = await Promise.all([once(child.stderr, 'data'), once(child, 'exit')])
+  const [[output], [exit]] = await Promise.all([once(child.stderr, 'data'), once(child, 'exit')])
   server.close()
-  expect(String(said)).toBe(`cannot listen on 127.0.0.1:${port}: Address already in use\n`)
+
+  expect(String(output)).toBe(`cannot listen on 127.0.0.1:${port}: Address already in use\n`)
   expect(exit).not.toBe(0)
 })
 
 it('collects the ends of certificates and the state of backups', async () => {
-  const dir = folder()
+  const dir = directory()
   const { ca, cert } = await apiServerTls()
   const files = {
     'etc/kubernetes/pki/ca.crt': ca,
@@ -102,14 +139,20 @@ it('collects the ends of certificates and the state of backups', async () => {
     'var/lib/quorate/newest-backup': 'demo-20280229T235958Z-0123abcd.tar.gz.age\n',
     'var/lib/quorate/proven-backup': '\n',
     'var/lib/quorate/backup-problem': '',
-    collect: guestFile('services/metrics-collect.pl').replace(/(?<=[ '])\/(?=etc\/|var\/)/g, `${dir}/`),
+    collect: guestFile('services/metrics-collect.pl').replace(
+      /(?<=[ '])\/(?=etc\/|var\/)/g,
+      `${dir}/`,
+    ),
   }
+
   for (const [path, content] of Object.entries(files)) {
     mkdirSync(dirname(join(dir, path)), { recursive: true })
     writeFileSync(join(dir, path), content)
   }
+
   utimesSync(join(dir, 'etc/quorate/backup'), 7, 7)
   start('perl', [join(dir, 'collect')], { METRICS: join(dir, 'out'), NEEDED: '2' })
+
   const text = await vi.waitFor(() => readFileSync(join(dir, 'out'), 'utf8'), patience)
   const end = (pem: string | Buffer): number => Date.parse(new X509Certificate(pem).validTo) / 1000
   expect(text.replaceAll(dir, '').match(/^quorate.*/gm)).toEqual([

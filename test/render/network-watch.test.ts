@@ -6,9 +6,11 @@ import { afterEach, beforeEach, expect, it } from 'vitest'
 import { guestFile } from '../../src/package.js'
 
 let dir = ''
+
 beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), 'quorate-watch-'))
 })
+
 afterEach(() => rmSync(dir, { recursive: true, force: true }))
 
 /** What a check finds: the number of pod routes, and the tables of nftables. */
@@ -26,17 +28,23 @@ const changes = (...checks: Found[]): string[] => {
     writeFileSync(join(dir, name), `#!/bin/sh\ncheck=$(cat ${dir}/check 2>/dev/null)\n${text}\n`)
     chmodSync(join(dir, name), 0o755)
   }
+
   checks.forEach(({ routes = 2, tables = all, forwards = true }, n) => {
     mkdirSync(join(dir, `${n + 1}`))
     writeFileSync(join(dir, `${n + 1}`, 'routes'), '10.244.1.0/24 via 10.0.0.1\n'.repeat(routes))
     writeFileSync(join(dir, `${n + 1}`, 'ip_forward'), forwards ? '1\n' : '0\n')
-    writeFileSync(join(dir, `${n + 1}`, 'tables'), tables.map((one) => `table ip ${one}\n`).join(''))
+    writeFileSync(
+      join(dir, `${n + 1}`, 'tables'),
+      tables.map((table) => `table ip ${table}\n`).join(''),
+    )
   })
+
   writeFileSync(join(dir, 'log'), '')
   writeFileSync(join(dir, 'pod-routes'), '10.244.1.0/24 via 10.0.0.1\n10.244.2.0/24 via 10.0.0.2\n')
   writeFileSync(join(dir, 'network'), 'PODS=10.244.0.0/16\nPOD_SUBNET=10.244.0.0/16\n')
   program('sleep', `echo $((check + 1)) > ${dir}/check; [ "$check" != ${checks.length} ]`)
   program('ip', `cat ${dir}/$check/routes`)
+
   program(
     'nft',
     `case "$*" in
@@ -45,16 +53,20 @@ const changes = (...checks: Found[]): string[] => {
   '-f -') echo "nft $(cat)" >> ${dir}/log ;;
 esac`,
   )
+
   for (const name of ['systemctl', 'pkill']) program(name, `echo "${name} $*" >> ${dir}/log`)
   program('firewall', `echo "firewall $1 $POD_SUBNET" >> ${dir}/log`)
+
   const script = guestFile('services/network-watch.sh')
     .replaceAll('/etc/quorate/', `${dir}/`)
     .replace('/proc/sys/net/$1', `${dir}/$(cat ${dir}/check)/\${1#ipv4/}`)
     .replace(/\$\{0%.{3}/, dir)
   execFileSync('sh', [], { input: script, env: { PATH: `${dir}:${process.env.PATH}` } })
+
   const log = readFileSync(join(dir, 'log'), 'utf8').trim().split('\n')
   const rules = 'firewall open 10.244.0.0/16'
   expect(log.filter((line) => line === rules)).toHaveLength(checks.length)
+
   return log.filter((line) => line !== rules)
 }
 

@@ -7,12 +7,14 @@ import { join } from 'node:path'
 import { openPki } from '../../src/pki/pki.js'
 import { named, stacked } from './clusters.js'
 
-/** The certificate of an API server, its key, and its authority. */
+/** The certificate of an API server, its key, and its CA. */
 export const apiServerTls = async () => {
   const dir = await mkdtemp(join(tmpdir(), 'quorate-tls-'))
   const files = await (await openPki(dir)).filesFor(stacked(), named(stacked(), 'cp-1'))
   await rm(dir, { recursive: true })
-  const text = (name: string) => String(files.find(({ path }) => path === `/etc/kubernetes/pki/${name}`)?.content)
+  const text = (name: string) =>
+    String(files.find(({ path }) => path === `/etc/kubernetes/pki/${name}`)?.content)
+
   return { cert: text('apiserver.crt'), key: text('apiserver.key'), ca: text('ca.crt') }
 }
 
@@ -25,30 +27,39 @@ export const listenOnAll = async (servers: Server[]): Promise<number> => {
     await once(server.listen(port, `127.0.0.${i + 2}`), 'listening')
     port = (server.address() as AddressInfo).port
   }
+
   return port
 }
 
-/** Two control planes on loopback, as a health gate sees them: a connection to the member of each, and /readyz with one of `statuses`. */
+/**
+ * Two control planes on loopback, as a health gate sees them: a connection to the member of each,
+ * and /readyz with one of `statuses`.
+ */
 export const otherControlPlanes = async () => {
   const tls = await apiServerTls()
   const members = addresses.map(() => createServer((socket) => socket.resume()))
   const servers = addresses.map((_, i) =>
     createHttps(tls, (request, response) => {
       others.asked++
-      response.writeHead(request.url === '/readyz' ? (others.statuses[i] ?? 500) : 404).end('answer')
+      response
+        .writeHead(request.url === '/readyz' ? (others.statuses[i] ?? 500) : 404)
+        .end('answer')
     }),
   )
+
   const [peerPort, apiPort] = [await listenOnAll(members), await listenOnAll(servers)]
   const streams = addresses.map((address) => connect(peerPort, address))
-  await Promise.all(streams.map((one) => once(one, 'connect')))
+  await Promise.all(streams.map((stream) => once(stream, 'connect')))
+
   const others = {
     asked: 0,
     statuses: [200, 200],
     environment: { API_PORT: String(apiPort), ETCD_PEER_PORT: String(peerPort) },
     close: () => {
-      for (const one of streams) one.destroy()
+      for (const stream of streams) stream.destroy()
       for (const one of [...members, ...servers]) one.close()
     },
   }
+
   return others
 }

@@ -19,8 +19,12 @@ let asked = 0
 let onConnection: (socket: Socket) => void
 const open = new Set<Socket>()
 
-const answers = (socket: Socket): void => void socket.once('data', () => socket.end('HTTP/1.0 200 OK\r\n\r\n'))
-const refuses = (socket: Socket): void => void socket.once('data', () => socket.end('HTTP/1.0 503 Service Unavailable\r\n\r\n'))
+const answers = (socket: Socket): void =>
+  void socket.once('data', () => socket.end('HTTP/1.0 200 OK\r\n\r\n'))
+
+const refuses = (socket: Socket): void =>
+  void socket.once('data', () => socket.end('HTTP/1.0 503 Service Unavailable\r\n\r\n'))
+
 const isSilent = (): void => undefined
 
 beforeEach(async () => {
@@ -33,6 +37,7 @@ beforeEach(async () => {
     socket.on('close', () => open.delete(socket))
     onConnection(socket)
   })
+
   await new Promise<void>((done) => server.listen(0, '127.0.0.1', done))
   const address = server.address()
   port = typeof address === 'object' && address ? address.port : 0
@@ -40,9 +45,13 @@ beforeEach(async () => {
 
 /** Replaces systemctl with a program that returns this state of the proxy's unit. */
 const systemdSays = (state: string): Promise<void> =>
-  writeFile(join(dir, 'systemctl'), `#!/bin/sh\n: > ${dir}/asked\n[ "$*" = "is-active haproxy.service" ] && echo ${state} || echo stop\n`, {
-    mode: 0o755,
-  })
+  writeFile(
+    join(dir, 'systemctl'),
+    `#!/bin/sh\n: > ${dir}/asked\n[ "$*" = "is-active haproxy.service" ] && echo ${state} || echo stop\n`,
+    {
+      mode: 0o755,
+    },
+  )
 
 const stopServer = async (): Promise<void> => {
   for (const socket of open) socket.destroy()
@@ -54,20 +63,32 @@ afterEach(async () => {
   await rm(dir, { recursive: true, force: true })
 })
 
-/** The long timeout prevents failures on a busy computer. Tests of an unresponsive proxy use a short one. */
+/**
+ * The long timeout prevents failures on a busy computer. Tests of an unresponsive proxy use a short
+ * one.
+ */
 const patient = { ...fast, vrrpCheck: { ...fast.vrrpCheck, timeoutMs: neverMs } }
 
 const run = async (timing = patient): Promise<{ exit: number; ms: number; stderr: string }> => {
-  const parameters = proxyHealthParameters(stacked(), timing).map((one) => (one.startsWith('port=') ? `port=${port}` : one))
+  const parameters = proxyHealthParameters(stacked(), timing).map((parameter) =>
+    parameter.startsWith('port=') ? `port=${port}` : parameter,
+  )
   const startMs = performance.now()
-  const child = spawn('bash', [packageFile('guest/services/proxy-health-check.sh'), ...parameters], {
-    stdio: ['ignore', 'ignore', 'pipe'],
-    env: { ...process.env, PATH: `${dir}:${process.env.PATH}` },
-  })
+
+  const child = spawn(
+    'bash',
+    [packageFile('guest/services/proxy-health-check.sh'), ...parameters],
+    {
+      stdio: ['ignore', 'ignore', 'pipe'],
+      env: { ...process.env, PATH: `${dir}:${process.env.PATH}` },
+    },
+  )
+
   let stderr = ''
   child.stderr.on('data', (data: Buffer) => {
     stderr += data.toString()
   })
+
   const exit = await new Promise<number>((done) => child.on('close', (code) => done(code ?? -1)))
   return { exit, ms: performance.now() - startMs, stderr }
 }
@@ -81,20 +102,30 @@ describe('the check of the proxy', () => {
     expect([exit, asked, stderr]).toEqual([0, 4, ''])
   })
 
-  it.each(['inactive', 'failed', 'deactivating'])('fails at once if nothing listens and the proxy is %s', async (state) => {
-    await stopServer()
-    await systemdSays(state)
-    // Longer than the test may take.
-    const { exit, stderr } = await run({ ...patient, vrrpCheck: { ...patient.vrrpCheck, restartMs: 600_000 } })
-    expect([exit, stderr]).toEqual([1, ''])
-  })
+  it.each(['inactive', 'failed', 'deactivating'])(
+    'fails at once if nothing listens and the proxy is %s',
+    async (state) => {
+      await stopServer()
+      await systemdSays(state)
+
+      // Longer than the test may take.
+      const { exit, stderr } = await run({
+        ...patient,
+        vrrpCheck: { ...patient.vrrpCheck, restartMs: 600_000 },
+      })
+
+      expect([exit, stderr]).toEqual([1, ''])
+    },
+  )
 
   it('waits for a proxy that restarts, so that the address does not move', async () => {
     onConnection = answers
     await stopServer()
     await systemdSays('activating')
+
     const running = run({ ...patient, vrrpCheck: { ...patient.vrrpCheck, restartMs: neverMs } })
     await expect.poll(() => existsSync(join(dir, 'asked'))).toBe(true)
+
     server.listen(port, '127.0.0.1')
     const { exit, stderr } = await running
     expect([exit, stderr]).toEqual([0, ''])
@@ -104,6 +135,7 @@ describe('the check of the proxy', () => {
   it('fails if a restarting proxy does not start in time', async () => {
     await stopServer()
     await systemdSays('activating')
+
     const { exit, ms } = await run()
     expect(exit).toBe(1)
     expect(ms).toBeGreaterThanOrEqual(patient.vrrpCheck.restartMs)
@@ -124,9 +156,11 @@ describe('the check of the proxy', () => {
   it('ignores a single failure', async () => {
     onConnection = (socket) => (asked === 2 ? socket.destroy() : answers(socket))
     expect((await run()).exit).toBe(0)
+
     asked = 0
     onConnection = (socket) => (asked === 3 ? socket.destroy() : answers(socket))
     expect([(await run()).exit, asked]).toEqual([0, 4])
+
     asked = 0
     onConnection = (socket) => (asked === 4 ? socket.destroy() : answers(socket))
     expect([(await run()).exit, asked]).toEqual([0, 5])
@@ -135,6 +169,7 @@ describe('the check of the proxy', () => {
   it('leaves the counting to keepalived if it runs once a second', async () => {
     onConnection = answers
     expect([(await run(calm)).exit, asked]).toEqual([0, 1])
+
     onConnection = (socket) => void socket.destroy()
     asked = 0
     expect((await run(calm)).exit).toBe(1)

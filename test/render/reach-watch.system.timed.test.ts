@@ -8,7 +8,10 @@ import { beforeEach, expect, it, onTestFinished } from 'vitest'
 import { packageFile } from '../../src/package.js'
 import { freePort } from '../image/registry.js'
 
-/** The real script among machines that are addresses of loopback. TCP sends nothing to a multicast address, so such a machine never answers. */
+/**
+ * The real script among machines that are addresses of loopback. TCP sends nothing to a multicast
+ * address, so such a machine never answers.
+ */
 const [own, peer, server, worker] = ['127.0.0.11', '127.0.0.12', '127.0.0.21', '127.0.0.31']
 const silent = (n: number): string => `224.0.0.${n}`
 let [apiPort, peerPort] = [0, 0]
@@ -23,16 +26,30 @@ const listen = async (host: string, port: number) => {
     seen++
     socket.destroy()
   })
+
   await new Promise<void>((done) => listener.listen(port, host, done))
   onTestFinished(() => void listener.close())
   return { close: () => listener.close(), seen: () => seen }
 }
 
 const watch = (servers: string[], peers: string[], others: string[] = []) => {
-  const folder = mkdtempSync(join(tmpdir(), 'quorate-reach-'))
-  const lists = { SERVERS: servers.join(), PEERS: peers.join(), MACHINES: [own, ...servers, ...peers, ...others].join() }
+  const directory = mkdtempSync(join(tmpdir(), 'quorate-reach-'))
+  const lists = {
+    SERVERS: servers.join(),
+    PEERS: peers.join(),
+    MACHINES: [own, ...servers, ...peers, ...others].join(),
+  }
+
   const ports = { API_PORT: String(apiPort), PEER_PORT: String(peerPort) }
-  const env = { PATH: process.env.PATH, ADDRESS: own, TIMEOUT: '0.05', RUNTIME_DIRECTORY: folder, ...lists, ...ports }
+  const env = {
+    PATH: process.env.PATH,
+    ADDRESS: own,
+    TIMEOUT: '0.05',
+    RUNTIME_DIRECTORY: directory,
+    ...lists,
+    ...ports,
+  }
+
   const child = spawn('perl', [packageFile('guest/services/reach-watch.pl')], { env })
   let log = ''
   child.stderr.on('data', (text) => {
@@ -40,14 +57,20 @@ const watch = (servers: string[], peers: string[], others: string[] = []) => {
   })
   onTestFinished(() => {
     child.kill()
-    rmSync(folder, { recursive: true })
+    rmSync(directory, { recursive: true })
   })
-  const file = join(folder, 'cut-off')
+
+  const file = join(directory, 'cut-off')
+
   const neverCutOff = async () => {
     await pause(1500)
     expect([log, child.exitCode]).toEqual(['', null])
   }
-  return { reason: () => (existsSync(file) ? readFileSync(file, 'utf8').trim() : undefined), neverCutOff }
+
+  return {
+    reason: () => (existsSync(file) ? readFileSync(file, 'utf8').trim() : undefined),
+    neverCutOff,
+  }
 }
 
 const offers = (): Promise<boolean> =>
@@ -60,8 +83,10 @@ it('tells its peers whether it reaches a server, which never sees a connection',
   const api = await listen(server, apiPort)
   const { neverCutOff } = watch([server, silent(2)], [peer])
   await expect.poll(offers).toBe(true)
+
   await neverCutOff()
   expect(api.seen()).toBe(0)
+
   api.close()
   await expect.poll(offers).toBe(false)
 })
@@ -70,12 +95,15 @@ it('is cut off while only a peer reaches a server', async () => {
   const better = await listen(peer, peerPort)
   const { reason } = watch([server], [peer])
   await expect.poll(reason).toBe(`it reaches no API server, but ${peer} does`)
+
   better.close()
   await expect.poll(reason).toBeUndefined()
 })
 
 it('is cut off if nobody answers', async () => {
-  await expect.poll(watch([silent(1), silent(2)], [silent(3)]).reason).toBe('no other machine answers it')
+  await expect
+    .poll(watch([silent(1), silent(2)], [silent(3)]).reason)
+    .toBe('no other machine answers it')
 })
 
 it('is cut off if nobody answers, although an API server that is not ready runs beside it', async () => {
@@ -83,9 +111,11 @@ it('is cut off if nobody answers, although an API server that is not ready runs 
   await expect.poll(watch([own, silent(1)], [silent(1)]).reason).toBe('no other machine answers it')
 })
 
-it('keeps the address if all servers are down', () => watch([silent(1), silent(2)], [peer]).neverCutOff())
+it('keeps the address if all servers are down', () =>
+  watch([silent(1), silent(2)], [peer]).neverCutOff())
 
-it('keeps the address if only a worker is left', () => watch([silent(1), silent(2)], [silent(3)], [worker]).neverCutOff())
+it('keeps the address if only a worker is left', () =>
+  watch([silent(1), silent(2)], [silent(3)], [worker]).neverCutOff())
 
 it('keeps the address beside the only API server', async () => {
   await listen(own, apiPort)

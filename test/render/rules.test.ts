@@ -21,23 +21,38 @@ import type { RenderOptions } from '../../src/render/options.js'
 import { networkFiles } from '../../src/render/routes.js'
 import { dnsServiceIp, kubernetesServiceIp } from '../../src/render/subnet.js'
 import { renderSysctl } from '../../src/render/sysctl.js'
-import { masterDownMs, priorityOf, renderKeepalived } from '../../src/virtual-ip/keepalived/config.js'
+import {
+  masterDownMs,
+  priorityOf,
+  renderKeepalived,
+} from '../../src/virtual-ip/keepalived/config.js'
 import { base, colocated, externalEtcd, fast, named, podCidrOf, stacked } from './clusters.js'
 
 const balancersOnly = (count: number): Cluster =>
-  base(Array.from({ length: count }, (_, i): MachineSpec => ({ name: `lb-${i}`, address: `10.99.0.${i + 11}`, roles: ['balancer'] })))
+  base(
+    Array.from(
+      { length: count },
+      (_, i): MachineSpec => ({
+        name: `lb-${i}`,
+        address: `10.99.0.${i + 11}`,
+        roles: ['balancer'],
+      }),
+    ),
+  )
 
 describe('balancers', () => {
   it('have the same haproxy.cfg, so that a takeover changes nothing', () => {
     const cluster = stacked()
-    expect(renderHaproxy(cluster, named(cluster, 'lb-1'), fast)).toBe(renderHaproxy(cluster, named(cluster, 'lb-2'), fast))
+    expect(renderHaproxy(cluster, named(cluster, 'lb-1'), fast)).toBe(
+      renderHaproxy(cluster, named(cluster, 'lb-2'), fast),
+    )
   })
 
   it('have different priorities in decreasing order, below that of an address owner', () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 12 }), (count) => {
         const cluster = balancersOnly(count)
-        const all = cluster.machines.map((m) => priorityOf(cluster, m))
+        const all = cluster.machines.map((machine) => priorityOf(cluster, machine))
         expect(new Set(all).size).toBe(count)
         expect(all).toEqual([...all].sort((a, b) => b - a))
         for (const priority of all) expect(priority).toBeGreaterThan(0)
@@ -50,7 +65,10 @@ describe('balancers', () => {
     const cluster = balancersOnly(3)
     const text = renderKeepalived(cluster, named(cluster, 'lb-1'), fast, 'eth0')
     expect(text).toContain('unicast_src_ip 10.99.0.12')
-    expect(/unicast_peer \{([^}]*)\}/.exec(text)?.[1]?.trim().split(/\s+/)).toEqual(['10.99.0.11', '10.99.0.13'])
+    expect(/unicast_peer \{([^}]*)\}/.exec(text)?.[1]?.trim().split(/\s+/)).toEqual([
+      '10.99.0.11',
+      '10.99.0.13',
+    ])
   })
 
   it('calculate the time before a takeover according to the standard', () => {
@@ -60,10 +78,17 @@ describe('balancers', () => {
 
   it('run haproxy on the right address', () => {
     const local = stacked({ balancer: 'node-local' })
-    const places = (cluster: Cluster): string[] => cluster.machines.map((m) => `${m.name} ${proxyPlace(cluster, m) ?? '-'}`)
-    expect(places(stacked()).filter((p) => !p.endsWith('-'))).toEqual(['lb-1 virtual-ip', 'lb-2 virtual-ip'])
-    expect(places(local).filter((p) => p.endsWith('loopback')).length).toBe(5)
-    expect(places(stacked({ balancer: 'external' })).every((p) => p.endsWith('-'))).toBe(true)
+    const places = (cluster: Cluster): string[] =>
+      cluster.machines.map((machine) => `${machine.name} ${proxyPlace(cluster, machine) ?? '-'}`)
+
+    expect(places(stacked()).filter((place) => !place.endsWith('-'))).toEqual([
+      'lb-1 virtual-ip',
+      'lb-2 virtual-ip',
+    ])
+    expect(places(local).filter((place) => place.endsWith('loopback')).length).toBe(5)
+    expect(places(stacked({ balancer: 'external' })).every((place) => place.endsWith('-'))).toBe(
+      true,
+    )
   })
 })
 
@@ -73,11 +98,14 @@ describe('the path from pods to the API', () => {
       const entry = podsEntry(cluster)
       return `${entry ? `${entry.address}:${entry.port}` : '-'} ${entryOnNodes(cluster)?.address ?? '-'}`
     }
+
     const local = stacked({ balancer: 'node-local' })
     expect(way(stacked())).toBe('10.99.0.10:6443 -')
     expect(way(stacked({ balancer: 'external' }))).toBe('10.99.0.10:6443 -')
     expect(way(local)).toBe('192.0.2.1:7443 192.0.2.1')
-    expect(way({ ...local, machines: local.machines.filter(({ name }) => !/cp-[23]/.test(name)) })).toBe('- -')
+    expect(
+      way({ ...local, machines: local.machines.filter(({ name }) => !/cp-[23]/.test(name)) }),
+    ).toBe('- -')
   })
 })
 
@@ -102,7 +130,9 @@ describe('kubeadm files', () => {
     ] as const) {
       const text = renderApiServerAddress(named(cluster, name))
       expect(text).toContain(`value: --bind-address=${address}\n`)
-      expect(renderKubeadmConfig(cluster, named(cluster, name), fast, { lab: true })).not.toContain('bind-address')
+      expect(renderKubeadmConfig(cluster, named(cluster, name), fast, { lab: true })).not.toContain(
+        'bind-address',
+      )
     }
   })
 
@@ -116,7 +146,9 @@ describe('kubeadm files', () => {
   it('do not depend on the order of the machines in the file, which would restart the API servers', () => {
     const cluster = externalEtcd()
     const reordered = { ...cluster, machines: cluster.machines.toReversed() }
-    const configOf = (one: typeof cluster) => withoutEndpoint(renderKubeadmConfig(one, named(one, 'cp-1'), fast, { lab: true }))
+    const configOf = (one: typeof cluster) =>
+      withoutEndpoint(renderKubeadmConfig(one, named(one, 'cp-1'), fast, { lab: true }))
+
     expect(configOf(reordered)).toBe(configOf(cluster))
   })
 
@@ -144,7 +176,9 @@ describe('kubeadm files', () => {
   it('leave the assignment of pod subnets to a controller unless quorate sets the routes', () => {
     const foreign = stacked()
     foreign.network.plugin = { kind: 'none' }
-    expect(renderKubeadmConfig(foreign, named(foreign, 'cp-1'), fast, { lab: true })).not.toContain('allocate-node-cidrs')
+    expect(renderKubeadmConfig(foreign, named(foreign, 'cp-1'), fast, { lab: true })).not.toContain(
+      'allocate-node-cidrs',
+    )
   })
 
   it('send packets on bridges through the firewall only for another network plugin', () => {
@@ -155,11 +189,12 @@ describe('kubeadm files', () => {
     expect(renderSysctl(stacked(), named(stacked(), 'w-1'))).not.toContain(bridges)
   })
 
-  it('limit the threads of every Go program on shared processors, but not on hosts', () => {
+  it('limit the threads of every Go program on shared CPUs, but not on hosts', () => {
     const files = (cluster: Cluster, name: string, options: RenderOptions): string =>
       machineFiles(cluster, named(cluster, name), fast, { ...options, iface: 'host0' })
-        .map((one) => String(one.content))
+        .map((file) => String(file.content))
         .join('')
+
     const times = (text: string): number => text.split('GOMAXPROCS').length - 1
     // kubelet, containerd; in kubeadm's file: API server, controller-manager, scheduler, etcd.
     expect(times(files(stacked(), 'cp-1', { lab: true, goThreads: 1 }))).toBe(6)
@@ -171,19 +206,31 @@ describe('kubeadm files', () => {
   it('let an API server use separate etcd members while the one beside it has joined, and remove the flag when it uses that one', () => {
     const member = { name: 'e-1', address: '10.9.9.8', roles: ['etcd' as const] }
     const cluster = stacked()
+
     const moving = (usedFrom: 'stacked' | 'external-etcd'): string => {
-      const both: Cluster = { ...cluster, machines: [...cluster.machines, member], etcd: { usedFrom } }
+      const both: Cluster = {
+        ...cluster,
+        machines: [...cluster.machines, member],
+        etcd: { usedFrom },
+      }
+
       return renderKubeadmConfig(both, named(both, 'cp-1'), fast, { lab: false })
     }
+
     expect(moving('external-etcd')).toContain('dataDir: /var/lib/etcd')
-    expect(moving('external-etcd')).toContain('- name: etcd-servers\n      value: https://10.9.9.8:2379\n')
+    expect(moving('external-etcd')).toContain(
+      '- name: etcd-servers\n      value: https://10.9.9.8:2379\n',
+    )
     expect(moving('stacked')).not.toContain('etcd-servers')
   })
 
   it("contain the user's etcd with its prefix", () => {
     const paths = { caFile: 'a', certFile: 'b', keyFile: 'c' }
-    const cluster = stacked({ etcd: { external: { endpoints: ['https://10.9.9.9:2379'], prefix: '/blue', ...paths } } })
+    const cluster = stacked({
+      etcd: { external: { endpoints: ['https://10.9.9.9:2379'], prefix: '/blue', ...paths } },
+    })
     const text = renderKubeadmConfig(cluster, named(cluster, 'cp-1'), fast, { lab: false })
+
     expect(text).toContain('- https://10.9.9.9:2379')
     expect(text).toContain('- name: etcd-prefix\n      value: /blue')
     expect(text).not.toContain('initial-cluster')
@@ -192,12 +239,22 @@ describe('kubeadm files', () => {
 
 describe('names and addresses', () => {
   it('count addresses from both ends of a subnet', () => {
-    expect([kubernetesServiceIp('10.96.0.0/12'), dnsServiceIp('10.96.0.0/16')]).toEqual(['10.96.0.1', '10.96.0.10'])
-    expect([addressAt('10.99.0.0/24', -2), addressAt('192.168.255.0/23', 511)]).toEqual(['10.99.0.254', '192.168.255.255'])
+    expect([kubernetesServiceIp('10.96.0.0/12'), dnsServiceIp('10.96.0.0/16')]).toEqual([
+      '10.96.0.1',
+      '10.96.0.10',
+    ])
+    expect([addressAt('10.99.0.0/24', -2), addressAt('192.168.255.0/23', 511)]).toEqual([
+      '10.99.0.254',
+      '192.168.255.255',
+    ])
+
     fc.assert(
       fc.property(fc.integer({ min: 8, max: 30 }), fc.nat(), (length, seed) => {
         const n = seed % 2 ** (32 - length)
-        const [a = 0, b = 0, c = 0, d = 0] = addressAt(`10.0.0.0/${length}`, n).split('.').map(Number)
+        const [a = 0, b = 0, c = 0, d = 0] = addressAt(`10.0.0.0/${length}`, n)
+          .split('.')
+          .map(Number)
+
         expect(((a - 10) * 256 + b) * 65_536 + c * 256 + d).toBe(n)
       }),
     )
@@ -210,13 +267,20 @@ describe('names and addresses', () => {
   })
 
   it('use the right API server for each kubelet', () => {
-    expect(kubeletServerUrl(externalEtcd(), named(externalEtcd(), 'cp-2'))).toBe('https://10.99.0.22:6443')
-    expect(kubeletServerUrl(externalEtcd(), named(externalEtcd(), 'w-1'))).toBe('https://10.99.0.10:6443')
+    expect(kubeletServerUrl(externalEtcd(), named(externalEtcd(), 'cp-2'))).toBe(
+      'https://10.99.0.22:6443',
+    )
+    expect(kubeletServerUrl(externalEtcd(), named(externalEtcd(), 'w-1'))).toBe(
+      'https://10.99.0.10:6443',
+    )
   })
 
   it('have routes to every other node and to no other machine', () => {
     const routes = (name: string) =>
-      networkFiles(stacked(), named(stacked(), name), podCidrOf).find(({ path }) => path === '/etc/quorate/pod-routes')?.content
+      networkFiles(stacked(), named(stacked(), name), podCidrOf).find(
+        ({ path }) => path === '/etc/quorate/pod-routes',
+      )?.content
+
     const others = ['21', '22', '23', '32'].map((n) => `10.244.${n}.0/24 via 10.99.0.${n}\n`)
     expect(routes('w-1')).toBe(`${others.join('')}unreachable 10.244.31.0/24 metric 1000\n`)
     expect(routes('lb-1')).toBeUndefined()
@@ -231,37 +295,55 @@ describe('cluster objects', () => {
   }
 
   it('have names that are unique by kind and namespace', () => {
-    const keys = clusterObjects(stacked()).map((o) => `${o.kind} ${o.metadata.namespace ?? ''} ${o.metadata.name}`)
+    const keys = clusterObjects(stacked()).map(
+      (o) => `${o.kind} ${o.metadata.namespace ?? ''} ${o.metadata.name}`,
+    )
     expect(new Set(keys).size).toBe(keys.length)
   })
 
   it('have enough DNS replicas, on different machines if possible', () => {
     expect([1, 7, 32, 33, 100].map(dnsReplicas)).toEqual([1, 2, 2, 3, 7])
+
     const of = (cluster: Cluster): [number, string] => {
       const spec = find(cluster, 'Deployment', 'coredns').spec as {
         replicas: number
         template: { spec: { topologySpreadConstraints: { whenUnsatisfiable: string }[] } }
       }
-      return [spec.replicas, spec.template.spec.topologySpreadConstraints[0]?.whenUnsatisfiable ?? '']
+
+      return [
+        spec.replicas,
+        spec.template.spec.topologySpreadConstraints[0]?.whenUnsatisfiable ?? '',
+      ]
     }
+
     expect(of(stacked({ dns: { replicas: 3 } }))).toEqual([3, 'DoNotSchedule'])
-    expect(of(base([{ name: 'one', address: '10.99.0.2', roles: ['control-plane', 'etcd'] }]))).toEqual([2, 'ScheduleAnyway'])
+    expect(
+      of(base([{ name: 'one', address: '10.99.0.2', roles: ['control-plane', 'etcd'] }])),
+    ).toEqual([2, 'ScheduleAnyway'])
   })
 
   it('contain no secret, and no token for the probe', () => {
     expect(clusterObjects(stacked()).some((o) => o.kind === 'Secret')).toBe(false)
-    expect(JSON.stringify(find(stacked(), 'DaemonSet', 'probe'))).toContain('"automountServiceAccountToken":false')
+    expect(JSON.stringify(find(stacked(), 'DaemonSet', 'probe'))).toContain(
+      '"automountServiceAccountToken":false',
+    )
   })
 })
 
 it('a host of the RHEL family gets the paths, users and unit types of its packages', () => {
   const textOf = (balancer, family) => {
     const cluster = { ...stacked(), balancer }
-    const files = cluster.machines.flatMap((one) => machineFiles(cluster, one, fast, { lab: false, isHost: true, iface: 'eth0', family }))
+    const files = cluster.machines.flatMap((machine) =>
+      machineFiles(cluster, machine, fast, { lab: false, isHost: true, iface: 'eth0', family }),
+    )
+
     return files.map(({ path, content }) => `${path}\n${content}`).join('\n')
   }
+
   const ofDebian = /www-data|modules-enabled|\/etc\/default|needrestart/g
   expect(new Set(textOf('nginx-keepalived', undefined).match(ofDebian)).size).toBe(4)
   expect(textOf('nginx-keepalived', 'rhel').match(ofDebian)).toBeNull()
-  expect(textOf('haproxy-keepalived', 'rhel')).toMatch(/haproxy.service.d.*^ExecStartPre=$.*keepalived.service.d.*^Type=exec$/ms)
+  expect(textOf('haproxy-keepalived', 'rhel')).toMatch(
+    /haproxy.service.d.*^ExecStartPre=$.*keepalived.service.d.*^Type=exec$/ms,
+  )
 })

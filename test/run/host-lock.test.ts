@@ -9,10 +9,12 @@ import { type HostLock, takeHostLock as take } from '../../src/run/host-lock.js'
 
 let dir: string
 const taken: HostLock[] = []
+
 beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), 'quorate-host-lock-'))
 })
-// After a failure, a lock can still be held. Its next refresh would create the folder again.
+
+// After a failure, a lock can still be held. Its next refresh would create the directory again.
 afterEach(async () => {
   await Promise.all(taken.splice(0).map((one) => one.release()))
   rmSync(dir, { recursive: true, force: true })
@@ -28,9 +30,15 @@ const takeHostLock: typeof take = async (...given) => {
 const host = (name: string): Machine => {
   const own = dir
   const inside = (script: string): string => `cd ${own} || exit 1\n${script}`
-  return { name, sh: (script: string, options = {}) => runProcess(['sh', '-c', inside(script)], options) } as Partial<Machine> as Machine
+  return {
+    name,
+    sh: (script: string, options = {}) => runProcess(['sh', '-c', inside(script)], options),
+  } as Partial<Machine> as Machine
 }
-/** The age of a lock is measured by the time of day. It stands still until the test sets it forward. */
+
+/**
+ * The age of a lock is measured by the time of day. It stands still until the test sets it forward.
+ */
 const stopTimeOfDay = () => {
   let nowMs = Date.now()
   const now = vi.spyOn(Date, 'now').mockImplementation(() => nowMs)
@@ -47,6 +55,7 @@ it('reports its owner to a second operator, and is free after its release', asyn
   await expect(takeHostLock([host('a')], { verb: 'up', path: path() })).rejects.toMatchObject({
     problem: { code: 'Q4002', data: { pid: process.pid, verb: 'apply' } },
   })
+
   await lock.release()
   await (await takeHostLock([host('a')], { verb: 'up', path: path() })).release()
   expect(readdirSync(dir, { recursive: true }).filter((name) => name.includes('run/'))).toEqual([])
@@ -63,10 +72,12 @@ it('is free after its release, also if a refresh is late', async () => {
       return host('a').sh(script, options)
     },
   } as Machine
+
   const skip = stopTimeOfDay()
   const lock = await takeHostLock([late], { verb: 'apply', path: path(), staleMs: 4000 })
   skip(2000)
   await expect.poll(() => refreshes, { interval: 10 }).toBeGreaterThan(0)
+
   await lock.release()
   await new Promise((resolve) => setTimeout(resolve, 500))
   expect(readdirSync(dir, { recursive: true }).filter((name) => name.includes('run/'))).toEqual([])
@@ -75,21 +86,31 @@ it('is free after its release, also if a refresh is late', async () => {
 it('is also taken on a host whose first login takes 20 seconds, because the steps will change that host', async () => {
   const slow = (): Machine => {
     const { sh } = host('a')
+
     const late = async (script: string, options: RunOptions = {}) => {
       if (script === 'true' && (options.timeoutMs ?? 60_000) < 20_000) throw new Error('late')
       return sh(script, options)
     }
+
     return { name: 'a', sh: late } as Partial<Machine> as Machine
   }
+
   const lock = await takeHostLock([slow()], { verb: 'apply', path: path() })
-  await expect(takeHostLock([slow()], { verb: 'up', path: path() })).rejects.toMatchObject({ problem: { code: 'Q4002' } })
+  await expect(takeHostLock([slow()], { verb: 'up', path: path() })).rejects.toMatchObject({
+    problem: { code: 'Q4002' },
+  })
+
   await lock.release()
 })
 
 it('is taken by exactly one of many callers', async () => {
-  const takers = await Promise.allSettled(Array.from({ length: 12 }, () => takeHostLock([host('a')], { verb: 'apply', path: path() })))
+  const takers = await Promise.allSettled(
+    Array.from({ length: 12 }, () => takeHostLock([host('a')], { verb: 'apply', path: path() })),
+  )
   const won = takers.filter((t) => t.status === 'fulfilled')
+
   expect(won).toHaveLength(1)
+
   await Promise.all(won.map((t) => t.value.release()))
 })
 
@@ -97,48 +118,74 @@ it('of a dead owner is taken by exactly one of many callers', async () => {
   const dead = await takeHostLock([host('a')], { verb: 'apply', path: path() })
   const past = new Date(Date.now() - 120_000)
   utimesSync(path(), past, past)
-  const takers = await Promise.allSettled(Array.from({ length: 12 }, () => takeHostLock([host('a')], { verb: 'apply', path: path() })))
+
+  const takers = await Promise.allSettled(
+    Array.from({ length: 12 }, () => takeHostLock([host('a')], { verb: 'apply', path: path() })),
+  )
   const won = takers.filter((t) => t.status === 'fulfilled')
+
   expect(won).toHaveLength(1)
+
   await Promise.all([dead, ...won.map((t) => t.value)].map((one) => one.release()))
 })
 
 // The clock of a host can have been in the future when the owner died.
-it.each([-120_000, 120_000])('of a dead quorate process is free after a while, and not before (%i ms)', async (ms) => {
-  const dead = await takeHostLock([host('a')], { verb: 'apply', path: path() })
-  await expect(takeHostLock([host('a')], { verb: 'up', path: path() })).rejects.toMatchObject({ problem: { code: 'Q4002' } })
-  const then = new Date(Date.now() + ms)
-  utimesSync(path(), then, then)
-  await (await takeHostLock([host('a')], { verb: 'up', path: path() })).release()
-  await dead.release()
-})
+it.each([-120_000, 120_000])(
+  'of a dead quorate process is free after a while, and not before (%i ms)',
+  async (ms) => {
+    const dead = await takeHostLock([host('a')], { verb: 'apply', path: path() })
+    await expect(takeHostLock([host('a')], { verb: 'up', path: path() })).rejects.toMatchObject({
+      problem: { code: 'Q4002' },
+    })
+
+    const then = new Date(Date.now() + ms)
+    utimesSync(path(), then, then)
+    await (await takeHostLock([host('a')], { verb: 'up', path: path() })).release()
+    await dead.release()
+  },
+)
 
 it('of a killed process is free at once for the next command on the same computer', async () => {
   const killed = await takeHostLock([host('a')], { verb: 'apply', path: path(), computer: 'mine' })
-  await expect(takeHostLock([host('a')], { verb: 'up', path: path(), computer: 'other' })).rejects.toMatchObject({
+  await expect(
+    takeHostLock([host('a')], { verb: 'up', path: path(), computer: 'other' }),
+  ).rejects.toMatchObject({
     problem: { code: 'Q4002' },
   })
+
   await (await takeHostLock([host('a')], { verb: 'up', path: path(), computer: 'mine' })).release()
   await killed.release()
 })
 
 it('is not taken on one host if another rejects it', async () => {
   const other = join(dir, 'other')
-  const there: Machine = { ...host('b'), sh: (script, options) => host('b').sh(script.replaceAll(path(), other), options) } as Machine
+  const there: Machine = {
+    ...host('b'),
+    sh: (script, options) => host('b').sh(script.replaceAll(path(), other), options),
+  } as Machine
   const first = await takeHostLock([there], { verb: 'apply', path: path() })
-  await expect(takeHostLock([host('a'), there], { verb: 'up', path: path() })).rejects.toMatchObject({ problem: { code: 'Q4002' } })
+
+  await expect(
+    takeHostLock([host('a'), there], { verb: 'up', path: path() }),
+  ).rejects.toMatchObject({ problem: { code: 'Q4002' } })
   expect(readdirSync(dir, { recursive: true }).filter((name) => name.includes('run/'))).toEqual([])
+
   await first.release()
 })
 
 it('ignores a host that does not respond', async () => {
-  const dead: Machine = { ...host('b'), sh: () => Promise.reject(new Error('no answer')) } as Machine
+  const dead: Machine = {
+    ...host('b'),
+    sh: () => Promise.reject(new Error('no answer')),
+  } as Machine
   await (await takeHostLock([dead, host('a')], { verb: 'apply', path: path() })).release()
 })
 
 it('stops a command if hosts respond but none takes it', async () => {
-  writeFileSync(join(dir, 'run'), 'no folder')
-  await expect(takeHostLock([host('a'), host('b')], { verb: 'apply', path: path() })).rejects.toMatchObject({
+  writeFileSync(join(dir, 'run'), 'no directory')
+  await expect(
+    takeHostLock([host('a'), host('b')], { verb: 'apply', path: path() }),
+  ).rejects.toMatchObject({
     problem: { code: 'Q4069', data: { reason: expect.stringContaining('File exists') } },
   })
 })
@@ -146,51 +193,88 @@ it('stops a command if hosts respond but none takes it', async () => {
 it('is lost if another operator has taken it, and the work is notified', async () => {
   const reasons: ProblemError[] = []
   const skip = stopTimeOfDay()
-  const lock = await takeHostLock([host('a')], { verb: 'apply', path: path(), staleMs: 60_000, onLost: (reason) => reasons.push(reason) })
-  writeFileSync(path(), JSON.stringify({ user: 'eve', host: 'far', pid: 7, verb: 'apply', since: new Date().toISOString() }))
+  const lock = await takeHostLock([host('a')], {
+    verb: 'apply',
+    path: path(),
+    staleMs: 60_000,
+    onLost: (reason) => reasons.push(reason),
+  })
+
+  writeFileSync(
+    path(),
+    JSON.stringify({
+      user: 'eve',
+      host: 'far',
+      pid: 7,
+      verb: 'apply',
+      since: new Date().toISOString(),
+    }),
+  )
+
   skip(30_000)
   await expect
-    .poll(() => reasons.map((one) => one.problem), { timeout: 20_000 })
+    .poll(() => reasons.map((reason) => reason.problem), { timeout: 20_000 })
     .toMatchObject([{ code: 'Q4062', data: { reason: 'eve@far runs "quorate apply" now' } }])
+
   await lock.release()
   expect(readFileSync(path(), 'utf8'), 'the lock of the other stays').toContain('eve')
 })
 
 it('is lost if no host has confirmed it for the time that others wait', async () => {
-  let answers = true
+  let responses = true
   const there: Machine = {
     ...host('a'),
-    sh: (...args) => (answers ? host('a').sh(...args) : Promise.reject(new Error('asleep'))),
+    sh: (...args) => (responses ? host('a').sh(...args) : Promise.reject(new Error('asleep'))),
   } as Machine
   const reasons: ProblemError[] = []
-  await takeHostLock([there], { verb: 'apply', path: path(), staleMs: 2000, onLost: (reason) => reasons.push(reason) })
-  answers = false
-  await expect.poll(() => reasons.map((one) => one.problem.code), { timeout: 20_000 }).toEqual(['Q4062'])
+
+  await takeHostLock([there], {
+    verb: 'apply',
+    path: path(),
+    staleMs: 2000,
+    onLost: (reason) => reasons.push(reason),
+  })
+
+  responses = false
+  await expect
+    .poll(() => reasons.map((reason) => reason.problem.code), { timeout: 20_000 })
+    .toEqual(['Q4062'])
 })
 
 it.each([
   [['a'], []],
   [['a', 'b'], ['Q4062']],
-])('on the hosts %s, which are silent for long while a reboots, ends with %j', async (names, codes) => {
-  let answers = true
-  const hosts = names.map((name) => ({
-    ...host(name),
-    sh: (...args) => (answers ? host(name).sh(...args) : Promise.reject(new Error('away'))),
-  }))
-  const advance = stopTimeOfDay()
-  const reasons: ProblemError[] = []
-  const lock = await takeHostLock(hosts, { verb: 'machine reboot', path: path(), onLost: (reason) => reasons.push(reason) })
-  const look = () => Promise.resolve().then(lock.check).catch(String)
-  await lock.whileRebooting('a', async () => {
-    answers = false
-    advance(300_000)
+])(
+  'on the hosts %s, which are silent for long while a reboots, ends with %j',
+  async (names, codes) => {
+    let responses = true
+    const hosts = names.map((name) => ({
+      ...host(name),
+      sh: (...args) => (responses ? host(name).sh(...args) : Promise.reject(new Error('away'))),
+    }))
+    const advance = stopTimeOfDay()
+    const reasons: ProblemError[] = []
+
+    const lock = await takeHostLock(hosts, {
+      verb: 'machine reboot',
+      path: path(),
+      onLost: (reason) => reasons.push(reason),
+    })
+
+    const look = () => Promise.resolve().then(lock.check).catch(String)
+    await lock.whileRebooting('a', async () => {
+      responses = false
+      advance(300_000)
+      await look()
+    })
+
     await look()
-  })
-  await look()
-  expect(reasons.map((one) => one.problem.code)).toEqual(codes)
-  advance(30_000)
-  expect(await look()).toContain('Error')
-})
+    expect(reasons.map((reason) => reason.problem.code)).toEqual(codes)
+
+    advance(30_000)
+    expect(await look()).toContain('Error')
+  },
+)
 
 it('has exactly one owner if two operators start at the same time on several hosts', async () => {
   const at = (name: string, delayMs: number): Machine =>
@@ -201,21 +285,32 @@ it('has exactly one owner if two operators start at the same time on several hos
         return host(name).sh(script.replaceAll(path(), join(dir, name)), options)
       },
     }) as Partial<Machine> as Machine
+
   // The first response comes from a different host for each of them.
   const takers = await Promise.allSettled([
     takeHostLock([at('a', 10), at('b', 300)], { verb: 'apply', path: path() }),
     takeHostLock([at('a', 300), at('b', 10)], { verb: 'apply', path: path() }),
   ])
-  expect(takers.map((one) => one.status).sort()).toEqual(['fulfilled', 'rejected'])
-  for (const one of takers) if (one.status === 'fulfilled') await one.value.release()
+
+  expect(takers.map((taker) => taker.status).sort()).toEqual(['fulfilled', 'rejected'])
+
+  for (const taker of takers) if (taker.status === 'fulfilled') await taker.value.release()
 })
 
 it('is lost at once when this computer continues after a suspension, before any timer', async () => {
   const reasons: ProblemError[] = []
   const skip = stopTimeOfDay()
-  const lock = await takeHostLock([host('a')], { verb: 'apply', path: path(), staleMs: 1000, onLost: (reason) => reasons.push(reason) })
+  const lock = await takeHostLock([host('a')], {
+    verb: 'apply',
+    path: path(),
+    staleMs: 1000,
+    onLost: (reason) => reasons.push(reason),
+  })
+
   lock.check()
   skip(1100)
-  expect(lock.check).toThrow(expect.objectContaining({ problem: expect.objectContaining({ code: 'Q4062' }) }))
+  expect(lock.check).toThrow(
+    expect.objectContaining({ problem: expect.objectContaining({ code: 'Q4062' }) }),
+  )
   expect(reasons).toHaveLength(1)
 })

@@ -8,17 +8,26 @@ newStateForEachTest()
 
 it('a journal continues on a new line after a line that was cut off', async () => {
   const path = join(root, 'prod.ndjson')
+
   const write = async (text: string): Promise<void> => {
     const run = startRun()
     const journal = await openJournal(path, run)
     run.emit({ type: 'note', level: 'info', text })
     await journal.close()
   }
+
   await write('first')
   const cut = '{"v":1,"type":"note","te'
   writeFileSync(path, cut, { flag: 'a' })
   await write('second')
   await write('third')
+
   const lines = readFileSync(path, 'utf8').split('\n')
-  expect(lines.map((line) => (line && line !== cut ? JSON.parse(line).text : line))).toEqual(['first', cut, 'second', 'third', ''])
+  expect(lines.map((line) => (line && line !== cut ? JSON.parse(line).text : line))).toEqual([
+    'first',
+    cut,
+    'second',
+    'third',
+    '',
+  ])
 })

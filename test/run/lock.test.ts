@@ -9,9 +9,11 @@ import { ProblemError } from '../../src/model/problem.js'
 import { takeLock } from '../../src/run/lock.js'
 
 let dir: string
+
 beforeEach(async () => {
   dir = await mkdtemp(join(tmpdir(), 'quorate-lock-'))
 })
+
 afterEach(() => rm(dir, { recursive: true, force: true }))
 
 const now = () => new Date()
@@ -20,7 +22,11 @@ it('a lock reports its owner and age, and is free after its release', async () =
   const lock = await takeLock(join(dir, 'lock'), 'apply', () => new Date(Date.now() - 90_000))
   const refused = await takeLock(join(dir, 'lock'), 'up', now).catch((e) => e)
   expect(refused).toBeInstanceOf(ProblemError)
-  expect(refused.problem).toMatchObject({ code: 'Q4002', data: { pid: process.pid, verb: 'apply', ageS: 90 } })
+  expect(refused.problem).toMatchObject({
+    code: 'Q4002',
+    data: { pid: process.pid, verb: 'apply', ageS: 90 },
+  })
+
   await lock.release()
   await (await takeLock(join(dir, 'lock'), 'up', now)).release()
   expect(await readdir(dir)).toEqual([])
@@ -32,27 +38,40 @@ it('a lock without its description suggests no process to stop', async () => {
   await expect(takeLock(join(dir, 'lock'), 'up', now)).rejects.toMatchObject({
     problem: { code: 'Q4005' },
   })
+
   await lock.release()
 })
 
 it('exactly one of many callers gets the lock', async () => {
-  const takers = await Promise.allSettled(Array.from({ length: 20 }, () => takeLock(join(dir, 'lock'), 'up', now)))
+  const takers = await Promise.allSettled(
+    Array.from({ length: 20 }, () => takeLock(join(dir, 'lock'), 'up', now)),
+  )
   const won = takers.filter((t) => t.status === 'fulfilled')
+
   expect(won).toHaveLength(1)
+
   await Promise.all(won.map((t) => t.value.release()))
 })
 
 it('the lock of a killed process is free at once, although its file still exists', async () => {
   const held = join(dir, 'lock')
-  const name = (await import('node:crypto')).createHash('sha256').update(held).digest('hex').slice(0, 40)
+  const name = (await import('node:crypto'))
+    .createHash('sha256')
+    .update(held)
+    .digest('hex')
+    .slice(0, 40)
+
   const script = `require('net').createServer().listen('\\0quorate-lock-${name}', () => { require('fs').writeFileSync('${held}', '{"pid":1,"since":"2026-01-01T00:00:00Z"}'); console.log('held') }); setTimeout(() => {}, 60000)`
   const child = spawn(process.execPath, ['-e', script])
   await once(child.stdout, 'data')
   await expect(takeLock(held, 'up', now)).rejects.toBeInstanceOf(ProblemError)
+
   child.kill('SIGKILL')
   await once(child, 'exit')
+
   const lock = await takeLock(held, 'up', now)
   expect(JSON.parse(await readFile(held, 'utf8')).pid).toBe(process.pid)
+
   await lock.release()
   const after = createConnection(`\0quorate-lock-${name}`)
   const [error] = await once(after, 'error')

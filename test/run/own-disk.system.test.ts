@@ -11,8 +11,15 @@ import { mayMount } from '../machine/may-mount.js'
 
 describe.skipIf(!mayMount())('a full disk on this computer', () => {
   let disk: string
-  const fill = () => expect(() => writeFileSync(join(disk, 'filler'), Buffer.alloc(1 << 20))).toThrow('ENOSPC')
-  const named = () => ({ code: 'Q3012', machine: 'this computer', data: { said: `the disk at ${disk} is full` } })
+  const fill = () =>
+    expect(() => writeFileSync(join(disk, 'filler'), Buffer.alloc(1 << 20))).toThrow('ENOSPC')
+
+  const named = () => ({
+    code: 'Q3012',
+    machine: 'this computer',
+    data: { said: `the disk at ${disk} is full` },
+  })
+
   beforeEach(() => {
     disk = mkdtempSync(join(tmpdir(), 'quorate-full-'))
     execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=64k', 'tmpfs', disk])
@@ -25,14 +32,20 @@ describe.skipIf(!mayMount())('a full disk on this computer', () => {
   it('leaves a file whole, and is named also by a step for a machine', async () => {
     await replaceFile(join(disk, 'ca.key'), 'old')
     fill()
-    expect(asProblem(await replaceFile(join(disk, 'ca.key'), 'new').catch((error) => error), 'cp-1')).toMatchObject(named())
-    expect([readFileSync(join(disk, 'ca.key'), 'utf8'), readdirSync(disk).sort()]).toEqual(['old', ['ca.key', 'filler']])
+    expect(
+      asProblem(await replaceFile(join(disk, 'ca.key'), 'new').catch((error) => error), 'cp-1'),
+    ).toMatchObject(named())
+    expect([readFileSync(join(disk, 'ca.key'), 'utf8'), readdirSync(disk).sort()]).toEqual([
+      'old',
+      ['ca.key', 'filler'],
+    ])
   })
 
   it('does not keep the lock that it could not record', async () => {
     const take = () => takeLock(join(disk, 'locks/demo'), 'apply', () => new Date())
     fill()
     expect(asProblem(await take().catch((error) => error))).toMatchObject(named())
+
     rmSync(join(disk, 'filler'))
     await (await take()).release()
   })
@@ -44,6 +57,9 @@ describe.skipIf(!mayMount())('a full disk on this computer', () => {
     fill()
     for (const text of ['one', 'two']) run.emit({ type: 'note', level: 'info', text })
     await journal.close()
-    expect(events.filter(({ type }) => type === 'warned')).toMatchObject([{ problem: { ...named(), severity: 'warning' } }])
+
+    expect(events.filter(({ type }) => type === 'warned')).toMatchObject([
+      { problem: { ...named(), severity: 'warning' } },
+    ])
   })
 })

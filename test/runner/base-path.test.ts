@@ -3,7 +3,8 @@ import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { projectOf, testFiles } from '../../scripts/runner/projects.mjs'
 
-const isOnPath = (command: string): boolean => spawnSync('sh', ['-c', 'command -v "$0"', command]).status === 0
+const isOnPath = (command: string): boolean =>
+  spawnSync('sh', ['-c', 'command -v "$0"', command]).status === 0
 
 it('unit tests find Node, git and the base system, and no other installed command', () => {
   const allowed = ['node', 'git', 'sh', 'cat', 'sed']

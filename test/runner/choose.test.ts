@@ -9,13 +9,22 @@ const files = [...new Set([...testFiles(), 'test/in-use/any.test.ts'])].sort()
 const chosen = (...words: string[]) => choose(words, { stages, sets, files })
 const namesOf = (...words: string[]) => chosen(...words).map((stage) => stage.name)
 const filesOf = (...words: string[]) => chosen(...words).flatMap((stage) => stage.files)
+
 describe('the sets of tests', () => {
   it('npm test has no stage that installs Debian packages or needs root or Go', () => {
     expect(namesOf('basic')).toEqual(['build', 'lint', 'types', 'unit'])
   })
 
   it('continuous integration adds test:integration and test:e2e to npm test', () => {
-    expect(namesOf('integration')).toEqual(['build', 'tools', 'system', 'guest', 'package', 'bundle', 'real'])
+    expect(namesOf('integration')).toEqual([
+      'build',
+      'tools',
+      'system',
+      'guest',
+      'package',
+      'bundle',
+      'real',
+    ])
     expect(namesOf('ci')).toEqual(expect.arrayContaining(namesOf('integration', 'e2e')))
     expect(filesOf('ci')).toEqual(expect.arrayContaining(filesOf('integration', 'e2e')))
   })
@@ -27,9 +36,13 @@ describe('the sets of tests', () => {
   })
 
   it('continuous integration covers the path to production, and compiles one version of Kubernetes', () => {
-    const covered = ['e2e/life-on-hosts', 'e2e/takeover', 'in-use/in-use', 'changes/unpinned-versions'].map(
-      (name) => `test/${name}.test.ts`,
-    )
+    const covered = [
+      'e2e/life-on-hosts',
+      'e2e/takeover',
+      'in-use/in-use',
+      'changes/unpinned-versions',
+    ].map((name) => `test/${name}.test.ts`)
+
     expect(filesOf('basic', 'ci')).toEqual(expect.arrayContaining(covered))
     expect(namesOf('basic', 'ci')).not.toContain('old-bundle')
   })
@@ -58,13 +71,16 @@ describe('a word of the command line', () => {
     expect(filesOf('./test/e2e/undo.test.ts')).toEqual(['test/e2e/undo.test.ts'])
   })
 
-  it('selects a folder, and not one whose name starts the same', () => {
+  it('selects a directory, and not one whose name starts the same', () => {
     expect(filesOf('test/e2e/')).toEqual(filesOf('lab'))
   })
 
-  it.each(['labs', 'test/e2e/none.test.ts', 'constructor'])('is refused if it selects nothing: %s', (word) => {
-    expect(() => chosen('lint', word)).toThrow(`${word} selects no test`)
-  })
+  it.each(['labs', 'test/e2e/none.test.ts', 'constructor'])(
+    'is refused if it selects nothing: %s',
+    (word) => {
+      expect(() => chosen('lint', word)).toThrow(`${word} selects no test`)
+    },
+  )
 
   it('is refused if its stage has no files', () => {
     expect(() => choose(['in-use'], { stages, sets, files: [] })).toThrow('in-use selects no test')

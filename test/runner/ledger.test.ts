@@ -15,20 +15,37 @@ const failure = outcome({ passed: 1, failures: ['it broke'], ms: 5000 })
 const clone = () => {
   const folder = mkdtempSync(join(tmpdir(), 'quorate-ledger-'))
   onTestFinished(() => rmSync(folder, { recursive: true }))
+
   const root = join(folder, 'main')
   mkdirSync(join(root, 'test'), { recursive: true })
+
   const git = (...args) =>
-    execFileSync('git', ['-c', 'user.name=test', '-c', 'user.email=test@example.org', ...args], { cwd: root, stdio: 'pipe' }).toString()
+    execFileSync('git', ['-c', 'user.name=test', '-c', 'user.email=test@example.org', ...args], {
+      cwd: root,
+      stdio: 'pipe',
+    }).toString()
+
   const commit = () => {
     git('add', '.')
     git('commit', '--allow-empty', '--no-gpg-sign', '-m', 'Change')
     return git('rev-parse', 'HEAD').slice(0, 10)
   }
+
   git('init')
   for (const file of files) writeFileSync(join(root, file), '')
+
   const path = join(root, ledgerFile)
   const entries = () => (existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')) : {})
-  return { folder, root, path, git, commit, entries, first: commit(), ledger: openLedger(root, files) }
+  return {
+    folder,
+    root,
+    path,
+    git,
+    commit,
+    entries,
+    first: commit(),
+    ledger: openLedger(root, files),
+  }
 }
 
 describe('the ledger', () => {
@@ -36,9 +53,11 @@ describe('the ledger', () => {
     const { ledger, entries, commit, first } = clone()
     expect(ledger.begin(a)(pass)).toBeUndefined()
     expect(entries()).toEqual({ [a]: { passed: first, seconds: 42 } })
+
     const second = commit()
     ledger.begin(a)(failure)
     expect(entries()).toEqual({ [a]: { passed: first, seconds: 42, failed: second } })
+
     ledger.begin(a)({ ...pass, ms: 7000 })
     expect(entries()).toEqual({ [a]: { passed: second, seconds: 7 } })
   })
@@ -50,16 +69,20 @@ describe('the ledger', () => {
     expect(entries()).toEqual({})
   })
 
-  it.each([a, 'test/new.ts'])('takes no result while %s differs from the commit, before or after the run', (changed) => {
-    const { ledger, entries, root, git } = clone()
-    const begunClean = ledger.begin(b)
-    writeFileSync(join(root, changed), 'changed')
-    expect(begunClean(pass)).toBe(`${changed} is not committed`)
-    const begunChanged = ledger.begin(b)
-    git('stash', '--include-untracked')
-    expect(begunChanged(failure)).toBe(`${changed} is not committed`)
-    expect(entries()).toEqual({})
-  })
+  it.each([a, 'test/new.ts'])(
+    'takes no result while %s differs from the commit, before or after the run',
+    (changed) => {
+      const { ledger, entries, root, git } = clone()
+      const begunClean = ledger.begin(b)
+      writeFileSync(join(root, changed), 'changed')
+      expect(begunClean(pass)).toBe(`${changed} is not committed`)
+
+      const begunChanged = ledger.begin(b)
+      git('stash', '--include-untracked')
+      expect(begunChanged(failure)).toBe(`${changed} is not committed`)
+      expect(entries()).toEqual({})
+    },
+  )
 
   it('takes no result of a run that saw two commits', () => {
     const { ledger, entries, commit } = clone()
@@ -73,11 +96,16 @@ describe('the ledger', () => {
     const { ledger, entries, folder, root, git, commit, first } = clone()
     git('worktree', 'add', '--detach', '../other')
     writeFileSync(join(root, 'test/new.test.ts'), '')
+
     const second = commit()
     openLedger(root, [...files, 'test/new.test.ts']).begin('test/new.test.ts')(pass)
     writeFileSync(join(root, 'unfinished'), '')
     openLedger(join(folder, 'other'), files).begin(a)(pass)
-    expect(entries()).toEqual({ [a]: { passed: first, seconds: 42 }, 'test/new.test.ts': { passed: second, seconds: 42 } })
+
+    expect(entries()).toEqual({
+      [a]: { passed: first, seconds: 42 },
+      'test/new.test.ts': { passed: second, seconds: 42 },
+    })
     expect(ledger.stalest().at(-1).file).toBe(a)
   })
 
@@ -87,6 +115,7 @@ describe('the ledger', () => {
     rmSync(join(root, a))
     commit()
     openLedger(root, [c, d]).begin(c)(pass)
+
     expect(Object.keys(entries())).toEqual([c, d])
   })
 
@@ -105,22 +134,32 @@ describe('stale', () => {
     commit()
     for (const file of [a, d]) ledger.begin(file)(pass)
     ledger.begin(d)(failure)
+
     expect(ledger.stalest().map(({ file }) => file)).toEqual([d, c, b, a])
   })
 
   it('takes a pass at a commit that the clone does not have for the oldest', () => {
     const { root, path, first } = clone()
-    writeFileSync(path, JSON.stringify({ [a]: { passed: first, seconds: 1 }, [b]: { passed: '0123456789', seconds: 1 } }))
+    writeFileSync(
+      path,
+      JSON.stringify({
+        [a]: { passed: first, seconds: 1 },
+        [b]: { passed: '0123456789', seconds: 1 },
+      }),
+    )
+
     expect(openLedger(root, [a, b]).stalest()[0].file).toBe(b)
   })
 
   it('starts only what fits into the time that is left', async () => {
     let nowMs = 0
     const ran = []
+
     const run = async (file) => {
       ran.push(file)
       nowMs += 60_000
     }
+
     const entries = [{ file: a }, { file: b, seconds: 61 }, { file: c, seconds: 59 }, { file: d }]
     expect(await runStalest(entries, { minutes: 2, nowMs: () => nowMs, run })).toEqual([b, d])
     expect(ran).toEqual([a, c])

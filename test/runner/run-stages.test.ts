@@ -7,7 +7,16 @@ const minute = 60_000
 const [a, b] = ['test/e2e/a.test.ts', 'test/e2e/b.test.ts']
 const bundle = { name: 'bundle', command: ['make'], minutes: 60 }
 const unit = { name: 'unit', files: ['test/x.test.ts'], minutes: 20, isNamed: true }
-const lab = { name: 'lab', files: [a, b], minutes: 30, machines: true, needs: ['bundle'], isNamed: true }
+
+const lab = {
+  name: 'lab',
+  files: [a, b],
+  minutes: 30,
+  machines: true,
+  needs: ['bundle'],
+  isNamed: true,
+}
+
 const [good, bad] = [outcome({ passed: 2 }), outcome({ passed: 1, failures: ['it broke'] })]
 
 /** Each run of files takes a minute, and has the next of these outcomes. */
@@ -21,7 +30,10 @@ const run = async (stages, outcomes, more = {}, earlier = []) => {
     endMs: Number.POSITIVE_INFINITY,
     say: () => {},
     expectedSkips: [{ start: 'test/x.test.ts > known' }],
-    ledger: { begin: (file) => (result) => void recorded.push([file, result.failures.length, result.ms / minute]) },
+    ledger: {
+      begin: (file) => (result) =>
+        void recorded.push([file, result.failures.length, result.ms / minute]),
+    },
     runProgram: async () => ({}),
     runFiles: async (_, [file], limitMs) => {
       calls.push([file, limitMs / minute])
@@ -30,6 +42,7 @@ const run = async (stages, outcomes, more = {}, earlier = []) => {
     },
     ...more,
   }
+
   const rows = await runStages(stages, context, earlier)
   return { ...sum(rows), rows, calls, recorded, lines: summary(rows, []).split('\n') }
 }
@@ -38,9 +51,14 @@ describe('a second run', () => {
   it('is given to a file on machines in CI, and the totals say so', async () => {
     const { calls, lines } = await run([lab], [bad])
     expect(calls.map(([file]) => file)).toEqual([a, a, b])
-    expect(lines.slice(-2)).toEqual([`ran a second time, and only that run counts: ${a}`, '4 passed, 0 failed, 0 skipped'])
+    expect(lines.slice(-2)).toEqual([
+      `ran a second time, and only that run counts: ${a}`,
+      '4 passed, 0 failed, 0 skipped',
+    ])
     expect(lines).toContain('it broke')
-    expect(lines).toContainEqual(expect.stringMatching(/a\.test\.ts .* 120 s {2}with a second run$/))
+    expect(lines).toContainEqual(
+      expect.stringMatching(/a\.test\.ts .* 120 s {2}with a second run$/),
+    )
   })
 
   it('is the last one', async () => {
@@ -73,7 +91,9 @@ describe('the ledger', () => {
 })
 
 describe('a skip', () => {
-  const skipping = () => [outcome({ skips: ['test/x.test.ts > known case', 'test/x.test.ts > other'] })]
+  const skipping = () => [
+    outcome({ skips: ['test/x.test.ts > known case', 'test/x.test.ts > other'] }),
+  ]
 
   it('fails in CI unless it is expected', async () => {
     expect(await run([unit], skipping())).toMatchObject({
@@ -89,8 +109,12 @@ describe('a skip', () => {
   })
 
   it('of all machines, for lack of root, fails in CI only', async () => {
-    expect((await run([lab], [], { isRoot: false })).lines.at(-1)).toBe('0 passed, 2 failed, 0 skipped')
-    expect((await run([lab], [], { isRoot: false, isCi: false })).lines.at(-1)).toBe('0 passed, 0 failed, 2 skipped')
+    expect((await run([lab], [], { isRoot: false })).lines.at(-1)).toBe(
+      '0 passed, 2 failed, 0 skipped',
+    )
+    expect((await run([lab], [], { isRoot: false, isCi: false })).lines.at(-1)).toBe(
+      '0 passed, 0 failed, 2 skipped',
+    )
   })
 })
 
@@ -100,11 +124,17 @@ describe('a stage that others need', () => {
   it('stops them if it fails, and the others still run', async () => {
     const { calls, failures } = await run([bundle, lab, unit], [], { runProgram })
     expect(calls).toEqual([['test/x.test.ts', 20]])
-    expect(failures).toEqual(['bundle: ran out of time', ...[a, b].map((file) => expect.stringContaining(`${file}: needs bundle`))])
+    expect(failures).toEqual([
+      'bundle: ran out of time',
+      ...[a, b].map((file) => expect.stringContaining(`${file}: needs bundle`)),
+    ])
   })
 
   it('does not stop them if it is optional', async () => {
-    expect(await run([{ ...bundle, optional: true }, lab], [], { runProgram })).toMatchObject({ passed: 4, failures: { length: 1 } })
+    expect(await run([{ ...bundle, optional: true }, lab], [], { runProgram })).toMatchObject({
+      passed: 4,
+      failures: { length: 1 },
+    })
   })
 })
 

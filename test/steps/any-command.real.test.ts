@@ -17,34 +17,52 @@ import { demo } from '../demo.js'
 import { endChild } from '../end-child.js'
 import { addonFiles, drafts, extras, finished } from '../in-use/drafts.js'
 import { findHelm } from '../in-use/helm.js'
-import { addonRecords, changesOutside, isOfQuorate, objectsOf, ownRecords } from '../in-use/snapshot.js'
+import {
+  addonRecords,
+  changesOutside,
+  isOfQuorate,
+  objectsOf,
+  ownRecords,
+} from '../in-use/snapshot.js'
 import { changeOf } from '../operate/state-root.js'
 import { contextOn, objects } from './support/addons.js'
 
-// The part of test/changes/any-command.test.ts that needs no machines: what the steps of a command do to the objects of a cluster.
+// The part of test/changes/any-command.test.ts that needs no machines: what the steps of a command
+// do to the objects of a cluster.
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-any-command-'))
 const state = stateOf(demo.name, 'hosts', dir)
 // No pod runs here, so only a workload without replicas becomes ready.
 const files = addonFiles(dir, objects.widget('data', extras), 0)
+
 const built = {
   ...demo,
   kubernetesVersion: defaults.kubernetesVersion,
   metrics: { enabled: true },
   addons: { ...files.addons, timeoutSeconds: 120 },
 }
+
 let store: EtcdCluster
 let server: ApiServer
 let controllers: ChildProcess
 let kubectl: (...args: string[]) => Promise<string>
 
 const settings = [
-  { about: 'a stub domain', spec: { dns: { ...built.dns, stubDomains: { 'corp.example': ['10.99.0.253'] } } } },
-  { about: 'labels', spec: { machines: built.machines.map((machine) => ({ ...machine, labels: { rack: machine.zone } })) } },
+  {
+    about: 'a stub domain',
+    spec: { dns: { ...built.dns, stubDomains: { 'corp.example': ['10.99.0.253'] } } },
+  },
+  {
+    about: 'labels',
+    spec: {
+      machines: built.machines.map((machine) => ({ ...machine, labels: { rack: machine.zone } })),
+    },
+  },
   { about: 'no metrics', spec: { metrics: undefined } },
   { about: 'no DNS', spec: { dns: { ...built.dns, enabled: false } }, isBad: true },
   { about: 'no add-ons', spec: { addons: undefined }, isBad: true },
 ]
+
 const commands = { apply: 'all', 'another command': 'built-in', 'a restore': 'none' }
 
 /** The steps of a command that change objects, in an order that their dependencies allow. */
@@ -52,7 +70,14 @@ const stepsOf = async (scope, cluster) => {
   const ctx = contextOn(server, undefined, { cluster, inService: async () => true })
   const { stages = [], work } = await addons({ cluster, state, ctx }, { addons: scope })
   const bound = (ids) => ids.map((id) => work[id] ?? stepWork[id])
-  return { ctx, waves: [bound(['cluster/nodes', 'cluster/objects']), bound(stages.flatMap(({ phases }) => phases.map(({ id }) => id)))] }
+
+  return {
+    ctx,
+    waves: [
+      bound(['cluster/nodes', 'cluster/objects']),
+      bound(stages.flatMap(({ phases }) => phases.map(({ id }) => id))),
+    ],
+  }
 }
 
 /** No guard stands before these steps, so each has to refuse by itself. */
@@ -60,14 +85,21 @@ const perform = async (scope, cluster) => {
   const { ctx, waves } = await stepsOf(scope, cluster)
   const plan = await Promise.all(waves.flat().map((step) => step.observe(ctx, '')))
   const failures = []
+
   for (const wave of waves)
-    await Promise.all(wave.map((step) => step.run(ctx, '').catch((error) => failures.push(...(error.errors ?? [error]).map(String)))))
+    await Promise.all(
+      wave.map((step) =>
+        step.run(ctx, '').catch((error) => failures.push(...(error.errors ?? [error]).map(String))),
+      ),
+    )
+
   return { differences: plan.flatMap(({ differences = [] }) => differences), failures }
 }
 
 /** QUORATE_SEED gives another sequence. */
 const seed = Number(process.env.QUORATE_SEED ?? 1)
 const random = randomOf(seed)
+
 const pairs = [
   ...drafts.map((draft) => ({
     command: 'apply',
@@ -77,26 +109,42 @@ const pairs = [
       random,
     )[0],
   })),
-  ...Object.keys(commands).flatMap((command) => settings.map((setting) => ({ command, setting, draft: shuffled(drafts, random)[0] }))),
+  ...Object.keys(commands).flatMap((command) =>
+    settings.map((setting) => ({ command, setting, draft: shuffled(drafts, random)[0] })),
+  ),
 ]
 
 beforeAll(async () => {
   vi.stubEnv('PATH', `${dirname(await findHelm())}:${process.env.PATH}`)
   for (const kind of ['CACHE', 'CONFIG', 'DATA']) vi.stubEnv(`HELM_${kind}_HOME`, join(dir, 'helm'))
+
   const binaries = await findBinaries({ kubernetesVersion: defaults.kubernetesVersion })
   store = await EtcdCluster.start(binaries.etcd, 1)
   server = await ApiServer.start(binaries['kube-apiserver'], store)
+
   const access = `--kubeconfig=${await server.kubeconfig('user')}`
-  kubectl = async (...args) => (await runProcess([binaries.kubectl, access, `--cache-dir=${join(dir, 'kubectl')}`, ...args])).stdout
-  const args = [access, '--controllers=deployment,replicaset,garbagecollector', '--leader-elect=false', '--secure-port=0']
+  kubectl = async (...args) =>
+    (await runProcess([binaries.kubectl, access, `--cache-dir=${join(dir, 'kubectl')}`, ...args]))
+      .stdout
+
+  const args = [
+    access,
+    '--controllers=deployment,replicaset,garbagecollector',
+    '--leader-elect=false',
+    '--secure-port=0',
+  ]
+
   controllers = spawn(binaries['kube-controller-manager'], args, { stdio: 'ignore' })
   await server.client.create(objects.crd)
   mkdirSync(state.dir, { recursive: true })
   await keepApplied(state, changeOf(built))
   files.write(finished)
+
   expect((await perform('all', built)).failures).toEqual([])
+
   await server.client.create(objects.configMap('notes', 'of the user', extras))
 }, 1_200_000)
+
 afterAll(async () => {
   vi.unstubAllEnvs()
   if (controllers) await endChild(controllers)
@@ -109,21 +157,31 @@ for (const [index, { command, setting, draft }] of shuffled(pairs, random).entri
   it(`${index + 1}. ${command} with ${setting.about} and ${draft.about} changes only what it names`, async () => {
     const isAll = command === 'apply'
     files.write(draft)
+
     const before = await objectsOf(kubectl)
-    const { differences, failures } = await perform(commands[command], { ...built, ...setting.spec })
+    const { differences, failures } = await perform(commands[command], {
+      ...built,
+      ...setting.spec,
+    })
     const after = await objectsOf(kubectl)
 
-    const said = `QUORATE_SEED=${seed}\nthe plan: ${differences.map(({ action, of }) => `${action} ${of}`).join(', ')}\n${failures.join('\n')}\n`
+    const output = `QUORATE_SEED=${seed}\nthe plan: ${differences.map(({ action, of }) => `${action} ${of}`).join(', ')}\n${failures.join('\n')}\n`
+
     const isPlanned = (name) =>
-      differences.some(({ of }) => of === name) && (isAll || (isOfQuorate(name) && (after.has(name) || !before.has(name))))
-    const isAllowed = (name) => isPlanned(name) || ownRecords.test(name) || (isAll && addonRecords.test(name))
-    expect.soft(changesOutside(isAllowed, before, after), said).toEqual([])
+      differences.some(({ of }) => of === name) &&
+      (isAll || (isOfQuorate(name) && (after.has(name) || !before.has(name))))
+
+    const isAllowed = (name) =>
+      isPlanned(name) || ownRecords.test(name) || (isAll && addonRecords.test(name))
+
+    expect.soft(changesOutside(isAllowed, before, after), output).toEqual([])
+
     const needed = ['Widget extras/data', 'Namespace extras', 'Deployment kube-system/coredns']
     expect
       .soft(
         needed.filter((name) => !after.has(name) || after.get(name).includes('deletionTimestamp')),
-        said,
+        output,
       )
       .toEqual([])
-    expect(failures.length > 0, said).toBe(isAll && (setting.isBad || !draft.isValid))
+    expect(failures.length > 0, output).toBe(isAll && (setting.isBad || !draft.isValid))
   })

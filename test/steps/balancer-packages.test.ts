@@ -19,6 +19,7 @@ Conf haproxy (2.6.12-1+deb12u4 Debian-Security:12/stable-security [amd64])
 Conf keepalived (1:2.2.7-1+b2 Debian:12.11/stable [amd64])
 Restart nginx
 `
+
   expect(parsePackageUpdate(text)).toEqual({
     packages: [
       { name: 'haproxy', from: '2.6.12-1+deb12u3', to: '2.6.12-1+deb12u4' },
@@ -34,10 +35,22 @@ it('installs only packages of the load balancer with a newer version, not what t
   const cluster = { ...stacked(), balancer: 'nginx-keepalived' as const }
   const inst = (name: string): string => `Inst ${name} [1] (2 Debian [amd64])\n`
   const { machine, fakes } = fakeFleet(cluster.machines, (script) =>
-    script.includes('newer-packages.sh') ? { stdout: ['nginx', 'libnginx-mod-stream', 'libssl3'].map(inst).join('') } : {},
+    script.includes('newer-packages.sh')
+      ? { stdout: ['nginx', 'libnginx-mod-stream', 'libssl3'].map(inst).join('') }
+      : {},
   )
-  const facts = async () => ({ reachable: true, units: { 'keepalived.service': 'active' }, written: [keepalivedConfigPath] })
-  await updateBalancerPackages.run({ cluster, fleet: { machine }, facts, forget: () => {} } as unknown as StepContext, 'lb-1')
+
+  const facts = async () => ({
+    reachable: true,
+    units: { 'keepalived.service': 'active' },
+    written: [keepalivedConfigPath],
+  })
+
+  await updateBalancerPackages.run(
+    { cluster, fleet: { machine }, facts, forget: () => {} } as unknown as StepContext,
+    'lb-1',
+  )
+
   const script = fakes.get('lb-1')?.scripts.at(-1) ?? ''
   expect(script).toMatch(/^packages=.*nginx libnginx-mod-stream'/m)
   expect(script).toMatch(/^hand_over=keepalived.service$/m)
@@ -45,18 +58,36 @@ it('installs only packages of the load balancer with a newer version, not what t
 
 describe('an update of Pacemaker', () => {
   const base = stacked()
-  const machines = [1, 2, 3].map((n) => ({ name: `lb-${n}`, address: `10.99.0.${n}`, roles: ['balancer' as const] }))
+  const machines = [1, 2, 3].map((n) => ({
+    name: `lb-${n}`,
+    address: `10.99.0.${n}`,
+    roles: ['balancer' as const],
+  }))
+
   const cluster = { ...base, machines, balancer: 'haproxy-pacemaker' as const }
-  const stdout = 'Part libknet1\nPart libqb100\nInst libknet1 [1] (2 Debian [amd64])\nInst libc6 [1] (2 Debian [amd64])\n'
+  const stdout =
+    'Part libknet1\nPart libqb100\nInst libknet1 [1] (2 Debian [amd64])\nInst libc6 [1] (2 Debian [amd64])\n'
+
   const withStopped = (stopped: string) => {
-    const { machine, fakes } = fakeFleet(machines, (script) => (script.includes('newer-packages.sh') ? { stdout } : {}))
+    const { machine, fakes } = fakeFleet(machines, (script) =>
+      script.includes('newer-packages.sh') ? { stdout } : {},
+    )
+
     const facts = async (name: string) => ({
       reachable: true,
-      units: { 'corosync.service': 'active', 'pacemaker.service': name === stopped ? 'failed' : 'active' },
+      units: {
+        'corosync.service': 'active',
+        'pacemaker.service': name === stopped ? 'failed' : 'active',
+      },
       written: entryConfigPaths,
     })
+
     const ctx = { cluster, fleet: { machine }, facts, forget: () => {} } as unknown as StepContext
-    return { ctx, updates: () => fakes.get('lb-1')?.scripts.filter((one) => one.includes('update-balancer.sh')) ?? [] }
+    return {
+      ctx,
+      updates: () =>
+        fakes.get('lb-1')?.scripts.filter((script) => script.includes('update-balancer.sh')) ?? [],
+    }
   }
 
   it('includes its libraries, and stops both services', async () => {
@@ -68,8 +99,13 @@ describe('an update of Pacemaker', () => {
 
   it('is refused if the other balancers are no majority', async () => {
     const { ctx, updates } = withStopped('lb-3')
-    expect(await updateBalancerPackages.observe(ctx, 'lb-1')).toMatchObject({ state: 'blocked', problem: { code: 'Q4641' } })
-    await expect(updateBalancerPackages.run(ctx, 'lb-1')).rejects.toMatchObject({ problem: { code: 'Q4641' } })
+    expect(await updateBalancerPackages.observe(ctx, 'lb-1')).toMatchObject({
+      state: 'blocked',
+      problem: { code: 'Q4641' },
+    })
+    await expect(updateBalancerPackages.run(ctx, 'lb-1')).rejects.toMatchObject({
+      problem: { code: 'Q4641' },
+    })
     expect(updates()).toEqual([])
   })
 })
@@ -77,11 +113,16 @@ describe('an update of Pacemaker', () => {
 /** Runs the scripts on a host whose apt, dpkg and systemd only record their arguments. */
 describe('an update of the packages of a load balancer', () => {
   let dir = ''
+
   const program = (name: string, text = ''): void => {
     writeFileSync(join(dir, name), `#!/bin/sh\necho "${name} $*" >> ${dir}/log\n${text}\n`)
     chmodSync(join(dir, name), 0o755)
   }
-  const run = (path: string, parameters: Record<string, string>): { exit: number; calls: string[]; stderr: string } => {
+
+  const run = (
+    path: string,
+    parameters: Record<string, string>,
+  ): { exit: number; calls: string[]; stderr: string } => {
     writeFileSync(join(dir, 'log'), '')
     const input = packageScript(path, {
       packages: 'haproxy keepalived',
@@ -89,32 +130,49 @@ describe('an update of the packages of a load balancer', () => {
       services: 'haproxy:/usr/sbin/haproxy keepalived:/usr/sbin/keepalived',
       ...parameters,
     })
+
     let [exit, stderr] = [0, '']
     try {
-      execFileSync('/bin/sh', [], { input, env: { PATH: `${dir}:${process.env.PATH}` }, stdio: 'pipe' })
+      execFileSync('/bin/sh', [], {
+        input,
+        env: { PATH: `${dir}:${process.env.PATH}` },
+        stdio: 'pipe',
+      })
     } catch (error) {
       const failed = error as { status: number; stderr: Buffer }
       ;[exit, stderr] = [failed.status, String(failed.stderr)]
     }
-    const said = readFileSync(join(dir, 'log'), 'utf8').split('\n')
-    const calls = said.flatMap((line) => /systemctl (?:stop|start) \S+|apt-get install.*(?:--download-only)?/.exec(line)?.[0] ?? [])
+
+    const output = readFileSync(join(dir, 'log'), 'utf8').split('\n')
+    const calls = output.flatMap(
+      (line) =>
+        /systemctl (?:stop|start) \S+|apt-get install.*(?:--download-only)?/.exec(line)?.[0] ?? [],
+    )
+
     return {
       exit,
       stderr,
-      calls: calls.map((one) => one.replace(/^apt-get.*(--download-only).*/, 'download').replace(/^apt-get.*/, 'install')),
+      calls: calls.map((call) =>
+        call.replace(/^apt-get.*(--download-only).*/, 'download').replace(/^apt-get.*/, 'install'),
+      ),
     }
   }
+
   const update = (handOver: string) => run('install/update-balancer.sh', { hand_over: handOver })
   beforeEach(() => {
     dir = mkdtempSync(join(tmpdir(), 'quorate-balancer-'))
     for (const name of ['apt-get', 'dpkg', 'systemctl']) program(name)
     program('dpkg-query', 'echo installed haproxy')
   })
+
   afterEach(() => rmSync(dir, { recursive: true, force: true }))
 
   const [stop, start] = ['stop', 'start'].map((verb) => `systemctl ${verb} keepalived.service`)
   it('begins when the packages are there and another load balancer has the virtual IP', () => {
-    expect(update('keepalived.service')).toMatchObject({ exit: 0, calls: ['download', stop, 'install', start] })
+    expect(update('keepalived.service')).toMatchObject({
+      exit: 0,
+      calls: ['download', stop, 'install', start],
+    })
   })
 
   it('keeps the virtual IP if there is no other load balancer', () => {
@@ -128,7 +186,10 @@ describe('an update of the packages of a load balancer', () => {
 
   it('starts keepalived again if the installation fails', () => {
     program('apt-get', 'case "$*" in *--download-only*) ;; *) exit 100 ;; esac')
-    expect(update('keepalived.service')).toMatchObject({ exit: 100, calls: ['download', stop, 'install', start] })
+    expect(update('keepalived.service')).toMatchObject({
+      exit: 100,
+      calls: ['download', stop, 'install', start],
+    })
   })
 
   it('is refused before any change if a package is on hold', () => {

@@ -14,19 +14,28 @@ const setUp = ({ holders = ['lb-2'], done = [], fails = {}, owners = ['lb-1', 'l
   const fleet = fakeFleet(cluster.machines, (script, { name }) => {
     const verb = /verb=\W*([a-z-]+)/.exec(script)?.[1]
     if (!verb) return undefined
+
     verbs.push(`${verb} ${name}${/force=\W*yes/.test(script) ? ' forced' : ''}`)
     const output = fails[`${verb} ${name}`]
     if (output instanceof Error) throw output
+
     return output ? { exit: 1, stderr: output } : undefined
   })
+
   const ctx = {
     cluster,
     fleet,
     forget: () => {},
     adopted: {
-      machines: new Map(cluster.machines.map(({ name }) => [name, owners.includes(name) ? { [keepalivedConfigPath]: 'a' } : {}])),
+      machines: new Map(
+        cluster.machines.map(({ name }) => [
+          name,
+          owners.includes(name) ? { [keepalivedConfigPath]: 'a' } : {},
+        ]),
+      ),
     },
-    desired: async (name) => machineFiles(cluster, named(cluster, name), fast, { lab: true, iface: 'host0' }),
+    desired: async (name) =>
+      machineFiles(cluster, named(cluster, name), fast, { lab: true, iface: 'host0' }),
     facts: async (name) => ({
       reachable: true,
       written: [],
@@ -34,11 +43,13 @@ const setUp = ({ holders = ['lb-2'], done = [], fails = {}, owners = ['lb-1', 'l
       files: done.includes(name) ? { [recordPath(keepalivedConfigPath)]: 'b' } : {},
     }),
   }
+
   const run = () =>
     takeOverBalancers.run(ctx, '').then(
       () => 'done',
       (error) => error.problem?.code ?? error.message,
     )
+
   return { verbs, fleet, run, observe: () => takeOverBalancers.observe(ctx, '') }
 }
 
@@ -47,7 +58,11 @@ describe('the hand-over of load balancers', () => {
     const { verbs, run, fleet } = setUp()
     expect(await run()).toBe('done')
     expect(verbs).toEqual(['proxy lb-1', 'withdraw lb-1', 'switch lb-2', 'join lb-1'])
-    expect([...fleet.fakes.get('lb-2').files.keys()].filter((path) => /^\/etc\/.*(haproxy|keepalived)/.test(path))).toEqual([])
+    expect(
+      [...fleet.fakes.get('lb-2').files.keys()].filter((path) =>
+        /^\/etc\/.*(haproxy|keepalived)/.test(path),
+      ),
+    ).toEqual([])
   })
 
   it('continues after the holder was switched', async () => {
@@ -57,23 +72,35 @@ describe('the hand-over of load balancers', () => {
     expect(await setUp({ done: ['lb-1', 'lb-2'] }).observe()).toEqual({ state: 'done' })
   })
 
-  it.each(['proxy lb-1', 'withdraw lb-1', 'switch lb-2'])('takes the standby back if %s fails', async (verb) => {
-    const { verbs, run } = setUp({ fails: { [verb]: 'no\ntaken back' } })
-    expect(await run()).toBe(problemCodes['balancer-hand-over-taken-back'])
-    expect(verbs.slice(-2)).toEqual([verb, 'take-back lb-1'])
-  })
+  it.each(['proxy lb-1', 'withdraw lb-1', 'switch lb-2'])(
+    'takes the standby back if %s fails',
+    async (verb) => {
+      const { verbs, run } = setUp({ fails: { [verb]: 'no\ntaken back' } })
+      expect(await run()).toBe(problemCodes['balancer-hand-over-taken-back'])
+      expect(verbs.slice(-2)).toEqual([verb, 'take-back lb-1'])
+    },
+  )
 
   it.each([
     ['switch lb-2', 'no', problemCodes['balancer-hand-over-unfinished']],
     ['switch lb-2', new Error('connection lost'), 'connection lost'],
     ['join lb-1', 'no', problemCodes['balancer-hand-over-unfinished']],
-  ])("does not start the owner's keepalived beside a holder that may run the new one: %s, %s", async (verb, output, result) => {
-    const { verbs, run } = setUp({ fails: { [verb]: output } })
-    expect(await run()).toBe(result)
-    expect(verbs.at(-1)).toBe(verb)
-  })
+  ])(
+    "does not start the owner's keepalived beside a holder that may run the new one: %s, %s",
+    async (verb, output, result) => {
+      const { verbs, run } = setUp({ fails: { [verb]: output } })
+      expect(await run()).toBe(result)
+      expect(verbs.at(-1)).toBe(verb)
+    },
+  )
 
-  it.each([{ owners: ['lb-1', 'lb-2', 'cp-1'] }, { owners: [] }])('is blocked by a holder that it cannot replace: %j', async (options) => {
-    expect(await setUp(options).observe()).toMatchObject({ state: 'blocked', problem: { code: problemCodes['balancer-not-replaceable'] } })
-  })
+  it.each([{ owners: ['lb-1', 'lb-2', 'cp-1'] }, { owners: [] }])(
+    'is blocked by a holder that it cannot replace: %j',
+    async (options) => {
+      expect(await setUp(options).observe()).toMatchObject({
+        state: 'blocked',
+        problem: { code: problemCodes['balancer-not-replaceable'] },
+      })
+    },
+  )
 })

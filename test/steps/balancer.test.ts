@@ -9,17 +9,31 @@ const lb3 = { ...named(stacked(), 'lb-2'), name: 'lb-3', address: '10.99.0.13' }
 const before = stacked()
 const cluster = stacked({ machines: [...before.machines, lb3] })
 
-/** lb-1 and lb-2 run as in the previous file. `states` changes a machine: running, stopped, or without a response. */
-const world = (states: Record<string, 'runs' | 'stopped' | 'silent'> = {}, served = true, formerBalancers: string[] = []) => {
-  const files = new Map(['lb-1', 'lb-2'].map((name) => [name, renderKeepalived(before, named(before, name), fast, 'eth0')]))
+/**
+ * lb-1 and lb-2 run as in the previous file. `states` changes a machine: running, stopped, or
+ * without a response.
+ */
+const world = (
+  states: Record<string, 'runs' | 'stopped' | 'silent'> = {},
+  served = true,
+  previousBalancers: string[] = [],
+) => {
+  const files = new Map(
+    ['lb-1', 'lb-2'].map((name) => [
+      name,
+      renderKeepalived(before, named(before, name), fast, 'eth0'),
+    ]),
+  )
+
   const reloaded: string[] = []
   const stateOf = (name: string) => states[name] ?? (files.has(name) ? 'runs' : 'stopped')
   const ctx = {
     cluster,
-    formerBalancers,
+    previousBalancers,
     inService: async () => served,
     facts: async (name: string) => {
       if (stateOf(name) === 'silent') throw new Error('no response')
+
       return {
         reachable: true,
         addresses: { eth0: name === 'cp-1' ? ['10.99.0.10/32'] : [] },
@@ -36,15 +50,29 @@ const world = (states: Record<string, 'runs' | 'stopped' | 'silent'> = {}, serve
       }),
     },
   } as unknown as StepContext
-  return { ctx, files, reloaded, state: async () => (await introduceBalancers.observe(ctx, '')).state }
+
+  return {
+    ctx,
+    files,
+    reloaded,
+    state: async () => (await introduceBalancers.observe(ctx, '')).state,
+  }
 }
 
 it('running load balancers get the address of a new one, which has not started', async () => {
   const { ctx, files, reloaded, state } = world()
   expect(await state()).toBe('todo')
+
   await introduceBalancers.run(ctx, '')
-  expect(reloaded).toEqual(['lb-1', 'lb-2'].map((name) => `${name}: systemctl reload keepalived.service`))
-  expect([...files]).toEqual(['lb-1', 'lb-2'].map((name) => [name, renderKeepalived(cluster, named(cluster, name), fast, 'eth0')]))
+  expect(reloaded).toEqual(
+    ['lb-1', 'lb-2'].map((name) => `${name}: systemctl reload keepalived.service`),
+  )
+  expect([...files]).toEqual(
+    ['lb-1', 'lb-2'].map((name) => [
+      name,
+      renderKeepalived(cluster, named(cluster, name), fast, 'eth0'),
+    ]),
+  )
 })
 
 it('a load balancer that does not respond does not prevent it', async () => {
@@ -64,9 +92,14 @@ it.each([
 it('machines that lose the role stop before the others forget them, the one with the virtual IP last', async () => {
   const running = { 'cp-1': 'runs', 'cp-2': 'runs', 'cp-3': 'stopped' } as const
   const { ctx, reloaded } = world(running, true, ['cp-1', 'cp-2', 'cp-3'])
-  expect(await releaseVirtualIp.observe(ctx, '')).toMatchObject({ state: 'todo', interrupts: ['entry'] })
+  expect(await releaseVirtualIp.observe(ctx, '')).toMatchObject({
+    state: 'todo',
+    interrupts: ['entry'],
+  })
+
   await releaseVirtualIp.run(ctx, '')
   expect(reloaded.map((one) => one.slice(0, 4))).toEqual(['cp-2', 'cp-1'])
+
   // Nobody else has the address.
   const alone = world({ ...running, 'lb-1': 'stopped', 'lb-2': 'stopped' }, true, ['cp-1', 'cp-2'])
   expect(await releaseVirtualIp.observe(alone.ctx, '')).toEqual({ state: 'done' })

@@ -23,35 +23,55 @@ describe('charts, with the real helm and a real API server without controllers',
   const release = { name: 'app', namespace: 'team' }
   let store: EtcdCluster
   let server: ApiServer
+
   const ctx = (chart, more = {}) =>
-    contextOn(server, { charts: chart && [{ ...release, path, wait: false, ...chart }], timeoutSeconds: 60 }, more)
+    contextOn(
+      server,
+      { charts: chart && [{ ...release, path, wait: false, ...chart }], timeoutSeconds: 60 },
+      more,
+    )
+
   const apply = (context) => reconcileCharts.run(context, '')
   const plan = (context) => reconcileCharts.observe(context, '')
   const settings = '/api/v1/namespaces/team/configmaps/settings'
   const text = async () => (await server.client.find(settings))?.data.text
-  const byHand = (...args) => runHelm(ctx({}), { verb: 'upgrade', release, args: [path, '--install', '--create-namespace', ...args] })
+
+  const byHand = (...args) =>
+    runHelm(ctx({}), {
+      verb: 'upgrade',
+      release,
+      args: [path, '--install', '--create-namespace', ...args],
+    })
 
   beforeAll(async () => {
     vi.stubEnv('PATH', `${dirname(await findHelm())}:${process.env.PATH}`)
-    for (const kind of ['CACHE', 'CONFIG', 'DATA']) vi.stubEnv(`HELM_${kind}_HOME`, join(dir, 'helm'))
+    for (const kind of ['CACHE', 'CONFIG', 'DATA'])
+      vi.stubEnv(`HELM_${kind}_HOME`, join(dir, 'helm'))
     mkdirSync(join(path, 'templates'), { recursive: true })
-    writeFileSync(join(path, 'Chart.yaml'), stringify({ apiVersion: 'v2', name: 'app', version: '1.0.0' }))
+    writeFileSync(
+      join(path, 'Chart.yaml'),
+      stringify({ apiVersion: 'v2', name: 'app', version: '1.0.0' }),
+    )
     writeFileSync(join(path, 'values.yaml'), stringify({ app: { text: 'default' } }))
+
     const templates = [
       'apiVersion: v1\nkind: ConfigMap\nmetadata: { name: settings }\ndata: { text: {{ quote .Values.app.text }} }\n',
       `{{ if .Values.claim }}\n${stringify(objects.claim('{{ .Values.claim }}'))}{{ end }}\n`,
       `{{ if .Values.web }}\n${stringify(objects.deployment)}{{ end }}\n`,
       '{{ if .Values.fail }}{{ fail (print "no " .Values.app.text) }}{{ end }}\n',
     ]
+
     writeFileSync(join(path, 'templates/all.yaml'), templates.join('---\n'))
     const binaries = await findBinaries({ kubernetesVersion: defaults.kubernetesVersion })
     store = await EtcdCluster.start(binaries.etcd, 1)
     server = await ApiServer.start(binaries['kube-apiserver'], store)
   }, 1_200_000)
+
   afterEach(async () => {
     await apply(ctx(undefined, { acceptLoss: true }))
     expect([(await plan(ctx(undefined))).state, await text()]).toEqual(['done', undefined])
   }, 120_000)
+
   afterAll(async () => {
     vi.unstubAllEnvs()
     await server?.stop()
@@ -61,17 +81,27 @@ describe('charts, with the real helm and a real API server without controllers',
 
   it('are installed, upgraded and repaired as the plan shows, and need no helm while they are right', async () => {
     const first = ctx({ values: { app: { text: 'one' } }, wait: true })
-    expect((await plan(first)).differences.map(({ of }) => of)).toEqual(['Release team/app', 'ConfigMap team/settings'])
+    expect((await plan(first)).differences.map(({ of }) => of)).toEqual([
+      'Release team/app',
+      'ConfigMap team/settings',
+    ])
+
     await apply(first)
-    expect((await plan(ctx({}))).differences[1].lines).toEqual(expect.arrayContaining(['-  text: one', '+  text: default']))
+    expect((await plan(ctx({}))).differences[1].lines).toEqual(
+      expect.arrayContaining(['-  text: one', '+  text: default']),
+    )
+
     await apply(ctx({}))
     expect(await text()).toBe('default')
+
     await server.client.delete(settings)
     await apply(ctx({}))
     expect(await text()).toBe('default')
+
     const { PATH } = process.env
     process.env.PATH = dir
     execFileSync('/bin/ln', ['-s', '/usr/bin/env', dir])
+
     const [seen, failure] = [await plan(ctx({})), await failureOf(apply(first))]
     process.env.PATH = PATH
     expect([seen.state, failure.code]).toEqual(['done', problemCodes['helm-missing']])
@@ -80,9 +110,19 @@ describe('charts, with the real helm and a real API server without controllers',
   it('come from a repository', async () => {
     execFileSync('helm', ['package', path], { cwd: dir })
     execFileSync('helm', ['repo', 'index', '.'], { cwd: dir })
-    const repository = createServer((request, response) => response.end(readFileSync(join(dir, basename(request.url)))))
+
+    const repository = createServer((request, response) =>
+      response.end(readFileSync(join(dir, basename(request.url)))),
+    )
     await once(repository.listen(0, '127.0.0.1'), 'listening')
-    const chart = { path: undefined, chart: 'app', repository: `http://127.0.0.1:${repository.address().port}`, version: '1.0.0' }
+
+    const chart = {
+      path: undefined,
+      chart: 'app',
+      repository: `http://127.0.0.1:${repository.address().port}`,
+      version: '1.0.0',
+    }
+
     await apply(ctx(chart)).finally(() => repository.close())
     expect([await text(), (await plan(ctx(chart))).state]).toEqual(['default', 'done'])
   })
@@ -92,11 +132,18 @@ describe('charts, with the real helm and a real API server without controllers',
     writeFileSync(file, 'app: { text: from-a-file }')
     await apply(ctx({ valuesFiles: [file] }))
     expect(await text()).toBe('from-a-file')
+
     vi.stubEnv('WORD', 'from "the" environment')
     const chart = { secretValues: { 'app.text': { env: 'WORD' } } }
-    const shown = [await plan(ctx(chart)), await plan(ctx({})), await failureOf(apply(ctx({ ...chart, values: { fail: true } })))]
+    const shown = [
+      await plan(ctx(chart)),
+      await plan(ctx({})),
+      await failureOf(apply(ctx({ ...chart, values: { fail: true } }))),
+    ]
+
     expect(shown[2].data.said).toContain('no (hidden)')
     expect(JSON.stringify(shown)).not.toMatch(/from-a-file|environment/)
+
     await apply(ctx(chart))
     expect(await text()).toBe('from "the" environment')
   })
@@ -104,16 +151,26 @@ describe('charts, with the real helm and a real API server without controllers',
   it('lose a volume only with permission, by an upgrade or a removal', async () => {
     await apply(ctx({ values: { claim: 'data' } }))
     for (const context of [ctx({}), ctx(undefined)]) {
-      expect((await plan(context)).losses).toMatchObject([{ loses: 'volume', application: 'PersistentVolumeClaim team/data' }])
+      expect((await plan(context)).losses).toMatchObject([
+        { loses: 'volume', application: 'PersistentVolumeClaim team/data' },
+      ])
       expect((await failureOf(apply(context))).code).toBe(problemCodes['addon-removal-loses'])
     }
-    expect((await server.client.get('/api/v1/namespaces/team/persistentvolumeclaims/data')).metadata.deletionTimestamp).toBeUndefined()
+
+    expect(
+      (await server.client.get('/api/v1/namespaces/team/persistentvolumeclaims/data')).metadata
+        .deletionTimestamp,
+    ).toBeUndefined()
   })
 
   it('keep what somebody did with helm, unless they may overwrite it', async () => {
     await byHand('--set=app.text=theirs')
     await apply(ctx(undefined))
-    expect([(await failureOf(apply(ctx({})))).code, await text()]).toEqual([problemCodes['edit-in-the-way'], 'theirs'])
+    expect([(await failureOf(apply(ctx({})))).code, await text()]).toEqual([
+      problemCodes['edit-in-the-way'],
+      'theirs',
+    ])
+
     await apply(ctx({}, { overwrite: true }))
     await byHand('--set=app.text=again')
     expect(await plan(ctx({}))).toMatchObject({ state: 'done', edits: [{ kept: true }] })
@@ -122,11 +179,16 @@ describe('charts, with the real helm and a real API server without controllers',
 
   it('continue after helm was killed', async () => {
     const stop = new AbortController()
-    const killed = apply(ctx({ values: { web: true }, wait: true }, { signal: stop.signal })).catch(() => {})
+    const killed = apply(ctx({ values: { web: true }, wait: true }, { signal: stop.signal })).catch(
+      () => {},
+    )
+
     await expect.poll(text, { timeout: 60_000 }).toBe('default')
+
     stop.abort()
     await killed
     expect((await findRelease(server.client, release))[0].status).toBe('pending-install')
+
     await apply(ctx({}))
     expect((await findRelease(server.client, release))[0].status).toBe('deployed')
   })

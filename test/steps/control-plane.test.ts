@@ -15,28 +15,43 @@ import { clusterOf, MemberModel, machineOf } from '../etcd/support/model.js'
 const planes = (change: Partial<Cluster> = {}): Cluster => ({
   ...clusterOf(1, 2, 3),
   ...change,
-  machines: clusterOf(1, 2, 3).machines.map((one) => ({ ...one, roles: ['control-plane', 'etcd'] })),
+  machines: clusterOf(1, 2, 3).machines.map((machine) => ({
+    ...machine,
+    roles: ['control-plane', 'etcd'],
+  })),
 })
 
-/** Starts the control plane of m3 with another configuration. Its etcd member has joined, but has no vote yet. Returns what happened, in order. */
+/**
+ * Starts the control plane of m3 with another configuration. Its etcd member has joined, but has no
+ * vote yet. Returns what happened, in order.
+ */
 const restarted = async (change: Partial<Cluster> = {}): Promise<string[]> => {
   const model = new MemberModel(1, 2)
   model.data.set('m3', model.add(etcdPeerUrl(machineOf(3))).id)
+
   const cluster = planes(change)
+
   const sh = async (script: string): Promise<object> => {
     const [, name = ''] = /guest\/steps\/([a-z-]+)/.exec(script) ?? []
-    if (name && name !== 'render-static-pods' && !/^begins=(''|$)/m.test(script)) model.done.push(name)
+    if (name && name !== 'render-static-pods' && !/^begins=(''|$)/m.test(script))
+      model.done.push(name)
     if (name === 'await-restart') model.start('m3')
+
     return { exit: 0, stdout: '', stderr: '' }
   }
+
   const ctx = {
     ...model.access(cluster),
     cluster,
     desired: async () => [{ path: kubeadmConfigPath, content: 'new' }],
-    facts: async () => ({ files: { [(await kubeadmStamp(ctx, 'm3'))?.file.path ?? '']: 'old' }, units: {} }),
+    facts: async () => ({
+      files: { [(await kubeadmStamp(ctx, 'm3'))?.file.path ?? '']: 'old' },
+      units: {},
+    }),
     forget: () => {},
     fleet: { machine: () => ({ name: 'm3', address: '10.0.0.3', write: async () => [], sh }) },
   } as unknown as StepContext
+
   await startControlPlane.run(ctx, 'm3')
   return model.done.filter((one) => !one.startsWith('add'))
 }
@@ -60,28 +75,54 @@ it('an API server beside a new etcd member is awaited when the member has a vote
 })
 
 const api = manifestOf('kube-apiserver')
-const pod = (flags: string[], image = 'api:v1.37.3'): string => stringify({ spec: { containers: [{ image, command: ['api', ...flags] }] } })
+
+const pod = (flags: string[], image = 'api:v1.37.3'): string =>
+  stringify({ spec: { containers: [{ image, command: ['api', ...flags] }] } })
 
 describe('a manifest that somebody has edited', () => {
   const encrypted = '--encryption-provider-config=/k'
+
   /** Observes a control plane. m1 has these files, the others have none. */
-  const observed = (files: Record<string, string>, wanted: string, machine = 'm1') => {
+  const observed = (files: Record<string, string>, desired: string, machine = 'm1') => {
     const line = (version: string, path: string, text?: string) =>
       text ? `${version} ${path} ${Buffer.from(text).toString('base64')}` : ''
-    const versions = [line('live', digestsPath, files[digestsPath]), line('live', api, files[api]), line('wanted', api, wanted)]
+
+    const versions = [
+      line('live', digestsPath, files[digestsPath]),
+      line('live', api, files[api]),
+      line('wanted', api, desired),
+    ]
+
     const rendered = [...versions, line('written', api, files[recordPath(api)])].join('\n')
-    const sh = async (script: string) => ({ exit: 0, stdout: script.includes('render-static-pods') ? rendered : '' })
-    const digests = Object.fromEntries(Object.entries(files).map(([path, text]) => [path, sha256(text)]))
+
+    const sh = async (script: string) => ({
+      exit: 0,
+      stdout: script.includes('render-static-pods') ? rendered : '',
+    })
+
+    const digests = Object.fromEntries(
+      Object.entries(files).map(([path, text]) => [path, sha256(text)]),
+    )
+
     const ctx = {
       cluster: planes(),
       inService: async () => true,
       desired: async () => [{ path: kubeadmConfigPath, content: 'new' }],
-      facts: async (name: string) => ({ reachable: true, files: name === 'm1' ? digests : {}, units: {} }),
+      facts: async (name: string) => ({
+        reachable: true,
+        files: name === 'm1' ? digests : {},
+        units: {},
+      }),
       fleet: { machine: () => ({ sh, exec: async () => ({ stdout: '' }) }) },
     } as unknown as StepContext
+
     return startControlPlane.observe(ctx, machine)
   }
-  const edit = (kept: boolean, of = api) => [expect.objectContaining({ of, kept, field: 'spec.controlPlane.extraArgs.apiServer' })]
+
+  const edit = (kept: boolean, of = api) => [
+    expect.objectContaining({ of, kept, field: 'spec.controlPlane.extraArgs.apiServer' }),
+  ]
+
   const live = pod([encrypted, '--a=1'])
 
   describe.each([
@@ -92,60 +133,87 @@ describe('a manifest that somebody has edited', () => {
       const { edits, differences } = await observed(files, pod(['--a=1']))
       expect([edits, differences]).toEqual([edit(true), undefined])
     })
+
     it('is in the way of a new version', async () => {
       const { edits, differences } = await observed(files, pod(['--a=2']))
       expect(edits).toEqual(edit(false))
       expect(differences?.[0]?.lines.join('\n')).toMatch(/^\+.*--a=2/m)
     })
+
     it('is not in the way when the cluster file has the same flag', async () => {
       expect((await observed(files, pod(['--a=1', encrypted]))).edits).toBeUndefined()
     })
+
     it('is in the way of a new control plane, unless the cluster file has the same flag', async () => {
-      expect((await observed(files, pod(['--a=1']), 'm2')).edits).toEqual(edit(false, `${api} on m1`))
+      expect((await observed(files, pod(['--a=1']), 'm2')).edits).toEqual(
+        edit(false, `${api} on m1`),
+      )
       expect((await observed(files, pod(['--a=1', encrypted]), 'm2')).edits).toBeUndefined()
     })
   })
 })
 
-it('a manifest is not taken back after its program may have stored data in a new form', () => {
-  expect(staysOnce('kube-apiserver', pod([]), pod(['--encryption-provider-config=/k']))).toBe('answered')
+it('a manifest is not rolled back after its program may have stored data in a new form', () => {
+  expect(staysOnce('kube-apiserver', pod([]), pod(['--encryption-provider-config=/k']))).toBe(
+    'answered',
+  )
   expect(staysOnce('kube-apiserver', pod([], 'api:v1.36.3'), pod([]))).toBe('ready')
   expect(staysOnce('kube-apiserver', pod([], 'api:v1.37.1'), pod(['--v=2']))).toBeUndefined()
   expect(staysOnce('kube-scheduler', pod([], 'api:v1.36.3'), pod([]))).toBeUndefined()
 })
 
 it('a new version of etcd changes no other part of the configuration', async () => {
-  const cluster = { ...clusterOf(1), machines: clusterOf(1).machines.map((one) => ({ ...one, roles: ['control-plane', 'etcd'] })) }
+  const cluster = {
+    ...clusterOf(1),
+    machines: clusterOf(1).machines.map((machine) => ({
+      ...machine,
+      roles: ['control-plane', 'etcd'],
+    })),
+  }
+
   const there = new Map([
     [kubeadmConfigPath, 'old'],
     [etcdPatchPath, 'v1'],
   ])
-  const wanted = [
+  const desired = [
     { path: kubeadmConfigPath, content: 'new' },
     { path: etcdPatchPath, content: 'v2' },
   ]
   const model = new MemberModel(1)
+
   const ctx = {
     ...model.access(cluster as unknown as Cluster),
     cluster,
     inService: async () => false,
-    desired: async () => wanted,
+    desired: async () => desired,
     facts: async () => ({ files: {}, units: {} }),
     forget: () => {},
     fleet: {
       machine: () => ({
         address: '10.0.0.1',
         read: async (path: string) => there.get(path),
-        write: async (files: FileSpec[]) => files.map(({ path, content }) => there.set(path, String(content))),
+        write: async (files: FileSpec[]) =>
+          files.map(({ path, content }) => there.set(path, String(content))),
         sh: async () => ({ exit: 0, stdout: '', stderr: '' }),
         exec: async () => ({ exit: 0, stdout: '', stderr: '' }),
       }),
     },
   } as unknown as StepContext
+
   await restartEtcdPod(ctx, 'm1')
   expect([there.get(kubeadmConfigPath), there.get(etcdPatchPath)]).toEqual(['old', 'v2'])
+
   const stampFor = async (...contents: string[]) =>
-    (await kubeadmStamp({ ...ctx, desired: async () => wanted.map((one, i) => ({ ...one, content: contents[i] ?? '' })) }, 'm1'))?.file
+    (
+      await kubeadmStamp(
+        {
+          ...ctx,
+          desired: async () => desired.map((one, i) => ({ ...one, content: contents[i] ?? '' })),
+        },
+        'm1',
+      )
+    )?.file
+
   const stamp = await stampFor('old', 'v2')
   // The next change of the whole configuration finds out that kubeadm's file differs.
   expect(there.get(stamp?.path ?? '')).toBe(stamp?.content)

@@ -28,19 +28,38 @@ const replica = (nodeName, spec = {}, ready = 'True') => ({
   status: { conditions: conditions(ready) },
 })
 
-const application = (nodeName, cpu) => ({ metadata: { name: `db-${nodeName}` }, spec: { nodeName, ...requesting(cpu) } })
-const workloads = (pods, lastNode = {}) => ({ nodes: [node('cp-1'), node('w-1'), node('w-2', lastNode)], pods, volumes: [], budgets: [] })
+const application = (nodeName, cpu) => ({
+  metadata: { name: `db-${nodeName}` },
+  spec: { nodeName, ...requesting(cpu) },
+})
+
+const workloads = (pods, lastNode = {}) => ({
+  nodes: [node('cp-1'), node('w-1'), node('w-2', lastNode)],
+  pods,
+  volumes: [],
+  budgets: [],
+})
 
 describe('a rollout of CoreDNS on full workers', () => {
-  const full = [replica('w-1'), replica('w-2'), application('w-1', '850m'), application('w-2', '850m')]
+  const full = [
+    replica('w-1'),
+    replica('w-2'),
+    application('w-1', '850m'),
+    application('w-2', '850m'),
+  ]
+
   const rollout = { pod: template, replicas: 2, replacesPods: true, maxPerNode: 1 }
 
   it('preempts nothing if a control plane has room for one pod', () => {
-    expect(findPreemptedNode(workloads([...full, application('cp-1', '900m')]), rollout)).toBeUndefined()
+    expect(
+      findPreemptedNode(workloads([...full, application('cp-1', '900m')]), rollout),
+    ).toBeUndefined()
   })
 
   it('preempts if no node has room', () => {
-    expect(findPreemptedNode(workloads([...full, application('cp-1', '901m')]), rollout)).toBe('cp-1')
+    expect(findPreemptedNode(workloads([...full, application('cp-1', '901m')]), rollout)).toBe(
+      'cp-1',
+    )
   })
 
   it('preempts if a larger pod does not fit where the previous one ran', () => {
@@ -53,7 +72,14 @@ describe('a rollout of CoreDNS on full workers', () => {
     [4, undefined],
     [5, 'w-1'],
   ])('that only scales to %i replicas preempts on %s', (replicas, expected) => {
-    expect(findPreemptedNode(workloads(full), { ...rollout, replicas, replacesPods: false, maxPerNode: 2 })).toBe(expected)
+    expect(
+      findPreemptedNode(workloads(full), {
+        ...rollout,
+        replicas,
+        replacesPods: false,
+        maxPerNode: 2,
+      }),
+    ).toBe(expected)
   })
 })
 
@@ -65,7 +91,9 @@ describe('a replica of CoreDNS', () => {
   })
 
   it('moves from a worker that has all replicas', () => {
-    expect(chooseReplicaToMove(demo, workloads([replica('w-1'), replica('w-1')])).spec.nodeName).toBe('w-1')
+    expect(
+      chooseReplicaToMove(demo, workloads([replica('w-1'), replica('w-1')])).spec.nodeName,
+    ).toBe('w-1')
   })
 
   it.each([
@@ -73,7 +101,11 @@ describe('a replica of CoreDNS', () => {
     ['the worker is full', [...fallen, application('w-2', '950m')], {}],
     ['the worker is cordoned', fallen, { unschedulable: true }],
     ['the worker is tainted', fallen, { taints: [{ key: 'gpu', effect: 'NoSchedule' }] }],
-    ['the scheduler avoids the worker', fallen, { taints: [{ key: 'spot', effect: 'PreferNoSchedule' }] }],
+    [
+      'the scheduler avoids the worker',
+      fallen,
+      { taints: [{ key: 'spot', effect: 'PreferNoSchedule' }] },
+    ],
     ['the other replica is not ready', [replica('w-1', {}, 'False'), replica('cp-1')], {}],
     ['it is the only one', [replica('cp-1')], {}],
     ['the owner has changed its affinity', [replica('w-1'), replica('cp-1', { affinity: {} })], {}],
@@ -94,9 +126,25 @@ it.each([
   ['a previous pod still runs', true, { updatedReplicas: 1 }],
   ['the last new pod is starting', true, { readyReplicas: 1 }],
   ['all new pods are ready', false, {}],
-  ['a replica has failed since', false, { readyReplicas: 1, conditions: [{ reason: 'NewReplicaSetAvailable' }] }],
+  [
+    'a replica has failed since',
+    false,
+    { readyReplicas: 1, conditions: [{ reason: 'NewReplicaSetAvailable' }] },
+  ],
 ])('if %s, a rollout is in progress: %s', (_, expected, difference) => {
-  const status = { observedGeneration: 2, replicas: 2, updatedReplicas: 2, readyReplicas: 2, conditions: [{ reason: 'ReplicaSetUpdated' }] }
+  const status = {
+    observedGeneration: 2,
+    replicas: 2,
+    updatedReplicas: 2,
+    readyReplicas: 2,
+    conditions: [{ reason: 'ReplicaSetUpdated' }],
+  }
 
-  expect(isRollingOut({ metadata: { generation: 2 }, spec: { replicas: 2 }, status: { ...status, ...difference } })).toBe(expected)
+  expect(
+    isRollingOut({
+      metadata: { generation: 2 },
+      spec: { replicas: 2 },
+      status: { ...status, ...difference },
+    }),
+  ).toBe(expected)
 })

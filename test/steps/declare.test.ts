@@ -28,7 +28,13 @@ const server = (...errors: Error[]) => {
 
 describe('declaring', () => {
   it('retries without a response, or after an error that may be temporary', async () => {
-    const api = server(new TransportError('first-byte', 'x', 'no answer', 1), refusal(404), refusal(409), refusal(503))
+    const api = server(
+      new TransportError('first-byte', 'x', 'no answer', 1),
+      refusal(404),
+      refusal(409),
+      refusal(503),
+    )
+
     await declare(api, object)
     expect(api.said).toEqual(['ConfigMap'])
   })
@@ -43,11 +49,19 @@ describe('declaring', () => {
     const objects = clusterObjects(pooled)
     await declareAll(api, objects)
     expect(api.said).toHaveLength(objects.length)
+
     const last = (kind: string) => api.said.lastIndexOf(kind)
     const first = (kind: string) => api.said.indexOf(kind)
     expect(last('Namespace')).toBeLessThan(first('CustomResourceDefinition'))
     expect(last('CustomResourceDefinition')).toBeLessThan(first('IPAddressPool'))
-    for (const kind of ['ClusterRoleBinding', 'RoleBinding', 'Secret', 'ConfigMap', 'IPAddressPool'])
+
+    for (const kind of [
+      'ClusterRoleBinding',
+      'RoleBinding',
+      'Secret',
+      'ConfigMap',
+      'IPAddressPool',
+    ])
       expect(last(kind)).toBeLessThan(Math.min(first('Deployment'), first('DaemonSet')))
   })
 })
@@ -63,34 +77,58 @@ describe('the token of a service account', () => {
   })
 
   it('follows its account also in an add-on', () => {
-    expect(inWaves([token, account]).filter((wave) => wave.length > 0)).toEqual([[account], [token]])
+    expect(inWaves([token, account]).filter((wave) => wave.length > 0)).toEqual([
+      [account],
+      [token],
+    ])
   })
 })
 
-it('replaces pods after the authority was issued again, when they can read the new certificate', async () => {
+it('replaces pods after the CA was issued again, when they can read the new certificate', async () => {
   const asked = new Map<string, number>()
   const templates: Record<string, string | undefined> = {}
   const client = {
     pathOf: async () => '/',
     find: async (path: string) => {
       if (!path.endsWith('kube-root-ca.crt')) return undefined
-      const [, namespace = ''] = /namespaces\/([^/]+)\/configmaps\/kube-root-ca.crt$/.exec(path) ?? []
+
+      const [, namespace = ''] =
+        /namespaces\/([^/]+)\/configmaps\/kube-root-ca.crt$/.exec(path) ?? []
       const count = (asked.get(namespace) ?? 0) + 1
       asked.set(namespace, count)
+
       return { data: { 'ca.crt': count > 1 ? 'the new one' : 'the previous one' } }
     },
-    apply: async (object: { kind: string; metadata: { name: string }; spec?: { template?: { metadata: { annotations?: object } } } }) => {
-      const annotations = object.spec?.template?.metadata.annotations as Record<string, string> | undefined
-      if (object.spec?.template) templates[object.metadata.name] = annotations?.['quorate.dev/authority']
+    apply: async (object: {
+      kind: string
+      metadata: { name: string }
+      spec?: { template?: { metadata: { annotations?: object } } }
+    }) => {
+      const annotations = object.spec?.template?.metadata.annotations as
+        | Record<string, string>
+        | undefined
+      if (object.spec?.template)
+        templates[object.metadata.name] = annotations?.['quorate.dev/authority']
+
       return object
     },
   }
+
   const run = (issuedAgain: string[]) =>
-    declareObjects.run({ cluster: stacked(), issuedAgain, api: async () => client } as unknown as StepContext, '')
+    declareObjects.run(
+      { cluster: stacked(), issuedAgain, api: async () => client } as unknown as StepContext,
+      '',
+    )
+
   await run([])
-  expect([asked.size, templates]).toEqual([0, { coredns: undefined, 'kube-proxy': undefined, probe: undefined }])
+  expect([asked.size, templates]).toEqual([
+    0,
+    { coredns: undefined, 'kube-proxy': undefined, probe: undefined },
+  ])
+
   await run(['the new one'])
   expect(Object.fromEntries(asked)).toEqual({ 'kube-system': 2, 'quorate-system': 2, default: 2 })
+
   const same = expect.stringMatching(/^[0-9a-f]{32}$/)
   expect(templates).toEqual({ coredns: same, 'kube-proxy': same, probe: undefined })
 })

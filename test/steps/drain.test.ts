@@ -1,10 +1,16 @@
 import { beforeEach, describe, expect, it } from 'vitest'
 import type { StepContext } from '../../src/steps/context.js'
-import { drainedStamp, drainForUpgrade, drainOnRequest, uncordonAfterUpgrade } from '../../src/steps/drain.js'
+import {
+  drainedStamp,
+  drainForUpgrade,
+  drainOnRequest,
+  uncordonAfterUpgrade,
+} from '../../src/steps/drain.js'
 import { ModelCluster } from '../drain/support/model.js'
 
 let model: ModelCluster
 let notes: string[]
+
 beforeEach(() => {
   model = new ModelCluster()
   notes = []
@@ -12,13 +18,22 @@ beforeEach(() => {
 })
 
 /** A worker in service whose kubelet gets another version. */
-const worker = (from: string, to: string, files: Record<string, string> = {}, served = true): StepContext =>
+const worker = (
+  from: string,
+  to: string,
+  files: Record<string, string> = {},
+  served = true,
+): StepContext =>
   ({
     ...model.access,
     emit: ({ text }) => text && notes.push(text),
     learn: () => {},
     fleet: { machine: () => ({ write: async () => [] }) },
-    facts: async () => ({ versions: { kubelet: from }, units: { 'kubelet.service': 'active' }, files }),
+    facts: async () => ({
+      versions: { kubelet: from },
+      units: { 'kubelet.service': 'active' },
+      files,
+    }),
     inService: async () => served,
     bundleVersions: { kubelet: to },
   }) as unknown as StepContext
@@ -34,31 +49,56 @@ describe('pods on a node whose kubelet changes', () => {
   })
 
   it('can return after a run that was killed', async () => {
-    expect((await uncordonAfterUpgrade.observe(worker('v1.37.3', 'v1.37.3', { [drainedStamp]: 'x' }), 'w-1')).state).toBe('todo')
-    expect((await uncordonAfterUpgrade.observe(worker('v1.37.3', 'v1.37.3'), 'w-1')).state).toBe('done')
+    expect(
+      (
+        await uncordonAfterUpgrade.observe(
+          worker('v1.37.3', 'v1.37.3', { [drainedStamp]: 'x' }),
+          'w-1',
+        )
+      ).state,
+    ).toBe('todo')
+    expect((await uncordonAfterUpgrade.observe(worker('v1.37.3', 'v1.37.3'), 'w-1')).state).toBe(
+      'done',
+    )
   })
 })
 
 it('refuses to upgrade a node whose pods have no other place, and leaves them there if that is accepted', async () => {
   model.nodes.get('w-2').spec.unschedulable = true
   model.run('web', { replicas: 1, kind: 'ReplicaSet' }, ['w-1'])
+
   const ctx = worker('v1.36.3', 'v1.37.3')
-  expect((await drainForUpgrade.observe(ctx, 'w-1')).losses).toMatchObject([{ loses: 'replica', application: 'ReplicaSet default/web' }])
-  await expect(drainForUpgrade.run(ctx, 'w-1')).rejects.toMatchObject({ problem: { code: 'Q4301', data: { why: 'w-2: cordoned' } } })
+  expect((await drainForUpgrade.observe(ctx, 'w-1')).losses).toMatchObject([
+    { loses: 'replica', application: 'ReplicaSet default/web' },
+  ])
+  await expect(drainForUpgrade.run(ctx, 'w-1')).rejects.toMatchObject({
+    problem: { code: 'Q4301', data: { why: 'w-2: cordoned' } },
+  })
+
   await drainForUpgrade.run({ ...ctx, acceptLoss: true }, 'w-1')
-  expect([model.evictions, notes]).toEqual([[], ['these pods cannot move, and stay on the machine: default/web-1']])
+  expect([model.evictions, notes]).toEqual([
+    [],
+    ['these pods cannot move, and stay on the machine: default/web-1'],
+  ])
 })
 
 describe('machine drain', () => {
-  const drain = (acceptLoss = false) => drainOnRequest({}, () => {}).run({ ...worker('', ''), acceptLoss }, 'w-1')
+  const drain = (acceptLoss = false) =>
+    drainOnRequest({}, () => {}).run({ ...worker('', ''), acceptLoss }, 'w-1')
 
   it('evicts a pod that tolerates every taint once, and names the toleration', async () => {
-    const spec = { tolerations: [{ operator: 'Exists' }], nodeSelector: { 'kubernetes.io/hostname': 'w-1' } }
+    const spec = {
+      tolerations: [{ operator: 'Exists' }],
+      nodeSelector: { 'kubernetes.io/hostname': 'w-1' },
+    }
     model.run('agent', { replicas: 1, kind: 'ReplicaSet', spec }, ['w-1'])
+
     await expect(drain()).rejects.toMatchObject({
       problem: { code: 'Q4301', data: { why: expect.stringContaining('tolerates the taint') } },
     })
-    await expect(drain(true)).rejects.toMatchObject({ problem: { code: 'Q4302', data: { pods: 'default/agent-2' } } })
+    await expect(drain(true)).rejects.toMatchObject({
+      problem: { code: 'Q4302', data: { pods: 'default/agent-2' } },
+    })
     expect(model.evictions).toHaveLength(1)
   })
 
@@ -66,6 +106,8 @@ describe('machine drain', () => {
     model.run('db', { replicas: 1, kind: 'StatefulSet' }, ['w-1'])
     model.run('web', { replicas: 1, kind: 'ReplicaSet' }, ['w-1'])
     model.silence('w-1')
-    await expect(drain()).rejects.toMatchObject({ problem: { code: 'Q4303', data: { pods: 'default/db-1' } } })
+    await expect(drain()).rejects.toMatchObject({
+      problem: { code: 'Q4303', data: { pods: 'default/db-1' } },
+    })
   })
 })

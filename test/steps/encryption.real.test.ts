@@ -15,7 +15,11 @@ const config = (providers: string, resource = 'secrets'): string =>
         resources: [resource],
         providers: providers
           .split(' ')
-          .map((one) => (one === 'identity' ? { identity: {} } : { aescbc: { keys: [{ name: one[0], secret: one }] } })),
+          .map((one) =>
+            one === 'identity'
+              ? { identity: {} }
+              : { aescbc: { keys: [{ name: one[0], secret: one }] } },
+          ),
       },
     ],
   })
@@ -25,28 +29,40 @@ describe.skipIf(!binary)('a change of the encryption configuration', () => {
   beforeAll(async () => {
     store = await EtcdCluster.start(binary, 1)
     // More than one page, before the objects that matter.
-    for (let i = 0; i < 110; i++) await store.client(0).put(`/registry/secrets/a/${i}`, 'k8s:enc:aescbc:v1:a:data')
+    for (let i = 0; i < 110; i++)
+      await store.client(0).put(`/registry/secrets/a/${i}`, 'k8s:enc:aescbc:v1:a:data')
     await store.client(0).put('/registry/secrets/z/old', 'k8s:enc:aescbc:v1:o:data')
     await store.client(0).put('/registry/configmaps/z/plain', 'k8s\0data')
   })
+
   afterAll(() => store?.stop())
 
-  const refusal = async (running: string | undefined, wanted: string | undefined) => {
+  const refusal = async (running: string | undefined, desired: string | undefined) => {
     const manifest = stringify({
       spec: {
         containers: [{ command: running ? [`--encryption-provider-config=${path}`] : [] }],
         volumes: [{ name: 'quorate-files', hostPath: { path: '/mounted' } }],
       },
     })
-    const onMachine = { '/etc/kubernetes/manifests/kube-apiserver.yaml': manifest, '/mounted/encryption-provider-config': running }
+
+    const onMachine = {
+      '/etc/kubernetes/manifests/kube-apiserver.yaml': manifest,
+      '/mounted/encryption-provider-config': running,
+    }
+
     const ctx = {
-      cluster: stacked(wanted ? { controlPlane: { files: { apiServer: { 'encryption-provider-config': '/keys' } } } } : {}),
+      cluster: stacked(
+        desired
+          ? { controlPlane: { files: { apiServer: { 'encryption-provider-config': '/keys' } } } }
+          : {},
+      ),
       etcd: [{ machine: 'cp-1', client: store.client(0) }],
       inService: async () => true,
-      desired: async () => (wanted ? [{ path, content: wanted }] : []),
+      desired: async () => (desired ? [{ path, content: desired }] : []),
       facts: async () => ({ reachable: true, files: running ? { [path]: 'present' } : {} }),
       fleet: { machine: () => ({ read: async (file: string) => onMachine[file] }) },
     }
+
     return (await unsafeEncryption(ctx, 'cp-1'))?.data.reason
   }
 
@@ -55,7 +71,9 @@ describe.skipIf(!binary)('a change of the encryption configuration', () => {
     ['identity a', 'a identity'],
     ['a o identity', 'a o'],
     ['a o unused', 'a o'],
-  ])('from %s to %s is accepted', async (from, to) => expect(await refusal(from && config(from), config(to))).toBeUndefined())
+  ])('from %s to %s is accepted', async (from, to) =>
+    expect(await refusal(from && config(from), config(to))).toBeUndefined(),
+  )
 
   it.each([
     [undefined, 'a identity', 'the others cannot read yet'],
@@ -69,7 +87,9 @@ describe.skipIf(!binary)('a change of the encryption configuration', () => {
   )
 
   it('follows wildcards', async () => {
-    expect(await refusal(config('a identity', '*.*'), config('a', '*.*'))).toContain('/registry/configmaps/z/plain')
+    expect(await refusal(config('a identity', '*.*'), config('a', '*.*'))).toContain(
+      '/registry/configmaps/z/plain',
+    )
     expect(await refusal(config('a', '*.*'), config('a'))).toContain('*.*')
   })
 })

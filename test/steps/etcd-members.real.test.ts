@@ -28,11 +28,20 @@ describe.skipIf(!binary)('members of a cluster in service', () => {
     etcd = await EtcdCluster.start(binary ?? '', 1)
     const identity = await etcd.authority.identity('tester')
     const cluster: Cluster = { ...demo, machines: [veteran, newcomer] }
+
     ctx = {
       cluster,
       etcd: [
         { machine: 'm1', client: etcd.client(0) },
-        { machine: 'm2', client: new EtcdClient({ host: '127.0.0.2', port: 2379, tls: identity, dial: loopbackDial() }) },
+        {
+          machine: 'm2',
+          client: new EtcdClient({
+            host: '127.0.0.2',
+            port: 2379,
+            tls: identity,
+            dial: loopbackDial(),
+          }),
+        },
       ],
       knownAddresses: new Set([veteran.address, newcomer.address]),
       facts: async () => ({ files: {} }),
@@ -40,20 +49,33 @@ describe.skipIf(!binary)('members of a cluster in service', () => {
       // Time runs ten times faster, to shorten the wait for a quorum.
       clock: { nowMs: () => performance.now() * 10, sleep },
     } as unknown as StepContext
+
     // The member list contains its real peer URL, which must match the machine in the file.
     const [own] = (await etcd.client(0).memberList()) ?? []
-    await etcd.client(0).memberUpdate(own?.id ?? '', [own?.peerUrls[0] ?? '', 'https://127.0.0.1:2380'])
+    await etcd
+      .client(0)
+      .memberUpdate(own?.id ?? '', [own?.peerUrls[0] ?? '', 'https://127.0.0.1:2380'])
   })
+
   afterAll(async () => {
     if (joining) await endChild(joining)
     await etcd.stop()
   })
 
   it('are added, not initialised again', async () => {
-    expect(await initialiseEtcd.observe(ctx, 'm2')).toMatchObject({ state: 'todo', reason: expect.stringContaining('learner') })
+    expect(await initialiseEtcd.observe(ctx, 'm2')).toMatchObject({
+      state: 'todo',
+      reason: expect.stringContaining('learner'),
+    })
     // A voter without data has lost it.
-    expect(await initialiseEtcd.observe(ctx, 'm1')).toMatchObject({ state: 'blocked', problem: { code: 'Q4015' } })
-    expect(await promoteEtcd.observe(ctx, 'm2')).toEqual({ state: 'todo', reason: 'not a member yet' })
+    expect(await initialiseEtcd.observe(ctx, 'm1')).toMatchObject({
+      state: 'blocked',
+      problem: { code: 'Q4015' },
+    })
+    expect(await promoteEtcd.observe(ctx, 'm2')).toEqual({
+      state: 'todo',
+      reason: 'not a member yet',
+    })
   })
 
   it('are added once as learners, even if this is repeated', async () => {
@@ -73,21 +95,54 @@ describe.skipIf(!binary)('members of a cluster in service', () => {
     const leaf = await etcd.authority.leaf('etcd', { ip: ['127.0.0.1', '127.0.0.2'] })
     await writeFile(join(directory, 'm2.crt'), leaf.cert)
     await writeFile(join(directory, 'm2.key'), leaf.key)
-    const files = [`--cert-file=${directory}/m2.crt`, `--key-file=${directory}/m2.key`, `--trusted-ca-file=${directory}/ca.crt`]
+
+    const files = [
+      `--cert-file=${directory}/m2.crt`,
+      `--key-file=${directory}/m2.key`,
+      `--trusted-ca-file=${directory}/ca.crt`,
+    ]
+
     const [own, peer] = ['https://127.0.0.2:2379', 'https://127.0.0.2:2380']
     joining = spawn(
       binary ?? '',
       [
-        ...['--name', 'm2', '--data-dir', join(directory, 'm2'), '--initial-cluster', list, '--initial-cluster-state', 'existing'],
-        ...['--listen-client-urls', own, '--advertise-client-urls', own, '--listen-peer-urls', peer, '--initial-advertise-peer-urls', peer],
-        ...['--client-cert-auth', ...files, '--peer-client-cert-auth', ...files.map((one) => one.replace(/^--/, '--peer-'))],
+        ...[
+          '--name',
+          'm2',
+          '--data-dir',
+          join(directory, 'm2'),
+          '--initial-cluster',
+          list,
+          '--initial-cluster-state',
+          'existing',
+        ],
+        ...[
+          '--listen-client-urls',
+          own,
+          '--advertise-client-urls',
+          own,
+          '--listen-peer-urls',
+          peer,
+          '--initial-advertise-peer-urls',
+          peer,
+        ],
+        ...[
+          '--client-cert-auth',
+          ...files,
+          '--peer-client-cert-auth',
+          ...files.map((file) => file.replace(/^--/, '--peer-')),
+        ],
         ...['--heartbeat-interval', '50', '--election-timeout', '500', '--log-level', 'error'],
       ],
       { stdio: 'ignore' },
     )
+
     await promote(ctx, newcomer)
     const agreed = await agreedMembers(ctx)
-    expect(memberAt(agreed?.members ?? [], newcomer)).toMatchObject({ name: 'm2', isLearner: false })
+    expect(memberAt(agreed?.members ?? [], newcomer)).toMatchObject({
+      name: 'm2',
+      isLearner: false,
+    })
     expect(await promoteEtcd.observe(ctx, 'm2')).toEqual({ state: 'done' })
     // Now it has a vote.
     await expect(requireOthers(ctx, 'm2')).rejects.toMatchObject({ problem: { code: 'Q4020' } })
@@ -96,9 +151,13 @@ describe.skipIf(!binary)('members of a cluster in service', () => {
   it('are removed from the list if they are no longer in the file', async () => {
     const alone = { ...ctx, cluster: { ...ctx.cluster, machines: [veteran] } }
     expect(await retireEtcd.observe(ctx, '')).toEqual({ state: 'done' })
-    expect(await retireEtcd.observe(alone, '')).toEqual({ state: 'todo', reason: 'm2 no longer in the file' })
+    expect(await retireEtcd.observe(alone, '')).toEqual({
+      state: 'todo',
+      reason: 'm2 no longer in the file',
+    })
+
     await retireEtcd.run(alone, '')
-    expect((await agreedMembers(alone))?.members.map((one) => one.name)).toEqual(['m1'])
+    expect((await agreedMembers(alone))?.members.map((member) => member.name)).toEqual(['m1'])
     expect(await retireEtcd.observe(alone, '')).toEqual({ state: 'done' })
   })
 })

@@ -3,7 +3,7 @@ import { defaultCluster } from '../../src/config/init.js'
 import { isFenced } from '../../src/drain/fence.js'
 import { problemError } from '../../src/model/problem.js'
 import { uncordonAfterUpgrade } from '../../src/steps/drain.js'
-import { fence, takeBack } from '../../src/steps/fence.js'
+import { fence, unfence } from '../../src/steps/fence.js'
 import { ModelCluster } from '../drain/support/model.js'
 
 let model: ModelCluster
@@ -18,16 +18,20 @@ beforeEach(() => {
   model.run('db', { replicas: 1, kind: 'StatefulSet' }, ['w-1'])
   model.silence('w-1')
   output = undefined
+
   const run = async () => {
     if (output === undefined) throw problemError('command-timed-out', { timeoutMs: 5000 })
     return { stdout: output() }
   }
+
   const { access } = model
+
   // Kubernetes collects the pods of a node with the taint.
   const sleep = async (ms) => {
     await access.clock.sleep(ms)
     if (fenced()) model.pods.clear()
   }
+
   ctx = {
     ...access,
     clock: { ...access.clock, sleep },
@@ -58,22 +62,36 @@ it('refuses a host that answers', async () => {
 
 it('powers a lab machine off before the taint', async () => {
   const taintAtPowerOff = []
-  await fence(ctx, 'w-1', { isRunning: async () => true, powerOff: async () => void taintAtPowerOff.push(fenced()) })
+  await fence(ctx, 'w-1', {
+    isRunning: async () => true,
+    powerOff: async () => void taintAtPowerOff.push(fenced()),
+  })
+
   expect([taintAtPowerOff, fenced()]).toEqual([[false], true])
 })
 
 it('names a volume that stays attached', async () => {
-  model.attachments.push({ metadata: { name: 'a' }, spec: { nodeName: 'w-1', source: { persistentVolumeName: 'pv-1' } } })
-  await expect(fence(ctx, 'w-1')).rejects.toMatchObject({ problem: { code: 'Q4311', data: { open: 'volume pv-1' } } })
+  model.attachments.push({
+    metadata: { name: 'a' },
+    spec: { nodeName: 'w-1', source: { persistentVolumeName: 'pv-1' } },
+  })
+
+  await expect(fence(ctx, 'w-1')).rejects.toMatchObject({
+    problem: { code: 'Q4311', data: { open: 'volume pv-1' } },
+  })
 })
 
 it('takes a machine back only after the containers of its released pods have ended', async () => {
   await fence(ctx, 'w-1')
-  await expect(takeBack(ctx, 'w-1')).rejects.toMatchObject({ problem: { code: 'Q4312' } })
+  await expect(unfence(ctx, 'w-1')).rejects.toMatchObject({ problem: { code: 'Q4312' } })
+
   model.nodes.get('w-1').status = { conditions: [{ type: 'Ready', status: 'True' }] }
   output = () => 'db-1\n'
-  await expect(takeBack(ctx, 'w-1')).rejects.toMatchObject({ problem: { data: { reason: expect.stringContaining('db-1') } } })
+  await expect(unfence(ctx, 'w-1')).rejects.toMatchObject({
+    problem: { data: { reason: expect.stringContaining('db-1') } },
+  })
   expect([fenced(), (await uncordonAfterUpgrade.observe(ctx, 'w-1')).state]).toEqual([true, 'todo'])
+
   output = () => ''
   await uncordonAfterUpgrade.run(ctx, 'w-1')
   expect(fenced()).toBe(false)

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { timingOf } from '../../src/config/timing.js'
+import { getTiming } from '../../src/config/timing.js'
 import { hostedComponents } from '../../src/features/hosted/render/names.js'
 import { leadToGuest } from '../../src/features/hosted/steps/declare.js'
 import { hostOf } from '../../src/features/hosted/steps/host-nodes.js'
@@ -21,25 +21,37 @@ interface Pod {
 }
 
 /**
- * A host cluster with one pod of each component on each node. It replaces one pod between two requests, if no more than `maxUnavailable` are
- * missing then. A failed node runs no pods. `log` shows what changed, in its order.
+ * A host cluster with one pod of each component on each node. It replaces one pod between two
+ * requests, if no more than `maxUnavailable` are missing then. A failed node runs no pods. `log`
+ * shows what changed, in its order.
  */
 const hostCluster = (running: readonly string[], failed = '') => {
   const log: string[] = []
   const allowed: number[] = []
   const pods: Pod[] = hostedComponents.flatMap((component) =>
-    running.map((version, i) => ({ component, image: `registry.k8s.io/${component}:${version}`, node: `cp-${i + 1}` })),
+    running.map((version, i) => ({
+      component,
+      image: `registry.k8s.io/${component}:${version}`,
+      node: `cp-${i + 1}`,
+    })),
   )
-  const condition = (node: string) => ({ type: 'Ready', status: node === failed ? 'Unknown' : 'True' })
+
+  const condition = (node: string) => ({
+    type: 'Ready',
+    status: node === failed ? 'Unknown' : 'True',
+  })
+
   const object = ({ component, image, node, ending }: Pod) => ({
     metadata: { name: `${component}-${node}`, ...(ending ? { deletionTimestamp: 'now' } : {}) },
     // The host cluster may add containers of its own.
     spec: { nodeName: node, containers: [{ image: 'proxy:v9' }, { image }] },
     status: { phase: 'Running', conditions: [condition(node)] },
   })
+
   const limits = new Map<string, number>()
-  const wanted = new Map<string, string>()
+  const desired = new Map<string, string>()
   const commands = new Map<string, string[]>()
+
   const client = {
     patch: async (
       path: string,
@@ -56,9 +68,11 @@ const hostCluster = (running: readonly string[], failed = '') => {
       limits.set(path.split('/').at(-1) ?? '', maxUnavailable)
       if (path.endsWith('apiserver')) allowed.push(maxUnavailable)
       if (!template) return {}
+
       const [{ name, image, command }] = template.spec.containers
       expect(path).toBe(`/apis/apps/v1/namespaces/quorate-guest/deployments/${name}`)
-      wanted.set(name, image)
+
+      desired.set(name, image)
       commands.set(name, command)
       return { spec: { replicas: running.length } }
     },
@@ -70,17 +84,27 @@ const hostCluster = (running: readonly string[], failed = '') => {
             status: { conditions: [condition(name)] },
           })),
         }
+
       const items = pods.map(object)
+
       const mayStop = ({ component, node }: Pod): boolean =>
-        node === failed || (limits.get(component) ?? 1) > pods.filter((pod) => pod.component === component && pod.node === failed).length
-      const late = pods.find((pod) => wanted.has(pod.component) && wanted.get(pod.component) !== pod.image && mayStop(pod))
+        node === failed ||
+        (limits.get(component) ?? 1) >
+          pods.filter((pod) => pod.component === component && pod.node === failed).length
+
+      const late = pods.find(
+        (pod) =>
+          desired.has(pod.component) && desired.get(pod.component) !== pod.image && mayStop(pod),
+      )
       if (late) {
-        late.image = wanted.get(late.component) ?? ''
+        late.image = desired.get(late.component) ?? ''
         log.push(late.component)
       }
+
       return { items }
     },
   }
+
   return { log, pods, client, commands, allowed }
 }
 
@@ -89,7 +113,15 @@ const context = (client: unknown, rest: Partial<StepContext> = {}, version = nex
   const extraArgs = { apiServer: { 'new-flag': 'x' } }
   const cluster: Cluster = { ...demo, name: 'guest', kubernetesVersion: version, extraArgs }
   const host = { cluster: demo, fleet, known: true, api: async () => client }
-  return { cluster, timing: timingOf(cluster), host, emit: () => {}, inService: async () => true, ...rest } as unknown as StepContext
+
+  return {
+    cluster,
+    timing: getTiming(cluster),
+    host,
+    emit: () => {},
+    inService: async () => true,
+    ...rest,
+  } as unknown as StepContext
 }
 
 const apiServers = ['kube-apiserver', 'kube-apiserver', 'kube-apiserver']
@@ -98,7 +130,11 @@ describe('another version of a hosted control plane', () => {
   it('replaces all API servers before the components that use them', async () => {
     const { log, client } = hostCluster([old, old, old])
     const ctx = context(client)
-    expect(await changeHostedVersion.observe(ctx, '')).toEqual({ state: 'todo', reason: `kube-apiserver ${old} becomes ${next}` })
+    expect(await changeHostedVersion.observe(ctx, '')).toEqual({
+      state: 'todo',
+      reason: `kube-apiserver ${old} becomes ${next}`,
+    })
+
     await changeHostedVersion.run(ctx, '')
     expect(log.slice(0, 3)).toEqual(apiServers)
     expect(log).toHaveLength(9)
@@ -112,6 +148,7 @@ describe('another version of a hosted control plane', () => {
     ]) {
       const { log, client } = hostCluster(running)
       await changeHostedVersion.run(context(client, {}, old), '')
+
       const count = running.filter((version) => version === next).length
       expect(log.slice(-count)).toEqual(apiServers.slice(0, count))
       expect(log).toHaveLength(3 * count)
@@ -122,6 +159,7 @@ describe('another version of a hosted control plane', () => {
     const { log, client, commands } = hostCluster([next, old, old])
     const ctx = context(client)
     expect((await changeHostedVersion.observe(ctx, '')).state).toBe('todo')
+
     await changeHostedVersion.run(ctx, '')
     expect(log).toHaveLength(6)
     // A flag that the other version does not know may be the reason why the upgrade stopped.
@@ -130,8 +168,15 @@ describe('another version of a hosted control plane', () => {
 
   it('ignores pods that are ending, and a cluster that was never in service', async () => {
     const { pods, client } = hostCluster([next])
-    pods.push({ component: 'kube-apiserver', image: `registry.k8s.io/kube-apiserver:${old}`, node: 'cp-2', ending: true })
+    pods.push({
+      component: 'kube-apiserver',
+      image: `registry.k8s.io/kube-apiserver:${old}`,
+      node: 'cp-2',
+      ending: true,
+    })
+
     expect(await changeHostedVersion.observe(context(client), '')).toEqual({ state: 'done' })
+
     const created = context(hostCluster([old]).client, { inService: async () => false })
     expect(await changeHostedVersion.observe(created, '')).toEqual({ state: 'done' })
   })
@@ -144,8 +189,12 @@ describe('another version of a hosted control plane', () => {
 
     const unproven = hostCluster([old, old, old], 'cp-3')
     const stop = new AbortController()
-    const running = changeHostedVersion.run(context(unproven.client, { signal: stop.signal }), '').catch((error: unknown) => error)
+    const running = changeHostedVersion
+      .run(context(unproven.client, { signal: stop.signal }), '')
+      .catch((error: unknown) => error)
+
     await expect.poll(() => unproven.allowed).toEqual([1])
+
     setTimeout(() => stop.abort(), 2500)
     expect(await running).toBeInstanceOf(Error)
     expect(unproven.allowed).toEqual([1])
@@ -160,25 +209,40 @@ describe('another version of a hosted control plane', () => {
 
 /** A machine of the host cluster that does not respond. */
 const silence = (machine: string): Error =>
-  problemError('ssh-connection-failed', { address: '', user: '', port: 22, said: 'No route to host' }, { machine })
+  problemError(
+    'ssh-connection-failed',
+    { address: '', user: '', port: 22, said: 'No route to host' },
+    { machine },
+  )
 
 /** Node cp-3 does not respond. `failed`: the node that Kubernetes reports as NotReady. */
 const withSilentNode = (failed: string, rest: Partial<StepContext> = {}) => {
   const notes: string[] = []
   const emit = (event: { text?: string }) => void notes.push(event.text ?? '')
-  const ctx = context(hostCluster([old], failed).client, { ...rest, emit } as unknown as Partial<StepContext>)
+  const ctx = context(hostCluster([old], failed).client, {
+    ...rest,
+    emit,
+  } as unknown as Partial<StepContext>)
   const fleet = fakeFleet(demo.machines, (_, { name }) => {
     if (name === 'cp-3') throw silence(name)
     return undefined
   })
+
   return { notes, fleet, ctx: { ...ctx, host: { ...ctx.host, fleet } } as StepContext }
 }
 
 describe('the nodes of the host cluster', () => {
   it('receive the images if they can run the pods', async () => {
     const sent: string[] = []
-    const ctx = context(hostCluster([old], 'cp-3').client, { uploadToHost: async ({ name }) => void sent.push(name) })
-    expect(await sendHostedImages.observe(ctx, '')).toEqual({ state: 'todo', reason: 'not on cp-1, cp-2' })
+    const ctx = context(hostCluster([old], 'cp-3').client, {
+      uploadToHost: async ({ name }) => void sent.push(name),
+    })
+
+    expect(await sendHostedImages.observe(ctx, '')).toEqual({
+      state: 'todo',
+      reason: 'not on cp-1, cp-2',
+    })
+
     await sendHostedImages.run(ctx, '')
     expect(sent).toEqual(['cp-1', 'cp-2'])
   })
@@ -186,6 +250,7 @@ describe('the nodes of the host cluster', () => {
   it('prevent no change of the hosted cluster when one has failed', async () => {
     const { ctx, fleet, notes } = withSilentNode('cp-3')
     expect((await leadToGuest.observe(ctx, '')).state).toBe('todo')
+
     await leadToGuest.run(ctx, '')
     expect(notes).toEqual([expect.stringMatching(/skipped cp-3 /)])
     expect(fleet.fakes.get('cp-1')?.scripts.at(-1)).toContain('systemctl start quorate-guest-guest')
@@ -194,10 +259,18 @@ describe('the nodes of the host cluster', () => {
   it('prevent a change if one may still run pods, or if none responds', async () => {
     const { ctx } = withSilentNode('', { signal: AbortSignal.timeout(1500) })
     await expect(leadToGuest.run(ctx, '')).rejects.toThrow()
-    const host = { ...hostOf(ctx), cluster: { ...demo, machines: demo.machines.filter(({ name }) => name === 'cp-3') } }
+
+    const host = {
+      ...hostOf(ctx),
+      cluster: { ...demo, machines: demo.machines.filter(({ name }) => name === 'cp-3') },
+    }
     const alone = { ...withSilentNode('cp-3').ctx, host }
+
     await expect(
-      leadToGuest.run({ ...alone, host: { ...host, api: withSilentNode('cp-3').ctx.host?.api ?? host.api } }, ''),
+      leadToGuest.run(
+        { ...alone, host: { ...host, api: withSilentNode('cp-3').ctx.host?.api ?? host.api } },
+        '',
+      ),
     ).rejects.toThrow('Q3006')
   })
 
@@ -205,12 +278,21 @@ describe('the nodes of the host cluster', () => {
     const upload = async ({ name }: { name: string }) => {
       if (name === 'cp-3') throw silence(name)
     }
+
     const { ctx, notes } = withSilentNode('', { uploadToHost: upload })
-    expect(await sendHostedImages.observe(ctx, '')).toEqual({ state: 'todo', reason: 'not on cp-1, cp-2, cp-3' })
+    expect(await sendHostedImages.observe(ctx, '')).toEqual({
+      state: 'todo',
+      reason: 'not on cp-1, cp-2, cp-3',
+    })
+
     // Kubernetes reports the failure only after some time.
     let asked = 0
     const later = withSilentNode('cp-3').ctx.host
-    const host = { ...hostOf(ctx), api: async (ms: number) => (asked++ < 2 ? ctx.host?.api(ms) : later?.api(ms)) }
+    const host = {
+      ...hostOf(ctx),
+      api: async (ms: number) => (asked++ < 2 ? ctx.host?.api(ms) : later?.api(ms)),
+    }
+
     await sendHostedImages.run({ ...ctx, host }, '')
     expect(notes).toEqual([expect.stringMatching(/skipped cp-3 /)])
   })

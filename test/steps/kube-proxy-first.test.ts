@@ -5,13 +5,19 @@ import { stacked } from '../render/clusters.js'
 
 const cluster = stacked()
 const nodes = 3
-const live = (kind, name) => clusterObjects(cluster).find((one) => one.kind === kind && one.metadata.name === name)
+
+const live = (kind, name) =>
+  clusterObjects(cluster).find((object) => object.kind === kind && object.metadata.name === name)
 
 /**
- * Applies the objects to a cluster in which kube-proxy has `status(ms)` since it was declared. Returns when CoreDNS was declared.
- * `coredns` is merged into the live Deployment, whose pods are of an earlier version.
+ * Applies the objects to a cluster in which kube-proxy has `status(ms)` since it was declared.
+ * Returns when CoreDNS was declared. `coredns` is merged into the live Deployment, whose pods are
+ * of an earlier version.
  */
-const declared = async (status, { down = 0, coredns = {}, written = [], wanted = cluster } = {}) => {
+const declared = async (
+  status,
+  { down = 0, coredns = {}, written = [], desired = cluster } = {},
+) => {
   let now = 0
   const times = {}
   const clock = {
@@ -20,15 +26,26 @@ const declared = async (status, { down = 0, coredns = {}, written = [], wanted =
       now += ms
     },
   }
+
   const daemonSet = live('DaemonSet', 'kube-proxy')
   const found = {
-    'deployments/coredns': () => ({ ...live('Deployment', 'coredns'), spec: {}, status: { readyReplicas: 2 }, ...coredns }),
+    'deployments/coredns': () => ({
+      ...live('Deployment', 'coredns'),
+      spec: {},
+      status: { readyReplicas: 2 },
+      ...coredns,
+    }),
     'daemonsets/kube-proxy': () => ({
       ...daemonSet,
       metadata: { ...daemonSet.metadata, generation: 2 },
-      status: { observedGeneration: 2, desiredNumberScheduled: nodes, ...status(now - (times.DaemonSet ?? Number.NaN)) },
+      status: {
+        observedGeneration: 2,
+        desiredNumberScheduled: nodes,
+        ...status(now - (times.DaemonSet ?? Number.NaN)),
+      },
     }),
   }
+
   const client = {
     pathOf: async ({ kind, metadata }) => `/${kind.toLowerCase()}s/${metadata.name}`,
     find: async (path) => found[path.split('/').slice(-2).join('/')]?.(),
@@ -43,8 +60,9 @@ const declared = async (status, { down = 0, coredns = {}, written = [], wanted =
       return object
     },
   }
+
   const error = await declareObjects
-    .run({ cluster: wanted, adopted: { objects: written }, clock, api: async () => client }, '')
+    .run({ cluster: desired, adopted: { objects: written }, clock, api: async () => client }, '')
     .catch((thrown) => thrown)
   return { ms: times.Deployment, code: error?.problem?.code ?? error }
 }
@@ -52,7 +70,11 @@ const declared = async (status, { down = 0, coredns = {}, written = [], wanted =
 const stuck = () => ({ updatedNumberScheduled: 1, numberReady: nodes - 1, numberUnavailable: 1 })
 
 it('replaces CoreDNS after kube-proxy runs again on every node, however long all of them take', async () => {
-  const slowly = (ms) => ({ updatedNumberScheduled: Math.min(nodes, 1 + Math.floor(ms / 100_000)), numberReady: ms < 300_000 ? 2 : nodes })
+  const slowly = (ms) => ({
+    updatedNumberScheduled: Math.min(nodes, 1 + Math.floor(ms / 100_000)),
+    numberReady: ms < 300_000 ? 2 : nodes,
+  })
+
   expect(await declared(slowly)).toEqual({ ms: 300_000, code: undefined })
 })
 
@@ -62,7 +84,12 @@ it('leaves CoreDNS as it is while a ready node has no kube-proxy', async () => {
 
 it('waits also if the pods of CoreDNS only lose a setting', async () => {
   const before = live('Deployment', 'coredns')
-  const change = { coredns: { spec: before.spec }, written: [before], wanted: { ...cluster, balancer: 'node-local' } }
+  const change = {
+    coredns: { spec: before.spec },
+    written: [before],
+    desired: { ...cluster, balancer: 'node-local' },
+  }
+
   expect(await declared(stuck, change)).toEqual({ ms: undefined, code: 'Q4172' })
 })
 

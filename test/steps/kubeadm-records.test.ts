@@ -9,24 +9,43 @@ const cluster = defaultCluster()
 const { address, port } = cluster.endpoint
 const infoPath = '/api/v1/namespaces/kube-public/configmaps/cluster-info'
 
-/** An API server that stores ConfigMaps. `kubeadm` writes cluster-info like the real one: with the server from admin.conf. */
+/**
+ * An API server that stores ConfigMaps. `kubeadm` writes cluster-info like the real one: with the
+ * server from admin.conf.
+ */
 const world = () => {
-  const stored = new Map<string, { metadata: { annotations?: object }; data?: { kubeconfig?: string } }>()
+  const stored = new Map<
+    string,
+    { metadata: { annotations?: object }; data?: { kubeconfig?: string } }
+  >()
+
   const client = {
     host: cluster.machines[0]?.address,
     find: async (path: string) => stored.get(path),
     apply: async () => {},
-    patch: async (path: string, change: object) => void stored.set(path, { metadata: {}, ...stored.get(path), ...change }),
+    patch: async (path: string, change: object) =>
+      void stored.set(path, { metadata: {}, ...stored.get(path), ...change }),
   } as unknown as KubernetesClient
+
   const fleet = fakeFleet(cluster.machines, (script) => {
     if (!script.includes('bootstrap-token')) return {}
+
     const kubeconfig = 'clusters:\n- cluster:\n    server: https://10.99.0.21:6443\n  name: ""\n'
     stored.set(infoPath, { metadata: {}, data: { kubeconfig } })
     for (const name of ['kubeadm-config', 'kubelet-config'])
       stored.set(`/api/v1/namespaces/kube-system/configmaps/${name}`, { metadata: {} })
+
     return {}
   })
-  const ctx = { cluster, fleet, api: async () => client, forgetApi: () => {}, desired: async () => [] } as unknown as StepContext
+
+  const ctx = {
+    cluster,
+    fleet,
+    api: async () => client,
+    forgetApi: () => {},
+    desired: async () => [],
+  } as unknown as StepContext
+
   return { ctx, stored }
 }
 
@@ -34,15 +53,22 @@ describe('the ConfigMap cluster-info', () => {
   it('names the endpoint, because new nodes must not depend on one control plane', async () => {
     const { ctx, stored } = world()
     await recordKubeadm.run(ctx, '')
-    expect(stored.get(infoPath)?.data?.kubeconfig).toContain(`    server: https://${address}:${port}\n  name`)
+    expect(stored.get(infoPath)?.data?.kubeconfig).toContain(
+      `    server: https://${address}:${port}\n  name`,
+    )
     expect(await recordKubeadm.observe(ctx, '')).toEqual({ state: 'done' })
   })
 
   it('is corrected in a cluster where it names a control plane', async () => {
     const { ctx, stored } = world()
     await recordKubeadm.run(ctx, '')
-    stored.set(infoPath, { metadata: {}, data: { kubeconfig: '    server: https://10.99.0.22:6443\n' } })
+    stored.set(infoPath, {
+      metadata: {},
+      data: { kubeconfig: '    server: https://10.99.0.22:6443\n' },
+    })
+
     expect(await recordKubeadm.observe(ctx, '')).toMatchObject({ state: 'todo' })
+
     await recordKubeadm.run(ctx, '')
     expect(await recordKubeadm.observe(ctx, '')).toEqual({ state: 'done' })
   })

@@ -5,12 +5,17 @@ import { differentFiles } from '../../src/steps/edits/managed-files.js'
 const decide = async (content: string) => {
   const read = async (at: string) => (at === path ? 'maxPods: 200 # more\nport: 1\n' : 'port: 1\n')
   const facts = { machine: 'w-1', reachable: true, files: { [path]: 'other' } }
-  const [found] = await differentFiles({ fleet: { machine: () => ({ read }) } }, facts, [{ path, content }])
+  const [found] = await differentFiles({ fleet: { machine: () => ({ read }) } }, facts, [
+    { path, content },
+  ])
+
   return found
 }
 
 it("names the field for an edit of a worker's kubelet", async () => {
-  expect(await decide('port: 1\nmaxPods: 150\n')).toMatchObject({ edit: { field: 'spec.kubelet.config', kept: false } })
+  expect(await decide('port: 1\nmaxPods: 150\n')).toMatchObject({
+    edit: { field: 'spec.kubelet.config', kept: false },
+  })
 })
 
 it('needs no --overwrite when the cluster file has the same setting', async () => {

@@ -14,20 +14,31 @@ const worker = (flag, bundleDigest, uploaded = {}) => {
   const machines = [{ name: 'm', address: '10.99.0.31', roles: ['worker'] }]
   return {
     cluster: { ...demo, machines },
-    fleet: fakeFleet(machines, (script) => (script.includes('unknown_flag') ? { stdout: flag } : {})),
-    facts: async () => ({ machine: 'm', files: { [stampPath('bundle')]: stamp('old'), ...uploaded }, units: {}, versions: {} }),
+    fleet: fakeFleet(machines, (script) =>
+      script.includes('unknown_flag') ? { stdout: flag } : {},
+    ),
+    facts: async () => ({
+      machine: 'm',
+      files: { [stampPath('bundle')]: stamp('old'), ...uploaded },
+      units: {},
+      versions: {},
+    }),
     forget: () => {},
     upload: async () => {},
     bundleDigest,
     bundleVersions: {},
   }
 }
+
 const problem = { code: 'Q4409', machine: 'm', data: { flag: '--gone' } }
 const uploaded = { [uploadStamp]: stamp('new') }
 
 it('stops an upgrade after the upload, and again at the next run', async () => {
   await expect(upload.run(worker('--gone\n', 'new'), 'm')).rejects.toMatchObject({ problem })
-  expect(await upload.observe(worker('--gone\n', 'new', uploaded), 'm')).toMatchObject({ state: 'blocked', problem })
+  expect(await upload.observe(worker('--gone\n', 'new', uploaded), 'm')).toMatchObject({
+    state: 'blocked',
+    problem,
+  })
 })
 
 it('continues without the flag, or with the installed version', async () => {

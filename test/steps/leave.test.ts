@@ -8,6 +8,7 @@ import { ModelCluster } from '../drain/support/model.js'
 
 let api: ModelCluster
 let created: Node[]
+
 beforeEach(() => {
   created = []
   api = new ModelCluster()
@@ -15,14 +16,34 @@ beforeEach(() => {
   api.run('db', { replicas: 1, kind: 'StatefulSet' }, ['w-1'])
 })
 
-/** Hosts of w-1 leave, and respond. `kubelet`: the state on its new host. `address`: the one in the node. */
-const leavingHosts = (hosts: readonly string[], address: string, kubelet?: string, objects: Record<string, object> = {}) => {
+/**
+ * Hosts of w-1 leave, and respond. `kubelet`: the state on its new host. `address`: the one in the
+ * node.
+ */
+const leavingHosts = (
+  hosts: readonly string[],
+  address: string,
+  kubelet?: string,
+  objects: Record<string, object> = {},
+) => {
   const done: string[] = []
-  Object.assign(api.nodes.get('w-1')?.status ?? {}, { addresses: [{ type: 'InternalIP', address }] })
-  const find = async (path: string): Promise<unknown> => objects[path.split('/').at(-1) ?? ''] ?? api.client.find(path)
+  Object.assign(api.nodes.get('w-1')?.status ?? {}, {
+    addresses: [{ type: 'InternalIP', address }],
+  })
+  const find = async (path: string): Promise<unknown> =>
+    objects[path.split('/').at(-1) ?? ''] ?? api.client.find(path)
+
   const create = async (node: Node): Promise<void> => void created.push(node)
-  const client = { ...api.client, find, create, delete: async (path: string) => void done.push(path) }
-  const facts = async () => ({ units: kubelet ? { 'kubelet.service': kubelet } : {} }) as unknown as MachineFacts
+  const client = {
+    ...api.client,
+    find,
+    create,
+    delete: async (path: string) => void done.push(path),
+  }
+
+  const facts = async () =>
+    ({ units: kubelet ? { 'kubelet.service': kubelet } : {} }) as unknown as MachineFacts
+
   const ctx = {
     ...api.access,
     api: async () => client,
@@ -32,19 +53,32 @@ const leavingHosts = (hosts: readonly string[], address: string, kubelet?: strin
     facts,
     emit: () => {},
   } as unknown as StepContext
+
   const leaving = {
-    machines: hosts.map((one, i) => ({ name: i === 0 ? 'w-1' : `w-1@${one}`, address: one, roles: ['worker'] })),
+    machines: hosts.map((host, i) => ({
+      name: i === 0 ? 'w-1' : `w-1@${host}`,
+      address: host,
+      roles: ['worker'],
+    })),
     responds: async () => true,
     isPart: async (name: string) => !done.includes(`remove ${name}`),
     remove: async (name: string) => void done.push(`remove ${name}`),
   } as unknown as Leaving
+
   return { ctx, leaving, done, work: leaveWork(leaving) }
 }
-const leave = async (hosts: readonly string[], address: string, kubelet?: string): Promise<string[]> => {
+
+const leave = async (
+  hosts: readonly string[],
+  address: string,
+  kubelet?: string,
+): Promise<string[]> => {
   const { ctx, leaving, done, work } = leavingHosts(hosts, address, kubelet)
   for (const phase of ['leave/obstacles', 'leave/cordon', 'leave/drain', 'leave/stop'])
     for (const { name } of leaving.machines)
-      if ((await work[phase]?.observe(ctx, name))?.state === 'todo') await work[phase]?.run(ctx, name)
+      if ((await work[phase]?.observe(ctx, name))?.state === 'todo')
+        await work[phase]?.run(ctx, name)
+
   return done
 }
 
@@ -56,13 +90,21 @@ it('removes the node of a machine after its pods have moved', async () => {
 })
 
 it('keeps the labels, annotations and taints of users for the next host of a machine, but nothing that describes the previous one', async () => {
-  const fieldsOf = (keys: readonly string[]) => Object.fromEntries(keys.map((key) => [`f:${key}`, {}]))
+  const fieldsOf = (keys: readonly string[]) =>
+    Object.fromEntries(keys.map((key) => [`f:${key}`, {}]))
+
   const setBy = (manager: string, operation: string, ...labels: string[]) => {
     return { manager, operation, fieldsV1: { 'f:metadata': { 'f:labels': fieldsOf(labels) } } }
   }
+
   const annotatedBy = (manager: string, ...annotations: string[]) => {
-    return { manager, operation: 'Update', fieldsV1: { 'f:metadata': { 'f:annotations': fieldsOf(annotations) } } }
+    return {
+      manager,
+      operation: 'Update',
+      fieldsV1: { 'f:metadata': { 'f:annotations': fieldsOf(annotations) } },
+    }
   }
+
   // Copied to this host when it replaced another one, and set since then.
   const notes = { owner: 'team-a', 'cluster-autoscaler.kubernetes.io/scale-down-disabled': 'true' }
   const zone = 'topology.kubernetes.io/zone'
@@ -70,6 +112,7 @@ it('keeps the labels, annotations and taints of users for the next host of a mac
   const pool = { disk: 'ssd', 'node-role.kubernetes.io/ingress': '' }
   const taint = { key: 'dedicated', value: 'ingress', effect: 'NoSchedule' }
   const node = api.nodes.get('w-1')
+
   Object.assign(node?.metadata ?? {}, {
     labels: { [zone]: 'a', [arch]: 'amd64', ...pool },
     annotations: {
@@ -88,11 +131,21 @@ it('keeps the labels, annotations and taints of users for the next host of a mac
       annotatedBy('flanneld', 'flannel.alpha.coreos.com/public-ip'),
     ],
   })
-  const ofHost = ['node.kubernetes.io/unreachable', 'quorate.dev/away'].map((key) => ({ key, effect: 'NoExecute' }))
+
+  const ofHost = ['node.kubernetes.io/unreachable', 'quorate.dev/away'].map((key) => ({
+    key,
+    effect: 'NoExecute',
+  }))
   Object.assign(node?.spec ?? {}, { taints: [...ofHost, taint] })
+
   expect(await leave(['10.0.0.31'], '10.0.0.31')).toContain('/api/v1/nodes/w-1')
   expect(created).toEqual([
-    { apiVersion: 'v1', kind: 'Node', metadata: { name: 'w-1', labels: pool, annotations: notes }, spec: { taints: [taint] } },
+    {
+      apiVersion: 'v1',
+      kind: 'Node',
+      metadata: { name: 'w-1', labels: pool, annotations: notes },
+      spec: { taints: [taint] },
+    },
   ])
 })
 
@@ -109,25 +162,42 @@ it.each(['10.0.0.31', '10.0.0.35'])(
   },
 )
 
-/** Observes the removal of a machine to which quorate cannot log in. `renewsAt`: the look at its lease that shows a renewal. */
-const observeSilent = async (phase: string, { renewsAt = Number.POSITIVE_INFINITY, seconds = 1, holder = 'lb-1' }): Promise<unknown> => {
+/**
+ * Observes the removal of a machine to which quorate cannot log in. `renewsAt`: the look at its
+ * lease that shows a renewal.
+ */
+const observeSilent = async (
+  phase: string,
+  { renewsAt = Number.POSITIVE_INFINITY, seconds = 1, holder = 'lb-1' },
+): Promise<unknown> => {
   let looks = 0
+
   const find = async (path: string) => {
     if (!path.includes('/leases/')) return api.client.find(path)
-    return { spec: { renewTime: ++looks < renewsAt ? 'before' : 'now', leaseDurationSeconds: seconds } }
+    return {
+      spec: { renewTime: ++looks < renewsAt ? 'before' : 'now', leaseDurationSeconds: seconds },
+    }
   }
+
   const cluster = defaultCluster()
   const ctx = {
     ...api.access,
     api: async () => ({ ...api.client, find }),
     inService: async () => true,
-    cluster: { ...cluster, machines: cluster.machines.filter((one) => one.name !== 'lb-2') },
+    cluster: {
+      ...cluster,
+      machines: cluster.machines.filter((machine) => machine.name !== 'lb-2'),
+    },
     timing: { node: { leaseDurationMs: 1200 } },
     fleet: { isLab: false },
-    facts: async (name: string) => ({ addresses: { eth0: name === holder ? [`${cluster.endpoint.address}/32`] : [] }, units: {} }),
+    facts: async (name: string) => ({
+      addresses: { eth0: name === holder ? [`${cluster.endpoint.address}/32`] : [] },
+      units: {},
+    }),
     endpoint: { readyz: async () => ({ ready: true }) },
-    formerBalancers: [],
+    previousBalancers: [],
   } as unknown as StepContext
+
   const leaving = {
     machines: [
       { name: 'w-1', address: '10.0.0.31', roles: ['worker'] },
@@ -136,33 +206,55 @@ const observeSilent = async (phase: string, { renewsAt = Number.POSITIVE_INFINIT
     responds: async () => false,
     isPart: async () => false,
   } as unknown as Leaving
+
   return leaveWork(leaving)[phase]?.observe(ctx, phase === 'leave/end' ? 'lb-2' : 'w-1')
 }
 
 it('does not remove a machine that cannot be reached but still runs pods or has the virtual IP', async () => {
-  const blocked = (sign: string) => ({ state: 'blocked', problem: { code: 'Q4089', data: { sign } } })
+  const blocked = (sign: string) => ({
+    state: 'blocked',
+    problem: { code: 'Q4089', data: { sign } },
+  })
+
   for (const kubelet of [{ renewsAt: 2 }, { renewsAt: 7, seconds: 40 }])
-    expect(await observeSilent('leave/obstacles', kubelet)).toMatchObject(blocked('its kubelet reports to the API'))
+    expect(await observeSilent('leave/obstacles', kubelet)).toMatchObject(
+      blocked('its kubelet reports to the API'),
+    )
   expect(await observeSilent('leave/obstacles', {})).toEqual({ state: 'done' })
-  expect(await observeSilent('leave/end', { holder: 'lb-2' })).toMatchObject(blocked('it has the virtual IP'))
+  expect(await observeSilent('leave/end', { holder: 'lb-2' })).toMatchObject(
+    blocked('it has the virtual IP'),
+  )
   expect(await observeSilent('leave/end', {})).toEqual({ state: 'done' })
 })
 
-it('reports a local volume that no pod uses as a loss, also of a dead machine, unless its claim is deleted', async () => {
+it('reports a local volume that no pod uses as a loss, also of a dead machine, unless its check is deleted', async () => {
   api.localVolume('data', 'w-1')
   const { ctx, work, leaving } = leavingHosts(['10.0.0.31'], '10.0.0.31')
   const losses = [{ loses: 'volume', problem: { code: 'Q4090', data: { claim: 'data' } } }]
   expect(await work['leave/obstacles'].observe(ctx, 'w-1')).toMatchObject({ state: 'todo', losses })
-  await expect(work['leave/obstacles'].run(ctx, 'w-1')).rejects.toMatchObject({ problem: { code: 'Q4090' } })
+  await expect(work['leave/obstacles'].run(ctx, 'w-1')).rejects.toMatchObject({
+    problem: { code: 'Q4090' },
+  })
+
   await work['leave/obstacles'].run({ ...ctx, acceptLoss: true }, 'w-1')
   const dead = leaveWork({ ...leaving, responds: async () => false })['leave/obstacles']
   expect(await dead.observe({ ...ctx, fleet: { isLab: true } }, 'w-1')).toMatchObject({ losses })
+
   api.claims[0].metadata.deletionTimestamp = 'now'
   expect(await work['leave/obstacles'].observe(ctx, 'w-1')).toEqual({ state: 'done' })
 })
 
 it('does not remove the only node that fits an application', async () => {
-  api.run('pinned', { replicas: 1, kind: 'ReplicaSet', spec: { nodeSelector: { 'kubernetes.io/hostname': 'w-1' } } }, ['w-1'])
+  api.run(
+    'pinned',
+    {
+      replicas: 1,
+      kind: 'ReplicaSet',
+      spec: { nodeSelector: { 'kubernetes.io/hostname': 'w-1' } },
+    },
+    ['w-1'],
+  )
+
   await expect(leave(['10.0.0.31'], '10.0.0.31')).rejects.toMatchObject({
     problem: { code: 'Q4301', data: { application: 'ReplicaSet default/pinned' } },
   })
@@ -172,20 +264,29 @@ it('does not remove the only node that fits an application', async () => {
 it('ends the pods of DaemonSets before the machine stops', async () => {
   api.pods.clear()
   api.run('ingress', { replicas: 1, kind: 'DaemonSet' }, ['w-1'])
+
   const { ctx, leaving } = leavingHosts(['10.0.0.31'], '10.0.0.31')
   const running = []
   const fleet = { machine: () => ({ sh: async () => running.push(api.pods.size) }) }
   await leaveWork({ ...leaving, fleet })['leave/end'].run(ctx, 'w-1')
+
   expect(running).toEqual([0])
 })
 
 it('frees the name of a node that a finalizer keeps, for the next host', async () => {
   const { metadata } = Object.assign(api.nodes.get('w-1'), {
-    metadata: { name: 'w-1', labels: { disk: 'ssd' }, finalizers: ['a.example/b'], deletionTimestamp: 'now' },
+    metadata: {
+      name: 'w-1',
+      labels: { disk: 'ssd' },
+      finalizers: ['a.example/b'],
+      deletionTimestamp: 'now',
+    },
   })
+
   const { ctx, work } = leavingHosts(['10.0.0.31'], '10.0.0.31')
   const client = await ctx.api(0)
   client.patch = async (_, change) => Object.assign(metadata, change.metadata)
   await work['leave/stop'].run(ctx, 'w-1')
+
   expect([metadata.finalizers, created.length]).toEqual([null, 1])
 })

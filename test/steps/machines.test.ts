@@ -3,14 +3,18 @@ import { sha256 } from '../../src/base/sha256.js'
 import type { FileSpec, ManagedFile } from '../../src/model/managed-file.js'
 import { retireBalancer } from '../../src/steps/balancer.js'
 import type { StepContext } from '../../src/steps/context.js'
-import { formerFiles, removeFormerFiles } from '../../src/steps/former-files.js'
+import { previousFiles, removePreviousFiles } from '../../src/steps/former-files.js'
 import { configureMachine } from '../../src/steps/machines.js'
 import { nothingPending, pendingPath } from '../../src/steps/pending.js'
 import { keepCopies } from '../../src/steps/replaced-files.js'
 import { entryConfigPaths } from '../../src/steps/units.js'
 
 const files: ManagedFile[] = [
-  { path: '/etc/systemd/system/haproxy.service.d/quorate.conf', content: '[Service]\n', unit: 'haproxy.service' },
+  {
+    path: '/etc/systemd/system/haproxy.service.d/quorate.conf',
+    content: '[Service]\n',
+    unit: 'haproxy.service',
+  },
   { path: '/etc/sysctl.d/90-quorate.conf', content: 'net.ipv4.ip_forward=1\n' },
   { path: '/etc/quorate.conf', content: 'x' },
 ]
@@ -19,17 +23,19 @@ const files: ManagedFile[] = [
 const world = (
   active: string[] = [],
   cluster: object = { machines: [], balancer: 'haproxy-keepalived' },
-  wanted = files,
+  desired = files,
   written = entryConfigPaths.filter((path) => !/corosync|pacemaker/.test(path)),
   outdated: string[] = [],
 ) => {
   const disk = new Map<string, string>()
-  const said: string[] = []
+  const output: string[] = []
   const notes: string[] = []
   let left = Number.POSITIVE_INFINITY
+
   const step = (): void => {
     if (left-- <= 0) throw new Error('killed')
   }
+
   const machine = {
     write: async (specs: readonly FileSpec[]) => {
       step()
@@ -41,12 +47,19 @@ const world = (
     sh: async (script: string) => {
       step()
       if (script.startsWith('# guest/edits/')) return { stdout: '' }
-      said.push(...script.split('\n', script.startsWith('# guest/virtual-ip/') ? 1 : undefined).filter(Boolean))
+
+      output.push(
+        ...script
+          .split('\n', script.startsWith('# guest/virtual-ip/') ? 1 : undefined)
+          .filter(Boolean),
+      )
+
       if (script.includes(nothingPending)) disk.delete(pendingPath)
-      if (script === removeFormerFiles) for (const path of formerFiles) disk.delete(path)
+      if (script === removePreviousFiles) for (const path of previousFiles) disk.delete(path)
       return { stdout: '' }
     },
   }
+
   const ctx = {
     cluster,
     fleet: { machine: () => machine, isLab: false },
@@ -60,24 +73,32 @@ const world = (
       machine: 'm',
       outdated,
     }),
-    desired: async () => wanted,
+    desired: async () => desired,
     inService: async () => false,
     forget: () => {},
     learn: () => {},
   } as unknown as StepContext
+
   const configure = async (commands = Number.POSITIVE_INFINITY): Promise<string[]> => {
-    said.length = 0
+    output.length = 0
     left = commands
-    await configureMachine.run(ctx, 'm').catch((error: Error) => expect(error.message).toBe('killed'))
-    return [...said]
+    await configureMachine
+      .run(ctx, 'm')
+      .catch((error: Error) => expect(error.message).toBe('killed'))
+
+    return [...output]
   }
+
   const retire = async (): Promise<string[]> => {
-    said.length = 0
+    output.length = 0
     await retireBalancer.run(ctx, 'm')
-    return [...said]
+    return [...output]
   }
+
   const seen = () => configureMachine.observe(ctx, 'm')
-  const interrupts = async () => seen().then((one) => (one.state === 'todo' ? one.interrupts : undefined))
+  const interrupts = async () =>
+    seen().then((one) => (one.state === 'todo' ? one.interrupts : undefined))
+
   return { disk, notes, configure, retire, interrupts, state: async () => (await seen()).state }
 }
 
@@ -102,17 +123,22 @@ describe('the files of a machine', () => {
     const { configure, state } = world(['haproxy.service'])
     expect(await configure(2)).toEqual(told)
     expect(await state()).toBe('todo')
-    expect(await configure()).toEqual([...told, 'systemctl restart haproxy.service', nothingPending])
+    expect(await configure()).toEqual([
+      ...told,
+      'systemctl restart haproxy.service',
+      nothingPending,
+    ])
     expect(await state()).toBe('done')
   })
 
   it('of an earlier version are removed, even without other changes', async () => {
     const { disk, configure, state } = world(['haproxy.service'])
     await configure()
-    disk.set(formerFiles[0] ?? '', '')
+    disk.set(previousFiles[0] ?? '', '')
     expect(await state()).toBe('todo')
+
     await configure()
-    expect([await state(), disk.has(formerFiles[0] ?? '')]).toEqual(['done', false])
+    expect([await state(), disk.has(previousFiles[0] ?? '')]).toEqual(['done', false])
   })
 
   it('restart a proxy that loses the virtual IP only after its clients have moved, even if quorate was killed in between', async () => {
@@ -122,10 +148,12 @@ describe('the files of a machine', () => {
       balancer: 'node-local',
       endpoint: m,
     })
+
     for (const run of [1, 2]) {
       expect((await configure()).join(), `run ${run}`).not.toMatch(/haproxy|rm -f/)
       expect(await state()).toBe('todo')
     }
+
     const [swap, forget, ...end] = await retire()
     expect([swap, forget]).toEqual(['systemctl restart haproxy.service', nothingPending])
     expect(end).toEqual(['# guest/virtual-ip/keepalived/retire.sh'])
@@ -134,51 +162,97 @@ describe('the files of a machine', () => {
 
   it('restart only Corosync if Pacemaker, which restarts with it, has new files too', async () => {
     const units = ['corosync.service', 'pacemaker.service']
-    const changed = units.map((unit) => ({ path: `/etc/systemd/system/${unit}.d/quorate.conf`, content: 'new', unit }))
-    const said = await world(units, undefined, changed).configure()
-    expect(said.filter((line) => line.includes('restart'))).toEqual(['systemctl restart corosync.service'])
+    const changed = units.map((unit) => ({
+      path: `/etc/systemd/system/${unit}.d/quorate.conf`,
+      content: 'new',
+      unit,
+    }))
+
+    const output = await world(units, undefined, changed).configure()
+    expect(output.filter((line) => line.includes('restart'))).toEqual([
+      'systemctl restart corosync.service',
+    ])
   })
 
   it('restart haproxy only once if the address of its listening socket changes', async () => {
     const changed: ManagedFile[] = [
-      { path: '/etc/haproxy/haproxy.cfg', content: 'bind 10.99.0.9', unit: 'haproxy.service', action: 'reload' },
-      { path: '/etc/systemd/system/quorate-api.socket', content: 'ListenStream=10.99.0.9', unit: 'quorate-api.socket' },
+      {
+        path: '/etc/haproxy/haproxy.cfg',
+        content: 'bind 10.99.0.9',
+        unit: 'haproxy.service',
+        action: 'reload',
+      },
+      {
+        path: '/etc/systemd/system/quorate-api.socket',
+        content: 'ListenStream=10.99.0.9',
+        unit: 'quorate-api.socket',
+      },
     ]
+
     const { configure } = world(['haproxy.service', 'quorate-api.socket'], undefined, changed)
-    expect((await configure()).filter((line) => /^systemctl re(load|start)/.test(line))).toEqual(['systemctl restart quorate-api.socket'])
-    expect(await world(['haproxy.service'], undefined, changed).configure()).toContain('systemctl reload haproxy.service')
+    expect((await configure()).filter((line) => /^systemctl re(load|start)/.test(line))).toEqual([
+      'systemctl restart quorate-api.socket',
+    ])
+    expect(await world(['haproxy.service'], undefined, changed).configure()).toContain(
+      'systemctl reload haproxy.service',
+    )
   })
 
   it('change the configuration of kubelets on one machine after another, and their certificates at once', async () => {
-    const kubelet: ManagedFile = { path: '/etc/kubernetes/kubelet.conf', content: 'server: x', unit: 'kubelet.service' }
+    const kubelet: ManagedFile = {
+      path: '/etc/kubernetes/kubelet.conf',
+      content: 'server: x',
+      unit: 'kubelet.service',
+    }
+
     expect(await world(['kubelet.service'], undefined, [kubelet]).interrupts()).toEqual(['kubelet'])
-    expect(await world(['kubelet.service'], undefined, [{ ...kubelet, path: '/var/lib/kubelet/config.yaml' }]).interrupts()).toEqual([
-      'kubelet',
-    ])
-    const certificate = { ...kubelet, path: '/var/lib/kubelet/pki/kubelet.crt', content: '-----BEGIN CERTIFICATE-----' }
+    expect(
+      await world(['kubelet.service'], undefined, [
+        { ...kubelet, path: '/var/lib/kubelet/config.yaml' },
+      ]).interrupts(),
+    ).toEqual(['kubelet'])
+
+    const certificate = {
+      ...kubelet,
+      path: '/var/lib/kubelet/pki/kubelet.crt',
+      content: '-----BEGIN CERTIFICATE-----',
+    }
+
     expect(await world(['kubelet.service'], undefined, [certificate]).interrupts()).toEqual([])
   })
 
   it('restart containerd on one host after another, because its owner may have changed its configuration', async () => {
-    const settings: ManagedFile = { path: '/etc/containerd/quorate.toml', content: 'x', unit: 'containerd.service' }
+    const settings: ManagedFile = {
+      path: '/etc/containerd/quorate.toml',
+      content: 'x',
+      unit: 'containerd.service',
+    }
+
     const host = world(['containerd.service'], undefined, [settings])
     expect(await host.interrupts()).toEqual(['kubelet'])
     expect(await host.configure()).toContain('systemctl restart containerd.service')
   })
 
   it('restart the kubelet of a worker only when its new endpoint responds, and that of a control plane at once', async () => {
-    const kubelet: ManagedFile = { path: '/etc/kubernetes/kubelet.conf', content: 'server: x', unit: 'kubelet.service' }
+    const kubelet: ManagedFile = {
+      path: '/etc/kubernetes/kubelet.conf',
+      content: 'server: x',
+      unit: 'kubelet.service',
+    }
+
     const cluster = (role: string, balancer: string) => ({
       machines: [{ name: 'm', address: '10.99.0.31', roles: [role] }],
       balancer,
       endpoint: { address: '10.99.0.10', port: 6443 },
     })
+
     const waits = async (role: string, balancer: string): Promise<boolean> => {
       const { configure } = world(['kubelet.service'], cluster(role, balancer), [kubelet])
       const lines = await configure()
       expect(lines.filter((line) => /^systemctl .* kubelet.service$/.test(line))).toHaveLength(1)
       return lines.includes('api=https://10.99.0.10:6443')
     }
+
     expect(await waits('worker', 'haproxy-keepalived')).toBe(true)
     expect(await waits('worker', 'external')).toBe(true)
     expect(await waits('worker', 'node-local')).toBe(false)
@@ -188,14 +262,29 @@ describe('the files of a machine', () => {
 
 describe('a replaced program', () => {
   const outdated = (...roles: string[]) => {
-    const cluster = { machines: [{ name: 'm', address: '10.99.0.31', roles }], balancer: 'node-local' }
-    return world(['kubelet.service', 'containerd.service'], cluster, files, [], ['containerd.service', 'kubelet.service'])
+    const cluster = {
+      machines: [{ name: 'm', address: '10.99.0.31', roles }],
+      balancer: 'node-local',
+    }
+
+    return world(
+      ['kubelet.service', 'containerd.service'],
+      cluster,
+      files,
+      [],
+      ['containerd.service', 'kubelet.service'],
+    )
   }
-  const restarts = (lines: readonly string[]): string[] => lines.filter((line) => line.startsWith('systemctl restart'))
+
+  const restarts = (lines: readonly string[]): string[] =>
+    lines.filter((line) => line.startsWith('systemctl restart'))
 
   it('is restarted by its unit, the container runtime before the kubelet', async () => {
     const lines = await outdated('worker').configure()
-    expect(restarts(lines)).toEqual(['systemctl restart containerd.service', 'systemctl restart kubelet.service'])
+    expect(restarts(lines)).toEqual([
+      'systemctl restart containerd.service',
+      'systemctl restart kubelet.service',
+    ])
   })
 
   it('is restarted on a control plane together with the static pods', async () => {
@@ -210,17 +299,21 @@ describe('services that the owner of a host runs', () => {
     balancer: 'haproxy-keepalived',
     endpoint: { address: '10.99.0.10', port: 6443 },
   })
+
   const running = ['haproxy.service', 'nginx.service', 'keepalived.service']
 
   it('keep running if the cluster does not need them', async () => {
     expect(await world(running, machine('worker'), files, []).retire()).toEqual([])
-    expect((await world(running, machine('worker')).retire()).join()).toMatch(/keepalived.*haproxy.*nginx/)
+    expect((await world(running, machine('worker')).retire()).join()).toMatch(
+      /keepalived.*haproxy.*nginx/,
+    )
   })
 
   it('do not get the configuration of the cluster', async () => {
     const host = world(running, machine('balancer'), files, [])
     // A service without its configuration serves no users.
     expect(await host.state()).toBe('todo')
+
     host.disk.set('/etc/haproxy/haproxy.cfg', 'frontend shop')
     expect(await host.state()).toBe('blocked')
     expect(await world(running, machine('balancer')).state()).toBe('todo')

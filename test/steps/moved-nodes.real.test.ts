@@ -21,25 +21,43 @@ describe.skipIf(!etcdPath || !serverPath)('nodes in a real API server', () => {
   })
 
   const contextOf = (cluster: Cluster, client: object = server.client) => {
-    return { cluster, api: async () => client, forgetApi: () => {}, emit: () => {} } as unknown as StepContext
+    return {
+      cluster,
+      api: async () => client,
+      forgetApi: () => {},
+      emit: () => {},
+    } as unknown as StepContext
   }
-  const stateOf = async (cluster: Cluster) => (await declareNodes.observe(contextOf(cluster), '')).state
+
+  const stateOf = async (cluster: Cluster) =>
+    (await declareNodes.observe(contextOf(cluster), '')).state
+
   const declare = (cluster: Cluster) => declareNodes.run(contextOf(cluster), '')
   const nodeOf = (name: string) => server.client.get(`/api/v1/nodes/${name}`)
+
   const asOwner = (name: string, body: object) =>
     server.client.raw('PATCH', `/api/v1/nodes/${name}?fieldManager=terraform`, {
       body,
       headers: { 'content-type': 'application/merge-patch+json' },
     })
+
   const at = (last: Record<string, number>): Cluster => ({
     ...stacked(),
-    machines: stacked().machines.map((one) => (last[one.name] ? { ...one, address: `10.99.0.${last[one.name]}` } : one)),
+    machines: stacked().machines.map((machine) =>
+      last[machine.name] ? { ...machine, address: `10.99.0.${last[machine.name]}` } : machine,
+    ),
   })
+
   const taint = { key: 'dedicated', value: 'db', effect: 'NoSchedule' }
   const settings = {
-    metadata: { labels: { disk: 'ssd' }, annotations: { rack: '7' }, finalizers: ['example.test/keep'] },
+    metadata: {
+      labels: { disk: 'ssd' },
+      annotations: { rack: '7' },
+      finalizers: ['example.test/keep'],
+    },
     spec: { unschedulable: true, taints: [taint] },
   }
+
   const expectKept = async (podCIDR: string) => {
     expect(await nodeOf('w-2')).toMatchObject({
       ...settings,
@@ -50,18 +68,25 @@ describe.skipIf(!etcdPath || !serverPath)('nodes in a real API server', () => {
   it('get the subnets of swapped addresses, and keep the settings of their owner', async () => {
     await declare(stacked())
     await asOwner('w-2', settings)
+
     const status = { allocatable: { cpu: '2', pods: '110' } }
     await server.client.patch('/api/v1/nodes/w-2/status', { status })
+
     const { uid } = (await nodeOf('cp-1')).metadata
     const swapped = at({ 'w-1': 32, 'w-2': 31, 'cp-3': 24 })
     expect(await stateOf(swapped)).toBe('todo')
+
     await declare(swapped)
     await expectKept('10.244.31.0/24')
     expect(await nodeOf('w-1')).toMatchObject({ spec: { podCIDR: '10.244.32.0/24' } })
-    expect((await nodeOf('cp-3')).spec.taints.map(({ key }) => key)).toContain('node-role.kubernetes.io/control-plane')
+    expect((await nodeOf('cp-3')).spec.taints.map(({ key }) => key)).toContain(
+      'node-role.kubernetes.io/control-plane',
+    )
     expect((await nodeOf('cp-1')).metadata.uid).toBe(uid)
     expect((await nodeOf('w-2')).status).toMatchObject(status)
-    expect((await nodeOf('w-2')).metadata.managedFields.map(({ manager }) => manager)).toContain('terraform')
+    expect((await nodeOf('w-2')).metadata.managedFields.map(({ manager }) => manager)).toContain(
+      'terraform',
+    )
     expect(await stateOf(swapped)).toBe('done')
   })
 
@@ -72,11 +97,16 @@ describe.skipIf(!etcdPath || !serverPath)('nodes in a real API server', () => {
     const moved = at({ 'w-1': 32, 'w-2': last, 'cp-3': 24 })
     const dying = new Proxy(server.client, {
       get: (client, name) =>
-        name === 'create' ? () => Promise.reject(new Error('killed')) : (client[name]?.bind?.(client) ?? client[name]),
+        name === 'create'
+          ? () => Promise.reject(new Error('killed'))
+          : (client[name]?.bind?.(client) ?? client[name]),
     })
+
     await expect(declareNodes.run(contextOf(moved, dying), '')).rejects.toThrow('killed')
     expect(await server.client.find('/api/v1/nodes/w-2')).toBeUndefined()
-    if (registers) await server.client.create({ apiVersion: 'v1', kind: 'Node', metadata: { name: 'w-2' } })
+
+    if (registers)
+      await server.client.create({ apiVersion: 'v1', kind: 'Node', metadata: { name: 'w-2' } })
     await declare(moved)
     await expectKept(`10.244.${last}.0/24`)
     expect(await stateOf(moved)).toBe('done')
@@ -84,18 +114,27 @@ describe.skipIf(!etcdPath || !serverPath)('nodes in a real API server', () => {
 
   it('tell flannel their address if they can hold the virtual IP, unless flannel uses another network', async () => {
     const chosen = 'flannel.alpha.coreos.com/node-public-ip'
+
     const withPlugin = (text: string) => ({
       ...colocated(),
       network: { ...colocated().network, plugin: { kind: 'manifest', path: 'p', text } },
     })
+
     const addressOf = async (name: string) => (await nodeOf(name)).metadata.annotations?.[chosen]
     await declare(withPlugin('flanneld --iface=eth1'))
     expect(await addressOf('m-2')).toBeUndefined()
-    const uses = (address: string) => asOwner('m-1', { metadata: { annotations: { 'flannel.alpha.coreos.com/public-ip': address } } })
+
+    const uses = (address: string) =>
+      asOwner('m-1', {
+        metadata: { annotations: { 'flannel.alpha.coreos.com/public-ip': address } },
+      })
+
     await uses('192.168.7.1')
     expect(await stateOf(withPlugin('flanneld'))).toBe('done')
+
     await uses(colocated().endpoint.address)
     expect(await stateOf(withPlugin('flanneld'))).toBe('todo')
+
     await declare(withPlugin('flanneld'))
     expect([await addressOf('m-1'), await addressOf('m-2')]).toEqual(['10.99.0.21', '10.99.0.22'])
     expect(await stateOf(withPlugin('flanneld'))).toBe('done')

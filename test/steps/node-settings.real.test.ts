@@ -19,47 +19,85 @@ describe.skipIf(!etcdPath || !serverPath)('settings of nodes in a real API serve
   beforeAll(async () => {
     etcd = await EtcdCluster.start(etcdPath ?? '', 1)
     server = await ApiServer.start(serverPath ?? '', etcd)
-    await server.client.apply({ apiVersion: 'v1', kind: 'ServiceAccount', metadata: { name: 'default', namespace: 'default' } })
+    await server.client.apply({
+      apiVersion: 'v1',
+      kind: 'ServiceAccount',
+      metadata: { name: 'default', namespace: 'default' },
+    })
   }, 180_000)
+
   afterAll(async () => {
     await server?.stop()
     await etcd?.stop()
   })
+
   const path = '/api/v1/nodes/w-2'
   beforeEach(() => server.client.delete(path))
 
   const contextOf = (cluster: Cluster, more: object = {}) =>
-    ({ cluster, api: async () => server.client, forgetApi: () => {}, emit: () => {}, ...more }) as unknown as StepContext
+    ({
+      cluster,
+      api: async () => server.client,
+      forgetApi: () => {},
+      emit: () => {},
+      ...more,
+    }) as unknown as StepContext
+
   const withWorker = (settings: Partial<MachineSpec>, more: Partial<Cluster> = {}): Cluster => ({
     ...stacked(),
     ...more,
-    machines: stacked().machines.map((one) => (one.name === 'w-2' ? { ...one, ...settings } : one)),
+    machines: stacked().machines.map((machine) =>
+      machine.name === 'w-2' ? { ...machine, ...settings } : machine,
+    ),
   })
+
   const observe = (cluster: Cluster) => declareNodes.observe(contextOf(cluster), '')
+
   const declare = async (cluster: Cluster, more: object = {}) => {
     await declareNodes.run(contextOf(cluster, more), '')
     expect(await observe(cluster)).toMatchObject({ state: 'done' })
   }
+
   const node = () => server.client.get(path)
+
   const taints = async () =>
-    ((await node()).spec.taints ?? []).flatMap(({ key, value }) => (key.endsWith('/not-ready') ? [] : [`${key}=${value ?? ''}`]))
+    ((await node()).spec.taints ?? []).flatMap(({ key, value }) =>
+      key.endsWith('/not-ready') ? [] : [`${key}=${value ?? ''}`],
+    )
+
   const asPerson = async (body: object) => {
     const headers = { 'content-type': 'application/merge-patch+json' }
-    expect((await server.client.raw('PATCH', `${path}?fieldManager=kubectl`, { body, headers })).status).toBe(200)
+    expect(
+      (await server.client.raw('PATCH', `${path}?fieldManager=kubectl`, { body, headers })).status,
+    ).toBe(200)
   }
-  const addTaint = async (key: string) => asPerson({ spec: { taints: [...(await node()).spec.taints, { key, effect: 'NoSchedule' }] } })
+
+  const addTaint = async (key: string) =>
+    asPerson({ spec: { taints: [...(await node()).spec.taints, { key, effect: 'NoSchedule' }] } })
+
   const db = { labels: { tier: 'db' }, taints: ['dedicated=db:NoSchedule'] }
 
   it('adds, changes and removes those of the file, and keeps those of others', async () => {
     await declare(withWorker(db))
     await addTaint('own')
     await asPerson({ metadata: { labels: { disk: 'ssd' } } })
-    const changed = withWorker({ labels: { tier: 'web' }, taints: ['dedicated=web:NoSchedule', 'own:NoSchedule'] })
+
+    const changed = withWorker({
+      labels: { tier: 'web' },
+      taints: ['dedicated=web:NoSchedule', 'own:NoSchedule'],
+    })
+
     expect((await observe(changed)).differences?.[0]?.lines).toEqual(
-      expect.arrayContaining(['-label tier=db', '+label tier=web', '+taint dedicated=web:NoSchedule']),
+      expect.arrayContaining([
+        '-label tier=db',
+        '+label tier=web',
+        '+taint dedicated=web:NoSchedule',
+      ]),
     )
+
     await declare(changed)
     expect(await taints()).toEqual(['own=', 'dedicated=web'])
+
     await declare(stacked())
     await declare(withWorker({ zone: 'other' }))
     expect(await taints()).toEqual(['own='])
@@ -71,12 +109,19 @@ describe.skipIf(!etcdPath || !serverPath)('settings of nodes in a real API serve
   it('keeps a taint that is added between reading and declaring the node', async () => {
     await declare(stacked())
     let isFirst = true
+
     const apply = async (object, options) => {
       if (isFirst) await addTaint('late')
       isFirst = false
       return server.client.apply(object, options)
     }
-    const client = { apply, find: (at) => server.client.find(at), list: (at, options) => server.client.list(at, options) }
+
+    const client = {
+      apply,
+      find: (at) => server.client.find(at),
+      list: (at, options) => server.client.list(at, options),
+    }
+
     await declare(withWorker(db), { api: async () => client })
     expect(await taints()).toEqual(['late=', 'dedicated=db'])
   })
@@ -85,13 +130,24 @@ describe.skipIf(!etcdPath || !serverPath)('settings of nodes in a real API serve
     const cluster = withWorker(db)
     await declare(cluster)
     await addTaint('own')
+
     const next = nodeOfNextHost(cluster, cluster.machines.at(-1), await node())
     await server.client.delete(path)
     await server.client.create(next)
+
     const atStart: string[] = []
-    const start = withDeclaredNode({ observe: declareNodes.observe, run: async () => void atStart.push(...(await taints())) })
-    await start.run(contextOf(cluster, { facts: async () => ({ units: {} }), inService: async () => true }), 'w-2')
+    const start = withDeclaredNode({
+      observe: declareNodes.observe,
+      run: async () => void atStart.push(...(await taints())),
+    })
+
+    await start.run(
+      contextOf(cluster, { facts: async () => ({ units: {} }), inService: async () => true }),
+      'w-2',
+    )
+
     expect(atStart).toEqual(['own=', 'dedicated=db'])
+
     await declare(stacked())
     expect(await taints()).toEqual(['own='])
     expect((await node()).metadata.labels).not.toHaveProperty('tier')
@@ -101,12 +157,15 @@ describe.skipIf(!etcdPath || !serverPath)('settings of nodes in a real API serve
     const cloud = withWorker({}, { cloudProvider: 'external' })
     await declare(cloud)
     expect(await taints()).toEqual(['node.cloudprovider.kubernetes.io/uninitialized=true'])
+
     await declare(stacked())
     expect(await taints()).toEqual([])
+
     await server.client.delete(path)
     await declare(cloud)
     await asPerson({ spec: { taints: null, providerID: 'test://w-2' } })
     expect(await observe(cloud)).toMatchObject({ state: 'done' })
+
     await declare(withWorker(db, { cloudProvider: 'external' }))
     expect(await taints()).toEqual(['dedicated=db'])
   })
@@ -114,6 +173,7 @@ describe.skipIf(!etcdPath || !serverPath)('settings of nodes in a real API serve
   it('names the applications that a taint or a lower maxPods would end', async () => {
     await declare(stacked())
     await server.client.patch(`${path}/status`, { status: { capacity: { pods: '110' } } })
+
     const pod = (name: string, tolerations: object[]) =>
       server.client.create({
         apiVersion: 'v1',
@@ -121,9 +181,17 @@ describe.skipIf(!etcdPath || !serverPath)('settings of nodes in a real API serve
         metadata: { name, namespace: 'default' },
         spec: { nodeName: 'w-2', tolerations, containers: [{ name, image: 'none' }] },
       })
+
     const toleration = { key: 'dedicated', operator: 'Exists', effect: 'NoExecute' }
-    await Promise.all([pod('web', []), pod('db', [toleration]), pod('cache', [{ ...toleration, tolerationSeconds: 60 }])])
-    const lost = async (settings) => ((await observe(withWorker(settings))).losses ?? []).map(({ application }) => application)
+    await Promise.all([
+      pod('web', []),
+      pod('db', [toleration]),
+      pod('cache', [{ ...toleration, tolerationSeconds: 60 }]),
+    ])
+
+    const lost = async (settings) =>
+      ((await observe(withWorker(settings))).losses ?? []).map(({ application }) => application)
+
     const evicting = { taints: ['dedicated=db:NoExecute'] }
     expect(await lost(db)).toEqual([])
     expect(await lost({ kubelet: { config: { maxPods: 3 } } })).toEqual([])
@@ -131,22 +199,30 @@ describe.skipIf(!etcdPath || !serverPath)('settings of nodes in a real API serve
     expect(await lost(evicting)).toEqual(['Pod default/cache', 'Pod default/web'])
     await expect(declare(withWorker(evicting))).rejects.toThrow('Q4511')
     expect(await taints()).toEqual([])
+
     await declare(withWorker(evicting), { acceptLoss: true })
     expect(await lost(evicting)).toEqual([])
   })
 
   it('names the DaemonSets that no longer select a node with other labels', async () => {
     await declare(withWorker({ labels: { tier: 'db' } }))
+
     const requiring = (expression) => ({
       affinity: {
-        nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: [{ matchExpressions: [expression] }] } },
+        nodeAffinity: {
+          requiredDuringSchedulingIgnoredDuringExecution: {
+            nodeSelectorTerms: [{ matchExpressions: [expression] }],
+          },
+        },
       },
     })
+
     const placements = {
       affinity: requiring({ key: 'tier', operator: 'In', values: ['db', 'cache'] }),
       exclusion: requiring({ key: 'edge', operator: 'DoesNotExist' }),
       selector: { nodeSelector: { tier: 'db' } },
     }
+
     for (const [name, placement] of Object.entries(placements)) {
       const [type, metadata] = [
         { apiVersion: 'apps/v1', kind: 'DaemonSet' },
@@ -154,7 +230,13 @@ describe.skipIf(!etcdPath || !serverPath)('settings of nodes in a real API serve
       ]
       const containers = [{ name, image: 'none' }]
       const template = { metadata: { labels: { name } }, spec: { ...placement, containers } }
-      const owner = await server.client.create({ ...type, metadata, spec: { selector: { matchLabels: { name } }, template } })
+
+      const owner = await server.client.create({
+        ...type,
+        metadata,
+        spec: { selector: { matchLabels: { name } }, template },
+      })
+
       const ownerReferences = [{ ...type, name, uid: owner.metadata.uid, controller: true }]
       await server.client.create({
         apiVersion: 'v1',
@@ -163,8 +245,12 @@ describe.skipIf(!etcdPath || !serverPath)('settings of nodes in a real API serve
         spec: { nodeName: 'w-2', containers },
       })
     }
+
     const lost = async (labels) =>
-      ((await observe(withWorker({ labels }))).losses ?? []).map(({ application }) => application.split('/')[1])
+      ((await observe(withWorker({ labels }))).losses ?? []).map(
+        ({ application }) => application.split('/')[1],
+      )
+
     expect(await lost({})).toEqual(['affinity', 'selector'])
     expect(await lost({ tier: 'cache' })).toEqual(['selector'])
     expect(await lost({ tier: 'db', edge: 'yes' })).toEqual(['exclusion'])
@@ -179,40 +265,60 @@ describe.skipIf(!etcdPath || !serverPath)('settings of nodes in a real API serve
       '/apis/apps/v1/namespaces/kube-system/deployments/coredns',
       '/api/v1/namespaces/kube-system/services/kube-dns',
     ]
+
     await step.run(contextOf(on), '')
-    expect((await step.observe(contextOf(off), '')).losses).toMatchObject([{ application: 'Deployment kube-system/coredns' }])
+    expect((await step.observe(contextOf(off), '')).losses).toMatchObject([
+      { application: 'Deployment kube-system/coredns' },
+    ])
     await expect(step.run(contextOf(off), '')).rejects.toThrow('Q4512')
     expect(await server.client.find(deployment)).toBeDefined()
+
     await step.run(contextOf(off, { acceptLoss: true }), '')
-    expect([await server.client.find(deployment), await server.client.find(service)]).toEqual([undefined, undefined])
+    expect([await server.client.find(deployment), await server.client.find(service)]).toEqual([
+      undefined,
+      undefined,
+    ])
+
     await server.client.apply({
       apiVersion: 'v1',
       kind: 'Service',
       metadata: { name: 'kube-dns', namespace: 'kube-system' },
       spec: { ports: [{ port: 53 }] },
     })
+
     expect(await step.observe(contextOf(off), '')).toEqual({ state: 'done' })
   })
 
-  it.runIf(mayMount())('removes kube-proxy, then its rules, and continues after an interruption', async () => {
-    const step = withSwitchedOff(declareObjects)
-    const on = { ...stacked(), loadBalancer: undefined }
-    const off = { ...on, kubeProxy: { enabled: false } }
-    await server.client.delete('/api/v1/namespaces/kube-system/services/kube-dns')
-    await step.run(contextOf(on), '')
-    const killed = { machine: () => expect.fail('killed') }
-    await expect(step.run(contextOf(off, { acceptLoss: true, fleet: killed }), '')).rejects.toThrow('killed')
-    expect(await server.client.find('/apis/apps/v1/namespaces/kube-system/daemonsets/kube-proxy')).toBeUndefined()
-    expect(await step.observe(contextOf(off), '')).toMatchObject({ state: 'todo', losses: [] })
-    const tables = new Set<string>()
-    const sh = async (script: string) => {
-      const stdin = `nft add table ip kube-proxy; nft add table ip other\n(\n${script}\n) && nft list tables`
-      const result = await runProcess(['unshare', '--net', 'sh'], { stdin })
-      tables.add(result.stdout)
-      return result
-    }
-    await step.run(contextOf(off, { fleet: { machine: () => ({ sh }) } }), '')
-    expect([...tables]).toEqual(['table ip other\n'])
-    expect(await step.observe(contextOf(off), '')).toEqual({ state: 'done' })
-  })
+  it.runIf(mayMount())(
+    'removes kube-proxy, then its rules, and continues after an interruption',
+    async () => {
+      const step = withSwitchedOff(declareObjects)
+      const on = { ...stacked(), loadBalancer: undefined }
+      const off = { ...on, kubeProxy: { enabled: false } }
+      await server.client.delete('/api/v1/namespaces/kube-system/services/kube-dns')
+      await step.run(contextOf(on), '')
+
+      const killed = { machine: () => expect.fail('killed') }
+      await expect(
+        step.run(contextOf(off, { acceptLoss: true, fleet: killed }), ''),
+      ).rejects.toThrow('killed')
+      expect(
+        await server.client.find('/apis/apps/v1/namespaces/kube-system/daemonsets/kube-proxy'),
+      ).toBeUndefined()
+      expect(await step.observe(contextOf(off), '')).toMatchObject({ state: 'todo', losses: [] })
+
+      const tables = new Set<string>()
+
+      const sh = async (script: string) => {
+        const stdin = `nft add table ip kube-proxy; nft add table ip other\n(\n${script}\n) && nft list tables`
+        const result = await runProcess(['unshare', '--net', 'sh'], { stdin })
+        tables.add(result.stdout)
+        return result
+      }
+
+      await step.run(contextOf(off, { fleet: { machine: () => ({ sh }) } }), '')
+      expect([...tables]).toEqual(['table ip other\n'])
+      expect(await step.observe(contextOf(off), '')).toEqual({ state: 'done' })
+    },
+  )
 })

@@ -20,40 +20,82 @@ describe.skipIf(!etcdPath || !serverPath)('with a real API server', () => {
   beforeAll(async () => {
     etcd = await EtcdCluster.start(etcdPath, 1)
     server = await ApiServer.start(serverPath, etcd)
-    await server.client.create({ apiVersion: 'v1', kind: 'Namespace', metadata: { name: probeNamespace } })
+    await server.client.create({
+      apiVersion: 'v1',
+      kind: 'Namespace',
+      metadata: { name: probeNamespace },
+    })
+
     for (const namespace of ['default', probeNamespace])
-      await server.client.apply({ apiVersion: 'v1', kind: 'ServiceAccount', metadata: { name: 'default', namespace } })
+      await server.client.apply({
+        apiVersion: 'v1',
+        kind: 'ServiceAccount',
+        metadata: { name: 'default', namespace },
+      })
   })
+
   afterAll(async () => {
     await server?.stop()
     await etcd?.stop()
   })
 
   describe('an application that has lost its pod on a changed node', () => {
-    /** A StatefulSet with a ready pod on the node of its name, and one on another node. Its status never follows them. */
+    /**
+     * A StatefulSet with a ready pod on the node of its name, and one on another node. Its status
+     * never follows them.
+     */
     const serving = async (name, status = {}) => {
       const { client } = server
       const type = { apiVersion: 'apps/v1', kind: 'StatefulSet' }
       const [labels, containers] = [{ name }, [{ name, image: 'none' }]]
-      const spec = { replicas: 2, selector: { matchLabels: labels }, template: { metadata: { labels }, spec: { containers } } }
+
+      const spec = {
+        replicas: 2,
+        selector: { matchLabels: labels },
+        template: { metadata: { labels }, spec: { containers } },
+      }
+
       const owner = await client.create({ ...type, metadata: { name, namespace: 'default' }, spec })
       const path = await client.pathOf(owner)
       await client.patch(`${path}/status`, {
-        status: { observedGeneration: 1, replicas: 2, readyReplicas: 2, updatedReplicas: 2, ...status },
+        status: {
+          observedGeneration: 1,
+          replicas: 2,
+          readyReplicas: 2,
+          updatedReplicas: 2,
+          ...status,
+        },
       })
+
       const ownerReferences = [{ ...type, name, uid: owner.metadata.uid, controller: true }]
+
       const startOn = async (nodeName) => {
         const metadata = { generateName: `${name}-`, namespace: 'default', labels, ownerReferences }
-        const pod = await client.pathOf(await client.create({ apiVersion: 'v1', kind: 'Pod', metadata, spec: { nodeName, containers } }))
-        await client.patch(`${pod}/status`, { status: { conditions: [{ type: 'Ready', status: 'True' }] } })
+        const pod = await client.pathOf(
+          await client.create({
+            apiVersion: 'v1',
+            kind: 'Pod',
+            metadata,
+            spec: { nodeName, containers },
+          }),
+        )
+
+        await client.patch(`${pod}/status`, {
+          status: { conditions: [{ type: 'Ready', status: 'True' }] },
+        })
         return pod
       }
+
       return { path, startOn, here: await startOn(name), elsewhere: await startOn('other') }
     }
+
     const excuses = {
       replaced: ({ startOn }) => startOn('other'),
       scaled: ({ path }) => server.client.patch(path, { spec: { replicas: 1 } }),
-      changed: ({ path }) => server.client.patch(path, { spec: { template: { metadata: { labels: { version: '2' } } } } }),
+      changed: ({ path }) =>
+        server.client.patch(path, {
+          spec: { template: { metadata: { labels: { version: '2' } } } },
+        }),
       deleted: ({ path }) => server.client.delete(path),
     }
 
@@ -64,9 +106,13 @@ describe.skipIf(!etcdPath || !serverPath)('with a real API server', () => {
 
       await client.delete(application.elsewhere, { graceMs: 0 })
       expect(await harmedApplications(client, name, before)).toEqual([])
+
       await application.startOn('other')
       await client.delete(application.here, { graceMs: 0 })
-      expect(await harmedApplications(client, name, before)).toEqual([`StatefulSet default/${name} has 1 of 2 pods ready`])
+      expect(await harmedApplications(client, name, before)).toEqual([
+        `StatefulSet default/${name} has 1 of 2 pods ready`,
+      ])
+
       await excuse(application)
       expect(await harmedApplications(client, name, before)).toEqual([])
     })
@@ -81,20 +127,36 @@ describe.skipIf(!etcdPath || !serverPath)('with a real API server', () => {
     const path = trialPaths['machines/configure']
     beforeAll(async () => {
       const [metadata, hard] = [{ name: 'none', namespace: probeNamespace }, { pods: '0' }]
-      const quota = await server.client.create({ apiVersion: 'v1', kind: 'ResourceQuota', metadata, spec: { hard } })
-      await server.client.patch(`${await server.client.pathOf(quota)}/status`, { status: { hard, used: hard } })
+      const quota = await server.client.create({
+        apiVersion: 'v1',
+        kind: 'ResourceQuota',
+        metadata,
+        spec: { hard },
+      })
+
+      await server.client.patch(`${await server.client.pathOf(quota)}/status`, {
+        status: { hard, used: hard },
+      })
       await vi.waitUntil(() => testPodRefusal(server.client, demo, {}), { timeout: 30_000 })
     })
 
-    /** A machine that would not survive a reboot with the configuration `bad`, and whose haproxy would not in any case. */
+    /**
+     * A machine that would not survive a reboot with the configuration `bad`, and whose haproxy
+     * would not in any case.
+     */
     const machineWith = async (content) => {
       const fleet = fakeFleet(demo.machines, (script, { files, scripts }) => {
         if (script.startsWith('rm -f ')) files.delete(script.slice('rm -f '.length))
-        const missing = String(files.get(kubeletConfigPath).content) === 'bad' ? 'boot /absent is missing\n' : ''
-        return { stdout: `boot haproxy rejects its configuration: [ALERT] (${scripts.length})\n${missing}end\n` }
+        const missing =
+          String(files.get(kubeletConfigPath).content) === 'bad' ? 'boot /absent is missing\n' : ''
+        return {
+          stdout: `boot haproxy rejects its configuration: [ALERT] (${scripts.length})\n${missing}end\n`,
+        }
       })
+
       const machine = fleet.machine('w-1')
       await machine.write([{ path: kubeletConfigPath, content }])
+
       const notes = []
       const ctx = contextOn(server, undefined, {
         fleet,
@@ -103,35 +165,46 @@ describe.skipIf(!etcdPath || !serverPath)('with a real API server', () => {
         forget: () => {},
         emit: ({ text }) => notes.push(text),
       })
+
       const configuration = () => machine.read(kubeletConfigPath)
-      const writing = (wanted, afterwards = () => {}) => ({
+
+      const writing = (desired, afterwards = () => {}) => ({
         observe: async () =>
-          (await configuration()) === wanted
+          (await configuration()) === desired
             ? { state: 'done' }
-            : { state: 'todo', reason: 'differs', differences: [{ of: kubeletConfigPath, action: 'update', lines: [`+${wanted}`] }] },
-        run: () => machine.write([{ path: kubeletConfigPath, content: wanted }]).then(afterwards),
+            : {
+                state: 'todo',
+                reason: 'differs',
+                differences: [{ of: kubeletConfigPath, action: 'update', lines: [`+${desired}`] }],
+              },
+        run: () => machine.write([{ path: kubeletConfigPath, content: desired }]).then(afterwards),
       })
-      const interrupted = (wanted) => {
-        const work = writing(wanted, () => Promise.reject(new Error('connection lost')))
+
+      const interrupted = (desired) => {
+        const work = writing(desired, () => Promise.reject(new Error('connection lost')))
         return expect(onTrial(work, path).run(ctx, 'w-1')).rejects.toThrow('connection lost')
       }
+
       return {
         notes,
         configuration,
         interrupted,
-        observe: (wanted) => onTrial(writing(wanted), path).observe(ctx, 'w-1'),
-        run: (wanted, wrap = onTrial) => wrap(writing(wanted), path).run(ctx, 'w-1'),
+        observe: (desired) => onTrial(writing(desired), path).observe(ctx, 'w-1'),
+        run: (desired, wrap = onTrial) => wrap(writing(desired), path).run(ctx, 'w-1'),
       }
     }
 
-    it.each(['good', 'bad'])('stays if the node is no worse than with a %s one, and names what is not tested', async (previous) => {
-      const { run, observe, notes } = await machineWith(previous)
-      await run('better')
-      expect(await observe('better')).toEqual({ state: 'done' })
-      expect(notes).toEqual([expect.stringMatching(/new pods is not tested.*exceeded quota/)])
-    })
+    it.each(['good', 'bad'])(
+      'stays if the node is no worse than with a %s one, and names what is not tested',
+      async (previous) => {
+        const { run, observe, notes } = await machineWith(previous)
+        await run('better')
+        expect(await observe('better')).toEqual({ state: 'done' })
+        expect(notes).toEqual([expect.stringMatching(/new pods is not tested.*exceeded quota/)])
+      },
+    )
 
-    it('is judged and taken back by the run after an interrupted one', async () => {
+    it('is evaluated and rolled back by the run after an interrupted one', async () => {
       const { run, observe, interrupted, configuration } = await machineWith('good')
       await interrupted('bad')
       expect(await observe('bad')).toMatchObject({ state: 'todo', interrupts: ['kubelet'] })
@@ -142,7 +215,7 @@ describe.skipIf(!etcdPath || !serverPath)('with a real API server', () => {
       expect([await configuration(), await observe('good')]).toEqual(['good', { state: 'done' }])
     })
 
-    it('goes back to the last one that was judged, after several that were not', async () => {
+    it('goes back to the last one that was evaluated, after several that were not', async () => {
       const { run, interrupted, configuration } = await machineWith('good')
       await interrupted('unknown')
       await failureOf(run('bad'))
@@ -154,6 +227,7 @@ describe.skipIf(!etcdPath || !serverPath)('with a real API server', () => {
       await interrupted('unknown')
       await run('upgraded', withoutTrial)
       await failureOf(run('bad'))
+
       expect(await configuration()).toBe('upgraded')
     })
   })

@@ -9,76 +9,131 @@ import { stacked } from '../render/clusters.js'
 const own = { key: 'node-role.kubernetes.io/control-plane', effect: 'NoSchedule' }
 const users = { key: 'maintenance', effect: 'NoExecute' }
 
-/** An API server that declares objects like server-side apply: a list of taints is replaced as a whole, and labels that are declared no longer disappear. */
+/**
+ * An API server that declares objects like server-side apply: a list of taints is replaced as a
+ * whole, and labels that are declared no longer disappear.
+ */
 const server = () => {
   const nodes = new Map<string, Node>()
+
   const apply = async (object: KubernetesObject): Promise<void> => {
     const { name, labels = {} } = object.metadata
     const have = nodes.get(name)
-    const [entry] = (have?.metadata.managedFields ?? []) as { fieldsV1: { 'f:metadata': { 'f:labels': object } } }[]
+    const [entry] = (have?.metadata.managedFields ?? []) as {
+      fieldsV1: { 'f:metadata': { 'f:labels': object } }
+    }[]
     const before = Object.keys(entry?.fieldsV1['f:metadata']['f:labels'] ?? {})
-    const kept = Object.entries(have?.metadata.labels ?? {}).filter(([key]) => !before.includes(`f:${key}`))
+    const kept = Object.entries(have?.metadata.labels ?? {}).filter(
+      ([key]) => !before.includes(`f:${key}`),
+    )
+
     const fields = Object.fromEntries(Object.keys(labels).map((key) => [`f:${key}`, {}]))
-    const managedFields = [{ manager: 'quorate', operation: 'Apply', fieldsV1: { 'f:metadata': { 'f:labels': fields } } }]
-    const metadata = { ...have?.metadata, name, labels: { ...Object.fromEntries(kept), ...labels }, managedFields }
+    const managedFields = [
+      {
+        manager: 'quorate',
+        operation: 'Apply',
+        fieldsV1: { 'f:metadata': { 'f:labels': fields } },
+      },
+    ]
+
+    const metadata = {
+      ...have?.metadata,
+      name,
+      labels: { ...Object.fromEntries(kept), ...labels },
+      managedFields,
+    }
+
     nodes.set(name, { ...object, metadata, spec: { ...have?.spec, ...(object.spec as object) } })
   }
+
   const client = {
     apply,
     list: async (path: string) => ({ items: path === '/api/v1/nodes' ? [...nodes.values()] : [] }),
     find: async (path: string) => nodes.get(path.split('/').at(-1) ?? ''),
     patch: async (path: string, { metadata, spec }: Partial<Node>) => {
       const node = nodes.get(path.split('/').at(-1) ?? '')
-      if (node) Object.assign(node, { metadata: { ...node.metadata, ...metadata }, spec: { ...node.spec, ...spec } })
+      if (node)
+        Object.assign(node, {
+          metadata: { ...node.metadata, ...metadata },
+          spec: { ...node.spec, ...spec },
+        })
     },
   }
+
   const step = (cluster: Cluster) => {
     const ctx = { cluster, api: async () => client, forgetApi: () => {} } as unknown as StepContext
-    return { state: async () => (await declareNodes.observe(ctx, '')).state, run: () => declareNodes.run(ctx, '') }
+    return {
+      state: async () => (await declareNodes.observe(ctx, '')).state,
+      run: () => declareNodes.run(ctx, ''),
+    }
   }
+
   return { step, nodeOf: (name: string) => nodes.get(name) as Node }
 }
+
 const withRoles = (name: string, roles: Role[]): Cluster => {
   const cluster = stacked()
-  return { ...cluster, machines: cluster.machines.map((one) => (one.name === name ? { ...one, roles } : one)) }
+  return {
+    ...cluster,
+    machines: cluster.machines.map((machine) =>
+      machine.name === name ? { ...machine, roles } : machine,
+    ),
+  }
 }
 
 it('keeps the labels and taints of users', async () => {
   const { step, nodeOf } = server()
   const [first, ...others] = stacked().machines
   await step({ ...stacked(), machines: others }).run()
+
   const node = nodeOf('cp-1')
   node.metadata.labels = { ...node.metadata.labels, disk: 'ssd' }
   node.spec?.taints?.push(users)
   expect(await step({ ...stacked(), machines: others }).state()).toBe('done')
-  await step({ ...stacked(), machines: [...others, { ...(first as (typeof others)[0]), name: 'w-9', roles: ['worker'] }] }).run()
-  expect(nodeOf('cp-1')).toMatchObject({ metadata: { labels: { disk: 'ssd' } }, spec: { taints: [own, users] } })
+
+  await step({
+    ...stacked(),
+    machines: [...others, { ...(first as (typeof others)[0]), name: 'w-9', roles: ['worker'] }],
+  }).run()
+
+  expect(nodeOf('cp-1')).toMatchObject({
+    metadata: { labels: { disk: 'ssd' } },
+    spec: { taints: [own, users] },
+  })
 })
 
 it('admits pods to a control plane that becomes a worker, too', async () => {
   const { step, nodeOf } = server()
   await step(stacked()).run()
   expect(nodeOf('cp-1').spec?.taints).toEqual([own])
+
   const next = step(withRoles('cp-1', ['control-plane', 'etcd', 'worker']))
   expect(await next.state()).toBe('todo')
+
   await next.run()
   expect(nodeOf('cp-1').spec?.taints).toEqual([])
-  expect(nodeOf('cp-1').metadata.labels).not.toHaveProperty('node.kubernetes.io/exclude-from-external-load-balancers')
+  expect(nodeOf('cp-1').metadata.labels).not.toHaveProperty(
+    'node.kubernetes.io/exclude-from-external-load-balancers',
+  )
   expect(await next.state()).toBe('done')
 })
 
 it('removes the zone of a machine that has none any more, but not one that a user has set', async () => {
   const { step, nodeOf } = server()
   const label = 'topology.kubernetes.io/zone'
+
   const inZone = (zone?: string): Cluster => ({
     ...stacked(),
     machines: stacked().machines.map(({ zone: _, ...one }) => (zone ? { ...one, zone } : one)),
   })
+
   await step(inZone('a')).run()
   const without = step(inZone())
   expect(await without.state()).toBe('todo')
+
   await without.run()
   expect(nodeOf('w-1').metadata.labels).not.toHaveProperty(label)
+
   Object.assign(nodeOf('w-1').metadata.labels ?? {}, { [label]: 'b' })
   expect(await without.state()).toBe('done')
 })
@@ -87,16 +142,23 @@ it('opens a node that an interrupted reboot left closed, but not one that a user
   const { step, nodeOf } = server()
   const { state, run } = step(stacked())
   await run()
+
   const close = (name: string, reason: string): void => {
     const { metadata, spec } = nodeOf(name)
     Object.assign(metadata, { annotations: { 'quorate.dev/cordoned-for': reason } })
     Object.assign(spec ?? {}, { unschedulable: true })
   }
+
   close('w-2', 'drain')
   expect(await state()).toBe('done')
+
   close('w-1', 'reboot')
-  Object.assign(nodeOf('w-1').spec ?? {}, { taints: [{ key: 'quorate.dev/away', effect: 'NoExecute' }] })
+  Object.assign(nodeOf('w-1').spec ?? {}, {
+    taints: [{ key: 'quorate.dev/away', effect: 'NoExecute' }],
+  })
+
   expect(await state()).toBe('todo')
+
   await run()
   expect(nodeOf('w-1').spec).toMatchObject({ unschedulable: null, taints: [] })
   expect(nodeOf('w-2').spec).toMatchObject({ unschedulable: true })

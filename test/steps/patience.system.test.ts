@@ -4,18 +4,23 @@ import { promisify } from 'node:util'
 import { expect, it, onTestFinished } from 'vitest'
 import { guestScript } from '../../src/machine/guest-script.js'
 
-/** Waits for a real process with a limit of 90 s, on a clock that moves 10 s for each look. Returns the seconds until it gave up. */
+/**
+ * Waits for a real process with a limit of 90 s, on a clock that moves 10 s for each look. Returns
+ * the seconds until it gave up.
+ */
 const waitedFor = async (script: string, signal?: NodeJS.Signals): Promise<number> => {
   const child = spawn('perl', ['-e', `syswrite STDOUT, "begun"; ${script}`])
   onTestFinished(() => void child.kill('SIGKILL'))
   await once(child.stdout, 'data')
   if (signal) child.kill(signal)
+
   const wait = `${guestScript('steps/patience.sh')}
 now=0
 date() { echo $now; }
 begin_wait
 while now=$((now + 10)); is_patient 90 ${child.pid}; do :; done
 echo $waited`
+
   return Number((await promisify(execFile)('sh', ['-c', wait])).stdout)
 }
 

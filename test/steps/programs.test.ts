@@ -10,24 +10,53 @@ import { runProcess } from '../../src/machine/process.js'
 import type { Role } from '../../src/model/cluster.js'
 import type { StepContext } from '../../src/steps/context.js'
 import { entryPrograms } from '../../src/steps/packaged-programs.js'
-import { type BundlePart, bundleStamp, installPrograms, mixedStamp, uploadPrograms, uploadStamp } from '../../src/steps/programs.js'
+import {
+  type BundlePart,
+  bundleStamp,
+  installPrograms,
+  mixedStamp,
+  uploadPrograms,
+  uploadStamp,
+} from '../../src/steps/programs.js'
 import { stampPath } from '../../src/steps/stamp.js'
 
-const old = { kubelet: 'v1.36.3', 'kube-apiserver': 'v1.36.3', containerd: 'v2.4.2', runc: 'v1.5.2', etcd: 'v3.6.16', coredns: 'v1.14.7' }
+const old = {
+  kubelet: 'v1.36.3',
+  'kube-apiserver': 'v1.36.3',
+  containerd: 'v2.4.2',
+  runc: 'v1.5.2',
+  etcd: 'v3.6.16',
+  coredns: 'v1.14.7',
+}
+
 const next = { ...old, kubelet: 'v1.37.3', 'kube-apiserver': 'v1.37.3' }
 
 /** A machine with an old bundle, for which a new one is available. */
-const machine = (roles: Role[], bundleVersions: Record<string, string>, files: Record<string, string> = {}) => {
+const machine = (
+  roles: Role[],
+  bundleVersions: Record<string, string>,
+  files: Record<string, string> = {},
+) => {
   const units = {
     'kubelet.service': 'active',
     'containerd.service': 'active',
-    'etcd.service': roles.includes('etcd') && !roles.includes('control-plane') ? 'active' : 'inactive',
+    'etcd.service':
+      roles.includes('etcd') && !roles.includes('control-plane') ? 'active' : 'inactive',
   }
+
   const present = Object.fromEntries(entryPrograms.map((path) => [path, 'present']))
   return {
-    cluster: { kubernetesVersion: old.kubelet, machines: [{ name: 'm', address: '10.99.0.21', roles }], balancer: 'haproxy-keepalived' },
+    cluster: {
+      kubernetesVersion: old.kubelet,
+      machines: [{ name: 'm', address: '10.99.0.21', roles }],
+      balancer: 'haproxy-keepalived',
+    },
     facts: async () => ({
-      files: { ...present, [stampPath('bundle')]: sha256(bundleStamp('old', 'control-plane')), ...files },
+      files: {
+        ...present,
+        [stampPath('bundle')]: sha256(bundleStamp('old', 'control-plane')),
+        ...files,
+      },
       units,
       versions: old,
     }),
@@ -50,64 +79,98 @@ describe('new programs on a machine', () => {
     [['worker'], old, ['kubelet']],
     [['etcd'], { ...old, etcd: 'v3.7.4' }, ['etcd']],
   ])('of a machine with %s interrupt what they restart', async (roles, versions, interrupts) => {
-    expect(await installPrograms.observe(machine(roles, versions), 'm')).toMatchObject({ state: 'todo', interrupts })
+    expect(await installPrograms.observe(machine(roles, versions), 'm')).toMatchObject({
+      state: 'todo',
+      interrupts,
+    })
   })
 
   it('restart nothing if an update of single components has brought all of them', async () => {
     const files = { [stampPath('bundle')]: sha256(mixedStamp) }
-    expect(await installPrograms.observe(machine(['control-plane', 'etcd'], old, files), 'm')).toMatchObject({
+    expect(
+      await installPrograms.observe(machine(['control-plane', 'etcd'], old, files), 'm'),
+    ).toMatchObject({
       state: 'todo',
       interrupts: [],
     })
   })
 
   it('restart nothing if only the tags of images are new', async () => {
-    const [[bundleDigest, former]] = Object.entries(sameProgramsAs)
-    const ctx = { ...machine(['worker'], old, { [stampPath('bundle')]: sha256(bundleStamp(former, 'worker')) }), bundleDigest }
+    const [[bundleDigest, previous]] = Object.entries(sameProgramsAs)
+    const ctx = {
+      ...machine(['worker'], old, {
+        [stampPath('bundle')]: sha256(bundleStamp(previous, 'worker')),
+      }),
+      bundleDigest,
+    }
+
     expect((await uploadPrograms.observe(ctx, 'm')).state).toBe('todo')
-    expect(await installPrograms.observe(ctx, 'm')).toEqual({ state: 'todo', reason: 'no program changes its version', interrupts: [] })
+    expect(await installPrograms.observe(ctx, 'm')).toEqual({
+      state: 'todo',
+      reason: 'no program changes its version',
+      interrupts: [],
+    })
   })
 
   it.each([
     [[], ['metrics-server']],
     [['metallb', 'local-path'], ['local-path']],
   ])('restart nothing if the add-ons %j become %j', async (before, after) => {
-    const [installed, wanted] = await Promise.all(
+    const [installed, desired] = await Promise.all(
       [before, after].map((optional) => contentOf({ kubernetesVersion: old.kubelet, optional })),
     )
     const files = { [stampPath('bundle')]: sha256(bundleStamp(installed.digest, 'control-plane')) }
-    const ctx = { ...machine(['control-plane', 'etcd'], old, files), bundleDigest: wanted.digest }
+    const ctx = { ...machine(['control-plane', 'etcd'], old, files), bundleDigest: desired.digest }
+
     expect((await uploadPrograms.observe(ctx, 'm')).state).toBe('todo')
-    expect(await installPrograms.observe(ctx, 'm')).toEqual({ state: 'todo', reason: 'no program changes its version', interrupts: [] })
+    expect(await installPrograms.observe(ctx, 'm')).toEqual({
+      state: 'todo',
+      reason: 'no program changes its version',
+      interrupts: [],
+    })
   })
 
   it('are named in the plan, one for each project', async () => {
     const versions = { ...next, containerd: 'v2.5.0', 'containerd-shim-runc-v2': 'v2.5.0' }
-    const reasonOn = async (...roles: Role[]) => installPrograms.observe(machine(roles, versions), 'm')
-    expect(await reasonOn('worker')).toMatchObject({ reason: 'kubelet v1.36.3 becomes v1.37.3, containerd v2.4.2 becomes v2.5.0' })
-    expect(await installPrograms.observe(machine(['etcd'], { ...versions, etcd: 'v3.7.4' }), 'm')).toMatchObject({
+    const reasonOn = async (...roles: Role[]) =>
+      installPrograms.observe(machine(roles, versions), 'm')
+
+    expect(await reasonOn('worker')).toMatchObject({
+      reason: 'kubelet v1.36.3 becomes v1.37.3, containerd v2.4.2 becomes v2.5.0',
+    })
+    expect(
+      await installPrograms.observe(machine(['etcd'], { ...versions, etcd: 'v3.7.4' }), 'm'),
+    ).toMatchObject({
       reason: 'etcd v3.6.16 becomes v3.7.4',
     })
   })
 
-  it('are not replaced by those for another type of processor, from whose computer everything else can be changed', async () => {
+  it('are not replaced by those for another architecture, from whose computer everything else can be changed', async () => {
     const from = (ctx: StepContext): StepContext => ({
       ...ctx,
       facts: async (name) => ({ ...(await ctx.facts(name)), processor: 'riscv64' }),
     })
+
     expect(await uploadPrograms.observe(from(machine(['worker'], next)), 'm')).toMatchObject({
       state: 'blocked',
       problem: { code: 'Q4202' },
     })
+
     const same = { [stampPath('bundle')]: sha256(bundleStamp('new', 'worker')) }
-    expect((await uploadPrograms.observe(from(machine(['worker'], next, same)), 'm')).state).toBe('done')
+    expect((await uploadPrograms.observe(from(machine(['worker'], next, same)), 'm')).state).toBe(
+      'done',
+    )
   })
 
   it('are uploaded before they are installed', async () => {
     const uploaded = { [uploadStamp]: sha256(bundleStamp('new', 'worker')) }
     expect((await uploadPrograms.observe(machine(['worker'], next), 'm')).state).toBe('todo')
-    expect((await uploadPrograms.observe(machine(['worker'], next, uploaded), 'm')).state).toBe('done')
-    expect((await installPrograms.observe(machine(['worker'], next, uploaded), 'm')).state).toBe('todo')
+    expect((await uploadPrograms.observe(machine(['worker'], next, uploaded), 'm')).state).toBe(
+      'done',
+    )
+    expect((await installPrograms.observe(machine(['worker'], next, uploaded), 'm')).state).toBe(
+      'todo',
+    )
   })
 
   it.each<[Role, BundlePart, Role]>([
@@ -115,18 +178,29 @@ describe('new programs on a machine', () => {
     ['worker', 'worker', 'control-plane'],
   ])('are uploaded again if a %s gets another role that needs more', async (before, part, role) => {
     const uploaded = { [stampPath('bundle')]: sha256(bundleStamp('new', part)) }
-    expect((await uploadPrograms.observe(machine([before], next, uploaded), 'm')).state).toBe('done')
-    expect((await uploadPrograms.observe(machine([before, role], next, uploaded), 'm')).state).toBe('todo')
+    expect((await uploadPrograms.observe(machine([before], next, uploaded), 'm')).state).toBe(
+      'done',
+    )
+    expect((await uploadPrograms.observe(machine([before, role], next, uploaded), 'm')).state).toBe(
+      'todo',
+    )
   })
 
-  it('count as neither bundle while they are installed, so that an interrupted change can be taken back', async () => {
+  it('count as neither bundle while they are installed, so that an interrupted change can be rolled back', async () => {
     const root = mkdtempSync(join(tmpdir(), 'quorate-programs-'))
     const [from, stamp] = [join(root, 'next'), join(root, 'bundle')]
     mkdirSync(join(from, 'root'), { recursive: true })
-    for (const path of [stamp, join(from, 'bundle'), join(from, 'root', 'kubelet')]) writeFileSync(path, 'x')
+    for (const path of [stamp, join(from, 'bundle'), join(from, 'root', 'kubelet')])
+      writeFileSync(path, 'x')
+
     const script = guestScript('install/install-programs.sh', { from, stamp })
-    const { exit } = await runProcess(['sh'], { stdin: `mkdir() { :; }\nmv() { exit 9; }\n${script}`, allowFailure: true })
+    const { exit } = await runProcess(['sh'], {
+      stdin: `mkdir() { :; }\nmv() { exit 9; }\n${script}`,
+      allowFailure: true,
+    })
+
     expect([exit, existsSync(stamp), existsSync(join(from, 'bundle'))]).toEqual([9, false, true])
+
     rmSync(root, { recursive: true })
   })
 })

@@ -5,7 +5,7 @@ import { afterAll, afterEach, describe, expect, it, vi } from 'vitest'
 import { stringify } from 'yaml'
 import { loadCluster } from '../../src/config/load.js'
 import { FakeMachine } from '../../src/machine/fake.js'
-import { examinePullPasswords } from '../../src/operate/reconcile/validation/pull-passwords.js'
+import { validatePullPasswords } from '../../src/operate/reconcile/validation/pull-passwords.js'
 import { containerdFiles } from '../../src/render/containerd.js'
 import { firewallScript } from '../../src/render/firewall-ports.js'
 import { noProxy } from '../../src/render/proxy.js'
@@ -16,14 +16,25 @@ const dir = mkdtempSync(join(tmpdir(), 'quorate-pulls-'))
 afterAll(() => rmSync(dir, { recursive: true }))
 afterEach(() => vi.unstubAllEnvs())
 
-const first = { name: 'm', address: '10.99.0.21', roles: ['control-plane', 'etcd', 'worker', 'balancer'] }
+const first = {
+  name: 'm',
+  address: '10.99.0.21',
+  roles: ['control-plane', 'etcd', 'worker', 'balancer'],
+}
+
 const load = (more) => {
   const spec = { endpoint: { address: '10.99.0.10' }, machines: [first], ...more }
   return loadCluster(
-    stringify({ apiVersion: 'quorate.dev/v1alpha1', kind: 'Cluster', metadata: { name: 'demo' }, spec }),
+    stringify({
+      apiVersion: 'quorate.dev/v1alpha1',
+      kind: 'Cluster',
+      metadata: { name: 'demo' },
+      spec,
+    }),
     join(dir, 'c.yaml'),
   )
 }
+
 const login = { username: 'robot', password: { env: 'PULL_PASSWORD' } }
 const registries = { 'r.test': login }
 const proxy = { url: 'http://wall.test:3128', ...login }
@@ -32,12 +43,16 @@ const hostsFile = '/etc/quorate/registries/r.test/hosts.toml'
 const running = () => {
   const host = { restarts: 0, warnings: [], conflicts: '' }
   const machine = new FakeMachine('m', first.address, (script) => {
-    if (script.includes(nothingPending)) for (const path of nothingPending.split(' ')) machine.files.delete(path)
+    if (script.includes(nothingPending))
+      for (const path of nothingPending.split(' ')) machine.files.delete(path)
     if (script.includes('systemctl restart containerd')) host.restarts++
     if (script.includes('guest/steps/remove-unused-files.sh'))
-      for (const path of /^files='?([^']*?)'?\nfolders/m.exec(script)[1].split('\n')) machine.files.delete(path)
+      for (const path of /^files='?([^']*?)'?\nfolders/m.exec(script)[1].split('\n'))
+        machine.files.delete(path)
+
     return script.includes('guest/observe/registry-conflicts.sh') ? { stdout: host.conflicts } : {}
   })
+
   const ctx = (spec) => ({
     cluster: { machines: [], balancer: 'haproxy-keepalived' },
     fleet: { machine: () => machine, isLab: true },
@@ -54,6 +69,7 @@ const running = () => {
     forget: () => {},
     learn: () => {},
   })
+
   return Object.assign(host, {
     machine,
     observe: (spec, more) => configureMachine.observe({ ...ctx(spec), ...more }, 'm'),
@@ -66,20 +82,28 @@ describe('a password for pulls', () => {
     const host = running()
     vi.stubEnv('PULL_PASSWORD', 'sesame')
     await host.run({ registries, proxy })
+
     const secret = /sesame|cm9ib3Q6c2VzYW1l/
     expect(
-      [...host.machine.files].filter(([, { content }]) => secret.test(String(content))).map(([path, { mode }]) => [path, mode]),
+      [...host.machine.files]
+        .filter(([, { content }]) => secret.test(String(content)))
+        .map(([path, { mode }]) => [path, mode]),
     ).toEqual([
       [hostsFile, 0o600],
       ['/etc/quorate/proxy/environment', 0o600],
     ])
+
     for (const spec of [
       {},
       { registries: { 'r.test': {} }, proxy: { url: proxy.url } },
       { registries, proxy: { ...proxy, noProxy: ['a'] } },
     ]) {
       const seen = await host.observe(spec)
-      expect([seen.state, seen.edits, seen.interrupts]).toEqual(['todo', undefined, expect.arrayContaining(['kubelet'])])
+      expect([seen.state, seen.edits, seen.interrupts]).toEqual([
+        'todo',
+        undefined,
+        expect.arrayContaining(['kubelet']),
+      ])
       expect(JSON.stringify(seen)).not.toMatch(secret)
     }
   })
@@ -88,6 +112,7 @@ describe('a password for pulls', () => {
     const host = running()
     vi.stubEnv('PULL_PASSWORD', 'sesame')
     await host.run({ registries })
+
     const before = host.restarts
     vi.stubEnv('PULL_PASSWORD', 'another')
     await host.run({ registries: { ...registries, 'other.test': {} } })
@@ -95,6 +120,7 @@ describe('a password for pulls', () => {
       before,
       expect.stringContaining(btoa('robot:another')),
     ])
+
     await host.run({ proxy })
     vi.stubEnv('PULL_PASSWORD', 'third')
     expect(await host.observe({ proxy })).toMatchObject({ state: 'todo', interrupts: ['kubelet'] })
@@ -104,13 +130,20 @@ describe('a password for pulls', () => {
     const host = running()
     const blocked = { state: 'blocked', problem: { data: { source: '$PULL_PASSWORD' } } }
     expect(await host.observe({ registries })).toMatchObject(blocked)
+
     vi.stubEnv('PULL_PASSWORD', 'sesame')
     await host.run({ registries })
     vi.unstubAllEnvs()
-    expect([await host.observe({ registries }), host.warnings]).toEqual([{ state: 'done' }, ['Q4530']])
+    expect([await host.observe({ registries }), host.warnings]).toEqual([
+      { state: 'done' },
+      ['Q4530'],
+    ])
+
     await host.run({ registries: { ...registries, 'other.test': {} } })
     expect(String(host.machine.files.get(hostsFile).content)).toContain(btoa('robot:sesame'))
-    expect(await host.observe({ registries: { 'r.test': { ...login, username: 'other' } } })).toMatchObject(blocked)
+    expect(
+      await host.observe({ registries: { 'r.test': { ...login, username: 'other' } } }),
+    ).toMatchObject(blocked)
     expect(load({ proxy: { ...proxy, password: { file: 'absent' } } }).cluster).toBeDefined()
   })
 
@@ -120,15 +153,22 @@ describe('a password for pulls', () => {
     await host.run({ registries })
     const earlier = (login: string) =>
       `# Written by quorate; changes here are overwritten.\nserver = 'https://r.test'\ncapabilities = ['pull', 'resolve']\n[header]\nauthorization = "Basic ${login}"\n`
+
     await host.machine.write([
       { path: '/etc/quorate/registries/r.test/template', content: earlier('robot:PASSWORD') },
       { path: hostsFile, content: earlier(btoa('robot:sesame')), mode: 0o600 },
     ])
     vi.unstubAllEnvs()
-    expect([await host.observe({ registries }), host.warnings]).toEqual([{ state: 'done' }, ['Q4530']])
+
+    expect([await host.observe({ registries }), host.warnings]).toEqual([
+      { state: 'done' },
+      ['Q4530'],
+    ])
+
     vi.stubEnv('PULL_PASSWORD', 'sesame')
     const [seen, restarts] = [await host.observe({ registries }), host.restarts]
     expect([seen.state, seen.edits]).toEqual(['todo', undefined])
+
     await host.run({ registries })
     expect([String(host.machine.files.get(hostsFile).content), host.restarts]).toEqual([
       earlier(btoa('robot:sesame')).replace('authorization', 'Authorization'),
@@ -138,8 +178,14 @@ describe('a password for pulls', () => {
 
   it('is asked for before a node is added or replaced', () => {
     const { cluster } = load({ registries })
-    const refusals = (running, replaced) => examinePullPasswords(cluster, running, replaced, false).map(({ data }) => data.source)
-    expect([refusals(cluster, []), refusals(cluster, ['m']), refusals(undefined, [])]).toEqual([[], ['$PULL_PASSWORD'], ['$PULL_PASSWORD']])
+    const refusals = (running, replaced) =>
+      validatePullPasswords(cluster, running, replaced, false).map(({ data }) => data.source)
+
+    expect([refusals(cluster, []), refusals(cluster, ['m']), refusals(undefined, [])]).toEqual([
+      [],
+      ['$PULL_PASSWORD'],
+      ['$PULL_PASSWORD'],
+    ])
   })
 
   it('is not needed in a lab that cannot reach its server', () => {
@@ -151,30 +197,61 @@ describe('a password for pulls', () => {
 it('removes the files of settings that are gone', async () => {
   const host = running()
   await host.run({ registries: { 'r.test': {}, 'other.test': {} }, proxy: { url: proxy.url } })
+
   const rest = { registries: { 'other.test': {} }, proxy: { url: proxy.url } }
   expect(await host.observe(rest)).toMatchObject({
     state: 'todo',
     differences: expect.arrayContaining([{ of: hostsFile, action: 'delete', lines: [] }]),
   })
+
   await host.run({})
-  expect([...host.machine.files.keys()].filter((path) => /^\/(etc|usr).*(registries|proxy)/.test(path))).toEqual([])
+  expect(
+    [...host.machine.files.keys()].filter((path) => /^\/(etc|usr).*(registries|proxy)/.test(path)),
+  ).toEqual([])
   expect(await host.observe({})).toEqual({ state: 'done' })
 })
 
 it("refuses registries where containerd would reject them together with the owner's mirrors", async () => {
   const host = Object.assign(running(), { conflicts: 'mirrors /etc/containerd/config.toml\n' })
   const spec = { registries: { 'r.test': {} } }
+
   // The plan of a new host has no files yet.
-  const onNewHost = { cluster: load(spec).cluster, fleet: { machine: () => host.machine, isLab: false }, desired: async () => undefined }
-  expect(await host.observe(spec, onNewHost)).toMatchObject({ state: 'blocked', problem: { code: 'Q4531' } })
+  const onNewHost = {
+    cluster: load(spec).cluster,
+    fleet: { machine: () => host.machine, isLab: false },
+    desired: async () => undefined,
+  }
+
+  expect(await host.observe(spec, onNewHost)).toMatchObject({
+    state: 'blocked',
+    problem: { code: 'Q4531' },
+  })
 })
 
 it('reaches the cluster without the proxy, with a list that a new machine does not change', () => {
-  const spec = { endpoint: { address: '10.99.0.10', name: 'api.test' }, proxy: { url: proxy.url, noProxy: ['.near.test'] } }
+  const spec = {
+    endpoint: { address: '10.99.0.10', name: 'api.test' },
+    proxy: { url: proxy.url, noProxy: ['.near.test'] },
+  }
   const direct = noProxy(load(spec).cluster)
-  const own = ['127.0.0.0/8', '10.99.0.0/24', '10.244.0.0/16', '.svc', '.cluster.local', 'api.test', '.near.test']
+
+  const own = [
+    '127.0.0.0/8',
+    '10.99.0.0/24',
+    '10.244.0.0/16',
+    '.svc',
+    '.cluster.local',
+    'api.test',
+    '.near.test',
+  ]
+
   expect(direct).toEqual(expect.arrayContaining(own))
-  expect(noProxy(load({ ...spec, machines: [first, { name: 'w', address: '10.99.0.31', roles: ['worker'] }] }).cluster)).toEqual(direct)
+  expect(
+    noProxy(
+      load({ ...spec, machines: [first, { name: 'w', address: '10.99.0.31', roles: ['worker'] }] })
+        .cluster,
+    ),
+  ).toEqual(direct)
 })
 
 it('keeps the firewall script of a machine without further ports', () => {
@@ -182,7 +259,11 @@ it('keeps the firewall script of a machine without further ports', () => {
   expect(firewallScript(cluster, cluster.machines[0])).not.toContain('MORE_PORTS')
 })
 
-writeFileSync(join(dir, 'key.pem'), '-----BEGIN PRIVATE KEY-----\nsesame\n-----END PRIVATE KEY-----\n')
+writeFileSync(
+  join(dir, 'key.pem'),
+  '-----BEGIN PRIVATE KEY-----\nsesame\n-----END PRIVATE KEY-----\n',
+)
+
 it.each([
   [{ proxy: { url: 'http://me:sesame@wall.test' } }, 'Q1761'],
   [{ proxy: { ...proxy, apiServer: true } }, 'Q1761'],
@@ -194,6 +275,6 @@ it.each([
   [{ firewall: { ports: [{ port: '90-80' }] } }, 'Q1762'],
 ])('refuses %j', (spec, code) => {
   const errors = load(spec).problems.filter(({ severity }) => severity === 'error')
-  expect(errors.map((one) => one.code)).toEqual([code])
+  expect(errors.map((error) => error.code)).toEqual([code])
   expect(JSON.stringify(errors)).not.toContain('sesame')
 })

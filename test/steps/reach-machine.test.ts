@@ -5,7 +5,9 @@ import { reachMachine } from '../../src/steps/machines.js'
 
 const gib = 1024 ** 3
 
-/** What happens if a machine responds only when the step runs: the code of the problem, or `done`. */
+/**
+ * What happens if a machine responds only when the step runs: the code of the problem, or `done`.
+ */
 const reach = async (
   files: Record<string, string>,
   { free = 50, uninspected = false, clockSkewMs = 0, isLab = true } = {},
@@ -13,18 +15,29 @@ const reach = async (
   const ctx = {
     fleet: { isLab, machine: () => ({ exec: async () => {} }) },
     forget: () => {},
-    facts: async () => ({ machine: 'w-1', reachable: true, files, diskFreeBytes: free * gib, clockSkewMs }),
+    facts: async () => ({
+      machine: 'w-1',
+      reachable: true,
+      files,
+      diskFreeBytes: free * gib,
+      clockSkewMs,
+    }),
     identities: ['ours'],
     uninspected: new Set(uninspected ? ['w-1'] : []),
   } as unknown as StepContext
+
   const [seen, ran] = await Promise.all([
-    reachMachine.observe(ctx, 'w-1').then((one) => (one.state === 'blocked' ? one.problem.code : one.state)),
+    reachMachine
+      .observe(ctx, 'w-1')
+      .then((one) => (one.state === 'blocked' ? one.problem.code : one.state)),
     reachMachine.run(ctx, 'w-1').then(
       () => 'done',
       (error) => error.problem.code as string,
     ),
   ])
+
   expect(ran).toBe(seen)
+
   return seen
 }
 

@@ -26,7 +26,7 @@ let hasRules: (name: string) => boolean
 beforeEach(() => {
   model = new ModelCluster()
   for (const name of ['cp-1', 'w-1', 'w-2']) model.addNode(name)
-  bootIds = new Map(cluster.machines.map((one) => [one.name, 'first']))
+  bootIds = new Map(cluster.machines.map((machine) => [machine.name, 'first']))
   reboots = []
   lostRequests = 0
   refusal = undefined
@@ -34,26 +34,42 @@ beforeEach(() => {
 })
 
 const fleet = fakeFleet(cluster.machines, (script, { name }) => {
-  if (script.startsWith('cat ')) return bootIds.has(name) ? { stdout: `${bootIds.get(name)}\n` } : { exit: 255 }
+  if (script.startsWith('cat '))
+    return bootIds.has(name) ? { stdout: `${bootIds.get(name)}\n` } : { exit: 255 }
   if (script.startsWith('nft ')) return { exit: hasRules(name) ? 0 : 1 }
+
   if (script.includes('systemctl reboot')) {
     if (lostRequests-- > 0) return { exit: 255 }
     if (refusal) return { exit: 75, stderr: refusal }
     reboots.push(name)
     bootIds.delete(name)
   }
+
   return {}
 })
 
 const powerOn = async (name: string): Promise<void> => {
   if (bootIds.has(name)) return
+
   bootIds.set(name, 'second')
   const node = model.nodes.get(name)
-  if (node) node.status = { conditions: [{ type: 'Ready', status: 'True' }], nodeInfo: { bootID: 'second' } }
+  if (node)
+    node.status = {
+      conditions: [{ type: 'Ready', status: 'True' }],
+      nodeInfo: { bootID: 'second' },
+    }
 }
 
 const context = (): StepContext =>
-  ({ ...model.access, cluster, fleet, emit: () => {}, forget: () => {}, inService: async () => false, etcd: [] }) as unknown as StepContext
+  ({
+    ...model.access,
+    cluster,
+    fleet,
+    emit: () => {},
+    forget: () => {},
+    inService: async () => false,
+    etcd: [],
+  }) as unknown as StepContext
 
 /** Runs the step of a machine if it is necessary. */
 const reboot = async (name: string, more: Partial<StepContext> = {}): Promise<string> => {
@@ -61,22 +77,32 @@ const reboot = async (name: string, more: Partial<StepContext> = {}): Promise<st
   const ctx = { ...context(), ...more }
   const seen = await work.observe(ctx, name)
   if (seen.state !== 'done') await work.run(ctx, name)
+
   return seen.state === 'todo' ? seen.reason : seen.state
 }
+
 const node = (name: string) => model.nodes.get(name) as Node
 
 it('evicts the pods of a machine, reboots it once, and uncordons it after its kubelet has reported', async () => {
   model.run('web', { replicas: 1, kind: 'ReplicaSet' }, ['w-1'])
   expect(await reboot('w-1')).toBe('not rebooted yet')
+
   const [web] = [...model.pods.values()]
-  expect([reboots, web?.spec?.nodeName === 'w-1', isCordoned(node('w-1')), node('w-1').spec?.taints]).toEqual([['w-1'], false, false, []])
+  expect([
+    reboots,
+    web?.spec?.nodeName === 'w-1',
+    isCordoned(node('w-1')),
+    node('w-1').spec?.taints,
+  ]).toEqual([['w-1'], false, false, []])
   expect(await reboot('w-1')).toBe('done')
 })
 
 it('fails, also in a second run, and keeps the node cordoned if its Services do not return', async () => {
   hasRules = (name) => bootIds.get(name) === 'first'
   for (let run = 0; run < 2; run++)
-    await expect(reboot('w-1')).rejects.toMatchObject({ problem: { code: problemCodes['services-missing-after-reboot'], machine: 'w-1' } })
+    await expect(reboot('w-1')).rejects.toMatchObject({
+      problem: { code: problemCodes['services-missing-after-reboot'], machine: 'w-1' },
+    })
   expect([reboots, isCordoned(node('w-1'))]).toEqual([['w-1'], true])
 })
 
@@ -100,11 +126,13 @@ it('requests the reboot again if the request was lost', async () => {
 
 it('waits longer for the only API server than a request does', async () => {
   let backMs = 0
-  const { api: answer } = context()
+  const { api: response } = context()
+
   const api: StepContext['api'] = async (deadlineMs) => {
     if (bootIds.get('cp-1') === 'second') backMs ||= model.nowMs + 40_000
-    return model.nowMs < backMs ? undefined : answer(deadlineMs)
+    return model.nowMs < backMs ? undefined : response(deadlineMs)
   }
+
   await reboot('cp-1', { api })
   expect([reboots, isCordoned(node('cp-1'))]).toEqual([['cp-1'], false])
 })
@@ -127,65 +155,130 @@ it('starts a stopped machine, and keeps a machine cordoned that another user cor
 it('changes nothing if the other machines cannot take over', async () => {
   model.run('db', { replicas: 3, kind: 'StatefulSet' }, ['w-1', 'w-2'])
   model.protect('db', 3)
-  await expect(reboot('w-1')).rejects.toMatchObject({ problem: { code: problemCodes['pod-budget-never-met'] } })
-  expect([reboots, isCordoned(node('w-1')), keepsDaemonPodsAway(node('w-1'))]).toEqual([[], false, false])
+  await expect(reboot('w-1')).rejects.toMatchObject({
+    problem: { code: problemCodes['pod-budget-never-met'] },
+  })
+  expect([reboots, isCordoned(node('w-1')), keepsDaemonPodsAway(node('w-1'))]).toEqual([
+    [],
+    false,
+    false,
+  ])
 })
 
 it('refuses to stop a pod without a controller, and keeps it but not those of DaemonSets if that is accepted', async () => {
   model.run('alone', { replicas: 1 }, ['w-1'])
   model.run('ingress', { replicas: 1, kind: 'DaemonSet' }, ['w-1'])
+
   const seen = await rebootWork({ before: { 'w-1': 'first' } }).observe(context(), 'w-1')
   expect(seen.losses).toMatchObject([{ loses: 'pod', application: 'Pod default/alone-1' }])
-  await expect(reboot('w-1')).rejects.toMatchObject({ problem: { code: problemCodes['pods-without-controller'] } })
+  await expect(reboot('w-1')).rejects.toMatchObject({
+    problem: { code: problemCodes['pods-without-controller'] },
+  })
   expect(reboots).toEqual([])
+
   await reboot('w-1', { acceptLoss: true })
   expect([reboots, [...model.pods.keys()]]).toEqual([['w-1'], ['alone-1']])
 })
 
 it('leaves a pod with a local volume on its machine, whatever its budget says', async () => {
   model.localVolume('data', 'w-1')
-  model.run('db', { replicas: 1, kind: 'StatefulSet', spec: { volumes: [{ persistentVolumeClaim: { claimName: 'data' } }] } }, ['w-1'])
+  model.run(
+    'db',
+    {
+      replicas: 1,
+      kind: 'StatefulSet',
+      spec: { volumes: [{ persistentVolumeClaim: { claimName: 'data' } }] },
+    },
+    ['w-1'],
+  )
+
   model.protect('db', 1)
-  await expect(reboot('w-1')).rejects.toMatchObject({ problem: { code: 'Q4301', data: { application: 'StatefulSet default/db' } } })
+  await expect(reboot('w-1')).rejects.toMatchObject({
+    problem: { code: 'Q4301', data: { application: 'StatefulSet default/db' } },
+  })
+
   await reboot('w-1', { acceptLoss: true })
   expect([reboots, model.evictions, model.readyOf('db')]).toEqual([['w-1'], [], 1])
 })
 
 it('reports why systemd refuses the reboot, and opens the node again', async () => {
   refusal = 'Operation inhibited by "apt"'
-  await expect(reboot('w-1')).rejects.toMatchObject({ problem: { code: 'Q4304', data: { reason: refusal } } })
+  await expect(reboot('w-1')).rejects.toMatchObject({
+    problem: { code: 'Q4304', data: { reason: refusal } },
+  })
   expect([isCordoned(node('w-1')), keepsDaemonPodsAway(node('w-1'))]).toEqual([false, false])
 })
 
 it.each(['boot', 'kubelet', 'Services'])('stops waiting for the %s on the signal', async (what) => {
   const stop = new AbortController()
   hasRules = (name) => bootIds.get(name) === 'first'
-  const start = { boot: async () => {}, kubelet: async (name) => void bootIds.set(name, 'second'), Services: powerOn }[what]
+
+  const start = {
+    boot: async () => {},
+    kubelet: async (name) => void bootIds.set(name, 'second'),
+    Services: powerOn,
+  }[what]
+
   const { clock } = model.access
-  const sleep = (ms) => (reboots.length > 0 && stop.abort(new Error('interrupted'))) || clock.sleep(ms)
+  const sleep = (ms) =>
+    (reboots.length > 0 && stop.abort(new Error('interrupted'))) || clock.sleep(ms)
+
   const ctx = { ...context(), signal: stop.signal, clock: { ...clock, sleep } }
-  await expect(rebootWork({ before: { 'w-1': 'first' }, powerOn: start }).run(ctx, 'w-1')).rejects.toThrow('interrupted')
+  await expect(
+    rebootWork({ before: { 'w-1': 'first' }, powerOn: start }).run(ctx, 'w-1'),
+  ).rejects.toThrow('interrupted')
   expect(model.nowMs).toBeLessThan(1000)
 })
 
 it('reboots one worker first, then up to a third together', () => {
-  const added = Array.from({ length: 9 }, (_, i) => ({ name: `x-${i}`, address: `10.99.1.${i}`, roles: ['worker' as const] }))
+  const added = Array.from({ length: 9 }, (_, i) => ({
+    name: `x-${i}`,
+    address: `10.99.1.${i}`,
+    roles: ['worker' as const],
+  }))
+
   const large = { ...cluster, machines: [...controlPlanes(cluster), ...added] }
-  const slots = expand(large, rebootStages(new Set(large.machines.map((one) => one.name))))
+  const slots = expand(large, rebootStages(new Set(large.machines.map((machine) => machine.name))))
   const { batches } = rollOut(large, slots, {
-    interrupts: new Set(slots.map((one) => one.id)),
+    interrupts: new Set(slots.map((slot) => slot.id)),
     impaired: [],
     leads: [],
     newEntry: false,
     movedMembers: [],
   })
-  expect(batches.map((one) => one.machines.length)).toEqual([1, 1, 1, 1, 3, 3, 2])
+
+  expect(batches.map((batch) => batch.machines.length)).toEqual([1, 1, 1, 1, 3, 3, 2])
 })
 
 it('reboots machines with the API one at a time, the etcd leader and the holder of the virtual IP last', () => {
-  const slots = expand(cluster, rebootStages(new Set(cluster.machines.map((one) => one.name))))
-  const interrupts = new Set(slots.filter((one) => one.phase === 'reboot/machine').map((one) => one.id))
-  const { batches } = rollOut(cluster, slots, { interrupts, impaired: [], leads: ['lb-1', 'cp-2'], newEntry: false, movedMembers: [] })
-  expect(batches.map((one) => one.machines.join())).toEqual(['lb-2', 'cp-1', 'cp-3', 'lb-1', 'cp-2', 'w-1', 'w-2'])
-  expect(batches.every((one) => one.gate.includes('nodes/ready') && one.gate.includes('virtual-ip/one-holder'))).toBe(true)
+  const slots = expand(
+    cluster,
+    rebootStages(new Set(cluster.machines.map((machine) => machine.name))),
+  )
+  const interrupts = new Set(
+    slots.filter((slot) => slot.phase === 'reboot/machine').map((slot) => slot.id),
+  )
+
+  const { batches } = rollOut(cluster, slots, {
+    interrupts,
+    impaired: [],
+    leads: ['lb-1', 'cp-2'],
+    newEntry: false,
+    movedMembers: [],
+  })
+
+  expect(batches.map((batch) => batch.machines.join())).toEqual([
+    'lb-2',
+    'cp-1',
+    'cp-3',
+    'lb-1',
+    'cp-2',
+    'w-1',
+    'w-2',
+  ])
+  expect(
+    batches.every(
+      (batch) => batch.gate.includes('nodes/ready') && batch.gate.includes('virtual-ip/one-holder'),
+    ),
+  ).toBe(true)
 })

@@ -16,15 +16,23 @@ const { images } = select(await readPins(demo.kubernetesVersion), {})
 /** A machine with the current bundle, without the programs and images of these names. */
 const machine = (roles, removed, ctrExit = 0) => {
   const machines = [{ name: 'm', address: '10.99.0.21', roles }]
-  const stdout = images.flatMap(({ program, reference }) => (removed.includes(program) ? [] : [reference])).join('\n')
-  const fleet = fakeFleet(machines, (script) => (script.startsWith('ctr ') ? { stdout, exit: ctrExit } : {}))
-  const programs = [...entryPrograms, ...installedPrograms()].filter((path) => !removed.includes(path.split('/').at(-1)))
+  const stdout = images
+    .flatMap(({ program, reference }) => (removed.includes(program) ? [] : [reference]))
+    .join('\n')
+  const fleet = fakeFleet(machines, (script) =>
+    script.startsWith('ctr ') ? { stdout, exit: ctrExit } : {},
+  )
+  const programs = [...entryPrograms, ...installedPrograms()].filter(
+    (path) => !removed.includes(path.split('/').at(-1)),
+  )
+
   const files = {
     ...Object.fromEntries(programs.map((path) => [path, 'present'])),
     [stampPath('bundle')]: sha256(bundleStamp('now', 'control-plane')),
   }
   const running = roles.join() === 'etcd' ? ['etcd'] : ['kubelet', 'containerd']
   const units = Object.fromEntries(running.map((name) => [`${name}.service`, 'active']))
+
   return {
     cluster: { ...demo, loadBalancer: undefined, machines },
     fleet,
@@ -45,7 +53,9 @@ it.each([
   [['balancer'], ['etcd', 'runc'], undefined],
 ])('uploads what a machine with %s needs of %s', async (roles, removed, reason) => {
   const seen = await upload.observe(machine(roles, removed), 'm')
-  expect(seen).toEqual(reason ? { state: 'todo', reason: expect.stringMatching(reason) } : { state: 'done' })
+  expect(seen).toEqual(
+    reason ? { state: 'todo', reason: expect.stringMatching(reason) } : { state: 'done' },
+  )
 })
 
 it('concludes nothing from a containerd that does not answer', async () => {
@@ -58,15 +68,25 @@ it.each([
   [['control-plane', 'etcd'], 'kubelet', ['etcd', 'api-server', 'kubelet']],
   [['etcd'], 'etcd', ['etcd']],
 ])('plans the restart on a machine with %s that gets %s back', async (roles, name, interrupts) => {
-  expect(await install.observe(machine(roles, [name]), 'm')).toEqual({ state: 'todo', reason: `missing: ${name}`, interrupts })
+  expect(await install.observe(machine(roles, [name]), 'm')).toEqual({
+    state: 'todo',
+    reason: `missing: ${name}`,
+    interrupts,
+  })
 })
 
 it('has only the removed programs uploaded', async () => {
   const ctx = machine(['worker'], ['runc'])
   let found = []
+
   const read = async () => {
-    found = await Promise.all([stampPath('bundle'), '/usr/local/share/quorate/versions'].map((path) => ctx.fleet.machine('m').read(path)))
+    found = await Promise.all(
+      [stampPath('bundle'), '/usr/local/share/quorate/versions'].map((path) =>
+        ctx.fleet.machine('m').read(path),
+      ),
+    )
   }
+
   await upload.run({ ...ctx, upload: read }, 'm')
   expect(found).toEqual([mixedStamp, 'kubelet v1\ncontainerd v2\netcd v4\n'])
 })

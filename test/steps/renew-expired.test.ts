@@ -5,39 +5,60 @@ import { afterEach, beforeEach, expect, it } from 'vitest'
 import { FakeMachine } from '../../src/machine/fake.js'
 import { kubeletClientIssued, kubeletClientLink } from '../../src/pki/files.js'
 import { openPki } from '../../src/pki/pki.js'
-import { renewAuthorities } from '../../src/pki/renew-authorities.js'
+import { renewCAs } from '../../src/pki/renew-authorities.js'
 import type { StepContext } from '../../src/steps/context.js'
 import { renewExpired } from '../../src/steps/renew-expired.js'
 import { named, stacked } from '../render/clusters.js'
 
 const day = 86_400_000
 let dir = ''
+
 beforeEach(async () => {
   dir = await mkdtemp(join(tmpdir(), 'quorate-expired-'))
 })
+
 afterEach(() => rm(dir, { recursive: true, force: true }))
 
-/** A control plane whose certificates were issued this many days ago, and its authorities `authorityDays` ago. */
-const world = async (days: number, { serves = false, clockSkewMs = 0, authorityDays = 400 } = {}) => {
+/**
+ * A control plane whose certificates were issued this many days ago, and its CAs `authorityDays`
+ * ago.
+ */
+const world = async (
+  days: number,
+  { serves = false, clockSkewMs = 0, authorityDays = 400 } = {},
+) => {
   const cluster = stacked()
-  const filesAt = async (ms: number) => (await openPki(join(dir, 'state'), { now: () => ms })).filesFor(cluster, named(cluster, 'cp-1'))
+  const filesAt = async (ms: number) =>
+    (await openPki(join(dir, 'state'), { now: () => ms })).filesFor(cluster, named(cluster, 'cp-1'))
+
   await openPki(join(dir, 'state'), { now: () => Date.now() - authorityDays * day })
   const before = new Map<string, string>()
+
   const changedSoFar = (): string[] =>
-    [...machine.files].flatMap(([path, { content }]) => (before.get(path) === String(content) ? [] : [path]))
+    [...machine.files].flatMap(([path, { content }]) =>
+      before.get(path) === String(content) ? [] : [path],
+    )
+
   /** Changed files at the moment of each command that stops or starts programs. */
   const commands: { command: string; changed: string[] }[] = []
   const machine: FakeMachine = new FakeMachine('cp-1', '10.0.0.1', (script) => {
     const command = script.split('\n').at(-1) ?? ''
     if (/^(stop|start)_/.test(command)) commands.push({ command, changed: changedSoFar() })
     if (!script.startsWith('# guest/observe/certificates.sh')) return undefined
-    const shown = [...machine.files].filter(([path]) => /\.(crt|pem)$/.test(path) && path !== kubeletClientIssued)
+
+    const shown = [...machine.files].filter(
+      ([path]) => /\.(crt|pem)$/.test(path) && path !== kubeletClientIssued,
+    )
     return { stdout: shown.map(([path, { content }]) => `file ${path}\n${content}`).join('') }
   })
+
   await machine.write(await filesAt(Date.now() - days * day))
-  await machine.write([{ path: kubeletClientLink, content: (await machine.read(kubeletClientIssued)) ?? '' }])
+  await machine.write([
+    { path: kubeletClientLink, content: (await machine.read(kubeletClientIssued)) ?? '' },
+  ])
   for (const [path, { content }] of machine.files) before.set(path, String(content))
-  await renewAuthorities(join(dir, 'state'), 30 * day, Date.now())
+  await renewCAs(join(dir, 'state'), 30 * day, Date.now())
+
   const ctx = {
     cluster,
     fleet: { machine: () => machine },
@@ -47,6 +68,7 @@ const world = async (days: number, { serves = false, clockSkewMs = 0, authorityD
     api: async () => (serves ? {} : undefined),
     forget: () => {},
   } as unknown as StepContext
+
   return {
     machine,
     commands,
@@ -61,15 +83,27 @@ const world = async (days: number, { serves = false, clockSkewMs = 0, authorityD
 it('replaces expired certificates and their keys, and nothing else', async () => {
   const { machine, state, renew } = await world(366)
   expect(await state()).toBe('todo')
+
   const changed = await renew()
   expect(changed).toEqual(
-    expect.arrayContaining(['/etc/kubernetes/pki/apiserver.crt', '/etc/kubernetes/pki/etcd/peer.key', kubeletClientIssued]),
+    expect.arrayContaining([
+      '/etc/kubernetes/pki/apiserver.crt',
+      '/etc/kubernetes/pki/etcd/peer.key',
+      kubeletClientIssued,
+    ]),
   )
-  // These are valid as long as their authority.
-  expect(changed.filter((path) => /ca\.|sa\.|server|kubelet\.conf/.test(path) && !/apiserver|etcd/.test(path))).toEqual([])
+  // These are valid as long as their CA.
+  expect(
+    changed.filter(
+      (path) => /ca\.|sa\.|server|kubelet\.conf/.test(path) && !/apiserver|etcd/.test(path),
+    ),
+  ).toEqual([])
   expect(machine.scripts.at(-1)).toMatch(/try-restart kubelet/)
+
   // The kubelet selects the new one at its start.
-  await machine.write([{ path: kubeletClientLink, content: (await machine.read(kubeletClientIssued)) ?? '' }])
+  await machine.write([
+    { path: kubeletClientLink, content: (await machine.read(kubeletClientIssued)) ?? '' },
+  ])
   expect(await state()).toBe('done')
 })
 
@@ -81,7 +115,9 @@ it('leaves certificates to the change itself while they are valid or the cluster
 it('replaces certificates that were issued while the clocks were in the future', async () => {
   const { state, renew } = await world(-1)
   expect(await state()).toBe('todo')
-  expect(await renew()).toEqual(expect.arrayContaining(['/etc/kubernetes/pki/etcd/peer.crt', kubeletClientIssued]))
+  expect(await renew()).toEqual(
+    expect.arrayContaining(['/etc/kubernetes/pki/etcd/peer.crt', kubeletClientIssued]),
+  )
 })
 
 it('does not believe the clock of this computer alone', async () => {
@@ -89,9 +125,10 @@ it('does not believe the clock of this computer alone', async () => {
   expect(await (await world(-1, { clockSkewMs: 2 * day })).state()).toBe('done')
 })
 
-it('replaces expired authorities and all files that contain them, while no program runs that trusts the previous ones', async () => {
+it('replaces expired CAs and all files that contain them, while no program runs that trusts the previous ones', async () => {
   const { state, renew, commands } = await world(3651, { authorityDays: 3651 })
   expect(await state()).toBe('todo')
+
   const changed = await renew()
   expect(changed).toEqual(
     expect.arrayContaining([
@@ -102,7 +139,8 @@ it('replaces expired authorities and all files that contain them, while no progr
       '/etc/kubernetes/controller-manager.conf',
     ]),
   )
-  // After an interruption, the next steps start stopped programs. They would not restart running ones.
+  // After an interruption, the next steps start stopped programs. They would not restart running
+  // ones.
   expect(commands).toEqual([
     { command: 'stop_control_plane', changed: [] },
     { command: 'start_control_plane', changed },

@@ -6,9 +6,11 @@ import { runProcess } from '../../src/machine/process.js'
 import { keepCopies } from '../../src/steps/replaced-files.js'
 
 let dir = ''
+
 beforeAll(() => {
   dir = mkdtempSync(join(tmpdir(), 'quorate-copies-'))
 })
+
 afterAll(() => rmSync(dir, { recursive: true }))
 const file = (): string => join(dir, 'config')
 const copy = (): string => readFileSync(`${file()}.before-quorate`, 'utf8')
@@ -16,8 +18,11 @@ beforeEach(() => writeFileSync(file(), "the owner's settings"))
 
 it('leaves no incomplete copy if the disk is full, so that the next run copies the file', async () => {
   const full = `cp() { head -c 3 "$2" > "$3"; echo 'No space left on device' >&2; return 1; }\n`
-  await expect(runProcess(['sh', '-c', full + keepCopies([file()])])).rejects.toMatchObject({ problem: { code: 'Q3012' } })
+  await expect(runProcess(['sh', '-c', full + keepCopies([file()])])).rejects.toMatchObject({
+    problem: { code: 'Q3012' },
+  })
   expect(readdirSync(dir)).not.toContain('config.before-quorate')
+
   await runProcess(['sh', '-c', keepCopies([file()])])
   expect(copy()).toBe("the owner's settings")
 })

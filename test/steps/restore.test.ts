@@ -13,14 +13,28 @@ import { demo } from '../demo.js'
 const root = mkdtempSync(join(tmpdir(), 'quorate-restoring-'))
 afterAll(() => rmSync(root, { recursive: true, force: true }))
 const at = (...names: string[]): string => join(root, ...names)
+
 const run = (script: string, before = ''): ReturnType<typeof runProcess> =>
-  runProcess(['sh'], { stdin: `stop_control_plane() { :; }\n${before}\n${script}`, allowFailure: true })
+  runProcess(['sh'], {
+    stdin: `stop_control_plane() { :; }\n${before}\n${script}`,
+    allowFailure: true,
+  })
+
 const staging = at('staging')
 const data_dir = at('etcd')
 
 describe('the data of a machine', () => {
   const digest = createHash('sha256').update('snapshot').digest('hex')
-  const restore = guestScript('etcd/restore.sh', { staging, digest, id: 'now', raise: 7, data_dir, aside: 'before', stamp: at('stamp') })
+  const restore = guestScript('etcd/restore.sh', {
+    staging,
+    digest,
+    id: 'now',
+    raise: 7,
+    data_dir,
+    aside: 'before',
+    stamp: at('stamp'),
+  })
+
   beforeEach(() => {
     rmSync(root, { recursive: true, force: true })
     mkdirSync(staging, { recursive: true })
@@ -31,28 +45,37 @@ describe('the data of a machine', () => {
 
   it('is kept, and is never replaced by an empty store after an interruption', async () => {
     const cut = await run(restore, 'mkdir() { exit 9; }')
-    expect([cut.exit, existsSync(at('etcd', 'member', 'db')), readFileSync(at('staging', 'etcd.db'), 'utf8')]).toEqual([
-      9,
-      true,
-      'snapshot',
-    ])
+    expect([
+      cut.exit,
+      existsSync(at('etcd', 'member', 'db')),
+      readFileSync(at('staging', 'etcd.db'), 'utf8'),
+    ]).toEqual([9, true, 'snapshot'])
+
     writeFileSync(at('staging', 'incoming.db'), 'snapshot')
     expect((await run(restore)).exit).toBe(0)
     expect(readFileSync(at('etcd', 'before', 'member', 'db'), 'utf8')).toBe('previous')
+
     rmSync(at('staging', 'etcd.db'))
     const parameters = { data_dir, name: 'a', peer_url: 'u', members: 'a=u', token: 't', staging }
     const { exit, stderr } = await run(guestScript('etcd/initialise.sh', parameters))
-    expect([exit, stderr]).toEqual([1, expect.stringContaining('the snapshot of the backup is missing')])
+    expect([exit, stderr]).toEqual([
+      1,
+      expect.stringContaining('the snapshot of the backup is missing'),
+    ])
   })
 
   it('is restored even if the machine was restarted meanwhile, and etcd has created an empty store', async () => {
     expect((await run(restore)).exit).toBe(0)
+
     mkdirSync(at('etcd', 'member', 'snap'), { recursive: true })
     writeFileSync(at('etcd', 'member', 'snap', 'db'), 'empty')
+
     const etcdutl =
       'etcdutl() { mkdir -p "$data_dir/.restore/member/wal"; cp "$3" "$data_dir/.restore/member/db"; echo "$4 $5" > "$data_dir/flags"; }'
     const parameters = { data_dir, name: 'a', peer_url: 'u', members: 'a=u', token: 't', staging }
-    expect(await run(guestScript('etcd/initialise.sh', parameters), etcdutl)).toMatchObject({ exit: 0 })
+    expect(await run(guestScript('etcd/initialise.sh', parameters), etcdutl)).toMatchObject({
+      exit: 0,
+    })
     expect(readFileSync(at('etcd', 'member', 'db'), 'utf8')).toBe('snapshot')
     expect(readFileSync(at('etcd', 'flags'), 'utf8')).toBe('--bump-revision 7\n')
   })
@@ -65,8 +88,11 @@ describe('the data of a machine', () => {
   })
 })
 
-it('a restored cluster loses the nodes of former machines, but none that joined without quorate', async () => {
-  const node = (name: string, manager: string, operation = 'Apply') => ({ metadata: { name, managedFields: [{ manager, operation }] } })
+it('a restored cluster loses the nodes of previous machines, but none that joined without quorate', async () => {
+  const node = (name: string, manager: string, operation = 'Apply') => ({
+    metadata: { name, managedFields: [{ manager, operation }] },
+  })
+
   const lists: Record<string, unknown[]> = {
     '/api/v1/nodes': [
       node('cp-1', 'quorate'),
@@ -77,18 +103,21 @@ it('a restored cluster loses the nodes of former machines, but none that joined 
     '/api/v1/namespaces/kube-system/secrets': [{ metadata: { name: 'bootstrap-token-abc' } }],
     '/apis/storage.k8s.io/v1/volumeattachments': [{ metadata: { name: 'v' } }],
   }
+
   const [deleted, notes, restarted]: [string[], string[], string[]] = [[], [], []]
   const client = {
     list: async (path: string) => ({ items: lists[path] ?? [] }),
     find: async () => undefined,
     delete: async (path: string) => deleted.push(path),
   } as unknown as KubernetesClient
+
   const ctx = {
     cluster: demo,
     api: async () => client,
     emit: ({ text }: { text: string }) => notes.push(text),
     fleet: { machine: (name: string) => ({ exec: async () => restarted.push(name) }) },
   } as unknown as StepContext
+
   await followRestore(ctx, ['w-2'])
   expect(deleted.filter((path) => !path.includes('leases')).sort()).toEqual([
     '/api/v1/namespaces/kube-system/secrets/bootstrap-token-abc',

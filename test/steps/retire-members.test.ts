@@ -4,7 +4,10 @@ import { retireEtcd } from '../../src/steps/etcd.js'
 import { type Leaving, leaveWork } from '../../src/steps/leave.js'
 import { clusterOf, MemberModel, machineOf } from '../etcd/support/model.js'
 
-/** A cluster that no longer has m4 and m5. No member responds to the first question, as during an election. */
+/**
+ * A cluster that no longer has m4 and m5. No member responds to the first question, as during an
+ * election.
+ */
 const electing = (): { model: MemberModel; ctx: StepContext } => {
   const model = new MemberModel(1, 2, 3, 4, 5)
   const access = model.access(clusterOf(1, 2, 3))
@@ -15,10 +18,11 @@ const electing = (): { model: MemberModel; ctx: StepContext } => {
       throw new Error('no leader')
     }
   }
+
   return { model, ctx: access as unknown as StepContext }
 }
 
-it('removes all former members, even if none responds to the first question', async () => {
+it('removes all previous members, even if none responds to the first question', async () => {
   const { model, ctx } = electing()
   await retireEtcd.run(ctx, '')
   expect(model.done).toEqual(['remove m4', 'remove m5'])
@@ -26,16 +30,27 @@ it('removes all former members, even if none responds to the first question', as
 
 it('never stops a machine with a vote because its member could not be found', async () => {
   const { model, ctx } = electing()
-  const work = leaveWork({ machines: [machineOf(4), machineOf(5)] } as unknown as Leaving)['leave/retire']
+  const work = leaveWork({ machines: [machineOf(4), machineOf(5)] } as unknown as Leaving)[
+    'leave/retire'
+  ]
+
   expect(await work?.observe(ctx, 'm4')).toMatchObject({ state: 'todo' })
+
   await work?.run(ctx, 'm4')
   expect(model.done).toEqual(['remove m4'])
 })
 
 it('names a member that no recorded file named, and leaves it alone', async () => {
   const model = new MemberModel(1, 2, 3, 4, 5)
-  const ctx = { ...model.access(clusterOf(1, 2, 3)), knownAddresses: new Set([machineOf(4).address]) } as unknown as StepContext
+  const ctx = {
+    ...model.access(clusterOf(1, 2, 3)),
+    knownAddresses: new Set([machineOf(4).address]),
+  } as unknown as StepContext
+
   await retireEtcd.run(ctx, '')
   expect(model.done).toEqual(['remove m4'])
-  expect(await retireEtcd.observe(ctx, '')).toMatchObject({ state: 'done', edits: [{ of: 'etcd member m5', kept: true }] })
+  expect(await retireEtcd.observe(ctx, '')).toMatchObject({
+    state: 'done',
+    edits: [{ of: 'etcd member m5', kept: true }],
+  })
 })

@@ -5,11 +5,19 @@ import { expect, it, onTestFinished } from 'vitest'
 import { guestScript } from '../../src/machine/guest-script.js'
 import { runProcess } from '../../src/machine/process.js'
 
-it("files of former settings are removed, but not the owner's, nor those that a pod still mounts", async () => {
+it("files of previous settings are removed, but not the owner's, nor those that a pod still mounts", async () => {
   const root = mkdtempSync(join(tmpdir(), 'quorate-parts-'))
   onTestFinished(() => rmSync(root, { recursive: true }))
-  const wanted = ['files/new', 'mounted/api-2/new', 'patches/api-quorate-files.yaml']
-  const stay = [...wanted, 'files/owners', 'patches/api-mine.yaml', 'mounted/scheduler-1/config', 'manifests/scheduler.yaml']
+
+  const desired = ['files/new', 'mounted/api-2/new', 'patches/api-quorate-files.yaml']
+  const stay = [
+    ...desired,
+    'files/owners',
+    'patches/api-mine.yaml',
+    'mounted/scheduler-1/config',
+    'manifests/scheduler.yaml',
+  ]
+
   const go = [
     'files/keys',
     'mounted/api-1/keys',
@@ -17,12 +25,23 @@ it("files of former settings are removed, but not the owner's, nor those that a 
     `records${root}/patches/etcd-quorate-disk.yaml`,
     'marker',
   ]
+
   for (const name of [...stay, ...go]) {
     mkdirSync(dirname(join(root, name)), { recursive: true })
     writeFileSync(join(root, name), `path: ${root}/mounted/scheduler-1\n`)
   }
-  const paths = ['patches', 'files', 'mounted', 'manifests', 'records', 'marker'].map((name) => [name, join(root, name)])
-  const parameters = { ...Object.fromEntries(paths), mark: '-quorate-', wanted: wanted.map((name) => join(root, name)).join('\n') }
+
+  const paths = ['patches', 'files', 'mounted', 'manifests', 'records', 'marker'].map((name) => [
+    name,
+    join(root, name),
+  ])
+
+  const parameters = {
+    ...Object.fromEntries(paths),
+    mark: '-quorate-',
+    wanted: desired.map((name) => join(root, name)).join('\n'),
+  }
+
   await runProcess(['sh', '-c', guestScript('steps/remove-unused-parts.sh', parameters)])
   const left = readdirSync(root, { recursive: true })
   expect([...stay, ...go].filter((name) => left.includes(name))).toEqual(stay)

@@ -21,9 +21,18 @@ const healthy = (change: Partial<EtcdStatus> = {}): EtcdStatus => ({
   ...change,
 })
 
-/** Members with these statuses. An Error is thrown by the request. `quorum`: whether they can agree. */
+/**
+ * Members with these statuses. An Error is thrown by the request. `quorum`: whether they can agree.
+ */
 const contextOf = (statuses: (EtcdStatus | Error)[], { same = false, quorum = true } = {}) => {
-  const members = statuses.map(() => ({ id: 'a', name: 'a', peerUrls: [], clientUrls: [], isLearner: false }))
+  const members = statuses.map(() => ({
+    id: 'a',
+    name: 'a',
+    peerUrls: [],
+    clientUrls: [],
+    isLearner: false,
+  }))
+
   const etcd = statuses.map((status, i) => ({
     machine: `10.0.0.${i + 1}:2379`,
     client: {
@@ -35,6 +44,7 @@ const contextOf = (statuses: (EtcdStatus | Error)[], { same = false, quorum = tr
       },
     } as unknown as EtcdClient,
   }))
+
   return { etcd, usesSameEtcd: same } as unknown as StepContext
 }
 
@@ -44,12 +54,23 @@ const asking = async (...statuses: (EtcdStatus | Error)[]) => {
 }
 
 const down = new TransportError('dial', '10.0.0.2:2379', 'connect ECONNREFUSED', 1)
-const frozen = new TransportError('tls', '10.0.0.2:2379', 'no answer within 4000 ms', 4000, { timedOut: true })
-const rejected = new TransportError('tls', '10.0.0.2:2379', 'self-signed certificate in certificate chain', 9)
+
+const frozen = new TransportError('tls', '10.0.0.2:2379', 'no answer within 4000 ms', 4000, {
+  timedOut: true,
+})
+
+const rejected = new TransportError(
+  'tls',
+  '10.0.0.2:2379',
+  'self-signed certificate in certificate chain',
+  9,
+)
 
 describe("an etcd of the user's own", () => {
   it('is used if every member is suitable', async () => {
-    expect(await asking(healthy(), healthy(), healthy({ version: '3.5.24' }))).toEqual({ state: 'done' })
+    expect(await asking(healthy(), healthy(), healthy({ version: '3.5.24' }))).toEqual({
+      state: 'done',
+    })
   })
 
   it('is rejected before any change', async () => {
@@ -57,22 +78,37 @@ describe("an etcd of the user's own", () => {
       code: 'Q4024',
       data: { endpoint: '10.0.0.2:2379', reason: expect.stringMatching(/self-signed/) },
     })
-    expect(await asking(healthy({ version: '3.4.23' }))).toMatchObject({ code: 'Q4025', data: { version: '3.4.23', minimum: '3.5.24' } })
-    expect(await asking(healthy({ alarms: [{ memberId: 'b', alarm: 'NOSPACE' }] }))).toMatchObject({ code: 'Q4026' })
-    expect(await asking(healthy({ leaderId: '0' }))).toMatchObject({ code: 'Q4027', data: { quorum: 1 } })
+    expect(await asking(healthy({ version: '3.4.23' }))).toMatchObject({
+      code: 'Q4025',
+      data: { version: '3.4.23', minimum: '3.5.24' },
+    })
+    expect(await asking(healthy({ alarms: [{ memberId: 'b', alarm: 'NOSPACE' }] }))).toMatchObject({
+      code: 'Q4026',
+    })
+    expect(await asking(healthy({ leaderId: '0' }))).toMatchObject({
+      code: 'Q4027',
+      data: { quorum: 1 },
+    })
     expect(await asking(healthy(), healthy({ clusterId: 'd' }))).toMatchObject({ code: 'Q4027' })
   })
 
   it('does not prevent a repair while one member is down and the others have a quorum', async () => {
     for (const silent of [down, frozen]) {
       const ctx = contextOf([healthy(), silent, healthy()], { same: true })
-      expect(await checkUserEtcd.observe(ctx, '')).toMatchObject({ state: 'todo', reason: expect.stringContaining('10.0.0.2:2379') })
+      expect(await checkUserEtcd.observe(ctx, '')).toMatchObject({
+        state: 'todo',
+        reason: expect.stringContaining('10.0.0.2:2379'),
+      })
+
       await checkUserEtcd.run(ctx, '')
     }
   })
 
   it('must respond at every endpoint for the first build and after a change of the endpoints', async () => {
-    expect(await asking(healthy(), down, healthy())).toMatchObject({ code: 'Q4024', data: { endpoint: '10.0.0.2:2379' } })
+    expect(await asking(healthy(), down, healthy())).toMatchObject({
+      code: 'Q4024',
+      data: { endpoint: '10.0.0.2:2379' },
+    })
   })
 
   it('needs a quorum, and members that accept the certificate', async () => {
@@ -82,6 +118,7 @@ describe("an etcd of the user's own", () => {
       await expect(checkUserEtcd.run(ctx, '')).rejects.toThrow()
       return seen.state === 'blocked' && seen.problem.code
     }
+
     expect(await codeOf([healthy(), down, down], false)).toBe('Q4027')
     expect(await codeOf([down, down, down])).toBe('Q4024')
     expect(await codeOf([healthy(), rejected, healthy()])).toBe('Q4024')

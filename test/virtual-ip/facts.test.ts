@@ -4,26 +4,46 @@ import { marksOf } from '../../src/cli/draw/marks.js'
 import { parseBalancer } from '../../src/observe/balancer-facts.js'
 import { healthyObserved, voting } from '../check/support/healthy.js'
 
-/** The files are output of guest/virtual-ip/pacemaker/facts.sh on three members with Corosync 3.1.7 and Pacemaker 2.1.5. */
+/**
+ * The files are output of guest/virtual-ip/pacemaker/facts.sh on three members with Corosync 3.1.7
+ * and Pacemaker 2.1.5.
+ */
 const factsOf = (state: string, machine: string, edit = (text: string) => text) => {
-  const text = readFileSync(new URL(`../fixtures/pacemaker-facts/${state}.txt`, import.meta.url), 'utf8')
+  const text = readFileSync(
+    new URL(`../fixtures/pacemaker-facts/${state}.txt`, import.meta.url),
+    'utf8',
+  )
+
   return parseBalancer(voting, machine, `unit active\n${edit(text)}`, []).facts
 }
+
 const all = ['cp-1', 'cp-2', 'cp-3']
 
 describe('a balancer with Pacemaker', () => {
   it('reports its members, and that their traffic is encrypted', () => {
     const vote = { quorate: true, seen: all, members: all, expected: 3 }
-    expect(factsOf('healthy', 'cp-1')).toMatchObject({ standby: 'ready', vote, restrictions: [], encrypted: true })
+    expect(factsOf('healthy', 'cp-1')).toMatchObject({
+      standby: 'ready',
+      vote,
+      restrictions: [],
+      encrypted: true,
+    })
     expect(factsOf('one-stopped', 'cp-1').vote).toEqual({ ...vote, seen: ['cp-1', 'cp-2'] })
-    expect(factsOf('healthy', 'cp-1', (text) => text.replace('= aes256', '= none')).encrypted).toBe(false)
+    expect(factsOf('healthy', 'cp-1', (text) => text.replace('= aes256', '= none')).encrypted).toBe(
+      false,
+    )
   })
 
   it.each([
     ['one-stopped', 'cp-1', true, 'ready'],
     ['restricted', 'cp-1', true, 'ready'],
     ['restricted', 'cp-2', true, 'it is in standby'],
-    ['restricted', 'cp-3', true, 'the constraint cli-ban-quorate-ip-10.99.0.10-on-cp-3 keeps the address away'],
+    [
+      'restricted',
+      'cp-3',
+      true,
+      'the constraint cli-ban-quorate-ip-10.99.0.10-on-cp-3 keeps the address away',
+    ],
     ['maintenance', 'cp-1', true, 'Pacemaker has the option maintenance-mode'],
     ['no-proxy', 'cp-2', true, 'haproxy does not answer its health check'],
     ['frozen-based', 'cp-2', true, 'pacemaker-based is frozen'],
@@ -35,10 +55,25 @@ describe('a balancer with Pacemaker', () => {
   })
 
   it.each([
-    ['a daemon hangs without being stopped', 'asked controller 0', 'asked controller 124', 'Pacemaker does not answer'],
+    [
+      'a daemon hangs without being stopped',
+      'asked controller 0',
+      'asked controller 124',
+      'Pacemaker does not answer',
+    ],
     ['a daemon is missing', /daemon pacemaker-execd .\n/, '', 'pacemaker-execd is not running'],
-    ['a helper has failed', 'quorum-watch.service active', 'quorum-watch.service failed', 'quorate-quorum-watch is failed'],
-    ['the address was deleted', /resource id="quorate-ip-/, 'resource id="other-', 'Pacemaker has no resource for the address'],
+    [
+      'a helper has failed',
+      'quorum-watch.service active',
+      'quorum-watch.service failed',
+      'quorate-quorum-watch is failed',
+    ],
+    [
+      'the address was deleted',
+      /resource id="quorate-ip-/,
+      'resource id="other-',
+      'Pacemaker has no resource for the address',
+    ],
     [
       'a start has failed',
       /migration-threshold=/g,
@@ -46,29 +81,47 @@ describe('a balancer with Pacemaker', () => {
       expect.stringMatching(/has failed on it$/),
     ],
   ])('is not ready if %s', (_, found, replacement, standby) => {
-    expect(factsOf('healthy', 'cp-1', (text) => text.replace(found, replacement)).standby).toEqual(standby)
+    expect(factsOf('healthy', 'cp-1', (text) => text.replace(found, replacement)).standby).toEqual(
+      standby,
+    )
   })
 
   it('names the command that ends each restriction', () => {
-    const undo = (...given: Parameters<typeof factsOf>) => factsOf(...given).restrictions?.map((one) => one.undo)
-    expect(undo('restricted', 'cp-2')).toEqual(['crm_attribute --node cp-2 --name standby --delete'])
-    expect(undo('restricted', 'cp-3')).toEqual(['crm_resource --clear --resource quorate-ip-10.99.0.10'])
+    const undo = (...given: Parameters<typeof factsOf>) =>
+      factsOf(...given).restrictions?.map((restriction) => restriction.undo)
+
+    expect(undo('restricted', 'cp-2')).toEqual([
+      'crm_attribute --node cp-2 --name standby --delete',
+    ])
+    expect(undo('restricted', 'cp-3')).toEqual([
+      'crm_resource --clear --resource quorate-ip-10.99.0.10',
+    ])
     expect(undo('maintenance', 'cp-1')).toEqual(['crm_attribute --name maintenance-mode --delete'])
     expect(undo('no-proxy', 'cp-2')).toEqual([])
-    expect(undo('no-proxy', 'cp-2', (text) => text.replaceAll('quorate-turn-needs-proxy', 'mine'))).toEqual([
-      `cibadmin --delete --xml-text '<rsc_location id="mine"/>'`,
-    ])
+    expect(
+      undo('no-proxy', 'cp-2', (text) => text.replaceAll('quorate-turn-needs-proxy', 'mine')),
+    ).toEqual([`cibadmin --delete --xml-text '<rsc_location id="mine"/>'`])
   })
 
   it('is ready although it is preferred', () => {
-    const preferred = (text: string) => text.replace(/status <ban .*\n/, '').replace(/cli-ban-(.*score=")-/, 'cli-prefer-$1')
-    expect(factsOf('restricted', 'cp-3', preferred)).toMatchObject({ standby: 'ready', restrictions: [{ blocks: false }] })
+    const preferred = (text: string) =>
+      text.replace(/status <ban .*\n/, '').replace(/cli-ban-(.*score=")-/, 'cli-prefer-$1')
+
+    expect(factsOf('restricted', 'cp-3', preferred)).toMatchObject({
+      standby: 'ready',
+      restrictions: [{ blocks: false }],
+    })
   })
 })
 
 it('status marks balancers that do not vote or cannot take over', () => {
   const seen = healthyObserved(voting)
-  const states = [factsOf('healthy', 'cp-1'), factsOf('restricted', 'cp-2'), factsOf('stopped', 'cp-3')]
+  const states = [
+    factsOf('healthy', 'cp-1'),
+    factsOf('restricted', 'cp-2'),
+    factsOf('stopped', 'cp-3'),
+  ]
+
   seen.balancers = states.map((facts, i) => ({ ...facts, machine: `lb-${i + 1}` }))
   expect(seen.balancers.map(({ machine }) => marksOf(voting, seen).machines.get(machine))).toEqual([
     { level: 'good', notes: ['has the virtual IP'] },

@@ -21,9 +21,18 @@ it.each([
   ['stopped', 'cp-3', false],
   ['minority', 'm-3', false],
 ])('the metric of a balancer with Pacemaker: %s on %s is ready: %s', (state, MACHINE, ready) => {
-  const FACTS = readFileSync(new URL(`../fixtures/pacemaker-facts/${state}.txt`, import.meta.url), 'utf8')
-  const { status } = spawnSync('sh', ['-c', recorded + guestFile('virtual-ip/pacemaker/ready.sh')], {
-    env: { PATH: process.env.PATH, FACTS, MACHINE },
-  })
+  const FACTS = readFileSync(
+    new URL(`../fixtures/pacemaker-facts/${state}.txt`, import.meta.url),
+    'utf8',
+  )
+
+  const { status } = spawnSync(
+    'sh',
+    ['-c', recorded + guestFile('virtual-ip/pacemaker/ready.sh')],
+    {
+      env: { PATH: process.env.PATH, FACTS, MACHINE },
+    },
+  )
+
   expect(status).toBe(ready ? 0 : 1)
 })

@@ -6,26 +6,45 @@ import type { Kernel } from './kernel.js'
 import { inNetwork } from './network.js'
 
 /**
- * A machine for a lab has this clone in /srv/quorate/clone and its bundle in /srv/quorate/cache. A second of its clock takes `slowdown` real
- * seconds, so its processor appears this many times faster. The others have only a network card, which is in the namespace that
- * `network` enters.
+ * A machine for a lab has this clone in /srv/quorate/clone and its bundle in /srv/quorate/cache. A
+ * second of its clock takes `slowdown` real seconds, so its CPU appears this many times faster. The
+ * others have only a network card, which is in the namespace that `network` enters.
  */
-export type Machine = { use: 'lab'; slowdown: number } | { use: 'host' | 'worker'; card: number; network?: readonly string[] }
+export type Machine =
+  | { use: 'lab'; slowdown: number }
+  | { use: 'host' | 'worker'; card: number; network?: readonly string[] }
 
 /** Parameters of the kernel. SELinux only warns by default. */
-const securityParameters = [`security=${security}`, ...(security === 'selinux' ? ['selinux=1', 'enforcing=1'] : [])]
+const securityParameters = [
+  `security=${security}`,
+  ...(security === 'selinux' ? ['selinux=1', 'enforcing=1'] : []),
+]
 
 const macOf = (card: number): string => `52:54:00:00:00:0${card}`
 const memoryOf = ({ use }: Machine): string => (use === 'lab' ? '6G' : '4G')
 
-/** Always uses the same single processor, because each system call of a user mode kernel takes eight times as long with more. */
+/**
+ * Always uses the same single CPU, because each system call of a user mode kernel takes eight times
+ * as long with more.
+ */
 const userMode = (kernel: string, dir: string, machine: Machine): string[] => {
   const card = machine.use === 'lab' ? 0 : machine.card
   return [
-    ...['taskset', '-c', String(card % availableParallelism()), kernel, `mem=${memoryOf(machine)}`, 'ncpus=1', 'seccomp=on', 'noreboot'],
+    ...[
+      'taskset',
+      '-c',
+      String(card % availableParallelism()),
+      kernel,
+      `mem=${memoryOf(machine)}`,
+      'ncpus=1',
+      'seccomp=on',
+      'noreboot',
+    ],
     ...[`uml_dir=${dir}/`, 'umid=uml', 'root=/dev/ubda', 'rw', `ubda=${dir}/root`],
     ...['con=null', 'con0=null,fd:2', 'ssl=null', 'ssl0=fd:0,fd:1', ...securityParameters],
-    machine.use === 'lab' ? `ubdb=${dir}/quorate` : `vec0:transport=raw,ifname=card${card},depth=128,gro=0,mac=${macOf(card)}`,
+    machine.use === 'lab'
+      ? `ubdb=${dir}/quorate`
+      : `vec0:transport=raw,ifname=card${card},depth=128,gro=0,mac=${macOf(card)}`,
   ]
 }
 
@@ -48,8 +67,15 @@ const boards = {
   },
 }
 
-const qemu = ({ kind, processor }: Kernel, debian: string, dir: string, machine: Machine): string[] => {
-  if (processor !== 'amd64' && processor !== 'arm64') throw new Error(`virtual machines are amd64 or arm64, not ${processor}`)
+const qemu = (
+  { kind, processor }: Kernel,
+  debian: string,
+  dir: string,
+  machine: Machine,
+): string[] => {
+  if (processor !== 'amd64' && processor !== 'arm64')
+    throw new Error(`virtual machines are amd64 or arm64, not ${processor}`)
+
   const board = boards[processor]
   installPackages(board.package, 'ipxe-qemu')
   return [
@@ -57,23 +83,49 @@ const qemu = ({ kind, processor }: Kernel, debian: string, dir: string, machine:
     ...(kind === 'kvm' ? ['-enable-kvm', '-cpu', 'host'] : ['-cpu', board.model]),
     ...['-smp', '2', '-m', memoryOf(machine), '-display', 'none', '-no-reboot'],
     ...['-kernel', `${debian}.vmlinuz`, '-initrd', `${debian}.initrd.img`, '-append'],
-    [`root=LABEL=root rw console=${board.console} mitigations=off`, ...securityParameters].join(' '),
-    ...['root', ...(machine.use === 'lab' ? ['quorate'] : [])].flatMap((disk) => ['-drive', `file=${dir}/${disk},format=raw,if=virtio`]),
+    [`root=LABEL=root rw console=${board.console} mitigations=off`, ...securityParameters].join(
+      ' ',
+    ),
+    ...['root', ...(machine.use === 'lab' ? ['quorate'] : [])].flatMap((disk) => [
+      '-drive',
+      `file=${dir}/${disk},format=raw,if=virtio`,
+    ]),
     '-nic',
-    machine.use === 'lab' ? 'none' : `tap,ifname=card${machine.card},script=no,downscript=no,model=virtio,mac=${macOf(machine.card)}`,
+    machine.use === 'lab'
+      ? 'none'
+      : `tap,ifname=card${machine.card},script=no,downscript=no,model=virtio,mac=${macOf(machine.card)}`,
   ]
 }
 
 const slowClock = (slowdown: number, dir: string): string[] => {
   if (slowdown === 1) return []
+
   installPackages('gcc', 'libc6-dev')
   const library = `${dir}/slow-clock.so`
-  execFileSync('gcc', ['-shared', '-fPIC', '-O2', `-DSLOWDOWN=${slowdown}`, '-o', library, packageFile('test/vm/slow-clock.c')])
+  execFileSync('gcc', [
+    '-shared',
+    '-fPIC',
+    '-O2',
+    `-DSLOWDOWN=${slowdown}`,
+    '-o',
+    library,
+    packageFile('test/vm/slow-clock.c'),
+  ])
+
   return ['env', `LD_PRELOAD=${library}`]
 }
 
-/** The command that runs a machine whose disks are in `dir`. `debian` is the result of `debianDisk`. */
-export const machineCommand = (kernel: Kernel, debian: string, dir: string, machine: Machine): string[] => [
+/**
+ * The command that runs a machine whose disks are in `dir`. `debian` is the result of `debianDisk`.
+ */
+export const machineCommand = (
+  kernel: Kernel,
+  debian: string,
+  dir: string,
+  machine: Machine,
+): string[] => [
   ...(machine.use === 'lab' ? slowClock(machine.slowdown, dir) : (machine.network ?? inNetwork)),
-  ...(kernel.kind === 'user-mode' ? userMode(kernel.path, dir, machine) : qemu(kernel, debian, dir, machine)),
+  ...(kernel.kind === 'user-mode'
+    ? userMode(kernel.path, dir, machine)
+    : qemu(kernel, debian, dir, machine)),
 ]

@@ -1,8 +1,11 @@
 import { afterAll, beforeAll } from 'vitest'
 import type { Kernel } from './kernel.js'
-import { type Answer, startMachine, type VirtualMachine } from './machine.js'
+import { type Response, startMachine, type VirtualMachine } from './machine.js'
 
-/** What typical computers have: swap, a firewall that neither accepts nor forwards packets, and Docker with a container that serves a page. */
+/**
+ * What typical computers have: swap, a firewall that neither accepts nor forwards packets, and
+ * Docker with a container that serves a page.
+ */
 const ordinary = `set -e
 fallocate -l 512M /srv/quorate/swap; chmod 600 /srv/quorate/swap; mkswap /srv/quorate/swap >/dev/null; swapon /srv/quorate/swap
 nft 'table inet owner { chain input { type filter hook input priority 0; policy drop; iif lo accept; ct state established accept; }; }'
@@ -14,28 +17,35 @@ iptables -P FORWARD DROP
 
 export interface Computer {
   /** Runs a script in the clone of the computer. */
-  attempt(script: string): Promise<Answer>
+  attempt(script: string): Promise<Response>
   /** Also prints the script and its output, and throws if it fails. */
   sh(script: string): Promise<string>
 }
 
 /** Starts an ordinary Linux computer for the tests of a suite, and removes it after them. */
-export const ordinaryComputer = (kernel: Kernel | undefined, slowdowns: Record<Kernel['kind'], number>): Computer => {
+export const ordinaryComputer = (
+  kernel: Kernel | undefined,
+  slowdowns: Record<Kernel['kind'], number>,
+): Computer => {
   let vm: VirtualMachine
-  const attempt = (script: string): Promise<Answer> =>
+
+  const attempt = (script: string): Promise<Response> =>
     vm.sh(`cd /srv/quorate/clone
 export QUORATE_REGISTRIES=localhost QUORATE_NO_BUILD=1 QUORATE_CACHE=/srv/quorate/cache QUORATE_STATE=/srv/quorate/state PATH=$PWD/.quorate/node/bin:$PATH
 ${script}`)
+
   const sh = async (script: string): Promise<string> => {
     const { exit, output } = await attempt(script)
     console.log(`$ ${script.trim()}\n${output}`)
     if (exit !== 0) throw new Error(`exit status ${exit}: ${script}\n${output}`)
     return output
   }
+
   beforeAll(async () => {
     if (kernel) vm = await startMachine(kernel, { use: 'lab', slowdown: slowdowns[kernel.kind] })
     await sh(ordinary)
   })
   afterAll(() => vm?.remove())
+
   return { attempt, sh }
 }

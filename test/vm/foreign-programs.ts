@@ -19,27 +19,51 @@ mmdebstrap --quiet --variant=extract --architectures="$2" --include=nftables,con
 tar -cf "$1.tar" -C "$1" --exclude=./usr/share --exclude=./usr/include --exclude=./var --exclude='*.a' .`
 
 /**
- * The programs of a worker with the other processor type, for a mirror. The first call on a computer compiles them, which takes as long as
- * a bundle. The servers of the control plane stay those of `own`, because no worker starts them.
+ * The programs of a worker with the other architecture, for a mirror. The first call on a computer
+ * compiles them, which takes as long as a bundle. The servers of the control plane stay those of
+ * `own`, because no worker starts them.
  */
 export const foreignPrograms = async (own: Bundle) => {
   const { kubernetesVersion } = own
-  await installPackages('mmdebstrap', `gcc-${triplet.replace('_', '-')}`, `libc6-dev-${otherProcessor}-cross`)
+  await installPackages(
+    'mmdebstrap',
+    `gcc-${triplet.replace('_', '-')}`,
+    `libc6-dev-${otherProcessor}-cross`,
+  )
+
   const debian = await testCache.produce(`debian-${otherProcessor}`, async (out) => {
-    await runProcess(contained(['sh', '-ec', unpackDebian, 'sh', join(out, 'root'), otherProcessor], { alone: true }), {
-      timeoutMs: 1_800_000,
-    })
+    await runProcess(
+      contained(['sh', '-ec', unpackDebian, 'sh', join(out, 'root'), otherProcessor], {
+        alone: true,
+      }),
+      {
+        timeoutMs: 1_800_000,
+      },
+    )
   })
-  const pause = await testCache.produce(`pause-${otherProcessor}`, (out) => makePause(out, undefined, `${triplet}-gcc`))
+
+  const pause = await testCache.produce(`pause-${otherProcessor}`, (out) =>
+    makePause(out, undefined, `${triplet}-gcc`),
+  )
+
   const modules = (await pinsOf({ kubernetesVersion })).modules.map((pin) => ({
     ...pin,
     processor: otherProcessor,
     programs: pin.programs.filter(({ as }) => !servers.includes(as)),
   }))
+
   vi.stubEnv('CC', `${triplet}-gcc`)
   vi.stubEnv('CGO_CFLAGS', `-O2 -idirafter ${debian}/root/usr/include`)
   vi.stubEnv('CGO_LDFLAGS', `-L${debian}/root/usr/lib/${triplet}`)
-  const compiled = await programsFromModules(testCache, pinsDir, modules, () => undefined, {}).finally(() => vi.unstubAllEnvs())
+
+  const compiled = await programsFromModules(
+    testCache,
+    pinsDir,
+    modules,
+    () => undefined,
+    {},
+  ).finally(() => vi.unstubAllEnvs())
+
   return {
     kubernetesVersion,
     processor: otherProcessor,

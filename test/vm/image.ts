@@ -10,27 +10,61 @@ import { packageFile } from '../../src/package.js'
 import type { Kernel } from './kernel.js'
 
 const run = (script: string, args: readonly string[]): void => {
-  execFileSync('sh', ['-ec', script, 'sh', ...args], { stdio: ['ignore', 'inherit', 'inherit'], timeout: 3_600_000 })
+  execFileSync('sh', ['-ec', script, 'sh', ...args], {
+    stdio: ['ignore', 'inherit', 'inherit'],
+    timeout: 3_600_000,
+  })
 }
 
 /** Installs Debian packages on this computer. */
-export const installPackages = (...packages: string[]): void => run('"$@"', [packageFile('scripts/install-packages'), ...packages])
+export const installPackages = (...packages: string[]): void =>
+  run('"$@"', [packageFile('scripts/install-packages'), ...packages])
 
-/** The Debian release of the machines, and the security module of their kernel: apparmor, as in Debian, or selinux. */
+/**
+ * The Debian release of the machines, and the security module of their kernel: apparmor, as in
+ * Debian, or selinux.
+ */
 const release = process.env.QUORATE_VM_DEBIAN ?? 'trixie'
 export const security = process.env.QUORATE_VM_SECURITY ?? 'apparmor'
 const selinux = security === 'selinux' ? ['selinux-basics', 'selinux-policy-default'] : []
 
 /** Debian installs AppArmor by default. */
-const system = ['systemd-sysv', 'dbus', 'udev', 'kmod', 'iproute2', 'procps', 'nftables', 'apparmor', ...selinux]
+const system = [
+  'systemd-sysv',
+  'dbus',
+  'udev',
+  'kmod',
+  'iproute2',
+  'procps',
+  'nftables',
+  'apparmor',
+  ...selinux,
+]
 
-/** The Node of Debian 12 is too old. There, the clone gets that of this computer, as if it had downloaded it. */
+/**
+ * The Node of Debian 12 is too old. There, the clone gets that of this computer, as if it had
+ * downloaded it.
+ */
 const hasNode = release !== 'bookworm'
 const docker = ['docker.io', 'busybox-static', ...(release === 'bookworm' ? [] : ['docker-cli'])]
 
-/** What a machine is for. It has no network to install packages from, so its disk contains those that quorate would install. */
+/**
+ * What a machine is for. It has no network to install packages from, so its disk contains those
+ * that quorate would install.
+ */
 export type Use = keyof typeof packagesFor
-const ofNodes = ['openssh-server', 'ca-certificates', 'haproxy', 'iptables', 'conntrack', 'socat', 'ethtool', 'curl']
+
+const ofNodes = [
+  'openssh-server',
+  'ca-certificates',
+  'haproxy',
+  'iptables',
+  'conntrack',
+  'socat',
+  'ethtool',
+  'curl',
+]
+
 const packagesFor = {
   lab: ['systemd-container', 'openssh-client', ...(hasNode ? ['nodejs'] : []), ...docker],
   worker: ofNodes,
@@ -69,7 +103,10 @@ mkfs.ext4 -q -L root -d "$root" "$1.new"
 rm -rf "$root"
 `
 
-/** Lets this computer run the programs of another processor type until the script ends, unless it already does. */
+/**
+ * Lets this computer run the programs of another architecture until the script ends, unless it
+ * already does.
+ */
 const emulating = (processor: string): string => `
 name=qemu-${processor === 'arm64' ? 'aarch64' : 'x86_64'} formats=/proc/sys/fs/binfmt_misc undo=
 trap 'eval "$undo"' EXIT
@@ -77,19 +114,38 @@ if [ ! -e $formats/register ]; then mount -t binfmt_misc none $formats; undo="um
 if [ ! -e $formats/$name ]; then cat /usr/lib/binfmt.d/$name.conf >$formats/register; undo="echo -1 >$formats/$name; $undo"; fi
 `
 
-/** The disk with Debian, created once. Returns its path without the extension; its kernel, if it has one, is next to it. */
+/**
+ * The disk with Debian, created once. Returns its path without the extension; its kernel, if it has
+ * one, is next to it.
+ */
 export const debianDisk = (use: Use, { kind, processor }: Kernel): string => {
   const console = packageFile('test/vm/console.sh')
   const kernel = kind === 'user-mode' ? [] : [`linux-image-cloud-${processor}`, 'initramfs-tools']
   const include = [...system, ...packagesFor[use], ...kernel].join(',')
-  const key = createHash('sha256').update(makeDebian).update(include).update(readFileSync(console)).digest('hex').slice(0, 12)
+
+  const key = createHash('sha256')
+    .update(makeDebian)
+    .update(include)
+    .update(readFileSync(console))
+    .digest('hex')
+    .slice(0, 12)
+
   const dir = packageFile('.quorate/vm')
   const disk = join(dir, `${release}-${key}`)
   if (existsSync(`${disk}.raw`)) return disk
+
   mkdirSync(dir, { recursive: true })
   const isForeign = processor !== ownProcessor()
   installPackages('mmdebstrap', ...(isForeign ? ['arch-test', 'qemu-user-static'] : []))
-  run((isForeign ? emulating(processor) : '') + makeDebian, [disk, include, console, release, processor])
+
+  run((isForeign ? emulating(processor) : '') + makeDebian, [
+    disk,
+    include,
+    console,
+    release,
+    processor,
+  ])
+
   renameSync(`${disk}.new`, `${disk}.raw`)
   return disk
 }
@@ -110,21 +166,34 @@ mkfs.ext4 -q -L quorate -d "$1.files" "$1"
 rm -rf "$1.files"
 `
 
-/** A cache with the bundle for this processor, and the paths in it that a lab needs. */
+/** A cache with the bundle for this CPU, and the paths in it that a lab needs. */
 const bundleFiles = async (processor: string): Promise<[cache: string, paths: string]> => {
   if (processor !== ownProcessor()) {
     const cache = process.env.QUORATE_VM_CACHE
-    if (!cache) throw new Error(`the bundle is missing: set QUORATE_VM_CACHE to a copy of ~/.cache/quorate from an ${processor} computer`)
+    if (!cache)
+      throw new Error(
+        `the bundle is missing: set QUORATE_VM_CACHE to a copy of ~/.cache/quorate from an ${processor} computer`,
+      )
+
     return [cache, 'ready-* objects/*']
   }
-  const wanted = { kubernetesVersion: defaults.kubernetesVersion }
-  const bundle = await findBundle(wanted)
+
+  const desired = { kubernetesVersion: defaults.kubernetesVersion }
+  const bundle = await findBundle(desired)
   if (!bundle) throw new Error('the bundle is missing: ./quorate bundle build')
-  const paths = [readyName(await readyKey(wanted), bundle.source), ...Object.keys(bundle.objects).map((label) => `objects/${label}`)]
+
+  const paths = [
+    readyName(await readyKey(desired), bundle.source),
+    ...Object.keys(bundle.objects).map((label) => `objects/${label}`),
+  ]
+
   return [cacheRoot(), paths.join(' ')]
 }
 
-/** Creates a disk with this clone and its bundle. The lab uses the same disk, so that images are hard links there, too. */
+/**
+ * Creates a disk with this clone and its bundle. The lab uses the same disk, so that images are
+ * hard links there, too.
+ */
 export const quorateDisk = async (path: string, processor: string): Promise<void> => {
   rmSync(path, { force: true })
   const [cache, paths] = await bundleFiles(processor)

@@ -4,27 +4,49 @@ import { resolve } from 'node:path'
 import { ownProcessor } from '../../src/base/processor.js'
 import { packageFile } from '../../src/package.js'
 
-/** What runs a virtual machine: a user mode kernel, or QEMU with the kernel of Debian, with hardware support or as an emulator. */
-export type Kernel = { processor: string } & ({ kind: 'user-mode'; path: string } | { kind: 'kvm' | 'emulated' })
+/**
+ * What runs a virtual machine: a user mode kernel, or QEMU with the kernel of Debian, with hardware
+ * support or as an emulator.
+ */
+export type Kernel = { processor: string } & (
+  | { kind: 'user-mode'; path: string }
+  | { kind: 'kvm' | 'emulated' }
+)
 
-/** Some virtual machines have a /dev/kvm without the support of the processor. It runs only kernels that were built for it. */
+/**
+ * Some virtual machines have a /dev/kvm without the support of the CPU. It runs only kernels that
+ * were built for it.
+ */
 const hasKvm = (): boolean =>
-  existsSync('/dev/kvm') && (ownProcessor() !== 'amd64' || /^flags.* (vmx|svm)\b/m.test(readFileSync('/proc/cpuinfo', 'utf8')))
+  existsSync('/dev/kvm') &&
+  (ownProcessor() !== 'amd64' ||
+    /^flags.* (vmx|svm)\b/m.test(readFileSync('/proc/cpuinfo', 'utf8')))
 
-const hasQemu = (): boolean => existsSync(`/usr/bin/qemu-system-${ownProcessor() === 'amd64' ? 'x86_64' : 'aarch64'}`)
+const hasQemu = (): boolean =>
+  existsSync(`/usr/bin/qemu-system-${ownProcessor() === 'amd64' ? 'x86_64' : 'aarch64'}`)
 
-/** $QUORATE_VM_EMULATE, $QUORATE_VM_KERNEL, QEMU with KVM, or the result of scripts/build-vm-kernel. Undefined if none is available. */
+/**
+ * $QUORATE_VM_EMULATE, $QUORATE_VM_KERNEL, QEMU with KVM, or the result of scripts/build-vm-kernel.
+ * Undefined if none is available.
+ */
 export const findKernel = (): Kernel | undefined => {
   const { QUORATE_VM_EMULATE: emulated, QUORATE_VM_KERNEL: named } = process.env
   if (emulated) return { kind: 'emulated', processor: emulated }
+
   const processor = ownProcessor()
   if (!named && hasKvm() && hasQemu()) return { kind: 'kvm', processor }
+
   const path = resolve(packageFile('.'), named || '.quorate/vm/linux')
   return named || existsSync(path) ? { kind: 'user-mode', processor, path } : undefined
 }
 
 /** Builds a user mode kernel if there is no other. */
 export const ensureKernel = (): Kernel | undefined => {
-  if (!findKernel()) execFileSync(packageFile('scripts/build-vm-kernel'), { stdio: ['ignore', 'inherit', 'inherit'], timeout: 3_600_000 })
+  if (!findKernel())
+    execFileSync(packageFile('scripts/build-vm-kernel'), {
+      stdio: ['ignore', 'inherit', 'inherit'],
+      timeout: 3_600_000,
+    })
+
   return findKernel()
 }

@@ -4,16 +4,27 @@ import { findKernel } from './kernel.js'
 import { denials } from './machine.js'
 
 const kernel = findKernel()
-if (!kernel) console.log('skipped: no kernel for virtual machines (install QEMU on a computer with KVM, or run scripts/build-vm-kernel)')
 
-/** What a lab must not change: the page of the owner's container, the firewall, and kernel settings that a kubelet or Debian would set. */
+if (!kernel)
+  console.log(
+    'skipped: no kernel for virtual machines (install QEMU on a computer with KVM, or run scripts/build-vm-kernel)',
+  )
+
+/**
+ * What a lab must not change: the page of the owner's container, the firewall, and kernel settings
+ * that a kubelet or Debian would set.
+ */
 const ownersState = `busybox wget -qO- http://127.0.0.1:8080/ && nft -s list ruleset 2>/dev/null | sha256sum
 sysctl kernel.panic kernel.panic_on_oops vm.overcommit_memory fs.protected_regular`
 
 describe.skipIf(!kernel)('a lab on a computer with systemd and cgroup v2', () => {
   const { attempt, sh } = ordinaryComputer(kernel, { kvm: 1, 'user-mode': 5, emulated: 10 })
-  const power = (verb: 'freeze' | 'thaw' | 'powerOff', machine: string) => sh(`node test/vm/power.mjs single ${verb} ${machine}`)
-  const answers = async (machine: string) => (await attempt(`timeout 5 ./quorate ssh --file single ${machine} true`)).exit === 0
+  const power = (verb: 'freeze' | 'thaw' | 'powerOff', machine: string) =>
+    sh(`node test/vm/power.mjs single ${verb} ${machine}`)
+
+  const answers = async (machine: string) =>
+    (await attempt(`timeout 5 ./quorate ssh --file single ${machine} true`)).exit === 0
+
   /** Everything that a lab could leave behind. */
   const traces = () =>
     sh(`find /run/netns /run/systemd/nspawn/* /run/systemd/transient /srv/quorate/state/labs -mindepth 1 2>/dev/null
@@ -28,8 +39,12 @@ find /sys/fs/cgroup -name 'quorate?s*'; pgrep -af 'nspawn|relay-main|kubelet'; t
   })
 
   it('starts with swap, a firewall and Docker', async () => {
-    expect(await sh('cat /proc/1/comm; stat -f -c %T /sys/fs/cgroup; swapon --show=NAME --noheadings')).toMatch(/^systemd\ncgroup2fs\n\S+/)
-    expect(await sh('./quorate up examples/single.yaml --plain')).toMatch(/(\d+) of \1 necessary checks pass/)
+    expect(
+      await sh('cat /proc/1/comm; stat -f -c %T /sys/fs/cgroup; swapon --show=NAME --noheadings'),
+    ).toMatch(/^systemd\ncgroup2fs\n\S+/)
+    expect(await sh('./quorate up examples/single.yaml --plain')).toMatch(
+      /(\d+) of \1 necessary checks pass/,
+    )
   })
 
   it('does not affect the computer', async () => {
@@ -48,6 +63,7 @@ find /sys/fs/cgroup -name 'quorate?s*'; pgrep -af 'nspawn|relay-main|kubelet'; t
     await sh('./quorate ssh --file single w-1 "echo kept > /root/kept; sync"')
     await power('powerOff', 'w-1')
     expect(await answers('w-1')).toBe(false)
+
     await sh('./quorate up examples/single.yaml --plain')
     expect(await sh('./quorate ssh --file single w-1 cat /root/kept')).toBe('kept\n')
   })

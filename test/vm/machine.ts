@@ -6,7 +6,7 @@ import { type Machine, machineCommand } from './command.js'
 import { debianDisk, quorateDisk, security } from './image.js'
 import type { Kernel } from './kernel.js'
 
-export interface Answer {
+export interface Response {
   exit: number
   output: string
 }
@@ -14,14 +14,14 @@ export interface Answer {
 /** A virtual machine with Debian, systemd and cgroup v2. */
 export interface VirtualMachine {
   /** Runs a shell script as root and waits for its end. */
-  sh(script: string): Promise<Answer>
+  sh(script: string): Promise<Response>
   /** Ends the machine and removes its disks. */
   remove(): Promise<void>
 }
 
 /**
- * In a user mode kernel, each page of a process can be a memory mapping of this computer. Above the limit, an API server only handles page
- * faults.
+ * In a user mode kernel, each page of a process can be a memory mapping of this computer. Above the
+ * limit, an API server only handles page faults.
  */
 const raiseMappings = (): void => {
   const path = '/proc/sys/vm/max_map_count'
@@ -29,8 +29,8 @@ const raiseMappings = (): void => {
 }
 
 /**
- * A host runs in real time on one slow processor, and preflight says so. With the profile `fast`, its controller manager loses its lease at
- * every start.
+ * A host runs in real time on one slow CPU, and preflight says so. With the profile `fast`, its
+ * controller manager loses its lease at every start.
  */
 export const hostTiming = 'wide-area'
 
@@ -44,6 +44,7 @@ const prepare = async (kernel: Kernel, machine: Machine, dir: string): Promise<s
   execFileSync('cp', ['--sparse=always', '--reflink=auto', `${debian}.raw`, `${dir}/root`])
   if (machine.use === 'lab') await quorateDisk(`${dir}/quorate`, kernel.processor)
   if (kernel.kind === 'user-mode') raiseMappings()
+
   return argv
 }
 
@@ -53,27 +54,37 @@ export const startMachine = async (kernel: Kernel, machine: Machine): Promise<Vi
     rmSync(dir, { recursive: true, force: true })
     throw error
   })
+
   // The kernel ends it if the tests are killed.
   const child = spawn('setpriv', ['--pdeathsig', 'KILL', ...argv], {
     stdio: ['pipe', 'pipe', openSync(`${dir}/console.log`, 'w')],
     detached: true,
     env: { ...process.env, TMPDIR: existsSync('/dev/shm') ? '/dev/shm' : tmpdir() },
   })
+
   const lines = linesOf(child, () => readFileSync(`${dir}/console.log`, 'utf8').slice(-2000))
+
   const remove = async (): Promise<void> => {
-    const ended = child.exitCode === null && child.signalCode === null ? new Promise((done) => child.once('exit', done)) : undefined
+    const ended =
+      child.exitCode === null && child.signalCode === null
+        ? new Promise((done) => child.once('exit', done))
+        : undefined
+
     try {
       process.kill(-(child.pid ?? Number.NaN), 'SIGKILL')
     } catch {
       // The machine has already ended.
     }
+
     await ended
     rmSync(dir, { recursive: true, force: true })
   }
+
   const timer = setTimeout(() => child.kill('SIGKILL'), bootMs)
   try {
     while ((await lines()) !== 'ready');
-    // The machine has opened its disks. Without their names, tests that are killed leave none behind.
+    // The machine has opened its disks. Without their names, tests that are killed leave none
+    // behind.
     for (const disk of ['root', 'quorate']) rmSync(`${dir}/${disk}`, { force: true })
   } catch (error) {
     await remove()
@@ -81,25 +92,34 @@ export const startMachine = async (kernel: Kernel, machine: Machine): Promise<Vi
   } finally {
     clearTimeout(timer)
   }
-  const sh = async (script: string): Promise<Answer> => {
+
+  const sh = async (script: string): Promise<Response> => {
     child.stdin?.write(`${Buffer.from(script).toString('base64')}\n`)
     const [exit, output = ''] = (await lines()).split(' ')
     return { exit: Number(exit), output: Buffer.from(output, 'base64').toString('utf8') }
   }
+
   const { output: modules } = await sh('cat /sys/kernel/security/lsm')
   if (!modules.includes(security)) {
     await remove()
     throw new Error(`the kernel does not use ${security}: ${modules}`)
   }
+
   return { sh, remove }
 }
 
 /** Shows what AppArmor or SELinux has denied. */
 export const denials = `journalctl --output=cat | grep -E 'apparmor="DENIED"|avc: +denied' || true`
 
-/** Returns the machine's responses line by line. Rejects with the end of its console output if the machine ends. */
+/**
+ * Returns the machine's responses line by line. Rejects with the end of its console output if the
+ * machine ends.
+ */
 const linesOf = (child: ChildProcess, console: () => string): (() => Promise<string>) => {
-  const input = createInterface({ input: child.stdout as NodeJS.ReadableStream })[Symbol.asyncIterator]()
+  const input = createInterface({ input: child.stdout as NodeJS.ReadableStream })[
+    Symbol.asyncIterator
+  ]()
+
   return async () => {
     const next = await input.next()
     if (next.done) throw new Error(`the virtual machine has ended; its console:\n${console()}`)

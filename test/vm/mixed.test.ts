@@ -19,7 +19,9 @@ import { foreignPrograms } from './foreign-programs.js'
 import { startMachine, type VirtualMachine } from './machine.js'
 import { asHost, kubectl } from './single-host.js'
 
-/** An emulated worker with the other processor type joins a cluster. Each test needs the one before. */
+/**
+ * An emulated worker with the other architecture joins a cluster. Each test needs the one before.
+ */
 const name = 't-mixed'
 const address = '10.99.0.31'
 const machines = [machine('cp-1', 21, ['control-plane', 'etcd', 'worker', 'balancer'])]
@@ -28,29 +30,60 @@ const lab = openLab({ ...machinesOnly(name, 0, '10.99.0.0/24'), machines }, root
 let laptop: Awaited<ReturnType<typeof openLaptop>>
 let worker: VirtualMachine
 
-const get = async (args: string) => (await lab.fleet.machine('cp-1').sh(`${kubectl} get ${args}`)).stdout
+const get = async (args: string) =>
+  (await lab.fleet.machine('cp-1').sh(`${kubectl} get ${args}`)).stdout
+
 const slowly = { timeout: 900_000, interval: 5000 }
 
 beforeAll(async () => {
-  const bundle = await ensureBundle({ kubernetesVersion: defaults.kubernetesVersion, source: 'auto', emit: () => undefined })
+  const bundle = await ensureBundle({
+    kubernetesVersion: defaults.kubernetesVersion,
+    source: 'auto',
+    emit: () => undefined,
+  })
+
   const foreign = await foreignPrograms(bundle)
   const empty = join(root, 'empty')
   mkdirSync(empty)
   await lab.prepare(undefined, { pulls: false })
-  await lab.boot('cp-1', { ...(await labImage()), layer: empty, containerd: empty, digest: 'nothing' })
+
+  await lab.boot('cp-1', {
+    ...(await labImage()),
+    layer: empty,
+    containerd: empty,
+    digest: 'nothing',
+  })
+
   const network = inNamespace(lab.paths)
   const card = `ip tuntap add card1 mode tap; ip link set card1 master ${lab.paths.bridge} up`
   execFileSync(network[0], [...network.slice(1), 'sh', '-ec', card])
   laptop = await openLaptop(lab.paths, bundle, {}, [foreign])
-  const spec = { endpoint: { address: '10.99.0.10' }, timing: 'wide-area', ssh: laptop.ssh, machines }
-  writeFileSync(laptop.at('cluster.yaml'), stringify({ apiVersion: 'quorate.dev/v1alpha1', kind: 'Cluster', metadata: { name }, spec }))
+
+  const spec = {
+    endpoint: { address: '10.99.0.10' },
+    timing: 'wide-area',
+    ssh: laptop.ssh,
+    machines,
+  }
+
+  writeFileSync(
+    laptop.at('cluster.yaml'),
+    stringify({ apiVersion: 'quorate.dev/v1alpha1', kind: 'Cluster', metadata: { name }, spec }),
+  )
   execFileSync('chown', ['--reference', laptop.at('key'), laptop.at('cluster.yaml')])
+
   const start = async () => {
-    worker = await startMachine({ kind: 'emulated', processor: otherProcessor }, { use: 'worker', card: 1, network })
+    worker = await startMachine(
+      { kind: 'emulated', processor: otherProcessor },
+      { use: 'worker', card: 1, network },
+    )
+
     const { exit, output } = await worker.sh(asHost('w-1', address, `${lab.paths.identity}.pub`))
     expect(exit, output).toBe(0)
+
     appendFileSync(laptop.ssh.knownHostsFile, `${address} ${output.trim()}\n`)
   }
+
   const [{ exit, err }] = await Promise.all([laptop.run(['apply', 'cluster.yaml']), start()])
   expect(exit, err).toBe(0)
 })
@@ -63,31 +96,47 @@ afterAll(async () => {
 })
 
 it('machine add gives the worker its own programs and images', async () => {
-  // An emulator is too slow for the deadlines of the checks that use SSH. So the command is stopped when its last checks begin.
+  // An emulator is too slow for the deadlines of the checks that use SSH. So the command is stopped
+  // when its last checks begin.
   const done: string[] = []
-  const { err } = await laptop.run(['machine', 'add', `w-1=${address}`, '--file', 'cluster.yaml', '-o', 'events'], {
-    limitMs: 3_600_000,
-    onEvent: (event, { pid }) => {
-      if (event.type === 'step.done' && event.changed) done.push(event.step)
-      if (event.type === 'step.started' && event.step === 'claims/hold') process.kill(pid, 'SIGINT')
+  const { err } = await laptop.run(
+    ['machine', 'add', `w-1=${address}`, '--file', 'cluster.yaml', '-o', 'events'],
+    {
+      limitMs: 3_600_000,
+      onEvent: (event, { pid }) => {
+        if (event.type === 'step.done' && event.changed) done.push(event.step)
+        if (event.type === 'step.started' && event.step === 'claims/hold')
+          process.kill(pid, 'SIGINT')
+      },
     },
-  })
+  )
+
   expect(done, err).toContain('worker/start/w-1')
+
   const processors = () => get(`nodes -o jsonpath='{.items[*].status.nodeInfo.architecture}'`)
   await expect.poll(processors, slowly).toBe(`${ownProcessor()} ${otherProcessor}`)
 })
 
 it('pods of both types reach each other, a Service and the API by its name', async () => {
-  const pods = async () => JSON.parse(await get('pods --all-namespaces -o json')).items.map(podFactsOf)
-  const readyOnWorker = async () => (await pods()).flatMap(({ name, node, ready }) => (node === 'w-1' && ready ? [name.split('-')[0]] : []))
+  const pods = async () =>
+    JSON.parse(await get('pods --all-namespaces -o json')).items.map(podFactsOf)
+
+  const readyOnWorker = async () =>
+    (await pods()).flatMap(({ name, node, ready }) =>
+      node === 'w-1' && ready ? [name.split('-')[0]] : [],
+    )
+
   await expect.poll(readyOnWorker, slowly).toEqual(['coredns', 'kube', 'probe'])
+
   const probes = (await pods()).filter(isProbe)
   expect(probes).toHaveLength(2)
+
   for (const [from, to] of [probes, probes.toReversed()]) {
     const dial = (host: string, port: number) => () =>
       get(
         `--raw '/api/v1/namespaces/${from.namespace}/pods/${from.name}:${probePort}/proxy/dial?request=hostname&host=${host}&port=${port}'`,
       )
+
     await expect.poll(dial(to.ip, probePort), slowly).toContain(`"responses":["${to.name}"]`)
     await expect.poll(dial(`${probeName}.${from.namespace}`, 80), slowly).toContain(to.name)
     await expect.poll(dial('kubernetes.default', 443), slowly).toContain('HTTPS server')

@@ -9,25 +9,33 @@ const policy = {
   apiVersion: 'networking.k8s.io/v1',
   kind: 'NetworkPolicy',
   metadata: { name: 'only-friends' },
-  spec: { podSelector: { matchLabels: { run: 'server' } }, ingress: [{ from: [{ podSelector: { matchLabels: { run: 'friend' } } }] }] },
+  spec: {
+    podSelector: { matchLabels: { run: 'server' } },
+    ingress: [{ from: [{ podSelector: { matchLabels: { run: 'friend' } } }] }],
+  },
 }
 
-describe.skipIf(!kernel || kernel.kind === 'emulated')('addons.networkPolicies on a hardened host', () => {
-  const { sh, ...host } = singleHost(kernel, 'network-policies')
-  let server: string
-  const run = (networkPolicies: boolean, verb: string, ...args: string[]) =>
-    host.run({ security: { profile: 'hardened' }, addons: { networkPolicies } }, verb, ...args)
-  /** What the server answers to a pod. Status 28 of curl is a timeout. */
-  const answerTo = (pod: string): Promise<string> =>
-    sh(`nsenter --net -t $(pgrep -f '^/agnhost netexec --http-port=${{ friend: 8081, stranger: 8082 }[pod]}') \
-curl -s -m 5 http://${server}:8080/hostname || echo "status $?"`)
-  const answers = async () => [await answerTo('friend'), await answerTo('stranger')]
-  const enforced = ['server', 'status 28']
-  const soon = { timeout: 240_000, interval: 1000 }
+describe.skipIf(!kernel || kernel.kind === 'emulated')(
+  'addons.networkPolicies on a hardened host',
+  () => {
+    const { sh, ...host } = singleHost(kernel, 'network-policies')
+    let server: string
+    const run = (networkPolicies: boolean, verb: string, ...args: string[]) =>
+      host.run({ security: { profile: 'hardened' }, addons: { networkPolicies } }, verb, ...args)
 
-  beforeAll(async () => {
-    expect((await run(false, 'apply')).exit).toBe(0)
-    server = await sh(`set -e
+    /** What the server answers to a pod. Status 28 of curl is a timeout. */
+    const answerTo = (pod: string): Promise<string> =>
+      sh(`nsenter --net -t $(pgrep -f '^/agnhost netexec --http-port=${{ friend: 8081, stranger: 8082 }[pod]}') \
+curl -s -m 5 http://${server}:8080/hostname || echo "status $?"`)
+
+    const answers = async () => [await answerTo('friend'), await answerTo('stranger')]
+    const enforced = ['server', 'status 28']
+    const soon = { timeout: 240_000, interval: 1000 }
+
+    beforeAll(async () => {
+      expect((await run(false, 'apply')).exit).toBe(0)
+
+      server = await sh(`set -e
 image=$(ctr -n k8s.io images ls -q | grep -m1 'agnhost:')
 port=8080
 for pod in server friend stranger; do
@@ -37,29 +45,30 @@ done
 echo '${JSON.stringify(policy)}' | ${kubectl} apply -f - >/dev/null
 ${kubectl} wait --for=condition=Ready --timeout=240s pod --all >/dev/null
 ${kubectl} get pod server -o 'jsonpath={.status.podIP}'`)
-  }, 900_000)
+    }, 900_000)
 
-  it('is refused while a policy exists that has had no effect', async () => {
-    const { exit, said } = await run(true, 'apply')
-    expect(said).toMatch(/Q4546[\s\S]*NetworkPolicy default\/only-friends/)
-    expect(exit).not.toBe(0)
-    await expect.poll(answers, soon).toEqual(['server', 'server'])
-  }, 900_000)
+    it('is refused while a policy exists that has had no effect', async () => {
+      const { exit, said } = await run(true, 'apply')
+      expect(said).toMatch(/Q4546[\s\S]*NetworkPolicy default\/only-friends/)
+      expect(exit).not.toBe(0)
+      await expect.poll(answers, soon).toEqual(['server', 'server'])
+    }, 900_000)
 
-  it('drops the connection that the policy denies, and no other', async () => {
-    const { exit, said } = await run(true, 'apply', '--accept-loss')
-    expect([exit, said]).toEqual([0, expect.stringMatching(/(\d+) of \1 necessary checks pass/)])
-    expect(await answers()).toEqual(enforced)
-  }, 900_000)
+    it('drops the connection that the policy denies, and no other', async () => {
+      const { exit, said } = await run(true, 'apply', '--accept-loss')
+      expect([exit, said]).toEqual([0, expect.stringMatching(/(\d+) of \1 necessary checks pass/)])
+      expect(await answers()).toEqual(enforced)
+    }, 900_000)
 
-  it('enforces the policy again after a firewall has removed its rules', async () => {
-    await sh(`nft delete table ${table}`)
-    await expect.poll(answers, soon).toEqual(enforced)
-  }, 900_000)
+    it('enforces the policy again after a firewall has removed its rules', async () => {
+      await sh(`nft delete table ${table}`)
+      await expect.poll(answers, soon).toEqual(enforced)
+    }, 900_000)
 
-  it('leaves no rule behind when it is switched off', async () => {
-    expect((await run(false, 'apply')).exit).toBe(0)
-    expect(await answers()).toEqual(['server', 'server'])
-    expect(await sh('nft list tables')).not.toContain(table)
-  }, 900_000)
-})
+    it('leaves no rule behind when it is switched off', async () => {
+      expect((await run(false, 'apply')).exit).toBe(0)
+      expect(await answers()).toEqual(['server', 'server'])
+      expect(await sh('nft list tables')).not.toContain(table)
+    }, 900_000)
+  },
+)

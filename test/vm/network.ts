@@ -6,19 +6,28 @@ import type { Kernel } from './kernel.js'
 const namespace = 'quorate-test-vm'
 
 /** Words before a command of this computer that runs in the network of the machines. */
-export const inNetwork: readonly [string, ...string[]] = ['nsenter', `--net=/run/netns/${namespace}`, '--']
+export const inNetwork: readonly [string, ...string[]] = [
+  'nsenter',
+  `--net=/run/netns/${namespace}`,
+  '--',
+]
 
 export const removeNetwork = (): void => {
-  execFileSync('sh', ['-c', `if [ -e /run/netns/${namespace} ]; then ip netns delete ${namespace}; fi`])
+  execFileSync('sh', [
+    '-c',
+    `if [ -e /run/netns/${namespace} ]; then ip netns delete ${namespace}; fi`,
+  ])
 }
 
 /**
- * Creates a bridge with this address, and the network cards card1, card2 ... Removes the remains of a killed run. QEMU needs tap devices. A
- * user mode kernel reads raw packets, so the devices must not leave checksums and segments to hardware.
+ * Creates a bridge with this address, and the network cards card1, card2 ... Removes the remains of
+ * a killed run. QEMU needs tap devices. A user mode kernel reads raw packets, so the devices must
+ * not leave checksums and segments to hardware.
  */
 export const makeNetwork = (address: string, cards: number, kernel: Kernel): void => {
   installPackages('iproute2', 'ethtool')
   removeNetwork()
+
   const card =
     kernel.kind !== 'user-mode'
       ? 'ip netns exec "$0" ip tuntap add "card$n" mode tap; ip -n "$0" link set "card$n" master bridge up'
@@ -26,6 +35,7 @@ export const makeNetwork = (address: string, cards: number, kernel: Kernel): voi
   for end in "card$n" "port$n"; do ip netns exec "$0" ethtool -K "$end" tx off rx off sg off tso off gso off gro off >/dev/null; done
   ip -n "$0" link set "port$n" master bridge up
   ip -n "$0" link set "card$n" promisc on up`
+
   const script = `set -e
 ip netns add "$0"
 ip -n "$0" link set lo up
@@ -35,5 +45,6 @@ ip -n "$0" link set bridge up
 for n in $(seq "$2"); do
   ${card}
 done`
+
   execFileSync('sh', ['-c', script, namespace, address, String(cards)])
 }

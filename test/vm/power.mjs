@@ -1,4 +1,5 @@
-// Freezes, thaws or powers off a lab machine, like a drill. Arguments: name of the cluster, freeze | thaw | powerOff, name of the machine.
+// Freezes, thaws or powers off a lab machine, like a drill. Arguments: name of the cluster, freeze
+// | thaw | powerOff, name of the machine.
 import { findTarget } from '../../dist/operate/access/target.js'
 
 const [cluster, verb, machine] = process.argv.slice(2)

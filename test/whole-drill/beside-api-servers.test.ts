@@ -5,8 +5,17 @@ describe.each(['haproxy', 'nginx'])('%s and keepalived on the control planes', (
   const spec = exampleSpec('stacked')
   const machines = spec.machines
     .filter(({ roles }) => !roles.includes('balancer'))
-    .map((machine) => (machine.roles.includes('etcd') ? { ...machine, roles: [...machine.roles, 'balancer'] } : machine))
-  const drill = drilledLab(`t-beside-${proxy}`, { ...spec, balancer: `${proxy}-keepalived`, machines })
+    .map((machine) =>
+      machine.roles.includes('etcd')
+        ? { ...machine, roles: [...machine.roles, 'balancer'] }
+        : machine,
+    )
+
+  const drill = drilledLab(`t-beside-${proxy}`, {
+    ...spec,
+    balancer: `${proxy}-keepalived`,
+    machines,
+  })
 
   it('pass the faults that cut a balancer off', async () => {
     await drill(...ofReach, 'control-plane-deaf', 'overload-processor')

@@ -5,25 +5,50 @@ import { packageFile } from '../../src/package.js'
 import { clusters } from '../e2e/clusters.js'
 import { imageArchives } from '../in-use/images.js'
 
-export const exampleSpec = (name: string) => parse(readFileSync(packageFile(`examples/${name}.yaml`), 'utf8')).spec
+export const exampleSpec = (name: string) =>
+  parse(readFileSync(packageFile(`examples/${name}.yaml`), 'utf8')).spec
 
-/** Builds a lab with the application of the tutorial. Returns a function that drills it, and expects every fault and the application to pass. */
+/**
+ * Builds a lab with the application of the tutorial. Returns a function that drills it, and expects
+ * every fault and the application to pass.
+ */
 export const drilledLab = (name: string, spec) => {
   const lab = clusters(name)
   const file = lab.file(name, spec)
   beforeAll(async () => {
-    await lab.ok(['image', 'load', '--file', file, (await imageArchives()).nginx, '--name', 'nginx:stable'])
+    await lab.ok([
+      'image',
+      'load',
+      '--file',
+      file,
+      (await imageArchives()).nginx,
+      '--name',
+      'nginx:stable',
+    ])
+
     await lab.ok(['up', file])
     await lab.kubectl(file, 'apply', '-f', packageFile('examples/application/web.yaml'))
     await lab.kubectl(file, 'rollout', 'status', 'deployment/web', '--timeout=180s')
   })
+
   return async (...only: string[]) => {
-    const args = ['drill', file, ...(only.length > 0 ? ['--only', only.join()] : []), '--probe', 'http://web.default.svc/', '-o', 'json']
+    const args = [
+      'drill',
+      file,
+      ...(only.length > 0 ? ['--only', only.join()] : []),
+      '--probe',
+      'http://web.default.svc/',
+      '-o',
+      'json',
+    ]
+
     const { exit, out, err } = await lab.run(args, { limitMs: 6_000_000 })
     console.log(err)
     expect(exit, err).toBe(0)
+
     const report = JSON.parse(out)
     expect(report.faults.map(({ id }) => id)).toEqual(expect.arrayContaining(only))
+
     return report
   }
 }

@@ -5,9 +5,13 @@ import { exampleSpec } from './drilled.js'
 const lab = clusters('t-whole-one-member')
 const file = lab.file('t-whole-one-member', exampleSpec('single'))
 
-it('a drill with one etcd member judges its faults, and finds the single point of failure', async () => {
+it('a drill with one etcd member evaluates its faults, and finds the single point of failure', async () => {
   await lab.ok(['up', file])
-  const { exit, out, err } = await lab.run(['drill', file, '--only', 'proxy-kill,holder-power', '-o', 'json'], { limitMs: 900_000 })
+  const { exit, out, err } = await lab.run(
+    ['drill', file, '--only', 'proxy-kill,holder-power', '-o', 'json'],
+    { limitMs: 900_000 },
+  )
+
   console.log(err)
   const { faults, score } = JSON.parse(out)
   expect(Object.fromEntries(faults.map(({ id, verdict }) => [id, verdict]))).toEqual({

@@ -12,26 +12,60 @@ const years = Number(process.env.QUORATE_TEST_YEARS ?? 10)
 
 const name = 't-years'
 const { state, file, ok, run, kubectl } = clusters(name)
+
 const path = file(name, {
-  machines: [...[1, 2, 3].map((n) => machine(`m-${n}`, 20 + n, ['control-plane', 'etcd', 'balancer'])), machine('w-1', 31, ['worker'])],
+  machines: [
+    ...[1, 2, 3].map((n) => machine(`m-${n}`, 20 + n, ['control-plane', 'etcd', 'balancer'])),
+    machine('w-1', 31, ['worker']),
+  ],
 })
 
-/** A client that writes and reads, each time over a new connection. Its token has no certificate that could expire. */
+/**
+ * A client that writes and reads, each time over a new connection. Its token has no certificate
+ * that could expire.
+ */
 const clientOf = async (): Promise<() => Promise<number>> => {
   await kubectl(path, 'create', 'configmap', 'years')
   await kubectl(path, 'create', 'role', 'years', '--verb=get,patch', '--resource=configmaps')
-  await kubectl(path, 'create', 'rolebinding', 'years', '--role=years', '--serviceaccount=default:default')
+  await kubectl(
+    path,
+    'create',
+    'rolebinding',
+    'years',
+    '--role=years',
+    '--serviceaccount=default:default',
+  )
+
   const token = (await kubectl(path, 'create', 'token', 'default', '--duration=24h')).out.trim()
-  const config = parse((await ok(['kubeconfig', path])).out) as { clusters: { cluster: Record<string, string> }[] }
+  const config = parse((await ok(['kubeconfig', path])).out) as {
+    clusters: { cluster: Record<string, string> }[]
+  }
   const { server = '', 'certificate-authority-data': ca = '' } = config.clusters[0]?.cluster ?? {}
   let count = 0
+
   return () =>
     new Promise((resolve, reject) => {
-      const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/merge-patch+json' }
-      const options = { method: 'PATCH', agent: false, timeout: 5000, ca: Buffer.from(ca, 'base64'), headers }
-      const sent = request(`${server}/api/v1/namespaces/default/configmaps/years`, options, (answer) => {
-        answer.resume().on('end', () => resolve(answer.statusCode ?? 0))
-      })
+      const headers = {
+        authorization: `Bearer ${token}`,
+        'content-type': 'application/merge-patch+json',
+      }
+
+      const options = {
+        method: 'PATCH',
+        agent: false,
+        timeout: 5000,
+        ca: Buffer.from(ca, 'base64'),
+        headers,
+      }
+
+      const sent = request(
+        `${server}/api/v1/namespaces/default/configmaps/years`,
+        options,
+        (response) => {
+          response.resume().on('end', () => resolve(response.statusCode ?? 0))
+        },
+      )
+
       sent.on('error', reject).on('timeout', () => sent.destroy(new Error('no answer within 5 s')))
       sent.end(JSON.stringify({ data: { count: String(++count) } }))
     })
@@ -42,26 +76,34 @@ it(
   async () => {
     await ok(['up', path])
     const write = await clientOf()
+
     const attempt = (): Promise<string> =>
       write().then(
         (status) => (status === 200 ? '' : `HTTP ${status}`),
         (error: Error) => error.message,
       )
+
     const endMs = Date.now() + years * yearS * 1000
     const failures: string[] = []
     const checks: string[] = []
     const goesOn = (): boolean => Date.now() < endMs && failures.length + checks.length === 0
     let [requests, retried] = [0, 0]
+
     const use = async (): Promise<void> => {
       while (goesOn()) {
         requests++
         const first = await attempt()
         const second = first && (await attempt())
         if (first) retried++
-        if (second) failures.push(`${new Date().toISOString()} ${first}, then ${second}\n${etcdWarnings(state)}`)
+        if (second)
+          failures.push(
+            `${new Date().toISOString()} ${first}, then ${second}\n${etcdWarnings(state)}`,
+          )
+
         await sleep(100)
       }
     }
+
     const look = async (): Promise<void> => {
       while (goesOn()) {
         const { exit, out } = await run(['check', path])
@@ -69,6 +111,7 @@ it(
         await sleep(20_000)
       }
     }
+
     await Promise.all([use(), look()])
     console.log(`${requests} requests, ${retried} of them sent twice`)
     expect.soft(failures).toEqual([])
@@ -79,9 +122,12 @@ it(
 
 it('starts again after a year without power', async () => {
   await ok(['up', path])
-  for (const one of ['w-1', 'm-1', 'm-2', 'm-3']) await run(['ssh', '--file', path, one, 'systemctl poweroff -ff'])
+  for (const one of ['w-1', 'm-1', 'm-2', 'm-3'])
+    await run(['ssh', '--file', path, one, 'systemctl poweroff -ff'])
   await sleep(yearS * 1000)
+
   expect((await run(['check', path])).exit).not.toBe(0)
+
   await ok(['up', path])
   await ok(['check', path])
 })

@@ -8,9 +8,18 @@ import { clusters, machine } from '../e2e/clusters.js'
 
 const name = 't-ten-years'
 const { state, file, ok, run, settled, kubectl, ssh } = clusters(name)
-const path = file(name, { machines: [machine('cp-1', 21, ['control-plane', 'etcd', 'balancer']), machine('w-1', 31, ['worker'])] })
 
-/** What is left of the ten years when the cluster is created. With the usual renewal, quorate would issue its authorities again at once. */
+const path = file(name, {
+  machines: [
+    machine('cp-1', 21, ['control-plane', 'etcd', 'balancer']),
+    machine('w-1', 31, ['worker']),
+  ],
+})
+
+/**
+ * What is left of the ten years when the cluster is created. With the usual renewal, quorate would
+ * issue its CAs again at once.
+ */
 const leftMs = 230_000
 
 it('continues a cluster whose certificate authorities have expired', async () => {
@@ -20,15 +29,28 @@ it('continues a cluster whose certificate authorities have expired', async () =>
   await ok(['up', path])
   delete process.env.QUORATE_CERTIFICATE_LIFE
   await sleep(endMs + 5000 - Date.now())
+
   // Commands that only read name the cause.
   expect((await ok(['certs', 'list', path])).err).toContain(problemCodes['authority-expired'])
-  expect((await run(['kubectl', '--file', path, '--', 'get', 'nodes'])).err).toContain('certificate')
+  expect((await run(['kubectl', '--file', path, '--', 'get', 'nodes'])).err).toContain(
+    'certificate',
+  )
 
   await ok(['up', path])
   await ok(['check', path])
   await settled(path)
+
   // CoreDNS has a new connection to the API, so it learns of a new Service.
-  await kubectl(path, 'create', 'service', 'externalname', 'later', '--external-name', 'probe.quorate-system.svc.cluster.local')
+  await kubectl(
+    path,
+    'create',
+    'service',
+    'externalname',
+    'later',
+    '--external-name',
+    'probe.quorate-system.svc.cluster.local',
+  )
+
   const dial = `curl -s "http://$(kubectl -n quorate-system get pods -o jsonpath='{.items[0].status.podIP}'):8080/dial?host=later.default.svc.cluster.local&port=80&protocol=http&request=hostname&tries=1"`
   const answer = () => ssh(path, 'cp-1', `export KUBECONFIG=/etc/kubernetes/admin.conf; ${dial}`)
   await expect.poll(answer, { timeout: 60_000, interval: 1000 }).toContain('probe-')

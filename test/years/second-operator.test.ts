@@ -12,15 +12,20 @@ import type { UpgradeResult } from '../../src/operate/commands/upgrade.js'
 import { type Ended, quorate, type RunOptions } from '../e2e/quorate.js'
 import { labImage, labState } from '../e2e/support.js'
 
-/** A cluster on hosts whose first operator is lost in the middle of an upgrade, together with their computer. */
+/**
+ * A cluster on hosts whose first operator is lost in the middle of an upgrade, together with their
+ * computer.
+ */
 const name = 't-operators'
 const [from = '', to = ''] = knownVersions.slice(-2)
 const { root, clean } = labState(name)
 const cwd = mkdtempSync(join(tmpdir(), 'quorate-operators-'))
 const file = join(cwd, 'cluster.yaml')
+
 const text = initText({ name, controlPlanes: 3, workers: 0, balancers: 0, zones: 3 })
   .replace(/kubernetesVersion: .*/, `kubernetesVersion: ${from}`)
   .replaceAll('[control-plane, etcd, balancer]', '[control-plane, etcd, worker, balancer]')
+
 const { cluster } = loadCluster(text, file)
 if (!cluster) throw new Error('the file of this test does not load')
 let lab: Lab
@@ -30,10 +35,25 @@ beforeAll(async () => {
   mkdirSync(empty)
   lab = openLab(cluster, root)
   await lab.prepare()
-  await Promise.all(cluster.machines.map((m) => lab.boot(m.name, { ...image, layer: empty, containerd: empty, digest: 'nothing' })))
-  const login = { user: 'root', identityFile: lab.paths.identity, knownHostsFile: lab.paths.knownHosts }
-  writeFileSync(file, text.replace('  machines:\n', `  ssh: ${JSON.stringify(login)}\n  machines:\n`))
+
+  await Promise.all(
+    cluster.machines.map((machine) =>
+      lab.boot(machine.name, { ...image, layer: empty, containerd: empty, digest: 'nothing' }),
+    ),
+  )
+
+  const login = {
+    user: 'root',
+    identityFile: lab.paths.identity,
+    knownHostsFile: lab.paths.knownHosts,
+  }
+
+  writeFileSync(
+    file,
+    text.replace('  machines:\n', `  ssh: ${JSON.stringify(login)}\n  machines:\n`),
+  )
 })
+
 afterAll(async () => {
   await lab?.fleet.close()
   await clean()
@@ -41,11 +61,22 @@ afterAll(async () => {
 })
 
 describe('two operators with different computers', () => {
-  const as = (operator: string, args: readonly string[], more: Partial<RunOptions> = {}): Promise<Ended> => {
+  const as = (
+    operator: string,
+    args: readonly string[],
+    more: Partial<RunOptions> = {},
+  ): Promise<Ended> => {
     const desk = join(cwd, operator)
     mkdirSync(desk, { recursive: true })
-    return quorate(args, { state: join(desk, 'state'), cwd: desk, prefix: inNamespace(lab.paths), limitMs: 600_000, ...more }).ended
+    return quorate(args, {
+      state: join(desk, 'state'),
+      cwd: desk,
+      prefix: inNamespace(lab.paths),
+      limitMs: 600_000,
+      ...more,
+    }).ended
   }
+
   const ok = async (operator: string, ...args: string[]): Promise<Ended> => {
     const ended = await as(operator, args)
     expect(ended.exit, `${args.join(' ')}\n${ended.out}${ended.err}`).toBe(0)
@@ -57,30 +88,50 @@ describe('two operators with different computers', () => {
     let started = 0
     await as('first', ['upgrade', file, '-o', 'events'], {
       onEvent: (event, { pid }) => {
-        if (event.type === 'step.started' && event.step.startsWith('control-plane/start/') && ++started === 2) process.kill(pid, 'SIGKILL')
+        if (
+          event.type === 'step.started' &&
+          event.step.startsWith('control-plane/start/') &&
+          ++started === 2
+        )
+          process.kill(pid, 'SIGKILL')
       },
     })
+
     expect(started).toBe(2)
 
     const { identity, knownHosts } = lab.paths
     const login = ['--identity', identity, '--known-hosts', knownHosts]
-    const adopted = await ok('second', 'adopt', `root@${cluster.machines[0]?.address}`, ...login, '-o', 'json')
+    const adopted = await ok(
+      'second',
+      'adopt',
+      `root@${cluster.machines[0]?.address}`,
+      ...login,
+      '-o',
+      'json',
+    )
+
     const fetched = (JSON.parse(adopted.out) as { file: string }).file
     const upgrade = (): Promise<Ended> => as('second', ['upgrade', fetched, '-o', 'json'])
     let ended = await upgrade()
+
     // The lock of the first one expires after 90 seconds.
     for (let n = 0; n < 30 && ended.err.includes('Q4002'); n++) {
       await sleep(5000)
       ended = await upgrade()
     }
+
     expect(ended.exit, ended.out + ended.err).toBe(0)
+
     const result = JSON.parse(ended.out) as UpgradeResult
     expect([result.from, result.to]).toEqual([from, to])
-    expect(result.checks.filter((one) => one.verdict !== 'True')).toEqual([])
-    const writes = result.clients.find((one) => one.name === 'writes')
+    expect(result.checks.filter((check) => check.verdict !== 'True')).toEqual([])
+
+    const writes = result.clients.find((client) => client.name === 'writes')
     expect(writes, ended.out + ended.err).toMatchObject({ failed: 0 })
 
     // The first one has the same file, so nothing is left to do.
-    expect(JSON.parse((await ok('first', 'apply', file, '-o', 'json')).out)).toMatchObject({ alreadyUp: true })
+    expect(JSON.parse((await ok('first', 'apply', file, '-o', 'json')).out)).toMatchObject({
+      alreadyUp: true,
+    })
   })
 })

@@ -30,24 +30,57 @@ export interface CisReport {
   controls: CisResult[]
 }
 
-export const controls: readonly Control[] = [controlPlaneFiles, apiServer, controllers, etcd, access, nodeControls, workloads]
+export const controls: readonly Control[] = [
+  controlPlaneFiles,
+  apiServer,
+  controllers,
+  etcd,
+  access,
+  nodeControls,
+  workloads,
+]
   .flat()
   .sort((a, b) => a.id.localeCompare(b.id, 'en', { numeric: true }))
 
 /** A control has the first of these that a source has. */
-const statuses: readonly CisStatus[] = ['fail', 'unknown', 'deviation', 'manual', 'pass', 'not-applicable']
+const statuses: readonly CisStatus[] = [
+  'fail',
+  'unknown',
+  'deviation',
+  'manual',
+  'pass',
+  'not-applicable',
+]
 
 const evidenceOf = ({ test, deviation }: Control, facts: CisFacts): Evidence[] => {
   const conditions = deviation?.onlyIf?.run(facts)
+
   const isOnPurpose = (source: string): boolean =>
-    deviation !== undefined && (conditions?.some((one) => one.source === source && one.status === 'pass') ?? true)
-  return (test?.run(facts) ?? []).map((one) => (one.status === 'fail' && isOnPurpose(one.source) ? { ...one, status: 'deviation' } : one))
+    deviation !== undefined &&
+    (conditions?.some((condition) => condition.source === source && condition.status === 'pass') ??
+      true)
+
+  return (test?.run(facts) ?? []).map((one) =>
+    one.status === 'fail' && isOnPurpose(one.source) ? { ...one, status: 'deviation' } : one,
+  )
 }
 
-const helpFor = ({ test, profile }: Control, cluster: Cluster): Pick<CisResult, 'field' | 'remedy'> => {
+const helpFor = (
+  { test, profile }: Control,
+  cluster: Cluster,
+): Pick<CisResult, 'field' | 'remedy'> => {
   if (profile && !isHardened(cluster) && !cluster.hosted)
-    return { field: 'spec.security.profile', remedy: 'set spec.security.profile to hardened, then run quorate up' }
-  if (test?.field) return { field: test.field, remedy: `look at ${test.field} and at what quorate plan shows, then run quorate up` }
+    return {
+      field: 'spec.security.profile',
+      remedy: 'set spec.security.profile to hardened, then run quorate up',
+    }
+
+  if (test?.field)
+    return {
+      field: test.field,
+      remedy: `look at ${test.field} and at what quorate plan shows, then run quorate up`,
+    }
+
   return test?.remedy ? { remedy: test.remedy } : {}
 }
 
@@ -55,19 +88,43 @@ const resultOf = (control: Control, facts: CisFacts): CisResult => {
   const { id, title, test, deviation } = control
   const evidence = evidenceOf(control, facts)
   const withoutEvidence = test ? 'not-applicable' : deviation ? 'deviation' : 'manual'
-  const status = statuses.find((one) => evidence.some((seen) => seen.status === one)) ?? withoutEvidence
-  const reason = status === 'deviation' ? deviation?.reason : status === 'not-applicable' ? test?.absent : undefined
-  return { id, title, status, ...(reason ? { reason } : {}), ...(status === 'fail' ? helpFor(control, facts.cluster) : {}), evidence }
+  const status =
+    statuses.find((candidate) => evidence.some((seen) => seen.status === candidate)) ??
+    withoutEvidence
+
+  const reason =
+    status === 'deviation'
+      ? deviation?.reason
+      : status === 'not-applicable'
+        ? test?.absent
+        : undefined
+
+  return {
+    id,
+    title,
+    status,
+    ...(reason ? { reason } : {}),
+    ...(status === 'fail' ? helpFor(control, facts.cluster) : {}),
+    evidence,
+  }
 }
 
-/** Judges all controls. Only the facts decide a status: the profile in the cluster file proves nothing. */
-export const judgeCis = (facts: CisFacts): CisReport => {
+/**
+ * Evaluates all controls. Only the facts decide a status: the profile in the cluster file proves
+ * nothing.
+ */
+export const evaluateCis = (facts: CisFacts): CisReport => {
   const results = controls.map((control) => resultOf(control, facts))
-  const counts = statuses.map((status) => [status, results.filter((one) => one.status === status).length])
+  const counts = statuses.map((status) => [
+    status,
+    results.filter((result) => result.status === status).length,
+  ])
+
   return {
     cluster: facts.cluster.name,
     benchmark: 'CIS Kubernetes Benchmark 1.12',
-    notice: "The numbers are the benchmark's, the titles and tests are quorate's. This is no certification.",
+    notice:
+      "The numbers are the benchmark's, the titles and tests are quorate's. This is no certification.",
     summary: Object.fromEntries(counts),
     controls: results,
   }

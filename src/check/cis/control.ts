@@ -1,5 +1,5 @@
-import { reasonOf } from '../../base/reason.js'
-import type { Answer, CisFacts } from '../../observe/cis/facts.js'
+import { describeError } from '../../base/reason.js'
+import type { CisFacts, Response } from '../../observe/cis/facts.js'
 
 /** `manual`: only the owner can judge it. `deviation`: not met on purpose. */
 export type CisStatus = 'pass' | 'fail' | 'deviation' | 'manual' | 'not-applicable' | 'unknown'
@@ -35,25 +35,29 @@ export interface Control {
 }
 
 /** Whether the control is met, and what was seen. */
-export type Judgement = readonly [met: boolean | 'manual', seen: string]
+export type Evaluation = readonly [met: boolean | 'manual', seen: string]
 
-/** Judges each answer. A missing answer is unknown, and so is one for which `judge` throws. */
-export const judgeEach = <T>(answers: readonly Answer<T>[], judge: (value: T, source: string) => Judgement | undefined): Evidence[] =>
-  answers.flatMap((answer): Evidence[] => {
-    const { source } = answer
-    if ('error' in answer) return [{ source, status: 'unknown', seen: answer.error }]
+/** Evaluates each answer. A missing answer is unknown, and so is one for which `judge` throws. */
+export const evaluateEach = <T>(
+  responses: readonly Response<T>[],
+  evaluate: (value: T, source: string) => Evaluation | undefined,
+): Evidence[] =>
+  responses.flatMap((response): Evidence[] => {
+    const { source } = response
+    if ('error' in response) return [{ source, status: 'unknown', seen: response.error }]
+
     try {
-      const judged = judge(answer.value, source)
-      if (!judged) return []
-      const [met, seen] = judged
+      const evaluated = evaluate(response.value, source)
+      if (!evaluated) return []
+      const [met, seen] = evaluated
       return [{ source, status: met === 'manual' ? met : met ? 'pass' : 'fail', seen }]
     } catch (error) {
-      return [{ source, status: 'unknown', seen: reasonOf(error) }]
+      return [{ source, status: 'unknown', seen: describeError(error) }]
     }
   })
 
 /** The value of an answer that a judgement also needs. Throws its error. */
-export const required = <T>(answer: Answer<T>): T => {
-  if ('error' in answer) throw new Error(`${answer.source}: ${answer.error}`)
-  return answer.value
+export const required = <T>(response: Response<T>): T => {
+  if ('error' in response) throw new Error(`${response.source}: ${response.error}`)
+  return response.value
 }

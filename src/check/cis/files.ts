@@ -1,6 +1,6 @@
 import type { Cluster, MachineSpec } from '../../model/cluster.js'
 import type { FileMode } from '../../observe/cis/facts.js'
-import { type Control, judgeEach, type Test } from './control.js'
+import { type Control, evaluateEach, type Test } from './control.js'
 
 /** Some files on some machines. */
 export interface Files {
@@ -19,17 +19,27 @@ export const files = (name: string, on: Files['on'], pattern: RegExp): Files => 
 /** More good files than this are counted. Each bad one is named. */
 const mostNamed = 3
 
-const testOf = (which: Files, isGood: (file: FileMode) => boolean, show: (file: FileMode) => string, command: string): Test => ({
+const testOf = (
+  which: Files,
+  isGood: (file: FileMode) => boolean,
+  show: (file: FileMode) => string,
+  command: string,
+): Test => ({
   run: (facts) => {
     const names = which.on(facts.cluster).map(({ name }) => name)
-    const answers = facts.files.filter(({ source }) => names.includes(source))
-    return judgeEach(answers, (all) => {
+    const responses = facts.files.filter(({ source }) => names.includes(source))
+    return evaluateEach(responses, (all) => {
       const found = all.filter(which.matches)
       if (found.length === 0) return undefined
+
       const bad = found.filter((file) => !isGood(file))
       if (bad.length === 0 && found.length > mostNamed)
         return [true, `${found.length} files: ${[...new Set(found.map(show))].sort().join(', ')}`]
-      return [bad.length === 0, (bad.length > 0 ? bad : found).map((file) => `${file.path} ${show(file)}`).join(', ')]
+
+      return [
+        bad.length === 0,
+        (bad.length > 0 ? bad : found).map((file) => `${file.path} ${show(file)}`).join(', '),
+      ]
     })
   },
   absent: 'no machine of the cluster has such a file',
@@ -49,12 +59,12 @@ export const modeControl = (id: string, which: Files, most: number): Control => 
   ),
 })
 
-export const ownedBy = (which: Files, wanted: string): Test =>
+export const ownedBy = (which: Files, desired: string): Test =>
   testOf(
     which,
-    ({ owner }) => owner === wanted,
+    ({ owner }) => owner === desired,
     ({ owner }) => owner,
-    `chown ${wanted}`,
+    `chown ${desired}`,
   )
 
 export const ownerControl = (id: string, which: Files, user = 'root'): Control => ({

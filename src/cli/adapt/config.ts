@@ -6,17 +6,27 @@ import { toYaml } from '../../config/to-yaml.js'
 import { loadTogether } from '../../config/together.js'
 import { ProblemError } from '../../model/problem.js'
 import { findRecordedHost } from '../../operate/state/recorded-hosts.js'
-import type { ConfigVerbs } from '../load.js'
+import type { ConfigOperations } from '../load.js'
 
-/** The file with all defaults. Without a file, the built-in cluster. Throws all errors of the file together. */
+/**
+ * The file with all defaults. Without a file, the built-in cluster. Throws all errors of the file
+ * together.
+ */
 const defaults = async (file: string | undefined): Promise<string> => {
   if (file === undefined) return toYaml(builtInCluster())
+
   const { cluster, problems } = await loadClusterFile(file, findRecordedHost())
-  if (!cluster) throw new AggregateError(problems.filter((p) => p.severity === 'error').map((p) => new ProblemError(p)))
+  if (!cluster)
+    throw new AggregateError(
+      problems
+        .filter((problem) => problem.severity === 'error')
+        .map((problem) => new ProblemError(problem)),
+    )
+
   return toYaml(cluster)
 }
 
-const verbs: ConfigVerbs = {
+const operations: ConfigOperations = {
   initText: (options) => initText(options),
   readTogether: (files) => loadTogether(files, findRecordedHost()),
   defaults,
@@ -24,5 +34,5 @@ const verbs: ConfigVerbs = {
   schema: async () => schemaText(),
 }
 
-export const { fields, readTogether, schema } = verbs
+export const { fields, readTogether, schema } = operations
 export { defaults, initText }

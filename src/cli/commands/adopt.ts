@@ -4,30 +4,62 @@ import type { Context } from '../context.js'
 import { loginFlags, loginIn } from '../login-flags.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
-const usage = (what: string): Error => problemError('invalid-usage', { command: 'adopt', what, remedy: 'quorate adopt --help' })
+const usage = (what: string): Error =>
+  problemError('invalid-usage', { command: 'adopt', what, remedy: 'quorate adopt --help' })
 
 const observe = async (given: Given, context: Context): Promise<number> => {
-  const [{ withProgress }, { observedText }, { pasteable }, verbs] = await Promise.all([
+  const [{ withProgress }, { observedText }, { pasteable }, operations] = await Promise.all([
     import('../progress/stream.js'),
     import('../draw/observed-cluster.js'),
     import('../../machine/process.js'),
-    context.load.verbs(),
+    context.load.operations(),
   ])
+
   const { output, name, identity, knownHosts, jump } = given.flags
-  const request = { hosts: given.args, ...loginIn(given), ...(typeof name === 'string' ? { name } : {}) }
-  const result = await withProgress('adopt', context, output, (run) => verbs.observe({ ...request, ...run, signal: context.signal }))
-  const flags = Object.entries({ '--identity': identity, '--known-hosts': knownHosts, '--jump': jump })
-  const login = flags.map(([flag, value]) => (value ? ` ${pasteable([flag, String(value)])}` : '')).join('')
-  if (!(await printStructured(result, output, context))) context.out.write(observedText(result, login))
+  const request = {
+    hosts: given.args,
+    ...loginIn(given),
+    ...(typeof name === 'string' ? { name } : {}),
+  }
+
+  const result = await withProgress('adopt', context, output, (run) =>
+    operations.observe({ ...request, ...run, signal: context.signal }),
+  )
+
+  const flags = Object.entries({
+    '--identity': identity,
+    '--known-hosts': knownHosts,
+    '--jump': jump,
+  })
+
+  const login = flags
+    .map(([flag, value]) => (value ? ` ${pasteable([flag, String(value)])}` : ''))
+    .join('')
+  if (!(await printStructured(result, output, context)))
+    context.out.write(observedText(result, login))
+
   return 0
 }
 
-const forget = async ({ args: [name = '', more], flags }: Given, context: Context): Promise<number> => {
-  if (more !== undefined || flags.observe) throw usage('--forget takes only the name of one cluster')
-  const [{ withProgress }, verbs] = await Promise.all([import('../progress/stream.js'), context.load.verbs()])
-  const result = await withProgress('adopt', context, flags.output, (run) => verbs.forget(name, { ...run, signal: context.signal }))
+const forget = async (
+  { args: [name = '', more], flags }: Given,
+  context: Context,
+): Promise<number> => {
+  if (more !== undefined || flags.observe)
+    throw usage('--forget takes only the name of one cluster')
+
+  const [{ withProgress }, operations] = await Promise.all([
+    import('../progress/stream.js'),
+    context.load.operations(),
+  ])
+  const result = await withProgress('adopt', context, flags.output, (run) =>
+    operations.forget(name, { ...run, signal: context.signal }),
+  )
   if (!(await printStructured(result, flags.output, context)))
-    context.out.write(`This computer has forgotten ${name} and its credentials. Nothing was changed on the cluster.\n`)
+    context.out.write(
+      `This computer has forgotten ${name} and its credentials. Nothing was changed on the cluster.\n`,
+    )
+
   return 0
 }
 
@@ -35,41 +67,68 @@ export const adopt = defineCommand({
   path: 'adopt',
   summary: 'Operate a cluster that kubeadm or another computer has built',
   about:
-    'Copies what this computer needs to operate a cluster from a control plane, over SSH: the certificate authorities and the last applied cluster file. Writes the file to the current folder and never replaces an existing one.\nFor a cluster that kubeadm has built, writes a cluster file with all its settings, or names those that a file cannot express. quorate apply then takes the cluster over.\nWith --observe, finds a kubeadm cluster from any of its machines and installs nothing. Then status, check, backup, drill, kubectl and ssh work with its name.',
+    'Copies what this computer needs to operate a cluster from a control plane, over SSH: the certificate authorities and the last applied cluster file. Writes the file to the current directory and never replaces an existing one.\nFor a cluster that kubeadm has built, writes a cluster file with all its settings, or names those that a file cannot express. quorate apply then takes the cluster over.\nWith --observe, finds a kubeadm cluster from any of its machines and installs nothing. Then status, check, backup, drill, kubectl and ssh work with its name.',
   arguments: [
     {
       name: 'host',
-      about: 'A control plane: USER@HOST, with :PORT when it is not 22. For a cluster of kubeadm, also its load balancers',
+      about:
+        'A control plane: USER@HOST, with :PORT when it is not 22. For a cluster of kubeadm, also its load balancers',
       required: true,
       variadic: true,
     },
   ],
   flags: [
     outputFlag(['text', 'json', 'yaml'], 'The copied files'),
-    { flags: '--observe', about: 'Only observe a cluster that kubeadm has built; run it again after the cluster has changed' },
-    { flags: '--name <name>', about: "Name of the cluster on this computer; by default kubeadm's clusterName" },
-    { flags: '--forget', about: 'Remove the observed cluster with this name, and its credentials, from this computer' },
-    { flags: '--keep-balancers', about: 'Take over a cluster of kubeadm without its load balancers, which stay as they are' },
+    {
+      flags: '--observe',
+      about:
+        'Only observe a cluster that kubeadm has built; run it again after the cluster has changed',
+    },
+    {
+      flags: '--name <name>',
+      about: "Name of the cluster on this computer; by default kubeadm's clusterName",
+    },
+    {
+      flags: '--forget',
+      about: 'Remove the observed cluster with this name, and its credentials, from this computer',
+    },
+    {
+      flags: '--keep-balancers',
+      about: 'Take over a cluster of kubeadm without its load balancers, which stay as they are',
+    },
     ...loginFlags,
   ],
   examples: [
-    { run: 'quorate adopt root@10.0.0.21', why: 'on the computer of a second operator, or after the first one was lost' },
+    {
+      run: 'quorate adopt root@10.0.0.21',
+      why: 'on the computer of a second operator, or after the first one was lost',
+    },
     {
       run: 'quorate adopt root@10.0.0.21 root@10.0.0.11 root@10.0.0.12 --name shop',
       why: 'take over a kubeadm cluster with two load balancers',
     },
-    { run: 'quorate adopt --observe admin@10.0.0.21 --name shop', why: 'check, back up and drill a kubeadm cluster as it is' },
+    {
+      run: 'quorate adopt --observe admin@10.0.0.21 --name shop',
+      why: 'check, back up and drill a kubeadm cluster as it is',
+    },
     { run: 'quorate adopt --forget shop', why: 'stop observing it' },
   ],
-  changes: 'Nothing on the cluster. Writes keys to the state directory and the cluster file to the current folder.',
+  changes:
+    'Nothing on the cluster. Writes keys to the state directory and the cluster file to the current directory.',
   exits: [0, 1, 5, 130],
   run: async (given, context) => {
-    if (given.flags.keepBalancers && (given.flags.observe || given.flags.forget)) throw usage('--keep-balancers is only for a takeover')
+    if (given.flags.keepBalancers && (given.flags.observe || given.flags.forget))
+      throw usage('--keep-balancers is only for a takeover')
     if (given.flags.forget) return forget(given, context)
     if (given.flags.observe) return observe(given, context)
-    const [{ withProgress }, verbs] = await Promise.all([import('../progress/stream.js'), context.load.verbs()])
+
+    const [{ withProgress }, operations] = await Promise.all([
+      import('../progress/stream.js'),
+      context.load.operations(),
+    ])
     const { output, name, keepBalancers } = given.flags
     const [host = '', ...furtherHosts] = given.args
+
     const request = {
       host,
       furtherHosts,
@@ -77,14 +136,19 @@ export const adopt = defineCommand({
       ...loginIn(given),
       ...(typeof name === 'string' ? { name } : {}),
     }
-    const result = await withProgress('adopt', context, output, (run) => verbs.adopt({ ...request, ...run, signal: context.signal }))
+
+    const result = await withProgress('adopt', context, output, (run) =>
+      operations.adopt({ ...request, ...run, signal: context.signal }),
+    )
     if (await printStructured(result, output, context)) return 0
+
     const { cluster, file, by, at, generation, takeover } = result
     if (takeover) {
       const { takeoverText } = await import('../draw/takeover.js')
       context.out.write(takeoverText(cluster, file, takeover.notes))
       return 0
     }
+
     context.out.write(
       `This computer can operate ${cluster.name} now. Its file is ${file}: change ${generation}, applied by ${by} on ${at.slice(0, 10)}.\n\nNext\n  quorate check ${file}\n  quorate plan ${file}\n`,
     )

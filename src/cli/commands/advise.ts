@@ -4,12 +4,19 @@ import { outputFlag, printStructured } from '../output/format.js'
 
 const defaults = { failureInterval: '180d', repairTime: '4h', reboots: 12, rebootTime: '3m' }
 
-const unitsMs: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000, y: 365.25 * 86_400_000 }
+const unitsMs: Readonly<Record<string, number>> = {
+  s: 1000,
+  m: 60_000,
+  h: 3_600_000,
+  d: 86_400_000,
+  y: 365.25 * 86_400_000,
+}
 
 const durationMs = (flag: string, text: unknown): number => {
   const [, number, unit = ''] = /^(\d{1,6}(?:\.\d{1,6})?)([smhdy])$/.exec(String(text)) ?? []
   const ms = Number(number) * (unitsMs[unit] ?? 0)
   if (ms > 0) return ms
+
   throw problemError('invalid-usage', {
     command: 'advise',
     what: `${flag} takes a duration above 0, not "${text}"`,
@@ -23,33 +30,73 @@ export const advise = defineCommand({
   about:
     'Calculates the expected API downtime a year from your failure and repair times. With a cluster, the length of a failover comes from ' +
     'its last drill; otherwise it is predicted. Needs no cluster and contacts no machine.',
-  arguments: [{ name: 'cluster', about: 'Name or file of a cluster whose last drill is used', completes: 'file' }],
+  arguments: [
+    {
+      name: 'cluster',
+      about: 'Name or file of a cluster whose last drill is used',
+      completes: 'file',
+    },
+  ],
   flags: [
-    { flags: '--failure-interval <duration>', about: 'Mean time between the failures of one machine', default: defaults.failureInterval },
-    { flags: '--repair-time <duration>', about: 'Time from a failure until the machine is back or restored', default: defaults.repairTime },
-    { flags: '--reboots <count>', about: 'Planned reboots of each machine in a year', kind: 'count', default: defaults.reboots },
-    { flags: '--reboot-time <duration>', about: 'Duration of a planned reboot', default: defaults.rebootTime },
-    { flags: '--allowed-downtime <duration>', about: 'API downtime a year that you accept; names the smallest cluster that keeps it' },
+    {
+      flags: '--failure-interval <duration>',
+      about: 'Mean time between the failures of one machine',
+      default: defaults.failureInterval,
+    },
+    {
+      flags: '--repair-time <duration>',
+      about: 'Time from a failure until the machine is back or restored',
+      default: defaults.repairTime,
+    },
+    {
+      flags: '--reboots <count>',
+      about: 'Planned reboots of each machine in a year',
+      kind: 'count',
+      default: defaults.reboots,
+    },
+    {
+      flags: '--reboot-time <duration>',
+      about: 'Duration of a planned reboot',
+      default: defaults.rebootTime,
+    },
+    {
+      flags: '--allowed-downtime <duration>',
+      about: 'API downtime a year that you accept; names the smallest cluster that keeps it',
+    },
     outputFlag(['text', 'json', 'yaml']),
   ],
   examples: [
     { run: 'quorate advise', why: 'do I need three control planes?' },
-    { run: 'quorate advise --failure-interval 2y --repair-time 1h --allowed-downtime 2h', why: 'with your own figures' },
+    {
+      run: 'quorate advise --failure-interval 2y --repair-time 1h --allowed-downtime 2h',
+      why: 'with your own figures',
+    },
     { run: 'quorate advise prod', why: 'with the failover that the last drill measured' },
   ],
   changes: 'Nothing.',
   exits: [0, 1],
   run: async ({ args, flags }, context) => {
     const given = {
-      failureIntervalMs: durationMs('--failure-interval', flags.failureInterval ?? defaults.failureInterval),
+      failureIntervalMs: durationMs(
+        '--failure-interval',
+        flags.failureInterval ?? defaults.failureInterval,
+      ),
       repairMs: durationMs('--repair-time', flags.repairTime ?? defaults.repairTime),
       reboots: Number(flags.reboots ?? defaults.reboots),
       rebootMs: durationMs('--reboot-time', flags.rebootTime ?? defaults.rebootTime),
-      ...(flags.allowedDowntime !== undefined && { allowedMs: durationMs('--allowed-downtime', flags.allowedDowntime) }),
+      ...(flags.allowedDowntime !== undefined && {
+        allowedMs: durationMs('--allowed-downtime', flags.allowedDowntime),
+      }),
     }
-    const [verbs, { adviceText }] = await Promise.all([context.load.verbs(), import('../draw/advice.js')])
-    const advice = await verbs.advise(args[0], given)
-    if (!(await printStructured(advice, flags.output, context))) context.out.write(adviceText(advice))
+
+    const [operations, { adviceText }] = await Promise.all([
+      context.load.operations(),
+      import('../draw/advice.js'),
+    ])
+    const advice = await operations.advise(args[0], given)
+    if (!(await printStructured(advice, flags.output, context)))
+      context.out.write(adviceText(advice))
+
     return 0
   },
 })

@@ -11,7 +11,10 @@ export const apply = defineCommand({
   arguments: [ownFileArgument],
   flags: [
     ...applyFlags,
-    { flags: '--remove-machines', about: 'Remove the machines of the cluster that are no longer in the file' },
+    {
+      flags: '--remove-machines',
+      about: 'Remove the machines of the cluster that are no longer in the file',
+    },
     goneFlag,
     untestedFlag,
   ],
@@ -19,14 +22,15 @@ export const apply = defineCommand({
     { run: 'quorate apply prod.yaml', why: 'build or update the cluster' },
     { run: 'quorate plan prod.yaml && quorate apply prod.yaml', why: 'review the changes first' },
   ],
-  changes: 'Programs, configuration, certificates and services on the machines in the file. On this computer, only state and journal.',
+  changes:
+    'Programs, configuration, certificates and services on the machines in the file. On this computer, only state and journal.',
   exits: [0, 1, 4, 5, 130],
   run: async (given, context) => {
     const file = ownClusterFile(given.args[0], context, 'apply')
     const allowUntestedOs = given.flags.allowUntestedOs === true
     const removeMachines = given.flags.removeMachines === true
-    return finishApply('apply', file, given, context, (verbs, options) =>
-      verbs.apply(file, { ...options, allowUntestedOs, removeMachines }),
+    return finishApply('apply', file, given, context, (operations, options) =>
+      operations.apply(file, { ...options, allowUntestedOs, removeMachines }),
     )
   },
 })

@@ -14,36 +14,55 @@ export const backupCreate = defineCommand({
   flags: [
     {
       flags: '--to <folder>',
-      about: 'Where to write it: a folder, USER@HOST:FOLDER over SSH, or s3://BUCKET/FOLDER; default: the current folder',
+      about:
+        'Where to write it: a directory, USER@HOST:FOLDER over SSH, or s3://BUCKET/FOLDER; default: the current directory',
     },
     ...encryptFlags,
     outputFlag(['text', 'json', 'yaml'], 'Name, size and content'),
   ],
   examples: [
-    { run: 'quorate backup create prod.yaml --to /mnt/backups', why: 'to a folder' },
+    { run: 'quorate backup create prod.yaml --to /mnt/backups', why: 'to a directory' },
     {
       run: 'quorate backup create prod.yaml --to backup@nas:prod --recipient age1...',
       why: 'to another computer, for the holder of a key',
     },
-    { run: 'quorate backup create prod.yaml --to s3://backups/prod', why: 'to a bucket; quorate explain Q4119 lists the settings' },
+    {
+      run: 'quorate backup create prod.yaml --to s3://backups/prod',
+      why: 'to a bucket; quorate explain Q4119 lists the settings',
+    },
   ],
   changes: 'Nothing on the cluster. Writes one file.',
   exits: [0, 1, 2, 5, 130],
   run: async (given, context) => {
-    const [{ withProgress }, verbs] = await Promise.all([import('../progress/stream.js'), context.load.verbs()])
+    const [{ withProgress }, operations] = await Promise.all([
+      import('../progress/stream.js'),
+      context.load.operations(),
+    ])
     const { output, to } = given.flags
     const file = clusterFile(given.args[0], context)
+
     const made = await withProgress('backup create', context, output, ({ emit }) =>
-      verbs.createBackup(file, { emit, signal: context.signal, to: typeof to === 'string' ? to : '.', ...keysOf(given) }),
+      operations.createBackup(file, {
+        emit,
+        signal: context.signal,
+        to: typeof to === 'string' ? to : '.',
+        ...keysOf(given),
+      }),
     )
+
     if (await printStructured(made, output, context)) return 0
+
     const { manifest, name, place, bytes, ms, keyFile } = made
     const { objects, revision } = manifest.etcd
     context.out.write(
       `${place}/${name}: ${(bytes / 1024 ** 2).toFixed(1)} MiB, ${objects} objects up to revision ${revision}, in ${duration(ms)}\n`,
     )
     context.out.write(backupUse(manifest))
-    if (keyFile) context.err.write(`Only the key in ${keyFile} opens it. Keep a copy of that file in another place.\n`)
+    if (keyFile)
+      context.err.write(
+        `Only the key in ${keyFile} opens it. Keep a copy of that file in another place.\n`,
+      )
+
     return 0
   },
 })

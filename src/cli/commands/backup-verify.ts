@@ -7,9 +7,18 @@ import { decryptFlags, keysOf } from '../key-flags.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
 const prove = async (backup: string, given: Given, context: Context): Promise<Proof> => {
-  const [{ withProgress }, verbs] = await Promise.all([import('../progress/stream.js'), context.load.verbs()])
+  const [{ withProgress }, operations] = await Promise.all([
+    import('../progress/stream.js'),
+    context.load.operations(),
+  ])
+
   return withProgress('backup verify', context, given.flags.output, (run) =>
-    verbs.proveBackup(backup, { ...run, signal: context.signal, source: 'auto', ...keysOf(given) }),
+    operations.proveBackup(backup, {
+      ...run,
+      signal: context.signal,
+      source: 'auto',
+      ...keysOf(given),
+    }),
   )
 }
 
@@ -18,31 +27,52 @@ export const backupVerify = defineCommand({
   summary: 'Check that a backup is complete and can be opened',
   about:
     'Decrypts the whole file and compares everything in it with the checksums that were stored when it was made. With --restore, also builds the cluster of the backup in a lab on this computer, runs all health checks there and deletes the lab. The real cluster is not contacted.',
-  arguments: [{ name: 'backup', about: 'The file, USER@HOST:FILE or s3://BUCKET/FILE', required: true, completes: 'file' }],
+  arguments: [
+    {
+      name: 'backup',
+      about: 'The file, USER@HOST:FILE or s3://BUCKET/FILE',
+      required: true,
+      completes: 'file',
+    },
+  ],
   flags: [
-    { flags: '--restore', about: 'Also restore it to lab machines on this computer; requires root' },
+    {
+      flags: '--restore',
+      about: 'Also restore it to lab machines on this computer; requires root',
+    },
     ...decryptFlags,
     outputFlag(['text', 'json', 'yaml'], 'What is in it'),
   ],
   examples: [
-    { run: 'quorate backup verify /mnt/backups/prod-20261217T101502Z-1a2b3c4d.tar.gz.age', why: 'after it was copied' },
-    { run: 'quorate backup verify --restore prod-20261217T101502Z-1a2b3c4d.tar.gz.age', why: 'would it bring the cluster back?' },
+    {
+      run: 'quorate backup verify /mnt/backups/prod-20261217T101502Z-1a2b3c4d.tar.gz.age',
+      why: 'after it was copied',
+    },
+    {
+      run: 'quorate backup verify --restore prod-20261217T101502Z-1a2b3c4d.tar.gz.age',
+      why: 'would it bring the cluster back?',
+    },
   ],
   changes: 'Nothing on the cluster. With --restore, creates lab machines and deletes them.',
   exits: [0, 1, 2, 4, 130],
   run: async (given, context) => {
-    const verbs = await context.load.verbs()
+    const operations = await context.load.operations()
     const { output } = given.flags
     const [backup = ''] = given.args
     const proof = given.flags.restore ? await prove(backup, given, context) : undefined
-    const manifest = proof?.manifest ?? (await verbs.verifyBackup(backup, keysOf(given)))
+    const manifest = proof?.manifest ?? (await operations.verifyBackup(backup, keysOf(given)))
     if (await printStructured(proof ?? manifest, output, context)) return 0
+
     const { cluster, at, etcd, versions } = manifest
     context.out.write(
       `Complete: ${cluster} on ${at.slice(0, 16).replace('T', ' ')} UTC, ${etcd.objects} objects up to revision ${etcd.revision}, Kubernetes ${versions.kubernetes}\n`,
     )
     context.out.write(backupUse(manifest))
-    if (proof) context.out.write(`Restored in a lab in ${duration(proof.ms)}: all ${proof.checks} checks passed. The lab is deleted.\n`)
+    if (proof)
+      context.out.write(
+        `Restored in a lab in ${duration(proof.ms)}: all ${proof.checks} checks passed. The lab is deleted.\n`,
+      )
+
     return 0
   },
 })

@@ -8,7 +8,7 @@ export const bundleBuild = defineCommand({
   path: 'bundle build',
   summary: 'Build or download all components of a cluster',
   about:
-    'Builds the pinned components from Go modules, or downloads the official releases and verifies their checksums. A version of Kubernetes that is not pinned is downloaded and compared with its published checksum, or taken from a folder. Keeps finished parts, so an interrupted build continues where it stopped.',
+    'Builds the pinned components from Go modules, or downloads the official releases and verifies their checksums. A version of Kubernetes that is not pinned is downloaded and compared with its published checksum, or taken from a directory. Keeps finished parts, so an interrupted build continues where it stopped.',
   arguments: [versionArgument],
   flags: [
     {
@@ -18,33 +18,59 @@ export const bundleBuild = defineCommand({
       default: 'auto',
     },
     processorFlag,
-    { flags: '--from <folder>', about: 'Take the programs of Kubernetes from this folder, for a version that is not pinned' },
+    {
+      flags: '--from <folder>',
+      about:
+        'Take the programs of Kubernetes from this directory, for a version that is not pinned',
+    },
     {
       flags: '--with <add-on>',
       about:
         'Include an add-on, another etcd, or the programs for other modes of kube-proxy: metallb, metrics-server, local-path, network-policies, etcd-3.5, etcd-3.7, iptables. Can be repeated',
       kind: 'list',
-      choices: ['metallb', 'metrics-server', 'local-path', 'network-policies', 'etcd-3.5', 'etcd-3.7', 'iptables'],
+      choices: [
+        'metallb',
+        'metrics-server',
+        'local-path',
+        'network-policies',
+        'etcd-3.5',
+        'etcd-3.7',
+        'iptables',
+      ],
     },
     outputFlag(['text', 'json', 'yaml', 'events'], 'The result'),
   ],
   examples: [
     { run: 'quorate bundle build', why: 'before the first quorate up' },
     { run: 'quorate bundle build v1.37.3', why: 'before an upgrade to this version' },
-    { run: 'quorate bundle build v1.34.3 --from ./kubernetes/bin', why: 'use your own build of Kubernetes' },
-    { run: 'quorate bundle build --processor arm64', why: 'for hosts of another type, before an export' },
+    {
+      run: 'quorate bundle build v1.34.3 --from ./kubernetes/bin',
+      why: 'use your own build of Kubernetes',
+    },
+    {
+      run: 'quorate bundle build --processor arm64',
+      why: 'for hosts of another type, before an export',
+    },
     { run: 'quorate bundle build --source releases', why: 'download instead of compiling' },
   ],
   changes: 'The cache of this computer, and Debian packages that the build needs. No machine.',
   exits: [0, 1, 5, 130],
   run: async (given, context) => {
-    const [{ withProgress }, bundle] = await Promise.all([import('../progress/stream.js'), context.load.bundle()])
+    const [{ withProgress }, bundle] = await Promise.all([
+      import('../progress/stream.js'),
+      context.load.bundle(),
+    ])
     const { output, from } = given.flags
     const source = given.flags.source as 'auto' | 'modules' | 'releases'
     const version = versionGiven(given.args[0])
     const optional = [...new Set(given.flags.with as string[] | undefined)]
     if (optional.filter((name) => name.startsWith('etcd-')).length > 1)
-      throw problemError('invalid-usage', { command: 'bundle build', what: 'a bundle has one etcd', remedy: 'build one bundle for each' })
+      throw problemError('invalid-usage', {
+        command: 'bundle build',
+        what: 'a bundle has one etcd',
+        remedy: 'build one bundle for each',
+      })
+
     const options = {
       signal: context.signal,
       source,
@@ -53,10 +79,17 @@ export const bundleBuild = defineCommand({
       ...(given.flags.with ? { optional } : {}),
       ...(from === undefined ? {} : { folder: String(from) }),
     }
-    const result = await withProgress('bundle build', context, output, ({ emit }) => bundle.build({ ...options, emit }))
+
+    const result = await withProgress('bundle build', context, output, ({ emit }) =>
+      bundle.build({ ...options, emit }),
+    )
     if (output === 'events' || (await printStructured(result, output, context))) return 0
+
     const what = result.built === 0 ? 'nothing to do' : `${result.built} made`
-    context.out.write(`bundle ready: ${result.items.length} parts, ${what}, ${duration(result.ms)}\n`)
+    context.out.write(
+      `bundle ready: ${result.items.length} parts, ${what}, ${duration(result.ms)}\n`,
+    )
+
     return 0
   },
 })

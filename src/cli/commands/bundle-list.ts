@@ -2,13 +2,17 @@ import { defineCommand } from '../command.js'
 import { outputFlag, printStructured } from '../output/format.js'
 import { processorFlag, versionArgument, versionGiven } from '../version-argument.js'
 
-const megabytes = (bytes: number | undefined): string => (bytes === undefined ? '<unknown>' : `${(bytes / 1e6).toFixed(1)}M`)
+const megabytes = (bytes: number | undefined): string =>
+  bytes === undefined ? '<unknown>' : `${(bytes / 1e6).toFixed(1)}M`
 
 export const bundleList = defineCommand({
   path: 'bundle list',
   summary: 'List the components of the bundle, with version and source',
   arguments: [versionArgument],
-  flags: [processorFlag, outputFlag(['table', 'wide', 'json', 'yaml', 'name'], 'One row per component, or data')],
+  flags: [
+    processorFlag,
+    outputFlag(['table', 'wide', 'json', 'yaml', 'name'], 'One row per component, or data'),
+  ],
   examples: [
     { run: 'quorate bundle list', why: 'what quorate installs' },
     { run: 'quorate bundle list -o wide', why: 'with checksums' },
@@ -16,16 +20,32 @@ export const bundleList = defineCommand({
   changes: 'Nothing.',
   exits: [0, 2],
   run: async (given, context) => {
-    const [bundle, { table }] = await Promise.all([context.load.bundle(), import('../output/table.js')])
-    const rows = await bundle.list(versionGiven(given.args[0]), given.flags.processor as string | undefined)
+    const [bundle, { table }] = await Promise.all([
+      context.load.bundle(),
+      import('../output/table.js'),
+    ])
+    const rows = await bundle.list(
+      versionGiven(given.args[0]),
+      given.flags.processor as string | undefined,
+    )
     const { output } = given.flags
     if (await printStructured(rows, output, context)) return 0
     if (output === 'name') {
       for (const row of rows) context.out.write(`${row.kind}/${row.name}\n`)
       return 0
     }
+
     const wide = output === 'wide'
-    const titles = ['NAME', 'STATUS', 'VERSION', 'KIND', 'SOURCE', 'SIZE', ...(wide ? ['DIGEST'] : [])]
+    const titles = [
+      'NAME',
+      'STATUS',
+      'VERSION',
+      'KIND',
+      'SOURCE',
+      'SIZE',
+      ...(wide ? ['DIGEST'] : []),
+    ]
+
     const cells = rows.map((row) => [
       row.name,
       row.present ? 'Present' : 'Missing',
@@ -35,6 +55,7 @@ export const bundleList = defineCommand({
       row.present ? megabytes(row.sizeBytes) : '<none>',
       ...(wide ? [row.digest] : []),
     ])
+
     context.out.write(table(titles, cells))
     return 0
   },

@@ -17,14 +17,19 @@ export const bundlePrune = defineCommand({
   changes: 'The cache of this computer. No cluster.',
   exits: [0, 1],
   run: async (given, context) => {
-    const [bundle, { bytes, plural }] = await Promise.all([context.load.bundle(), import('../../drill/report/format.js')])
+    const [bundle, { bytes, plural }] = await Promise.all([
+      context.load.bundle(),
+      import('../../drill/report/format.js'),
+    ])
     const { dryRun, output } = given.flags
     const result = await bundle.prune({ dryRun: dryRun === true })
     if (await printStructured(result, output, context)) return 0
+
     const what = `${plural(result.names.length, 'unused component')}, ${bytes(result.bytes)}`
     if (result.names.length === 0) context.out.write('Every component is used.\n')
     else if (dryRun) context.out.write(`${what}. To delete them: quorate bundle prune\n`)
     else context.out.write(`Deleted ${what}.\n`)
+
     return 0
   },
 })

@@ -11,7 +11,10 @@ export const bundleVersions = defineCommand({
   changes: 'Nothing.',
   exits: [0],
   run: async (given, context) => {
-    const [bundle, { table }] = await Promise.all([context.load.bundle(), import('../output/table.js')])
+    const [bundle, { table }] = await Promise.all([
+      context.load.bundle(),
+      import('../output/table.js'),
+    ])
     const rows = await bundle.versions()
     const { output } = given.flags
     if (await printStructured(rows, output, context)) return 0
@@ -19,6 +22,7 @@ export const bundleVersions = defineCommand({
       for (const { version } of rows) context.out.write(`${version}\n`)
       return 0
     }
+
     const cells = rows.map((row) => [
       row.version,
       row.present ? 'Present' : 'Missing',
@@ -26,8 +30,12 @@ export const bundleVersions = defineCommand({
       row.default ? 'yes' : 'no',
       row.pinned ? 'yes' : 'no',
     ])
+
     context.out.write(table(['VERSION', 'STATUS', 'RELEASED', 'DEFAULT', 'PINNED'], cells))
-    context.err.write(`A cluster can run ${supportedVersions}. To get another one: quorate bundle build VERSION\n`)
+    context.err.write(
+      `A cluster can run ${supportedVersions}. To get another one: quorate bundle build VERSION\n`,
+    )
+
     return 0
   },
 })

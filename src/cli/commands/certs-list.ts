@@ -8,27 +8,38 @@ export const certsList = defineCommand({
   about:
     'Reads the certificates that the programs on each machine use, and the credentials of this computer. The text shows for each machine the one that expires first; -o wide shows all.',
   arguments: [fileArgument],
-  flags: [outputFlag(['text', 'wide', 'json', 'yaml'], 'First to expire on each machine, all, or data')],
+  flags: [
+    outputFlag(['text', 'wide', 'json', 'yaml'], 'First to expire on each machine, all, or data'),
+  ],
   examples: [
     { run: 'quorate certs list', why: 'how long are the certificates valid?' },
-    { run: "quorate certs list -o json | jq '.[] | select(.daysLeft < 60)'", why: 'those that expire soon' },
+    {
+      run: "quorate certs list -o json | jq '.[] | select(.daysLeft < 60)'",
+      why: 'those that expire soon',
+    },
   ],
   changes: 'Nothing.',
   exits: [0, 1, 5, 130],
   run: async (given, context) => {
-    const [{ withProgress }, verbs, { table }] = await Promise.all([
+    const [{ withProgress }, operations, { table }] = await Promise.all([
       import('../progress/stream.js'),
-      context.load.verbs(),
+      context.load.operations(),
       import('../output/table.js'),
     ])
+
     const { output } = given.flags
     const file = clusterFile(given.args[0], context)
     const all = await withProgress('certs list', context, output, ({ emit }) =>
-      verbs.listCertificates(file, { emit, signal: context.signal }),
+      operations.listCertificates(file, { emit, signal: context.signal }),
     )
     if (await printStructured(all, output, context)) return 0
+
     const key = (row: (typeof all)[number]): string => `${row.machine ?? ''} ${row.isAuthority}`
-    const rows = output === 'wide' ? all : all.filter((row, i) => all.findIndex((one) => key(one) === key(row)) === i)
+    const rows =
+      output === 'wide'
+        ? all
+        : all.filter((row, i) => all.findIndex((one) => key(one) === key(row)) === i)
+
     const cells = rows.map((row) => [
       row.machine ?? '(this computer)',
       row.name,
@@ -36,6 +47,7 @@ export const certsList = defineCommand({
       row.daysLeft < 0 ? 'expired' : `${row.daysLeft} days`,
       row.subject,
     ])
+
     context.out.write(table(['MACHINE', 'CERTIFICATE', 'EXPIRES', 'LEFT', 'SUBJECT'], cells))
     return 0
   },

@@ -14,6 +14,8 @@ export const certsRenew = defineCommand({
   exits: [0, 1, 2, 4, 5, 130],
   run: async (given, context) => {
     const file = clusterFile(given.args[0], context)
-    return finishApply('certs renew', file, given, context, (verbs, options) => verbs.renewCertificates(file, options))
+    return finishApply('certs renew', file, given, context, (operations, options) =>
+      operations.renewCertificates(file, options),
+    )
   },
 })

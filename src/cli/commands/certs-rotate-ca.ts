@@ -12,22 +12,27 @@ import type { ApplyOptions } from '../verbs.js'
 export const rotationLines = ({ cluster, authorities, continues }: RotationPlan): string[] => [
   `${continues ? 'Continues to replace' : 'Replaces'} the keys of ${cluster} for: ${authorities.join(', ')}.`,
   ...(authorities.includes('kubernetes')
-    ? ['At the end, kubeconfigs and client certificates that the previous authority signed are rejected. Their users need new ones.']
+    ? [
+        'At the end, kubeconfigs and client certificates that the previous CA signed are rejected. Their users need new ones.',
+      ]
     : []),
 ]
 
 /** Lists what still needs the previous key of the service accounts, and what the user can do. */
 export const tokenLines = ({ tokensInUse }: Pick<Rotated, 'tokensInUse'>): string[] => {
   if (!tokensInUse) return []
+
   const { pods, secrets } = tokensInUse
   const replace = `-p '[{"op": "remove", "path": "/data/token"}]'`
   return [
     '',
     'The previous key is still accepted, because it signed tokens that are in use:',
-    ...(pods.length > 0 ? [`  ${pods.length} pods, such as ${pods[0]}: they get new tokens, usually within an hour`] : []),
-    ...secrets.map((one) => {
-      const [namespace, name] = one.split('/')
-      return `  Secret ${one}: does not expire. For a new token: kubectl -n ${namespace} patch secret ${name} --type json ${replace}`
+    ...(pods.length > 0
+      ? [`  ${pods.length} pods, such as ${pods[0]}: they get new tokens, usually within an hour`]
+      : []),
+    ...secrets.map((secret) => {
+      const [namespace, name] = secret.split('/')
+      return `  Secret ${secret}: does not expire. For a new token: kubectl -n ${namespace} patch secret ${name} --type json ${replace}`
     }),
     'Then run the same command again to remove the previous key.',
   ]
@@ -37,12 +42,13 @@ export const certsRotateCa = defineCommand({
   path: 'certs rotate-ca',
   summary: 'Replace the certificate authorities of a running cluster',
   about:
-    'Creates new authorities and renews all certificates with them, in three phases: all machines trust both authorities, the new ones sign all certificates, the previous ones are no longer trusted. Each phase changes one machine after another, with health checks in between. Measures the outage for clients. After an interruption, run the command again to continue. With --only service-accounts, replaces the key that signs the tokens of pods; run the command again when all pods have new tokens.',
+    'Creates new CAs and renews all certificates with them, in three phases: all machines trust both CAs, the new ones sign all certificates, the previous ones are no longer trusted. Each phase changes one machine after another, with health checks in between. Measures the outage for clients. After an interruption, run the command again to continue. With --only service-accounts, replaces the key that signs the tokens of pods; run the command again when all pods have new tokens.',
   arguments: [fileArgument],
   flags: [
     {
       flags: '--only <authority>',
-      about: 'Replace only this authority, or the key for tokens of service accounts. Default: all three authorities',
+      about:
+        'Replace only this CA, or the key for tokens of service accounts. Default: all three CAs',
       choices: ['kubernetes', 'etcd', 'front-proxy', 'service-accounts'],
     },
     yesFlag,
@@ -50,42 +56,57 @@ export const certsRotateCa = defineCommand({
   ],
   examples: [
     { run: 'quorate certs rotate-ca prod.yaml', why: 'after a key was exposed' },
-    { run: 'quorate certs rotate-ca prod.yaml --only etcd --yes prod', why: 'one authority, in a script' },
+    { run: 'quorate certs rotate-ca prod.yaml --only etcd --yes prod', why: 'one CA, in a script' },
   ],
-  changes: 'Certificate authorities, all certificates, keys and kubeconfigs on all machines, and your own kubeconfig.',
+  changes:
+    'Certificate authorities, all certificates, keys and kubeconfigs on all machines, and your own kubeconfig.',
   exits: [0, 1, 2, 4, 5, 130],
   run: async (given, context) => {
-    const [{ withProgress }, verbs, { outPen }] = await Promise.all([
+    const [{ withProgress }, operations, { stdoutStyle }] = await Promise.all([
       import('../progress/stream.js'),
-      context.load.verbs(),
+      context.load.operations(),
       import('../draw/pen.js'),
     ])
+
     const file = clusterFile(given.args[0], context)
     const { output } = given.flags
     const only = given.flags.only as Replaceable | undefined
     const source = given.flags.source as ApplyOptions['source']
-    const plan = await verbs.planRotation(file, only, { emit: () => {}, signal: context.signal })
+    const plan = await operations.planRotation(file, only, {
+      emit: () => {},
+      signal: context.signal,
+    })
+
     // This must happen before the progress view uses the terminal.
     const name = await askName(rotationLines(plan), given, context)
     const result = await withProgress('certs rotate-ca', context, output, (run) =>
-      verbs.rotateAuthorities(file, only, name, { ...run, signal: context.signal, source, ...permissionsOf(given) }),
+      operations.rotateCAs(file, only, name, {
+        ...run,
+        signal: context.signal,
+        source,
+        ...permissionsOf(given),
+      }),
     )
-    const exit = result.checks.every((one) => one.verdict === 'True') ? 0 : 4
+
+    const exit = result.checks.every((check) => check.verdict === 'True') ? 0 : 4
     if (output === 'events' || (await printStructured(result, output, context))) return exit
-    const [{ clientLines }, { brokenClaims, claimsLine }] = await Promise.all([
+
+    const [{ clientLines }, { brokenChecks, checksLine }] = await Promise.all([
       import('../draw/client-figures.js'),
       import('../draw/claims.js'),
     ])
-    const pen = outPen(context)
+    const style = stdoutStyle(context)
+
     const lines = [
-      `${pen.paint.green(pen.glyphs.good)} new keys after ${duration(result.ms)}: ${result.authorities.join(', ')}`,
+      `${style.palette.green(style.glyphs.good)} new keys after ${duration(result.ms)}: ${result.authorities.join(', ')}`,
       '',
-      ...clientLines(result.clients, pen),
+      ...clientLines(result.clients, style),
       '',
-      claimsLine(result.checks, pen, 'necessary checks'),
-      ...brokenClaims(result.checks, pen).map((line) => `  ${line}`),
+      checksLine(result.checks, style, 'necessary checks'),
+      ...brokenChecks(result.checks, style).map((line) => `  ${line}`),
       ...tokenLines(result),
     ]
+
     context.out.write(`${lines.join('\n')}\n`)
     return exit
   },

@@ -1,23 +1,41 @@
-import { isJudged } from '../../model/check.js'
+import { isEvaluated } from '../../model/check.js'
 import { problemError } from '../../model/problem.js'
 import { clusterFile, fileArgument } from '../cluster-file.js'
 import { defineCommand, type Given } from '../command.js'
 import type { Context } from '../context.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
-const checkCis = async ({ args, flags: { output, watch } }: Given, context: Context): Promise<number> => {
-  if (watch) throw problemError('invalid-usage', { command: 'check', what: '--cis does not repeat', remedy: 'leave out --watch' })
-  const [verbs, { outPen }, { cisLines, isOpen }] = await Promise.all([
-    context.load.verbs(),
+const checkCis = async (
+  { args, flags: { output, watch } }: Given,
+  context: Context,
+): Promise<number> => {
+  if (watch)
+    throw problemError('invalid-usage', {
+      command: 'check',
+      what: '--cis does not repeat',
+      remedy: 'leave out --watch',
+    })
+
+  const [operations, { stdoutStyle }, { cisLines, isOpen }] = await Promise.all([
+    context.load.operations(),
     import('../draw/pen.js'),
     import('../draw/cis.js'),
   ])
-  const report = await verbs.checkCis(clusterFile(args[0], context), { emit: () => {}, signal: context.signal })
+
+  const report = await operations.checkCis(clusterFile(args[0], context), {
+    emit: () => {},
+    signal: context.signal,
+  })
   const open = report.controls.filter(isOpen)
+
   if (!(await printStructured(report, output, context))) {
-    const lines = output === 'name' ? open.map(({ id }) => `control/${id}`) : cisLines(report, outPen(context))
+    const lines =
+      output === 'name'
+        ? open.map(({ id }) => `control/${id}`)
+        : cisLines(report, stdoutStyle(context))
     for (const line of lines) context.out.write(`${line}\n`)
   }
+
   return open.length > 0 ? 4 : 0
 }
 
@@ -28,10 +46,17 @@ export const check = defineCommand({
     'Runs about fifty checks, for example: all etcd members agree on one leader, exactly one machine has the virtual IP, a pod on each worker can reach a Service. Each result is true, false or unknown and shows what was observed. The command succeeds only if all checks are true. It repeats a failed check after one second before it reports it. In a cluster that quorate only observes, checks that need its test pods or files are not applicable, and do not count.',
   arguments: [fileArgument],
   flags: [
-    outputFlag(['text', 'wide', 'json', 'yaml', 'name'], 'Failed checks and a summary, all checks, or data'),
+    outputFlag(
+      ['text', 'wide', 'json', 'yaml', 'name'],
+      'Failed checks and a summary, all checks, or data',
+    ),
     { flags: '-w, --watch', about: 'Repeat until Ctrl-C' },
     { flags: '--interval <seconds>', about: 'Interval of --watch', kind: 'seconds', default: 5 },
-    { flags: '--cis', about: 'Compare the cluster with the CIS Kubernetes Benchmark instead, with evidence from the machines' },
+    {
+      flags: '--cis',
+      about:
+        'Compare the cluster with the CIS Kubernetes Benchmark instead, with evidence from the machines',
+    },
   ],
   examples: [
     { run: 'quorate check', why: 'is the cluster healthy?' },
@@ -43,29 +68,47 @@ export const check = defineCommand({
   exits: [0, 1, 4, 5, 130],
   run: async (given, context) => {
     if (given.flags.cis) return checkCis(given, context)
-    const [verbs, { outPen }, { brokenClaims, claimsLine, notApplicableLines }, { table }] = await Promise.all([
-      context.load.verbs(),
+
+    const [
+      operations,
+      { stdoutStyle },
+      { brokenChecks, checksLine, notApplicableLines },
+      { table },
+    ] = await Promise.all([
+      context.load.operations(),
       import('../draw/pen.js'),
       import('../draw/claims.js'),
       import('../output/table.js'),
     ])
+
     const file = clusterFile(given.args[0], context)
     const { output } = given.flags
-    const ask = () => verbs.check(file, { emit: () => {}, signal: context.signal })
+    const ask = () => operations.check(file, { emit: () => {}, signal: context.signal })
+
     const lines = (all: Awaited<ReturnType<typeof ask>>): string[] => {
-      const results = all.filter(isJudged)
-      const skipped = all.flatMap((one) => (isJudged(one) ? [] : [one]))
-      const broken = results.filter((one) => one.verdict !== 'True')
+      const results = all.filter(isEvaluated)
+      const skipped = all.flatMap((one) => (isEvaluated(one) ? [] : [one]))
+      const broken = results.filter((result) => result.verdict !== 'True')
       if (output === 'name') return broken.map((one) => `claim/${one.id}`)
-      const rows = results.map((one) => [one.id, one.verdict, one.machine, [one.evidence, ...(one.notes ?? [])].join('; ')])
+
+      const rows = results.map((result) => [
+        result.id,
+        result.verdict,
+        result.machine,
+        [result.evidence, ...(result.notes ?? [])].join('; '),
+      ])
+
       rows.push(...skipped.map((one) => [one.id, one.verdict, undefined, one.evidence]))
-      if (output === 'wide') return table(['NAME', 'STATUS', 'MACHINE', 'EVIDENCE'], rows).trimEnd().split('\n')
+      if (output === 'wide')
+        return table(['NAME', 'STATUS', 'MACHINE', 'EVIDENCE'], rows).trimEnd().split('\n')
+
       return [
-        ...brokenClaims(results, outPen(context)),
-        claimsLine(results, outPen(context)),
-        ...notApplicableLines(skipped, outPen(context)),
+        ...brokenChecks(results, stdoutStyle(context)),
+        checksLine(results, stdoutStyle(context)),
+        ...notApplicableLines(skipped, stdoutStyle(context)),
       ]
     }
+
     if (given.flags.watch) {
       const { watch } = await import('../watch.js')
       const asJson = output === 'json' || output === 'yaml'
@@ -75,11 +118,13 @@ export const check = defineCommand({
         inPlace: context.out.isTTY === true && !asJson && !context.debug,
       })
     }
+
     const results = await ask()
     if (!(await printStructured(results, output, context))) {
       const text = lines(results).join('\n')
       if (text) context.out.write(`${text}\n`)
     }
-    return results.filter(isJudged).every((one) => one.verdict === 'True') ? 0 : 4
+
+    return results.filter(isEvaluated).every((result) => result.verdict === 'True') ? 0 : 4
   },
 })

@@ -4,7 +4,9 @@ export const completion = defineCommand({
   path: 'completion',
   summary: 'Print a shell completion script',
   about: 'Completes commands, flags, values and machine names.',
-  arguments: [{ name: 'shell', about: 'The shell', required: true, choices: ['bash', 'zsh', 'fish'] }],
+  arguments: [
+    { name: 'shell', about: 'The shell', required: true, choices: ['bash', 'zsh', 'fish'] },
+  ],
   examples: [
     { run: 'source <(quorate completion bash)', why: 'in this shell' },
     { run: 'quorate completion bash > /etc/bash_completion.d/quorate', why: 'for every new bash' },

@@ -5,7 +5,13 @@ export const configDefaults = defineCommand({
   path: 'config defaults',
   summary: 'Print a cluster file with all default values',
   about: 'Shows the value that quorate uses for every field that the file does not set.',
-  arguments: [{ name: 'file', about: 'Cluster file; without one: $QUORATE_FILE, ./cluster.yaml, the built-in cluster', completes: 'file' }],
+  arguments: [
+    {
+      name: 'file',
+      about: 'Cluster file; without one: $QUORATE_FILE, ./cluster.yaml, the built-in cluster',
+      completes: 'file',
+    },
+  ],
   examples: [
     { run: 'quorate config defaults prod.yaml', why: 'the effective configuration' },
     { run: 'quorate config defaults', why: 'the built-in cluster of quorate up' },

@@ -5,7 +5,9 @@ import { defineCommand } from '../command.js'
 export const configExplain = defineCommand({
   path: 'config explain',
   summary: 'Explain a field of the cluster file',
-  arguments: [{ name: 'field', about: 'Path of a field, for example spec.timing; without it, all fields' }],
+  arguments: [
+    { name: 'field', about: 'Path of a field, for example spec.timing; without it, all fields' },
+  ],
   examples: [
     { run: 'quorate config explain spec.timing', why: 'one field, and those inside it' },
     { run: 'quorate config explain', why: 'every field with type and default' },
@@ -16,27 +18,39 @@ export const configExplain = defineCommand({
     const rows = await (await context.load.config()).fields()
     const { plainPath } = await import('../../config/fields.js')
     const asked = plainPath(given.args[0]).replace(/^\./, '')
-    const matches = asked ? rows.filter((row) => `${plainPath(row.path)}.`.startsWith(`${asked}.`)) : rows
+    const matches = asked
+      ? rows.filter((row) => `${plainPath(row.path)}.`.startsWith(`${asked}.`))
+      : rows
     if (matches.length === 0) {
       const near = nearestWord(
         asked,
         rows.map((row) => plainPath(row.path)),
       )
       const remedy = near ? `did you mean ${near}?` : 'quorate config explain lists all fields'
-      throw problemError('invalid-usage', { command: 'config explain', what: `the cluster file has no field ${asked}`, remedy })
+
+      throw problemError('invalid-usage', {
+        command: 'config explain',
+        what: `the cluster file has no field ${asked}`,
+        remedy,
+      })
     }
+
     const one = matches.find((row) => plainPath(row.path) === asked)
-    const paint = context.outPalette
+    const palette = context.outPalette
     if (one)
       context.out.write(
-        `${paint.bold(one.path)}  ${one.type}${one.default === 'required' ? ', required' : one.default ? `, default ${one.default}` : ''}\n\n${one.about}\n`,
+        `${palette.bold(one.path)}  ${one.type}${one.default === 'required' ? ', required' : one.default ? `, default ${one.default}` : ''}\n\n${one.about}\n`,
       )
+
     const inside = matches.filter((row) => row !== one)
     if (inside.length > 0) {
       const { table } = await import('../output/table.js')
       const cells = inside.map((row) => [row.path, row.type, row.default, row.about])
-      context.out.write(`${one ? '\n' : ''}${table(['FIELD', 'TYPE', 'DEFAULT', 'MEANING'], cells)}`)
+      context.out.write(
+        `${one ? '\n' : ''}${table(['FIELD', 'TYPE', 'DEFAULT', 'MEANING'], cells)}`,
+      )
     }
+
     return 0
   },
 })

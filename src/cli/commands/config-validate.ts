@@ -11,18 +11,29 @@ const etcdTexts: Record<Topology, string> = {
 }
 
 /** What a valid cluster consists of and which losses it survives. */
-const clusterLines = (cluster: Cluster, topology: Topology, survives: readonly Survival[]): string => {
+const clusterLines = (
+  cluster: Cluster,
+  topology: Topology,
+  survives: readonly Survival[],
+): string => {
   const plane = cluster.hosted ? `control plane in ${cluster.hosted.host.name}` : cluster.balancer
-  const machines = cluster.machines.length === 1 ? '1 machine' : `${cluster.machines.length} machines`
+  const machines =
+    cluster.machines.length === 1 ? '1 machine' : `${cluster.machines.length} machines`
   const etcd = cluster.machines.some(({ etcdService }) => etcdService)
     ? 'etcd on control planes and separate machines'
     : etcdTexts[topology]
   const lines = [`cluster/${cluster.name} valid: ${machines}, ${etcd}, ${plane}`]
+
   // Without zones in the file, the result for zones is omitted.
-  for (const { unit, survives: yes, loses } of survives.filter((one) => one.unit === 'machine' || cluster.machines.some((m) => m.zone))) {
+  for (const { unit, survives: yes, loses } of survives.filter(
+    (survive) => survive.unit === 'machine' || cluster.machines.some((machine) => machine.zone),
+  )) {
     const why = loses.map(({ name, what }) => `${name} (${what})`).join(', ')
-    lines.push(`survives the loss of any one ${unit}: ${yes ? 'yes' : why ? `no, not of ${why}` : 'not known'}`)
+    lines.push(
+      `survives the loss of any one ${unit}: ${yes ? 'yes' : why ? `no, not of ${why}` : 'not known'}`,
+    )
   }
+
   return `${lines.join('\n')}\n`
 }
 
@@ -41,25 +52,45 @@ With the files of several clusters on one network, it also finds addresses, rout
   changes: 'Nothing.',
   exits: [0],
   run: async (given, context) => {
-    const files = given.args.length > 0 ? given.args : [ownClusterFile(undefined, context, 'config validate')]
+    const files =
+      given.args.length > 0 ? given.args : [ownClusterFile(undefined, context, 'config validate')]
     const loaded = await (await context.load.config()).readTogether(files)
-    const [{ exitOf, problemsText }, { survivesLoss }] = await Promise.all([import('../problems.js'), import('../../config/survives.js')])
+    const [{ exitOf, problemsText }, { survivesLoss }] = await Promise.all([
+      import('../problems.js'),
+      import('../../config/survives.js'),
+    ])
+
     const results = loaded.map(({ file, cluster, problems }) => {
       const status = exitOf(problems) || (cluster ? 0 : 2)
-      const survives = cluster ? [survivesLoss(cluster, 'machine'), survivesLoss(cluster, 'zone')] : []
+      const survives = cluster
+        ? [survivesLoss(cluster, 'machine'), survivesLoss(cluster, 'zone')]
+        : []
+
       return { status, cluster, result: { file, valid: status === 0, problems, survives } }
     })
-    const status = results.find((one) => one.status !== 0)?.status ?? 0
-    const [first, ...others] = results.map((one) => one.result)
-    if (await printStructured(others.length > 0 ? [first, ...others] : first, given.flags.output, context)) return status
+
+    const status = results.find((result) => result.status !== 0)?.status ?? 0
+    const [first, ...others] = results.map((result) => result.result)
+    if (
+      await printStructured(
+        others.length > 0 ? [first, ...others] : first,
+        given.flags.output,
+        context,
+      )
+    )
+      return status
+
     const problems = loaded.flatMap((one) => one.problems)
     if (problems.length > 0) {
       const { lineReader } = await import('../line-reader.js')
       context.err.write(problemsText(problems, context.errPalette, lineReader(context.cwd)))
     }
-    const { topologyOf } = await import('../../model/cluster.js')
+
+    const { getTopology } = await import('../../model/cluster.js')
     for (const { cluster, result } of results)
-      if (cluster && result.valid) context.out.write(clusterLines(cluster, topologyOf(cluster), result.survives))
+      if (cluster && result.valid)
+        context.out.write(clusterLines(cluster, getTopology(cluster), result.survives))
+
     return status
   },
 })

@@ -21,27 +21,58 @@ export const dashboard = defineCommand({
   run: async (given, context) => {
     const port = Number(given.flags.port ?? 0)
     if (port > 65535)
-      throw problemError('invalid-usage', { command: 'dashboard', what: `--port cannot be ${port}`, remedy: 'use a port up to 65535' })
-    const [{ serveWatched }, { openBrowser }, { serveDashboard }, { followViews }, { drillsOf, journalOf, lockOf }] = await Promise.all([
+      throw problemError('invalid-usage', {
+        command: 'dashboard',
+        what: `--port cannot be ${port}`,
+        remedy: 'use a port up to 65535',
+      })
+
+    const [
+      { serveWatched },
+      { openBrowser },
+      { serveDashboard },
+      { followViews },
+      { drillsOf, journalOf, lockOf },
+    ] = await Promise.all([
       import('../serving.js'),
       import('../open-browser.js'),
       import('../../dashboard/server/serve.js'),
       import('../../dashboard/server/views.js'),
       import('../../operate/state/state.js'),
     ])
+
     const say = (text: string): unknown => context.quiet || context.err.write(`${text}\n`)
-    return serveWatched(clusterFile(given.args[0], context), context, { drift: true }, async (watcher, ended) => {
-      const { name } = watcher.current().cluster
-      const { place } = watcher.state
-      const files = { journal: journalOf(name, place), lock: lockOf(name, place), drills: drillsOf(name, place) }
-      const server = await serveDashboard({ source: await followViews(watcher, files, ended), port, reportsDir: files.drills })
-      context.out.write(`${server.url}\n`)
-      say(`Serving the dashboard of ${name} until Ctrl-C.`)
-      const own = new URL(server.url).port
-      const byHand = `Open the address yourself. From another computer, first run: ssh -N -L ${own}:127.0.0.1:${own} USER@THIS-COMPUTER`
-      if (given.flags.open !== false)
-        openBrowser(server.oneTimeUrl, context.env, (reason) => say(`No browser was opened: ${reason}.\n${byHand}`))
-      return server
-    })
+    return serveWatched(
+      clusterFile(given.args[0], context),
+      context,
+      { drift: true },
+      async (watcher, ended) => {
+        const { name } = watcher.current().cluster
+        const { place } = watcher.state
+        const files = {
+          journal: journalOf(name, place),
+          lock: lockOf(name, place),
+          drills: drillsOf(name, place),
+        }
+
+        const server = await serveDashboard({
+          source: await followViews(watcher, files, ended),
+          port,
+          reportsDir: files.drills,
+        })
+
+        context.out.write(`${server.url}\n`)
+        say(`Serving the dashboard of ${name} until Ctrl-C.`)
+
+        const own = new URL(server.url).port
+        const byHand = `Open the address yourself. From another computer, first run: ssh -N -L ${own}:127.0.0.1:${own} USER@THIS-COMPUTER`
+        if (given.flags.open !== false)
+          openBrowser(server.oneTimeUrl, context.env, (reason) =>
+            say(`No browser was opened: ${reason}.\n${byHand}`),
+          )
+
+        return server
+      },
+    )
   },
 })

@@ -6,39 +6,56 @@ import { outputFlag, printStructured } from '../output/format.js'
 
 const wrongUse = (given: Given): string | undefined => {
   const { args, flags } = given
-  if (args.length === 0 && (flags.ssh || !flags.kubeconfig)) return `${flags.ssh ? 'host' : 'path'} is missing`
-  if (args.length > 0 && flags.kubeconfig && !flags.ssh) return '--kubeconfig examines a live cluster, so it takes no paths'
-  if (flags.diff && (flags.ssh || flags.kubeconfig)) return '--diff needs files, so copy those of each host into a folder'
+  if (args.length === 0 && (flags.ssh || !flags.kubeconfig))
+    return `${flags.ssh ? 'host' : 'path'} is missing`
+  if (args.length > 0 && flags.kubeconfig && !flags.ssh)
+    return '--kubeconfig examines a live cluster, so it takes no paths'
+  if (flags.diff && (flags.ssh || flags.kubeconfig))
+    return '--diff needs files, so copy those of each host into a directory'
   if (flags.diff && flags.output === 'sarif') return '--diff cannot be printed as SARIF'
   if (flags.context && !flags.kubeconfig) return '--context needs --kubeconfig'
-  return !flags.ssh && Object.keys(loginIn(given)).length > 0 ? '--identity, --known-hosts and --jump need --ssh' : undefined
+
+  return !flags.ssh && Object.keys(loginIn(given)).length > 0
+    ? '--identity, --known-hosts and --jump need --ssh'
+    : undefined
 }
 
 export const doctor = defineCommand({
   path: 'doctor',
   summary: 'Find what makes any cluster highly available in name only',
-  about: `Reads the configuration of haproxy, nginx, keepalived, Corosync, Pacemaker, etcd and kubeadm, systemd units, static pod manifests and kubeconfigs, also in templates, scripts, ConfigMaps and Markdown. With a folder for each host, it also compares the hosts. Needs no root and no cluster file. With --ssh or --kubeconfig, examines a live cluster and changes nothing on it.
+  about: `Reads the configuration of haproxy, nginx, keepalived, Corosync, Pacemaker, etcd and kubeadm, systemd units, static pod manifests and kubeconfigs, also in templates, scripts, ConfigMaps and Markdown. With a directory for each host, it also compares the hosts. Needs no root and no cluster file. With --ssh or --kubeconfig, examines a live cluster and changes nothing on it.
 Each finding has its consequence and the corrected lines. It is an error if a program cannot start, if one failure stops the API for 15 s or more, if normal use is cut off, or if data is open to the network. Passwords are never printed.`,
   arguments: [
     {
       name: 'path',
-      about: 'Files and folders; with --ssh, hosts: USER@HOST, with :PORT when it is not 22',
+      about: 'Files and directories; with --ssh, hosts: USER@HOST, with :PORT when it is not 22',
       variadic: true,
       completes: 'file',
     },
   ],
   flags: [
-    { flags: '--ssh', about: 'Examine a live cluster over SSH. One host is enough: doctor finds the others' },
+    {
+      flags: '--ssh',
+      about: 'Examine a live cluster over SSH. One host is enough: doctor finds the others',
+    },
     { flags: '--kubeconfig <file>', about: 'Examine a live cluster through its API' },
     { flags: '--context <name>', about: 'Context of that kubeconfig; by default the current one' },
     ...loginFlags,
-    { flags: '--ignore <rule>', about: 'Silence RULE or PROGRAM/*; with @HOST or @FILE only there. Can be repeated', kind: 'list' },
     {
-      flags: '--api-backend <name>',
-      about: 'A backend or upstream that serves the Kubernetes API, if doctor does not recognise it. Can be repeated',
+      flags: '--ignore <rule>',
+      about: 'Silence RULE or PROGRAM/*; with @HOST or @FILE only there. Can be repeated',
       kind: 'list',
     },
-    { flags: '--diff', about: 'Print one patch with the corrections that need no test, and list the others' },
+    {
+      flags: '--api-backend <name>',
+      about:
+        'A backend or upstream that serves the Kubernetes API, if doctor does not recognise it. Can be repeated',
+      kind: 'list',
+    },
+    {
+      flags: '--diff',
+      about: 'Print one patch with the corrections that need no test, and list the others',
+    },
     {
       flags: '--fail-on <severity>',
       about: 'Exit with 4 from this severity on: warning, error',
@@ -49,33 +66,76 @@ Each finding has its consequence and the corrected lines. It is an error if a pr
   ],
   examples: [
     { run: 'quorate doctor /etc/haproxy /etc/keepalived', why: 'this host' },
-    { run: 'quorate doctor lb-1 lb-2 cp-1 cp-2 cp-3', why: 'a folder with copies for each host' },
+    {
+      run: 'quorate doctor lb-1 lb-2 cp-1 cp-2 cp-3',
+      why: 'a directory with copies for each host',
+    },
     { run: 'quorate doctor --ssh admin@10.0.0.21', why: 'a live cluster, with all its machines' },
     { run: 'quorate doctor --kubeconfig admin.conf', why: 'what the API alone shows' },
     { run: 'quorate doctor . --diff', why: 'a patch for a repository' },
-    { run: 'quorate doctor . --ignore etcd/quorum --fail-on warning -o sarif', why: 'in a pipeline' },
+    {
+      run: 'quorate doctor . --ignore etcd/quorum --fail-on warning -o sarif',
+      why: 'in a pipeline',
+    },
   ],
   changes: 'Nothing.',
   exits: [0, 1, 4, 5],
   run: async (given, context) => {
     const what = wrongUse(given)
-    if (what) throw problemError('invalid-usage', { command: 'doctor', what, remedy: 'quorate doctor --help' })
+    if (what)
+      throw problemError('invalid-usage', {
+        command: 'doctor',
+        what,
+        remedy: 'quorate doctor --help',
+      })
+
     // For files, it must start fast.
-    const loading = given.flags.ssh || given.flags.kubeconfig ? context.load.verbs() : import('../../operate/commands/doctor.js')
-    const [verb, { diagnosisText, besidePatch }] = await Promise.all([loading, import('../draw/diagnosis.js')])
+    const loading =
+      given.flags.ssh || given.flags.kubeconfig
+        ? context.load.operations()
+        : import('../../operate/commands/doctor.js')
+    const [verb, { diagnosisText, besidePatch }] = await Promise.all([
+      loading,
+      import('../draw/diagnosis.js'),
+    ])
     const ignore = [given.flags.ignore ?? []].flat().flatMap((one) => String(one).split(','))
+
     const { kubeconfig, context: named } = given.flags as Record<string, string | undefined>
-    const sources = given.flags.ssh ? { paths: [], hosts: given.args, ...loginIn(given) } : { paths: given.args }
+    const sources = given.flags.ssh
+      ? { paths: [], hosts: given.args, ...loginIn(given) }
+      : { paths: given.args }
     const { output, diff, failOn, apiBackend = [] } = given.flags
     const wishes = { ignore, diff: diff === true, apiBackends: [apiBackend].flat().map(String) }
-    const diagnosis = await verb.doctor({ ...sources, ...wishes, kubeconfig, context: named, cwd: context.cwd, signal: context.signal })
-    if (output === 'sarif') await printStructured((await import('../output/sarif.js')).sarifOf(diagnosis, context.cwd), 'json', context)
+
+    const diagnosis = await verb.doctor({
+      ...sources,
+      ...wishes,
+      kubeconfig,
+      context: named,
+      cwd: context.cwd,
+      signal: context.signal,
+    })
+
+    if (output === 'sarif')
+      await printStructured(
+        (await import('../output/sarif.js')).sarifOf(diagnosis, context.cwd),
+        'json',
+        context,
+      )
     else if (!(await printStructured(diagnosis, output, context))) {
       const columns = Math.min(sizeOf(context.out).columns, 120)
-      context.out.write(diagnosis.patch?.text ?? diagnosisText(diagnosis, context.outPalette, columns, context.verbose))
+      context.out.write(
+        diagnosis.patch?.text ??
+          diagnosisText(diagnosis, context.outPalette, columns, context.verbose),
+      )
       if (diagnosis.patch) context.err.write(besidePatch(diagnosis, diagnosis.patch))
     }
-    if (!diagnosis.isLive && diagnosis.examined.length + diagnosis.findings.length === 0) throw problemError('doctor-examined-nothing', {})
-    return diagnosis.findings.some(({ severity }) => severity === 'error' || failOn === 'warning') ? 4 : 0
+
+    if (!diagnosis.isLive && diagnosis.examined.length + diagnosis.findings.length === 0)
+      throw problemError('doctor-examined-nothing', {})
+
+    return diagnosis.findings.some(({ severity }) => severity === 'error' || failOn === 'warning')
+      ? 4
+      : 0
   },
 })

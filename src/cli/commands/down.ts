@@ -15,18 +15,29 @@ export const down = defineCommand({
     { run: 'quorate down', why: 'the default cluster' },
     { run: 'quorate down demo', why: 'by name, without the file' },
   ],
-  changes: 'Deletes the machines, disks, network namespace and state of this cluster on this computer. Requires root.',
+  changes:
+    'Deletes the machines, disks, network namespace and state of this cluster on this computer. Requires root.',
   exits: [0, 1, 130],
   run: async (given, context) => {
-    const [{ withProgress }, verbs] = await Promise.all([import('../progress/stream.js'), context.load.verbs()])
+    const [{ withProgress }, operations] = await Promise.all([
+      import('../progress/stream.js'),
+      context.load.operations(),
+    ])
     const target = clusterFile(given.args[0], context)
     const { output } = given.flags
-    const result = await withProgress('down', context, output, (run) => verbs.down(target, { ...run, signal: context.signal }))
+    const result = await withProgress('down', context, output, (run) =>
+      operations.down(target, { ...run, signal: context.signal }),
+    )
     if (await printStructured(result, output, context)) return 0
-    for (const name of result.removed) context.out.write(output === 'name' ? `machine/${name}\n` : `machine/${name} removed\n`)
+
+    for (const name of result.removed)
+      context.out.write(output === 'name' ? `machine/${name}\n` : `machine/${name} removed\n`)
     if (output !== 'name' && !context.quiet) {
-      context.err.write(result.removed.length === 0 ? 'Nothing to remove.\n' : `Done in ${duration(result.ms)}.\n`)
+      context.err.write(
+        result.removed.length === 0 ? 'Nothing to remove.\n' : `Done in ${duration(result.ms)}.\n`,
+      )
     }
+
     return 0
   },
 })

@@ -22,15 +22,25 @@ const selectionOf = ({ flags }: Given): DrillSelection => ({
 })
 
 const list = async (file: string | undefined, given: Given, context: Context): Promise<number> => {
-  const [verbs, { table }, { leftOutLines }, { milliseconds }] = await Promise.all([
-    context.load.verbs(),
+  const [operations, { table }, { leftOutLines }, { milliseconds }] = await Promise.all([
+    context.load.operations(),
     import('../output/table.js'),
     import('../../drill/report/left-out.js'),
     import('../../drill/report/format.js'),
   ])
-  const { plan, cluster } = await verbs.planFaults(file, selectionOf(given), { emit: () => {}, signal: context.signal })
-  const value = { cluster: cluster.name, faults: plan.steps.map((one) => one.planned), leftOut: plan.leftOut }
+
+  const { plan, cluster } = await operations.planFaults(file, selectionOf(given), {
+    emit: () => {},
+    signal: context.signal,
+  })
+
+  const value = {
+    cluster: cluster.name,
+    faults: plan.steps.map((step) => step.planned),
+    leftOut: plan.leftOut,
+  }
   if (await printStructured(value, given.flags.output, context)) return 0
+
   const seconds = plan.steps.reduce((sum, { spec }) => sum + spec.holdMs + spec.settleMs, 0) / 1000
   const rows = plan.steps.map(({ spec, planned: { id, category, control, role, predicted } }) => [
     id,
@@ -39,18 +49,34 @@ const list = async (file: string | undefined, given: Given, context: Context): P
     predicted.worstMs === null ? 'no bound' : milliseconds(predicted.worstMs),
     spec.title,
   ])
+
   context.out.write(table(['FAULT', 'KIND', 'VICTIM', 'PREDICTED', 'WHAT'], rows))
   context.out.write(
     `\n${rows.length} faults, active for ${Math.round(seconds / 60)} minutes in total. The recovery after each fault takes additional time.\n`,
   )
   for (const line of leftOutLines(plan.leftOut)) context.out.write(`left out: ${line}\n`)
+
   return 0
 }
 
-/** On hosts, shows what the drill will do and asks for the name of the cluster. Undefined if nobody gave one. */
-const confirm = async (file: string | undefined, given: Given, context: Context): Promise<string | undefined> => {
-  const [verbs, { drillWarning }] = await Promise.all([context.load.verbs(), import('../draw/drill-warning.js')])
-  const { cluster, lab, plan } = await verbs.planFaults(file, selectionOf(given), { emit: () => {}, signal: context.signal })
+/**
+ * On hosts, shows what the drill will do and asks for the name of the cluster. Undefined if nobody
+ * gave one.
+ */
+const confirm = async (
+  file: string | undefined,
+  given: Given,
+  context: Context,
+): Promise<string | undefined> => {
+  const [operations, { drillWarning }] = await Promise.all([
+    context.load.operations(),
+    import('../draw/drill-warning.js'),
+  ])
+  const { cluster, lab, plan } = await operations.planFaults(file, selectionOf(given), {
+    emit: () => {},
+    signal: context.signal,
+  })
+
   return lab ? undefined : askName(drillWarning(cluster, plan), given, context)
 }
 
@@ -72,40 +98,65 @@ export const drill = defineCommand({
     probeFlag,
     { flags: '--zone <name>', about: 'Limit faults of whole zones to this zone' },
     { flags: '--repeat <count>', about: 'Repeat each fault this many times', kind: 'count' },
-    { flags: '--seed <number>', about: 'Seed for random choices, to repeat the same drill', kind: 'count' },
-    { flags: '--out <directory>', about: 'Run directory; default: a new one in the state directory, which `quorate down` keeps' },
+    {
+      flags: '--seed <number>',
+      about: 'Seed for random choices, to repeat the same drill',
+      kind: 'count',
+    },
+    {
+      flags: '--out <directory>',
+      about: 'Run directory; default: a new one in the state directory, which `quorate down` keeps',
+    },
     { flags: '--compare <directory>', about: 'Run directory of an earlier drill to compare with' },
     { ...yesFlag, alias: '--confirm' },
-    { flags: '--lose-quorum', about: 'On hosts, also run the control that stops all writes of the cluster for ten seconds' },
-    { flags: '--force-unhealthy', about: 'Start even if checks fail; on hosts, without the faults that need what has failed' },
-    outputFlag(['text', 'wide', 'json', 'yaml', 'events'], 'The verdict, every fault, the report as data, or print events as JSON lines'),
+    {
+      flags: '--lose-quorum',
+      about: 'On hosts, also run the control that stops all writes of the cluster for ten seconds',
+    },
+    {
+      flags: '--force-unhealthy',
+      about: 'Start even if checks fail; on hosts, without the faults that need what has failed',
+    },
+    outputFlag(
+      ['text', 'wide', 'json', 'yaml', 'events'],
+      'The verdict, every fault, the report as data, or print events as JSON lines',
+    ),
   ],
   examples: [
     { run: 'quorate drill --list', why: 'faults and predicted outages' },
     { run: 'quorate drill --quick', why: 'nine faults in a few minutes' },
-    { run: 'quorate drill --quick --probe http://web.default.svc/', why: 'also measure the Service web' },
+    {
+      run: 'quorate drill --quick --probe http://web.default.svc/',
+      why: 'also measure the Service web',
+    },
     { run: 'quorate drill', why: 'all faults, with an HTML report' },
-    { run: 'quorate drill --only etcd-leader-kill,holder-power --repeat 5', why: 'repeat two faults' },
+    {
+      run: 'quorate drill --only etcd-leader-kill,holder-power --repeat 5',
+      why: 'repeat two faults',
+    },
     { run: 'quorate drill prod.yaml --only process --yes prod', why: 'on existing hosts' },
   ],
   changes:
-    'Injects one fault at a time and reverts it. Records everything in the run directory. Creates a namespace quorate-drill-... in the cluster and deletes it. On the machine of a fault, creates a folder and systemd units for the revert, and removes them.',
+    'Injects one fault at a time and reverts it. Records everything in the run directory. Creates a namespace quorate-drill-... in the cluster and deletes it. On the machine of a fault, creates a directory and systemd units for the revert, and removes them.',
   exits: [0, 1, 2, 4, 5, 130],
   run: async (given, context) => {
     const file = clusterFile(given.args[0], context)
     if (given.flags.list || context.dryRun) return list(file, given, context)
-    const [{ withProgress }, verbs, { outPen }, { drillSummary }, { exitStatusOf }] = await Promise.all([
-      import('../progress/stream.js'),
-      context.load.verbs(),
-      import('../draw/pen.js'),
-      import('../draw/drill-summary.js'),
-      import('../../drill/report/verdict.js'),
-    ])
+
+    const [{ withProgress }, operations, { stdoutStyle }, { drillSummary }, { exitStatusOf }] =
+      await Promise.all([
+        import('../progress/stream.js'),
+        context.load.operations(),
+        import('../draw/pen.js'),
+        import('../draw/drill-summary.js'),
+        import('../../drill/report/verdict.js'),
+      ])
+
     const { output, out, seed, forceUnhealthy, compare } = given.flags
     // The prompt must come before the live view uses the terminal.
     const confirmed = await confirm(file, given, context)
     const result = await withProgress('drill', context, output, (run) =>
-      verbs.drill(file, {
+      operations.drill(file, {
         ...run,
         signal: context.signal,
         select: selectionOf(given),
@@ -117,14 +168,23 @@ export const drill = defineCommand({
         ...(typeof compare === 'string' ? { compare } : {}),
       }),
     )
+
     if (output !== 'events' && !(await printStructured(result.report, output, context))) {
-      const options = { wide: output === 'wide', html: result.files.html, leftOut: result.head.leftOut, isProblemShown: true }
-      context.out.write(`${drillSummary(result, outPen(context), options).join('\n')}\n`)
+      const options = {
+        wide: output === 'wide',
+        html: result.files.html,
+        leftOut: result.head.leftOut,
+        isProblemShown: true,
+      }
+
+      context.out.write(`${drillSummary(result, stdoutStyle(context), options).join('\n')}\n`)
     }
+
     if (result.problem) {
       const { problemsText } = await import('../problems.js')
       context.err.write(problemsText([result.problem], context.errPalette, () => undefined))
     }
+
     return result.complete ? exitStatusOf(result.report) : 4
   },
 })

@@ -7,19 +7,53 @@ export const elect = defineCommand({
   summary: 'Run a program on one machine at a time, with automatic failover',
   about:
     'Start the same command on every machine. The machine that gets the lock runs COMMAND. If it fails, hangs or loses its connection, another machine takes over. quorate stops COMMAND before the lock can move. QUORATE_FENCING_TOKEN contains a number that grows with every takeover. Storage that COMMAND writes to should reject older numbers, because a machine that was suspended can continue with an old lock for a moment. Without --keep, quorate exits with the exit status of COMMAND: 128 + number after a signal.',
-  arguments: [{ name: 'command', about: 'COMMAND and its arguments, after --', required: true, variadic: true, completes: 'command' }],
+  arguments: [
+    {
+      name: 'command',
+      about: 'COMMAND and its arguments, after --',
+      required: true,
+      variadic: true,
+      completes: 'command',
+    },
+  ],
   flags: [
     ...lockFlags,
-    { flags: '--ttl <duration>', about: 'Lease duration: if the active machine fails, another takes over after this time', default: '5s' },
-    { flags: '--grace <duration>', about: 'Time from SIGTERM to SIGKILL when the lease expires (default: a quarter of the lease)' },
-    { flags: '--stop-timeout <duration>', about: 'Time from SIGTERM to SIGKILL on a normal stop; the lock stays held', default: '60s' },
-    { flags: '--identity <name>', about: 'Name of this machine in the lock (default: host name, pid and a random suffix)' },
-    { flags: '--keep', about: 'When COMMAND exits, take part in the election again instead of exiting' },
+    {
+      flags: '--ttl <duration>',
+      about: 'Lease duration: if the active machine fails, another takes over after this time',
+      default: '5s',
+    },
+    {
+      flags: '--grace <duration>',
+      about:
+        'Time from SIGTERM to SIGKILL when the lease expires (default: a quarter of the lease)',
+    },
+    {
+      flags: '--stop-timeout <duration>',
+      about: 'Time from SIGTERM to SIGKILL on a normal stop; the lock stays held',
+      default: '60s',
+    },
+    {
+      flags: '--identity <name>',
+      about: 'Name of this machine in the lock (default: host name, pid and a random suffix)',
+    },
+    {
+      flags: '--keep',
+      about: 'When COMMAND exits, take part in the election again instead of exiting',
+    },
     { flags: '--on-elected <shell>', about: 'Run when this machine becomes active' },
-    { flags: '--on-lost <shell>', about: 'Run after COMMAND has stopped, before the lock is released' },
+    {
+      flags: '--on-lost <shell>',
+      about: 'Run after COMMAND has stopped, before the lock is released',
+    },
     { flags: '--on-change <shell>', about: 'Run on every machine when the active machine changes' },
     { flags: '--status-file <file>', about: 'Write the current state to this file, as JSON' },
-    { flags: '--log <format>', about: 'Log format on stderr: text, json', choices: ['text', 'json'], default: 'text' },
+    {
+      flags: '--log <format>',
+      about: 'Log format on stderr: text, json',
+      choices: ['text', 'json'],
+      default: 'text',
+    },
   ],
   examples: [
     {
@@ -39,22 +73,33 @@ export const elect = defineCommand({
   exits: [0, 1],
   passThrough: true,
   run: async (given, context) => {
-    if (process.platform !== 'linux') throw problemError('linux-required', { what: 'quorate elect' })
-    const [{ elect }, { findProgram, newClaimant, openLock }, { electTiming, parseDurationMs }, { electLine }, { constants }] =
-      await Promise.all([
-        import('../../elect/elector.js'),
-        import('../../elect/open-lock.js'),
-        import('../../elect/timing.js'),
-        import('../draw/elect.js'),
-        import('node:os'),
-      ])
+    if (process.platform !== 'linux')
+      throw problemError('linux-required', { what: 'quorate elect' })
+
+    const [
+      { elect },
+      { findProgram, newClaimant, openLock },
+      { electTiming, parseDurationMs },
+      { electLine },
+      { constants },
+    ] = await Promise.all([
+      import('../../elect/elector.js'),
+      import('../../elect/open-lock.js'),
+      import('../../elect/timing.js'),
+      import('../draw/elect.js'),
+      import('node:os'),
+    ])
+
     const { flags } = given
     const text = (name: string) => (typeof flags[name] === 'string' ? flags[name] : undefined)
     const claimant = newClaimant(text('identity'))
     const ttlMs = parseDurationMs(String(flags.ttl), '--ttl')
-    const graceMs = text('grace') === undefined ? undefined : parseDurationMs(String(flags.grace), '--grace')
+    const graceMs =
+      text('grace') === undefined ? undefined : parseDurationMs(String(flags.grace), '--grace')
+
     electTiming(ttlMs, graceMs)
     findProgram(given.args[0] ?? '', context.env, context.cwd)
+
     const place = lockPlace(flags)
     const lock = openLock(place, claimant, ttlMs, context.env)
 
@@ -64,7 +109,13 @@ export const elect = defineCommand({
     if (context.signal.aborted) onStop()
     context.signal.addEventListener('abort', onStop, { once: true })
     process.on('SIGINT', onStop)
-    const hooks = { 'on-elected': text('onElected'), 'on-lost': text('onLost'), 'on-change': text('onChange') }
+
+    const hooks = {
+      'on-elected': text('onElected'),
+      'on-lost': text('onLost'),
+      'on-change': text('onChange'),
+    }
+
     try {
       const ending = await elect({
         lock,
@@ -76,17 +127,25 @@ export const elect = defineCommand({
         command: given.args,
         env: { ...context.env },
         keep: flags.keep === true,
-        hooks: Object.fromEntries(Object.entries(hooks).filter(([, command]) => command !== undefined)),
+        hooks: Object.fromEntries(
+          Object.entries(hooks).filter(([, command]) => command !== undefined),
+        ),
         ...(text('statusFile') ? { statusFile: text('statusFile') as string } : {}),
         signal: stop.signal,
         emit: (event) => {
-          if (flags.log === 'json') context.err.write(`${JSON.stringify({ time: new Date().toISOString(), lock: place.name, ...event })}\n`)
+          if (flags.log === 'json')
+            context.err.write(
+              `${JSON.stringify({ time: new Date().toISOString(), lock: place.name, ...event })}\n`,
+            )
           else if (!context.quiet) context.err.write(`elect ${place.name}: ${electLine(event)}\n`)
         },
       })
-      // The stop was requested, so this is a success, whatever exit status COMMAND has after SIGTERM.
+
+      // The stop was requested, so this is a success, whatever exit status COMMAND has after
+      // SIGTERM.
       if (!ending || stop.signal.aborted) return 0
       if (ending.signal) return 128 + (constants.signals[ending.signal] ?? 0)
+
       return ending.code ?? 1
     } finally {
       process.off('SIGINT', onStop)

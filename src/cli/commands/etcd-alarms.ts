@@ -11,7 +11,10 @@ export const etcdAlarms = defineCommand({
   arguments: [fileArgument],
   flags: [
     outputFlag(['table', 'json', 'yaml'], 'One row per alarm, or data'),
-    { flags: '--disarm', about: 'End the alarms whose cause is gone; exit status 1 if others remain' },
+    {
+      flags: '--disarm',
+      about: 'End the alarms whose cause is gone; exit status 1 if others remain',
+    },
     dryRunFlag,
   ],
   examples: [
@@ -21,23 +24,36 @@ export const etcdAlarms = defineCommand({
   changes: 'Nothing; with --disarm, the alarms.',
   exits: [0, 1, 5],
   run: async (given, context) => {
-    const [{ withProgress }, verbs, { table }] = await Promise.all([
+    const [{ withProgress }, operations, { table }] = await Promise.all([
       import('../progress/stream.js'),
-      context.load.verbs(),
+      context.load.operations(),
       import('../output/table.js'),
     ])
+
     const { output } = given.flags
     const disarm = given.flags.disarm === true
     const file = clusterFile(given.args[0], context)
+
     const rows = await withProgress('etcd alarms', context, output, (run) =>
       disarm
-        ? verbs.etcdDisarm(file, { ...run, signal: context.signal })
-        : verbs.etcdAlarms(file, { emit: run.emit, signal: context.signal }),
+        ? operations.etcdDisarm(file, { ...run, signal: context.signal })
+        : operations.etcdAlarms(file, { emit: run.emit, signal: context.signal }),
     )
     if (!(await printStructured(rows, output, context))) {
-      const cells = rows.map(({ member, alarm, cause, ended }) => [member, alarm, ended ? 'ended' : 'active', cause ?? 'none any more'])
-      context.out.write(rows.length === 0 ? 'No alarm is active\n' : table(['MEMBER', 'ALARM', 'STATE', 'CAUSE'], cells))
+      const cells = rows.map(({ member, alarm, cause, ended }) => [
+        member,
+        alarm,
+        ended ? 'ended' : 'active',
+        cause ?? 'none any more',
+      ])
+
+      context.out.write(
+        rows.length === 0
+          ? 'No alarm is active\n'
+          : table(['MEMBER', 'ALARM', 'STATE', 'CAUSE'], cells),
+      )
     }
+
     return disarm && rows.some(({ ended }) => !ended) ? 1 : 0
   },
 })

@@ -16,19 +16,33 @@ export const etcdDefrag = defineCommand({
     { flags: '--always', about: 'Include members that would free little space' },
     dryRunFlag,
   ],
-  examples: [{ run: 'quorate etcd defrag', why: 'after many objects were deleted, or when check reports a store near its quota' }],
+  examples: [
+    {
+      run: 'quorate etcd defrag',
+      why: 'after many objects were deleted, or when check reports a store near its quota',
+    },
+  ],
   changes: 'The files of the etcd members, one at a time. No objects.',
   exits: [0, 1, 5, 130],
   run: async (given, context) => {
-    const [{ withProgress }, verbs] = await Promise.all([import('../progress/stream.js'), context.load.verbs()])
+    const [{ withProgress }, operations] = await Promise.all([
+      import('../progress/stream.js'),
+      context.load.operations(),
+    ])
     const { output, always } = given.flags
     const file = clusterFile(given.args[0], context)
     const done = await withProgress('etcd defrag', context, output, (run) =>
-      verbs.etcdDefrag(file, { ...run, signal: context.signal, always: always === true }),
+      operations.etcdDefrag(file, { ...run, signal: context.signal, always: always === true }),
     )
     if (await printStructured(done, output, context)) return 0
-    if (done.length === 0) context.out.write('No member would free enough space. To defragment them anyway: quorate etcd defrag --always\n')
-    for (const { member, fromBytes, toBytes } of done) context.out.write(`${member}: ${mebibytes(fromBytes)} -> ${mebibytes(toBytes)}\n`)
+
+    if (done.length === 0)
+      context.out.write(
+        'No member would free enough space. To defragment them anyway: quorate etcd defrag --always\n',
+      )
+
+    for (const { member, fromBytes, toBytes } of done)
+      context.out.write(`${member}: ${mebibytes(fromBytes)} -> ${mebibytes(toBytes)}\n`)
     return 0
   },
 })

@@ -13,10 +13,17 @@ export const etcdMembers = defineCommand({
   changes: 'Nothing.',
   exits: [0, 1, 5],
   run: async (given, context) => {
-    const [verbs, { table }] = await Promise.all([context.load.verbs(), import('../output/table.js')])
+    const [operations, { table }] = await Promise.all([
+      context.load.operations(),
+      import('../output/table.js'),
+    ])
     const { output } = given.flags
-    const rows = await verbs.etcdMembers(clusterFile(given.args[0], context), { emit: () => {}, signal: context.signal })
+    const rows = await operations.etcdMembers(clusterFile(given.args[0], context), {
+      emit: () => {},
+      signal: context.signal,
+    })
     if (await printStructured(rows, output, context)) return 0
+
     if (output === 'name') context.out.write(rows.map((row) => `member/${row.member}\n`).join(''))
     else {
       const cells = rows.map((row) => [
@@ -27,8 +34,10 @@ export const etcdMembers = defineCommand({
         row.peerUrls.join(','),
         row.clientUrls.join(','),
       ])
+
       context.out.write(table(['MEMBER', 'ID', 'VOTE', 'IN FILE', 'PEERS', 'CLIENTS'], cells))
     }
+
     return 0
   },
 })

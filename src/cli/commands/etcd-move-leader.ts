@@ -7,19 +7,32 @@ export const etcdMoveLeader = defineCommand({
   summary: 'Move the etcd leader away from a machine',
   about:
     'Run this before you stop the etcd member of a machine, so that the cluster needs no election. quorate does this itself before it restarts a member.',
-  arguments: [{ name: 'machine', about: 'Machine that must not have the leader', required: true, completes: 'machine' }, fileArgument],
+  arguments: [
+    {
+      name: 'machine',
+      about: 'Machine that must not have the leader',
+      required: true,
+      completes: 'machine',
+    },
+    fileArgument,
+  ],
   flags: [dryRunFlag],
   examples: [{ run: 'quorate etcd move-leader cp-1', why: 'before cp-1 is switched off' }],
   changes: 'The leader of etcd.',
   exits: [0, 1, 5, 130],
   run: async (given, context) => {
-    const [{ withProgress }, verbs] = await Promise.all([import('../progress/stream.js'), context.load.verbs()])
+    const [{ withProgress }, operations] = await Promise.all([
+      import('../progress/stream.js'),
+      context.load.operations(),
+    ])
     const [machine = ''] = given.args
     const file = clusterFile(given.args[1], context)
+
     await withProgress('etcd move-leader', context, undefined, (run) =>
-      verbs.etcdMoveLeader(file, machine, { ...run, signal: context.signal }),
+      operations.etcdMoveLeader(file, machine, { ...run, signal: context.signal }),
     )
     context.out.write(`${machine} is not the etcd leader\n`)
+
     return 0
   },
 })

@@ -7,22 +7,32 @@ export const etcdSnapshot = defineCommand({
   summary: 'Save all data of etcd to a file on this computer',
   about:
     'Reads from the most up-to-date follower and verifies the checksum. Works without a quorum. If it fails, no incomplete file remains. The file contains all Secrets of the cluster in clear text: keep it secret. quorate restore reads it, with the keys that this computer has.',
-  arguments: [{ name: 'target', about: 'File to write', required: true, completes: 'file' }, fileArgument],
+  arguments: [
+    { name: 'target', about: 'File to write', required: true, completes: 'file' },
+    fileArgument,
+  ],
   flags: [outputFlag(['text', 'json', 'yaml'], 'Size, revision and checksum')],
   examples: [{ run: 'quorate etcd snapshot before-upgrade.db', why: 'before a risky change' }],
   changes: 'Nothing on the cluster.',
   exits: [0, 1, 5, 130],
   run: async (given, context) => {
-    const [{ withProgress }, verbs] = await Promise.all([import('../progress/stream.js'), context.load.verbs()])
+    const [{ withProgress }, operations] = await Promise.all([
+      import('../progress/stream.js'),
+      context.load.operations(),
+    ])
     const [target = ''] = given.args
     const { output } = given.flags
     const file = clusterFile(given.args[1], context)
     const saved = await withProgress('etcd snapshot', context, output, (run) =>
-      verbs.etcdSnapshot(file, target, { emit: run.emit, signal: context.signal }),
+      operations.etcdSnapshot(file, target, { emit: run.emit, signal: context.signal }),
     )
     if (await printStructured(saved, output, context)) return 0
+
     const size = `${Math.ceil(saved.bytes / 1024 ** 2)} MiB`
-    context.out.write(`${saved.path}: ${size} from ${saved.machine}, everything up to revision ${saved.revision}\nsha256 ${saved.sha256}\n`)
+    context.out.write(
+      `${saved.path}: ${size} from ${saved.machine}, everything up to revision ${saved.revision}\nsha256 ${saved.sha256}\n`,
+    )
+
     return 0
   },
 })

@@ -9,7 +9,8 @@ const mebibytes = (bytes: number | undefined): string | undefined =>
 
 /** Reports a lost quorum after the table, which shows the members to start. */
 const requireQuorum = (rows: readonly MemberRow[]): number => {
-  if (rows.every(({ role }) => role === 'no leader' || role === 'unreachable')) throw problemError('etcd-quorum-missing', {})
+  if (rows.every(({ role }) => role === 'no leader' || role === 'unreachable'))
+    throw problemError('etcd-quorum-missing', {})
   return 0
 }
 
@@ -19,14 +20,26 @@ export const etcdStatus = defineCommand({
   about: 'Includes members that are not, or no longer, in the cluster file.',
   arguments: [fileArgument],
   flags: [outputFlag(['table', 'json', 'yaml', 'name'], 'One row per member, or data')],
-  examples: [{ run: 'quorate etcd status', why: 'which member is the leader, and how large are the databases?' }],
+  examples: [
+    {
+      run: 'quorate etcd status',
+      why: 'which member is the leader, and how large are the databases?',
+    },
+  ],
   changes: 'Nothing.',
   exits: [0, 1, 5],
   run: async (given, context) => {
-    const [verbs, { table }] = await Promise.all([context.load.verbs(), import('../output/table.js')])
+    const [operations, { table }] = await Promise.all([
+      context.load.operations(),
+      import('../output/table.js'),
+    ])
     const { output } = given.flags
-    const rows = await verbs.etcdStatus(clusterFile(given.args[0], context), { emit: () => {}, signal: context.signal })
+    const rows = await operations.etcdStatus(clusterFile(given.args[0], context), {
+      emit: () => {},
+      signal: context.signal,
+    })
     if (await printStructured(rows, output, context)) return requireQuorum(rows)
+
     if (output === 'name') context.out.write(rows.map((row) => `member/${row.member}\n`).join(''))
     else {
       const cells = rows.map((row) => [
@@ -39,8 +52,15 @@ export const etcdStatus = defineCommand({
         row.revision === undefined ? undefined : String(row.revision),
         row.alarms.join(','),
       ])
-      context.out.write(table(['MEMBER', 'ROLE', 'VERSION', 'SIZE', 'IN USE', 'QUOTA', 'REVISION', 'ALARMS'], cells))
+
+      context.out.write(
+        table(
+          ['MEMBER', 'ROLE', 'VERSION', 'SIZE', 'IN USE', 'QUOTA', 'REVISION', 'ALARMS'],
+          cells,
+        ),
+      )
     }
+
     return requireQuorum(rows)
   },
 })

@@ -5,9 +5,15 @@ import { defineCommand } from '../command.js'
 /** `ADDRESS:PORT` or `PORT`. As with other exporters, `:PORT` means all addresses. */
 const parseListen = (text: string): { host: string; port: number } => {
   const [, host = '127.0.0.1', port] = /^(?:(\[[\da-f:]+\]|[\w.-]*):)?(\d+)$/i.exec(text) ?? []
-  if (port !== undefined && Number(port) <= 65535) return { host: host.replace(/[[\]]/g, '') || '0.0.0.0', port: Number(port) }
+  if (port !== undefined && Number(port) <= 65535)
+    return { host: host.replace(/[[\]]/g, '') || '0.0.0.0', port: Number(port) }
+
   const remedy = 'write an address and a port, such as --listen 127.0.0.1:8407'
-  throw problemError('invalid-usage', { command: 'exporter', what: `--listen cannot be "${text}"`, remedy })
+  throw problemError('invalid-usage', {
+    command: 'exporter',
+    what: `--listen cannot be "${text}"`,
+    remedy,
+  })
 }
 
 export const exporter = defineCommand({
@@ -17,12 +23,19 @@ export const exporter = defineCommand({
     'Watches the cluster until it is stopped, and serves /metrics: each check, the holder of the virtual IP, the leaders, how many more failures each layer survives, and drift from the file. A scrape causes no request to the cluster. Values that are unknown or stale are left out. The metrics need no credentials.',
   arguments: [fileArgument],
   flags: [
-    { flags: '--listen <address>', about: 'Address and port; 0.0.0.0:8407 for other computers', default: '127.0.0.1:8407' },
+    {
+      flags: '--listen <address>',
+      about: 'Address and port; 0.0.0.0:8407 for other computers',
+      default: '127.0.0.1:8407',
+    },
     { flags: '--no-drift', about: 'Do not compare the cluster with its file' },
   ],
   examples: [
     { run: 'quorate exporter', why: 'for a Prometheus on this computer' },
-    { run: 'quorate exporter cluster.yaml --listen 0.0.0.0:8407', why: 'for a Prometheus elsewhere' },
+    {
+      run: 'quorate exporter cluster.yaml --listen 0.0.0.0:8407',
+      why: 'for a Prometheus elsewhere',
+    },
   ],
   changes: 'Nothing.',
   exits: [1, 130],
@@ -33,12 +46,23 @@ export const exporter = defineCommand({
       import('../../dashboard/exporter/exporter.js'),
       import('../../operate/state/state.js'),
     ])
-    return serveWatched(clusterFile(given.args[0], context), context, { drift: given.flags.drift !== false }, async (watcher) => {
-      const { name } = watcher.current().cluster
-      const server = await serveExporter({ current: () => watcher.current(), lock: lockOf(name, watcher.state.place) }, host, port)
-      context.out.write(`${server.origin}/metrics\n`)
-      if (!context.quiet) context.err.write(`Serving the metrics of ${name} until Ctrl-C.\n`)
-      return server
-    })
+
+    return serveWatched(
+      clusterFile(given.args[0], context),
+      context,
+      { drift: given.flags.drift !== false },
+      async (watcher) => {
+        const { name } = watcher.current().cluster
+        const server = await serveExporter(
+          { current: () => watcher.current(), lock: lockOf(name, watcher.state.place) },
+          host,
+          port,
+        )
+
+        context.out.write(`${server.origin}/metrics\n`)
+        if (!context.quiet) context.err.write(`Serving the metrics of ${name} until Ctrl-C.\n`)
+        return server
+      },
+    )
   },
 })

@@ -14,28 +14,50 @@ export const heal = defineCommand({
     { run: 'quorate heal', why: 'after an interrupted drill' },
     { run: 'quorate heal prod.yaml && quorate check prod.yaml', why: 'then check the cluster' },
   ],
-  changes: 'Removes processes, firewall rules, mounts, timers and namespaces of a drill; starts and resumes lab machines.',
+  changes:
+    'Removes processes, firewall rules, mounts, timers and namespaces of a drill; starts and resumes lab machines.',
   exits: [0, 1, 5, 130],
   run: async (given, context) => {
-    const [{ withProgress }, verbs, { outPen }, { table }] = await Promise.all([
+    const [{ withProgress }, operations, { stdoutStyle }, { table }] = await Promise.all([
       import('../progress/stream.js'),
-      context.load.verbs(),
+      context.load.operations(),
       import('../draw/pen.js'),
       import('../output/table.js'),
     ])
+
     const file = clusterFile(given.args[0], context)
-    const found = await withProgress('heal', context, given.flags.output, (run) => verbs.heal(file, { ...run, signal: context.signal }))
+    const found = await withProgress('heal', context, given.flags.output, (run) =>
+      operations.heal(file, { ...run, signal: context.signal }),
+    )
     const well = found.healed.every((one) => one.ok)
-    if (!(await printStructured({ cluster: found.cluster.name, healed: found.healed }, given.flags.output, context))) {
-      const { paint, glyphs } = outPen(context)
+
+    if (
+      !(await printStructured(
+        { cluster: found.cluster.name, healed: found.healed },
+        given.flags.output,
+        context,
+      ))
+    ) {
+      const { palette, glyphs } = stdoutStyle(context)
       if (found.healed.length === 0)
-        context.out.write(`${paint.green(glyphs.good)} nothing to undo on ${found.cluster.machines.length} machines\n`)
+        context.out.write(
+          `${palette.green(glyphs.good)} nothing to undo on ${found.cluster.machines.length} machines\n`,
+        )
       else {
-        const rows = found.healed.map((one) => [one.machine, one.ok ? paint.green('undone') : paint.red('FAILED'), one.what])
+        const rows = found.healed.map((one) => [
+          one.machine,
+          one.ok ? palette.green('undone') : palette.red('FAILED'),
+          one.what,
+        ])
+
         context.out.write(table(['MACHINE', 'RESULT', 'WHAT'], rows))
-        if (!well) context.err.write('Some faults may still be active: run the command again, or check the machine\n')
+        if (!well)
+          context.err.write(
+            'Some faults may still be active: run the command again, or check the machine\n',
+          )
       }
     }
+
     return well ? 0 : 1
   },
 })

@@ -11,17 +11,20 @@ export const imageList = defineCommand({
   changes: 'Nothing.',
   exits: [0, 1, 130],
   run: async ({ args, flags }, context) => {
-    const [{ withProgress }, { table }, verbs] = await Promise.all([
+    const [{ withProgress }, { table }, operations] = await Promise.all([
       import('../progress/stream.js'),
       import('../output/table.js'),
-      context.load.verbs(),
+      context.load.operations(),
     ])
+
     const rows = await withProgress('image list', context, flags.output, ({ emit }) =>
-      verbs.listImages(clusterFile(args[0], context), { emit, signal: context.signal }),
+      operations.listImages(clusterFile(args[0], context), { emit, signal: context.signal }),
     )
     if (await printStructured(rows, flags.output, context)) return 0
+
     if (flags.output === 'name') for (const { name } of rows) context.out.write(`${name}\n`)
-    else if (rows.length === 0) context.err.write('No image is loaded. To load one: quorate image load ARCHIVE\n')
+    else if (rows.length === 0)
+      context.err.write('No image is loaded. To load one: quorate image load ARCHIVE\n')
     else
       context.out.write(
         table(
@@ -35,6 +38,7 @@ export const imageList = defineCommand({
           ]),
         ),
       )
+
     return 0
   },
 })

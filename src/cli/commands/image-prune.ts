@@ -6,17 +6,26 @@ export const imagePrune = defineCommand({
   summary: 'Empty the cache of images that this computer has pulled',
   about:
     'Labs pull their images through a cache on this computer. What no pull has used for 30 days is deleted when a lab starts; this command deletes everything. Machines keep their images, and loaded images stay.',
-  flags: [{ flags: '--dry-run', about: 'Only show how much space it occupies' }, outputFlag(['text', 'json', 'yaml'])],
+  flags: [
+    { flags: '--dry-run', about: 'Only show how much space it occupies' },
+    outputFlag(['text', 'json', 'yaml']),
+  ],
   examples: [{ run: 'quorate image prune --dry-run', why: 'how much space it would free' }],
   changes: 'The cache of this computer. No cluster.',
   exits: [0, 1],
   run: async ({ flags }, context) => {
-    const [verbs, { bytes }] = await Promise.all([context.load.verbs(), import('../../drill/report/format.js')])
-    const result = await verbs.pruneImages({ dryRun: flags.dryRun === true })
+    const [operations, { bytes }] = await Promise.all([
+      context.load.operations(),
+      import('../../drill/report/format.js'),
+    ])
+    const result = await operations.pruneImages({ dryRun: flags.dryRun === true })
     if (await printStructured(result, flags.output, context)) return 0
+
     if (result.bytes === 0) context.out.write('The cache has no images.\n')
-    else if (flags.dryRun) context.out.write(`${bytes(result.bytes)} of images. To delete them: quorate image prune\n`)
+    else if (flags.dryRun)
+      context.out.write(`${bytes(result.bytes)} of images. To delete them: quorate image prune\n`)
     else context.out.write(`Deleted ${bytes(result.bytes)} of images.\n`)
+
     return 0
   },
 })

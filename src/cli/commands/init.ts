@@ -23,8 +23,16 @@ export const init = defineCommand({
       kind: 'count',
       default: 2,
     },
-    { flags: '--zones <count>', about: 'Failure domains to spread the machines across', kind: 'count', default: 3 },
-    { flags: '--hosts', about: 'For existing hosts: with an SSH login, and the timing profile standard' },
+    {
+      flags: '--zones <count>',
+      about: 'Failure domains to spread the machines across',
+      kind: 'count',
+      default: 3,
+    },
+    {
+      flags: '--hosts',
+      about: 'For existing hosts: with an SSH login, and the timing profile standard',
+    },
     {
       flags: '--profile <profile>',
       about: 'Security profile. The built-in cluster has none',
@@ -36,8 +44,14 @@ export const init = defineCommand({
   ],
   examples: [
     { run: 'quorate init > cluster.yaml', why: 'three control planes, two balancers, two workers' },
-    { run: 'quorate init --hosts --name prod --control-planes 5 --workers 10 --file prod.yaml', why: 'a larger one, on existing hosts' },
-    { run: 'quorate init --balancers 0 --workers 0 --file small.yaml', why: 'three machines with all roles' },
+    {
+      run: 'quorate init --hosts --name prod --control-planes 5 --workers 10 --file prod.yaml',
+      why: 'a larger one, on existing hosts',
+    },
+    {
+      run: 'quorate init --balancers 0 --workers 0 --file small.yaml',
+      why: 'three machines with all roles',
+    },
   ],
   changes: 'Only the file that --file names.',
   exits: [0],
@@ -53,18 +67,26 @@ export const init = defineCommand({
       hardened: flags.profile !== 'none',
       ...(flags.hosts ? { hosts: true } : {}),
     })
+
     if (flags.file === undefined) {
       context.out.write(text)
       return 0
     }
+
     const file = String(flags.file)
     const path = resolve(context.cwd, file)
     if (existsSync(path) && !flags.force) throw problemError('file-exists', { file })
+
     try {
       writeFileSync(path, text)
     } catch (cause) {
-      throw problemError('file-access-failed', { file, reason: (cause as Error).message }, { cause })
+      throw problemError(
+        'file-access-failed',
+        { file, reason: (cause as Error).message },
+        { cause },
+      )
     }
+
     context.err.write(`${file} written. Next: quorate config validate ${file}\n`)
     return 0
   },

@@ -6,9 +6,19 @@ export const judge = defineCommand({
   summary: 'Evaluate a recorded drill again',
   about:
     'Reads the records of a drill and calculates all verdicts again: lost writes, stale reads, and the outage of each kind of client. Needs no cluster.',
-  arguments: [{ name: 'directory', about: 'Run directory that quorate drill printed', required: true, completes: 'file' }],
+  arguments: [
+    {
+      name: 'directory',
+      about: 'Run directory that quorate drill printed',
+      required: true,
+      completes: 'file',
+    },
+  ],
   flags: [
-    outputFlag(['text', 'wide', 'json', 'yaml', 'junit', 'markdown'], 'The verdict, with reasons, or a report'),
+    outputFlag(
+      ['text', 'wide', 'json', 'yaml', 'junit', 'markdown'],
+      'The verdict, with reasons, or a report',
+    ),
     { flags: '--write', about: 'Write report.html, report.md, junit.xml and report.json again' },
     { flags: '--compare <directory>', about: 'Run directory of another drill to compare with' },
   ],
@@ -20,22 +30,31 @@ export const judge = defineCommand({
   changes: 'Nothing; with --write, the reports in the run directory.',
   exits: [0, 1, 4],
   run: async (given, context) => {
-    const [verbs, { outPen }, { drillSummary }] = await Promise.all([
-      context.load.verbs(),
+    const [operations, { stdoutStyle }, { drillSummary }] = await Promise.all([
+      context.load.operations(),
       import('../draw/pen.js'),
       import('../draw/drill-summary.js'),
     ])
+
     const { output, write, compare } = given.flags
-    const judged = await verbs.judge(given.args[0] ?? '', {
+    const evaluated = await operations.evaluate(given.args[0] ?? '', {
       ...(write ? { write: true } : {}),
       ...(typeof compare === 'string' ? { compare } : {}),
     })
     const { exitStatusOf } = await import('../../drill/report/verdict.js')
-    const status = judged.complete ? exitStatusOf(judged.report) : 4
-    if (output === 'junit') context.out.write((await import('../../drill/report/junit.js')).reportJunit(judged.report))
-    else if (output === 'markdown') context.out.write((await import('../../drill/report/markdown.js')).reportMarkdown(judged.report))
-    else if (!(await printStructured(judged.report, output, context)))
-      context.out.write(`${drillSummary(judged, outPen(context), { wide: output === 'wide' }).join('\n')}\n`)
+    const status = evaluated.complete ? exitStatusOf(evaluated.report) : 4
+
+    if (output === 'junit')
+      context.out.write((await import('../../drill/report/junit.js')).reportJunit(evaluated.report))
+    else if (output === 'markdown')
+      context.out.write(
+        (await import('../../drill/report/markdown.js')).reportMarkdown(evaluated.report),
+      )
+    else if (!(await printStructured(evaluated.report, output, context)))
+      context.out.write(
+        `${drillSummary(evaluated, stdoutStyle(context), { wide: output === 'wide' }).join('\n')}\n`,
+      )
+
     return status
   },
 })

@@ -5,10 +5,17 @@ import { defineCommand, type Given } from '../command.js'
 const defaultTtl = '8h'
 
 const refuseMixedFlags = ({ user, group, ttl, path }: Given['flags']): void => {
-  const refuse = (what: string, remedy: string): Error => problemError('invalid-usage', { command: 'kubeconfig', what, remedy })
+  const refuse = (what: string, remedy: string): Error =>
+    problemError('invalid-usage', { command: 'kubeconfig', what, remedy })
+
   // Otherwise somebody who forgot --user would pass on the administrator's key.
-  if (user === undefined && (group !== undefined || ttl !== undefined)) throw refuse('--group and --ttl need --user', 'add --user NAME')
-  if (user !== undefined && path) throw refuse("a user's kubeconfig is not stored, so it has no path", 'redirect the output to a file')
+  if (user === undefined && (group !== undefined || ttl !== undefined))
+    throw refuse('--group and --ttl need --user', 'add --user NAME')
+  if (user !== undefined && path)
+    throw refuse(
+      "a user's kubeconfig is not stored, so it has no path",
+      'redirect the output to a file',
+    )
 }
 
 export const kubeconfig = defineCommand({
@@ -21,33 +28,47 @@ export const kubeconfig = defineCommand({
     { flags: '--path', about: 'Print the path of the file instead of its content' },
     { flags: '--user <name>', about: 'Issue a certificate for this user' },
     { flags: '--group <name>', about: 'A group of the user. Can be repeated', kind: 'list' },
-    { flags: '--ttl <duration>', about: `Lifetime of the user's certificate, from 1m to 30d. Default: ${defaultTtl}` },
+    {
+      flags: '--ttl <duration>',
+      about: `Lifetime of the user's certificate, from 1m to 30d. Default: ${defaultTtl}`,
+    },
   ],
   examples: [
-    { run: 'export KUBECONFIG=$(quorate kubeconfig --path)', why: 'for kubectl, helm and k9s in this shell' },
+    {
+      run: 'export KUBECONFIG=$(quorate kubeconfig --path)',
+      why: 'for kubectl, helm and k9s in this shell',
+    },
     { run: '(umask 077; quorate kubeconfig > demo.kubeconfig)', why: 'a private copy' },
-    { run: '(umask 077; quorate kubeconfig --user alice --group dev --ttl 8h > alice.kubeconfig)', why: 'access for a working day' },
+    {
+      run: '(umask 077; quorate kubeconfig --user alice --group dev --ttl 8h > alice.kubeconfig)',
+      why: 'access for a working day',
+    },
   ],
   changes: 'Nothing in the cluster. Starts the relay if it is not running.',
   exits: [0, 1],
   run: async (given, context) => {
     refuseMixedFlags(given.flags)
-    const verbs = await context.load.verbs()
+    const operations = await context.load.operations()
     const file = clusterFile(given.args[0], context)
     const options = { emit: () => {}, signal: context.signal }
     const { user, group = [], ttl = defaultTtl, path } = given.flags
     if (user === undefined) {
-      const result = await verbs.kubeconfig(file, options)
+      const result = await operations.kubeconfig(file, options)
       context.out.write(path ? `${result.path}\n` : result.text)
       return 0
     }
+
     const request = { user: String(user), groups: group as string[], ttl: String(ttl) }
-    const { text, expires, binding } = await verbs.userKubeconfig(file, request, options)
+    const { text, expires, binding } = await operations.userKubeconfig(file, request, options)
     context.out.write(text)
+
     const rights = binding
       ? `It has no rights until a role is bound to the user or a group, for example:\n  kubectl ${binding}`
       : "It has all rights, because it is in the administrators' group."
-    context.err.write(`The certificate of ${user} is valid until ${expires}. It cannot be revoked.\n${rights}\n`)
+    context.err.write(
+      `The certificate of ${user} is valid until ${expires}. It cannot be revoked.\n${rights}\n`,
+    )
+
     return 0
   },
 })

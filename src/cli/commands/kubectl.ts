@@ -18,8 +18,8 @@ export const kubectl = defineCommand({
   passThrough: true,
   passUnknownFlags: true,
   run: async (given, context) => {
-    const verbs = await context.load.verbs()
+    const operations = await context.load.operations()
     const file = clusterFile(given.flags.file as string | undefined, context)
-    return verbs.kubectl(file, given.args, { emit: () => {}, signal: context.signal })
+    return operations.kubectl(file, given.args, { emit: () => {}, signal: context.signal })
   },
 })

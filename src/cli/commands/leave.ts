@@ -11,11 +11,23 @@ export const leave = defineCommand({
   about:
     'Deletes the cluster with its data, keys and programs from the hosts in the file. Restores their previous configuration files, programs and services. Keeps your own files, packages and firewall rules. If a host does not respond, run the command again later, or name it with --gone. For lab machines, use quorate down.',
   arguments: [
-    { name: 'file', about: 'Cluster file, or the name of a cluster; without one: $QUORATE_FILE, then ./cluster.yaml', completes: 'file' },
+    {
+      name: 'file',
+      about:
+        'Cluster file, or the name of a cluster; without one: $QUORATE_FILE, then ./cluster.yaml',
+      completes: 'file',
+    },
   ],
   flags: [
-    outputFlag(['text', 'json', 'yaml', 'events'], 'What was removed, or print events as JSON lines'),
-    { flags: '--gone <machines>', about: 'Hosts that will never start again, comma-separated; they are skipped if they do not respond' },
+    outputFlag(
+      ['text', 'json', 'yaml', 'events'],
+      'What was removed, or print events as JSON lines',
+    ),
+    {
+      flags: '--gone <machines>',
+      about:
+        'Hosts that will never start again, comma-separated; they are skipped if they do not respond',
+    },
     yesFlag,
     dryRunFlag,
   ],
@@ -28,31 +40,55 @@ export const leave = defineCommand({
   exits: [0, 1, 2, 5, 130],
   run: async (given, context) => {
     const file = ownClusterFile(given.args[0], context, 'leave')
-    const [{ withProgress }, verbs, { table }] = await Promise.all([
+    const [{ withProgress }, operations, { table }] = await Promise.all([
       import('../progress/stream.js'),
-      context.load.verbs(),
+      context.load.operations(),
       import('../output/table.js'),
     ])
+
     const { output } = given.flags
     const gone = goneOf(given)
-    const { cluster, hosts } = await verbs.planLeave(file, { emit: () => {}, signal: context.signal })
+    const { cluster, hosts } = await operations.planLeave(file, {
+      emit: () => {},
+      signal: context.signal,
+    })
     const rows = table(
       ['MACHINE', 'ADDRESS', 'STATUS'],
-      hosts.map((one) => [one.machine, one.address, one.status]),
+      hosts.map((host) => [host.machine, host.address, host.status]),
     )
-    const restarts = hosts.filter((one) => one.restarts > 0).map((one) => `${one.restarts} on ${one.machine}`)
+
+    const restarts = hosts
+      .filter((host) => host.restarts > 0)
+      .map((host) => `${host.restarts} on ${host.machine}`)
+
     const warning = [
       rows,
       `This deletes the cluster ${cluster.name} with all its data from its members.`,
-      ...(restarts.length > 0 ? [`Docker containers restart, because your containerd cannot take them over: ${restarts.join(', ')}.`] : []),
+      ...(restarts.length > 0
+        ? [
+            `Docker containers restart, because your containerd cannot take them over: ${restarts.join(', ')}.`,
+          ]
+        : []),
     ]
+
     const confirm = await askName(warning, given, context)
     const result = await withProgress('leave', context, output, (run) =>
-      verbs.leave(file, { ...run, signal: context.signal, gone, ...(confirm === undefined ? {} : { confirm }) }),
+      operations.leave(file, {
+        ...run,
+        signal: context.signal,
+        gone,
+        ...(confirm === undefined ? {} : { confirm }),
+      }),
     )
+
     if (output === 'events' || (await printStructured(result, output, context))) return 0
-    const text = result.removed.length === 0 ? 'Nothing to remove' : `Removed ${cluster.name} from ${result.removed.join(', ')}`
+
+    const text =
+      result.removed.length === 0
+        ? 'Nothing to remove'
+        : `Removed ${cluster.name} from ${result.removed.join(', ')}`
     context.out.write(`${text} (${duration(result.ms)}).\n`)
+
     return 0
   },
 })

@@ -6,12 +6,18 @@ import { defineCommand } from '../command.js'
 
 const rolesOf = async (text: unknown): Promise<Role[] | undefined> => {
   if (typeof text !== 'string') return undefined
+
   const { roles } = await import('../../model/cluster.js')
   return text.split(',').map((word) => {
-    const role = roles.find((one) => one === word.trim())
+    const role = roles.find((candidate) => candidate === word.trim())
     if (role) return role
+
     const remedy = `use one or more of: ${roles.join(', ')}, separated by commas`
-    throw problemError('invalid-usage', { command: 'machine add', what: `unknown role "${word}"`, remedy })
+    throw problemError('invalid-usage', {
+      command: 'machine add',
+      what: `unknown role "${word}"`,
+      remedy,
+    })
   })
 }
 
@@ -23,37 +29,58 @@ export const machineAdd = defineCommand({
   arguments: [
     {
       name: 'machine',
-      about: 'NAME=ADDRESS, with dual stack NAME=IPV4,IPV6; the address is optional for lab machines',
+      about:
+        'NAME=ADDRESS, with dual stack NAME=IPV4,IPV6; the address is optional for lab machines',
       required: true,
       variadic: true,
     },
   ],
   flags: [
-    { flags: '--file <file>', about: 'Cluster file; without one: $QUORATE_FILE, then ./cluster.yaml' },
+    {
+      flags: '--file <file>',
+      about: 'Cluster file; without one: $QUORATE_FILE, then ./cluster.yaml',
+    },
     {
       flags: '--roles <roles>',
-      about: 'Comma-separated roles; default: the roles of machines with similar names (cp-4: those of cp-3), otherwise worker',
+      about:
+        'Comma-separated roles; default: the roles of machines with similar names (cp-4: those of cp-3), otherwise worker',
     },
-    { flags: '--zone <zone>', about: 'Failure domain; default: the zone with the fewest machines of these roles' },
+    {
+      flags: '--zone <zone>',
+      about: 'Failure domain; default: the zone with the fewest machines of these roles',
+    },
     ...applyFlags,
   ],
   examples: [
     { run: 'quorate machine add w-3=10.0.0.33', why: 'another worker on an existing host' },
-    { run: 'quorate machine add cp-2=10.0.0.22 cp-3=10.0.0.23', why: 'from one control plane to three' },
+    {
+      run: 'quorate machine add cp-2=10.0.0.22 cp-3=10.0.0.23',
+      why: 'from one control plane to three',
+    },
     { run: 'quorate machine add w-3', why: 'in a lab' },
   ],
-  changes: 'The cluster file, the new machines, and the configuration of the others, one machine at a time.',
+  changes:
+    'The cluster file, the new machines, and the configuration of the others, one machine at a time.',
   exits: [0, 1, 2, 4, 5, 130],
   run: async (given, context) => {
     const { zone } = given.flags
     const { machines: words, file } = machinesAndFile(given, context, 'machine add')
-    const wanted = await rolesOf(given.flags.roles)
+    const desired = await rolesOf(given.flags.roles)
+
     const machines = words.map((word) => {
       const [name = '', addresses = ''] = word.split('=')
       const [address, ipv6Address] = addresses.split(',')
       return { name, ...(address ? { address } : {}), ...(ipv6Address ? { ipv6Address } : {}) }
     })
-    const request = { machines, ...(wanted ? { roles: wanted } : {}), ...(typeof zone === 'string' ? { zone } : {}) }
-    return finishMachineChange('machine add', file, given, context, (verbs) => verbs.prepareAdd(file, request))
+
+    const request = {
+      machines,
+      ...(desired ? { roles: desired } : {}),
+      ...(typeof zone === 'string' ? { zone } : {}),
+    }
+
+    return finishMachineChange('machine add', file, given, context, (operations) =>
+      operations.prepareAdd(file, request),
+    )
   },
 })

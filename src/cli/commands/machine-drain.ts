@@ -11,10 +11,20 @@ export const machineDrain = defineCommand({
     'Cordons the node, then evicts its pods within their disruption budgets. If pods have several replicas and no budget, quorate moves them one after another, so that one is always ready. Waits until the pods have ended and their volumes are detached. Does not evict pods of DaemonSets. If a budget can never allow an eviction, or an application would lose its last replica, quorate reports it and changes nothing. Machines of two zones cannot be drained at the same time. After a timeout, the node accepts new pods again.',
   arguments: [machineArgument, fileArgument],
   flags: [
-    { flags: '--timeout <seconds>', about: 'Time limit. Without it, the drain fails after ten minutes without progress', kind: 'seconds' },
-    { flags: '--delete-standalone-pods', about: 'Also delete pods without a controller, which are not replaced' },
+    {
+      flags: '--timeout <seconds>',
+      about: 'Time limit. Without it, the drain fails after ten minutes without progress',
+      kind: 'seconds',
+    },
+    {
+      flags: '--delete-standalone-pods',
+      about: 'Also delete pods without a controller, which are not replaced',
+    },
     acceptLossFlag,
-    outputFlag(['text', 'json', 'yaml', 'name', 'events'], 'The pods that were moved, or print events as JSON lines'),
+    outputFlag(
+      ['text', 'json', 'yaml', 'name', 'events'],
+      'The pods that were moved, or print events as JSON lines',
+    ),
     dryRunFlag,
   ],
   examples: [
@@ -24,12 +34,16 @@ export const machineDrain = defineCommand({
   changes: 'The pods of the machine. It accepts no new pods until quorate machine uncordon.',
   exits: [0, 1, 5, 130],
   run: async (given, context) => {
-    const [{ withProgress }, verbs] = await Promise.all([import('../progress/stream.js'), context.load.verbs()])
+    const [{ withProgress }, operations] = await Promise.all([
+      import('../progress/stream.js'),
+      context.load.operations(),
+    ])
     const [machine = ''] = given.args
     const { output, timeout, deleteStandalonePods } = given.flags
     const file = clusterFile(given.args[1], context)
+
     const drained = await withProgress('machine drain', context, output, (run) =>
-      verbs.drainMachine(file, machine, {
+      operations.drainMachine(file, machine, {
         ...run,
         signal: context.signal,
         ...permissionsOf(given),
@@ -37,13 +51,16 @@ export const machineDrain = defineCommand({
         ...(timeout === undefined ? {} : { withinMs: Number(timeout) * 1000 }),
       }),
     )
+
     if (await printStructured(drained, output, context)) return 0
     if (output === 'events') return 0
+
     if (output === 'name') for (const pod of drained.evicted) context.out.write(`pod/${pod}\n`)
     else
       context.out.write(
         `${machine} is drained: ${drained.evicted.length} pods moved. To use it again: quorate machine uncordon ${machine}\n`,
       )
+
     return 0
   },
 })

@@ -17,36 +17,51 @@ export const machineFence = defineCommand({
   arguments: [machineArgument, fileArgument],
   flags: [
     yesFlag,
-    outputFlag(['text', 'json', 'yaml', 'events'], 'The pods and volumes that were released, or print events as JSON lines'),
+    outputFlag(
+      ['text', 'json', 'yaml', 'events'],
+      'The pods and volumes that were released, or print events as JSON lines',
+    ),
     dryRunFlag,
   ],
   examples: [
-    { run: 'quorate machine fence w-2', why: 'w-2 is dead, and its database does not start elsewhere' },
+    {
+      run: 'quorate machine fence w-2',
+      why: 'w-2 is dead, and its database does not start elsewhere',
+    },
     { run: 'quorate machine uncordon w-2', why: 'after w-2 has returned' },
   ],
-  changes: 'Deletes the pods of the machine and detaches their volumes. It accepts no pods until quorate machine uncordon, up or apply.',
+  changes:
+    'Deletes the pods of the machine and detaches their volumes. It accepts no pods until quorate machine uncordon, up or apply.',
   exits: [0, 1, 2, 5, 130],
   run: async (given, context) => {
-    const [{ withProgress }, verbs] = await Promise.all([import('../progress/stream.js'), context.load.verbs()])
+    const [{ withProgress }, operations] = await Promise.all([
+      import('../progress/stream.js'),
+      context.load.operations(),
+    ])
     const [machine = ''] = given.args
     const { output, yes } = given.flags
     const file = clusterFile(given.args[1], context)
+
     // This must happen before the progress view uses the terminal.
-    const asks = !(await verbs.canPowerOff(file, machine))
+    const asks = !(await operations.canPowerOff(file, machine))
     const typed = asks ? await askName(warning(machine), given, context) : yes?.toString()
     const released = await withProgress('machine fence', context, output, (run) =>
-      verbs.fenceMachine(file, machine, typed, { ...run, signal: context.signal }),
+      operations.fenceMachine(file, machine, typed, { ...run, signal: context.signal }),
     )
     if ((await printStructured(released, output, context)) || output === 'events') return 0
+
     const lines = [
       `${machine} is fenced. Released pods: ${released.pods.join(', ') || 'none'}. Detached volumes: ${released.volumes.join(', ') || 'none'}`,
-      ...released.waiting.map((pod) => `${pod} cannot start elsewhere, because its volume is on ${machine}`),
+      ...released.waiting.map(
+        (pod) => `${pod} cannot start elsewhere, because its volume is on ${machine}`,
+      ),
       ...(released.returning ?? []).map(
         (pod) =>
           `${pod} tolerates all taints of ${machine}, so its successor can be placed there again and stay Pending. Narrow its tolerations, or run: quorate machine remove ${machine}`,
       ),
       `When it runs again: quorate machine uncordon ${machine}`,
     ]
+
     context.out.write(`${lines.join('\n')}\n`)
     return 0
   },

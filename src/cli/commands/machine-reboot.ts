@@ -11,11 +11,22 @@ export const machineReboot = defineCommand({
   summary: 'Reboot machines without an outage',
   about:
     'Before a reboot, quorate moves the pods, the etcd leader and the virtual IP to other machines, and the API server completes its requests. It continues with the next machine when etcd, the API, pods and Services work as well as before. Up to a third of the workers reboot together. It also measures the outage for clients. After an interruption, run the command again within two hours to continue with the remaining machines.',
-  arguments: [{ name: 'machine', about: 'Name of the machine in the file; leave out with --all', completes: 'machine' }, fileArgument],
+  arguments: [
+    {
+      name: 'machine',
+      about: 'Name of the machine in the file; leave out with --all',
+      completes: 'machine',
+    },
+    fileArgument,
+  ],
   flags: [
     { flags: '--all', about: 'All machines of the cluster' },
     { flags: '--dry-run', about: 'Only show the order and the expected interruptions' },
-    { flags: '--force', about: 'Reboot even if this stops a component without a replacement, such as the only API server' },
+    {
+      flags: '--force',
+      about:
+        'Reboot even if this stops a component without a replacement, such as the only API server',
+    },
     acceptLossFlag,
     probeFlag,
     outputFlag(['text', 'json', 'yaml', 'events'], 'The result, or print events as JSON lines'),
@@ -25,42 +36,57 @@ export const machineReboot = defineCommand({
     { run: 'quorate machine reboot --all prod.yaml', why: 'all machines of the cluster' },
     { run: 'quorate machine reboot --all --dry-run', why: 'show the order first' },
   ],
-  changes: 'Reboots the machines. Creates a namespace quorate-drill-... in the cluster for its measurement and deletes it.',
+  changes:
+    'Reboots the machines. Creates a namespace quorate-drill-... in the cluster for its measurement and deletes it.',
   exits: [0, 1, 4, 5, 130],
   run: async (given, context) => {
     const { all, force, output } = given.flags
     const [machine, named] = all ? [undefined, ...given.args] : given.args
     if (!all && machine === undefined)
-      throw problemError('invalid-usage', { command: 'machine reboot', what: 'machine is missing', remedy: 'name a machine, or use --all' })
+      throw problemError('invalid-usage', {
+        command: 'machine reboot',
+        what: 'machine is missing',
+        remedy: 'name a machine, or use --all',
+      })
+
     const file = clusterFile(named, context)
     const machines = machine === undefined ? [] : [machine]
-    const [{ withProgress }, verbs, { outPen }] = await Promise.all([
+    const [{ withProgress }, operations, { stdoutStyle }] = await Promise.all([
       import('../progress/stream.js'),
-      context.load.verbs(),
+      context.load.operations(),
       import('../draw/pen.js'),
     ])
-    const pen = outPen(context)
+
+    const style = stdoutStyle(context)
     const result = await withProgress('machine reboot', context, output, (run) =>
-      verbs.rebootMachines(
+      operations.rebootMachines(
         file,
         { machines, force: force === true, ...probesOf(given) },
         { ...run, signal: context.signal, ...permissionsOf(given) },
       ),
     )
+
     if (output !== 'events' && !(await printStructured(result, output, context))) {
-      const [{ clientLines }, { brokenClaims, claimsLine }] = await Promise.all([
+      const [{ clientLines }, { brokenChecks, checksLine }] = await Promise.all([
         import('../draw/client-figures.js'),
         import('../draw/claims.js'),
       ])
-      const count = result.machines.length === 1 ? result.machines[0] : `${result.machines.length} machines`
+      const count =
+        result.machines.length === 1 ? result.machines[0] : `${result.machines.length} machines`
+
       const lines = [
-        `${pen.paint.green(pen.glyphs.good)} ${count} rebooted in ${duration(result.ms)}`,
+        `${style.palette.green(style.glyphs.good)} ${count} rebooted in ${duration(result.ms)}`,
         '',
-        ...clientLines(result.clients, pen),
+        ...clientLines(result.clients, style),
       ]
-      const checks = [claimsLine(result.checks, pen, 'necessary checks'), ...brokenClaims(result.checks, pen).map((line) => `  ${line}`)]
+
+      const checks = [
+        checksLine(result.checks, style, 'necessary checks'),
+        ...brokenChecks(result.checks, style).map((line) => `  ${line}`),
+      ]
       context.out.write(`${[...lines, '', ...checks].join('\n')}\n`)
     }
-    return result.checks.every((one) => one.verdict === 'True') ? 0 : 4
+
+    return result.checks.every((check) => check.verdict === 'True') ? 0 : 4
   },
 })

@@ -9,13 +9,19 @@ export const machineReplace = defineCommand({
     'Removes the etcd member of the machine and adds it again as a learner, which copies the data from the other members. Then applies the file. Use it if check or apply reports that a member lost its data. With --address, another host replaces the machine: quorate writes the new address to the file, and removes the old host from the cluster if it still responds.',
   arguments: [machineArgument, fileArgument],
   flags: [
-    { flags: '--address <address>', about: 'Address of another host that replaces the machine; with dual stack, IPV4,IPV6' },
+    {
+      flags: '--address <address>',
+      about: 'Address of another host that replaces the machine; with dual stack, IPV4,IPV6',
+    },
     goneFlag,
     ...applyFlags,
   ],
   examples: [
     { run: 'quorate machine replace cp-2 prod.yaml', why: 'cp-2 came back with an empty disk' },
-    { run: 'quorate machine replace cp-2 prod.yaml --address 10.0.0.24', why: 'replace the host of cp-2' },
+    {
+      run: 'quorate machine replace cp-2 prod.yaml --address 10.0.0.24',
+      why: 'replace the host of cp-2',
+    },
   ],
   changes:
     'This machine and the list of etcd members. With --address, also the cluster file. Does not replace a member that is still working.',
@@ -25,9 +31,14 @@ export const machineReplace = defineCommand({
     const { address } = given.flags
     if (typeof address === 'string') {
       const own = ownClusterFile(given.args[1], context, 'machine replace')
-      return finishMachineChange('machine replace', own, given, context, (verbs) => verbs.prepareMove(own, name, address))
+      return finishMachineChange('machine replace', own, given, context, (operations) =>
+        operations.prepareMove(own, name, address),
+      )
     }
+
     const file = clusterFile(given.args[1], context)
-    return finishMachineChange('machine replace', file, given, context, (verbs) => verbs.prepareReplace(file, name))
+    return finishMachineChange('machine replace', file, given, context, (operations) =>
+      operations.prepareReplace(file, name),
+    )
   },
 })

@@ -13,12 +13,16 @@ export const machineUncordon = defineCommand({
   changes: 'Whether the scheduler uses this machine.',
   exits: [0, 1, 5, 130],
   run: async (given, context) => {
-    const [{ withProgress }, verbs] = await Promise.all([import('../progress/stream.js'), context.load.verbs()])
+    const [{ withProgress }, operations] = await Promise.all([
+      import('../progress/stream.js'),
+      context.load.operations(),
+    ])
     const [machine = ''] = given.args
     const file = clusterFile(given.args[1], context)
     const changed = await withProgress('machine uncordon', context, undefined, (run) =>
-      verbs.uncordonMachine(file, machine, { ...run, signal: context.signal }),
+      operations.uncordonMachine(file, machine, { ...run, signal: context.signal }),
     )
+
     context.out.write(`${machine} takes new pods${changed ? ' again' : ' already'}\n`)
     return 0
   },

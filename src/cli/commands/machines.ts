@@ -15,16 +15,32 @@ export const machines = defineCommand({
   changes: 'Nothing.',
   exits: [0, 1, 5],
   run: async (given, context) => {
-    const [verbs, { table }] = await Promise.all([context.load.verbs(), import('../output/table.js')])
+    const [operations, { table }] = await Promise.all([
+      context.load.operations(),
+      import('../output/table.js'),
+    ])
     const { output } = given.flags
-    const rows = await verbs.machines(clusterFile(given.args[0], context), { emit: () => {}, signal: context.signal })
+    const rows = await operations.machines(clusterFile(given.args[0], context), {
+      emit: () => {},
+      signal: context.signal,
+    })
     if (await printStructured(rows, output, context)) return 0
     if (output === 'name') {
       for (const row of rows) context.out.write(`machine/${row.name}\n`)
       return 0
     }
+
     const wide = output === 'wide'
-    const titles = ['NAME', 'STATUS', 'ROLES', 'ZONE', 'ADDRESS', ...(wide ? ['CLUSTER', 'WHERE'] : []), 'AGE']
+    const titles = [
+      'NAME',
+      'STATUS',
+      'ROLES',
+      'ZONE',
+      'ADDRESS',
+      ...(wide ? ['CLUSTER', 'WHERE'] : []),
+      'AGE',
+    ]
+
     const cells = rows.map((row) => [
       row.name,
       row.status,
@@ -34,6 +50,7 @@ export const machines = defineCommand({
       ...(wide ? [row.cluster, row.where] : []),
       row.ageMs === undefined ? '<unknown>' : age(row.ageMs),
     ])
+
     context.out.write(table(titles, cells))
     return 0
   },
@@ -42,5 +59,8 @@ export const machines = defineCommand({
 export const machineList = defineCommand({
   ...machines,
   path: 'machine list',
-  examples: machines.examples.map((one) => ({ ...one, run: one.run.replace('machines', 'machine list') })),
+  examples: machines.examples.map((example) => ({
+    ...example,
+    run: example.run.replace('machines', 'machine list'),
+  })),
 })

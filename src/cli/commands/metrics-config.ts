@@ -10,36 +10,47 @@ export const metricsConfig = defineCommand({
     'Writes files for a Prometheus outside of the cluster, and objects for kube-prometheus. The cluster needs spec.metrics, or a running quorate exporter. One file is a token that may read the metrics of the API servers: keep it secret. Run the command again after you add or remove machines, or replace the certificate authorities.',
   arguments: [fileArgument],
   flags: [
-    { flags: '--out <folder>', about: 'Folder for the files', default: 'monitoring' },
+    { flags: '--out <folder>', about: 'Directory for the files', default: 'monitoring' },
     { flags: '--exporter <host:port>', about: 'Also scrape quorate exporter at this address' },
     {
       flags: '--runbook-url <url>',
-      about: 'Where you publish docs/reference/codes.md, for the links of alerts. Default: the file on this computer',
+      about:
+        'Where you publish docs/reference/codes.md, for the links of alerts. Default: the file on this computer',
     },
     outputFlag(['text', 'json', 'yaml'], 'The files that were written'),
   ],
   examples: [
     { run: 'quorate metrics config --out monitoring', why: 'for a cluster with spec.metrics' },
-    { run: 'quorate metrics config prod --exporter 127.0.0.1:8407', why: 'with alerts on all checks, also for an observed cluster' },
+    {
+      run: 'quorate metrics config prod --exporter 127.0.0.1:8407',
+      why: 'with alerts on all checks, also for an observed cluster',
+    },
   ],
   changes: 'Nothing in the cluster. Replaces the files that it wrote before.',
   exits: [0, 1, 2, 5, 130],
   run: async (given, context) => {
-    const [{ withProgress }, verbs, { table }] = await Promise.all([
+    const [{ withProgress }, operations, { table }] = await Promise.all([
       import('../progress/stream.js'),
-      context.load.verbs(),
+      context.load.operations(),
       import('../output/table.js'),
     ])
+
     const { output, out, exporter, runbookUrl } = given.flags as Record<string, string | undefined>
     const file = clusterFile(given.args[0], context)
     const request = { out: resolve(context.cwd, String(out)), exporter, runbookUrl }
     const written = await withProgress('metrics config', context, output, ({ emit }) =>
-      verbs.metricsConfig(file, request, { emit, signal: context.signal }),
+      operations.metricsConfig(file, request, { emit, signal: context.signal }),
     )
     if (await printStructured(written, output, context)) return 0
+
     const rows = [...written.files].map(({ name, about }) => [name, about])
-    context.out.write(`Wrote the files for ${written.cluster} to ${written.folder}\n\n${table(['FILE', 'CONTENT'], rows)}`)
-    context.err.write('\nNext: start Prometheus with prometheus.yml, or copy its scrape_configs and rule_files to your own.\n')
+    context.out.write(
+      `Wrote the files for ${written.cluster} to ${written.folder}\n\n${table(['FILE', 'CONTENT'], rows)}`,
+    )
+    context.err.write(
+      '\nNext: start Prometheus with prometheus.yml, or copy its scrape_configs and rule_files to your own.\n',
+    )
+
     return 0
   },
 })

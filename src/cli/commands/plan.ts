@@ -18,28 +18,39 @@ export const plan = defineCommand({
   examples: [
     { run: 'quorate plan prod.yaml', why: 'what would apply change?' },
     { run: 'quorate plan -o wide', why: 'every step with its id, state and risk' },
-    { run: 'quorate plan prod.yaml --exit-code --quiet', why: 'detect drift in a nightly job: 0 no changes, 3 changes needed' },
+    {
+      run: 'quorate plan prod.yaml --exit-code --quiet',
+      why: 'detect drift in a nightly job: 0 no changes, 3 changes needed',
+    },
   ],
   changes: 'Nothing.',
   exits: [0, 1, 3, 5, 130],
   run: async (given, context) => {
-    const [{ withProgress }, verbs] = await Promise.all([import('../progress/stream.js'), context.load.verbs()])
+    const [{ withProgress }, operations] = await Promise.all([
+      import('../progress/stream.js'),
+      context.load.operations(),
+    ])
     const file = clusterFile(given.args[0], context)
     const { plan: planned } = await withProgress('plan', context, undefined, (run) =>
-      verbs.plan(file, { ...run, signal: context.signal, ...permissionsOf(given) }),
+      operations.plan(file, { ...run, signal: context.signal, ...permissionsOf(given) }),
     )
     const { output } = given.flags
+
     const { planLines, planTable } = await import('../draw/plan.js')
     const { allSteps } = await import('../../model/plan.js')
     const open = allSteps(planned).filter((step) => step.state !== 'done')
+
     if (!(await printStructured(planned, output, context))) {
-      const { outPen } = await import('../draw/pen.js')
-      if (output === 'wide') context.out.write(planTable(planned, outPen(context)))
-      else if (output === 'name') context.out.write(open.map((step) => `step/${step.id}\n`).join(''))
-      else context.out.write(`${planLines(planned, outPen(context)).join('\n')}\n`)
+      const { stdoutStyle } = await import('../draw/pen.js')
+      if (output === 'wide') context.out.write(planTable(planned, stdoutStyle(context)))
+      else if (output === 'name')
+        context.out.write(open.map((step) => `step/${step.id}\n`).join(''))
+      else context.out.write(`${planLines(planned, stdoutStyle(context)).join('\n')}\n`)
     }
+
     // Scripts plan a removal before they apply it with its flag, so a refusal alone is no failure.
     if (open.some((step) => step.state === 'blocked')) return 1
+
     return given.flags.exitCode && (open.length > 0 || planned.leftOut) ? 3 : 0
   },
 })

@@ -12,35 +12,52 @@ export const preflight = defineCommand({
   path: 'preflight',
   summary: 'Check whether existing hosts can become a cluster',
   about:
-    'Inspects all hosts in the file: operating system, processor, memory, disk latency, ports, clocks, name servers, the network between them, and conflicting software. quorate apply runs the same checks before it changes a new host, and stops if there is an error. Skips hosts that already belong to the cluster.',
+    'Inspects all hosts in the file: operating system, CPU, memory, disk latency, ports, clocks, name servers, the network between them, and conflicting software. quorate apply runs the same checks before it changes a new host, and stops if there is an error. Skips hosts that already belong to the cluster.',
   arguments: [ownFileArgument],
-  flags: [outputFlag(['text', 'json', 'yaml'], 'A table with the problems, or all facts'), untestedFlag],
+  flags: [
+    outputFlag(['text', 'json', 'yaml'], 'A table with the problems, or all facts'),
+    untestedFlag,
+  ],
   examples: [
-    { run: 'quorate preflight prod.yaml', why: 'before the first apply, or before a host is added' },
+    {
+      run: 'quorate preflight prod.yaml',
+      why: 'before the first apply, or before a host is added',
+    },
     { run: 'quorate preflight prod.yaml -o json', why: 'all facts of each host' },
   ],
-  changes: 'Nothing. For a few seconds, the hosts listen on the ports of the cluster, and hosts with etcd write to a temporary file.',
+  changes:
+    'Nothing. For a few seconds, the hosts listen on the ports of the cluster, and hosts with etcd write to a temporary file.',
   exits: [0, 1, 4, 5, 130],
   run: async (given, context) => {
     const file = ownClusterFile(given.args[0], context, 'preflight')
-    const [{ withProgress }, verbs] = await Promise.all([import('../progress/stream.js'), context.load.verbs()])
+    const [{ withProgress }, operations] = await Promise.all([
+      import('../progress/stream.js'),
+      context.load.operations(),
+    ])
     const allowUntestedOs = given.flags.allowUntestedOs === true
     const result = await withProgress('preflight', context, undefined, (run) =>
-      verbs.preflight(file, { ...run, signal: context.signal, allowUntestedOs }),
+      operations.preflight(file, { ...run, signal: context.signal, allowUntestedOs }),
     )
-    const errors = result.problems.filter((one) => one.severity === 'error').length
+
+    const errors = result.problems.filter((problem) => problem.severity === 'error').length
     if (!(await printStructured(result, given.flags.output, context))) {
       const [{ hostTable }, { problemsText }, { plural }] = await Promise.all([
         import('../draw/hosts.js'),
         import('../problems.js'),
         import('../../drill/report/format.js'),
       ])
+
       context.out.write(hostTable(result.hosts))
-      if (result.problems.length > 0) context.out.write(`\n${problemsText(result.problems, context.outPalette, () => undefined)}`)
+      if (result.problems.length > 0)
+        context.out.write(`\n${problemsText(result.problems, context.outPalette, () => undefined)}`)
+
       const warnings = result.problems.length - errors
       const verdict = errors === 0 ? 'The hosts are ready' : plural(errors, 'error')
-      context.out.write(`\n${verdict}${warnings > 0 ? `, ${plural(warnings, 'warning')}` : ''} (${duration(result.ms)}).\n`)
+      context.out.write(
+        `\n${verdict}${warnings > 0 ? `, ${plural(warnings, 'warning')}` : ''} (${duration(result.ms)}).\n`,
+      )
     }
+
     return errors === 0 ? 0 : 4
   },
 })

@@ -4,20 +4,34 @@ import { askName, yesFlag } from '../ask-name.js'
 import { clusterFile, fileArgument } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 
-const when = (at: string | undefined): string => (at === undefined ? '' : `, from ${at.slice(0, 19).replace('T', ' ')} UTC`)
+const when = (at: string | undefined): string =>
+  at === undefined ? '' : `, from ${at.slice(0, 19).replace('T', ' ')} UTC`
 
 /** Describes what would be lost, before the user confirms. */
-export const lossLines = ({ cluster, members, copies, damaged, empty, silent }: Remains): string[] => {
+export const lossLines = ({
+  cluster,
+  members,
+  copies,
+  damaged,
+  empty,
+  silent,
+}: Remains): string[] => {
   const [best, ...others] = copies
   if (!best) return []
+
   return [
     `etcd of ${cluster} has lost its quorum: ${copies.length} of ${members} members have usable data.`,
     `  used            ${best.machine}: revision ${best.revision}, ${best.objects} objects${when(best.writtenAt)}`,
-    ...others.map((one) => `  not used        ${one.machine}: revision ${one.revision}, ${one.objects} objects${when(one.writtenAt)}`),
+    ...others.map(
+      (other) =>
+        `  not used        ${other.machine}: revision ${other.revision}, ${other.objects} objects${when(other.writtenAt)}`,
+    ),
     ...damaged.map((one) => `  damaged         ${one.machine}: ${one.reason}`),
     ...(empty.length > 0 ? [`  without data    ${empty.join(', ')}`] : []),
     ...(silent.length > 0
-      ? [`  no response     ${silent.join(', ')}: if you can start ${silent.length === 1 ? 'it' : 'one of them'}, do that instead`]
+      ? [
+          `  no response     ${silent.join(', ')}: if you can start ${silent.length === 1 ? 'it' : 'one of them'}, do that instead`,
+        ]
       : []),
     'Lost: changes that only the other members had. etcd acknowledges a change when a majority of the members has it.',
   ]
@@ -38,13 +52,19 @@ export const recover = defineCommand({
     'The data of all etcd members. Each member that responds keeps its previous data in /var/lib/etcd/before-recovery; the others keep theirs in before-join-TIME when they join again. Starts the etcd machines of a lab that are off. Clients list all objects again.',
   exits: [0, 1, 2, 4, 5, 130],
   run: async (given, context) => {
-    const [{ withProgress }, verbs] = await Promise.all([import('../progress/stream.js'), context.load.verbs()])
+    const [{ withProgress }, operations] = await Promise.all([
+      import('../progress/stream.js'),
+      context.load.operations(),
+    ])
     const file = clusterFile(given.args[0], context)
     const remains = await withProgress('recover', context, given.flags.output, (run) =>
-      verbs.examineRemains(file, { ...run, signal: context.signal }),
+      operations.validateRemains(file, { ...run, signal: context.signal }),
     )
+
     // This must happen before the progress view uses the terminal.
     const name = await askName(lossLines(remains), given, context)
-    return finishApply('recover', file, given, context, (verbs, options) => verbs.recover(file, remains, name, options))
+    return finishApply('recover', file, given, context, (operations, options) =>
+      operations.recover(file, remains, name, options),
+    )
   },
 })

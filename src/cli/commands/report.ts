@@ -21,15 +21,26 @@ export const report = defineCommand({
   changes: 'Writes the archive.',
   exits: [0, 1, 130],
   run: async ({ args, flags }, context) => {
-    const [verbs, { resolve }] = await Promise.all([context.load.verbs(), import('node:path')])
-    const name = flags.to ?? `quorate-report-${new Date().toISOString().replace(/[-:]|\.\d+/g, '')}.tar.gz`
+    const [operations, { resolve }] = await Promise.all([
+      context.load.operations(),
+      import('node:path'),
+    ])
+    const name =
+      flags.to ?? `quorate-report-${new Date().toISOString().replace(/[-:]|\.\d+/g, '')}.tar.gz`
     const path = resolve(context.cwd, String(name))
-    const written = await verbs.bugReport(clusterFile(args[0], context), path, { emit: () => {}, signal: context.signal })
+    const written = await operations.bugReport(clusterFile(args[0], context), path, {
+      emit: () => {},
+      signal: context.signal,
+    })
 
     context.err.write(`${limits}\n`)
     if (await printStructured(written, flags.output, context)) return 0
+
     for (const what of written.missing) context.err.write(`not included: ${what}\n`)
-    context.out.write(`${path}: ${written.files.length} files. Read them before you send it: tar -xOzf ${path} | less\n`)
+    context.out.write(
+      `${path}: ${written.files.length} files. Read them before you send it: tar -xOzf ${path} | less\n`,
+    )
+
     return 0
   },
 })

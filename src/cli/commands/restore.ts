@@ -14,7 +14,9 @@ export const restoreLines = ({
   manifest,
   present,
   target,
-}: Pick<OpenBackup, 'name' | 'cluster' | 'manifest' | 'present'> & { target: Pick<OpenBackup['target'], 'cluster'> }): string[] => {
+}: Pick<OpenBackup, 'name' | 'cluster' | 'manifest' | 'present'> & {
+  target: Pick<OpenBackup['target'], 'cluster'>
+}): string[] => {
   const { at, etcd, versions } = manifest
   const { kubernetesVersion } = target.cluster
   return [
@@ -24,10 +26,14 @@ export const restoreLines = ({
           `${cluster} has ${present.objects} objects now, at revision ${present.revision}. Every change since ${second(at)} will be lost.`,
           'The API is unavailable for about 30 seconds. Pods that are in the backup continue to run.',
         ]
-      : [`No etcd member of ${cluster} responds. Its machines keep their previous data in another folder.`]),
+      : [
+          `No etcd member of ${cluster} responds. Its machines keep their previous data in another directory.`,
+        ]),
     ...(kubernetesVersion === versions.kubernetes
       ? []
-      : [`${cluster} will run Kubernetes ${kubernetesVersion}, as in its file. In the backup, it ran ${versions.kubernetes}.`]),
+      : [
+          `${cluster} will run Kubernetes ${kubernetesVersion}, as in its file. In the backup, it ran ${versions.kubernetes}.`,
+        ]),
   ]
 }
 
@@ -39,7 +45,8 @@ export const restore = defineCommand({
   arguments: [
     {
       name: 'backup',
-      about: 'File made by quorate backup create, a snapshot of etcd, USER@HOST:FILE or s3://BUCKET/FILE',
+      about:
+        'File made by quorate backup create, a snapshot of etcd, USER@HOST:FILE or s3://BUCKET/FILE',
       required: true,
       completes: 'file',
     },
@@ -47,17 +54,28 @@ export const restore = defineCommand({
   ],
   flags: [yesFlag, ...decryptFlags, goneFlag, ...applyFlags],
   examples: [
-    { run: 'quorate restore /mnt/backups/prod-20261217T101502Z-1a2b3c4d.tar.gz.age', why: 'after all machines were lost or reinstalled' },
-    { run: 'quorate restore backup@nas:prod/prod-20261217T101502Z-1a2b3c4d.tar.gz.age --key backup-key.txt', why: 'from a new computer' },
+    {
+      run: 'quorate restore /mnt/backups/prod-20261217T101502Z-1a2b3c4d.tar.gz.age',
+      why: 'after all machines were lost or reinstalled',
+    },
+    {
+      run: 'quorate restore backup@nas:prod/prod-20261217T101502Z-1a2b3c4d.tar.gz.age --key backup-key.txt',
+      why: 'from a new computer',
+    },
   ],
-  changes: 'All machines of the cluster. Each etcd member keeps its previous data in /var/lib/etcd/before-restore-TIME.',
+  changes:
+    'All machines of the cluster. Each etcd member keeps its previous data in /var/lib/etcd/before-restore-TIME.',
   exits: [0, 1, 2, 4, 5, 130],
   run: async (given, context) => {
-    const [{ withProgress }, verbs] = await Promise.all([import('../progress/stream.js'), context.load.verbs()])
+    const [{ withProgress }, operations] = await Promise.all([
+      import('../progress/stream.js'),
+      context.load.operations(),
+    ])
     const [backup = '', file] = given.args
     const { signal } = context
+
     const opened = await withProgress('restore', context, given.flags.output, ({ emit }) =>
-      verbs.openBackup(backup, file, {
+      operations.openBackup(backup, file, {
         emit,
         signal,
         gone: goneOf(given),
@@ -65,10 +83,17 @@ export const restore = defineCommand({
         ...keysOf(given),
       }),
     )
+
     try {
       // This must happen before the progress view uses the terminal.
       const name = await askName(restoreLines(opened), given, context)
-      return await finishApply('restore', file ?? opened.cluster, given, context, (verbs, options) => verbs.restore(opened, name, options))
+      return await finishApply(
+        'restore',
+        file ?? opened.cluster,
+        given,
+        context,
+        (operations, options) => operations.restore(opened, name, options),
+      )
     } finally {
       await opened.discard()
     }

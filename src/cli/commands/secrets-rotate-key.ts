@@ -13,33 +13,49 @@ export const secretsRotateKey = defineCommand({
     'For a cluster with the hardened profile. Restarts the API servers three times, one after another: they get the new key, they write with it, they lose the previous key. Before the last restart, every Secret is written again. Measures the outage for clients. After an interruption, run the command again to continue. Earlier backups contain their own keys and can still be restored.',
   arguments: [fileArgument],
   flags: applyFlags,
-  examples: [{ run: 'quorate secrets rotate-key prod.yaml', why: 'regularly, or after the key was exposed' }],
-  changes: 'The key on this computer and on the control planes, and the stored form of all Secrets. Their content stays.',
+  examples: [
+    { run: 'quorate secrets rotate-key prod.yaml', why: 'regularly, or after the key was exposed' },
+  ],
+  changes:
+    'The key on this computer and on the control planes, and the stored form of all Secrets. Their content stays.',
   exits: [0, 1, 2, 4, 5, 130],
   run: async (given, context) => {
-    const [{ withProgress }, verbs] = await Promise.all([import('../progress/stream.js'), context.load.verbs()])
+    const [{ withProgress }, operations] = await Promise.all([
+      import('../progress/stream.js'),
+      context.load.operations(),
+    ])
     const file = clusterFile(given.args[0], context)
     const { output } = given.flags
     const source = given.flags.source as ApplyOptions['source']
+
     const result = await withProgress('secrets rotate-key', context, output, (run) =>
-      verbs.rotateKey(file, { ...run, signal: context.signal, source, ...permissionsOf(given) }),
+      operations.rotateKey(file, {
+        ...run,
+        signal: context.signal,
+        source,
+        ...permissionsOf(given),
+      }),
     )
-    const exit = result.checks.every((one) => one.verdict === 'True') ? 0 : 4
+
+    const exit = result.checks.every((check) => check.verdict === 'True') ? 0 : 4
     if (output === 'events' || (await printStructured(result, output, context))) return exit
-    const [{ clientLines }, { brokenClaims, claimsLine }, { outPen }] = await Promise.all([
+
+    const [{ clientLines }, { brokenChecks, checksLine }, { stdoutStyle }] = await Promise.all([
       import('../draw/client-figures.js'),
       import('../draw/claims.js'),
       import('../draw/pen.js'),
     ])
-    const pen = outPen(context)
+
+    const style = stdoutStyle(context)
     const lines = [
-      `${pen.paint.green(pen.glyphs.good)} all Secrets are encrypted with the key ${result.key} after ${duration(result.ms)}`,
+      `${style.palette.green(style.glyphs.good)} all Secrets are encrypted with the key ${result.key} after ${duration(result.ms)}`,
       '',
-      ...clientLines(result.clients, pen),
+      ...clientLines(result.clients, style),
       '',
-      claimsLine(result.checks, pen, 'necessary checks'),
-      ...brokenClaims(result.checks, pen).map((line) => `  ${line}`),
+      checksLine(result.checks, style, 'necessary checks'),
+      ...brokenChecks(result.checks, style).map((line) => `  ${line}`),
     ]
+
     context.out.write(`${lines.join('\n')}\n`)
     return exit
   },

@@ -6,10 +6,18 @@ import { defineCommand } from '../command.js'
 import type { Context } from '../context.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
-const contents = { etcd: 'etcd data', files: 'replaced files', original: 'original, restored by leave' }
+const contents = {
+  etcd: 'etcd data',
+  files: 'replaced files',
+  original: 'original, restored by leave',
+}
 
 const tableOf = async (items: SetAsideList['items']): Promise<string> => {
-  const [{ table }, { bytes }] = await Promise.all([import('../output/table.js'), import('../../drill/report/format.js')])
+  const [{ table }, { bytes }] = await Promise.all([
+    import('../output/table.js'),
+    import('../../drill/report/format.js'),
+  ])
+
   const rows = items.map(({ machine, path, kind, sizeBytes, since }) => [
     machine,
     path,
@@ -17,12 +25,18 @@ const tableOf = async (items: SetAsideList['items']): Promise<string> => {
     bytes(sizeBytes),
     since.slice(0, 10),
   ])
+
   return table(['MACHINE', 'PATH', 'CONTENT', 'SIZE', 'SINCE'], rows)
 }
 
 const read = async (file: string | undefined, context: Context): Promise<SetAsideList> => {
-  const list = await (await context.load.verbs()).listSetAside(file, { emit: () => {}, signal: context.signal })
-  for (const { machine, reason } of list.unknown) context.err.write(`${machine} is not included: ${reason}\n`)
+  const list = await (await context.load.operations()).listSetAside(file, {
+    emit: () => {},
+    signal: context.signal,
+  })
+  for (const { machine, reason } of list.unknown)
+    context.err.write(`${machine} is not included: ${reason}\n`)
+
   return list
 }
 
@@ -37,7 +51,10 @@ export const setAsideList = defineCommand({
   run: async ({ args, flags }, context) => {
     const list = await read(clusterFile(args[0], context), context)
     if (!(await printStructured(list, flags.output, context)))
-      context.out.write(list.items.length === 0 ? 'Found nothing that is set aside.\n' : await tableOf(list.items))
+      context.out.write(
+        list.items.length === 0 ? 'Found nothing that is set aside.\n' : await tableOf(list.items),
+      )
+
     return list.unknown.length === 0 ? 0 : 1
   },
 })
@@ -49,23 +66,38 @@ export const setAsidePrune = defineCommand({
     'Lists what it would delete, and asks for the name of the cluster. After a recovery, etcd data that is set aside can contain the only copy of a write. The original files of a host stay, because quorate leave puts them back.',
   arguments: [fileArgument],
   flags: [outputFlag(['text', 'json', 'yaml'], 'What was deleted'), yesFlag, dryRunFlag],
-  examples: [{ run: 'quorate set-aside prune', why: 'frees the space when you no longer need the data' }],
+  examples: [
+    { run: 'quorate set-aside prune', why: 'frees the space when you no longer need the data' },
+  ],
   changes: 'Deletes what is set aside on the machines. Nothing that the cluster uses.',
   exits: [0, 1, 2, 5, 130],
   run: async (given, context) => {
-    const [{ withProgress }, verbs] = await Promise.all([import('../progress/stream.js'), context.load.verbs()])
+    const [{ withProgress }, operations] = await Promise.all([
+      import('../progress/stream.js'),
+      context.load.operations(),
+    ])
     const file = clusterFile(given.args[0], context)
     const list = await read(file, context)
     let deleted: SetAsideList['items'] = []
     const items = list.items.filter(({ kind }) => kind !== 'original')
     if (items.length > 0) {
-      const typed = await askName([await tableOf(items), `This deletes the above from the machines of ${list.cluster}.`], given, context)
+      const typed = await askName(
+        [await tableOf(items), `This deletes the above from the machines of ${list.cluster}.`],
+        given,
+        context,
+      )
+
       deleted = await withProgress('set-aside prune', context, given.flags.output, (run) =>
-        verbs.pruneSetAside(file, items, typed, { ...run, signal: context.signal }),
+        operations.pruneSetAside(file, items, typed, { ...run, signal: context.signal }),
       )
     }
+
     if (!(await printStructured(deleted, given.flags.output, context)))
-      context.out.write(deleted.map(({ machine, path }) => `${machine}: deleted ${path}\n`).join('') || 'Found nothing to delete.\n')
+      context.out.write(
+        deleted.map(({ machine, path }) => `${machine}: deleted ${path}\n`).join('') ||
+          'Found nothing to delete.\n',
+      )
+
     return list.unknown.length === 0 ? 0 : 1
   },
 })

@@ -4,26 +4,40 @@ import { defineCommand } from '../command.js'
 export const ssh = defineCommand({
   path: 'ssh',
   summary: 'Open a shell on a machine, or run a command',
-  about: 'Uses the same address, key and known_hosts as quorate. Everything after the machine name is the command.',
+  about:
+    'Uses the same address, key and known_hosts as quorate. Everything after the machine name is the command.',
   arguments: [
-    { name: 'machine', about: 'Name of a machine in the cluster file', required: true, completes: 'machine' },
+    {
+      name: 'machine',
+      about: 'Name of a machine in the cluster file',
+      required: true,
+      completes: 'machine',
+    },
     { name: 'command', about: 'Command and its arguments; without it, a shell', variadic: true },
   ],
   flags: [{ flags: '-f, --file <file>', about: fileFlag.about }],
   examples: [
     { run: 'quorate ssh cp-1', why: 'a root shell on cp-1' },
-    { run: 'quorate ssh cp-1 systemctl status kubelet', why: 'run one command and return its exit status' },
-    { run: 'quorate ssh --file prod.yaml lb-1 journalctl -u keepalived -n 20', why: 'a machine of another cluster' },
+    {
+      run: 'quorate ssh cp-1 systemctl status kubelet',
+      why: 'run one command and return its exit status',
+    },
+    {
+      run: 'quorate ssh --file prod.yaml lb-1 journalctl -u keepalived -n 20',
+      why: 'a machine of another cluster',
+    },
   ],
-  changes: 'Only what your command changes. The next up or apply restores files that quorate manages.',
+  changes:
+    'Only what your command changes. The next up or apply restores files that quorate manages.',
   exits: [0, 1, 5, 130],
   passThrough: true,
   run: async (given, context) => {
-    const verbs = await context.load.verbs()
+    const operations = await context.load.operations()
     const [machine = '', ...rest] = given.args
+
     // Remedies and kubectl exec use `--` before the command. ssh itself would read it as an option.
     const command = rest[0] === '--' ? rest.slice(1) : rest
     const file = clusterFile(given.flags.file as string | undefined, context)
-    return verbs.ssh(file, machine, command, { emit: () => {}, signal: context.signal })
+    return operations.ssh(file, machine, command, { emit: () => {}, signal: context.signal })
   },
 })

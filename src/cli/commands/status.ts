@@ -6,10 +6,11 @@ import { outputFlag, printStructured } from '../output/format.js'
 
 const print = async (look: Look, output: unknown, context: Context): Promise<string[]> => {
   const { statusLines, statusTable } = await import('../draw/status.js')
-  const { outPen } = await import('../draw/pen.js')
+  const { stdoutStyle } = await import('../draw/pen.js')
   if (output === 'name') return look.cluster.machines.map((machine) => `machine/${machine.name}`)
   if (output === 'wide') return statusTable(look).trimEnd().split('\n')
-  return statusLines(look, outPen(context))
+
+  return statusLines(look, stdoutStyle(context))
 }
 
 export const status = defineCommand({
@@ -19,34 +20,48 @@ export const status = defineCommand({
     'Connects to every machine at its own address, not through the virtual IP, so it also works while a part of the cluster is down. Marks unknown values as unknown.',
   arguments: [fileArgument],
   flags: [
-    outputFlag(['text', 'wide', 'json', 'yaml', 'name'], 'The drawing, one row per machine, or all facts'),
+    outputFlag(
+      ['text', 'wide', 'json', 'yaml', 'name'],
+      'The drawing, one row per machine, or all facts',
+    ),
     { flags: '-w, --watch', about: 'Repeat until Ctrl-C' },
     { flags: '--interval <seconds>', about: 'Interval of --watch', kind: 'seconds', default: 2 },
   ],
   examples: [
     { run: 'quorate status', why: 'topology and current state' },
     { run: 'quorate status -w', why: 'watch a failover' },
-    { run: 'quorate status -o json | jq .observed.virtualIpHolders', why: 'which machine has the virtual IP?' },
+    {
+      run: 'quorate status -o json | jq .observed.virtualIpHolders',
+      why: 'which machine has the virtual IP?',
+    },
   ],
   changes: 'Nothing.',
   exits: [0, 1, 5, 130],
   run: async (given, context) => {
-    const verbs = await context.load.verbs()
+    const operations = await context.load.operations()
     const file = clusterFile(given.args[0], context)
     const { output } = given.flags
     const withoutSetAside = Boolean(given.flags.watch) || output === 'wide' || output === 'name'
-    const look = () => verbs.status(file, { emit: () => {}, signal: context.signal, withoutSetAside })
+    const look = () =>
+      operations.status(file, { emit: () => {}, signal: context.signal, withoutSetAside })
+
     if (given.flags.watch) {
       const { watch } = await import('../watch.js')
       const asJson = output === 'json' || output === 'yaml'
-      return watch(async () => (asJson ? [JSON.stringify(await look())] : print(await look(), output, context)), {
-        context,
-        intervalMs: Number(given.flags.interval) * 1000,
-        inPlace: context.out.isTTY === true && !asJson && !context.debug,
-      })
+      return watch(
+        async () =>
+          asJson ? [JSON.stringify(await look())] : print(await look(), output, context),
+        {
+          context,
+          intervalMs: Number(given.flags.interval) * 1000,
+          inPlace: context.out.isTTY === true && !asJson && !context.debug,
+        },
+      )
     }
+
     const seen = await look()
-    if (!(await printStructured(seen, output, context))) context.out.write(`${(await print(seen, output, context)).join('\n')}\n`)
+    if (!(await printStructured(seen, output, context)))
+      context.out.write(`${(await print(seen, output, context)).join('\n')}\n`)
     return 0
   },
 })

@@ -7,7 +7,13 @@ export const up = defineCommand({
   summary: 'Create machines on this computer and build a cluster',
   about:
     'Creates a systemd-nspawn container for each machine in the file, in an isolated network, installs Kubernetes and waits until all checks pass. Run it again to apply changes or to continue after an interruption.',
-  arguments: [{ ...fileArgument, about: 'Cluster file; without one: $QUORATE_FILE, then ./cluster.yaml, then the built-in cluster demo' }],
+  arguments: [
+    {
+      ...fileArgument,
+      about:
+        'Cluster file; without one: $QUORATE_FILE, then ./cluster.yaml, then the built-in cluster demo',
+    },
+  ],
   flags: applyFlags,
   examples: [
     { run: 'quorate up', why: 'three control planes, two balancers, two workers in three zones' },
@@ -19,6 +25,8 @@ export const up = defineCommand({
   exits: [0, 1, 4, 5, 130],
   run: async (given, context) => {
     const file = clusterFile(given.args[0], context)
-    return finishApply('up', file, given, context, (verbs, options) => verbs.up(file, options))
+    return finishApply('up', file, given, context, (operations, options) =>
+      operations.up(file, options),
+    )
   },
 })

@@ -35,21 +35,31 @@ export const upgrade = defineCommand({
     ...applyFlags.filter(({ flags }) => !/--output|--dry-run/.test(flags)),
   ],
   examples: [
-    { run: 'quorate upgrade --dry-run', why: 'see the order, the restarts and the predicted outage' },
+    {
+      run: 'quorate upgrade --dry-run',
+      why: 'see the order, the restarts and the predicted outage',
+    },
     { run: 'quorate upgrade --to v1.37.3 prod.yaml', why: 'upgrade a cluster' },
     { run: 'quorate upgrade --back prod.yaml', why: 'return to the previous version' },
-    { run: 'quorate upgrade --only balancers prod.yaml', why: 'install newer Debian packages of the load balancers' },
+    {
+      run: 'quorate upgrade --only balancers prod.yaml',
+      why: 'install newer Debian packages of the load balancers',
+    },
   ],
-  changes: 'spec.kubernetesVersion in the cluster file, and programs, images and services on the machines in it.',
+  changes:
+    'spec.kubernetesVersion in the cluster file, and programs, images and services on the machines in it.',
   exits: [0, 1, 2, 4, 5, 130],
   run: async (given, context) => {
-    if (given.flags.only !== undefined) return (await import('../update-component.js')).updateComponent(given, context)
+    if (given.flags.only !== undefined)
+      return (await import('../update-component.js')).updateComponent(given, context)
+
     const file = ownClusterFile(given.args[0], context, 'upgrade')
-    const [{ withProgress }, verbs, drawing] = await Promise.all([
+    const [{ withProgress }, operations, drawing] = await Promise.all([
       import('../progress/stream.js'),
-      context.load.verbs(),
+      context.load.operations(),
       import('../draw/upgrade.js'),
     ])
+
     const { output, to, back, dryRun, source } = given.flags
     const request = {
       signal: context.signal,
@@ -59,18 +69,33 @@ export const upgrade = defineCommand({
       ...probesOf(given),
       ...permissionsOf(given),
     }
+
     const asText = output === undefined || output === 'text'
     if (dryRun || asText) {
-      const planned = await withProgress('upgrade plan', context, output, (run) => verbs.planUpgrade(file, { ...run, ...request }))
-      if (dryRun && (await printStructured(planned, output, context))) return dryRunStatus(planned.plan)
+      const planned = await withProgress('upgrade plan', context, output, (run) =>
+        operations.planUpgrade(file, { ...run, ...request }),
+      )
+      if (dryRun && (await printStructured(planned, output, context)))
+        return dryRunStatus(planned.plan)
+
       if (!dryRun) requireNone(planned.plan.refusals ?? [])
-      if (asText) context.out.write(`${drawing.upgradePlanLines(planned, drawing.outPen(context)).join('\n')}\n\n`)
+      if (asText)
+        context.out.write(
+          `${drawing.upgradePlanLines(planned, drawing.stdoutStyle(context)).join('\n')}\n\n`,
+        )
+
       if (dryRun) return dryRunStatus(planned.plan)
     }
-    const result = await withProgress('upgrade', context, output, (run) => verbs.upgrade(file, { ...run, ...request }))
-    const holds = result.checks.every((one) => one.verdict === 'True')
+
+    const result = await withProgress('upgrade', context, output, (run) =>
+      operations.upgrade(file, { ...run, ...request }),
+    )
+    const holds = result.checks.every((check) => check.verdict === 'True')
     if (output !== 'events' && !(await printStructured(result, output, context)))
-      context.out.write(`${drawing.upgradeLines(result, file, drawing.outPen(context)).join('\n')}\n`)
+      context.out.write(
+        `${drawing.upgradeLines(result, file, drawing.stdoutStyle(context)).join('\n')}\n`,
+      )
+
     return holds ? 0 : 4
   },
 })

@@ -13,8 +13,14 @@ export const version = defineCommand({
   exits: [0],
   run: async (given, context) => {
     const { packageVersion } = await import('../../package.js')
-    const value = { quorate: packageVersion, node: process.versions.node, platform: `${process.platform}/${process.arch}` }
-    if (!(await printStructured(value, given.flags.output, context))) context.out.write(`quorate ${packageVersion}\n`)
+    const value = {
+      quorate: packageVersion,
+      node: process.versions.node,
+      platform: `${process.platform}/${process.arch}`,
+    }
+    if (!(await printStructured(value, given.flags.output, context)))
+      context.out.write(`quorate ${packageVersion}\n`)
+
     return 0
   },
 })

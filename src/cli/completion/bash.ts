@@ -15,33 +15,50 @@ const valueCases = (command: CommandWords): string[] =>
 const placeCases = (command: CommandWords): string[] =>
   command.places.map((place, index) => {
     const at = index === command.places.length - 1 ? '*' : String(index)
-    if (place.from === 'machine') return `        ${at}) COMPREPLY=($(compgen -W "$(_quorate_machines)" -- "$cur")) ;;`
+    if (place.from === 'machine')
+      return `        ${at}) COMPREPLY=($(compgen -W "$(_quorate_machines)" -- "$cur")) ;;`
     if (place.from === 'file') return `        ${at}) COMPREPLY=($(compgen -f -- "$cur")) ;;`
-    if (place.from === 'words') return `        ${at}) COMPREPLY=($(compgen -W ${quote(place.words.join(' '))} -- "$cur")) ;;`
+    if (place.from === 'words')
+      return `        ${at}) COMPREPLY=($(compgen -W ${quote(place.words.join(' '))} -- "$cur")) ;;`
+
     return `        ${at}) ;;`
   })
 
 const commandCase = (command: CommandWords): string => {
   const flags = command.flags.flatMap((flag) => [flag.long, ...(flag.short ? [flag.short] : [])])
   const values = valueCases(command)
-  const withValue = command.flags.filter((flag) => flag.takesValue).flatMap((flag) => [flag.long, ...(flag.short ? [flag.short] : [])])
+  const withValue = command.flags
+    .filter((flag) => flag.takesValue)
+    .flatMap((flag) => [flag.long, ...(flag.short ? [flag.short] : [])])
+
   return [
     `    ${quote(command.path)})`,
     ...(values.length > 0 ? ['      case "$prev" in', ...values, '      esac'] : []),
     `      if [[ $cur == -* ]]; then COMPREPLY=($(compgen -W ${quote(flags.join(' '))} -- "$cur")); return; fi`,
     `      _quorate_place ${command.path.split(' ').length} ${quote(withValue.join(' '))}`,
-    ...(command.places.length > 0 ? ['      case "$place" in', ...placeCases(command), '      esac'] : []),
+    ...(command.places.length > 0
+      ? ['      case "$place" in', ...placeCases(command), '      esac']
+      : []),
     '      ;;',
   ].join('\n')
 }
 
 /** A completion script for bash 4 and later. It does not need the package bash-completion. */
-export const bashScript = (commands: readonly CommandWords[], first: ReadonlyMap<string, string>): string => {
-  const groups = [...first.keys()].filter((word) => commands.some((one) => one.path.startsWith(`${word} `)))
+export const bashScript = (
+  commands: readonly CommandWords[],
+  first: ReadonlyMap<string, string>,
+): string => {
+  const groups = [...first.keys()].filter((word) =>
+    commands.some((command) => command.path.startsWith(`${word} `)),
+  )
+
   const seconds = groups.map((group) => {
-    const words = commands.filter((one) => one.path.startsWith(`${group} `)).map((one) => one.path.slice(group.length + 1))
+    const words = commands
+      .filter((command) => command.path.startsWith(`${group} `))
+      .map((command) => command.path.slice(group.length + 1))
     return `    ${quote(group)}) COMPREPLY=($(compgen -W ${quote(words.join(' '))} -- "$cur")) ;;`
   })
+
   return `# bash completion for quorate; made by: quorate completion bash
 _quorate_machines() {
   quorate machines -o name --quiet 2>/dev/null | sed 's|^machine/||'

@@ -7,7 +7,10 @@ import { completionWords, firstWords } from './words.js'
 import { zshScript } from './zsh.js'
 
 /** The completion script of one shell, generated from the table of commands. */
-export const script = async (shell: 'bash' | 'zsh' | 'fish', commands: readonly CommandSpec[]): Promise<string> => {
+export const script = async (
+  shell: 'bash' | 'zsh' | 'fish',
+  commands: readonly CommandSpec[],
+): Promise<string> => {
   const words = completionWords(commands, Object.keys(codes).sort())
   const first = firstWords(words, new Map(groups.map((group) => [group.path, group.summary])))
   return { bash: bashScript, zsh: zshScript, fish: fishScript }[shell](words, first)

@@ -13,8 +13,12 @@ const specs = (command: CommandWords): string[] => {
         : flag.isFile
           ? ':file:_files'
           : ':value:'
-    return [flag.long, ...(flag.short ? [flag.short] : [])].map((name) => quote(`${name}[${plain(flag.about)}]${value}`))
+
+    return [flag.long, ...(flag.short ? [flag.short] : [])].map((name) =>
+      quote(`${name}[${plain(flag.about)}]${value}`),
+    )
   })
+
   const places = command.places.map((place, index) => {
     const last = index === command.places.length - 1
     const what =
@@ -25,23 +29,35 @@ const specs = (command: CommandWords): string[] => {
           : place.words.length > 0
             ? `(${place.words.join(' ')})`
             : ' '
+
     return quote(`${last ? '*' : index + 1}:argument:${what}`)
   })
+
   return [...flags, ...places]
 }
 
 /** A completion script for zsh. Also works with \`source\` after compinit. */
-export const zshScript = (commands: readonly CommandWords[], first: ReadonlyMap<string, string>): string => {
-  const groups = [...first.keys()].filter((word) => commands.some((one) => one.path.startsWith(`${word} `)))
+export const zshScript = (
+  commands: readonly CommandWords[],
+  first: ReadonlyMap<string, string>,
+): string => {
+  const groups = [...first.keys()].filter((word) =>
+    commands.some((command) => command.path.startsWith(`${word} `)),
+  )
   const list = (rows: Iterable<readonly [string, string]>) =>
     [...rows].map(([word, about]) => `    ${quote(`${word}:${plain(about)}`)}`).join('\n')
+
   const second = groups.map((group) => {
     const rows = commands
-      .filter((one) => one.path.startsWith(`${group} `))
-      .map((one) => [one.path.slice(group.length + 1), one.summary] as const)
+      .filter((command) => command.path.startsWith(`${group} `))
+      .map((command) => [command.path.slice(group.length + 1), command.summary] as const)
     return `    ${group})\n      words_=(\n${list(rows)}\n      )\n      (( CURRENT == 3 )) && { _describe command words_; return }\n      command="$command \${words[3]}"; shift=2 ;;`
   })
-  const cases = commands.map((one) => `    ${quote(one.path)}) _arguments -s ${specs(one).join(' ')} ;;`)
+
+  const cases = commands.map(
+    (command) => `    ${quote(command.path)}) _arguments -s ${specs(command).join(' ')} ;;`,
+  )
+
   return `#compdef quorate
 # zsh completion for quorate; made by: quorate completion zsh
 _quorate_machines() {

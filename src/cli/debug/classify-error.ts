@@ -2,8 +2,14 @@ import { getSystemErrorMap } from 'node:util'
 import { ProblemError } from '../../model/problem.js'
 import { problemCodes } from '../../model/problem-codes.js'
 
-const problemNames = new Map<string, string>(Object.entries(problemCodes).map(([name, code]) => [code, name]))
-const systemCodes = new Set(['ENOTFOUND', ...[...getSystemErrorMap().values()].map(([code]) => code)])
+const problemNames = new Map<string, string>(
+  Object.entries(problemCodes).map(([name, code]) => [code, name]),
+)
+
+const systemCodes = new Set([
+  'ENOTFOUND',
+  ...[...getSystemErrorMap().values()].map(([code]) => code),
+])
 
 /** Constants of Node and OpenSSL, such as CERT_HAS_EXPIRED. */
 const constantName = /^[A-Z]+(_[A-Z]+)+$/
@@ -15,6 +21,7 @@ const classifyProblem = ({ problem }: ProblemError): string => {
 
   if (typeof exit === 'number') return `${name} exit ${exit}`
   if (typeof status === 'number') return `${name} status ${status}`
+
   return name
 }
 
@@ -26,7 +33,9 @@ const classifyWithoutCause = (error: Error): string => {
   return systemCodes.has(code) || constantName.test(code) ? code : error.constructor.name
 }
 
-/** Names an error and its causes by code or class. Messages are left out: they can quote secrets. */
+/**
+ * Names an error and its causes by code or class. Messages are left out: they can quote secrets.
+ */
 export const classifyError = (error: unknown): string => {
   const kinds: string[] = []
 

@@ -1,4 +1,12 @@
-import { closeSync, ftruncateSync, mkdirSync, openSync, readSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  closeSync,
+  ftruncateSync,
+  mkdirSync,
+  openSync,
+  readSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { dirname } from 'node:path'
 
 export const maxLogBytes = 4 * 1024 ** 2
@@ -28,6 +36,7 @@ export const openLogFile = (path: string): LogFile => {
   const dropOlderHalf = (): void => {
     const content = Buffer.alloc(size)
     readSync(descriptor, content, 0, size, 0)
+
     const firstLine = content.subarray(0, content.indexOf('\n') + 1)
     const newerHalf = content.subarray(content.indexOf('\n', Math.floor(size / 2)) + 1)
 

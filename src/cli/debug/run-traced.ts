@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { reasonOf } from '../../base/reason.js'
+import { describeError } from '../../base/reason.js'
 import { setTracer } from '../../base/trace.js'
 import { stateRoot } from '../../operate/state/state.js'
 import { packageVersion } from '../../package.js'
@@ -11,7 +11,10 @@ import { createTracer } from './tracer.js'
 const stackFrames = 30
 
 /** Writes to stderr, and to debug.log if possible: a full disk must not stop a change midway. */
-const openOutput = (err: Sink, shouldSave: boolean): { print(text: string): void; close(): void } => {
+const openOutput = (
+  err: Sink,
+  shouldSave: boolean,
+): { print(text: string): void; close(): void } => {
   let file: LogFile | undefined
   let hasFailed = false
   let isClosed = false
@@ -21,7 +24,7 @@ const openOutput = (err: Sink, shouldSave: boolean): { print(text: string): void
       useFile()
     } catch (error) {
       hasFailed = true
-      err.write(`warning: cannot write debug.log: ${reasonOf(error)}\n`)
+      err.write(`warning: cannot write debug.log: ${describeError(error)}\n`)
     }
   }
 
@@ -45,7 +48,11 @@ const openOutput = (err: Sink, shouldSave: boolean): { print(text: string): void
 }
 
 /** Runs a command with `--debug`. `command` is its name, without arguments and flags. */
-export const runTraced = async (command: string, err: Sink, run: () => Promise<number>): Promise<number> => {
+export const runTraced = async (
+  command: string,
+  err: Sink,
+  run: () => Promise<number>,
+): Promise<number> => {
   // `report` collects the trace of the previous command.
   const output = openOutput(err, command !== 'report')
   const tracer = createTracer(output.print)

@@ -21,10 +21,12 @@ export const createTracer = (print: (text: string) => void): Tracer => {
   const start = (name: string, { interactive }: SpanOptions = {}): Span => {
     const label = `#${++count} ${name.slice(0, maxNameLength).replace(/\p{Cc}/gu, '?')}`
     const startedMs = performance.now()
-    const printState = (state: string): void => print(`${label}: ${state} (${Math.round(performance.now() - startedMs)} ms)`)
+    const printState = (state: string): void =>
+      print(`${label}: ${state} (${Math.round(performance.now() - startedMs)} ms)`)
 
     // The pauses double, because a watch is meant to run for a long time.
     let reminder: NodeJS.Timeout | undefined
+
     const remindAfter = (pauseMs: number): void => {
       reminder = setTimeout(() => {
         printState('still running')
@@ -33,6 +35,7 @@ export const createTracer = (print: (text: string) => void): Tracer => {
     }
 
     let hasEnded = false
+
     const end = (outcome: string): void => {
       if (hasEnded) return
       hasEnded = true

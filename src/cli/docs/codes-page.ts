@@ -23,14 +23,25 @@ export const codesPage = (codes: Readonly<Record<string, CodeEntry>>): string =>
     generatedNote,
     'Each problem that quorate prints has a code. `quorate explain CODE` prints the same page in a terminal.',
   ]
+
   for (const [prefix, title] of Object.entries(parts)) {
     const inside = all.filter(([code]) => code.startsWith(prefix))
     if (inside.length === 0) continue
+
     lines.push(`## ${title}`)
     for (const [code, entry] of inside) {
-      lines.push(`### ${code}: ${entry.title}`, `> ${escaped(entry.message)}`, `**Next.** ${escaped(entry.remedy)}`)
-      lines.push(['```text', forAnyCluster(entry.explain.trim()), '```'].join('\n'), `Exit status ${entry.exit}.`)
+      lines.push(
+        `### ${code}: ${entry.title}`,
+        `> ${escaped(entry.message)}`,
+        `**Next.** ${escaped(entry.remedy)}`,
+      )
+
+      lines.push(
+        ['```text', forAnyCluster(entry.explain.trim()), '```'].join('\n'),
+        `Exit status ${entry.exit}.`,
+      )
     }
   }
+
   return `${lines.join('\n\n')}\n`
 }

@@ -5,21 +5,35 @@ import { code, generatedNote, markdownTable } from './markdown.js'
 const flagTable = (flags: NonNullable<CommandSpec['flags']>): string =>
   markdownTable(
     ['Flag', 'What it does', 'Default'],
-    flags.map((flag) => [code(flag.flags), flag.about, flag.default === undefined ? '' : code(String(flag.default))]),
+    flags.map((flag) => [
+      code(flag.flags),
+      flag.about,
+      flag.default === undefined ? '' : code(String(flag.default)),
+    ]),
   )
 
 const section = (spec: CommandSpec): string => {
   const parts = [`### quorate ${spec.path}`, `${spec.summary}.`]
   if (spec.about) parts.push(spec.about)
   parts.push(['```', usageOf(spec), '```'].join('\n'))
-  parts.push(['```sh', ...spec.examples.flatMap((one) => [`# ${one.why}`, one.run]), '```'].join('\n'))
+
+  parts.push(
+    ['```sh', ...spec.examples.flatMap((example) => [`# ${example.why}`, example.run]), '```'].join(
+      '\n',
+    ),
+  )
+
   if (spec.arguments?.length) {
-    const rows = spec.arguments.map((one) => [
-      code(one.name),
-      one.choices ? `${one.about}: ${one.choices.map(code).join(', ')}` : one.about,
+    const rows = spec.arguments.map((argument) => [
+      code(argument.name),
+      argument.choices
+        ? `${argument.about}: ${argument.choices.map(code).join(', ')}`
+        : argument.about,
     ])
+
     parts.push(markdownTable(['Argument', 'What it is'], rows))
   }
+
   if (spec.flags?.length) parts.push(flagTable(spec.flags))
   parts.push(`**What it changes.** ${spec.changes}`)
   parts.push(
@@ -27,11 +41,15 @@ const section = (spec: CommandSpec): string => {
       .map((status) => `${status} ${exitStatuses[status]}`)
       .join('; ')}.`,
   )
+
   return parts.join('\n\n')
 }
 
 /** docs/reference/commands.md, in the order of the first help page. */
-export const commandsPage = (commands: readonly CommandSpec[], sections: readonly HelpSection[]): string => {
+export const commandsPage = (
+  commands: readonly CommandSpec[],
+  sections: readonly HelpSection[],
+): string => {
   const parts = [
     '# Commands',
     generatedNote,
@@ -49,9 +67,13 @@ export const commandsPage = (commands: readonly CommandSpec[], sections: readonl
       Object.entries(exitStatuses).map(([status, about]) => [status, about]),
     ),
   ]
+
   for (const { title, words } of sections) {
-    const inside = words.flatMap((word) => commands.filter((one) => one.path.split(' ')[0] === word))
+    const inside = words.flatMap((word) =>
+      commands.filter((command) => command.path.split(' ')[0] === word),
+    )
     if (inside.length > 0) parts.push(`## ${title}`, ...inside.map(section))
   }
+
   return `${parts.join('\n\n')}\n`
 }

@@ -2,9 +2,15 @@ import type { EventBody } from '../../model/event.js'
 
 type OfType<T extends EventBody['type']> = Extract<EventBody, { type: T }>
 
-/** Meaning of each event and its fields. The types make compilation fail if an event or a field is missing. */
+/**
+ * Meaning of each event and its fields. The types make compilation fail if an event or a field is
+ * missing.
+ */
 type EventTable = {
-  [T in EventBody['type']]: { when: string; fields: { [F in Exclude<keyof OfType<T>, 'type'>]-?: string } }
+  [T in EventBody['type']]: {
+    when: string
+    fields: { [F in Exclude<keyof OfType<T>, 'type'>]-?: string }
+  }
 }
 
 const step = 'id of the step, a path: `etcd/start/cp-1`'
@@ -22,7 +28,10 @@ export const eventTable: EventTable = {
       steps: 'steps that are planned at this time, usually 0. Add those of `steps.planned`',
     },
   },
-  'steps.planned': { when: 'The order of some work is known. A command can have several parts.', fields: { steps: 'number of steps' } },
+  'steps.planned': {
+    when: 'The order of some work is known. A command can have several parts.',
+    fields: { steps: 'number of steps' },
+  },
   'stage.started': {
     when: 'The first step of a stage starts. Stages can overlap.',
     fields: { stage: 'id of the stage', title: 'title of the stage' },
@@ -48,7 +57,13 @@ export const eventTable: EventTable = {
   },
   'step.done': {
     when: 'A step is done. Without an earlier `step.started`, there was nothing to do.',
-    fields: { step, title, machine, ms: 'duration in milliseconds', changed: 'false = there was nothing to do, or it only waited' },
+    fields: {
+      step,
+      title,
+      machine,
+      ms: 'duration in milliseconds',
+      changed: 'false = there was nothing to do, or it only waited',
+    },
   },
   'step.failed': {
     when: 'A step failed or is blocked. Steps that depend on it do not run.',
@@ -61,12 +76,20 @@ export const eventTable: EventTable = {
       detail: 'output or cause, several lines',
     },
   },
-  note: { when: 'A message.', fields: { level: '`info` or `warning`', text: 'the message', machine } },
+  note: {
+    when: 'A message.',
+    fields: { level: '`info` or `warning`', text: 'the message', machine },
+  },
   'check.changed': {
     when: 'The result of a check changed.',
-    fields: { result: 'id, claim, verdict (`True` = passes, `False` = fails, `Unknown`), evidence' },
+    fields: {
+      result: 'id, claim, verdict (`True` = passes, `False` = fails, `Unknown`), evidence',
+    },
   },
-  warned: { when: 'A warning that does not stop the command.', fields: { problem: 'code, severity and data: see codes.md' } },
+  warned: {
+    when: 'A warning that does not stop the command.',
+    fields: { problem: 'code, severity and data: see codes.md' },
+  },
   'drill.fault.started': {
     when: 'A drill starts its next fault.',
     fields: {
@@ -100,18 +123,22 @@ export const eventTable: EventTable = {
       spanMs: 'milliseconds from the first failed request to the last',
       longestMs: 'duration of the longest run of failed requests in milliseconds',
       predictedMs: 'as in `drill.fault.started`',
-      redundancyMs: 'milliseconds from reverting the fault until all checks passed; null = they did not, or were not awaited',
+      redundancyMs:
+        'milliseconds from reverting the fault until all checks passed; null = they did not, or were not awaited',
       safety: 'state of acknowledged writes: `valid`, `violated` (lost or corrupted), `unknown`',
       reasons: 'why it did not pass, one sentence each',
-      applications: 'for each `--probe`: `url`, `verdict`, and `says`, the observation; absent without a probe',
+      applications:
+        'for each `--probe`: `url`, `verdict`, and `says`, the observation; absent without a probe',
       ms: 'total duration in milliseconds',
     },
   },
   'clients.sampled': {
     when: 'Every two seconds while clients measure a change or a drill. `quorate dashboard` shows it.',
     fields: {
-      clients: 'preliminary totals of the clients outside the cluster and of each `--probe`, as in `clients.measured`',
-      recent: 'new connections since the last such event: `requests`, `failed`, and `slowMs`, the 95th percentile or null',
+      clients:
+        'preliminary totals of the clients outside the cluster and of each `--probe`, as in `clients.measured`',
+      recent:
+        'new connections since the last such event: `requests`, `failed`, and `slowMs`, the 95th percentile or null',
     },
   },
   'clients.measured': {

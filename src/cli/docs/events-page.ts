@@ -1,7 +1,9 @@
 import { eventTable } from './event-table.js'
 import { code, generatedNote, markdownTable } from './markdown.js'
 
-/** docs/reference/events.md: the events that the terminal, `--output events` and the journal use. */
+/**
+ * docs/reference/events.md: the events that the terminal, `--output events` and the journal use.
+ */
 export const eventsPage = (): string => {
   const lines = [
     '# Events',
@@ -20,9 +22,11 @@ export const eventsPage = (): string => {
     ),
     'Version 1 can get new types and fields. Ignore those that you do not know.',
   ]
+
   for (const [type, { when, fields }] of Object.entries(eventTable)) {
     const rows = Object.entries(fields).map(([field, meaning]) => [code(field), String(meaning)])
     lines.push(`## ${type}`, when, markdownTable(['Field', 'Meaning'], rows))
   }
+
   return `${lines.join('\n\n')}\n`
 }

@@ -9,6 +9,11 @@ export const fieldsPage = (rows: readonly FieldRow[]): string =>
     'quorate rejects other fields. `quorate config explain FIELD` prints the same in a terminal, `quorate config defaults` prints a file with all defaults, and `quorate config schema` prints the JSON Schema for editors.',
     markdownTable(
       ['Field', 'Type', 'Default', 'Meaning'],
-      rows.map((row) => [code(row.path), row.type, row.default ? code(row.default) : '', row.about]),
+      rows.map((row) => [
+        code(row.path),
+        row.type,
+        row.default ? code(row.default) : '',
+        row.about,
+      ]),
     ),
   ].join('\n\n')}\n`

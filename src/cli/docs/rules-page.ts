@@ -8,11 +8,15 @@ const limitRows = [
   ['Length of a line', `${limits.lineCharacters} characters`, 'the file is not examined'],
   ['Nested blocks, includes or here-documents', `${limits.nesting}`, 'the file is not examined'],
   ['Included files of one configuration', `${limits.includes}`, 'the file is not examined'],
-  ['Sections of haproxy, lines of a section, directives of a block of nginx', `${mostParts}`, 'the file is not examined'],
+  [
+    'Sections of haproxy, lines of a section, directives of a block of nginx',
+    `${mostParts}`,
+    'the file is not examined',
+  ],
   ['Configurations within one file', `${limits.embedded}`, 'the file is not examined'],
   ['Aliases in a YAML document', `${limits.aliases}`, 'the file is not examined'],
-  ['Nested folders', `${limits.folderDepth}`, 'the folder is not examined'],
-  ['Files and folders', `${limits.entries}`, 'nothing is examined (Q8002)'],
+  ['Nested directories', `${limits.folderDepth}`, 'the directory is not examined'],
+  ['Files and directories', `${limits.entries}`, 'nothing is examined (Q8002)'],
   ['Size of all files', `${limits.totalBytes / 2 ** 20} MiB`, 'nothing is examined (Q8002)'],
 ]
 
@@ -23,8 +27,13 @@ export const rulesPage = (rules: readonly Rule[]): string => {
     `## ${program}`,
     ...rules
       .filter((rule) => programOf(rule) === program)
-      .flatMap(({ id, title, explanation }) => [`### ${id}`, `${title}.`, ['```text', explanation.trim(), '```'].join('\n')]),
+      .flatMap(({ id, title, explanation }) => [
+        `### ${id}`,
+        `${title}.`,
+        ['```text', explanation.trim(), '```'].join('\n'),
+      ]),
   ])
+
   return `${[
     '# Rules of doctor',
     generatedNote,

@@ -16,34 +16,44 @@ const roughly = (ms: number): string => {
 }
 
 /** Rounded down, so that it never shows 100 %. */
-const percent = (share: number): string => `${(Math.min(Math.floor(share * 1e6), 999_999) / 1e4).toFixed(4)} %`
+const percent = (share: number): string =>
+  `${(Math.min(Math.floor(share * 1e6), 999_999) / 1e4).toFixed(4)} %`
 
 const outageText = ({ ms, source, fault, at }: KnownOutage, { timing }: Assumptions): string =>
   `${ms === null ? 'until the machine is back' : roughly(ms)} ` +
-  (source === 'drill' ? `(${fault}, drill of ${at?.slice(0, 10)})` : `(predicted for the timing ${timing})`)
+  (source === 'drill'
+    ? `(${fault}, drill of ${at?.slice(0, 10)})`
+    : `(predicted for the timing ${timing})`)
 
 const nameOf = ({ controlPlanes, etcd }: Option): string =>
-  controlPlanes === 1 && etcd === 'stacked' ? 'one control plane with a proven backup' : `${controlPlanes} control planes with ${etcd} etcd`
+  controlPlanes === 1 && etcd === 'stacked'
+    ? 'one control plane with a proven backup'
+    : `${controlPlanes} control planes with ${etcd} etcd`
 
 const verdict = ({ assumptions: { allowedMs, failure, cluster }, recommended }: Advice): string => {
   if (failure.ms === null)
     return `${cluster} did not fail over in its drill, so more machines do not help yet.\nquorate doctor finds the cause.`
-  if (allowedMs === undefined) return 'Otherwise use three, or give your limit with --allowed-downtime.'
+  if (allowedMs === undefined)
+    return 'Otherwise use three, or give your limit with --allowed-downtime.'
+
   const limit = `For at most ${roughly(allowedMs)} a year`
-  return recommended ? `${limit}, use ${nameOf(recommended)}.` : `${limit}, none of these is enough.`
+  return recommended
+    ? `${limit}, use ${nameOf(recommended)}.`
+    : `${limit}, none of these is enough.`
 }
 
 /** The advice on one screen of 80 columns and 24 lines. */
 export const adviceText = (advice: Advice): string => {
   const { assumptions: given, options } = advice
-  const rows = options.map((one) => [
-    String(one.controlPlanes),
-    one.etcd,
-    String(one.machines),
-    String(one.tolerates),
-    roughly(one.downtime.totalMs),
-    percent(one.availability),
+  const rows = options.map((option) => [
+    String(option.controlPlanes),
+    option.etcd,
+    String(option.machines),
+    String(option.tolerates),
+    roughly(option.downtime.totalMs),
+    percent(option.availability),
   ])
+
   const undrilled = given.cluster !== undefined && given.failure.source !== 'drill'
   return `${table(['CONTROL PLANES', 'ETCD', 'MACHINES', 'MAY FAIL', 'API DOWN/YEAR', 'AVAILABLE'], rows)}
 Assumptions${undrilled ? ` (no drill of ${given.cluster} has measured the loss of a machine)` : ''}:

@@ -1,17 +1,24 @@
 import { milliseconds } from '../../drill/report/format.js'
 import type { ClientFigures } from '../../model/event.js'
 import { table } from '../output/table.js'
-import type { Pen } from './topology.js'
+import type { Style } from './topology.js'
 
 /** What clients measured while a cluster was changed, one class a line. */
-export const clientLines = (clients: readonly ClientFigures[], { paint }: Pen): string[] => {
+export const clientLines = (clients: readonly ClientFigures[], { palette }: Style): string[] => {
   if (clients.length === 0) return []
+
   const rows = clients.map(({ name, requests, failed, longestMs }) => [
     name,
     String(requests),
-    failed === 0 ? paint.green('0') : paint.yellow(String(failed)),
+    failed === 0 ? palette.green('0') : palette.yellow(String(failed)),
     failed === 0 ? '-' : milliseconds(longestMs),
   ])
-  const causes = clients.flatMap(({ name, causes = [] }) => causes.map((cause) => `${name}: ${cause}`))
-  return [...table(['CLIENTS', 'REQUESTS', 'FAILED', 'LONGEST OUTAGE'], rows).trimEnd().split('\n'), ...causes]
+
+  const causes = clients.flatMap(({ name, causes = [] }) =>
+    causes.map((cause) => `${name}: ${cause}`),
+  )
+  return [
+    ...table(['CLIENTS', 'REQUESTS', 'FAILED', 'LONGEST OUTAGE'], rows).trimEnd().split('\n'),
+    ...causes,
+  ]
 }

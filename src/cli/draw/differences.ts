@@ -1,5 +1,5 @@
 import type { Difference, Edit, Loss, PlannedStep } from '../../model/plan.js'
-import type { Pen } from './topology.js'
+import type { Style } from './topology.js'
 
 /** Machines that are named in one line. The default cluster has seven. */
 const named = 8
@@ -9,7 +9,8 @@ const shownVariants = 3
 const shownNames = 10
 
 export const namesText = (machines: readonly string[]): string =>
-  machines.slice(0, named).join(', ') + (machines.length > named ? ` and ${machines.length - named} more` : '')
+  machines.slice(0, named).join(', ') +
+  (machines.length > named ? ` and ${machines.length - named} more` : '')
 
 interface Group<T> {
   item: T
@@ -30,89 +31,133 @@ const grouped = <T>(
       if (step.machine && !group.machines.includes(step.machine)) group.machines.push(step.machine)
       groups.set(key, group)
     }
+
   return [...groups.values()]
 }
 
 /** The same change is drawn once, even if the lines around it differ between machines. */
 const changedOf = (lines: readonly string[]): string[] => lines.filter((line) => /^[-+]/.test(line))
 
-const whereText = (machines: readonly string[]): string => (machines.length > 0 ? ` on ${namesText(machines)}` : '')
+const whereText = (machines: readonly string[]): string =>
+  machines.length > 0 ? ` on ${namesText(machines)}` : ''
 
-const diffText = (lines: readonly string[], { paint }: Pen): string[] => {
+const diffText = (lines: readonly string[], { palette }: Style): string[] => {
   const drawn = lines.slice(0, shownLines).map((line) => {
-    if (line.startsWith('@@')) return paint.dim(line.replace(/^@@ -(\d+).*/, '@ line $1'))
+    if (line.startsWith('@@')) return palette.dim(line.replace(/^@@ -(\d+).*/, '@ line $1'))
+
     const text = `${line.slice(0, 1)} ${line.slice(1)}`.trimEnd()
-    return line.startsWith('+') ? paint.green(text) : line.startsWith('-') ? paint.red(text) : paint.dim(text)
+    return line.startsWith('+')
+      ? palette.green(text)
+      : line.startsWith('-')
+        ? palette.red(text)
+        : palette.dim(text)
   })
-  const rest = lines.length > shownLines ? [paint.dim(`${lines.length - shownLines} more lines; -o json shows all`)] : []
+
+  const rest =
+    lines.length > shownLines
+      ? [palette.dim(`${lines.length - shownLines} more lines; -o json shows all`)]
+      : []
+
   return [...drawn, ...rest].map((line) => `      ${line}`)
 }
 
-const section = (title: string, lines: readonly string[], { paint }: Pen): string[] =>
-  lines.length > 0 ? ['', paint.bold(title), ...lines] : []
+const section = (title: string, lines: readonly string[], { palette }: Style): string[] =>
+  lines.length > 0 ? ['', palette.bold(title), ...lines] : []
 
-const signOf = ({ action }: Difference, { paint }: Pen): string =>
-  ({ create: paint.green('+'), update: paint.yellow('~'), delete: paint.red('-') })[action]
+const signOf = ({ action }: Difference, { palette }: Style): string =>
+  ({ create: palette.green('+'), update: palette.yellow('~'), delete: palette.red('-') })[action]
 
-const withLines = (groups: readonly Group<Difference>[], pen: Pen): string[] =>
+const withLines = (groups: readonly Group<Difference>[], style: Style): string[] =>
   [...new Set(groups.map(({ item }) => item.of))].flatMap((of) => {
     const variants = groups.filter(({ item }) => item.of === of)
     const others = variants.slice(shownVariants).flatMap(({ machines }) => machines)
     return [
       ...variants
         .slice(0, shownVariants)
-        .flatMap(({ item, machines }) => [`  ${signOf(item, pen)} ${of}${whereText(machines)}`, ...diffText(item.lines, pen)]),
+        .flatMap(({ item, machines }) => [
+          `  ${signOf(item, style)} ${of}${whereText(machines)}`,
+          ...diffText(item.lines, style),
+        ]),
       ...(others.length > 0
-        ? [`  ${pen.paint.yellow('~')} ${of}${whereText(others)}${pen.paint.dim('  (other lines; -o json shows them)')}`]
+        ? [
+            `  ${style.palette.yellow('~')} ${of}${whereText(others)}${style.palette.dim('  (other lines; -o json shows them)')}`,
+          ]
         : []),
     ]
   })
 
-const verbs = { create: 'created', update: 'replaced', delete: 'deleted' } as const
+const operations = { create: 'created', update: 'replaced', delete: 'deleted' } as const
 
-/** New files and objects, and those whose content is secret. A new machine has dozens, so many are only counted. */
-const withoutLines = (groups: readonly Group<Difference>[], action: Difference['action'], pen: Pen): string[] => {
+/**
+ * New files and objects, and those whose content is secret. A new machine has dozens, so many are
+ * only counted.
+ */
+const withoutLines = (
+  groups: readonly Group<Difference>[],
+  action: Difference['action'],
+  style: Style,
+): string[] => {
   const some = groups.filter(({ item }) => item.action === action)
-  const note = action === 'update' ? pen.paint.dim('  (content not shown)') : ''
+  const note = action === 'update' ? style.palette.dim('  (content not shown)') : ''
   const line = (item: Difference, text: string, machines: readonly string[]) =>
-    `  ${signOf(item, pen)} ${text}${whereText(machines)}${note}`
+    `  ${signOf(item, style)} ${text}${whereText(machines)}${note}`
+
   return [true, false].flatMap((areFiles) => {
     const kind = some.filter(({ item }) => item.of.startsWith('/') === areFiles)
-    if (!kind[0] || kind.length <= shownNames) return kind.map(({ item, machines }) => line(item, item.of, machines))
+    if (!kind[0] || kind.length <= shownNames)
+      return kind.map(({ item, machines }) => line(item, item.of, machines))
+
     const machines = [...new Set(kind.flatMap((group) => group.machines))]
-    return [line(kind[0].item, `${kind.length} ${areFiles ? 'files' : 'objects'} are ${verbs[action]}`, machines)]
+    return [
+      line(
+        kind[0].item,
+        `${kind.length} ${areFiles ? 'files' : 'objects'} are ${operations[action]}`,
+        machines,
+      ),
+    ]
   })
 }
 
 /** The changed lines of each file and object. */
-export const differenceLines = (steps: readonly PlannedStep[], pen: Pen): string[] => {
+export const differenceLines = (steps: readonly PlannedStep[], style: Style): string[] => {
   const groups = grouped(
     steps.filter(({ state }) => state !== 'done'),
     (step) => step.differences,
     ({ of, action, lines }) => [of, action, changedOf(lines)],
   )
-  const [lined, bare] = [groups.filter(({ item }) => item.lines.length > 0), groups.filter(({ item }) => item.lines.length === 0)]
-  const rest = (['update', 'create', 'delete'] as const).flatMap((action) => withoutLines(bare, action, pen))
-  return section('Files and objects', [...withLines(lined, pen), ...rest], pen)
+
+  const [lined, bare] = [
+    groups.filter(({ item }) => item.lines.length > 0),
+    groups.filter(({ item }) => item.lines.length === 0),
+  ]
+  const rest = (['update', 'create', 'delete'] as const).flatMap((action) =>
+    withoutLines(bare, action, style),
+  )
+
+  return section('Files and objects', [...withLines(lined, style), ...rest], style)
 }
 
-const editText = ({ item: { of, lines, field, kept }, machines }: Group<Edit>, pen: Pen): string[] => [
-  `  ${kept ? pen.paint.cyan('=') : pen.paint.red('!')} ${of}${whereText(machines)}  ${kept ? pen.paint.dim('[kept]') : pen.paint.red('[lost; requires --overwrite]')}`,
-  ...diffText(lines, pen),
-  ...(field ? [pen.paint.dim(`      In the cluster file, this is ${field}.`)] : []),
+const editText = (
+  { item: { of, lines, field, kept }, machines }: Group<Edit>,
+  style: Style,
+): string[] => [
+  `  ${kept ? style.palette.cyan('=') : style.palette.red('!')} ${of}${whereText(machines)}  ${kept ? style.palette.dim('[kept]') : style.palette.red('[lost; requires --overwrite]')}`,
+  ...diffText(lines, style),
+  ...(field ? [style.palette.dim(`      In the cluster file, this is ${field}.`)] : []),
 ]
 
 /** What a person has changed since quorate last wrote it. */
-export const editLines = (steps: readonly PlannedStep[], pen: Pen): string[] => {
+export const editLines = (steps: readonly PlannedStep[], style: Style): string[] => {
   const groups = grouped(
     steps,
     (step) => step.edits,
     ({ of, kept, lines }) => [of, kept, changedOf(lines)],
   )
+
   return section(
     'Changed outside of quorate',
-    groups.flatMap((group) => editText(group, pen)),
-    pen,
+    groups.flatMap((group) => editText(group, style)),
+    style,
   )
 }
 
@@ -127,12 +172,17 @@ const lossText = ({ loses, problem: { data } }: Loss): string =>
   })[loses]
 
 /** What applications lose. */
-export const lossLines = (steps: readonly PlannedStep[], pen: Pen): string[] => {
+export const lossLines = (steps: readonly PlannedStep[], style: Style): string[] => {
   const groups = grouped(
     steps,
     (step) => step.losses,
     (loss) => [loss.application, lossText(loss)],
   )
-  const lines = groups.map(({ item, machines }) => `  ${pen.paint.red('!')} ${item.application} ${lossText(item)}${whereText(machines)}`)
-  return section('Losses, which require --accept-loss', lines, pen)
+
+  const lines = groups.map(
+    ({ item, machines }) =>
+      `  ${style.palette.red('!')} ${item.application} ${lossText(item)}${whereText(machines)}`,
+  )
+
+  return section('Losses, which require --accept-loss', lines, style)
 }

@@ -11,7 +11,9 @@ type Step = DrillPlan['steps'][number]
 
 const outageOf = ({ spec, planned: { predicted } }: Step): string => {
   if (spec.victim === 'nothing' || predicted.worstMs === 0) return 'none'
-  return predicted.worstMs === null ? 'until the revert' : `up to ${milliseconds(predicted.worstMs)}`
+  return predicted.worstMs === null
+    ? 'until the revert'
+    : `up to ${milliseconds(predicted.worstMs)}`
 }
 
 /** Everything that a drill creates for its duration. */
@@ -19,32 +21,64 @@ const temporaryOf = (steps: readonly Step[]): string[] => [
   'in Kubernetes: a namespace quorate-drill-*, with ConfigMaps, a ReplicaSet without replicas, and pods that no node accepts',
   'on control planes: a lock in /run/quorate',
   ...(steps.some(({ spec }) => spec.mechanism.kind === 'script')
-    ? [`on the host of a fault: ${faultsDir}, and the units ${unitPrefix}*.timer and quorate-undo.service, which revert it without quorate`]
+    ? [
+        `on the host of a fault: ${faultsDir}, and the units ${unitPrefix}*.timer and quorate-undo.service, which revert it without quorate`,
+      ]
     : []),
-  ...(steps.some(({ spec }) => spec.tools?.includes('nft')) ? [`on the host of a network fault: nftables tables ${tablePrefix}*`] : []),
-  ...(steps.some(({ spec }) => spec.id === 'overload-lists') ? ['on control planes: units quorate-lists-*'] : []),
-  ...(steps.some(({ spec }) => spec.id.startsWith('etcd-disk-')) ? ['on the host of a disk fault: a loop device and its image'] : []),
+  ...(steps.some(({ spec }) => spec.tools?.includes('nft'))
+    ? [`on the host of a network fault: nftables tables ${tablePrefix}*`]
+    : []),
+  ...(steps.some(({ spec }) => spec.id === 'overload-lists')
+    ? ['on control planes: units quorate-lists-*']
+    : []),
+  ...(steps.some(({ spec }) => spec.id.startsWith('etcd-disk-'))
+    ? ['on the host of a disk fault: a loop device and its image']
+    : []),
 ]
 
 /** What a drill does to existing hosts and their users, before it is confirmed. */
 export const drillWarning = (cluster: Cluster, { steps, leftOut, risks }: DrillPlan): string[] => {
   const once = [...new Map(steps.map((step) => [step.spec.id, step])).values()]
-  const met = new Set(once.flatMap(({ spec }) => candidatesOf(spec, cluster).map(({ name }) => name)))
-  const machines = cluster.machines.flatMap(({ name, address }) => (met.has(name) ? [`${name} ${address}`] : []))
+  const met = new Set(
+    once.flatMap(({ spec }) => candidatesOf(spec, cluster).map(({ name }) => name)),
+  )
+  const machines = cluster.machines.flatMap(({ name, address }) =>
+    met.has(name) ? [`${name} ${address}`] : [],
+  )
+
   const rows = once.map((step) => {
     const { spec, planned } = step
-    return [spec.id, spec.victim, milliseconds(longestHoldMs(spec.holdMs, planned.predicted)), outageOf(step)]
+    return [
+      spec.id,
+      spec.victim,
+      milliseconds(longestHoldMs(spec.holdMs, planned.predicted)),
+      outageOf(step),
+    ]
   })
-  const lasting = once.filter(({ spec, planned }) => spec.victim !== 'nothing' && planned.predicted.worstMs === null)
+
+  const lasting = once.filter(
+    ({ spec, planned }) => spec.victim !== 'nothing' && planned.predicted.worstMs === null,
+  )
   const named = lasting.map(({ spec }) => `${spec.id} (${Math.round(spec.holdMs / 1000)} s)`)
+
   return [
-    machines.length > 0 ? `This drill injects faults on these hosts: ${machines.join(', ')}` : 'This drill injects no fault on any host.',
-    ...(named.length > 0 ? [`Expect an outage for users until these faults are reverted: ${named.join(', ')}`] : []),
+    machines.length > 0
+      ? `This drill injects faults on these hosts: ${machines.join(', ')}`
+      : 'This drill injects no fault on any host.',
+    ...(named.length > 0
+      ? [`Expect an outage for users until these faults are reverted: ${named.join(', ')}`]
+      : []),
     '',
-    ...table(['FAULT', 'TARGET', 'ACTIVE FOR UP TO', 'OUTAGE OF THE API'], rows).trimEnd().split('\n'),
+    ...table(['FAULT', 'TARGET', 'ACTIVE FOR UP TO', 'OUTAGE OF THE API'], rows)
+      .trimEnd()
+      .split('\n'),
     '',
-    ...(risks.length > 0 ? ['Only because --only names them:', ...leftOutLines(risks).map((line) => `  ${line}`), ''] : []),
-    ...(leftOut.length > 0 ? ['Left out:', ...leftOutLines(leftOut).map((line) => `  ${line}`), ''] : []),
+    ...(risks.length > 0
+      ? ['Only because --only names them:', ...leftOutLines(risks).map((line) => `  ${line}`), '']
+      : []),
+    ...(leftOut.length > 0
+      ? ['Left out:', ...leftOutLines(leftOut).map((line) => `  ${line}`), '']
+      : []),
     'It creates the following, and removes it afterwards. If it is killed, quorate heal removes it.',
     ...temporaryOf(once).map((line) => `  ${line}`),
     '',

@@ -27,9 +27,13 @@ export const electLine = (event: ElectEvent): string => {
     case 'ending':
       return `${event.signal} to COMMAND: ${why[event.why]}`
     case 'ended':
-      return event.signal ? `COMMAND ended by ${event.signal}` : `COMMAND ended with status ${event.code ?? 'unknown'}`
+      return event.signal
+        ? `COMMAND ended by ${event.signal}`
+        : `COMMAND ended with status ${event.code ?? 'unknown'}`
     case 'lost':
-      return event.reason === 'taken' ? 'another machine has taken the lock' : 'stepped down: the lease was not renewed in time'
+      return event.reason === 'taken'
+        ? 'another machine has taken the lock'
+        : 'stepped down: the lease was not renewed in time'
     case 'stuck':
       return 'COMMAND cannot be killed and the lease is over: only the fencing token protects now'
     case 'orphans-ended':

@@ -4,30 +4,43 @@ import { hasVirtualIp } from '../../model/cluster.js'
 import type { ObservedCluster } from '../../operate/commands/observe.js'
 import { userEndpointUrl } from '../../render/endpoint.js'
 
-/** The result of `quorate adopt --observe`. `login`: the flags with which the hosts were reached. */
+/**
+ * The result of `quorate adopt --observe`. `login`: the flags with which the hosts were reached.
+ */
 export const observedText = ({ cluster, unexamined }: ObservedCluster, login: string): string => {
   const { name, machines, kubernetesVersion, observed } = cluster
   const rows = [
     ['MACHINE', 'ADDRESS', 'ROLES'],
-    ...machines.map((one) => [
-      one.name,
-      one.address,
-      `${one.roles.join(', ')}${observed.machines[one.name]?.noLogin ? ' (no login)' : ''}`,
+    ...machines.map((machine) => [
+      machine.name,
+      machine.address,
+      `${machine.roles.join(', ')}${observed.machines[machine.name]?.noLogin ? ' (no login)' : ''}`,
     ]),
   ]
-  const width = (column: number): number => Math.max(...rows.map((row) => row[column]?.length ?? 0)) + 2
+
+  const width = (column: number): number =>
+    Math.max(...rows.map((row) => row[column]?.length ?? 0)) + 2
+
   const errors = observed.findings.filter(({ severity }) => severity === 'error').length
   const found = `doctor finds ${plural(errors, 'error')} and ${plural(observed.findings.length - errors, 'warning')}.`
   const behind = hasVirtualIp(cluster) ? ` (${cluster.balancer.replace('-', ' and ')})` : ''
+
   return [
-    ...rows.map(([machine = '', address = '', roles]) => `${machine.padEnd(width(0))}${address.padEnd(width(1))}${roles}`),
+    ...rows.map(
+      ([machine = '', address = '', roles]) =>
+        `${machine.padEnd(width(0))}${address.padEnd(width(1))}${roles}`,
+    ),
     '',
-    ...(unexamined.length > 0 ? ['Not examined', ...unexamined.map(({ what, reason }) => `  ${what}: ${reason}`), ''] : []),
+    ...(unexamined.length > 0
+      ? ['Not examined', ...unexamined.map(({ what, reason }) => `  ${what}: ${reason}`), '']
+      : []),
     `This computer observes ${name} now: Kubernetes ${kubernetesVersion} at ${userEndpointUrl(cluster)}${behind}.`,
     `Nothing was changed on the cluster. ${found}`,
     '',
     'Next',
-    ...(observed.findings.length > 0 ? [`  quorate doctor --ssh ${observed.named.join(' ')}${login}`] : []),
+    ...(observed.findings.length > 0
+      ? [`  quorate doctor --ssh ${observed.named.join(' ')}${login}`]
+      : []),
     ...['check', 'backup create', 'drill'].map((command) => `  quorate ${command} ${name}`),
   ]
     .map((line) => `${printable(line)}\n`)

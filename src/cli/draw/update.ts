@@ -1,12 +1,12 @@
 import { plural } from '../../drill/report/format.js'
 import type { Updated, UpdatePlan } from '../../operate/commands/update/update.js'
 import { duration } from '../duration.js'
-import { claimsLine } from './claims.js'
+import { checksLine } from './claims.js'
 import { clientLines } from './client-figures.js'
 import { batchLines, consequenceLines } from './plan.js'
-import type { Pen } from './topology.js'
+import type { Style } from './topology.js'
 
-export { outPen } from './pen.js'
+export { stdoutStyle } from './pen.js'
 
 const nothing = ({ cluster, component }: Pick<Updated, 'cluster' | 'component'>): string =>
   `${cluster}: nothing to do, there is no newer version for ${component}`
@@ -18,27 +18,28 @@ const versionLines = ({ updates }: Pick<Updated, 'updates'>): string[] => {
 }
 
 /** The new versions, and the order in which the machines change. */
-export const updatePlanLines = (planned: UpdatePlan, pen: Pen): string[] =>
+export const updatePlanLines = (planned: UpdatePlan, style: Style): string[] =>
   planned.updates.length === 0
     ? [nothing(planned)]
     : [
-        pen.paint.bold(planned.cluster),
+        style.palette.bold(planned.cluster),
         ...versionLines(planned),
-        ...batchLines(planned.plan.batches, pen),
-        ...consequenceLines(planned.plan, pen),
+        ...batchLines(planned.plan.batches, style),
+        ...consequenceLines(planned.plan, style),
       ]
 
 /** The output after an update: the previous and the new versions, and the measured outage. */
-export const updateLines = (result: Updated, pen: Pen): string[] => {
-  const { paint, glyphs } = pen
-  if (result.updates.length === 0) return [`${paint.green(glyphs.good)} ${nothing(result)}`]
+export const updateLines = (result: Updated, style: Style): string[] => {
+  const { palette, glyphs } = style
+  if (result.updates.length === 0) return [`${palette.green(glyphs.good)} ${nothing(result)}`]
+
   const what = `${result.cluster}: ${result.component} updated on ${plural(result.updates.length, 'machine')}`
   return [
-    `${paint.green(glyphs.good)} ${paint.bold(what)}  ${paint.dim(duration(result.ms))}`,
+    `${palette.green(glyphs.good)} ${palette.bold(what)}  ${palette.dim(duration(result.ms))}`,
     ...versionLines(result),
     '',
-    ...clientLines(result.clients, pen),
+    ...clientLines(result.clients, style),
     '',
-    claimsLine(result.checks, pen, 'necessary checks'),
+    checksLine(result.checks, style, 'necessary checks'),
   ]
 }

@@ -1,12 +1,19 @@
 import { padTo, widthOf } from '../style.js'
 
 /**
- * Formats rows like kubectl: titles in capitals, columns three spaces apart, no lines; an empty value is `<none>`. Widths ignore colours,
- * so cells may contain them.
+ * Formats rows like kubectl: titles in capitals, columns three spaces apart, no lines; an empty
+ * value is `<none>`. Widths ignore colours, so cells may contain them.
  */
-export const table = (titles: readonly string[], rows: readonly (readonly (string | undefined)[])[]): string => {
+export const table = (
+  titles: readonly string[],
+  rows: readonly (readonly (string | undefined)[])[],
+): string => {
   const cells = [titles, ...rows.map((row) => titles.map((_, i) => row[i] || '<none>'))]
-  const widths = titles.map((_, column) => cells.reduce((most, row) => Math.max(most, widthOf(row[column] ?? '')), 0))
-  const line = (row: readonly string[]) => row.map((cell, i) => padTo(cell, widths[i] ?? 0)).join('   ')
+  const widths = titles.map((_, column) =>
+    cells.reduce((most, row) => Math.max(most, widthOf(row[column] ?? '')), 0),
+  )
+  const line = (row: readonly string[]) =>
+    row.map((cell, i) => padTo(cell, widths[i] ?? 0)).join('   ')
+
   return `${cells.map((row) => line(row).trimEnd()).join('\n')}\n`
 }

@@ -36,7 +36,10 @@ export interface StageState {
   ms?: number
 }
 
-/** State of a run for all views. It depends only on events, so a saved stream of events gives the same result. */
+/**
+ * State of a run for all views. It depends only on events, so a saved stream of events gives the
+ * same result.
+ */
 export interface RunState {
   verb: string
   cluster: string
@@ -77,6 +80,7 @@ const windowMs = 300_000
 const laneOf = (state: RunState, machine: string): Lane => {
   const known = state.lanes.get(machine)
   if (known) return known
+
   const lane: Lane = { machine, done: 0, failed: 0 }
   state.lanes.set(machine, lane)
   return lane
@@ -85,27 +89,57 @@ const laneOf = (state: RunState, machine: string): Lane => {
 const progressed = (state: RunState, event: Extract<Event, { type: 'step.progress' }>): void => {
   const machine = event.machine ?? ''
   const key = `${event.step}\n${machine}`
-  const step = state.running.get(key) ?? { step: event.step, title: event.step, machine, startedMs: state.nowMs }
-  const before = step.amount?.unit === event.unit && step.amount.total === event.total ? step.amount.samples : []
-  const samples = [...before.filter((one) => one.atMs > state.nowMs - windowMs), { atMs: state.nowMs, done: event.done }]
-  step.amount = { done: event.done, total: event.total, unit: event.unit, samples, ...(event.note ? { note: event.note } : {}) }
+  const step = state.running.get(key) ?? {
+    step: event.step,
+    title: event.step,
+    machine,
+    startedMs: state.nowMs,
+  }
+
+  const before =
+    step.amount?.unit === event.unit && step.amount.total === event.total ? step.amount.samples : []
+  const samples = [
+    ...before.filter((one) => one.atMs > state.nowMs - windowMs),
+    { atMs: state.nowMs, done: event.done },
+  ]
+
+  step.amount = {
+    done: event.done,
+    total: event.total,
+    unit: event.unit,
+    samples,
+    ...(event.note ? { note: event.note } : {}),
+  }
+
   state.running.set(key, step)
 }
 
-/** A fault appears in the lane of each affected machine. Without machines, it appears in the lane of this computer. */
+/**
+ * A fault appears in the lane of each affected machine. Without machines, it appears in the lane of
+ * this computer.
+ */
 const drilled = (state: RunState, event: Extract<Event, { type: `drill.${string}` }>): void => {
   if (event.type === 'drill.fault.started') {
     for (const machine of event.victims.length > 0 ? event.victims : ['']) {
       laneOf(state, machine)
-      state.running.set(`${event.fault}\n${machine}`, { step: event.fault, title: event.title, machine, startedMs: state.nowMs })
+      state.running.set(`${event.fault}\n${machine}`, {
+        step: event.fault,
+        title: event.title,
+        machine,
+        startedMs: state.nowMs,
+      })
     }
+
     return
   }
+
   const own = [...state.running].filter(([, step]) => step.step === event.fault)
   if (event.type === 'drill.fault.phase') {
-    for (const [, step] of own) step.title = `${step.title.split(' · ')[0]} · ${phaseWords(event.phase)}`
+    for (const [, step] of own)
+      step.title = `${step.title.split(' · ')[0]} · ${phaseWords(event.phase)}`
     return
   }
+
   state.done++
   for (const [key, step] of own) {
     state.running.delete(key)
@@ -115,7 +149,10 @@ const drilled = (state: RunState, event: Extract<Event, { type: `drill.${string}
   }
 }
 
-/** Updates the state with one event. Events may be late or incomplete (after a resumed run), so this never throws. */
+/**
+ * Updates the state with one event. Events may be late or incomplete (after a resumed run), so this
+ * never throws.
+ */
 export const takeEvent = (state: RunState, event: Event): void => {
   state.nowMs = Math.max(state.nowMs, Date.parse(event.at) || 0)
   switch (event.type) {
@@ -138,7 +175,13 @@ export const takeEvent = (state: RunState, event: Event): void => {
     case 'step.started': {
       const machine = event.machine ?? ''
       laneOf(state, machine)
-      state.running.set(`${event.step}\n${machine}`, { step: event.step, title: event.title, machine, startedMs: state.nowMs })
+      state.running.set(`${event.step}\n${machine}`, {
+        step: event.step,
+        title: event.title,
+        machine,
+        startedMs: state.nowMs,
+      })
+
       break
     }
     case 'step.progress':
@@ -149,6 +192,7 @@ export const takeEvent = (state: RunState, event: Event): void => {
       const lane = laneOf(state, event.machine ?? '')
       state.running.delete(`${event.step}\n${event.machine ?? ''}`)
       lane.last = event.title
+
       if (event.type === 'step.done') {
         state.done++
         lane.done++
@@ -158,6 +202,7 @@ export const takeEvent = (state: RunState, event: Event): void => {
         const { step, title, machine, problem } = event
         state.failures.push({ step, title, problem, ...(machine ? { machine } : {}) })
       }
+
       break
     }
     case 'drill.fault.started':

@@ -7,14 +7,21 @@ import { plainProgress } from './plain.js'
 const silent: Progress = { take: () => {}, close: () => {} }
 
 /**
- * Shows the progress of one run: live on a terminal, otherwise as lines, as JSON lines on stdout with `--output events`, and not at all
- * with --quiet. Call `close` before printing anything else.
+ * Shows the progress of one run: live on a terminal, otherwise as lines, as JSON lines on stdout
+ * with `--output events`, and not at all with --quiet. Call `close` before printing anything else.
  */
-export const openProgress = (verb: string, context: Context, output?: unknown): { run: Run; close(): void } => {
-  const look = { glyphs: glyphsFor(context.env), paint: context.errPalette }
+export const openProgress = (
+  verb: string,
+  context: Context,
+  output?: unknown,
+): { run: Run; close(): void } => {
+  const look = { glyphs: glyphsFor(context.env), palette: context.errPalette }
   const open = context.quiet ? undefined : context.live ? liveProgress : plainProgress
   const asEvents = output === 'events' && !context.dryRun
-  const view = asEvents ? silent : (open?.(context.dryRun ? 'plan' : verb, context.err, look, context.nowMs) ?? silent)
+  const view = asEvents
+    ? silent
+    : (open?.(context.dryRun ? 'plan' : verb, context.err, look, context.nowMs) ?? silent)
+
   const run = startRun(
     (event) => {
       if (asEvents) context.out.write(`${JSON.stringify(event)}\n`)
@@ -22,19 +29,26 @@ export const openProgress = (verb: string, context: Context, output?: unknown): 
     },
     () => new Date(context.nowMs()),
   )
+
   const onStop = () => {
     const text = 'stopping at the next safe point; Ctrl-C again stops at once'
     run.emit({ type: 'note', level: 'warning', text })
   }
+
   context.signal.addEventListener('abort', onStop, { once: true })
+
   const close = () => {
     context.signal.removeEventListener('abort', onStop)
     view.close()
   }
+
   return { run, close }
 }
 
-/** Runs work with a progress view, and always closes the view. The run has the options that all commands share. */
+/**
+ * Runs work with a progress view, and always closes the view. The run has the options that all
+ * commands share.
+ */
 export const withProgress = async <T>(
   verb: string,
   context: Context,

@@ -3,12 +3,16 @@ import { proxyIn } from '../../model/proxy.js'
 import { inTurn, type Span, span, unbounded } from '../../model/span.js'
 import type { Timing } from '../../model/timing.js'
 
-type BackendCheck = Pick<Timing['backendCheck'], 'intervalMs' | 'fastIntervalMs' | 'timeoutMs' | 'fall'>
+type BackendCheck = Pick<
+  Timing['backendCheck'],
+  'intervalMs' | 'fastIntervalMs' | 'timeoutMs' | 'fall'
+>
 
 /**
- * Time until haproxy detects a backend that does not respond (frozen, cut off, without power): up to one interval until the next check,
- * then `fall` checks that time out, with the shorter interval between them (haproxy: inter, fastinter, fall, timeout check). The backend
- * does not complete the handshake, which haproxy limits to one interval.
+ * Time until haproxy detects a backend that does not respond (frozen, cut off, without power): up
+ * to one interval until the next check, then `fall` checks that time out, with the shorter interval
+ * between them (haproxy: inter, fastinter, fall, timeout check). The backend does not complete the
+ * handshake, which haproxy limits to one interval.
  */
 export const backendDetectMs = (timing: { backendCheck: BackendCheck }): Span => {
   const { intervalMs, fastIntervalMs, timeoutMs, fall } = timing.backendCheck
@@ -17,33 +21,53 @@ export const backendDetectMs = (timing: { backendCheck: BackendCheck }): Span =>
   return span(tail, intervalMs + tail, `${fall} /readyz checks without an answer in ${limitMs} ms`)
 }
 
-/** Time until haproxy detects a backend whose checks fail at once: its port is closed, or /readyz responds with an error. */
+/**
+ * Time until haproxy detects a backend whose checks fail at once: its port is closed, or /readyz
+ * responds with an error.
+ */
 export const backendFailedMs = ({ intervalMs, fastIntervalMs, fall }: BackendCheck): Span =>
-  span((fall - 1) * fastIntervalMs, intervalMs + (fall - 1) * fastIntervalMs, `${fall} failed checks`)
+  span(
+    (fall - 1) * fastIntervalMs,
+    intervalMs + (fall - 1) * fastIntervalMs,
+    `${fall} failed checks`,
+  )
 
 /** Linux gives up a connection attempt after six retransmissions (tcp_syn_retries). */
 const synRetriesMs = 127_000
 
-/** How long a proxy keeps a new connection waiting for a machine that does not respond, if it tries that machine `attempts` times. */
+/**
+ * How long a proxy keeps a new connection waiting for a machine that does not respond, if it tries
+ * that machine `attempts` times.
+ */
 export const connectWaitMs = (connectMs: number, attempts: number): Span => {
   const onceMs = Math.min(connectMs, synRetriesMs)
-  // Before it tries the same server again, haproxy pauses for the connect timeout, but for at most a second.
-  return span(0, attempts * onceMs + (attempts - 1) * Math.min(onceMs, 1000), 'a connection waits for the connect timeout of the proxy')
+  // Before it tries the same server again, haproxy pauses for the connect timeout, but for at most
+  // a second.
+  return span(
+    0,
+    attempts * onceMs + (attempts - 1) * Math.min(onceMs, 1000),
+    'a connection waits for the connect timeout of the proxy',
+  )
 }
 
 /** The default of --etcd-healthcheck-timeout. */
 const healthCheckMs = 2000
 
 /**
- * The API server runs, but its etcd does not respond. /readyz asks etcd twice in turn, for its checks `etcd` and `etcd-readiness`. Each asks at
- * most once per half of its time limit, and otherwise returns the last result (k8s.io/apiserver, storagebackend/factory/etcd3.go).
+ * The API server runs, but its etcd does not respond. /readyz asks etcd twice in turn, for its
+ * checks `etcd` and `etcd-readiness`. Each asks at most once per half of its time limit, and
+ * otherwise returns the last result (k8s.io/apiserver, storagebackend/factory/etcd3.go).
  */
 export const withoutStoreMs = (timing: Timing): Span => {
   const { intervalMs, fastIntervalMs, timeoutMs, fall } = timing.backendCheck
   const { readyCheckMs } = timing.etcd
-  // One check can get the result of a query before the failure. So can the next one, while the query of another load balancer hangs.
+
+  // One check can get the result of a query before the failure. So can the next one, while the
+  // query of another load balancer hangs.
   const firstFailingMs = readyCheckMs / 2 + 2 * intervalMs
-  const failingMs = fall * Math.min(healthCheckMs + readyCheckMs, timeoutMs) + (fall - 1) * fastIntervalMs
+  const failingMs =
+    fall * Math.min(healthCheckMs + readyCheckMs, timeoutMs) + (fall - 1) * fastIntervalMs
+
   return span(
     Math.min(readyCheckMs, timeoutMs),
     firstFailingMs + failingMs,
@@ -55,78 +79,113 @@ export const withoutStoreMs = (timing: Timing): Span => {
 export const nftStartMs = 150
 
 /** Only quorate's own nginx has health checks. */
-export const lacksChecks = (cluster: Cluster): boolean => proxyIn(cluster) === 'nginx' && cluster.observed !== undefined
+export const lacksChecks = (cluster: Cluster): boolean =>
+  proxyIn(cluster) === 'nginx' && cluster.observed !== undefined
 
-/** `seen` is the time of haproxy. For nginx, quorate starts curl for each check, and then nft (guest/services/nginx-checks.pl). */
+/**
+ * `seen` is the time of haproxy. For nginx, quorate starts curl for each check, and then nft
+ * (guest/services/nginx-checks.pl).
+ */
 export const withChecksMs = (cluster: Cluster, seen: Span): Span =>
   proxyIn(cluster) === 'nginx' && !cluster.observed
     ? inTurn(seen, span(0, 2 * nftStartMs, 'the firewall rejects connections of nginx'))
     : seen
 
 /**
- * A server accepts connections and does not respond. The outage lasts until a proxy with health checks detects it. Requests that it already
- * has wait for the client's own timeout.
+ * A server accepts connections and does not respond. The outage lasts until a proxy with health
+ * checks detects it. Requests that it already has wait for the client's own timeout.
  */
 export const unansweredMs = (cluster: Cluster, seen: Span): Span =>
-  lacksChecks(cluster) ? unbounded('nginx sees only failed connections, not unanswered ones') : withChecksMs(cluster, seen)
+  lacksChecks(cluster)
+    ? unbounded('nginx sees only failed connections, not unanswered ones')
+    : withChecksMs(cluster, seen)
 
 /**
- * The etcd member of a stacked API server does not respond. The health gate rejects connections to the API server, and the proxy tries the
- * next one (render/api-health-gate.ts).
+ * The etcd member of a stacked API server does not respond. The health gate rejects connections to
+ * the API server, and the proxy tries the next one (render/api-health-gate.ts).
  */
 export const apiGateMs = ({ etcd: { lookMs, silentMs } }: Timing): Span =>
-  span(0, lookMs + silentMs + nftStartMs, `connections are rejected after ${silentMs} ms without a response from etcd`)
+  span(
+    0,
+    lookMs + silentMs + nftStartMs,
+    `connections are rejected after ${silentMs} ms without a response from etcd`,
+  )
 
 /**
- * A killed process keeps its port open until the kernel has freed its memory. Connections accepted in that time are closed at the end.
- * Measured with API servers of 0.3 GB: 50 to 450 ms, longer under CPU contention.
+ * A killed process keeps its port open until the kernel has freed its memory. Connections accepted
+ * in that time are closed at the end. Measured with API servers of 0.3 GB: 50 to 450 ms, longer
+ * under CPU contention.
  */
 const processEndMs = 450
 
 /**
- * The API server ended and its port rejects connections. With redispatch, the proxy tries the next server for the same client connection
- * (measured: none of 200 failed), so only running requests fail.
+ * The API server ended and its port rejects connections. With redispatch, the proxy tries the next
+ * server for the same client connection (measured: none of 200 failed), so only running requests
+ * fail.
  */
 export const backendRefusedMs = (timing: Timing): Span => {
-  return span(0, processEndMs + timing.connectMs, 'open connections are closed, new ones use the next server')
+  return span(
+    0,
+    processEndMs + timing.connectMs,
+    'open connections are closed, new ones use the next server',
+  )
 }
 
 /**
- * A proxy that cannot check /readyz uses a restarted server too early: the server listens before it responds, and its share of connections
- * waits. Measured with nginx: the last failure was 2.3 and 8.5 s after the kill, with never more than 220 ms of failures in a row.
+ * A proxy that cannot check /readyz uses a restarted server too early: the server listens before it
+ * responds, and its share of connections waits. Measured with nginx: the last failure was 2.3 and
+ * 8.5 s after the kill, with never more than 220 ms of failures in a row.
  */
-export const usedTooEarlyMs = (): Span => span(0, 30_000, 'nginx cannot probe /readyz, so it uses a restarted server before it is ready')
+export const usedTooEarlyMs = (): Span =>
+  span(0, 30_000, 'nginx cannot probe /readyz, so it uses a restarted server before it is ready')
 
 /**
- * A node of the host cluster of a hosted control plane is off or cut off. Proxies that check each node stop using it like any other API
- * server. An address of MetalLB has to move first (measured: 6.9 s, and 0.4 s with a node port).
+ * A node of the host cluster of a hosted control plane is off or cut off. Proxies that check each
+ * node stop using it like any other API server. An address of MetalLB has to move first (measured:
+ * 6.9 s, and 0.4 s with a node port).
  */
 export const carrierLostMs = (timing: Timing, hosted: Hosted | undefined): Span =>
-  hosted?.service.type === 'LoadBalancer' ? span(0, 15_000, 'MetalLB in the host cluster moves the address') : backendDetectMs(timing)
+  hosted?.service.type === 'LoadBalancer'
+    ? span(0, 15_000, 'MetalLB in the host cluster moves the address')
+    : backendDetectMs(timing)
 
 /**
- * A planned stop: /readyz fails at once, and the port stays open for the shutdown delay. There is no outage if the proxy detects the
- * failure within that time; otherwise the outage is the remaining detection time.
+ * A planned stop: /readyz fails at once, and the port stays open for the shutdown delay. There is
+ * no outage if the proxy detects the failure within that time; otherwise the outage is the
+ * remaining detection time.
  */
 export const apiServerStoppedMs = (timing: Timing): Span => {
   // The server responds with status 500, so no check times out.
   const seenMs = backendFailedMs(timing.backendCheck).highMs
-  if (seenMs < timing.apiShutdownDelayMs) return span(0, timing.connectMs, 'balancers stop using it before it closes its port')
+  if (seenMs < timing.apiShutdownDelayMs)
+    return span(0, timing.connectMs, 'balancers stop using it before it closes its port')
+
   return backendRefusedMs(timing)
 }
 
-/** The only API server, until kubelet has restarted its container. The upper limit allows for a slow disk. */
-export const apiServerRestartMs = (): Span => span(1000, 30_000, 'the kubelet restarts the only API server')
+/**
+ * The only API server, until kubelet has restarted its container. The upper limit allows for a slow
+ * disk.
+ */
+export const apiServerRestartMs = (): Span =>
+  span(1000, 30_000, 'the kubelet restarts the only API server')
 
 /**
- * An open connection to a machine that is off or cut off, from a Go client: the HTTP/2 ping detects it (k8s.io/apimachinery, net/http.go).
+ * An open connection to a machine that is off or cut off, from a Go client: the HTTP/2 ping detects
+ * it (k8s.io/apimachinery, net/http.go).
  */
 export const keptConnectionMs = (timing: Pick<Timing, 'http2'>): Span =>
-  span(timing.http2.pingMs, timing.http2.readIdleMs + timing.http2.pingMs, 'HTTP/2 ping of the client')
+  span(
+    timing.http2.pingMs,
+    timing.http2.readIdleMs + timing.http2.pingMs,
+    'HTTP/2 ping of the client',
+  )
 
 /**
- * Addresses behind the Service `kubernetes`: the lease of a dead API server expires after 15 s and is checked every 10 s. Until then, its
- * share of connections from pods fails or hangs (k8s.io/kubernetes, controlplane/reconcilers/lease.go). No flag changes this. With a
- * virtual IP, the Service sends pods there instead (render/kubernetes-service.ts).
+ * Addresses behind the Service `kubernetes`: the lease of a dead API server expires after 15 s and
+ * is checked every 10 s. Until then, its share of connections from pods fails or hangs
+ * (k8s.io/kubernetes, controlplane/reconcilers/lease.go). No flag changes this. With a virtual IP,
+ * the Service sends pods there instead (render/kubernetes-service.ts).
  */
-export const kubernetesServiceMs = (): Span => span(5000, 25_000, 'lease of 15 s behind the Service kubernetes')
+export const kubernetesServiceMs = (): Span =>
+  span(5000, 25_000, 'lease of 15 s behind the Service kubernetes')

@@ -2,33 +2,58 @@ import { type Span, span } from '../../model/span.js'
 import type { Timing } from '../../model/timing.js'
 
 /**
- * The leader of controller-manager or scheduler ended. Its lease expires, minus the time since its last renewal. A standby checks once per
- * retry period with a jitter of 1.2 (client-go, leaderelection.go: JitterFactor).
+ * The leader of controller-manager or scheduler ended. Its lease expires, minus the time since its
+ * last renewal. A standby checks once per retry period with a jitter of 1.2 (client-go,
+ * leaderelection.go: JitterFactor).
  */
-export const leaseTakeoverMs = (timing: { lease: Pick<Timing['lease'], 'durationMs' | 'retryMs'> }): Span => {
+export const leaseTakeoverMs = (timing: {
+  lease: Pick<Timing['lease'], 'durationMs' | 'retryMs'>
+}): Span => {
   const { durationMs, retryMs } = timing.lease
-  return span(durationMs - retryMs, durationMs + 2.2 * retryMs, `leader lease of ${durationMs / 1000} s`)
-}
-
-/** Time from the lease to the start of the last of its forty controllers: 0.7 s on an idle computer, 2.5 s during a drill. */
-const controllersStartMs = { low: 500, high: 2500 }
-
-/** A new controller-manager starts its controllers only when it has the lease. A scheduler has already loaded everything. */
-export const controllersTakeoverMs = (timing: Timing): Span => {
-  const lease = leaseTakeoverMs(timing)
-  return span(lease.lowMs + controllersStartMs.low, lease.highMs + controllersStartMs.high, `${lease.because}, then its controllers start`)
+  return span(
+    durationMs - retryMs,
+    durationMs + 2.2 * retryMs,
+    `leader lease of ${durationMs / 1000} s`,
+  )
 }
 
 /**
- * A node stops responding. Its lease is renewed every quarter of its duration. The controller waits for the grace period and checks once
- * per monitor period (nodelifecycle controller). Then Services exclude its pods.
+ * Time from the lease to the start of the last of its forty controllers: 0.7 s on an idle computer,
+ * 2.5 s during a drill.
+ */
+const controllersStartMs = { low: 500, high: 2500 }
+
+/**
+ * A new controller-manager starts its controllers only when it has the lease. A scheduler has
+ * already loaded everything.
+ */
+export const controllersTakeoverMs = (timing: Timing): Span => {
+  const lease = leaseTakeoverMs(timing)
+  return span(
+    lease.lowMs + controllersStartMs.low,
+    lease.highMs + controllersStartMs.high,
+    `${lease.because}, then its controllers start`,
+  )
+}
+
+/**
+ * A node stops responding. Its lease is renewed every quarter of its duration. The controller waits
+ * for the grace period and checks once per monitor period (nodelifecycle controller). Then Services
+ * exclude its pods.
  */
 export const nodeNotReadyMs = (timing: Timing): Span => {
   const { monitorGraceMs, monitorPeriodMs, leaseDurationMs } = timing.node
-  return span(monitorGraceMs - leaseDurationMs / 4, monitorGraceMs + monitorPeriodMs, `node grace period of ${monitorGraceMs / 1000} s`)
+  return span(
+    monitorGraceMs - leaseDurationMs / 4,
+    monitorGraceMs + monitorPeriodMs,
+    `node grace period of ${monitorGraceMs / 1000} s`,
+  )
 }
 
-/** Replacements of its pods start only after the toleration, too (DefaultTolerationSeconds). The upper limit allows 10 s for the start. */
+/**
+ * Replacements of its pods start only after the toleration, too (DefaultTolerationSeconds). The
+ * upper limit allows 10 s for the start.
+ */
 export const podReplacementMs = (timing: Timing): Span => {
   const seen = nodeNotReadyMs(timing)
   const { monitorGraceMs, tolerationMs } = timing.node
@@ -37,7 +62,8 @@ export const podReplacementMs = (timing: Timing): Span => {
 }
 
 /**
- * One of several DNS pods ended. Its share of queries is lost until the Service excludes it, within seconds, because of its readiness probe
- * (twice a second) or the lease of its node. A resolver retries after 5 s (resolv.conf, timeout).
+ * One of several DNS pods ended. Its share of queries is lost until the Service excludes it, within
+ * seconds, because of its readiness probe (twice a second) or the lease of its node. A resolver
+ * retries after 5 s (resolv.conf, timeout).
  */
 export const dnsPodLostMs = (): Span => span(0, 5000, 'resolvers repeat a query after 5 s')

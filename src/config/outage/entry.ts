@@ -1,52 +1,77 @@
 import { balancers, type Cluster } from '../../model/cluster.js'
 import { inTurn, nothing, type Span, span, unbounded } from '../../model/span.js'
-import { managerOf } from '../../virtual-ip/managers.js'
+import { getVipManager } from '../../virtual-ip/managers.js'
 import type { OwnLoss } from '../../virtual-ip/outages.js'
-import { timingOf } from '../timing.js'
+import { getTiming } from '../timing.js'
 
 const noAddress = nothing('the cluster has no virtual IP')
 
 /** The virtual IP has to move to another balancer. */
-export const addressMoveMs = (cluster: Cluster, why: 'holderLost' | 'handOver' | 'proxyStopped' | 'proxyFrozen'): Span => {
-  const manager = managerOf(cluster)
+export const addressMoveMs = (
+  cluster: Cluster,
+  why: 'holderLost' | 'handOver' | 'proxyStopped' | 'proxyFrozen',
+): Span => {
+  const manager = getVipManager(cluster)
   const count = balancers(cluster).length
   if (!manager || count < 2) return unbounded('no other balancer takes the address')
-  return manager.outages[why](timingOf(cluster), count)
+  return manager.outages[why](getTiming(cluster), count)
 }
 
-/** guest/services/reach-watch.pl needs four whole rounds. Then the check of the proxy fails, as if that were stopped. */
+/**
+ * guest/services/reach-watch.pl needs four whole rounds. Then the check of the proxy fails, as if
+ * that were stopped.
+ */
 export const holderCutOffMs = (cluster: Cluster): Span => {
-  if (cluster.observed) return unbounded('nothing is known to take the address from a holder that is cut off')
-  const { connectMs } = timingOf(cluster)
-  const noticed = span(4 * connectMs, 5 * connectMs, `4 attempts of ${connectMs} ms without an answer`)
+  if (cluster.observed)
+    return unbounded('nothing is known to take the address from a holder that is cut off')
+
+  const { connectMs } = getTiming(cluster)
+  const noticed = span(
+    4 * connectMs,
+    5 * connectMs,
+    `4 attempts of ${connectMs} ms without an answer`,
+  )
+
   return inTurn(noticed, addressMoveMs(cluster, 'proxyStopped'))
 }
 
-/** The holder receives no packets, but still sends. Before it gives up, it asks an API server on its own machine, which waits for etcd. */
+/**
+ * The holder receives no packets, but still sends. Before it gives up, it asks an API server on its
+ * own machine, which waits for etcd.
+ */
 export const holderDeafMs = (cluster: Cluster): Span => {
-  const [timing, all] = [timingOf(cluster), balancers(cluster)]
-  const byManager = all.length > 1 ? managerOf(cluster)?.outages.holderDeaf?.(timing, all.length) : undefined
+  const [timing, all] = [getTiming(cluster), balancers(cluster)]
+  const byManager =
+    all.length > 1 ? getVipManager(cluster)?.outages.holderDeaf?.(timing, all.length) : undefined
   if (byManager) return byManager
   if (!all.some(({ roles }) => roles.includes('control-plane'))) return holderCutOffMs(cluster)
-  return inTurn(holderCutOffMs(cluster), span(0, timing.etcd.readyCheckMs + timing.connectMs, '/readyz of its own API server'))
+
+  return inTurn(
+    holderCutOffMs(cluster),
+    span(0, timing.etcd.readyCheckMs + timing.connectMs, '/readyz of its own API server'),
+  )
 }
 
 /** A machine that is not a balancer announces the virtual IP. */
 export const addressClaimedMs = (cluster: Cluster): Span =>
-  managerOf(cluster)?.outages.claimed(timingOf(cluster), balancers(cluster).length) ?? noAddress
+  getVipManager(cluster)?.outages.claimed(getTiming(cluster), balancers(cluster).length) ??
+  noAddress
 
 /** A program or the traffic of what moves the virtual IP is lost. */
 export const managerLostMs = (cluster: Cluster, loss: OwnLoss): Span =>
-  managerOf(cluster)?.outages.own[loss]?.(timingOf(cluster), balancers(cluster).length) ?? nothing('the cluster has no such program')
+  getVipManager(cluster)?.outages.own[loss]?.(getTiming(cluster), balancers(cluster).length) ??
+  nothing('the cluster has no such program')
 
 /**
- * The proxy is killed, and systemd restarts it 10 ms later. systemd keeps haproxy's listening socket open, so new connections wait
- * (measured 0.08 to 0.36 s under CPU contention). nginx has no such socket, so they are rejected for that time. Open connections are closed
- * in both cases.
+ * The proxy is killed, and systemd restarts it 10 ms later. systemd keeps haproxy's listening
+ * socket open, so new connections wait (measured 0.08 to 0.36 s under CPU contention). nginx has no
+ * such socket, so they are rejected for that time. Open connections are closed in both cases.
  */
 export const proxyKilledMs = (held: boolean): Span =>
   span(
     0,
     500,
-    held ? 'connections wait in the listening socket until the proxy has restarted' : 'refused until systemd has restarted the proxy',
+    held
+      ? 'connections wait in the listening socket until the proxy has restarted'
+      : 'refused until systemd has restarted the proxy',
   )

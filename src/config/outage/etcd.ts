@@ -1,42 +1,65 @@
-import { type Cluster, topologyOf, usedMembers } from '../../model/cluster.js'
+import { type Cluster, getTopology, usedMembers } from '../../model/cluster.js'
 import { inTurn, type Span, span } from '../../model/span.js'
 import type { Timing } from '../../model/timing.js'
 import { nftStartMs } from './api-server.js'
 
 /**
- * The leader ended. Each follower waits for a random time of one to two election timeouts since the last heartbeat (raft,
- * resetRandomizedElectionTimeout), then requests votes. The upper limit allows for one exchange of pre-vote and vote.
+ * The leader ended. Each follower waits for a random time of one to two election timeouts since the
+ * last heartbeat (raft, resetRandomizedElectionTimeout), then requests votes. The upper limit
+ * allows for one exchange of pre-vote and vote.
  */
-export const etcdElectionMs = (timing: { etcd: Pick<Timing['etcd'], 'electionMs' | 'heartbeatMs'> }): Span => {
+export const etcdElectionMs = (timing: {
+  etcd: Pick<Timing['etcd'], 'electionMs' | 'heartbeatMs'>
+}): Span => {
   const { electionMs, heartbeatMs } = timing.etcd
-  return span(electionMs - heartbeatMs, 2 * electionMs + 2 * heartbeatMs, `etcd election, ${electionMs} ms`)
+  return span(
+    electionMs - heartbeatMs,
+    2 * electionMs + 2 * heartbeatMs,
+    `etcd election, ${electionMs} ms`,
+  )
 }
 
 /** A leader that stops cleanly transfers its leadership first: one exchange of messages. */
-export const etcdHandOverMs = (timing: Timing): Span => span(0, 2 * timing.etcd.heartbeatMs, 'the etcd leadership is transferred')
+export const etcdHandOverMs = (timing: Timing): Span =>
+  span(0, 2 * timing.etcd.heartbeatMs, 'the etcd leadership is transferred')
 
 /**
- * A client of an etcd member that stopped responding without closing its connections: the API server sends a keep-alive after 30 s without
- * data and waits 10 s for the response (k8s.io/apiserver, storage/factory: keepaliveTime, keepaliveTimeout; neither is a flag). Applies
+ * A client of an etcd member that stopped responding without closing its connections: the API
+ * server sends a keep-alive after 30 s without data and waits 10 s for the response
+ * (k8s.io/apiserver, storage/factory: keepaliveTime, keepaliveTimeout; neither is a flag). Applies
  * only if API servers use members on other machines, and quorate does not check these.
  */
-export const etcdClientMs = (): Span => span(0, 40_000, 'keep-alive of 30 + 10 s from API server to etcd')
+export const etcdClientMs = (): Span =>
+  span(0, 40_000, 'keep-alive of 30 + 10 s from API server to etcd')
 
-/** Whether each control plane checks the separate members that its API server uses (render/etcd-checks.ts). */
+/**
+ * Whether each control plane checks the separate members that its API server uses
+ * (render/etcd-checks.ts).
+ */
 export const hasEtcdChecks = (cluster: Cluster): boolean =>
-  !cluster.observed && !cluster.hosted && topologyOf(cluster) === 'external-etcd' && usedMembers(cluster).length >= 3
+  !cluster.observed &&
+  !cluster.hosted &&
+  getTopology(cluster) === 'external-etcd' &&
+  usedMembers(cluster).length >= 3
 
-/** From another machine, a member that is stuck looks like one that is slow. So it gets more time than from the API health gate. */
-export const etcdMemberPatienceMs = ({ etcd }: Timing): number => 2 * etcd.silentMs
+/**
+ * From another machine, a member that is stuck looks like one that is slow. So it gets more time
+ * than from the API health gate.
+ */
+export const etcdMemberTimeoutMs = ({ etcd }: Timing): number => 2 * etcd.silentMs
 
 /** The checks look once more, and then start nft and ss. */
-const leaveOutMs = ({ etcd }: Timing): Span => span(0, etcd.lookMs + 2 * nftStartMs, 'the API servers stop using the member')
+const leaveOutMs = ({ etcd }: Timing): Span =>
+  span(0, etcd.lookMs + 2 * nftStartMs, 'the API servers stop using the member')
 
 /** A separate member stops responding, and the others have a leader. */
 export const silentMemberMs = (timing: Timing): Span =>
-  inTurn(leaveOutMs(timing), span(0, timing.etcd.lookMs + etcdMemberPatienceMs(timing), ''))
+  inTurn(leaveOutMs(timing), span(0, timing.etcd.lookMs + etcdMemberTimeoutMs(timing), ''))
 
-/** The separate member that leads stops responding. It is left out when the others have served for a moment. */
+/**
+ * The separate member that leads stops responding. It is left out when the others have served for a
+ * moment.
+ */
 export const silentLeaderMs = (timing: Timing): Span =>
   inTurn(
     etcdElectionMs(timing),

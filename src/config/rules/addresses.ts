@@ -5,10 +5,14 @@ import { machinePath, type Rule, type Subject } from './rule.js'
 /** Why a text is not an address, for the end of a sentence; '' if that is obvious. */
 export const addressFault = (text: string): string => {
   if (/:[0-9a-f]*:/i.test(text)) return ' (an IPv6 address belongs in ipv6Address, beside this one)'
-  if (/[:@]/.test(text)) return ' (write only the address; a user and a port have fields of their own)'
+  if (/[:@]/.test(text))
+    return ' (write only the address; a user and a port have fields of their own)'
   if (text.includes('/')) return ' (remove the prefix length)'
   if (/^\d+(\.\d+){3}$/.test(text))
-    return text.split('.').some((part) => Number(part) > 255) ? ' (a number is larger than 255)' : ' (a leading zero)'
+    return text.split('.').some((part) => Number(part) > 255)
+      ? ' (a number is larger than 255)'
+      : ' (a leading zero)'
+
   return ''
 }
 
@@ -16,15 +20,20 @@ export const addressFault = (text: string): string => {
 export const derivedHint = ({ wire }: Subject): string =>
   wire.spec.network?.machineSubnet === undefined ? ', the /24 of most machines' : ''
 
-/** Why no machine can have an address: it is a network or broadcast address, or not an address of a single host. */
+/**
+ * Why no machine can have an address: it is a network or broadcast address, or not an address of a
+ * single host.
+ */
 export const unusable = (address: number, machineSubnet: string): string | undefined => {
   const top = Math.floor(address / 2 ** 24)
   if (top === 0) return 'which cannot be the address of a machine'
   if (top === 127) return 'which is a loopback address'
   if (top >= 224) return 'which is a multicast or reserved address'
+
   const subnet = parseCidr(machineSubnet)
   if (!subnet || subnet.length > 30) return undefined
   if (address === subnet.first) return 'which is the network address of the subnet'
+
   return address === subnet.last ? 'which is the broadcast address of the subnet' : undefined
 }
 
@@ -34,18 +43,39 @@ export const machineAddresses: Rule = (subject) => {
   return cluster.machines.flatMap(({ name, address, zone = '' }, i): Finding[] => {
     const path = machinePath(i, 'address')
     const n = parseAddress(address)
-    if (n === undefined) return [wrong('invalid-address', path, { field: pathText(path), found: address, why: addressFault(address) })]
-    const own = new Map(Object.entries(cluster.network.zoneSubnets ?? {})).get(zone) ?? cluster.network.machineSubnet
+    if (n === undefined)
+      return [
+        wrong('invalid-address', path, {
+          field: pathText(path),
+          found: address,
+          why: addressFault(address),
+        }),
+      ]
+
+    const own =
+      new Map(Object.entries(cluster.network.zoneSubnets ?? {})).get(zone) ??
+      cluster.network.machineSubnet
     const why = unusable(n, own)
-    if (why) return [wrong('unusable-address', path, { field: pathText(path), address, why, subnet: own })]
+    if (why)
+      return [wrong('unusable-address', path, { field: pathText(path), address, why, subnet: own })]
     if (!subnet || cluster.network.zoneSubnets || within(n, subnet)) return []
-    return [wrong('machine-outside-subnet', path, { name, address, subnet: cluster.network.machineSubnet, derived: derivedHint(subject) })]
+
+    return [
+      wrong('machine-outside-subnet', path, {
+        name,
+        address,
+        subnet: cluster.network.machineSubnet,
+        derived: derivedHint(subject),
+      }),
+    ]
   })
 }
 
 export const uniqueAddresses: Rule = ({ cluster }) =>
   cluster.machines.flatMap(({ name, address }, i) => {
-    const first = cluster.machines.findIndex((m) => m.address === address)
+    const first = cluster.machines.findIndex((machine) => machine.address === address)
     const other = cluster.machines[first]?.name ?? ''
-    return first < i ? [wrong('duplicate-machine-address', machinePath(i, 'address'), { name, address, other })] : []
+    return first < i
+      ? [wrong('duplicate-machine-address', machinePath(i, 'address'), { name, address, other })]
+      : []
   })

@@ -10,28 +10,44 @@ import type { Rule } from './rule.js'
 
 type Faults = [field: FieldPath, why: string | false | undefined][]
 
-const findings = (name: 'invalid-registry' | 'invalid-proxy' | 'invalid-firewall-port', base: FieldPath, faults: Faults): Finding[] =>
-  faults.flatMap(([field, why]) => (why ? [wrong(name, [...base, ...field], { field: pathText([...base, ...field]), why })] : []))
+const findings = (
+  name: 'invalid-registry' | 'invalid-proxy' | 'invalid-firewall-port',
+  base: FieldPath,
+  faults: Faults,
+): Finding[] =>
+  faults.flatMap(([field, why]) =>
+    why ? [wrong(name, [...base, ...field], { field: pathText([...base, ...field]), why })] : [],
+  )
 
 /** Never repeats the text, which may contain a password. */
 const urlFault = (text: string, path: RegExp): string | undefined => {
-  if (text.includes('@')) return 'it contains a login, which would be recorded with the cluster. Use the fields username and password'
+  if (text.includes('@'))
+    return 'it contains a login, which would be recorded with the cluster. Use the fields username and password'
   if (!/^https?:\/\//.test(text)) return 'it must begin with https:// or http://'
+
   const rest = /^https?:\/\/[\w.-]+(?::\d+)?(.*)$/.exec(text)?.[1]
-  return rest !== undefined && path.test(rest) && URL.canParse(text) ? undefined : 'it is not the URL of a server'
+  return rest !== undefined && path.test(rest) && URL.canParse(text)
+    ? undefined
+    : 'it is not the URL of a server'
 }
 
 const loginFaults = ({ username, password }: Pick<Registry, 'username' | 'password'>): Faults => [
   [['username'], username !== undefined && !password && 'a login also needs password'],
   [['password'], username === undefined && password && 'a login also needs username'],
-  [['username'], /[:\p{Cc}]/u.test(username ?? '') && 'HTTP allows no colon and no control character in a user name'],
+  [
+    ['username'],
+    /[:\p{Cc}]/u.test(username ?? '') &&
+      'HTTP allows no colon and no control character in a user name',
+  ],
 ]
 
 /** rules/files.ts reports a file that cannot be read. */
-const authorityFault = (text: string): string | undefined => {
-  if (text.includes('PRIVATE KEY-----')) return 'the file contains a private key, which would be recorded with the cluster'
+const caFault = (text: string): string | undefined => {
+  if (text.includes('PRIVATE KEY-----'))
+    return 'the file contains a private key, which would be recorded with the cluster'
+
   try {
-    return pemBlocks(text, 'CERTIFICATE').map((one) => new X509Certificate(one)).length > 0
+    return pemBlocks(text, 'CERTIFICATE').map((block) => new X509Certificate(block)).length > 0
       ? undefined
       : 'the file has no certificate in PEM format'
   } catch (error) {
@@ -44,26 +60,52 @@ export const registries: Rule = ({ cluster }) => {
   const mirrorFault = (mirror: string): string | undefined => {
     const fault = urlFault(mirror, /^[\w./~-]*$/)
     if (fault) return fault
+
     const url = new URL(mirror)
     const own = registryAt(cluster, url)?.[1]
     const isExposed = url.protocol === 'http:' && own?.password && !own.plainHttp
-    return isExposed ? `the login of ${url.host} would be sent without TLS. Write https://, or give that host plainHttp: true` : undefined
+    return isExposed
+      ? `the login of ${url.host} would be sent without TLS. Write https://, or give that host plainHttp: true`
+      : undefined
   }
+
   return Object.entries(cluster.registries ?? {}).flatMap(([host, registry]) => {
     const { mirrors, fallback, caFile, plainHttp, password } = registry
-    const authorities = caFile && cluster.localFiles?.[caFile]
+    const cas = caFile && cluster.localFiles?.[caFile]
     return findings(
       'invalid-registry',
       ['spec', 'registries', host],
       [
-        [[], host !== anyRegistry && !URL.canParse(`https://${host}`) && 'it is not a host with a port'],
-        [[], /^(index|registry-1)\.docker\.io$/.test(host) && 'the host of Docker Hub in the names of images is docker.io'],
-        ...(mirrors ?? []).map((mirror, i): Faults[number] => [['mirrors', i], mirrorFault(mirror)]),
+        [
+          [],
+          host !== anyRegistry &&
+            !URL.canParse(`https://${host}`) &&
+            'it is not a host with a port',
+        ],
+        [
+          [],
+          /^(index|registry-1)\.docker\.io$/.test(host) &&
+            'the host of Docker Hub in the names of images is docker.io',
+        ],
+        ...(mirrors ?? []).map((mirror, i): Faults[number] => [
+          ['mirrors', i],
+          mirrorFault(mirror),
+        ]),
         [['fallback'], fallback !== undefined && !mirrors?.length && 'it needs mirrors'],
-        [['caFile'], authorities && authorityFault(authorities)],
+        [['caFile'], cas && caFault(cas)],
         [['caFile'], caFile && plainHttp && 'a host with plainHttp has no certificate'],
-        [['password'], host === anyRegistry && password && 'a login belongs to one host. Give that host its own entry'],
-        [['plainHttp'], host === anyRegistry && plainHttp && 'it applies to one host. Give that host its own entry'],
+        [
+          ['password'],
+          host === anyRegistry &&
+            password &&
+            'a login belongs to one host. Give that host its own entry',
+        ],
+        [
+          ['plainHttp'],
+          host === anyRegistry &&
+            plainHttp &&
+            'it applies to one host. Give that host its own entry',
+        ],
         ...loginFaults(registry),
       ],
     )
@@ -78,8 +120,18 @@ export const proxy: Rule = ({ cluster: { proxy, hosted } }) =>
         [
           [['url'], urlFault(proxy.url, /^\/?$/)],
           ...loginFaults(proxy),
-          [['apiServer'], proxy.apiServer && proxy.password && 'everybody who can read the pods of the API servers would see the password'],
-          [['apiServer'], proxy.apiServer && hosted && 'a hosted control plane uses the network of its host cluster'],
+          [
+            ['apiServer'],
+            proxy.apiServer &&
+              proxy.password &&
+              'everybody who can read the pods of the API servers would see the password',
+          ],
+          [
+            ['apiServer'],
+            proxy.apiServer &&
+              hosted &&
+              'a hosted control plane uses the network of its host cluster',
+          ],
         ],
       )
     : []
@@ -90,10 +142,16 @@ export const firewallPorts: Rule = ({ cluster }) =>
       'invalid-firewall-port',
       ['spec', 'firewall', 'ports', i],
       [
-        [['port'], !parsePortRange(typeof port === 'number' ? `${port}-${port}` : port) && `${port} is not a range within 1-65535`],
+        [
+          ['port'],
+          !parsePortRange(typeof port === 'number' ? `${port}-${port}` : port) &&
+            `${port} is not a range within 1-65535`,
+        ],
         ...from.map((source, at): Faults[number] => [
           ['from', at],
-          parseAddress(source) === undefined && !parseCidr(source) && `"${source}" is neither an IPv4 address nor a CIDR`,
+          parseAddress(source) === undefined &&
+            !parseCidr(source) &&
+            `"${source}" is neither an IPv4 address nor a CIDR`,
         ]),
       ],
     ),

@@ -12,10 +12,15 @@ const invalid = (path: FieldPath, found: string, why: string, what: string): Fin
   wrong('invalid-endpoint-name', path, { field: pathText(path), found, why, what }),
 ]
 
-/** Clients read a name that ends in a number as an address. People paste the URL of a kubeconfig. */
+/**
+ * Clients read a name that ends in a number as an address. People paste the URL of a kubeconfig.
+ */
 const checkName = (path: FieldPath, found: string, name = found): Finding[] => {
-  if (/(^|\.)\d+$/.test(name)) return invalid(path, found, 'it ends in a number', 'write a DNS name, such as api.example.org')
-  if (/^[0-9a-f:]*:[0-9a-f]*:[0-9a-f:]*$/i.test(name)) return invalid(path, found, 'IPv6 is not supported', 'write a DNS name')
+  if (/(^|\.)\d+$/.test(name))
+    return invalid(path, found, 'it ends in a number', 'write a DNS name, such as api.example.org')
+  if (/^[0-9a-f:]*:[0-9a-f]*:[0-9a-f:]*$/i.test(name))
+    return invalid(path, found, 'IPv6 is not supported', 'write a DNS name')
+
   const why = dnsNameFault(name)
   const host = name.replace(/^.*@|^\w+:\/\/|[:/].*$/g, '')
   return why ? invalid(path, found, why, `write ${dnsNameFrom(host, 'api.example.org')}`) : []
@@ -24,27 +29,50 @@ const checkName = (path: FieldPath, found: string, name = found): Finding[] => {
 export const endpointName: Rule = ({ cluster: { endpoint } }) => {
   const path = [...endpointPath, 'name']
   if (endpoint.name === undefined) return []
+
   const fields = endpoint.name.includes(':') && endpointFields(endpoint.name)
-  if (fields) return invalid(path, endpoint.name, 'a name has neither a scheme nor a port', `write ${fields}`)
+  if (fields)
+    return invalid(path, endpoint.name, 'a name has neither a scheme nor a port', `write ${fields}`)
   if (!isIPv4(endpoint.name)) return checkName(path, endpoint.name)
-  return invalid(path, endpoint.name, 'it is an address', 'write it as spec.endpoint.address, or in spec.endpoint.extraNames')
+
+  return invalid(
+    path,
+    endpoint.name,
+    'it is an address',
+    'write it as spec.endpoint.address, or in spec.endpoint.extraNames',
+  )
 }
 
 export const extraNames: Rule = ({ cluster: { endpoint } }) =>
   (endpoint.extraNames ?? []).flatMap((found, i) =>
-    isIPv4(found) ? [] : checkName([...endpointPath, 'extraNames', i], found, found.replace(/^\*\./, '')),
+    isIPv4(found)
+      ? []
+      : checkName([...endpointPath, 'extraNames', i], found, found.replace(/^\*\./, '')),
   )
 
 export const endpointHasAddress: Rule = ({ cluster, wire: { spec } }) => {
   if (spec.endpoint.address !== undefined) return []
+
   const missing = (why: string, what: string): Finding[] => [
     { ...wrong('endpoint-needs-address', endpointPath, { why, what }), atKey: true },
   ]
+
   const about = `The virtual IP, or the address of your own balancer. For one that has only a DNS name, set spec.endpoint.name. ${withoutAddress}.`
   if (spec.endpoint.name === undefined)
-    return [{ ...wrong('missing-field', [...endpointPath, 'address'], { field: 'spec.endpoint.address', about }), atKey: true }]
-  if (spec.controlPlane?.hosted) return missing('for the nodes of a hosted control plane', 'set spec.endpoint.address')
+    return [
+      {
+        ...wrong('missing-field', [...endpointPath, 'address'], {
+          field: 'spec.endpoint.address',
+          about,
+        }),
+        atKey: true,
+      },
+    ]
+
+  if (spec.controlPlane?.hosted)
+    return missing('for the nodes of a hosted control plane', 'set spec.endpoint.address')
   if (!hasVirtualIp(cluster)) return []
+
   return missing(
     `for the virtual IP of ${cluster.balancer}`,
     `set spec.endpoint.address to a free address, or spec.balancer to external if the name leads to your own load balancer. ${withoutAddress}`,

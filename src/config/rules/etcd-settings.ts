@@ -1,14 +1,20 @@
 import { pathText, wrong } from '../finding.js'
-import { timingOf } from '../timing.js'
+import { getTiming } from '../timing.js'
 import type { Rule } from './rule.js'
 
 const reserved: readonly (readonly [flags: RegExp, reason: string])[] = [
-  [/^(data-dir|wal-dir)$/, 'backups and recovery need the data in /var/lib/etcd; mount a disk there, and set spec.etcd.ownDisk'],
+  [
+    /^(data-dir|wal-dir)$/,
+    'backups and recovery need the data in /var/lib/etcd; mount a disk there, and set spec.etcd.ownDisk',
+  ],
   [
     /^(name|config-file|version|help|force-new-cluster|strict-reconfig-check|(experimental-)?max-learners|initial-(cluster|advertise).*|discovery.*|advertise-client-urls|listen-(client|peer).*)$/,
     'quorate manages the members and their addresses; remove the flag',
   ],
-  [/^(peer-)?(cert-|key-file|client-c|trusted-ca|auto-tls|crl-file|skip-client)/, 'quorate manages the certificates; remove the flag'],
+  [
+    /^(peer-)?(cert-|key-file|client-c|trusted-ca|auto-tls|crl-file|skip-client)/,
+    'quorate manages the certificates; remove the flag',
+  ],
   [/^enable-grpc-gateway$/, 'quorate reaches etcd through this gateway; remove the flag'],
   [/^unsafe-no-fsync$/, 'etcd would lose acknowledged writes; remove the flag'],
   [
@@ -21,12 +27,17 @@ const reserved: readonly (readonly [flags: RegExp, reason: string])[] = [
 const leastQuotaBytes = 64 * 1024 ** 2
 
 const obstacleOf = (flag: string, value: string): string | undefined => {
-  if (flag === 'quota-backend-bytes' && !(/^[1-9]\d{0,14}$/.test(value) && Number(value) >= leastQuotaBytes))
+  if (
+    flag === 'quota-backend-bytes' &&
+    !(/^[1-9]\d{0,14}$/.test(value) && Number(value) >= leastQuotaBytes)
+  )
     return `use a number of bytes without a unit, at least ${leastQuotaBytes}; 8 GiB are 8589934592`
+
   if (/^(heartbeat-interval|election-timeout)$/.test(flag) && !/^[1-9]\d*$/.test(value))
     return 'use a number of milliseconds without a unit'
   if (flag === 'listen-metrics-urls' && !/^http:\/\/(127\.0\.0\.1|0\.0\.0\.0):2381$/.test(value))
     return 'health checks use port 2381 on loopback; use http://0.0.0.0:2381 for all addresses'
+
   return reserved.find(([flags]) => flags.test(flag))?.[1]
 }
 
@@ -39,16 +50,26 @@ export const etcdFlags: Rule = ({ cluster }) => {
   const { external, extraArgs = {} } = cluster.etcd
   if (external)
     return (['version', 'extraArgs', 'ownDisk'] as const).flatMap((field) =>
-      cluster.etcd[field] ? [unusable(['spec', 'etcd', field], 'quorate does not configure your own etcd; remove the field')] : [],
+      cluster.etcd[field]
+        ? [
+            unusable(
+              ['spec', 'etcd', field],
+              'quorate does not configure your own etcd; remove the field',
+            ),
+          ]
+        : [],
     )
+
   const at = ['spec', 'etcd', 'extraArgs']
   const found = Object.entries(extraArgs).flatMap(([flag, value]) => {
     const reason = obstacleOf(flag, value)
     return reason ? [unusable([...at, flag], reason)] : []
   })
+
   // etcd's own limits (embed.Config.Validate).
-  const { heartbeatMs, electionMs } = timingOf(cluster).etcd
+  const { heartbeatMs, electionMs } = getTiming(cluster).etcd
   if (found.length > 0 || (electionMs >= 5 * heartbeatMs && electionMs <= 50_000)) return found
+
   const flag = extraArgs['election-timeout'] ? 'election-timeout' : 'heartbeat-interval'
   return [
     unusable(

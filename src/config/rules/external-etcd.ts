@@ -6,8 +6,10 @@ const urlFault = (text: string): string | undefined => {
   if (!url?.hostname) return 'not a URL'
   if (url.protocol === 'http:') return 'http is not encrypted'
   if (url.protocol !== 'https:') return 'not an https URL'
-  if (url.username || url.password) return 'user names and passwords are not supported, only client certificates'
+  if (url.username || url.password)
+    return 'user names and passwords are not supported, only client certificates'
   if (url.pathname !== '/' || url.search || url.hash) return 'remove everything after the port'
+
   return /:\d+\/?$/.test(text) ? undefined : 'the port is missing'
 }
 
@@ -16,20 +18,25 @@ const externalPath: FieldPath = ['spec', 'etcd', 'external']
 export const etcdEndpoints: Rule = ({ cluster }): Finding[] => {
   const endpoints = cluster.etcd.external?.endpoints
   if (!endpoints) return []
+
   const findings = endpoints.flatMap((found, i): Finding[] => {
     const path = [...externalPath, 'endpoints', i]
     const why = urlFault(found)
     if (why) return [wrong('invalid-etcd-endpoint', path, { field: pathText(path), found, why })]
     return endpoints.indexOf(found) < i ? [wrong('duplicate-etcd-endpoint', path, { found })] : []
   })
+
   const [only] = endpoints
   const single = endpoints.length === 1 && only && findings.length === 0
-  return single ? [doubtful('single-etcd-endpoint', [...externalPath, 'endpoints'], { found: only })] : findings
+  return single
+    ? [doubtful('single-etcd-endpoint', [...externalPath, 'endpoints'], { found: only })]
+    : findings
 }
 
 export const etcdPrefix: Rule = ({ cluster }) => {
   const found = cluster.etcd.external?.prefix
   if (found === undefined) return []
+
   const why = !found.startsWith('/')
     ? 'it must start with /'
     : found === '/' || found.endsWith('/')
@@ -37,5 +44,14 @@ export const etcdPrefix: Rule = ({ cluster }) => {
       : /^[\w./-]+$/.test(found)
         ? undefined
         : 'letters, digits, dots, hyphens and slashes only'
-  return why ? [wrong('invalid-etcd-prefix', [...externalPath, 'prefix'], { found, why, name: cluster.name })] : []
+
+  return why
+    ? [
+        wrong('invalid-etcd-prefix', [...externalPath, 'prefix'], {
+          found,
+          why,
+          name: cluster.name,
+        }),
+      ]
+    : []
 }

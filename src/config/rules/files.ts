@@ -1,6 +1,6 @@
 import { accessSync, constants, existsSync, readFileSync, statSync } from 'node:fs'
 import { sectionIn } from '../../base/ini.js'
-import { reasonOf } from '../../base/reason.js'
+import { describeError } from '../../base/reason.js'
 import type { FieldPath, Finding } from '../finding.js'
 import { doubtful, pathText, wrong } from '../finding.js'
 import { manifestObjects } from '../manifest.js'
@@ -14,13 +14,25 @@ export const fileFault = (path: string): string | undefined => {
     return undefined
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException
-    return code === 'ENOENT' ? 'the file does not exist' : code === 'EACCES' ? 'permission denied' : message
+    return code === 'ENOENT'
+      ? 'the file does not exist'
+      : code === 'EACCES'
+        ? 'permission denied'
+        : message
   }
 }
 
-const named = (field: FieldPath, path: string, { pem, report = wrong }: { pem?: RegExp; report?: typeof wrong } = {}): Finding[] => {
-  const reason = fileFault(path) ?? (pem && !pem.test(readFileSync(path, 'latin1')) ? 'it is not in PEM format' : undefined)
-  return reason ? [report('unreadable-referenced-file', field, { field: pathText(field), path, reason })] : []
+const named = (
+  field: FieldPath,
+  path: string,
+  { pem, report = wrong }: { pem?: RegExp; report?: typeof wrong } = {},
+): Finding[] => {
+  const reason =
+    fileFault(path) ??
+    (pem && !pem.test(readFileSync(path, 'latin1')) ? 'it is not in PEM format' : undefined)
+  return reason
+    ? [report('unreadable-referenced-file', field, { field: pathText(field), path, reason })]
+    : []
 }
 
 /** The files that settings name. */
@@ -33,6 +45,7 @@ export const settingFiles: Rule = ({ files }) =>
 export const etcdFiles: Rule = ({ cluster }) => {
   const { external } = cluster.etcd
   if (!external) return []
+
   const at = (field: string): FieldPath => ['spec', 'etcd', 'external', field]
   return [
     ...named(at('caFile'), external.caFile, { pem: /-----BEGIN CERTIFICATE-----/ }),
@@ -43,72 +56,120 @@ export const etcdFiles: Rule = ({ cluster }) => {
 
 /** Scheduled backups are made by control planes on machines, from the members beside them. */
 export const backupPossible: Rule = ({ cluster: { backup, hosted, etcd } }) => {
-  const place = hosted ? 'its control plane runs in another cluster' : etcd.external ? 'its etcd is your own' : undefined
-  return backup && place ? [{ ...wrong('backup-not-possible', ['spec', 'backup'], { reason: place }), atKey: true }] : []
+  const place = hosted
+    ? 'its control plane runs in another cluster'
+    : etcd.external
+      ? 'its etcd is your own'
+      : undefined
+
+  return backup && place
+    ? [{ ...wrong('backup-not-possible', ['spec', 'backup'], { reason: place }), atKey: true }]
+    : []
 }
 
 /**
- * Checks the credentials for backups in a bucket. Only warnings if the file cannot be used: the machines keep the credentials that they have,
- * so that operators without the file can change the cluster too.
+ * Checks the credentials for backups in a bucket. Only warnings if the file cannot be used: the
+ * machines keep the credentials that they have, so that operators without the file can change the
+ * cluster too.
  */
 export const backupCredentials: Rule = ({ cluster: { backup } }) => {
   if (!backup?.folder.startsWith('s3://')) return []
+
   const field: FieldPath = ['spec', 'backup', 'credentialsFile']
   const name = pathText(field)
   const { credentialsFile: path } = backup
-  if (path === undefined) return [wrong('missing-field', field, { field: name, about: 'the file with the credentials for s3://' })]
+  if (path === undefined)
+    return [
+      wrong('missing-field', field, {
+        field: name,
+        about: 'the file with the credentials for s3://',
+      }),
+    ]
+
   const reason = fileFault(path) ?? secretFault(path)
-  return reason ? [doubtful('unreadable-referenced-file', field, { field: name, path, reason })] : []
+  return reason
+    ? [doubtful('unreadable-referenced-file', field, { field: name, path, reason })]
+    : []
 }
 
 const secretFault = (path: string): string | undefined => {
   if (statSync(path).mode & 0o077) return 'other users can read it; run chmod 600'
-  const { aws_access_key_id: id, aws_secret_access_key: secret } = sectionIn(readFileSync(path, 'utf8'), 'default')
-  return id && secret ? undefined : 'the section [default] has no aws_access_key_id and aws_secret_access_key'
+
+  const { aws_access_key_id: id, aws_secret_access_key: secret } = sectionIn(
+    readFileSync(path, 'utf8'),
+    'default',
+  )
+
+  return id && secret
+    ? undefined
+    : 'the section [default] has no aws_access_key_id and aws_secret_access_key'
 }
 
-/** kubectl also takes a URL or a folder. The loader has made a path of a URL. */
+/** kubectl also takes a URL or a directory. The loader has made a path of a URL. */
 export const manifestFile = (field: FieldPath, path: string): Finding[] => {
   const instead = (found: string, about: string): Finding[] => [
-    wrong('wrong-type', field, { field: pathText(field), expected: 'the path of a YAML or JSON file with objects', found, about }),
+    wrong('wrong-type', field, {
+      field: pathText(field),
+      expected: 'the path of a YAML or JSON file with objects',
+      found,
+      about,
+    }),
   ]
+
   if (/\/(https?|oci):\//.test(path)) return instead('a URL', 'download it first')
-  if (existsSync(`${path}/.`)) return instead('a folder', 'name its files, or save the output of kubectl kustomize')
+  if (existsSync(`${path}/.`))
+    return instead('a directory', 'name its files, or save the output of kubectl kustomize')
   if (fileFault(path)) return named(field, path)
-  return readFileSync(path, 'utf8').trim() === '' ? instead('an empty file', 'fill this one, or remove the entry') : []
+
+  return readFileSync(path, 'utf8').trim() === ''
+    ? instead('an empty file', 'fill this one, or remove the entry')
+    : []
 }
 
 export const networkManifest: Rule = ({ cluster: { network } }) => {
   if (network.plugin.kind !== 'manifest') return []
+
   const { path, text } = network.plugin
   const field: FieldPath = ['spec', 'network', 'plugin', 'manifest']
   const unreadable = manifestFile(field, path)
   if (unreadable.length > 0) return unreadable
+
   try {
     manifestObjects(text)
     return []
   } catch (error) {
-    return [wrong('unreadable-referenced-file', field, { field: pathText(field), path, reason: reasonOf(error) })]
+    return [
+      wrong('unreadable-referenced-file', field, {
+        field: pathText(field),
+        path,
+        reason: describeError(error),
+      }),
+    ]
   }
 }
 
 /**
- * Checks SSH keys and known hosts, common and per machine. Only warnings: an agent may have the private key of a public key on this
- * computer, and the first login may create the file of known hosts.
+ * Checks SSH keys and known hosts, common and per machine. Only warnings: an agent may have the
+ * private key of a public key on this computer, and the first login may create the file of known
+ * hosts.
  */
 export const sshFiles: Rule = ({ cluster, wire }) =>
   (['identityFile', 'knownHostsFile'] as const).flatMap((name) => {
     // The absolute path of the common value, taken from a machine without its own value.
-    const common = cluster.machines.find((_, i) => wire.spec.machines[i]?.ssh?.[name] === undefined)?.ssh?.[name]
+    const common = cluster.machines.find((_, i) => wire.spec.machines[i]?.ssh?.[name] === undefined)
+      ?.ssh?.[name]
     const fields: [FieldPath, string | undefined][] = [
       [['spec', 'ssh', name], wire.spec.ssh?.[name] === undefined ? undefined : common],
-      ...cluster.machines.map((m, i): [FieldPath, string | undefined] => [
+      ...cluster.machines.map((machine, i): [FieldPath, string | undefined] => [
         machinePath(i, 'ssh', name),
-        wire.spec.machines[i]?.ssh?.[name] === undefined ? undefined : m.ssh?.[name],
+        wire.spec.machines[i]?.ssh?.[name] === undefined ? undefined : machine.ssh?.[name],
       ]),
     ]
+
     return fields.flatMap(([field, path]): Finding[] => {
       const reason = path === undefined ? undefined : fileFault(path)
-      return reason && path ? [doubtful('unreadable-referenced-file', field, { field: pathText(field), path, reason })] : []
+      return reason && path
+        ? [doubtful('unreadable-referenced-file', field, { field: pathText(field), path, reason })]
+        : []
     })
   })

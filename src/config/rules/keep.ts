@@ -6,11 +6,24 @@ import { machinePath, type Rule } from './rule.js'
 /** What an adopted cluster keeps must exist, and no other field may claim to change it. */
 export const keptParts: Rule = ({ cluster }) => {
   const { keep = {}, dns, machines, network } = cluster
-  const forwards = keep.corefile && hasCoredns(cluster) ? (['stubDomains', 'upstreams'] as const).filter((field) => dns[field]) : []
-  const isNode = (roles: readonly string[]): boolean => roles.includes('control-plane') || roles.includes('worker')
+  const forwards =
+    keep.corefile && hasCoredns(cluster)
+      ? (['stubDomains', 'upstreams'] as const).filter((field) => dns[field])
+      : []
+
+  const isNode = (roles: readonly string[]): boolean =>
+    roles.includes('control-plane') || roles.includes('worker')
+
   return [
-    ...forwards.map((field) => withoutEffect(['spec', 'dns', field], 'with spec.keep.corefile, you edit the ConfigMap coredns yourself')),
-    ...(keep.kubeProxy && !hasKubeProxy(cluster) ? [withoutEffect(['spec', 'keep', 'kubeProxy'], 'kube-proxy is not enabled')] : []),
+    ...forwards.map((field) =>
+      withoutEffect(
+        ['spec', 'dns', field],
+        'with spec.keep.corefile, you edit the ConfigMap coredns yourself',
+      ),
+    ),
+    ...(keep.kubeProxy && !hasKubeProxy(cluster)
+      ? [withoutEffect(['spec', 'keep', 'kubeProxy'], 'kube-proxy is not enabled')]
+      : []),
     ...(keep.overlappingSubnets && !keep.kubeProxy && needsKeptProxy(cluster)
       ? [
           badValue(
@@ -21,10 +34,18 @@ export const keptParts: Rule = ({ cluster }) => {
         ]
       : []),
     ...machines.flatMap(({ keep, roles }, i) =>
-      keep && !isNode(roles) ? [withoutEffect(machinePath(i, 'keep'), 'the machine is no node')] : [],
+      keep && !isNode(roles)
+        ? [withoutEffect(machinePath(i, 'keep'), 'the machine is no node')]
+        : [],
     ),
     ...(network.plugin.kind === 'routed' && machines.some((machine) => machine.keep)
-      ? [badValue(['spec', 'network', 'plugin'], 'routed', 'none or a manifest, because a machine with keep has its own network plugin')]
+      ? [
+          badValue(
+            ['spec', 'network', 'plugin'],
+            'routed',
+            'none or a manifest, because a machine with keep has its own network plugin',
+          ),
+        ]
       : []),
   ]
 }

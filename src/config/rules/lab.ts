@@ -2,20 +2,34 @@ import { formatAddress, parseCidr, parsePool, within } from '../../base/ipv4.js'
 import { type FieldPath, type Finding, wrong } from '../finding.js'
 import { machinePath, type Rule } from './rule.js'
 
-/** Without SSH access, machines run on this computer, which takes the last usable address of their subnet (lab/subnet.ts). */
+/**
+ * Without SSH access, machines run on this computer, which takes the last usable address of their
+ * subnet (lab/subnet.ts).
+ */
 export const labGateway: Rule = ({ cluster }) => {
   const subnet = parseCidr(cluster.network.machineSubnet)
-  if (!subnet || cluster.network.zoneSubnets || cluster.machines.some((m) => m.ssh)) return []
+  if (!subnet || cluster.network.zoneSubnets || cluster.machines.some((machine) => machine.ssh))
+    return []
+
   const gateway = subnet.last - 1
   const address = formatAddress(gateway)
   const conflict = (path: FieldPath, what: string): Finding =>
     wrong('lab-gateway-taken', path, { what, address, subnet: cluster.network.machineSubnet })
+
   return [
-    ...(cluster.endpoint.address === address ? [conflict(['spec', 'endpoint', 'address'], 'the endpoint is')] : []),
-    ...cluster.machines.flatMap((m, i) => (m.address === address ? [conflict(machinePath(i, 'address'), `${m.name} has`)] : [])),
+    ...(cluster.endpoint.address === address
+      ? [conflict(['spec', 'endpoint', 'address'], 'the endpoint is')]
+      : []),
+    ...cluster.machines.flatMap((machine, i) =>
+      machine.address === address
+        ? [conflict(machinePath(i, 'address'), `${machine.name} has`)]
+        : [],
+    ),
     ...(cluster.loadBalancer?.addressPool ?? []).flatMap((text, i) => {
       const range = parsePool(text)
-      return range && within(gateway, range) ? [conflict(['spec', 'loadBalancer', 'addressPool', i], `the pool ${text} contains`)] : []
+      return range && within(gateway, range)
+        ? [conflict(['spec', 'loadBalancer', 'addressPool', i], `the pool ${text} contains`)]
+        : []
     }),
   ]
 }

@@ -4,22 +4,36 @@ import type { Rule } from './rule.js'
 
 /** What validateURL of k8s.io/apiserver accepts. */
 export const issuerPattern = /^https:\/\/[^/@?#]+(\/[^?#]*)?\??#?$/i
-export const issuerRule = 'the API server will not start: write the issuer as an https:// URL without login, query and fragment'
+
+export const issuerRule =
+  'the API server will not start: write the issuer as an https:// URL without login, query and fragment'
 
 /** Flags that do not fit together are only a warning, because a patch can add or remove one. */
 export const oidcFlags: Rule = ({ cluster }) => {
   const flags = cluster.extraArgs?.apiServer ?? {}
+
   const unusable = (report: typeof wrong, flag: string, reason: string): Finding[] => {
     const path = ['spec', 'controlPlane', 'extraArgs', 'apiServer', flag]
     return [report('unusable-control-plane-setting', path, { field: pathText(path), reason })]
   }
+
   const first = Object.keys(flags).find((flag) => flag.startsWith('oidc-'))
   if (!first) return []
 
   const issuer = flags['oidc-issuer-url']
   if (issuer && !issuerPattern.test(issuer)) return unusable(wrong, 'oidc-issuer-url', issuerRule)
   if (ownApiFlags(cluster).includes('authentication-config'))
-    return unusable(doubtful, first, 'the API server will not start with both oidc flags and authentication-config: keep one of the two')
+    return unusable(
+      doubtful,
+      first,
+      'the API server will not start with both oidc flags and authentication-config: keep one of the two',
+    )
+
   if (issuer && flags['oidc-client-id']) return []
-  return unusable(doubtful, first, 'the API server will not start: set both oidc-issuer-url and oidc-client-id')
+
+  return unusable(
+    doubtful,
+    first,
+    'the API server will not start: set both oidc-issuer-url and oidc-client-id',
+  )
 }

@@ -8,12 +8,19 @@ const unlessOwnAddresses = 'unless your network plugin assigns addresses by itse
 /** The prefix length of a node's part of the pod subnet. Undefined if nodes get none. */
 const nodePrefixOf = ({ network, extraArgs }: Cluster): number | undefined => {
   if (network.plugin.kind === 'routed') return 24
+
   const flags = extraArgs?.controllerManager ?? {}
   if (/^(false|f|0)$/i.test(flags['allocate-node-cidrs'] ?? '')) return undefined
-  return Number(flags['node-cidr-mask-size-ipv4'] ?? flags['node-cidr-mask-size'] ?? 24) || undefined
+
+  return (
+    Number(flags['node-cidr-mask-size-ipv4'] ?? flags['node-cidr-mask-size'] ?? 24) || undefined
+  )
 }
 
-/** With the user's plugin, the controller manager divides the subnet. Only a warning, because Calico, for example, ignores its parts. */
+/**
+ * With the user's plugin, the controller manager divides the subnet. Only a warning, because
+ * Calico, for example, ignores its parts.
+ */
 export const partForEachNode: Rule = ({ cluster }) => {
   const { podSubnet: subnet, plugin } = cluster.network
   const [pods, size, all] = [parseCidr(subnet), nodePrefixOf(cluster), nodes(cluster)]
@@ -21,16 +28,31 @@ export const partForEachNode: Rule = ({ cluster }) => {
 
   const without = all[Math.floor(2 ** (size - pods.length))]
   if (!without) return []
-  const why = size < pods.length ? 'the controller manager will not start' : `pods will not start on such a node, ${unlessOwnAddresses}`
+
+  const why =
+    size < pods.length
+      ? 'the controller manager will not start'
+      : `pods will not start on such a node, ${unlessOwnAddresses}`
   const length = size - Math.ceil(Math.log2(all.length))
   const instead = 'raise node-cidr-mask-size-ipv4 in spec.controlPlane.extraArgs.controllerManager'
-  return [doubtful('pod-subnet-too-small', ['spec', 'network', 'podSubnet'], { subnet, size, name: without.name, why, length, instead })]
+
+  return [
+    doubtful('pod-subnet-too-small', ['spec', 'network', 'podSubnet'], {
+      subnet,
+      size,
+      name: without.name,
+      why,
+      length,
+      instead,
+    }),
+  ]
 }
 
 /** The scheduler fills a node up to maxPods, whether or not addresses are left. */
 export const addressForEachPod: Rule = ({ cluster }) => {
   const size = nodePrefixOf(cluster)
   if (!size) return []
+
   // host-local keeps the addresses of the network, the gateway and the broadcast.
   const most = 2 ** (32 - size) - 3
   const exception = cluster.network.plugin.kind === 'routed' ? '' : `, ${unlessOwnAddresses}`
@@ -45,9 +67,12 @@ export const addressForEachPod: Rule = ({ cluster }) => {
       [[...own, 'config', 'maxPods'], machine.kubelet?.config?.maxPods],
       [['spec', 'kubelet', 'config', 'maxPods'], cluster.kubelet?.config?.maxPods],
     ]
+
     const [path = [], value] = byPrecedence.find(([, given]) => given !== undefined) ?? []
     const [field, found] = [pathText(path), Number(value)]
-    if (found > most) findings.set(field, doubtful('invalid-node-setting', path, { field, found, expected }))
+    if (found > most)
+      findings.set(field, doubtful('invalid-node-setting', path, { field, found, expected }))
   }
+
   return [...findings.values()]
 }

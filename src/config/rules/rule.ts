@@ -3,17 +3,28 @@ import type { FieldPath, Finding } from '../finding.js'
 import type { LocalFile } from '../local-files.js'
 import type { Wire } from '../v1alpha1.js'
 
-/** Input of a rule: the cluster with all defaults, the file as written but with absolute paths, and the files that it names. */
+/**
+ * Input of a rule: the cluster with all defaults, the file as written but with absolute paths, and
+ * the files that it names.
+ */
 export interface Subject {
   cluster: Cluster
   wire: Wire
   files: readonly LocalFile[]
 }
 
-/** One rule across fields. Ignores values that another rule reports as invalid, so that one mistake is reported once. */
+/**
+ * One rule across fields. Ignores values that another rule reports as invalid, so that one mistake
+ * is reported once.
+ */
 export type Rule = (subject: Subject) => Finding[]
 
-export const machinePath = (index: number, ...rest: readonly (string | number)[]): FieldPath => ['spec', 'machines', index, ...rest]
+export const machinePath = (index: number, ...rest: readonly (string | number)[]): FieldPath => [
+  'spec',
+  'machines',
+  index,
+  ...rest,
+]
 
 /** `cp-1, cp-2 and cp-3`. */
 export const listed = (names: readonly string[], last: 'and' | 'or' = 'and'): string =>

@@ -14,8 +14,10 @@ const replacedBy: Record<string, string> = {
 export const hardenedProfile: Rule = ({ cluster }) => {
   if (!isHardened(cluster)) return []
   if (cluster.hosted) return [wrong('profile-needs-machines', path)]
+
   return ownApiFlags(cluster).flatMap((flag) => {
-    const what = flag === ownAuthentication(cluster) ? 'the limit for anonymous requests' : replacedBy[flag]
+    const what =
+      flag === ownAuthentication(cluster) ? 'the limit for anonymous requests' : replacedBy[flag]
     return what ? [doubtful('profile-partly-replaced', path, { flag, what })] : []
   })
 }

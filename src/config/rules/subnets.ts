@@ -17,8 +17,18 @@ export const subnetTexts: Rule = ({ cluster, wire }) =>
     const block = parseCidr(found)
     if (wire.spec.network?.[field] === undefined) return []
     if (!block) return [wrong('invalid-subnet', path, { field: pathText(path), found })]
+
     const meant = formatAddress(block.first)
-    return isAligned(found) ? [] : [wrong('subnet-has-host-bits', path, { field: pathText(path), found, meant, length: block.length })]
+    return isAligned(found)
+      ? []
+      : [
+          wrong('subnet-has-host-bits', path, {
+            field: pathText(path),
+            found,
+            meant,
+            length: block.length,
+          }),
+        ]
   })
 
 /** Reported at the one of the two subnets that is in the file. */
@@ -28,12 +38,18 @@ export const disjointSubnets: Rule = ({ cluster, wire }) => {
     ['serviceSubnet', 'machineSubnet'],
     ['serviceSubnet', 'podSubnet'],
   ]
+
   return pairs.flatMap(([a, b]) => {
-    if (b === 'machineSubnet' && (cluster.network.zoneSubnets || cluster.keep?.overlappingSubnets)) return []
+    if (b === 'machineSubnet' && (cluster.network.zoneSubnets || cluster.keep?.overlappingSubnets))
+      return []
+
     const [one, two] = [parseCidr(cluster.network[a]), parseCidr(cluster.network[b])]
     if (!one || !two || !overlaps(one, two)) return []
-    const written = wire.spec.network?.[a] === undefined && wire.spec.network?.[b] !== undefined ? b : a
+
+    const written =
+      wire.spec.network?.[a] === undefined && wire.spec.network?.[b] !== undefined ? b : a
     const other = written === a ? b : a
+
     return [
       wrong('subnets-overlap', pathOf(written), {
         field: pathText(pathOf(written)),
@@ -45,18 +61,29 @@ export const disjointSubnets: Rule = ({ cluster, wire }) => {
   })
 }
 
-/** With static routes, every node needs its own /24 (pod-cidr.ts). Reports only the first node without one. */
+/**
+ * With static routes, every node needs its own /24 (pod-cidr.ts). Reports only the first node
+ * without one.
+ */
 export const podBlocks: Rule = ({ cluster }) => {
   const pods = parseCidr(cluster.network.podSubnet)
   const machines = parseCidr(cluster.network.machineSubnet)
-  if (cluster.network.plugin.kind !== 'routed' || !pods || !machines || !isAligned(cluster.network.podSubnet)) return []
-  const first = nodes(cluster).find((m) => {
-    const address = parseAddress(m.address)
+  if (
+    cluster.network.plugin.kind !== 'routed' ||
+    !pods ||
+    !machines ||
+    !isAligned(cluster.network.podSubnet)
+  )
+    return []
+
+  const first = nodes(cluster).find((node) => {
+    const address = parseAddress(node.address)
     if (address === undefined || !within(address, machines)) return false
-    const block = parseCidr(podCidrOf(cluster, m))
+    const block = parseCidr(podCidrOf(cluster, node))
     return !block || block.first < pods.first || block.last > pods.last
   })
   if (!first) return []
+
   const data = {
     subnet: cluster.network.podSubnet,
     name: first.name,
@@ -67,10 +94,14 @@ export const podBlocks: Rule = ({ cluster }) => {
     instead: 'set a smaller spec.network.machineSubnet',
     length: Math.max(0, machines.length - 8),
   }
+
   return [wrong('pod-subnet-too-small', pathOf('podSubnet'), data)]
 }
 
-/** Limits of the API server: at most 20 host bits. The tenth address must exist, because it is the cluster DNS. */
+/**
+ * Limits of the API server: at most 20 host bits. The tenth address must exist, because it is the
+ * cluster DNS.
+ */
 export const serviceSubnetSize: Rule = ({ cluster }) => {
   const length = parseCidr(cluster.network.serviceSubnet)?.length
   if (length === undefined || (length >= 12 && length <= 28)) return []

@@ -39,7 +39,11 @@ const History = ({ activity: { faults, log } }: { activity: Activity }): VNode =
         <Sign mark={markOfFault(verdict)} label={wordOfFault[verdict]} />
         <div>
           <p>{title}</p>
-          <p class="small">{[outageMs > 0 ? `outage of ${milliseconds(outageMs)}` : 'no outage', ...reasons].join('; ')}</p>
+          <p class="small">
+            {[outageMs > 0 ? `outage of ${milliseconds(outageMs)}` : 'no outage', ...reasons].join(
+              '; ',
+            )}
+          </p>
         </div>
       </li>
     ))}
@@ -56,13 +60,18 @@ const History = ({ activity: { faults, log } }: { activity: Activity }): VNode =
 
 const Now = ({ activity: { fault, running } }: { activity: Activity }): VNode | null => {
   if (fault === undefined && running.length === 0) return null
+
   return (
     <div class="now">
       {fault && (
         <p>
           <b>{fault.title}</b>
           <span class="small">
-            {[listed(fault.victims), fault.phase, fault.predictedMs && `predicted ${milliseconds(fault.predictedMs)}`]
+            {[
+              listed(fault.victims),
+              fault.phase,
+              fault.predictedMs && `predicted ${milliseconds(fault.predictedMs)}`,
+            ]
               .filter(Boolean)
               .join(' · ')}
           </span>
@@ -82,20 +91,29 @@ const Now = ({ activity: { fault, running } }: { activity: Activity }): VNode | 
 /** The running change or drill, or the last one. */
 export const Run = ({ activity, clock }: { activity: Activity; clock: Clock }): VNode => {
   const { verb, state, done, total, clients, requests, faults, log } = activity
-  const failed = faults.filter((one) => one.verdict === 'fail').length
+  const failed = faults.filter((fault) => fault.verdict === 'fail').length
   const running = state === 'running'
+
   const badge = running ? (
     clock.lost ? (
       <Badge mark="open">stale</Badge>
     ) : (
-      <span class="badge live">running for {roughly(clock.nowMs - Date.parse(activity.startedAt))}</span>
+      <span class="badge live">
+        running for {roughly(clock.nowMs - Date.parse(activity.startedAt))}
+      </span>
     )
   ) : (
     <Badge mark={state === 'done' && failed > 0 ? 'warn' : marks[state]}>
       {state} {when(Date.parse(activity.lastAt), clock)}
     </Badge>
   )
-  const samples = requests.map((one) => ({ atMs: Date.parse(one.at), ms: one.slowMs, failed: one.failed > 0 }))
+
+  const samples = requests.map((request) => ({
+    atMs: Date.parse(request.at),
+    ms: request.slowMs,
+    failed: request.failed > 0,
+  }))
+
   const measured = (
     <>
       {clients.length > 0 && <Clients clients={clients} />}
@@ -107,9 +125,16 @@ export const Run = ({ activity, clock }: { activity: Activity; clock: Clock }): 
       )}
     </>
   )
+
   return (
     <Card title={`quorate ${verb}`} aside={badge}>
-      {running && <progress value={done} max={Math.max(1, total)} aria-label={`Progress of quorate ${verb}`} />}
+      {running && (
+        <progress
+          value={done}
+          max={Math.max(1, total)}
+          aria-label={`Progress of quorate ${verb}`}
+        />
+      )}
       {total > 0 && (
         <p class="small">
           {done} of {plural(total, verb === 'drill' ? 'fault' : 'step')}

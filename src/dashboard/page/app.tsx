@@ -11,13 +11,21 @@ import { Drift, DueSoon, Latency, Leaders, Reports } from './side.js'
 import { timeOfDay } from './time.js'
 
 const Page = ({ view, samples, ...clock }: Received): VNode => {
-  if (view === undefined) return <p class="waiting">{clock.lost ? 'quorate dashboard does not respond.' : 'Connecting to quorate…'}</p>
+  if (view === undefined)
+    return (
+      <p class="waiting">
+        {clock.lost ? 'quorate dashboard does not respond.' : 'Connecting to quorate…'}
+      </p>
+    )
+
   const { snapshot, activity, reports } = view
   const { name, version, balancer, observed, hostedBy } = snapshot.cluster
-  const answer = answerOf(snapshot, clock)
+  const response = answerOf(snapshot, clock)
+
   // A tab in the background shows the answer too.
-  const title = `${answer.word}: ${name} · quorate`
+  const title = `${response.word}: ${name} · quorate`
   if (document.title !== title) document.title = title
+
   const facts = [
     `Kubernetes ${version}`,
     plural(snapshot.machines.length, 'machine'),
@@ -25,6 +33,7 @@ const Page = ({ view, samples, ...clock }: Received): VNode => {
     observed && 'observed',
     hostedBy && `hosted by ${hostedBy}`,
   ]
+
   const run = activity && <Run activity={activity} clock={clock} />
   const running = activity?.state === 'running'
   return (
@@ -34,7 +43,11 @@ const Page = ({ view, samples, ...clock }: Received): VNode => {
           <b>{name}</b> {facts.filter(Boolean).join(' · ')}
         </p>
         <p role="status">
-          {clock.lost ? <Badge mark="bad">Disconnected since {timeOfDay(clock.nowMs)}</Badge> : <span class="badge live">Connected</span>}
+          {clock.lost ? (
+            <Badge mark="bad">Disconnected since {timeOfDay(clock.nowMs)}</Badge>
+          ) : (
+            <span class="badge live">Connected</span>
+          )}
         </p>
       </header>
       <main>
@@ -43,7 +56,7 @@ const Page = ({ view, samples, ...clock }: Received): VNode => {
             {text}
           </p>
         ))}
-        <Hero view={view} answer={answer} clock={clock} />
+        <Hero view={view} answer={response} clock={clock} />
         <div class={running ? 'columns busy' : 'columns'}>
           <div class="wide">
             <Machines snapshot={snapshot} clock={clock} />

@@ -6,10 +6,16 @@ import { useWidth } from './parts.js'
 import { timeOfDay } from './time.js'
 
 const height = 116
-const colour = (name: string) => (): string => getComputedStyle(document.body).getPropertyValue(`--${name}`)
+
+const colour = (name: string) => (): string =>
+  getComputedStyle(document.body).getPropertyValue(`--${name}`)
+
 const axis = { stroke: colour('soft'), font: '11px system-ui, sans-serif', ticks: { show: false } }
 
-const timeRange = (first: number, last: number): [number, number] => [Math.min(first, last - 30_000), last]
+const timeRange = (first: number, last: number): [number, number] => [
+  Math.min(first, last - 30_000),
+  last,
+]
 
 const options = (width: number): uPlot.Options => ({
   width,
@@ -29,7 +35,8 @@ const options = (width: number): uPlot.Options => ({
       size: 22,
       space: 90,
       grid: { show: false },
-      values: (plot, times) => times.map((ms) => (plot.valToPos(ms, 'x') > plot.width - 86 ? '' : timeOfDay(ms))),
+      values: (plot, times) =>
+        times.map((ms) => (plot.valToPos(ms, 'x') > plot.width - 86 ? '' : timeOfDay(ms))),
     },
     {
       ...axis,
@@ -41,7 +48,12 @@ const options = (width: number): uPlot.Options => ({
   ],
   series: [
     {},
-    { stroke: colour('accent-fill'), fill: colour('accent-wash'), width: 2, points: { size: 4, space: 24, fill: colour('accent-fill') } },
+    {
+      stroke: colour('accent-fill'),
+      fill: colour('accent-wash'),
+      width: 2,
+      points: { size: 4, space: 24, fill: colour('accent-fill') },
+    },
     {
       scale: 'failed',
       fill: colour('bad-fill'),
@@ -58,8 +70,10 @@ export const Chart = ({ samples, label }: { samples: readonly Sample[]; label: s
   const plot = useRef<uPlot | undefined>(undefined)
   useEffect(() => {
     if (!element.current || width === 0) return
+
     const made = new uPlot(options(width), [[], [], []], element.current)
     plot.current = made
+
     const scheme = matchMedia('(prefers-color-scheme: dark)')
     const redraw = (): void => made.redraw()
     scheme.addEventListener('change', redraw)
@@ -68,8 +82,14 @@ export const Chart = ({ samples, label }: { samples: readonly Sample[]; label: s
       made.destroy()
     }
   }, [width])
+
   useEffect(() => {
-    plot.current?.setData([samples.map((one) => one.atMs), samples.map((one) => one.ms), samples.map((one) => (one.failed ? 1 : null))])
+    plot.current?.setData([
+      samples.map((sample) => sample.atMs),
+      samples.map((sample) => sample.ms),
+      samples.map((sample) => (sample.failed ? 1 : null)),
+    ])
   }, [width, samples.at(-1)?.atMs])
+
   return <div class="chart" ref={element} role="img" aria-label={label} />
 }

@@ -20,7 +20,9 @@ const Check = ({ check }: { check: WatchedCheck }): VNode => {
       <div>
         <p class="line">
           <span>
-            {check.code && <b class={mark}>{check.verdict === 'False' ? 'Not true: ' : 'Unknown: '}</b>}
+            {check.code && (
+              <b class={mark}>{check.verdict === 'False' ? 'Not true: ' : 'Unknown: '}</b>
+            )}
             {check.claim}
           </span>
           <code class="small">{[check.id, check.code].filter(Boolean).join(' · ')}</code>
@@ -50,11 +52,15 @@ const Areas = ({ checks, stale }: { checks: readonly WatchedCheck[]; stale: bool
   return (
     <p class="areas">
       {[...new Set(checks.map(areaOf))].map((area) => {
-        const verdicts = checks.filter((one) => areaOf(one) === area).map((one) => one.verdict)
-        const worst = (['False', 'Unknown'] as const).find((one) => verdicts.includes(one)) ?? 'True'
+        const verdicts = checks
+          .filter((check) => areaOf(check) === area)
+          .map((check) => check.verdict)
+        const worst =
+          (['False', 'Unknown'] as const).find((one) => verdicts.includes(one)) ?? 'True'
+
         return (
           <Badge key={area} mark={stale ? 'plain' : looks[worst].mark}>
-            {area} {verdicts.filter((one) => one === 'True').length}/{verdicts.length}
+            {area} {verdicts.filter((verdict) => verdict === 'True').length}/{verdicts.length}
           </Badge>
         )
       })}
@@ -65,20 +71,35 @@ const Areas = ({ checks, stale }: { checks: readonly WatchedCheck[]; stale: bool
 export const Checks = ({ snapshot, clock }: { snapshot: Snapshot; clock: Clock }): VNode => {
   const { checks } = snapshot
   const open = openChecks(snapshot)
+
   // One failure makes many other checks unknown.
   const shown = open.filter((one) => one.verdict === 'False').length || 3
-  const passed = checks?.items.filter((one) => one.verdict === 'True') ?? []
-  const others = checks?.items.filter((one) => one.verdict === 'NotApplicable') ?? []
+  const passed = checks?.items.filter((item) => item.verdict === 'True') ?? []
+  const others = checks?.items.filter((item) => item.verdict === 'NotApplicable') ?? []
+
   return (
     <Card title="Checks" aside={<Age part={checks} clock={clock} />}>
       {checks === undefined && <p class="small">The checks have no result yet.</p>}
-      <Areas checks={checks?.items.filter((one) => one.verdict !== 'NotApplicable') ?? []} stale={isStale(checks, clock)} />
+      <Areas
+        checks={checks?.items.filter((item) => item.verdict !== 'NotApplicable') ?? []}
+        stale={isStale(checks, clock)}
+      />
       <List checks={open.slice(0, shown)} />
       {open.length > shown && (
-        <Folded summary={`${plural(open.length - shown, 'check')} without a result`}>{() => <List checks={open.slice(shown)} />}</Folded>
+        <Folded summary={`${plural(open.length - shown, 'check')} without a result`}>
+          {() => <List checks={open.slice(shown)} />}
+        </Folded>
       )}
-      {passed.length > 0 && <Folded summary={`${plural(passed.length, 'check')} passed`}>{() => <List checks={passed} />}</Folded>}
-      {others.length > 0 && <Folded summary={`${others.length} not applicable`}>{() => <List checks={others} />}</Folded>}
+      {passed.length > 0 && (
+        <Folded summary={`${plural(passed.length, 'check')} passed`}>
+          {() => <List checks={passed} />}
+        </Folded>
+      )}
+      {others.length > 0 && (
+        <Folded summary={`${others.length} not applicable`}>
+          {() => <List checks={others} />}
+        </Folded>
+      )}
     </Card>
   )
 }

@@ -20,29 +20,53 @@ export interface Received {
 
 const keptMs = 300_000
 
-const withSample = (samples: readonly Sample[], { snapshot: { endpoint } }: View): readonly Sample[] => {
+const withSample = (
+  samples: readonly Sample[],
+  { snapshot: { endpoint } }: View,
+): readonly Sample[] => {
   if (endpoint === undefined || endpoint.atMs <= (samples.at(-1)?.atMs ?? 0)) return samples
+
   const { atMs, ready, latencyMs = null } = endpoint
-  return [...samples.filter((one) => one.atMs > atMs - keptMs), { atMs, ms: ready ? latencyMs : null, failed: !ready }]
+  return [
+    ...samples.filter((sample) => sample.atMs > atMs - keptMs),
+    { atMs, ms: ready ? latencyMs : null, failed: !ready },
+  ]
 }
 
-/** Calls `show` after each message of the server, and when the server is lost. The browser reconnects by itself. */
+/**
+ * Calls `show` after each message of the server, and when the server is lost. The browser
+ * reconnects by itself.
+ */
 export const connect = (show: (received: Received) => void): void => {
   let received: Received = { nowMs: 0, lost: false, samples: [] }
   let silence: ReturnType<typeof setTimeout> | undefined
+
   const update = (change: Partial<Received>): void => {
     received = { ...received, ...change }
     clearTimeout(silence)
+
     // A server that is frozen, or a tunnel that is cut, leaves the connection open.
     if (!received.lost) silence = setTimeout(() => update({ lost: true }), 3 * heartbeatMs)
     show(received)
   }
+
   const events = new EventSource('events')
   events.addEventListener('message', ({ data }: MessageEvent<string>) => {
-    const view = JSON.parse(data, (_, value: unknown) => (typeof value === 'string' ? printable(value) : value)) as View
-    update({ view, nowMs: Date.parse(view.at), lost: false, samples: withSample(received.samples, view) })
+    const view = JSON.parse(data, (_, value: unknown) =>
+      typeof value === 'string' ? printable(value) : value,
+    ) as View
+
+    update({
+      view,
+      nowMs: Date.parse(view.at),
+      lost: false,
+      samples: withSample(received.samples, view),
+    })
   })
-  events.addEventListener('heartbeat', ({ data }: MessageEvent<string>) => update({ nowMs: Date.parse(data), lost: false }))
+
+  events.addEventListener('heartbeat', ({ data }: MessageEvent<string>) =>
+    update({ nowMs: Date.parse(data), lost: false }),
+  )
   events.addEventListener('error', () => update({ lost: true }))
   update({})
 }

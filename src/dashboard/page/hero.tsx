@@ -1,7 +1,7 @@
 import type { VNode } from 'preact'
 import type { WatchedLayer } from '../../model/snapshot.js'
 import type { View } from '../../model/view.js'
-import { type Answer, layerWords } from './answer.js'
+import { layerWords, type Response } from './answer.js'
 import { Badge, Remedy, Sign } from './parts.js'
 import { type Clock, isStale } from './time.js'
 
@@ -9,6 +9,7 @@ const Layer = ({ layer, clock }: { layer: WatchedLayer; clock: Clock }): VNode =
   const { total, serving, needed, survives } = layer
   const stale = isStale(layer, clock)
   const mark = stale ? 'plain' : survives > 0 ? 'good' : survives === 0 ? 'warn' : 'bad'
+
   return (
     <li class={`layer ${mark}`} data-layer={layer.layer}>
       <h2>{layerWords[layer.layer].title}</h2>
@@ -30,9 +31,20 @@ const Layer = ({ layer, clock }: { layer: WatchedLayer; clock: Clock }): VNode =
 
 const order = Object.keys(layerWords)
 
-export const Hero = ({ view, answer, clock }: { view: View; answer: Answer; clock: Clock }): VNode => {
+export const Hero = ({
+  view,
+  answer,
+  clock,
+}: {
+  view: View
+  answer: Response
+  clock: Clock
+}): VNode => {
   const busy = !clock.lost && view.activity?.state === 'running' ? view.activity.verb : undefined
-  const layers = view.snapshot.layers.toSorted((a, b) => order.indexOf(a.layer) - order.indexOf(b.layer))
+  const layers = view.snapshot.layers.toSorted(
+    (a, b) => order.indexOf(a.layer) - order.indexOf(b.layer),
+  )
+
   return (
     <section class={`card hero ${answer.mark}`}>
       <div>
@@ -40,7 +52,11 @@ export const Hero = ({ view, answer, clock }: { view: View; answer: Answer; cloc
         <h1 aria-live="polite">{answer.headline}</h1>
         <p class="reason">{answer.reason}</p>
         {answer.remedy !== undefined &&
-          (busy ? <p class="reason">Wait until quorate {busy} has ended before you repair.</p> : <Remedy text={answer.remedy} />)}
+          (busy ? (
+            <p class="reason">Wait until quorate {busy} has ended before you repair.</p>
+          ) : (
+            <Remedy text={answer.remedy} />
+          ))}
       </div>
       <ul class="layers" aria-label="Failures that each layer survives">
         {layers.map((layer) => (

@@ -29,8 +29,17 @@ const Table = ({ snapshot, clock }: Props): VNode => (
             <td>{machine.address}</td>
             <td>{machine.zone}</td>
             <td>{machine.roles.join(', ')}</td>
-            <td>{[versionOf(machine), machine.etcd?.version && `etcd ${machine.etcd.version}`].filter(Boolean).join(', ')}</td>
-            <td>{[...tileOf(machine, snapshot, clock).chips.map((one) => one.text), ...reasonsOf(machine)].join(', ')}</td>
+            <td>
+              {[versionOf(machine), machine.etcd?.version && `etcd ${machine.etcd.version}`]
+                .filter(Boolean)
+                .join(', ')}
+            </td>
+            <td>
+              {[
+                ...tileOf(machine, snapshot, clock).chips.map((chip) => chip.text),
+                ...reasonsOf(machine),
+              ].join(', ')}
+            </td>
           </tr>
         ))}
       </tbody>
@@ -40,7 +49,8 @@ const Table = ({ snapshot, clock }: Props): VNode => (
 
 export const Machines = ({ snapshot, clock }: Props): VNode => {
   const [element, width] = useWidth()
-  // The drawing is Markup, so all text in it is escaped. The browser gets it again only if it differs.
+  // The drawing is Markup, so all text in it is escaped. The browser gets it again only if it
+  // differs.
   const drawn = width === 0 ? '' : drawMap({ ...drawingOf(snapshot, clock), width }).text
   return (
     <section class="card" aria-label="Topology">

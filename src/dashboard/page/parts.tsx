@@ -26,6 +26,7 @@ export const Badge = ({ mark, children }: { mark: Mark; children: ComponentChild
 
 export const Age = ({ part, clock }: { part: Seen | undefined; clock: Clock }): VNode | null => {
   if (part === undefined) return null
+
   return isStale(part, clock) ? (
     <Badge mark="open">stale: seen {when(part.atMs, clock)}</Badge>
   ) : (
@@ -33,7 +34,15 @@ export const Age = ({ part, clock }: { part: Seen | undefined; clock: Clock }): 
   )
 }
 
-export const Card = ({ title, aside, children }: { title: string; aside?: ComponentChildren; children: ComponentChildren }): VNode => (
+export const Card = ({
+  title,
+  aside,
+  children,
+}: {
+  title: string
+  aside?: ComponentChildren
+  children: ComponentChildren
+}): VNode => (
   <section class="card" aria-label={title}>
     <header>
       <h2>{title}</h2>
@@ -46,6 +55,7 @@ export const Card = ({ title, aside, children }: { title: string; aside?: Compon
 export const Command = ({ text }: { text: string }): VNode => {
   const [label, setLabel] = useState('Copy')
   const code = useRef<HTMLElement>(null)
+
   const copy = async (): Promise<void> => {
     try {
       await navigator.clipboard.writeText(text)
@@ -54,8 +64,10 @@ export const Command = ({ text }: { text: string }): VNode => {
       if (code.current) getSelection()?.selectAllChildren(code.current)
       setLabel('Press Ctrl+C')
     }
+
     setTimeout(() => setLabel('Copy'), 2000)
   }
+
   return (
     <div class="command">
       <code ref={code}>{text}</code>
@@ -67,11 +79,21 @@ export const Command = ({ text }: { text: string }): VNode => {
 }
 
 export const Remedy = ({ text }: { text: string }): VNode => (
-  <div class="remedy">{partsOf(text).map((part) => (part.isCommand ? <Command text={part.text} /> : <p>{part.text}</p>))}</div>
+  <div class="remedy">
+    {partsOf(text).map((part) =>
+      part.isCommand ? <Command text={part.text} /> : <p>{part.text}</p>,
+    )}
+  </div>
 )
 
 /** Its content exists only while it is open, so that it costs nothing at rest. */
-export const Folded = ({ summary, children }: { summary: string; children: () => ComponentChildren }): VNode => {
+export const Folded = ({
+  summary,
+  children,
+}: {
+  summary: string
+  children: () => ComponentChildren
+}): VNode => {
   const [open, setOpen] = useState(false)
   return (
     <details onToggle={(event) => setOpen(event.currentTarget.open)}>
@@ -86,9 +108,13 @@ export const useWidth = (): [RefObject<HTMLDivElement | null>, number] => {
   const element = useRef<HTMLDivElement>(null)
   const [width, setWidth] = useState(0)
   useLayoutEffect(() => {
-    const observer = new ResizeObserver(([entry]) => setWidth(Math.floor(entry?.contentRect.width ?? 0)))
+    const observer = new ResizeObserver(([entry]) =>
+      setWidth(Math.floor(entry?.contentRect.width ?? 0)),
+    )
     if (element.current) observer.observe(element.current)
+
     return () => observer.disconnect()
   }, [])
+
   return [element, width]
 }

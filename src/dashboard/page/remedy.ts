@@ -1,7 +1,11 @@
 import type { WatchedCluster } from '../../model/snapshot.js'
 
-/** A command starts a remedy or follows a colon. It ends with the sentence, but not within quotes. "quorate only observes" is a sentence. */
-const command = /(?:^|(?<=:) )(quorate (?!only )(?:"[^"\n]*"|'[^'\n]*'|(?![.,;)](?:\s|$)| \()[^\n])+)(?:[.,;](?:\s|$))?/
+/**
+ * A command starts a remedy or follows a colon. It ends with the sentence, but not within quotes.
+ * "quorate only observes" is a sentence.
+ */
+const command =
+  /(?:^|(?<=:) )(quorate (?!only )(?:"[^"\n]*"|'[^'\n]*'|(?![.,;)](?:\s|$)| \()[^\n])+)(?:[.,;](?:\s|$))?/
 
 /** Divides a remedy into sentences and commands, so that a command can be copied alone. */
 export const partsOf = (remedy: string): { text: string; isCommand: boolean }[] =>
@@ -11,4 +15,5 @@ export const partsOf = (remedy: string): { text: string; isCommand: boolean }[] 
     .filter(({ text }) => text !== '')
 
 /** A command for the cluster file with which the dashboard was started. */
-export const commandFor = (verb: string, { argument }: WatchedCluster): string => `quorate ${verb} ${argument ?? ''}`.trim()
+export const commandFor = (verb: string, { argument }: WatchedCluster): string =>
+  `quorate ${verb} ${argument ?? ''}`.trim()

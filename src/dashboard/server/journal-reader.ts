@@ -23,6 +23,7 @@ const startOfLastRun = async (file: FileHandle, size: number): Promise<number> =
     const lineEnd = mark < 0 ? -1 : chunk.lastIndexOf(newline, mark)
     if (lineEnd >= 0) return from + lineEnd + 1
   }
+
   return 0
 }
 
@@ -38,18 +39,24 @@ const eventIn = (line: string): Event | undefined => {
 }
 
 /**
- * Follows a journal that other processes write. Each call of the result passes the new events to `take`, and tells whether there were any.
- * The first call starts with the last run, because a journal grows for years. So does the first call after the file was replaced or cut.
+ * Follows a journal that other processes write. Each call of the result passes the new events to
+ * `take`, and tells whether there were any. The first call starts with the last run, because a
+ * journal grows for years. So does the first call after the file was replaced or cut.
  */
-export const journalReader = (path: string, take: (event: Event) => void): (() => Promise<boolean>) => {
+export const journalReader = (
+  path: string,
+  take: (event: Event) => void,
+): (() => Promise<boolean>) => {
   let inode: number | undefined
   let position = 0
   let rest: Buffer = Buffer.alloc(0)
+
   return async () => {
     const found = await stat(path).catch((error: NodeJS.ErrnoException) =>
       error.code === 'ENOENT' ? discardError(error) : Promise.reject(error),
     )
     if (!found || (found.ino === inode && found.size === position)) return false
+
     const file = await open(path)
     try {
       if (found.ino !== inode || found.size < position) {
@@ -57,14 +64,17 @@ export const journalReader = (path: string, take: (event: Event) => void): (() =
         inode = found.ino
         rest = Buffer.alloc(0)
       }
+
       for (;;) {
         const chunk = await readAt(file, position, chunkBytes)
         if (chunk.length === 0) return true
+
         position += chunk.length
         const bytes = Buffer.concat([rest, chunk])
         const end = bytes.lastIndexOf(newline) + 1
         rest = bytes.subarray(end)
-        for (const event of bytes.toString('utf8', 0, end).split('\n').map(eventIn)) if (event) take(event)
+        for (const event of bytes.toString('utf8', 0, end).split('\n').map(eventIn))
+          if (event) take(event)
       }
     } finally {
       await file.close()

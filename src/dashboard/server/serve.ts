@@ -13,16 +13,19 @@ export interface DashboardOptions {
   source: ViewSource
   /** 0 = any free port. */
   port: number
-  /** The folder of the drills. */
+  /** The directory of the drills. */
   reportsDir?: string
-  /** The folder with app.js and app.css. */
+  /** The directory with app.js and app.css. */
   pageDir?: string
 }
 
 export interface Dashboard {
   /** The address of the page, with the secret. */
   url: string
-  /** An address that leads to the page once, within a minute. It is for the command line of a browser, which other users can read. */
+  /**
+   * An address that leads to the page once, within a minute. It is for the command line of a
+   * browser, which other users can read.
+   */
   oneTimeUrl(): string
   close(): Promise<void>
 }
@@ -43,7 +46,8 @@ export const serveDashboard = async ({
   reportsDir,
   pageDir = packageFile('dist/page'),
 }: DashboardOptions): Promise<Dashboard> => {
-  // They are read now, because an update of quorate can replace them with a page for another server.
+  // They are read now, because an update of quorate can replace them with a page for another
+  // server.
   const script = await readFile(join(pageDir, 'app.js'), 'utf8')
   const style = await readFile(join(pageDir, 'app.css'), 'utf8')
   const secret = newSecret()
@@ -51,22 +55,44 @@ export const serveDashboard = async ({
 
   const app = new Hono()
   app.use(guards)
-  app.notFound((c) => c.text('Use the address that quorate dashboard printed. It changes with every start.\n', 404))
+  app.notFound((c) =>
+    c.text('Use the address that quorate dashboard printed. It changes with every start.\n', 404),
+  )
+
   app.get('/open/:ticket', (c) => {
-    if (!ticket || performance.now() > ticket.untilMs || !isSecret(c.req.param('ticket'), ticket.text)) return c.notFound()
+    if (
+      !ticket ||
+      performance.now() > ticket.untilMs ||
+      !isSecret(c.req.param('ticket'), ticket.text)
+    )
+      return c.notFound()
+
     ticket = undefined
     return c.redirect(`/${secret}/`)
   })
-  app.use(async (c, next) => (isSecret(c.req.path.split('/')[1] ?? '', secret) ? next() : c.notFound()))
-  app.get('/:secret/events', (c) => c.body(viewStream(source), 200, { 'Content-Type': 'text/event-stream' }))
+
+  app.use(async (c, next) =>
+    isSecret(c.req.path.split('/')[1] ?? '', secret) ? next() : c.notFound(),
+  )
+  app.get('/:secret/events', (c) =>
+    c.body(viewStream(source), 200, { 'Content-Type': 'text/event-stream' }),
+  )
   app.use(compress())
   app.get('/:secret', (c) => c.redirect(`/${secret}/`))
   app.get('/:secret/', (c) => c.html(shell))
-  app.get('/:secret/app.js', (c) => c.body(script, 200, { 'Content-Type': 'text/javascript; charset=utf-8' }))
-  app.get('/:secret/app.css', (c) => c.body(style, 200, { 'Content-Type': 'text/css; charset=utf-8' }))
+
+  app.get('/:secret/app.js', (c) =>
+    c.body(script, 200, { 'Content-Type': 'text/javascript; charset=utf-8' }),
+  )
+  app.get('/:secret/app.css', (c) =>
+    c.body(style, 200, { 'Content-Type': 'text/css; charset=utf-8' }),
+  )
+
   app.get('/:secret/reports/:id', async (c) => {
     const page = reportsDir && (await readReportPage(reportsDir, c.req.param('id')))
-    return page ? c.html(page, 200, { 'Content-Security-Policy': reportPolicy }) : c.text('There is no such report.\n', 404)
+    return page
+      ? c.html(page, 200, { 'Content-Security-Policy': reportPolicy })
+      : c.text('There is no such report.\n', 404)
   })
 
   const { origin, close } = await listen(app, '127.0.0.1', port, '--port')

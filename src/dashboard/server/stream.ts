@@ -8,8 +8,8 @@ const leastGapMs = 100
 const retryMs = 1000
 
 /**
- * The views as server-sent events. A view is made only when the connection accepts more data. So nothing queues up for a slow browser: it
- * skips views and gets the latest one.
+ * The views as server-sent events. A view is made only when the connection accepts more data. So
+ * nothing queues up for a slow browser: it skips views and gets the latest one.
  */
 export const viewStream = (source: ViewSource): ReadableStream<Uint8Array> => {
   let changed = true
@@ -20,6 +20,7 @@ export const viewStream = (source: ViewSource): ReadableStream<Uint8Array> => {
     changed = true
     wake()
   })
+
   const changeOrHeartbeat = (): Promise<void> =>
     new Promise((done) => {
       const timer = setTimeout(done, heartbeatMs)
@@ -28,13 +29,16 @@ export const viewStream = (source: ViewSource): ReadableStream<Uint8Array> => {
         done()
       }
     })
+
   const next = (): string => {
     const at = new Date().toISOString()
     if (!changed) return `event: heartbeat\ndata: ${at}\n\n`
+
     changed = false
     sentMs = performance.now()
     return `retry: ${retryMs}\ndata: ${JSON.stringify({ ...source.current(), at } satisfies View)}\n\n`
   }
+
   return new ReadableStream(
     {
       pull: async (controller) => {

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path'
 import { monotonicMs, pause } from '../../base/clock.js'
-import { reasonOf } from '../../base/reason.js'
+import { describeError } from '../../base/reason.js'
 import { isProcessLockHeld } from '../../machine/process-lock.js'
 import type { Activity, ReportLink, View } from '../../model/view.js'
 import type { Watcher } from '../../operate/watch/watch.js'
@@ -24,7 +24,10 @@ export interface RunFiles {
 const journalEveryMs = 500
 const reportsEveryMs = 30_000
 
-/** Joins the snapshots of a watcher with the journal and the reports, until the signal aborts. A file that cannot be read becomes a trouble. */
+/**
+ * Joins the snapshots of a watcher with the journal and the reports, until the signal aborts. A
+ * file that cannot be read becomes a trouble.
+ */
 export const followViews = async (
   watcher: Pick<Watcher, 'current' | 'listen'>,
   files: RunFiles,
@@ -39,6 +42,7 @@ export const followViews = async (
   const readJournal = journalReader(files.journal, (event) => {
     reduced = reduceActivity(reduced, event)
   })
+
   const listReports = reportLister(files.drills)
 
   /** Returns whether something has changed. */
@@ -46,17 +50,26 @@ export const followViews = async (
     const before = activity
     if ((await readJournal()) || activity?.state === 'running') {
       const run = reduced?.run
-      const isLocked = reduced?.state === 'running' && (await isProcessLockHeld(resolve(files.lock)))
+      const isLocked =
+        reduced?.state === 'running' && (await isProcessLockHeld(resolve(files.lock)))
+
       // The run may have ended, and another may have started, while the lock was tested.
       const isNewer = !isLocked && (await readJournal()) && reduced?.run !== run
       activity = reduced && activityOf(reduced, isLocked || isNewer)
     }
-    if (activity?.state === before?.state && activity?.run === before?.run && monotonicMs() < listedMs + reportsEveryMs)
+
+    if (
+      activity?.state === before?.state &&
+      activity?.run === before?.run &&
+      monotonicMs() < listedMs + reportsEveryMs
+    )
       return JSON.stringify(activity) !== JSON.stringify(before)
+
     listedMs = monotonicMs()
     listed = await listReports()
     return true
   }
+
   const round = async (): Promise<void> => {
     const before = trouble
     const changed = await look().then(
@@ -65,15 +78,19 @@ export const followViews = async (
         return result
       },
       (error: unknown) => {
-        trouble = `the journal or the reports cannot be read: ${reasonOf(error)}`
+        trouble = `the journal or the reports cannot be read: ${describeError(error)}`
         listedMs = Number.NEGATIVE_INFINITY
       },
     )
+
     if (changed || trouble !== before) for (const listener of listeners) listener()
   }
+
   const repeat = async (): Promise<void> => {
-    for (await pause(journalEveryMs, signal); !signal.aborted; await pause(journalEveryMs, signal)) await round()
+    for (await pause(journalEveryMs, signal); !signal.aborted; await pause(journalEveryMs, signal))
+      await round()
   }
+
   await round()
   void repeat()
 
@@ -81,7 +98,11 @@ export const followViews = async (
     current: () => {
       const snapshot = watcher.current()
       const troubles = [...snapshot.troubles, ...listed.troubles, ...(trouble ? [trouble] : [])]
-      return { snapshot: { ...snapshot, troubles }, reports: listed.reports, ...(activity ? { activity } : {}) }
+      return {
+        snapshot: { ...snapshot, troubles },
+        reports: listed.reports,
+        ...(activity ? { activity } : {}),
+      }
     },
     listen: (listener) => {
       listeners.add(listener)

@@ -6,12 +6,14 @@ import { etcdReader, type Member } from './reader.js'
 
 export const membersOf = (site: Site): Member[] => site.read(etcdReader).map(({ config }) => config)
 
-export const valueIn = (member: Member, name: string): string | undefined => known(member.flags.get(name))?.value
+export const valueIn = (member: Member, name: string): string | undefined =>
+  known(member.flags.get(name))?.value
 
 export const urlsIn = (member: Member, name: string): Url[] => urlsOf(valueIn(member, name))
 
 /** The setting is known to be absent. */
-export const lacks = (member: Member, name: string): boolean => member.isComplete && !member.flags.has(name)
+export const lacks = (member: Member, name: string): boolean =>
+  member.isComplete && !member.flags.has(name)
 
 export interface Peer {
   name: string
@@ -25,7 +27,9 @@ export const peersIn = (list: string | undefined): Peer[] =>
     .filter(Boolean)
     .map((entry) => {
       const at = entry.indexOf('=')
-      return at < 0 ? { name: entry, url: undefined } : { name: entry.slice(0, at), url: urlOf(entry.slice(at + 1)) }
+      return at < 0
+        ? { name: entry, url: undefined }
+        : { name: entry.slice(0, at), url: urlOf(entry.slice(at + 1)) }
     })
 
 export const peersOf = (member: Member): Peer[] => peersIn(valueIn(member, 'initial-cluster'))
@@ -35,5 +39,5 @@ export const isFounder = (member: Member): boolean =>
   !member.isOfKubeadm && (member.flags.get('initial-cluster-state')?.value ?? 'new') !== 'existing'
 
 /** It has data, so that etcd ignores the settings that begin with `initial`. */
-export const isRunning = ({ survey }: Site, { file }: Member): boolean =>
-  survey.hosts.some((host) => host.name === file.host && processOf(host, 'etcd'))
+export const isRunning = ({ discovery }: Site, { file }: Member): boolean =>
+  discovery.hosts.some((host) => host.name === file.host && processOf(host, 'etcd'))

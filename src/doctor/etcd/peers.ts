@@ -11,9 +11,17 @@ import type { Member } from './reader.js'
 
 const advertise = 'initial-advertise-peer-urls'
 const exits = 'Without data, as at its first start or after a rebuild, this member exits at once.'
-const staysOut = 'The member runs, but never joins the others, so the cluster has one member less than you count on.'
 
-const about = (member: Member, name: string, message: string, consequence: string, right: string): Mistake => ({
+const staysOut =
+  'The member runs, but never joins the others, so the cluster has one member less than you count on.'
+
+const about = (
+  member: Member,
+  name: string,
+  message: string,
+  consequence: string,
+  right: string,
+): Mistake => ({
   ...placeOfSetting(member.flags.get(name) ?? member),
   message,
   consequence,
@@ -28,12 +36,15 @@ const about = (member: Member, name: string, message: string, consequence: strin
 
 /** Two names, or a name and an address, can stand for the same host. */
 const differ = (a: Url, b: Url): boolean =>
-  a.scheme !== b.scheme || a.port !== b.port || (a.host !== b.host && [a, b].every(({ host }) => isAddress(host) || host === 'localhost'))
+  a.scheme !== b.scheme ||
+  a.port !== b.port ||
+  (a.host !== b.host && [a, b].every(({ host }) => isAddress(host) || host === 'localhost'))
 
 /** The member against its own entry in initial-cluster. */
 const entryMistake = (member: Member): Mistake | undefined => {
   const peers = peersOf(member)
   if (peers.length === 0 || peers.some(({ url }) => !url)) return undefined
+
   const list = peers.map(({ name, url }) => `${name.trim()}=${url?.text}`).join()
   const spaced = peers.find(({ name }) => name !== name.trim())
   if (spaced)
@@ -44,6 +55,7 @@ const entryMistake = (member: Member): Mistake | undefined => {
       `With this line, ${spaced.name.trim()} does not find itself and exits.`,
       list,
     )
+
   const owners = new Map<string | undefined, string>()
   for (const { name, url } of peers) {
     const other = owners.get(url?.text)
@@ -55,16 +67,27 @@ const entryMistake = (member: Member): Mistake | undefined => {
         exits,
         '# Give each member the address of its own machine.',
       )
+
     owners.set(url?.text, name)
   }
+
   const name = lacks(member, 'name') ? 'default' : valueIn(member, 'name')
   if (name === undefined) return undefined
+
   const advertised = urlsIn(member, advertise)
   const owner = advertised.map(({ text }) => owners.get(text)).find(Boolean)
   const own = peers.flatMap((peer) => (peer.name === name && peer.url ? peer.url : []))
   if (own.length === 0)
-    return about(member, 'name', `initial-cluster has no member with the name "${name}".`, exits, owner ?? peers[0]?.name ?? '')
+    return about(
+      member,
+      'name',
+      `initial-cluster has no member with the name "${name}".`,
+      exits,
+      owner ?? peers[0]?.name ?? '',
+    )
+
   if ((member.flags.get('initial-cluster-state')?.value ?? 'new') !== 'new') return undefined
+
   const right = own.map(({ text }) => text).join()
   if (owner && owner !== name)
     return about(
@@ -74,10 +97,31 @@ const entryMistake = (member: Member): Mistake | undefined => {
       exits,
       `# Name this member ${owner}, or give it the address of ${name} everywhere: ${right}`,
     )
-  if (lacks(member, advertise) && own.every(({ host }) => isAddress(host) && !isLoopback(host)) && !member.flags.has('listen-peer-urls'))
-    return about(member, advertise, `${name} advertises localhost, but initial-cluster has ${right}.`, exits, right)
+
+  if (
+    lacks(member, advertise) &&
+    own.every(({ host }) => isAddress(host) && !isLoopback(host)) &&
+    !member.flags.has('listen-peer-urls')
+  )
+    return about(
+      member,
+      advertise,
+      `${name} advertises localhost, but initial-cluster has ${right}.`,
+      exits,
+      right,
+    )
+
   const wrong = advertised.find((url) => own.every((one) => differ(url, one)))
-  return wrong && about(member, advertise, `${name} advertises ${wrong.text}, but initial-cluster has ${right}.`, exits, right)
+  return (
+    wrong &&
+    about(
+      member,
+      advertise,
+      `${name} advertises ${wrong.text}, but initial-cluster has ${right}.`,
+      exits,
+      right,
+    )
+  )
 }
 
 /** Where it listens, against where the others look for it. */
@@ -85,17 +129,46 @@ const listenMistake = (member: Member): Mistake | undefined => {
   const [url] = urlsIn(member, advertise)
   const others = peersOf(member).filter(({ name }) => name !== valueIn(member, 'name'))
   const listens = urlsIn(member, 'listen-peer-urls')
-  if (!url || others.length === 0 || isLoopback(url.host) || (listens.length === 0 && !lacks(member, 'listen-peer-urls'))) return undefined
+  if (
+    !url ||
+    others.length === 0 ||
+    isLoopback(url.host) ||
+    (listens.length === 0 && !lacks(member, 'listen-peer-urls'))
+  )
+    return undefined
+
   const mistake = (message: string): Mistake =>
-    about(member, 'listen-peer-urls', message, staysOut, `${url.scheme}://${isAddress(url.host) ? url.host : '0.0.0.0'}:${url.port}`)
+    about(
+      member,
+      'listen-peer-urls',
+      message,
+      staysOut,
+      `${url.scheme}://${isAddress(url.host) ? url.host : '0.0.0.0'}:${url.port}`,
+    )
+
   if (listens.every(({ host }) => isLoopback(host)))
     return mistake(`The member advertises ${url.text}, but listens for peers only on loopback.`)
-  const reached = listens.filter(({ host, port }) => port === url.port && (isWildcard(host) || host === url.host || !isAddress(url.host)))
+
+  const reached = listens.filter(
+    ({ host, port }) =>
+      port === url.port && (isWildcard(host) || host === url.host || !isAddress(url.host)),
+  )
   if (reached.some(({ scheme }) => scheme === url.scheme)) return undefined
-  const found = mistake(`The member advertises ${url.text}, but listens on ${listens.map(({ text }) => text).join(', ')}.`)
-  const isOfOther = listens.some(({ host }) => host !== url.host && others.some((peer) => peer.url?.host === host))
+
+  const found = mistake(
+    `The member advertises ${url.text}, but listens on ${listens.map(({ text }) => text).join(', ')}.`,
+  )
+  const isOfOther = listens.some(
+    ({ host }) => host !== url.host && others.some((peer) => peer.url?.host === host),
+  )
   if (reached.length > 0 || isOfOther) return found
-  return { ...found, harm: undefined, consequence: 'Unless address translation connects the two, the other members cannot reach this one.' }
+
+  return {
+    ...found,
+    harm: undefined,
+    consequence:
+      'Unless address translation connects the two, the other members cannot reach this one.',
+  }
 }
 
 const listOf = (member: Member): string =>
@@ -103,10 +176,14 @@ const listOf = (member: Member): string =>
     .map(({ name, url }) => `${name.trim()}=${url?.text}`)
     .sort()
     .join()
+
 const tokenOf = (member: Member): string | undefined =>
   lacks(member, 'initial-cluster-token') ? 'etcd-cluster' : valueIn(member, 'initial-cluster-token')
 
-/** Compares founders that list each other. The value that fewer of them have counts as the wrong one. */
+/**
+ * Compares founders that list each other. The value that fewer of them have counts as the wrong
+ * one.
+ */
 function* hostMistakes(members: readonly Member[]): Iterable<[Member, Mistake]> {
   const founders = members
     .filter((member) => isFounder(member) && valueIn(member, 'name') && peersOf(member).length > 1)
@@ -114,17 +191,35 @@ function* hostMistakes(members: readonly Member[]): Iterable<[Member, Mistake]> 
       member,
       name: valueIn(member, 'name'),
       own: valueIn(member, advertise) ?? '',
-      urls: new Set(peersOf(member).flatMap(({ url }) => (url && !isLoopback(url.host) ? url.text : []))),
+      urls: new Set(
+        peersOf(member).flatMap(({ url }) => (url && !isLoopback(url.host) ? url.text : [])),
+      ),
       'initial-cluster': listOf(member),
       'initial-cluster-token': tokenOf(member),
     }))
-  for (const one of founders) {
-    const { member } = one
-    const related = founders.filter((other) => other !== one && (other.urls.has(one.own) || one.urls.has(other.own)))
-    const twin = related.find((other) => other.own === one.own && other.name === one.name && other.member.file.host !== member.file.host)
-    // Folders can also hold variants for one machine, so a twin counts only where each member has a folder.
-    const hosts = new Set([one, ...related].map((other) => other.member.file.host))
-    if (twin && !hosts.has(undefined) && hosts.size === one.urls.size && founders.indexOf(twin) < founders.indexOf(one))
+
+  for (const founder of founders) {
+    const { member } = founder
+    const related = founders.filter(
+      (other) => other !== founder && (other.urls.has(founder.own) || founder.urls.has(other.own)),
+    )
+
+    const twin = related.find(
+      (other) =>
+        other.own === founder.own &&
+        other.name === founder.name &&
+        other.member.file.host !== member.file.host,
+    )
+
+    // Directories can also hold variants for one machine, so a twin counts only where each member
+    // has a directory.
+    const hosts = new Set([founder, ...related].map((other) => other.member.file.host))
+    if (
+      twin &&
+      !hosts.has(undefined) &&
+      hosts.size === founder.urls.size &&
+      founders.indexOf(twin) < founders.indexOf(founder)
+    )
       yield [
         member,
         about(
@@ -135,11 +230,18 @@ function* hostMistakes(members: readonly Member[]): Iterable<[Member, Mistake]> 
           "# Use this machine's name and address from initial-cluster.",
         ),
       ]
-    const peers = related.filter((other) => other.own !== one.own && other.name !== one.name)
+
+    const peers = related.filter(
+      (other) => other.own !== founder.own && other.name !== founder.name,
+    )
+
     for (const key of ['initial-cluster', 'initial-cluster-token'] as const) {
-      const share = (value: string | undefined): number => [one, ...peers].filter((other) => other[key] === value).length
-      const other = one[key] && peers.find((peer) => peer[key] && peer[key] !== one[key])
-      if (!other || share(other[key]) < share(one[key])) continue
+      const share = (value: string | undefined): number =>
+        [founder, ...peers].filter((other) => other[key] === value).length
+
+      const other = founder[key] && peers.find((peer) => peer[key] && peer[key] !== founder[key])
+      if (!other || share(other[key]) < share(founder[key])) continue
+
       yield [
         member,
         about(
@@ -169,12 +271,14 @@ shows when the machine is rebuilt.`,
       const mistake = entryMistake(member) ?? listenMistake(member)
       return mistake ? [[member, mistake]] : []
     })
+
     for (const [member, mistake] of [...own, ...hostMistakes(members)])
       yield isRunning(site, member) && mistake.harm
         ? {
             ...mistake,
             harm: undefined,
-            consequence: 'The member runs with its data. After a rebuild from this file, it does not join the others.',
+            consequence:
+              'The member runs with its data. After a rebuild from this file, it does not join the others.',
           }
         : mistake
   },
@@ -186,14 +290,19 @@ export const noFounder: Rule = {
   explanation: `A member without data and with the state existing asks the others for the cluster. If all have that state, none creates it.
 Members with data ignore the state, and installers set it after the first start, so this is a warning.`,
   *check(site) {
-    const members = membersOf(site).filter((member) => !member.isOfKubeadm && peersOf(member).length > 1)
+    const members = membersOf(site).filter(
+      (member) => !member.isOfKubeadm && peersOf(member).length > 1,
+    )
     const groups = new Map<string, Member[]>()
-    for (const member of members) groups.set(listOf(member), [...(groups.get(listOf(member)) ?? []), member])
+    for (const member of members)
+      groups.set(listOf(member), [...(groups.get(listOf(member)) ?? []), member])
+
     for (const group of groups.values()) {
       const [first] = group
       const names = new Set(group.map((member) => valueIn(member, 'name')))
       if (!first || group.some((member) => isFounder(member) || isRunning(site, member))) continue
       if (!peersOf(first).every(({ name }) => names.has(name))) continue
+
       yield {
         ...placeOfSetting(first.flags.get('initial-cluster-state') ?? first),
         message: 'All members have the state existing.',

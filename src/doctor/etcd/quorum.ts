@@ -6,33 +6,62 @@ import { isFounder, membersOf, peersIn, peersOf, urlsIn, valueIn } from './membe
 import type { Member } from './reader.js'
 
 /** `isCertain` is false if members may have joined that the files do not show. */
-const sizeOf = (site: Site, member: Member, all: readonly Member[]): { count: number; isCertain: boolean } | undefined => {
-  const { etcd, hosts } = site.survey
-  if (etcd?.length && hosts.some(({ name, live }) => live && name === member.file.host)) return { count: etcd.length, isCertain: true }
-  const urlsOf = (one: Member): (string | undefined)[] => [...new Map(peersOf(one).map(({ name, url }) => [name, url?.text])).values()]
+const sizeOf = (
+  site: Site,
+  member: Member,
+  all: readonly Member[],
+): { count: number; isCertain: boolean } | undefined => {
+  const { etcd, hosts } = site.discovery
+  if (etcd?.length && hosts.some(({ name, live }) => live && name === member.file.host))
+    return { count: etcd.length, isCertain: true }
+
+  const urlsOf = (one: Member): (string | undefined)[] => [
+    ...new Map(peersOf(one).map(({ name, url }) => [name, url?.text])).values(),
+  ]
+
   if (!isFounder(member)) {
     const count = new Set(all.flatMap(urlsOf)).size
     return count > 0 ? { count, isCertain: false } : undefined
   }
+
   const list = member.flags.get('initial-cluster')
   if (list) {
     // A placeholder can stand for a name or an address, or for further entries.
     const peers = peersIn(list.value)
-    if (peers.length === 0 || list.value.endsWith(',') || !list.value.split(',').every((entry) => /^[^=]+=\w+:\/\/[^=]+:\d+$/.test(entry)))
+    if (
+      peers.length === 0 ||
+      list.value.endsWith(',') ||
+      !list.value.split(',').every((entry) => /^[^=]+=\w+:\/\/[^=]+:\d+$/.test(entry))
+    )
       return undefined
+
     const own = urlsOf(member)
-    const grown = all.filter((one) => !isFounder(one) && urlsOf(one).some((url) => own.includes(url)))
+    const grown = all.filter(
+      (one) => !isFounder(one) && urlsOf(one).some((url) => own.includes(url)),
+    )
+
     return {
-      count: grown.reduce((most, one) => Math.max(most, urlsOf(one).length), new Set(peers.map(({ name }) => name)).size),
+      count: grown.reduce(
+        (most, one) => Math.max(most, urlsOf(one).length),
+        new Set(peers.map(({ name }) => name)).size,
+      ),
       isCertain: true,
     }
   }
-  if ([...member.flags.keys()].some((name) => name.startsWith('discovery') && name !== 'discovery-fallback')) return undefined
+
+  if (
+    [...member.flags.keys()].some(
+      (name) => name.startsWith('discovery') && name !== 'discovery-fallback',
+    )
+  )
+    return undefined
+
   // The unit that belongs to an environment file adds no list if the file is meant for no peers.
   const isAlone =
     member.form === 'environment' &&
     valueIn(member, 'listen-client-urls') &&
     ![...member.flags.keys()].some((name) => name.includes('peer'))
+
   return member.isComplete || isAlone ? { count: 1, isCertain: true } : undefined
 }
 
@@ -49,22 +78,35 @@ warning, unless doctor can ask the cluster. If one member is intended, silence t
     for (const member of all) {
       const size = sizeOf(site, member, all)
       if (!size) continue
+
       const { count, isCertain } = size
-      const place = placeOfSetting(member.flags.get('initial-cluster') ?? member.flags.get('listen-client-urls') ?? member)
+      const place = placeOfSetting(
+        member.flags.get('initial-cluster') ?? member.flags.get('listen-client-urls') ?? member,
+      )
       const hosts = new Set(peersOf(member).map(({ url }) => url?.host))
       const outages = [
         { fault: 'control-plane-power', span: 'until repaired' as const },
         { fault: 'etcd-leader-freeze', span: 'until repaired' as const },
       ]
+
       const scheme = urlsIn(member, 'listen-peer-urls')[0]?.scheme ?? 'https'
-      const entries = peersOf(member).flatMap(({ name, url }) => (url && !isLoopback(url.host) ? `${name}=${url.text}` : []))
-      const three = [0, 1, 2].map((i) => entries[i] ?? `NAME${i + 1}=${scheme}://ADDRESS${i + 1}:2380`).join()
+      const entries = peersOf(member).flatMap(({ name, url }) =>
+        url && !isLoopback(url.host) ? `${name}=${url.text}` : [],
+      )
+      const three = [0, 1, 2]
+        .map((i) => entries[i] ?? `NAME${i + 1}=${scheme}://ADDRESS${i + 1}:2380`)
+        .join()
+
       const correction = member.isOfKubeadm
-        ? ['# Join control planes until there are three.', 'kubeadm join ENDPOINT --control-plane ...']
+        ? [
+            '# Join control planes until there are three.',
+            'kubeadm join ENDPOINT --control-plane ...',
+          ]
         : [
             '# First count the members with `etcdctl member list`. Add each new one to a running cluster with `etcdctl member add --learner`, and promote it when it runs: a voting member that does not run can stop the cluster. For a new cluster:',
             written(member, 'initial-cluster', three),
           ]
+
       const members = count === 1 ? 'one member' : `${count} members`
       const loss = count === 1 ? 'its machine fails' : 'either machine fails'
       if (count < 3 && isCertain)
@@ -80,7 +122,9 @@ warning, unless doctor can ask the cluster. If one member is intended, silence t
           ...place,
           message: `The given files show ${members} of etcd; others may have joined later.`,
           consequence: `If there are no others and ${loss}, the API is down until that member is back.`,
-          correction: ['# Count them with etcdctl member list, or give doctor the files of all members.'],
+          correction: [
+            '# Count them with etcdctl member list, or give doctor the files of all members.',
+          ],
         }
       else if (
         isFounder(member) &&

@@ -17,11 +17,26 @@ const listeners = [
   { name: 'listen-peer-urls', prefix: 'peer-', who: 'peers' },
 ] as const
 
-const tlsLines = (member: Member, home: Setting, prefix: string, settings: Record<string, string>): string[] => {
-  const missing = Object.entries(settings).filter(([name, value]) => value === 'true' || !member.flags.has(prefix + name))
+const tlsLines = (
+  member: Member,
+  home: Setting,
+  prefix: string,
+  settings: Record<string, string>,
+): string[] => {
+  const missing = Object.entries(settings).filter(
+    ([name, value]) => value === 'true' || !member.flags.has(prefix + name),
+  )
+
   return member.form === 'yaml'
-    ? [`# In ${prefix || 'client-'}transport-security:`, ...missing.map(([name, value]) => `${name}: ${value}`)]
-    : setFlags(member, home, Object.fromEntries(missing.map(([name, value]) => [prefix + name, value])))
+    ? [
+        `# In ${prefix || 'client-'}transport-security:`,
+        ...missing.map(([name, value]) => `${name}: ${value}`),
+      ]
+    : setFlags(
+        member,
+        home,
+        Object.fromEntries(missing.map(([name, value]) => [prefix + name, value])),
+      )
 }
 
 /** A placeholder for the address of a machine is on the network too. */
@@ -40,6 +55,7 @@ for clients and for peers. Plain HTTP on loopback is not reported.`,
       for (const { name, prefix, who } of listeners) {
         const setting = member.flags.get(name)
         if (!setting || !hasPlainUrl(setting)) continue
+
         const file = `/etc/etcd/pki/${prefix ? 'peer' : 'server'}`
         yield {
           ...placeOfSetting(setting),
@@ -54,8 +70,14 @@ for clients and for peers. Plain HTTP on loopback is not reported.`,
               `prints OK on every member, and that all ${prefix ? 'members' : 'API servers'} have certificates too`,
               'these lines stop etcd and the API',
             ),
-            ...setFlags(member, setting, { [name]: setting.value.replaceAll('http://', 'https://') }),
-            ...tlsLines(member, setting, prefix, { 'cert-file': `${file}.crt`, 'key-file': `${file}.key`, ...verifying }),
+            ...setFlags(member, setting, {
+              [name]: setting.value.replaceAll('http://', 'https://'),
+            }),
+            ...tlsLines(member, setting, prefix, {
+              'cert-file': `${file}.crt`,
+              'key-file': `${file}.key`,
+              ...verifying,
+            }),
             prefix
               ? '# Also change the advertised URLs; in a running cluster, with etcdctl member update.'
               : '# Also change advertise-client-urls, and --etcd-servers of the API servers.',
@@ -73,7 +95,9 @@ whether etcd's own users and passwords are switched on; the API server cannot us
   *check(site) {
     for (const member of membersOf(site)) {
       const setting = member.flags.get('listen-client-urls')
-      const isOpen = urlsIn(member, 'listen-client-urls').some(({ scheme, host }) => scheme === 'https' && !isLoopback(host))
+      const isOpen = urlsIn(member, 'listen-client-urls').some(
+        ({ scheme, host }) => scheme === 'https' && !isLoopback(host),
+      )
       if (
         !setting ||
         !isOpen ||
@@ -82,10 +106,12 @@ whether etcd's own users and passwords are switched on; the API server cannot us
         booleanOf(valueIn(member, 'client-cert-auth'))
       )
         continue
+
       yield {
         ...placeOfSetting(setting),
         message: 'etcd accepts clients without a certificate.',
-        consequence: "Unless etcd's own authentication is on, anybody who reaches this port can read all Secrets.",
+        consequence:
+          "Unless etcd's own authentication is on, anybody who reaches this port can read all Secrets.",
         correction: [
           firstConfirm(
             `openssl verify -CAfile ${verifying['trusted-ca-file']} CERTIFICATE`,
@@ -107,14 +133,27 @@ const noLoopback: Rule = {
     for (const member of membersOf(site)) {
       const setting = member.flags.get('listen-client-urls')
       const urls = urlsIn(member, 'listen-client-urls')
-      if (!setting || !urls[0]?.scheme || urls.some(({ host }) => isLoopback(host) || isWildcard(host))) continue
+      if (
+        !setting ||
+        !urls[0]?.scheme ||
+        urls.some(({ host }) => isLoopback(host) || isWildcard(host))
+      )
+        continue
+
       yield {
         ...placeOfSetting(setting),
         message: 'etcd does not listen for clients on 127.0.0.1.',
-        consequence: 'On this machine, etcdctl without --endpoints reports a healthy member as unreachable.',
+        consequence:
+          'On this machine, etcdctl without --endpoints reports a healthy member as unreachable.',
         correction: [
-          firstConfirm(`ss -Hltn src 127.0.0.1:${urls[0].port}`, 'prints nothing', 'etcd does not start'),
-          ...setFlags(member, setting, { 'listen-client-urls': `${setting.value},${urls[0].scheme}://127.0.0.1:${urls[0].port}` }),
+          firstConfirm(
+            `ss -Hltn src 127.0.0.1:${urls[0].port}`,
+            'prints nothing',
+            'etcd does not start',
+          ),
+          ...setFlags(member, setting, {
+            'listen-client-urls': `${setting.value},${urls[0].scheme}://127.0.0.1:${urls[0].port}`,
+          }),
         ],
       }
     }
@@ -133,6 +172,7 @@ be about ten times the round trip between members, and the default of 1000 ms fi
       const heartbeatMs = Number(valueIn(member, 'heartbeat-interval') ?? 100)
       const span = etcdElectionMs({ etcd: { electionMs, heartbeatMs } })
       if (!setting || !(span.highMs > seriousOutageMs / 2) || electionMs > 50_000) continue
+
       yield {
         ...placeOfSetting(setting),
         message: `The election timeout is ${electionMs} ms.`,
@@ -158,18 +198,22 @@ const unsafeData: Rule = {
   id: 'etcd/unsafe-data',
   title: 'A restart can lose data or members',
   explanation: `force-new-cluster is for one start during a recovery: it removes all other members. unsafe-no-fsync and a data directory in
-memory or in a temporary folder lose confirmed writes when the machine restarts.`,
+memory or in a temporary directory lose confirmed writes when the machine restarts.`,
   *check(site) {
     for (const member of membersOf(site)) {
-      const [force, noSync, folder] = ['force-new-cluster', 'unsafe-no-fsync', 'data-dir'].map((name) => member.flags.get(name))
+      const [force, noSync, directory] = ['force-new-cluster', 'unsafe-no-fsync', 'data-dir'].map(
+        (name) => member.flags.get(name),
+      )
       if (force && booleanOf(force.value))
         yield {
           ...placeOfSetting(force),
           message: 'force-new-cluster is still set.',
-          consequence: 'At its next restart, this member drops all others and goes on alone, with data that diverges from theirs.',
+          consequence:
+            'At its next restart, this member drops all others and goes on alone, with data that diverges from theirs.',
           harm: 'cuts-normal-use',
           correction: removeSwitch(force, 'force-new-cluster'),
         }
+
       if (noSync && booleanOf(noSync.value))
         yield {
           ...placeOfSetting(noSync),
@@ -177,18 +221,20 @@ memory or in a temporary folder lose confirmed writes when the machine restarts.
           consequence: 'A loss of power can lose confirmed writes.',
           correction: removeSwitch(noSync, 'unsafe-no-fsync'),
         }
-      if (folder && member.form !== 'pod' && /^\/(tmp|run|dev\/shm)(\/|$)/.test(folder.value))
+
+      if (directory && member.form !== 'pod' && /^\/(tmp|run|dev\/shm)(\/|$)/.test(directory.value))
         yield {
-          ...placeOfSetting(folder),
-          message: 'The data is in a temporary folder.',
-          consequence: 'After a reboot, the member can be without data, and then cannot join again by itself.',
+          ...placeOfSetting(directory),
+          message: 'The data is in a temporary directory.',
+          consequence:
+            'After a reboot, the member can be without data, and then cannot join again by itself.',
           correction: [
             firstConfirm(
               'ls /var/lib/etcd/member',
               'finds the data, after you have stopped the member and moved it',
               'the member starts empty',
             ),
-            ...setFlags(member, folder, { 'data-dir': '/var/lib/etcd' }),
+            ...setFlags(member, directory, { 'data-dir': '/var/lib/etcd' }),
           ],
         }
     }

@@ -4,12 +4,14 @@ import { linesOf, placeOfSetting } from '../formats/setting.js'
 import type { Rule, SourceFile } from '../program.js'
 import { membersOf, valueIn } from './member.js'
 
-/** The type of the file system that holds a folder, according to an fstab. */
-const fileSystemOf = (fstab: SourceFile, folder: string): string | undefined =>
+/** The type of the file system that holds a directory, according to an fstab. */
+const fileSystemOf = (fstab: SourceFile, directory: string): string | undefined =>
   linesOf(fstab)
     .map((line) => line.trim().split(/\s+/))
-    .flatMap(([source = '', point, type]) => (point && !source.startsWith('#') ? { point: point.replace(/\/?$/, '/'), type } : []))
-    .filter(({ point }) => `${folder}/`.startsWith(point))
+    .flatMap(([source = '', point, type]) =>
+      point && !source.startsWith('#') ? { point: point.replace(/\/?$/, '/'), type } : [],
+    )
+    .filter(({ point }) => `${directory}/`.startsWith(point))
     .sort((a, b) => b.point.length - a.point.length)[0]?.type
 
 export const networkDisk: Rule = {
@@ -19,14 +21,17 @@ export const networkDisk: Rule = {
 may depend on. Use a local disk. doctor sees this only if the fstab of the host is among the files.`,
   *check(site) {
     for (const member of membersOf(site)) {
-      const [setting, folder] = [member.flags.get('data-dir'), valueIn(member, 'data-dir')]
-      const files = site.survey.hosts.find(({ name }) => name === (member.file.host ?? ''))?.files ?? []
+      const [setting, directory] = [member.flags.get('data-dir'), valueIn(member, 'data-dir')]
+      const files =
+        site.discovery.hosts.find(({ name }) => name === (member.file.host ?? ''))?.files ?? []
       const fstab = files.find(({ path }) => /(^|\/)fstab$/.test(path))
-      const type = fstab && folder && fileSystemOf(fstab, folder)
-      if (!setting || !type || !/^(nfs4?|cifs|smb3|ceph|(fuse\.)?(glusterfs|sshfs))$/.test(type)) continue
+      const type = fstab && directory && fileSystemOf(fstab, directory)
+      if (!setting || !type || !/^(nfs4?|cifs|smb3|ceph|(fuse\.)?(glusterfs|sshfs))$/.test(type))
+        continue
+
       yield {
         ...placeOfSetting(setting),
-        message: `${folder} is on a file system of the type ${type}.`,
+        message: `${directory} is on a file system of the type ${type}.`,
         consequence: 'If the file server is slow or down, so is every member that uses it.',
         correction: [
           firstConfirm(

@@ -12,13 +12,18 @@ export const containersOf = (file: SourceFile, document: YamlValue): Container[]
   const kind = document.get('kind').text
   const pod = kind === 'DaemonSet' ? document.get('spec', 'template', 'spec') : document.get('spec')
   if ((kind !== 'Pod' && kind !== 'DaemonSet') || pod.get('hostNetwork').text !== 'true') return []
+
   return pod.get('containers').items.map((spec): Container => {
-    const [command = [], args = []] = ['command', 'args'].map((key) => spec.get(key).items.flatMap((item) => item.setting ?? []))
+    const [command = [], args = []] = ['command', 'args'].map((key) =>
+      spec.get(key).items.flatMap((item) => item.setting ?? []),
+    )
+
     const image: Setting = {
       value: (spec.get('image').text ?? '').replace(/(@.*|:[^/:]*)$/, '').replace(/:[^/:]*$/, ''),
       file,
       line: spec.line,
     }
+
     const environment = new Map(
       spec.get('env').items.map((item): [string, Setting] => {
         const value = item.get('value').setting ?? {
@@ -26,12 +31,16 @@ export const containersOf = (file: SourceFile, document: YamlValue): Container[]
           file,
           line: item.line,
         }
+
         return [item.get('name').text ?? '', value]
       }),
     )
+
     const started = commandOf([...(command.length > 0 ? command : [image]), ...args])
     // The entry point of an image can add flags, and take other words.
-    const isComplete = started.isComplete && command.length > 0 && spec.get('envFrom').items.length === 0
+    const isComplete =
+      started.isComplete && command.length > 0 && spec.get('envFrom').items.length === 0
+
     return {
       ...started,
       strays: command.length > 0 ? started.strays : [],

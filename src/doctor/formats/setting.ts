@@ -8,10 +8,14 @@ export interface Setting {
   line: number
 }
 
-export const placeOfSetting = ({ file, line }: Pick<Setting, 'file' | 'line'>): Pick<Mistake, 'host' | 'at'> => placeOf(file, line)
+export const placeOfSetting = ({
+  file,
+  line,
+}: Pick<Setting, 'file' | 'line'>): Pick<Mistake, 'host' | 'at'> => placeOf(file, line)
 
 /** Jinja, Go, ERB and Terraform, whose conditions and loops can change the whole structure. */
-export const isTemplate = ({ text }: SourceFile): boolean => /^(?![ \t]*#).*(\{\{|\{%|<%|%\{)/m.test(text)
+export const isTemplate = ({ text }: SourceFile): boolean =>
+  /^(?![ \t]*#).*(\{\{|\{%|<%|%\{)/m.test(text)
 
 export const templateReason = 'it is a template; examine the file that is made from it'
 
@@ -22,7 +26,8 @@ export const isPlaceholder = (value: string): boolean =>
   )
 
 /** The setting, unless its value is still to be filled in. */
-export const known = (setting: Setting | undefined): Setting | undefined => (setting && !isPlaceholder(setting.value) ? setting : undefined)
+export const known = (setting: Setting | undefined): Setting | undefined =>
+  setting && !isPlaceholder(setting.value) ? setting : undefined
 
 /** As Go's strconv.ParseBool. */
 export const booleanOf = (value: string | undefined): boolean | undefined => {

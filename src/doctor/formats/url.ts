@@ -11,17 +11,31 @@ export interface Url {
 
 /** Unlike `URL`, keeps the host as it is written, such as 10.0.0.01. The scheme is optional. */
 export const urlOf = (text: string): Url | undefined => {
-  const match = /^(?:([A-Za-z]+):\/\/)?(?:[^\s/@]*@)?(\[[^\]]*\]|[^\s/:]*)(?::(\d+))?(\/.*)?$/.exec(text)
+  const match = /^(?:([A-Za-z]+):\/\/)?(?:[^\s/@]*@)?(\[[^\]]*\]|[^\s/:]*)(?::(\d+))?(\/.*)?$/.exec(
+    text,
+  )
   if (!match) return undefined
+
   const [, scheme = '', host = '', port = '', path = ''] = match
-  return { text, scheme: scheme.toLowerCase(), host: host.replace(/^\[|\]$/g, '').toLowerCase(), port, path }
+  return {
+    text,
+    scheme: scheme.toLowerCase(),
+    host: host.replace(/^\[|\]$/g, '').toLowerCase(),
+    port,
+    path,
+  }
 }
 
-export const urlsOf = (list: string | undefined): Url[] => (list ? list.split(',').flatMap((one) => urlOf(one.trim()) ?? []) : [])
+export const urlsOf = (list: string | undefined): Url[] =>
+  list ? list.split(',').flatMap((one) => urlOf(one.trim()) ?? []) : []
 
 export const isAddress = (host: string): boolean => isIP(host) !== 0
-export const isLoopback = (host: string): boolean => host === 'localhost' || host === '::1' || /^127\.[\d.]+$/.test(host)
+
+export const isLoopback = (host: string): boolean =>
+  host === 'localhost' || host === '::1' || /^127\.[\d.]+$/.test(host)
+
 export const isWildcard = (host: string): boolean => host === '0.0.0.0' || host === '::'
 
 /** Without TLS, and reachable from other machines. */
-export const isPlainOnNetwork = ({ scheme, host }: Url): boolean => scheme === 'http' && !isLoopback(host)
+export const isPlainOnNetwork = ({ scheme, host }: Url): boolean =>
+  scheme === 'http' && !isLoopback(host)

@@ -51,22 +51,32 @@ export const listenersOf = (frontend: Section): ProxyListener[] =>
       })),
   )
 
-export const endsTls = (frontend: Section): boolean => ownLines(frontend, 'bind').some(({ words }) => words.includes('ssl'))
+export const endsTls = (frontend: Section): boolean =>
+  ownLines(frontend, 'bind').some(({ words }) => words.includes('ssl'))
 
 /** The backends that get connections. In a file without frontends, those are all. */
 export const backendsOf = (config: HaproxyConfig): Backend[] => {
-  const sections = config.sections.filter((section) => !setting(section, 'disabled') || setting(section, 'enabled'))
+  const sections = config.sections.filter(
+    (section) => !setting(section, 'disabled') || setting(section, 'enabled'),
+  )
   const users = new Map<string, Set<Section>>()
   for (const frontend of sections.filter(isFrontend))
-    for (const [, name = ''] of routesOf(frontend).map(({ words }) => words)) users.set(name, (users.get(name) ?? new Set()).add(frontend))
-  const mayUseAll = !sections.some(isFrontend) || [...users.keys()].some((name) => name.includes('%') || hasPlaceholder(name))
+    for (const [, name = ''] of routesOf(frontend).map(({ words }) => words))
+      users.set(name, (users.get(name) ?? new Set()).add(frontend))
+
+  const mayUseAll =
+    !sections.some(isFrontend) ||
+    [...users.keys()].some((name) => name.includes('%') || hasPlaceholder(name))
   const names = new Set(sections.filter(isBackend).map(({ name }) => name))
   const hasWrongName = [...users.keys()].some((name) => !names.has(name))
+
   return sections
     .filter(isBackend)
     .map((section) => ({
       section,
-      frontends: [...new Set([...(isFrontend(section) ? [section] : []), ...(users.get(section.name) ?? [])])],
+      frontends: [
+        ...new Set([...(isFrontend(section) ? [section] : []), ...(users.get(section.name) ?? [])]),
+      ],
       servers: serversOf(section).filter(({ options }) => !options.has('disabled')),
     }))
     .filter(({ frontends }) => frontends.length > 0 || mayUseAll || hasWrongName)
@@ -76,48 +86,80 @@ export const cluesOf = ({ section, frontends, servers }: Backend): Clues => {
   const listenPorts = frontends.flatMap(listenersOf).map(({ port }) => port)
   return {
     // A frontend that chooses among backends says nothing about one of them.
-    names: [section, ...frontends.filter((frontend) => routesOf(frontend).length === 1)].map(({ name }) => name),
+    names: [section, ...frontends.filter((frontend) => routesOf(frontend).length === 1)].map(
+      ({ name }) => name,
+    ),
     serverAddresses: servers.map(({ address }) => address),
     // A server without a port gets the port on which the connection arrived.
-    serverPorts: servers.map(({ port, portText, address }) => (portText === undefined && !hasPlaceholder(address) ? listenPorts[0] : port)),
+    serverPorts: servers.map(({ port, portText, address }) =>
+      portText === undefined && !hasPlaceholder(address) ? listenPorts[0] : port,
+    ),
     listenPorts: frontends.every((frontend) => routesOf(frontend).length <= 1) ? listenPorts : [],
     passesThrough: modeOf(section) !== 'http' && !frontends.some(endsTls),
   }
 }
 
 /** The check of a server, which can be that of the server that it tracks. */
-const checkOf = (config: HaproxyConfig, section: Section, server: Server): HealthCheck | undefined => {
+const checkOf = (
+  config: HaproxyConfig,
+  section: Section,
+  server: Server,
+): HealthCheck | undefined => {
   const tracked = server.options.get('track')?.value?.split('/')
   if (!tracked) return healthCheckOf(section, server)
-  const owner = tracked.length > 1 ? config.sections.find((one) => isBackend(one) && one.name === tracked[0]) : section
+
+  const owner =
+    tracked.length > 1
+      ? config.sections.find((candidate) => isBackend(candidate) && candidate.name === tracked[0])
+      : section
   const other = owner && serversOf(owner).find(({ name }) => name === tracked.at(-1))
+
   return other && healthCheckOf(owner, other)
 }
 
 /** In mode tcp, `timeout tunnel` replaces the two others. */
 const idleOf = ({ section, frontends }: Backend): { ms: number; line: Line | undefined } => {
-  const of = (owner: Section, name: string) => ({ ms: timeoutMs(owner, name), line: setting(owner, 'timeout', name) })
-  if (of(section, 'tunnel').ms !== Number.POSITIVE_INFINITY && modeOf(section) === 'tcp') return of(section, 'tunnel')
-  return [...frontends.map((frontend) => of(frontend, 'client')), of(section, 'server')].reduce((least, one) =>
-    one.ms < least.ms || Number.isNaN(least.ms) ? one : least,
+  const of = (owner: Section, name: string) => ({
+    ms: timeoutMs(owner, name),
+    line: setting(owner, 'timeout', name),
+  })
+
+  if (of(section, 'tunnel').ms !== Number.POSITIVE_INFINITY && modeOf(section) === 'tcp')
+    return of(section, 'tunnel')
+
+  return [...frontends.map((frontend) => of(frontend, 'client')), of(section, 'server')].reduce(
+    (least, one) => (one.ms < least.ms || Number.isNaN(least.ms) ? one : least),
   )
 }
 
 const monitorOf = (config: HaproxyConfig): ApiProxy['monitor'] => {
-  for (const frontend of config.sections.filter((one) => isFrontend(one) && modeOf(one) === 'http' && !setting(one, 'monitor', 'fail'))) {
+  for (const frontend of config.sections.filter(
+    (section) =>
+      isFrontend(section) && modeOf(section) === 'http' && !setting(section, 'monitor', 'fail'),
+  )) {
     const [path, listener] = [setting(frontend, 'monitor-uri')?.words[1], listenersOf(frontend)[0]]
-    if (path && listener?.address && listener.port) return { address: listener.address, port: listener.port, path }
+    if (path && listener?.address && listener.port)
+      return { address: listener.address, port: listener.port, path }
   }
+
   return undefined
 }
 
-const summarise = (config: HaproxyConfig, backend: Backend, checks: ApiBackend['checks']): ApiProxy => {
+const summarise = (
+  config: HaproxyConfig,
+  backend: Backend,
+  checks: ApiBackend['checks'],
+): ApiProxy => {
   const { section, frontends, servers } = backend
   const global = { lines: config.global }
   const statsSocket = ownLines(global, 'stats', 'socket')
     .map(({ words }) => words[2]?.replace(/^unix@/, ''))
     .find((path) => path?.startsWith('/'))
-  const [monitor, check] = [monitorOf(config), [...checks.values()].find((one) => one !== undefined)]
+  const [monitor, check] = [
+    monitorOf(config),
+    [...checks.values()].find((one) => one !== undefined),
+  ]
+
   const retries = Number.parseInt(setting(section, 'retries')?.words[1] ?? '3', 10)
   const redispatch = optionLine(section, 'redispatch')
   return {
@@ -132,14 +174,18 @@ const summarise = (config: HaproxyConfig, backend: Backend, checks: ApiBackend['
       backup: options.has('backup'),
       ...optionsOf(
         optionsOn(line).flatMap(({ name, index, value }) =>
-          /^(backup|id|cookie|addr|track)$/.test(name) ? [] : line.raw.slice(index, index + (value === undefined ? 1 : 2)),
+          /^(backup|id|cookie|addr|track)$/.test(name)
+            ? []
+            : line.raw.slice(index, index + (value === undefined ? 1 : 2)),
         ),
       ),
       at: line.at,
     })),
     listsAllServers:
       !section.repeats &&
-      !servers.some(({ line, options }) => line.words[0] === 'server-template' || options.has('resolvers')) &&
+      !servers.some(
+        ({ line, options }) => line.words[0] === 'server-template' || options.has('resolvers'),
+      ) &&
       !(servers.length === 1 && hasPlaceholder(servers[0]?.address ?? '')),
     check: check && {
       kind: check.kind,
@@ -157,7 +203,10 @@ const summarise = (config: HaproxyConfig, backend: Backend, checks: ApiBackend['
     redispatch: redispatch !== undefined && redispatch.words[2] !== '0' && retries !== 0,
     closesSessions:
       ownLines(global, 'lua-load').some(({ words }) => words[1]?.includes('shutdown-sessions')) ||
-      servers.every(({ options }) => options.has('backup') || options.get('on-marked-down')?.value === 'shutdown-sessions'),
+      servers.every(
+        ({ options }) =>
+          options.has('backup') || options.get('on-marked-down')?.value === 'shutdown-sessions',
+      ),
     ...(statsSocket && { statsSocket }),
     ...(monitor && { monitor }),
   }
@@ -170,8 +219,17 @@ export const apiBackendsOf = (config: HaproxyConfig): ApiBackend[] => {
   const backends =
     found.get(config) ??
     servingApi(backendsOf(config), cluesOf, config.apiNames).map((whole) => {
-      const backend = { ...whole, frontends: whole.frontends.filter((one) => one === whole.section || isCertain(one)) }
-      const checks = new Map(backend.servers.map((server) => [server, checkOf(config, backend.section, server)]))
+      const backend = {
+        ...whole,
+        frontends: whole.frontends.filter(
+          (frontend) => frontend === whole.section || isCertain(frontend),
+        ),
+      }
+
+      const checks = new Map(
+        backend.servers.map((server) => [server, checkOf(config, backend.section, server)]),
+      )
+
       return {
         ...backend,
         config,
@@ -181,6 +239,7 @@ export const apiBackendsOf = (config: HaproxyConfig): ApiBackend[] => {
         summary: summarise(config, backend, checks),
       }
     })
+
   found.set(config, backends)
   return backends
 }

@@ -1,9 +1,20 @@
 import { hasPlaceholder } from '../proxy/placeholder.js'
 import type { Refusal } from '../proxy/rule.js'
-import { ancestry, type HaproxyConfig, isBackend, isFrontend, modeOf, ownLines, routesOf, type Section, setting } from './config.js'
+import {
+  ancestry,
+  type HaproxyConfig,
+  isBackend,
+  isFrontend,
+  modeOf,
+  ownLines,
+  routesOf,
+  type Section,
+  setting,
+} from './config.js'
 import { serversOf } from './servers.js'
 
-export const isCertain = (section: Section): boolean => ancestry(section).every(({ uncertain }) => !uncertain)
+export const isCertain = (section: Section): boolean =>
+  ancestry(section).every(({ uncertain }) => !uncertain)
 
 /** The items whose name an earlier item has. */
 const repeated = <Item extends { name: string }>(items: readonly Item[]): Item[] => {
@@ -15,52 +26,106 @@ function* checkServers(section: Section, config: HaproxyConfig): Generator<Refus
   const servers = serversOf(section).filter(({ line }) => line.words[0] === 'server')
   for (const { name, line, options } of repeated(servers))
     if (!options.has('id') && !section.repeats)
-      yield { at: line.at, message: `${section.name} has two servers named ${name}`, correction: line.raw.with(1, `${name}-2`).join(' ') }
+      yield {
+        at: line.at,
+        message: `${section.name} has two servers named ${name}`,
+        correction: line.raw.with(1, `${name}-2`).join(' '),
+      }
+
   if (config.isFragment) return
+
   const verifies = ownLines({ lines: config.global }, 'ssl-server-verify', 'none').length === 0
-  const connect = setting(section, 'http-check', 'connect') ?? setting(section, 'tcp-check', 'connect')
-  for (const { name, line, options, portText, address } of servers.filter(({ line }) => !line.words.slice(3).some(hasPlaceholder))) {
-    const usesTls = options.has('ssl') || options.has('check-ssl') || (options.has('check') && connect?.words.includes('ssl'))
+  const connect =
+    setting(section, 'http-check', 'connect') ?? setting(section, 'tcp-check', 'connect')
+
+  for (const { name, line, options, portText, address } of servers.filter(
+    ({ line }) => !line.words.slice(3).some(hasPlaceholder),
+  )) {
+    const usesTls =
+      options.has('ssl') ||
+      options.has('check-ssl') ||
+      (options.has('check') && connect?.words.includes('ssl'))
     if (usesTls && verifies && !options.has('verify') && !options.has('ca-file'))
       yield {
         at: line.at,
         message: `The server ${name} uses TLS without ca-file or verify none`,
         correction: `${line.raw.join(' ')} ${options.has('ssl') ? 'ca-file PATH' : 'verify none'}`,
       }
+
     const isAddress = /^[\d.]+$/.test(address)
-    if (isAddress && portText === undefined && options.has('check') && !options.has('port') && !options.has('addr') && !connect)
-      yield { at: line.at, message: `The server ${name} has no port to check`, correction: line.raw.with(2, `${address}:PORT`).join(' ') }
+    if (
+      isAddress &&
+      portText === undefined &&
+      options.has('check') &&
+      !options.has('port') &&
+      !options.has('addr') &&
+      !connect
+    )
+      yield {
+        at: line.at,
+        message: `The server ${name} has no port to check`,
+        correction: line.raw.with(2, `${address}:PORT`).join(' '),
+      }
   }
 }
 
-/** What haproxy refuses after it has read all lines. `isElsewhere` tells whether a backend may be in another file. */
-export function* checkSections(config: HaproxyConfig, isElsewhere: (backend: string) => boolean): Generator<Refusal> {
+/**
+ * What haproxy refuses after it has read all lines. `isElsewhere` tells whether a backend may be in
+ * another file.
+ */
+export function* checkSections(
+  config: HaproxyConfig,
+  isElsewhere: (backend: string) => boolean,
+): Generator<Refusal> {
   const certain = config.sections.filter(isCertain)
   const always = certain.filter(({ isOptional }) => !isOptional)
-  for (const { kind, name, at } of new Set([...repeated(always.filter(isBackend)), ...repeated(always.filter(isFrontend))]))
+  for (const { kind, name, at } of new Set([
+    ...repeated(always.filter(isBackend)),
+    ...repeated(always.filter(isFrontend)),
+  ]))
     yield {
       at,
       message: `Two sections are named ${name}`,
       correction: `# Remove one, or rename it and the lines that use it: ${kind} ${name}-2`,
     }
-  const backends = new Map(config.sections.filter(isBackend).map((backend) => [backend.name, backend]))
-  const namesAreKnown = ![...backends.keys()].some(hasPlaceholder) && certain.length === config.sections.length
+
+  const backends = new Map(
+    config.sections.filter(isBackend).map((backend) => [backend.name, backend]),
+  )
+  const namesAreKnown =
+    ![...backends.keys()].some(hasPlaceholder) && certain.length === config.sections.length
+
   for (const frontend of certain.filter((one) => isFrontend(one) && !setting(one, 'disabled')))
     for (const { words, at } of routesOf(frontend)) {
       const name = words[1] ?? ''
       const backend = backends.get(name)
-      if (!backend && namesAreKnown && !hasPlaceholder(name) && !name.includes('%') && !isElsewhere(name))
+      if (
+        !backend &&
+        namesAreKnown &&
+        !hasPlaceholder(name) &&
+        !name.includes('%') &&
+        !isElsewhere(name)
+      )
         yield {
           at,
           message: `There is no backend named ${name}`,
           correction: `# Name one of: ${[...backends.keys()].slice(0, 10).join(', ')}`,
         }
-      if (backend && isCertain(backend) && !config.isFragment && modeOf(frontend) === 'http' && modeOf(backend) === 'tcp')
+
+      if (
+        backend &&
+        isCertain(backend) &&
+        !config.isFragment &&
+        modeOf(frontend) === 'http' &&
+        modeOf(backend) === 'tcp'
+      )
         yield {
           at,
           message: `${frontend.name} has mode http, but its backend ${name} has mode tcp`,
           correction: `# Add "mode tcp" after line ${frontend.at.line}, or give both sections mode http.`,
         }
     }
-  for (const backend of certain.filter((one) => isBackend(one) && !setting(one, 'disabled'))) yield* checkServers(backend, config)
+
+  for (const backend of certain.filter((one) => isBackend(one) && !setting(one, 'disabled')))
+    yield* checkServers(backend, config)
 }

@@ -2,7 +2,10 @@ import { checkNesting } from '../limits.js'
 
 type Truth = boolean | 'unknown'
 
-/** Only numbers and variables that the file sets can be decided. The others depend on the build or the environment of haproxy. */
+/**
+ * Only numbers and variables that the file sets can be decided. The others depend on the build or
+ * the environment of haproxy.
+ */
 const evaluate = (words: readonly string[], environment: ReadonlyMap<string, string>): Truth => {
   const text = words.join('')
   if (/^-?\d*$/.test(text)) return Number(text) !== 0
@@ -25,20 +28,28 @@ export class Conditions {
   }
 
   /** Reads a line that starts with a dot. False if it has no `.if`. */
-  read([keyword, ...rest]: readonly string[], line: number, environment: ReadonlyMap<string, string>): boolean {
+  read(
+    [keyword, ...rest]: readonly string[],
+    line: number,
+    environment: ReadonlyMap<string, string>,
+  ): boolean {
     if (keyword === '.if') {
       const now = evaluate(rest, environment)
       checkNesting(this.open.push({ line, now, taken: now }))
       return true
     }
+
     if (keyword === '.endif') return this.open.pop() !== undefined
     if (keyword !== '.elif' && keyword !== '.else') return true
+
     const block = this.open.at(-1)
     if (!block) return false
+
     const holds = keyword === '.else' || evaluate(rest, environment)
     if (block.taken === true || holds === false) block.now = false
     else block.now = block.taken === false ? holds : 'unknown'
     if (holds !== false && block.taken !== true) block.taken = holds
+
     return true
   }
 }

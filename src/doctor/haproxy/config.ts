@@ -36,18 +36,25 @@ export const ownLines = (section: Pick<Section, 'lines'>, ...start: string[]): L
   section.lines.filter(({ words }) => start.every((word, i) => words[i] === word))
 
 /** A section after the sections `defaults` from which it inherits. */
-export const ancestry = (section: Section): Section[] => (section.defaults ? [...ancestry(section.defaults), section] : [section])
+export const ancestry = (section: Section): Section[] =>
+  section.defaults ? [...ancestry(section.defaults), section] : [section]
 
 /** The last line that applies to a section and fits, also from its defaults. */
-export const lastLine = (section: Section, fits: (words: readonly string[]) => boolean): Line | undefined =>
-  section.lines.findLast(({ words }) => fits(words)) ?? (section.defaults && lastLine(section.defaults, fits))
+export const lastLine = (
+  section: Section,
+  fits: (words: readonly string[]) => boolean,
+): Line | undefined =>
+  section.lines.findLast(({ words }) => fits(words)) ??
+  (section.defaults && lastLine(section.defaults, fits))
 
 export const setting = (section: Section, ...start: string[]): Line | undefined =>
   lastLine(section, (words) => start.every((word, i) => words[i] === word))
 
 /** The line that switches an option on, unless `no option` or `default option` follows it. */
 export const optionLine = (section: Section, name: string): Line | undefined => {
-  const line = lastLine(section, (words) => (words[0] === 'option' ? words[1] === name : words[1] === 'option' && words[2] === name))
+  const line = lastLine(section, (words) =>
+    words[0] === 'option' ? words[1] === name : words[1] === 'option' && words[2] === name,
+  )
   return line?.words[0] === 'option' ? line : undefined
 }
 

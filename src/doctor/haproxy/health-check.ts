@@ -3,10 +3,12 @@ import { ancestry, type Line, lastLine, ownLines, type Section, setting } from '
 import type { Server } from './servers.js'
 import { timeMs } from './words.js'
 
-const checkOption = /^(httpchk|ssl-hello-chk|tcp-check|external-check|smtpchk|(ldap|mysql|pgsql|redis|spop)-check)$/
+const checkOption =
+  /^(httpchk|ssl-hello-chk|tcp-check|external-check|smtpchk|(ldap|mysql|pgsql|redis|spop)-check)$/
 
 /** Whether a line selects the kind of check. The last such line wins. */
-export const selectsCheck = (words: readonly string[]): boolean => words[0] === 'option' && checkOption.test(words[1] ?? '')
+export const selectsCheck = (words: readonly string[]): boolean =>
+  words[0] === 'option' && checkOption.test(words[1] ?? '')
 
 export interface HealthCheck extends ProxyCheck {
   /** The server and backend that run the check. They differ from those that use it with `track`. */
@@ -41,11 +43,17 @@ const ruleLines = (section: Section, keyword: string): Line[] =>
 const after = (line: Line | undefined, word: string): string | undefined =>
   line?.words.includes(word) ? line.words[line.words.indexOf(word) + 1] : undefined
 
-const timingOf = (section: Section, { options }: Server): Omit<ProxyCheck, 'kind'> => {
-  const time = (name: string, fallback: number): number => (options.has(name) ? timeMs(options.get(name)?.value) : fallback)
+const getTiming = (section: Section, { options }: Server): Omit<ProxyCheck, 'kind'> => {
+  const time = (name: string, fallback: number): number =>
+    options.has(name) ? timeMs(options.get(name)?.value) : fallback
+
   const intervalMs = time('inter', 2000)
-  // Without `timeout check`, the interval is the limit of the whole check. With it, `timeout connect` also limits the handshake.
-  const limitMs = Number.isFinite(timeoutMs(section, 'check')) ? timeoutMs(section, 'connect') : intervalMs
+  // Without `timeout check`, the interval is the limit of the whole check. With it, `timeout
+  // connect` also limits the handshake.
+  const limitMs = Number.isFinite(timeoutMs(section, 'check'))
+    ? timeoutMs(section, 'connect')
+    : intervalMs
+
   return {
     intervalMs,
     fastIntervalMs: time('fastinter', intervalMs),
@@ -59,7 +67,9 @@ const timingOf = (section: Section, { options }: Server): Omit<ProxyCheck, 'kind
 const kindOf = (name: string, rules: readonly Line[], usesTls: boolean): ProxyCheck['kind'] => {
   if (name === 'httpchk') return 'http'
   if (name === 'ssl-hello-chk') return 'hello'
-  if (name !== 'tcp-check' || rules.some(({ words }) => words[1]?.startsWith('send'))) return 'custom'
+  if (name !== 'tcp-check' || rules.some(({ words }) => words[1]?.startsWith('send')))
+    return 'custom'
+
   return usesTls ? 'handshake' : 'connect'
 }
 
@@ -67,19 +77,30 @@ const kindOf = (name: string, rules: readonly Line[], usesTls: boolean): ProxyCh
 export const healthCheckOf = (section: Section, server: Server): HealthCheck | undefined => {
   const { options } = server
   if (!options.has('check')) return undefined
+
   const option = lastLine(section, selectsCheck)
   const name = option?.words[1] ?? 'tcp-check'
   const rules = ruleLines(section, name === 'httpchk' ? 'http-check' : 'tcp-check')
-  const rule = (action: string): Line | undefined => rules.findLast(({ words }) => words[1] === action)
+  const rule = (action: string): Line | undefined =>
+    rules.findLast(({ words }) => words[1] === action)
+
   const [connect, send] = [rule('connect'), rule('send')]
   const port = after(connect, 'port') ?? options.get('port')?.value
-  const byServer = options.has('check-ssl') || (options.has('ssl') && !options.has('port') && !options.has('addr'))
-  const usesTls = connect && !connect.words.includes('default') ? connect.words.includes('ssl') || options.has('check-ssl') : byServer
-  const kind = options.has('agent-check') || options.has('healthcheck') ? 'custom' : kindOf(name, rules, usesTls)
+  const byServer =
+    options.has('check-ssl') || (options.has('ssl') && !options.has('port') && !options.has('addr'))
+  const usesTls =
+    connect && !connect.words.includes('default')
+      ? connect.words.includes('ssl') || options.has('check-ssl')
+      : byServer
+  const kind =
+    options.has('agent-check') || options.has('healthcheck')
+      ? 'custom'
+      : kindOf(name, rules, usesTls)
+
   const given = option?.words.slice(2) ?? []
   const uri = after(send, 'uri') ?? after(send, 'uri-lf')
   return {
-    ...timingOf(section, server),
+    ...getTiming(section, server),
     kind,
     ...(kind === 'http' && { path: uri ?? given[1] ?? given[0] ?? '/' }),
     method: after(send, 'meth') ?? (given.length > 1 ? (given[0] ?? '') : 'OPTIONS'),
@@ -89,7 +110,12 @@ export const healthCheckOf = (section: Section, server: Server): HealthCheck | u
     request: uri ? send : option,
     expect: rule('expect'),
     usesTls,
-    isDirect: (port === undefined || port === server.portText) && !options.has('addr') && !connect?.words.includes('addr'),
-    authenticates: options.has('crt') || [option, send].some((line) => /authorization/i.test(line?.words.join(' ') ?? '')),
+    isDirect:
+      (port === undefined || port === server.portText) &&
+      !options.has('addr') &&
+      !connect?.words.includes('addr'),
+    authenticates:
+      options.has('crt') ||
+      [option, send].some((line) => /authorization/i.test(line?.words.join(' ') ?? '')),
   }
 }

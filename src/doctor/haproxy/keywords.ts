@@ -17,7 +17,8 @@ export const proxyKeywords =
   server-state-file-name server-template source srvtcpka-cnt srvtcpka-idle srvtcpka-intvl ssl-f-use stats stick stick-table tcp-check
   tcp-request tcp-response timeout transparent unique-id-format unique-id-header use-fcgi-app use-server use_backend`)
 
-export const options = set(`abortonclose accept-invalid-http-request accept-invalid-http-response accept-unsafe-violations-in-http-request
+export const options =
+  set(`abortonclose accept-invalid-http-request accept-invalid-http-response accept-unsafe-violations-in-http-request
   accept-unsafe-violations-in-http-response allbackups checkcache clitcpka contstats disable-h2-upgrade dontlog-normal dontlognull
   external-check forceclose forwarded forwardfor h1-case-adjust-bogus-client h1-case-adjust-bogus-server http-buffer-request
   http-drop-request-trailers http-drop-response-trailers http-ignore-probes http-keep-alive http-no-delay http-pretend-keepalive
@@ -26,11 +27,15 @@ export const options = set(`abortonclose accept-invalid-http-request accept-inva
   nolinger originalto persist pgsql-check prefer-last-server redis-check redispatch smtpchk socket-stats splice-auto splice-request
   splice-response spop-check srvtcpka ssl-hello-chk tcp-check tcp-smart-accept tcp-smart-connect tcpka tcplog transparent use-small-buffers`)
 
-export const timeouts = set('check client client-fin client-hs connect http-keep-alive http-request queue server server-fin tarpit tunnel')
+export const timeouts = set(
+  'check client client-fin client-hs connect http-keep-alive http-request queue server server-fin tarpit tunnel',
+)
 
 export const modes = set('tcp http health log spop haterm cli')
 
-export const algorithms = set('roundrobin static-rr leastconn first source uri url_param hdr random rdp-cookie hash log-hash sticky')
+export const algorithms = set(
+  'roundrobin static-rr leastconn first source uri url_param hdr random rdp-cookie hash log-hash sticky',
+)
 
 /** Options of `server` and `default-server` that take a value. */
 export const serverValues =
@@ -47,7 +52,7 @@ export const serverFlags =
   disabled enabled force-sslv3 force-tlsv10 force-tlsv11 force-tlsv12 force-tlsv13 non-stick renegotiate send-proxy send-proxy-v2
   send-proxy-v2-ssl send-proxy-v2-ssl-cn sni-auto ssl ssl-reuse sslv3 stick strict-maxconn tfo tls-tickets tlsv10 tlsv11 tlsv12 tlsv13`)
 
-/** Former names, with what replaces them since haproxy 2.1. */
+/** Previous names, with what replaces them since haproxy 2.1. */
 export const renamed: ReadonlyMap<string, readonly string[]> = new Map([
   ['contimeout', ['timeout', 'connect']],
   ['clitimeout', ['timeout', 'client']],
@@ -58,9 +63,15 @@ export const renamed: ReadonlyMap<string, readonly string[]> = new Map([
 
 /** The first version that refuses a keyword. */
 export const removedIn = (keyword: string): string | undefined => {
-  if (renamed.has(keyword) || /^(block|(req|rsp)i?(add|allow|del|deny|pass|rep|tarpit|setbe))$/.test(keyword)) return '2.1'
+  if (
+    renamed.has(keyword) ||
+    /^(block|(req|rsp)i?(add|allow|del|deny|pass|rep|tarpit|setbe))$/.test(keyword)
+  )
+    return '2.1'
+
   if (keyword === 'appsession') return '1.6'
   if (keyword === 'monitor-net') return '2.3'
   if (keyword === 'bind-process') return '2.7'
+
   return keyword === 'grace' || keyword === 'nbproc' ? '2.5' : undefined
 }

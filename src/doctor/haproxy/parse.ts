@@ -14,7 +14,8 @@ import { splitWords } from './words.js'
 const mostRefusals = 20
 
 /** Lines that no rule about the API depends on. */
-const isUnimportant = /^(log|stats|maxconn|errorfile|description|acl|balance|capture|compression|option (\w*log\w*|forwardfor|http-\S+))\b/
+const isUnimportant =
+  /^(log|stats|maxconn|errorfile|description|acl|balance|capture|compression|option (\w*log\w*|forwardfor|http-\S+))\b/
 
 /** Reads files one after the other, as haproxy does with several `-f`. */
 class Parser {
@@ -40,18 +41,44 @@ class Parser {
     const texts = file.text.split('\n').map(withInlineStatements)
     const at = (line: number) => ({ file: file.path, line })
     if (file.text.startsWith('\uFEFF'))
-      this.refuse({ at: at(1) }, 'The file starts with a byte order mark', '# Save the file as UTF-8 without it.')
+      this.refuse(
+        { at: at(1) },
+        'The file starts with a byte order mark',
+        '# Save the file as UTF-8 without it.',
+      )
+
     for (const [index, text] of texts.entries()) {
       checkCount(this.config.refusals.length + this.doubts, 'unknown lines')
-      if (!/^\s*(#|$)/.test(text)) this.readLine(text, { at: at(index + 1), ...splitWords(text.replace(/^\uFEFF/, ''), this.environment) })
+      if (!/^\s*(#|$)/.test(text))
+        this.readLine(text, {
+          at: at(index + 1),
+          ...splitWords(text.replace(/^\uFEFF/, ''), this.environment),
+        })
     }
+
     const { unclosedLine } = this.conditions
-    if (unclosedLine) this.refuse({ at: at(unclosedLine) }, '.if has no .endif', '# Add .endif where the block ends.')
+    if (unclosedLine)
+      this.refuse(
+        { at: at(unclosedLine) },
+        '.if has no .endif',
+        '# Add .endif where the block ends.',
+      )
+
     if (texts.at(-1) !== '' && !hasPlaceholder(file.text))
-      this.refuse({ at: at(texts.length) }, 'The last line has no line break', '# Add a line break at the end of the file.', '2.3')
+      this.refuse(
+        { at: at(texts.length) },
+        'The last line has no line break',
+        '# Add a line break at the end of the file.',
+        '2.3',
+      )
   }
 
-  private refuse({ at }: Pick<Line, 'at'>, message: string, correction: string, since?: string): void {
+  private refuse(
+    { at }: Pick<Line, 'at'>,
+    message: string,
+    correction: string,
+    since?: string,
+  ): void {
     this.config.refusals.push({ at, message, correction, since })
   }
 
@@ -70,10 +97,12 @@ class Parser {
     const branches = statement !== undefined && this.branches.read(text)
     checkNesting(this.branches.depth)
     if (statement === 'loop' && typeof this.current === 'object') this.current.repeats = true
+
     // A line with nothing but a statement decides the lines after it.
     if (statement === 'other' && !(branches && /^\s*(\{%|\{\{|<%|%\{)[^{<]*[}>]\s*$/.test(text)))
       this.doubt(line, 'a template decides this line')
     if (statement || line.words.length === 0) return
+
     if (
       this.branches.current !== this.opening &&
       typeof this.current === 'object' &&
@@ -81,16 +110,21 @@ class Parser {
       !otherSections.has(keyword)
     ) {
       if (keyword === 'server') this.current.repeats = true
-      else if (!isUnimportant.test(line.words.join(' '))) this.doubt(line, 'a template decides this line')
+      else if (!isUnimportant.test(line.words.join(' ')))
+        this.doubt(line, 'a template decides this line')
     }
+
     if (/^\.[a-z]/.test(keyword)) {
       if (!this.conditions.read(line.words, line.at.line, this.environment))
         this.refuse(line, `${keyword} has no .if`, '# Remove the line.')
     } else if (this.conditions.active === false) return
     else if (proxySections.has(keyword) || otherSections.has(keyword)) this.open(line)
-    else if (this.conditions.active === 'unknown') this.doubt(line, 'a condition depends on the build or environment of haproxy')
-    else if (line.fault && !hasPlaceholder(text)) this.refuse(line, line.fault, `# Correct the quoting in line ${line.at.line}.`)
-    else if (this.current === undefined) this.refuse(line, 'The line is not in a section', `# Move or remove line ${line.at.line}.`)
+    else if (this.conditions.active === 'unknown')
+      this.doubt(line, 'a condition depends on the build or environment of haproxy')
+    else if (line.fault && !hasPlaceholder(text))
+      this.refuse(line, line.fault, `# Correct the quoting in line ${line.at.line}.`)
+    else if (this.current === undefined)
+      this.refuse(line, 'The line is not in a section', `# Move or remove line ${line.at.line}.`)
     else if (this.current === 'global') this.readGlobal(line)
     else if (this.current !== 'other') this.readProxy(line, this.current, /^\s/.test(text))
   }
@@ -103,9 +137,11 @@ class Parser {
       this.current = kind === 'global' ? kind : 'other'
       return
     }
+
     const from = name === 'from' ? rest[0] : rest[0] === 'from' && rest[1]
     const inherited = kind === 'defaults' ? undefined : this.defaults
     const defaults = from ? this.namedDefaults.get(from) : inherited
+
     const section: Section = {
       kind,
       name,
@@ -116,29 +152,47 @@ class Parser {
       repeats: false,
       isOptional: this.opening > 0,
     }
+
     checkNesting(ancestry(section).length)
     this.current = section
     if (from && !defaults) this.doubt(line, `the defaults ${from} are not in this file`)
-    if (this.conditions.active === 'unknown') this.doubt(line, 'a condition depends on the build or environment of haproxy')
+    if (this.conditions.active === 'unknown')
+      this.doubt(line, 'a condition depends on the build or environment of haproxy')
+
     if (kind === 'defaults') {
       if (section.isOptional) this.doubt(line, 'a template decides this line')
       this.defaults = section
       this.namedDefaults.set(name, section)
       return
     }
+
     checkCount(this.config.sections.push(section), 'sections')
     if (name === '') this.refuse(line, `${kind} needs a name`, `${kind} NAME`)
+
     // Before 1.6, an address could follow the name.
-    if (kind !== 'backend' && rest[0]?.includes(':')) section.lines.push({ ...line, words: ['bind', rest[0]], raw: ['bind', rest[0]] })
+    if (kind !== 'backend' && rest[0]?.includes(':'))
+      section.lines.push({ ...line, words: ['bind', rest[0]], raw: ['bind', rest[0]] })
   }
 
   private readGlobal(line: Line): void {
     const [keyword = '', name = '', value = ''] = line.words
     this.config.global.push(line)
+
     // Variables can be made of each other, which doubles their length.
-    if (value.length < 1000 && (keyword === 'setenv' || (keyword === 'presetenv' && !this.environment.has(name))))
+    if (
+      value.length < 1000 &&
+      (keyword === 'setenv' || (keyword === 'presetenv' && !this.environment.has(name)))
+    )
       this.environment.set(name, value)
-    if (keyword === 'nbproc') this.refuse(line, 'nbproc no longer exists', `# Remove line ${line.at.line}.`, removedIn(keyword))
+
+    if (keyword === 'nbproc')
+      this.refuse(
+        line,
+        'nbproc no longer exists',
+        `# Remove line ${line.at.line}.`,
+        removedIn(keyword),
+      )
+
     if (['mode', 'timeout', 'option', 'retries', 'bind', 'server', 'balance'].includes(keyword))
       this.refuse(
         line,
@@ -150,13 +204,23 @@ class Parser {
   private readProxy(line: Line, section: Section, isIndented: boolean): void {
     const keyword = line.words[0] ?? ''
     const [since, now] = [removedIn(keyword), renamed.get(keyword)]
-    const current = now ? { ...line, words: [...now, ...line.words.slice(1)], raw: [...now, ...line.raw.slice(1)] } : line
+    const current = now
+      ? { ...line, words: [...now, ...line.words.slice(1)], raw: [...now, ...line.raw.slice(1)] }
+      : line
+
     checkCount(section.lines.push(current), 'lines in one section')
     this.indents ||= isIndented
     if (since) {
-      this.refuse(line, `${keyword} no longer exists`, now ? current.raw.join(' ') : `# Replace or remove line ${line.at.line}.`, since)
+      this.refuse(
+        line,
+        `${keyword} no longer exists`,
+        now ? current.raw.join(' ') : `# Replace or remove line ${line.at.line}.`,
+        since,
+      )
+
       return
     }
+
     const verdict = checkLine(line, section.kind)
     if (verdict && 'unknown' in verdict) {
       this.doubts++
@@ -164,28 +228,49 @@ class Parser {
       // It probably starts a section of a later version.
       if (this.indents && !isIndented && verdict.unknown === keyword) this.current = 'other'
     } else if (verdict) this.config.refusals.push({ at: line.at, ...verdict })
-    else if (/^(timeout|mode|option|retries|server|default-server|bind|http-check)$/.test(keyword) && line.words.some(hasPlaceholder))
+    else if (
+      /^(timeout|mode|option|retries|server|default-server|bind|http-check)$/.test(keyword) &&
+      line.words.some(hasPlaceholder)
+    )
       this.skip(line.at.line, 'the value of a variable is unknown')
   }
 }
 
-const header = /^[ \t]*(?:(?:frontend|backend|listen)[ \t]+[^\s;]|(?:global|defaults)(?:[ \t]*\r?$|[ \t]+[#\w]))/m
-const directive = /^[ \t]*(?:bind|server|mode|timeout|default_backend|maxconn|log|option|stats|daemon)\b[^;{#\n]*(?:$|#|\{[{ ])/m
+const header =
+  /^[ \t]*(?:(?:frontend|backend|listen)[ \t]+[^\s;]|(?:global|defaults)(?:[ \t]*\r?$|[ \t]+[#\w]))/m
+
+const directive =
+  /^[ \t]*(?:bind|server|mode|timeout|default_backend|maxconn|log|option|stats|daemon)\b[^;{#\n]*(?:$|#|\{[{ ])/m
 
 /** A manual, a script or a manifest that quotes a configuration does not start with a section. */
 const recognises = ({ path, text }: SourceFile): boolean => {
   const plain = text.replace(/^\uFEFF/, '')
   if (!header.test(plain) || !directive.test(plain)) return false
-  const first = plain.split('\n').find((line) => !/^\s*(#|$|\.[a-z])/.test(line) && !templateStatement(line)) ?? ''
+
+  const first =
+    plain.split('\n').find((line) => !/^\s*(#|$|\.[a-z])/.test(line) && !templateStatement(line)) ??
+    ''
   const keyword = first.trim().split(/\s/, 1)[0] ?? ''
-  if (/\.(md|rst|adoc|html|sh|ya?ml)$/.test(path) || first.split('#', 1)[0]?.trimEnd().endsWith(';')) return false
-  return proxySections.has(keyword) || otherSections.has(keyword) || /^haproxy[^/]*\.(cfg|conf)$/.test(posix.basename(path))
+
+  if (
+    /\.(md|rst|adoc|html|sh|ya?ml)$/.test(path) ||
+    first.split('#', 1)[0]?.trimEnd().endsWith(';')
+  )
+    return false
+
+  return (
+    proxySections.has(keyword) ||
+    otherSections.has(keyword) ||
+    /^haproxy[^/]*\.(cfg|conf)$/.test(posix.basename(path))
+  )
 }
 
-/** The haproxy.cfg that is read before a file in a folder such as `conf.d`. */
+/** The haproxy.cfg that is read before a file in a directory such as `conf.d`. */
 const mainFileOf = (file: SourceFile, siblings: Siblings): SourceFile | undefined => {
-  const folder = posix.dirname(file.path)
-  return folder.endsWith('.d') ? siblings.files.find(({ path }) => path === posix.join(folder, '../haproxy.cfg')) : undefined
+  const directory = posix.dirname(file.path)
+  return directory.endsWith('.d')
+    ? siblings.files.find(({ path }) => path === posix.join(directory, '../haproxy.cfg'))
+    : undefined
 }
 
 const parse = (file: SourceFile, siblings: Siblings): HaproxyConfig | undefined => {
@@ -195,14 +280,32 @@ const parse = (file: SourceFile, siblings: Siblings): HaproxyConfig | undefined 
   if (main) parser.read(main)
   isOwn = true
   parser.read(file)
+
   const { config } = parser
-  const parts = siblings.files.filter((other) => other !== file && posix.dirname(other.path).endsWith('.d'))
+  const parts = siblings.files.filter(
+    (other) => other !== file && posix.dirname(other.path).endsWith('.d'),
+  )
   const isPart = config.isFragment || main !== undefined || !config.sections.some(isBackend)
-  const isElsewhere = (name: string): boolean => isPart || parts.some(({ text }) => text.includes(name))
-  const refusals = [...config.refusals, ...checkSections(config, isElsewhere)].filter(({ at }) => at.file === file.path)
-  if (refusals.length > mostRefusals) siblings.skip(file, undefined, `only the first ${mostRefusals} mistakes of syntax are reported`)
-  const sections = config.sections.filter((section) => section.at.file === file.path || !isBackend(section))
-  return { ...config, apiNames: siblings.apiBackends, sections, refusals: refusals.slice(0, mostRefusals) }
+
+  const isElsewhere = (name: string): boolean =>
+    isPart || parts.some(({ text }) => text.includes(name))
+
+  const refusals = [...config.refusals, ...checkSections(config, isElsewhere)].filter(
+    ({ at }) => at.file === file.path,
+  )
+  if (refusals.length > mostRefusals)
+    siblings.skip(file, undefined, `only the first ${mostRefusals} mistakes of syntax are reported`)
+
+  const sections = config.sections.filter(
+    (section) => section.at.file === file.path || !isBackend(section),
+  )
+
+  return {
+    ...config,
+    apiNames: siblings.apiBackends,
+    sections,
+    refusals: refusals.slice(0, mostRefusals),
+  }
 }
 
 export const haproxyReader: Reader<HaproxyConfig> = { name: 'haproxy', recognises, parse }

@@ -20,7 +20,8 @@ export const haproxy: Program = {
     ...statisticsRules,
     ...serverListRules({
       program: 'haproxy',
-      proxies: (site) => certainBackends(site).map(({ file, backend }) => ({ file, proxy: backend.summary })),
+      proxies: (site) =>
+        certainBackends(site).map(({ file, backend }) => ({ file, proxy: backend.summary })),
       serverLine: (name, endpoint, { options = '' }) => `server ${name} ${endpoint}${options}`,
     }),
   ],
@@ -28,7 +29,11 @@ export const haproxy: Program = {
     for (const { file, config } of site.read(haproxyReader)) {
       const backends = apiBackendsOf(config)
       const hidden = backends.find(({ isCertain }) => !isCertain)
-      if (hidden) yield { file, reason: `a template or a condition hides settings of ${hidden.section.name}, so they were not judged` }
+      if (hidden)
+        yield {
+          file,
+          reason: `a template or a condition hides settings of ${hidden.section.name}, so they were not evaluated`,
+        }
       else if (backends.length === 0) yield { file, reason: noApi }
     }
   },

@@ -26,23 +26,38 @@ const firstOption: ReadonlyMap<string, number> = new Map([
 /** Empty for lines that are not about servers. */
 export const optionsOn = (line: Line): ServerOption[] => {
   const options: ServerOption[] = []
-  for (let index = firstOption.get(line.words[0] ?? '') ?? line.words.length; index < line.words.length; index++) {
+  for (
+    let index = firstOption.get(line.words[0] ?? '') ?? line.words.length;
+    index < line.words.length;
+    index++
+  ) {
     const name = line.words[index]?.split('(', 1)[0] ?? ''
-    options.push({ name, line, index, value: serverValues.has(name) ? line.words[++index] : undefined })
+    options.push({
+      name,
+      line,
+      index,
+      value: serverValues.has(name) ? line.words[++index] : undefined,
+    })
   }
+
   return options
 }
 
 /** Without the prefix of the address family, such as `ipv4@`. */
-export const endpointOf = (text: string): Endpoint => splitEndpoint(text.replace(/^(ipv|tcp)[46]?@/, ''))
+export const endpointOf = (text: string): Endpoint =>
+  splitEndpoint(text.replace(/^(ipv|tcp)[46]?@/, ''))
 
-const withOptions = (before: ReadonlyMap<string, ServerOption>, line: Line): Map<string, ServerOption> => {
+const withOptions = (
+  before: ReadonlyMap<string, ServerOption>,
+  line: Line,
+): Map<string, ServerOption> => {
   const options = new Map(before)
   for (const option of optionsOn(line)) {
     if (option.name === 'enabled') options.delete('disabled')
     else if (option.name.startsWith('no-')) options.delete(option.name.slice(3))
     else options.set(option.name, option)
   }
+
   return options
 }
 
@@ -57,13 +72,25 @@ const known = new WeakMap<Section, Servers>()
 const read = (section: Section): Servers => {
   const cached = known.get(section)
   if (cached) return cached
-  const result: Servers = { servers: [], defaults: section.defaults ? read(section.defaults).defaults : new Map() }
+
+  const result: Servers = {
+    servers: [],
+    defaults: section.defaults ? read(section.defaults).defaults : new Map(),
+  }
+
   for (const line of section.lines) {
     const [keyword = '', name = ''] = line.words
     const address = line.words[(firstOption.get(keyword) ?? 0) - 1]
     if (keyword === 'default-server') result.defaults = withOptions(result.defaults, line)
-    else if (address !== undefined) result.servers.push({ name, line, ...endpointOf(address), options: withOptions(result.defaults, line) })
+    else if (address !== undefined)
+      result.servers.push({
+        name,
+        line,
+        ...endpointOf(address),
+        options: withOptions(result.defaults, line),
+      })
   }
+
   known.set(section, result)
   return result
 }

@@ -20,13 +20,18 @@ export class Branches {
     const keywords = [...text.matchAll(opens)].map(([, keyword = 'for']) => keyword)
     for (const keyword of keywords) {
       if (keyword.startsWith('e')) this.open.pop()
-      if (keyword !== 'end') this.open.push(keyword === 'for' || keyword === 'range' ? 0 : ++this.count)
+      if (keyword !== 'end')
+        this.open.push(keyword === 'for' || keyword === 'range' ? 0 : ++this.count)
     }
+
     return keywords.length > 0
   }
 }
 
-/** A line that begins with a keyword and has a whole condition or loop of Jinja in it, with a placeholder for that. */
+/**
+ * A line that begins with a keyword and has a whole condition or loop of Jinja in it, with a
+ * placeholder for that.
+ */
 export const withInlineStatements = (text: string): string =>
   /^\s*[a-z].*\{%[-+]? *end\w+ *[-+]?%\}/.test(text) && /\{%[-+]? *(if|for)\b/.test(text)
     ? text.replace(/\{%.*%\}/, ' {{ options }}')

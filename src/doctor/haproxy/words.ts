@@ -9,46 +9,80 @@ export interface Words {
   fault?: string
 }
 
-const escapes: Record<string, string> = { ' ': ' ', '\\': '\\', '#': '#', "'": "'", '"': '"', $: '$', t: '\t', n: '\n', r: '\r' }
+const escapes: Record<string, string> = {
+  ' ': ' ',
+  '\\': '\\',
+  '#': '#',
+  "'": "'",
+  '"': '"',
+  $: '$',
+  t: '\t',
+  n: '\n',
+  r: '\r',
+}
+
 const variable = /\$(?:\{([\w.]+)(\[\*\])?(?:-([^}]{0,400}))?\}|([A-Za-z_]\w*))/y
 
 /** The text that the backslash at `start` stands for, and how many characters it takes. */
 const unescaped = (text: string, start: number): [string, number] | undefined => {
   const next = text[start + 1] ?? ''
   if (next !== 'x') return escapes[next] === undefined ? ['\\', 1] : [escapes[next], 2]
+
   const digits = text.slice(start + 2, start + 4)
-  return /^[0-9a-f]{2}$/i.test(digits) ? [String.fromCharCode(Number.parseInt(digits, 16)), 4] : undefined
+  return /^[0-9a-f]{2}$/i.test(digits)
+    ? [String.fromCharCode(Number.parseInt(digits, 16)), 4]
+    : undefined
 }
 
-const expanded = (text: string, start: number, environment: ReadonlyMap<string, string>): [string, number] => {
+const expanded = (
+  text: string,
+  start: number,
+  environment: ReadonlyMap<string, string>,
+): [string, number] => {
   variable.lastIndex = start
   const found = variable.exec(text)
   if (!found) return ['$', 1]
+
   const [whole, braced, splits, fallback, bare] = found
-  return [(splits ? undefined : (environment.get(braced ?? bare ?? '') ?? fallback)) ?? whole, whole.length]
+  return [
+    (splits ? undefined : (environment.get(braced ?? bare ?? '') ?? fallback)) ?? whole,
+    whole.length,
+  ]
 }
 
-const piece = (text: string, start: number, quote: string, environment: ReadonlyMap<string, string>): [string, number] | undefined => {
+const piece = (
+  text: string,
+  start: number,
+  quote: string,
+  environment: ReadonlyMap<string, string>,
+): [string, number] | undefined => {
   const character = text[start] ?? ''
   if (quote === "'") return [character, 1]
   if (character === '\\') return unescaped(text, start)
   if (character === '$' && quote) return expanded(text, start, environment)
+
   const end = '{<%$'.includes(character) ? placeholderEnd(text, start) : undefined
   return end === undefined ? [character, 1] : [text.slice(start, end), end - start]
 }
 
-/** Splits a line as haproxy does (manual, section 2.2). Only double quotes expand variables. A carriage return ends the line. */
+/**
+ * Splits a line as haproxy does (manual, section 2.2). Only double quotes expand variables. A
+ * carriage return ends the line.
+ */
 export const splitWords = (line: string, environment: ReadonlyMap<string, string>): Words => {
   const text = line.split('\r', 1)[0] ?? ''
   const result: Words = { words: [], raw: [] }
   let [word, start, quote, i] = ['', 0, '', 0]
+
   const finish = (): void => {
     if (i > start) {
       result.words.push(word)
       result.raw.push(text.slice(start, i))
     }
+
     ;[word, start] = ['', i + 1]
   }
+
   while (i < text.length && (quote || text[i] !== '#')) {
     const character = text[i] ?? ''
     if (!quote && ' \t\v\f'.includes(character)) finish()
@@ -59,15 +93,27 @@ export const splitWords = (line: string, environment: ReadonlyMap<string, string
       word += next[0]
       i += next[1] - 1
     }
+
     i++
   }
+
   finish()
   return quote ? { ...result, fault: 'A quote is not closed' } : result
 }
 
-const unitsMs: Record<string, number> = { us: 0.001, ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }
+const unitsMs: Record<string, number> = {
+  us: 0.001,
+  ms: 1,
+  s: 1000,
+  m: 60_000,
+  h: 3_600_000,
+  d: 86_400_000,
+}
 
-/** A time in milliseconds, or NaN if haproxy refuses it. Like haproxy, it ignores what follows the unit: `1h30m` is an hour. */
+/**
+ * A time in milliseconds, or NaN if haproxy refuses it. Like haproxy, it ignores what follows the
+ * unit: `1h30m` is an hour.
+ */
 export const timeMs = (text: string | undefined): number => {
   const found = /^(\d+)(?:$|(us|ms|s|m|h|d))/.exec(text ?? '')
   const ms = found ? Math.ceil(Number(found[1]) * (unitsMs[found[2] ?? 'ms'] ?? 1)) : Number.NaN

@@ -8,14 +8,20 @@ import type { Definition } from './checks.js'
 /** A port after a colon, in a path of /dev/tcp, or after the host as `nc` takes it. */
 const addressWithPort = /(?<![\w.-])(localhost|\d{1,3}(?:\.\d{1,3}){3})[:/ ](\d{2,5})\b/g
 
-const onlyValue = <Value>(values: readonly Value[]): Value | undefined => (new Set(values).size === 1 ? values[0] : undefined)
+const onlyValue = <Value>(values: readonly Value[]): Value | undefined =>
+  new Set(values).size === 1 ? values[0] : undefined
 
 /** A standby cannot test its own proxy at the virtual IP, so such a listener is of no use. */
-const findLocalEndpoint = ({ instance }: Balancer, address: string | undefined, port: number | undefined): string | undefined => {
+const findLocalEndpoint = (
+  { instance }: Balancer,
+  address: string | undefined,
+  port: number | undefined,
+): string | undefined => {
   if (address === undefined || port === undefined) return undefined
   if (instance.addresses.includes(address)) return undefined
 
   if (address === '*') return `127.0.0.1:${port}`
+
   return isIP(address) === 6 ? `[${address}]:${port}` : `${address}:${port}`
 }
 
@@ -23,18 +29,26 @@ const findProxyUrl = (balancer: Balancer, { monitor, listeners }: ApiProxy): str
   const monitorEndpoint = findLocalEndpoint(balancer, monitor?.address, monitor?.port)
   if (monitor && monitorEndpoint) return `http://${monitorEndpoint}${monitor.path}`
 
-  const [endpoint] = listeners.flatMap(({ address, port }) => findLocalEndpoint(balancer, address, port) ?? [])
+  const [endpoint] = listeners.flatMap(
+    ({ address, port }) => findLocalEndpoint(balancer, address, port) ?? [],
+  )
   return endpoint && `https://${endpoint}/livez`
 }
 
 /** Proxies in a directory without keepalived, such as another role of the same playbook. */
 const findUnassignedProxies = (site: Site): ApiProxy[] => {
-  const assigned = new Set(balancersOf(site).flatMap(({ proxies }) => proxies.map(({ at }) => at.file)))
+  const assigned = new Set(
+    balancersOf(site).flatMap(({ proxies }) => proxies.map(({ at }) => at.file)),
+  )
   const unassigned = apiProxiesIn(site).filter(({ proxy }) => !assigned.has(proxy.at.file))
 
   // A specific address belongs to one machine, which may be another one.
   return unassigned
-    .map(({ proxy }) => ({ ...proxy, monitor: undefined, listeners: proxy.listeners.filter(({ address }) => address === '*') }))
+    .map(({ proxy }) => ({
+      ...proxy,
+      monitor: undefined,
+      listeners: proxy.listeners.filter(({ address }) => address === '*'),
+    }))
     .filter(({ listeners }) => listeners.length > 0)
 }
 
@@ -52,7 +66,11 @@ const findCommonUrl = (balancer: Balancer, proxies: readonly ApiProxy[]): string
  * The URL of what `check` watches or, without a check, of the balancer's proxy. Undefined if the
  * files do not show it: at a guessed port, an API server could respond in place of a dead proxy.
  */
-export const findCheckUrl = (site: Site, balancer: Balancer, check: Definition | undefined): string | undefined => {
+export const findCheckUrl = (
+  site: Site,
+  balancer: Balancer,
+  check: Definition | undefined,
+): string | undefined => {
   if (!check) return findCommonUrl(balancer, balancer.proxies)
 
   const code = check.text.replace(/^[ \t]*#.*$/gm, '')
@@ -67,6 +85,11 @@ export const findCheckUrl = (site: Site, balancer: Balancer, check: Definition |
   }
 
   const matches = [...code.matchAll(addressWithPort)]
-  const endpoint = onlyValue(matches.flatMap(([, address, port]) => findLocalEndpoint(balancer, address, Number(port)) ?? []))
+  const endpoint = onlyValue(
+    matches.flatMap(
+      ([, address, port]) => findLocalEndpoint(balancer, address, Number(port)) ?? [],
+    ),
+  )
+
   return endpoint && `https://${endpoint}/livez`
 }

@@ -27,10 +27,20 @@ const scriptOf = (block: Block, siblings: Siblings): Definition => {
   const line = lastOf(block.children, 'script')
   const command = line?.words.slice(1).join(' ').replace(/^'|'$/g, '') ?? ''
   const program = scriptPathOf(command)
-  const given = program === undefined || /[*?]/.test(program) ? undefined : siblings.find(program, block.file)[0]
+  const given =
+    program === undefined || /[*?]/.test(program)
+      ? undefined
+      : siblings.find(program, block.file)[0]
   const { kind, stopsKeepalived, limitMs } = behaviourOf(given?.text ?? command)
   if (line && kind === 'unknown')
-    siblings.skip(line.file, line.line, given ? 'it is not clear what the script checks' : 'the check script is not among the given files')
+    siblings.skip(
+      line.file,
+      line.line,
+      given
+        ? 'it is not clear what the script checks'
+        : 'the check script is not among the given files',
+    )
+
   const numbers = [
     ['interval', 1],
     ['timeout', 0],
@@ -38,9 +48,11 @@ const scriptOf = (block: Block, siblings: Siblings): Definition => {
     ['rise', 1],
     ['weight', 0],
   ] as const
+
   const values = numbers.map(([keyword, absent]) => numberOf(block.children, keyword, absent))
   const [interval, timeout, fall, rise, weight = 0] = values
   const intervalMs = Math.max(0, interval ?? 0) * 1000 || 1000
+
   return {
     name: block.words[1] ?? '',
     block,
@@ -50,7 +62,10 @@ const scriptOf = (block: Block, siblings: Siblings): Definition => {
     kind,
     stopsKeepalived,
     intervalMs,
-    timeoutMs: Math.min(Math.max(0, timeout ?? 0) * 1000 || intervalMs, limitMs || Number.POSITIVE_INFINITY),
+    timeoutMs: Math.min(
+      Math.max(0, timeout ?? 0) * 1000 || intervalMs,
+      limitMs || Number.POSITIVE_INFINITY,
+    ),
     fall: Math.max(1, fall ?? 1),
     rise: Math.max(1, rise ?? 1),
     weight,
@@ -78,17 +93,35 @@ export type Definitions = ReadonlyMap<string, Definition>
 
 export const definitionsOf = (top: readonly Block[], siblings: Siblings): Definitions =>
   new Map([
-    ...allOf(top, 'vrrp_script').map((block) => [`track_script ${block.words[1]}`, scriptOf(block, siblings)] as const),
-    ...allOf(top, 'vrrp_track_process').map((block) => [`track_process ${block.words[1]}`, processOf(block)] as const),
+    ...allOf(top, 'vrrp_script').map(
+      (block) => [`track_script ${block.words[1]}`, scriptOf(block, siblings)] as const,
+    ),
+    ...allOf(top, 'vrrp_track_process').map(
+      (block) => [`track_process ${block.words[1]}`, processOf(block)] as const,
+    ),
   ])
 
-/** What an instance or a sync group tracks. keepalived looks a name up when it reads the entry, so the definition must come first. */
-export const trackedBy = (owner: Block, definitions: Definitions, order: ReadonlyMap<Block, number>): Tracked[] =>
+/**
+ * What an instance or a sync group tracks. keepalived looks a name up when it reads the entry, so
+ * the definition must come first.
+ */
+export const trackedBy = (
+  owner: Block,
+  definitions: Definitions,
+  order: ReadonlyMap<Block, number>,
+): Tracked[] =>
   ['track_script', 'track_process'].flatMap((keyword) =>
     entriesOf(owner.children, keyword).map((entry): Tracked => {
       const defined = definitions.get(`${keyword} ${entry.words[0]}`)
       if (!defined) return { entry, check: undefined, ignored: 'not-defined' }
-      const check = entry.words[1] === 'weight' ? { ...defined, weight: Number.parseInt(entry.words[2] ?? '', 10) || 0 } : defined
-      return (order.get(defined.block) ?? 0) > (order.get(owner) ?? 0) ? { entry, check, ignored: 'defined-later' } : { entry, check }
+
+      const check =
+        entry.words[1] === 'weight'
+          ? { ...defined, weight: Number.parseInt(entry.words[2] ?? '', 10) || 0 }
+          : defined
+
+      return (order.get(defined.block) ?? 0) > (order.get(owner) ?? 0)
+        ? { entry, check, ignored: 'defined-later' }
+        : { entry, check }
     }),
   )

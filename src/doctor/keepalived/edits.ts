@@ -5,7 +5,8 @@ import { type Line, withoutComment } from './lines.js'
 
 const located = ({ file, line }: Line): Located => ({ at: { file: file.path, line } })
 
-const codeOf = ({ file, line }: Line, offset = 0): string => withoutComment(linesOf(file)[line - 1 + offset] ?? '')
+const codeOf = ({ file, line }: Line, offset = 0): string =>
+  withoutComment(linesOf(file)[line - 1 + offset] ?? '')
 
 /** It shares its line with no other statement, and no condition or definition is in it. */
 const isAlone = (statement: Line): boolean => {
@@ -24,28 +25,44 @@ const openingOf = (block: Block): Line | undefined => {
 export const findExceededLimits = (
   limits: Readonly<Record<string, number>>,
   current: Readonly<Record<string, number | undefined>>,
-): Record<string, number> => Object.fromEntries(Object.entries(limits).filter(([keyword, limit]) => (current[keyword] ?? 0) > limit))
+): Record<string, number> =>
+  Object.fromEntries(
+    Object.entries(limits).filter(([keyword, limit]) => (current[keyword] ?? 0) > limit),
+  )
 
-/** Builds the lines of a correction for a finding at `home`. Where an edit of whole lines would change more, it is advice in words. */
+/**
+ * Builds the lines of a correction for a finding at `home`. Where an edit of whole lines would
+ * change more, it is advice in words.
+ */
 export const editsAt = (home: Located) => {
   const edits = editsOf(home)
+
   const advice = (verb: string, { words, line }: Line, lines: readonly string[]): string[] => [
     `# ${verb} ${words[0]} of line ${line}:`,
     ...lines,
   ]
+
   const replace = (statement: Line, text: string): string[] =>
-    isAlone(statement) ? edits.replace(located(statement), text) : advice('Instead of', statement, [text])
+    isAlone(statement)
+      ? edits.replace(located(statement), text)
+      : advice('Instead of', statement, [text])
+
   const add = (block: Block, ...lines: string[]): string[] => {
     const opening = openingOf(block)
-    return opening ? edits.addAfter(located(opening), ...lines) : advice('In the block', block, lines)
+    return opening
+      ? edits.addAfter(located(opening), ...lines)
+      : advice('In the block', block, lines)
   }
+
   return {
     replace,
     add,
     addBefore: (block: Block, ...lines: string[]): string[] =>
       isAlone(block) ? edits.addBefore(located(block), ...lines) : advice('Before', block, lines),
     remove: (statement: Line): string[] =>
-      isAlone(statement) ? edits.remove(located(statement)) : [`# Remove ${statement.words[0]} from line ${statement.line}.`],
+      isAlone(statement)
+        ? edits.remove(located(statement))
+        : [`# Remove ${statement.words[0]} from line ${statement.line}.`],
     /** Gives a block these values, unless it has them. */
     set: (block: Block, values: Readonly<Record<string, string | number>>): string[] =>
       Object.entries(values).flatMap(([keyword, value]) => {

@@ -1,28 +1,52 @@
-import type { SurveyedFile } from '../../model/survey.js'
+import type { DiscoveredFile } from '../../model/survey.js'
 import { openSite } from '../site.js'
 import { type Keepalived, keepalivedReader } from './reader.js'
 import type { VrrpInstance } from './summary.js'
 
 /** keepalived's configurations among the files of one host. */
-export const keepalivedOf = (files: readonly SurveyedFile[], host = ''): Keepalived[] =>
+export const keepalivedOf = (files: readonly DiscoveredFile[], host = ''): Keepalived[] =>
   openSite({ hosts: [{ name: host, files: [...files] }], unexamined: [] })
     .read(keepalivedReader)
     .flatMap(({ config }) => config.slice(0, 1))
 
-/** The VRRP instances in the files of one host, as plain data without passwords. `host` decides conditions such as `@lb-1`. */
-export const vrrpInstancesOf = (files: readonly SurveyedFile[], host = ''): VrrpInstance[] =>
+/**
+ * The VRRP instances in the files of one host, as plain data without passwords. `host` decides
+ * conditions such as `@lb-1`.
+ */
+export const vrrpInstancesOf = (files: readonly DiscoveredFile[], host = ''): VrrpInstance[] =>
   keepalivedOf(files, host)
     .flatMap(({ instances }) => instances)
-    .map(({ name, at, addresses, routerId, version, advertMs, priority, preempts, peers, checks, ...instance }) => ({
-      name,
-      at,
-      addresses,
-      routerId,
-      version,
-      advertMs,
-      priority,
-      preempts,
-      interface: instance.interface,
-      peers,
-      checks: checks.map(({ kind, intervalMs, timeoutMs, fall, rise, weight }) => ({ kind, intervalMs, timeoutMs, fall, rise, weight })),
-    }))
+    .map(
+      ({
+        name,
+        at,
+        addresses,
+        routerId,
+        version,
+        advertMs,
+        priority,
+        preempts,
+        peers,
+        checks,
+        ...instance
+      }) => ({
+        name,
+        at,
+        addresses,
+        routerId,
+        version,
+        advertMs,
+        priority,
+        preempts,
+        interface: instance.interface,
+        peers,
+        checks: checks.map(({ kind, intervalMs, timeoutMs, fall, rise, weight }) => ({
+          kind,
+          intervalMs,
+          timeoutMs,
+          fall,
+          rise,
+          weight,
+        })),
+      }),
+    )

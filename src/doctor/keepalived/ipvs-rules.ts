@@ -1,7 +1,11 @@
 import { span } from '../../model/span.js'
 import type { Located } from '../correction.js'
 import { seriousOutageMs, spanText } from '../finding.js'
-import { type AnonymousRefusal, anonymousRefusalOf, confirmReadyz } from '../kubernetes/anonymous.js'
+import {
+  type AnonymousRefusal,
+  anonymousRefusalOf,
+  confirmReadyz,
+} from '../kubernetes/anonymous.js'
 import type { Rule, Site } from '../program.js'
 import { at, nameOfKubernetes } from './balancers.js'
 import { allOf, type Block, lastOf, numberOf } from './blocks.js'
@@ -9,7 +13,9 @@ import { editsAt, findExceededLimits } from './edits.js'
 import { keepalivedReader } from './reader.js'
 
 /** The `virtual_server` blocks for the API. */
-export const servicesOf = (site: Site): { service: Block; servers: Block[]; partial: boolean; isTemplate: boolean }[] =>
+export const servicesOf = (
+  site: Site,
+): { service: Block; servers: Block[]; partial: boolean; isTemplate: boolean }[] =>
   site.read(keepalivedReader).flatMap(({ file, config }) =>
     allOf(config[0]?.top ?? [], 'virtual_server')
       .map((service) => ({
@@ -20,12 +26,14 @@ export const servicesOf = (site: Site): { service: Block; servers: Block[]; part
       }))
       .filter(({ service, servers }) =>
         [service, ...servers].some(
-          ({ words: [, , port = ''] }) => /^1?6443$/.test(port) || (port === '8443' && nameOfKubernetes.test(file.text)),
+          ({ words: [, , port = ''] }) =>
+            /^1?6443$/.test(port) || (port === '8443' && nameOfKubernetes.test(file.text)),
         ),
       ),
   )
 
-const checkOf = ({ children }: Block): Block | undefined => children.find(({ words }) => /_(CHECK|GET)$/.test(words[0] ?? ''))
+const checkOf = ({ children }: Block): Block | undefined =>
+  children.find(({ words }) => /_(CHECK|GET)$/.test(words[0] ?? ''))
 
 const quickRetry = { connect_timeout: 2, retry: 1, delay_before_retry: 1 }
 
@@ -34,7 +42,8 @@ const readTiming = (service: Block, server: Block): typeof quickRetry & { delay_
   const check = checkOf(server)
   const isTcp = check?.words[0] === 'TCP_CHECK'
   const lines = [...service.children, ...server.children, ...(check?.children ?? [])]
-  const read = (keyword: string, absent: number): number => numberOf(lines, keyword, absent) ?? Number.NaN
+  const read = (keyword: string, absent: number): number =>
+    numberOf(lines, keyword, absent) ?? Number.NaN
 
   return {
     delay_loop: read('delay_loop', 60),
@@ -46,8 +55,15 @@ const readTiming = (service: Block, server: Block): typeof quickRetry & { delay_
 
 const speedUpChecks = (home: Located, service: Block, servers: readonly Block[]): string[] => {
   const edits = editsAt(home)
+
   const lowerDelay = (block: Block, absent: number): string[] =>
-    edits.set(block, findExceededLimits({ delay_loop: 2 }, { delay_loop: numberOf(block.children, 'delay_loop', absent) }))
+    edits.set(
+      block,
+      findExceededLimits(
+        { delay_loop: 2 },
+        { delay_loop: numberOf(block.children, 'delay_loop', absent) },
+      ),
+    )
 
   const serverEdits = servers.flatMap((server) => {
     const check = checkOf(server)
@@ -56,6 +72,7 @@ const speedUpChecks = (home: Located, service: Block, servers: readonly Block[])
     const lowered = findExceededLimits(quickRetry, readTiming(service, server))
     return [...lowerDelay(server, 0), ...lowerDelay(check, 0), ...edits.set(check, lowered)]
   })
+
   return [...lowerDelay(service, 60), ...serverEdits]
 }
 
@@ -71,11 +88,17 @@ const isCheckedElsewhere = (server: Block): boolean => {
 
 const formatQuickRetry = (current: readonly Record<string, number>[]): string[] =>
   Object.entries(quickRetry).map(([keyword, limit]) => {
-    const lower = current.flatMap((timing) => timing[keyword] ?? []).filter((value) => value < limit)
+    const lower = current
+      .flatMap((timing) => timing[keyword] ?? [])
+      .filter((value) => value < limit)
     return `  ${keyword} ${Math.min(limit, ...lower)}`
   })
 
-const readinessCheck = (service: Block, servers: readonly Block[], refusal: AnonymousRefusal | undefined): string[] => [
+const readinessCheck = (
+  service: Block,
+  servers: readonly Block[],
+  refusal: AnonymousRefusal | undefined,
+): string[] => [
   refusal
     ? `# ${refusal.reason}. First confirm that \`keepalived --version\` is 2.2 or later: if it ignores the second status, these lines stop the API. They notice a server that hangs. To notice the loss of etcd too, afterwards allow anonymous requests for /readyz in the AuthenticationConfiguration of the API servers.`
     : confirmReadyz('keepalived/no-readiness'),
@@ -92,16 +115,25 @@ const readinessCheck = (service: Block, servers: readonly Block[], refusal: Anon
 const oneServer: Rule = {
   id: 'keepalived/one-real-server',
   title: 'A virtual server forwards to one machine',
-  explanation: 'With one real_server, it does not help that the virtual IP moves: every holder forwards to the same machine.',
+  explanation:
+    'With one real_server, it does not help that the virtual IP moves: every holder forwards to the same machine.',
   *check(site) {
     const services = servicesOf(site)
     for (const { service, servers, partial, isTemplate } of services) {
       const [only] = servers
       const target = only?.words[1] ?? ''
-      if (!only || servers.length > 1 || partial || isTemplate || !/^(?!127\.)[\d.]+$/.test(target)) continue
-      // Each balancer may forward to its own machine.
-      if (services.some((other) => other.service.words[1] === service.words[1] && other.servers.some(({ words }) => words[1] !== target)))
+      if (!only || servers.length > 1 || partial || isTemplate || !/^(?!127\.)[\d.]+$/.test(target))
         continue
+      // Each balancer may forward to its own machine.
+      if (
+        services.some(
+          (other) =>
+            other.service.words[1] === service.words[1] &&
+            other.servers.some(({ words }) => words[1] !== target),
+        )
+      )
+        continue
+
       yield {
         ...at(only),
         message: `${target} is the only real_server of the API.`,
@@ -123,15 +155,28 @@ const noReadiness: Rule = {
     'show such a cluster, TCP_CHECK is only a warning.',
   *check(site) {
     for (const { service, servers, partial, isTemplate } of servicesOf(site)) {
-      const server = servers.find((one) => [undefined, 'TCP_CHECK', 'PING_CHECK'].includes(checkOf(one)?.words[0]))
+      const server = servers.find((candidate) =>
+        [undefined, 'TCP_CHECK', 'PING_CHECK'].includes(checkOf(candidate)?.words[0]),
+      )
       if (!server || partial || (servers.length < 2 && !isTemplate)) continue
+
       const check = checkOf(server)
-      const refusal = anonymousRefusalOf(site, { names: [server.file.text], addresses: servers.map(({ words }) => words[1] ?? '') })
+      const refusal = anonymousRefusalOf(site, {
+        names: [server.file.text],
+        addresses: servers.map(({ words }) => words[1] ?? ''),
+      })
+
       yield {
         ...at(check ?? server),
-        message: check ? `${check.words[0]} succeeds for an API server that is not ready.` : 'This real_server has no check.',
+        message: check
+          ? `${check.words[0]} succeeds for an API server that is not ready.`
+          : 'This real_server has no check.',
         consequence: `If an API server ${check ? 'hangs or loses etcd' : 'fails'}, its share of the connections fails until somebody repairs it.`,
-        outages: ['apiserver-freeze', 'apiserver-etcd-cut', ...(check ? [] : ['control-plane-power'])].map((fault) => ({
+        outages: [
+          'apiserver-freeze',
+          'apiserver-etcd-cut',
+          ...(check ? [] : ['control-plane-power']),
+        ].map((fault) => ({
           fault,
           span: 'until repaired',
         })),
@@ -152,12 +197,24 @@ const slowServerCheck: Rule = {
     for (const { service, servers } of servicesOf(site)) {
       const [server] = servers
       const check = server && checkOf(server)
-      if (!check || servers.length < 2 || !/^(TCP_CHECK|HTTP_GET|SSL_GET)$/.test(check.words[0] ?? '')) continue
+      if (
+        !check ||
+        servers.length < 2 ||
+        !/^(TCP_CHECK|HTTP_GET|SSL_GET)$/.test(check.words[0] ?? '')
+      )
+        continue
+
       const timing = readTiming(service, server)
       const retries = timing.retry
       const attempts = (retries + 1) * timing.connect_timeout + retries * timing.delay_before_retry
-      const outage = span(attempts * 1000, (attempts + timing.delay_loop) * 1000, `${retries + 1} checks without an answer`)
+
+      const outage = span(
+        attempts * 1000,
+        (attempts + timing.delay_loop) * 1000,
+        `${retries + 1} checks without an answer`,
+      )
       if (!(outage.highMs >= seriousOutageMs)) continue
+
       const home = at(lastOf(service.children, 'delay_loop') ?? service)
       yield {
         ...home,
@@ -180,11 +237,15 @@ const persistence: Rule = {
     for (const { service, servers, isTemplate } of servicesOf(site)) {
       const line = lastOf(service.children, 'persistence_timeout')
       if (!line || line.words[1] === '0' || (servers.length < 2 && !isTemplate)) continue
+
       yield {
         ...at(line),
         message: 'All connections of a client go to the same API server.',
-        consequence: 'If that server fails or hangs, each retry of its clients goes there again, although others could answer.',
-        correction: allOf(service.children, 'persistence_timeout').flatMap(editsAt(at(line)).remove),
+        consequence:
+          'If that server fails or hangs, each retry of its clients goes there again, although others could answer.',
+        correction: allOf(service.children, 'persistence_timeout').flatMap(
+          editsAt(at(line)).remove,
+        ),
       }
     }
   },

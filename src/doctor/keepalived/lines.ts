@@ -32,28 +32,39 @@ export const withoutComment = (text: string): string => {
     else if (text[i] === '"') quoted = !quoted
     else if (!quoted && (text[i] === '#' || text[i] === '!')) return text.slice(0, i).trim()
   }
+
   return text.trim()
 }
 
 const templateStatement =
   /\{%.{0,300}?%\}|\{#.{0,300}?#\}|<%[^=].{0,300}?%>|%\{.{0,300}?\}|\{\{-? *(?:if|else|end|range|with)\b.{0,300}?\}\}/g
+
 const templateValue = /\{\{.{0,300}?\}\}|<%=.{0,300}?%>|#\{[^{}]{0,300}\}/g
 
-/** Splits at braces outside quotes, then into words. A script keeps its arguments: `"a b"` is one word. */
+/**
+ * Splits at braces outside quotes, then into words. A script keeps its arguments: `"a b"` is one
+ * word.
+ */
 const split = (text: string): string[][] => {
   const lines: string[][] = [[]]
   for (const [word, quoted] of text.matchAll(/"([^"]*)"?|[{}]|[^\s"{}]+/g)) {
     if (word === '{' || word === '}') lines.push([word], [])
     else lines.at(-1)?.push(quoted ?? word)
   }
+
   return lines.filter((words) => words.length > 0)
 }
 
 /**
- * Does what keepalived does before it looks at keywords (keepalived.conf(5), "Configuration file syntax"): comments, conditions, definitions
- * and includes. `name` is the host name that conditions compare with. Throws BeyondLimit.
+ * Does what keepalived does before it looks at keywords (keepalived.conf(5), "Configuration file
+ * syntax"): comments, conditions, definitions and includes. `name` is the host name that conditions
+ * compare with. Throws BeyondLimit.
  */
-export const readLines = (main: SourceFile, siblings: Siblings, name: string | undefined): Lines => {
+export const readLines = (
+  main: SourceFile,
+  siblings: Siblings,
+  name: string | undefined,
+): Lines => {
   const result: Lines = { lines: [], names: new Set(), partial: false, branches: false }
   const definitions = new Map<string, string>()
   let budget = 4 * limits.fileBytes
@@ -67,21 +78,34 @@ export const readLines = (main: SourceFile, siblings: Siblings, name: string | u
     checkNesting(depth)
     budget -= whole.length + 16
     if (budget < 0) throw new BeyondLimit('its includes and definitions expand to too many lines')
+
     const [condition = '', not, named] = /^@(\^?)(\S+)\s*/.exec(whole) ?? []
     // `@NAME@` is a placeholder of autoconf and of many installation scripts.
     if (named?.endsWith('@')) return void unknownLines(file, line, 'a template inserts lines here')
+
     if (named !== undefined && not === '') result.names.add(named)
     if (named !== undefined && (named === name) === (not === '^')) return
+
     const text = whole.slice(condition.length)
     const [, defined, value = ''] = /^\$([A-Za-z_]\w*)\s*=\s*(.*)$/s.exec(text) ?? []
     if (defined) return void definitions.set(defined, value)
-    if (/^~(SEQ|LST)/.test(text)) return void unknownLines(file, line, `${text.slice(0, 4)} is not expanded`)
-    const used = [...text.matchAll(/\$\{(\w+)\}|\$(\w+)/g)].find((match) => definitions.has(match[1] ?? match[2] ?? ''))
+    if (/^~(SEQ|LST)/.test(text))
+      return void unknownLines(file, line, `${text.slice(0, 4)} is not expanded`)
+
+    const used = [...text.matchAll(/\$\{(\w+)\}|\$(\w+)/g)].find((match) =>
+      definitions.has(match[1] ?? match[2] ?? ''),
+    )
     if (used) {
-      const expanded = text.slice(0, used.index) + definitions.get(used[1] ?? used[2] ?? '') + text.slice(used.index + used[0].length)
-      for (const one of expanded.split('\n')) take(one.slice(0, longestLine).trim(), file, line, depth + 1)
+      const expanded =
+        text.slice(0, used.index) +
+        definitions.get(used[1] ?? used[2] ?? '') +
+        text.slice(used.index + used[0].length)
+      for (const one of expanded.split('\n'))
+        take(one.slice(0, longestLine).trim(), file, line, depth + 1)
+
       return
     }
+
     const pattern = /^include[rmwba]?\s+(.+)$/.exec(text)?.[1]
     if (pattern !== undefined) {
       const found = siblings.include(pattern, file, line)
@@ -89,7 +113,9 @@ export const readLines = (main: SourceFile, siblings: Siblings, name: string | u
       for (const one of found) read(one, depth + 1)
       return
     }
-    for (const words of split(text.replace(/\$\{[^{}]{0,300}\}/g, () => placeholder))) result.lines.push({ words, file, line })
+
+    for (const words of split(text.replace(/\$\{[^{}]{0,300}\}/g, () => placeholder)))
+      result.lines.push({ words, file, line })
   }
 
   const read = (file: SourceFile, depth: number): void => {
@@ -98,15 +124,23 @@ export const readLines = (main: SourceFile, siblings: Siblings, name: string | u
         result.branches = true
         return ''
       })
+
       return withoutComment(plain.replace(templateValue, () => placeholder))
     })
+
     for (let i = 0; i < lines.length; i++) {
       const line = i + 1
       const parts = [lines[i] ?? '']
+
       // Only a definition continues on the next line.
       const isDefinition = /^(@\S+\s+)?\$\w+\s*=/.test(parts[0] ?? '')
       while (isDefinition && lines[i]?.endsWith('\\')) parts.push(lines[++i] ?? '')
-      take(isDefinition ? parts.map((part) => part.replace(/\\$/, '')).join('\n') : (parts[0] ?? ''), file, line, depth)
+      take(
+        isDefinition ? parts.map((part) => part.replace(/\\$/, '')).join('\n') : (parts[0] ?? ''),
+        file,
+        line,
+        depth,
+      )
     }
   }
 

@@ -22,15 +22,26 @@ const takesBack: Rule = {
     for (const balancer of apiBalancersOf(site)) {
       const { instance, peers, config, name } = balancer
       const lines = instance.block.children
-      if (!instance.preempts || lastOf(lines, 'preempt_delay') || config.partial || !isPreferred(balancer)) continue
+      if (
+        !instance.preempts ||
+        lastOf(lines, 'preempt_delay') ||
+        config.partial ||
+        !isPreferred(balancer)
+      )
+        continue
+
       const home = lineOf(balancer, lastOf(lines, 'state') ? 'state' : 'priority')
       const weighted = checksOf(balancer).find(({ weight }) => weight !== 0)
-      const arePeersReady = peers.length > 0 && peers.every((peer) => checksOf(peer).every(({ weight }) => weight === 0))
+      const arePeersReady =
+        peers.length > 0 &&
+        peers.every((peer) => checksOf(peer).every(({ weight }) => weight === 0))
+
       const test = firstConfirm(
         'grep -rw weight /etc/keepalived',
         'shows no other weight than 0 on the other balancers',
         'one of them keeps the virtual IP when its check fails',
       )
+
       yield {
         ...home,
         message: `The instance ${instance.name} has the highest priority, and preempts at once.`,

@@ -12,16 +12,31 @@ import { weightRules } from './weight-rules.js'
 
 export const keepalived: Program = {
   ...keepalivedReader,
-  rules: [...startRules, ...trackingRules, ...weightRules, ...timingRules, ...preemptionRules, ...peerRules, ...proxyRules, ...ipvsRules],
+  rules: [
+    ...startRules,
+    ...trackingRules,
+    ...weightRules,
+    ...timingRules,
+    ...preemptionRules,
+    ...peerRules,
+    ...proxyRules,
+    ...ipvsRules,
+  ],
   *gaps(site) {
     const serving = new Set([
       ...balancersOf(site).flatMap(({ servesApi, file }) => (servesApi ? file : [])),
       ...servicesOf(site).map(({ service }) => service.file),
     ])
+
     for (const { file, config } of site.read(keepalivedReader)) {
-      if (config.some(({ partial }) => partial)) yield { file, reason: 'a template or a missing file hides a part of it' }
+      if (config.some(({ partial }) => partial))
+        yield { file, reason: 'a template or a missing file hides a part of it' }
       else if (!serving.has(file))
-        yield { file, reason: 'no address was recognised as that of the Kubernetes API, so its checks were not judged' }
+        yield {
+          file,
+          reason:
+            'no address was recognised as that of the Kubernetes API, so its checks were not evaluated',
+        }
     }
   },
 }

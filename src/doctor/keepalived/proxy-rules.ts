@@ -1,5 +1,5 @@
 import { parseAddress } from '../../base/ipv4.js'
-import type { SurveyedHost } from '../../model/survey.js'
+import type { DiscoveredHost } from '../../model/survey.js'
 import { editsOf, firstConfirm } from '../correction.js'
 import type { Mistake } from '../finding.js'
 import { isLoopback } from '../formats/url.js'
@@ -10,12 +10,27 @@ import { apiBalancersOf, at, type Balancer, balancersOf, proxiesOn } from './bal
 import { lastOf } from './blocks.js'
 
 /** Lets a proxy listen on the virtual IP too, also while another machine has it. */
-const listenThere = ({ program }: ApiProxy, listener: ProxyListener, address: string, verb: 'addAfter' | 'replace'): string[] =>
+const listenThere = (
+  { program }: ApiProxy,
+  listener: ProxyListener,
+  address: string,
+  verb: 'addAfter' | 'replace',
+): string[] =>
   program === 'haproxy'
-    ? editsOf(listener)[verb](listener, `bind ${address}:${listener.port}${listener.options ?? ''} transparent`)
+    ? editsOf(listener)[verb](
+        listener,
+        `bind ${address}:${listener.port}${listener.options ?? ''} transparent`,
+      )
     : [
-        firstConfirm('sysctl -n net.ipv4.ip_nonlocal_bind', 'prints 1 on every balancer', 'nginx does not start on a standby'),
-        ...editsOf(listener)[verb](listener, `listen ${address}:${listener.port}${listener.options ?? ''};`),
+        firstConfirm(
+          'sysctl -n net.ipv4.ip_nonlocal_bind',
+          'prints 1 on every balancer',
+          'nginx does not start on a standby',
+        ),
+        ...editsOf(listener)[verb](
+          listener,
+          `listen ${address}:${listener.port}${listener.options ?? ''};`,
+        ),
       ]
 
 const network = (address: string): string => address.replace(/\d+$/, '')
@@ -24,8 +39,11 @@ const isPlain = ({ address = '' }: ProxyListener): boolean => parseAddress(addre
 /** The first instance of each configuration stands for its machine. */
 const machinesOf = (site: Site): (Balancer & { virtualIps: string[] })[] =>
   apiBalancersOf(site)
-    .filter((one, i, all) => all.findIndex(({ config }) => config === one.config) === i)
-    .map((one) => ({ ...one, virtualIps: one.config.instances.flatMap(({ addresses }) => addresses) }))
+    .filter((balancer, i, all) => all.findIndex(({ config }) => config === balancer.config) === i)
+    .map((balancer) => ({
+      ...balancer,
+      virtualIps: balancer.config.instances.flatMap(({ addresses }) => addresses),
+    }))
 
 const notListening: Rule = {
   id: 'keepalived/proxy-not-listening',
@@ -35,20 +53,36 @@ const notListening: Rule = {
     'machine and is copied to another, the proxy there does not start, or serves nobody.',
   *check(site) {
     for (const { name, file, proxies, virtualIps, config } of machinesOf(site)) {
-      const listeners = proxies.flatMap((proxy) => proxy.listeners.map((listener) => ({ proxy, listener })))
+      const listeners = proxies.flatMap((proxy) =>
+        proxy.listeners.map((listener) => ({ proxy, listener })),
+      )
       const first = listeners.find(({ listener }) => !listener.address?.startsWith('127.'))
-      const isKnown = !config.partial && config.instances.every((one) => one.addresses.length === one.addressLines.length)
+
+      const isKnown =
+        !config.partial &&
+        config.instances.every(
+          (instance) => instance.addresses.length === instance.addressLines.length,
+        )
+
       const [virtualIp] = virtualIps
       if (
         !first ||
         !virtualIp ||
         !isKnown ||
-        listeners.some(({ listener }) => !isPlain(listener) || virtualIps.includes(listener.address ?? ''))
+        listeners.some(
+          ({ listener }) => !isPlain(listener) || virtualIps.includes(listener.address ?? ''),
+        )
       )
         continue
+
       const { address = '' } = first.listener
       // IPVS forwards to the proxy. Loose files of two networks do not belong together.
-      if (lastOf(config.top, 'virtual_server') || (file.host === undefined && network(address) !== network(virtualIp))) continue
+      if (
+        lastOf(config.top, 'virtual_server') ||
+        (file.host === undefined && network(address) !== network(virtualIp))
+      )
+        continue
+
       yield {
         host: file.host,
         at: first.listener.at,
@@ -62,9 +96,12 @@ const notListening: Rule = {
 }
 
 /** Undefined if nothing shows the setting. */
-const allowsNonlocal = (host: SurveyedHost | undefined): boolean | undefined => {
+const allowsNonlocal = (host: DiscoveredHost | undefined): boolean | undefined => {
   if (host?.live) return host.live.nonlocalBind
-  const values = (host?.files ?? []).flatMap(({ text }) => /^[ \t]*net[./]ipv4[./]ip_nonlocal_bind[ \t]*=[ \t]*(\d)/m.exec(text)?.[1] ?? [])
+
+  const values = (host?.files ?? []).flatMap(
+    ({ text }) => /^[ \t]*net[./]ipv4[./]ip_nonlocal_bind[ \t]*=[ \t]*(\d)/m.exec(text)?.[1] ?? [],
+  )
   return values.length === 0 ? undefined : values.includes('1')
 }
 
@@ -76,13 +113,24 @@ const nonlocalBind: Rule = {
     'or haproxy binds with transparent. Without a host or its sysctl files, this is a warning.',
   *check(site) {
     for (const { name, file, proxies, virtualIps, instance, live } of machinesOf(site)) {
-      const allowed = allowsNonlocal(site.survey.hosts.find((host) => host.name === (file.host ?? '')))
-      const startsProxy = ['notify', 'notify_master'].some((keyword) => lastOf(instance.block.children, keyword))
+      const allowed = allowsNonlocal(
+        site.discovery.hosts.find((host) => host.name === (file.host ?? '')),
+      )
+      const startsProxy = ['notify', 'notify_master'].some((keyword) =>
+        lastOf(instance.block.children, keyword),
+      )
+
       for (const proxy of allowed ? [] : proxies)
-        for (const listener of proxy.listeners.filter((one) => isPlain(one) && !one.transparent)) {
+        for (const listener of proxy.listeners.filter(
+          (candidate) => isPlain(candidate) && !candidate.transparent,
+        )) {
           const { address = '' } = listener
           const isVirtual = virtualIps.includes(address)
-          const isOfPeer = instance.peers.includes(address) && address !== instance.source && instance.source !== undefined
+          const isOfPeer =
+            instance.peers.includes(address) &&
+            address !== instance.source &&
+            instance.source !== undefined
+
           const isAbsent =
             live &&
             !address.startsWith('127.') &&
@@ -90,6 +138,7 @@ const nonlocalBind: Rule = {
               .flat()
               .some((one) => one.startsWith(`${address}/`))
           if (isVirtual ? startsProxy : !isOfPeer && !isAbsent) continue
+
           const isCertain = allowed === false || !isVirtual
           yield {
             host: file.host,
@@ -100,7 +149,12 @@ const nonlocalBind: Rule = {
             correction:
               isVirtual && proxy.program === 'nginx'
                 ? ['# In /etc/sysctl.d/90-virtual-ip.conf:', 'net.ipv4.ip_nonlocal_bind = 1']
-                : listenThere(proxy, listener, isVirtual ? address : (virtualIps[0] ?? 'ADDRESS'), 'replace'),
+                : listenThere(
+                    proxy,
+                    listener,
+                    isVirtual ? address : (virtualIps[0] ?? 'ADDRESS'),
+                    'replace',
+                  ),
           }
         }
     }
@@ -116,12 +170,16 @@ const loop: Rule = {
     for (const { file, proxies, virtualIps } of machinesOf(site))
       for (const { servers, listeners, program } of proxies)
         for (const server of servers)
-          if (virtualIps.includes(server.address) && listeners.some(({ address, port }) => address === '*' && port === server.port))
+          if (
+            virtualIps.includes(server.address) &&
+            listeners.some(({ address, port }) => address === '*' && port === server.port)
+          )
             yield {
               host: file.host,
               at: server.at,
               message: `The server ${server.address}:${server.port} is the virtual IP, where ${program} itself listens.`,
-              consequence: 'Connections return to the proxy until it has none left, and never reach an API server that way.',
+              consequence:
+                'Connections return to the proxy until it has none left, and never reach an API server that way.',
               harm: 'cuts-normal-use',
               correction: ['# Name the address of each control plane instead.'],
             }
@@ -129,13 +187,20 @@ const loop: Rule = {
 }
 
 /** A file that doctor cannot read as such may still move the address. */
-const virtualIpElsewhere = ({ survey }: Site): boolean =>
-  survey.hosts.some(({ live, files }) => !live && files.some(({ text }) => /keepalived|vrrp_instance|kube-vip|IPaddr2/i.test(text)))
+const virtualIpElsewhere = ({ discovery }: Site): boolean =>
+  discovery.hosts.some(
+    ({ live, files }) =>
+      !live && files.some(({ text }) => /keepalived|vrrp_instance|kube-vip|IPaddr2/i.test(text)),
+  )
 
-const serves = ({ listeners }: ApiProxy): boolean => listeners.some(({ address }) => address !== undefined && !isLoopback(address))
-const secondBalancer = ['# Run the same proxy on a second machine, and keepalived with a virtual IP on both.']
+const serves = ({ listeners }: ApiProxy): boolean =>
+  listeners.some(({ address }) => address !== undefined && !isLoopback(address))
 
-/** The folders of a repository are no hosts, and one file can be for several. */
+const secondBalancer = [
+  '# Run the same proxy on a second machine, and keepalived with a virtual IP on both.',
+]
+
+/** The directories of a repository are no hosts, and one file can be for several. */
 const inRepository = (site: Site): Mistake[] =>
   (virtualIpElsewhere(site) ? [] : apiProxiesIn(site))
     .filter(({ proxy }) => !proxy.listeners.every(({ address }) => address && isLoopback(address)))
@@ -144,7 +209,8 @@ const inRepository = (site: Site): Mistake[] =>
       host: file.host,
       at: proxy.at,
       message: 'No file of this repository moves the address of the proxy to another machine.',
-      consequence: 'Unless something else does, the API is down for as long as the machine of the proxy is.',
+      consequence:
+        'Unless something else does, the API is down for as long as the machine of the proxy is.',
       correction: secondBalancer,
     }))
 
@@ -152,29 +218,42 @@ const oneBalancer: Rule = {
   id: 'keepalived/one-balancer',
   title: 'There is only one load balancer',
   explanation:
-    'Several API servers behind one proxy are as available as that proxy. This rule needs the hosts of a cluster, a folder for each ' +
+    'Several API servers behind one proxy are as available as that proxy. This rule needs the hosts of a cluster, a directory for each ' +
     'of them, or a repository with a README, where it is a warning. It cannot see whether two balancers are virtual machines on one computer.',
   *check(site) {
     if (
-      site.survey.hosts.some(({ files }) =>
-        files.some(({ path, isFound }) => isFound && /(^|\/)readme[^/]*$/i.test(path.replace(/\/<.*/, ''))),
+      site.discovery.hosts.some(({ files }) =>
+        files.some(
+          ({ path, isFound }) => isFound && /(^|\/)readme[^/]*$/i.test(path.replace(/\/<.*/, '')),
+        ),
       )
     )
       return yield* inRepository(site)
-    const hosts = site.survey.hosts.filter(({ name }) => name !== '')
-    const { unreached = [], unexamined } = site.survey
+
+    const hosts = site.discovery.hosts.filter(({ name }) => name !== '')
+    const { unreached = [], unexamined } = site.discovery
     const mayHaveMore =
-      unreached.some(({ roles }) => roles.includes('balancer')) || unexamined.some(({ what }) => what === 'other load balancers')
+      unreached.some(({ roles }) => roles.includes('balancer')) ||
+      unexamined.some(({ what }) => what === 'other load balancers')
     if (hosts.length < 2 || mayHaveMore) return
+
     for (const { name, instance, peers } of apiBalancersOf(site))
-      if (peers.length === 0 && instance.addresses.length > 0 && instance.peers.every((peer) => peer === instance.source))
+      if (
+        peers.length === 0 &&
+        instance.addresses.length > 0 &&
+        instance.peers.every((peer) => peer === instance.source)
+      )
         yield {
           ...at(instance.block),
           message: `No other examined host has the virtual IP ${instance.addresses[0]} in its configuration.`,
           consequence: `Unless another balancer exists, the API is down for as long as ${name} is.`,
-          correction: ['# Give doctor the other balancers too, or add one with the same instance and a lower priority.'],
+          correction: [
+            '# Give doctor the other balancers too, or add one with the same instance and a lower priority.',
+          ],
         }
+
     if (balancersOf(site).length > 0 || virtualIpElsewhere(site)) return
+
     const [only, ...others] = hosts.flatMap((host) =>
       proxiesOn(site, host.name)
         .filter(serves)
@@ -182,12 +261,16 @@ const oneBalancer: Rule = {
         .map((proxy) => ({ host, proxy })),
     )
     if (!only || others.length > 0 || only.proxy.servers.length < 2) return
+
     yield {
       host: only.host.name,
       at: only.proxy.at,
       message: `${only.host.name} is the only host with a proxy for the API, and there is no virtual IP.`,
       consequence: `If ${only.host.name} fails, the API is down until it is repaired.`,
-      outages: ['holder-power', 'proxy-stop', 'proxy-freeze'].map((fault) => ({ fault, span: 'until repaired' })),
+      outages: ['holder-power', 'proxy-stop', 'proxy-freeze'].map((fault) => ({
+        fault,
+        span: 'until repaired',
+      })),
       correction: secondBalancer,
     }
   },

@@ -19,6 +19,7 @@ export interface Keepalived {
 }
 
 const keywords = (text: string): Set<string> => new Set(text.split(/\s+/))
+
 const known: ReadonlyMap<string, ReadonlySet<string>> = new Map([
   ['vrrp_script', keywords('script interval timeout weight rise fall user init_fail')],
   [
@@ -34,6 +35,7 @@ const known: ReadonlyMap<string, ReadonlySet<string>> = new Map([
       lower_prio_no_advert higher_prio_send_advert owner_ignore_adverts kernel_rx_buf_size authentication auth_hmac`),
   ],
 ])
+
 const plainTopLevel = keywords(
   'child_wait_time instance linkbeat_use_polling namespace_with_ipsets net_namespace net_namespace_ipvs use_pid_dir',
 )
@@ -45,17 +47,27 @@ const unknownLines = (top: readonly Block[]): Block[] =>
     return block.children.filter(({ words }) => known.get(keyword)?.has(words[0] ?? '') === false)
   })
 
-const configOf = (file: SourceFile, siblings: Siblings, { lines, partial, branches }: Lines, machine: string | undefined): Keepalived => {
+const configOf = (
+  file: SourceFile,
+  siblings: Siblings,
+  { lines, partial, branches }: Lines,
+  machine: string | undefined,
+): Keepalived => {
   const top = readBlocks(lines)
   const unknown = unknownLines(top)
-  for (const line of unknown) siblings.skip(line.file, line.line, 'the keyword is not one of keepalived at this place')
+  for (const line of unknown)
+    siblings.skip(line.file, line.line, 'the keyword is not one of keepalived at this place')
+
   const definitions = definitionsOf(top, siblings)
   const order = new Map(top.map((block, i) => [block, i]))
   const groups = new Map(
     allOf(top, 'vrrp_sync_group').flatMap((group) =>
-      entriesOf(group.children, 'group').flatMap(({ words }) => words.map((name) => [name, group] as const)),
+      entriesOf(group.children, 'group').flatMap(({ words }) =>
+        words.map((name) => [name, group] as const),
+      ),
     ),
   )
+
   const globals = entriesOf(top, 'global_defs')
   const tracked = (owner: Block) => trackedBy(owner, definitions, order)
   return {
@@ -65,18 +77,24 @@ const configOf = (file: SourceFile, siblings: Siblings, { lines, partial, branch
     instances: allOf(top, 'vrrp_instance').map((block) =>
       instanceOf(block, { globals, group: groups.get(block.words[1] ?? ''), tracked, branches }),
     ),
-    partial: partial || unknown.some(({ words: [first = ''] }) => isPlaceholder(first) || first.startsWith('..')),
+    partial:
+      partial ||
+      unknown.some(({ words: [first = ''] }) => isPlaceholder(first) || first.startsWith('..')),
     fragment: !/keepalived/i.test(posix.basename(file.path)) && globals.length === 0,
   }
 }
 
 /** A copy or an example, which keepalived does not read. */
-export const isLeftover = (path: string): boolean => /(\.(bak|old|orig|sample|example|save|before-quorate|dpkg-\w+|rpm\w+)|~)$/.test(path)
+export const isLeftover = (path: string): boolean =>
+  /(\.(bak|old|orig|sample|example|save|before-quorate|dpkg-\w+|rpm\w+)|~)$/.test(path)
 
 /** More machines than this are not compared. */
 const mostMachines = 8
 
-/** A file with conditions gives one configuration for each machine that it names, unless its host is one of them. */
+/**
+ * A file with conditions gives one configuration for each machine that it names, unless its host is
+ * one of them.
+ */
 export const keepalivedReader: Reader<Keepalived[]> = {
   name: 'keepalived',
   recognises: ({ path, text }) =>
@@ -86,8 +104,11 @@ export const keepalivedReader: Reader<Keepalived[]> = {
     (/^\uFEFF?[ \t]*(@\S+[ \t]+)?(vrrp_instance|vrrp_script|virtual_server)[ \t]+\S/m.test(text) ||
       posix.basename(path) === 'keepalived.conf'),
   parse: (file, siblings) => {
-    const hasMain = siblings.files.some(({ path }) => path === `${posix.dirname(file.path)}/keepalived.conf`.replace(/^\.\//, ''))
+    const hasMain = siblings.files.some(
+      ({ path }) => path === `${posix.dirname(file.path)}/keepalived.conf`.replace(/^\.\//, ''),
+    )
     if (isLeftover(file.path) && (hasMain || file.host !== undefined)) return undefined
+
     const told = new Set<string>()
     const once: Siblings = {
       ...siblings,
@@ -95,11 +116,19 @@ export const keepalivedReader: Reader<Keepalived[]> = {
         if (told.size < told.add(`${where.path}:${line}`).size) siblings.skip(where, line, reason)
       },
     }
+
     const host = file.host?.split('.')[0]
     const lines = readLines(file, once, host)
-    if (lines.names.size === 0 || lines.names.has(host ?? '')) return [configOf(file, once, lines, undefined)]
-    const named = [...lines.names].slice(0, mostMachines).map((name) => configOf(file, once, readLines(file, once, name), name))
+    if (lines.names.size === 0 || lines.names.has(host ?? ''))
+      return [configOf(file, once, lines, undefined)]
+
+    const named = [...lines.names]
+      .slice(0, mostMachines)
+      .map((name) => configOf(file, once, readLines(file, once, name), name))
+
     // `@^lb-1` describes the other machine of a pair.
-    return named.length === 1 && file.text.includes('@^') ? [...named, configOf(file, once, lines, 'the other machine')] : named
+    return named.length === 1 && file.text.includes('@^')
+      ? [...named, configOf(file, once, lines, 'the other machine')]
+      : named
   },
 }

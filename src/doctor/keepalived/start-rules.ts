@@ -27,6 +27,7 @@ function* flawsOf(balancer: Balancer): Iterable<Flaw> {
         id?.words[1]?.endsWith(';') ? withoutSemicolon(id) : 'virtual_router_id 61',
       ],
     }
+
   const device = lastOf(lines, 'interface')
   if (!device && isWhole && !lastOf(lines, 'unicast_src_ip') && !lastOf(lines, 'use_vmac'))
     yield {
@@ -34,15 +35,23 @@ function* flawsOf(balancer: Balancer): Iterable<Flaw> {
       message: `The instance ${instance.name} names no interface.`,
       correction: ['interface eth0 # the one in the network of the virtual IP'],
     }
+
   if (device?.words[1]?.endsWith(';'))
     yield {
       ...at(device),
       message: 'The semicolon becomes a part of the name of the interface.',
       correction: editsAt(at(device)).replace(device, withoutSemicolon(device)),
     }
+
   const [first] = instance.addressLines
-  // Templates of installation scripts have words such as 10.0.0.x, so only digits count as a failed address.
-  if (first && instance.addressLines.every((line) => /^\d+(\.\d+){2,}[;,]?$/.test(addressIn(line)) && !isAddress(addressIn(line))))
+  // Templates of installation scripts have words such as 10.0.0.x, so only digits count as a failed
+  // address.
+  if (
+    first &&
+    instance.addressLines.every(
+      (line) => /^\d+(\.\d+){2,}[;,]?$/.test(addressIn(line)) && !isAddress(addressIn(line)),
+    )
+  )
     yield {
       ...at(first),
       message: `${first.words[0]} is not an IP address.`,
@@ -52,17 +61,25 @@ function* flawsOf(balancer: Balancer): Iterable<Flaw> {
           : '# Write the virtual IP as four numbers from 0 to 255.',
       ],
     }
+
   if (instance.strict && instance.peers.length > 0)
     yield {
       ...lineOf(balancer, 'unicast_peer'),
       message: 'Strict mode does not allow unicast peers.',
       correction: ['# In the instance, or remove vrrp_strict from global_defs:', 'strict_mode off'],
     }
+
   const twin = config.instances.find(
-    (other) => other.routerId === instance.routerId && other.interface === instance.interface && other.name !== instance.name,
+    (other) =>
+      other.routerId === instance.routerId &&
+      other.interface === instance.interface &&
+      other.name !== instance.name,
   )
+
   const sharesFamily = twin?.addresses[0]?.includes(':') === instance.addresses[0]?.includes(':')
-  const isPlain = [instance, twin].every((one) => one?.peers.length === 0 && !lastOf(one.block.children, 'mcast_dst_ip'))
+  const isPlain = [instance, twin].every(
+    (one) => one?.peers.length === 0 && !lastOf(one.block.children, 'mcast_dst_ip'),
+  )
   if (
     twin &&
     sharesFamily &&
@@ -85,13 +102,20 @@ const broken: Rule = {
     'keepalived skips most mistakes with a line in its log, but an instance needs a router ID, an interface and a valid address. A ' +
     'semicolon is a part of the value before it. A missing or extra brace moves the following lines into another block.',
   *check(site) {
-    const effect = (name: string) => ({ harm: 'cannot-start' as const, consequence: `keepalived on ${name} never takes the virtual IP.` })
+    const effect = (name: string) => ({
+      harm: 'cannot-start' as const,
+      consequence: `keepalived on ${name} never takes the virtual IP.`,
+    })
+
     for (const { file, config: configs } of site.read(keepalivedReader))
       for (const { top, partial, instances } of configs) {
         const name = file.host ?? 'this balancer'
         const lost = top
           .filter(({ words }) => beginsTopLevelBlock(words[0] ?? ''))
-          .flatMap((outer) => allOf(outer.children, 'vrrp_instance').map((inner) => ({ outer, inner })))
+          .flatMap((outer) =>
+            allOf(outer.children, 'vrrp_instance').map((inner) => ({ outer, inner })),
+          )
+
         for (const { outer, inner } of partial || /\{[%{]|<%/.test(file.text) ? [] : lost)
           yield {
             ...at(inner),
@@ -99,16 +123,21 @@ const broken: Rule = {
             ...effect(name),
             correction: ['}', `${inner.words.join(' ')} {`],
           }
+
         const stray = lastOf(top, 'virtual_ipaddress')
         if (stray && !partial && instances.some(({ addressLines }) => addressLines.length === 0))
           yield {
             ...at(stray),
             message: 'This block is outside the instance, because an earlier brace has closed it.',
             ...effect(name),
-            correction: ['# Remove the extra closing brace, or correct the unknown keyword whose block it ends.'],
+            correction: [
+              '# Remove the extra closing brace, or correct the unknown keyword whose block it ends.',
+            ],
           }
       }
-    for (const balancer of balancersOf(site)) for (const flaw of flawsOf(balancer)) yield { ...flaw, ...effect(balancer.name) }
+
+    for (const balancer of balancersOf(site))
+      for (const flaw of flawsOf(balancer)) yield { ...flaw, ...effect(balancer.name) }
   },
 }
 
@@ -122,6 +151,7 @@ const dropsTraffic: Rule = {
     for (const balancer of apiBalancersOf(site)) {
       const [cause] = findDroppingLines(balancer)
       if (!cause || balancer.instance.priority === 255) continue
+
       yield {
         ...at(cause),
         message: `With ${cause.words[0]}, keepalived adds a firewall rule that drops packets for the virtual IP.`,
@@ -149,18 +179,40 @@ const wrongInterface: Rule = {
       for (const line of balancer.instance.addressLines) {
         const { instance, live } = balancer
         const address = addressIn(line)
-        const named = line.words.includes('dev') ? line.words[line.words.indexOf('dev') + 1] : instance.interface
+        const named = line.words.includes('dev')
+          ? line.words[line.words.indexOf('dev') + 1]
+          : instance.interface
+
         const fitting = Object.entries(live?.addresses ?? {})
-          .filter(([, subnets]) => subnets.some((subnet) => !subnet.startsWith(`${address}/`) && contains(subnet, address)))
+          .filter(([, subnets]) =>
+            subnets.some(
+              (subnet) => !subnet.startsWith(`${address}/`) && contains(subnet, address),
+            ),
+          )
           .map(([name]) => name)
-        if (fitting.length > 0 && !fitting.includes(named ?? '') && !lastOf(instance.block.children, 'use_vmac'))
+
+        if (
+          fitting.length > 0 &&
+          !fitting.includes(named ?? '') &&
+          !lastOf(instance.block.children, 'use_vmac')
+        )
           yield {
             ...at(line),
             message: `${address} is in the network of ${fitting[0]}, but keepalived puts it on ${named}.`,
             consequence: `If the virtual IP moves to ${balancer.name}, clients miss that until their ARP entry expires, after 15 to 60 s on Linux.`,
-            outages: [{ fault: 'holder-power', span: { lowMs: 15_000, highMs: 60_000, because: 'the ARP entries of the clients expire' } }],
+            outages: [
+              {
+                fault: 'holder-power',
+                span: {
+                  lowMs: 15_000,
+                  highMs: 60_000,
+                  because: 'the ARP entries of the clients expire',
+                },
+              },
+            ],
             correction: [`${line.words[0]} dev ${fitting[0]}`],
           }
+
         const { source = '' } = instance
         const subnet = parseCidr(line.words[0] ?? '')
         if (
@@ -174,8 +226,11 @@ const wrongInterface: Rule = {
           yield {
             ...at(line),
             message: `${line.words[0]} is not in the network of ${source}, the address of this machine on ${named}.`,
-            consequence: 'Clients reach the virtual IP only if that network is on the same link, or is routed to it.',
-            correction: [`# Use a free address in the network of ${source}, or name the right interface with dev.`],
+            consequence:
+              'Clients reach the virtual IP only if that network is on the same link, or is routed to it.',
+            correction: [
+              `# Use a free address in the network of ${source}, or name the right interface with dev.`,
+            ],
           }
       }
   },

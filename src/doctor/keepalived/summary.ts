@@ -1,8 +1,8 @@
 import type { Position } from '../finding.js'
 
 /**
- * What a check looks at. `process`: only whether a process runs or a port accepts connections. `request`: whether something answers.
- * `unknown`: the script is not given, or not understood.
+ * What a check looks at. `process`: only whether a process runs or a port accepts connections.
+ * `request`: whether something answers. `unknown`: the script is not given, or not understood.
  */
 export type CheckKind = 'process' | 'request' | 'unknown'
 

@@ -10,16 +10,34 @@ import type { Definition } from './checks.js'
 import { editsAt } from './edits.js'
 import { checksOf } from './tracking-rules.js'
 
-/** Detection and takeover. A stopped proxy fails each check at once, a hanging one at its time limit. */
-export const outageOf = (balancer: Balancer, check: Definition, proxy: 'stopped' | 'hanging', advertMs?: number): Span => {
+/**
+ * Detection and takeover. A stopped proxy fails each check at once, a hanging one at its time
+ * limit.
+ */
+export const outageOf = (
+  balancer: Balancer,
+  check: Definition,
+  proxy: 'stopped' | 'hanging',
+  advertMs?: number,
+): Span => {
   const times = takeoverTimesOf(balancer, advertMs)
   const fall = check.stopsKeepalived ? 1 : check.fall
   const because = `${fall} failed checks ${check.intervalMs} ms apart`
-  const detection = failedChecksMs({ ...check, fall }, proxy === 'hanging' ? check.timeoutMs : 0, because)
-  return inTurn(detection, check.weight === 0 || check.stopsKeepalived ? releasedMs(times) : missedAdvertsMs(times))
+
+  const detection = failedChecksMs(
+    { ...check, fall },
+    proxy === 'hanging' ? check.timeoutMs : 0,
+    because,
+  )
+
+  return inTurn(
+    detection,
+    check.weight === 0 || check.stopsKeepalived ? releasedMs(times) : missedAdvertsMs(times),
+  )
 }
 
-const fastest = (spans: readonly Span[]): Span | undefined => spans.toSorted((a, b) => a.highMs - b.highMs)[0]
+const fastest = (spans: readonly Span[]): Span | undefined =>
+  spans.toSorted((a, b) => a.highMs - b.highMs)[0]
 
 const slowDetection: Rule = {
   id: 'keepalived/slow-detection',
@@ -32,23 +50,47 @@ const slowDetection: Rule = {
       const checks = checksOf(balancer)
       const [check] = checks.toSorted((a, b) => a.intervalMs * a.fall - b.intervalMs * b.fall)
       if (!check || checks.some(({ exact }) => !exact)) continue
+
       const outagesWith = (advertMs?: number) => ({
         stopped: outageOf(balancer, check, 'stopped', advertMs),
-        hanging: fastest(checks.filter(({ kind }) => kind === 'request').map((one) => outageOf(balancer, one, 'hanging', advertMs))),
+        hanging: fastest(
+          checks
+            .filter(({ kind }) => kind === 'request')
+            .map((one) => outageOf(balancer, one, 'hanging', advertMs)),
+        ),
       })
+
       // Adverts that are too slow by themselves have their own finding.
-      const own = outagesWith(missedAdvertsMs(takeoverTimesOf(balancer)).highMs >= seriousOutageMs ? 1000 : undefined)
-      // Only some versions of keepalived skip runs, so the shortest time of a hanging proxy decides.
-      if (Math.max(own.stopped.highMs, (own.hanging?.lowMs ?? 0) + check.intervalMs) < seriousOutageMs) continue
+      const own = outagesWith(
+        missedAdvertsMs(takeoverTimesOf(balancer)).highMs >= seriousOutageMs ? 1000 : undefined,
+      )
+
+      // Only some versions of keepalived skip runs, so the shortest time of a hanging proxy
+      // decides.
+      if (
+        Math.max(own.stopped.highMs, (own.hanging?.lowMs ?? 0) + check.intervalMs) < seriousOutageMs
+      )
+        continue
+
       const { stopped, hanging } = outagesWith()
-      const once = balancer.instance.checks.length === 0 ? 'Once keepalived uses the check: if' : 'If'
+      const once =
+        balancer.instance.checks.length === 0 ? 'Once keepalived uses the check: if' : 'If'
       const { children } = check.block
-      const home = at((check.fall * 1000 > check.intervalMs ? lastOf(children, 'fall') : lastOf(children, 'interval')) ?? check.block)
+
+      const home = at(
+        (check.fall * 1000 > check.intervalMs
+          ? lastOf(children, 'fall')
+          : lastOf(children, 'interval')) ?? check.block,
+      )
+
       yield {
         ...home,
         message: `The check ${check.name} runs every ${check.intervalMs / 1000} s and must fail ${check.fall === 1 ? 'once' : `${check.fall} times`}.`,
         consequence: `${once} the proxy on ${balancer.name} stops while it holds the virtual IP, ${isDown(balancer)} for ${spanText(stopped)}${hanging ? `; if it hangs, for ${spanText(hanging)}` : ''}.`,
-        outages: [{ fault: 'proxy-stop', span: stopped }, ...(hanging ? [{ fault: 'proxy-freeze', span: hanging }] : [])],
+        outages: [
+          { fault: 'proxy-stop', span: stopped },
+          ...(hanging ? [{ fault: 'proxy-freeze', span: hanging }] : []),
+        ],
         correction: [
           ...beforeRelyingOn(site, balancer, home, check),
           ...speedUpScript(home, check, { timeout: 1 }),
@@ -62,17 +104,22 @@ const slowDetection: Rule = {
 const slowAdvert: Rule = {
   id: 'keepalived/slow-advert',
   title: 'VRRP adverts are far apart',
-  explanation: 'A standby takes over when it has missed three adverts. The default is one advert a second; VRRP version 3 allows less.',
+  explanation:
+    'A standby takes over when it has missed three adverts. The default is one advert a second; VRRP version 3 allows less.',
   *check(site) {
     for (const balancer of apiBalancersOf(site)) {
       if (balancer.instance.advertMs <= 1000) continue
+
       const span = missedAdvertsMs(takeoverTimesOf(balancer))
       const home = lineOf(balancer, 'advert_int')
       yield {
         ...home,
         message: `Adverts are ${balancer.instance.advertMs / 1000} s apart, and a standby waits for three of them.`,
         consequence: `If ${balancer.name} fails while it holds the virtual IP, ${isDown(balancer)} for ${spanText(span)}.`,
-        outages: ['holder-power', 'holder-freeze', 'holder-isolated'].map((fault) => ({ fault, span })),
+        outages: ['holder-power', 'holder-freeze', 'holder-isolated'].map((fault) => ({
+          fault,
+          span,
+        })),
         correction: [
           firstConfirm(
             'grep -r advert_int /etc/keepalived',

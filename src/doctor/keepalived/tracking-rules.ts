@@ -3,7 +3,14 @@ import type { Rule } from '../program.js'
 import { keepAcceptingPackets } from './accept-mode.js'
 import { apiBalancersOf, at, type Balancer, isDown, lineOf, nameOfKubernetes } from './balancers.js'
 import { allOf, lastOf } from './blocks.js'
-import { addRequest, beforeRelyingOn, replaceByRequest, track, tuneNewScript, withoutWeights } from './check-corrections.js'
+import {
+  addRequest,
+  beforeRelyingOn,
+  replaceByRequest,
+  track,
+  tuneNewScript,
+  withoutWeights,
+} from './check-corrections.js'
 import type { Definition, Tracked } from './checks.js'
 import { editsAt } from './edits.js'
 
@@ -13,8 +20,11 @@ export const staysAfterStop = (balancer: Balancer): Pick<Mistake, 'consequence' 
 })
 
 /** With IPVS, keepalived itself is the proxy. */
-const forwardsItself = ({ config }: Balancer): boolean => allOf(config.top, 'virtual_server').length > 0
-const isBlind = ({ instance, config }: Balancer): boolean => instance.checks.length === 0 && !instance.tracksMore && !config.partial
+const forwardsItself = ({ config }: Balancer): boolean =>
+  allOf(config.top, 'virtual_server').length > 0
+
+const isBlind = ({ instance, config }: Balancer): boolean =>
+  instance.checks.length === 0 && !instance.tracksMore && !config.partial
 
 const noTracking: Rule = {
   id: 'keepalived/no-tracking',
@@ -27,16 +37,29 @@ const noTracking: Rule = {
     for (const balancer of apiBalancersOf(site)) {
       const { instance, config } = balancer
       const usesIpvs = forwardsItself(balancer) && balancer.proxies.length === 0
-      if (!isBlind(balancer) || instance.tracked.length > 0 || instance.addressLines.length === 0 || usesIpvs) continue
-      const unused = [...config.definitions.values()].find(({ block }) => block.words[0] === 'vrrp_script')
+      if (
+        !isBlind(balancer) ||
+        instance.tracked.length > 0 ||
+        instance.addressLines.length === 0 ||
+        usesIpvs
+      )
+        continue
+
+      const unused = [...config.definitions.values()].find(
+        ({ block }) => block.words[0] === 'vrrp_script',
+      )
       const home = at(instance.block)
-      const isUsable = unused && config.top.indexOf(unused.block) < config.top.indexOf(instance.block)
+      const isUsable =
+        unused && config.top.indexOf(unused.block) < config.top.indexOf(instance.block)
+
       yield {
         ...home,
         message: `The instance ${instance.name} tracks no check${unused ? `, although the script ${unused.name} is defined` : ''}.`,
         ...staysAfterStop(balancer),
         // An address that only has to survive the loss of its machine needs no check.
-        ...(unused || balancer.isKnownAsApi || nameOfKubernetes.test(balancer.file.path) ? {} : { outages: [] }),
+        ...(unused || balancer.isKnownAsApi || nameOfKubernetes.test(balancer.file.path)
+          ? {}
+          : { outages: [] }),
         correction: isUsable
           ? [
               ...(unused.kind === 'process'
@@ -68,6 +91,7 @@ const ownerPriority: Rule = {
     for (const balancer of apiBalancersOf(site)) {
       const dropped = balancer.instance.tracked.find(({ ignored }) => ignored === 'owner')?.check
       if (!dropped) continue
+
       const home = lineOf(balancer, 'priority')
       yield {
         ...home,
@@ -84,7 +108,10 @@ const ownerPriority: Rule = {
   },
 }
 
-const whyIgnored = ({ config }: Balancer, { entry, ignored }: Tracked): Pick<Mistake, 'message' | 'correction'> | undefined => {
+const whyIgnored = (
+  { config }: Balancer,
+  { entry, ignored }: Tracked,
+): Pick<Mistake, 'message' | 'correction'> | undefined => {
   const [name = ''] = entry.words
   const edits = editsAt(at(entry))
   if (ignored === 'defined-later')
@@ -92,11 +119,13 @@ const whyIgnored = ({ config }: Balancer, { entry, ignored }: Tracked): Pick<Mis
       message: `The check ${name} is defined after the instance, so keepalived ignores it.`,
       correction: [`# Move the block of ${name} before the instance.`],
     }
+
   if (ignored === 'sync-group')
     return {
       message: `In a sync group, keepalived ignores the check ${name}, because it has a weight.`,
       correction: edits.replace(entry, `${name} weight 0`),
     }
+
   const defined = [...config.definitions.values()].map((one) => one.name)
   if (
     ignored !== 'not-defined' ||
@@ -105,9 +134,12 @@ const whyIgnored = ({ config }: Balancer, { entry, ignored }: Tracked): Pick<Mis
     [name, ...defined].some((one) => /[$<]/.test(one))
   )
     return undefined
+
   return {
     message: `No check has the name ${name}, so keepalived ignores this line.`,
-    correction: defined[0] ? edits.replace(entry, defined[0]) : [`# Define vrrp_script ${name} before the instance.`],
+    correction: defined[0]
+      ? edits.replace(entry, defined[0])
+      : [`# Define vrrp_script ${name} before the instance.`],
   }
 }
 
@@ -121,25 +153,52 @@ const ignoredCheck: Rule = {
     for (const balancer of apiBalancersOf(site))
       for (const tracked of balancer.instance.tracked) {
         const why = whyIgnored(balancer, tracked)
-        const first = beforeRelyingOn(site, balancer, at(tracked.entry), tracked.check ?? [...balancer.config.definitions.values()][0])
-        if (why) yield { ...at(tracked.entry), ...why, correction: [...first, ...why.correction], ...withoutCheck(balancer) }
+        const first = beforeRelyingOn(
+          site,
+          balancer,
+          at(tracked.entry),
+          tracked.check ?? [...balancer.config.definitions.values()][0],
+        )
+
+        if (why)
+          yield {
+            ...at(tracked.entry),
+            ...why,
+            correction: [...first, ...why.correction],
+            ...withoutCheck(balancer),
+          }
+
         const program = tracked.check?.program ?? ''
         const found = balancer.live?.scripts[program]
-        if (tracked.ignored || !tracked.check || found === undefined || (found !== null && (found.mode & 0o111) !== 0)) continue
+        if (
+          tracked.ignored ||
+          !tracked.check ||
+          found === undefined ||
+          (found !== null && (found.mode & 0o111) !== 0)
+        )
+          continue
+
         // A file that an interpreter reads need not be executable.
         if (!tracked.check.text.startsWith(program) || !program.startsWith('/')) continue
+
         yield {
           ...at(lastOf(tracked.check.block.children, 'script') ?? tracked.entry),
           message: `${program} ${found ? 'is not executable' : 'does not exist'}, so keepalived disables the check.`,
-          ...(balancer.instance.checks.length === 1 ? staysAfterStop(balancer) : withoutCheck(balancer)),
-          correction: [...first, found ? `chmod 755 ${program}` : `# Install ${program}, and restart keepalived.`],
+          ...(balancer.instance.checks.length === 1
+            ? staysAfterStop(balancer)
+            : withoutCheck(balancer)),
+          correction: [
+            ...first,
+            found ? `chmod 755 ${program}` : `# Install ${program}, and restart keepalived.`,
+          ],
         }
       }
   },
 }
 
 /** The checks of an instance, also those that count once another finding is corrected. */
-export const checksOf = ({ instance }: Balancer): Definition[] => instance.tracked.flatMap(({ check }) => check ?? [])
+export const checksOf = ({ instance }: Balancer): Definition[] =>
+  instance.tracked.flatMap(({ check }) => check ?? [])
 
 const processCheck: Rule = {
   id: 'keepalived/process-check',
@@ -152,8 +211,10 @@ const processCheck: Rule = {
     for (const balancer of apiBalancersOf(site)) {
       const checks = checksOf(balancer)
       const [first] = checks
-      if (!first || checks.some(({ kind }) => kind !== 'process') || balancer.instance.tracksMore) continue
+      if (!first || checks.some(({ kind }) => kind !== 'process') || balancer.instance.tracksMore)
+        continue
       if (balancer.config.partial && checks.length < balancer.instance.tracked.length) continue
+
       const home = at(lastOf(first.block.children, 'script') ?? first.block)
       yield {
         ...home,
@@ -161,16 +222,24 @@ const processCheck: Rule = {
         consequence: `If the proxy on ${balancer.name} hangs while it holds the virtual IP, ${isDown(balancer)} until somebody logs in.`,
         outages: balancer.isKnownAsApi ? [{ fault: 'proxy-freeze', span: 'until repaired' }] : [],
         correction:
-          first.block.words[0] === 'vrrp_script' ? replaceByRequest(site, balancer, home, first) : addRequest(site, balancer, home, first),
+          first.block.words[0] === 'vrrp_script'
+            ? replaceByRequest(site, balancer, home, first)
+            : addRequest(site, balancer, home, first),
       }
     }
   },
 }
 
-/** A request that the proxy answers itself. One for an API server fails when the machine is cut off. */
+/**
+ * A request that the proxy answers itself. One for an API server fails when the machine is cut off.
+ */
 const asksOnlyProxy = ({ kind, text }: Definition): boolean => {
   const urls = text.match(/\bhttps?:\/\/[^\s/"']*/g) ?? []
-  return kind === 'request' && urls.length > 0 && urls.every((url) => /^http:\/\/(localhost|127\.)/.test(url))
+  return (
+    kind === 'request' &&
+    urls.length > 0 &&
+    urls.every((url) => /^http:\/\/(localhost|127\.)/.test(url))
+  )
 }
 
 const deafHolder: Rule = {
@@ -184,19 +253,42 @@ const deafHolder: Rule = {
     for (const balancer of apiBalancersOf(site)) {
       const checks = checksOf(balancer)
       const [first] = checks
-      if (!first || !balancer.isKnownAsApi || balancer.peers.length === 0 || balancer.instance.tracksMore || balancer.config.partial)
+      if (
+        !first ||
+        !balancer.isKnownAsApi ||
+        balancer.peers.length === 0 ||
+        balancer.instance.tracksMore ||
+        balancer.config.partial
+      )
         continue
-      if (!checks.some(asksOnlyProxy) || !checks.every((check) => check.kind === 'process' || asksOnlyProxy(check))) continue
+
+      if (
+        !checks.some(asksOnlyProxy) ||
+        !checks.every((check) => check.kind === 'process' || asksOnlyProxy(check))
+      )
+        continue
+
       yield {
         ...at(first.block),
         message: `No check of the instance ${balancer.instance.name} depends on another machine.`,
         consequence: `If ${balancer.name} holds the virtual IP and receives no packets, the API is down until somebody logs in.`,
-        outages: ['holder-deaf', 'holder-without-servers'].map((fault) => ({ fault, span: 'until repaired' })),
+        outages: ['holder-deaf', 'holder-without-servers'].map((fault) => ({
+          fault,
+          span: 'until repaired',
+        })),
         severity: 'warning',
-        correction: ['# Track a second script that fails only if no other machine of the cluster accepts or rejects a connection.'],
+        correction: [
+          '# Track a second script that fails only if no other machine of the cluster accepts or rejects a connection.',
+        ],
       }
     }
   },
 }
 
-export const trackingRules: readonly Rule[] = [noTracking, ownerPriority, ignoredCheck, processCheck, deafHolder]
+export const trackingRules: readonly Rule[] = [
+  noTracking,
+  ownerPriority,
+  ignoredCheck,
+  processCheck,
+  deafHolder,
+]

@@ -11,27 +11,42 @@ const onlyWeighs = (balancer: Balancer): boolean =>
   !balancer.instance.tracksMore &&
   checksOf(balancer).every(
     ({ weight, stopsKeepalived, block }) =>
-      weight !== 0 && !stopsKeepalived && !isPlaceholder(lastOf(block.children, 'weight')?.words[1] ?? ''),
+      weight !== 0 &&
+      !stopsKeepalived &&
+      !isPlaceholder(lastOf(block.children, 'weight')?.words[1] ?? ''),
   )
 
 const priorityOf = ({ instance }: Balancer, works: boolean): number =>
   Math.min(
     254,
-    (instance.priority ?? Number.NaN) + instance.checks.reduce((sum, { weight }) => sum + (weight > 0 === works ? weight : 0), 0),
+    (instance.priority ?? Number.NaN) +
+      instance.checks.reduce((sum, { weight }) => sum + (weight > 0 === works ? weight : 0), 0),
   )
 
 const withoutWeight = (site: Site, balancer: Balancer) => {
   const [check] = checksOf(balancer)
   const entry = balancer.instance.tracked.find(({ entry }) => entry.words[1] === 'weight')?.entry
   const home = at(entry ?? lastOf(check?.block.children ?? [], 'weight') ?? balancer.instance.block)
-  return { ...home, correction: [...beforeRelyingOn(site, balancer, home, check), ...withoutWeights(balancer, home, check)] }
+
+  return {
+    ...home,
+    correction: [
+      ...beforeRelyingOn(site, balancer, home, check),
+      ...withoutWeights(balancer, home, check),
+    ],
+  }
 }
 
 /** A script that is not given may stop keepalived itself, as those of many guides do. */
 const staysDespiteCheck = (balancer: Balancer): ReturnType<typeof staysAfterStop> => {
   const stays = staysAfterStop(balancer)
   const isCertain = checksOf(balancer).every(({ kind }) => kind !== 'unknown')
-  return isCertain ? stays : { ...stays, consequence: `${stays.consequence.slice(0, -1)}, unless the script stops keepalived itself.` }
+  return isCertain
+    ? stays
+    : {
+        ...stays,
+        consequence: `${stays.consequence.slice(0, -1)}, unless the script stops keepalived itself.`,
+      }
 }
 
 const weightTooSmall: Rule = {
@@ -44,7 +59,13 @@ const weightTooSmall: Rule = {
     for (const balancer of apiBalancersOf(site)) {
       const [best] = balancer.peers.toSorted((a, b) => priorityOf(b, true) - priorityOf(a, true))
       const failed = Math.max(1, priorityOf(balancer, false))
-      if (!best || !onlyWeighs(balancer) || !balancer.peers.every((peer) => failed >= priorityOf(peer, true))) continue
+      if (
+        !best ||
+        !onlyWeighs(balancer) ||
+        !balancer.peers.every((peer) => failed >= priorityOf(peer, true))
+      )
+        continue
+
       yield {
         ...withoutWeight(site, balancer),
         message: `After a failed check the priority is ${failed}, which is not below the ${priorityOf(best, true)} of ${otherName(best)}.`,
@@ -65,9 +86,11 @@ const weightWithoutPreemption: Rule = {
     for (const balancer of apiBalancersOf(site)) {
       const standbys = balancer.peers.length > 0 ? balancer.peers : [balancer]
       if (!onlyWeighs(balancer) || standbys.some(({ instance }) => instance.preempts)) continue
+
       yield {
         ...withoutWeight(site, balancer),
-        message: 'A failed check only lowers the priority, and with nopreempt a standby does not take over for that.',
+        message:
+          'A failed check only lowers the priority, and with nopreempt a standby does not take over for that.',
         ...staysDespiteCheck(balancer),
       }
     }

@@ -10,12 +10,18 @@ export const virtualIpsOf = (site: Site): Set<string | undefined> =>
   new Set([
     ...site
       .read(keepalivedReader)
-      .flatMap(({ config }) => config.flatMap(({ instances }) => instances.flatMap(({ addresses }) => addresses))),
-    ...site.read(cibReader).flatMap(({ config }) => config.resources.flatMap(({ address }) => address ?? [])),
+      .flatMap(({ config }) =>
+        config.flatMap(({ instances }) => instances.flatMap(({ addresses }) => addresses)),
+      ),
+    ...site
+      .read(cibReader)
+      .flatMap(({ config }) => config.resources.flatMap(({ address }) => address ?? [])),
     ...site
       .read(kubernetesReader)
       .flatMap(({ config }) =>
-        config.kubeVips.flatMap(({ environment }) => ['address', 'vip_address'].flatMap((name) => environment.get(name)?.value ?? [])),
+        config.kubeVips.flatMap(({ environment }) =>
+          ['address', 'vip_address'].flatMap((name) => environment.get(name)?.value ?? []),
+        ),
       ),
   ])
 
@@ -23,21 +29,36 @@ export const virtualIpsOf = (site: Site): Set<string | undefined> =>
 export const controlPlaneAddresses = (site: Site): Map<string, SourceFile> => {
   const virtual = virtualIpsOf(site)
   const settings = [
-    ...documentsOf(site, 'InitConfiguration').map(({ document }) => document.get('localAPIEndpoint', 'advertiseAddress').setting),
+    ...documentsOf(site, 'InitConfiguration').map(
+      ({ document }) => document.get('localAPIEndpoint', 'advertiseAddress').setting,
+    ),
     ...documentsOf(site, 'JoinConfiguration').map(
-      ({ document }) => document.get('controlPlane', 'localAPIEndpoint', 'advertiseAddress').setting,
+      ({ document }) =>
+        document.get('controlPlane', 'localAPIEndpoint', 'advertiseAddress').setting,
     ),
     ...startsOf(site, 'kube-apiserver').map(({ flags }) => flags.get('advertise-address')),
   ].flatMap((setting) => known(setting) ?? [])
-  const own = settings.filter(({ value }) => value && !isLoopback(value) && !isWildcard(value) && !virtual.has(value))
+
+  const own = settings.filter(
+    ({ value }) => value && !isLoopback(value) && !isWildcard(value) && !virtual.has(value),
+  )
+
   // An address that several hosts advertise is a shared one.
   const hostOf = new Map(own.map(({ value, file }) => [value, file.host]))
   const shared = new Set(
-    own.filter(({ value, file }) => file.host && hostOf.get(value) && hostOf.get(value) !== file.host).map(({ value }) => value),
+    own
+      .filter(
+        ({ value, file }) => file.host && hostOf.get(value) && hostOf.get(value) !== file.host,
+      )
+      .map(({ value }) => value),
   )
-  return new Map(own.filter(({ value }) => !shared.has(value)).map(({ value, file }) => [value, file]))
+
+  return new Map(
+    own.filter(({ value }) => !shared.has(value)).map(({ value, file }) => [value, file]),
+  )
 }
 
-export const isLive = ({ survey }: Site, { host }: SourceFile): boolean => survey.hosts.some(({ name, live }) => live && name === host)
+export const isLive = ({ discovery }: Site, { host }: SourceFile): boolean =>
+  discovery.hosts.some(({ name, live }) => live && name === host)
 
 export const controlPlaneLost = [{ fault: 'control-plane-power', span: 'until repaired' }] as const

@@ -7,12 +7,15 @@ import type { Program, Reader, Rule, Site, SourceFile } from '../program.js'
 import { controlPlaneAddresses, isLive } from './addresses.js'
 import { documentsOf, startsOf } from './reader.js'
 
-/** The public files of kubeadm's folder pki, as the base64 of their blocks. */
+/** The public files of kubeadm's directory pki, as the base64 of their blocks. */
 const reader: Reader<string[]> = {
   name: 'certificates',
-  recognises: ({ path }) => /(^|\/)pki\/(apiserver\.crt|(etcd\/|front-proxy-)?ca\.crt|sa\.pub)$/.test(path),
+  recognises: ({ path }) =>
+    /(^|\/)pki\/(apiserver\.crt|(etcd\/|front-proxy-)?ca\.crt|sa\.pub)$/.test(path),
   parse: ({ text }) => {
-    const blocks = [...text.matchAll(/-----BEGIN (?:CERTIFICATE|PUBLIC KEY)-----([^-]+)/g)].map(([, body = '']) => body.replace(/\s/g, ''))
+    const blocks = [...text.matchAll(/-----BEGIN (?:CERTIFICATE|PUBLIC KEY)-----([^-]+)/g)].map(
+      ([, body = '']) => body.replace(/\s/g, ''),
+    )
     return blocks.length > 0 ? blocks : undefined
   },
 }
@@ -20,12 +23,17 @@ const reader: Reader<string[]> = {
 /** The shared addresses that the kubeadm files and kubeconfigs of a host name. */
 const endpointsOn = (site: Site, { host }: SourceFile): string[] => {
   const settings = [
-    ...documentsOf(site, 'ClusterConfiguration').map(({ document }) => document.get('controlPlaneEndpoint').setting),
+    ...documentsOf(site, 'ClusterConfiguration').map(
+      ({ document }) => document.get('controlPlaneEndpoint').setting,
+    ),
     ...documentsOf(site, 'Config')
       .filter(({ file }) => /(^|\/)(admin|kubelet)\.conf$/.test(file.path))
       .map(({ document }) => document.get('clusters').items[0]?.get('cluster', 'server').setting),
   ].flatMap((setting) => known(setting) ?? [])
-  const hosts = settings.flatMap(({ file, value }) => (file.host === host && urlOf(value)?.host) || [])
+
+  const hosts = settings.flatMap(
+    ({ file, value }) => (file.host === host && urlOf(value)?.host) || [],
+  )
   return [...new Set(hosts)].filter((name) => !isLoopback(name))
 }
 
@@ -49,16 +57,26 @@ pki/apiserver.crt with controlPlaneEndpoint, admin.conf and kubelet.conf of the 
     const hasOthers =
       startsOf(site, 'kube-apiserver').some(({ flags }) => flags.has('tls-sni-cert-key')) ||
       documentsOf(site, 'Config').some(({ file }) => file.text.includes('tls-server-name'))
+
     for (const { file, config } of hasOthers ? [] : site.read(reader)) {
-      const certificate = file.path.endsWith('apiserver.crt') && !isLive(site, file) && certificateOf(config[0])
+      const certificate =
+        file.path.endsWith('apiserver.crt') && !isLive(site, file) && certificateOf(config[0])
       if (!certificate) continue
-      for (const name of endpointsOn(site, file).filter((one) => !machines.has(one) && /^[\w.:-]+$/.test(one)))
-        if (!(isAddress(name) ? certificate.checkIP(name) : certificate.checkHost(name, { subject: 'never' })))
+
+      for (const name of endpointsOn(site, file).filter(
+        (endpoint) => !machines.has(endpoint) && /^[\w.:-]+$/.test(endpoint),
+      ))
+        if (
+          !(isAddress(name)
+            ? certificate.checkIP(name)
+            : certificate.checkHost(name, { subject: 'never' }))
+        )
           yield {
             host: file.host,
             at: { file: file.path, line: 1 },
             message: `The certificate is not valid for ${name}.`,
-            consequence: 'Every client that the balancer sends to this API server fails with an x509 error.',
+            consequence:
+              'Every client that the balancer sends to this API server fails with an x509 error.',
             harm: 'cuts-normal-use',
             correction: [
               `# Add ${name} to apiServer.certSANs, move apiserver.crt and apiserver.key away, and run:`,
@@ -71,30 +89,45 @@ pki/apiserver.crt with controlPlaneEndpoint, admin.conf and kubelet.conf of the 
 
 const differ: Rule = {
   id: 'certificates/hosts-differ',
-  title: 'Control planes have different authorities or keys',
+  title: 'Control planes have different CAs or keys',
   explanation: `All control planes need the same certificate authorities and the same key for service accounts. kubeadm init on each machine
 creates separate clusters; use it once, and kubeadm join --control-plane for the others. doctor compares the public files in
 pki of hosts that name the same endpoint.`,
   *check(site) {
     const firsts = new Map<string, { file: SourceFile; config: string[] }>()
-    // A renewed authority keeps its key.
+
+    // A renewed CA keeps its key.
     const keysOf = (blocks: readonly string[]): string[] =>
-      blocks.map((body) => certificateOf(body)?.publicKey.export({ type: 'spki', format: 'der' }).toString('base64') ?? body)
+      blocks.map(
+        (body) =>
+          certificateOf(body)
+            ?.publicKey.export({ type: 'spki', format: 'der' })
+            .toString('base64') ?? body,
+      )
+
     for (const { file, config } of site.read(reader)) {
       const name = file.path.slice(file.path.lastIndexOf('pki/'))
       const [endpoint] = endpointsOn(site, file)
-      if (!endpoint || !file.host || isLive(site, file) || posix.basename(name) === 'apiserver.crt') continue
+      if (!endpoint || !file.host || isLive(site, file) || posix.basename(name) === 'apiserver.crt')
+        continue
+
       const first = firsts.get(`${endpoint} ${name}`) ?? { file, config }
       firsts.set(`${endpoint} ${name}`, first)
+
       const keys = new Set(keysOf(first.config))
       if (first.file.host === file.host || keysOf(config).some((key) => keys.has(key))) continue
+
       yield {
         host: file.host,
         at: { file: file.path, line: 1 },
         message: `${name} differs from that of ${first.file.host}, although both serve ${endpoint}.`,
-        consequence: 'Credentials that one control plane issued fail on the other, so a share of all requests fails.',
+        consequence:
+          'Credentials that one control plane issued fail on the other, so a share of all requests fails.',
         harm: 'cuts-normal-use',
-        correction: ['# Reset the machine that does not hold your data, and join it:', 'kubeadm join ENDPOINT --control-plane ...'],
+        correction: [
+          '# Reset the machine that does not hold your data, and join it:',
+          'kubeadm join ENDPOINT --control-plane ...',
+        ],
       }
     }
   },

@@ -9,7 +9,8 @@ import type { Rule } from '../program.js'
 import { etcdServers } from './etcd-servers.js'
 import { documentsOf, kubernetesReader, startsOf } from './reader.js'
 
-const flagOf = ({ flags }: Invocation, name: string): string | undefined => known(flags.get(name))?.value
+const flagOf = ({ flags }: Invocation, name: string): string | undefined =>
+  known(flags.get(name))?.value
 
 const broken: Rule = {
   id: 'kubernetes/broken',
@@ -17,7 +18,8 @@ const broken: Rule = {
   explanation: `The file is not valid YAML, or a word of the command belongs to no flag. Flags that were copied from a web page often begin
 with a typographic dash. A switch takes its value only after an equals sign.`,
   *check(site) {
-    for (const { config } of site.read(kubernetesReader)) if (config.syntaxError) yield yamlMistake(config.syntaxError)
+    for (const { config } of site.read(kubernetesReader))
+      if (config.syntaxError) yield yamlMistake(config.syntaxError)
     for (const start of startsOf(site)) yield* strayMistakes(start)
   },
 }
@@ -37,16 +39,22 @@ opened, and since 1.24 the API server rejects the flag.`,
       if (
         !address ||
         isLoopback(address.value) ||
-        (port ? !(Number(port.value) > 0) : !start.isComplete && start.form !== 'environment' && address.file === start.file)
+        (port
+          ? !(Number(port.value) > 0)
+          : !start.isComplete && start.form !== 'environment' && address.file === start.file)
       )
         continue
+
       yield {
         ...placeOfSetting(address),
         message: `The API server opens its insecure port on ${address.value}.`,
         consequence:
           'Anybody who reaches this port is an administrator of the cluster. A current API server does not start with this flag.',
         harm: 'exposes-data',
-        correction: [moveChecks, '# Remove the flags for the insecure port, and give every client a kubeconfig for port 6443.'],
+        correction: [
+          moveChecks,
+          '# Remove the flags for the insecure port, and give every client a kubeconfig for port 6443.',
+        ],
       }
     }
   },
@@ -54,7 +62,7 @@ opened, and since 1.24 the API server rejects the flag.`,
 
 const confirmKubeletClient = firstConfirm(
   'pgrep -a kube-apiserver',
-  'shows --kubelet-client-certificate, and that the kubelet has a kubeconfig and the authority of that certificate as its client CA',
+  'shows --kubelet-client-certificate, and that the kubelet has a kubeconfig and the CA of that certificate as its client CA',
   'kubectl logs and exec stop working',
 )
 
@@ -64,24 +72,60 @@ const openKubelet: Rule = {
   explanation: `The API of the kubelet runs commands in containers. Without a configuration file, it accepts anonymous requests and allows all
 of them. With one, both are off unless the file switches them on.`,
   *check(site) {
-    const consequence = 'Anybody who reaches port 10250 can run commands in every pod of this node, and read its Secrets.'
-    const common = { message: 'The kubelet allows anonymous requests.', consequence, harm: 'exposes-data' } as const
+    const consequence =
+      'Anybody who reaches port 10250 can run commands in every pod of this node, and read its Secrets.'
+    const common = {
+      message: 'The kubelet allows anonymous requests.',
+      consequence,
+      harm: 'exposes-data',
+    } as const
+
     for (const start of startsOf(site, 'kubelet')) {
       const usual = (name: string, value: string): string | undefined =>
-        start.flags.get(name)?.value ?? (start.isComplete && !start.flags.has('config') ? value : undefined)
-      if (!booleanOf(usual('anonymous-auth', 'true')) || usual('authorization-mode', 'AlwaysAllow') !== 'AlwaysAllow') continue
-      if (isLoopback(start.flags.get('address')?.value ?? '') || booleanOf(flagOf(start, 'enable-server')) === false) continue
-      const correction = [confirmKubeletClient, written(start, 'anonymous-auth', 'false'), written(start, 'authorization-mode', 'Webhook')]
-      yield { ...placeOfSetting(start.flags.get('anonymous-auth') ?? start.flags.get('address') ?? start), ...common, correction }
+        start.flags.get(name)?.value ??
+        (start.isComplete && !start.flags.has('config') ? value : undefined)
+
+      if (
+        !booleanOf(usual('anonymous-auth', 'true')) ||
+        usual('authorization-mode', 'AlwaysAllow') !== 'AlwaysAllow'
+      )
+        continue
+
+      if (
+        isLoopback(start.flags.get('address')?.value ?? '') ||
+        booleanOf(flagOf(start, 'enable-server')) === false
+      )
+        continue
+
+      const correction = [
+        confirmKubeletClient,
+        written(start, 'anonymous-auth', 'false'),
+        written(start, 'authorization-mode', 'Webhook'),
+      ]
+
+      yield {
+        ...placeOfSetting(start.flags.get('anonymous-auth') ?? start.flags.get('address') ?? start),
+        ...common,
+        correction,
+      }
     }
+
     for (const { document } of documentsOf(site, 'KubeletConfiguration')) {
       const mode = document.get('authorization', 'mode').setting
       const isAnonymous = document.get('authentication', 'anonymous', 'enabled').text === 'true'
-      if (mode?.value === 'AlwaysAllow' && isAnonymous && !isLoopback(document.get('address').text ?? ''))
+      if (
+        mode?.value === 'AlwaysAllow' &&
+        isAnonymous &&
+        !isLoopback(document.get('address').text ?? '')
+      )
         yield {
           ...placeOfSetting(mode),
           ...common,
-          correction: [confirmKubeletClient, 'authentication: { anonymous: { enabled: false } }', 'authorization: { mode: Webhook }'],
+          correction: [
+            confirmKubeletClient,
+            'authentication: { anonymous: { enabled: false } }',
+            'authorization: { mode: Webhook }',
+          ],
         }
     }
   },
@@ -101,14 +145,21 @@ const removedFlag: Rule = {
       for (const name of removedFlags[start.program] ?? []) {
         const setting = start.flags.get(name)
         if (!setting) continue
+
         yield {
           ...placeOfSetting(setting),
           message: `${start.program} no longer has --${name}.`,
           consequence: 'With a current version of Kubernetes, it exits at its start.',
           correction: [
             ...(name.startsWith('insecure-') && setting.value !== '0' ? [moveChecks] : []),
-            firstConfirm(`${start.program} --help`, `no longer lists --${name}`, 'wait until its upgrade'),
-            name === 'api-servers' ? written(start, 'kubeconfig', '/etc/kubernetes/kubelet.conf') : `# Remove --${name}.`,
+            firstConfirm(
+              `${start.program} --help`,
+              `no longer lists --${name}`,
+              'wait until its upgrade',
+            ),
+            name === 'api-servers'
+              ? written(start, 'kubeconfig', '/etc/kubernetes/kubelet.conf')
+              : `# Remove --${name}.`,
           ],
         }
       }
@@ -123,22 +174,31 @@ that entry. The reconciler master-count keeps dead servers in the list instead, 
   *check(site) {
     const firstHosts = new Map<string, string | undefined>()
     for (const start of startsOf(site, 'kube-apiserver')) {
-      const [address, reconciler] = [known(start.flags.get('advertise-address')), start.flags.get('endpoint-reconciler-type')]
+      const [address, reconciler] = [
+        known(start.flags.get('advertise-address')),
+        start.flags.get('endpoint-reconciler-type'),
+      ]
       const first = address && firstHosts.get(address.value)
       if (address && !first) firstHosts.set(address.value, start.file.host)
+
       if (reconciler?.value === 'master-count')
         yield {
           ...placeOfSetting(reconciler),
           message: 'The API servers use the reconciler master-count.',
-          consequence: 'If a control plane fails, its share of the requests from pods fails until it is back.',
+          consequence:
+            'If a control plane fails, its share of the requests from pods fails until it is back.',
           correction: setFlags(start, reconciler, { 'endpoint-reconciler-type': 'lease' }),
         }
+
       if (!address || reconciler?.value === 'none' || address.value === '0.0.0.0') continue
+
       const isShared = first && start.file.host && first !== start.file.host
       if (isLoopback(address.value) || isShared)
         yield {
           ...placeOfSetting(address),
-          message: isShared ? `The API server of ${first} advertises the same address.` : 'The API server advertises loopback.',
+          message: isShared
+            ? `The API server of ${first} advertises the same address.`
+            : 'The API server advertises loopback.',
           consequence: isShared
             ? 'Pods have one way to the API, and a server that stops removes that entry for all.'
             : 'Pods cannot reach this API server through the Service kubernetes.',
@@ -149,12 +209,22 @@ that entry. The reconciler master-count keeps dead servers in the list instead, 
 }
 
 const secondsOf = (value: string | undefined): number => {
-  const [, minutes = 0, seconds = 0] = /^(?=.)(?:(\d+)m)?(?:([\d.]+)s)?$/.exec(value ?? '') ?? [0, Number.NaN]
+  const [, minutes = 0, seconds = 0] = /^(?=.)(?:(\d+)m)?(?:([\d.]+)s)?$/.exec(value ?? '') ?? [
+    0,
+    Number.NaN,
+  ]
+
   return Number(minutes) * 60 + Number(seconds)
 }
 
-/** Keeps the lease, and shortens only what does not fit into it. Undefined if that is impossible. */
-const fitIntoLease = (lease: number, renew: number, retry: number): Record<string, string> | undefined => {
+/**
+ * Keeps the lease, and shortens only what does not fit into it. Undefined if that is impossible.
+ */
+const fitIntoLease = (
+  lease: number,
+  renew: number,
+  retry: number,
+): Record<string, string> | undefined => {
   const fittingRenew = lease <= renew ? Math.floor((lease * 2) / 3) : renew
   if (fittingRenew < 1) return undefined
 
@@ -162,7 +232,8 @@ const fitIntoLease = (lease: number, renew: number, retry: number): Record<strin
   if (fittingRenew !== renew) flags['leader-elect-renew-deadline'] = `${fittingRenew}s`
 
   const assumedRetry = Number.isNaN(retry) ? 2 : retry
-  if (fittingRenew <= 1.2 * assumedRetry) flags['leader-elect-retry-period'] = `${Math.min(2, fittingRenew / 2)}s`
+  if (fittingRenew <= 1.2 * assumedRetry)
+    flags['leader-elect-retry-period'] = `${Math.min(2, fittingRenew / 2)}s`
   return flags
 }
 
@@ -178,13 +249,23 @@ last longer than the renew deadline, and that longer than 1.2 retry periods.`,
         yield {
           ...placeOfSetting(elects),
           message: `${start.program} runs without an election.`,
-          consequence: 'With several control planes, all of them act at once, and create or place pods twice.',
+          consequence:
+            'With several control planes, all of them act at once, and create or place pods twice.',
           correction: setFlags(start, elects, { 'leader-elect': 'true' }),
         }
+
         continue
       }
-      const usual = { 'leader-elect-lease-duration': '15s', 'leader-elect-renew-deadline': '10s', 'leader-elect-retry-period': '2s' }
-      const hasDefaults = (start.isComplete || start.form === 'kubeadm' || start.form === 'yaml') && !start.flags.has('config')
+
+      const usual = {
+        'leader-elect-lease-duration': '15s',
+        'leader-elect-renew-deadline': '10s',
+        'leader-elect-retry-period': '2s',
+      }
+
+      const hasDefaults =
+        (start.isComplete || start.form === 'kubeadm' || start.form === 'yaml') &&
+        !start.flags.has('config')
       const [lease = 0, renew = 0, retry = 0] = Object.entries(usual).map(([name, value]) =>
         secondsOf(start.flags.get(name)?.value ?? (hasDefaults ? value : undefined)),
       )

@@ -8,6 +8,7 @@ import { controlPlaneAddresses, controlPlaneLost, isLive, virtualIpsOf } from '.
 import { documentsOf } from './reader.js'
 
 const endpointLine = 'controlPlaneEndpoint: ENDPOINT:6443'
+
 const endpointAdvice =
   '# First set up a virtual IP or a balancer, and confirm that `nc -z ENDPOINT 6443` succeeds. A running cluster also needs new certificates and kubeconfigs.'
 
@@ -26,28 +27,44 @@ the first control plane and refuses to add another one. Set a name from the firs
       ...['InitConfiguration', 'JoinConfiguration']
         .flatMap((kind) => documentsOf(site, kind))
         .map(({ document }) => document.get('nodeRegistration', 'name').text),
-      ...apiProxiesIn(site).flatMap(({ proxy }) => (proxy.servers.length > 1 ? proxy.servers.map(({ address }) => address) : [])),
+      ...apiProxiesIn(site).flatMap(({ proxy }) =>
+        proxy.servers.length > 1 ? proxy.servers.map(({ address }) => address) : [],
+      ),
     ].flatMap((name) => (name && !isLoopback(name) && !virtual.has(name) ? name.toLowerCase() : []))
+
     for (const { file, document } of documentsOf(site, 'ClusterConfiguration')) {
       const endpoint = document.get('controlPlaneEndpoint')
       const common = { outages: controlPlaneLost, correction: [endpointAdvice, endpointLine] }
-      // The file for a member of a separate etcd, or for a list of images, creates no control plane.
-      const isForCluster = document.entries.some(([key]) => /^(networking|apiServer|controllerManager|controlPlaneEndpoint)$/.test(key))
+
+      // The file for a member of a separate etcd, or for a list of images, creates no control
+      // plane.
+      const isForCluster = document.entries.some(([key]) =>
+        /^(networking|apiServer|controllerManager|controlPlaneEndpoint)$/.test(key),
+      )
       const url = urlOf(known(endpoint.setting)?.value ?? '/')
       const isForEtcd = document.get('etcd', 'local', 'peerCertSANs').items.length > 0
       if (!endpoint.text && (isForCluster || !isForEtcd) && !file.origin?.hiddenFrom)
         yield {
-          ...placeOf(file, document.entries.some(([key]) => key === 'controlPlaneEndpoint') ? endpoint.line : document.get('kind').line),
+          ...placeOf(
+            file,
+            document.entries.some(([key]) => key === 'controlPlaneEndpoint')
+              ? endpoint.line
+              : document.get('kind').line,
+          ),
           message: 'The cluster has no controlPlaneEndpoint.',
-          consequence: 'No second control plane can join. If the only one fails, the API is down until it is back.',
+          consequence:
+            'No second control plane can join. If the only one fails, the API is down until it is back.',
           ...common,
-          doubt: isForCluster ? undefined : 'The file can be meant only for a list of images, or kubeadm can get the endpoint as a flag.',
+          doubt: isForCluster
+            ? undefined
+            : 'The file can be meant only for a list of images, or kubeadm can get the endpoint as a flag.',
         }
       else if (url?.host && (machines.has(url.host) || names.includes(url.host)))
         yield {
           ...placeOf(file, endpoint.line),
           message: `${url.host} is one control plane, not a shared address.`,
-          consequence: 'If that machine fails, every client of this address has no API until it is back, however many others run.',
+          consequence:
+            'If that machine fails, every client of this address has no API until it is back, however many others run.',
           ...common,
         }
     }
@@ -63,6 +80,7 @@ const joinsOneServer: Rule = {
     for (const { document } of documentsOf(site, 'JoinConfiguration')) {
       const setting = document.get('discovery', 'bootstrapToken', 'apiServerEndpoint').setting
       if (!setting || !machines.has(urlOf(setting.value)?.host ?? '')) continue
+
       yield {
         ...placeOfSetting(setting),
         message: `${setting.value} is one control plane.`,
@@ -78,21 +96,30 @@ const joinsOneServer: Rule = {
 
 const joinSecret: Rule = {
   id: 'kubeadm/join-secret',
-  title: 'A file holds the key that decrypts the authorities',
+  title: 'A file holds the key that decrypts the CAs',
   explanation: `kubeadm init --upload-certs stores the keys of all certificate authorities in the cluster for two hours, encrypted with
 certificateKey. Whoever has that key and a bootstrap token can read them. Do not keep or publish such a file.`,
   *check(site) {
     const keys = [
-      ...documentsOf(site, 'InitConfiguration').map(({ document }) => document.get('certificateKey')),
-      ...documentsOf(site, 'JoinConfiguration').map(({ document }) => document.get('controlPlane', 'certificateKey')),
+      ...documentsOf(site, 'InitConfiguration').map(({ document }) =>
+        document.get('certificateKey'),
+      ),
+      ...documentsOf(site, 'JoinConfiguration').map(({ document }) =>
+        document.get('controlPlane', 'certificateKey'),
+      ),
     ]
+
     for (const { setting } of keys)
       if (setting && /^[\da-f]{64}$/.test(setting.value))
         yield {
           ...placeOfSetting(setting),
           message: 'The file contains the certificate key.',
-          consequence: 'For two hours after each upload with this key, a reader with a bootstrap token can take over the cluster.',
-          correction: ['# Remove this line, and create a new key for each join:', 'kubeadm init phase upload-certs --upload-certs'],
+          consequence:
+            'For two hours after each upload with this key, a reader with a bootstrap token can take over the cluster.',
+          correction: [
+            '# Remove this line, and create a new key for each join:',
+            'kubeadm init phase upload-certs --upload-certs',
+          ],
         }
   },
 }
@@ -104,20 +131,36 @@ const foreignDns: Rule = {
 of a cache on the node.`,
   *check(site) {
     const subnets = new Set(
-      documentsOf(site, 'ClusterConfiguration').map(({ document }) => document.get('networking', 'serviceSubnet').text),
+      documentsOf(site, 'ClusterConfiguration').map(
+        ({ document }) => document.get('networking', 'serviceSubnet').text,
+      ),
     )
+
     const [subnet = ''] = subnets
     const range = subnets.size === 1 ? parseCidr(subnet) : undefined
     for (const { document } of range ? documentsOf(site, 'KubeletConfiguration') : []) {
       const setting = document.get('clusterDNS').items[0]?.setting
       const address = parseAddress(setting?.value ?? '')
-      if (!setting || !range || address === undefined || within(address, range) || setting.value.startsWith('169.254.')) continue
+      if (
+        !setting ||
+        !range ||
+        address === undefined ||
+        within(address, range) ||
+        setting.value.startsWith('169.254.')
+      )
+        continue
+
       yield {
         ...placeOfSetting(setting),
         message: `${setting.value} is not in the range of Services, ${subnet}.`,
-        consequence: 'Unless that server forwards to the DNS of this cluster, pods cannot resolve the names of Services.',
+        consequence:
+          'Unless that server forwards to the DNS of this cluster, pods cannot resolve the names of Services.',
         correction: [
-          firstConfirm('kubectl -n kube-system get service kube-dns', 'shows this address', 'pods resolve no name'),
+          firstConfirm(
+            'kubectl -n kube-system get service kube-dns',
+            'shows this address',
+            'pods resolve no name',
+          ),
           `clusterDNS: [${formatAddress(range.first + 10)}]`,
         ],
       }
@@ -132,22 +175,38 @@ const oneServer: Rule = {
 and kubeadm files, so give it those too. A component may use the API server on its own machine, as kubeadm arranges it.`,
   *check(site) {
     const machines = controlPlaneAddresses(site)
-    const endpoints = documentsOf(site, 'ClusterConfiguration').flatMap(({ document }) => document.get('controlPlaneEndpoint').text || [])
-    const endpoint = endpoints.find((one) => !machines.has(urlOf(one)?.host ?? '')) ?? 'ENDPOINT:6443'
+    const endpoints = documentsOf(site, 'ClusterConfiguration').flatMap(
+      ({ document }) => document.get('controlPlaneEndpoint').text || [],
+    )
+    const endpoint =
+      endpoints.find((candidate) => !machines.has(urlOf(candidate)?.host ?? '')) ?? 'ENDPOINT:6443'
+
     for (const { file, document } of documentsOf(site, 'Config'))
       for (const cluster of isLive(site, file) ? [] : document.get('clusters').items) {
         const setting = cluster.get('cluster', 'server').setting
         const host = urlOf(setting?.value ?? '')?.host ?? ''
         const owner = machines.get(host)
         if (!setting || !owner) continue
-        const mayBeLocal = owner.host === file.host || owner.host === undefined || file.host === undefined
-        if (mayBeLocal && /kubelet|scheduler|controller|proxy|bootstrap|super-admin/.test(file.path.split('/').slice(-2).join())) continue
+
+        const mayBeLocal =
+          owner.host === file.host || owner.host === undefined || file.host === undefined
+        if (
+          mayBeLocal &&
+          /kubelet|scheduler|controller|proxy|bootstrap|super-admin/.test(
+            file.path.split('/').slice(-2).join(),
+          )
+        )
+          continue
+
         yield {
           ...placeOfSetting(setting),
           message: `${host} is ${owner.host ?? 'one control plane'}, not a shared address.`,
           consequence: `If ${owner.host ?? 'that machine'} fails, this client has no API until it is back.`,
           outages: mayBeLocal ? undefined : controlPlaneLost,
-          correction: [confirmEndpoint(endpoint, 'this client loses the API'), `server: https://${endpoint}`],
+          correction: [
+            confirmEndpoint(endpoint, 'this client loses the API'),
+            `server: https://${endpoint}`,
+          ],
         }
       }
   },
@@ -161,17 +220,21 @@ instead. A server with http:// has no protection at all.`,
   *check(site) {
     for (const { document } of documentsOf(site, 'Config'))
       for (const cluster of document.get('clusters').items) {
-        const [server, skips] = ['server', 'insecure-skip-tls-verify'].map((key) => cluster.get('cluster', key).setting)
+        const [server, skips] = ['server', 'insecure-skip-tls-verify'].map(
+          (key) => cluster.get('cluster', key).setting,
+        )
         const url = urlOf(known(server)?.value ?? '/')
         if (!server || !url?.host || isLoopback(url.host)) continue
+
         if (isPlainOnNetwork(url))
           yield {
             ...placeOfSetting(server),
             message: 'The client reaches the API over the network without TLS.',
-            consequence: 'Anybody on this network can read and change its requests, Secrets included.',
+            consequence:
+              'Anybody on this network can read and change its requests, Secrets included.',
             harm: 'exposes-data',
             correction: [
-              confirmEndpoint(`${url.host}:6443`, 'give the client credentials and the authority'),
+              confirmEndpoint(`${url.host}:6443`, 'give the client credentials and the CA'),
               `server: https://${url.host}:6443`,
             ],
           }
@@ -181,7 +244,11 @@ instead. A server with http:// has no protection at all.`,
             message: 'The client accepts any certificate.',
             consequence: 'A machine that takes over the address gets its requests and its token.',
             correction: [
-              firstConfirm(`curl --cacert /etc/kubernetes/pki/ca.crt ${server.value}`, 'gets a response', 'this client loses the API'),
+              firstConfirm(
+                `curl --cacert /etc/kubernetes/pki/ca.crt ${server.value}`,
+                'gets a response',
+                'this client loses the API',
+              ),
               '# Instead of this line:',
               'certificate-authority: /etc/kubernetes/pki/ca.crt',
             ],
@@ -190,4 +257,11 @@ instead. A server with http:// has no protection at all.`,
   },
 }
 
-export const endpointRules: readonly Rule[] = [noEndpoint, joinsOneServer, joinSecret, foreignDns, oneServer, unverified]
+export const endpointRules: readonly Rule[] = [
+  noEndpoint,
+  joinsOneServer,
+  joinSecret,
+  foreignDns,
+  oneServer,
+  unverified,
+]

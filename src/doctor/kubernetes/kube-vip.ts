@@ -6,10 +6,13 @@ import { booleanOf, placeOfSetting } from '../formats/setting.js'
 import type { Rule, Site } from '../program.js'
 import { kubernetesReader } from './reader.js'
 
-const isOn = ({ environment }: Container, name: string): boolean => booleanOf(environment.get(name)?.value) === true
+const isOn = ({ environment }: Container, name: string): boolean =>
+  booleanOf(environment.get(name)?.value) === true
 
 const servingApi = (site: Site): Container[] =>
-  site.read(kubernetesReader).flatMap(({ config }) => config.kubeVips.filter((one) => isOn(one, 'cp_enable')))
+  site
+    .read(kubernetesReader)
+    .flatMap(({ config }) => config.kubeVips.filter((vip) => isOn(vip, 'cp_enable')))
 
 const slowLease: Rule = {
   id: 'kube-vip/slow-lease',
@@ -17,10 +20,15 @@ const slowLease: Rule = {
   explanation: `With ARP, the holder of a lease has the virtual IP. If its machine fails, the others wait until the lease ends. Without
 vip_leaseduration, the time depends on the version of kube-vip and can be 15 s; that is a warning.`,
   *check(site) {
-    for (const container of servingApi(site).filter((one) => isOn(one, 'vip_arp') && isOn(one, 'vip_leaderelection'))) {
+    for (const container of servingApi(site).filter(
+      (one) => isOn(one, 'vip_arp') && isOn(one, 'vip_leaderelection'),
+    )) {
       const { environment } = container
       const lease = environment.get('vip_leaseduration')
-      const [durationMs, retryMs] = [Number(lease?.value ?? 15) * 1000, Number(environment.get('vip_retryperiod')?.value ?? 2) * 1000]
+      const [durationMs, retryMs] = [
+        Number(lease?.value ?? 15) * 1000,
+        Number(environment.get('vip_retryperiod')?.value ?? 2) * 1000,
+      ]
       const span = leaseTakeoverMs({ lease: { durationMs, retryMs } })
       if (!(span.highMs >= seriousOutageMs)) continue
 
@@ -28,12 +36,16 @@ vip_leaseduration, the time depends on the version of kube-vip and can be 15 s; 
       const renewSeconds = environment.get('vip_renewdeadline')?.value === '2' ? 2 : 3
       yield {
         ...placeOfSetting(lease ?? container),
-        message: lease ? `The lease lasts ${lease.value} s.` : 'The lease has its default, which is 15 s in some versions.',
+        message: lease
+          ? `The lease lasts ${lease.value} s.`
+          : 'The lease has its default, which is 15 s in some versions.',
         consequence: `If the holder of the virtual IP fails, the API ${lease ? 'is' : 'can be'} down for ${spanText(span)}.`,
         outages: lease && [{ fault: 'holder-power', span }],
-        correction: Object.entries({ vip_leaseduration: 5, vip_renewdeadline: renewSeconds, vip_retryperiod: 1 }).map(
-          ([name, value]) => `- { name: ${name}, value: "${value}" }`,
-        ),
+        correction: Object.entries({
+          vip_leaseduration: 5,
+          vip_renewdeadline: renewSeconds,
+          vip_retryperiod: 1,
+        }).map(([name, value]) => `- { name: ${name}, value: "${value}" }`),
       }
     }
   },
@@ -47,11 +59,13 @@ const alwaysPulls: Rule = {
     for (const { spec } of servingApi(site)) {
       const { setting } = spec.get('imagePullPolicy')
       if (setting?.value !== 'Always') continue
+
       const line = lineWith(setting, 'imagePullPolicy', 'IfNotPresent')
       yield {
         ...placeOfSetting(setting),
         message: 'kube-vip starts only if its registry responds.',
-        consequence: 'If the machines restart while the registry or DNS is down, the cluster has no virtual IP.',
+        consequence:
+          'If the machines restart while the registry or DNS is down, the cluster has no virtual IP.',
         correction: line ? replaceLine(setting, setting, line) : ['imagePullPolicy: IfNotPresent'],
       }
     }

@@ -10,5 +10,9 @@ export const kubernetes: Program = {
   gaps: (site) =>
     startsOf(site)
       .filter(isBareKubelet)
-      .map(({ file }) => ({ file, reason: 'the kubelet gets its flags from a drop-in. Give doctor the folder kubelet.service.d too' })),
+      .map(({ file }) => ({
+        file,
+        reason:
+          'the kubelet gets its flags from a drop-in. Give doctor the directory kubelet.service.d too',
+      })),
 }

@@ -7,7 +7,10 @@ const holderLost = [{ fault: 'holder-power', span: 'until repaired' as const }]
 
 const adviceFor = {
   keepalived: {
-    several: ['# Allow the IP protocol 112 between the load balancers, and look whether their adverts arrive:', 'tcpdump -n ip proto 112'],
+    several: [
+      '# Allow the IP protocol 112 between the load balancers, and look whether their adverts arrive:',
+      'tcpdump -n ip proto 112',
+    ],
     none: ['# Look why keepalived does not take it:', 'journalctl -u keepalived -n 50'],
   },
   pacemaker: {
@@ -26,28 +29,36 @@ export const virtualIpHolders: Rule = {
 drops the IP protocol 112, the network drops multicast, or their settings differ. It also stays behind if keepalived was
 killed. With Pacemaker, two have it if nodes continue without a majority. None has it if all checks fail, or Pacemaker has no
 majority. Doctor reads the hosts within a few seconds, so run it again to rule out a failover.`,
-  *check({ survey }) {
-    const address = survey.endpoint?.address ?? ''
-    const balancers = survey.hosts.filter((host) => host.live && (moverOn(survey, host) || programOf(host, 'kube-vip')?.manifest))
+  *check({ discovery }) {
+    const address = discovery.endpoint?.address ?? ''
+    const balancers = discovery.hosts.filter(
+      (host) => host.live && (moverOn(discovery, host) || programOf(host, 'kube-vip')?.manifest),
+    )
     const holders = balancers.filter((host) => hasAddress(host, address))
     const [first, second] = holders
+
     // With BGP, every host of kube-vip has the address.
-    const movers = balancers.map((host) => moverOn(survey, host))
+    const movers = balancers.map((host) => moverOn(discovery, host))
     const [mover] = movers
     if (!mover || movers.includes(undefined)) return
+
     const advice = adviceFor[mover]
     const mayBeElsewhere =
-      survey.unreached?.some(({ roles }) => roles.includes('balancer') || roles.includes('control-plane')) ||
+      discovery.unreached?.some(
+        ({ roles }) => roles.includes('balancer') || roles.includes('control-plane'),
+      ) ||
       balancers.length < 2 ||
-      survey.hosts.some(({ live }) => live?.neighbours[address])
+      discovery.hosts.some(({ live }) => live?.neighbours[address])
+
     if (second)
       yield {
         message: `${holders.map(({ name }) => name).join(' and ')} have the virtual IP ${address} at the same time.`,
-        consequence: 'Connections break whenever a client or router learns the other hardware address.',
+        consequence:
+          'Connections break whenever a client or router learns the other hardware address.',
         harm: 'cuts-normal-use',
         correction: advice.several,
       }
-    else if (first && !processOf(first, moverOn(survey, first) ?? mover))
+    else if (first && !processOf(first, moverOn(discovery, first) ?? mover))
       yield {
         host: first.name,
         message: `${first.name} has the virtual IP ${address}, but its ${mover} does not run.`,
@@ -70,21 +81,28 @@ export const oneLoadBalancer: Rule = {
   title: 'The endpoint is the address of one load balancer',
   explanation: `The endpoint of the cluster is the own address of a host with haproxy or nginx, and nothing moves it to another host. Several
 control planes do not help if the one machine before them fails.`,
-  *check({ survey }) {
-    const { endpoint } = survey
-    if (!endpoint || addressesOf(survey, endpoint.host).length !== 1) return
+  *check({ discovery }) {
+    const { endpoint } = discovery
+    if (!endpoint || addressesOf(discovery, endpoint.host).length !== 1) return
+
     // Programs such as Pacemaker add their address after the host's own.
-    const host = survey.hosts.find(({ live }) =>
-      Object.values(live?.addresses ?? {}).some(([own]) => own?.startsWith(`${endpoint.address}/`) && !own.endsWith('/32')),
+    const host = discovery.hosts.find(({ live }) =>
+      Object.values(live?.addresses ?? {}).some(
+        ([own]) => own?.startsWith(`${endpoint.address}/`) && !own.endsWith('/32'),
+      ),
     )
-    const listens = host && proxyOn(survey, host)?.listeners.some(({ port }) => port === endpoint.port)
-    if (host && listens && !moverOn(survey, host))
+
+    const listens =
+      host && proxyOn(discovery, host)?.listeners.some(({ port }) => port === endpoint.port)
+    if (host && listens && !moverOn(discovery, host))
       yield {
         host: host.name,
         message: `The endpoint ${endpoint.host} is the own address of ${host.name}.`,
         consequence: `If ${host.name} fails, the API is down until it is back.`,
         outages: holderLost,
-        correction: ['# Add a second load balancer, and let keepalived move the address of the endpoint between them.'],
+        correction: [
+          '# Add a second load balancer, and let keepalived move the address of the endpoint between them.',
+        ],
       }
   },
 }
@@ -94,16 +112,21 @@ export const nodeHasVirtualIp: Rule = {
   title: 'A node has registered the virtual IP as its address',
   explanation: `Without --node-ip, kubelet chooses an address of the host, which can be the virtual IP. When that moves, requests for this
 node reach another one.`,
-  *check({ survey }) {
-    const address = survey.endpoint?.address
-    if (!survey.hosts.some((host) => moverOn(survey, host))) return
-    for (const node of survey.api?.nodes?.filter((one) => nodeAddressOf(one) === address) ?? []) {
+  *check({ discovery }) {
+    const address = discovery.endpoint?.address
+    if (!discovery.hosts.some((host) => moverOn(discovery, host))) return
+
+    for (const node of discovery.api?.nodes?.filter(
+      (candidate) => nodeAddressOf(candidate) === address,
+    ) ?? []) {
       const { name } = node.metadata
       yield {
         host: name,
         message: `The node ${name} has the virtual IP ${address} as its address.`,
         consequence: `After a failover, logs, exec and the pod network of ${name} fail until its kubelet restarts.`,
-        correction: [`KUBELET_EXTRA_ARGS=--node-ip=${survey.hosts.find((one) => one.name === name)?.live?.address ?? 'ADDRESS'}`],
+        correction: [
+          `KUBELET_EXTRA_ARGS=--node-ip=${discovery.hosts.find((host) => host.name === name)?.live?.address ?? 'ADDRESS'}`,
+        ],
       }
     }
   },

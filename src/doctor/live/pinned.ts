@@ -1,30 +1,51 @@
 import { hostAndPort, serverIn } from '../../client/kubeconfig.js'
-import { programOf, type Survey, type SurveyedHost, textOf } from '../../model/survey.js'
+import { type DiscoveredHost, type Discovery, programOf, textOf } from '../../model/survey.js'
 import { firstConfirm } from '../correction.js'
 import type { Mistake } from '../finding.js'
 import type { Rule } from '../program.js'
-import { type ApiServerAt, apiServersOf, hasHosts, onlyServerAt, untilRepaired, yamlIn } from './topology.js'
+import {
+  type ApiServerAt,
+  apiServersOf,
+  hasHosts,
+  onlyServerAt,
+  untilRepaired,
+  yamlIn,
+} from './topology.js'
 
 /** The endpoint for corrections, unless it is one API server itself. */
-const entryOf = (survey: Survey): { host: string; port: number | string } =>
-  survey.endpoint && !onlyServerAt(survey, survey.endpoint) ? survey.endpoint : { host: 'VIRTUAL-IP', port: 6443 }
-const confirmEntry = (survey: Survey): string =>
-  firstConfirm(`kubectl --server ${urlOf(survey)} get --raw /readyz`, 'prints ok on every node', 'these clients lose the API')
-const urlOf = (survey: Survey): string => `https://${entryOf(survey).host}:${entryOf(survey).port}`
+const entryOf = (discovery: Discovery): { host: string; port: number | string } =>
+  discovery.endpoint && !onlyServerAt(discovery, discovery.endpoint)
+    ? discovery.endpoint
+    : { host: 'VIRTUAL-IP', port: 6443 }
+
+const confirmEntry = (discovery: Discovery): string =>
+  firstConfirm(
+    `kubectl --server ${urlOf(discovery)} get --raw /readyz`,
+    'prints ok on every node',
+    'these clients lose the API',
+  )
+
+const urlOf = (discovery: Discovery): string =>
+  `https://${entryOf(discovery).host}:${entryOf(discovery).port}`
 
 /** With one API server, there is nothing else to name. */
-const pinnedTo = (survey: Survey, entry: { host: string; port: number } | undefined, from?: SurveyedHost): ApiServerAt | undefined =>
-  entry && apiServersOf(survey).length > 1 ? onlyServerAt(survey, entry, from) : undefined
+const pinnedTo = (
+  discovery: Discovery,
+  entry: { host: string; port: number } | undefined,
+  from?: DiscoveredHost,
+): ApiServerAt | undefined =>
+  entry && apiServersOf(discovery).length > 1 ? onlyServerAt(discovery, entry, from) : undefined
 
 /** A client on a control plane may use the API server beside it: they fail together. */
 const inFile = (
-  survey: Survey,
-  host: SurveyedHost,
+  discovery: Discovery,
+  host: DiscoveredHost,
   path: string | undefined,
 ): (Pick<Mistake, 'host' | 'at'> & { server: string }) | undefined => {
   const text = textOf(host, path)
-  const server = pinnedTo(survey, serverIn(text), host)?.name
+  const server = pinnedTo(discovery, serverIn(text), host)?.name
   if (!path || !text || !server || server === host.name) return undefined
+
   return {
     server,
     host: host.name,
@@ -46,38 +67,46 @@ const losses = {
   'kube-scheduler': 'this scheduler cannot take over',
 } as const
 
-const kubeconfigOf = (host: SurveyedHost, program: keyof typeof losses): string | undefined => {
+const kubeconfigOf = (host: DiscoveredHost, program: keyof typeof losses): string | undefined => {
   const { paths = {} } = programOf(host, program) ?? {}
   return paths.kubeconfig ?? yamlIn(textOf(host, paths.config))?.clientConnection?.kubeconfig
 }
 
-function* inApi(survey: Survey): Iterable<Mistake> {
-  const { configMaps = {}, daemonSets = [] } = survey.api ?? {}
-  const { host, port } = entryOf(survey)
-  const proxy = pinnedTo(survey, serverIn(configMaps['kube-proxy']?.['kubeconfig.conf']))
+function* inApi(discovery: Discovery): Iterable<Mistake> {
+  const { configMaps = {}, daemonSets = [] } = discovery.api ?? {}
+  const { host, port } = entryOf(discovery)
+  const proxy = pinnedTo(discovery, serverIn(configMaps['kube-proxy']?.['kubeconfig.conf']))
   if (proxy && daemonSets.some(({ metadata }) => metadata.name === 'kube-proxy'))
     yield {
       message: `kube-proxy reaches the API only through ${proxy.name}, on all nodes.`,
       consequence: `If ${proxy.name} fails, ${losses['kube-proxy']} until it is back.`,
       outages: untilRepaired,
       correction: [
-        confirmEntry(survey),
+        confirmEntry(discovery),
         'kubectl -n kube-system edit configmap kube-proxy',
-        `server: ${urlOf(survey)}`,
+        `server: ${urlOf(discovery)}`,
         'kubectl -n kube-system rollout restart daemonset kube-proxy',
       ],
     }
+
   for (const { metadata, spec } of daemonSets) {
-    const variables: { name: string; value?: string }[] = (spec?.template?.spec?.containers ?? []).flatMap(({ env = [] }) => env)
-    const value = (name: string): string | undefined => variables.find((one) => one.name === `KUBERNETES_SERVICE_${name}`)?.value
-    const server = pinnedTo(survey, hostAndPort(value('HOST'), Number(value('PORT') ?? 443)))?.name
+    const variables: { name: string; value?: string }[] = (
+      spec?.template?.spec?.containers ?? []
+    ).flatMap(({ env = [] }) => env)
+    const value = (name: string): string | undefined =>
+      variables.find((variable) => variable.name === `KUBERNETES_SERVICE_${name}`)?.value
+
+    const server = pinnedTo(
+      discovery,
+      hostAndPort(value('HOST'), Number(value('PORT') ?? 443)),
+    )?.name
     if (server)
       yield {
         message: `The DaemonSet ${metadata.namespace}/${metadata.name} reaches the API only through ${server}.`,
         consequence: `If ${server} fails, its pods lose the API until it is back. With a network plugin, no new pod starts.`,
         outages: untilRepaired,
         correction: [
-          confirmEntry(survey),
+          confirmEntry(discovery),
           `kubectl -n ${metadata.namespace} set env daemonset/${metadata.name} KUBERNETES_SERVICE_HOST=${host} KUBERNETES_SERVICE_PORT=${port}`,
         ],
       }
@@ -92,20 +121,26 @@ cluster has several API servers, but this component loses the API with that one.
 with one control plane, or whose workers joined with the address of the first one.
 
 A component on a control plane may use the API server of its own machine.`,
-  *check({ survey }) {
-    for (const host of survey.hosts.filter(({ live }) => live))
+  *check({ discovery }) {
+    for (const host of discovery.hosts.filter(({ live }) => live))
       for (const program of Object.keys(losses) as (keyof typeof losses)[]) {
-        const { server, ...place } = inFile(survey, host, kubeconfigOf(host, program)) ?? {}
+        const { server, ...place } = inFile(discovery, host, kubeconfigOf(host, program)) ?? {}
         if (!server) continue
+
         yield {
           ...place,
           message: `${program} reaches the API only through ${server}.`,
           consequence: `If ${server} fails, ${losses[program]}.`,
           outages: untilRepaired,
-          correction: [confirmEntry(survey), `server: ${urlOf(survey)}`, `# Then restart ${program}.`],
+          correction: [
+            confirmEntry(discovery),
+            `server: ${urlOf(discovery)}`,
+            `# Then restart ${program}.`,
+          ],
         }
       }
-    yield* inApi(survey)
+
+    yield* inApi(discovery)
   },
 }
 
@@ -114,29 +149,43 @@ export const pinnedUser: Rule = {
   title: 'A kubeconfig for people or new nodes names one API server',
   explanation: `The kubeconfig of an administrator, the one that was given to doctor, or the one that kubeadm join reads from the ConfigMap
 cluster-info names one control plane. The cluster survives its loss, but whoever uses that kubeconfig does not notice.`,
-  *check({ survey }) {
-    const correction = [confirmEntry(survey), `server: ${urlOf(survey)}`]
+  *check({ discovery }) {
+    const correction = [confirmEntry(discovery), `server: ${urlOf(discovery)}`]
+
     const about = (what: string, server: string): Mistake => ({
       message: `${what} names only the API server of ${server}.`,
       consequence: `If ${server} fails, this kubeconfig and its copies stop working, although other API servers run.`,
       correction,
     })
-    for (const host of survey.hosts.filter(({ live }) => live))
+
+    for (const host of discovery.hosts.filter(({ live }) => live))
       for (const path of ['/etc/kubernetes/admin.conf', '/root/.kube/config']) {
-        const { server, ...place } = inFile(survey, host, path) ?? {}
+        const { server, ...place } = inFile(discovery, host, path) ?? {}
         if (server) yield { ...place, ...about("The administrator's kubeconfig", server) }
       }
-    const given = !hasHosts(survey) ? pinnedTo(survey, hostAndPort(survey.api?.server)) : undefined
+
+    const given = !hasHosts(discovery)
+      ? pinnedTo(discovery, hostAndPort(discovery.api?.server))
+      : undefined
     if (given) yield about('The given kubeconfig', given.name)
+
     const published = pinnedTo(
-      survey,
-      hostAndPort(yamlIn(survey.api?.configMaps['cluster-info']?.kubeconfig)?.clusters?.[0]?.cluster?.server),
+      discovery,
+      hostAndPort(
+        yamlIn(discovery.api?.configMaps['cluster-info']?.kubeconfig)?.clusters?.[0]?.cluster
+          ?.server,
+      ),
     )
+
     if (published)
       yield {
         message: `The ConfigMap cluster-info names only the API server of ${published.name}.`,
         consequence: `Every node that joins will depend on ${published.name}.`,
-        correction: correction.toSpliced(1, 0, 'kubectl -n kube-public edit configmap cluster-info'),
+        correction: correction.toSpliced(
+          1,
+          0,
+          'kubectl -n kube-public edit configmap cluster-info',
+        ),
       }
   },
 }

@@ -1,23 +1,33 @@
 import { groupBy } from '../../base/group-by.js'
 import { isReady } from '../../client/kubernetes-object.js'
-import { quorumOf } from '../../model/cluster.js'
-import type { Survey, SurveyedObject } from '../../model/survey.js'
+import { quorumSize } from '../../model/cluster.js'
+import type { DiscoveredObject, Discovery } from '../../model/survey.js'
 import type { Rule } from '../program.js'
-import { apiServersOf, hasHosts, isControlPlaneNode, staticPodsOf, untilRepaired, zoneOf } from './topology.js'
+import {
+  apiServersOf,
+  hasHosts,
+  isControlPlaneNode,
+  staticPodsOf,
+  untilRepaired,
+  zoneOf,
+} from './topology.js'
 
-export const dnsPodsOf = ({ api }: Pick<Survey, 'api'>): SurveyedObject[] =>
-  (api?.pods ?? []).filter((pod) => pod.metadata.labels?.['k8s-app'] === 'kube-dns' && isReady(pod as object))
+export const dnsPodsOf = ({ api }: Pick<Discovery, 'api'>): DiscoveredObject[] =>
+  (api?.pods ?? []).filter(
+    (pod) => pod.metadata.labels?.['k8s-app'] === 'kube-dns' && isReady(pod as object),
+  )
 
 export const dnsOnOneNode: Rule = {
   id: 'cluster/dns-on-one-node',
   title: 'All DNS pods are on one node',
   explanation: `kubeadm starts CoreDNS while the cluster has one node, so both pods land there, and nothing moves them later. If that node
 fails, Kubernetes waits for the grace period of the node and the toleration of the pods before it starts others.`,
-  *check({ survey }) {
-    const pods = dnsPodsOf(survey)
+  *check({ discovery }) {
+    const pods = dnsPodsOf(discovery)
     const [node, other] = new Set(pods.map(({ spec }) => spec.nodeName))
-    if (node === undefined || other !== undefined || (survey.api?.nodes?.length ?? 0) < 2) return
-    const [{ metadata }] = pods as [SurveyedObject]
+    if (node === undefined || other !== undefined || (discovery.api?.nodes?.length ?? 0) < 2) return
+
+    const [{ metadata }] = pods as [DiscoveredObject]
     const name = metadata.name.startsWith('kube-dns') ? 'kube-dns' : 'coredns'
     const spread = {
       maxSkew: 1,
@@ -26,7 +36,14 @@ fails, Kubernetes waits for the grace period of the node and the toleration of t
       labelSelector: { matchLabels: { 'k8s-app': 'kube-dns' } },
       matchLabelKeys: ['pod-template-hash'],
     }
-    const patch = { spec: { ...(pods.length < 2 ? { replicas: 2 } : {}), template: { spec: { topologySpreadConstraints: [spread] } } } }
+
+    const patch = {
+      spec: {
+        ...(pods.length < 2 ? { replicas: 2 } : {}),
+        template: { spec: { topologySpreadConstraints: [spread] } },
+      },
+    }
+
     yield {
       host: node,
       message: `${pods.length === 1 ? 'The only ready DNS pod is' : `All ${pods.length} ready DNS pods are`} on ${node}.`,
@@ -36,21 +53,24 @@ fails, Kubernetes waits for the grace period of the node and the toleration of t
   },
 }
 
-const memberNodesOf = (survey: Survey): string[] =>
-  survey.etcd?.filter((one) => !one.isLearner).map(({ machine }) => machine) ??
-  staticPodsOf(survey, 'etcd').map(({ spec }) => spec.nodeName)
+const memberNodesOf = (discovery: Discovery): string[] =>
+  discovery.etcd?.filter((one) => !one.isLearner).map(({ machine }) => machine) ??
+  staticPodsOf(discovery, 'etcd').map(({ spec }) => spec.nodeName)
 
 export const quorumInOneZone: Rule = {
   id: 'cluster/quorum-in-one-zone',
   title: 'etcd does not survive the loss of one zone',
   explanation: `etcd needs more than half of its members. If one zone has half of them or more, the API fails with that zone. With two
 zones this is always so; it takes three. Doctor knows zones only from the label topology.kubernetes.io/zone of the nodes.`,
-  *check({ survey }) {
-    const members = memberNodesOf(survey)
+  *check({ discovery }) {
+    const members = memberNodesOf(discovery)
     if (members.length < 3) return
-    const zoneOfMember = (name: string): string | undefined => zoneOf(survey.api?.nodes?.find(({ metadata }) => metadata.name === name))
+
+    const zoneOfMember = (name: string): string | undefined =>
+      zoneOf(discovery.api?.nodes?.find(({ metadata }) => metadata.name === name))
+
     for (const [zone, there] of groupBy(members, zoneOfMember))
-      if (zone !== undefined && members.length - there.length < quorumOf(members.length))
+      if (zone !== undefined && members.length - there.length < quorumSize(members.length))
         yield {
           message: `${there.length} of ${members.length} etcd members are in the zone ${zone}: ${there.toSorted().join(', ')}.`,
           consequence: `If the zone ${zone} fails, the API is down until it is back.`,
@@ -64,13 +84,25 @@ export const tooFewControlPlanes: Rule = {
   title: 'The cluster does not survive the loss of one control plane',
   explanation: `The cluster has one API server, or fewer than three control planes with etcd on them. Pods keep running without the API,
 but nothing is scheduled, repaired or changed. quorate advise helps to decide whether that is acceptable.`,
-  *check({ survey }) {
-    const { api, hosts, unreached = [] } = survey
-    const [only, other] = apiServersOf(survey)
-    const unread = unreached.filter(({ roles }) => !roles.includes('worker') && !roles.includes('balancer') && !roles.includes('etcd'))
-    const counts = [api?.nodes?.filter(isControlPlaneNode).length ?? 0, api?.apiServers?.length ?? 0, 1 + unread.length]
-    const correction = ['# Use three control planes behind one address. quorate adopt and quorate apply can add them.']
-    const members = !hasHosts({ hosts }) ? memberNodesOf(survey) : []
+  *check({ discovery }) {
+    const { api, hosts, unreached = [] } = discovery
+    const [only, other] = apiServersOf(discovery)
+    const unread = unreached.filter(
+      ({ roles }) =>
+        !roles.includes('worker') && !roles.includes('balancer') && !roles.includes('etcd'),
+    )
+
+    const counts = [
+      api?.nodes?.filter(isControlPlaneNode).length ?? 0,
+      api?.apiServers?.length ?? 0,
+      1 + unread.length,
+    ]
+
+    const correction = [
+      '# Use three control planes behind one address. quorate adopt and quorate apply can add them.',
+    ]
+    const members = !hasHosts({ hosts }) ? memberNodesOf(discovery) : []
+
     if (only && !other && api?.nodes && Math.max(...counts) === 1)
       yield {
         host: only.name,

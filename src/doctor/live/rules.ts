@@ -23,4 +23,7 @@ export const liveRules: readonly Rule[] = [
   certificateLacksName,
   keysDiffer,
   notRunning,
-].map((rule) => ({ ...rule, check: (site) => (site.survey.api || hasHosts(site.survey) ? rule.check(site) : []) }))
+].map((rule) => ({
+  ...rule,
+  check: (site) => (site.discovery.api || hasHosts(site.discovery) ? rule.check(site) : []),
+}))

@@ -1,16 +1,30 @@
-import { hasAddress, programOf, type Survey, type SurveyedHost, type SurveyedProcess } from '../../model/survey.js'
+import {
+  type DiscoveredHost,
+  type DiscoveredProcess,
+  type Discovery,
+  hasAddress,
+  programOf,
+} from '../../model/survey.js'
 import { pacemakerHasEndpoint, pacemakerPeersOf, pacemakerRuns } from '../pacemaker/hosts.js'
 import type { Rule } from '../program.js'
 import { instanceOn, proxyOn } from './balancers.js'
 
 /** A host can also have a web server or an etcd that the cluster does not use. */
-const serves = (survey: Survey, host: SurveyedHost, { program }: SurveyedProcess): boolean => {
+const serves = (
+  discovery: Discovery,
+  host: DiscoveredHost,
+  { program }: DiscoveredProcess,
+): boolean => {
   if (pacemakerRuns(host, program)) return false
-  if (program === 'corosync' || program === 'pacemaker') return pacemakerHasEndpoint(survey, host)
-  if (program === 'keepalived') return instanceOn(survey, host) !== undefined
-  if (program === 'etcd') return survey.etcd?.some(({ machine }) => machine === host.name) === true
-  if (program === 'kubelet') return survey.api?.nodes?.some(({ metadata }) => metadata.name === host.name) === true
-  return program.startsWith('kube-') || proxyOn(survey, host)?.program === program
+  if (program === 'corosync' || program === 'pacemaker')
+    return pacemakerHasEndpoint(discovery, host)
+  if (program === 'keepalived') return instanceOn(discovery, host) !== undefined
+  if (program === 'etcd')
+    return discovery.etcd?.some(({ machine }) => machine === host.name) === true
+  if (program === 'kubelet')
+    return discovery.api?.nodes?.some(({ metadata }) => metadata.name === host.name) === true
+
+  return program.startsWith('kube-') || proxyOn(discovery, host)?.program === program
 }
 
 export const notRunning: Rule = {
@@ -18,11 +32,13 @@ export const notRunning: Rule = {
   title: 'A component does not run, or will not after a reboot',
   explanation: `While the other hosts work, nobody notices that a standby is down, or that its service was started by hand and never
 enabled. The cluster then has less redundancy than its configuration shows.`,
-  *check({ survey }) {
-    const members = survey.hosts.flatMap((host) => pacemakerPeersOf(survey, host))
-    for (const host of survey.hosts) {
+  *check({ discovery }) {
+    const members = discovery.hosts.flatMap((host) => pacemakerPeersOf(discovery, host))
+    for (const host of discovery.hosts) {
       const { stopped = [], processes = [], units = {} } = host.live ?? {}
-      const naming = survey.hosts.find((other) => instanceOn(survey, other)?.peers.some((peer) => hasAddress(host, peer)))
+      const naming = discovery.hosts.find((other) =>
+        instanceOn(discovery, other)?.peers.some((peer) => hasAddress(host, peer)),
+      )
       if (naming && !programOf(host, 'keepalived'))
         yield {
           host: host.name,
@@ -30,7 +46,11 @@ enabled. The cluster then has less redundancy than its configuration shows.`,
           consequence: 'This host does not take over the virtual IP.',
           correction: ['systemctl enable --now keepalived'],
         }
-      const isListed = members.some(({ name, address = '' }) => hasAddress(host, address) || (name ?? address) === host.live?.hostname)
+
+      const isListed = members.some(
+        ({ name, address = '' }) =>
+          hasAddress(host, address) || (name ?? address) === host.live?.hostname,
+      )
       if (isListed && !programOf(host, 'pacemaker'))
         yield {
           host: host.name,
@@ -38,15 +58,21 @@ enabled. The cluster then has less redundancy than its configuration shows.`,
           consequence: 'This host does not take over the virtual IP.',
           correction: ['systemctl enable --now corosync pacemaker'],
         }
-      for (const { program, unit, manifest } of stopped.filter((one) => serves(survey, host, one)))
+
+      for (const { program, unit, manifest } of stopped.filter((one) =>
+        serves(discovery, host, one),
+      ))
         yield {
           host: host.name,
           message: `${program} does not run, although ${unit ?? manifest} is there.`,
           consequence: 'The cluster survives one failure less.',
           correction: [unit ? `journalctl -u ${unit} -n 50` : 'journalctl -u kubelet -n 50'],
         }
+
       // pacemaker.service starts Corosync.
-      for (const { program, unit = '' } of processes.filter((one) => serves(survey, host, one)))
+      for (const { program, unit = '' } of processes.filter((process) =>
+        serves(discovery, host, process),
+      ))
         if (units[unit]?.enabled === false && program !== 'corosync')
           yield {
             host: host.name,

@@ -4,10 +4,17 @@ import { isIP } from 'node:net'
 import { parse } from 'yaml'
 import { discardError } from '../../base/trace.js'
 import { hostAndPort } from '../../client/kubeconfig.js'
-import { hasAddress, programOf, type Survey, type SurveyedHost, type SurveyedObject, type SurveyedProgram } from '../../model/survey.js'
+import {
+  type DiscoveredHost,
+  type DiscoveredObject,
+  type DiscoveredProgram,
+  type Discovery,
+  hasAddress,
+  programOf,
+} from '../../model/survey.js'
 import type { Outage } from '../finding.js'
 
-export type Known = Pick<Survey, 'hosts' | 'api' | 'etcd' | 'endpoint'>
+export type Known = Pick<Discovery, 'hosts' | 'api' | 'etcd' | 'endpoint'>
 
 /** Undefined if the text is not valid YAML; doctor says so if it knows the file. */
 // biome-ignore lint/suspicious/noExplicitAny: the fields differ by file
@@ -21,31 +28,46 @@ export const yamlIn = (text: string | undefined): any => {
 }
 
 /** For a mistake that makes one control plane indispensable. */
-export const untilRepaired: readonly Outage[] = [{ fault: 'control-plane-power', span: 'until repaired' }]
+export const untilRepaired: readonly Outage[] = [
+  { fault: 'control-plane-power', span: 'until repaired' },
+]
 
-export const controlPlaneKeys = ['node-role.kubernetes.io/control-plane', 'node-role.kubernetes.io/master']
+export const controlPlaneKeys = [
+  'node-role.kubernetes.io/control-plane',
+  'node-role.kubernetes.io/master',
+]
 
-export const isControlPlaneNode = ({ metadata: { labels = {} } }: SurveyedObject): boolean => controlPlaneKeys.some((key) => key in labels)
+export const isControlPlaneNode = ({ metadata: { labels = {} } }: DiscoveredObject): boolean =>
+  controlPlaneKeys.some((key) => key in labels)
 
 /** Whether a host was read, not only the API. */
-export const hasHosts = ({ hosts }: Pick<Survey, 'hosts'>): boolean => hosts.some(({ live }) => live)
+export const hasHosts = ({ hosts }: Pick<Discovery, 'hosts'>): boolean =>
+  hosts.some(({ live }) => live)
 
 export const isLoopback = (host: string): boolean => /^(127\.|localhost$|::1$)/.test(host)
 
-export const nodeAddressOf = (node: SurveyedObject): string | undefined =>
-  node.status?.addresses?.find(({ type, address }: Record<string, string>) => type === 'InternalIP' && isIP(address ?? '') === 4)?.address
+export const nodeAddressOf = (node: DiscoveredObject): string | undefined =>
+  node.status?.addresses?.find(
+    ({ type, address }: Record<string, string>) =>
+      type === 'InternalIP' && isIP(address ?? '') === 4,
+  )?.address
 
-export const zoneOf = (node: SurveyedObject | undefined): string | undefined => node?.metadata.labels?.['topology.kubernetes.io/zone']
+export const zoneOf = (node: DiscoveredObject | undefined): string | undefined =>
+  node?.metadata.labels?.['topology.kubernetes.io/zone']
 
 /** The mirrors of the static pods of a program. */
-export const staticPodsOf = ({ api }: Known, program: SurveyedProgram): SurveyedObject[] =>
+export const staticPodsOf = ({ api }: Known, program: DiscoveredProgram): DiscoveredObject[] =>
   (api?.pods ?? []).filter(
-    ({ metadata: { labels, annotations } }) => labels?.component === program && annotations?.['kubernetes.io/config.mirror'],
+    ({ metadata: { labels, annotations } }) =>
+      labels?.component === program && annotations?.['kubernetes.io/config.mirror'],
   )
 
 /** The addresses that a host name stands for, as `from` or else any host resolves it. */
-export const addressesOf = ({ hosts }: Known, host: string, from?: SurveyedHost): string[] =>
-  isIP(host) ? [host] : ([from, ...hosts].map((one) => one?.live?.resolved[host]).find((found) => found?.length) ?? [])
+export const addressesOf = ({ hosts }: Known, host: string, from?: DiscoveredHost): string[] =>
+  isIP(host)
+    ? [host]
+    : ([from, ...hosts].map((one) => one?.live?.resolved[host]).find((found) => found?.length) ??
+      [])
 
 export interface ApiServerAt {
   /** Of its host or node. */
@@ -54,34 +76,46 @@ export interface ApiServerAt {
   port: number
 }
 
-export const apiServerOn = (host: SurveyedHost): ApiServerAt | undefined => {
+export const apiServerOn = (host: DiscoveredHost): ApiServerAt | undefined => {
   const flags = programOf(host, 'kube-apiserver')?.flags
   if (!flags || !host.live) return undefined
+
   const bound = flags['bind-address'] ?? ''
   const address = hasAddress(host, bound) && !isLoopback(bound) ? bound : host.live.address
   return { name: host.name, address, port: Number(flags['secure-port'] ?? 6443) }
 }
 
 /** Those on the hosts that were read, and those in static pods on other nodes. */
-export const apiServersOf = (survey: Known): ApiServerAt[] => {
-  const onHosts = survey.hosts.flatMap((host) => apiServerOn(host) ?? [])
-  const inPods = staticPodsOf(survey, 'kube-apiserver').flatMap(({ metadata, spec, status }) => {
+export const apiServersOf = (discovery: Known): ApiServerAt[] => {
+  const onHosts = discovery.hosts.flatMap((host) => apiServerOn(host) ?? [])
+  const inPods = staticPodsOf(discovery, 'kube-apiserver').flatMap(({ metadata, spec, status }) => {
     const name = String(spec.nodeName)
-    const node = survey.api?.nodes?.find((one) => one.metadata.name === name)
-    const advertised = hostAndPort(metadata.annotations?.['kubeadm.kubernetes.io/kube-apiserver.advertise-address.endpoint'])
+    const node = discovery.api?.nodes?.find((candidate) => candidate.metadata.name === name)
+    const advertised = hostAndPort(
+      metadata.annotations?.['kubeadm.kubernetes.io/kube-apiserver.advertise-address.endpoint'],
+    )
     const address = (node && nodeAddressOf(node)) ?? status?.hostIP ?? advertised?.host
-    return address && !onHosts.some((one) => one.name === name) ? [{ name, address, port: advertised?.port ?? 6443 }] : []
+
+    return address && !onHosts.some((host) => host.name === name)
+      ? [{ name, address, port: advertised?.port ?? 6443 }]
+      : []
   })
+
   return [...onHosts, ...inPods]
 }
 
 /** The API server that a client of this address reaches, if it can reach no other. */
 export const onlyServerAt = (
-  survey: Known,
+  discovery: Known,
   { host, port }: { host: string; port: number },
-  from?: SurveyedHost,
+  from?: DiscoveredHost,
 ): ApiServerAt | undefined => {
-  const [address, other] = addressesOf(survey, host, from)
+  const [address, other] = addressesOf(discovery, host, from)
   if (other !== undefined) return undefined
-  return apiServersOf(survey).find((one) => one.port === port && (address === undefined ? one.name === host : one.address === address))
+
+  return apiServersOf(discovery).find(
+    (server) =>
+      server.port === port &&
+      (address === undefined ? server.name === host : server.address === address),
+  )
 }

@@ -11,7 +11,9 @@ export interface Route {
   /** Undefined in a fragment that has only the upstream. */
   server: (Directive & { block: Block }) | undefined
   upstream: (Directive & { block: Block }) | undefined
-  /** The lines `server` of the upstream that are not `down`, or the `proxy_pass` with an address. */
+  /**
+   * The lines `server` of the upstream that are not `down`, or the `proxy_pass` with an address.
+   */
   targets: Directive[]
   /** A setting that the files lack may come from another file. */
   mayInherit: boolean
@@ -19,8 +21,10 @@ export interface Route {
 }
 
 /** The directive that applies to a block `server`. */
-export const settingOf = ({ server, stream }: Pick<Route, 'server' | 'stream'>, name: string): Directive | undefined =>
-  named(server?.block, name)[0] ?? named(stream, name)[0]
+export const settingOf = (
+  { server, stream }: Pick<Route, 'server' | 'stream'>,
+  name: string,
+): Directive | undefined => named(server?.block, name)[0] ?? named(stream, name)[0]
 
 const listenersOf = (server: Block | undefined): ProxyListener[] =>
   named(server, 'listen')
@@ -30,16 +34,36 @@ const listenersOf = (server: Block | undefined): ProxyListener[] =>
       return { address: listenAddress(address), port, transparent: false, ...optionsOf(rest), at }
     })
 
-const routeOf = (config: NginxConfig, stream: Block, server: Route['server'], upstream: Route['upstream'], pass: Directive): Route => {
-  const targets = upstream ? named(upstream.block, 'server').filter(({ values }) => !values.includes('down')) : [pass]
+const routeOf = (
+  config: NginxConfig,
+  stream: Block,
+  server: Route['server'],
+  upstream: Route['upstream'],
+  pass: Directive,
+): Route => {
+  const targets = upstream
+    ? named(upstream.block, 'server').filter(({ values }) => !values.includes('down'))
+    : [pass]
   const value = (name: string): string | undefined => settingOf({ server, stream }, name)?.values[0]
   const tries = Number(value('proxy_next_upstream_tries') ?? 0) || targets.length
+
   const servers = targets.map(({ values: [name = '', ...rest], at }) => {
     const { address, port } = splitEndpoint(name)
-    return { name, address, port, backup: rest.includes('backup'), ...optionsOf(rest.filter((word) => word !== 'backup')), at }
+    return {
+      name,
+      address,
+      port,
+      backup: rest.includes('backup'),
+      ...optionsOf(rest.filter((word) => word !== 'backup')),
+      at,
+    }
   })
+
   // nginx uses every address of a name.
-  const mayBeSeveral = servers.length === 1 && (hasPlaceholder(servers[0]?.address ?? '') || targets[0]?.values.includes('resolve'))
+  const mayBeSeveral =
+    servers.length === 1 &&
+    (hasPlaceholder(servers[0]?.address ?? '') || targets[0]?.values.includes('resolve'))
+
   const summary: ApiProxy = {
     program: 'nginx',
     backend: upstream?.values[0] ?? 'proxy_pass',
@@ -51,9 +75,11 @@ const routeOf = (config: NginxConfig, stream: Block, server: Route['server'], up
     connectMs: timeMs(value('proxy_connect_timeout') ?? '60s'),
     idleMs: timeMs(value('proxy_timeout') ?? '10m'),
     retries: Math.max(0, tries - 1),
-    redispatch: value('proxy_next_upstream') !== 'off' && value('proxy_next_upstream_tries') !== '1',
+    redispatch:
+      value('proxy_next_upstream') !== 'off' && value('proxy_next_upstream_tries') !== '1',
     closesSessions: false,
   }
+
   return {
     stream,
     server,
@@ -74,24 +100,36 @@ const choicesOf = (stream: Block, target: string): string[] =>
 
 export const routesOf = (config: NginxConfig): Route[] =>
   config.streams.flatMap((stream) => {
-    const upstreams = new Map(blocksNamed(stream, 'upstream').map((one) => [one.values[0]?.toLowerCase(), one]))
+    const upstreams = new Map(
+      blocksNamed(stream, 'upstream').map((one) => [one.values[0]?.toLowerCase(), one]),
+    )
     const servers = blocksNamed(stream, 'server')
-    if (servers.length === 0) return [...upstreams.values()].map((upstream) => routeOf(config, stream, undefined, upstream, upstream))
+    if (servers.length === 0)
+      return [...upstreams.values()].map((upstream) =>
+        routeOf(config, stream, undefined, upstream, upstream),
+      )
+
     return servers.flatMap((server) => {
       const [pass] = named(server.block, 'proxy_pass')
       if (!pass) return []
+
       return [...new Set(choicesOf(stream, pass.values[0] ?? ''))].flatMap((name) => {
         const upstream = upstreams.get(name.toLowerCase())
-        return upstream || (name === pass.values[0] && name.includes(':')) ? [routeOf(config, stream, server, upstream, pass)] : []
+        return upstream || (name === pass.values[0] && name.includes(':'))
+          ? [routeOf(config, stream, server, upstream, pass)]
+          : []
       })
     })
   })
 
-export const endsTls = ({ server }: Route): boolean => named(server?.block, 'listen').some(({ values }) => values.includes('ssl'))
+export const endsTls = ({ server }: Route): boolean =>
+  named(server?.block, 'listen').some(({ values }) => values.includes('ssl'))
 
 export const cluesOf = (route: Route): Clues => {
   const { backend, servers, listeners } = route.summary
-  const chooses = named(route.server?.block, 'proxy_pass')[0]?.values[0]?.startsWith('$') && route.upstream
+  const chooses =
+    named(route.server?.block, 'proxy_pass')[0]?.values[0]?.startsWith('$') && route.upstream
+
   return {
     names: [backend],
     serverAddresses: servers.map(({ address }) => address),

@@ -30,13 +30,21 @@ export interface NginxConfig {
   apiNames?: readonly string[]
 }
 
-export const named = (block: Block | undefined, name: string): Directive[] => block?.directives.filter((one) => one.name === name) ?? []
+export const named = (block: Block | undefined, name: string): Directive[] =>
+  block?.directives.filter((directive) => directive.name === name) ?? []
 
-export const blocksNamed = (block: Block | undefined, name: string): (Directive & { block: Block })[] =>
+export const blocksNamed = (
+  block: Block | undefined,
+  name: string,
+): (Directive & { block: Block })[] =>
   named(block, name).filter((one): one is Directive & { block: Block } => one.block !== undefined)
 
 /** All directives, also those in blocks. */
-export const allIn = (block: Block): Directive[] => block.directives.flatMap((one) => [one, ...(one.block ? allIn(one.block) : [])])
+export const allIn = (block: Block): Directive[] =>
+  block.directives.flatMap((directive) => [
+    directive,
+    ...(directive.block ? allIn(directive.block) : []),
+  ])
 
 /** The value of a parameter such as `max_fails=3`. */
 export const parameter = ({ values }: Directive, name: string): string | undefined =>

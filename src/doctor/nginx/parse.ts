@@ -8,7 +8,8 @@ import { type Token, tokensOf } from './tokens.js'
 
 const emptyBlock = (): Block => ({ directives: [], incomplete: false, repeats: false })
 
-const isTemplate = ({ text }: SourceFile): boolean => /\{\{|\{%|<%|%\{|^[ \t]*(\.\.\.|…|\$\{)/m.test(text)
+const isTemplate = ({ text }: SourceFile): boolean =>
+  /\{\{|\{%|<%|%\{|^[ \t]*(\.\.\.|…|\$\{)/m.test(text)
 
 /** Reads a file and those that it includes. Like nginx, it stops at the first mistake of syntax. */
 class Parser {
@@ -23,23 +24,31 @@ class Parser {
   /** `parents` are the blocks from the root to the one that gets the directives. */
   read(file: SourceFile, parents: readonly (Directive | undefined)[], block: Block): void {
     this.characters += file.text.length
-    if (this.characters > 4 * limits.fileBytes) throw new BeyondLimit('its includes are larger than 4 MiB')
+    if (this.characters > 4 * limits.fileBytes)
+      throw new BeyondLimit('its includes are larger than 4 MiB')
+
     const open: Directive[] = []
     let words: Token[] = []
+
     const refuse = (line: number, message: string, correction: string): void => {
       this.refusal ??= { at: { file: file.path, line }, message, correction: `# ${correction}` }
     }
-    if (file.text.startsWith('\uFEFF')) refuse(1, 'The file starts with a byte order mark', 'Save the file as UTF-8 without it.')
+
+    if (file.text.startsWith('\uFEFF'))
+      refuse(1, 'The file starts with a byte order mark', 'Save the file as UTF-8 without it.')
     for (const token of tokensOf(file.text)) {
       if (this.refusal) return
+
       const [current, { kind, line }, [first]] = [open.at(-1)?.block ?? block, token, words]
       if (kind === 'word') words.push(token)
       else if (kind === 'fault') refuse(line, token.text, `Correct the quoting in line ${line}.`)
       else if (kind === 'loop') current.repeats = true
       else if (kind === 'template') this.doubt(file, line, current)
       else if (kind === '}' && first) break
-      else if (kind === '}') open.pop() ?? refuse(line, '"}" closes no block', `Remove "}" from line ${line}.`)
-      else if (!first) refuse(line, `"${kind}" follows no directive`, `Remove "${kind}" from line ${line}.`)
+      else if (kind === '}')
+        open.pop() ?? refuse(line, '"}" closes no block', `Remove "}" from line ${line}.`)
+      else if (!first)
+        refuse(line, `"${kind}" follows no directive`, `Remove "${kind}" from line ${line}.`)
       else {
         const directive: Directive = {
           name: first.text,
@@ -48,14 +57,26 @@ class Parser {
           endLine: words.at(-1)?.line ?? line,
           ...(kind === '{' && { block: emptyBlock() }),
         }
+
         words = []
         this.add(directive, file, [...parents, ...open], current)
         if (directive.block) checkNesting(parents.length + open.push(directive))
       }
     }
+
     const [unended, unclosed] = [words.at(-1), open.at(-1)]
-    if (unended) refuse(unended.line, 'A directive does not end with ";"', `End line ${unended.line} with ";".`)
-    else if (unclosed) refuse(unclosed.at.line, `The block ${unclosed.name} is not closed`, 'Add "}" where the block ends.')
+    if (unended)
+      refuse(
+        unended.line,
+        'A directive does not end with ";"',
+        `End line ${unended.line} with ";".`,
+      )
+    else if (unclosed)
+      refuse(
+        unclosed.at.line,
+        `The block ${unclosed.name} is not closed`,
+        'Add "}" where the block ends.',
+      )
   }
 
   private doubt(file: SourceFile, line: number, block: Block): void {
@@ -63,15 +84,23 @@ class Parser {
     block.incomplete = true
   }
 
-  private add(directive: Directive, file: SourceFile, parents: readonly (Directive | undefined)[], block: Block): void {
+  private add(
+    directive: Directive,
+    file: SourceFile,
+    parents: readonly (Directive | undefined)[],
+    block: Block,
+  ): void {
     if (directive.name !== 'include' || directive.block) {
       const count = block.directives.push(directive)
-      if (!/^(map|geo|types)$/.test(parents.findLast((parent) => parent)?.name ?? '')) checkCount(count, 'directives in one block')
+      if (!/^(map|geo|types)$/.test(parents.findLast((parent) => parent)?.name ?? ''))
+        checkCount(count, 'directives in one block')
       return
     }
+
     const pattern = directive.values[0] ?? ''
     // Every nginx.conf includes these, and they hold nothing about proxies.
     if (/(mime\.types|_params|modules[\w-]*\/\*\.conf)$/.test(pattern)) return
+
     checkNesting(parents.length + 1)
     const files = this.siblings.include(pattern, file, directive.at.line)
     if (files.length === 0) block.incomplete = true
@@ -82,36 +111,76 @@ class Parser {
 /** A fragment is for `stream` if its servers pass connections on without a `location`. */
 const streamsOf = (root: Block, isFragment: boolean): Block[] => {
   if (!isFragment) return blocksNamed(root, 'stream').map(({ block }) => block)
+
   const servers = blocksNamed(root, 'server').map(({ block }) => block)
-  const isStream = (server: Block): boolean => named(server, 'proxy_pass').length > 0 && named(server, 'location').length === 0
+  const isStream = (server: Block): boolean =>
+    named(server, 'proxy_pass').length > 0 && named(server, 'location').length === 0
+
   const hasApiPort = blocksNamed(root, 'upstream').some(
     ({ block }) =>
       block.directives.every(({ name }) => !/^(keepalive|ip_hash)/.test(name)) &&
       /:1?6443$/.test(named(block, 'server')[0]?.values[0] ?? ''),
   )
-  return (servers.length > 0 ? servers.every(isStream) : hasApiPort && blocksNamed(root, 'upstream').length === 1) ? [root] : []
+
+  return (
+    servers.length > 0
+      ? servers.every(isStream)
+      : hasApiPort && blocksNamed(root, 'upstream').length === 1
+  )
+    ? [root]
+    : []
 }
 
 const parse = (file: SourceFile, siblings: Siblings): NginxConfig | undefined => {
   const [root, parser] = [emptyBlock(), new Parser(siblings)]
   parser.read(file, [], root)
+
   const { refusal } = parser
-  if (refusal && siblings.files.some((one) => one.path === refusal.at.file && isTemplate(one)))
-    return void siblings.skip(file, undefined, 'it is a template that is valid only after it is filled in')
-  const isFragment = !['stream', 'http', 'events'].some((name) => blocksNamed(root, name).length > 0)
+  if (
+    refusal &&
+    siblings.files.some((candidate) => candidate.path === refusal.at.file && isTemplate(candidate))
+  )
+    return void siblings.skip(
+      file,
+      undefined,
+      'it is a template that is valid only after it is filled in',
+    )
+
+  const isFragment = !['stream', 'http', 'events'].some(
+    (name) => blocksNamed(root, name).length > 0,
+  )
   if (refusal) return { root: emptyBlock(), streams: [], isFragment, refusals: [refusal] }
-  const config: NginxConfig = { root, streams: streamsOf(root, isFragment), isFragment, refusals: [], apiNames: siblings.apiBackends }
+
+  const config: NginxConfig = {
+    root,
+    streams: streamsOf(root, isFragment),
+    isFragment,
+    refusals: [],
+    apiNames: siblings.apiBackends,
+  }
+
   return { ...config, refusals: [...checkDirectives(config)].slice(0, 20) }
 }
 
-const blockStart = /(?:^|[;{}])[ \t]*(?:stream|http|events|server|upstream[ \t]+[^\s;]{1,200})\s{0,200}\{/m
-const directive = /\b(?:listen|proxy_pass|worker_connections|server|include)[ \t]+[^\s;=][^;\n]{0,200};/
+const blockStart =
+  /(?:^|[;{}])[ \t]*(?:stream|http|events|server|upstream[ \t]+[^\s;]{1,200})\s{0,200}\{/m
+
+const directive =
+  /\b(?:listen|proxy_pass|worker_connections|server|include)[ \t]+[^\s;=][^;\n]{0,200};/
 
 /** A manual, a script or a manifest that quotes a configuration does not start with a directive. */
 const recognises = ({ path, text }: SourceFile): boolean => {
-  if (/\.(md|rst|adoc|html|sh|ya?ml|json|[cm]?[jt]s)$/.test(path) || !directive.test(text) || !blockStart.test(text)) return false
+  if (
+    /\.(md|rst|adoc|html|sh|ya?ml|json|[cm]?[jt]s)$/.test(path) ||
+    !directive.test(text) ||
+    !blockStart.test(text)
+  )
+    return false
+
   const first = text.split('\n').find((line) => !/^\s*(#|$|\{[{%#]|<%|%\{|\.\.\.)/.test(line)) ?? ''
-  return /^\s*(?:(?:stream|http|events|server|upstream \S+)\s*$|[a-z][a-z_\d]*(?:[ \t][^;{|<]*)?[;{])/.test(first.slice(0, 400))
+  return /^\s*(?:(?:stream|http|events|server|upstream \S+)\s*$|[a-z][a-z_\d]*(?:[ \t][^;{|<]*)?[;{])/.test(
+    first.slice(0, 400),
+  )
 }
 
 export const nginxReader: Reader<NginxConfig> = { name: 'nginx', recognises, parse }

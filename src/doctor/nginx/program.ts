@@ -12,7 +12,11 @@ export const nginx: Program = {
     ...serverListRules({
       program: 'nginx',
       proxies: (site) =>
-        site.read(nginxReader).flatMap(({ file, config }) => apiRoutesOf(config).map(({ summary }) => ({ file, proxy: summary }))),
+        site
+          .read(nginxReader)
+          .flatMap(({ file, config }) =>
+            apiRoutesOf(config).map(({ summary }) => ({ file, proxy: summary })),
+          ),
       serverLine: (_name, endpoint, { options = '' }) => `server ${endpoint}${options};`,
     }),
   ],
@@ -20,7 +24,11 @@ export const nginx: Program = {
     for (const { file, config } of site.read(nginxReader)) {
       const routes = apiRoutesOf(config)
       if (routes.length === 0 && config.refusals.length === 0) yield { file, reason: noApi }
-      if (routes.some(({ server, upstream }) => server?.block.incomplete || upstream?.block.incomplete))
+      if (
+        routes.some(
+          ({ server, upstream }) => server?.block.incomplete || upstream?.block.incomplete,
+        )
+      )
         yield { file, reason: 'a template or a missing file hides settings for the API' }
     }
   },

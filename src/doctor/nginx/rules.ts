@@ -17,20 +17,32 @@ const servedRoutes = (site: Site): { file: SourceFile; route: ServedRoute }[] =>
   site
     .read(nginxReader)
     .flatMap(({ file, config }) =>
-      apiRoutesOf(config).flatMap((route) => (route.server ? [{ file, route: { ...route, server: route.server } }] : [])),
+      apiRoutesOf(config).flatMap((route) =>
+        route.server ? [{ file, route: { ...route, server: route.server } }] : [],
+      ),
     )
 
 /** A rule that looks at one block `server` for the API at a time. */
-const serverRule = (rule: Omit<Rule, 'check'>, check: (route: ServedRoute) => Mistake | undefined): Rule =>
-  ruleForEach('nginx', rule, servedRoutes, ({ route }) => check(route))
+const serverRule = (
+  rule: Omit<Rule, 'check'>,
+  check: (route: ServedRoute) => Mistake | undefined,
+): Rule => ruleForEach('nginx', rule, servedRoutes, ({ route }) => check(route))
 
 /** Sets a directive in the block `server`, so that other servers keep their value. */
-const withSetting = (home: Located, { server }: ServedRoute, name: string, value: string): string[] => {
+const withSetting = (
+  home: Located,
+  { server }: ServedRoute,
+  name: string,
+  value: string,
+): string[] => {
   const [own] = named(server.block, name)
   const line = `${name} ${value};`
   const anchor = own ?? named(server.block, 'proxy_pass')[0] ?? server
-  const sharesLine = [server, ...server.block.directives].some((one) => one !== anchor && one.at.line === anchor.at.line)
+  const sharesLine = [server, ...server.block.directives].some(
+    (one) => one !== anchor && one.at.line === anchor.at.line,
+  )
   if (sharesLine) return [`# In the block server of line ${server.at.line}, set:`, line]
+
   return own ? editsOf(home).replace(own, line) : editsOf(home).addAfter(anchor, line)
 }
 
@@ -40,12 +52,15 @@ const withTimeout = (home: Located, route: ServedRoute, name: string, value: str
   return mayOverride ? [confirmNotInherited(`nginx -T | grep ${name}`), ...edits] : edits
 }
 
-const hasSeveral = ({ summary }: Route): boolean => summary.servers.length > 1 || !summary.listsAllServers
+const hasSeveral = ({ summary }: Route): boolean =>
+  summary.servers.length > 1 || !summary.listsAllServers
 
 /** A proxy with one server on another machine is told to add more. */
-const needsSeveral = (route: Route): boolean => hasSeveral(route) || !isLoopback(route.summary.servers[0]?.address ?? '')
+const needsSeveral = (route: Route): boolean =>
+  hasSeveral(route) || !isLoopback(route.summary.servers[0]?.address ?? '')
 
-const unless = ({ mayInherit }: Route): string => (mayInherit ? ', unless another file sets it' : '')
+const unless = ({ mayInherit }: Route): string =>
+  mayInherit ? ', unless another file sets it' : ''
 
 const broken: Rule = {
   id: 'nginx/broken',
@@ -54,13 +69,18 @@ const broken: Rule = {
     'The rule checks braces, semicolons and quotes in the whole file, and the directives for proxies in `stream`. `nginx -t` on the ' +
     'balancer checks the rest.',
   check: (site) =>
-    site.read(nginxReader).flatMap(({ file, config }) => config.refusals.map((refusal) => refusalMistake('nginx', file, refusal))),
+    site
+      .read(nginxReader)
+      .flatMap(({ file, config }) =>
+        config.refusals.map((refusal) => refusalMistake('nginx', file, refusal)),
+      ),
 }
 
 const idle = idleRules.map((rule) =>
   serverRule(rule, (route) => {
     const verdict = rule.judge(route.summary.idleMs)
     if (!verdict) return undefined
+
     const line = settingOf(route, 'proxy_timeout')
     const home = line ?? route.server
     return {
@@ -85,13 +105,19 @@ const connectTimeout = serverRule(
   (route) => {
     const { connectMs } = route.summary
     if (!(connectMs >= longConnectMs) || !needsSeveral(route)) return undefined
+
     const line = settingOf(route, 'proxy_connect_timeout')
     const [home, wait] = [line ?? route.server, connectWaitMs(connectMs, 1)]
     return {
       at: home.at,
-      message: line ? `proxy_connect_timeout is ${seconds(connectMs)}.` : `proxy_connect_timeout has its default of 60 s${unless(route)}.`,
+      message: line
+        ? `proxy_connect_timeout is ${seconds(connectMs)}.`
+        : `proxy_connect_timeout has its default of 60 s${unless(route)}.`,
       consequence: `If a control plane loses power, each connection that is sent there hangs for ${spanText(wait)}.`,
-      outages: (!line && route.mayInherit) || !hasSeveral(route) ? [] : [{ fault: 'control-plane-power', span: wait }],
+      outages:
+        (!line && route.mayInherit) || !hasSeveral(route)
+          ? []
+          : [{ fault: 'control-plane-power', span: wait }],
       correction: withTimeout(home, route, 'proxy_connect_timeout', '1s'),
     }
   },
@@ -101,16 +127,19 @@ const noRedispatch = serverRule(
   {
     id: 'no-redispatch',
     title: 'nginx does not try another API server',
-    explanation: 'By default, nginx repeats a failed connection attempt with the next server. This file switches that off.',
+    explanation:
+      'By default, nginx repeats a failed connection attempt with the next server. This file switches that off.',
   },
   (route) => {
     const next = settingOf(route, 'proxy_next_upstream')
     const line = next?.values[0] === 'off' ? next : settingOf(route, 'proxy_next_upstream_tries')
     if (route.summary.redispatch || !line || !needsSeveral(route)) return undefined
+
     return {
       at: line.at,
       message: `${line.name} ${line.values[0]} keeps nginx from trying another server.`,
-      consequence: 'While an API server is down, some connections fail each time that nginx tries it again.',
+      consequence:
+        'While an API server is down, some connections fail each time that nginx tries it again.',
       correction: withSetting(line, route, line.name, line === next ? 'on' : '0'),
     }
   },
@@ -131,17 +160,27 @@ const httpMode: Rule = {
           /kube|k8s|k3s|master|api.?server/i.test(values[0] ?? '') &&
           /:6443$/.test(named(block, 'server')[0]?.values[0] ?? ''),
       )
-      const urls = new Set(upstreams.flatMap(({ values }) => [`https://${values[0]}`, `http://${values[0]}`]))
-      const inHttp = all.flatMap(({ block }) => blocksNamed(block, 'location')).flatMap(({ block }) => named(block, 'proxy_pass'))
+
+      const urls = new Set(
+        upstreams.flatMap(({ values }) => [`https://${values[0]}`, `http://${values[0]}`]),
+      )
+      const inHttp = all
+        .flatMap(({ block }) => blocksNamed(block, 'location'))
+        .flatMap(({ block }) => named(block, 'proxy_pass'))
+
       const lines = [
         ...inHttp.filter(({ values }) => urls.has(values[0]?.replace(/\/$/, '') ?? '')).slice(0, 1),
-        ...apiRoutesOf(config).flatMap((route) => (endsTls(route) ? named(route.server?.block, 'listen').slice(0, 1) : [])),
+        ...apiRoutesOf(config).flatMap((route) =>
+          endsTls(route) ? named(route.server?.block, 'listen').slice(0, 1) : [],
+        ),
       ]
+
       return lines.map(({ at }) => ({
         host: file.host,
         at,
         message: 'nginx ends the TLS connections of the clients of the API.',
-        consequence: 'Client certificates do not reach the API server, so kubelets and kubeadm cannot use this address.',
+        consequence:
+          'Client certificates do not reach the API server, so kubelets and kubeadm cannot use this address.',
         correction: [
           confirmNames,
           '# Use this, with the upstream, in a block stream:',
@@ -160,12 +199,17 @@ const insecure: Rule = {
   check: (site) =>
     site.read(nginxReader).flatMap(({ file, config }) =>
       servingInsecurePort(routesOf(config), cluesOf)
-        .filter(({ summary }) => summary.listeners.some(({ address }) => !address || !isLoopback(address)))
+        .filter(({ summary }) =>
+          summary.listeners.some(({ address }) => !address || !isLoopback(address)),
+        )
         .map(({ summary: { at, backend } }) => ({
           host: file.host,
           at,
           ...insecurePort.mistake(backend),
-          correction: [insecurePort.confirmUnused, `# Remove the upstream ${backend} and the server that uses it.`],
+          correction: [
+            insecurePort.confirmUnused,
+            `# Remove the upstream ${backend} and the server that uses it.`,
+          ],
         })),
     ),
 }

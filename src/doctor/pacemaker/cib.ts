@@ -32,16 +32,24 @@ export interface Cib {
 
 /** The tags at the end of a path of names. */
 export const below = (tag: Tag, ...path: string[]): Tag[] =>
-  path.reduce((tags, name) => tags.flatMap(({ children }) => children.filter((one) => one.name === name)), [tag])
+  path.reduce(
+    (tags, name) => tags.flatMap(({ children }) => children.filter((child) => child.name === name)),
+    [tag],
+  )
 
-export const descendants = ({ children }: Tag): Tag[] => children.flatMap((one) => [one, ...descendants(one)])
+export const descendants = ({ children }: Tag): Tag[] =>
+  children.flatMap((child) => [child, ...descendants(child)])
 
-/** The first value with one of these names. Sets that apply only under a rule, such as at night, are left out. */
+/**
+ * The first value with one of these names. Sets that apply only under a rule, such as at night, are
+ * left out.
+ */
 export const valueIn = (sets: readonly Tag[], ...names: string[]): Value | undefined => {
   const pair = sets
     .filter((set) => below(set, 'rule').length === 0)
     .flatMap((set) => below(set, 'nvpair'))
     .find(({ attributes }) => names.includes(attributes.name ?? ''))
+
   return pair && { text: pair.attributes.value ?? '', line: pair.line }
 }
 
@@ -49,60 +57,97 @@ export const propertyOf = ({ configuration }: Cib, ...names: string[]): Value | 
   valueIn(below(configuration, 'crm_config', 'cluster_property_set'), ...names)
 
 /** A resource inherits these options from its group, its clone and the defaults. */
-export const optionOf = ({ configuration }: Cib, { lineage }: Resource, name: string): Value | undefined =>
+export const optionOf = (
+  { configuration }: Cib,
+  { lineage }: Resource,
+  name: string,
+): Value | undefined =>
   valueIn(
-    [...lineage, ...below(configuration, 'rsc_defaults')].flatMap((tag) => below(tag, 'meta_attributes')),
+    [...lineage, ...below(configuration, 'rsc_defaults')].flatMap((tag) =>
+      below(tag, 'meta_attributes'),
+    ),
     name,
   )
 
 export const isTrue = (text: string | undefined): boolean => /^(true|on|yes|y|1)$/i.test(text ?? '')
-export const isFalse = (text: string | undefined): boolean => /^(false|off|no|n|0)$/i.test(text ?? '')
+
+export const isFalse = (text: string | undefined): boolean =>
+  /^(false|off|no|n|0)$/i.test(text ?? '')
 
 export const infinity = 1_000_000
-export const scoreOf = (text = '0'): number => Math.min(infinity, Number(text.replace('INFINITY', String(infinity))) || 0)
+
+export const scoreOf = (text = '0'): number =>
+  Math.min(infinity, Number(text.replace('INFINITY', String(infinity))) || 0)
 
 const tagsOf = (text: string): Tag[] => {
   let [offset, line] = [0, 1]
+
   const convert = (nodes: readonly unknown[], depth: number): Tag[] =>
     nodes.flatMap((node) => {
       if (!(node instanceof XmlElement)) return []
+
       checkNesting(depth)
       for (; offset < node.start; offset++) if (text[offset] === '\n') line++
-      return [{ name: node.name, attributes: node.attributes, line, children: convert(node.children, depth + 1) }]
+      return [
+        {
+          name: node.name,
+          attributes: node.attributes,
+          line,
+          children: convert(node.children, depth + 1),
+        },
+      ]
     })
+
   return convert(parseXml(text, { includeOffsets: true }).children, 0)
 }
 
 const resourcesIn = (parent: Tag, around: readonly Tag[], templates: readonly Tag[]): Resource[] =>
   parent.children.flatMap((own) => {
-    if (['group', 'clone', 'master'].includes(own.name)) return resourcesIn(own, [own, ...around], templates)
+    if (['group', 'clone', 'master'].includes(own.name))
+      return resourcesIn(own, [own, ...around], templates)
     if (own.name !== 'primitive') return []
+
     const template = templates.find(({ attributes }) => attributes.id === own.attributes.template)
     const tag = {
       ...own,
       attributes: { ...template?.attributes, ...own.attributes },
       children: [...own.children, ...(template?.children ?? [])],
     }
-    const address = /^IPaddr2?$/.test(tag.attributes.type ?? '') ? valueIn(below(tag, 'instance_attributes'), 'ip')?.text : undefined
+
+    const address = /^IPaddr2?$/.test(tag.attributes.type ?? '')
+      ? valueIn(below(tag, 'instance_attributes'), 'ip')?.text
+      : undefined
     return [{ id: tag.attributes.id ?? '', tag, lineage: [tag, ...around], address }]
   })
 
 export const cibReader: Reader<Cib> = {
   name: 'pacemaker',
-  recognises: ({ path, text }) => posix.basename(path) === 'cib.xml' || (/^\s*</.test(text) && text.includes('<crm_config')),
+  recognises: ({ path, text }) =>
+    posix.basename(path) === 'cib.xml' || (/^\s*</.test(text) && text.includes('<crm_config')),
   parse: (file, siblings) => {
     // Pacemaker keeps up to a hundred earlier versions beside cib.xml.
     if (/^(cib-\d+\.raw|shadow\..*)$/.test(posix.basename(file.path)))
       return void siblings.skip(file, undefined, 'it is an earlier version or a draft of cib.xml')
+
     try {
       const [root] = tagsOf(file.text.replace(/^\uFEFF/, ''))
-      const configuration = root?.name === 'configuration' ? root : root && below(root, 'configuration')[0]
-      if (!configuration) return void siblings.skip(file, undefined, 'it has no element configuration; use the output of cibadmin --query')
+      const configuration =
+        root?.name === 'configuration' ? root : root && below(root, 'configuration')[0]
+      if (!configuration)
+        return void siblings.skip(
+          file,
+          undefined,
+          'it has no element configuration; use the output of cibadmin --query',
+        )
+
       return {
         configuration,
-        version: Number(root?.attributes.admin_epoch ?? 0) * 2 ** 32 + Number(root?.attributes.epoch ?? 0),
+        version:
+          Number(root?.attributes.admin_epoch ?? 0) * 2 ** 32 + Number(root?.attributes.epoch ?? 0),
         nodes: below(configuration, 'nodes', 'node'),
-        resources: below(configuration, 'resources').flatMap((all) => resourcesIn(all, [], below(all, 'template'))),
+        resources: below(configuration, 'resources').flatMap((all) =>
+          resourcesIn(all, [], below(all, 'template')),
+        ),
       }
     } catch (error) {
       if (!(error instanceof XmlError)) throw error

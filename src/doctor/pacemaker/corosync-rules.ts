@@ -4,9 +4,13 @@ import { type Corosync, corosyncReader } from './corosync.js'
 import { pacemakerHasEndpoint } from './hosts.js'
 
 /** A live host can also be in a cluster of Corosync that has nothing to do with the API. */
-const configsOf = ({ survey, read }: Site): Parsed<Corosync>[] =>
+const configsOf = ({ discovery, read }: Site): Parsed<Corosync>[] =>
   read(corosyncReader).filter(
-    ({ file }) => !survey.endpoint || survey.hosts.some((host) => host.name === file.host && pacemakerHasEndpoint(survey, host)),
+    ({ file }) =>
+      !discovery.endpoint ||
+      discovery.hosts.some(
+        (host) => host.name === file.host && pacemakerHasEndpoint(discovery, host),
+      ),
   )
 
 const syntax: Rule = {
@@ -20,7 +24,8 @@ only this structure; corosync -t also checks the values.`,
         yield {
           ...placeOf(file, config.broken.line),
           message: config.broken.text,
-          consequence: 'Corosync does not start with this file, and Pacemaker does not start without Corosync.',
+          consequence:
+            'Corosync does not start with this file, and Pacemaker does not start without Corosync.',
           harm: 'cannot-start',
           correction: ['# Correct the line, and check the file:', 'corosync -t'],
         }
@@ -36,11 +41,17 @@ Only the transport knet can encrypt.`,
   *check(site) {
     for (const { file, config } of configsOf(site)) {
       const totem = (name: string) => config.values.get(`totem.${name}`)
-      const lacks = (name: string): boolean => (totem(name) ? totem(name)?.text === 'none' : totem('secauth')?.text !== 'on')
+      const lacks = (name: string): boolean =>
+        totem(name) ? totem(name)?.text === 'none' : totem('secauth')?.text !== 'on'
+
       if (config.broken || !lacks('crypto_cipher')) continue
+
       const isOpen = lacks('crypto_hash')
       yield {
-        ...placeOf(file, (totem('crypto_cipher') ?? totem('secauth') ?? config.values.get('totem'))?.line ?? 1),
+        ...placeOf(
+          file,
+          (totem('crypto_cipher') ?? totem('secauth') ?? config.values.get('totem'))?.line ?? 1,
+        ),
         message: `The traffic of Corosync is ${isOpen ? 'neither authenticated nor' : 'not'} encrypted.`,
         consequence: `Whoever is on this network can read the configuration of Pacemaker${isOpen ? ', and can pose as a node to change it' : ''}.`,
         harm: isOpen ? 'exposes-data' : undefined,
@@ -73,15 +84,24 @@ was added or removed on some hosts only.`,
   *check(site) {
     const all = configsOf(site)
     for (const { file, config } of all) {
-      const first = all.find((one) => one.config.members.some(({ address }) => config.members.some((own) => own.address === address)))
+      const first = all.find((one) =>
+        one.config.members.some(({ address }) =>
+          config.members.some((own) => own.address === address),
+        ),
+      )
       if (!first || first.file.host === file.host) continue
+
       const [here, there] = [listOf(config), listOf(first.config)]
-      const odd = [...here.filter((one) => !there.includes(one)), ...there.filter((one) => !here.includes(one))]
+      const odd = [
+        ...here.filter((one) => !there.includes(one)),
+        ...there.filter((one) => !here.includes(one)),
+      ]
       if (odd.length > 0)
         yield {
           ...placeOf(file, config.values.get('nodelist')?.line ?? 1),
           message: `The list of nodes differs from that of ${first.file.host ?? first.file.path} in: ${odd.join('; ')}.`,
-          consequence: 'A node may be unable to join, and the nodes can disagree about who has the majority.',
+          consequence:
+            'A node may be unable to join, and the nodes can disagree about who has the majority.',
           correction: ['# Give all nodes the same file, and load it:', 'corosync-cfgtool -R'],
         }
     }

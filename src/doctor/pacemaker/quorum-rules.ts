@@ -1,14 +1,24 @@
 import { placeOf, type Rule } from '../program.js'
 import { below, propertyOf } from './cib.js'
-import { type ApiCluster, apiClustersOf, canFence, fencingOption, wantsFencing } from './clusters.js'
+import {
+  type ApiCluster,
+  apiClustersOf,
+  canFence,
+  fencingOption,
+  wantsFencing,
+} from './clusters.js'
 
 export const holderLost = [{ fault: 'holder-power', span: 'until repaired' }] as const
 
-const bothHold = 'If the nodes cannot hear each other, several hold the address, and connections to it break.'
+const bothHold =
+  'If the nodes cannot hear each other, several hold the address, and connections to it break.'
+
 const addThird = '# Add a third node, or a quorum device (corosync-qdevice), and remove two_node.'
 
 const fences = ({ config }: ApiCluster): boolean => wantsFencing(config) && canFence(config)
-const ignoresQuorum = ({ config }: ApiCluster): boolean => propertyOf(config, 'no-quorum-policy')?.text.toLowerCase() === 'ignore'
+
+const ignoresQuorum = ({ config }: ApiCluster): boolean =>
+  propertyOf(config, 'no-quorum-policy')?.text.toLowerCase() === 'ignore'
 
 const twoNodes: Rule = {
   id: 'pacemaker/two-nodes',
@@ -19,9 +29,11 @@ This rule needs both corosync.conf and cib.xml.`,
   *check(site) {
     for (const cluster of apiClustersOf(site)) {
       if (!cluster.corosync) continue
+
       const { file, config } = cluster.corosync
-      const votes = config.members.map((one) => one.votes).filter((count) => count > 0)
+      const votes = config.members.map((member) => member.votes).filter((count) => count > 0)
       if (votes.length !== 2 || config.values.has('quorum.device')) continue
+
       const twoNode = config.values.get('quorum.two_node')
       const isOn = Number.parseInt(twoNode?.text ?? '0', 10) !== 0
       if (twoNode && isOn && !fences(cluster))
@@ -35,7 +47,8 @@ This rule needs both corosync.conf and cib.xml.`,
         yield {
           ...placeOf(file, config.values.get('nodelist')?.line ?? 1),
           message: 'The cluster has two nodes, and the loss of one can end its majority.',
-          consequence: 'The other node then does not take the address, and the API is down until the first is back.',
+          consequence:
+            'The other node then does not take the address, and the API is down until the first is back.',
           outages: holderLost,
           correction: [addThird],
         }
@@ -53,11 +66,17 @@ address, while the others do the same. Only two nodes that fence each other are 
       const { file, config, corosync } = cluster
       const count = corosync?.config.members.length || config.nodes.length
       if (!ignoresQuorum(cluster) || (count <= 2 && fences(cluster))) continue
+
       yield {
         ...placeOf(file, propertyOf(config, 'no-quorum-policy')?.line ?? 1),
         message: 'Pacemaker runs the address also on nodes that have no majority.',
-        consequence: fences(cluster) ? 'A node that is cut off can fence the nodes that work.' : bothHold,
-        correction: [...(count < 3 ? [addThird] : []), 'crm_attribute --name no-quorum-policy --update stop'],
+        consequence: fences(cluster)
+          ? 'A node that is cut off can fence the nodes that work.'
+          : bothHold,
+        correction: [
+          ...(count < 3 ? [addThird] : []),
+          'crm_attribute --name no-quorum-policy --update stop',
+        ],
       }
     }
   },
@@ -71,9 +90,13 @@ const noFenceDevice: Rule = {
     for (const { file, config } of apiClustersOf(site)) {
       if (wantsFencing(config) && !canFence(config))
         yield {
-          ...placeOf(file, (fencingOption(config) ?? below(config.configuration, 'crm_config')[0])?.line ?? 1),
+          ...placeOf(
+            file,
+            (fencingOption(config) ?? below(config.configuration, 'crm_config')[0])?.line ?? 1,
+          ),
           message: 'Fencing is on, and the cluster has no fence device.',
-          consequence: 'Pacemaker does not start the address. If a node still has it and fails, the API is down until somebody logs in.',
+          consequence:
+            'Pacemaker does not start the address. If a node still has it and fails, the API is down until somebody logs in.',
           outages: holderLost,
           correction: [
             '# Add a fence device. With three or more nodes that share no data, you can turn fencing off instead:',

@@ -15,4 +15,6 @@ export const apiProxiesIn = (site: Site): { file: SourceFile; proxy: ApiProxy }[
 
 /** The same for the files of one host. */
 export const apiProxiesOf = (files: readonly { path: string; text: string }[]): ApiProxy[] =>
-  apiProxiesIn(openSite({ hosts: [{ name: '', files: [...files] }], unexamined: [] })).map(({ proxy }) => proxy)
+  apiProxiesIn(openSite({ hosts: [{ name: '', files: [...files] }], unexamined: [] })).map(
+    ({ proxy }) => proxy,
+  )

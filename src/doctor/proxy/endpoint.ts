@@ -24,9 +24,13 @@ export const listenAddress = (address: string): string | undefined => {
 /** Why no program can use an address or port. Undefined if it can. */
 export const endpointFault = ({ address, port }: Endpoint): string | undefined => {
   if (port !== undefined && port > 65_535) return `${port} is not a port`
+
   // A leading zero means octal (inet_aton).
-  const isWrong = (part: string): boolean => (part.startsWith('0') ? /[89]/.test(part) : Number(part) > 255)
-  return /^\d+(\.\d+){3,}$/.test(address) && (address.split('.').length > 4 || address.split('.').some(isWrong))
+  const isWrong = (part: string): boolean =>
+    part.startsWith('0') ? /[89]/.test(part) : Number(part) > 255
+
+  return /^\d+(\.\d+){3,}$/.test(address) &&
+    (address.split('.').length > 4 || address.split('.').some(isWrong))
     ? `${address} is not an IP address`
     : undefined
 }

@@ -16,7 +16,8 @@ export const insecurePort = {
   ),
   mistake: (backend: string): Omit<Mistake, 'correction'> => ({
     message: `${backend} forwards to port 8080 of the API servers.`,
-    consequence: 'Whoever reaches the proxy administers the cluster and reads all Secrets. From Kubernetes 1.20 on, the port is closed.',
+    consequence:
+      'Whoever reaches the proxy administers the cluster and reads all Secrets. From Kubernetes 1.20 on, the port is closed.',
     harm: 'exposes-data',
   }),
 }

@@ -1,6 +1,9 @@
-const placeholder = /\{\{|\{%|<%|%\{|#\{|\$[{(\w]|<[^<>]{1,60}>|__\w{1,60}__|@\w{1,60}@|%[A-Z_]{3,60}%|\.\.\.|…/
+const placeholder =
+  /\{\{|\{%|<%|%\{|#\{|\$[{(\w]|<[^<>]{1,60}>|__\w{1,60}__|@\w{1,60}@|%[A-Z_]{3,60}%|\.\.\.|…/
 
-/** Whether a text has a variable, or a gap that a template engine or the reader of a guide fills. */
+/**
+ * Whether a text has a variable, or a gap that a template engine or the reader of a guide fills.
+ */
 export const hasPlaceholder = (text: string): boolean => placeholder.test(text)
 
 const brackets = [
@@ -11,7 +14,10 @@ const brackets = [
   ['${', '}'],
 ] as const
 
-/** The end of the template expression that starts at `start`, which may contain spaces and quotes. Undefined if none starts there. */
+/**
+ * The end of the template expression that starts at `start`, which may contain spaces and quotes.
+ * Undefined if none starts there.
+ */
 export const placeholderEnd = (text: string, start: number): number | undefined => {
   const close = brackets.find(([open]) => text.startsWith(open, start))?.[1]
   if (close === undefined) return undefined
@@ -19,11 +25,16 @@ export const placeholderEnd = (text: string, start: number): number | undefined 
   return length < 0 ? undefined : start + length + close.length
 }
 
-/** What a statement of Jinja, ERB, Go or Terraform templates does. Inside of a loop, everything but the number of lines is certain. */
+/**
+ * What a statement of Jinja, ERB, Go or Terraform templates does. Inside of a loop, everything but
+ * the number of lines is certain.
+ */
 export const templateStatement = (text: string): 'loop' | 'neutral' | 'other' | undefined => {
   if (/^\s*(\{#|\{\{-? ?\/\*|<%#)/.test(text)) return 'neutral'
-  if (!/\{%|<%(?!=)|^\s*(\{\{|<%|%\{|\$[{(\w]|\.\.\.|…|<[^<>]{1,60}>|__\w|@\w|%[A-Z])/.test(text)) return undefined
+  if (!/\{%|<%(?!=)|^\s*(\{\{|<%|%\{|\$[{(\w]|\.\.\.|…|<[^<>]{1,60}>|__\w|@\w|%[A-Z])/.test(text))
+    return undefined
   if (/(\{%|\{\{|<%|%\{)[-~+]? ?(if|else|elif|unless|with|include)\b/.test(text)) return 'other'
   if (/(\{%|\{\{|%\{)[-~+]? ?(for|range)\b|\.each/.test(text)) return 'loop'
+
   return /(\{%|\{\{|<%|%\{)[-~+]? ?(end|set\b)/.test(text) ? 'neutral' : 'other'
 }

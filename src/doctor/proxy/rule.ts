@@ -15,7 +15,9 @@ export const ruleForEach = <Part extends { file: SourceFile }>(
   check: (site) =>
     partsOf(site).flatMap((part) => {
       const mistake = check(part, site)
-      return mistake ? [{ host: part.file.host, ...mistake, correction: joinAdditions(mistake.correction) }] : []
+      return mistake
+        ? [{ host: part.file.host, ...mistake, correction: joinAdditions(mistake.correction) }]
+        : []
     }),
 })
 
@@ -30,7 +32,11 @@ export interface Refusal {
   since?: string | undefined
 }
 
-export const refusalMistake = (program: string, { host }: SourceFile, refusal: Refusal): Mistake => ({
+export const refusalMistake = (
+  program: string,
+  { host }: SourceFile,
+  refusal: Refusal,
+): Mistake => ({
   host,
   at: refusal.at,
   message: `${refusal.message}.`,
@@ -38,12 +44,14 @@ export const refusalMistake = (program: string, { host }: SourceFile, refusal: R
     ? `From version ${refusal.since} on, ${program} does not start with this file.`
     : `${program} does not start with this file. If it still runs with an earlier one, its next restart fails.`,
   harm: refusal.since ? undefined : 'cannot-start',
-  correction: refusal.correction.startsWith('#') ? [refusal.correction] : editsOf(refusal).replace(refusal, refusal.correction),
+  correction: refusal.correction.startsWith('#')
+    ? [refusal.correction]
+    : editsOf(refusal).replace(refusal, refusal.correction),
 })
 
 /** Begins a correction after which clients see the certificate of the API servers. */
 export const confirmNames = firstConfirm(
   'openssl x509 -noout -ext subjectAltName -in /etc/kubernetes/pki/apiserver.crt',
-  'lists the name that clients use, and that they trust the authority of the cluster',
+  'lists the name that clients use, and that they trust the CA of the cluster',
   'they refuse to connect',
 )

@@ -16,7 +16,8 @@ export interface ProxyKind {
   serverLine(name: string, endpoint: string, like: ProxiedServer): string
 }
 
-const endpointOf = ({ address, port }: ProxiedServer): string => (port === undefined ? address : `${address}:${port}`)
+const endpointOf = ({ address, port }: ProxiedServer): string =>
+  port === undefined ? address : `${address}:${port}`
 
 const distinct = (proxy: ApiProxy): string[] => [...new Set(proxy.servers.map(endpointOf))]
 
@@ -25,7 +26,8 @@ const proxyRule = (
   kind: ProxyKind,
   rule: Omit<Rule, 'check'>,
   check: (proxy: ApiProxy, file: SourceFile, site: Site) => Mistake | undefined,
-): Rule => ruleForEach(kind.program, rule, kind.proxies, ({ file, proxy }, site) => check(proxy, file, site))
+): Rule =>
+  ruleForEach(kind.program, rule, kind.proxies, ({ file, proxy }, site) => check(proxy, file, site))
 
 const oneBackend = (kind: ProxyKind): Rule =>
   proxyRule(
@@ -40,6 +42,7 @@ const oneBackend = (kind: ProxyKind): Rule =>
     (proxy) => {
       const [server] = proxy.servers
       if (!server || !proxy.listsAllServers || distinct(proxy).length > 1) return undefined
+
       const port = server.port ?? 6443
       const isLocal = isLoopback(server.address)
       return {
@@ -48,7 +51,12 @@ const oneBackend = (kind: ProxyKind): Rule =>
         consequence: isLocal
           ? 'If the API server on this host fails, clients must reach another host by other means.'
           : `If ${server.address} fails, the API is down until it is repaired.`,
-        outages: isLocal ? [] : ['control-plane-power', 'apiserver-freeze'].map((fault) => ({ fault, span: 'until repaired' as const })),
+        outages: isLocal
+          ? []
+          : ['control-plane-power', 'apiserver-freeze'].map((fault) => ({
+              fault,
+              span: 'until repaired' as const,
+            })),
         correction:
           proxy.backend === 'proxy_pass'
             ? [
@@ -57,7 +65,12 @@ const oneBackend = (kind: ProxyKind): Rule =>
                 ...[1, 2, 3].map((n) => `  server ADDRESS-${n}:${port};`),
                 '}',
               ]
-            : editsOf(server).addAfter(server, ...[2, 3].map((n) => kind.serverLine(`control-plane-${n}`, `ADDRESS-${n}:${port}`, server))),
+            : editsOf(server).addAfter(
+                server,
+                ...[2, 3].map((n) =>
+                  kind.serverLine(`control-plane-${n}`, `ADDRESS-${n}:${port}`, server),
+                ),
+              ),
       }
     },
   )
@@ -75,11 +88,16 @@ const twoBackends = (kind: ProxyKind): Rule =>
     (proxy) => {
       const last = proxy.servers.at(-1)
       if (!last || !proxy.listsAllServers || distinct(proxy).length !== 2) return undefined
+
       return {
         at: last.at,
         message: `${proxy.backend} has two API servers.`,
-        consequence: 'If etcd runs only on these two machines, the loss of either one stops the API until it is repaired.',
-        correction: editsOf(last).addAfter(last, kind.serverLine('control-plane-3', `ADDRESS-3:${last.port ?? 6443}`, last)),
+        consequence:
+          'If etcd runs only on these two machines, the loss of either one stops the API until it is repaired.',
+        correction: editsOf(last).addAfter(
+          last,
+          kind.serverLine('control-plane-3', `ADDRESS-3:${last.port ?? 6443}`, last),
+        ),
       }
     },
   )
@@ -90,20 +108,29 @@ const duplicateBackend = (kind: ProxyKind): Rule =>
     {
       id: 'duplicate-backend',
       title: 'The proxy lists an API server twice',
-      explanation: 'Two lines with the same address are usually a copy that was not edited, so one control plane is missing from the list.',
+      explanation:
+        'Two lines with the same address are usually a copy that was not edited, so one control plane is missing from the list.',
     },
     (proxy) => {
       const seen = new Set<string>()
-      for (const server of proxy.servers.filter(({ backup, address }) => !backup && !hasPlaceholder(address))) {
+      for (const server of proxy.servers.filter(
+        ({ backup, address }) => !backup && !hasPlaceholder(address),
+      )) {
         if (seen.has(endpointOf(server)))
           return {
             at: server.at,
             message: `${proxy.backend} lists ${endpointOf(server)} twice.`,
-            consequence: 'The proxy has fewer API servers than it seems, and a failure of this one affects a larger share of the clients.',
-            correction: editsOf(server).replace(server, kind.serverLine(server.name, `ADDRESS:${server.port ?? 6443}`, server)),
+            consequence:
+              'The proxy has fewer API servers than it seems, and a failure of this one affects a larger share of the clients.',
+            correction: editsOf(server).replace(
+              server,
+              kind.serverLine(server.name, `ADDRESS:${server.port ?? 6443}`, server),
+            ),
           }
+
         seen.add(endpointOf(server))
       }
+
       return undefined
     },
   )
@@ -119,13 +146,24 @@ const loop = (kind: ProxyKind): Rule =>
         'it is an API server on the same host, and only one of the two programs can have the port.',
     },
     (proxy) => {
-      const own = new Set(proxy.listeners.flatMap(({ address, port }) => (address && port ? [`${address}:${port}`] : [])))
-      const server = proxy.servers.find((one) => own.has(endpointOf(one)) || (isLoopback(one.address) && own.has(`*:${one.port}`)))
+      const own = new Set(
+        proxy.listeners.flatMap(({ address, port }) =>
+          address && port ? [`${address}:${port}`] : [],
+        ),
+      )
+
+      const server = proxy.servers.find(
+        (candidate) =>
+          own.has(endpointOf(candidate)) ||
+          (isLoopback(candidate.address) && own.has(`*:${candidate.port}`)),
+      )
       if (!server) return undefined
+
       return {
         at: server.at,
         message: `The server ${endpointOf(server)} is an address on which ${kind.program} itself listens.`,
-        consequence: 'Connections return to the proxy instead of reaching an API server, or one of the two programs cannot open its port.',
+        consequence:
+          'Connections return to the proxy instead of reaching an API server, or one of the two programs cannot open its port.',
         harm: 'cuts-normal-use',
         correction: [
           '# First look up with `kubectl get nodes -o wide` whether a control plane has this address. If so, let the proxy listen on port 8443. Otherwise:',
@@ -135,12 +173,15 @@ const loop = (kind: ProxyKind): Rule =>
     },
   )
 
-const flagOf = (text: string, name: string): string | undefined => new RegExp(`^[ \\t-]*["']?--${name}=([^\\s"']+)`, 'm').exec(text)?.[1]
+const flagOf = (text: string, name: string): string | undefined =>
+  new RegExp(`^[ \\t-]*["']?--${name}=([^\\s"']+)`, 'm').exec(text)?.[1]
 
 /** The static pods of API servers, by host. */
 const apiServersOf = (site: Site): { host: string; text: string }[] =>
-  site.survey.hosts.flatMap(({ name, files }) =>
-    files.filter(({ path }) => name !== '' && /(^|\/)kube-apiserver\.yaml$/.test(path)).map(({ text }) => ({ host: name, text })),
+  site.discovery.hosts.flatMap(({ name, files }) =>
+    files
+      .filter(({ path }) => name !== '' && /(^|\/)kube-apiserver\.yaml$/.test(path))
+      .map(({ text }) => ({ host: name, text })),
   )
 
 const portTaken = (kind: ProxyKind): Rule =>
@@ -154,10 +195,15 @@ const portTaken = (kind: ProxyKind): Rule =>
     },
     (proxy, file, site) => {
       const beside = apiServersOf(site).find(({ host }) => host === file.host)
-      if (!beside || !['0.0.0.0', '::', undefined].includes(flagOf(beside.text, 'bind-address'))) return undefined
+      if (!beside || !['0.0.0.0', '::', undefined].includes(flagOf(beside.text, 'bind-address')))
+        return undefined
+
       const port = Number(flagOf(beside.text, 'secure-port') ?? 6443)
-      const listener = proxy.listeners.find((one) => one.port === port && one.address === '*')
+      const listener = proxy.listeners.find(
+        (candidate) => candidate.port === port && candidate.address === '*',
+      )
       if (!listener) return undefined
+
       return {
         at: listener.at,
         message: `${kind.program} and the API server of ${file.host} both listen on port ${port} of all addresses.`,
@@ -167,7 +213,9 @@ const portTaken = (kind: ProxyKind): Rule =>
           firstConfirm('ss -Hltn sport = :8443', 'prints nothing there', 'choose another port'),
           ...editsOf(listener).replace(
             listener,
-            kind.program === 'haproxy' ? `bind :8443${listener.options ?? ''}` : `listen 8443${listener.options ?? ''};`,
+            kind.program === 'haproxy'
+              ? `bind :8443${listener.options ?? ''}`
+              : `listen 8443${listener.options ?? ''};`,
           ),
           '# Then use port 8443 in controlPlaneEndpoint, in all kubeconfigs, and in every health check of the proxy.',
         ],
@@ -176,14 +224,28 @@ const portTaken = (kind: ProxyKind): Rule =>
   )
 
 /** The addresses of API servers that other files name, with the file's host. */
-const knownElsewhere = (kind: ProxyKind, proxy: ApiProxy, site: Site, listed: ReadonlySet<string>): { host: string; address: string }[] => {
-  const advertised = apiServersOf(site).map(({ host, text }) => ({ host, address: flagOf(text, 'advertise-address') ?? '' }))
+const knownElsewhere = (
+  kind: ProxyKind,
+  proxy: ApiProxy,
+  site: Site,
+  listed: ReadonlySet<string>,
+): { host: string; address: string }[] => {
+  const advertised = apiServersOf(site).map(({ host, text }) => ({
+    host,
+    address: flagOf(text, 'advertise-address') ?? '',
+  }))
+
   const peers = kind
     .proxies(site)
     .filter((peer) => peer.file.host !== undefined && peer.proxy.backend === proxy.backend)
-    .map((peer) => peer.proxy.servers.map(({ address }) => ({ host: peer.file.host ?? '', address })))
+    .map((peer) =>
+      peer.proxy.servers.map(({ address }) => ({ host: peer.file.host ?? '', address })),
+    )
+
   // A list without a common address belongs to another cluster or network.
-  return [advertised, ...peers].filter((list) => list.some(({ address }) => listed.has(address))).flat()
+  return [advertised, ...peers]
+    .filter((list) => list.some(({ address }) => listed.has(address)))
+    .flat()
 }
 
 const missingBackend = (kind: ProxyKind): Rule =>
@@ -192,24 +254,44 @@ const missingBackend = (kind: ProxyKind): Rule =>
     {
       id: 'missing-backend',
       title: 'The proxy lacks an API server that another host knows',
-      explanation: 'Every balancer must list every control plane. A difference often shows only after the virtual IP has moved.',
+      explanation:
+        'Every balancer must list every control plane. A difference often shows only after the virtual IP has moved.',
     },
     (proxy, file, site) => {
       const last = proxy.servers.at(-1)
       const listed = new Set(proxy.servers.map(({ address }) => address))
-      if (!last || file.host === undefined || !proxy.listsAllServers || [...listed].some((one) => !isIP(one) || isLoopback(one)))
+      if (
+        !last ||
+        file.host === undefined ||
+        !proxy.listsAllServers ||
+        [...listed].some((one) => !isIP(one) || isLoopback(one))
+      )
         return undefined
+
       const missing = knownElsewhere(kind, proxy, site, listed).find(
         ({ address }) => isIP(address) && !isLoopback(address) && !listed.has(address),
       )
       if (!missing) return undefined
+
       return {
         at: proxy.at,
         message: `${proxy.backend} lacks the API server ${missing.address}, which the files of ${missing.host} name.`,
-        consequence: 'If the listed servers fail, this proxy has no API server, although one still works.',
+        consequence:
+          'If the listed servers fail, this proxy has no API server, although one still works.',
         correction: [
-          firstConfirm('kubectl get nodes -o wide', `lists ${missing.address} as a control plane`, 'clients reach another cluster'),
-          ...editsOf(proxy).addAfter(last, kind.serverLine(`api-${missing.address}`, `${missing.address}:${last.port ?? 6443}`, last)),
+          firstConfirm(
+            'kubectl get nodes -o wide',
+            `lists ${missing.address} as a control plane`,
+            'clients reach another cluster',
+          ),
+          ...editsOf(proxy).addAfter(
+            last,
+            kind.serverLine(
+              `api-${missing.address}`,
+              `${missing.address}:${last.port ?? 6443}`,
+              last,
+            ),
+          ),
         ],
       }
     },
@@ -217,4 +299,6 @@ const missingBackend = (kind: ProxyKind): Rule =>
 
 /** The rules for the list of servers and the address of the proxy. */
 export const serverListRules = (kind: ProxyKind): Rule[] =>
-  [oneBackend, twoBackends, duplicateBackend, missingBackend, loop, portTaken].map((rule) => rule(kind))
+  [oneBackend, twoBackends, duplicateBackend, missingBackend, loop, portTaken].map((rule) =>
+    rule(kind),
+  )

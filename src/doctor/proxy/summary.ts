@@ -2,7 +2,10 @@ import type { Position } from '../finding.js'
 
 export type Place = Position
 
-/** `address` is `*` for all addresses of the host. Either member is undefined if a variable hides it. */
+/**
+ * `address` is `*` for all addresses of the host. Either member is undefined if a variable hides
+ * it.
+ */
 export interface ProxyListener {
   address: string | undefined
   port: number | undefined
@@ -24,7 +27,10 @@ export interface ProxiedServer {
   at: Position
 }
 
-/** haproxy's active check. `path` is set for the kind `http`. `timeoutMs` is the limit of one check of a server that does not respond. */
+/**
+ * haproxy's active check. `path` is set for the kind `http`. `timeoutMs` is the limit of one check
+ * of a server that does not respond.
+ */
 export interface ProxyCheck {
   kind: 'connect' | 'hello' | 'handshake' | 'http' | 'custom'
   path?: string
@@ -36,7 +42,10 @@ export interface ProxyCheck {
   rise: number
 }
 
-/** What one haproxy or nginx does for the Kubernetes API. Timeouts are Infinity if there is none, and NaN if a variable hides them. */
+/**
+ * What one haproxy or nginx does for the Kubernetes API. Timeouts are Infinity if there is none,
+ * and NaN if a variable hides them.
+ */
 export interface ApiProxy {
   program: 'haproxy' | 'nginx'
   /** Name of the backend or upstream. */
@@ -63,4 +72,5 @@ export interface ApiProxy {
 }
 
 /** For the member `options`. */
-export const optionsOf = (words: readonly string[]): { options?: string } => (words.length > 0 ? { options: ` ${words.join(' ')}` } : {})
+export const optionsOf = (words: readonly string[]): { options?: string } =>
+  words.length > 0 ? { options: ` ${words.join(' ')}` } : {}

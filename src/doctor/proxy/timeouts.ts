@@ -3,20 +3,33 @@ import type { Rule } from '../program.js'
 
 export const seconds = (ms: number): string => {
   if (ms < 1000) return `${ms} ms`
-  return ms > 60_000 && ms % 60_000 === 0 ? `${ms / 60_000} minutes` : `${Math.round(ms / 100) / 10} s`
+  return ms > 60_000 && ms % 60_000 === 0
+    ? `${ms / 60_000} minutes`
+    : `${Math.round(ms / 100) / 10} s`
 }
 
-/** The HTTP/2 ping of client-go, unless its environment changes it (k8s.io/apimachinery, net/http.go). */
+/**
+ * The HTTP/2 ping of client-go, unless its environment changes it (k8s.io/apimachinery,
+ * net/http.go).
+ */
 export const clientPing = { readIdleMs: 30_000, pingMs: 15_000 }
 
 /** The API server ends a watch after at most twice its --min-request-timeout of 30 minutes. */
 export const longestWatchMs = 3_600_000
 
-/** From this connect timeout on, a client gives up before the proxy tries another server: client-go waits 30 s for a connection. */
+/**
+ * From this connect timeout on, a client gives up before the proxy tries another server: client-go
+ * waits 30 s for a connection.
+ */
 export const longConnectMs = 30_000
 
-/** The two rules for idle timeouts: the same for both proxies but for the position and the correction. */
-export const idleRules: readonly (Omit<Rule, 'check'> & { judge(idleMs: number): Pick<Mistake, 'consequence' | 'harm'> | undefined })[] = [
+/**
+ * The two rules for idle timeouts: the same for both proxies but for the position and the
+ * correction.
+ */
+export const idleRules: readonly (Omit<Rule, 'check'> & {
+  judge(idleMs: number): Pick<Mistake, 'consequence' | 'harm'> | undefined
+})[] = [
   {
     id: 'idle-tiny',
     title: 'The proxy closes quiet connections within 30 s',
@@ -39,7 +52,9 @@ export const idleRules: readonly (Omit<Rule, 'check'> & { judge(idleMs: number):
       'clients that use HTTP/1.1 do not. Use an hour or more.',
     judge: (idleMs) =>
       idleMs >= clientPing.readIdleMs && idleMs < longestWatchMs
-        ? { consequence: `Watches and log streams of clients that send no pings are cut after ${seconds(idleMs)} without data.` }
+        ? {
+            consequence: `Watches and log streams of clients that send no pings are cut after ${seconds(idleMs)} without data.`,
+          }
         : undefined,
   },
 ]

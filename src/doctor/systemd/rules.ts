@@ -16,16 +16,24 @@ it or an empty line, systemd ignores the remaining flags and only logs a warning
     for (const { config } of site.read(systemdReader))
       for (const lost of config.lost.slice(0, mostLost)) {
         if (!config.start || !clusterPrograms.includes(config.start.program)) continue
+
         const lines = linesOf(lost.file)
-        const before = lines.slice(0, lost.line - 1).findLastIndex((line) => !/^\s*([#;]|$)/.test(line))
+        const before = lines
+          .slice(0, lost.line - 1)
+          .findLastIndex((line) => !/^\s*([#;]|$)/.test(line))
         const text = lines[before] ?? ''
         const isGap = text.endsWith('\\')
+
         yield {
           ...placeOf(lost.file, before + 1),
           message: `${isGap ? 'An empty line follows this one' : 'This line does not end with a backslash'}, so systemd ignores the flags from line ${lost.line} on.`,
           consequence: `${config.start.program} cannot start with the settings of this file.`,
           harm: 'cannot-start',
-          correction: [isGap ? '# Remove the empty line.' : `${text.trim().replace(brokenEnd, '').trimEnd()} \\`],
+          correction: [
+            isGap
+              ? '# Remove the empty line.'
+              : `${text.trim().replace(brokenEnd, '').trimEnd()} \\`,
+          ],
         }
       }
   },
@@ -40,17 +48,31 @@ purpose when they lose their lease. Other machines hide the loss, until the last
     for (const { config } of site.read(systemdReader)) {
       const { start, isDropIn } = config
       // systemd refuses to restart a unit of this type after a success, and older versions at all.
-      if (listOf(config, 'Type').at(-1)?.value === 'oneshot' || start?.file.origin?.hiddenFrom) continue
+      if (listOf(config, 'Type').at(-1)?.value === 'oneshot' || start?.file.origin?.hiddenFrom)
+        continue
+
       const restart = listOf(config, 'Restart').at(-1)
-      if (!start || isDropIn || !clusterPrograms.includes(start.program) || (restart && !/^(no|on-success)$/.test(restart.value))) continue
+      if (
+        !start ||
+        isDropIn ||
+        !clusterPrograms.includes(start.program) ||
+        (restart && !/^(no|on-success)$/.test(restart.value))
+      )
+        continue
+
       const home = placeOf((restart ?? start).file, (restart ?? start).line)
       const policy = restart?.value === 'on-success' ? 'always' : 'on-failure'
       const pause = listOf(config, 'RestartSec').length > 0 ? [] : ['RestartSec=1']
+
       yield {
         ...home,
         message: `systemd does not restart ${start.program} after a failure.`,
         consequence: `If ${start.program} crashes, it stays down on this machine until somebody logs in.`,
-        correction: editsOf(home)[restart ? 'replace' : 'addBefore'](home, `Restart=${policy}`, ...pause),
+        correction: editsOf(home)[restart ? 'replace' : 'addBefore'](
+          home,
+          `Restart=${policy}`,
+          ...pause,
+        ),
       }
     }
   },
@@ -64,8 +86,17 @@ warning, because the file on the machine can have the same name.`,
   *check(site) {
     for (const { config } of site.read(systemdReader)) {
       const program = config.start?.program ?? ''
-      const meant = /^kube[a-z-]{8,24}$/.test(program) ? nearestWord(program, clusterPrograms) : undefined
-      if (!config.start || !meant || meant === program || Math.abs(meant.length - program.length) > 1) continue
+      const meant = /^kube[a-z-]{8,24}$/.test(program)
+        ? nearestWord(program, clusterPrograms)
+        : undefined
+      if (
+        !config.start ||
+        !meant ||
+        meant === program ||
+        Math.abs(meant.length - program.length) > 1
+      )
+        continue
+
       yield {
         ...placeOfSetting(config.start),
         message: `The unit starts ${program}, which is no program of Kubernetes.`,

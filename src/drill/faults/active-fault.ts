@@ -1,11 +1,17 @@
 import type { Proof } from '../report/drill-report.js'
 
-/** A proof with its time on the monotonic clock. Not proven = the last observation before the deadline. */
+/**
+ * A proof with its time on the monotonic clock. Not proven = the last observation before the
+ * deadline.
+ */
 export interface TimedProof extends Proof {
   atMs: number
 }
 
-/** One fault on its machines, from the preparation to the proof that it is gone. Times are on the monotonic clock. */
+/**
+ * One fault on its machines, from the preparation to the proof that it is gone. Times are on the
+ * monotonic clock.
+ */
 export interface ActiveFault {
   /** Stores the files of the fault and starts the timer that reverts it automatically. */
   prepare(): Promise<void>

@@ -1,10 +1,21 @@
-import { apiServerCount, type Cluster, etcdMachines, hasVirtualIp, topologyOf, withRole, workers } from '../../model/cluster.js'
+import {
+  apiServerCount,
+  type Cluster,
+  etcdMachines,
+  getTopology,
+  hasVirtualIp,
+  withRole,
+  workers,
+} from '../../model/cluster.js'
 import { type Condition, managed } from '../../model/condition.js'
 import type { ObservedManager } from '../../virtual-ip/faults.js'
 
 export const always: Condition = { holds: () => true, otherwise: '' }
 
-export const withVirtualIp: Condition = { holds: hasVirtualIp, otherwise: 'the cluster has no virtual IP' }
+export const withVirtualIp: Condition = {
+  holds: hasVirtualIp,
+  otherwise: 'the cluster has no virtual IP',
+}
 
 export const withTwoBalancers: Condition = {
   holds: (cluster) => hasVirtualIp(cluster) && withRole(cluster, 'balancer').length > 1,
@@ -12,13 +23,15 @@ export const withTwoBalancers: Condition = {
 }
 
 export const withOtherThanBalancers: Condition = {
-  holds: (cluster) => hasVirtualIp(cluster) && cluster.machines.some((one) => !one.roles.includes('balancer')),
+  holds: (cluster) =>
+    hasVirtualIp(cluster) &&
+    cluster.machines.some((machine) => !machine.roles.includes('balancer')),
   otherwise: 'the cluster has no virtual IP, or no machine without the role balancer',
 }
 
 /** The other members still have a majority if one is lost. */
 export const withEtcdMajority: Condition = {
-  holds: (cluster) => topologyOf(cluster) !== 'user-etcd' && etcdMachines(cluster).length >= 3,
+  holds: (cluster) => getTopology(cluster) !== 'user-etcd' && etcdMachines(cluster).length >= 3,
   otherwise: 'the cluster does not have three etcd members that quorate manages',
 }
 
@@ -33,7 +46,10 @@ export const withHost: Condition = {
   otherwise: 'the control plane does not run on several nodes of another cluster',
 }
 
-export const withWorkers: Condition = { holds: (cluster) => workers(cluster).length > 0, otherwise: 'the cluster has no workers' }
+export const withWorkers: Condition = {
+  holds: (cluster) => workers(cluster).length > 0,
+  otherwise: 'the cluster has no workers',
+}
 
 export const withControlPlaneMachines: Condition = {
   holds: (cluster) => cluster.hosted === undefined,
@@ -41,18 +57,20 @@ export const withControlPlaneMachines: Condition = {
 }
 
 export const withStackedEtcd: Condition = {
-  holds: (cluster) => cluster.hosted === undefined && topologyOf(cluster) === 'stacked',
+  holds: (cluster) => cluster.hosted === undefined && getTopology(cluster) === 'stacked',
   otherwise: 'etcd does not run on control plane machines',
 }
 
 /** Workers remain if all control planes are lost. */
 export const withSeparateWorkers: Condition = {
-  holds: (cluster) => cluster.hosted === undefined && workers(cluster).some((one) => !one.roles.includes('control-plane')),
+  holds: (cluster) =>
+    cluster.hosted === undefined &&
+    workers(cluster).some((worker) => !worker.roles.includes('control-plane')),
   otherwise: 'the cluster has no control plane machines, or no worker besides them',
 }
 
 export const withZones: Condition = {
-  holds: (cluster) => new Set(cluster.machines.map((one) => one.zone)).size > 1,
+  holds: (cluster) => new Set(cluster.machines.map((machine) => machine.zone)).size > 1,
   otherwise: 'the cluster has only one zone',
 }
 
@@ -70,14 +88,24 @@ export const withName: Condition = {
   otherwise: 'neither the endpoint nor a host has a DNS name',
 }
 
-export const withEtcdTools = managed('it needs etcdctl and the files of etcd where quorate installs them')
+export const withEtcdTools = managed(
+  'it needs etcdctl and the files of etcd where quorate installs them',
+)
 
 /** Routers and other machines keep the last announcement of an address for minutes or hours. */
-export const withAnnouncements = managed('only the balancers that quorate configures are known to announce their address again')
+export const withAnnouncements = managed(
+  'only the balancers that quorate configures are known to announce their address again',
+)
 
-/** A systemd service runs this program on every machine that has it. A static pod cannot be stopped like one. */
+/**
+ * A systemd service runs this program on every machine that has it. A static pod cannot be stopped
+ * like one.
+ */
 export const withService = (program: 'proxy' | ObservedManager): Condition => ({
-  holds: ({ observed }) => Object.values(observed?.machines ?? {}).every((machine) => !machine[program] || machine[program].unit),
+  holds: ({ observed }) =>
+    Object.values(observed?.machines ?? {}).every(
+      (machine) => !machine[program] || machine[program].unit,
+    ),
   otherwise: `the ${program === 'proxy' ? 'proxy' : `program ${program}`} is no systemd service`,
 })
 

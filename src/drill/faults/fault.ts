@@ -5,7 +5,10 @@ import type { OwnLoss } from '../../virtual-ip/outages.js'
 import type { ProbeClass } from '../probes/samples.js'
 import type { Domain, FaultCategory } from '../report/drill-report.js'
 
-/** The role of the affected machines. Roles move between machines, so the machines are chosen right before the fault. */
+/**
+ * The role of the affected machines. Roles move between machines, so the machines are chosen right
+ * before the fault.
+ */
 export type VictimRole =
   | 'nothing'
   | 'etcd leader'
@@ -35,9 +38,15 @@ export interface FaultContext {
   cluster: Cluster
   /** The machine on which the script runs. */
   machine: MachineSpec
-  /** All affected machines, including this one, in the order of their selection. The first one has the role. */
+  /**
+   * All affected machines, including this one, in the order of their selection. The first one has
+   * the role.
+   */
   victims: readonly MachineSpec[]
-  /** Unique among faults that are open at the same time. Part of the names of files, units and tables on the machine. */
+  /**
+   * Unique among faults that are open at the same time. Part of the names of files, units and
+   * tables on the machine.
+   */
   id: string
 }
 
@@ -49,17 +58,22 @@ export type Mechanism =
   /** The clients of the drill lose their way to the endpoint. Nothing changes on any machine. */
   | { kind: 'probe-path' }
   /**
-   * guest/faults/SCRIPT.sh, run as root on each affected machine. Each of these actions can be repeated at any time:
-   * - `prepare` (optional): work that is not part of the fault itself, done before the baseline is measured
+   * guest/faults/SCRIPT.sh, run as root on each affected machine. Each of these actions can be
+   * repeated at any time:
+   * - `prepare` (optional): work that is not part of the fault itself, done before the baseline is
+   *   measured
    * - `inject`: injects the fault
    * - `effect`: exits 0 and prints the proof when the fault is active; repeated until then
-   * - `undo`: reverts the fault and the preparation, even partial ones. Does nothing if there is no fault. A timer runs it, too
+   * - `undo`: reverts the fault and the preparation, even partial ones. Does nothing if there is no
+   *   fault. A timer runs it, too
    * - `undone`: exits 0 and prints the proof when the fault is gone; repeated until then
    */
   | { kind: 'script'; script: string; parameters: (context: FaultContext) => ScriptParameters }
   /** No power until the fault is reverted: no FIN, no RST, no further writes. */
   | { kind: 'power' }
-  /** All affected machines lose power and boot again in random order, which is part of the fault. */
+  /**
+   * All affected machines lose power and boot again in random order, which is part of the fault.
+   */
   | { kind: 'power-cycle' }
   /** All processes of the machine stop; its kernel still responds on the network. */
   | { kind: 'freeze' }
@@ -108,34 +122,58 @@ export interface Expectations {
   headline?: ProbeClass
   /** Predictions that limit other classes of clients. */
   also?: Partial<Record<ProbeClass, PredictionKey>>
-  /** The fault itself creates two holders of the virtual IP, so they do not count as a failure of the cluster. */
+  /**
+   * The fault itself creates two holders of the virtual IP, so they do not count as a failure of
+   * the cluster.
+   */
   splitIsTheFault?: true
-  /** If the victim is a balancer, it may have the virtual IP beside another one for so long. Then it must have noticed that it is cut off. */
+  /**
+   * If the victim is a balancer, it may have the virtual IP beside another one for so long. Then it
+   * must have noticed that it is cut off.
+   */
   splitLimitMs?: number
-  /** The samples of all balancers must show that the virtual IP never had two holders, however briefly. */
+  /**
+   * The samples of all balancers must show that the virtual IP never had two holders, however
+   * briefly.
+   */
   oneHolder?: true
-  /** No balancer may have the virtual IP, so the endpoint fails by design. It must return after the revert. */
+  /**
+   * No balancer may have the virtual IP, so the endpoint fails by design. It must return after the
+   * revert.
+   */
   noHolder?: true
-  /** No other balancer would do better, so the virtual IP must stay on its machine without a gap. */
+  /**
+   * No other balancer would do better, so the virtual IP must stay on its machine without a gap.
+   */
   holderStays?: true
-  /** The holder is frozen with the address. The drill measures how long it keeps it after the revert. */
+  /**
+   * The holder is frozen with the address. The drill measures how long it keeps it after the
+   * revert.
+   */
   thaws?: true
-  /** No API server runs during the fault, so failures of clients of the API are expected. `headline` names a class that needs no API. */
+  /**
+   * No API server runs during the fault, so failures of clients of the API are expected. `headline`
+   * names a class that needs no API.
+   */
   apiLost?: true
   /**
-   * The fault slows the cluster down and removes nothing. Late answers are expected. Lost writes, a time in which no API server accepts
-   * connections, and a service that does not return after the revert are failures.
+   * The fault slows the cluster down and removes nothing. Late answers are expected. Lost writes, a
+   * time in which no API server accepts connections, and a service that does not return after the
+   * revert are failures.
    */
   slow?: true
-  /** A claim of `quorate check` that must be false while the fault is active. This proves that the check detects the fault. */
+  /**
+   * A check of `quorate check` that must be false while the fault is active. This proves that the
+   * check detects the fault.
+   */
   claimSeen?: string
-  /** Time limit for all claims to hold again after the revert. Default 120,000. */
+  /** Time limit for all checks to hold again after the revert. Default 120,000. */
   redundancyMs?: number
 }
 
 /**
- * Defines one fault: the target, how it is injected and reverted (`mechanism`), the proofs of both, and the permitted effect on users. The
- * faults are in faults/table/.
+ * Defines one fault: the target, how it is injected and reverted (`mechanism`), the proofs of both,
+ * and the permitted effect on users. The faults are in faults/table/.
  */
 export interface FaultSpec {
   id: string
@@ -163,13 +201,16 @@ export interface FaultSpec {
   /** Set if the fault requires lab machines. */
   labOnly?: true
   /**
-   * Why users would notice the fault even in a sound cluster, or why it may need a repair by hand. On hosts, it then runs only on request.
-   * Undefined = it is harmless in this cluster.
+   * Why users would notice the fault even in a sound cluster, or why it may need a repair by hand.
+   * On hosts, it then runs only on request. Undefined = it is harmless in this cluster.
    */
   namedOnHosts?: string | ((cluster: Cluster) => string | undefined)
   /** Programs that it needs on the machines, and that hosts may lack. */
   tools?: readonly string[]
-  /** The oldest Linux that can inject the fault into this cluster. Absent or undefined = any that quorate supports. */
+  /**
+   * The oldest Linux that can inject the fault into this cluster. Absent or undefined = any that
+   * quorate supports.
+   */
   leastKernel?: (cluster: Cluster) => KernelVersion | undefined
   requires: Condition
   /** Further conditions, which every cluster that quorate manages meets. */

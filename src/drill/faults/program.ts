@@ -1,5 +1,5 @@
 import { hostedNamespace } from '../../features/hosted/render/names.js'
-import { type Cluster, type MachineSpec, topologyOf } from '../../model/cluster.js'
+import { type Cluster, getTopology, type MachineSpec } from '../../model/cluster.js'
 import type { StartedBy } from '../../model/observation.js'
 import { proxyOf } from './what-is-lost.js'
 
@@ -13,8 +13,17 @@ export type Program = {
   namespace: string
 }
 
-const service = (program: string): Program => ({ program, unit: `${program}.service`, namespace: '' })
-const pod = (program: string): Program => ({ program, unit: 'kubelet.service', namespace: 'kube-system' })
+const service = (program: string): Program => ({
+  program,
+  unit: `${program}.service`,
+  namespace: '',
+})
+
+const pod = (program: string): Program => ({
+  program,
+  unit: 'kubelet.service',
+  namespace: 'kube-system',
+})
 
 export const programs = {
   haproxy: service('haproxy'),
@@ -36,12 +45,18 @@ export const asFound = (usual: Program, { unit, manifest }: StartedBy = {}): Pro
 
 /** Stacked etcd runs as a pod, external etcd as a systemd unit. */
 export const etcdProgram = (cluster: Cluster, { name }: MachineSpec): Program =>
-  asFound(topologyOf(cluster) === 'stacked' ? pod('etcd') : service('etcd'), cluster.observed?.machines[name]?.etcd)
+  asFound(
+    getTopology(cluster) === 'stacked' ? pod('etcd') : service('etcd'),
+    cluster.observed?.machines[name]?.etcd,
+  )
 
 export const proxyProgram = (cluster: Cluster, { name }: MachineSpec): Program =>
   asFound(programs[proxyOf(cluster) ?? 'haproxy'], cluster.observed?.machines[name]?.proxy)
 
-/** A program of the control plane. If the control plane is hosted, it runs in a namespace of the host cluster. */
+/**
+ * A program of the control plane. If the control plane is hosted, it runs in a namespace of the
+ * host cluster.
+ */
 export const controlPlaneProgram =
   (program: Program) =>
   (cluster: Cluster): Program =>

@@ -1,4 +1,7 @@
-/** Random numbers from 0 to 1, always the same for the same seed (mulberry32), so that a drill can be repeated with the same choices. */
+/**
+ * Random numbers from 0 to 1, always the same for the same seed (mulberry32), so that a drill can
+ * be repeated with the same choices.
+ */
 export const randomOf = (seed: number): (() => number) => {
   let state = seed >>> 0
   return () => {

@@ -18,20 +18,31 @@ export interface DrillScope extends ClusterAccess {
 }
 
 /**
- * Returns the scope of a drill. For a hosted control plane, it includes the nodes of the host cluster as machines without a role: faults
- * can affect them, and they are failure domains, but only the hosted components on them are observed. Throws ambiguous-machine-name if two
- * machines have the same name.
+ * Returns the scope of a drill. For a hosted control plane, it includes the nodes of the host
+ * cluster as machines without a role: faults can affect them, and they are failure domains, but
+ * only the hosted components on them are observed. Throws ambiguous-machine-name if two machines
+ * have the same name.
  */
 export const scopeOf = (own: ClusterAccess, host?: ClusterAccess): DrillScope => {
   if (!host) return own
+
   const { cluster, fleet } = own
-  const names = new Set(cluster.machines.map((m) => m.name))
+  const names = new Set(cluster.machines.map((machine) => machine.name))
   const hostNodes = nodes(host.cluster)
-  const twin = hostNodes.find((m) => names.has(m.name))
-  if (twin) throw problemError('ambiguous-machine-name', { cluster: cluster.name, host: host.cluster.name, machine: twin.name })
+  const twin = hostNodes.find((node) => names.has(node.name))
+  if (twin)
+    throw problemError('ambiguous-machine-name', {
+      cluster: cluster.name,
+      host: host.cluster.name,
+      machine: twin.name,
+    })
+
   const lab = host.lab && own.lab
   return {
-    cluster: { ...cluster, machines: [...cluster.machines, ...hostNodes.map((m) => ({ ...m, roles: [] }))] },
+    cluster: {
+      ...cluster,
+      machines: [...cluster.machines, ...hostNodes.map((node) => ({ ...node, roles: [] }))],
+    },
     fleet: {
       isLab: fleet.isLab && host.fleet.isLab,
       machine: (name) => (names.has(name) ? fleet : host.fleet).machine(name),
@@ -50,6 +61,9 @@ export const clustersOf = (scope: DrillScope): readonly ClusterAccess[] => scope
 
 /** The cluster that owns a machine. */
 export const clusterOf = (scope: DrillScope, machine: string): ClusterAccess =>
-  clustersOf(scope).find((one) => one.cluster.machines.some((m) => m.name === machine)) ?? scope
+  clustersOf(scope).find((cluster) =>
+    cluster.cluster.machines.some((candidate) => candidate.name === machine),
+  ) ?? scope
 
-export const labsOf = (scope: DrillScope): Lab[] => clustersOf(scope).flatMap(({ lab }) => (lab ? [lab] : []))
+export const labsOf = (scope: DrillScope): Lab[] =>
+  clustersOf(scope).flatMap(({ lab }) => (lab ? [lab] : []))

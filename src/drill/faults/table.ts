@@ -17,11 +17,11 @@ import { overloadFaults } from './table/overload.js'
 import { storageFaults } from './table/storage.js'
 
 /**
- * All faults of a drill, between controls. The first control proves that nothing fails without a fault, the last ones that an outage is
- * detected.
+ * All faults of a drill, between controls. The first control proves that nothing fails without a
+ * fault, the last ones that an outage is detected.
  */
 export const faultTable: readonly FaultSpec[] = [
-  ...controls.filter((one) => one.control === 'must-hold'),
+  ...controls.filter((control) => control.control === 'must-hold'),
   ...etcdFaults,
   ...controlPlaneFaults,
   ...balancerFaults,
@@ -30,7 +30,7 @@ export const faultTable: readonly FaultSpec[] = [
   ...storageFaults,
   ...overloadFaults,
   ...machineFaults,
-  ...controls.filter((one) => one.control === 'must-fail'),
+  ...controls.filter((control) => control.control === 'must-fail'),
 ]
 
 /** At least one fault of each kind except overload, in a few minutes. */
@@ -48,7 +48,10 @@ export const quickFaults: readonly string[] = [
 
 export interface Selection {
   profile?: 'quick' | 'full'
-  /** Ids or categories. The controls are always included, because they prove that the drill detects outages. */
+  /**
+   * Ids or categories. The controls are always included, because they prove that the drill detects
+   * outages.
+   */
   only?: readonly string[]
   /** On hosts, also run the control that takes the quorum of etcd away. */
   loseQuorum?: boolean
@@ -73,7 +76,10 @@ const lackOfKernel = (fault: FaultSpec, cluster: Cluster, kernels: Kernels): str
   return old && `it needs Linux ${least.join('.')} on all machines, and ${old[0]} has ${old[1]}`
 }
 
-/** On hosts, none of their faults runs unasked, so the name of the category is a request for all of them. */
+/**
+ * On hosts, none of their faults runs unasked, so the name of the category is a request for all of
+ * them.
+ */
 const riskyCategories: readonly string[] = ['storage', 'overload', 'machine']
 
 /** What decides on hosts, beside the cluster itself. */
@@ -85,39 +91,69 @@ export interface OnHosts extends HostsNow {
 const riskOf = (fault: FaultSpec, cluster: Cluster, hosts: OnHosts): string | undefined =>
   fault.control ? undefined : (harmOf(fault, cluster, hosts) ?? hosts.lasting?.(fault))
 
-const reasonOnHosts = (fault: FaultSpec, cluster: Cluster, { only = [], loseQuorum }: Selection, hosts: OnHosts): string | undefined => {
+const reasonOnHosts = (
+  fault: FaultSpec,
+  cluster: Cluster,
+  { only = [], loseQuorum }: Selection,
+  hosts: OnHosts,
+): string | undefined => {
   const obstacle = obstacleOf(fault, cluster, hosts)
   if (obstacle || only.includes(fault.id)) return obstacle
   if (fault.id === 'quorum-lost')
-    return loseQuorum ? undefined : 'the API would reject all writes; on hosts, it runs only with --lose-quorum'
+    return loseQuorum
+      ? undefined
+      : 'the API would reject all writes; on hosts, it runs only with --lose-quorum'
+
   if (only.includes(fault.category) && riskyCategories.includes(fault.category)) return undefined
+
   const harm = riskOf(fault, cluster, hosts)
   return harm && `${harm}; on hosts, it runs only if --only names it`
 }
 
-/** Selects the faults of a drill. `lab` = the machines can be accessed from outside, and have no users. An unknown name is a problem. */
-export const chooseFaults = (cluster: Cluster, lab: boolean, selection: Selection, kernels: Kernels = {}, hosts: OnHosts = {}): Chosen => {
+/**
+ * Selects the faults of a drill. `lab` = the machines can be accessed from outside, and have no
+ * users. An unknown name is a problem.
+ */
+export const chooseFaults = (
+  cluster: Cluster,
+  lab: boolean,
+  selection: Selection,
+  kernels: Kernels = {},
+  hosts: OnHosts = {},
+): Chosen => {
   const { profile = 'full', only = [] } = selection
   const problems = only
-    .filter((name) => !faultTable.some((one) => one.id === name || one.category === name))
+    .filter((name) => !faultTable.some((fault) => fault.id === name || fault.category === name))
     .map((name) => problem('unknown-fault', { name }))
-  const lackFor = (fault: FaultSpec): string | undefined => lackOf([fault.requires, ...(fault.alsoRequires ?? [])], cluster)
+  const lackFor = (fault: FaultSpec): string | undefined =>
+    lackOf([fault.requires, ...(fault.alsoRequires ?? [])], cluster)
+
   // A lab can afford a real outage as its control, if it has a quorum to lose.
-  const losesQuorum = lab && controls.some((control) => control.id === 'quorum-lost' && !lackFor(control))
+  const losesQuorum =
+    lab && controls.some((control) => control.id === 'quorum-lost' && !lackFor(control))
+
   const isSelected = ({ id, category, control }: FaultSpec): boolean => {
     if (control) return !losesQuorum || id !== 'probe-path-cut' || only.includes(id)
-    return only.length > 0 ? only.includes(id) || only.includes(category) : profile === 'full' || quickFaults.includes(id)
+    return only.length > 0
+      ? only.includes(id) || only.includes(category)
+      : profile === 'full' || quickFaults.includes(id)
   }
+
   const chosen: Chosen = { faults: [], leftOut: [], risks: [], problems }
   for (const fault of faultTable.filter(isSelected)) {
     const isNamed = only.includes(fault.id)
     if (!isNamed && isOfOtherManager(fault, cluster)) continue
+
     const because =
-      lackFor(fault) ?? (lab ? undefined : reasonOnHosts(fault, cluster, selection, hosts)) ?? lackOfKernel(fault, cluster, kernels)
+      lackFor(fault) ??
+      (lab ? undefined : reasonOnHosts(fault, cluster, selection, hosts)) ??
+      lackOfKernel(fault, cluster, kernels)
     if (because) chosen.leftOut.push({ fault, because })
     else chosen.faults.push(fitToManager(fault, cluster))
+
     const risk = lab || because ? undefined : riskOf(fault, cluster, hosts)
     if (risk) chosen.risks.push({ id: fault.id, because: risk })
   }
+
   return chosen
 }

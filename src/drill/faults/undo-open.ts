@@ -1,4 +1,4 @@
-import { reasonOf } from '../../base/reason.js'
+import { describeError } from '../../base/reason.js'
 import type { Lab } from '../../lab/lab.js'
 import { guestScript } from '../../machine/guest-script.js'
 import type { Machine } from '../../machine/machine.js'
@@ -21,7 +21,11 @@ export interface UndoneFault {
 }
 
 /** Prints the remains of faults on a machine, for `parseFound`. */
-export const findScript = guestScript('faults/undo/find.sh', { root: faultsDir, table_prefix: tablePrefix, unit_prefix: unitPrefix })
+export const findScript = guestScript('faults/undo/find.sh', {
+  root: faultsDir,
+  table_prefix: tablePrefix,
+  unit_prefix: unitPrefix,
+})
 
 export interface Found {
   faults: { id: string; title: string }[]
@@ -34,10 +38,13 @@ export const parseFound = (text: string): Found => {
   const found: Found = { faults: [], tables: [], timers: [] }
   for (const line of text.split('\n')) {
     const [kind, first = '', ...rest] = line.trim().split(' ')
-    if (kind === 'fault' && /^[a-z0-9-]+$/.test(first)) found.faults.push({ id: first, title: rest.join(' ') })
-    else if (kind === 'table' && rest[0] !== undefined) found.tables.push({ family: first, name: rest[0] })
+    if (kind === 'fault' && /^[a-z0-9-]+$/.test(first))
+      found.faults.push({ id: first, title: rest.join(' ') })
+    else if (kind === 'table' && rest[0] !== undefined)
+      found.tables.push({ family: first, name: rest[0] })
     else if (kind === 'timer' && first !== '') found.timers.push(first)
   }
+
   return found
 }
 
@@ -45,37 +52,61 @@ const findMs = 10_000
 /** Time limit for a revert. An etcd member that is replaced has to copy the store. */
 const endMs = 240_000
 
-/** Reverts one fault whose folder is on a machine. */
+/** Reverts one fault whose directory is on a machine. */
 const undoFault = async (machine: Machine, id: string, title: string): Promise<UndoneFault> => {
-  // Without this file, the folder was still being written, and the fault was not injected.
+  // Without this file, the directory was still being written, and the fault was not injected.
   const end = `[ ! -e ${faultDir(id)}/end.sh ] || exec sh ${faultDir(id)}/end.sh`
   const { ok, proof } = await machine.sh(end, { allowFailure: true, timeoutMs: endMs }).then(
     ({ exit, stdout, stderr }) => ({ ok: exit === 0, proof: lastLine(stdout) || lastLine(stderr) }),
-    (error: unknown) => ({ ok: false, proof: reasonOf(error) }),
+    (error: unknown) => ({ ok: false, proof: describeError(error) }),
   )
   if (ok) await machine.sh(forgetScript(id), { timeoutMs: findMs })
+
   const name = title || id
-  return { machine: machine.name, id, what: ok ? `${name}: undone${proof ? ` (${proof})` : ''}` : `${name}: still there: ${proof}`, ok }
+  return {
+    machine: machine.name,
+    id,
+    what: ok ? `${name}: undone${proof ? ` (${proof})` : ''}` : `${name}: still there: ${proof}`,
+    ok,
+  }
 }
 
 const undoOnMachine = async (machine: Machine): Promise<UndoneFault[]> => {
-  const find = async (): Promise<Found> => parseFound((await machine.sh(findScript, { timeoutMs: findMs })).stdout)
+  const find = async (): Promise<Found> =>
+    parseFound((await machine.sh(findScript, { timeoutMs: findMs })).stdout)
+
   const undone: UndoneFault[] = []
   const found = await find()
   for (const { id, title } of found.faults) undone.push(await undoFault(machine, id, title))
-  // Remains of faults whose folder no longer exists.
+
+  // Remains of faults whose directory no longer exists.
   const left = undone.length > 0 ? await find() : found
   for (const { family, name } of left.tables) {
-    const result = await machine.exec(['nft', 'delete', 'table', family, name], { allowFailure: true, timeoutMs: findMs })
-    undone.push({ machine: machine.name, id: idOfTable(name), what: `rules ${family} ${name} removed`, ok: result.exit === 0 })
+    const result = await machine.exec(['nft', 'delete', 'table', family, name], {
+      allowFailure: true,
+      timeoutMs: findMs,
+    })
+
+    undone.push({
+      machine: machine.name,
+      id: idOfTable(name),
+      what: `rules ${family} ${name} removed`,
+      ok: result.exit === 0,
+    })
   }
-  const open = new Set(left.faults.map((one) => one.id))
+
+  const open = new Set(left.faults.map((fault) => fault.id))
   for (const unit of left.timers) {
     const id = unit.slice(unitPrefix.length)
     if (open.has(id.replace(/-prepare$/, ''))) continue
-    const result = await machine.exec(['systemctl', 'stop', `${unit}.timer`], { allowFailure: true, timeoutMs: findMs })
+
+    const result = await machine.exec(['systemctl', 'stop', `${unit}.timer`], {
+      allowFailure: true,
+      timeoutMs: findMs,
+    })
     undone.push({ machine: machine.name, id, what: `timer ${unit} stopped`, ok: result.exit === 0 })
   }
+
   return undone
 }
 
@@ -89,32 +120,44 @@ const undoRecorded = async (lab: Lab): Promise<UndoneFault[]> => {
       await removeRecord(path)
       continue
     }
+
     const { id, title, machines } = record
     try {
       await endRecord(path, lab)
-      for (const machine of machines) undone.push({ machine, id, what: `${title}: undone`, ok: true })
+      for (const machine of machines)
+        undone.push({ machine, id, what: `${title}: undone`, ok: true })
     } catch (error) {
-      for (const machine of machines) undone.push({ machine, id, what: `${title}: still there: ${reasonOf(error)}`, ok: false })
+      for (const machine of machines)
+        undone.push({
+          machine,
+          id,
+          what: `${title}: still there: ${describeError(error)}`,
+          ok: false,
+        })
     }
   }
+
   return undone
 }
 
 /**
- * Reverts every open fault, on this computer and on all machines, and removes the remains of incomplete ones. Safe at any time, even while
- * a timer does the same. Returns the faults that were found. A machine that does not respond is an entry with `ok: false`.
+ * Reverts every open fault, on this computer and on all machines, and removes the remains of
+ * incomplete ones. Safe at any time, even while a timer does the same. Returns the faults that were
+ * found. A machine that does not respond is an entry with `ok: false`.
  */
 export const undoOpenFaults = async (scope: DrillScope): Promise<UndoneFault[]> => {
   // Faults from outside come first: a machine without power, or a frozen one, does not respond.
   const recorded: UndoneFault[] = []
   for (const lab of labsOf(scope)) recorded.push(...(await undoRecorded(lab)))
+
   const { cluster, fleet } = scope
   const onMachines = await Promise.all(
     withLogins(cluster).machines.map(({ name }) =>
       undoOnMachine(fleet.machine(name)).catch((error: unknown): UndoneFault[] => [
-        { machine: name, id: '?', what: `no answer: ${reasonOf(error)}`, ok: false },
+        { machine: name, id: '?', what: `no answer: ${describeError(error)}`, ok: false },
       ]),
     ),
   )
+
   return [...recorded, ...onMachines.flat()]
 }

@@ -1,4 +1,12 @@
-import { balancers, type Cluster, controlPlanes, etcdMachines, type MachineSpec, quorumOf, workers } from '../../model/cluster.js'
+import {
+  balancers,
+  type Cluster,
+  controlPlanes,
+  etcdMachines,
+  type MachineSpec,
+  quorumSize,
+  workers,
+} from '../../model/cluster.js'
 import type { Roles } from '../probes/roles.js'
 import type { VictimRole } from './fault.js'
 
@@ -11,16 +19,17 @@ export interface Victims {
 type Pick = (from: readonly MachineSpec[]) => MachineSpec | undefined
 
 const named = (cluster: Cluster, name: string | undefined): MachineSpec | undefined =>
-  name === undefined ? undefined : cluster.machines.find((m) => m.name === name)
+  name === undefined ? undefined : cluster.machines.find((machine) => machine.name === name)
 
 const some = (machine: MachineSpec | undefined): MachineSpec[] => (machine ? [machine] : [])
 
 const find = (role: VictimRole, cluster: Cluster, roles: Roles, pick: Pick): MachineSpec[] => {
   const members = etcdMachines(cluster)
   const leader = named(cluster, roles.etcdLeader)
-  const followers = members.filter((m) => m.name !== roles.etcdLeader)
+  const followers = members.filter((member) => member.name !== roles.etcdLeader)
   const servers = roles.apiServers.flatMap((name) => some(named(cluster, name)))
   const served = named(cluster, roles.apiServer)
+
   switch (role) {
     case 'nothing':
     case 'zone':
@@ -33,13 +42,13 @@ const find = (role: VictimRole, cluster: Cluster, roles: Roles, pick: Pick): Mac
     case 'etcd leader and a follower':
       return leader && followers.length > 0 ? [leader, ...some(pick(followers))] : []
     case 'as many etcd members as quorum cannot spare': {
-      const enough = members.length - quorumOf(members.length) + 1
+      const enough = members.length - quorumSize(members.length) + 1
       return leader ? [leader, ...followers].slice(0, enough) : []
     }
     case 'API server behind the endpoint':
       return some(served ?? pick(servers))
     case 'another API server':
-      return some(pick(servers.filter((m) => m.name !== (served ?? servers[0])?.name)))
+      return some(pick(servers.filter((server) => server.name !== (served ?? servers[0])?.name)))
     case 'API server with an etcd of its own':
       return some(served ?? pick(servers))
     case 'controller-manager leader':
@@ -50,7 +59,7 @@ const find = (role: VictimRole, cluster: Cluster, roles: Roles, pick: Pick): Mac
       return some(named(cluster, roles.virtualIpHolder))
     case 'virtual IP holder and another balancer': {
       const holder = named(cluster, roles.virtualIpHolder)
-      const other = pick(balancers(cluster).filter((m) => m !== holder))
+      const other = pick(balancers(cluster).filter((balancer) => balancer !== holder))
       return holder && other ? [holder, other] : []
     }
     case 'every balancer':
@@ -58,9 +67,10 @@ const find = (role: VictimRole, cluster: Cluster, roles: Roles, pick: Pick): Mac
     case 'every control plane':
       return controlPlanes(cluster)
     case 'machine without the role balancer': {
-      const others = cluster.machines.filter((m) => !m.roles.includes('balancer'))
-      // A machine without an API server causes the most damage, because nothing listens on its port 6443.
-      const idle = others.filter((m) => !m.roles.includes('control-plane'))
+      const others = cluster.machines.filter((machine) => !machine.roles.includes('balancer'))
+      // A machine without an API server causes the most damage, because nothing listens on its port
+      // 6443.
+      const idle = others.filter((other) => !other.roles.includes('control-plane'))
       return some(pick(idle.length > 0 ? idle : others))
     }
     case 'worker':
@@ -77,16 +87,30 @@ const find = (role: VictimRole, cluster: Cluster, roles: Roles, pick: Pick): Mac
 }
 
 /**
- * Finds the machines with a role from current observations. `random` returns numbers from 0 to 1. `where` names the zone or the machine, for
- * faults that are drilled once for each. Empty if no machine has the role or if it could not be observed.
+ * Finds the machines with a role from current observations. `random` returns numbers from 0 to 1.
+ * `where` names the zone or the machine, for faults that are drilled once for each. Empty if no
+ * machine has the role or if it could not be observed.
  */
-export const findVictims = (role: VictimRole, cluster: Cluster, roles: Roles, random: () => number, where?: string): Victims => {
+export const findVictims = (
+  role: VictimRole,
+  cluster: Cluster,
+  roles: Roles,
+  random: () => number,
+  where?: string,
+): Victims => {
   if (role === 'zone')
-    return { role: `zone ${where ?? ''}`.trim(), machines: where === undefined ? [] : cluster.machines.filter((m) => m.zone === where) }
+    return {
+      role: `zone ${where ?? ''}`.trim(),
+      machines:
+        where === undefined ? [] : cluster.machines.filter((machine) => machine.zone === where),
+    }
+
   if (role === 'each machine in turn') return { role, machines: some(named(cluster, where)) }
+
   const pick: Pick = (from) => from[Math.min(from.length - 1, Math.floor(random() * from.length))]
   return { role, machines: [...find(role, cluster, roles, pick)] }
 }
 
 /** Each zone is a failure domain, so zone faults are drilled once for each zone. */
-export const zonesOf = (cluster: Cluster): string[] => [...new Set(cluster.machines.flatMap((m) => (m.zone ? [m.zone] : [])))].sort()
+export const zonesOf = (cluster: Cluster): string[] =>
+  [...new Set(cluster.machines.flatMap((machine) => (machine.zone ? [machine.zone] : [])))].sort()

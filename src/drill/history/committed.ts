@@ -28,16 +28,19 @@ export interface Committed {
   observations: number
 }
 
-export const isWrite = (op: Operation): boolean => op.kind === 'create' || op.kind === 'update' || op.kind === 'delete'
+export const isWrite = (op: Operation): boolean =>
+  op.kind === 'create' || op.kind === 'update' || op.kind === 'delete'
 
 /**
- * Combines every record that contains a revision into the committed history. etcd gives every change its own revision, so two records with
- * different values or keys for one revision are a contradiction; the first record is kept.
+ * Combines every record that contains a revision into the committed history. etcd gives every
+ * change its own revision, so two records with different values or keys for one revision are a
+ * contradiction; the first record is kept.
  */
 export const committedOf = (history: History): Committed => {
   const byRevision = new Map<number, Version>()
   const contradictions: Contradiction[] = []
   let observations = 0
+
   const note = (version: Version): void => {
     observations++
     const known = byRevision.get(version.revision)
@@ -45,23 +48,37 @@ export const committedOf = (history: History): Committed => {
       byRevision.set(version.revision, version)
       return
     }
-    if (known.key !== version.key || (known.value !== undefined && version.value !== undefined && known.value !== version.value)) {
+
+    if (
+      known.key !== version.key ||
+      (known.value !== undefined && version.value !== undefined && known.value !== version.value)
+    ) {
       contradictions.push({ first: known, second: version })
       return
     }
-    // The acknowledged write is the best evidence of a version, and a known value is better than an unknown one.
+
+    // The acknowledged write is the best evidence of a version, and a known value is better than an
+    // unknown one.
     if (known.value === undefined) known.value = version.value
-    if (version.operation && isWrite(version.operation) && !(known.operation && isWrite(known.operation)))
+    if (
+      version.operation &&
+      isWrite(version.operation) &&
+      !(known.operation && isWrite(known.operation))
+    )
       known.operation = version.operation
+
     if (version.event && !known.event) known.event = version.event
   }
+
   for (const op of history.operations) {
     if (op.outcome !== 'ok') continue
+
     const source = op.id
     if (op.kind === 'list') {
       for (const key in op.items) {
         const item = op.items[key]
         if (!item) continue
+
         const known = byRevision.get(item.revision)
         // Lists repeat most of their items.
         if (known?.key === key && known.value === item.value) observations++
@@ -70,17 +87,22 @@ export const committedOf = (history: History): Committed => {
     } else if (op.revision !== undefined) {
       const value = op.kind === 'delete' ? null : op.kind === 'read' ? op.observedValue : op.value
       // A read without a result returns at most the revision of the store.
-      if (!(op.kind === 'read' && value === null)) note({ key: op.key, revision: op.revision, value, source, operation: op })
+      if (!(op.kind === 'read' && value === null))
+        note({ key: op.key, revision: op.revision, value, source, operation: op })
     }
   }
+
   for (const event of history.watches) {
     const { key, revision } = event
     const source = `watcher ${event.watcher}`
     if (event.type === 'deleted') note({ key, revision, value: null, source, event })
-    else if (event.type === 'added' || event.type === 'modified') note({ key, revision, value: event.value, source, event })
+    else if (event.type === 'added' || event.type === 'modified')
+      note({ key, revision, value: event.value, source, event })
   }
+
   for (const final of history.finals)
-    for (const [key, item] of Object.entries(final.items)) note({ key, revision: item.revision, value: item.value, source: final.source })
+    for (const [key, item] of Object.entries(final.items))
+      note({ key, revision: item.revision, value: item.value, source: final.source })
 
   const all = [...byRevision.values()].sort((a, b) => a.revision - b.revision)
   const keys = new Map<string, Version[]>()
@@ -89,6 +111,7 @@ export const committedOf = (history: History): Committed => {
     if (versions) versions.push(version)
     else keys.set(version.key, [version])
   }
+
   return { keys, all, contradictions, observations }
 }
 
@@ -101,5 +124,6 @@ export const firstAbove = (versions: readonly Version[], revision: number): numb
     if ((versions[middle]?.revision ?? 0) > revision) high = middle
     else low = middle + 1
   }
+
   return low
 }

@@ -14,7 +14,10 @@ export const titles: Record<PropertyId, string> = {
   'hashes-equal': 'All members have the same data at the same revision',
 }
 
-/** Collects violations of one property. Keeps the example with the fewest records; of several, the earliest. */
+/**
+ * Collects violations of one property. Keeps the example with the fewest records; of several, the
+ * earliest.
+ */
 export class Findings {
   checked = 0
   violations = 0
@@ -22,29 +25,57 @@ export class Findings {
 
   constructor(readonly property: PropertyId) {}
 
-  /** `says` is called only for the example that is kept, because a broken history can contain a hundred thousand violations. */
-  violated(says: () => string, operations: readonly (Operation | undefined)[], events: readonly (WatchEvent | undefined)[] = []): void {
+  /**
+   * `says` is called only for the example that is kept, because a broken history can contain a
+   * hundred thousand violations.
+   */
+  violated(
+    says: () => string,
+    operations: readonly (Operation | undefined)[],
+    events: readonly (WatchEvent | undefined)[] = [],
+  ): void {
     this.violations++
-    const ops = operations.filter((one) => one !== undefined)
-    const seen = events.filter((one) => one !== undefined)
+    const ops = operations.filter((operation) => operation !== undefined)
+    const seen = events.filter((event) => event !== undefined)
     const size = ops.length + seen.length
-    const atMs = [...ops.map((one) => one.endMs), ...seen.map((one) => one.atMs)].reduce((a, b) => Math.max(a, b), 0)
-    if (this.best && (this.best.size < size || (this.best.size === size && this.best.atMs <= atMs))) return
+    const atMs = [...ops.map((op) => op.endMs), ...seen.map((one) => one.atMs)].reduce(
+      (a, b) => Math.max(a, b),
+      0,
+    )
+    if (this.best && (this.best.size < size || (this.best.size === size && this.best.atMs <= atMs)))
+      return
+
     const unique = [...new Set(ops)].sort((a, b) => a.startMs - b.startMs)
-    this.best = { size, atMs, make: () => ({ says: says(), operations: unique, events: [...new Set(seen)] }) }
+    this.best = {
+      size,
+      atMs,
+      make: () => ({ says: says(), operations: unique, events: [...new Set(seen)] }),
+    }
   }
 
-  /** `because` describes what was checked. `unknown` is the reason why a property is not valid although there is no violation. */
+  /**
+   * `because` describes what was checked. `unknown` is the reason why a property is not valid
+   * although there is no violation.
+   */
   close(because: string, unknown?: string): PropertyVerdict {
     const { property, checked, violations } = this
     const common = { property, title: titles[property], checked, violations }
     if (this.best) {
-      const more = violations === 1 ? 'one violation' : `${violations} violations; the shortest is shown`
-      return { ...common, verdict: 'violated', because: `${because}: ${more}`, witness: this.best.make() }
+      const more =
+        violations === 1 ? 'one violation' : `${violations} violations; the shortest is shown`
+      return {
+        ...common,
+        verdict: 'violated',
+        because: `${because}: ${more}`,
+        witness: this.best.make(),
+      }
     }
+
     if (unknown !== undefined) return { ...common, verdict: 'unknown', because: unknown }
+
     return { ...common, verdict: 'valid', because }
   }
 }
 
-export const plural = (count: number, one: string, many = `${one}s`): string => `${count} ${count === 1 ? one : many}`
+export const plural = (count: number, one: string, many = `${one}s`): string =>
+  `${count} ${count === 1 ? one : many}`

@@ -1,6 +1,14 @@
-export { type JudgeOptions, judgeHistory } from './judge.js'
+export { type EvaluateOptions as JudgeOptions, evaluateHistory as judgeHistory } from './judge.js'
 export { NdjsonWriter, readNdjson } from './ndjson.js'
-export { createRun, type FaultRecorder, type RecordedFault, type RunHead, readHistory, readRun, recordFault } from './store.js'
+export {
+  createRun,
+  type FaultRecorder,
+  type RecordedFault,
+  type RunHead,
+  readHistory,
+  readRun,
+  recordFault,
+} from './store.js'
 export type {
   FinalState,
   History,

@@ -9,8 +9,11 @@ import { committedOf, isWrite } from './committed.js'
 import type { History, HistoryCounts, Verdict } from './types.js'
 import { writersOf } from './writers.js'
 
-export interface JudgeOptions {
-  /** Time limit for the search that is necessary without revisions, in milliseconds. After it, the result is `unknown`. Default 20,000. */
+export interface EvaluateOptions {
+  /**
+   * Time limit for the search that is necessary without revisions, in milliseconds. After it, the
+   * result is `unknown`. Default 20,000.
+   */
   budgetMs?: number
   /** Clock, milliseconds. */
   now?: () => number
@@ -18,7 +21,9 @@ export interface JudgeOptions {
 
 const countsOf = (history: History): HistoryCounts => {
   const { operations, watches } = history
-  const having = (outcome: string): number => operations.filter((op) => op.outcome === outcome).length
+  const having = (outcome: string): number =>
+    operations.filter((op) => op.outcome === outcome).length
+
   return {
     operations: operations.length,
     ok: having('ok'),
@@ -26,25 +31,32 @@ const countsOf = (history: History): HistoryCounts => {
     unknown: having('unknown'),
     acknowledgedWrites: operations.filter((op) => op.outcome === 'ok' && isWrite(op)).length,
     keys: new Set(operations.filter((op) => op.kind !== 'list').map((op) => op.key)).size,
-    watchEvents: watches.filter((one) => one.type === 'added' || one.type === 'modified' || one.type === 'deleted').length,
-    resumed: watches.filter((one) => one.type === 'resumed').length,
-    relisted: watches.filter((one) => one.type === 'relisted').length,
+    watchEvents: watches.filter(
+      (watch) => watch.type === 'added' || watch.type === 'modified' || watch.type === 'deleted',
+    ).length,
+    resumed: watches.filter((watch) => watch.type === 'resumed').length,
+    relisted: watches.filter((watch) => watch.type === 'relisted').length,
   }
 }
 
 /**
- * Checks a recorded history. Requirements: times in milliseconds on one monotonic clock; keys that did not exist before the first
- * operation; values unique per key; the outcome `failed` only if there was certainly no effect; final states read after the last operation.
- * Returns valid, violated (with a minimal example) or unknown for each property. Takes O(n log n) with revisions, and a search limited by
- * `budgetMs` for keys whose responses have none. Never throws. The same history gives the same result, except for `tookMs` and an exceeded
- * time limit.
+ * Checks a recorded history. Requirements: times in milliseconds on one monotonic clock; keys that
+ * did not exist before the first operation; values unique per key; the outcome `failed` only if
+ * there was certainly no effect; final states read after the last operation. Returns valid,
+ * violated (with a minimal example) or unknown for each property. Takes O(n log n) with revisions,
+ * and a search limited by `budgetMs` for keys whose responses have none. Never throws. The same
+ * history gives the same result, except for `tookMs` and an exceeded time limit.
  */
-export const judgeHistory = (history: History, { budgetMs = 20_000, now = () => performance.now() }: JudgeOptions = {}): Verdict => {
+export const evaluateHistory = (
+  history: History,
+  { budgetMs = 20_000, now = () => performance.now() }: EvaluateOptions = {},
+): Verdict => {
   const startedMs = now()
   const committed = committedOf(history)
   const writers = writersOf(history.operations)
   const watchers = byWatcher(history.watches)
   const { operations } = history
+
   const properties = [
     checkPresent(history, writers),
     checkRefused(history, writers),
@@ -61,7 +73,10 @@ export const judgeHistory = (history: History, { budgetMs = 20_000, now = () => 
     }),
     checkHashes(history.hashes),
   ]
-  const any = (verdict: string): boolean => properties.some((one) => one.verdict === verdict)
+
+  const any = (verdict: string): boolean =>
+    properties.some((property) => property.verdict === verdict)
+
   return {
     verdict: any('violated') ? 'violated' : any('unknown') ? 'unknown' : 'valid',
     properties,

@@ -1,5 +1,5 @@
 import { type FileHandle, open, readFile } from 'node:fs/promises'
-import { reasonOf } from '../../base/reason.js'
+import { describeError } from '../../base/reason.js'
 import { discardError } from '../../base/trace.js'
 import { problemError } from '../../model/problem.js'
 
@@ -9,9 +9,10 @@ const chunkBytes = 64 * 1024
 const flushMs = 200
 
 /**
- * Appends records to a file, one JSON value per line. `write` does not block, so that recording does not affect the measurement: complete
- * lines are written together every 200 ms or 64 KiB. `close` writes the rest, syncs the disk, and throws record-not-written if any write
- * failed. When the file is opened again, an incomplete last line is removed.
+ * Appends records to a file, one JSON value per line. `write` does not block, so that recording
+ * does not affect the measurement: complete lines are written together every 200 ms or 64 KiB.
+ * `close` writes the rest, syncs the disk, and throws record-not-written if any write failed. When
+ * the file is opened again, an incomplete last line is removed.
  */
 export class NdjsonWriter {
   private waiting: string[] = []
@@ -32,12 +33,18 @@ export class NdjsonWriter {
       await cutTornLine(handle)
       return new NdjsonWriter(path, handle)
     } catch (error) {
-      throw problemError('record-not-written', { file: path, reason: reasonOf(error) }, { cause: error })
+      throw problemError(
+        'record-not-written',
+        { file: path, reason: describeError(error) },
+        { cause: error },
+      )
     }
   }
 
   write(record: unknown): void {
-    if (this.closed) throw problemError('record-not-written', { file: this.path, reason: 'it was closed already' })
+    if (this.closed)
+      throw problemError('record-not-written', { file: this.path, reason: 'it was closed already' })
+
     const line = `${JSON.stringify(record)}\n`
     this.waiting.push(line)
     this.waitingBytes += line.length
@@ -49,11 +56,14 @@ export class NdjsonWriter {
     clearTimeout(this.timer)
     this.timer = undefined
     if (this.waiting.length === 0) return
+
     const text = this.waiting.join('')
     this.waiting = []
     this.waitingBytes = 0
+
     this.work = this.work.then(async () => {
       if (this.failure !== undefined) return
+
       try {
         await this.handle.appendFile(text)
       } catch (error) {
@@ -64,9 +74,11 @@ export class NdjsonWriter {
 
   async close(): Promise<void> {
     if (this.closed) return
+
     this.closed = true
     this.flush()
     await this.work
+
     try {
       if (this.failure === undefined) await this.handle.sync()
     } catch (error) {
@@ -74,8 +86,13 @@ export class NdjsonWriter {
     } finally {
       await this.handle.close()
     }
+
     if (this.failure !== undefined)
-      throw problemError('record-not-written', { file: this.path, reason: reasonOf(this.failure) }, { cause: this.failure })
+      throw problemError(
+        'record-not-written',
+        { file: this.path, reason: describeError(this.failure) },
+        { cause: this.failure },
+      )
   }
 }
 
@@ -93,8 +110,10 @@ const cutTornLine = async (handle: FileHandle): Promise<void> => {
       if (from + last + 1 < size) await handle.truncate(from + last + 1)
       return
     }
+
     end = from
   }
+
   if (size > 0) await handle.truncate(0)
 }
 
@@ -105,8 +124,8 @@ export interface NdjsonContent<T> {
 }
 
 /**
- * Reads a file of NdjsonWriter. An incomplete last line is omitted and returned in `torn`; other invalid JSON throws record-damaged. A file
- * that does not exist contains no records.
+ * Reads a file of NdjsonWriter. An incomplete last line is omitted and returned in `torn`; other
+ * invalid JSON throws record-damaged. A file that does not exist contains no records.
  */
 export const readNdjson = async <T>(path: string): Promise<NdjsonContent<T>> => {
   let text: string
@@ -117,18 +136,34 @@ export const readNdjson = async <T>(path: string): Promise<NdjsonContent<T>> => 
       discardError(error)
       return { records: [] }
     }
-    throw problemError('no-recorded-run', { directory: path, reason: reasonOf(error) }, { cause: error })
+
+    throw problemError(
+      'no-recorded-run',
+      { directory: path, reason: describeError(error) },
+      { cause: error },
+    )
   }
+
   const lines = text.split('\n')
-  // A complete file ends with a newline, so the text after the last one is empty or incomplete. Even if it parses, it may be half a number.
+  // A complete file ends with a newline, so the text after the last one is empty or incomplete.
+  // Even if it parses, it may be half a number.
   const rest = lines.pop() ?? ''
   const records = lines.map((line, index) => {
     try {
       return JSON.parse(line) as T
     } catch (error) {
-      throw problemError('record-damaged', { file: path, line: index + 1, reason: reasonOf(error) }, { cause: error })
+      throw problemError(
+        'record-damaged',
+        { file: path, line: index + 1, reason: describeError(error) },
+        { cause: error },
+      )
     }
   })
+
   if (rest === '') return { records }
-  return { records, torn: `${path}: the last line is incomplete (${Buffer.byteLength(rest)} bytes) and was left out` }
+
+  return {
+    records,
+    torn: `${path}: the last line is incomplete (${Buffer.byteLength(rest)} bytes) and was left out`,
+  }
 }

@@ -1,7 +1,7 @@
 import { mkdir, readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { replaceFile } from '../../base/atomic-file.js'
-import { reasonOf } from '../../base/reason.js'
+import { describeError } from '../../base/reason.js'
 import { discardError, fallBackTo } from '../../base/trace.js'
 import { problemError } from '../../model/problem.js'
 import { NdjsonWriter, readNdjson } from './ndjson.js'
@@ -36,7 +36,11 @@ const writeWhole = async (path: string, value: unknown): Promise<void> => {
   try {
     await replaceFile(path, `${JSON.stringify(value, null, 2)}\n`)
   } catch (error) {
-    throw problemError('record-not-written', { file: path, reason: reasonOf(error) }, { cause: error })
+    throw problemError(
+      'record-not-written',
+      { file: path, reason: describeError(error) },
+      { cause: error },
+    )
   }
 }
 
@@ -46,24 +50,40 @@ const readWhole = async <T>(path: string): Promise<T | undefined> => {
     text = await readFile(path, 'utf8')
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return discardError(error)
-    throw problemError('no-recorded-run', { directory: path, reason: reasonOf(error) }, { cause: error })
+
+    throw problemError(
+      'no-recorded-run',
+      { directory: path, reason: describeError(error) },
+      { cause: error },
+    )
   }
+
   try {
     return JSON.parse(text) as T
   } catch (error) {
-    throw problemError('record-damaged', { file: path, line: 1, reason: reasonOf(error) }, { cause: error })
+    throw problemError(
+      'record-damaged',
+      { file: path, line: 1, reason: describeError(error) },
+      { cause: error },
+    )
   }
 }
 
-const plain = (name: string): string => name.replace(/[^A-Za-z0-9.-]+/g, '-').replace(/^[.-]+|-+$/g, '') || 'x'
+const plain = (name: string): string =>
+  name.replace(/[^A-Za-z0-9.-]+/g, '-').replace(/^[.-]+|-+$/g, '') || 'x'
 
 /** Creates a run directory (mode 0700) with its run.json. Throws record-not-written. */
 export const createRun = async (directory: string, head: RunHead): Promise<void> => {
   try {
     await mkdir(join(directory, 'faults'), { recursive: true, mode: 0o700 })
   } catch (error) {
-    throw problemError('record-not-written', { file: directory, reason: reasonOf(error) }, { cause: error })
+    throw problemError(
+      'record-not-written',
+      { file: directory, reason: describeError(error) },
+      { cause: error },
+    )
   }
+
   await writeWhole(join(directory, 'run.json'), head)
 }
 
@@ -84,8 +104,13 @@ export const recordFault = async (run: string, n: number, id: string): Promise<F
   try {
     await mkdir(directory, { recursive: true, mode: 0o700 })
   } catch (error) {
-    throw problemError('record-not-written', { file: directory, reason: reasonOf(error) }, { cause: error })
+    throw problemError(
+      'record-not-written',
+      { file: directory, reason: describeError(error) },
+      { cause: error },
+    )
   }
+
   const operations = await NdjsonWriter.open(join(directory, 'operations.ndjson'))
   const watch = await NdjsonWriter.open(join(directory, 'watch.ndjson'))
   return {
@@ -103,27 +128,39 @@ export const recordFault = async (run: string, n: number, id: string): Promise<F
 }
 
 /**
- * Reads the head of a run and lists its faults in order. Throws no-recorded-run if there is no run, record-version-unsupported for another
- * version of the format.
+ * Reads the head of a run and lists its faults in order. Throws no-recorded-run if there is no run,
+ * record-version-unsupported for another version of the format.
  */
-export const readRun = async (directory: string): Promise<{ head: RunHead; faults: RecordedFault[] }> => {
+export const readRun = async (
+  directory: string,
+): Promise<{ head: RunHead; faults: RecordedFault[] }> => {
   const file = join(directory, 'run.json')
   const head = await readWhole<RunHead>(file)
-  if (head === undefined) throw problemError('no-recorded-run', { directory, reason: 'there is no run.json' })
-  if (head.v !== 1) throw problemError('record-version-unsupported', { file, found: String(head.v), known: 1 })
+  if (head === undefined)
+    throw problemError('no-recorded-run', { directory, reason: 'there is no run.json' })
+  if (head.v !== 1)
+    throw problemError('record-version-unsupported', { file, found: String(head.v), known: 1 })
+
   const names = await readdir(join(directory, 'faults')).catch(fallBackTo([]))
   const faults = names
     .map((name) => /^(\d{3,})-(.+)$/.exec(name))
     .filter((match) => match !== null)
-    .map((match) => ({ n: Number(match[1]), id: match[2] ?? '', directory: join(directory, 'faults', match[0]) }))
+    .map((match) => ({
+      n: Number(match[1]),
+      id: match[2] ?? '',
+      directory: join(directory, 'faults', match[0]),
+    }))
+
   return { head, faults: faults.sort((a, b) => a.n - b.n) }
 }
 
 /**
- * Reads the records of one fault. `notes` lists what is incomplete: a truncated last line, no final state. Throws no-recorded-run or
- * record-damaged.
+ * Reads the records of one fault. `notes` lists what is incomplete: a truncated last line, no final
+ * state. Throws no-recorded-run or record-damaged.
  */
-export const readHistory = async (directory: string): Promise<{ history: History; notes: string[] }> => {
+export const readHistory = async (
+  directory: string,
+): Promise<{ history: History; notes: string[] }> => {
   const names = await readdir(directory).catch((error: Error) => {
     throw problemError('no-recorded-run', { directory, reason: error.message }, { cause: error })
   })
@@ -131,11 +168,16 @@ export const readHistory = async (directory: string): Promise<{ history: History
   const watch = await readNdjson<WatchEvent>(join(directory, 'watch.ndjson'))
   const notes = [operations.torn, watch.torn].filter((note) => note !== undefined)
   const finals: FinalState[] = []
-  for (const name of names.filter((one) => /^final-.+\.json$/.test(one)).sort()) {
+
+  for (const name of names.filter((candidate) => /^final-.+\.json$/.test(candidate)).sort()) {
     const state = await readWhole<FinalState>(join(directory, name))
     if (state) finals.push(state)
   }
+
   if (finals.length === 0) notes.push(`${directory}: no final state was recorded`)
   const hashes = (await readWhole<MemberHash[]>(join(directory, 'hashes.json'))) ?? []
-  return { history: { operations: operations.records, watches: watch.records, finals, hashes }, notes }
+  return {
+    history: { operations: operations.records, watches: watch.records, finals, hashes },
+    notes,
+  }
 }

@@ -1,18 +1,20 @@
 /**
- * Records of a run as plain JSON: times in milliseconds on one monotonic clock (with fractions), revisions of etcd (a Kubernetes
- * resourceVersion is the same number). Independent of faults, so a history can be checked at any later time.
+ * Records of a run as plain JSON: times in milliseconds on one monotonic clock (with fractions),
+ * revisions of etcd (a Kubernetes resourceVersion is the same number). Independent of faults, so a
+ * history can be checked at any later time.
  */
 
 /**
- * `create` succeeds only if the key is absent. `update` is a compare-and-swap if `expectedRevision` or `expectedValue` is set, otherwise an
- * unconditional write. `list` reads every key that starts with `key`.
+ * `create` succeeds only if the key is absent. `update` is a compare-and-swap if `expectedRevision`
+ * or `expectedValue` is set, otherwise an unconditional write. `list` reads every key that starts
+ * with `key`.
  */
 export type OperationKind = 'create' | 'read' | 'update' | 'delete' | 'list'
 
 /**
- * `ok`: a response confirmed it. `failed`: certainly without effect (connection rejected, 409, 403, 422, 429). `unknown`: the request may
- * still take effect at any later time (timeout, reset, 5xx). Do not record an unknown outcome as `failed`: this would make every verdict
- * worthless.
+ * `ok`: a response confirmed it. `failed`: certainly without effect (connection rejected, 409, 403,
+ * 422, 429). `unknown`: the request may still take effect at any later time (timeout, reset, 5xx).
+ * Do not record an unknown outcome as `failed`: this would make every verdict worthless.
  */
 export type Outcome = 'ok' | 'failed' | 'unknown'
 
@@ -26,11 +28,16 @@ export interface Item {
 export interface Operation {
   /** Unique within the history. */
   id: string
-  /** A client performs one operation after another. Concurrent operations need different clients. */
+  /**
+   * A client performs one operation after another. Concurrent operations need different clients.
+   */
   client: string
   kind: OperationKind
   key: string
-  /** The value that a create or update writes. Unique per key, so that every observed value identifies its write. */
+  /**
+   * The value that a create or update writes. Unique per key, so that every observed value
+   * identifies its write.
+   */
   value?: string
   startMs: number
   /** Time of the response, or when the client gave up. */
@@ -38,7 +45,10 @@ export interface Operation {
   outcome: Outcome
   /** Revision of the key in the response: of the written or the returned version. */
   revision?: number
-  /** Revision of the whole store in the response: a list's metadata.resourceVersion, etcd's header.revision. */
+  /**
+   * Revision of the whole store in the response: a list's metadata.resourceVersion, etcd's
+   * header.revision.
+   */
   storeRevision?: number
   /** Result of a read; null = the key was absent. */
   observedValue?: string | null
@@ -46,7 +56,10 @@ export interface Operation {
   items?: Record<string, Item>
   expectedRevision?: number
   expectedValue?: string
-  /** A read that may return old data by design (etcd serializable, resourceVersion=0). Its content is checked, but not its age. */
+  /**
+   * A read that may return old data by design (etcd serializable, resourceVersion=0). Its content
+   * is checked, but not its age.
+   */
   mayLag?: boolean
   /** Target of the request: `virtual-ip`, `cp-2`. */
   endpoint: string
@@ -55,12 +68,21 @@ export interface Operation {
 }
 
 /**
- * added, modified, deleted: as delivered. The watcher itself records the others: `started` (with the revision of its first list; `key` =
- * its prefix), `bookmark` (everything up to this revision was delivered), `resumed` (reconnected and requested the changes after
- * `revision`), `relisted` (the server had deleted the history, 410 Gone: restarted from `revision`), `ended` (waited until the store had
- * `revision`, so everything up to it must have been delivered).
+ * added, modified, deleted: as delivered. The watcher itself records the others: `started` (with
+ * the revision of its first list; `key` = its prefix), `bookmark` (everything up to this revision
+ * was delivered), `resumed` (reconnected and requested the changes after `revision`), `relisted`
+ * (the server had deleted the history, 410 Gone: restarted from `revision`), `ended` (waited until
+ * the store had `revision`, so everything up to it must have been delivered).
  */
-export type WatchEventType = 'added' | 'modified' | 'deleted' | 'bookmark' | 'started' | 'resumed' | 'relisted' | 'ended'
+export type WatchEventType =
+  | 'added'
+  | 'modified'
+  | 'deleted'
+  | 'bookmark'
+  | 'started'
+  | 'resumed'
+  | 'relisted'
+  | 'ended'
 
 export interface WatchEvent {
   watcher: string
@@ -78,7 +100,10 @@ export interface FinalState {
   /** `apiserver cp-1`, `etcd cp-2`. */
   source: string
   revision: number
-  /** Every source uses the same key names. Sources with unreadable values (etcd's encoding of Kubernetes objects) omit them. */
+  /**
+   * Every source uses the same key names. Sources with unreadable values (etcd's encoding of
+   * Kubernetes objects) omit them.
+   */
   items: Record<string, { value?: string; revision: number }>
 }
 
@@ -111,9 +136,13 @@ export const propertyIds = [
   'register-linearizable',
   'hashes-equal',
 ] as const
+
 export type PropertyId = (typeof propertyIds)[number]
 
-/** A minimal example of a violation: these operations and events cannot all occur with a correct store. */
+/**
+ * A minimal example of a violation: these operations and events cannot all occur with a correct
+ * store.
+ */
 export interface Witness {
   /** Description of the contradiction in one or two sentences, with the ids of the operations. */
   says: string
@@ -121,7 +150,10 @@ export interface Witness {
   events: WatchEvent[]
 }
 
-/** `valid` requires that something was checked. Without records, or after the time limit, the result is `unknown`. */
+/**
+ * `valid` requires that something was checked. Without records, or after the time limit, the result
+ * is `unknown`.
+ */
 export interface PropertyVerdict {
   property: PropertyId
   title: string
@@ -146,11 +178,16 @@ export interface HistoryCounts {
   watchEvents: number
   /** Reconnections that continued without a gap. */
   resumed: number
-  /** 410 Gone: the watcher had to start again. The API permits this, so it is counted and is not a violation. */
+  /**
+   * 410 Gone: the watcher had to start again. The API permits this, so it is counted and is not a
+   * violation.
+   */
   relisted: number
 }
 
-/** `violated` if any property is violated; otherwise `unknown` if any is unknown; otherwise `valid`. */
+/**
+ * `violated` if any property is violated; otherwise `unknown` if any is unknown; otherwise `valid`.
+ */
 export interface Verdict {
   verdict: 'valid' | 'violated' | 'unknown'
   properties: PropertyVerdict[]

@@ -10,16 +10,21 @@ export interface KeyWrites {
 
 export type Writers = Map<string, KeyWrites>
 
-/** Indexes all writes, including rejected ones, by key and value, to find the write of each observed value. */
+/**
+ * Indexes all writes, including rejected ones, by key and value, to find the write of each observed
+ * value.
+ */
 export const writersOf = (operations: readonly Operation[]): Writers => {
   const writers: Writers = new Map()
   for (const op of operations) {
     if (op.kind === 'read' || op.kind === 'list') continue
+
     let of = writers.get(op.key)
     if (!of) {
       of = { byValue: new Map(), deletes: [], acknowledged: [] }
       writers.set(op.key, of)
     }
+
     if (op.outcome === 'ok') of.acknowledged.push(op)
     if (op.kind === 'delete') of.deletes.push(op)
     else if (op.value !== undefined) {
@@ -28,6 +33,7 @@ export const writersOf = (operations: readonly Operation[]): Writers => {
       else of.byValue.set(op.value, [op])
     }
   }
+
   return writers
 }
 
@@ -35,11 +41,16 @@ export const writersOf = (operations: readonly Operation[]): Writers => {
 export const possible = (op: Operation): boolean => op.outcome !== 'failed'
 
 /** Time at which a write had certainly taken effect. Infinity without a response. */
-export const effectiveBy = (op: Operation): number => (op.outcome === 'ok' ? op.endMs : Number.POSITIVE_INFINITY)
+export const effectiveBy = (op: Operation): number =>
+  op.outcome === 'ok' ? op.endMs : Number.POSITIVE_INFINITY
 
-/** Whether `later` can have taken effect after `earlier`: by revision if both have one, otherwise by time. */
+/**
+ * Whether `later` can have taken effect after `earlier`: by revision if both have one, otherwise by
+ * time.
+ */
 export const canFollow = (later: Operation, earlier: Operation): boolean => {
   if (later === earlier || !possible(later)) return false
-  if (later.revision !== undefined && earlier.revision !== undefined) return later.revision > earlier.revision
+  if (later.revision !== undefined && earlier.revision !== undefined)
+    return later.revision > earlier.revision
   return effectiveBy(later) >= earlier.startMs
 }

@@ -2,7 +2,7 @@ import { monotonicMs, pause } from '../../base/clock.js'
 import type { Emit, Load } from '../../model/event.js'
 import type { ApplicationFacts } from '../report/application-report.js'
 import type { ProbeResult } from '../report/drill-report.js'
-import { answerWithinMs } from './application/applications.js'
+import { responseWithinMs } from './application/applications.js'
 import { defaultDeadlines, defaultRates, type Rates } from './clients/protocol.js'
 import { measureClasses } from './measure.js'
 import type { MeasuredCluster } from './measured-cluster.js'
@@ -11,8 +11,8 @@ import { reportSamples } from './report-samples.js'
 import type { Interval, Sample } from './samples.js'
 
 /**
- * The full rates of typical users: new connections and writes. Much fewer than in a drill, because the cluster serves real users meanwhile, and
- * may already be busy with the change.
+ * The full rates of typical users: new connections and writes. Much fewer than in a drill, because
+ * the cluster serves real users meanwhile, and may already be busy with the change.
  */
 const rates: Rates = {
   ...defaultRates,
@@ -29,11 +29,13 @@ const rates: Rates = {
 export interface MeasureDuringOptions {
   /** Time to measure before the work starts. Default 1,000. */
   baselineMs?: number
-  /** Time to measure after the work has ended, plus the time for the last responses. Default 1,000. */
+  /**
+   * Time to measure after the work has ended, plus the time for the last responses. Default 1,000.
+   */
   afterMs?: number
   /**
-   * Intervals in which machines were stopped on purpose. Measurements from their own pods in these intervals are ignored. The work can add
-   * intervals.
+   * Intervals in which machines were stopped on purpose. Measurements from their own pods in these
+   * intervals are ignored. The work can add intervals.
    */
   away?: readonly Interval[]
   /** Ends the baseline early. The work needs its own signal. */
@@ -44,18 +46,27 @@ export interface MeasureDuringOptions {
 
 export interface MeasuredWork<T> {
   result: T
-  /** A row for each class of clients: new connections without and with one retry, writes, and requests from pods if there are workers. */
+  /**
+   * A row for each class of clients: new connections without and with one retry, writes, and
+   * requests from pods if there are workers.
+   */
   felt: ProbeResult[]
   load: Load
-  /** What the objects of the probed applications showed at the start. Their rows in `felt` are named by their URLs. */
+  /**
+   * What the objects of the probed applications showed at the start. Their rows in `felt` are named
+   * by their URLs.
+   */
   applications: ApplicationFacts[]
-  /** Reason if the measurement ended before the work. `felt` then covers only the time until then. */
+  /**
+   * Reason if the measurement ended before the work. `felt` then covers only the time until then.
+   */
   incomplete?: string
 }
 
 /**
- * Measures the effect on clients of a running cluster while `work` runs. The clients always end, even if `work` throws (its error is thrown
- * again) or this process is killed. Throws api-unreachable if the API does not respond, load-client-start-failed if the clients do not
+ * Measures the effect on clients of a running cluster while `work` runs. The clients always end,
+ * even if `work` throws (its error is thrown again) or this process is killed. Throws
+ * api-unreachable if the API does not respond, load-client-start-failed if the clients do not
  * start, probe-invalid or probe-not-answering; then `work` has not started.
  */
 export const measureDuring = async <T>(
@@ -69,27 +80,42 @@ export const measureDuring = async <T>(
   void clients.ended.then((why) => {
     incomplete = why
   })
+
   try {
-    const applications = (await clients.applications?.requireReady('before the change', answerWithinMs, signal)) ?? []
+    const applications =
+      (await clients.applications?.requireReady('before the change', responseWithinMs, signal)) ??
+      []
     await clients.beginSet('users')
+
     const fromMs = monotonicMs()
     if (emit) stopReports = reportSamples(clients, emit)
     await pause(baselineMs, signal)
     signal?.throwIfAborted()
+
     const startMs = monotonicMs()
     const result = await work()
     const toMs = monotonicMs() + afterMs
     await pause(afterMs + defaultDeadlines.totalMs)
     const isAway = (machine: string | undefined, { atMs }: Sample): boolean =>
       away.some((one) => one.label === machine && atMs >= one.fromMs && atMs <= one.toMs)
-    const series = clients
-      .series(fromMs, toMs)
-      .map((one) => ({ ...one, samples: one.samples.filter((sample) => !isAway(one.server, sample)) }))
+
+    const series = clients.series(fromMs, toMs).map((one) => ({
+      ...one,
+      samples: one.samples.filter((sample) => !isAway(one.server, sample)),
+    }))
+
     const phases = { fromMs, brokenMs: startMs, toMs }
     const felt = measureClasses(series, phases, { victims: [], budgets: {} }).filter(
       ({ probe, total }) => total > 0 || applications.some(({ url }) => url === probe),
     )
-    return { result, felt, load: clients.load, applications, ...(incomplete === undefined ? {} : { incomplete }) }
+
+    return {
+      result,
+      felt,
+      load: clients.load,
+      applications,
+      ...(incomplete === undefined ? {} : { incomplete }),
+    }
   } finally {
     stopReports?.()
     await clients.stop()

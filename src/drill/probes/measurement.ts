@@ -17,15 +17,28 @@ export interface Measurement {
   readonly applications?: Pick<Applications, 'requireReady'>
   /** Starts a new set of keys. Resolves with their prefix. */
   beginSet(set: string): Promise<{ prefix: string }>
-  /** Ends the operations. Resolves with the watches that did not receive all events, although they had this long to open. */
+  /**
+   * Ends the operations. Resolves with the watches that did not receive all events, although they
+   * had this long to open.
+   */
   endSet(openWithinMs: number): Promise<string[]>
   /** Cuts or mends the way of the clients outside the cluster to the endpoint. */
   cutPath(isCut: boolean): Promise<void>
-  /** If those clients reach the cluster through one of its machines: they use another one than these from now on. */
+  /**
+   * If those clients reach the cluster through one of its machines: they use another one than these
+   * from now on.
+   */
   avoid?(machines: readonly string[]): void
   series(fromMs: number, toMs: number): Series[]
-  /** `unseen`: when a machine may have had the virtual IP unnoticed. The period since its last report ends now. */
-  intervals(): { owners: Interval[]; unseen: Interval[]; leaders: { name: string; intervals: Interval[] }[] }
+  /**
+   * `unseen`: when a machine may have had the virtual IP unnoticed. The period since its last
+   * report ends now.
+   */
+  intervals(): {
+    owners: Interval[]
+    unseen: Interval[]
+    leaders: { name: string; intervals: Interval[] }[]
+  }
   roles(): Promise<Roles>
   /** Deletes records before this time. */
   forget(beforeMs: number): void

@@ -1,6 +1,6 @@
 import { hostname } from 'node:os'
 import { isRunning } from '../../base/is-running.js'
-import { reasonOf } from '../../base/reason.js'
+import { describeError } from '../../base/reason.js'
 import { fallBackTo } from '../../base/trace.js'
 import { until } from '../../base/until.js'
 import type { KubernetesClient } from '../../client/kubernetes.js'
@@ -14,23 +14,34 @@ const user = (pid: number): string => `${hostname().slice(0, 50)}.${pid}`
 
 const pathOf = (name: string): string => `/api/v1/namespaces/${name}`
 
-/** Whether the process ended without removing its namespace. Unknown for processes on other computers. */
+/**
+ * Whether the process ended without removing its namespace. Unknown for processes on other
+ * computers.
+ */
 const isLeft = (usedBy: string | undefined): boolean => {
   const pid = Number(usedBy?.split('.').at(-1))
   return usedBy === user(pid) && !isRunning(pid)
 }
 
-/** Removes the namespaces of measurements that were killed on this computer. Returns their names. */
+/**
+ * Removes the namespaces of measurements that were killed on this computer. Returns their names.
+ */
 export const removeLeftNamespaces = async (client: KubernetesClient): Promise<string[]> => {
   const { items } = await client.list('/api/v1/namespaces', { labelSelector: label })
-  const left = items.flatMap(({ metadata: { name, labels } }) => (name !== undefined && isLeft(labels?.[userLabel]) ? [name] : []))
-  const removed = await Promise.all(left.map((name) => client.delete(pathOf(name)).catch(fallBackTo(false))))
+  const left = items.flatMap(({ metadata: { name, labels } }) =>
+    name !== undefined && isLeft(labels?.[userLabel]) ? [name] : [],
+  )
+  const removed = await Promise.all(
+    left.map((name) => client.delete(pathOf(name)).catch(fallBackTo(false))),
+  )
+
   return left.filter((_, i) => removed[i])
 }
 
 /**
- * Creates a namespace for all objects that clients write, and removes those of killed processes. Resolves with a function that removes the
- * namespace and says whether it could; its objects are deleted in the background. Throws api-unreachable if no API server responds.
+ * Creates a namespace for all objects that clients write, and removes those of killed processes.
+ * Resolves with a function that removes the namespace and says whether it could; its objects are
+ * deleted in the background. Throws api-unreachable if no API server responds.
  */
 export const makeNamespace = async (
   { cluster, connections }: MeasuredCluster,
@@ -43,19 +54,43 @@ export const makeNamespace = async (
     await removeLeftNamespaces(client)
     return true
   }
+
   await until(
     { everyMs: 300, withinMs, passing: () => true },
     () => connections.anyServer.ask(make),
     (last) => {
-      throw problemError('api-unreachable', { cluster: cluster.name, seconds: withinMs / 1000, reason: reasonOf(last) }, { cause: last })
+      throw problemError(
+        'api-unreachable',
+        { cluster: cluster.name, seconds: withinMs / 1000, reason: describeError(last) },
+        { cause: last },
+      )
     },
   )
-  return () => connections.anyServer.ask((client) => client.delete(pathOf(name))).then(() => true, fallBackTo(false))
+
+  return () =>
+    connections.anyServer
+      .ask((client) => client.delete(pathOf(name)))
+      .then(() => true, fallBackTo(false))
 }
 
-/** Whether the namespace is gone within this time. Its controller begins to delete the objects only after five seconds. */
-export const awaitRemoval = ({ connections }: MeasuredCluster, name: string, withinMs: number, signal: AbortSignal): Promise<boolean> => {
+/**
+ * Whether the namespace is gone within this time. Its controller begins to delete the objects only
+ * after five seconds.
+ */
+export const waitForRemoval = (
+  { connections }: MeasuredCluster,
+  name: string,
+  withinMs: number,
+  signal: AbortSignal,
+): Promise<boolean> => {
   const isGone = async (): Promise<true | undefined> =>
-    (await connections.anyServer.ask(async (client) => (await client.find(pathOf(name))) === undefined)) || undefined
-  return until<boolean>({ everyMs: 500, withinMs, signal, passing: () => true }, isGone, () => false).catch(fallBackTo(false))
+    (await connections.anyServer.ask(
+      async (client) => (await client.find(pathOf(name))) === undefined,
+    )) || undefined
+
+  return until<boolean>(
+    { everyMs: 500, withinMs, signal, passing: () => true },
+    isGone,
+    () => false,
+  ).catch(fallBackTo(false))
 }

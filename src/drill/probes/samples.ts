@@ -18,7 +18,10 @@ export type ProbeClass =
 
 /** Result of one request of one class, from the load client or a pod. */
 export interface Sample {
-  /** Time at which the request was due, not when it was sent. Otherwise a delayed load client would hide an outage. */
+  /**
+   * Time at which the request was due, not when it was sent. Otherwise a delayed load client would
+   * hide an outage.
+   */
   atMs: number
   /** Time from when it was due to the response or the timeout. */
   tookMs: number
@@ -27,7 +30,9 @@ export interface Sample {
   why?: string
   /** Result of the retry right after a failure, if the class has one. */
   retryOk?: boolean
-  /** The load client itself had stalled, so the sample contains no information about the cluster. */
+  /**
+   * The load client itself had stalled, so the sample contains no information about the cluster.
+   */
   void?: true
 }
 
@@ -54,16 +59,24 @@ export interface Interval {
 }
 
 /** Class and server, as in the names of lanes. */
-export const nameOf = (series: Series): string => (series.server === undefined ? series.probe : `${series.probe}: ${series.server}`)
+export const nameOf = (series: Series): string =>
+  series.server === undefined ? series.probe : `${series.probe}: ${series.server}`
 
 /** Half of the shortest deadline, which is that of a connection. */
 const harmlessStallMs = 250
 
 /**
- * Whether a sample is void because the process that took it stood still for more than an interval. A stall that is short compared to the
- * duration of the request does not explain a failure: a server that did not respond for 2 s was unresponsive.
- * On the computer of the servers, a short stall stands for a longer one of theirs. On another computer (`isRemote`), they have had all the
+ * Whether a sample is void because the process that took it stood still for more than an interval.
+ * A stall that is short compared to the duration of the request does not explain a failure: a
+ * server that did not respond for 2 s was unresponsive. On the computer of the servers, a short
+ * stall stands for a longer one of theirs. On another computer (`isRemote`), they have had all the
  * remaining time.
  */
-export const isVoid = (stalledMs: number, tookMs: number, intervalMs: number, isRemote = false): boolean =>
-  stalledMs > intervalMs && stalledMs > (isRemote ? Math.max(harmlessStallMs, tookMs / 2) : tookMs * 0.05)
+export const isVoid = (
+  stalledMs: number,
+  tookMs: number,
+  intervalMs: number,
+  isRemote = false,
+): boolean =>
+  stalledMs > intervalMs &&
+  stalledMs > (isRemote ? Math.max(harmlessStallMs, tookMs / 2) : tookMs * 0.05)

@@ -1,5 +1,11 @@
 import { apiEndpoints, outsideEntries } from '../../render/endpoint.js'
-import { defaultDeadlines, defaultRates, type LoadClientConfig, type Rates, type Target } from './clients/protocol.js'
+import {
+  defaultDeadlines,
+  defaultRates,
+  type LoadClientConfig,
+  type Rates,
+  type Target,
+} from './clients/protocol.js'
 import { type LoadClient, type LoadClientOptions, startLoadClient } from './clients/start.js'
 import type { MeasuredCluster } from './measured-cluster.js'
 import { makeNamespace } from './namespace.js'
@@ -9,34 +15,54 @@ import { type Relay, startRelay } from './ssh-relay.js'
 export const newRun = (): string => `q${Date.now().toString(36)}`
 export const namespaceOf = (run: string): string => `quorate-drill-${run}`
 
-const configOf = ({ cluster, fleet, adminTls }: MeasuredCluster, run: string, rates: Rates): LoadClientConfig => {
+const configOf = (
+  { cluster, fleet, adminTls }: MeasuredCluster,
+  run: string,
+  rates: Rates,
+): LoadClientConfig => {
   const { ca, cert = '', key = '' } = adminTls
-  const servers = apiEndpoints(cluster).map(({ name, address, port }) => ({ name, addresses: [{ host: address, port }] }))
+  const servers = apiEndpoints(cluster).map(({ name, address, port }) => ({
+    name,
+    addresses: [{ host: address, port }],
+  }))
+
   return {
     v: 1,
-    endpoint: { name: 'endpoint', addresses: outsideEntries(cluster).map(({ address, port }) => ({ host: address, port })) },
+    endpoint: {
+      name: 'endpoint',
+      addresses: outsideEntries(cluster).map(({ address, port }) => ({ host: address, port })),
+    },
     apiServers: servers,
     tls: { ca, cert, key },
     serverName: 'kubernetes',
     namespace: namespaceOf(run),
     run,
     isRemote: !fleet.isLab,
-    // With node-local proxies, the endpoint is a single machine for clients outside the nodes. New connections are then tested on the nodes
-    // (samplers/in-cluster.ts).
+    // With node-local proxies, the endpoint is a single machine for clients outside the nodes. New
+    // connections are then tested on the nodes (samplers/in-cluster.ts).
     rates: cluster.balancer === 'node-local' ? { ...rates, newHz: 0 } : rates,
     deadlines: defaultDeadlines,
   }
 }
 
 /**
- * Weight of the load client among the machines of a lab, where most have 1. A real client has its own processors, so it must hardly wait for
- * them. Unlike real-time priority, a weight leaves the cluster its share, whatever the client does.
+ * Weight of the load client among the machines of a lab, where most have 1. A real client has its
+ * own CPUs, so it must hardly wait for them. Unlike real-time priority, a weight leaves the cluster
+ * its share, whatever the client does.
  */
 const loadWeight = 20
 
 const throughRelay = async (config: LoadClientConfig, relay: Relay): Promise<LoadClientConfig> => {
-  const relayed = async ({ name, addresses }: Target): Promise<Target> => ({ name, addresses: await Promise.all(addresses.map(relay.to)) })
-  return { ...config, endpoint: await relayed(config.endpoint), apiServers: await Promise.all(config.apiServers.map(relayed)) }
+  const relayed = async ({ name, addresses }: Target): Promise<Target> => ({
+    name,
+    addresses: await Promise.all(addresses.map(relay.to)),
+  })
+
+  return {
+    ...config,
+    endpoint: await relayed(config.endpoint),
+    apiServers: await Promise.all(config.apiServers.map(relayed)),
+  }
 }
 
 export interface Clients extends LoadClient, Pick<Relay, 'avoid'> {}
@@ -49,8 +75,9 @@ export interface ClientsOptions extends Omit<LoadClientOptions, 'namespace' | 'l
 }
 
 /**
- * Starts clients outside the cluster, which write to their own namespace. `stop` ends them and removes the namespace. They also end if this
- * process ends for any reason. Throws api-unreachable if the API does not respond, load-client-start-failed if they do not start.
+ * Starts clients outside the cluster, which write to their own namespace. `stop` ends them and
+ * removes the namespace. They also end if this process ends for any reason. Throws api-unreachable
+ * if the API does not respond, load-client-start-failed if they do not start.
  */
 export const startClients = async (
   access: MeasuredCluster,
@@ -58,20 +85,39 @@ export const startClients = async (
 ): Promise<Clients> => {
   const removeNamespace = await makeNamespace(access, namespaceOf(run))
   const { cgroups, cluster, fleet } = access
-  const relay = fleet.dialFrom && fleet.dialsThroughSsh?.() ? startRelay(cluster, fleet.dialFrom) : undefined
+  const relay =
+    fleet.dialFrom && fleet.dialsThroughSsh?.() ? startRelay(cluster, fleet.dialFrom) : undefined
+
   // No machine has an underscore in its name.
   const group = `load_${run}`
+
   const cleanUp = async (): Promise<void> => {
     relay?.close()
     const [isRemoved] = await Promise.all([removeNamespace(), cgroups?.remove(group)])
-    if (!isRemoved) options.onProblem?.(`the Kubernetes namespace ${namespaceOf(run)} was not removed; to remove it, run quorate heal`)
+    if (!isRemoved)
+      options.onProblem?.(
+        `the Kubernetes namespace ${namespaceOf(run)} was not removed; to remove it, run quorate heal`,
+      )
   }
+
   try {
-    const launch = cgroups ? { launch: (argv: readonly string[]) => cgroups.launch(group, loadWeight, argv) } : {}
+    const launch = cgroups
+      ? { launch: (argv: readonly string[]) => cgroups.launch(group, loadWeight, argv) }
+      : {}
     const network = access.network === undefined ? {} : { namespace: access.network }
     const config = configOf(access, run, rates)
-    const client = await startLoadClient(relay ? await throughRelay(config, relay) : config, { ...options, ...network, ...launch })
-    return { ...client, avoid: (machines) => relay?.avoid(machines), stop: () => client.stop().finally(cleanUp) }
+
+    const client = await startLoadClient(relay ? await throughRelay(config, relay) : config, {
+      ...options,
+      ...network,
+      ...launch,
+    })
+
+    return {
+      ...client,
+      avoid: (machines) => relay?.avoid(machines),
+      stop: () => client.stop().finally(cleanUp),
+    }
   } catch (error) {
     await cleanUp()
     throw error

@@ -48,7 +48,10 @@ export interface ApplicationResult {
   says: string
   /** The longest outage that this fault may cause. */
   limitMs: number
-  /** Requests during the fault, and those that failed because of its revert. Of a Service, from the machine with the longest outage. */
+  /**
+   * Requests during the fault, and those that failed because of its revert. Of a Service, from the
+   * machine with the longest outage.
+   */
   measured: ProbeResult[]
   /** Empty if no request failed. */
   causes: Cause[]

@@ -9,7 +9,10 @@ import type { FixedTiming } from './former-timing.js'
 import type { Score } from './score.js'
 import type { VirtualIpResult } from './virtual-ip.js'
 
-/** All results of a drill as plain JSON, the only input of every report format. Durations in milliseconds. */
+/**
+ * All results of a drill as plain JSON, the only input of every report format. Durations in
+ * milliseconds.
+ */
 export interface DrillReport {
   v: 1
   /** Version of quorate that ran the drill. */
@@ -35,7 +38,9 @@ export interface DrillReport {
   comparison?: Comparison
 }
 
-/** Faults that apply to the cluster but were not selected, and the command that runs all of them. */
+/**
+ * Faults that apply to the cluster but were not selected, and the command that runs all of them.
+ */
 export interface Untried {
   faults: string[]
   command: string
@@ -53,7 +58,10 @@ export interface ClusterSummary {
   machines: { name: string; address: string; zone?: string; roles: Role[] }[]
 }
 
-/** The computer on which the drill ran. Results from a shared two-core computer differ from those of a data centre. */
+/**
+ * The computer on which the drill ran. Results from a shared two-core computer differ from those of
+ * a data centre.
+ */
 export interface ComputerFacts {
   /** true = lab machines on this computer, false = hosts over SSH. */
   lab: boolean
@@ -78,16 +86,27 @@ export interface FaultReport {
   id: string
   title: string
   category: FaultCategory
-  /** Controls test the detection: `must-fail` must be detected, `must-hold` must have no failures. */
+  /**
+   * Controls test the detection: `must-fail` must be detected, `must-hold` must have no failures.
+   */
   control?: 'must-fail' | 'must-hold'
   victim: { role: string; machines: string[] }
-  /** Domains that were completely lost. Empty for faults that only disturb something, for example by dropping packets. */
+  /**
+   * Domains that were completely lost. Empty for faults that only disturb something, for example by
+   * dropping packets.
+   */
   domains: Domain[]
   predicted: Prediction
-  /** What the fault itself does to the API: it takes all API servers or the endpoint away, or makes them slow. That violates no limit. */
+  /**
+   * What the fault itself does to the API: it takes all API servers or the endpoint away, or makes
+   * them slow. That violates no limit.
+   */
   apiExpected?: 'lost' | 'unreachable' | 'slow'
   measured: ProbeResult[]
-  /** The findings of `quorate doctor` that explain the outage. Absent without an outage, or without such a finding. */
+  /**
+   * The findings of `quorate doctor` that explain the outage. Absent without an outage, or without
+   * such a finding.
+   */
   explainedBy?: Explanation[]
   /** Present with `--probe`. `verdict` and `reasons` of the fault do not depend on them. */
   applications?: ApplicationResult[]
@@ -95,7 +114,11 @@ export interface FaultReport {
   /** Proofs that the fault was active and that it is gone. */
   effectProof: Proof
   undoProof: Proof
-  safety: { verdict: 'valid' | 'violated' | 'unknown'; properties: PropertyVerdict[]; acknowledgedWrites: number }
+  safety: {
+    verdict: 'valid' | 'violated' | 'unknown'
+    properties: PropertyVerdict[]
+    acknowledgedWrites: number
+  }
   virtualIp?: VirtualIpResult
   redundancy: Redundancy
   verdict: 'pass' | 'fail' | 'not-evaluated'
@@ -112,9 +135,15 @@ export interface Prediction {
   worstMs: number | null
   /** The formula with its values. */
   formula: string
-  /** Short outages repeat until the revert, so `worstMs` limits the longest run of failures, not the time from the first to the last. */
+  /**
+   * Short outages repeat until the revert, so `worstMs` limits the longest run of failures, not the
+   * time from the first to the last.
+   */
   repeats?: true
-  /** The fault can cause this many separate outages, at times that nothing predicts. `worstMs` limits each. Absent = one. */
+  /**
+   * The fault can cause this many separate outages, at times that nothing predicts. `worstMs`
+   * limits each. Absent = one.
+   */
   outages?: number
   /** An outage of this length fails even if it was predicted. */
   seriousMs?: number
@@ -130,7 +159,10 @@ export interface ProbeResult {
   spanMs: number
   /** Number of separate outages. */
   count: number
-  /** Time of the first success after the last failure, on the clock of the timeline. Absent = no failure, or no success afterwards. */
+  /**
+   * Time of the first success after the last failure, on the clock of the timeline. Absent = no
+   * failure, or no success afterwards.
+   */
   returnedMs?: number
   failed: number
   total: number
@@ -230,8 +262,9 @@ export interface Lane {
 }
 
 /**
- * ok, failing, degraded: a probe. owner: the machine has the virtual IP. holder: `label` is the leader or has the lease. open: a watch is
- * connected. void: the load client had stalled. missing: a redundant component is down.
+ * ok, failing, degraded: a probe. owner: the machine has the virtual IP. holder: `label` is the
+ * leader or has the lease. open: a watch is connected. void: the load client had stalled. missing:
+ * a redundant component is down.
  */
 export interface Segment {
   fromMs: number

@@ -15,17 +15,25 @@ const section = (id: string, title: string, note: string, content: Markup): Mark
   html`<section aria-labelledby="${id}"><h2 id="${id}">${title}</h2><p class="note">${note}</p>${content}</section>`
 
 /**
- * The report as a single HTML page without external resources or scripts. Summary first, then the table of faults, failure domains, write
- * safety, a section with timelines for each fault, and the method. Supports light and dark mode and prints on A4. Every colour also has a
- * text or shape. All names are escaped, and a content security policy prevents loading and running anything.
+ * The report as a single HTML page without external resources or scripts. Summary first, then the
+ * table of faults, failure domains, write safety, a section with timelines for each fault, and the
+ * method. Supports light and dark mode and prints on A4. Every colour also has a text or shape. All
+ * names are escaped, and a content security policy prevents loading and running anything.
  */
 export const reportHtml = (report: DrillReport): string => {
   const summary = summaryOf(report)
   const { cluster, comparison } = report
-  const names = cluster.machines.map((one) => one.name)
+  const names = cluster.machines.map((machine) => machine.name)
+
   const leaders = cluster.machines
-    .filter((one) => one.roles.length === 0 || one.roles.includes('control-plane') || one.roles.includes('etcd'))
-    .map((one) => one.name)
+    .filter(
+      (machine) =>
+        machine.roles.length === 0 ||
+        machine.roles.includes('control-plane') ||
+        machine.roles.includes('etcd'),
+    )
+    .map((machine) => machine.name)
+
   const page = html`<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width,initial-scale=1">
 <meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'; img-src data:; base-uri 'none'; form-action 'none'">
@@ -48,5 +56,6 @@ ${report.faults.map((fault, index) => faultSection(fault, index, leaders.length 
 <footer>Written by quorate ${report.quorate}. To calculate the verdicts again: <span class="mono">quorate judge DIRECTORY</span></footer>
 </body></html>
 `
+
   return page.text
 }

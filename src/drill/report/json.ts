@@ -1,4 +1,4 @@
-import { reasonOf } from '../../base/reason.js'
+import { describeError } from '../../base/reason.js'
 import { problemError } from '../../model/problem.js'
 import type { DrillReport } from './drill-report.js'
 
@@ -8,16 +8,32 @@ export const reportVersion = 1
 /** The report as JSON with a version, indented by two spaces, with a newline at the end. */
 export const reportJson = (report: DrillReport): string => `${JSON.stringify(report, null, 2)}\n`
 
-/** Parses the output of reportJson. Throws record-damaged if the text is not a report, record-version-unsupported for another version. */
+/**
+ * Parses the output of reportJson. Throws record-damaged if the text is not a report,
+ * record-version-unsupported for another version.
+ */
 export const parseReport = (text: string, file: string): DrillReport => {
   let value: unknown
   try {
     value = JSON.parse(text)
   } catch (error) {
-    throw problemError('record-damaged', { file, line: 1, reason: reasonOf(error) }, { cause: error })
+    throw problemError(
+      'record-damaged',
+      { file, line: 1, reason: describeError(error) },
+      { cause: error },
+    )
   }
+
   const { v, faults } = (value ?? {}) as { v?: unknown; faults?: unknown }
-  if (v !== reportVersion) throw problemError('record-version-unsupported', { file, found: String(v), known: reportVersion })
-  if (!Array.isArray(faults)) throw problemError('record-damaged', { file, line: 1, reason: 'it lists no faults' })
+  if (v !== reportVersion)
+    throw problemError('record-version-unsupported', {
+      file,
+      found: String(v),
+      known: reportVersion,
+    })
+
+  if (!Array.isArray(faults))
+    throw problemError('record-damaged', { file, line: 1, reason: 'it lists no faults' })
+
   return value as DrillReport
 }

@@ -2,7 +2,7 @@ import type { Load } from '../../model/event.js'
 import { milliseconds } from './format.js'
 
 const reasons: Record<NonNullable<Load['limitedBy']>, string> = {
-  processor: 'more would take processor time that this computer does not have',
+  processor: 'more would take CPU time that this computer does not have',
   cluster: 'the cluster answered more requests too slowly',
 }
 

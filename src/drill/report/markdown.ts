@@ -16,7 +16,11 @@ const md = (text: string): string =>
     .replace(/^([-+]\s)/, '\\$1')
     .replace(/^(\d+)([.)]\s)/, '$1\\$2')
 
-const word: Record<FaultReport['verdict'], string> = { pass: 'pass', fail: '**FAIL**', 'not-evaluated': 'not evaluated' }
+const word: Record<FaultReport['verdict'], string> = {
+  pass: 'pass',
+  fail: '**FAIL**',
+  'not-evaluated': 'not evaluated',
+}
 
 const table = (head: readonly string[], rows: readonly (readonly string[])[]): string[] => [
   `| ${head.join(' | ')} |`,
@@ -35,7 +39,11 @@ const faultRow = (fault: FaultReport): string[] => {
     probe ? milliseconds(probe.longestMs) : '-',
     probe ? `${count(probe.failed)} of ${count(probe.total)}` : '-',
     fault.safety.verdict,
-    fault.redundancy.back ? (fault.redundancy.tookMs === undefined ? 'back' : milliseconds(fault.redundancy.tookMs)) : '**not restored**',
+    fault.redundancy.back
+      ? fault.redundancy.tookMs === undefined
+        ? 'back'
+        : milliseconds(fault.redundancy.tookMs)
+      : '**not restored**',
     String(Math.max(1, fault.repeats.length)),
     word[fault.verdict],
   ]
@@ -44,8 +52,10 @@ const faultRow = (fault: FaultReport): string[] => {
 const why = (fault: FaultReport): string[] => [
   `### ${md(fault.title)}: ${fault.verdict === 'fail' ? 'failed' : 'not evaluated'}`,
   '',
-  ...fault.reasons.map((one) => `- ${md(one.says)}`),
-  ...fault.safety.properties.flatMap((one) => (one.witness ? [`- Witness: ${md(one.witness.says)}`] : [])),
+  ...fault.reasons.map((reason) => `- ${md(reason.says)}`),
+  ...fault.safety.properties.flatMap((property) =>
+    property.witness ? [`- Witness: ${md(property.witness.says)}`] : [],
+  ),
   '',
 ]
 
@@ -57,11 +67,22 @@ const applications = (report: DrillReport): string[] =>
       md(result.says),
       md(result.causes.map((cause) => cause.says).join('; ')),
     ])
+
     const risks = weaknesses.map((weakness) => ` Risk: ${md(weakness.says)}.`).join('')
-    return [`## Application ${md(url)}`, '', `It ${md(says)}.${risks}`, '', ...table(['Fault', 'Verdict', 'Observed', 'Cause'], rows), '']
+    return [
+      `## Application ${md(url)}`,
+      '',
+      `It ${md(says)}.${risks}`,
+      '',
+      ...table(['Fault', 'Verdict', 'Observed', 'Cause'], rows),
+      '',
+    ]
   })
 
-/** The report as Markdown with GitHub's tables, for pull requests and tickets. It has no timelines; html.ts has them. */
+/**
+ * The report as Markdown with GitHub's tables, for pull requests and tickets. It has no timelines;
+ * html.ts has them.
+ */
 export const reportMarkdown = (report: DrillReport): string => {
   const summary = summaryOf(report)
   const { cluster, computer, score } = report
@@ -73,7 +94,12 @@ export const reportMarkdown = (report: DrillReport): string => {
     md(summary.basis),
     '',
     ...(report.ended ? [`The drill ended early: ${md(report.ended)}.`, ''] : []),
-    ...(summary.untried ? [`Not tried: ${md(summary.untried.what)}. To try more, run: ${md(summary.untried.command)}`, ''] : []),
+    ...(summary.untried
+      ? [
+          `Not tried: ${md(summary.untried.what)}. To try more, run: ${md(summary.untried.command)}`,
+          '',
+        ]
+      : []),
     `${score.void ? 'No score' : `Score **${score.value}** of 100`}${score.because.length > 0 ? ` (${score.because.map(md).join('; ')})` : ''}. Controls: ${summary.controls}.`,
     '',
     `${moment(report.startedAt)}, quorate ${md(report.quorate)}, Kubernetes ${md(cluster.kubernetesVersion)}, ${md(cluster.topology)}, ${md(cluster.balancer)}, ${md(timingInWords(report))}, took ${milliseconds(report.tookMs)}.`,
@@ -100,48 +126,67 @@ export const reportMarkdown = (report: DrillReport): string => {
     'Span: from the first failed request to the last. Longest run: failures without a success between.',
     '',
   ]
-  lines.push(...holderLines(report.faults).flatMap((line) => [`The virtual IP was ${md(line)}.`, '']))
-  const open = report.faults.filter((one) => one.verdict !== 'pass')
+
+  lines.push(
+    ...holderLines(report.faults).flatMap((line) => [`The virtual IP was ${md(line)}.`, '']),
+  )
+
+  const open = report.faults.filter((fault) => fault.verdict !== 'pass')
   if (open.length > 0) lines.push('## Faults that did not pass', '', ...open.flatMap(why))
-  const explained = report.faults.flatMap((one) => explanationsOf(one).map((text) => [md(one.title), md(text)]))
-  if (explained.length > 0) lines.push('## Causes of the outages', '', ...table(['Fault', 'Finding of quorate doctor'], explained), '')
+
+  const explained = report.faults.flatMap((fault) =>
+    explanationsOf(fault).map((text) => [md(fault.title), md(text)]),
+  )
+  if (explained.length > 0)
+    lines.push(
+      '## Causes of the outages',
+      '',
+      ...table(['Fault', 'Finding of quorate doctor'], explained),
+      '',
+    )
+
   lines.push(
     '## Failure domains',
     '',
     ...table(
       ['Domain', 'Loss survived', 'Because'],
-      report.domains.map((one) => [
-        `${one.kind} ${md(one.domain)}`,
-        one.verdict === 'disproved' ? '**disproved**' : one.verdict,
-        md(one.because.join('; ')),
+      report.domains.map((domain) => [
+        `${domain.kind} ${md(domain.domain)}`,
+        domain.verdict === 'disproved' ? '**disproved**' : domain.verdict,
+        md(domain.because.join('; ')),
       ]),
     ),
     '',
   )
+
   const { comparison } = report
   if (comparison) {
     lines.push(
       `## Compared with ${md(comparison.against)}`,
       '',
-      ...(comparison.differences.length > 0 ? [`Not the same conditions: ${comparison.differences.map(md).join('; ')}.`, ''] : []),
+      ...(comparison.differences.length > 0
+        ? [`Not the same conditions: ${comparison.differences.map(md).join('; ')}.`, '']
+        : []),
       ...table(
         ['Fault', 'Now', 'Then', 'Change', 'Because'],
-        comparison.rows.map((one) => [
-          md(one.title),
-          one.nowMs === undefined ? '-' : milliseconds(one.nowMs),
-          one.thenMs === undefined ? '-' : milliseconds(one.thenMs),
-          one.ratio === undefined ? one.change : `${one.change} (${one.ratio.toFixed(1)} times)`,
-          md(one.because),
+        comparison.rows.map((row) => [
+          md(row.title),
+          row.nowMs === undefined ? '-' : milliseconds(row.nowMs),
+          row.thenMs === undefined ? '-' : milliseconds(row.thenMs),
+          row.ratio === undefined ? row.change : `${row.change} (${row.ratio.toFixed(1)} times)`,
+          md(row.because),
         ]),
       ),
       '',
     )
   }
+
   lines.push(
     '## Where it was measured',
     '',
     `${computer.lab ? 'Lab on one computer' : 'Hosts over SSH'}; drill started from: ${computer.cpus} x ${md(computer.cpuModel)}, ${bytes(computer.memoryBytes)}, ${md(computer.os)}, Linux ${md(computer.kernel)}. ${plural(cluster.machines.length, 'machine')}.${report.load ? ` Load: ${loadInWords(report.load)}.` : ''}`,
     '',
   )
+
   return lines.join('\n')
 }

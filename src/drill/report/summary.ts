@@ -15,7 +15,10 @@ export interface Summary {
   sentence: string
   /** The basis of the verdict in one sentence. */
   basis: string
-  /** What the drill left out, and the command that tries it. Absent if nothing was, or if the drill has no result. */
+  /**
+   * What the drill left out, and the command that tries it. Absent if nothing was, or if the drill
+   * has no result.
+   */
   untried?: { what: string; command: string }
   faults: { passed: number; failed: number; open: number; total: number }
   domains: { proven: number; disproved: number; open: number; total: number }
@@ -23,14 +26,19 @@ export interface Summary {
   /** Number of faults whose history has violations. */
   unsafe: number
   controls: ReturnType<typeof controlsOf>
-  /** The longest outage of the main class of clients in any fault that leaves the cluster an endpoint. */
+  /**
+   * The longest outage of the main class of clients in any fault that leaves the cluster an
+   * endpoint.
+   */
   worst?: { fault: FaultReport; probe: ProbeResult }
 }
 
-const drilled = (report: DrillReport): FaultReport[] => report.faults.filter((one) => one.control === undefined)
+const drilled = (report: DrillReport): FaultReport[] =>
+  report.faults.filter((fault) => fault.control === undefined)
 
 /** No failover can help, so the outage lasts as long as the fault. */
-const meetsAll = ({ id, apiExpected }: FaultReport): boolean => apiExpected === 'slow' || id === 'everything-power'
+const meetsAll = ({ id, apiExpected }: FaultReport): boolean =>
+  apiExpected === 'slow' || id === 'everything-power'
 
 const nameOf = (one: DomainReport): string =>
   one.kind === 'component' ? one.domain : one.kind === 'zone' ? `zone ${one.domain}` : one.domain
@@ -44,13 +52,16 @@ interface Told {
   sentence: string
 }
 
-const faultsInWords = (passed: number): string => (passed === 1 ? 'the fault that was tried' : `all ${passed} faults that were tried`)
+const faultsInWords = (passed: number): string =>
+  passed === 1 ? 'the fault that was tried' : `all ${passed} faults that were tried`
 
-const applicationsWith = ({ applications = [] }: DrillReport, verdict: ApplicationReport['verdict']): ApplicationReport[] =>
-  applications.filter((application) => application.verdict === verdict)
+const applicationsWith = (
+  { applications = [] }: DrillReport,
+  verdict: ApplicationReport['verdict'],
+): ApplicationReport[] => applications.filter((application) => application.verdict === verdict)
 
 const controlFailureOf = (faults: readonly FaultReport[]): string => {
-  const control = faults.find((one) => one.control !== undefined && one.verdict === 'fail')
+  const control = faults.find((fault) => fault.control !== undefined && fault.verdict === 'fail')
   return control?.control === 'must-hold'
     ? 'it also failed without a fault, so the measurements are not reliable'
     : 'the control with a real outage failed, so the measurements are not reliable'
@@ -65,17 +76,29 @@ const untriedOf = ({ domains, untried, cluster }: DrillReport): Summary['untried
     ...(more > 0 ? [plural(more, 'other fault')] : []),
   ]
   if (parts.length === 0) return undefined
+
   // Only clusters that quorate manages have that command.
-  const machine = more === 0 && untried && !cluster.observed ? never.find(({ kind }) => kind === 'machine') : undefined
+  const machine =
+    more === 0 && untried && !cluster.observed
+      ? never.find(({ kind }) => kind === 'machine')
+      : undefined
   const command = machine
     ? `quorate machine reboot ${machine.domain} ${cluster.name}`
     : (untried?.command ?? `quorate drill ${cluster.name}`)
+
   return { what: parts.join('; '), command }
 }
 
-const sentenceOf = (report: DrillReport, faults: Summary['faults'], unsafe: number, controls: Summary['controls']): Told => {
+const sentenceOf = (
+  report: DrillReport,
+  faults: Summary['faults'],
+  unsafe: number,
+  controls: Summary['controls'],
+): Told => {
   const { name } = report.cluster
-  const of = (verdict: DomainReport['verdict']): DomainReport[] => report.domains.filter((one) => one.verdict === verdict)
+  const of = (verdict: DomainReport['verdict']): DomainReport[] =>
+    report.domains.filter((domain) => domain.verdict === verdict)
+
   const lost = of('disproved')
   const open = of('not proven')
   if (unsafe > 0)
@@ -84,8 +107,14 @@ const sentenceOf = (report: DrillReport, faults: Summary['faults'], unsafe: numb
       label: 'Writes not safe',
       sentence: `${name} lost or corrupted acknowledged writes in ${plural(unsafe, 'fault')}.`,
     }
+
   if (lost.length === 0 && controls === 'failed')
-    return { tone: 'open', label: 'No result', sentence: `Nothing is proven about ${name}: ${controlFailureOf(report.faults)}.` }
+    return {
+      tone: 'open',
+      label: 'No result',
+      sentence: `Nothing is proven about ${name}: ${controlFailureOf(report.faults)}.`,
+    }
+
   if (lost.length > 0) {
     const what = lost.length === 1 ? 'a single point' : `${lost.length} single points`
     return {
@@ -94,18 +123,21 @@ const sentenceOf = (report: DrillReport, faults: Summary['faults'], unsafe: numb
       sentence: `${name} has ${what} of failure: the API is not available without ${someOf(lost.map(nameOf))}.`,
     }
   }
+
   if (faults.failed > 0)
     return {
       tone: 'bad',
       label: 'Limit exceeded',
       sentence: `${name} survived every fault, but exceeded a limit in ${plural(faults.failed, 'fault')}.`,
     }
+
   if (report.domains.length === 0 || faults.passed === 0)
     return {
       tone: 'open',
       label: 'Not proven',
       sentence: `Nothing is proven about ${name}: ${faults.total === 0 ? 'no fault was injected' : 'no fault could be evaluated'}.`,
     }
+
   const [failing] = applicationsWith(report, 'fail')
   if (failing)
     return {
@@ -113,23 +145,37 @@ const sentenceOf = (report: DrillReport, faults: Summary['faults'], unsafe: numb
       label: 'Application failed',
       sentence: `${name} survived ${faultsInWords(faults.passed)}, but ${failing.url} ${failing.says}.`,
     }
+
   if (faults.open > 0)
     return {
       tone: 'open',
       label: 'Not proven',
       sentence: `${name} survived every fault that could be evaluated; ${plural(faults.open, 'fault')} could not.`,
     }
+
   if (controls !== 'passed')
     return {
       tone: 'open',
       label: 'Not proven',
       sentence: `${name} survived every fault, but nothing is proven without the controls, which test the measurements.`,
     }
+
   const [unknown] = applicationsWith(report, 'not-evaluated')
-  if (unknown) return { tone: 'open', label: 'Not proven', sentence: `${name} survived every fault, but ${unknown.url} ${unknown.says}.` }
+  if (unknown)
+    return {
+      tone: 'open',
+      label: 'Not proven',
+      sentence: `${name} survived every fault, but ${unknown.url} ${unknown.says}.`,
+    }
+
   if (open.length > 0)
-    return { tone: 'good', label: 'Passed', sentence: `${name} survived ${faultsInWords(faults.passed)} without losing a write.` }
-  const zones = report.domains.some((one) => one.kind === 'zone')
+    return {
+      tone: 'good',
+      label: 'Passed',
+      sentence: `${name} survived ${faultsInWords(faults.passed)} without losing a write.`,
+    }
+
+  const zones = report.domains.some((domain) => domain.kind === 'zone')
   return {
     tone: 'good',
     label: 'High availability proven',
@@ -140,37 +186,59 @@ const sentenceOf = (report: DrillReport, faults: Summary['faults'], unsafe: numb
 /** Data for the summaries of all formats. Results that were not evaluated never count as passed. */
 export const summaryOf = (report: DrillReport): Summary => {
   const own = drilled(report)
-  const having = (verdict: FaultReport['verdict']): number => own.filter((one) => one.verdict === verdict).length
-  const faults = { passed: having('pass'), failed: having('fail'), open: having('not-evaluated'), total: own.length }
-  const domainsHaving = (verdict: DomainReport['verdict']): number => report.domains.filter((one) => one.verdict === verdict).length
-  const unsafe = report.faults.filter((one) => one.safety.verdict === 'violated').length
-  const acknowledgedWrites = report.faults.reduce((sum, one) => sum + one.safety.acknowledgedWrites, 0)
+  const having = (verdict: FaultReport['verdict']): number =>
+    own.filter((one) => one.verdict === verdict).length
+
+  const faults = {
+    passed: having('pass'),
+    failed: having('fail'),
+    open: having('not-evaluated'),
+    total: own.length,
+  }
+
+  const domainsHaving = (verdict: DomainReport['verdict']): number =>
+    report.domains.filter((domain) => domain.verdict === verdict).length
+
+  const unsafe = report.faults.filter((fault) => fault.safety.verdict === 'violated').length
+  const acknowledgedWrites = report.faults.reduce(
+    (sum, one) => sum + one.safety.acknowledgedWrites,
+    0,
+  )
   let worst: Summary['worst']
+
   for (const fault of own.filter((one) => one.apiExpected !== 'unreachable' && !meetsAll(one))) {
     const probe = headlineOf(fault)
     if (probe && (!worst || probe.spanMs > worst.probe.spanMs)) worst = { fault, probe }
   }
+
   const controls = controlsOf(report.faults)
-  const clients = worst?.probe.probe === 'new connection' ? 'on a new connection' : `of the class "${worst?.probe.probe}"`
+  const clients =
+    worst?.probe.probe === 'new connection'
+      ? 'on a new connection'
+      : `of the class "${worst?.probe.probe}"`
   const apart = own.some(meetsAll) ? 'where a failover can help, ' : ''
+
   const longest = worst
     ? worst.probe.spanMs < 0.5
       ? `; ${apart}no request ${clients} failed`
       : `; ${apart}the longest outage ${clients} was ${milliseconds(worst.probe.spanMs)} (${within(worst.fault.title)})`
     : ''
-  const uncertain = report.faults.filter((one) => one.safety.verdict === 'unknown').length
+
+  const uncertain = report.faults.filter((fault) => fault.safety.verdict === 'unknown').length
   const safety =
     unsafe > 0
       ? `acknowledged writes were lost or corrupted in ${unsafe} of them`
       : uncertain > 0
         ? `no acknowledged write was seen to be lost, but in ${plural(uncertain, 'fault')} this is not certain`
         : `none of ${count(acknowledgedWrites)} acknowledged writes was lost`
+
   const applications = applicationsWith(report, 'pass').map(({ url }) => {
     const worst = worstLossOf(url, report.faults)
     return worst ? ` ${url}: at worst, ${worst}.` : ` ${url} answered every request.`
   })
   const basis = `${faults.passed} of ${plural(faults.total, 'fault')} passed; ${safety}${longest}.${applications.join('')}`
   const untried = controls === 'failed' ? undefined : untriedOf(report)
+
   return {
     ...(untried ? { untried } : {}),
     ...sentenceOf(report, faults, unsafe, controls),

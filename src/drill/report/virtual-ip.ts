@@ -9,7 +9,10 @@ export interface VirtualIpResult {
   splitExpected?: true
   /** Present if the victim needs time to notice that it is cut off: the limit of `splitMs`. */
   splitLimitMs?: number
-  /** Present if there must never be two holders: the longest time with two that the samples cannot rule out. 0 is the proof. */
+  /**
+   * Present if there must never be two holders: the longest time with two that the samples cannot
+   * rule out. 0 is the proof.
+   */
   possibleSplitMs?: number
   /** Present if the address must stay on its machine: how often a balancer took it. */
   needlessMoves?: number
@@ -18,19 +21,39 @@ export interface VirtualIpResult {
 }
 
 /** Whether the address had two holders, in words. */
-export const holdersInWords = ({ splitMs, possibleSplitMs = 0, afterThawMs }: VirtualIpResult): string => {
-  if (afterThawMs !== undefined && splitMs > 0) return `on two machines for ${milliseconds(afterThawMs)} after the thaw`
+export const holdersInWords = ({
+  splitMs,
+  possibleSplitMs = 0,
+  afterThawMs,
+}: VirtualIpResult): string => {
+  if (afterThawMs !== undefined && splitMs > 0)
+    return `on two machines for ${milliseconds(afterThawMs)} after the thaw`
   if (splitMs >= 0.5) return `on two machines for ${milliseconds(splitMs)}`
-  return possibleSplitMs > 0 ? `possibly on two machines for ${milliseconds(possibleSplitMs)}` : 'never on two machines'
+
+  return possibleSplitMs > 0
+    ? `possibly on two machines for ${milliseconds(possibleSplitMs)}`
+    : 'never on two machines'
 }
 
-/** One line for each result of the faults in which a single holder was required or a holder thawed, with the ids of the faults. */
-export const holderLines = (faults: readonly { id: string; effectProof: { proven: boolean }; virtualIp?: VirtualIpResult }[]): string[] => {
+/**
+ * One line for each result of the faults in which a single holder was required or a holder thawed,
+ * with the ids of the faults.
+ */
+export const holderLines = (
+  faults: readonly { id: string; effectProof: { proven: boolean }; virtualIp?: VirtualIpResult }[],
+): string[] => {
   const ids = new Map<string, string[]>()
   for (const { id, effectProof, virtualIp } of faults) {
-    if (!effectProof.proven || !virtualIp || (virtualIp.possibleSplitMs ?? virtualIp.afterThawMs) === undefined) continue
+    if (
+      !effectProof.proven ||
+      !virtualIp ||
+      (virtualIp.possibleSplitMs ?? virtualIp.afterThawMs) === undefined
+    )
+      continue
+
     const says = holdersInWords(virtualIp)
     ids.set(says, [...(ids.get(says) ?? []), id])
   }
+
   return [...ids].map(([says, named]) => `${says}: ${named.join(', ')}`)
 }

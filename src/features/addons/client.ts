@@ -7,7 +7,7 @@ export interface Release {
   revision: number
   /** Such as deployed, failed or pending-upgrade. */
   status: string
-  /** The objects of the chart, without hooks and the folder crds. */
+  /** The objects of the chart, without hooks and the directory crds. */
   manifest: string
   isServerSide: boolean
   isRollback: boolean
@@ -21,12 +21,15 @@ interface Stored {
 }
 
 /** Helm encodes the compressed JSON in base64, and the API encodes it again. */
-const decode = (data: string): { manifest?: string; apply_method?: string; info?: { description?: string } } =>
+const decode = (
+  data: string,
+): { manifest?: string; apply_method?: string; info?: { description?: string } } =>
   JSON.parse(gunzipSync(Buffer.from(Buffer.from(data, 'base64').toString(), 'base64')).toString())
 
 /**
- * The last revision of a release and, if it has failed, the others back to the deployed one, whose objects may exist too. The last comes
- * first. Empty if the release is not installed. Needs no helm.
+ * The last revision of a release and, if it has failed, the others back to the deployed one, whose
+ * objects may exist too. The last comes first. Empty if the release is not installed. Needs no
+ * helm.
  */
 export const findRelease = async (
   client: Pick<KubernetesClient, 'list'>,
@@ -34,12 +37,17 @@ export const findRelease = async (
   call: CallOptions = {},
 ): Promise<Release[]> => {
   const secrets = `/api/v1/namespaces/${namespace}/secrets`
-  const { items } = await client.list<Stored>(secrets, { ...call, labelSelector: `owner=helm,name=${name},status!=superseded` })
+  const { items } = await client.list<Stored>(secrets, {
+    ...call,
+    labelSelector: `owner=helm,name=${name},status!=superseded`,
+  })
+
   const revisions = items.map(({ metadata, data }): Release => {
     const stored = decode(data.release)
     const { version, status } = metadata.labels
     const path = `${secrets}/${metadata.name}`
     const isRollback = stored.info?.description?.startsWith('Rollback') === true
+
     return {
       revision: Number(version),
       status,
@@ -49,14 +57,24 @@ export const findRelease = async (
       path,
     }
   })
+
   revisions.sort((a, b) => b.revision - a.revision)
   if (revisions[0]?.status === 'uninstalled') return []
-  return revisions.slice(0, revisions.findIndex(({ status }) => status === 'deployed') + 1 || undefined)
+
+  return revisions.slice(
+    0,
+    revisions.findIndex(({ status }) => status === 'deployed') + 1 || undefined,
+  )
 }
 
 /** Stores another status or manifest for a revision. */
-export const amendRelease = async (client: Pick<KubernetesClient, 'get' | 'patch'>, { path, status, manifest }: Release): Promise<void> => {
+export const amendRelease = async (
+  client: Pick<KubernetesClient, 'get' | 'patch'>,
+  { path, status, manifest }: Release,
+): Promise<void> => {
   const stored = decode((await client.get<Stored>(path)).data.release)
-  const release = gzipSync(JSON.stringify({ ...stored, manifest, info: { ...stored.info, status } })).toString('base64')
+  const release = gzipSync(
+    JSON.stringify({ ...stored, manifest, info: { ...stored.info, status } }),
+  ).toString('base64')
   await client.patch(path, { metadata: { labels: { status } }, stringData: { release } })
 }

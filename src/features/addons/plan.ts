@@ -10,7 +10,10 @@ const api = [
   all('images/load'),
 ]
 
-/** Only for clusters that have or had add-ons. No phase depends on these, so a broken add-on stops no other work. */
+/**
+ * Only for clusters that have or had add-ons. No phase depends on these, so a broken add-on stops
+ * no other work.
+ */
 export const addonStage: Stage = {
   id: 'addons',
   title: 'Add-ons',

@@ -14,7 +14,8 @@ exact, so that the same file always installs the same chart.`,
     title: 'An add-on is in the file twice',
     message: '{of} appears twice in spec.addons',
     remedy: 'remove or rename one of them',
-    explain: 'Each would replace the other at every change. Objects count as the same if API group, kind, namespace and name are the same.',
+    explain:
+      'Each would replace the other at every change. Objects count as the same if API group, kind, namespace and name are the same.',
     exit: 2,
   },
   'Q1772 policies-need-routed': {
@@ -55,7 +56,8 @@ spec.addons.timeoutSeconds. The change of the machines does not depend on add-on
     title: 'helm is not installed',
     message: 'the release {release} has to change, and this computer has no program helm',
     remedy: 'install helm (https://helm.sh/docs/intro/install/), then run {apply}',
-    explain: 'quorate runs the helm in your PATH, with your repositories and logins. It needs helm only if a release has to change.',
+    explain:
+      'quorate runs the helm in your PATH, with your repositories and logins. It needs helm only if a release has to change.',
     exit: 1,
   },
   'Q4543 helm-failed': {
@@ -78,8 +80,10 @@ a namespace, ConfigMap or Secret in which others have stored something, and for 
   },
   'Q4545 kernel-without-queue': {
     title: 'The kernel cannot enforce NetworkPolicies',
-    message: 'spec.addons.networkPolicies needs the statement queue of nftables, which the kernel {kernel} of {of} lacks',
-    remedy: 'run there: sudo modprobe nft_queue. If that fails, boot a kernel with CONFIG_NFT_QUEUE, or remove spec.addons.networkPolicies',
+    message:
+      'spec.addons.networkPolicies needs the statement queue of nftables, which the kernel {kernel} of {of} lacks',
+    remedy:
+      'run there: sudo modprobe nft_queue. If that fails, boot a kernel with CONFIG_NFT_QUEUE, or remove spec.addons.networkPolicies',
     explain: `The kernel hands the first packet of a connection to kube-network-policies through a queue. Without it, no policy has an
 effect. The kernels of Debian and Ubuntu have the module nft_queue. After an upgrade of the kernel, a host may need a reboot
 to load it. The machines of a lab use the kernel of this computer.`,
@@ -87,8 +91,10 @@ to load it. The machines of a lab use the kernel of this computer.`,
   },
   'Q4546 policy-takes-effect': {
     title: 'A NetworkPolicy would take effect',
-    message: '{application} has had no effect so far. With spec.addons.networkPolicies, it drops the connections that it does not allow',
-    remedy: 'read it: quorate kubectl -- describe networkpolicy -n {namespace} {name}. Then correct or delete it, or add --accept-loss',
+    message:
+      '{application} has had no effect so far. With spec.addons.networkPolicies, it drops the connections that it does not allow',
+    remedy:
+      'read it: quorate kubectl -- describe networkpolicy -n {namespace} {name}. Then correct or delete it, or add --accept-loss',
     explain: `The plugin routed alone ignores NetworkPolicies, so nobody has noticed if one forbids a connection that an application
 needs, such as to DNS. Charts often bring policies of their own. Connections that are open stay open.`,
     exit: 1,
@@ -96,22 +102,26 @@ needs, such as to DNS. Charts often bring policies of their own. Connections tha
   'Q5224 addon-down': {
     title: 'An add-on is not ready',
     message: '{evidence}',
-    remedy: 'find the cause with quorate kubectl -- describe; {apply} restores objects that were deleted',
+    remedy:
+      'find the cause with quorate kubectl -- describe; {apply} restores objects that were deleted',
     explain: `A Deployment, StatefulSet or DaemonSet of spec.addons has fewer ready pods than it should, an object is missing, or a
 release has failed. No change, upgrade or drill waits for this check.`,
     exit: 4,
   },
   'Q4336 address-leaves-pool': {
     title: 'A Service would lose its address',
-    message: '{application} has the address {address}, which is not in the new spec.loadBalancer.addressPool',
-    remedy: 'add {address}/32 to the pool, or add --accept-loss and tell the clients the new address',
+    message:
+      '{application} has the address {address}, which is not in the new spec.loadBalancer.addressPool',
+    remedy:
+      'add {address}/32 to the pool, or add --accept-loss and tell the clients the new address',
     explain: `MetalLB takes an address from a Service as soon as no pool contains it. The Service gets another address if one is free,
 and none if it asks for this one. Clients and DNS records that use the address stop working.`,
     exit: 1,
   },
   'Q4337 address-loses-metallb': {
     title: 'A Service would lose its address with MetalLB',
-    message: '{application} has the address {address} from MetalLB, which would be removed because the file has no spec.loadBalancer',
+    message:
+      '{application} has the address {address} from MetalLB, which would be removed because the file has no spec.loadBalancer',
     remedy: 'put spec.loadBalancer back, change the type of the Service, or add --accept-loss',
     explain: `quorate removes MetalLB when spec.loadBalancer leaves the file. Then no node announces the addresses of its pools, including
 those of pools that you have created. Clients and DNS records that use them stop working.`,

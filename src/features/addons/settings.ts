@@ -1,26 +1,45 @@
 import { z } from 'zod'
-import { localFileOrFolder, localPath, secret, secretFile, text, upstream } from '../../model/settings/kinds.js'
+import {
+  localFileOrDirectory,
+  localPath,
+  secret,
+  secretFile,
+  text,
+  upstream,
+} from '../../model/settings/kinds.js'
 
 export const addonDefaults = { namespace: 'default', timeoutSeconds: 300 } as const
 
-const label = (description: string, most: number, more: Record<string, unknown> = {}): z.ZodString =>
+const label = (
+  description: string,
+  most: number,
+  more: Record<string, unknown> = {},
+): z.ZodString =>
   z
     .string()
-    .regex(new RegExp(`^[a-z0-9]([-a-z0-9]{0,${most - 2}}[a-z0-9])?$`), `at most ${most} lower-case letters, digits and inner hyphens`)
+    .regex(
+      new RegExp(`^[a-z0-9]([-a-z0-9]{0,${most - 2}}[a-z0-9])?$`),
+      `at most ${most} lower-case letters, digits and inner hyphens`,
+    )
     .meta({ description, ...more })
 
 /** An address must not contain a login, because it is recorded and becomes an argument of helm. */
 const chart = z
   .strictObject({
     name: label('Name of the release.', 53),
-    namespace: label('Namespace of the release. It is created if it is missing.', 63, { default: addonDefaults.namespace }).optional(),
+    namespace: label('Namespace of the release. It is created if it is missing.', 63, {
+      default: addonDefaults.namespace,
+    }).optional(),
     chart: z
       .string()
       .regex(
         /^(oci:\/\/[^\s/@]+\/\S+|\w[\w.-]*(\/\w[\w.-]*)?)$/,
-        'NAME, REPO/NAME or oci://HOST/PATH without a login; for a folder, use path',
+        'NAME, REPO/NAME or oci://HOST/PATH without a login; for a directory, use path',
       )
-      .meta({ description: 'The name of the chart in `repository`, REPO/NAME of `helm repo add`, or an oci:// address.' })
+      .meta({
+        description:
+          'The name of the chart in `repository`, REPO/NAME of `helm repo add`, or an oci:// address.',
+      })
       .optional(),
     repository: z
       .string()
@@ -28,17 +47,28 @@ const chart = z
       .meta({ description: 'Address of the chart repository.' })
       .optional(),
     version: text('Exact version of `chart`.').optional(),
-    path: localFileOrFolder('Folder or archive of a chart, relative to this file, instead of `chart`.').optional(),
+    path: localFileOrDirectory(
+      'Directory or archive of a chart, relative to this file, instead of `chart`.',
+    ).optional(),
     valuesFiles: z
       .array(secretFile('A file of values, relative to this file.'))
       .meta({ description: 'Files of values. Their content is neither recorded nor shown.' })
       .optional(),
     values: upstream('Values that are not secret. They replace those of `valuesFiles`.').optional(),
     secretValues: z
-      .record(z.string().regex(/^[^.]+(\.[^.]+)*$/, 'names of values, joined by dots'), secret('Where the value comes from.'))
-      .meta({ description: 'Values from the environment or from files, such as `auth.password: { env: PASSWORD }`.' })
+      .record(
+        z.string().regex(/^[^.]+(\.[^.]+)*$/, 'names of values, joined by dots'),
+        secret('Where the value comes from.'),
+      )
+      .meta({
+        description:
+          'Values from the environment or from files, such as `auth.password: { env: PASSWORD }`.',
+      })
       .optional(),
-    wait: z.boolean().meta({ description: 'Whether to wait until the release is ready.', default: true }).optional(),
+    wait: z
+      .boolean()
+      .meta({ description: 'Whether to wait until the release is ready.', default: true })
+      .optional(),
   })
   .meta({ description: 'A release of a Helm chart.' })
 
@@ -49,28 +79,47 @@ export const addonSettings = {
     .strictObject({
       metricsServer: z
         .boolean()
-        .meta({ description: 'Installs metrics-server, for kubectl top and autoscalers.', default: false })
+        .meta({
+          description: 'Installs metrics-server, for kubectl top and autoscalers.',
+          default: false,
+        })
         .optional(),
       localStorage: z
         .boolean()
-        .meta({ description: 'Installs local-path-provisioner: volumes in folders of the nodes.', default: false })
+        .meta({
+          description: 'Installs local-path-provisioner: volumes in directories of the nodes.',
+          default: false,
+        })
         .optional(),
       networkPolicies: z
         .boolean()
-        .meta({ description: 'Installs kube-network-policies, which enforces NetworkPolicies with the plugin `routed`.', default: false })
+        .meta({
+          description:
+            'Installs kube-network-policies, which enforces NetworkPolicies with the plugin `routed`.',
+          default: false,
+        })
         .optional(),
       manifests: z
         .array(localPath('A file of Kubernetes objects, relative to this file.'))
         .meta({ description: 'Your own manifests. An object that leaves them is deleted.' })
         .optional(),
-      charts: z.array(chart).meta({ description: 'Helm charts, installed in this order by the helm on this computer.' }).optional(),
+      charts: z
+        .array(chart)
+        .meta({ description: 'Helm charts, installed in this order by the helm on this computer.' })
+        .optional(),
       timeoutSeconds: z
         .int()
         .min(1)
         .max(3600)
-        .meta({ description: 'How long to wait until an add-on is ready.', default: addonDefaults.timeoutSeconds })
+        .meta({
+          description: 'How long to wait until an add-on is ready.',
+          default: addonDefaults.timeoutSeconds,
+        })
         .optional(),
     })
-    .meta({ description: 'Software that quorate installs in the cluster, and removes when it leaves this file.' })
+    .meta({
+      description:
+        'Software that quorate installs in the cluster, and removes when it leaves this file.',
+    })
     .optional(),
 }

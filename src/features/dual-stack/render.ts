@@ -16,19 +16,32 @@ const isRouted = ({ network }: Cluster): boolean => network.plugin.kind === 'rou
 export const ipv6Variables = (cluster: Cluster, machine: MachineSpec): Record<string, string> => {
   const [subnets, address] = [ipv6Subnets(cluster), ipv6Of(machine)]
   if (!subnets || !address) return {}
-  const ofNode = { PODS6: subnets.podSubnet, ...(isRouted(cluster) ? { POD_SUBNET6: subnets.podSubnet } : {}) }
-  return { ADDRESS6: address, MACHINES6: ipv6Addresses(cluster.machines).join(), ...(forwardsIpv6(cluster, machine) ? ofNode : {}) }
+
+  const ofNode = {
+    PODS6: subnets.podSubnet,
+    ...(isRouted(cluster) ? { POD_SUBNET6: subnets.podSubnet } : {}),
+  }
+
+  return {
+    ADDRESS6: address,
+    MACHINES6: ipv6Addresses(cluster.machines).join(),
+    ...(forwardsIpv6(cluster, machine) ? ofNode : {}),
+  }
 }
 
 /** `unit` is the service that runs the script. */
 export const ipv6Files = (cluster: Cluster, machine: MachineSpec, unit: string): ManagedFile[] => {
   if (!forwardsIpv6(cluster, machine)) return []
+
   const routeTo = (node: MachineSpec): string =>
     node.name === machine.name
       ? `unreachable ${ipv6PodCidrOf(cluster, node)} metric 2000\n`
       : `${ipv6PodCidrOf(cluster, node)} via ${ipv6Of(node)}\n`
+
   return [
     { path: ipv6ScriptPath, content: guestFile('services/network-ipv6.sh'), mode: 0o755, unit },
-    ...(isRouted(cluster) ? [{ path: '/etc/quorate/pod-routes6', content: nodes(cluster).map(routeTo).join(''), unit }] : []),
+    ...(isRouted(cluster)
+      ? [{ path: '/etc/quorate/pod-routes6', content: nodes(cluster).map(routeTo).join(''), unit }]
+      : []),
   ]
 }

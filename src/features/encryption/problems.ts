@@ -35,14 +35,18 @@ so does each backup.`,
     title: "Secrets need quorate's keys",
     message:
       'Secrets are encrypted with the keys of the hardened profile, which your encryption-provider-config lacks; nothing was changed',
-    remedy: 'first use a file without the profile and without your flag, which decrypts them. Then add both',
-    explain: "An API server has one configuration for encryption. With yours, it could not read what it has written with quorate's.",
+    remedy:
+      'first use a file without the profile and without your flag, which decrypts them. Then add both',
+    explain:
+      "An API server has one configuration for encryption. With yours, it could not read what it has written with quorate's.",
     exit: 1,
   },
   'Q7104 own-encryption-in-use': {
     title: 'Secrets need your keys',
-    message: 'the hardened profile would replace your encryption-provider-config ({where}); nothing was changed',
-    remedy: 'keep your flag encryption-provider-config in the cluster file; the profile then leaves the encryption to you',
+    message:
+      'the hardened profile would replace your encryption-provider-config ({where}); nothing was changed',
+    remedy:
+      'keep your flag encryption-provider-config in the cluster file; the profile then leaves the encryption to you',
     explain: `With quorate's keys, the API servers could not read the Secrets that yours have encrypted. To change to quorate's keys, put
 the provider identity first in your configuration, write all Secrets again, and apply a file without your flag and without the
 profile. Then add the profile.`,
@@ -51,7 +55,8 @@ profile. Then add the profile.`,
   'Q7105 secret-not-rewritten': {
     title: 'A Secret cannot be written again',
     message: 'the Secret {secret} could not be written again: {reason}',
-    remedy: 'remove the cause, often an admission webhook or policy, and run the same command again',
+    remedy:
+      'remove the cause, often an admission webhook or policy, and run the same command again',
     explain: `A Secret gets another key when it is written. Until all have it, the API servers keep the previous key too, so every Secret
 stays readable.`,
     exit: 1,
@@ -59,8 +64,10 @@ stays readable.`,
   'Q7106 secrets-not-encrypted': {
     title: 'No key to replace',
     message: 'quorate has no key for the Secrets of {cluster}, because {reason}',
-    remedy: 'to encrypt them with a key of the profile, set spec.security.profile to hardened and run {apply}',
-    explain: 'quorate replaces only the key of the hardened profile. It never changes your own encryption-provider-config.',
+    remedy:
+      'to encrypt them with a key of the profile, set spec.security.profile to hardened and run {apply}',
+    explain:
+      'quorate replaces only the key of the hardened profile. It never changes your own encryption-provider-config.',
     exit: 1,
   },
   'Q7107 keys-changed-during-backup': {
@@ -72,9 +79,12 @@ stays readable.`,
   },
   'Q7108 snapshot-key-unknown': {
     title: 'Key of a snapshot unknown',
-    message: 'Secrets in {name} are encrypted with the key {key}, which this computer does not have; nothing was changed',
-    remedy: 'restore it from a computer that operated the cluster at that time, or restore a backup',
-    explain: 'A backup contains the keys of its Secrets. A snapshot of etcd does not, so the state directory keeps former keys.',
+    message:
+      'Secrets in {name} are encrypted with the key {key}, which this computer does not have; nothing was changed',
+    remedy:
+      'restore it from a computer that operated the cluster at that time, or restore a backup',
+    explain:
+      'A backup contains the keys of its Secrets. A snapshot of etcd does not, so the state directory keeps previous keys.',
     exit: 1,
   },
 } satisfies CodeEntries

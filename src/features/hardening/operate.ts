@@ -10,6 +10,7 @@ import { protectFiles } from './steps/private-files.js'
 export const hardening = async ({ cluster, state }: Session): Promise<Contribution> => {
   const files = await possibleFiles(state)
   if (![cluster, ...files].some(isHardened)) return {}
+
   const [running] = files
   const { before, after } = exemptWorkloads(running !== undefined && !enforcesBaseline(running))
   return {

@@ -7,10 +7,14 @@ export const hardeningStage = (cluster: Cluster): Stage => ({
   id: 'hardening',
   title: 'Security profile',
   phases: [
-    phase('hardening/exempt', 'Pod Security locks out no existing workload', 'cluster', [], { applies: enforcesBaseline }),
+    phase('hardening/exempt', 'Pod Security locks out no existing workload', 'cluster', [], {
+      applies: enforcesBaseline,
+    }),
     phase(
       'hardening/namespaces',
-      enforcesBaseline(cluster) ? 'Pod Security applies to all new workloads' : 'namespaces have no exemptions of the profile',
+      enforcesBaseline(cluster)
+        ? 'Pod Security applies to all new workloads'
+        : 'namespaces have no exemptions of the profile',
       'cluster',
       [all('control-plane/answer')],
     ),

@@ -19,8 +19,10 @@ a hosted control plane can do neither. Their host cluster can have the profile.`
   },
   'Q7109 external-ips-frozen': {
     title: 'Services with externalIPs',
-    message: 'with the hardened profile, {names} keep their externalIPs, but cannot get others or be created again',
-    remedy: 'use the type LoadBalancer, or add the flag disable-admission-plugins: DenyServiceExternalIPs for the API server',
+    message:
+      'with the hardened profile, {names} keep their externalIPs, but cannot get others or be created again',
+    remedy:
+      'use the type LoadBalancer, or add the flag disable-admission-plugins: DenyServiceExternalIPs for the API server',
     explain: `Whoever can set externalIPs can receive the traffic of all pods to any address. So the profile enables the admission plugin
 DenyServiceExternalIPs.`,
     exit: 1,

@@ -1,4 +1,14 @@
-import { type Claim, defineClaim, type Finding, fine, judgeAll, listed, notSeen, unseen, wrong } from '../../check/claim.js'
+import {
+  type Check,
+  checkUnknown,
+  defineCheck,
+  evaluateAll,
+  type Finding,
+  fine,
+  listed,
+  notSeen,
+  wrong,
+} from '../../check/claim.js'
 import { apiServerCount, type Cluster, hostedReplicas } from '../../model/cluster.js'
 import type { ApiServerFacts, Observed } from '../../model/observed.js'
 import { reasonNotReady } from '../../observe/api-facts.js'
@@ -10,8 +20,11 @@ const isHosted = (cluster: Cluster): boolean => cluster.hosted !== undefined
 
 /** Endpoints with a ready API server, as the host cluster reports them. */
 export const servingEndpoints = (cluster: Cluster, facts: HostedFacts): string[] => {
-  const where = podsOf(facts, 'kube-apiserver').flatMap((pod) => (pod.ready && pod.node ? [pod.node] : []))
-  const endpoints = apiEndpoints(cluster).map((one) => one.name)
+  const where = podsOf(facts, 'kube-apiserver').flatMap((pod) =>
+    pod.ready && pod.node ? [pod.node] : [],
+  )
+  const endpoints = apiEndpoints(cluster).map((endpoint) => endpoint.name)
+
   return cluster.hosted?.service.type === 'LoadBalancer'
     ? where.length > 0
       ? endpoints
@@ -19,66 +32,99 @@ export const servingEndpoints = (cluster: Cluster, facts: HostedFacts): string[]
     : endpoints.filter((name) => where.includes(name))
 }
 
-const replicas = defineClaim({
+const replicas = defineCheck({
   id: 'hosted/replicas',
   claim: 'all control plane pods are Ready, those of one component on different nodes',
   needs: ['hosted'],
   applies: isHosted,
   judge: (cluster, _observed, { hosted: facts }) => {
     const { hosted } = cluster
-    if (!facts || !hosted) return unseen('the host cluster was not queried')
-    const wanted = hostedReplicas(hosted)
+    if (!facts || !hosted) return checkUnknown('the host cluster was not queried')
+
+    const desired = hostedReplicas(hosted)
     const findings = hostedComponents.map((component): Finding => {
       const pods = podsOf(facts, component)
       const ready = pods.filter((pod) => pod.ready)
       const on = [...new Set(ready.flatMap((pod) => (pod.node ? [pod.node] : [])))].sort()
       const late = pods.find((pod) => !pod.ready)
-      if (ready.length < wanted)
+
+      if (ready.length < desired)
         return wrong(
           component,
-          `${ready.length} of ${wanted} Ready${late ? `; ${late.name}: ${late.reason || late.phase || 'not ready'}` : ''}`,
+          `${ready.length} of ${desired} Ready${late ? `; ${late.name}: ${late.reason || late.phase || 'not ready'}` : ''}`,
           {
             machine: late?.node ?? hosted.host.name,
           },
         )
-      if (on.length < wanted) return wrong(component, `on ${listed(on)} only`, { machine: on[0] ?? hosted.host.name })
+
+      if (on.length < desired)
+        return wrong(component, `on ${listed(on)} only`, { machine: on[0] ?? hosted.host.name })
+
       return fine(component, listed(on))
     })
-    return judgeAll(findings, 'hosted-replicas-missing', (all) => all.map((one) => `${one.name} on ${one.text}`).join('; '))
+
+    return evaluateAll(findings, 'hosted-replicas-missing', (all) =>
+      all.map((one) => `${one.name} on ${one.text}`).join('; '),
+    )
   },
 })
 
-/** One finding for each endpoint that should respond; those that the host cluster does not report count as not checked. */
-const perEndpoint = (cluster: Cluster, observed: Observed, facts: HostedFacts, look: (seen: ApiServerFacts) => Finding): Finding[] => {
+/**
+ * One finding for each endpoint that should respond; those that the host cluster does not report
+ * count as not checked.
+ */
+const perEndpoint = (
+  cluster: Cluster,
+  observed: Observed,
+  facts: HostedFacts,
+  look: (seen: ApiServerFacts) => Finding,
+): Finding[] => {
   const endpoints = servingEndpoints(cluster, facts)
-  const wanted = Math.min(apiServerCount(cluster), apiEndpoints(cluster).length)
+  const desired = Math.min(apiServerCount(cluster), apiEndpoints(cluster).length)
   const few =
-    endpoints.length < wanted
-      ? [notSeen(cluster.hosted?.host.name ?? '', `reports ${endpoints.length} API servers instead of ${wanted}`)]
+    endpoints.length < desired
+      ? [
+          notSeen(
+            cluster.hosted?.host.name ?? '',
+            `reports ${endpoints.length} API servers instead of ${desired}`,
+          ),
+        ]
       : []
+
   const findings = endpoints.map((name) => {
-    const seen = observed.apiServers.find((one) => one.machine === name)
+    const seen = observed.apiServers.find((server) => server.machine === name)
     return seen ? look(seen) : notSeen(name)
   })
+
   return [...findings, ...few]
 }
 
-const reached = defineClaim({
+const reached = defineCheck({
   id: 'hosted/reached',
   claim: 'an API server answers /readyz at every node of the host cluster that has one',
   needs: ['hosted', 'api-servers'],
   after: ['hosted/replicas'],
   applies: isHosted,
   judge: (cluster, observed, { hosted: facts }) => {
-    if (!facts) return unseen('the host cluster was not queried')
-    const findings = perEndpoint(cluster, observed, facts, ({ machine, endpoint, ready, failed }) =>
-      ready ? fine(machine) : wrong(machine, `${endpoint}: ${reasonNotReady(failed)}`),
+    if (!facts) return checkUnknown('the host cluster was not queried')
+
+    const findings = perEndpoint(
+      cluster,
+      observed,
+      facts,
+      ({ machine, endpoint, ready, failed }) =>
+        ready ? fine(machine) : wrong(machine, `${endpoint}: ${reasonNotReady(failed)}`),
     )
-    return judgeAll(findings, 'hosted-api-server-unreachable', (all) => `${listed(all.map((one) => one.name))} ready`)
+
+    return evaluateAll(
+      findings,
+      'hosted-api-server-unreachable',
+      (all) => `${listed(all.map((one) => one.name))} ready`,
+    )
   },
 })
 
-const versions = defineClaim({
+const versions = defineCheck({
   id: 'hosted/versions',
   claim: 'every API server in the host cluster runs the version in the file',
   needs: ['hosted', 'api-servers'],
@@ -86,18 +132,20 @@ const versions = defineClaim({
   steady: true,
   applies: isHosted,
   judge: (cluster, observed, { hosted: facts }) => {
-    if (!facts) return unseen('the host cluster was not queried')
+    if (!facts) return checkUnknown('the host cluster was not queried')
+
     const findings = perEndpoint(cluster, observed, facts, ({ machine, version }) => {
       if (!version) return notSeen(machine, 'version unknown')
       return version === cluster.kubernetesVersion
         ? fine(machine)
         : wrong(machine, `runs ${version} instead of ${cluster.kubernetesVersion}`)
     })
-    return judgeAll(findings, 'api-server-version-differs', cluster.kubernetesVersion)
+
+    return evaluateAll(findings, 'api-server-version-differs', cluster.kubernetesVersion)
   },
 })
 
-const budgets = defineClaim({
+const budgets = defineCheck({
   id: 'hosted/budgets',
   claim: 'a drain in the host cluster stops at most one pod of each component at a time',
   needs: ['hosted'],
@@ -105,28 +153,41 @@ const budgets = defineClaim({
   steady: true,
   applies: isHosted,
   judge: (cluster, _observed, { hosted: facts }) => {
-    if (!facts) return unseen('the host cluster was not queried')
+    if (!facts) return checkUnknown('the host cluster was not queried')
+
     const machine = cluster.hosted?.host.name ?? ''
     const findings = hostedComponents.map((name) =>
-      facts.budgets.includes(name) ? fine(name) : wrong(name, 'has no PodDisruptionBudget', { machine }),
+      facts.budgets.includes(name)
+        ? fine(name)
+        : wrong(name, 'has no PodDisruptionBudget', { machine }),
     )
-    return judgeAll(findings, 'hosted-disruption-budget-missing', (all) => listed(all.map((one) => one.name)))
+
+    return evaluateAll(findings, 'hosted-disruption-budget-missing', (all) =>
+      listed(all.map((one) => one.name)),
+    )
   },
 })
 
-const address = defineClaim({
+const address = defineCheck({
   id: 'hosted/address',
   claim: 'the load balancer of the host cluster has assigned the address of the API servers',
   needs: ['hosted'],
   applies: (cluster) => cluster.hosted?.service.type === 'LoadBalancer',
   judge: (cluster, _observed, { hosted: facts }) => {
     const service = cluster.hosted?.service
-    if (!facts || service?.type !== 'LoadBalancer') return unseen('the host cluster was not queried')
+    if (!facts || service?.type !== 'LoadBalancer')
+      return checkUnknown('the host cluster was not queried')
+
     const machine = cluster.hosted?.host.name ?? ''
     const given = facts.addresses.includes(service.address)
-    const findings = [given ? fine(service.address) : wrong(service.address, `has ${listed(facts.addresses)}`, { machine })]
-    return judgeAll(findings, 'hosted-address-not-assigned', service.address)
+    const findings = [
+      given
+        ? fine(service.address)
+        : wrong(service.address, `has ${listed(facts.addresses)}`, { machine }),
+    ]
+
+    return evaluateAll(findings, 'hosted-address-not-assigned', service.address)
   },
 })
 
-export const hostedClaims: readonly Claim[] = [replicas, address, reached, versions, budgets]
+export const hostedChecks: readonly Check[] = [replicas, address, reached, versions, budgets]

@@ -1,6 +1,6 @@
 import type { Cluster } from '../../model/cluster.js'
 import type { PodFacts } from '../../model/observed.js'
-import type { FirstAnswer } from '../../observe/first-answer.js'
+import type { FirstResponse } from '../../observe/first-answer.js'
 import { podFactsOf } from '../../observe/objects.js'
 import type { FeaturePart } from '../../observe/parts.js'
 import { type HostedComponent, hostedNamespace } from './render/names.js'
@@ -30,7 +30,7 @@ export const podsOf = (facts: HostedFacts, component: HostedComponent): PodFacts
 
 export const observeHosted = async (
   cluster: Cluster,
-  host: FirstAnswer,
+  host: FirstResponse,
   options: { deadlineMs: number; signal?: AbortSignal },
 ): Promise<HostedFacts> => {
   const namespace = hostedNamespace(cluster.name)
@@ -41,10 +41,13 @@ export const observeHosted = async (
       client.list(`/apis/policy/v1/namespaces/${namespace}/poddisruptionbudgets`, call),
       client.list<Service>(`/api/v1/namespaces/${namespace}/services`, call),
     ])
+
     return {
       pods: pods.items.map(podFactsOf),
-      budgets: budgets.items.map((one) => one.metadata.name),
-      addresses: services.items.flatMap((one) => (one.status?.loadBalancer?.ingress ?? []).flatMap(({ ip }) => (ip ? [ip] : []))),
+      budgets: budgets.items.map((item) => item.metadata.name),
+      addresses: services.items.flatMap((item) =>
+        (item.status?.loadBalancer?.ingress ?? []).flatMap(({ ip }) => (ip ? [ip] : [])),
+      ),
     }
   }, options.signal)
 }
@@ -52,7 +55,8 @@ export const observeHosted = async (
 export const hostedParts = {
   hosted: {
     look: async (ctx) => {
-      if (!ctx.connections.host) throw new Error('there are no keys of the host cluster on this computer')
+      if (!ctx.connections.host)
+        throw new Error('there are no keys of the host cluster on this computer')
       return { hosted: await observeHosted(ctx.cluster, ctx.connections.host, ctx) }
     },
     spacing: 1,

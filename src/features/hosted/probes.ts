@@ -1,7 +1,7 @@
 import { pause } from '../../base/clock.js'
 import { fallBackTo } from '../../base/trace.js'
 import type { Cluster } from '../../model/cluster.js'
-import type { FirstAnswer } from '../../observe/first-answer.js'
+import type { FirstResponse } from '../../observe/first-answer.js'
 import { observeHosted, podsOf } from './observe.js'
 
 /** Nodes on which the components of a hosted control plane run. */
@@ -16,18 +16,29 @@ export interface HostedPods {
 const everyMs = 2000
 
 /** Queries the host cluster repeatedly until the signal aborts. Never throws. */
-export const followHostedPods = (cluster: Cluster, host: FirstAnswer, signal: AbortSignal): HostedPods => {
+export const followHostedPods = (
+  cluster: Cluster,
+  host: FirstResponse,
+  signal: AbortSignal,
+): HostedPods => {
   const nodes = new Map<string, string>()
   let servers: string[] = []
+
   const follow = async (): Promise<void> => {
     while (!signal.aborted) {
-      const facts = await observeHosted(cluster, host, { deadlineMs: everyMs, signal }).catch(fallBackTo(undefined))
+      const facts = await observeHosted(cluster, host, { deadlineMs: everyMs, signal }).catch(
+        fallBackTo(undefined),
+      )
       for (const { name, node } of facts?.pods ?? []) if (node !== undefined) nodes.set(name, node)
       if (facts)
-        servers = podsOf(facts, 'kube-apiserver').flatMap(({ node, phase }) => (phase === 'Running' && node !== undefined ? [node] : []))
+        servers = podsOf(facts, 'kube-apiserver').flatMap(({ node, phase }) =>
+          phase === 'Running' && node !== undefined ? [node] : [],
+        )
+
       await pause(everyMs, signal)
     }
   }
+
   void follow()
   return { nodeOf: (pod) => nodes.get(pod), apiServers: () => [...new Set(servers)].sort() }
 }

@@ -46,7 +46,8 @@ them and uses those that are ready.`,
   'Q1655 node-port-out-of-range': {
     title: 'Node port out of range',
     message: 'port {port} is outside the node port range of {host}, {range}',
-    remedy: 'choose a port in {range}, or change spec.network.nodePortRange in the file of {host} and apply that file first',
+    remedy:
+      'choose a port in {range}, or change spec.network.nodePortRange in the file of {host} and apply that file first',
     explain: `A NodePort Service can use only ports in the range that the API servers of its cluster allow
 (--service-node-port-range, default 30000-32767).
 
@@ -121,7 +122,8 @@ it is back.`,
   'Q1663 host-cluster-unsuitable': {
     title: 'Clusters are not on one network',
     message: '{host} cannot host this cluster: {why}',
-    remedy: 'give the machines of both clusters addresses in one subnet, and use spec.ssh in both files or in neither',
+    remedy:
+      'give the machines of both clusters addresses in one subnet, and use spec.ssh in both files or in neither',
     explain: `Either quorate up creates the machines of both clusters on this computer, in the same subnet, or both clusters
 run on existing hosts reached over SSH.`,
     exit: 2,
@@ -153,14 +155,17 @@ quorate backup create works for a hosted control plane. Back up your own etcd wi
   },
   'Q4526 hosted-files-with-version': {
     title: 'New files together with a new version',
-    message: 'a hosted control plane cannot get {names} and another version of Kubernetes in one change',
+    message:
+      'a hosted control plane cannot get {names} and another version of Kubernetes in one change',
     remedy: 'apply the file with version {version} first, then change the version',
-    explain: 'The pods get their new version and flags first, so they would not find the files. Nothing was changed.',
+    explain:
+      'The pods get their new version and flags first, so they would not find the files. Nothing was changed.',
     exit: 2,
   },
   'Q4159 hosted-pods-not-replaced': {
     title: 'Hosted control plane not upgraded',
-    message: 'no further pod of {component} in {host} became ready with {version} within {seconds} s: {reason}',
+    message:
+      'no further pod of {component} in {host} became ready with {version} within {seconds} s: {reason}',
     remedy: 'quorate check {host}, and repair what it reports. Then run the same command again',
     explain: `An upgrade replaces the pods of a hosted control plane one after another. The next one is stopped only when the previous one is
 ready, so the other pods continue to serve.
@@ -184,7 +189,8 @@ host's API is down. API servers that already run continue. Nothing was changed.`
   'Q4041 host-cluster-keys-missing': {
     title: 'No credentials for the host cluster',
     message: 'this computer has no credentials for the host cluster {host}',
-    remedy: 'run quorate up {file}, or run this command on the computer that created the host cluster',
+    remedy:
+      'run quorate up {file}, or run this command on the computer that created the host cluster',
     explain: `quorate creates the control plane through the API of the host cluster and needs its credentials. They are in
 the state directory on the computer that created it. Nothing was changed.`,
     exit: 1,
@@ -201,7 +207,8 @@ allow. If you changed spec.network.nodePortRange in the host cluster file, apply
   'Q4043 hosted-namespace-terminating': {
     title: 'Previous control plane is still terminating',
     message: 'the namespace {namespace} in {host} is still terminating after {seconds} s',
-    remedy: 'see what remains in the host cluster: kubectl get all,pdb,secrets -n {namespace}; then run the command again',
+    remedy:
+      'see what remains in the host cluster: kubectl get all,pdb,secrets -n {namespace}; then run the command again',
     explain: `You took down a cluster with this name, and its pods in the host cluster have not stopped yet. Usually they
 run on a node that does not answer. Kubernetes accepts no new objects in a terminating namespace.`,
     exit: 1,
@@ -217,7 +224,8 @@ create a cluster with the same name again, it uses them.`,
   },
   'Q3509 host-cluster-lab-missing': {
     title: 'Lab of the host cluster not running',
-    message: 'the machines of {cluster} join the lab of its host cluster {host}, which is not running',
+    message:
+      'the machines of {cluster} join the lab of its host cluster {host}, which is not running',
     remedy: 'quorate up {file}',
     explain: `The machines of a cluster with a hosted control plane use the network of the host cluster's lab. Start the
 host cluster first. Nothing was changed.`,

@@ -9,13 +9,35 @@ const impossible = (path: string[], reason: string, remedy: string): Finding => 
 
 export const metricsPossible: Rule = ({ cluster, wire }) => {
   if (!hasMetrics(cluster)) return []
+
   const path = ['spec', 'metrics']
   if (wire.spec.controlPlane?.hosted)
-    return [impossible(path, 'the control plane runs as pods of another cluster', 'remove spec.metrics, and use quorate exporter')]
+    return [
+      impossible(
+        path,
+        'the control plane runs as pods of another cluster',
+        'remove spec.metrics, and use quorate exporter',
+      ),
+    ]
+
   const found: Finding[] = []
   if (cluster.metrics?.statsPage && !scrapeTargets(cluster).some(({ job }) => job === 'haproxy'))
-    found.push(impossible([...path, 'statsPage'], 'no machine of this cluster runs haproxy', 'remove statsPage'))
+    found.push(
+      impossible(
+        [...path, 'statsPage'],
+        'no machine of this cluster runs haproxy',
+        'remove statsPage',
+      ),
+    )
+
   if (cluster.etcd.extraArgs?.['listen-metrics-urls']?.includes('127.0.0.1'))
-    found.push(impossible(path, 'listen-metrics-urls in spec.etcd.extraArgs keeps the metrics of etcd on loopback', 'remove that flag'))
+    found.push(
+      impossible(
+        path,
+        'listen-metrics-urls in spec.etcd.extraArgs keeps the metrics of etcd on loopback',
+        'remove that flag',
+      ),
+    )
+
   return found
 }

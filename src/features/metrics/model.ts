@@ -1,4 +1,7 @@
-/** What `spec.metrics` offers to Prometheus: the contract between the machines, the scrape configuration and the rules. */
+/**
+ * What `spec.metrics` offers to Prometheus: the contract between the machines, the scrape
+ * configuration and the rules.
+ */
 
 import { type Cluster, hasVirtualIp, type MachineSpec, type Role } from '../../model/cluster.js'
 import { proxyIn } from '../../model/proxy.js'
@@ -7,23 +10,37 @@ export const scrapeJobs = ['apiserver', 'etcd', 'haproxy', 'machine'] as const
 export type ScrapeJob = (typeof scrapeJobs)[number]
 
 /** Each job has its metrics at /metrics. */
-export const metricsPorts: Readonly<Record<ScrapeJob, number>> = { apiserver: 6443, etcd: 2381, haproxy: 8405, machine: 8406 }
+export const metricsPorts: Readonly<Record<ScrapeJob, number>> = {
+  apiserver: 6443,
+  etcd: 2381,
+  haproxy: 8405,
+  machine: 8406,
+}
 
-/** The label `job`, and the name of the job's headless Service. kube-prometheus has rules for the plain names. */
+/**
+ * The label `job`, and the name of the job's headless Service. kube-prometheus has rules for the
+ * plain names.
+ */
 export const jobName = (job: ScrapeJob | 'exporter'): string => `quorate-${job}`
 
 /** Namespace of the Services, the ServiceAccount and its token. */
 export const metricsNamespace = 'kube-system'
 /** The ServiceAccount that may only get /metrics, and the Secret with its `token` and `ca.crt`. */
 export const metricsAccount = 'quorate-metrics'
-/** On each Service, with the `jobName` as its value. Their port is named `metrics`, and the `hostname` of an endpoint is its machine. */
+/**
+ * On each Service, with the `jobName` as its value. Their port is named `metrics`, and the
+ * `hostname` of an endpoint is its machine.
+ */
 export const metricsServiceLabel = 'quorate.dev/metrics'
 
 /** The gauges of the job `machine` (guest/services/metrics-collect.pl). */
 export const machineMetrics = {
-  /** With the label `name`, the path of the file. Includes the authorities. */
+  /** With the label `name`, the path of the file. Includes the CAs. */
   certificateExpiry: 'quorate_certificate_expiry_timestamp_seconds',
-  /** All of `backup` exist only on control planes with scheduled backups. This one is absent until the machine has made or found one. */
+  /**
+   * All of `backup` exist only on control planes with scheduled backups. This one is absent until
+   * the machine has made or found one.
+   */
   backupLast: 'quorate_backup_last_timestamp_seconds',
   /** Absent until a backup has been restored as a test. */
   backupProven: 'quorate_backup_proven_timestamp_seconds',
@@ -47,7 +64,8 @@ export interface ScrapeTarget {
   scheme: 'http' | 'https'
 }
 
-export const hasMetrics = ({ metrics }: Pick<Cluster, 'metrics'>): boolean => metrics?.enabled === true
+export const hasMetrics = ({ metrics }: Pick<Cluster, 'metrics'>): boolean =>
+  metrics?.enabled === true
 
 /** The jobs that scrape a machine. Empty without `spec.metrics`. */
 export const jobsOn = (cluster: Cluster, { roles }: Pick<MachineSpec, 'roles'>): ScrapeJob[] => {
@@ -56,9 +74,13 @@ export const jobsOn = (cluster: Cluster, { roles }: Pick<MachineSpec, 'roles'>):
   const runs: Record<ScrapeJob, boolean> = {
     apiserver: is('control-plane'),
     etcd: is('etcd'),
-    haproxy: cluster.balancer === 'node-local' ? is('control-plane', 'worker') : isBalancer && proxyIn(cluster) === 'haproxy',
+    haproxy:
+      cluster.balancer === 'node-local'
+        ? is('control-plane', 'worker')
+        : isBalancer && proxyIn(cluster) === 'haproxy',
     machine: isBalancer || is('control-plane', 'etcd'),
   }
+
   return hasMetrics(cluster) ? scrapeJobs.filter((job) => runs[job]) : []
 }
 

@@ -3,17 +3,22 @@ import { mkdir, readFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { replaceFile } from '../../base/atomic-file.js'
-import { reasonOf } from '../../base/reason.js'
+import { describeError } from '../../base/reason.js'
 import { problemError } from '../../model/problem.js'
 import type { Session } from '../../operate/access/session.js'
 import { findRunning, withSession } from '../../operate/access/target.js'
-import type { VerbOptions } from '../../operate/options.js'
+import type { CommandOptions } from '../../operate/options.js'
 import { packageFile } from '../../package.js'
 import { hasMetrics, metricsAccount, metricsNamespace } from './model.js'
-import { type MonitoringFile, type MonitoringOptions, monitoringFiles, writtenBy } from './monitoring/files.js'
+import {
+  type MonitoringFile,
+  type MonitoringOptions,
+  monitoringFiles,
+  writtenBy,
+} from './monitoring/files.js'
 
 export interface MetricsConfigRequest {
-  /** The folder to write. */
+  /** The directory to write. */
   out: string
   /** HOST:PORT of `quorate exporter`. */
   exporter?: string | undefined
@@ -27,53 +32,89 @@ export interface MetricsConfig {
   files: { name: string; about: string }[]
 }
 
-const refuse = (what: string, remedy: string): Error => problemError('invalid-usage', { command: 'metrics config', what, remedy })
+const refuse = (what: string, remedy: string): Error =>
+  problemError('invalid-usage', { command: 'metrics config', what, remedy })
 
 const runbookOf = (given: string | undefined): string => {
   if (given === undefined) return pathToFileURL(packageFile('docs/reference/codes.md')).href
   // Prometheus would run what is in braces as a template.
   if (/^https?:\/\/[^\s#{}]+$/.test(given)) return given
-  throw refuse(`--runbook-url ${given} is not the address of a page`, 'give an http:// or https:// address without # and braces')
+
+  throw refuse(
+    `--runbook-url ${given} is not the address of a page`,
+    'give an http:// or https:// address without # and braces',
+  )
 }
 
-const readLogin = async ({ cluster, connections }: Session): Promise<MonitoringOptions['login']> => {
+const readLogin = async ({
+  cluster,
+  connections,
+}: Session): Promise<MonitoringOptions['login']> => {
   if (!connections) throw problemError('cluster-not-built', { cluster: cluster.name })
+
   const path = `/api/v1/namespaces/${metricsNamespace}/secrets/${metricsAccount}`
-  const secret = await connections.anyServer.ask((client, signal) => client.find<{ data?: Record<string, string> }>(path, { signal }))
-  const [token, ca] = ['token', 'ca.crt'].map((key) => Buffer.from(secret?.data?.[key] ?? '', 'base64').toString())
+  const secret = await connections.anyServer.ask((client, signal) =>
+    client.find<{ data?: Record<string, string> }>(path, { signal }),
+  )
+  const [token, ca] = ['token', 'ca.crt'].map((key) =>
+    Buffer.from(secret?.data?.[key] ?? '', 'base64').toString(),
+  )
   if (!token || !ca) throw problemError('metrics-token-missing', { cluster: cluster.name })
+
   return { token, ca }
 }
 
-/** The other files have quorate in their names. This one may be the configuration of a Prometheus that serves others. */
+/**
+ * The other files have quorate in their names. This one may be the configuration of a Prometheus
+ * that serves others.
+ */
 const refuseOwnersFile = async (file: string): Promise<void> => {
-  if (existsSync(file) && !(await readFile(file, 'utf8')).startsWith(writtenBy)) throw problemError('prometheus-config-exists', { file })
+  if (existsSync(file) && !(await readFile(file, 'utf8')).startsWith(writtenBy))
+    throw problemError('prometheus-config-exists', { file })
 }
 
-const write = async (folder: string, files: readonly MonitoringFile[]): Promise<void> => {
+const write = async (directory: string, files: readonly MonitoringFile[]): Promise<void> => {
   try {
-    await mkdir(folder, { recursive: true })
-    for (const { name, content, mode } of files) await replaceFile(join(folder, name), content, { mode })
+    await mkdir(directory, { recursive: true })
+    for (const { name, content, mode } of files)
+      await replaceFile(join(directory, name), content, { mode })
   } catch (cause) {
-    throw problemError('file-access-failed', { file: folder, reason: reasonOf(cause) }, { cause })
+    throw problemError(
+      'file-access-failed',
+      { file: directory, reason: describeError(cause) },
+      { cause },
+    )
   }
 }
 
-/** Writes the files for Prometheus and Grafana. Throws metrics-not-enabled, metrics-token-missing, prometheus-config-exists. */
+/**
+ * Writes the files for Prometheus and Grafana. Throws metrics-not-enabled, metrics-token-missing,
+ * prometheus-config-exists.
+ */
 export const metricsConfig = async (
   file: string | undefined,
   request: MetricsConfigRequest,
-  options: VerbOptions,
+  options: CommandOptions,
 ): Promise<MetricsConfig> => {
   const { exporter } = request
   const runbookUrl = runbookOf(request.runbookUrl)
-  if (exporter !== undefined && !(/^([\w.-]+|\[[\da-f:]+\]):\d+$/i.test(exporter) && URL.canParse(`http://${exporter}`)))
-    throw refuse(`--exporter ${exporter} is not HOST:PORT`, 'give the address that quorate exporter prints, without http:// and /metrics')
+  if (
+    exporter !== undefined &&
+    !(/^([\w.-]+|\[[\da-f:]+\]):\d+$/i.test(exporter) && URL.canParse(`http://${exporter}`))
+  )
+    throw refuse(
+      `--exporter ${exporter} is not HOST:PORT`,
+      'give the address that quorate exporter prints, without http:// and /metrics',
+    )
+
   const target = await findRunning(file, options.emit)
   const { cluster } = target
-  if (!hasMetrics(cluster) && exporter === undefined) throw problemError('metrics-not-enabled', { cluster: cluster.name })
+  if (!hasMetrics(cluster) && exporter === undefined)
+    throw problemError('metrics-not-enabled', { cluster: cluster.name })
+
   const folder = resolve(request.out)
   await refuseOwnersFile(join(folder, 'prometheus.yml'))
+
   const login = hasMetrics(cluster) ? await withSession(target, options, readLogin) : undefined
   const files = monitoringFiles(cluster, { runbookUrl, exporter, login })
   await write(folder, files)

@@ -5,7 +5,8 @@ export const monitoringCodes = {
   'Q7601 metrics-not-enabled': {
     title: 'Cluster publishes no metrics',
     message: '{cluster} has no spec.metrics, so Prometheus has nothing to scrape',
-    remedy: 'add "metrics: { enabled: true }" to spec and run {apply}. Or run quorate exporter, and add --exporter HOST:PORT',
+    remedy:
+      'add "metrics: { enabled: true }" to spec and run {apply}. Or run quorate exporter, and add --exporter HOST:PORT',
     explain: `With spec.metrics, the machines publish metrics themselves. A hosted control plane and an observed cluster cannot have
 this field. For them, Prometheus scrapes quorate exporter.`,
     exit: 2,
@@ -34,10 +35,12 @@ was not applied yet, or somebody deleted the Secret. Nothing was written.`,
     exit: 1,
   },
   'Q7604 prometheus-config-exists': {
-    title: 'Folder has another configuration of Prometheus',
+    title: 'Directory has another configuration of Prometheus',
     message: '{file} exists, and quorate did not write it',
-    remedy: 'choose another folder with --out, and copy scrape_configs and rule_files from there to your file',
-    explain: 'quorate metrics config replaces prometheus.yml only if its first line says that this command wrote it. Nothing was written.',
+    remedy:
+      'choose another directory with --out, and copy scrape_configs and rule_files from there to your file',
+    explain:
+      'quorate metrics config replaces prometheus.yml only if its first line says that this command wrote it. Nothing was written.',
     exit: 2,
   },
   'Q7605 cluster-differs-from-file': {
@@ -60,7 +63,8 @@ machine. The statistics page is a part of haproxy.`,
   'Q4661 metrics-not-served': {
     title: 'Machine does not serve its metrics',
     message: 'the service for metrics does not start: {reason}',
-    remedy: 'if another program uses port 8405 or 8406, give it another one. To find it, run on {machine}: ss -ltnp',
+    remedy:
+      'if another program uses port 8405 or 8406, give it another one. To find it, run on {machine}: ss -ltnp',
     explain: `quorate-metrics.service serves the metrics of the machine and of haproxy, and tries to start every five seconds. The
 cluster and its load balancers work without it.`,
     exit: 1,

@@ -9,7 +9,7 @@ import { metricsFiles, metricsPaths, metricsUnitPath, metricsUnits } from './ren
 
 interface Work {
   /** Units that the machine needs. */
-  wanted: string[]
+  desired: string[]
   /** Those of them that do not run. */
   idle: string[]
   /** Files that it no longer needs. */
@@ -17,41 +17,61 @@ interface Work {
 }
 
 const workOn = ({ cluster }: StepContext, { machine, files, units }: MachineFacts): Work => {
-  const paths = metricsFiles(cluster, pick(cluster.machines, machine)).flatMap(({ path, filled }) => [path, filled?.path])
-  const wanted = metricsUnits.filter((unit) => paths.includes(metricsUnitPath(unit)))
+  const paths = metricsFiles(cluster, pick(cluster.machines, machine)).flatMap(
+    ({ path, filled }) => [path, filled?.path],
+  )
+  const desired = metricsUnits.filter((unit) => paths.includes(metricsUnitPath(unit)))
+
   return {
-    wanted,
-    idle: wanted.filter((unit) => units[unit] !== 'active'),
+    desired,
+    idle: desired.filter((unit) => units[unit] !== 'active'),
     unused: metricsPaths.filter((path) => files[path] !== undefined && !paths.includes(path)),
   }
 }
 
 /**
- * Starts the services of `spec.metrics` after `configure` has written their files, and removes those that are switched off. One that does not
- * start is a warning, because it must not stop a repair.
+ * Starts the services of `spec.metrics` after `configure` has written their files, and removes
+ * those that are switched off. One that does not start is a warning, because it must not stop a
+ * repair.
  */
 export const withMetrics = (configure: StepWork): StepWork => ({
   observe: async (ctx, machine) => {
     const seen = await configure.observe(ctx, machine)
     if (seen.state === 'blocked') return seen
+
     const { idle, unused } = workOn(ctx, await ctx.facts(machine))
     if (idle.length + unused.length === 0) return seen
-    const reason = idle.length > 0 ? `${idle.join(' and ')} not running` : 'files for metrics that are switched off are left'
+
+    const reason =
+      idle.length > 0
+        ? `${idle.join(' and ')} not running`
+        : 'files for metrics that are switched off are left'
     const deleted = unused.map((of): Difference => ({ of, action: 'delete', lines: [] }))
-    return { reason, ...seen, state: 'todo', differences: [...(seen.differences ?? []), ...deleted] }
+
+    return {
+      reason,
+      ...seen,
+      state: 'todo',
+      differences: [...(seen.differences ?? []), ...deleted],
+    }
   },
   run: async (ctx, machine) => {
-    const { wanted, idle, unused } = workOn(ctx, await ctx.facts(machine))
+    const { desired, idle, unused } = workOn(ctx, await ctx.facts(machine))
     await configure.run(ctx, machine)
     if (idle.length + unused.length === 0) return
+
     const script = guestScript('steps/metrics-services.sh', {
-      wanted: wanted.join(' '),
+      wanted: desired.join(' '),
       unwanted: metricsUnits.filter((unit) => unused.includes(metricsUnitPath(unit))).join(' '),
       files: unused.join(' '),
     })
+
     const { stdout } = await ctx.fleet.machine(machine).sh(script, { timeoutMs: 120_000 })
     ctx.forget(machine)
     for (const reason of stdout.split('\n').filter(Boolean))
-      ctx.emit({ type: 'warned', problem: problem('metrics-not-served', { reason }, { machine, severity: 'warning' }) })
+      ctx.emit({
+        type: 'warned',
+        problem: problem('metrics-not-served', { reason }, { machine, severity: 'warning' }),
+      })
   },
 })

@@ -11,11 +11,11 @@ export const knownProxyMode: Rule = ({ cluster }) => {
 }
 
 /**
- * In the other two modes, kube-proxy deletes the rules of nftables before it has its own, and each of them leaves the rules of the other in
- * force.
+ * In the other two modes, kube-proxy deletes the rules of nftables before it has its own, and each
+ * of them leaves the rules of the other in force.
  */
-export const fixedProxyMode = (applied: Cluster, wanted: Cluster): Problem[] => {
-  const [was, now] = [proxyModeOf(applied), proxyModeOf(wanted)]
-  if (!was || !now || was === now || now === 'nftables' || wanted.keep?.kubeProxy) return []
+export const fixedProxyMode = (applied: Cluster, desired: Cluster): Problem[] => {
+  const [was, now] = [proxyModeOf(applied), proxyModeOf(desired)]
+  if (!was || !now || was === now || now === 'nftables' || desired.keep?.kubeProxy) return []
   return [problem('field-cannot-change', { field: 'spec.kubeProxy.config.mode', was, now })]
 }

@@ -13,8 +13,12 @@ export const proxyModeOf = (cluster: Cluster): ProxyMode | undefined =>
   hasKubeProxy(cluster) ? (cluster.keep?.kubeProxy?.mode ?? chosenProxyMode(cluster)) : undefined
 
 /** The mode ipvs needs iptables too. */
-export const usesIptables = (cluster: Cluster): boolean => (proxyModeOf(cluster) ?? 'nftables') !== 'nftables'
+export const usesIptables = (cluster: Cluster): boolean =>
+  (proxyModeOf(cluster) ?? 'nftables') !== 'nftables'
 
-/** Kernel modules for the mode ipvs, each with a path that exists if the module is loaded or built in. */
+/**
+ * Kernel modules for the mode ipvs, each with a path that exists if the module is loaded or built
+ * in.
+ */
 export const proxyModules = (cluster: Cluster): Record<string, string> =>
   proxyModeOf(cluster) === 'ipvs' ? { ip_vs: '/proc/net/ip_vs' } : {}

@@ -2,26 +2,39 @@ import { isMap, isNode, isScalar, isSeq, parseDocument, type YAMLMap } from 'yam
 
 type Cut = [from: number, to: number]
 
-/** The text of a field with its value. In a block it has whole lines, in a flow mapping one comma. */
+/**
+ * The text of a field with its value. In a block it has whole lines, in a flow mapping one comma.
+ */
 const cutOf = (text: string, map: YAMLMap, field: string): Cut[] => {
   const pair = map.items.find(({ key }) => isScalar(key) && key.value === field)
   if (!isScalar(pair?.key) || !pair.key.range || !isNode(pair.value) || !pair.value.range) return []
+
   const [from] = pair.key.range
   const to = from + text.slice(from, pair.value.range[1]).trimEnd().length
   const lineStart = text.lastIndexOf('\n', from - 1) + 1
-  if (!map.flow && text.slice(lineStart, from).trim() === '') return [[lineStart, text.indexOf('\n', to) + 1 || text.length]]
+  if (!map.flow && text.slice(lineStart, from).trim() === '')
+    return [[lineStart, text.indexOf('\n', to) + 1 || text.length]]
+
   // The next field takes the place of the first one, which may follow a dash or a brace.
   const [first, next] = map.items.map(({ key }) => (isScalar(key) ? key.range?.[0] : undefined))
   return [first === from ? [from, next ?? to] : [text.lastIndexOf(',', from), to]]
 }
 
 const without = (text: string, cuts: readonly Cut[]): string =>
-  cuts.toSorted((a, b) => b[0] - a[0]).reduce((rest, [from, to]) => rest.slice(0, from) + rest.slice(to), text)
+  cuts
+    .toSorted((a, b) => b[0] - a[0])
+    .reduce((rest, [from, to]) => rest.slice(0, from) + rest.slice(to), text)
 
-/** Removes `keep` from these machines, or from all. Keeps the rest of the file, including comments and formatting. */
+/**
+ * Removes `keep` from these machines, or from all. Keeps the rest of the file, including comments
+ * and formatting.
+ */
 export const withoutMachineKeep = (text: string, names?: readonly string[]): string => {
   const list = parseDocument(text).getIn(['spec', 'machines'], true)
-  const rows = (isSeq(list) ? list.items.filter(isMap) : []).filter((row) => !names || names.includes(String(row.get('name'))))
+  const rows = (isSeq(list) ? list.items.filter(isMap) : []).filter(
+    (row) => !names || names.includes(String(row.get('name'))),
+  )
+
   return without(
     text,
     rows.flatMap((row) => cutOf(text, row, 'keep')),
@@ -33,7 +46,11 @@ const withoutField = (text: string, section: string, field: string): string => {
   const spec = parseDocument(text).get('spec', true)
   const map = isMap(spec) ? spec.get(section, true) : undefined
   if (!isMap(spec) || !isMap(map) || !map.has(field)) return text
-  return without(text, map.items.length === 1 ? cutOf(text, spec, section) : cutOf(text, map, field))
+
+  return without(
+    text,
+    map.items.length === 1 ? cutOf(text, spec, section) : cutOf(text, map, field),
+  )
 }
 
 /** Then the cluster has the default version of etcd. */
@@ -48,10 +65,12 @@ const withProxyVersion = (text: string, version: string): string => {
 }
 
 /**
- * Removes what an upgrade ends: the programs that the machines keep, the unverified kubelets, and the mode of kube-proxy. With `proxyVersion`,
- * kube-proxy keeps its mode and gets that version.
+ * Removes what an upgrade ends: the programs that the machines keep, the unverified kubelets, and
+ * the mode of kube-proxy. With `proxyVersion`, kube-proxy keeps its mode and gets that version.
  */
 export const withoutKeptPrograms = (text: string, proxyVersion?: string): string => {
   const rest = withoutField(withoutMachineKeep(text), 'keep', 'unverifiedKubelets')
-  return proxyVersion ? withProxyVersion(rest, proxyVersion) : withoutField(rest, 'keep', 'kubeProxy')
+  return proxyVersion
+    ? withProxyVersion(rest, proxyVersion)
+    : withoutField(rest, 'keep', 'kubeProxy')
 }

@@ -2,16 +2,33 @@ import { overlaps, parseCidr } from '../../base/ipv4.js'
 import { type Cluster, type MachineSpec, sameMachine } from '../../model/cluster.js'
 import { hasKubeProxy } from '../../model/node.js'
 
-/** The machines that still run the containerd and the kubelet of the cluster's former owner. */
-export const keptMachines = ({ machines }: Cluster): MachineSpec[] => machines.filter(({ keep }) => keep !== undefined)
+/** The machines that still run the containerd and the kubelet of the cluster's previous owner. */
+export const keptMachines = ({ machines }: Cluster): MachineSpec[] =>
+  machines.filter(({ keep }) => keep !== undefined)
 
-/** Whether every kubelet has a serving certificate of the cluster's authority. Otherwise, `logs` and `exec` would fail the verification. */
-export const verifiesKubelets = (cluster: Cluster): boolean => !cluster.keep?.unverifiedKubelets && keptMachines(cluster).length === 0
+/**
+ * Whether every kubelet has a serving certificate of the cluster's CA. Otherwise, `logs` and `exec`
+ * would fail the verification.
+ */
+export const verifiesKubelets = (cluster: Cluster): boolean =>
+  !cluster.keep?.unverifiedKubelets && keptMachines(cluster).length === 0
 
-/** With nftables, kube-proxy drops every packet to an unused address of the Service subnet, so machines in it could not reach each other. */
+/**
+ * With nftables, kube-proxy drops every packet to an unused address of the Service subnet, so
+ * machines in it could not reach each other.
+ */
 export const needsKeptProxy = (cluster: Cluster): boolean => {
-  const [services, machines] = [parseCidr(cluster.network.serviceSubnet), parseCidr(cluster.network.machineSubnet)]
-  return hasKubeProxy(cluster) && services !== undefined && machines !== undefined && overlaps(services, machines)
+  const [services, machines] = [
+    parseCidr(cluster.network.serviceSubnet),
+    parseCidr(cluster.network.machineSubnet),
+  ]
+
+  return (
+    hasKubeProxy(cluster) &&
+    services !== undefined &&
+    machines !== undefined &&
+    overlaps(services, machines)
+  )
 }
 
 /** Whether the cluster keeps something that `quorate upgrade` ends. */
@@ -19,5 +36,8 @@ export const keepsPrograms = (cluster: Cluster): boolean =>
   !verifiesKubelets(cluster) || (cluster.keep?.kubeProxy !== undefined && !needsKeptProxy(cluster))
 
 /** The machines that get quorate's containerd and kubelet in a change. */
-export const releasedMachines = (running: Cluster, wanted: Cluster): MachineSpec[] =>
-  wanted.machines.filter((machine) => !machine.keep && keptMachines(running).some((one) => sameMachine(one, machine)))
+export const releasedMachines = (running: Cluster, desired: Cluster): MachineSpec[] =>
+  desired.machines.filter(
+    (machine) =>
+      !machine.keep && keptMachines(running).some((candidate) => sameMachine(candidate, machine)),
+  )

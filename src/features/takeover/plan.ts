@@ -5,7 +5,10 @@ import { all, oneByOne, phase, type Stage, same } from '../../plan/phases.js'
 export interface TakeoverNeeds {
   /** The machines that `quorate adopt` found, and that are not taken over yet. */
   machines: readonly string[]
-  /** An API server that listens on all addresses must release the port for a load balancer beside it. */
+  /**
+   * An API server that listens on all addresses must release the port for a load balancer beside
+   * it.
+   */
   releasesPort: boolean
   /** The running control planes, if the endpoint moves away from one of them. */
   renamed?: readonly string[]
@@ -36,10 +39,16 @@ export const takeoverStage = ({ machines, releasesPort, renamed = [] }: Takeover
         [same('takeover/files'), same('machines/reach')],
       ),
       // First, because quorate's load balancers notice an API server that is about to stop.
-      phase('takeover/balancers', 'the load balancers run the configuration of quorate', 'cluster', [all('machines/upload')], {
-        applies: (cluster) => isOpen() && hasVirtualIp(cluster),
-        risk: 'failover',
-      }),
+      phase(
+        'takeover/balancers',
+        'the load balancers run the configuration of quorate',
+        'cluster',
+        [all('machines/upload')],
+        {
+          applies: (cluster) => isOpen() && hasVirtualIp(cluster),
+          risk: 'failover',
+        },
+      ),
       phase(
         'takeover/flags',
         'its kubelet has only the flags of the cluster file',

@@ -25,7 +25,8 @@ Nobody can decrypt a backup without its key. Store a copy of the key in another 
   'Q4113 backup-damaged': {
     title: 'Backup damaged',
     message: '{name} cannot be used: {reason}',
-    remedy: 'use another backup; quorate backup list shows them. Then check the disk or the copy of this one',
+    remedy:
+      'use another backup; quorate backup list shows them. Then check the disk or the copy of this one',
     explain: `The file ends early, or its content does not match its checksums. etcd would accept incomplete data without an
 error, so quorate restores nothing from this file.`,
     exit: 1,
@@ -38,10 +39,10 @@ error, so quorate restores nothing from this file.`,
     exit: 1,
   },
   'Q4115 backup-place-unusable': {
-    title: 'Cannot use the folder for backups',
+    title: 'Cannot use the directory for backups',
     message: '{place}: {reason}',
     remedy:
-      'check the folder, its free space and its permissions; for USER@HOST:FOLDER, that ssh USER@HOST works without a password prompt',
+      'check the directory, its free space and its permissions; for USER@HOST:FOLDER, that ssh USER@HOST works without a password prompt',
     explain: `quorate writes a backup to a temporary file and renames it when it is complete, so an incomplete backup never has
 the name of a complete one.`,
     exit: 1,
@@ -49,7 +50,8 @@ the name of a complete one.`,
   'Q4119 backup-bucket-unusable': {
     title: 'Cannot use the bucket for backups',
     message: '{place}: {reason}',
-    remedy: 'check the bucket, AWS_ENDPOINT_URL, AWS_REGION and the credentials; quorate explain Q4119 lists all settings',
+    remedy:
+      'check the bucket, AWS_ENDPOINT_URL, AWS_REGION and the credentials; quorate explain Q4119 lists all settings',
     explain: `quorate reads address and credentials for s3:// where other programs read them. The first value found is used:
   credentials  AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN; or the profile AWS_PROFILE in ~/.aws/credentials
   server       AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL; or endpoint_url in the profile; default: Amazon S3
@@ -62,7 +64,8 @@ A backup appears in the bucket only when it is complete.`,
   },
   'Q4120 backup-file-missing': {
     title: 'File of the control plane missing in the backup',
-    message: 'cannot read {path}, which the flag {flag} of the API server names; no backup was made',
+    message:
+      'cannot read {path}, which the flag {flag} of the API server names; no backup was made',
     remedy: 'put the file on all control planes, or correct spec.controlPlane.extraArgs',
     explain: `A backup contains the files that your flags of the API server name. Without the keys in encryption-provider-config, for
 example, nobody could read the Secrets in the backup.`,
@@ -70,8 +73,10 @@ example, nobody could read the Secrets in the backup.`,
   },
   'Q4116 backup-of-another-cluster': {
     title: 'Backup of another cluster',
-    message: '{name} is a backup of {backup}, with other certificate authorities than the cluster {cluster}; nothing was changed',
-    remedy: 'choose a backup of this cluster. To build the cluster of the backup, use its own machines or empty ones',
+    message:
+      '{name} is a backup of {backup}, with other certificate authorities than the cluster {cluster}; nothing was changed',
+    remedy:
+      'choose a backup of this cluster. To build the cluster of the backup, use its own machines or empty ones',
     explain: `A restore replaces all data of a cluster. With data and keys of another cluster, every node and user would lose
 access.
 
@@ -102,7 +107,8 @@ quorate up) completes the restore.`,
   },
   'Q4117 backup-version-unsupported': {
     title: 'Backup needs another version',
-    message: '{name} contains data of {program} {have}, which {program} {want} cannot read; nothing was changed',
+    message:
+      '{name} contains data of {program} {have}, which {program} {want} cannot read; nothing was changed',
     remedy:
       'restore it with the version of quorate that created it ({quorate}), then upgrade the cluster. If you gave a cluster file, first check spec.kubernetesVersion in it',
     explain: `etcd and the API server can read data of their own minor version and of the previous one.`,
@@ -111,7 +117,8 @@ quorate up) completes the restore.`,
   'Q4118 backup-not-proven': {
     title: 'Test restore failed',
     message: '{name} was restored on this computer, but {reason}',
-    remedy: 'create a new backup and test it too. If it fails the same way, report the error with both messages',
+    remedy:
+      'create a new backup and test it too. If it fails the same way, report the error with both messages',
     explain: `quorate backup verify --restore builds the cluster of the backup in a lab on this computer and runs all health checks
 there. A backup that passes can replace the cluster after a total loss.
 

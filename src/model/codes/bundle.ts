@@ -1,12 +1,14 @@
 import type { CodeEntries } from '../problem.js'
 
-/** quorate finds Go there even if the folder is not in PATH. */
-const installGo = 'curl -fsSL https://go.dev/dl/go1.26.8.linux-$(dpkg --print-architecture).tar.gz | sudo tar -xzC /usr/local'
+/** quorate finds Go there even if the directory is not in PATH. */
+const installGo =
+  'curl -fsSL https://go.dev/dl/go1.26.8.linux-$(dpkg --print-architecture).tar.gz | sudo tar -xzC /usr/local'
 
 export const bundleCodes = {
   'Q2001 go-missing': {
     title: 'Go is not installed',
-    message: 'building the bundle from Go modules needs Go, which is not installed on this computer',
+    message:
+      'building the bundle from Go modules needs Go, which is not installed on this computer',
     remedy: installGo,
     explain: `bundle/bundle.yaml pins every component of a cluster. quorate builds them from Go modules, verified by go.sum,
 or downloads the official releases, verified by bundle/releases.sum. With --source auto, it downloads the releases
@@ -15,7 +17,8 @@ if their server responds, and otherwise builds from modules.`,
   },
   'Q2012 no-bundle-source': {
     title: 'No source for the programs',
-    message: 'the official releases cannot be downloaded ({url}: {reason}), and there is no Go to compile the programs',
+    message:
+      'the official releases cannot be downloaded ({url}: {reason}), and there is no Go to compile the programs',
     remedy: installGo,
     explain: `quorate downloads the programs of a cluster, or compiles them from Go modules. Both use the proxy in HTTPS_PROXY.
 sudo removes this variable, so run sudo -E quorate up. QUORATE_RELEASES_URL is the address of a mirror of the releases,
@@ -35,7 +38,7 @@ cache keeps all compiled packages, so the next run continues from there.`,
     title: 'Disk full while building the bundle',
     message: 'no space left for {where}',
     remedy:
-      'free some space, for example with quorate bundle prune, or set QUORATE_CACHE to a folder on another disk; a first build needs about 12 GiB',
+      'free some space, for example with quorate bundle prune, or set QUORATE_CACHE to a directory on another disk; a first build needs about 12 GiB',
     explain: `A first build needs about 8 GiB in the Go caches and 4 GiB in the cache of quorate. You can delete both when
 no cluster runs on this computer.`,
     exit: 1,
@@ -67,7 +70,8 @@ mismatch means a damaged disk, an incomplete copy or a modified file.`,
   'Q2007 download-failed': {
     title: 'Download failed',
     message: '{url}: {reason}',
-    remedy: 'check that you can reach the URL, then run the same command again; it continues partial downloads',
+    remedy:
+      'check that you can reach the URL, then run the same command again; it continues partial downloads',
     explain: `The download failed, or the server did not answer in time. quorate resumes partial downloads and verifies the
 checksum of each file.`,
     exit: 5,
@@ -77,7 +81,7 @@ checksum of each file.`,
     message: '{path} is not an archive written by "quorate bundle export": {reason}',
     remedy: 'create one on a computer with a network connection: quorate bundle export FILE',
     explain: `An archive contains all files of a bundle and a list of their checksums. quorate rejects archives with paths
-that point outside the cache folder.`,
+that point outside the cache directory.`,
     exit: 2,
   },
   'Q2009 version-not-in-bundle': {
@@ -90,7 +94,8 @@ that point outside the cache folder.`,
   'Q2010 go-too-old': {
     title: 'Go is too old',
     message: 'this computer has {version}, which cannot read the pinned modules',
-    remedy: 'install Go 1.26 or newer, or download the official releases: quorate bundle build --source releases',
+    remedy:
+      'install Go 1.26 or newer, or download the official releases: quorate bundle build --source releases',
     explain: `Go 1.21 and newer download the toolchain version that a module requires. Older versions fail with misleading
 messages about go.mod.`,
     exit: 2,
@@ -105,8 +110,10 @@ build" adds them.`,
   },
   'Q2013 kubectl-missing': {
     title: 'No kubectl for this cluster',
-    message: 'this computer has no kubectl that works with Kubernetes {version}, and cannot download one: {reason}',
-    remedy: 'install kubectl with the same minor version, or get all components of the cluster: quorate bundle build {version}',
+    message:
+      'this computer has no kubectl that works with Kubernetes {version}, and cannot download one: {reason}',
+    remedy:
+      'install kubectl with the same minor version, or get all components of the cluster: quorate bundle build {version}',
     explain: `quorate kubectl uses the program in the bundle, which has the version of the cluster. The bundle is on each computer
 that has created the cluster. Without it, quorate uses the kubectl in $PATH. Kubernetes supports it with API servers
 that are one minor version older or newer. Otherwise, quorate downloads the official one for this computer.`,
@@ -114,11 +121,12 @@ that are one minor version older or newer. Otherwise, quorate downloads the offi
   },
   'Q2018 image-needs-debian': {
     title: 'Image cannot be made on this computer',
-    message: 'the image {image} needs files of Debian for {processor}, which this computer cannot prepare',
+    message:
+      'the image {image} needs files of Debian for {processor}, which this computer cannot prepare',
     remedy:
-      'on Debian or Ubuntu with a processor of type {processor}: quorate bundle build, then quorate bundle export FILE. Here: quorate bundle import FILE',
+      'on Debian or Ubuntu with a CPU of type {processor}: quorate bundle build, then quorate bundle export FILE. Here: quorate bundle import FILE',
     explain: `Some images need other programs, such as nft for kube-proxy. quorate takes them from official images. If these lack
-one, or if Kubernetes comes from a folder, it takes them from packages of Debian, which needs apt on Linux.`,
+one, or if Kubernetes comes from a directory, it takes them from packages of Debian, which needs apt on Linux.`,
     exit: 2,
   },
 } satisfies CodeEntries

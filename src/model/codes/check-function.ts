@@ -67,7 +67,7 @@ To restore missing files, programs and images, and to enable the kubelet, etcd a
   {apply}
 
 Add a disk that you have mounted by hand to /etc/fstab. Correct a configuration that you have edited, and remove the
-file of a former network plugin from /etc/cni/net.d. After a change of the CPU manager policy, drain the node and
+file of a previous network plugin from /etc/cni/net.d. After a change of the CPU manager policy, drain the node and
 delete /var/lib/kubelet/cpu_manager_state. For another unit:
   quorate ssh NAME -- 'systemctl unmask UNIT; systemctl enable UNIT'
 

@@ -1,7 +1,7 @@
 import type { CodeEntries } from '../problem.js'
 import { entry } from './check.js'
 
-/** Claims about balancers that decide on the virtual IP by a majority. */
+/** Checks about balancers that decide on the virtual IP by a majority. */
 export const majorityCheckCodes = {
   'Q5231 balancer-outside-quorum': entry(
     'Balancer is not part of the majority',

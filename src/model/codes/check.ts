@@ -1,7 +1,12 @@
 import type { CodeEntries, CodeEntry } from '../problem.js'
 
-/** A failed claim. */
-export const entry = (title: string, remedy: string, explain: string, message = `${title}: {evidence}`): CodeEntry => ({
+/** A failed check. */
+export const entry = (
+  title: string,
+  remedy: string,
+  explain: string,
+  message = `${title}: {evidence}`,
+): CodeEntry => ({
   title,
   message,
   remedy,
@@ -9,7 +14,7 @@ export const entry = (title: string, remedy: string, explain: string, message = 
   exit: 4,
 })
 
-/** Claims about a live cluster. `evidence` contains the reason for the failure. */
+/** Checks about a live cluster. `evidence` contains the reason for the failure. */
 export const checkCodes = {
   'Q5001 check-not-observed': {
     title: 'Check could not run',
@@ -124,7 +129,7 @@ To see which objects use the space:
     `A member whose disk is full stops. If this happens to a majority, the cluster accepts no changes. quorate etcd defrag
 also needs room for a second copy of the database.
 
-After a restore or a recovery, the previous data is still in /var/lib/etcd/before-*. Delete these folders when you
+After a restore or a recovery, the previous data is still in /var/lib/etcd/before-*. Delete these directories when you
 no longer need them. Otherwise move the machine to a host with a larger disk:
   quorate machine replace NAME --address ADDRESS`,
   ),
@@ -192,7 +197,7 @@ If it stops again, find out why:
     'Load balancer reports an API server as down',
     'quorate ssh {name} -- "echo show stat | socat - /run/haproxy/admin.sock | cut -d, -f1,2,18,37"',
     `Each load balancer checks /readyz on every API server. L4CON and L4TOUT: no connection. L6RSP: TLS failed,
-because the certificate has the wrong authority or lacks the name. L7STS: the API server answered, but is not
+because the certificate has the wrong CA or lacks the name. L7STS: the API server answered, but is not
 ready. MAINT and DRAIN: an operator set this state.
 
 If only one load balancer reports this and the API server is ready, check the network between these two
@@ -456,7 +461,7 @@ To investigate:
   'Q5903 authority-expiring': entry(
     'Certificate authority expires soon',
     'quorate certs renew',
-    `All certificates end with the authority that signed them, and then no part of the cluster accepts another.
+    `All certificates end with the CA that signed them, and then no part of the cluster accepts another.
 Authorities are valid for ten years. In the last year, quorate certs renew issues them again with the same keys, one
 machine after another. quorate apply and up do so in the last 30 days. To use new keys: quorate certs rotate-ca.
 
@@ -496,12 +501,12 @@ To investigate:
   'Q5961 backup-overdue': entry(
     'Backups fail or are overdue',
     'quorate ssh {machine} -- systemctl start quorate-backup; then run quorate check again',
-    `With spec.backup, the control planes back up the cluster to a folder. This check fails if the last attempt failed, or if
+    `With spec.backup, the control planes back up the cluster to a directory. This check fails if the last attempt failed, or if
 the newest backup is older than two intervals.
 
 Typical causes:
-  - the folder does not exist, because the network mount is missing
-  - the folder or the disk of the control plane has no free space
+  - the directory does not exist, because the network mount is missing
+  - the directory or the disk of the control plane has no free space
   - a backup has a later time than the machines, because a clock is or was wrong. Delete it only if its time is wrong
 
 To investigate:

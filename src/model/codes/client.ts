@@ -36,10 +36,10 @@ To investigate, run df -h and ls -ld for the directory in the message.`,
     explain: `Certificate authorities are valid for ten years, and quorate check warns one year before their end. When one
 has expired, the parts of the cluster accept no new connections from each other. Pods continue to run.
 
-{apply} repairs the cluster. It issues the authority again, with the same key and new dates, replaces all
+{apply} repairs the cluster. It issues the CA again, with the same key and new dates, replaces all
 certificates and starts the control plane again. Do not change any clock.
 
-After an authority was issued again, also if it had not expired yet:
+After a CA was issued again, also if it had not expired yet:
   1. Restart your pods that use the API, for example those of your network plugin, because many programs read the
      authority only at start. quorate replaces the pods that it manages:
        quorate kubectl -n NAMESPACE rollout restart deployment NAME
@@ -63,7 +63,8 @@ To investigate:
   'Q7005 secret-missing': {
     title: 'Cannot read a secret',
     message: 'cannot read {field} from {source}: {reason}',
-    remedy: 'provide it and run the same command again. sudo passes a variable on with --preserve-env=NAME',
+    remedy:
+      'provide it and run the same command again. sudo passes a variable on with --preserve-env=NAME',
     explain: `The cluster file names a file or an environment variable for each password. quorate reads it when it plans a change,
 and does not record it.`,
     exit: 2,
@@ -85,7 +86,7 @@ To investigate:
     title: 'TLS handshake failed',
     message: 'TLS handshake with {endpoint} failed: {reason}',
     remedy: 'quorate check',
-    explain: `Typical causes: the server certificate is from another authority (for example of another cluster with the same
+    explain: `Typical causes: the server certificate is from another CA (for example of another cluster with the same
 address), it has expired or lacks the requested name, or the server rejects the client certificate. A timeout
 means that the program hangs or is still starting. No request was sent.
 

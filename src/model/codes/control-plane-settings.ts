@@ -21,8 +21,10 @@ version no longer has, and the API server does not start with invalid flags for 
   },
   'Q1742 health-checks-need-anonymous': {
     title: 'Health checks need anonymous requests',
-    message: 'with anonymous-auth=false, no API server would become ready: the kubelet and the load balancers check it without credentials',
-    remedy: 'remove the flag, and limit anonymous requests to the health checks: quorate explain Q1742',
+    message:
+      'with anonymous-auth=false, no API server would become ready: the kubelet and the load balancers check it without credentials',
+    remedy:
+      'remove the flag, and limit anonymous requests to the health checks: quorate explain Q1742',
     explain: `Name this file in spec.controlPlane.files.apiServer.authentication-config. All other anonymous requests then fail.
 
   apiVersion: apiserver.config.k8s.io/v1
@@ -64,9 +66,12 @@ version that the cluster will run, so a flag that a new version has removed stop
   },
   'Q4521 etcd-quota-too-small': {
     title: 'etcd quota below the size of the data',
-    message: 'its etcd database has {sizeMiB} MiB. With the new quota of {quotaMiB} MiB, etcd would soon reject all writes',
-    remedy: 'raise quota-backend-bytes in spec.etcd.extraArgs, or delete objects and run quorate etcd defrag',
-    explain: 'A lower quota must leave a fifth of its space free. Without the flag, the quota is 4 GiB.',
+    message:
+      'its etcd database has {sizeMiB} MiB. With the new quota of {quotaMiB} MiB, etcd would soon reject all writes',
+    remedy:
+      'raise quota-backend-bytes in spec.etcd.extraArgs, or delete objects and run quorate etcd defrag',
+    explain:
+      'A lower quota must leave a fifth of its space free. Without the flag, the quota is 4 GiB.',
     exit: 2,
   },
   'Q4523 backup-needs-keys': {
@@ -74,14 +79,14 @@ version that the cluster will run, so a flag that a new version has removed stop
     message: 'the data of the backup may need {keys}, which {path} does not have',
     remedy: 'add that after the present providers, then run the same command again. {where}',
     explain: `A backup has the encryption configuration of its time. The restored cluster uses the file that the cluster file names,
-so that file must be able to read everything that the former one could.`,
+so that file must be able to read everything that the previous one could.`,
     exit: 2,
   },
   'Q4524 etcd-disk-not-mounted': {
     title: 'Disk of etcd is not mounted',
     message: 'spec.etcd.ownDisk is set, but no file system is mounted at {folder}',
     remedy:
-      'mount the disk there and add it to /etc/fstab. If the folder has data, copy that to the disk first, while the member is stopped',
+      'mount the disk there and add it to /etc/fstab. If the directory has data, copy that to the disk first, while the member is stopped',
     explain: `quorate does not format or mount disks. With spec.etcd.ownDisk, it changes nothing on a machine whose disk is missing,
 and the member waits for the disk instead of using the root file system.`,
     exit: 1,

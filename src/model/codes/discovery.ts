@@ -5,7 +5,8 @@ export const discoveryCodes = {
   'Q8301 cluster-only-observed': {
     title: 'The cluster is only observed',
     message: 'quorate only observes {cluster}, so this command does not work on it',
-    remedy: 'take it over: quorate adopt {host}; if you mean another cluster, forget this one: quorate adopt --forget {cluster}',
+    remedy:
+      'take it over: quorate adopt {host}; if you mean another cluster, forget this one: quorate adopt --forget {cluster}',
     explain: `quorate adopt --observe stored this cluster. quorate did not build it and has no cluster file for it. These commands work
 on it: status, check, backup, drill, heal, kubectl and ssh.`,
     exit: 1,
@@ -13,7 +14,8 @@ on it: status, check, backup, drill, heal, kubectl and ssh.`,
   'Q8302 cluster-not-observable': {
     title: 'The cluster cannot be observed',
     message: 'cannot observe a cluster from {host}: {reason}',
-    remedy: 'name a control plane that runs: quorate adopt --observe USER@HOST. To see what is there: quorate doctor --ssh {host}',
+    remedy:
+      'name a control plane that runs: quorate adopt --observe USER@HOST. To see what is there: quorate doctor --ssh {host}',
     explain: `To observe a cluster, quorate needs a control plane with /etc/kubernetes/admin.conf, an API server that responds, and
 Kubernetes 1.27 or later. quorate doctor --ssh needs none of these.`,
     exit: 1,

@@ -5,22 +5,24 @@ export const doctorCodes = {
   'Q8001 doctor-path-unreadable': {
     title: 'A path cannot be read',
     message: 'cannot read "{path}": {reason}',
-    remedy: 'correct the path, or copy the files to a folder that you may read',
-    explain: `doctor takes files and folders on this computer. It examines nothing if one of them is missing, because a result without
+    remedy: 'correct the path, or copy the files to a directory that you may read',
+    explain: `doctor takes files and directories on this computer. It examines nothing if one of them is missing, because a result without
 that path would look better than it is.`,
     exit: 2,
   },
   'Q8002 doctor-input-too-large': {
     title: 'Too much to examine',
     message: 'the given paths hold more than {limit}',
-    remedy: 'name only the folders with configuration, such as /etc/haproxy /etc/keepalived /etc/kubernetes',
-    explain: `doctor counts files and their sizes before it reads one, and refuses a folder that is too large to be configuration.`,
+    remedy:
+      'name only the directories with configuration, such as /etc/haproxy /etc/keepalived /etc/kubernetes',
+    explain: `doctor counts files and their sizes before it reads one, and refuses a directory that is too large to be configuration.`,
     exit: 2,
   },
   'Q8003 doctor-examined-nothing': {
     title: 'Nothing was examined',
     message: 'doctor found no configuration that it can examine',
-    remedy: 'name files of haproxy, nginx, keepalived, Corosync, Pacemaker, etcd, systemd or kubeadm, static pod manifests or kubeconfigs',
+    remedy:
+      'name files of haproxy, nginx, keepalived, Corosync, Pacemaker, etcd, systemd or kubeadm, static pod manifests or kubeconfigs',
     explain: `The output names each file with the reason. doctor recognises files by their content and name. A file does not count if a template
 hides a part of it, or if no backend was recognised as the API. Then examine the file that is made from the template, or add --api-backend NAME.`,
     exit: 2,

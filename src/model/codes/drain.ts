@@ -29,7 +29,8 @@ reports this before it changes anything.`,
   'Q4072 pods-without-controller': {
     title: 'Pods without a controller',
     message: 'no controller would start pod {pods} on another node',
-    remedy: 'delete it (kubectl -n {namespace} delete pod {pod}), or add --accept-loss: then the pod {consequence}',
+    remedy:
+      'delete it (kubectl -n {namespace} delete pod {pod}), or add --accept-loss: then the pod {consequence}',
     explain: `A Deployment, StatefulSet or Job replaces evicted pods. A pod that was created directly has no such controller, so
 an eviction would delete it permanently. Kubernetes also deletes it if its node is away for longer than the pod
 tolerates, for example during a slow reboot.
@@ -92,7 +93,8 @@ requires a working API server.`,
   'Q4076 node-not-registered': {
     title: 'Unknown node',
     message: 'the cluster has no node {node}',
-    remedy: 'list the nodes: quorate kubectl get nodes. A machine that is only a balancer or an etcd member has no node',
+    remedy:
+      'list the nodes: quorate kubectl get nodes. A machine that is only a balancer or an etcd member has no node',
     explain: `Only machines with the role control-plane or worker run a kubelet, which registers the node.`,
     exit: 1,
   },
@@ -108,23 +110,28 @@ To list all single points of failure, run quorate config validate.`,
   'Q4078 machine-not-rebooted': {
     title: 'Machine did not reboot in time',
     message: 'the machine did not respond over SSH within {minutes} minutes after its reboot',
-    remedy: 'check its console. When it responds again, run the same command again to continue with the other machines',
+    remedy:
+      'check its console. When it responds again, run the same command again to continue with the other machines',
     explain: `quorate reboots the next machine only after this one responds over SSH with a new boot ID
 (/proc/sys/kernel/random/boot_id). If the machine is lost, use quorate machine replace.`,
     exit: 5,
   },
   'Q4079 node-not-ready-after-reboot': {
     title: 'Node not ready after its reboot',
-    message: 'the kubelet of this machine did not report a Ready node within {seconds} s after the reboot',
-    remedy: 'read the log of the kubelet: quorate ssh {machine} -- journalctl -u kubelet -n 50. Then run the same command again',
+    message:
+      'the kubelet of this machine did not report a Ready node within {seconds} s after the reboot',
+    remedy:
+      'read the log of the kubelet: quorate ssh {machine} -- journalctl -u kubelet -n 50. Then run the same command again',
     explain: `The machine has rebooted, but its node is not Ready. Until it is, it accepts no new pods, and quorate reboots no other
 machine.`,
     exit: 5,
   },
   'Q4091 services-missing-after-reboot': {
     title: 'No Services after a reboot',
-    message: 'kube-proxy has not written its rules within {seconds} s after the reboot, so pods on this machine reach no Service',
-    remedy: 'find the cause: quorate kubectl -n kube-system describe pods -l k8s-app=kube-proxy. Then run the same command again',
+    message:
+      'kube-proxy has not written its rules within {seconds} s after the reboot, so pods on this machine reach no Service',
+    remedy:
+      'find the cause: quorate kubectl -n kube-system describe pods -l k8s-app=kube-proxy. Then run the same command again',
     explain: `A node keeps the rules of kube-proxy until it reboots, even if kube-proxy can no longer start, for example because
 its ConfigMap was deleted. The other nodes would lose their rules in the same way, so quorate reboots no further
 machine. This node stays cordoned.
@@ -134,8 +141,10 @@ To restore the objects of kube-proxy: {apply}`,
   },
   'Q4080 left-machine-unreachable': {
     title: 'Removed machine does not respond',
-    message: 'the machine was removed from the cluster, but its programs may still run, because quorate could not log in at {address}',
-    remedy: 'keep the machine turned off. If it starts again, run there: systemctl disable --now kubelet keepalived',
+    message:
+      'the machine was removed from the cluster, but its programs may still run, because quorate could not log in at {address}',
+    remedy:
+      'keep the machine turned off. If it starts again, run there: systemctl disable --now kubelet keepalived',
     explain: `quorate removed the etcd member and the node of this machine. If the machine starts again, its kubelet registers the
 node again, and its pods could write to volumes that other pods use now.
 
@@ -144,8 +153,10 @@ Reinstall the machine before you use it in a cluster again.`,
   },
   'Q4088 left-machine-refuses': {
     title: 'Address of a removed machine refuses the login',
-    message: 'a host answers at {address}, but quorate cannot log in to remove the cluster from it: {reason}',
-    remedy: 'repair the SSH login. If {name} no longer exists and another host has its address, run the same command with --gone {name}',
+    message:
+      'a host answers at {address}, but quorate cannot log in to remove the cluster from it: {reason}',
+    remedy:
+      'repair the SSH login. If {name} no longer exists and another host has its address, run the same command with --gone {name}',
     explain: `quorate cannot see whether this host is still the machine of the cluster. Nothing was changed on it.
 
 With --gone, quorate removes only the etcd member and the node of the machine, and does not change the host at its address. It stops if
@@ -173,7 +184,8 @@ If a machine has another address in the file, the host with the previous address
   'Q4087 host-has-another-name': {
     title: 'Host has another name in the cluster',
     message: 'the host {address} is {known} in the cluster, but {name} in the file',
-    remedy: 'keep the name {known}, or apply the file without {name} first: then the host leaves the cluster, and can join again as {name}',
+    remedy:
+      'keep the name {known}, or apply the file without {name} first: then the host leaves the cluster, and can join again as {name}',
     explain: `The name of a machine is also that of its node and its etcd member, and it is in its certificates. So a host can get
 another name only if it leaves the cluster and joins again. In a single change, it would be removed while it serves users.
 The same applies if two machines exchange their addresses. Nothing was changed.
@@ -184,7 +196,8 @@ An address also counts as known if the change that added it was not completed.`,
   'Q4081 removal-of-last-machine': {
     title: 'Last machine of its role',
     message: 'the cluster would have no {role} without {names}',
-    remedy: 'add another machine with this role first: quorate machine add NAME. To delete a lab cluster: quorate down',
+    remedy:
+      'add another machine with this role first: quorate machine add NAME. To delete a lab cluster: quorate down',
     explain: `A cluster needs at least one control plane, one etcd member, one balancer for a virtual IP, and a worker if it had
 one. Neither the file nor the cluster was changed.`,
     exit: 2,
@@ -193,7 +206,8 @@ one. Neither the file nor the cluster was changed.`,
     title: 'Even number of etcd members',
     message:
       'without {names}, etcd would have {members} members, an even number, which does not tolerate more failures than one member less',
-    remedy: 'remove another member in the same command, or replace the host: quorate machine replace NAME --address ADDRESS',
+    remedy:
+      'remove another member in the same command, or replace the host: quorate machine replace NAME --address ADDRESS',
     explain: `Use an odd number of etcd members: 1, 3, 5 or 7. To go from three members to one, remove two machines in one command:
 
   quorate machine remove cp-2 cp-3
@@ -204,7 +218,8 @@ Neither the file nor the cluster was changed.`,
   'Q4083 machine-exists': {
     title: 'Machine already exists',
     message: 'the file already has a machine {name} with the address {address}',
-    remedy: 'choose another name, or give the machine another address: quorate machine replace {name} --address ADDRESS',
+    remedy:
+      'choose another name, or give the machine another address: quorate machine replace {name} --address ADDRESS',
     explain: `Machine names must be unique in a cluster. Neither the file nor the cluster was changed.`,
     exit: 2,
   },

@@ -15,7 +15,8 @@ To see which machines are affected:
   },
   'Q6302 drill-cluster-unhealthy': {
     title: 'Cluster not healthy',
-    message: '{open} of {total} checks of cluster {cluster} fail before the drill; the first: {first}',
+    message:
+      '{open} of {total} checks of cluster {cluster} fail before the drill; the first: {first}',
     remedy:
       'run quorate check -o wide and repair what it reports; quorate heal reverts faults of an earlier drill; --force-unhealthy starts anyway',
     explain: `A drill injects one fault at a time. If something has already failed, the drill measures two faults at once,
@@ -38,19 +39,22 @@ necessary for the cluster to survive a failure. All checks can pass nevertheless
     title: 'Cluster fails under the requests of the drill',
     message:
       'without any fault, {open} checks of cluster {cluster} fail while the drill sends its requests; the first: {first}. The drill stopped',
-    remedy: 'end other programs on this computer, or use one with more processors; then run the drill again',
+    remedy:
+      'end other programs on this computer, or use one with more CPUs; then run the drill again',
     explain: `A drill begins with a control: it only measures, and nothing may fail. It has already lowered its requests
 to what the cluster bore some seconds before, to about 25 per second at least. So other programs take the
 processors of this computer, or it is too slow for the machines of the lab. The drill injected nothing, because
-it could not distinguish a fault from the missing processor time.
+it could not distinguish a fault from the missing CPU time.
 
 On existing hosts, find the busy machine: quorate check -o wide, then uptime on the machine that it names.`,
     exit: 4,
   },
   'Q6303 drill-redundancy-lost': {
     title: 'Cluster did not recover',
-    message: 'after {fault}, {open} checks of cluster {cluster} fail; the first: {first}. The drill stopped',
-    remedy: 'read the report and quorate check -o wide, then repair the cluster: quorate heal, then {apply}',
+    message:
+      'after {fault}, {open} checks of cluster {cluster} fail; the first: {first}. The drill stopped',
+    remedy:
+      'read the report and quorate check -o wide, then repair the cluster: quorate heal, then {apply}',
     explain: `Each fault of a drill needs a healthy cluster. After this fault the cluster did not recover in time, even
 though quorate reverted the fault again, or something else failed before the next fault. Continuing would
 measure two faults at once, and the second one could cost the quorum. The report contains the faults that were
@@ -75,7 +79,7 @@ zone of each machine.`,
     title: 'Run directory already in use',
     message: '{directory} already contains a recorded drill',
     remedy: 'choose another directory with --out, or remove --out',
-    explain: `Each drill needs its own run directory, because quorate judges everything in it together. Without --out,
+    explain: `Each drill needs its own run directory, because quorate evaluates everything in it together. Without --out,
 quorate creates a new one.
 
 To see the result of the recorded drill:
@@ -98,7 +102,8 @@ Nothing was changed.`,
   'Q6505 probe-not-answering': {
     title: 'Application not ready',
     message: '{probe} is not ready {when}: {reason}',
-    remedy: 'look at its pods with quorate kubectl get pods -A -o wide, and run the command again when it answers, or without --probe',
+    remedy:
+      'look at its pods with quorate kubectl get pods -A -o wide, and run the command again when it answers, or without --probe',
     explain: `quorate can measure an outage only of an application that answers. An HTTP request must get a status from
 200 to 399 within two seconds.
 
@@ -109,12 +114,13 @@ does not happen, the drill stops, because the next fault could take the last rep
   'Q6506 computer-slow': {
     title: 'Slow computer',
     message:
-      'this computer has {percent} % of the processor power that the timing profile fast needs for a lab, so the built-in cluster gets the profile standard',
-    remedy: 'nothing to do; failovers take longer. To choose yourself: quorate init --profile none > cluster.yaml, and set timing',
-    explain: `All machines of a lab share the processors of this computer. With too little processor time, the short
+      'this computer has {percent} % of the CPU power that the timing profile fast needs for a lab, so the built-in cluster gets the profile standard',
+    remedy:
+      'nothing to do; failovers take longer. To choose yourself: quorate init --profile none > cluster.yaml, and set timing',
+    explain: `All machines of a lab share the CPUs of this computer. With too little CPU time, the short
 timeouts of the profile fast take a busy program for a dead one.
 
-quorate measures the processors when it creates the built-in cluster, which then keeps its profile until
+quorate measures the CPUs when it creates the built-in cluster, which then keeps its profile until
 quorate down. It never changes the profile of a cluster file.`,
     exit: 1,
   },

@@ -49,8 +49,9 @@ To fix it: run quorate heal when the other machines are healthy.`,
   'Q6015 fault-needs-lab': {
     title: 'Fault available only in a lab',
     message: '{fault}: only available on machines that quorate created on this computer',
-    remedy: 'leave this fault out, or drill the same file in a lab: quorate up prod.yaml, then QUORATE_PLACE=lab quorate drill prod.yaml',
-    explain: `To cut the power of a machine or freeze all its processors, quorate must control it from outside. It can do
+    remedy:
+      'leave this fault out, or drill the same file in a lab: quorate up prod.yaml, then QUORATE_PLACE=lab quorate drill prod.yaml',
+    explain: `To cut the power of a machine or freeze all its CPUs, quorate must control it from outside. It can do
 that only for the machines that it created. On existing hosts, a drill skips these faults and says so in its
 report.`,
     exit: 2,
@@ -58,7 +59,8 @@ report.`,
   'Q6016 ambiguous-machine-name': {
     title: 'Machine name used in both clusters',
     message: '{cluster} and its host cluster {host} both have a machine called {machine}',
-    remedy: 'rename the machines of {cluster} so that the names are unique, for example g-1 instead of m-1',
+    remedy:
+      'rename the machines of {cluster} so that the names are unique, for example g-1 instead of m-1',
     explain: `A drill of a cluster with a hosted control plane injects faults on its own machines and on the nodes of the
 host cluster. Reports and commands identify machines by name. Nothing was changed.`,
     exit: 2,
@@ -66,7 +68,8 @@ host cluster. Reports and commands identify machines by name. Nothing was change
   'Q6501 load-client-start-failed': {
     title: 'Measurement process did not start',
     message: 'the process that measures client requests did not start: {reason}',
-    remedy: 'see the reason above; in a lab, the process needs root and nsenter (package util-linux)',
+    remedy:
+      'see the reason above; in a lab, the process needs root and nsenter (package util-linux)',
     explain: `A drill measures from a separate process, so that its own work does not delay the measurements. In a lab, this
 process runs in the network namespace of the lab.
 
@@ -87,7 +90,8 @@ To check:
   },
   'Q6503 api-unreachable': {
     title: 'The API does not answer',
-    message: 'no API server of {cluster} answered within {seconds} s, so nothing can be measured: {reason}',
+    message:
+      'no API server of {cluster} answered within {seconds} s, so nothing can be measured: {reason}',
     remedy: 'run quorate check to see which part is down. To start it: {apply}',
     explain: `Before a measurement, quorate creates a namespace for the objects that its clients write. No API server responded
 to that request. Nothing was changed.

@@ -77,7 +77,8 @@ Nothing was started.`,
   'Q7906 status-file-not-written': {
     title: 'Cannot write the status file',
     message: '{path}: {reason}',
-    remedy: 'use a file in an existing directory that you can write to, for example /run/quorate/NAME.json',
+    remedy:
+      'use a file in an existing directory that you can write to, for example /run/quorate/NAME.json',
     explain: `quorate elect writes its status to a temporary file in the same directory and then renames it. With systemd,
 add RuntimeDirectory=quorate to the unit to create /run/quorate.
 

@@ -6,7 +6,8 @@ export const endpointNameCodes = {
   'Q4501 endpoint-name-in-use': {
     title: 'Kubeconfigs use a name that the file removes',
     message: 'kubeconfigs from quorate use {name}, and would stop working; nothing was changed',
-    remedy: 'keep {name} in spec.endpoint.extraNames until all users have a new kubeconfig, or add --accept-loss',
+    remedy:
+      'keep {name} in spec.endpoint.extraNames until all users have a new kubeconfig, or add --accept-loss',
     explain: `The certificates of the API servers are valid only for the names in the file. Clients that use another name
 refuse the connection. Move the name to spec.endpoint.extraNames, apply the file, and distribute the output of
 quorate kubeconfig. Then remove the name.`,
@@ -14,8 +15,10 @@ quorate kubeconfig. Then remove the name.`,
   },
   'Q4502 endpoint-name-removed': {
     title: 'Name of the API removed',
-    message: 'the certificates of the API servers lose {names}, so kubeconfigs with such a server stop working',
-    remedy: 'give their users a new one: quorate kubeconfig. To keep a name, write it in spec.endpoint.extraNames',
+    message:
+      'the certificates of the API servers lose {names}, so kubeconfigs with such a server stop working',
+    remedy:
+      'give their users a new one: quorate kubeconfig. To keep a name, write it in spec.endpoint.extraNames',
     explain: `The certificates of the API servers are valid only for the names in the file. quorate cannot see which names
 clients use. Nodes and pods use none of them.`,
     exit: 1,

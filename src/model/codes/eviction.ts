@@ -1,10 +1,14 @@
 import type { CodeEntries } from '../problem.js'
 
-/** Q430 and Q442: pods that cannot leave their node or could not start again, and a reboot that fails after the drain. */
+/**
+ * Q430 and Q442: pods that cannot leave their node or could not start again, and a reboot that
+ * fails after the drain.
+ */
 export const evictionCodes = {
   'Q4301 last-replica-without-place': {
     title: 'Application without another node',
-    message: '{application} would lose its last ready replica on {node}, because no other node fits ({why})',
+    message:
+      '{application} would lose its last ready replica on {node}, because no other node fits ({why})',
     remedy: 'give it another node or another replica, or add --accept-loss: then it {consequence}',
     explain: `The application has no ready replica on the other nodes, and the scheduler could not place one there. quorate compares
 taints and tolerations, nodeSelector, node affinity, required pod anti-affinity, the node affinity of volumes, requested
@@ -18,7 +22,8 @@ removal evicts it, and its replacement stays Pending until a node fits.`,
     title: 'Pods return to a cordoned node',
     message:
       'pods started on {node} again after their eviction, because they tolerate the taint node.kubernetes.io/unschedulable or set nodeName: {pods}',
-    remedy: 'narrow their tolerations or scale them down, and drain again. {node} stays cordoned until: quorate machine uncordon {node}',
+    remedy:
+      'narrow their tolerations or scale them down, and drain again. {node} stays cordoned until: quorate machine uncordon {node}',
     explain: `A toleration with the operator Exists and without a key tolerates every taint, including the one of a cordon. The
 scheduler can then put the replacement of an evicted pod on the same node. quorate does not evict it again. All other pods have left.`,
     exit: 1,
@@ -26,7 +31,8 @@ scheduler can then put the replacement of an evicted pod on the same node. quora
   'Q4303 pods-held-by-silent-node': {
     title: 'Pods on a node that does not report',
     message: 'the kubelet of {node} does not report, so these pods have not moved: {pods}',
-    remedy: 'start the kubelet (quorate ssh {node} -- systemctl start kubelet). If the machine is dead: quorate machine fence {node}',
+    remedy:
+      'start the kubelet (quorate ssh {node} -- systemctl start kubelet). If the machine is dead: quorate machine fence {node}',
     explain: `Only the kubelet can confirm that a pod has ended. Until it does, a StatefulSet starts no replacement and volumes stay
 attached, because the pod may still run and write. The node stays cordoned.
 
@@ -36,7 +42,8 @@ quorate machine fence makes sure that the machine is off, and then releases its 
   'Q4304 reboot-refused': {
     title: 'Machine refuses to reboot',
     message: 'systemctl reboot failed, so the services of the machine were started again: {reason}',
-    remedy: 'see what prevents it: quorate ssh {machine} -- systemd-inhibit --list. Then run the same command again',
+    remedy:
+      'see what prevents it: quorate ssh {machine} -- systemd-inhibit --list. Then run the same command again',
     explain: `A program can hold an inhibitor lock, for example during a package upgrade, or reboot.target can be masked. The node accepts
 pods again, and quorate reboots no other machine.`,
     exit: 1,
@@ -56,9 +63,11 @@ quorate asks the API server for such a pod in a dry run, which stores nothing. T
   },
   'Q4422 webhook-blocks-itself': {
     title: 'Admission webhook that must admit its own pod',
-    message: 'pod {pod} is the only server of the webhook {webhook}, which would have to admit its successor',
-    remedy: 'add a second replica, or exclude the namespace {namespace} in the namespaceSelector of the webhook',
-    explain: `The webhook judges new pods, also those in its own namespace, and its failurePolicy is Fail. Without its only pod,
+    message:
+      'pod {pod} is the only server of the webhook {webhook}, which would have to admit its successor',
+    remedy:
+      'add a second replica, or exclude the namespace {namespace} in the namespaceSelector of the webhook',
+    explain: `The webhook evaluates new pods, also those in its own namespace, and its failurePolicy is Fail. Without its only pod,
 the API server rejects all of these pods. That includes the next pod of the webhook, so it would never return.
 
 To find the webhook:

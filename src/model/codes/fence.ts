@@ -5,14 +5,16 @@ export const fenceCodes = {
   'Q4310 fenced-machine-runs': {
     title: 'Machine to be fenced still runs',
     message: '{machine} is not fenced, because {sign}',
-    remedy: 'turn it off and run the same command again. To move the pods of a working machine: quorate machine drain {machine}',
+    remedy:
+      'turn it off and run the same command again. To move the pods of a working machine: quorate machine drain {machine}',
     explain: `A fence starts pods on other nodes without waiting for the end of the previous ones. If those still run, both write to the
 same volumes. Nothing was changed.`,
     exit: 1,
   },
   'Q4311 fence-not-released': {
     title: 'Pods or volumes of a fenced machine remain',
-    message: '{node} is fenced, but after {minutes} minutes without progress Kubernetes has not released: {open}',
+    message:
+      '{node} is fenced, but after {minutes} minutes without progress Kubernetes has not released: {open}',
     remedy:
       'look for finalizers of these pods, and at the storage driver: quorate kubectl get volumeattachments. Then run the same command again',
     explain: `The controller manager deletes the pods of a node that is not Ready and has the taint node.kubernetes.io/out-of-service, and

@@ -4,8 +4,10 @@ import type { CodeEntries } from '../problem.js'
 export const guardCodes = {
   'Q4441 machine-at-other-address': {
     title: 'Address belongs to another machine',
-    message: 'the file gives {name} the address {address}, but that host {found}; nothing was changed',
-    remedy: 'correct the address in the file. quorate plan shows how the file differs from the cluster',
+    message:
+      'the file gives {name} the address {address}, but that host {found}; nothing was changed',
+    remedy:
+      'correct the address in the file. quorate plan shows how the file differs from the cluster',
     explain: `Before a change, quorate compares each address in the file with the last applied file, and asks each node for its name.
 Otherwise a command for one machine could reach another one.
 
@@ -14,7 +16,8 @@ To move a machine to another host, use quorate machine replace NAME --address AD
   },
   'Q4442 replacement-is-down': {
     title: 'Replacement for a machine does not serve',
-    message: 'without {machine}, the cluster lacks a working {part}, because this does not serve: {down}; nothing was changed',
+    message:
+      'without {machine}, the cluster lacks a working {part}, because this does not serve: {down}; nothing was changed',
     remedy: 'see why with quorate check, and repair that first',
     explain: `A machine is stopped only while others provide its roles: a majority of the etcd members, another API server, another
 load balancer (with Pacemaker, a majority of them), another worker. Other failures do not prevent a reboot.`,
@@ -40,7 +43,8 @@ and shows the difference. With --overwrite, it sets your version aside and write
   },
   'Q4447 plan-outdated': {
     title: 'The cluster has changed since the plan',
-    message: 'the step {step} has become necessary ({reason}), but the plan does not name it, so it did not run',
+    message:
+      'the step {step} has become necessary ({reason}), but the plan does not name it, so it did not run',
     remedy: 'run the same command again; it makes a new plan',
     explain: `A command first plans its steps and refuses those that would do harm. Then it runs only these steps. Something else has
 changed the cluster in between: a person, another program, or a failure.
@@ -51,7 +55,8 @@ To see the new plan first, add --dry-run.`,
   'Q4448 keys-during-change': {
     title: 'Another change has not ended',
     message: '{change} has not ended, and this command would continue it',
-    remedy: 'correct the cluster file if that change has failed, and complete it: {apply}. Then run this command again',
+    remedy:
+      'correct the cluster file if that change has failed, and complete it: {apply}. Then run this command again',
     explain: `Some machines may have the previous settings, and others the new ones. A command that replaces keys writes the files of
 all machines, so it would have to choose. Only the cluster file says which settings you want.`,
     exit: 1,

@@ -31,7 +31,7 @@ quorate gives no verdict on incomplete records, because it could miss a lost wri
     title: 'Cannot write the record',
     message: 'cannot write {file}: {reason}',
     remedy: 'free some disk space, or choose a directory on another disk, and run the drill again',
-    explain: `Without its record a drill cannot be judged, so it stops. quorate reverts the current fault; quorate heal
+    explain: `Without its record a drill cannot be evaluated, so it stops. quorate reverts the current fault; quorate heal
 reverts anything that remains.`,
     exit: 1,
   },

@@ -17,7 +17,8 @@ If you stop the service, quorate replaces its configuration and keeps the old fi
   'Q4640 virtual-ip-manager-in-use': {
     title: 'Cluster manager in use',
     message: '{manager} on this machine serves another purpose: {sign}',
-    remedy: 'give the role balancer to another machine, or keep the virtual IP with another value of spec.balancer',
+    remedy:
+      'give the role balancer to another machine, or keep the virtual IP with another value of spec.balancer',
     explain: `A host can belong to only one cluster of Corosync and Pacemaker. quorate does not join or replace an existing one, even if
 it is stopped, because its resources would be lost. It has changed nothing on this host.
 
@@ -38,7 +39,8 @@ The configuration from Debian's package, with one node and no resources, does no
   'Q4061 address-on-no-interface': {
     title: 'Address on no interface',
     message: 'no network interface of this machine has the address {address}',
-    remedy: 'compare with the output of: ip address show; then correct the address of {machine} in the file',
+    remedy:
+      'compare with the output of: ip address show; then correct the address of {machine} in the file',
     explain: `A balancer adds the virtual IP to the interface that has the address of the machine. An address that a router
 translates, such as a floating IP of a cloud, is on no interface. In that case, use the cloud's load balancer
 (balancer: external) or balancer: node-local.`,
@@ -46,8 +48,10 @@ translates, such as a floating IP of a cloud, is on no interface. In that case, 
   },
   'Q4066 host-not-inspected': {
     title: 'Host not inspected',
-    message: 'this new host responds only now, after the others were inspected; nothing was installed on it',
-    remedy: 'run the same command again, which inspects it first. To only inspect it: quorate preflight',
+    message:
+      'this new host responds only now, after the others were inspected; nothing was installed on it',
+    remedy:
+      'run the same command again, which inspects it first. To only inspect it: quorate preflight',
     explain: `quorate inspects new hosts before it installs anything, so that it does not disturb other programs on them. A host
 that does not respond then does not prevent changes to the rest of a running cluster.`,
     exit: 5,
@@ -69,7 +73,8 @@ empty battery of the clock.`,
   'Q4062 host-lock-lost': {
     title: 'Lock on the hosts lost',
     message: 'this command no longer holds the lock on the hosts, so it stopped: {reason}',
-    remedy: 'make sure that no other operator changes the cluster, then run the same command again; it continues where it stopped',
+    remedy:
+      'make sure that no other operator changes the cluster, then run the same command again; it continues where it stopped',
     explain: `A command that changes a cluster renews a lock on its hosts. If it cannot renew the lock for 90 seconds, for
 example because this computer was suspended or lost its network, another operator can take the lock.
 
@@ -78,8 +83,10 @@ A script that was already running on a host was completed. After that, nothing w
   },
   'Q4069 host-lock-failed': {
     title: 'Hosts cannot be locked',
-    message: 'no host took the lock that keeps a second operator out, so nothing was changed: {reason}',
-    remedy: 'if the reason is a full disk, free space in /run on the hosts. Then run the same command again',
+    message:
+      'no host took the lock that keeps a second operator out, so nothing was changed: {reason}',
+    remedy:
+      'if the reason is a full disk, free space in /run on the hosts. Then run the same command again',
     explain: `A command that changes a cluster writes a small file to /run/quorate on its hosts, so that two operators do not change
 the cluster at the same time. The hosts responded, but none of them wrote the file. Common reasons are that /run is full,
 or that the hosts are too busy to respond in time.`,
@@ -88,7 +95,8 @@ or that the hosts are too busy to respond in time.`,
   'Q4225 hosts-not-left': {
     title: 'Cluster not removed from all hosts',
     message: 'parts of the cluster {cluster} remain on {hosts}',
-    remedy: 'run the same command again when these hosts respond. If some will never start again, add: --gone {gone}',
+    remedy:
+      'run the same command again when these hosts respond. If some will never start again, add: --gone {gone}',
     explain: `The other hosts were restored. This computer keeps the keys of the cluster until all hosts are done, so that it can
 prove to the remaining hosts that they belong to this cluster. With --gone, it also deletes the keys. Before that, no
 cluster with the same name can be created.`,
@@ -97,7 +105,8 @@ cluster with the same name can be created.`,
   'Q4063 field-cannot-change': {
     title: 'Field cannot change',
     message: '{field} of a running cluster cannot change from {was} to {now}',
-    remedy: 'set {field} to {was} again. To use {now}, create another cluster and move the workload there',
+    remedy:
+      'set {field} to {was} again. To use {now}, create another cluster and move the workload there',
     explain: `Pods and Services keep their addresses and names, and Kubernetes does not change the pod subnet of a node.
 Parts of the cluster could no longer reach each other. Nothing was changed.
 
@@ -106,8 +115,10 @@ You can create a lab cluster again with the new value: quorate down, then quorat
   },
   'Q4064 etcd-cannot-move': {
     title: 'etcd cannot move',
-    message: 'the data of this cluster is in {was}; the file names {now}, which does not have this data',
-    remedy: 'restore the previous etcd settings in the file. For the possible moves, see: quorate explain etcd-cannot-move',
+    message:
+      'the data of this cluster is in {was}; the file names {now}, which does not have this data',
+    remedy:
+      'restore the previous etcd settings in the file. For the possible moves, see: quorate explain etcd-cannot-move',
     explain: `The API servers would start with an empty store and delete what runs in the cluster. Nothing was changed.
 
 quorate moves etcd between control planes and separate machines without an outage if the new members are on machines
@@ -144,7 +155,8 @@ To move to a new address, both must lead to the API for a while. Apply the file 
   },
   'Q4067 router-id-in-use': {
     title: 'VRRP router ID in use',
-    message: 'the balancers of {address} use the VRRP router ID {was}; with {now}, several of them would take the address',
+    message:
+      'the balancers of {address} use the VRRP router ID {was}; with {now}, several of them would take the address',
     remedy: 'set {field} to {was}',
     explain: `Balancers with the same router ID agree on which of them has a virtual IP. They change one after another, so for a
 while, some would have another ID than the rest. An address keeps its ID as long as it is in use. Nothing was changed.

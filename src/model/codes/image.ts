@@ -6,7 +6,7 @@ export const imageCodes = {
     message: '{source} is neither a file nor the name of an image',
     remedy: 'check the path; to create an archive: docker save -o web.tar web:1.0',
     explain: `quorate image load takes the path of an archive, or a name such as web:1.0 or example.com/team/web:1.0. A word
-that ends like an archive is never looked up in a registry. To load a folder in the OCI image layout, pack it first:
+that ends like an archive is never looked up in a registry. To load a directory in the OCI image layout, pack it first:
   tar -cf web.tar -C FOLDER .`,
     exit: 2,
   },
@@ -33,10 +33,10 @@ the format of OCI or Docker, plain or compressed with gzip. The result of docker
     exit: 2,
   },
   'Q2505 image-for-other-processor': {
-    title: 'Image for another processor type',
+    title: 'Image for another architecture',
     message: '{source} is for {has}, but the machines need {needs}',
     remedy: 'build or pull the image with --platform {needs}',
-    explain: `The machines of a cluster have the processor type of the computer that built it. A program for another type would
+    explain: `The machines of a cluster have the architecture of the computer that built it. A program for another type would
 end with "exec format error".`,
     exit: 2,
   },
@@ -86,13 +86,14 @@ the image.`,
   'Q2511 image-store-damaged': {
     title: 'Loaded images damaged',
     message: 'the loaded images in {folder} are damaged: {reason}',
-    remedy: 'delete that folder and load the images again; the nodes keep theirs',
+    remedy: 'delete that directory and load the images again; the nodes keep theirs',
     explain: `The state directory has a copy of each loaded image for nodes that join later. A file of it was changed or deleted.`,
     exit: 1,
   },
   'Q2512 lab-cannot-pull': {
     title: 'Lab cannot pull images',
-    message: 'pods cannot pull images from registries, because skopeo could not be installed: {reason}',
+    message:
+      'pods cannot pull images from registries, because skopeo could not be installed: {reason}',
     remedy: 'install the package skopeo, or use quorate image load ARCHIVE',
     explain: `Lab machines have no route to the outside. skopeo pulls their images on this computer. The cluster itself needs no
 registry. On a computer without a network, set QUORATE_REGISTRIES=none, and quorate does not try to install skopeo.`,

@@ -3,7 +3,8 @@ import type { CodeEntries } from '../problem.js'
 export const labCodes = {
   'Q3501 root-required': {
     title: 'Root required',
-    message: 'creating machines on this computer requires root (for network namespaces, mounts and cgroups)',
+    message:
+      'creating machines on this computer requires root (for network namespaces, mounts and cgroups)',
     remedy: 'run the command as root: sudo quorate up',
     explain: `Lab machines are systemd-nspawn containers in their own network namespace. quorate apply, which installs
 existing hosts over SSH, does not need root on this computer.`,
@@ -12,7 +13,8 @@ existing hosts over SSH, does not need root on this computer.`,
   'Q3515 linux-required': {
     title: 'Linux required',
     message: '{what} needs Linux',
-    remedy: 'run it in the container of quorate: see "Run in a container" in the manual. For existing hosts, use quorate apply',
+    remedy:
+      'run it in the container of quorate: see "Run in a container" in the manual. For existing hosts, use quorate apply',
     explain: `Lab machines share the kernel of this computer, and quorate elect watches its program with the means of Linux.
 All other commands also work on macOS. The Containerfile of quorate builds an image that runs a lab.`,
     exit: 2,
@@ -28,7 +30,8 @@ the real network needs, and would prove nothing about them.`,
   },
   'Q3503 machine-boot-timed-out': {
     title: 'Machine did not boot',
-    message: 'the machine did not answer over SSH within {seconds} s; last console output: {console}',
+    message:
+      'the machine did not answer over SSH within {seconds} s; last console output: {console}',
     remedy: 'read the console log with less {log}, then run quorate down and quorate up',
     explain: `The container started, but its SSH server did not answer. Typical causes: not enough memory, a full disk, or a
 missing kernel feature (overlayfs, veth, bridge).`,
@@ -52,7 +55,8 @@ it did not create.`,
   'Q3506 lab-subnet-in-use': {
     title: 'Subnet in use',
     message: 'the machine subnet {subnet} overlaps {own} on {interface} of this computer',
-    remedy: 'choose another subnet for machines and endpoint, for example 10.99.0.0/24; to see the addresses in use, run ip -4 addr',
+    remedy:
+      'choose another subnet for machines and endpoint, for example 10.99.0.0/24; to see the addresses in use, run ip -4 addr',
     explain: `The lab has its own network namespace, so nothing would break. But the same address would mean different
 machines inside and outside the lab. quorate therefore requires a subnet that this computer does not use.`,
     exit: 2,
@@ -69,7 +73,8 @@ limits itself, but it may lack permission inside a container.`,
   'Q3508 machine-not-stopping': {
     title: 'Machine did not stop',
     message: 'processes {pids} did not exit within {seconds} s after SIGKILL',
-    remedy: 'see what they wait for: cat /proc/PID/stack; usually a disk hangs or is full. Then run quorate down again',
+    remedy:
+      'see what they wait for: cat /proc/PID/stack; usually a disk hangs or is full. Then run quorate down again',
     explain: `A killed process that waits inside the kernel, usually for a disk, exits only when that wait ends. quorate
 removed nothing that it uses. When the disk answers, quorate down removes the rest.`,
     exit: 1,
@@ -96,7 +101,8 @@ That cluster was not created on this computer, or stopped when the computer rest
   },
   'Q3513 memory-too-small': {
     title: 'Not enough memory',
-    message: '{machines} machines need {needed} MiB of memory; {available} MiB are available on this computer',
+    message:
+      '{machines} machines need {needed} MiB of memory; {available} MiB are available on this computer',
     remedy: 'stop other programs, or create fewer machines: quorate up examples/single.yaml',
     explain: `A control plane with its etcd member needs 600 MiB, a worker 140 MiB and a balancer 20 MiB, without your pods.
 Otherwise the kernel would kill processes. Swap does not help, because a slow etcd member causes elections.

@@ -14,7 +14,8 @@ safe to run the quorate command again: each step checks the current state first.
   'Q3002 command-timed-out': {
     title: 'Command timed out',
     message: '"{command}" did not finish within {timeoutMs} ms and was stopped',
-    remedy: 'check whether the machine is overloaded or its disk hangs: uptime; cat /proc/pressure/io',
+    remedy:
+      'check whether the machine is overloaded or its disk hangs: uptime; cat /proc/pressure/io',
     explain: `Every command has a deadline, so that one unresponsive machine does not block the work on the others.`,
     exit: 5,
   },
@@ -56,7 +57,8 @@ machine at its address in the cluster file.`,
   },
   'Q3021 ssh-address-of-other-host': {
     title: 'SSH address leads to another host',
-    message: 'the host at {ssh} does not have {address}, the address of {machine}; the command did not run there',
+    message:
+      'the host at {ssh} does not have {address}, the address of {machine}; the command did not run there',
     remedy: 'correct address or ssh.address of {machine} in the cluster file',
     explain: `A name, an alias or a public address can move to another host. So each command through ssh.address first
 verifies that the host has the address of the machine on one of its interfaces.`,
@@ -74,7 +76,8 @@ Log in once by hand, compare the fingerprint with that of the machine (ssh-keyge
   'Q3008 ssh-connection-lost': {
     title: 'SSH connection lost',
     message: 'the SSH connection to {address} was lost during "{command}": {said}',
-    remedy: 'check that the machine is running (quorate machines), then run the same quorate command again',
+    remedy:
+      'check that the machine is running (quorate machines), then run the same quorate command again',
     explain: `The connection ended before the command did: the machine restarted or lost power, sshd stopped, or the network
 failed. The command may or may not have finished. It is safe to run the quorate command again: each step
 checks the current state first.`,
@@ -83,7 +86,8 @@ checks the current state first.`,
   'Q3009 sudo-refused': {
     title: 'Cannot become root with sudo',
     message: '{user} on {address} cannot use sudo without a password: {said}',
-    remedy: "install sudo on that machine if it is missing, and run there: echo '{user} ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/quorate",
+    remedy:
+      "install sudo on that machine if it is missing, and run there: echo '{user} ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/quorate",
     explain: `Installing a cluster needs root on each machine. quorate logs in as spec.machines[].ssh.user and runs sudo -n,
 which never asks for a password.`,
     exit: 5,
@@ -111,19 +115,19 @@ are unchanged.`,
     exit: 1,
   },
   'Q3013 ssh-socket-folder-not-private': {
-    title: 'Folder for SSH sockets is not private',
+    title: 'Directory for SSH sockets is not private',
     message: 'other users own {dir} or can access it',
-    remedy: 'check the folder with ls -ld {dir}, then remove it',
-    explain: `quorate keeps one SSH connection per machine open and reaches it through a socket in this folder. Anyone who
-can write to the folder could redirect the connection.`,
+    remedy: 'check the directory with ls -ld {dir}, then remove it',
+    explain: `quorate keeps one SSH connection per machine open and reaches it through a socket in this directory. Anyone who
+can write to the directory could redirect the connection.`,
     exit: 2,
   },
   'Q3020 one-processor': {
-    title: 'Control plane with one processor',
-    message: 'the machine has one processor, but a control plane needs two',
-    remedy: 'add a second processor to the machine',
-    explain: `quorate reduces the processor request of etcd, so that the control plane starts. Under load, etcd competes with
-the API server for the processor: expect expired leases and elections. Other pods do not fit on the machine.`,
+    title: 'Control plane with one CPU',
+    message: 'the machine has one CPU, but a control plane needs two',
+    remedy: 'add a second CPU to the machine',
+    explain: `quorate reduces the CPU request of etcd, so that the control plane starts. Under load, etcd competes with
+the API server for the CPU: expect expired leases and elections. Other pods do not fit on the machine.`,
     exit: 1,
   },
 } satisfies CodeEntries

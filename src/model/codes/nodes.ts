@@ -28,7 +28,8 @@ and taints. Others have a field of their own in the cluster file.`,
   'Q1723 nothing-provides-services': {
     title: 'No kube-proxy, and no other network plugin',
     message: 'kube-proxy is not enabled, and the network plugin routed does not provide Services',
-    remedy: 'enable kube-proxy, or install a replacement. {apply} waits for Services, and fails if they do not work',
+    remedy:
+      'enable kube-proxy, or install a replacement. {apply} waits for Services, and fails if they do not work',
     explain: `Without kube-proxy, another program must forward the addresses of Services, including that of the cluster DNS. Some
 network plugins do so: see spec.network.plugin.`,
     exit: 2,
@@ -36,7 +37,8 @@ network plugins do so: see spec.network.plugin.`,
   'Q1724 no-node-for-metallb': {
     title: 'Taints leave no node for MetalLB',
     message: 'every node that runs ordinary pods has a taint, so MetalLB cannot run',
-    remedy: 'leave one worker without taints, use the effect PreferNoSchedule, or remove spec.loadBalancer',
+    remedy:
+      'leave one worker without taints, use the effect PreferNoSchedule, or remove spec.loadBalancer',
     explain: `The pods of MetalLB tolerate no taint. Without them, Services of type LoadBalancer get no address.`,
     exit: 2,
   },
@@ -52,15 +54,18 @@ the version of Kubernetes.`,
   'Q4511 node-setting-ends-pods': {
     title: 'A setting of a node would end pods',
     message: '{application} would lose its pods on {node}: {cause}',
-    remedy: 'change the application first, or move it with quorate machine drain {node}; or add --accept-loss',
+    remedy:
+      'change the application first, or move it with quorate machine drain {node}; or add --accept-loss',
     explain: `A taint with the effect NoExecute deletes all pods that do not tolerate it, at once and whatever their disruption budgets
 say. A DaemonSet leaves a node whose labels it no longer selects. A kubelet that restarts ends the pods beyond its maxPods.`,
     exit: 1,
   },
   'Q4513 coredns-would-preempt': {
     title: 'No room for a new pod of CoreDNS',
-    message: 'no node has room for a new pod of CoreDNS, so it would preempt other pods, such as one of {application} on {node}',
-    remedy: 'make room on a node, or lower the requests in spec.dns.resources; or add --accept-loss',
+    message:
+      'no node has room for a new pod of CoreDNS, so it would preempt other pods, such as one of {application} on {node}',
+    remedy:
+      'make room on a node, or lower the requests in spec.dns.resources; or add --accept-loss',
     explain: `CoreDNS has a higher priority than applications. If no node has room for its requests, the scheduler terminates other
 pods. A change of CoreDNS needs room for one further pod, because the previous one serves until it has terminated.
 

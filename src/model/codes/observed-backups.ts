@@ -3,8 +3,10 @@ import type { CodeEntries } from '../problem.js'
 export const observedBackupCodes = {
   'Q8401 backup-of-observed-cluster': {
     title: 'Backup of an observed cluster',
-    message: '{name} is the backup of a cluster that quorate only observed, so it has no cluster file to build machines from',
-    remedy: 'extract it and restore it with etcdutl and kubeadm; quorate explain Q8401 has the steps',
+    message:
+      '{name} is the backup of a cluster that quorate only observed, so it has no cluster file to build machines from',
+    remedy:
+      'extract it and restore it with etcdutl and kubeadm; quorate explain Q8401 has the steps',
     explain: `The backup has the data of etcd, and the keys and the configuration of the machines. To extract it:
   age --decrypt -i KEY BACKUP | tar xz
 

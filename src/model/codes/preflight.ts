@@ -13,7 +13,8 @@ On other systems, the installation could fail in the middle.`,
   'Q4230 operating-system-not-tried': {
     title: 'Operating system not tried',
     message: '{os} has what quorate needs, but quorate was not tried on it',
-    remedy: 'rehearse on hosts that serve nobody. If something fails, please send the archive of: quorate report',
+    remedy:
+      'rehearse on hosts that serve nobody. If something fails, please send the archive of: quorate report',
     explain: `quorate was tried on Debian 12 and 13. For Ubuntu 22.04 and later, and for RHEL, Rocky Linux and AlmaLinux 9 and 10,
 it follows their documentation. --allow-untested-os hides this warning.`,
     exit: 1,
@@ -28,16 +29,20 @@ It installs all other programs itself.`,
   },
   'Q4232 virtual-ip-in-several-subnets': {
     title: 'Several routes cover the virtual IP',
-    message: 'several subnets of this host contain {address}, so Pacemaker may not know which interface gets it',
-    remedy: 'remove all routes but one from the output of: ip route list match {address} scope link. Or use keepalived',
-    explain: 'The agent IPaddr2 finds the interface by these routes. From resource-agents 4.16 on, it fails if it cannot decide.',
+    message:
+      'several subnets of this host contain {address}, so Pacemaker may not know which interface gets it',
+    remedy:
+      'remove all routes but one from the output of: ip route list match {address} scope link. Or use keepalived',
+    explain:
+      'The agent IPaddr2 finds the interface by these routes. From resource-agents 4.16 on, it fails if it cannot decide.',
     exit: 1,
   },
   'Q4202 processor-type-differs': {
-    title: 'Wrong processor type',
-    message: 'the host has a processor of type {has}, but the programs are for {needs}',
-    remedy: 'use a host with a processor of type {needs}',
-    explain: 'Not all programs of a cluster are released for other types. Machines of both types can be in one cluster.',
+    title: 'Wrong architecture',
+    message: 'the host has a CPU of type {has}, but the programs are for {needs}',
+    remedy: 'use a host with a CPU of type {needs}',
+    explain:
+      'Not all programs of a cluster are released for other types. Machines of both types can be in one cluster.',
     exit: 1,
   },
   'Q4203 kernel-too-old': {
@@ -45,7 +50,8 @@ It installs all other programs itself.`,
     message: 'the host runs Linux {kernel}, but kube-proxy needs {needs} or newer',
     remedy:
       'upgrade the kernel and restart the host: apt-get install linux-image-generic (Ubuntu) or linux-image-amd64 (Debian), or dnf upgrade kernel',
-    explain: 'kube-proxy forwards connections to Services with nftables, which requires a newer kernel.',
+    explain:
+      'kube-proxy forwards connections to Services with nftables, which requires a newer kernel.',
     exit: 1,
   },
   'Q4204 kernel-module-missing': {
@@ -61,14 +67,18 @@ kernel-modules-extra-$(uname -r).`,
   'Q4205 cgroup-version-1': {
     title: 'Control groups version 1',
     message: 'the host uses control groups version 1, which kubelet does not support',
-    remedy: 'remove systemd.unified_cgroup_hierarchy=0 from GRUB_CMDLINE_LINUX in /etc/default/grub, run update-grub, restart the host',
-    explain: 'All supported systems use version 2 unless a kernel parameter changes that. To check the version: stat -fc %T /sys/fs/cgroup',
+    remedy:
+      'remove systemd.unified_cgroup_hierarchy=0 from GRUB_CMDLINE_LINUX in /etc/default/grub, run update-grub, restart the host',
+    explain:
+      'All supported systems use version 2 unless a kernel parameter changes that. To check the version: stat -fc %T /sys/fs/cgroup',
     exit: 1,
   },
   'Q4206 selinux-enforcing': {
     title: 'SELinux is enforcing',
-    message: 'SELinux is in enforcing mode, now or after the next boot, which was not tried with quorate',
-    remedy: "run on {machine}: setenforce 0 && sed -i 's/^SELINUX=enforcing/SELINUX=permissive/' /etc/selinux/config",
+    message:
+      'SELinux is in enforcing mode, now or after the next boot, which was not tried with quorate',
+    remedy:
+      "run on {machine}: setenforce 0 && sed -i 's/^SELINUX=enforcing/SELINUX=permissive/' /etc/selinux/config",
     explain: `The documentation of kubeadm asks for the permissive mode, because containers need files of the host. In the RHEL family,
 the policy also confines haproxy and keepalived, so this is an error there. If you have your own policy, add --allow-untested-os,
 and look for denials with: ausearch -m avc`,
@@ -88,7 +98,8 @@ To see the setting: apt-config dump Unattended-Upgrade::Automatic-Reboot. Upgrad
   'Q4229 host-memory-strict': {
     title: 'Kernel setting for memory changes',
     message: 'vm.overcommit_memory is 2 on this host, but the kubelet sets it to 1',
-    remedy: 'if a program on {machine} needs this setting, such as a database, give the roles control-plane and worker to another host',
+    remedy:
+      'if a program on {machine} needs this setting, such as a database, give the roles control-plane and worker to another host',
     explain: `With 2, the kernel refuses memory that it does not have. With 1, it grants all requests and kills a process when the memory is used up.
 The kubelet sets 1 when it starts, because containers rely on it. quorate leave restores the previous value.`,
     exit: 1,
@@ -111,7 +122,8 @@ before 6.4 may write to swap. Swap also delays etcd when memory is short.`,
   },
   'Q4209 host-disk-slow': {
     title: 'Slow disk',
-    message: 'the disk of etcd takes {ms} ms to store a record (99th percentile); {slowMs} ms or less are recommended',
+    message:
+      'the disk of etcd takes {ms} ms to store a record (99th percentile); {slowMs} ms or less are recommended',
     remedy: 'put /var/lib/etcd on a local SSD, or use the timing profile standard or wide-area',
     explain: `An etcd member acknowledges a write only after its disk has stored it. Slow disks delay every write, and long delays cause
 elections.
@@ -122,14 +134,17 @@ quorate measured up to 300 records in less than a second, before the cluster was
   'Q4210 port-in-use': {
     title: 'Port in use',
     message: 'port {port}, which {program} needs, is used by {by}',
-    remedy: 'stop that program or give it another port. To find it, run on {machine}: ss -ltunp sport = :{port}',
-    explain: 'All machines of a cluster use the same ports, and you cannot change the ports of Kubernetes and etcd.',
+    remedy:
+      'stop that program or give it another port. To find it, run on {machine}: ss -ltunp sport = :{port}',
+    explain:
+      'All machines of a cluster use the same ports, and you cannot change the ports of Kubernetes and etcd.',
     exit: 1,
   },
   'Q4211 name-not-resolved': {
     title: 'Name of the package server not resolved',
     message: 'packages for {programs} are missing, and the host cannot resolve {name}',
-    remedy: 'correct the name servers of {machine}; this must print an address: getent hosts {name}',
+    remedy:
+      'correct the name servers of {machine}; this must print an address: getent hosts {name}',
     explain: `quorate installs missing packages with apt. In a network without access to the servers of the distribution, install
 these packages first, or configure a local package server.`,
     exit: 1,
@@ -138,7 +153,8 @@ these packages first, or configure a local package server.`,
     title: 'No name server',
     message: '/etc/resolv.conf contains no IPv4 name server',
     remedy: 'configure a name server on {machine}, in the settings of its network interface',
-    explain: 'CoreDNS forwards names outside the cluster to the name servers of the host, and does not start without one.',
+    explain:
+      'CoreDNS forwards names outside the cluster to the name servers of the host, and does not start without one.',
     exit: 1,
   },
   'Q4213 name-server-silent': {
@@ -151,7 +167,8 @@ servers of the host.`,
   },
   'Q4214 virtual-ip-in-use': {
     title: 'Virtual IP in use',
-    message: 'another machine in the network already has the virtual IP {address} (hardware address {holder})',
+    message:
+      'another machine in the network already has the virtual IP {address} (hardware address {holder})',
     remedy: 'choose a free address in spec.endpoint',
     explain: `Clients would sometimes reach the other machine instead of the API. Some routers answer for all addresses of a
 network (proxy ARP); then the hardware address is that of the router, and a virtual IP cannot be used there.`,
@@ -170,7 +187,8 @@ Rules of nftables, iptables and ufw on the host itself are not the cause, becaus
   'Q4216 large-packets-lost': {
     title: 'Large packets are lost',
     message: 'small packets from this host reach {from}, but large ones are lost',
-    remedy: 'set the MTU of the network interface to the largest size that the network supports, for example 1400',
+    remedy:
+      'set the MTU of the network interface to the largest size that the network supports, for example 1400',
     explain: `Connections are established, but stall when more data is sent. Tunnels and overlay networks support only smaller
 packets than Ethernet. To find the size: ping -M do -s 1372 ADDRESS, with 28 bytes less than the MTU.`,
     exit: 1,
@@ -179,7 +197,8 @@ packets than Ethernet. To find the size: ping -M do -s 1372 ADDRESS, with 28 byt
     title: 'MTU differs',
     message: 'the interface {name} has an MTU of {mtu}, others have {most}',
     remedy: 'set the same MTU on all machines of the cluster',
-    explain: 'Within one network segment, a packet that is larger than the MTU of the receiver is lost without an error.',
+    explain:
+      'Within one network segment, a packet that is larger than the MTU of the receiver is lost without an error.',
     exit: 1,
   },
   'Q4218 host-clock-wrong': {
@@ -195,7 +214,8 @@ the machines must agree within half a second.`,
     title: 'One host with two names',
     message: 'this is the same host as {other}',
     remedy: 'correct the address of {machine} or {other} in the file',
-    explain: 'Both addresses belong to the same computer, which can only be one machine of the cluster.',
+    explain:
+      'Both addresses belong to the same computer, which can only be one machine of the cluster.',
     exit: 1,
   },
   'Q4220 cluster-leftovers': {
@@ -211,18 +231,20 @@ quorate only deletes files that it has written.
   },
   'Q4221 containers-running': {
     title: 'Other containers',
-    message: 'containers of {owner} are running on this host ({count}). They continue to run, but quorate replaces containerd',
+    message:
+      'containers of {owner} are running on this host ({count}). They continue to run, but quorate replaces containerd',
     remedy: 'to avoid conflicts, use separate hosts for the cluster',
     explain: `quorate installs its own version of containerd and restarts it. Running containers are not stopped. Your configuration
 in /etc/containerd/config.toml remains in use.`,
     exit: 1,
   },
   'Q4227 containerd-folder-differs': {
-    title: 'containerd uses other folders',
-    message: 'containerd on this host stores its data in {folders}, but the cluster needs the default folders',
+    title: 'containerd uses other directories',
+    message:
+      'containerd on this host stores its data in {folders}, but the cluster needs the default directories',
     remedy:
       'use another host; or remove your containers, delete root and state at the top of /etc/containerd/config.toml, restart containerd, and create the containers again',
-    explain: `The default folders are /var/lib/containerd and /run/containerd. With the cluster, containerd would use only these. Existing
+    explain: `The default directories are /var/lib/containerd and /run/containerd. With the cluster, containerd would use only these. Existing
 containers would continue to run, but containerd and Docker could not find or stop them any more.
 
 To keep the data on another disk, mount this disk at /var/lib/containerd.`,
@@ -231,7 +253,8 @@ To keep the data on another disk, mount this disk at /var/lib/containerd.`,
   'Q4223 firewalld-blocks-cluster': {
     title: 'firewalld blocks the cluster',
     message: 'firewalld runs on this host and does not trust {subnets}',
-    remedy: 'run on {machine}: firewall-cmd --permanent --zone=trusted {sources}; firewall-cmd --reload',
+    remedy:
+      'run on {machine}: firewall-cmd --permanent --zone=trusted {sources}; firewall-cmd --reload',
     explain: `The machines of a cluster and its pods need to reach each other. quorate adds rules to nftables, iptables and ufw at
 run time, but firewalld does not allow other programs to change its rules.`,
     exit: 1,

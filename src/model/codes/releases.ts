@@ -1,11 +1,14 @@
 import type { CodeEntries } from '../problem.js'
 
-/** Codes that earlier releases reported, and the code that is reported in their place. `quorate explain` accepts both. */
-export const formerCodes: Readonly<Record<string, string>> = { Q3502: 'Q2004', Q7530: 'Q5301' }
+/**
+ * Codes that earlier releases reported, and the code that is reported in their place. `quorate
+ * explain` accepts both.
+ */
+export const previousCodes: Readonly<Record<string, string>> = { Q3502: 'Q2004', Q7530: 'Q5301' }
 
 export const releaseCodes = {
   'Q1902 former-timing-profile': {
-    title: 'Former timing profile',
+    title: 'Previous timing profile',
     message: 'the timing profile {found} is another name for {profile}',
     remedy: 'write timing: {profile}',
     explain: `In an earlier version of quorate, the profile guide had the slow settings of common tutorials. A cluster with this profile gets the
@@ -22,8 +25,10 @@ command continues where it stopped. It needs permission to write to the state di
   },
   'Q4392 bundle-archive-lacks-parts': {
     title: 'Bundle archive lacks parts',
-    message: '{path} is from another version of quorate and lacks {parts}, which cannot be built here: {reason}',
-    remedy: 'import it on a computer with access to the internet, then run there: quorate bundle export bundle.tar',
+    message:
+      '{path} is from another version of quorate and lacks {parts}, which cannot be built here: {reason}',
+    remedy:
+      'import it on a computer with access to the internet, then run there: quorate bundle export bundle.tar',
     explain: `quorate takes all programs from such an archive that have the required version, and downloads or compiles only the others. The content
 of the archive stays in the cache.`,
     exit: 1,

@@ -4,25 +4,27 @@ import type { CodeEntries } from '../problem.js'
 export const rotationCodes = {
   'Q4160 authorities-not-replaceable': {
     title: 'Certificate authorities cannot be replaced',
-    message: 'quorate cannot replace the certificate authorities of {cluster}: {reason}; nothing was changed',
+    message:
+      'quorate cannot replace the certificate authorities of {cluster}: {reason}; nothing was changed',
     remedy: 'renew certificates with the same keys: quorate certs renew',
-    explain: `quorate replaces the authorities of clusters whose control planes run on their own machines. The authority of your
+    explain: `quorate replaces the CAs of clusters whose control planes run on their own machines. The CA of your
 own etcd (spec.etcd.external) belongs to the tools with which you operate that etcd.`,
     exit: 1,
   },
   'Q4161 rotation-unfinished': {
-    title: 'Another replacement of authorities is unfinished',
+    title: 'Another replacement of CAs is unfinished',
     message: 'the replacement of {names} was interrupted',
     remedy: 'finish it first: quorate certs rotate-ca',
-    explain: `An interrupted replacement is safe: all machines trust the previous and the new authority. Without --only,
+    explain: `An interrupted replacement is safe: all machines trust the previous and the new CA. Without --only,
 quorate certs rotate-ca continues it.`,
     exit: 1,
   },
   'Q4162 former-authority-in-use': {
-    title: 'Certificates of the previous authority in use',
+    title: 'Certificates of the previous CA in use',
     message: 'the previous certificate authority signed {files}',
-    remedy: 'renew or delete these files on {machine}, then run quorate certs rotate-ca again; it continues',
-    explain: `quorate has renewed all certificates that it manages. If the cluster no longer trusted the previous authority,
+    remedy:
+      'renew or delete these files on {machine}, then run quorate certs rotate-ca again; it continues',
+    explain: `quorate has renewed all certificates that it manages. If the cluster no longer trusted the previous CA,
 programs that use these files would lose access. Until then, the cluster trusts both.`,
     exit: 1,
   },

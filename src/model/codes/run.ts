@@ -45,7 +45,8 @@ To list all codes:
   'Q4905 cluster-file-missing': {
     title: 'No cluster file',
     message: 'quorate {command} needs a cluster file, and ./cluster.yaml does not exist',
-    remedy: 'save the file of the built-in cluster: {init} > cluster.yaml. To use another file, add it at the end of the command',
+    remedy:
+      'save the file of the built-in cluster: {init} > cluster.yaml. To use another file, add it at the end of the command',
     explain: `quorate uses the file on the command line, then $QUORATE_FILE, then ./cluster.yaml. Commands that work only on
 this computer fall back to the built-in cluster "demo". This command does not, because it could change
 machines that you did not name.
@@ -61,7 +62,8 @@ For your own hosts, first edit the names and addresses in the file.`,
   'Q4909 unknown-cluster': {
     title: 'Unknown cluster',
     message: 'there is no cluster named {name} on this computer, and no such file',
-    remedy: 'name a cluster or its file. If {name} is a machine or a component, leave it out: this command covers the whole cluster',
+    remedy:
+      'name a cluster or its file. If {name} is a machine or a component, leave it out: this command covers the whole cluster',
     explain: `Most commands take a cluster file or the name of a cluster, and work on the whole cluster. Without a file or
 name, they use $QUORATE_FILE, then ./cluster.yaml, then the built-in cluster.`,
     exit: 2,
@@ -92,7 +94,8 @@ programs, which takes some minutes. Saving its own text would overwrite your edi
   'Q4999 unexpected-error': {
     title: 'Unexpected error',
     message: 'unexpected error: {reason}',
-    remedy: 'run the command again with --verbose, and report its output together with the archive that quorate report writes',
+    remedy:
+      'run the command again with --verbose, and report its output together with the archive that quorate report writes',
     explain: `This is a defect in quorate. It is safe to run the same command again. With --verbose, quorate prints where
 the error comes from. The output contains no keys or tokens.`,
     exit: 1,

@@ -15,7 +15,8 @@ for root).`,
   },
   'Q4002 cluster-locked': {
     title: 'Another command is changing this cluster',
-    message: '{user}@{host} has been running "quorate {verb}" on this cluster for {ageS} s (process {pid})',
+    message:
+      '{user}@{host} has been running "quorate {verb}" on this cluster for {ageS} s (process {pid})',
     remedy: 'wait until it ends, or stop it where it runs: kill -INT {pid}',
     explain: `Only one command at a time can change a cluster, because two changes together could cost the quorum.
 
@@ -78,8 +79,10 @@ cluster whose endpoint is down. It uses OpenSSH with your ssh_config, agent and 
   },
   'Q4610 too-few-balancers-stay': {
     title: 'Too few load balancers stay',
-    message: '{manager} needs {least} of its load balancers while the others leave, but this change keeps {staying}',
-    remedy: 'replace or remove one load balancer at a time; to use fewer than three, change spec.balancer first',
+    message:
+      '{manager} needs {least} of its load balancers while the others leave, but this change keeps {staying}',
+    remedy:
+      'replace or remove one load balancer at a time; to use fewer than three, change spec.balancer first',
     explain: `Only a majority of the load balancers may hold the virtual IP. A new host for an existing name joins after the previous
 one has left, and another spec.balancer takes effect after machines have left. A load balancer with a new name joins first, so
 you can exchange all of them at once in that way.`,
@@ -88,7 +91,8 @@ you can exchange all of them at once in that way.`,
   'Q4611 balancer-members-stuck': {
     title: 'The members of Corosync cannot change',
     message: 'the load balancers do not reach the wanted state: {reason}',
-    remedy: 'run corosync-quorumtool and journalctl -u corosync -u pacemaker on the load balancers, then run the same command again',
+    remedy:
+      'run corosync-quorumtool and journalctl -u corosync -u pacemaker on the load balancers, then run the same command again',
     explain: `quorate changes one vote at a time, and makes no change that would cost the majority. A new load balancer gets its
 vote only after it has joined. If it does not join, allow UDP port 5405 between all load balancers. If a machine that is no
 longer in the file still takes part, turn it off.`,
@@ -104,7 +108,8 @@ Usually another program uses the port of the endpoint on that machine.`,
   },
   'Q4015 etcd-data-lost': {
     title: 'etcd member lost its data',
-    message: 'this etcd member has lost data that it had acknowledged: {dataDir} was emptied or damaged',
+    message:
+      'this etcd member has lost data that it had acknowledged: {dataDir} was emptied or damaged',
     remedy:
       'check whether its disk is mounted: quorate ssh {machine} -- findmnt -T {dataDir}. If the data is lost: quorate machine replace {machine}',
     explain: `A member that restarts with an empty disk has lost its votes and acknowledged writes. Under its old identity
@@ -117,7 +122,8 @@ other members. Check first that the data is really lost: a disk that is not moun
   'Q4016 kubeadm-failed': {
     title: 'kubeadm failed',
     message: '{what} failed: {output}',
-    remedy: 'read the log of the kubelet: quorate ssh {machine} -- journalctl -u kubelet -n 50. Then run the same command again',
+    remedy:
+      'read the log of the kubelet: quorate ssh {machine} -- journalctl -u kubelet -n 50. Then run the same command again',
     explain: `quorate uses kubeadm to write the static pods and the kubelet configuration, with
 /etc/kubernetes/kubeadm.yaml. The message above is the output of kubeadm.`,
     exit: 1,
@@ -125,7 +131,8 @@ other members. Check first that the data is really lost: a disk that is not moun
   'Q4017 api-server-timed-out': {
     title: 'No API server ready',
     message: 'no API server answered /readyz at its own address within {seconds} s',
-    remedy: 'read the log of a control plane: quorate ssh MACHINE -- "tail -n 20 /var/log/pods/kube-system_kube-apiserver-*/*/*.log"',
+    remedy:
+      'read the log of a control plane: quorate ssh MACHINE -- "tail -n 20 /var/log/pods/kube-system_kube-apiserver-*/*/*.log"',
     explain: `An API server needs an etcd quorum. If etcd has no leader, no API server becomes ready: compare the members
 with quorate status -o wide. On a slow computer, the containers may still be starting; run the same command
 again to continue waiting.`,
@@ -151,7 +158,8 @@ fewer.`,
   'Q4021 etcd-membership-unchanged': {
     title: 'etcd membership change failed',
     message: '{what} failed within {seconds} s: {reason}',
-    remedy: 'check the members with quorate check, then run the same command again; it continues where it stopped',
+    remedy:
+      'check the members with quorate check, then run the same command again; it continues where it stopped',
     explain: `A new etcd member joins as a learner. It copies the data and does not vote until it has caught up. Members
 join one at a time, and etcd rejects a change that could cost the quorum:
 
@@ -166,14 +174,16 @@ To investigate:
   'Q4022 etcd-quorum-missing': {
     title: 'No etcd quorum',
     message: 'most etcd members do not answer, so the cluster accepts no changes',
-    remedy: 'start the machines whose members do not answer (quorate etcd status lists them). If their disks are lost: quorate recover',
+    remedy:
+      'start the machines whose members do not answer (quorate etcd status lists them). If their disks are lost: quorate recover',
     explain: `etcd needs a quorum: two of three members, or three of five. Without it, the API cannot store anything, and members
 cannot join or leave. Members that start again with their data restore the quorum by themselves.`,
     exit: 1,
   },
   'Q4023 external-balancer-unreachable': {
     title: 'Your load balancer does not reach an API server',
-    message: 'no API server answered through your load balancer at {endpoint} within {seconds} s: {reason}',
+    message:
+      'no API server answered through your load balancer at {endpoint} within {seconds} s: {reason}',
     remedy:
       'make it forward TCP connections to port 6443 of the control planes, then run the same command again; it continues where it stopped',
     explain: `With balancer: external, you operate the load balancer. quorate checks that the API answers through it, that
@@ -187,8 +197,10 @@ Typical causes:
   },
   'Q4024 external-etcd-unreachable': {
     title: 'External etcd unreachable',
-    message: 'the external etcd member at {endpoint} did not accept a TLS connection with your certificate: {reason}',
-    remedy: 'test it: etcdctl --endpoints https://{endpoint} --cacert CA --cert CERT --key KEY endpoint status',
+    message:
+      'the external etcd member at {endpoint} did not accept a TLS connection with your certificate: {reason}',
+    remedy:
+      'test it: etcdctl --endpoints https://{endpoint} --cacert CA --cert CERT --key KEY endpoint status',
     explain: `Before it changes anything, quorate connects to every endpoint in spec.etcd.external.endpoints with caFile,
 certFile and keyFile. An unknown authority or a missing name is a certificate problem. A refused connection or
 a timeout is a problem of the network or of the member.
@@ -199,7 +211,8 @@ certificate without one.`,
   },
   'Q4025 external-etcd-too-old': {
     title: 'External etcd too old',
-    message: 'the external etcd member at {endpoint} runs {version}; Kubernetes needs {minimum} or newer',
+    message:
+      'the external etcd member at {endpoint} runs {version}; Kubernetes needs {minimum} or newer',
     remedy: 'upgrade etcd one minor version at a time, then run the same command again',
     explain: `kubeadm rejects older versions. etcd 3.5 before 3.5.24 and 3.6 before 3.6.11 have known defects that lose data
 or restore removed members. Use the latest patch release of your minor version.`,
@@ -208,14 +221,16 @@ or restore removed members. Use the latest patch release of your minor version.`
   'Q4026 external-etcd-alarm': {
     title: 'External etcd has an alarm',
     message: 'the external etcd member at {endpoint} reports the alarm {alarm} of member {member}',
-    remedy: 'fix the cause first (etcdctl alarm list); for NOSPACE: compact, defragment, then etcdctl alarm disarm',
+    remedy:
+      'fix the cause first (etcdctl alarm list); for NOSPACE: compact, defragment, then etcdctl alarm disarm',
     explain: `With NOSPACE, etcd rejects writes. With CORRUPT, its members hold different data. Kubernetes cannot run on
 such an etcd cluster.`,
     exit: 1,
   },
   'Q4027 external-etcd-without-quorum': {
     title: 'External etcd has no quorum',
-    message: 'cannot use the external etcd member at {endpoint}: {why} ({members} members, {quorum} are needed)',
+    message:
+      'cannot use the external etcd member at {endpoint}: {why} ({members} members, {quorum} are needed)',
     remedy: 'check all members: etcdctl endpoint status --cluster -w table',
     explain: `etcd needs a majority of its members for every write. All endpoints in the file must belong to the same etcd
 cluster.`,
@@ -223,7 +238,8 @@ cluster.`,
   },
   'Q4028 etcd-leader-not-moved': {
     title: 'etcd leader did not move',
-    message: 'the etcd member {member} is still the leader after {seconds} s, so it was not stopped or removed: {reason}',
+    message:
+      'the etcd member {member} is still the leader after {seconds} s, so it was not stopped or removed: {reason}',
     remedy: 'check the other members with quorate status -o wide, then run the same command again',
     explain: `Stopping the etcd leader interrupts all writes until the members elect another one. Before a planned stop,
 quorate therefore transfers the leadership to a healthy member, which takes less than 0.1 seconds. If a member
@@ -232,9 +248,10 @@ does not take over, it is usually too slow or too far behind. Nothing was stoppe
   },
   'Q4029 etcd-data-foreign': {
     title: 'etcd data of another cluster',
-    message: '{dataDir} contains the data of another etcd cluster: {found}. This cluster is {expected}',
+    message:
+      '{dataDir} contains the data of another etcd cluster: {found}. This cluster is {expected}',
     remedy:
-      'if this data is no longer needed, move it to another folder: quorate ssh {machine} -- mv {dataDir}/member {dataDir}.old. Then run the same command again',
+      'if this data is no longer needed, move it to another directory: quorate ssh {machine} -- mv {dataDir}/member {dataDir}.old. Then run the same command again',
     explain: `This machine was a member of another etcd cluster before. If etcd started with this data, it would serve the
 other cluster or never find the other members. Nothing was changed.
 
@@ -252,7 +269,8 @@ To investigate:
   'Q4031 cluster-not-built': {
     title: 'Cluster not found on this computer',
     message: 'this computer has no credentials for the cluster {cluster}',
-    remedy: 'create the cluster with quorate up; if it runs on existing hosts, get its credentials with quorate adopt USER@HOST',
+    remedy:
+      'create the cluster with quorate up; if it runs on existing hosts, get its credentials with quorate adopt USER@HOST',
     explain: `The certificates and keys of a cluster are in the state directory of the computer that created it, and on its
 control planes. quorate adopt copies them from a control plane over SSH.`,
     exit: 1,
@@ -260,7 +278,8 @@ control planes. quorate adopt copies them from a control plane over SSH.`,
   'Q4032 etcd-snapshot-failed': {
     title: 'etcd snapshot failed',
     message: 'could not take a complete etcd snapshot for {path}: {reason}',
-    remedy: 'check the members with quorate status -o wide, and the free space of {path} with df -h',
+    remedy:
+      'check the members with quorate status -o wide, and the free space of {path} with df -h',
     explain: `quorate reads the snapshot from one member, which does not need a quorum, and verifies its checksum. It
 deletes an incomplete file and keeps an older snapshot with the same name.`,
     exit: 1,
@@ -276,8 +295,10 @@ member keeps the old file and no data is lost. The remaining members were not de
   },
   'Q4034 etcd-still-full': {
     title: 'etcd database still full',
-    message: 'the database of the etcd member {member} needs {size} MiB after defragmentation, and its quota is {quota} MiB',
-    remedy: 'delete objects that are not needed, for example quorate kubectl delete events -A --all; then run quorate etcd defrag again',
+    message:
+      'the database of the etcd member {member} needs {size} MiB after defragmentation, and its quota is {quota} MiB',
+    remedy:
+      'delete objects that are not needed, for example quorate kubectl delete events -A --all; then run quorate etcd defrag again',
     explain: `The history was deleted and the free space returned. etcd accepts writes again, but the objects themselves need more
 than 80 % of the quota, so it will soon reject writes again. To see which objects there are:
   quorate kubectl get --raw /metrics | grep apiserver_resource_objects | sort -k2 -g | tail`,
@@ -328,7 +349,8 @@ cluster, use its command to remove the machine, such as kubeadm reset.`,
   },
   'Q4049 cluster-not-known-here': {
     title: 'Cluster was created on another computer',
-    message: '{cluster} is in service, but this computer has no credentials for it; nothing was changed',
+    message:
+      '{cluster} is in service, but this computer has no credentials for it; nothing was changed',
     remedy: 'quorate adopt root@{address}',
     explain: `The certificate authorities of a cluster are created once and stored on its control planes. Without them, quorate
 apply would create new ones, and all clients would lose access.
@@ -339,8 +361,10 @@ SSH. Run it again after another operator has replaced the certificate authoritie
   },
   'Q4050 cluster-changed-elsewhere': {
     title: 'Another operator changed the cluster',
-    message: '{by} changed {cluster} at {at} UTC, after the last change from this computer; nothing was changed',
-    remedy: 'get the current file with quorate adopt root@{address}, merge your edits into it, then apply it',
+    message:
+      '{by} changed {cluster} at {at} UTC, after the last change from this computer; nothing was changed',
+    remedy:
+      'get the current file with quorate adopt root@{address}, merge your edits into it, then apply it',
     explain: `Your file or the keys on this computer do not contain the latest change. Applying them would revert that change, and a backup would not
 contain it.
 
@@ -350,7 +374,8 @@ The control planes store the last applied file together with a number that incre
   'Q4052 cluster-in-two-places': {
     title: 'Cluster exists in a lab and on hosts',
     message: '{cluster} exists both as a lab on this computer and on existing hosts',
-    remedy: 'choose one: export QUORATE_PLACE=lab, or QUORATE_PLACE=hosts. To delete the lab: quorate down lab/{cluster}',
+    remedy:
+      'choose one: export QUORATE_PLACE=lab, or QUORATE_PLACE=hosts. To delete the lab: quorate down lab/{cluster}',
     explain: `After you try a file in a lab with quorate up, the same file or name can mean the lab or your hosts. quorate does not
 guess, because a command for the lab would interrupt users if it ran on the hosts.
 
@@ -389,7 +414,7 @@ Each control plane has a copy in /etc/quorate. quorate adopt copies it to this c
 control planes have these files, and only after the first successful quorate apply. If the first one was
 interrupted, continue it on the same computer.
 
-If the control plane is hosted in another cluster, copy the folder clusters/NAME of the state directory from the computer of the first
+If the control plane is hosted in another cluster, copy the directory clusters/NAME of the state directory from the computer of the first
 operator instead.`,
     exit: 1,
   },

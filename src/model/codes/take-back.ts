@@ -2,8 +2,8 @@ import type { CodeEntries } from '../problem.js'
 
 const correct = 'correct the file, usually a flag in spec.controlPlane.extraArgs, then run {apply}'
 
-/** Q435: static pods that are taken back, and etcd data that is set aside. */
-export const takeBackCodes = {
+/** Q435: static pods that are rolled back, and etcd data that is set aside. */
+export const rollBackCodes = {
   'Q4351 flag-rejected': {
     title: 'A program rejects a flag',
     message: '{program} rejects its new flags: {complaint}',
@@ -15,8 +15,9 @@ If the cluster file does not have this flag, look for a patch of your own in /et
     exit: 2,
   },
   'Q4352 manifests-taken-back': {
-    title: 'New configuration taken back',
-    message: 'the new configuration failed, and the machine serves again with the previous one. {reason}',
+    title: 'New configuration rolled back',
+    message:
+      'the new configuration failed, and the machine serves again with the previous one. {reason}',
     remedy: correct,
     explain: `A static pod of the control plane did not become healthy with its new manifest. The machine has put the previous
 manifests back, and their programs are healthy. The change stopped there.
@@ -26,8 +27,9 @@ has the new version: repeat the upgrade, or return with quorate upgrade --back.`
     exit: 1,
   },
   'Q4353 manifests-partly-taken-back': {
-    title: 'New configuration partly taken back',
-    message: 'the new configuration failed, and the machine serves again with the previous one, except for {stays}. {reason}',
+    title: 'New configuration partly rolled back',
+    message:
+      'the new configuration failed, and the machine serves again with the previous one, except for {stays}. {reason}',
     remedy: correct,
     explain: `A static pod of the control plane did not become healthy with its new manifest. The machine has put the previous
 manifests back, except those of programs that may have stored data in a new form: etcd or an API server that has served
@@ -36,8 +38,10 @@ with another minor version, and an API server that has answered with another enc
   },
   'Q4354 control-plane-stays-down': {
     title: 'Control plane does not recover',
-    message: 'the new configuration failed: {reason}. After it was taken back as far as possible, {afterwards}',
-    remedy: 'find the cause with quorate check and the logs in /var/log/pods on {machine}, then run {apply}',
+    message:
+      'the new configuration failed: {reason}. After it was rolled back as far as possible, {afterwards}',
+    remedy:
+      'find the cause with quorate check and the logs in /var/log/pods on {machine}, then run {apply}',
     explain: `A static pod of the control plane did not become healthy with its new manifest, and putting the previous manifests
 back did not help. The change stopped at this machine.
 
@@ -59,19 +63,20 @@ write a file or start a service, or somebody stopped it. The next command contin
       'its etcd member must copy the data again and keep its previous data. That needs {needMiB} MiB in {folder}, but {freeMiB} MiB are free',
     remedy:
       'free space, for example with quorate set-aside prune, or move {folder}/member to another disk. Then run the same command again',
-    explain: `quorate does not delete the data of a former member, because it can contain the only copy of a write. If you are sure
-that you do not need it, delete the folder member yourself.`,
+    explain: `quorate does not delete the data of a previous member, because it can contain the only copy of a write. If you are sure
+that you do not need it, delete the directory member yourself.`,
     exit: 1,
   },
   'Q4357 etcd-data-newer': {
     title: 'Data that was set aside is newer',
     message:
       'its previous etcd data is newer than the recovered cluster: revision {revision}, recovered was {recovered}. It is now in {folder}',
-    remedy: 'copy the folder to a safe place. It can contain the only copy of acknowledged writes',
+    remedy:
+      'copy the directory to a safe place. It can contain the only copy of acknowledged writes',
     explain: `The cluster was recovered while this machine did not respond. Its member had received later writes than the member
 whose data was used. These writes are missing in the cluster, and cannot be merged automatically.
 
-To read them, start etcd with a copy of the folder and --force-new-cluster on another computer.`,
+To read them, start etcd with a copy of the directory and --force-new-cluster on another computer.`,
     exit: 1,
   },
   'Q4358 restart-not-survived': {

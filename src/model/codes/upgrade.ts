@@ -29,8 +29,10 @@ because a kubelet must not be newer than an API server.`,
   },
   'Q4163 downgrade-adds-control-plane': {
     title: 'New control plane in a downgrade',
-    message: 'the file adds the control plane {names}, and also changes Kubernetes from {from} to the older version {to}',
-    remedy: 'remove {names} from the file, and run the same command again. Then add the machine: quorate machine add NAME',
+    message:
+      'the file adds the control plane {names}, and also changes Kubernetes from {from} to the older version {to}',
+    remedy:
+      'remove {names} from the file, and run the same command again. Then add the machine: quorate machine add NAME',
     explain: `A new control plane joins before the others change. Its API server would already have the older version, and the
 kubelets of all other machines would be newer, which Kubernetes does not support. Nothing was changed.`,
     exit: 2,
@@ -38,7 +40,8 @@ kubelets of all other machines would be newer, which Kubernetes does not support
   'Q4164 etcd-version-not-possible': {
     title: 'etcd cannot change to this version',
     message: 'etcd runs {from}, and cannot change to {to}: {reason}',
-    remedy: 'set spec.etcd.version to "{version}" in the cluster file, and run the same command again',
+    remedy:
+      'set spec.etcd.version to "{version}" in the cluster file, and run the same command again',
     explain: `etcd upgrades by one minor version at a time, from a recent patch. quorate installs that patch when you apply the file with
 the present version. When the last member has the new version, the data changes its format, and quorate has no way back.
 Nothing was changed.`,
@@ -46,7 +49,8 @@ Nothing was changed.`,
   },
   'Q4165 kubelets-too-old': {
     title: 'Kubelets are too old for this upgrade',
-    message: 'a kubelet runs v1.{minor}, which Kubernetes does not support with API servers of {to}',
+    message:
+      'a kubelet runs v1.{minor}, which Kubernetes does not support with API servers of {to}',
     remedy: 'upgrade the kubelets first: quorate upgrade --to {from}',
     explain: `An upgrade changes the API servers before the kubelets, and a kubelet may be at most three minor versions older than
 they are. Nothing was changed.`,
@@ -68,15 +72,18 @@ An interrupted change continues without this check.`,
   },
   'Q4154 upgrade-removes-objects': {
     title: 'Objects of a removed API',
-    message: 'Kubernetes {to} does not support {api}, but the cluster has {count} objects of it: {names}',
-    remedy: 'delete them, or store them with a newer API version: quorate kubectl get {resource} --all-namespaces',
+    message:
+      'Kubernetes {to} does not support {api}, but the cluster has {count} objects of it: {names}',
+    remedy:
+      'delete them, or store them with a newer API version: quorate kubectl get {resource} --all-namespaces',
     explain: `Without an API version that can read them, these objects would remain in etcd permanently, and you could not
 delete the namespaces that contain them. The release notes of each version list the removed API versions. Nothing was changed.`,
     exit: 1,
   },
   'Q4156 upgrade-nothing-newer': {
     title: 'No newer version',
-    message: 'the cluster runs {from}, and this release of quorate pins no newer version that it can change to',
+    message:
+      'the cluster runs {from}, and this release of quorate pins no newer version that it can change to',
     remedy: 'name the version, with the number of a patch: quorate upgrade --to {next}.PATCH',
     explain: `Without --to, an upgrade chooses among the pinned versions, which were tested with this release of quorate. With
 --to, it accepts any patch of a supported minor version. The patches are listed at https://kubernetes.io/releases/`,
@@ -85,7 +92,8 @@ delete the namespaces that contain them. The release notes of each version list 
   'Q4157 node-not-back': {
     title: 'Node not Ready after a kubelet upgrade',
     message: '{node} is not Ready with kubelet {version} after {seconds} s: {reason}',
-    remedy: 'read the log: quorate ssh {node} journalctl -u kubelet -n 50. Then run the same command again',
+    remedy:
+      'read the log: quorate ssh {node} journalctl -u kubelet -n 50. Then run the same command again',
     explain: `After an upgrade of the kubelet, its node must report the new version and be Ready before quorate changes the next
 machine. The other machines still run the previous version. Pods on this node continue to run.
 
@@ -96,7 +104,8 @@ it does not support.`,
   'Q4158 version-in-file-differs': {
     title: 'File contains another Kubernetes version',
     message: 'the cluster runs Kubernetes {from}, but {file} contains {to}',
-    remedy: 'to keep {from}, write kubernetesVersion: {from} into {file}. To change to {to} first: quorate upgrade {flags} {file}',
+    remedy:
+      'to keep {from}, write kubernetesVersion: {from} into {file}. To change to {to} first: quorate upgrade {flags} {file}',
     explain: `This command also applies the file, and with this file it would change the version of Kubernetes on all machines. Only
 quorate upgrade does that, and for a newer version also up and apply. Nothing was changed.
 
@@ -107,7 +116,8 @@ also remove the line with kubernetesVersion: then the cluster keeps its version.
   'Q4170 packages-not-updated': {
     title: 'Packages of the load balancer not updated',
     message: 'the package manager could not update the load balancer on {machine}: {output}',
-    remedy: 'repair what it reports, with apt for example: quorate ssh {machine} -- apt-get -f install. Then run the same command again',
+    remedy:
+      'repair what it reports, with apt for example: quorate ssh {machine} -- apt-get -f install. Then run the same command again',
     explain: `quorate updates one load balancer after another and stops at the first failure. The others keep their previous version
 and serve clients.
 
@@ -121,7 +131,8 @@ Common causes:
   'Q4171 coredns-not-updated': {
     title: 'CoreDNS not updated',
     message: 'the new pods of CoreDNS are not ready after {seconds} s',
-    remedy: 'see why: quorate kubectl -n kube-system describe pods -l k8s-app=kube-dns. Then run the same command again',
+    remedy:
+      'see why: quorate kubectl -n kube-system describe pods -l k8s-app=kube-dns. Then run the same command again',
     explain: `The Deployment of CoreDNS replaces one pod after another and waits until each is ready. The other pods continue to
 answer with the previous version.
 
@@ -130,8 +141,10 @@ To return to it: quorate kubectl -n kube-system rollout undo deployment coredns`
   },
   'Q4172 kube-proxy-not-running': {
     title: 'kube-proxy not running on a ready node',
-    message: 'the pods of CoreDNS were not replaced, because kube-proxy has not become ready on a node for {seconds} s',
-    remedy: 'see why: quorate kubectl -n kube-system describe pods -l k8s-app=kube-proxy. Then run the same command again',
+    message:
+      'the pods of CoreDNS were not replaced, because kube-proxy has not become ready on a node for {seconds} s',
+    remedy:
+      'see why: quorate kubectl -n kube-system describe pods -l k8s-app=kube-proxy. Then run the same command again',
     explain: `A node without a running kube-proxy keeps its rules for Services, with the addresses of the current pods. If those
 were replaced, DNS would fail on that node. The same applies to the other Deployments that quorate declares.`,
     exit: 1,

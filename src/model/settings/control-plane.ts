@@ -9,12 +9,18 @@ const files = z.strictObject({
   apiServer: z
     .strictObject({
       'admission-control-config-file': localFile('An AdmissionConfiguration.'),
-      'audit-policy-file': localFile('An audit Policy. By default, the log is /var/log/kubernetes/audit/audit.log.'),
+      'audit-policy-file': localFile(
+        'An audit Policy. By default, the log is /var/log/kubernetes/audit/audit.log.',
+      ),
       'audit-webhook-config-file': secretFile('A kubeconfig for the audit webhook. Secret.'),
       'authentication-config': localFile('An AuthenticationConfiguration.'),
-      'authentication-token-webhook-config-file': secretFile('A kubeconfig for the token webhook. Secret.'),
+      'authentication-token-webhook-config-file': secretFile(
+        'A kubeconfig for the token webhook. Secret.',
+      ),
       'authorization-config': localFile('An AuthorizationConfiguration.'),
-      'authorization-webhook-config-file': secretFile('A kubeconfig for the authorization webhook. Secret.'),
+      'authorization-webhook-config-file': secretFile(
+        'A kubeconfig for the authorization webhook. Secret.',
+      ),
       'egress-selector-config-file': localFile('An EgressSelectorConfiguration.'),
       'encryption-provider-config': secretFile('An EncryptionConfiguration. Secret.'),
       'oidc-ca-file': localFile('The certificate authority of the OIDC provider.'),
@@ -37,10 +43,16 @@ const files = z.strictObject({
 export const controlPlaneSettings = {
   files: files
     .partial()
-    .meta({ description: 'Files on this computer that quorate copies to the control plane, mounts, and names in a flag.' })
+    .meta({
+      description:
+        'Files on this computer that quorate copies to the control plane, mounts, and names in a flag.',
+    })
     .optional(),
   patches: z
     .array(localFile('A file with the name TARGET[SUFFIX][+TYPE].yaml or .json, as for kubeadm.'))
-    .meta({ description: "kubeadm patches for the static pods. They apply after quorate's, in the order of their names." })
+    .meta({
+      description:
+        "kubeadm patches for the static pods. They apply after quorate's, in the order of their names.",
+    })
     .optional(),
 }

@@ -1,16 +1,27 @@
 import { z } from 'zod'
 import { localFile, password, port, text } from './kinds.js'
 
-/** The key of `registries` whose mirrors and authorities apply to all others. */
+/** The key of `registries` whose mirrors and CAs apply to all others. */
 export const anyRegistry = '*'
 
 const registry = z.strictObject({
   mirrors: z
     .array(text('A URL, such as https://mirror.example.com.'))
-    .meta({ description: 'Asked in this order before the registry. Each uses the login and the authorities of its own host.' })
+    .meta({
+      description:
+        'Asked in this order before the registry. Each uses the login and the CAs of its own host.',
+    })
     .optional(),
-  fallback: z.boolean().meta({ description: 'Whether the registry is asked if no mirror has the image.', default: true }).optional(),
-  caFile: localFile('Certificate authorities in PEM format that are trusted for this host, besides those of the machine.').optional(),
+  fallback: z
+    .boolean()
+    .meta({
+      description: 'Whether the registry is asked if no mirror has the image.',
+      default: true,
+    })
+    .optional(),
+  caFile: localFile(
+    'Certificate authorities in PEM format that are trusted for this host, besides those of the machine.',
+  ).optional(),
   plainHttp: z.boolean().meta({ description: 'This host has no TLS.', default: false }).optional(),
   username: text('Login for this host. Every pod can use the images that it can read.').optional(),
   password: password('Password or token of the login.').optional(),
@@ -22,7 +33,10 @@ const firewallPort = z.strictObject({
   port: z
     .union([port('A port.'), text('FIRST-LAST.').regex(/^\d+-\d+$/, 'a port, or FIRST-LAST')])
     .meta({ description: 'A port, or a range as FIRST-LAST.' }),
-  protocol: z.enum(['tcp', 'udp']).meta({ description: 'Protocol of the port.', default: 'tcp' }).optional(),
+  protocol: z
+    .enum(['tcp', 'udp'])
+    .meta({ description: 'Protocol of the port.', default: 'tcp' })
+    .optional(),
   from: z
     .array(text('An IPv4 address or a CIDR; 0.0.0.0/0 for everybody.'))
     .min(1)
@@ -40,10 +54,16 @@ export const egressSettings = {
     .record(
       z
         .string()
-        .regex(/^(\*|[a-z0-9]([a-z0-9.-]*[a-z0-9])?(:\d{1,5})?)$/, 'a host as in the name of an image, such as registry.example.com:5000'),
+        .regex(
+          /^(\*|[a-z0-9]([a-z0-9.-]*[a-z0-9])?(:\d{1,5})?)$/,
+          'a host as in the name of an image, such as registry.example.com:5000',
+        ),
       registry,
     )
-    .meta({ description: 'Mirrors, logins and certificate authorities for image pulls, by HOST or HOST:PORT. "*" stands for all hosts.' })
+    .meta({
+      description:
+        'Mirrors, logins and certificate authorities for image pulls, by HOST or HOST:PORT. "*" stands for all hosts.',
+    })
     .optional(),
   proxy: z
     .strictObject({
@@ -51,18 +71,33 @@ export const egressSettings = {
       username: text('Login at the proxy.').optional(),
       password: password('Password of the login.').optional(),
       noProxy: z
-        .array(text('A host, a .domain, an address or a CIDR.').regex(/^(\*\.)?[\w.:/-]+$/, 'one host, .domain, address or CIDR'))
-        .meta({ description: 'Reached without the proxy, besides everything that belongs to the cluster.' })
+        .array(
+          text('A host, a .domain, an address or a CIDR.').regex(
+            /^(\*\.)?[\w.:/-]+$/,
+            'one host, .domain, address or CIDR',
+          ),
+        )
+        .meta({
+          description: 'Reached without the proxy, besides everything that belongs to the cluster.',
+        })
         .optional(),
       apiServer: z
         .boolean()
-        .meta({ description: 'The API servers use it too, for identity providers and webhooks outside the cluster.', default: false })
+        .meta({
+          description:
+            'The API servers use it too, for identity providers and webhooks outside the cluster.',
+          default: false,
+        })
         .optional(),
     })
     .meta({ description: 'An HTTP proxy for image pulls; absent = none.' })
     .optional(),
   firewall: z
-    .strictObject({ ports: z.array(firewallPort).meta({ description: "Ports to open besides the cluster's own." }) })
+    .strictObject({
+      ports: z
+        .array(firewallPort)
+        .meta({ description: "Ports to open besides the cluster's own." }),
+    })
     .meta({ description: 'For hosts that have a firewall. quorate closes no port.' })
     .optional(),
 }

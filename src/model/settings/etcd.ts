@@ -8,15 +8,26 @@ export const defaultEtcdMinor: EtcdMinor = '3.6'
 export const etcdSettings = {
   version: z
     .enum(etcdMinors)
-    .meta({ description: 'Minor version of etcd. A cluster cannot return to an older one.', default: defaultEtcdMinor })
+    .meta({
+      description: 'Minor version of etcd. A cluster cannot return to an older one.',
+      default: defaultEtcdMinor,
+    })
     .optional(),
   extraArgs: flags('etcd').optional(),
   ownDisk: z
     .boolean()
-    .meta({ description: 'Each member has a file system of its own at /var/lib/etcd, and does not start without it.', default: false })
+    .meta({
+      description:
+        'Each member has a file system of its own at /var/lib/etcd, and does not start without it.',
+      default: false,
+    })
     .optional(),
   allowEvenMembers: z
     .boolean()
-    .meta({ description: 'Accepts an even number of members, which survives no more failures than one member less.', default: false })
+    .meta({
+      description:
+        'Accepts an even number of members, which survives no more failures than one member less.',
+      default: false,
+    })
     .optional(),
 }

@@ -1,7 +1,8 @@
 import { z } from 'zod'
 import { text } from './kinds.js'
 
-const flag = (description: string): z.ZodOptional<z.ZodBoolean> => z.boolean().meta({ description, default: false }).optional()
+const flag = (description: string): z.ZodOptional<z.ZodBoolean> =>
+  z.boolean().meta({ description, default: false }).optional()
 
 export const machineKeepSettings = {
   keep: z
@@ -13,11 +14,20 @@ export const machineKeepSettings = {
       kubeletVersion: z
         .string()
         .regex(/^v1\.\d+\.\d+$/, 'a version such as v1.33.4')
-        .meta({ description: 'The version of that kubelet, if it has an older minor version than the control plane.' })
+        .meta({
+          description:
+            'The version of that kubelet, if it has an older minor version than the control plane.',
+        })
         .optional(),
-      cgroupDriver: z.enum(['systemd', 'cgroupfs']).meta({ description: 'The cgroup driver of its kubelet and its containerd.' }),
-      serverTLSBootstrap: flag('The kubelet requests its serving certificate from the cluster, instead of signing it itself.'),
-      apiOnAllAddresses: flag('Its API server listens on all addresses of the machine, unless a load balancer there needs the same port.'),
+      cgroupDriver: z
+        .enum(['systemd', 'cgroupfs'])
+        .meta({ description: 'The cgroup driver of its kubelet and its containerd.' }),
+      serverTLSBootstrap: flag(
+        'The kubelet requests its serving certificate from the cluster, instead of signing it itself.',
+      ),
+      apiOnAllAddresses: flag(
+        'Its API server listens on all addresses of the machine, unless a load balancer there needs the same port.',
+      ),
     })
     .meta({
       description:
@@ -34,8 +44,12 @@ export const keepSettings = {
       ),
       kubeProxy: z
         .strictObject({
-          mode: z.enum(['iptables', 'ipvs']).meta({ description: 'The mode of kube-proxy, instead of nftables.' }),
-          image: text('An image of kube-proxy that has the programs for this mode. New nodes pull it.'),
+          mode: z
+            .enum(['iptables', 'ipvs'])
+            .meta({ description: 'The mode of kube-proxy, instead of nftables.' }),
+          image: text(
+            'An image of kube-proxy that has the programs for this mode. New nodes pull it.',
+          ),
         })
         .meta({
           description:
@@ -45,15 +59,24 @@ export const keepSettings = {
       etcdImage: z
         .string()
         .regex(/^\S+:v?3\.\d+\.\d+[\w.-]*$/, 'an image whose tag begins with the version of etcd')
-        .meta({ description: 'The image of etcd, used while its version is newer than that of quorate.' })
+        .meta({
+          description: 'The image of etcd, used while its version is newer than that of quorate.',
+        })
         .optional(),
-      overlappingSubnets: flag('The subnets of pods and Services may overlap that of the machines, as they did before.'),
+      overlappingSubnets: flag(
+        'The subnets of pods and Services may overlap that of the machines, as they did before.',
+      ),
       apiOnAllAddresses: flag(
         'API servers listen on all addresses of their machines, such as that of kube-vip, unless a load balancer there needs the same port.',
       ),
-      podsBypassBalancer: flag('The Service kubernetes leads pods to the API servers, and not to the endpoint.'),
+      podsBypassBalancer: flag(
+        'The Service kubernetes leads pods to the API servers, and not to the endpoint.',
+      ),
       corefile: flag('quorate leaves the ConfigMap coredns to you.'),
     })
-    .meta({ description: 'Written by quorate adopt: what stays as it was in a cluster that kubeadm built.' })
+    .meta({
+      description:
+        'Written by quorate adopt: what stays as it was in a cluster that kubeadm built.',
+    })
     .optional(),
 }

@@ -2,7 +2,10 @@ import { z } from 'zod'
 
 export type PathKind = 'text' | 'secret' | 'password' | 'files' | 'unchecked'
 
-/** Values that name a file on the operator's computer. The loader makes their paths absolute and reports those that it cannot read. */
+/**
+ * Values that name a file on the operator's computer. The loader makes their paths absolute and
+ * reports those that it cannot read.
+ */
 export const localPaths = z.registry<{ holds: PathKind }>()
 
 /** Values that are a version with a leading v. The loader adds a missing one. */
@@ -23,29 +26,39 @@ export const port = (description: string, value?: number): z.ZodInt =>
     .max(65_535)
     .meta({ description, ...(value === undefined ? {} : { default: value }) })
 
-/** The loader passes numbers and truth values on as they are spelt, so an editor must accept them too. */
+/**
+ * The loader passes numbers and truth values on as they are spelt, so an editor must accept them
+ * too.
+ */
 export const scalar = z.string().meta({ type: ['string', 'number', 'boolean'] })
 
 export const flags = (program: string): z.ZodRecord<z.ZodString, z.ZodString> =>
-  z
-    .record(z.string().regex(/^[a-z][a-z0-9-]*$/, 'a flag without leading dashes'), scalar)
-    .meta({ description: `Flags for ${program}, name: value. They replace those that quorate sets.` })
+  z.record(z.string().regex(/^[a-z][a-z0-9-]*$/, 'a flag without leading dashes'), scalar).meta({
+    description: `Flags for ${program}, name: value. They replace those that quorate sets.`,
+  })
 
 /** Settings in the form of the program that reads them. */
 export const upstream = (description: string): z.ZodRecord<z.ZodString, z.ZodUnknown> =>
   z.record(z.string(), z.unknown()).meta({ description })
 
-/** A text file. Its content becomes part of the cluster (`fileText`), and so of its records and backups. */
-export const localFile = (description: string): z.ZodString => text(description).register(localPaths, { holds: 'text' })
+/**
+ * A text file. Its content becomes part of the cluster (`fileText`), and so of its records and
+ * backups.
+ */
+export const localFile = (description: string): z.ZodString =>
+  text(description).register(localPaths, { holds: 'text' })
 
 /** A file whose content is never recorded. */
-export const secretFile = (description: string): z.ZodString => text(description).register(localPaths, { holds: 'secret' })
+export const secretFile = (description: string): z.ZodString =>
+  text(description).register(localPaths, { holds: 'secret' })
 
-/** An archive or a folder. Its content is not recorded. */
-export const localFileOrFolder = (description: string): z.ZodString => text(description).register(localPaths, { holds: 'files' })
+/** An archive or a directory. Its content is not recorded. */
+export const localFileOrDirectory = (description: string): z.ZodString =>
+  text(description).register(localPaths, { holds: 'files' })
 
 /** A file that a rule of its own checks. The loader only makes its path absolute. */
-export const localPath = (description: string): z.ZodString => text(description).register(localPaths, { holds: 'unchecked' })
+export const localPath = (description: string): z.ZodString =>
+  text(description).register(localPaths, { holds: 'unchecked' })
 
 export type SecretSource = { env: string } | { file: string }
 
@@ -53,12 +66,19 @@ const secretSource = (description: string, holds: PathKind): z.ZodType<SecretSou
   z
     .union([
       z.strictObject({ env: text('Name of an environment variable that holds it.') }),
-      z.strictObject({ file: text('File that holds it, relative to this file.').register(localPaths, { holds }) }),
+      z.strictObject({
+        file: text('File that holds it, relative to this file.').register(localPaths, { holds }),
+      }),
     ])
     .meta({ description })
 
 /** Where a secret value comes from. `readSecret` of config/secret.ts returns it. */
-export const secret = (description: string): z.ZodType<SecretSource> => secretSource(description, 'secret')
+export const secret = (description: string): z.ZodType<SecretSource> =>
+  secretSource(description, 'secret')
 
-/** A secret that is read only when a change needs it. A missing file is a warning, so that operators without it can run other commands. */
-export const password = (description: string): z.ZodType<SecretSource> => secretSource(description, 'password')
+/**
+ * A secret that is read only when a change needs it. A missing file is a warning, so that operators
+ * without it can run other commands.
+ */
+export const password = (description: string): z.ZodType<SecretSource> =>
+  secretSource(description, 'password')

@@ -1,5 +1,7 @@
 import { text } from './kinds.js'
 
 export const machineSettings = {
-  zone: text('Failure domain, such as a rack or a room; becomes the label topology.kubernetes.io/zone.').optional(),
+  zone: text(
+    'Failure domain, such as a rack or a room; becomes the label topology.kubernetes.io/zone.',
+  ).optional(),
 }

@@ -2,7 +2,9 @@ import { z } from 'zod'
 import { text } from './kinds.js'
 
 export const endpointNameSettings = {
-  name: text('DNS name of the API in the kubeconfigs of users. The cluster itself never needs it to resolve.').optional(),
+  name: text(
+    'DNS name of the API in the kubeconfigs of users. The cluster itself never needs it to resolve.',
+  ).optional(),
   extraNames: z
     .array(text('A DNS name, which can begin with *., or an IPv4 address.'))
     .meta({ description: 'Further names for which the certificates of the API servers are valid.' })
@@ -13,7 +15,8 @@ export const zoneSubnetSettings = {
   zoneSubnets: z
     .record(z.string(), text('Subnet of the machines of this zone.'))
     .meta({
-      description: 'A subnet for each zone, zone: CIDR, with routers between them. Needs your own network plugin, and no virtual IP.',
+      description:
+        'A subnet for each zone, zone: CIDR, with routers between them. Needs your own network plugin, and no virtual IP.',
     })
     .optional(),
 }

@@ -2,17 +2,22 @@ import { z } from 'zod'
 import { flags, scalar, text, upstream } from './kinds.js'
 
 const kubelet = z.strictObject({
-  config: upstream('Fields of KubeletConfiguration. They are merged with those that quorate sets.').optional(),
+  config: upstream(
+    'Fields of KubeletConfiguration. They are merged with those that quorate sets.',
+  ).optional(),
   extraArgs: flags('the kubelet').optional(),
 })
 
-const enabled = (description: string): z.ZodOptional<z.ZodBoolean> => z.boolean().meta({ description, default: true }).optional()
+const enabled = (description: string): z.ZodOptional<z.ZodBoolean> =>
+  z.boolean().meta({ description, default: true }).optional()
 
 export const nodeSettings = {
   kubelet: kubelet.meta({ description: 'Settings of every kubelet.' }).optional(),
   kubeProxy: z
     .strictObject({
-      enabled: enabled('false = kube-proxy is not installed, because your network plugin provides Services.'),
+      enabled: enabled(
+        'false = kube-proxy is not installed, because your network plugin provides Services.',
+      ),
       config: upstream(
         'Fields of KubeProxyConfiguration. They are merged with those that quorate sets. mode is nftables, iptables or ipvs.',
       ).optional(),
@@ -21,14 +26,25 @@ export const nodeSettings = {
     .optional(),
   cloudProvider: z
     .enum(['external'])
-    .meta({ description: 'external = new nodes wait for a cloud controller manager, which you install; absent = no cloud.' })
+    .meta({
+      description:
+        'external = new nodes wait for a cloud controller manager, which you install; absent = no cloud.',
+    })
     .optional(),
 }
 
 export const machineNodeSettings = {
-  labels: z.record(z.string(), scalar).meta({ description: 'Labels of its node, name: value.' }).optional(),
-  taints: z.array(text('KEY=VALUE:EFFECT or KEY:EFFECT.')).meta({ description: 'Taints of its node, as kubectl writes them.' }).optional(),
-  kubelet: kubelet.meta({ description: 'Settings of its kubelet. They are merged with spec.kubelet.' }).optional(),
+  labels: z
+    .record(z.string(), scalar)
+    .meta({ description: 'Labels of its node, name: value.' })
+    .optional(),
+  taints: z
+    .array(text('KEY=VALUE:EFFECT or KEY:EFFECT.'))
+    .meta({ description: 'Taints of its node, as kubectl writes them.' })
+    .optional(),
+  kubelet: kubelet
+    .meta({ description: 'Settings of its kubelet. They are merged with spec.kubelet.' })
+    .optional(),
 }
 
 /** The plugin forward of CoreDNS takes at most 15. */
@@ -36,16 +52,30 @@ const nameServers = z.array(text('ADDRESS or ADDRESS:PORT.')).min(1).max(15)
 
 const amounts = (description: string): z.ZodOptional<z.ZodRecord<z.ZodString, z.ZodString>> =>
   z
-    .record(z.string().regex(/^(cpu|memory|ephemeral-storage)$/, 'cpu, memory or ephemeral-storage'), scalar)
+    .record(
+      z.string().regex(/^(cpu|memory|ephemeral-storage)$/, 'cpu, memory or ephemeral-storage'),
+      scalar,
+    )
     .meta({ description })
     .optional()
 
 export const dnsSettings = {
   enabled: enabled('false = CoreDNS is not installed, because you run another cluster DNS.'),
-  stubDomains: z.record(z.string(), nameServers).meta({ description: 'Name servers for single domains, domain: [addresses].' }).optional(),
-  upstreams: nameServers.meta({ description: 'Name servers for all other names; absent = those of the machine.' }).optional(),
+  stubDomains: z
+    .record(z.string(), nameServers)
+    .meta({ description: 'Name servers for single domains, domain: [addresses].' })
+    .optional(),
+  upstreams: nameServers
+    .meta({ description: 'Name servers for all other names; absent = those of the machine.' })
+    .optional(),
   resources: z
-    .strictObject({ requests: amounts('What each pod reserves.'), limits: amounts('What each pod may use at most.') })
-    .meta({ description: 'Resources of CoreDNS. They replace the requests of 100m and 70Mi, and the limit of 170Mi.' })
+    .strictObject({
+      requests: amounts('What each pod reserves.'),
+      limits: amounts('What each pod may use at most.'),
+    })
+    .meta({
+      description:
+        'Resources of CoreDNS. They replace the requests of 100m and 70Mi, and the limit of 170Mi.',
+    })
     .optional(),
 }

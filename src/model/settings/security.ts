@@ -6,7 +6,8 @@ export const securitySettings = {
       profile: z
         .enum(['none', 'hardened'])
         .meta({
-          description: 'hardened: encrypted Secrets, an audit log, the Pod Security level baseline, and settings of the CIS benchmark.',
+          description:
+            'hardened: encrypted Secrets, an audit log, the Pod Security level baseline, and settings of the CIS benchmark.',
           default: 'none',
         })
         .optional(),

@@ -11,10 +11,9 @@ export const networkSettings = {
 export const loadBalancerSettings = {
   loadBalancer: z
     .strictObject({
-      addressPool: z
-        .array(text('A CIDR, or FIRST-LAST.'))
-        .min(1)
-        .meta({ description: 'Addresses for Services of type LoadBalancer, not used by any machine.' }),
+      addressPool: z.array(text('A CIDR, or FIRST-LAST.')).min(1).meta({
+        description: 'Addresses for Services of type LoadBalancer, not used by any machine.',
+      }),
     })
     .meta({ description: 'Installs MetalLB; absent = not installed.' })
     .optional(),

@@ -1,15 +1,29 @@
-import { reasonOf } from '../../base/reason.js'
+import { describeError } from '../../base/reason.js'
 import type { Cluster } from '../../model/cluster.js'
 
-export type ProgramName = 'kube-apiserver' | 'kube-controller-manager' | 'kube-scheduler' | 'etcd' | 'kubelet' | 'kube-proxy'
+export type ProgramName =
+  | 'kube-apiserver'
+  | 'kube-controller-manager'
+  | 'kube-scheduler'
+  | 'etcd'
+  | 'kubelet'
+  | 'kube-proxy'
 
-/** What one source has answered, or why it has not. A source is a machine, a pod of a hosted control plane, `etcd` or `API`. */
-export type Answer<T> = { source: string; value: T } | { source: string; error: string }
+/**
+ * What one source has answered, or why it has not. A source is a machine, a pod of a hosted control
+ * plane, `etcd` or `API`.
+ */
+export type Response<T> = { source: string; value: T } | { source: string; error: string }
 
 export interface Program {
-  /** Without dashes. The settings of an etcd with a configuration file have the names of its flags. */
+  /**
+   * Without dashes. The settings of an etcd with a configuration file have the names of its flags.
+   */
   flags: Record<string, string>
-  /** The texts of the files without secrets that flags name, by flag. Absent if it could not be read. */
+  /**
+   * The texts of the files without secrets that flags name, by flag. Absent if it could not be
+   * read.
+   */
   files: Record<string, string>
 }
 
@@ -33,22 +47,22 @@ export interface CisFacts {
   /** The certificate authorities of Kubernetes, PEM. */
   ca: string
   /** An answer for each place where the program should run. */
-  programs: Record<ProgramName, Answer<Program>[]>
-  files: Answer<FileMode[]>[]
+  programs: Record<ProgramName, Response<Program>[]>
+  files: Response<FileMode[]>[]
   /** The configuration that each kubelet has in its memory, with defaults and flags. */
-  kubelets: Answer<Record<string, unknown>>[]
+  kubelets: Response<Record<string, unknown>>[]
   /** The number of Secrets in etcd for each provider. `identity` means plain text. */
-  secrets: Answer<Record<string, number>>
+  secrets: Response<Record<string, number>>
   /** `enforce` is the label of Pod Security. */
-  namespaces: Answer<{ name: string; enforce: string | undefined }[]>
+  namespaces: Response<{ name: string; enforce: string | undefined }[]>
   /** The bindings of cluster-admin. */
-  administrators: Answer<Binding[]>
+  administrators: Response<Binding[]>
   /** Their names. */
-  daemonSets: Answer<string[]>
+  daemonSets: Response<string[]>
 }
 
-export const answerOf = <T>(source: string, asked: Promise<T>): Promise<Answer<T>> =>
+export const answerOf = <T>(source: string, asked: Promise<T>): Promise<Response<T>> =>
   asked.then(
     (value) => ({ source, value }),
-    (error: unknown) => ({ source, error: reasonOf(error) }),
+    (error: unknown) => ({ source, error: describeError(error) }),
   )

@@ -8,8 +8,9 @@ import { dialEndpoint } from '../../observe/connections.js'
 import type { Target } from './place.js'
 
 /**
- * Gives `work` a copy of a kubeconfig whose server is a local port. That port leads to the API as quorate's own connections do: without DNS,
- * and through SSH if necessary. The flag --server would not do, because kubectl accepts no flag before a plugin. Closes the fleet.
+ * Gives `work` a copy of a kubeconfig whose server is a local port. That port leads to the API as
+ * quorate's own connections do: without DNS, and through SSH if necessary. The flag --server would
+ * not do, because kubectl accepts no flag before a plugin. Closes the fleet.
  */
 export const withApiRelay = async <T>(
   { cluster, fleet }: Pick<Target, 'cluster' | 'fleet'>,
@@ -27,15 +28,22 @@ export const withApiRelay = async <T>(
       },
     )
   })
-  const folder = await mkdtemp(join(dirname(kubeconfig), 'relay-'))
+
+  const directory = await mkdtemp(join(dirname(kubeconfig), 'relay-'))
   try {
     await once(server.listen(0, '127.0.0.1'), 'listening')
     const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`
-    const copy = join(folder, 'kubeconfig')
-    await writeFile(copy, (await readFile(kubeconfig, 'utf8')).replace(/^( *server: ).*$/m, `$1${url}`), { mode: 0o600 })
+    const copy = join(directory, 'kubeconfig')
+
+    await writeFile(
+      copy,
+      (await readFile(kubeconfig, 'utf8')).replace(/^( *server: ).*$/m, `$1${url}`),
+      { mode: 0o600 },
+    )
+
     return await work(copy)
   } finally {
     server.close()
-    await Promise.all([rm(folder, { recursive: true, force: true }), fleet.close()])
+    await Promise.all([rm(directory, { recursive: true, force: true }), fleet.close()])
   }
 }

@@ -5,7 +5,10 @@ import type { HostAccess } from '../../steps/context.js'
 import type { Place } from '../state/state.js'
 import { targetOf } from './place.js'
 
-/** Connections to the host cluster of a hosted control plane, for the duration of a session. Opening them changes nothing. */
+/**
+ * Connections to the host cluster of a hosted control plane, for the duration of a session. Opening
+ * them changes nothing.
+ */
 export interface OpenHost {
   access: HostAccess
   /** Undefined if this computer has no keys for the host cluster. */
@@ -13,10 +16,22 @@ export interface OpenHost {
   close(): Promise<void>
 }
 
-export const openHost = async (host: Cluster, place: Place, signal?: AbortSignal): Promise<OpenHost> => {
+export const openHost = async (
+  host: Cluster,
+  place: Place,
+  signal?: AbortSignal,
+): Promise<OpenHost> => {
   const { fleet, state } = targetOf(host, place)
   const pki = await findPki(state.pki)
-  const connections = pki && openConnections({ cluster: host, fleet, adminTls: await pki.adminTls(), etcdTls: await pki.etcdTls(host) })
+  const connections =
+    pki &&
+    openConnections({
+      cluster: host,
+      fleet,
+      adminTls: await pki.adminTls(),
+      etcdTls: await pki.etcdTls(host),
+    })
+
   return {
     access: {
       cluster: host,

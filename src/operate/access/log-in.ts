@@ -1,13 +1,21 @@
 import { withLogins } from '../../model/condition.js'
 import type { Target } from './place.js'
 
-/** Logs in to all hosts. This can take seconds, for example through a jump host, and must not count as a late response of a machine. Never throws. */
+/**
+ * Logs in to all hosts. This can take seconds, for example through a jump host, and must not count
+ * as a late response of a machine. Never throws.
+ */
 export const logIn = async (
   { cluster, fleet }: Pick<Target, 'cluster' | 'fleet'>,
   signal: AbortSignal | undefined,
   timeoutMs = 8000,
 ): Promise<void> => {
   if (fleet.isLab) return
+
   const options = { timeoutMs, ...(signal ? { signal } : {}) }
-  await Promise.allSettled(withLogins(cluster).machines.map(async ({ name }) => fleet.machine(name).exec(['true'], options)))
+  await Promise.allSettled(
+    withLogins(cluster).machines.map(async ({ name }) =>
+      fleet.machine(name).exec(['true'], options),
+    ),
+  )
 }

@@ -5,7 +5,7 @@ import type { Machine } from '../../machine/machine.js'
 import type { Cluster } from '../../model/cluster.js'
 import { type Problem, problem, requireNone } from '../../model/problem.js'
 import { readCertificate } from '../../pki/authorities.js'
-import { appliedPath, authorityDigests, intendedPath } from '../../render/identity.js'
+import { appliedPath, caDigests, intendedPath } from '../../render/identity.js'
 import { openChange, readApplied, readIntended } from '../state/applied.js'
 import { type Applied, parseChange } from '../state/change-record.js'
 import { readObserved } from '../state/observed.js'
@@ -23,18 +23,22 @@ export interface Owner {
   kubeletRuns?: boolean
 }
 
-const askOwner = async (machine: Machine): Promise<string> =>
+const queryOwner = async (machine: Machine): Promise<string> =>
   (await machine.sh(guestScript('observe/owner.sh'), { timeoutMs: 20_000 })).stdout
 
-const ownerIn = (answer: string, machine: string): Owner => {
-  const value = (key: string): string | undefined => new RegExp(`^${key} (.*)$`, 'm').exec(answer)?.[1]
+const ownerIn = (response: string, machine: string): Owner => {
+  const value = (key: string): string | undefined =>
+    new RegExp(`^${key} (.*)$`, 'm').exec(response)?.[1]
+
   const change = (key: string, path: string): Applied | undefined => {
     const text = value(key)
     return text === undefined ? undefined : parseChange(text, path, machine)
   }
+
   const [authority, name, node, kubelet] = ['authority', 'name', 'node', 'kubelet'].map(value)
   const applied = change('applied', appliedPath)
   const intended = openChange(applied, change('intended', intendedPath))
+
   return {
     ...(authority ? { authority } : {}),
     ...(name ? { name } : {}),
@@ -45,17 +49,24 @@ const ownerIn = (answer: string, machine: string): Owner => {
   }
 }
 
-export const ownerOf = async (machine: Machine): Promise<Owner> => ownerIn(await askOwner(machine), machine.name)
+export const ownerOf = async (machine: Machine): Promise<Owner> =>
+  ownerIn(await queryOwner(machine), machine.name)
 
-/** Undefined if the machine does not respond. Throws if it responds and its record cannot be read. */
+/**
+ * Undefined if the machine does not respond. Throws if it responds and its record cannot be read.
+ */
 export const ownerIfReached = async (machine: Machine): Promise<Owner | undefined> => {
-  const answer = await askOwner(machine).catch(fallBackTo(undefined))
-  return answer === undefined ? undefined : ownerIn(answer, machine.name)
+  const response = await queryOwner(machine).catch(fallBackTo(undefined))
+  return response === undefined ? undefined : ownerIn(response, machine.name)
 }
 
-/** Digests of the cluster's authority, which identify its machines. Empty without keys on this computer. */
-export const ownAuthorities = async ({ state }: Pick<Target, 'state'>): Promise<string[]> =>
-  authorityDigests((await readObserved(state))?.credentials.api.ca ?? (await readCertificate(state.pki)) ?? '')
+/**
+ * Digests of the cluster's CA, which identify its machines. Empty without keys on this computer.
+ */
+export const ownCAs = async ({ state }: Pick<Target, 'state'>): Promise<string[]> =>
+  caDigests(
+    (await readObserved(state))?.credentials.api.ca ?? (await readCertificate(state.pki)) ?? '',
+  )
 
 export interface Owners {
   /** The machines that have responded. */
@@ -65,15 +76,17 @@ export interface Owners {
 }
 
 /** Throws if a machine responds and its record cannot be read. */
-export const askOwners = async (fleet: Fleet, names: readonly string[]): Promise<Owners> => {
-  const answers = await Promise.allSettled(names.map((name) => askOwner(fleet.machine(name))))
+export const queryOwners = async (fleet: Fleet, names: readonly string[]): Promise<Owners> => {
+  const responses = await Promise.allSettled(names.map((name) => queryOwner(fleet.machine(name))))
   const owners = new Map<string, Owner>()
   const unanswered = new Map<string, unknown>()
-  for (const [i, answer] of answers.entries()) {
+
+  for (const [i, response] of responses.entries()) {
     const name = names[i] ?? ''
-    if (answer.status === 'fulfilled') owners.set(name, ownerIn(answer.value, name))
-    else unanswered.set(name, answer.reason)
+    if (response.status === 'fulfilled') owners.set(name, ownerIn(response.value, name))
+    else unanswered.set(name, response.reason)
   }
+
   return { owners, unanswered }
 }
 
@@ -88,47 +101,84 @@ interface Asked extends Pick<Owners, 'owners'> {
   intended: Applied | undefined
 }
 
-const addressOf = ({ machines }: Cluster, name: string): string => machines.find((machine) => machine.name === name)?.address ?? name
+const addressOf = ({ machines }: Cluster, name: string): string =>
+  machines.find((machine) => machine.name === name)?.address ?? name
 
-/** Every host must belong to this cluster or to none. Hosts that do not respond are checked later (steps/machines.ts). */
+/**
+ * Every host must belong to this cluster or to none. Hosts that do not respond are checked later
+ * (steps/machines.ts).
+ */
 export const foreignMachines = ({ cluster, owners, authorities }: Asked): Problem[] => {
-  const members = [...owners].flatMap(([name, owner]) => (owner.authority === undefined ? [] : [{ name, owner }]))
+  const members = [...owners].flatMap(([name, owner]) =>
+    owner.authority === undefined ? [] : [{ name, owner }],
+  )
   const foreign = members.filter(({ owner }) => !authorities.includes(owner.authority ?? ''))
   const [first] = foreign
   if (!first) return []
-  // All hosts that responded belong together: they are the cluster in this file, created from another computer, or with authorities that
-  // another operator replaced.
-  const isWhole = members.every(({ owner }) => owner.name === cluster.name && owner.authority === first.owner.authority)
-  if (isWhole) return [problem('cluster-not-known-here', { cluster: cluster.name, address: addressOf(cluster, first.name) })]
+
+  // All hosts that responded belong together: they are the cluster in this file, created from
+  // another computer, or with CAs that another operator replaced.
+  const isWhole = members.every(
+    ({ owner }) => owner.name === cluster.name && owner.authority === first.owner.authority,
+  )
+  if (isWhole)
+    return [
+      problem('cluster-not-known-here', {
+        cluster: cluster.name,
+        address: addressOf(cluster, first.name),
+      }),
+    ]
+
   return foreign.map(({ name, owner }) =>
-    problem('machine-of-another-cluster', { other: owner.name ?? 'another Kubernetes cluster' }, { machine: name }),
+    problem(
+      'machine-of-another-cluster',
+      { other: owner.name ?? 'another Kubernetes cluster' },
+      { machine: name },
+    ),
   )
 }
 
 /** No other operator may have applied a newer file. */
 export const newerChange = ({ cluster, owners, applied, intended }: Asked): Problem[] => {
   const known = intended ?? applied
-  // Without an authority, the host has no other part of the cluster yet.
+  // Without a CA, the host has no other part of the cluster yet.
   const records = [...owners].flatMap(([name, owner]) => {
     const record = owner.authority ? (owner.intended ?? owner.applied) : undefined
     return record ? [{ name, ...record }] : []
   })
   const [newest] = records.sort((a, b) => b.generation - a.generation)
+
   // If a change was killed before its record reached the hosts, this computer has a higher number.
   if (!newest || newest.at === known?.at || newest.generation < (known?.generation ?? 0)) return []
+
   const at = newest.at.slice(0, 16).replace('T', ' ')
-  return [problem('cluster-changed-elsewhere', { cluster: cluster.name, by: newest.by, at, address: addressOf(cluster, newest.name) })]
+  return [
+    problem('cluster-changed-elsewhere', {
+      cluster: cluster.name,
+      by: newest.by,
+      at,
+      address: addressOf(cluster, newest.name),
+    }),
+  ]
 }
 
-/** For commands that change no cluster: throws the problems of `foreignMachines` and `newerChange`. Returns the hosts of this cluster. */
-export const requireOwnership = async ({ cluster, fleet, state }: Omit<Target, 'lab'>): Promise<ReadonlySet<string>> => {
+/**
+ * For commands that change no cluster: throws the problems of `foreignMachines` and `newerChange`.
+ * Returns the hosts of this cluster.
+ */
+export const requireOwnership = async ({
+  cluster,
+  fleet,
+  state,
+}: Omit<Target, 'lab'>): Promise<ReadonlySet<string>> => {
   const names = cluster.machines.map(({ name }) => name)
   const [authorities, applied, intended, { owners }] = await Promise.all([
-    ownAuthorities({ state }),
+    ownCAs({ state }),
     readApplied(state),
     readIntended(state),
-    askOwners(fleet, names),
+    queryOwners(fleet, names),
   ])
+
   const asked = { cluster, authorities, applied, intended, owners }
   const foreign = foreignMachines(asked)
   requireNone(foreign.length > 0 ? foreign : newerChange(asked))

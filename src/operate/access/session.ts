@@ -5,7 +5,7 @@ import { memo } from '../../base/memo.js'
 import { pemBlocks } from '../../base/pem.js'
 import { sha256 } from '../../base/sha256.js'
 import type { KubernetesClient } from '../../client/kubernetes.js'
-import { timingOf } from '../../config/timing.js'
+import { getTiming } from '../../config/timing.js'
 import { type Cluster, controlPlanes } from '../../model/cluster.js'
 import type { Emit } from '../../model/event.js'
 import type { Excused } from '../../model/excused.js'
@@ -15,14 +15,18 @@ import type { Connections } from '../../observe/connections.js'
 import { observeMachine, unreachableFacts } from '../../observe/machine-facts.js'
 import { findPki, type KeptPki, openPki, type Pki } from '../../pki/pki.js'
 import { identityFile, issuedAgain } from '../../render/identity.js'
-import { type MachineFilesOptions, type ManagedFile, machineFiles } from '../../render/machine-files.js'
+import {
+  type MachineFilesOptions,
+  type ManagedFile,
+  machineFiles,
+} from '../../render/machine-files.js'
 import type { StepContext } from '../../steps/context.js'
 import { questionsAbout } from '../../steps/questions.js'
 import type { Permissions } from '../options.js'
 import { begunMachines, possibleFiles, readIntended } from '../state/applied.js'
 import type { Credentials } from '../state/observed.js'
 import { type Access, issueCredentials, openAccess } from './access.js'
-import { formerBalancers } from './former-balancers.js'
+import { previousBalancers } from './former-balancers.js'
 import { openHost } from './host.js'
 import { interfaceOf } from './interface.js'
 import type { Target } from './place.js'
@@ -42,16 +46,22 @@ export interface SessionOptions extends Permissions {
   uninspected?: ReadonlySet<string>
   /** The cluster begins again with other data, whatever it served before. */
   beginsAgain?: boolean | undefined
-  /** For plans: a certificate that a change would renew is issued in memory, so that the steps see what differs then. */
+  /**
+   * For plans: a certificate that a change would renew is issued in memory, so that the steps see
+   * what differs then.
+   */
   renewsInMemory?: boolean
   /** Machines that have just not responded. They are asked again only after `ctx.forget`. */
   unreachable?: readonly string[]
   excused?: Excused | undefined
 }
 
-const etcdEndpoints = ({ etcd }: Cluster): string => [...(etcd.external?.endpoints ?? [])].sort().join(' ')
+const etcdEndpoints = ({ etcd }: Cluster): string =>
+  [...(etcd.external?.endpoints ?? [])].sort().join(' ')
 
-/** The access to a cluster, and what the installer needs besides: its keys and the context of steps. */
+/**
+ * The access to a cluster, and what the installer needs besides: its keys and the context of steps.
+ */
 export interface Session extends Access {
   ctx: StepContext
   /** Undefined for an observed cluster, and in a read-only session of a cluster without keys. */
@@ -64,32 +74,48 @@ export interface Session extends Access {
 const labInterface = 'host0'
 
 /** Opens a session. The machines may be in any state, from absent to in service. */
-export const openSession = async ({ cluster, fleet, state }: Omit<Target, 'lab'>, options: SessionOptions): Promise<Session> => {
+export const openSession = async (
+  { cluster, fleet, state }: Omit<Target, 'lab'>,
+  options: SessionOptions,
+): Promise<Session> => {
   if (!options.readOnly) await mkdir(state.dir, { recursive: true, mode: 0o700 })
   const pki = cluster.observed
     ? undefined
-    : await (options.readOnly ? findPki(state.pki, { renewsInMemory: options.renewsInMemory === true }) : openPki(state.pki))
+    : await (options.readOnly
+        ? findPki(state.pki, { renewsInMemory: options.renewsInMemory === true })
+        : openPki(state.pki))
+
   const host = cluster.hosted && (await openHost(cluster.hosted.host, state.place, options.signal))
   const access = await openAccess({ cluster, fleet, state }, pki, host?.connections)
   const { connections } = access
   const adminTls = access.credentials?.api
-  const timing = timingOf(cluster)
+  const timing = getTiming(cluster)
 
   const specs = new Map(cluster.machines.map((machine) => [machine.name, machine]))
-  /** The files of each machine, rendered once, to collect their current state and to compare them. */
+  /**
+   * The files of each machine, rendered once, to collect their current state and to compare them.
+   */
   const rendered = new Map<string, ManagedFile[]>()
+
   const plainOf = (name: string, traits: MachineFilesOptions): ManagedFile[] => {
     const machine = specs.get(name)
     const key = `${name} ${JSON.stringify(traits)}`
-    const have = rendered.get(key) ?? (machine && !cluster.observed ? machineFiles(cluster, machine, timing, traits) : [])
+    const have =
+      rendered.get(key) ??
+      (machine && !cluster.observed ? machineFiles(cluster, machine, timing, traits) : [])
+
     rendered.set(key, have)
     return have
   }
+
   const secretsOf = memo(async (name: string): Promise<ManagedFile[] | undefined> => {
     const machine = specs.get(name)
     return machine ? pki?.filesFor(cluster, machine) : []
   })
-  /** These depend only on the computer. Otherwise a growing lab would have to restart everything. */
+
+  /**
+   * These depend only on the computer. Otherwise a growing lab would have to restart everything.
+   */
   const labTraits: MachineFilesOptions = {
     lab: true,
     isHost: !fleet.isLab,
@@ -97,14 +123,18 @@ export const openSession = async ({ cluster, fleet, state }: Omit<Target, 'lab'>
     processors: cpus().length,
     goThreads: Math.max(1, Math.floor(availableParallelism() / 4)),
   }
+
   /** Undefined for a host that has not responded, which is possible only in a plan. */
   const traitsOf = async (name: string): Promise<MachineFilesOptions | undefined> => {
     if (fleet.isLab) return labTraits
+
     const seen = await facts(name)
     const spec = specs.get(name)
     if (!seen.reachable || !spec) return undefined
+
     const processors = seen.cpus > 0 ? { processors: seen.cpus } : {}
-    // A container shares its kernel with others, so kubelet and containerd must not change settings of the whole kernel.
+    // A container shares its kernel with others, so kubelet and containerd must not change settings
+    // of the whole kernel.
     const resolvConf = seen.resolvConf ? { resolvConf: seen.resolvConf } : {}
     return {
       lab: seen.container !== undefined,
@@ -115,29 +145,53 @@ export const openSession = async ({ cluster, fleet, state }: Omit<Target, 'lab'>
       ...resolvConf,
     }
   }
+
   const unreachable = new Set(options.unreachable)
   const facts = memo(async (name: string): Promise<MachineFacts> => {
     if (unreachable.has(name)) return unreachableFacts(name, 'does not answer')
+
     // The type of the machine is not known yet. A container has more files, so its list is used.
-    const files = [...plainOf(name, labTraits), ...((await secretsOf(name)) ?? [])].map((f) => f.path)
+    const files = [...plainOf(name, labTraits), ...((await secretsOf(name)) ?? [])].map(
+      (f) => f.path,
+    )
     const machine = fleet.machine(name)
-    const seen = await observeMachine(machine, questionsAbout(files), { timeoutMs: options.readOnly ? 10_000 : 30_000 })
-    // Without a response, nothing may be changed. The failure is not cached, so the next step requests the facts again.
+    const seen = await observeMachine(machine, questionsAbout(files), {
+      timeoutMs: options.readOnly ? 10_000 : 30_000,
+    })
+
+    // Without a response, nothing may be changed. The failure is not cached, so the next step
+    // requests the facts again.
     if (!seen.reachable && !options.readOnly)
-      throw problemError('machine-unreachable', { address: machine.address, reason: seen.error ?? 'no answer' }, { machine: name })
+      throw problemError(
+        'machine-unreachable',
+        { address: machine.address, reason: seen.error ?? 'no answer' },
+        { machine: name },
+      )
+
     return seen
   })
+
   const desired = memo(async (name: string): Promise<ManagedFile[] | undefined> => {
     const traits = await traitsOf(name)
     if (!traits) return undefined
+
     const [plain, secret] = [plainOf(name, traits), await secretsOf(name)]
-    if (!options.readOnly && traits.processors === 1 && controlPlanes(cluster).some((m) => m.name === name))
-      options.emit({ type: 'warned', problem: problem('one-processor', {}, { machine: name, severity: 'warning' }) })
+    if (
+      !options.readOnly &&
+      traits.processors === 1 &&
+      controlPlanes(cluster).some((machine) => machine.name === name)
+    )
+      options.emit({
+        type: 'warned',
+        problem: problem('one-processor', {}, { machine: name, severity: 'warning' }),
+      })
+
     return secret ? [...plain, ...secret] : undefined
   })
 
   let answering: KubernetesClient | undefined
-  // The same for the whole session: while a cluster is created, its members do not join a cluster in service.
+  // The same for the whole session: while a cluster is created, its members do not join a cluster
+  // in service.
   const inService = !options.beginsAgain && existsSync(state.served)
 
   const files = await possibleFiles(state)
@@ -156,19 +210,31 @@ export const openSession = async ({ cluster, fleet, state }: Omit<Target, 'lab'>
     },
     ...(adminTls
       ? {
-          identities: pemBlocks(adminTls.ca).map((one) => sha256(identityFile(cluster, one).content)),
+          identities: pemBlocks(adminTls.ca).map((block) =>
+            sha256(identityFile(cluster, block).content),
+          ),
           issuedAgain: issuedAgain(adminTls.ca),
         }
       : {}),
     learn: (machine, { files = {}, units = {} }) =>
-      facts.learn(machine, (have) => ({ ...have, files: { ...have.files, ...files }, units: { ...have.units, ...units } })),
+      facts.learn(machine, (have) => ({
+        ...have,
+        files: { ...have.files, ...files },
+        units: { ...have.units, ...units },
+      })),
     desired,
     api: async (deadlineMs) => {
       if (!connections) return undefined
       if (answering) return answering
-      // A cluster that was in service may respond late because it is busy. It must not count as not created.
+
+      // A cluster that was in service may respond late because it is busy. It must not count as not
+      // created.
       const busyMs = inService ? 5000 : 0
-      answering = await connections.anyServer.ready(Math.max(deadlineMs, busyMs), { askMs: Math.max(1000, busyMs), signal: options.signal })
+      answering = await connections.anyServer.ready(Math.max(deadlineMs, busyMs), {
+        askMs: Math.max(1000, busyMs),
+        signal: options.signal,
+      })
+
       return answering
     },
     forgetApi: () => {
@@ -178,8 +244,12 @@ export const openSession = async ({ cluster, fleet, state }: Omit<Target, 'lab'>
     usesSameEtcd: files[0] !== undefined && etcdEndpoints(files[0]) === etcdEndpoints(cluster),
     endpoint: connections?.endpoint,
     inService: async () => inService,
-    formerBalancers: formerBalancers(files, cluster).map(({ name }) => name),
-    knownAddresses: new Set([...[cluster, ...files].flatMap(({ machines }) => machines), ...begun].map(({ address }) => address)),
+    previousBalancers: previousBalancers(files, cluster).map(({ name }) => name),
+    knownAddresses: new Set(
+      [...[cluster, ...files].flatMap(({ machines }) => machines), ...begun].map(
+        ({ address }) => address,
+      ),
+    ),
     overwrite: options.overwrite === true,
     acceptLoss: options.acceptLoss === true,
     bundleDigest: options.bundleDigest,
@@ -190,6 +260,7 @@ export const openSession = async ({ cluster, fleet, state }: Omit<Target, 'lab'>
     ...(options.upload ? { upload: options.upload } : {}),
     ...(options.uploadToHost ? { uploadToHost: options.uploadToHost } : {}),
   }
+
   return {
     ...access,
     ctx,
@@ -202,13 +273,19 @@ export const openSession = async ({ cluster, fleet, state }: Omit<Target, 'lab'>
   }
 }
 
-/** The authorities may have changed since the session was opened. Throws cluster-not-built if this computer has no keys for the cluster. */
+/**
+ * The CAs may have changed since the session was opened. Throws cluster-not-built if this computer
+ * has no keys for the cluster.
+ */
 export const currentAccess = async ({
   cluster,
   pki,
   credentials,
   connections,
-}: Pick<Session, 'cluster' | 'pki' | 'credentials' | 'connections'>): Promise<Credentials & { connections: Connections }> => {
-  if (!credentials || !connections) throw problemError('cluster-not-built', { cluster: cluster.name })
+}: Pick<Session, 'cluster' | 'pki' | 'credentials' | 'connections'>): Promise<
+  Credentials & { connections: Connections }
+> => {
+  if (!credentials || !connections)
+    throw problemError('cluster-not-built', { cluster: cluster.name })
   return { ...(pki ? await issueCredentials(pki, cluster) : credentials), connections }
 }

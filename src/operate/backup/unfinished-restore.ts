@@ -6,17 +6,25 @@ import { followStages } from '../../plan/restore-phases.js'
 import { followWork, type OnRestoreStage } from '../../steps/restore.js'
 import type { Target } from '../access/place.js'
 import { withSession } from '../access/target.js'
-import type { VerbOptions } from '../options.js'
+import type { CommandOptions } from '../options.js'
 import type { BuildOptions } from '../reconcile/plan/round.js'
 import { type Recorded, readIntended, recordRestoreStage } from '../state/applied.js'
 import type { UnfinishedRestore } from '../state/change-record.js'
 import type { StateDir } from '../state/state.js'
 
-/** Records how far a restore has come, on the hosts too, because another operator must not begin a second cluster meanwhile. */
-export const recordRestore = async (target: Recorded, backup: string, stage: UnfinishedRestore['stage'] | 'done'): Promise<void> => {
+/**
+ * Records how far a restore has come, on the hosts too, because another operator must not begin a
+ * second cluster meanwhile.
+ */
+export const recordRestore = async (
+  target: Recorded,
+  backup: string,
+  stage: UnfinishedRestore['stage'] | 'done',
+): Promise<void> => {
   await recordRestoreStage(target, stage === 'done' ? undefined : { backup, stage })
   // From now on, the cluster has data that must not be lost.
-  if (stage === 'follow' || stage === 'done') await replaceFile(target.state.served, `${new Date().toISOString()}\n`)
+  if (stage === 'follow' || stage === 'done')
+    await replaceFile(target.state.served, `${new Date().toISOString()}\n`)
 }
 
 const evidenceOf: Record<UnfinishedRestore['stage'], string> = {
@@ -29,16 +37,34 @@ const evidenceOf: Record<UnfinishedRestore['stage'], string> = {
 export const checkRestore = async (state: StateDir): Promise<CheckResult[]> => {
   const unfinished = (await readIntended(state))?.restore
   if (!unfinished) return []
+
   const [claim, evidence] = ['the last restore is complete', evidenceOf[unfinished.stage]]
-  const next = unfinished.stage === 'stop' ? `restore ${unfinished.backup}` : state.place === 'lab' ? 'up' : 'apply'
-  return [{ id: 'restore/complete', claim, verdict: 'False', evidence, problem: problem('restore-incomplete', { claim, evidence, next }) }]
+  const next =
+    unfinished.stage === 'stop'
+      ? `restore ${unfinished.backup}`
+      : state.place === 'lab'
+        ? 'up'
+        : 'apply'
+
+  return [
+    {
+      id: 'restore/complete',
+      claim,
+      verdict: 'False',
+      evidence,
+      problem: problem('restore-incomplete', { claim, evidence, next }),
+    },
+  ]
 }
 
 /** Whether etcd has a quorum. An interrupted command may have just started its members. */
-export const hasQuorum = (target: Target, options: VerbOptions): Promise<boolean> =>
+export const hasQuorum = (target: Target, options: CommandOptions): Promise<boolean> =>
   withSession(target, options, async ({ ctx }) => (await agreedWithin(ctx, 10_000)) !== undefined)
 
-/** Adds the missing part of an interrupted restore to another change. `serves`: whether etcd has a quorum. */
+/**
+ * Adds the missing part of an interrupted restore to another change. `serves`: whether etcd has a
+ * quorum.
+ */
 export const withUnfinishedRestore = async <Options extends BuildOptions>(
   target: Recorded,
   intent: Options,
@@ -46,14 +72,23 @@ export const withUnfinishedRestore = async <Options extends BuildOptions>(
   { isPlan = false } = {},
 ): Promise<Options> => {
   if (intent.restore) return intent
+
   const unfinished = (await readIntended(target.state))?.restore
   if (!unfinished) return intent
+
   const reached: OnRestoreStage = (stage) => recordRestore(target, unfinished.backup, stage)
   let { stage } = unfinished
-  // All previous members had stopped, so the members that respond have the restored data. Users may already depend on them.
+
+  // All previous members had stopped, so the members that respond have the restored data. Users may
+  // already depend on them.
   if (stage === 'begin' && (await serves())) {
     stage = 'follow'
     if (!isPlan) await reached(stage)
   }
-  return { ...intent, restore: { stages: followStages, work: followWork(reached) }, beginsAgain: stage === 'begin' }
+
+  return {
+    ...intent,
+    restore: { stages: followStages, work: followWork(reached) },
+    beginsAgain: stage === 'begin',
+  }
 }

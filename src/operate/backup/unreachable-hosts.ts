@@ -3,14 +3,27 @@ import { goneAfterMs, respondsEventually } from '../../machine/responds.js'
 import { serving } from '../../plan/restore-phases.js'
 import type { Target } from '../access/place.js'
 
-/** Workers and load balancers that do not respond. Nothing of the backup is stored there, so the cluster can be restored without them. */
-export const silentHosts = async ({ cluster, fleet, lab }: Omit<Target, 'state'>, clock?: Clock): Promise<string[]> => {
+/**
+ * Workers and load balancers that do not respond. Nothing of the backup is stored there, so the
+ * cluster can be restored without them.
+ */
+export const silentHosts = async (
+  { cluster, fleet, lab }: Omit<Target, 'state'>,
+  clock?: Clock,
+): Promise<string[]> => {
   // The machines of a lab are started again.
   if (lab) return []
+
   const needed = serving(cluster)
-  const asked = cluster.machines.map(async (one) => {
-    if (needed.includes(one) || (await respondsEventually(fleet.machine(one.name), goneAfterMs, clock))) return []
-    return [one.name]
+  const asked = cluster.machines.map(async (machine) => {
+    if (
+      needed.includes(machine) ||
+      (await respondsEventually(fleet.machine(machine.name), goneAfterMs, clock))
+    )
+      return []
+
+    return [machine.name]
   })
+
   return (await Promise.all(asked)).flat()
 }

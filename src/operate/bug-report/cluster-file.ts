@@ -22,14 +22,17 @@ const publicFields = [
 
 /** Mappings whose keys are flags or settings of a component. */
 const componentSettings = /\.(?:extraArgs|(?:kubelet|kubeProxy)\.config)(?:\.|$)/
+
 /** Other mappings whose keys are public. */
-const publicMappings = /^spec\.(?:registries|network\.zoneSubnets|dns\.(?:stubDomains|resources\.\w+)|machines\.labels)$/
+const publicMappings =
+  /^spec\.(?:registries|network\.zoneSubnets|dns\.(?:stubDomains|resources\.\w+)|machines\.labels)$/
 
 const nameOrAddress = /^(?:[\w./-]+(?::\d{1,5})?|[\da-f]*:[\da-f]*:[\da-f:]*(?:\/\d+)?)$/
 const switches = /^(?:true|false|(?:\w+=(?:true|false),?)+)$/
 const numericSetting = /^v$|max|count|bytes|size|port$|qps|burst|interval|timeout|percent|seconds/i
 
-const formatPath = (path: FieldPath): string => path.filter((part) => typeof part === 'string').join('.')
+const formatPath = (path: FieldPath): string =>
+  path.filter((part) => typeof part === 'string').join('.')
 
 const filterSetting = (name: string, value: unknown): unknown => {
   if (typeof value === 'object') return hidden
@@ -39,15 +42,24 @@ const filterSetting = (name: string, value: unknown): unknown => {
   return isLimit || switches.test(text) || isQuantity(text) ? value : hidden
 }
 
-const filterMapping = (file: unknown, mapping: Record<string, unknown>, path: FieldPath): unknown => {
+const filterMapping = (
+  file: unknown,
+  mapping: Record<string, unknown>,
+  path: FieldPath,
+): unknown => {
   const schema = schemaAt(wireSchema, file, path)
   const field = formatPath(path)
-  const hasPublicKeys = schema instanceof z.ZodRecord && (componentSettings.test(field) || publicMappings.test(field))
+  const hasPublicKeys =
+    schema instanceof z.ZodRecord && (componentSettings.test(field) || publicMappings.test(field))
   if (!hasPublicKeys && !(schema instanceof z.ZodObject)) return hidden
 
   const entries = Object.entries(mapping).map(([key, value]) => {
     // In { a: b,c }, YAML reads the end of a value as a key without a value.
-    const isPublic = schema instanceof z.ZodObject ? Object.hasOwn(schema.shape, key) : nameOrAddress.test(key) && value !== null
+    const isPublic =
+      schema instanceof z.ZodObject
+        ? Object.hasOwn(schema.shape, key)
+        : nameOrAddress.test(key) && value !== null
+
     return isPublic ? [key, filterField(file, value, [...path, key])] : [hidden, hidden]
   })
 
@@ -58,15 +70,20 @@ const filterField = (file: unknown, value: unknown, path: FieldPath): unknown =>
   if (isMapping(value)) return filterMapping(file, value, path)
 
   const schema = schemaAt(wireSchema, file, path)
-  if (Array.isArray(value) && schema instanceof z.ZodArray) return value.map((item, index) => filterField(file, item, [...path, index]))
+  if (Array.isArray(value) && schema instanceof z.ZodArray)
+    return value.map((item, index) => filterField(file, item, [...path, index]))
 
   const field = formatPath(path)
   if (componentSettings.test(field)) return filterSetting(String(path.at(-1)), value)
 
-  const hasNoFreeText = [z.ZodEnum, z.ZodLiteral, z.ZodBoolean, z.ZodNumber].some((type) => schema instanceof type)
+  const hasNoFreeText = [z.ZodEnum, z.ZodLiteral, z.ZodBoolean, z.ZodNumber].some(
+    (type) => schema instanceof type,
+  )
   if (schema && hasNoFreeText && z.safeParse(schema, value).success) return value
 
-  if (typeof value === 'object' || !publicFields.some((pattern) => pattern.test(field))) return hidden
+  if (typeof value === 'object' || !publicFields.some((pattern) => pattern.test(field)))
+    return hidden
+
   return nameOrAddress.test(String(value)) ? value : (filterUrl(String(value)) ?? hidden)
 }
 

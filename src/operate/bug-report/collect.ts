@@ -16,7 +16,7 @@ import { packageVersion } from '../../package.js'
 import type { Target } from '../access/place.js'
 import { findRunning, isPath } from '../access/target.js'
 import { check } from '../commands/status.js'
-import type { VerbOptions } from '../options.js'
+import type { CommandOptions } from '../options.js'
 import { journalOf, stateRoot } from '../state/state.js'
 import { filterClusterFile } from './cluster-file.js'
 import { hideKnownSecrets, readKnownSecrets } from './known-secrets.js'
@@ -37,7 +37,10 @@ const logLines = 300
 /** The whole lines at the end of the journal, each as a value. */
 const lastEvents = async (path: string): Promise<unknown[]> => {
   const start = Math.max(0, (await stat(path)).size - journalBytes)
-  const lines = (await textOf(createReadStream(path, { start }))).split('\n').slice(start > 0 ? 1 : 0, -1)
+  const lines = (await textOf(createReadStream(path, { start })))
+    .split('\n')
+    .slice(start > 0 ? 1 : 0, -1)
+
   return lines.map((line) => {
     try {
       return JSON.parse(line)
@@ -51,7 +54,8 @@ const lastEvents = async (path: string): Promise<unknown[]> => {
 
 const archiveOf = async (files: ReadonlyMap<string, string>): Promise<Buffer> => {
   const chunks: Buffer[] = []
-  for (const [name, content] of files) await tarText(async (chunk) => void chunks.push(chunk), `quorate-report/${name}`, content)
+  for (const [name, content] of files)
+    await tarText(async (chunk) => void chunks.push(chunk), `quorate-report/${name}`, content)
   return gzipSync(Buffer.concat([...chunks, tarEnd()]))
 }
 
@@ -62,17 +66,29 @@ interface Part {
   read: () => Promise<string | undefined>
 }
 
-const formatJson = (value: unknown, indent = 0): string => `${JSON.stringify(value, null, indent)}\n`
+const formatJson = (value: unknown, indent = 0): string =>
+  `${JSON.stringify(value, null, indent)}\n`
 
 const listPublicNames = (cluster: Cluster | undefined): PublicNames =>
   new Set(cluster ? [cluster.name, ...cluster.machines.map((machine) => machine.name)] : [])
 
 const formatVersions = (cluster: Cluster | undefined): string => {
-  const computer = { node: process.versions.node, platform: `${process.platform}/${process.arch}`, kernel: release() }
-  return formatJson({ quorate: packageVersion, ...computer, kubernetes: cluster?.kubernetesVersion }, 2)
+  const computer = {
+    node: process.versions.node,
+    platform: `${process.platform}/${process.arch}`,
+    kernel: release(),
+  }
+
+  return formatJson(
+    { quorate: packageVersion, ...computer, kubernetes: cluster?.kubernetesVersion },
+    2,
+  )
 }
 
-const readClusterFile = async (file: string | undefined, cluster: Cluster | undefined): Promise<string | undefined> => {
+const readClusterFile = async (
+  file: string | undefined,
+  cluster: Cluster | undefined,
+): Promise<string | undefined> => {
   if (file !== undefined && isPath(file)) return filterClusterFile(await readFile(file, 'utf8'))
   return cluster && filterClusterFile(toYaml(cluster))
 }
@@ -87,10 +103,15 @@ const readTrace = async (): Promise<string | undefined> => {
   }
 }
 
-const listClusterParts = (file: string | undefined, { cluster, state, fleet }: Target, options: VerbOptions): Part[] => {
+const listClusterParts = (
+  file: string | undefined,
+  { cluster, state, fleet }: Target,
+  options: CommandOptions,
+): Part[] => {
   const names = listPublicNames(cluster)
 
-  const readChecks = async (): Promise<string> => formatJson(filterRecord(await check(file, options), names), 2)
+  const readChecks = async (): Promise<string> =>
+    formatJson(filterRecord(await check(file, options), names), 2)
 
   const readJournal = async (): Promise<string> => {
     const events = await lastEvents(journalOf(cluster.name, state.place))
@@ -99,7 +120,10 @@ const listClusterParts = (file: string | undefined, { cluster, state, fleet }: T
 
   const readLogs = async (machine: string): Promise<string> => {
     const script = guestScript('observe/logs.sh', { lines: logLines })
-    const { stdout } = await fleet.machine(machine).sh(script, { timeoutMs: 60_000, signal: options.signal })
+    const { stdout } = await fleet
+      .machine(machine)
+      .sh(script, { timeoutMs: 60_000, signal: options.signal })
+
     return filterMachineLogs(stdout, names)
   }
 
@@ -107,7 +131,11 @@ const listClusterParts = (file: string | undefined, { cluster, state, fleet }: T
   return [
     { name: 'checks.json', description: 'the checks', read: readChecks },
     { name: 'journal.ndjson', description: 'the journal', read: readJournal },
-    ...machines.map(({ name }) => ({ name: `machines/${name}.log`, description: `the logs of ${name}`, read: () => readLogs(name) })),
+    ...machines.map(({ name }) => ({
+      name: `machines/${name}.log`,
+      description: `the logs of ${name}`,
+      read: () => readLogs(name),
+    })),
   ]
 }
 
@@ -116,7 +144,11 @@ const listClusterParts = (file: string | undefined, { cluster, state, fleet }: T
  * when something is broken, so a part that cannot be collected is only listed. Changes nothing
  * else. Throws if the archive cannot be written.
  */
-export const bugReport = async (file: string | undefined, path: string, options: VerbOptions): Promise<BugReport> => {
+export const bugReport = async (
+  file: string | undefined,
+  path: string,
+  options: CommandOptions,
+): Promise<BugReport> => {
   const failures: { description: string; error: unknown }[] = []
   const attempt = <T>(description: string, work: Promise<T>): Promise<T | undefined> =>
     work.catch((error: unknown) => void failures.push({ description, error }))
@@ -129,6 +161,7 @@ export const bugReport = async (file: string | undefined, path: string, options:
     { name: 'debug.log', description: 'the trace', read: readTrace },
     ...(target ? listClusterParts(file, target, options) : []),
   ]
+
   const contents = await Promise.all(parts.map((part) => attempt(part.description, part.read())))
   await target?.fleet.close()
   options.signal.throwIfAborted()
@@ -141,7 +174,10 @@ export const bugReport = async (file: string | undefined, path: string, options:
   }
 
   const names = listPublicNames(cluster)
-  const missing = failures.map(({ description, error }) => `${description}: ${hideKnownSecrets(filterError(error, names), secrets)}`)
+  const missing = failures.map(
+    ({ description, error }) =>
+      `${description}: ${hideKnownSecrets(filterError(error, names), secrets)}`,
+  )
   if (missing.length > 0) files.set('missing.txt', `${missing.join('\n')}\n`)
 
   await replaceFile(path, await archiveOf(files))

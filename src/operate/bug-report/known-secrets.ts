@@ -7,7 +7,10 @@ import type { SecretSource } from '../../model/settings/kinds.js'
 const minLength = 6
 
 const isSource = (value: object): value is SecretSource =>
-  Object.keys(value).length === 1 && Object.entries(value).every(([key, text]) => ['env', 'file'].includes(key) && typeof text === 'string')
+  Object.keys(value).length === 1 &&
+  Object.entries(value).every(
+    ([key, text]) => ['env', 'file'].includes(key) && typeof text === 'string',
+  )
 
 /** Reads the passwords from the variables and files to which a cluster refers. */
 export const readKnownSecrets = (value: unknown): string[] => {

@@ -10,6 +10,7 @@ const hostFacts = new Set([
   '=== ip -brief address',
   '=== failed units',
 ])
+
 const logHeading = /^=== (?:journalctl [\w *-]+|tail -n \d+ \/var\/log\/pods\/[\w./-]+)$/
 
 /** Filters the output of guest/observe/logs.sh. A section that is not listed counts as a log. */

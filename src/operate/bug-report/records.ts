@@ -9,8 +9,11 @@ import { ProblemError } from '../../model/problem.js'
 /** Fields of events and check results that quorate fills with its own identifiers. */
 const identifierField =
   /^(?:type|run|at|verb|cluster|place|stage|step|level|id|verdict|code|severity|fault|phase|role|safety|machines?|victims)$/
+
 /** Fields with sentences, which can quote a component or a command. */
-const textField = /^(?:title|text|detail|claim|evidence|notes|reasons?|causes|says|incomplete|name|probe)$/
+const textField =
+  /^(?:title|text|detail|claim|evidence|notes|reasons?|causes|says|incomplete|name|probe)$/
+
 const problemTextField = /^(?:claim|reason|message|said|stderr|evidence|what|step|title)$/
 const problemNumberField = /^(?:exit|status|port|count|\w+Ms)$/
 
@@ -28,21 +31,27 @@ const mapValues = (record: object, map: (key: string, value: unknown) => unknown
 /** Filters an event or a check result. The text of a field that is not listed above is hidden. */
 export const filterRecord = (value: unknown, names: PublicNames, field = ''): unknown => {
   if (Array.isArray(value)) return value.map((item) => filterRecord(item, names, field))
-  if (isMapping(value) && field === 'data') return mapValues(value, (key, item) => filterProblemValue(key, item, names))
+  if (isMapping(value) && field === 'data')
+    return mapValues(value, (key, item) => filterProblemValue(key, item, names))
   if (isMapping(value)) return mapValues(value, (key, item) => filterRecord(item, names, key))
   if (typeof value !== 'string') return value
 
   if (identifierField.test(field) && /^[\w ./:-]+$/.test(value)) return value
+
   return textField.test(field) ? filterLog(value, names) : hidden
 }
 
 /** Says why a part of the report is missing. */
 export const filterError = (error: unknown, names: PublicNames): string => {
-  if (error instanceof AggregateError && error.errors.length > 0) return error.errors.map((inner) => filterError(inner, names)).join('; ')
+  if (error instanceof AggregateError && error.errors.length > 0)
+    return error.errors.map((inner) => filterError(inner, names)).join('; ')
   if (!(error instanceof ProblemError)) return filterLog(errorText(error), names)
 
   // The message of a problem in the cluster file quotes the file.
   const { code, at } = error.problem
-  const detail = at ? `line ${at.line}, column ${at.column}` : filterLog(describe(error.problem).message, names)
+  const detail = at
+    ? `line ${at.line}, column ${at.column}`
+    : filterLog(describe(error.problem).message, names)
+
   return `${codes[code]?.title} (${code}): ${detail}`
 }

@@ -1,15 +1,16 @@
 import type { CheckResult } from '../../model/check.js'
 import type { Plan } from '../../model/plan.js'
 import type { Problem } from '../../model/problem.js'
-import type { VerbOptions } from '../options.js'
+import type { CommandOptions } from '../options.js'
 import type { StateDir } from '../state/state.js'
 import type { Context } from './context.js'
 
 /** What the operator asks for. It decides which guards apply. */
 export interface Intent {
   /**
-   * `apply` makes the cluster match its file, `restore` does so with other data. The others leave the file alone: `maintenance` takes machines
-   * out of service, `operation` interrupts nothing, `drill` injects faults, `removal` ends the cluster.
+   * `apply` makes the cluster match its file, `restore` does so with other data. The others leave
+   * the file alone: `maintenance` takes machines out of service, `operation` interrupts nothing,
+   * `drill` injects faults, `removal` ends the cluster.
    */
   kind: 'apply' | 'restore' | 'maintenance' | 'operation' | 'drill' | 'removal'
   /** The cluster file as the operator named it, for remedies. */
@@ -35,15 +36,21 @@ export interface Intent {
 }
 
 /** What a command would do. No function changes anything. */
-export interface Proposal<Options extends VerbOptions = VerbOptions> {
+export interface Proposal<Options extends CommandOptions = CommandOptions> {
   intent: Intent
-  /** Gives this computer the keys by which the machines are identified. A preview gives them to a copy of the state. */
+  /**
+   * Gives this computer the keys by which the machines are identified. A preview gives them to a
+   * copy of the state.
+   */
   takeKeys?: (state: StateDir) => Promise<void>
   /** The steps, with their differences and losses. */
   plan?: (context: Context<Options>) => Promise<Plan>
   /** Reasons against the command that only it can find. */
-  examine?: (context: Context<Options>) => Promise<Problem[]>
-  /** After the work: warns of differences between the files and the cluster that the command has left alone. */
+  validate?: (context: Context<Options>) => Promise<Problem[]>
+  /**
+   * After the work: warns of differences between the files and the cluster that the command has
+   * left alone.
+   */
   warnOfRest?: ((context: Context<Options>) => Promise<void>) | undefined
 }
 
@@ -56,9 +63,12 @@ export interface Outcome {
   checks?: readonly CheckResult[]
 }
 
-export interface Command<Result, Options extends VerbOptions> extends Proposal<Options> {
+export interface Command<Result, Options extends CommandOptions> extends Proposal<Options> {
   verb: string
-  /** `plan` is the one that the guards have seen. Nobody depends on a cluster that never served, so that has none. */
+  /**
+   * `plan` is the one that the guards have seen. Nobody depends on a cluster that never served, so
+   * that has none.
+   */
   run: (context: Context<Options>, plan: Plan | undefined) => Promise<Result>
   outcomeOf: (result: Result) => Outcome
 }

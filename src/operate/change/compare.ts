@@ -7,26 +7,52 @@ import { checksWithout, failuresOf } from './baseline.js'
 import type { Context } from './context.js'
 import { failedBefore } from './excuses.js'
 
-/** Tells the operator what the change works around: absent workers, failures that it does not repair, edits that it keeps. */
-export const warnOfBaseline = ({ baseline, options: { emit, excused } }: Context, plan: Plan): void => {
+/**
+ * Tells the operator what the change works around: absent workers, failures that it does not
+ * repair, edits that it keeps.
+ */
+export const warnOfBaseline = (
+  { baseline, options: { emit, excused } }: Context,
+  plan: Plan,
+): void => {
   const severity = 'warning'
   const { kind } = baseline.intent
   if (kind !== 'apply' && kind !== 'maintenance') return
-  for (const machine of excused.workers) emit({ type: 'warned', problem: problem('worker-left-out', {}, { machine, severity }) })
-  const failures = failuresOf(baseline).filter((result) => result.verdict === 'False' && excused.claims[result.id] !== undefined)
-  for (const { result } of causesOf(failures)) if (result.problem) emit({ type: 'warned', problem: { ...result.problem, severity } })
+
+  for (const machine of excused.workers)
+    emit({ type: 'warned', problem: problem('worker-left-out', {}, { machine, severity }) })
+
+  const failures = failuresOf(baseline).filter(
+    (result) => result.verdict === 'False' && excused.claims[result.id] !== undefined,
+  )
+  for (const { result } of causesOf(failures))
+    if (result.problem) emit({ type: 'warned', problem: { ...result.problem, severity } })
+
   for (const { edits = [], machine } of allSteps(plan))
     for (const { of } of edits.filter(({ kept }) => kept))
-      emit({ type: 'warned', problem: problem('edit-kept', { of }, { ...(machine ? { machine } : {}), severity }) })
+      emit({
+        type: 'warned',
+        problem: problem('edit-kept', { of }, { ...(machine ? { machine } : {}), severity }),
+      })
 }
 
-/** Warns of each check that is worse than at the baseline. `checks`: those with which the command ended. Without them, checks now. */
-export const compareWithBaseline = async ({ baseline, options, session }: Context, checks?: readonly CheckResult[]): Promise<void> => {
+/**
+ * Warns of each check that is worse than at the baseline. `checks`: those with which the command
+ * ended. Without them, checks now.
+ */
+export const compareWithBaseline = async (
+  { baseline, options, session }: Context,
+  checks?: readonly CheckResult[],
+): Promise<void> => {
   if (baseline.checks.length === 0 || options.signal.aborted) return
+
   const before = { ...failedBefore(baseline), workers: options.excused.workers }
   const after = checks ?? (await checksWithout(await session(), before.workers))
   for (const { result } of causesOf(after.filter((result) => !isNoWorse(before, result)))) {
     const { claim, evidence } = result
-    options.emit({ type: 'warned', problem: problem('worse-than-before', { claim, evidence }, { severity: 'warning' }) })
+    options.emit({
+      type: 'warned',
+      problem: problem('worse-than-before', { claim, evidence }, { severity: 'warning' }),
+    })
   }
 }

@@ -5,7 +5,7 @@ import type { HostLock } from '../../run/host-lock.js'
 import { reachedAs, type Target, targetOf } from '../access/place.js'
 import type { Session } from '../access/session.js'
 import { openReader } from '../access/target.js'
-import type { VerbOptions } from '../options.js'
+import type { CommandOptions } from '../options.js'
 import { type Baseline, observeBaseline } from './baseline.js'
 import { excusesOf } from './excuses.js'
 import { type Identified, unreachableOf } from './identify.js'
@@ -19,7 +19,7 @@ export interface HostsLocked {
 }
 
 /** What a command gets from the path. */
-export interface Context<Options extends VerbOptions = VerbOptions> {
+export interface Context<Options extends CommandOptions = CommandOptions> {
   /** Its connections stay open until the command ends. */
   target: Target
   /** Their signal also aborts if the lock on the hosts is lost. */
@@ -43,15 +43,21 @@ const warningOnce = (emit: Emit): Emit => {
 const addressesOf = ({ cluster }: Pick<Target, 'cluster'>): string =>
   cluster.machines.map(({ name, address }) => `${name} ${address}`).join()
 
-/** The target of a command that applies the file is the cluster that is wanted. That of the others is the running one already. */
+/**
+ * The target of a command that applies the file is the cluster that is wanted. That of the others
+ * is the running one already.
+ */
 const runningOf = ({ intent, files: [running] }: Identified, target: Target): Target => {
   if (intent.kind !== 'apply' || !running) return target
+
   const cluster = reachedAs(target.cluster, running)
-  return addressesOf({ cluster }) === addressesOf(target) ? { ...target, cluster } : targetOf(cluster, target.state.place)
+  return addressesOf({ cluster }) === addressesOf(target)
+    ? { ...target, cluster }
+    : targetOf(cluster, target.state.place)
 }
 
 /** Observes the baseline, and closes its session after `work`. */
-export const withBaseline = async <Result, Options extends VerbOptions>(
+export const withBaseline = async <Result, Options extends CommandOptions>(
   identified: Identified,
   given: Target,
   locked: Options & HostsLocked,
@@ -59,17 +65,25 @@ export const withBaseline = async <Result, Options extends VerbOptions>(
 ): Promise<Result> => {
   const target = { ...given, fleet: { ...given.fleet, close: async () => {} } }
   const options = { ...locked, emit: warningOnce(locked.emit) }
+
   // The running cluster can have another machine with the same name.
   const unreachable = identified.intent.kind === 'apply' ? [] : unreachableOf(identified)
   let opening: Promise<Session> | undefined
+
   const open = (): Promise<Session> => {
     opening ??= openReader(runningOf(identified, target), { ...options, unreachable })
     return opening
   }
+
   try {
     const baseline = await observeBaseline(identified, open)
     const excused = excusesOf(baseline)
-    return await work({ target, options: { ...options, excused }, baseline, session: async () => ({ ...(await open()), excused }) })
+    return await work({
+      target,
+      options: { ...options, excused },
+      baseline,
+      session: async () => ({ ...(await open()), excused }),
+    })
   } finally {
     // The caller of `open` has got its error.
     await opening?.then((session) => session.close(), fallBackTo(undefined))

@@ -5,14 +5,17 @@ import { stepWork } from '../../steps/work.js'
 import type { Tree } from './engine.js'
 
 /** What a feature adds to a change. It does not see what the others add. */
-export interface Contribution extends Partial<Pick<Tree, 'stages' | 'work' | 'isRunning' | 'mayFail'>> {
+export interface Contribution
+  extends Partial<Pick<Tree, 'stages' | 'work' | 'isRunning' | 'mayFail'>> {
   /** Work before and after that of another phase, within its step. */
   around?: Partial<Record<PhaseId, (work: StepWork) => StepWork>>
 }
 
 /** One tree of stages and contributions. If several have work for a phase, the last one counts. */
 export const treeOf = (entries: readonly (Stage | Contribution)[]): Tree => {
-  const contributions = entries.map((entry): Contribution => ('phases' in entry ? { stages: [entry] } : entry))
+  const contributions = entries.map(
+    (entry): Contribution => ('phases' in entry ? { stages: [entry] } : entry),
+  )
 
   const work = { ...stepWork }
   for (const contribution of contributions) Object.assign(work, contribution.work)
@@ -26,6 +29,9 @@ export const treeOf = (entries: readonly (Stage | Contribution)[]): Tree => {
     stages: contributions.flatMap(({ stages = [] }) => stages),
     work,
     mayFail: contributions.flatMap(({ mayFail = [] }) => mayFail),
-    isRunning: async (machine) => !(await Promise.all(contributions.map(({ isRunning }) => isRunning?.(machine)))).includes(false),
+    isRunning: async (machine) =>
+      !(await Promise.all(contributions.map(({ isRunning }) => isRunning?.(machine)))).includes(
+        false,
+      ),
   }
 }

@@ -1,6 +1,11 @@
-import { askApiServer } from '../../drain/access.js'
-import { askApi } from '../../steps/ask-api.js'
-import { findDeployment, hasOutdatedPods, isRollingOut, waitForDeployment } from '../../steps/coredns/deployment.js'
+import { queryApiServer } from '../../drain/access.js'
+import { queryApi } from '../../steps/ask-api.js'
+import {
+  findDeployment,
+  hasOutdatedPods,
+  isRollingOut,
+  waitForDeployment,
+} from '../../steps/coredns/deployment.js'
 import { findReplicaToMove, rebalanceCoredns } from '../../steps/coredns/rebalance.js'
 import type { StepWork } from '../../steps/step.js'
 import type { Session } from '../access/session.js'
@@ -14,19 +19,30 @@ const requiredChecks = /^(dns|nodes|workload)\//
  */
 const dnsPlacementWork = ({ excused }: Session, checks: StepWork): StepWork => ({
   observe: async (ctx) => {
-    const isDegraded = Boolean(excused?.workers.length) || Object.keys(excused?.claims ?? {}).some((id) => requiredChecks.test(id))
+    const isDegraded =
+      Boolean(excused?.workers.length) ||
+      Object.keys(excused?.claims ?? {}).some((id) => requiredChecks.test(id))
     if (isDegraded) return { state: 'done' }
 
-    return askApi(ctx, async (client) => {
-      const [deployment, replica] = await Promise.all([findDeployment(client), findReplicaToMove(ctx)])
-      if (deployment && isRollingOut(deployment)) return { state: 'todo', reason: 'its pods are being replaced' }
+    return queryApi(ctx, async (client) => {
+      const [deployment, replica] = await Promise.all([
+        findDeployment(client),
+        findReplicaToMove(ctx),
+      ])
+      if (deployment && isRollingOut(deployment))
+        return { state: 'todo', reason: 'its pods are being replaced' }
 
-      return replica ? { state: 'todo', reason: `a replica moves from ${replica.spec?.nodeName} to a free worker` } : { state: 'done' }
+      return replica
+        ? {
+            state: 'todo',
+            reason: `a replica moves from ${replica.spec?.nodeName} to a free worker`,
+          }
+        : { state: 'done' }
     })
   },
 
   run: async (ctx, machine) => {
-    const deployment = await askApiServer(ctx, findDeployment)
+    const deployment = await queryApiServer(ctx, findDeployment)
     if (deployment && isRollingOut(deployment)) {
       // Only the checks know how many replicas can be ready while nodes are cordoned.
       await waitForDeployment(ctx, (current) => !hasOutdatedPods(current))

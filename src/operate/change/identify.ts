@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { readTakeover, type Takeover } from '../../features/takeover/operate/record.js'
 import { pick } from '../../machine/ssh-fleet.js'
 import { type Cluster, sameMachine } from '../../model/cluster.js'
-import { askOwners, type Owners, ownAuthorities } from '../access/ownership.js'
+import { type Owners, ownCAs, queryOwners } from '../access/ownership.js'
 import type { Target } from '../access/place.js'
 import { possibleFiles, readApplied, readIntended } from '../state/applied.js'
 import type { Applied } from '../state/change-record.js'
@@ -15,11 +15,14 @@ export interface Identified extends Owners {
   /** The cluster of the command. */
   cluster: Cluster
   place: Place
-  /** Digests of the cluster's authority. Empty without keys on this computer. */
+  /** Digests of the cluster's CA. Empty without keys on this computer. */
   authorities: readonly string[]
   applied: Applied | undefined
   intended: Applied | undefined
-  /** The running cluster, followed by those of unfinished changes. Empty if the cluster never served. */
+  /**
+   * The running cluster, followed by those of unfinished changes. Empty if the cluster never
+   * served.
+   */
   files: readonly Cluster[]
   served: boolean
   /** Exists while machines of a cluster that kubeadm built are not taken over. */
@@ -29,31 +32,51 @@ export interface Identified extends Owners {
 }
 
 /** Asks each machine once. Later stages do not wait again for one that has not responded. */
-export const identifyMachines = async ({ cluster, lab, fleet, state }: Target, intent: Intent): Promise<Identified> => {
+export const identifyMachines = async (
+  { cluster, lab, fleet, state }: Target,
+  intent: Intent,
+): Promise<Identified> => {
   const [authorities, applied, intended, files, takeover] = await Promise.all([
-    ownAuthorities({ state }),
+    ownCAs({ state }),
     readApplied(state),
     readIntended(state),
     possibleFiles(state),
     readTakeover(state),
   ])
-  const recorded = [...files, ...(intended ? [intended.cluster] : [])].flatMap(({ machines }) => machines)
+
+  const recorded = [...files, ...(intended ? [intended.cluster] : [])].flatMap(
+    ({ machines }) => machines,
+  )
+
   // A lab machine with another address is a new machine with the same name.
   const runs = await Promise.all(
     cluster.machines.map(
-      async (machine) => !lab || (recorded.some((known) => sameMachine(known, machine)) && (await lab.isRunning(machine.name))),
+      async (machine) =>
+        !lab ||
+        (recorded.some((known) => sameMachine(known, machine)) &&
+          (await lab.isRunning(machine.name))),
     ),
   )
+
   const names = cluster.machines.map(({ name }) => name)
   const off = names.filter((_, i) => !runs[i])
-  const asked = await askOwners(
+  const asked = await queryOwners(
     fleet,
     names.filter((name) => !off.includes(name)),
   )
+
   // The load balancers of an adopted cluster have no certificate that shows to whom they belong.
-  const isAdopted = (name: string): boolean => takeover?.machines.some((found) => sameMachine(found, pick(cluster.machines, name))) === true
+  const isAdopted = (name: string): boolean =>
+    takeover?.machines.some((found) => sameMachine(found, pick(cluster.machines, name))) === true
+
   const [authority] = authorities
-  const owners = new Map([...asked.owners].map(([name, owner]) => [name, authority && isAdopted(name) ? { authority, ...owner } : owner]))
+  const owners = new Map(
+    [...asked.owners].map(([name, owner]) => [
+      name,
+      authority && isAdopted(name) ? { authority, ...owner } : owner,
+    ]),
+  )
+
   return {
     ...asked,
     owners,
@@ -71,4 +94,7 @@ export const identifyMachines = async ({ cluster, lab, fleet, state }: Target, i
 }
 
 /** The machines that cannot be asked now. */
-export const unreachableOf = ({ off, unanswered }: Identified): string[] => [...off, ...unanswered.keys()]
+export const unreachableOf = ({ off, unanswered }: Identified): string[] => [
+  ...off,
+  ...unanswered.keys(),
+]

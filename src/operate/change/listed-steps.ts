@@ -1,7 +1,7 @@
 import type { Plan, Risk } from '../../model/plan.js'
 import { plannedStep } from '../../run/runner.js'
-import type { Seen } from '../../steps/step.js'
-import type { VerbOptions } from '../options.js'
+import type { StepStatus } from '../../steps/step.js'
+import type { CommandOptions } from '../options.js'
 import type { Command } from './command.js'
 import type { Context } from './context.js'
 
@@ -13,31 +13,58 @@ export interface ListedStep {
   risk?: Risk
 }
 
-export const requested: Seen = { state: 'todo', reason: 'requested' }
+export const requested: StepStatus = { state: 'todo', reason: 'requested' }
 
 /** The plan of steps that do not depend on each other, under one `title`. */
-export const planOfSteps = (cluster: string, title: string, steps: readonly ListedStep[], seen: Seen = requested): Plan => {
+export const planOfSteps = (
+  cluster: string,
+  title: string,
+  steps: readonly ListedStep[],
+  seen: StepStatus = requested,
+): Plan => {
   const planned = steps.map((step) =>
-    plannedStep({ stage: step.id.split('/')[0] ?? '', needs: [], lane: 'any', risk: 'none', ...step }, seen),
+    plannedStep(
+      { stage: step.id.split('/')[0] ?? '', needs: [], lane: 'any', risk: 'none', ...step },
+      seen,
+    ),
   )
+
   const stages = [...new Set(planned.map(({ stage }) => stage))].map((id) => ({ id, title }))
   return { v: 1, cluster, stages, steps: planned, batches: [] }
 }
 
 /** A command whose whole work is one step. The command itself reports a failure. */
-export const inOneStep = <Result, Options extends VerbOptions>(
-  step: ListedStep & { observe?: (context: Context<Options>) => Promise<Seen> },
+export const inOneStep = <Result, Options extends CommandOptions>(
+  step: ListedStep & { observe?: (context: Context<Options>) => Promise<StepStatus> },
   command: Omit<Command<Result, Options>, 'plan'>,
 ): Command<Result, Options> => ({
   ...command,
-  plan: async (context) => planOfSteps(context.target.cluster.name, `quorate ${command.verb}`, [step], await step.observe?.(context)),
+  plan: async (context) =>
+    planOfSteps(
+      context.target.cluster.name,
+      `quorate ${command.verb}`,
+      [step],
+      await step.observe?.(context),
+    ),
   run: async (context, plan) => {
     const { emit } = context.options
-    const label = { step: step.id, title: step.title, ...(step.machine === undefined ? {} : { machine: step.machine }) }
+    const label = {
+      step: step.id,
+      title: step.title,
+      ...(step.machine === undefined ? {} : { machine: step.machine }),
+    }
+
     const startedMs = performance.now()
     emit({ type: 'step.started', ...label })
+
     const result = await command.run(context, plan)
-    emit({ type: 'step.done', ...label, ms: performance.now() - startedMs, changed: command.outcomeOf(result).changed > 0 })
+    emit({
+      type: 'step.done',
+      ...label,
+      ms: performance.now() - startedMs,
+      changed: command.outcomeOf(result).changed > 0,
+    })
+
     return result
   },
 })

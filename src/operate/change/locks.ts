@@ -5,7 +5,7 @@ import { openJournal } from '../../run/journal.js'
 import { takeLock } from '../../run/lock.js'
 import { logIn } from '../access/log-in.js'
 import { type Target, targetOf } from '../access/place.js'
-import type { ChangeOptions, VerbOptions } from '../options.js'
+import type { ChangeOptions, CommandOptions } from '../options.js'
 import { meetingHosts } from '../state/applied.js'
 import { requireNotObserved } from '../state/observed.js'
 import { journalOf, lockOf, type Place, stateOf } from '../state/state.js'
@@ -22,9 +22,9 @@ export interface Changed {
 const forObserved = /^(adopt|backup|drill|heal)\b/
 
 /**
- * Takes the lock of each cluster on this computer, writes events to the journal
- * of the first one, begins with `run.started` and always ends with `run.finished`. Throws cluster-locked if another quorate process is changing one of them,
- * and cluster-only-observed.
+ * Takes the lock of each cluster on this computer, writes events to the journal of the first one,
+ * begins with `run.started` and always ends with `run.finished`. Throws cluster-locked if another
+ * quorate process is changing one of them, and cluster-only-observed.
  */
 export const changing = async <T>(
   verb: string,
@@ -34,16 +34,24 @@ export const changing = async <T>(
   outcomeOf: (result: T) => Outcome,
 ): Promise<T> => {
   if (dryRun) throw new Error(`${verb} has no dry run`)
+
   const startedMs = performance.now()
   const held: { release(): Promise<void> }[] = []
   let outcome = { ok: false, changed: 0 }
+
   try {
-    for (const { cluster, state } of clusters) held.unshift(await takeLock(lockOf(cluster.name, state.place), verb, () => new Date()))
+    for (const { cluster, state } of clusters)
+      held.unshift(await takeLock(lockOf(cluster.name, state.place), verb, () => new Date()))
+
     const [{ cluster, state }] = clusters
     if (!forObserved.test(verb)) await requireNotObserved(stateOf(cluster.name, state.place))
-    held.unshift({ release: (await openJournal(journalOf(cluster.name, state.place), { listen, emit })).close })
-    const machines = cluster.machines?.map((one) => one.name) ?? []
+    held.unshift({
+      release: (await openJournal(journalOf(cluster.name, state.place), { listen, emit })).close,
+    })
+
+    const machines = cluster.machines?.map((machine) => machine.name) ?? []
     emit({ type: 'run.started', verb, cluster: cluster.name, place: state.place, machines })
+
     const result = await work()
     const { ok = true, changed } = outcomeOf(result)
     outcome = { ok, changed }
@@ -55,11 +63,13 @@ export const changing = async <T>(
 }
 
 /**
- * Holds the lock on the hosts while `work` runs, because operators on different computers share only the hosts. Requires the lock on this
- * computer (`changing`). Lab machines are accessible only from this computer. If the lock is lost, the signal of the work is aborted with the
- * problem as its reason, and the fleet of the target sends no further command, except with `mustUndo`: then the work reverts its own changes.
+ * Holds the lock on the hosts while `work` runs, because operators on different computers share
+ * only the hosts. Requires the lock on this computer (`changing`). Lab machines are accessible only
+ * from this computer. If the lock is lost, the signal of the work is aborted with the problem as
+ * its reason, and the fleet of the target sends no further command, except with `mustUndo`: then
+ * the work reverts its own changes.
  */
-export const onHosts = async <T, O extends VerbOptions>(
+export const onHosts = async <T, O extends CommandOptions>(
   verb: string,
   { cluster, lab, fleet, state }: Target,
   options: O,
@@ -67,17 +77,29 @@ export const onHosts = async <T, O extends VerbOptions>(
   { mustUndo = false }: { mustUndo?: boolean } = {},
 ): Promise<T> => {
   if (lab) return work({ ...options, requireLock: () => {} })
+
   const stop = new AbortController()
-  // The lock has its own connections, because it is released after the work has closed its connections.
+  // The lock has its own connections, because it is released after the work has closed its
+  // connections.
   const meeting = targetOf(cluster, state.place).fleet
   try {
-    const hosts = meetingHosts(cluster).map((m) => meeting.machine(m.name))
+    const hosts = meetingHosts(cluster).map((host) => meeting.machine(host.name))
     const computer = await processLockId(resolve(lockOf(cluster.name, state.place)))
-    const lock = await takeHostLock(hosts, { verb, computer, onLost: (reason) => stop.abort(reason) })
+    const lock = await takeHostLock(hosts, {
+      verb,
+      computer,
+      onLost: (reason) => stop.abort(reason),
+    })
+
     if (!mustUndo) fleet.guard?.(lock.check)
     try {
       const signal = AbortSignal.any([options.signal, stop.signal])
-      return await work({ ...options, signal, requireLock: lock.check, whileRebooting: lock.whileRebooting })
+      return await work({
+        ...options,
+        signal,
+        requireLock: lock.check,
+        whileRebooting: lock.whileRebooting,
+      })
     } finally {
       fleet.guard?.(() => {})
       await lock.release()
@@ -96,7 +118,10 @@ export const withHostCluster = ({ cluster, state }: Target): [Changed, ...Change
 /** A host may wait for its name server or directory. */
 const slowLoginMs = 30_000
 
-/** Holds both locks for the whole command, so no other operator can change the cluster between two of its parts. */
+/**
+ * Holds both locks for the whole command, so no other operator can change the cluster between two
+ * of its parts.
+ */
 export const withLocks = <Result, Options extends ChangeOptions>(
   { verb, intent, outcomeOf }: Command<Result, Options>,
   target: Target,
@@ -104,7 +129,9 @@ export const withLocks = <Result, Options extends ChangeOptions>(
   work: (options: Options & HostsLocked) => Promise<Result>,
 ): Promise<Result> => {
   const isDrill = intent.kind === 'drill'
-  const closing = (locked: Options & HostsLocked): Promise<Result> => work(locked).finally(() => target.fleet.close())
+  const closing = (locked: Options & HostsLocked): Promise<Result> =>
+    work(locked).finally(() => target.fleet.close())
+
   const locked = async (): Promise<Result> => {
     // A login takes about eight round trips, so those for the work run while the lock is taken.
     const over = new AbortController()
@@ -118,5 +145,6 @@ export const withLocks = <Result, Options extends ChangeOptions>(
       await target.fleet.close()
     }
   }
+
   return changing(verb, isDrill ? withHostCluster(target) : [target], options, locked, outcomeOf)
 }

@@ -1,4 +1,4 @@
-import { reasonOf } from '../../base/reason.js'
+import { describeError } from '../../base/reason.js'
 import { type MeasureDuringOptions, measureDuring } from '../../drill/probes/measure-during.js'
 import { weaknessesOf } from '../../drill/report/application-causes.js'
 import type { ApplicationFacts } from '../../drill/report/application-report.js'
@@ -13,15 +13,19 @@ import { raisePriority } from './raise-priority.js'
 
 type MeasureOptions = Pick<MeasureDuringOptions, 'away'> & ProbeOptions
 
-const figuresOf = ({ probe, total, failed, longestMs }: ProbeResult, applications: readonly ApplicationFacts[]): ClientFigures => {
+const figuresOf = (
+  { probe, total, failed, longestMs }: ProbeResult,
+  applications: readonly ApplicationFacts[],
+): ClientFigures => {
   const facts = failed > 0 ? applications.find(({ url }) => url === probe) : undefined
   const causes = facts ? { causes: weaknessesOf(facts).map(({ says }) => says) } : {}
   return { name: probe, requests: total, failed, longestMs: Math.round(longestMs), ...causes }
 }
 
 /**
- * Changes a cluster that serves users while clients measure the effect, and emits the result as an event, even if the change fails. The
- * journal stores it. Throws the errors of `work`, and before it starts those of `measureDuring`.
+ * Changes a cluster that serves users while clients measure the effect, and emits the result as an
+ * event, even if the change fails. The journal stores it. Throws the errors of `work`, and before
+ * it starts those of `measureDuring`.
  */
 export const whileMeasuring = async <T>(
   session: Session,
@@ -32,11 +36,13 @@ export const whileMeasuring = async <T>(
   if (lab) raisePriority()
   const { emit, signal } = session.ctx
   const settled = (): Promise<PromiseSettledResult<T>[]> => Promise.allSettled([work()])
+
   const measured = await measureDuring(await measuredCluster(session, lab, probes), settled, {
     ...options,
     emit,
     ...(signal ? { signal } : {}),
   })
+
   const clients = measured.felt.map((result) => figuresOf(result, measured.applications))
   emit({ type: 'note', level: 'info', text: `measured with ${loadInWords(measured.load)}` })
   emit({
@@ -45,14 +51,17 @@ export const whileMeasuring = async <T>(
     load: measured.load,
     ...(measured.incomplete === undefined ? {} : { incomplete: measured.incomplete }),
   })
+
   const [outcome] = measured.result
   if (outcome?.status !== 'fulfilled') throw outcome?.reason
+
   return { result: outcome.value, clients }
 }
 
 /**
- * Like `whileMeasuring`, but if clients cannot reach the cluster at the start, the work runs without a measurement. The change may be a
- * repair. A user who names an application wants its measurement, so that is never left out.
+ * Like `whileMeasuring`, but if clients cannot reach the cluster at the start, the work runs
+ * without a measurement. The change may be a repair. A user who names an application wants its
+ * measurement, so that is never left out.
  */
 export const whileMeasuringIfServing = async <T>(
   session: Session,
@@ -61,15 +70,17 @@ export const whileMeasuringIfServing = async <T>(
   options: MeasureOptions = {},
 ): Promise<{ result: T; clients: ClientFigures[] }> => {
   let begun = false
+
   const begin = (): Promise<T> => {
     begun = true
     return work()
   }
+
   try {
     return await whileMeasuring(session, lab, begin, options)
   } catch (error) {
     if (begun || options.probes?.length) throw error
-    const text = `what clients feel is not measured: ${reasonOf(error)}`
+    const text = `what clients feel is not measured: ${describeError(error)}`
     session.ctx.emit({ type: 'note', level: 'warning', text })
     return { result: await work(), clients: [] }
   }
@@ -79,7 +90,9 @@ export const whileMeasuringIfServing = async <T>(
 export const sumOfClients = (all: readonly ClientFigures[]): ClientFigures[] =>
   [...new Set(all.map(({ name }) => name))].map((name) => {
     const same = all.filter((one) => one.name === name)
-    const sum = (of: (one: ClientFigures) => number): number => same.reduce((total, one) => total + of(one), 0)
+    const sum = (of: (one: ClientFigures) => number): number =>
+      same.reduce((total, one) => total + of(one), 0)
+
     const longestMs = Math.max(...same.map((one) => one.longestMs))
     const causes = [...new Set(same.flatMap((one) => one.causes ?? []))]
     return {

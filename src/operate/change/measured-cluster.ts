@@ -5,7 +5,10 @@ import { mountedCgroups } from '../../lab/mounted-cgroups.js'
 import { withoutMachines } from '../../model/cluster.js'
 import { currentAccess, type Session } from '../access/session.js'
 
-/** Converts the cluster of a session for `measureDuring`. Throws cluster-not-built if this computer has no keys for it, and probe-invalid. */
+/**
+ * Converts the cluster of a session for `measureDuring`. Throws cluster-not-built if this computer
+ * has no keys for it, and probe-invalid.
+ */
 export const measuredCluster = async (
   session: Pick<Session, 'cluster' | 'fleet' | 'pki' | 'credentials' | 'connections' | 'excused'>,
   lab: Lab | undefined,

@@ -1,7 +1,7 @@
 import type { Plan } from '../../model/plan.js'
 import { requireNone } from '../../model/problem.js'
 import type { Target } from '../access/place.js'
-import type { ChangeOptions, Permissions, VerbOptions } from '../options.js'
+import type { ChangeOptions, CommandOptions, Permissions } from '../options.js'
 import { withDraft } from '../state/draft.js'
 import { requireNotObserved } from '../state/observed.js'
 import type { Command, Proposal } from './command.js'
@@ -16,9 +16,10 @@ import { withLocks } from './locks.js'
 import { planOf } from './propose.js'
 
 /**
- * The one path of every command that changes a cluster. The command supplies an intent, a plan and its work, and cannot skip a stage.
- * Throws all refusals together, before any machine has changed. `withLocks` records the events and the outcome in the journal.
- * With `dryRun`, throws the preview as DryRun.
+ * The one path of every command that changes a cluster. The command supplies an intent, a plan and
+ * its work, and cannot skip a stage. Throws all refusals together, before any machine has changed.
+ * `withLocks` records the events and the outcome in the journal. With `dryRun`, throws the preview
+ * as DryRun.
  */
 export const change = async <Result, Options extends ChangeOptions>(
   command: Command<Result, Options>,
@@ -27,16 +28,19 @@ export const change = async <Result, Options extends ChangeOptions>(
 ): Promise<Result> => {
   const { intent } = command
   if (options.dryRun) throw new DryRun(await preview(command, target, options))
+
   if (intent.confirmation) requireName(target.cluster.name, intent.confirmation.typed)
   return withLocks(command, target, options, async (locked) => {
     await command.takeKeys?.(target.state)
     const identified = await identifyMachines(target, intent)
     requireNone(firstRefusals(identified))
     await revertLeftFaults(identified, target, locked)
+
     return withBaseline(identified, target, locked, async (context) => {
       const plan = await planOf(command, context, { isPreview: false })
       requireNone(refusalsOf(context.baseline, plan, options))
       warnOfBaseline(context, plan)
+
       const result = await command.run(context, context.baseline.served ? plan : undefined)
       await command.warnOfRest?.(context)
       await compareWithBaseline(context, command.outcomeOf(result).checks)
@@ -45,8 +49,11 @@ export const change = async <Result, Options extends ChangeOptions>(
   })
 }
 
-/** The same path up to the guards, for `plan` and --dry-run. Takes no lock and changes nothing. The plan lists what `change` would refuse. */
-export const preview = async <Options extends VerbOptions & Permissions>(
+/**
+ * The same path up to the guards, for `plan` and --dry-run. Takes no lock and changes nothing. The
+ * plan lists what `change` would refuse.
+ */
+export const preview = async <Options extends CommandOptions & Permissions>(
   command: Proposal<Options>,
   target: Target,
   options: Options,
@@ -54,11 +61,17 @@ export const preview = async <Options extends VerbOptions & Permissions>(
   const previewOn = async (drafted: Target): Promise<Plan> => {
     const identified = await identifyMachines(drafted, command.intent)
     requireNone(firstRefusals(identified))
-    return withBaseline(identified, drafted, { ...options, requireLock: () => {} }, async (context) => {
-      const plan = await planOf(command, context, { isPreview: true })
-      return { ...plan, refusals: refusalsOf(context.baseline, plan, options) }
-    })
+    return withBaseline(
+      identified,
+      drafted,
+      { ...options, requireLock: () => {} },
+      async (context) => {
+        const plan = await planOf(command, context, { isPreview: true })
+        return { ...plan, refusals: refusalsOf(context.baseline, plan, options) }
+      },
+    )
   }
+
   try {
     if (command.intent.kind !== 'drill') await requireNotObserved(target.state)
     return await withDraft(target.state, async (draft) => {

@@ -7,16 +7,28 @@ import { runningFile } from '../state/applied.js'
 const reason = 'not known until the machine responds'
 
 /**
- * Removes guesses about machines of the running cluster that do not respond. Their files, programs and data are probably still there, so a plan
- * must not report them as missing.
+ * Removes guesses about machines of the running cluster that do not respond. Their files, programs
+ * and data are probably still there, so a plan must not report them as missing.
  */
-export const withoutGuesses = async ({ cluster, state, ctx }: Session, steps: readonly PlannedStep[]): Promise<PlannedStep[]> => {
+export const withoutGuesses = async (
+  { cluster, state, ctx }: Session,
+  steps: readonly PlannedStep[],
+): Promise<PlannedStep[]> => {
   const running = (await runningFile(state))?.machines ?? []
-  const known = cluster.machines.filter((one) => running.some((other) => sameMachine(one, other)))
-  const reached = await Promise.all(known.map(({ name }) => ctx.facts(name).then((facts) => facts.reachable, fallBackTo(false))))
+  const known = cluster.machines.filter((machine) =>
+    running.some((other) => sameMachine(machine, other)),
+  )
+  const reached = await Promise.all(
+    known.map(({ name }) => ctx.facts(name).then((facts) => facts.reachable, fallBackTo(false))),
+  )
   const silent = new Set(known.flatMap(({ name }, i) => (reached[i] ? [] : [name])))
+
   const isGuess = ({ id, stage, machine, state }: PlannedStep): boolean =>
-    silent.has(machine ?? '') && state !== 'done' && stage !== 'lab' && !id.startsWith('machines/reach/')
+    silent.has(machine ?? '') &&
+    state !== 'done' &&
+    stage !== 'lab' &&
+    !id.startsWith('machines/reach/')
+
   return steps.map((step) => {
     if (!isGuess(step)) return step
     const { problem: _, ...rest } = step

@@ -2,11 +2,16 @@ import { existsSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { replaceFile } from '../../base/atomic-file.js'
-import { reasonOf } from '../../base/reason.js'
+import { describeError } from '../../base/reason.js'
 import { toYaml } from '../../config/to-yaml.js'
 import { wayToNamed } from '../../discover/logins.js'
 import { adoptEncryption } from '../../features/encryption/pki.js'
-import { parseEncryption, readEncryption, sharedKeysPath, unencrypted } from '../../features/encryption/render.js'
+import {
+  parseEncryption,
+  readEncryption,
+  sharedKeysPath,
+  unencrypted,
+} from '../../features/encryption/render.js'
 import { encryptsSecrets } from '../../features/hardening/model.js'
 import { type TakeoverRequest, takeOver } from '../../features/takeover/operate/take-over.js'
 import { controlDirOf } from '../../machine/control-dir.js'
@@ -16,12 +21,12 @@ import type { Cluster, MachineSpec, SshAccess } from '../../model/cluster.js'
 import { pkiDir } from '../../model/managed-file.js'
 import { problemError } from '../../model/problem.js'
 import {
-  adoptAuthorities,
-  authorityFileNames,
+  adoptCAs,
+  caFileNames,
   crossSignedName,
-  makeAuthorityFiles,
+  makeCaFiles,
   readCertificate,
-  replaceAuthorities,
+  replaceCAs,
 } from '../../pki/authorities.js'
 import { openPki } from '../../pki/pki.js'
 import { endOutdatedRotation, isSuccessor, namesInRotation } from '../../pki/rotation.js'
@@ -40,20 +45,27 @@ export type AdoptRequest = TakeoverRequest
 
 export interface Adopted {
   cluster: Cluster
-  /** Path of the last applied file, which was written to the current folder. */
+  /** Path of the last applied file, which was written to the current directory. */
   file: string
   /** Author and time of the last change. */
   by: string
   at: string
   generation: number
-  /** Present if kubeadm has built the cluster. `notes`: settings that stay on the machines, or that quorate replaces. */
+  /**
+   * Present if kubeadm has built the cluster. `notes`: settings that stay on the machines, or that
+   * quorate replaces.
+   */
   takeover?: { notes: string[] }
 }
 
-/** Writes the manifest of the network plugin next to the cluster file, because the original file is on the other operator's computer. */
+/**
+ * Writes the manifest of the network plugin next to the cluster file, because the original file is
+ * on the other operator's computer.
+ */
 const withManifest = async (cluster: Cluster): Promise<Cluster> => {
   const { plugin } = cluster.network
   if (plugin.kind !== 'manifest') return cluster
+
   const path = freeFile(`${cluster.name}-network`)
   await replaceFile(path, plugin.text)
   return { ...cluster, network: { ...cluster.network, plugin: { ...plugin, path } } }
@@ -68,14 +80,20 @@ const freeFile = (name: string): string => {
 }
 
 /**
- * Prepares this computer to operate a cluster: copies authorities, the applied file and its number from a control plane. If a change was
- * begun and not completed, its file is the one to apply. Changes nothing on the cluster. Throws adopt-not-possible if the host does not have
- * these files, machine-of-another-cluster if this computer knows another cluster with this name. A cluster that quorate has never changed is left to `takeOver`.
+ * Prepares this computer to operate a cluster: copies CAs, the applied file and its number from a
+ * control plane. If a change was begun and not completed, its file is the one to apply. Changes
+ * nothing on the cluster. Throws adopt-not-possible if the host does not have these files,
+ * machine-of-another-cluster if this computer knows another cluster with this name. A cluster that
+ * quorate has never changed is left to `takeOver`.
  */
 export const adopt = async (request: AdoptRequest): Promise<Adopted> => {
   const { host, name } = request
   const { address, ssh = {} } = wayToNamed(host, request, 'adopt')
-  const machine = sshMachineOf({ name: address, address, roles: [], ssh }, { controlDir: controlDirOf(`adopt ${host}`) })
+  const machine = sshMachineOf(
+    { name: address, address, roles: [], ssh },
+    { controlDir: controlDirOf(`adopt ${host}`) },
+  )
+
   try {
     const owner = await ownerOf(machine)
     const known = (owner.intended ?? owner.applied)?.cluster.name ?? owner.name
@@ -86,6 +104,7 @@ export const adopt = async (request: AdoptRequest): Promise<Adopted> => {
         what: `quorate manages this cluster as ${known}`,
         remedy: 'leave out --name',
       })
+
     return await adoptFrom(machine, ssh, request, owner)
   } finally {
     await machine.close()
@@ -93,23 +112,42 @@ export const adopt = async (request: AdoptRequest): Promise<Adopted> => {
 }
 
 /** The same for an open connection, whose login `ssh` is used for all machines. */
-export const adoptFrom = async (machine: Machine, ssh: SshAccess, options: ChangeOptions, owner?: Owner): Promise<Adopted> => {
+export const adoptFrom = async (
+  machine: Machine,
+  ssh: SshAccess,
+  options: ChangeOptions,
+  owner?: Owner,
+): Promise<Adopted> => {
   const { address } = machine
   const { applied, intended } = owner ?? (await ownerOf(machine))
   const latest = intended ?? applied
-  if (!latest) throw problemError('adopt-not-possible', { address, reason: 'it has no record of an applied cluster' })
+  if (!latest)
+    throw problemError('adopt-not-possible', {
+      address,
+      reason: 'it has no record of an applied cluster',
+    })
+
   if (latest.cluster.hosted) {
-    const reason = `its control plane is hosted in the cluster ${latest.cluster.hosted.host.name}, so no machine has its authorities`
+    const reason = `its control plane is hosted in the cluster ${latest.cluster.hosted.host.name}, so no machine has its CAs`
     throw problemError('adopt-not-possible', { address, reason })
   }
+
   const state = stateOf(latest.cluster.name, 'hosts')
-  const here = (cluster: Cluster): Cluster => withEtcdFiles({ ...cluster, machines: withAccess(cluster.machines, ssh) }, state)
+  const here = (cluster: Cluster): Cluster =>
+    withEtcdFiles({ ...cluster, machines: withAccess(cluster.machines, ssh) }, state)
+
   const cluster = here(latest.cluster)
   // If a change has several parts, its file describes the last one.
-  const wanted = here(latest.goal ?? latest.cluster)
+  const desired = here(latest.goal ?? latest.cluster)
+
   const take = async (): Promise<Adopted> => {
-    const files = await authoritiesOf(machine, address, cluster)
-    if (!(await adoptAuthorities(state.pki, { ...files, ...(cluster.etcd.external ? await makeAuthorityFiles('etcd/ca') : {}) }))) {
+    const files = await casOf(machine, address, cluster)
+    if (
+      !(await adoptCAs(state.pki, {
+        ...files,
+        ...(cluster.etcd.external ? await makeCaFiles('etcd/ca') : {}),
+      }))
+    ) {
       const known = (await readCertificate(state.pki)) ?? ''
       if (!isSuccessor(files['ca.crt'] ?? '', files[crossSignedName] ?? '', known))
         throw problemError(
@@ -117,25 +155,42 @@ export const adoptFrom = async (machine: Machine, ssh: SshAccess, options: Chang
           { other: `another cluster than the ${cluster.name} that this computer knows` },
           { machine: address },
         )
-      await replaceAuthorities(state.pki, files)
+
+      await replaceCAs(state.pki, files)
       await endOutdatedRotation(state.pki)
     }
+
     await copySecretKeys(machine, state, [cluster, ...(applied ? [applied.cluster] : [])])
     if (cluster.etcd.external) await copyEtcdFiles(machine, state)
     await importLeaves(state.pki, (await machine.read(sharedLeavesPath)) ?? '{}')
+
     // Creates credentials for this operator now, because read-only commands do not.
     const pki = await openPki(state.pki)
     await Promise.all([pki.adminTls(), pki.etcdTls(cluster)])
-    await replaceFile(state.kubeconfig, await pki.adminKubeconfig(cluster, userEndpointUrl(cluster)))
+    await replaceFile(
+      state.kubeconfig,
+      await pki.adminKubeconfig(cluster, userEndpointUrl(cluster)),
+    )
     if (applied) await keepApplied(state, { ...applied, cluster: here(applied.cluster) })
+
     if (intended)
-      await keepIntended(state, { ...intended, cluster, ...(intended.earlier ? { earlier: withAccess(intended.earlier, ssh) } : {}) })
-    // If the first build was interrupted before an API server answered, the etcd members still have to begin together.
-    const answers = applied || (await withSession(targetOf(cluster, 'hosts'), options, ({ ctx }) => ctx.api(5000)))
-    if (answers) await replaceFile(state.served, `${latest.at}\n`)
+      await keepIntended(state, {
+        ...intended,
+        cluster,
+        ...(intended.earlier ? { earlier: withAccess(intended.earlier, ssh) } : {}),
+      })
+
+    // If the first build was interrupted before an API server answered, the etcd members still have
+    // to begin together.
+    const responses =
+      applied ||
+      (await withSession(targetOf(cluster, 'hosts'), options, ({ ctx }) => ctx.api(5000)))
+    if (responses) await replaceFile(state.served, `${latest.at}\n`)
+
     const file = freeFile(cluster.name)
-    const adopted = await withManifest(wanted)
+    const adopted = await withManifest(desired)
     await replaceFile(file, toYaml(adopted))
+
     const open = await namesInRotation(state.pki)
     if (open.length > 0) {
       const command = `quorate certs rotate-ca ${file}${open.includes('sa') ? ' --only service-accounts' : ''}`
@@ -145,56 +200,95 @@ export const adoptFrom = async (machine: Machine, ssh: SshAccess, options: Chang
         text: `the replacement of keys in ${cluster.name} has not ended. To complete it: ${command}`,
       })
     }
+
     return { cluster: adopted, file, by: latest.by, at: latest.at, generation: latest.generation }
   }
+
   return changing('adopt', [{ cluster, state }], options, take, () => ({ ok: true, changed: 0 }))
 }
 
 /**
- * Key files in the applied file are paths on the other operator's computer. They are replaced with the login that just worked, for all
- * machines.
+ * Key files in the applied file are paths on the other operator's computer. They are replaced with
+ * the login that just worked, for all machines.
  */
 const withAccess = (machines: readonly MachineSpec[], ssh: SshAccess): MachineSpec[] =>
-  machines.map((one) => ({
-    ...one,
-    ssh: { ...ssh, ...(one.ssh?.address ? { address: one.ssh.address } : {}), ...(one.ssh?.port ? { port: one.ssh.port } : {}) },
+  machines.map((machine) => ({
+    ...machine,
+    ssh: {
+      ...ssh,
+      ...(machine.ssh?.address ? { address: machine.ssh.address } : {}),
+      ...(machine.ssh?.port ? { port: machine.ssh.port } : {}),
+    },
   }))
 
-/** Credentials for the user's own etcd, by field of the cluster file. They are on each control plane, with these names. */
-const etcdFiles = { caFile: 'etcd/ca.crt', certFile: 'apiserver-etcd-client.crt', keyFile: 'apiserver-etcd-client.key' } as const
+/**
+ * Credentials for the user's own etcd, by field of the cluster file. They are on each control
+ * plane, with these names.
+ */
+const etcdFiles = {
+  caFile: 'etcd/ca.crt',
+  certFile: 'apiserver-etcd-client.crt',
+  keyFile: 'apiserver-etcd-client.key',
+} as const
+
 const etcdFilePath = (state: StateDir, name: string): string => join(state.dir, 'your-etcd', name)
 
 /** The files in the applied cluster file are on the other operator's computer. */
 const withEtcdFiles = (cluster: Cluster, state: StateDir): Cluster => {
   const { external } = cluster.etcd
   if (!external) return cluster
-  const paths = Object.fromEntries(Object.entries(etcdFiles).map(([field, name]) => [field, etcdFilePath(state, name)]))
+
+  const paths = Object.fromEntries(
+    Object.entries(etcdFiles).map(([field, name]) => [field, etcdFilePath(state, name)]),
+  )
   return { ...cluster, etcd: { external: { ...external, ...paths } } }
 }
 
-/** If the machine lacks keys that other control planes have, the next change is refused and names one of those. */
-const copySecretKeys = async (machine: Machine, { pki }: StateDir, files: readonly Cluster[]): Promise<void> => {
+/**
+ * If the machine lacks keys that other control planes have, the next change is refused and names
+ * one of those.
+ */
+const copySecretKeys = async (
+  machine: Machine,
+  { pki }: StateDir,
+  files: readonly Cluster[],
+): Promise<void> => {
   const text = await machine.read(sharedKeysPath)
   if (text) await adoptEncryption(pki, parseEncryption(text, sharedKeysPath, machine.name))
-  else if (files.some(encryptsSecrets) || (await readEncryption(pki))) await adoptEncryption(pki, unencrypted)
+  else if (files.some(encryptsSecrets) || (await readEncryption(pki)))
+    await adoptEncryption(pki, unencrypted)
 }
 
 const copyEtcdFiles = async (machine: Machine, state: StateDir): Promise<void> => {
   await mkdir(dirname(etcdFilePath(state, etcdFiles.caFile)), { recursive: true, mode: 0o700 })
   for (const name of Object.values(etcdFiles))
-    await replaceFile(etcdFilePath(state, name), (await machine.read(`${pkiDir}/${name}`)) ?? '', { mode: 0o600 })
+    await replaceFile(etcdFilePath(state, name), (await machine.read(`${pkiDir}/${name}`)) ?? '', {
+      mode: 0o600,
+    })
 }
 
-/** With the user's own etcd, machines have no authority for etcd. */
-const authoritiesOf = async (machine: Machine, address: string, { etcd }: Cluster): Promise<Record<string, string>> => {
+/** With the user's own etcd, machines have no CA for etcd. */
+const casOf = async (
+  machine: Machine,
+  address: string,
+  { etcd }: Cluster,
+): Promise<Record<string, string>> => {
   const read = async (name: string): Promise<[string, string]> => {
     const text = await machine.read(`${pkiDir}/${name}`).catch((error: unknown) => {
-      throw problemError('adopt-not-possible', { address, reason: reasonOf(error) }, { cause: error })
+      throw problemError(
+        'adopt-not-possible',
+        { address, reason: describeError(error) },
+        { cause: error },
+      )
     })
-    if (text === undefined) throw problemError('adopt-not-possible', { address, reason: `it has no ${pkiDir}/${name}` })
+
+    if (text === undefined)
+      throw problemError('adopt-not-possible', { address, reason: `it has no ${pkiDir}/${name}` })
+
     return [name, text]
   }
-  const names = authorityFileNames.filter((name) => !etcd.external || !name.startsWith('etcd/'))
+
+  const names = caFileNames.filter((name) => !etcd.external || !name.startsWith('etcd/'))
   const files = Object.fromEntries(await Promise.all(names.map(read)))
   const crossSigned = await machine.read(`${pkiDir}/${crossSignedName}`)
   return { ...files, ...(crossSigned === undefined ? {} : { [crossSignedName]: crossSigned }) }

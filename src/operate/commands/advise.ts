@@ -14,28 +14,43 @@ import { findRunning } from '../access/target.js'
 import { drillsOf } from '../state/state.js'
 
 /** The outage in the last drill that had such a fault. A drill that was killed has no report. */
-const lastDrilled = async ({ cluster, state }: Target, faults: RegExp): Promise<KnownOutage | undefined> => {
-  const folder = drillsOf(cluster.name, state.place)
-  const runs = existsSync(folder) ? await readdir(folder) : []
+const lastDrilled = async (
+  { cluster, state }: Target,
+  faults: RegExp,
+): Promise<KnownOutage | undefined> => {
+  const directory = drillsOf(cluster.name, state.place)
+  const runs = existsSync(directory) ? await readdir(directory) : []
   for (const file of runs
-    .map((run) => join(folder, run, 'report.json'))
+    .map((run) => join(directory, run, 'report.json'))
     .sort()
     .reverse()) {
-    const outage = existsSync(file) ? drilledOutage(parseReport(await readFile(file, 'utf8'), file), faults) : undefined
+    const outage = existsSync(file)
+      ? drilledOutage(parseReport(await readFile(file, 'utf8'), file), faults)
+      : undefined
     if (outage) return outage
   }
+
   return undefined
 }
 
 /**
- * Compares the shapes of a control plane by their expected downtime. With a cluster, the length of a failover comes from its last drill, or
- * else from its timing profile. Throws unknown-cluster, record-damaged.
+ * Compares the shapes of a control plane by their expected downtime. With a cluster, the length of
+ * a failover comes from its last drill, or else from its timing profile. Throws unknown-cluster,
+ * record-damaged.
  */
-export const advise = async (fileOrName: string | undefined, given: Machines & { allowedMs?: number }): Promise<Advice> => {
+export const advise = async (
+  fileOrName: string | undefined,
+  given: Machines & { allowedMs?: number },
+): Promise<Advice> => {
   const target = fileOrName === undefined ? undefined : await findRunning(fileOrName, () => {})
   const model: Cluster = { ...smallCluster(), timing: target?.cluster.timing ?? 'standard' }
+
   const outage = async (faults: RegExp, key: PredictionKey): Promise<KnownOutage> =>
-    (target && (await lastDrilled(target, faults))) ?? { ms: predict(key, model).worstMs, source: 'prediction' }
+    (target && (await lastDrilled(target, faults))) ?? {
+      ms: predict(key, model).worstMs,
+      source: 'prediction',
+    }
+
   return adviceFor({
     ...given,
     ...(target && { cluster: target.cluster.name }),

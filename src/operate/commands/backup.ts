@@ -8,24 +8,30 @@ import { ownerOf, requireOwnership } from '../access/ownership.js'
 import type { Target } from '../access/place.js'
 import { findBackedUp, withSession } from '../access/target.js'
 import { type BackupMade, saveBackup } from '../backup/save-backup.js'
-import type { VerbOptions } from '../options.js'
+import type { CommandOptions } from '../options.js'
 import { meetingHosts } from '../state/applied.js'
 import { stateRoot } from '../state/state.js'
 
-export interface BackupRequest extends VerbOptions, BackupKeys {
-  /** Folder, or `user@host:folder`. */
+export interface BackupRequest extends CommandOptions, BackupKeys {
+  /** Directory, or `user@host:folder`. */
   to: string
 }
 
 export type { BackupMade }
 
 /**
- * Saves everything that is needed to create the cluster again in one encrypted file: the etcd data, read from a follower, the certificate
- * authorities, the certificates and keys of all machines, and the cluster file. Volumes are not included.
+ * Saves everything that is needed to create the cluster again in one encrypted file: the etcd data,
+ * read from a follower, the certificate authorities, the certificates and keys of all machines, and
+ * the cluster file. Volumes are not included.
  */
-export const createBackup = async (file: string | undefined, request: BackupRequest): Promise<BackupMade> => {
+export const createBackup = async (
+  file: string | undefined,
+  request: BackupRequest,
+): Promise<BackupMade> => {
   const target = await findBackedUp(file, request.emit)
-  if (target.cluster.etcd.external && !target.cluster.observed) throw problemError('etcd-is-external', { cluster: target.cluster.name })
+  if (target.cluster.etcd.external && !target.cluster.observed)
+    throw problemError('etcd-is-external', { cluster: target.cluster.name })
+
   return withSession(target, request, async (session) => {
     if (!target.lab && !target.cluster.observed) await requireCurrent(target)
     return saveBackup(session, request.to, request)
@@ -33,11 +39,14 @@ export const createBackup = async (file: string | undefined, request: BackupRequ
 }
 
 /**
- * The cluster file and the keys of this computer are saved, so they must be those of the running cluster. Throws cluster-changed-elsewhere if
- * another operator has changed it, and the connection errors if no control plane responds.
+ * The cluster file and the keys of this computer are saved, so they must be those of the running
+ * cluster. Throws cluster-changed-elsewhere if another operator has changed it, and the connection
+ * errors if no control plane responds.
  */
 const requireCurrent = async (target: Target): Promise<void> => {
-  await Promise.any(meetingHosts(target.cluster).map(({ name }) => ownerOf(target.fleet.machine(name))))
+  await Promise.any(
+    meetingHosts(target.cluster).map(({ name }) => ownerOf(target.fleet.machine(name))),
+  )
   await requireOwnership(target)
 }
 
@@ -50,15 +59,21 @@ export interface BackupRow {
   provenAt?: string
 }
 
-/** Lists the backups in a folder, newest first. Needs no key, because it reads only their names. */
+/**
+ * Lists the backups in a directory, newest first. Needs no key, because it reads only their names.
+ */
 export const listBackups = async (from: string): Promise<BackupRow[]> => {
   const files = await openPlace(from).list()
-  const proven = new Map(files.flatMap(({ name }) => parseProofName(name) ?? []).map(({ backup, at }) => [backup, at]))
+  const proven = new Map(
+    files.flatMap(({ name }) => parseProofName(name) ?? []).map(({ backup, at }) => [backup, at]),
+  )
+
   const rows = files.flatMap(({ name, bytes }) => {
     const known = parseBackupName(name)
     const provenAt = proven.get(name)
     return known ? [{ name, bytes, ...known, ...(provenAt ? { provenAt } : {}) }] : []
   })
+
   return rows.sort((a, b) => b.at.localeCompare(a.at) || a.name.localeCompare(b.name))
 }
 

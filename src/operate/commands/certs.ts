@@ -1,5 +1,5 @@
 import { X509Certificate } from 'node:crypto'
-import { reasonOf } from '../../base/reason.js'
+import { describeError } from '../../base/reason.js'
 import { lifetimes } from '../../config/lifetimes.js'
 import type { Machine } from '../../machine/machine.js'
 import { problem, problemError } from '../../model/problem.js'
@@ -7,10 +7,10 @@ import { type CertificateFile, certificateFilesOn } from '../../observe/certific
 import { renewLeaves } from '../../pki/leaves.js'
 import { findTarget, withReader } from '../access/target.js'
 import { change } from '../change/path.js'
-import type { ApplyOptions, VerbOptions } from '../options.js'
+import type { ApplyOptions, CommandOptions } from '../options.js'
 import { applying } from '../reconcile/apply.js'
 import type { KeyEdit } from '../reconcile/plan/round.js'
-import { renewOldAuthorities } from '../reconcile/renew-expiring-cas.js'
+import { renewOldCAs } from '../reconcile/renew-expiring-cas.js'
 import type { ApplyResult } from '../reconcile/run/run-round.js'
 import { isHalfApplied, withoutOtherEdits } from '../reconcile/validation/other-edits.js'
 
@@ -46,34 +46,55 @@ const onMachine = async (machine: Machine): Promise<CertificateRow[]> =>
   (await certificateFilesOn(machine)).map((file) => rowOf(machine.name, file))
 
 /**
- * Lists the certificates on all machines and on this computer, ordered by expiry. Emits a warning for each machine that does not respond.
+ * Lists the certificates on all machines and on this computer, ordered by expiry. Emits a warning
+ * for each machine that does not respond.
  */
-export const listCertificates = (file: string | undefined, options: VerbOptions): Promise<CertificateRow[]> =>
+export const listCertificates = (
+  file: string | undefined,
+  options: CommandOptions,
+): Promise<CertificateRow[]> =>
   withReader(file, options, async ({ cluster, fleet, pki, credentials }) => {
     if (!credentials) throw problemError('cluster-not-built', { cluster: cluster.name })
+
     const asked = cluster.machines.map(async ({ name, address }) =>
       onMachine(fleet.machine(name)).catch((error: unknown) => {
-        const data = { address, reason: reasonOf(error) }
-        options.emit({ type: 'warned', problem: problem('machine-unreachable', data, { machine: name, severity: 'warning' }) })
+        const data = { address, reason: describeError(error) }
+        options.emit({
+          type: 'warned',
+          problem: problem('machine-unreachable', data, { machine: name, severity: 'warning' }),
+        })
+
         return []
       }),
     )
+
     const own = ((await pki?.expiry()) ?? [])
       .filter((one) => one.name.startsWith('operator/'))
       .map((one) => ({ ...one, subject: 'credentials of this computer', isAuthority: false }))
-    return [...(await Promise.all(asked)).flat(), ...own].sort((a, b) => a.notAfter.localeCompare(b.notAfter))
+    return [...(await Promise.all(asked)).flat(), ...own].sort((a, b) =>
+      a.notAfter.localeCompare(b.notAfter),
+    )
   })
 
 /**
- * Renews all certificates, those of the authorities only in their last year, and installs them on one machine after another. After an
- * interruption, the next change of the cluster installs the rest.
+ * Renews all certificates, those of the CAs only in their last year, and installs them on one
+ * machine after another. After an interruption, the next change of the cluster installs the rest.
  */
-export const renewCertificates = async (file: string | undefined, options: ApplyOptions): Promise<ApplyResult> => {
+export const renewCertificates = async (
+  file: string | undefined,
+  options: ApplyOptions,
+): Promise<ApplyResult> => {
   const found = await findTarget(file, options.emit)
   const target = (await isHalfApplied(found)) ? found : await withoutOtherEdits(found, options.emit)
+
   const edit: KeyEdit = async (pki, emit) => {
-    await renewOldAuthorities(lifetimes.warnAuthorityMs)(pki, emit)
+    await renewOldCAs(lifetimes.warnAuthorityMs)(pki, emit)
     await renewLeaves(pki, Date.now())
   }
-  return change(applying('certs renew', { file }, { inFile: target.cluster, edit }), target, options)
+
+  return change(
+    applying('certs renew', { file }, { inFile: target.cluster, edit }),
+    target,
+    options,
+  )
 }

@@ -1,15 +1,28 @@
-import { type CisReport, judgeCis } from '../../check/cis/benchmark.js'
+import { type CisReport, evaluateCis } from '../../check/cis/benchmark.js'
 import { problemError } from '../../model/problem.js'
 import { observeCis } from '../../observe/cis/observe.js'
 import { requireRunning } from '../access/running.js'
 import { withReader } from '../access/target.js'
-import type { VerbOptions } from '../options.js'
+import type { CommandOptions } from '../options.js'
 
-/** Compares a running cluster with the CIS Kubernetes Benchmark. Throws cluster-not-built, lab-not-running. */
-export const checkCis = (file: string | undefined, options: VerbOptions): Promise<CisReport> =>
+/**
+ * Compares a running cluster with the CIS Kubernetes Benchmark. Throws cluster-not-built,
+ * lab-not-running.
+ */
+export const checkCis = (file: string | undefined, options: CommandOptions): Promise<CisReport> =>
   withReader(file, options, async ({ cluster, fleet, credentials, connections }, target) => {
     await requireRunning(target, 'check --cis NAME')
-    if (!credentials || !connections) throw problemError('cluster-not-built', { cluster: cluster.name })
+    if (!credentials || !connections)
+      throw problemError('cluster-not-built', { cluster: cluster.name })
+
     const { ca } = credentials.api
-    return judgeCis(await observeCis({ cluster, ca, machine: (name) => fleet.machine(name), connections, signal: options.signal }))
+    return evaluateCis(
+      await observeCis({
+        cluster,
+        ca,
+        machine: (name) => fleet.machine(name),
+        connections,
+        signal: options.signal,
+      }),
+    )
   })

@@ -12,31 +12,53 @@ import type { ChangeOptions } from '../options.js'
 import { stateRoot } from '../state/state.js'
 
 /**
- * Removes the lab of a cluster with everything that belongs to it, including keys. Accepts a file or a name; the name is sufficient if the
- * file is lost. Works only in the folder of the lab, so it cannot change hosts or the state of clusters on hosts.
+ * Removes the lab of a cluster with everything that belongs to it, including keys. Accepts a file
+ * or a name; the name is sufficient if the file is lost. Works only in the directory of the lab, so
+ * it cannot change hosts or the state of clusters on hosts.
  */
-export const down = async (fileOrName: string | undefined, options: ChangeOptions): Promise<{ removed: string[]; ms: number }> => {
+export const down = async (
+  fileOrName: string | undefined,
+  options: ChangeOptions,
+): Promise<{ removed: string[]; ms: number }> => {
   const startedMs = performance.now()
   const name = await nameOf(fileOrName, options.emit)
   if (options.dryRun) {
     const steps = (await machinesOfLab(labPaths(stateRoot(), name))).map(
-      (machine): ListedStep => ({ id: `lab/remove/${machine}`, title: 'is deleted with its disk', machine, risk: 'destructive' }),
+      (machine): ListedStep => ({
+        id: `lab/remove/${machine}`,
+        title: 'is deleted with its disk',
+        machine,
+        risk: 'destructive',
+      }),
     )
+
     throw new DryRun(planOfSteps(name, 'Machines on this computer', steps))
   }
+
   const remove = async (): Promise<string[]> => {
-    // The host cluster may contain objects of this cluster. They can be removed only while the lab exists, which is removed last, so this
-    // also works after a kill.
+    // The host cluster may contain objects of this cluster. They can be removed only while the lab
+    // exists, which is removed last, so this also works after a kill.
     if (existsSync(labPaths(stateRoot(), name).dir)) await removeHosted(name, options.emit)
     return removeLab(name, stateRoot())
   }
+
   const lab = { cluster: { name }, state: { place: 'lab' as const } }
-  const removed = await changing('down', [lab], options, remove, (gone) => ({ ok: true, changed: gone.length }))
+  const removed = await changing('down', [lab], options, remove, (gone) => ({
+    ok: true,
+    changed: gone.length,
+  }))
+
   return { removed, ms: performance.now() - startedMs }
 }
 
 const nameOf = async (fileOrName: string | undefined, emit: Emit): Promise<string> => {
   const [, name] = /^(?:lab\/)?([a-z0-9-]+)$/.exec(fileOrName ?? '') ?? []
-  if (name !== undefined && !isPath(fileOrName ?? '') && existsSync(labPaths(stateRoot(), name).dir)) return name
+  if (
+    name !== undefined &&
+    !isPath(fileOrName ?? '') &&
+    existsSync(labPaths(stateRoot(), name).dir)
+  )
+    return name
+
   return (await loadOrDefault(fileOrName, emit)).name
 }

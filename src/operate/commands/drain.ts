@@ -3,28 +3,37 @@ import type { Drained, DrainOptions } from '../../drain/drain.js'
 import { pick } from '../../machine/ssh-fleet.js'
 import { rebalanceAfterUncordon } from '../../steps/coredns/rebalance.js'
 import { drainOnRequest } from '../../steps/drain.js'
-import { takeBack } from '../../steps/fence.js'
-import type { Seen } from '../../steps/step.js'
+import { unfence } from '../../steps/fence.js'
+import type { StepStatus } from '../../steps/step.js'
 import { findOperated } from '../access/target.js'
 import type { Context } from '../change/context.js'
 import { inOneStep } from '../change/listed-steps.js'
 import { change } from '../change/path.js'
 import type { ChangeOptions } from '../options.js'
 
-export interface DrainRequest extends ChangeOptions, Pick<DrainOptions, 'standalone' | 'withinMs'> {}
+export interface DrainRequest
+  extends ChangeOptions,
+    Pick<DrainOptions, 'standalone' | 'withinMs'> {}
 
 /**
- * Evicts the pods of a machine and prevents new ones until `uncordonMachine`. Throws unknown-machine, other-zone-drained, the refusals of the
- * guards and the errors of `drainNode`.
+ * Evicts the pods of a machine and prevents new ones until `uncordonMachine`. Throws
+ * unknown-machine, other-zone-drained, the refusals of the guards and the errors of `drainNode`.
  */
-export const drainMachine = async (file: string | undefined, name: string, options: DrainRequest): Promise<Drained> => {
+export const drainMachine = async (
+  file: string | undefined,
+  name: string,
+  options: DrainRequest,
+): Promise<Drained> => {
   const target = await findOperated(file, options.emit, [name])
   pick(target.cluster.machines, name)
+
   let drained: Drained | undefined
   const work = drainOnRequest(options, (result) => {
     drained = result
   })
-  const observe = async ({ session }: Context): Promise<Seen> => work.observe((await session()).ctx, name)
+  const observe = async ({ session }: Context): Promise<StepStatus> =>
+    work.observe((await session()).ctx, name)
+
   const step = {
     id: `drain/machine/${name}`,
     title: 'its pods are moved to other machines',
@@ -32,33 +41,54 @@ export const drainMachine = async (file: string | undefined, name: string, optio
     risk: 'restart',
     observe,
   } as const
+
   const run = async ({ session }: Context): Promise<Drained> => {
     await work.run((await session()).ctx, name)
     return drained as Drained
   }
+
   const intent = { kind: 'maintenance', machines: [name] } as const
   return change(
-    inOneStep(step, { verb: 'machine drain', intent, run, outcomeOf: ({ evicted }) => ({ changed: evicted.length }) }),
+    inOneStep(step, {
+      verb: 'machine drain',
+      intent,
+      run,
+      outcomeOf: ({ evicted }) => ({ changed: evicted.length }),
+    }),
     target,
     options,
   )
 }
 
-/** Allows new pods on a machine again, also after a fence. Returns false if they were already allowed. */
-export const uncordonMachine = async (file: string | undefined, name: string, options: ChangeOptions): Promise<boolean> => {
+/**
+ * Allows new pods on a machine again, also after a fence. Returns false if they were already
+ * allowed.
+ */
+export const uncordonMachine = async (
+  file: string | undefined,
+  name: string,
+  options: ChangeOptions,
+): Promise<boolean> => {
   const target = await findOperated(file, options.emit, [name])
   pick(target.cluster.machines, name)
+
   const run = async ({ session }: Context): Promise<boolean> => {
     const { ctx } = await session()
-    const changed = [await takeBack(ctx, name), await uncordon(ctx, name)].includes(true)
+    const changed = [await unfence(ctx, name), await uncordon(ctx, name)].includes(true)
 
     if (changed) await rebalanceAfterUncordon(ctx, name)
     return changed
   }
+
   const intent = { kind: 'operation', machines: [name] } as const
   const step = { id: `nodes/uncordon/${name}`, title: 'node accepts new pods', machine: name }
   return change(
-    inOneStep(step, { verb: 'machine uncordon', intent, run, outcomeOf: (changed) => ({ changed: Number(changed) }) }),
+    inOneStep(step, {
+      verb: 'machine uncordon',
+      intent,
+      run,
+      outcomeOf: (changed) => ({ changed: Number(changed) }),
+    }),
     target,
     options,
   )

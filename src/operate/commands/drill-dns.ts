@@ -1,9 +1,13 @@
-import { reasonOf } from '../../base/reason.js'
+import { describeError } from '../../base/reason.js'
 import { fallBackTo } from '../../base/trace.js'
 import { isLeaving } from '../../drain/pods.js'
 import { controlPlanes } from '../../model/cluster.js'
 import { prefersDnsOnWorkers } from '../../render/coredns-scheduling.js'
-import { type RebalanceContext, rebalanceCoredns, waitForPods } from '../../steps/coredns/rebalance.js'
+import {
+  type RebalanceContext,
+  rebalanceCoredns,
+  waitForPods,
+} from '../../steps/coredns/rebalance.js'
 
 export interface DnsPlacement {
   /** Whether a replica had fallen back to a control plane before the drill. */
@@ -11,8 +15,13 @@ export interface DnsPlacement {
   restore(signal: AbortSignal): Promise<void>
 }
 
-/** A drill leaves CoreDNS on the workers if it found it there, although a shutdown moves a replica. */
-export const trackDnsPlacement = async (ctx: RebalanceContext, listDnsNodes: () => Promise<string[]>): Promise<DnsPlacement> => {
+/**
+ * A drill leaves CoreDNS on the workers if it found it there, although a shutdown moves a replica.
+ */
+export const trackDnsPlacement = async (
+  ctx: RebalanceContext,
+  listDnsNodes: () => Promise<string[]>,
+): Promise<DnsPlacement> => {
   const { cluster, emit } = ctx
   // If the API is down, the checks before the drill report it.
   const dnsNodes: string[] = await listDnsNodes().catch(fallBackTo<string[]>([]))
@@ -25,7 +34,12 @@ export const trackDnsPlacement = async (ctx: RebalanceContext, listDnsNodes: () 
       const moved = await rebalanceCoredns({ ...ctx, signal })
       if (moved > 0) await waitForPods({ ...ctx, signal }, (pods) => !pods.some(isLeaving))
     } catch (error) {
-      if (!signal.aborted) emit({ type: 'note', level: 'warning', text: `CoreDNS was not moved back to the workers: ${reasonOf(error)}` })
+      if (!signal.aborted)
+        emit({
+          type: 'note',
+          level: 'warning',
+          text: `CoreDNS was not moved back to the workers: ${describeError(error)}`,
+        })
     }
   }
 

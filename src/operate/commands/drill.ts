@@ -1,13 +1,13 @@
 import { existsSync } from 'node:fs'
 import { mkdir, readFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
-import { reasonOf } from '../../base/reason.js'
+import { describeError } from '../../base/reason.js'
 import { fallBackTo } from '../../base/trace.js'
 import { type DrillResult, runDrill } from '../../drill/drill.js'
 import { type DrillScope, scopeOf } from '../../drill/faults/scope.js'
 import { type UndoneFault, undoOpenFaults } from '../../drill/faults/undo-open.js'
 import { requireConfirmation } from '../../drill/guard.js'
-import { type JudgedRun, judgeRun } from '../../drill/judge-run.js'
+import { type EvaluatedRun, evaluateRun } from '../../drill/judge-run.js'
 import { type DrillPlan, type DrillSelection, planDrill } from '../../drill/plan-drill.js'
 import { predictFault } from '../../drill/predict.js'
 import { parseProbes } from '../../drill/probes/application/probe.js'
@@ -29,10 +29,10 @@ import { planOfSteps } from '../change/listed-steps.js'
 import { changing, onHosts, withHostCluster } from '../change/locks.js'
 import { change } from '../change/path.js'
 import { raisePriority } from '../change/raise-priority.js'
-import type { ChangeOptions, ProbeOptions, VerbOptions } from '../options.js'
+import type { ChangeOptions, CommandOptions, ProbeOptions } from '../options.js'
 import { drillsOf, stateOf } from '../state/state.js'
 import { drillEnvironment } from './drill-environment.js'
-import { surveyForDrill } from './drill-survey.js'
+import { discoverForDrill } from './drill-survey.js'
 
 export interface DrillRequest extends ChangeOptions, ProbeOptions {
   select: DrillSelection
@@ -51,18 +51,32 @@ export interface Drilled extends DrillResult {
   files: ReportFiles
 }
 
-/** Reads the report of an earlier run, or creates it from the records. Throws no-recorded-run to record-version-unsupported. */
-const earlier = async (directory: string, now: number): Promise<{ report: DrillReport; name: string }> => {
+/**
+ * Reads the report of an earlier run, or creates it from the records. Throws no-recorded-run to
+ * record-version-unsupported.
+ */
+const earlier = async (
+  directory: string,
+  now: number,
+): Promise<{ report: DrillReport; name: string }> => {
   const file = join(directory, 'report.json')
   const text = await readFile(file, 'utf8').catch(fallBackTo(undefined))
-  const report = text === undefined ? (await judgeRun(directory, { now })).report : parseReport(text, file)
+  const report =
+    text === undefined ? (await evaluateRun(directory, { now })).report : parseReport(text, file)
+
   return { report, name: `run of ${report.startedAt.slice(0, 16).replace('T', ' ')}` }
 }
 
 const freshDirectory = ({ cluster, state }: Target): string =>
-  join(drillsOf(cluster.name, state.place), new Date().toISOString().slice(0, 19).replace(/:/g, '-'))
+  join(
+    drillsOf(cluster.name, state.place),
+    new Date().toISOString().slice(0, 19).replace(/:/g, '-'),
+  )
 
-/** The command for all faults of this cluster. A lab keeps its prefix if hosts have a cluster with its name. */
+/**
+ * The command for all faults of this cluster. A lab keeps its prefix if hosts have a cluster with
+ * its name.
+ */
 const commandFor = ({ cluster: { name }, lab }: Target, { probes }: ProbeOptions): string => {
   const isAmbiguous = lab !== undefined && existsSync(stateOf(name, 'hosts').dir)
   return [
@@ -74,9 +88,11 @@ const commandFor = ({ cluster: { name }, lab }: Target, { probes }: ProbeOptions
 }
 
 /**
- * Injects faults into a running cluster, one at a time, measures the effect on clients, evaluates the records and writes reports. Throws
- * drill-not-confirmed without a confirmation, ambiguous-machine-name if two machines in its scope have the same name,
- * probe-invalid, probe-not-answering, drill-during-change, drill-cluster-unhealthy, cluster-locked during another change, record-not-written if the run directory is not writable.
+ * Injects faults into a running cluster, one at a time, measures the effect on clients, evaluates
+ * the records and writes reports. Throws drill-not-confirmed without a confirmation,
+ * ambiguous-machine-name if two machines in its scope have the same name, probe-invalid,
+ * probe-not-answering, drill-during-change, drill-cluster-unhealthy, cluster-locked during another
+ * change, record-not-written if the run directory is not writable.
  */
 export const drill = async (file: string | undefined, options: DrillRequest): Promise<Drilled> => {
   const { emit } = options
@@ -84,13 +100,21 @@ export const drill = async (file: string | undefined, options: DrillRequest): Pr
   const target = await findRunning(file, emit)
   const { cluster, lab } = target
   const scope = drillScope(target)
+
   requireConfirmation(lab !== undefined, cluster.name, options.confirm)
   const against = options.compare === undefined ? undefined : await earlier(options.compare, now)
   const directory = resolve(options.out ?? freshDirectory(target))
   if (lab) raisePriority()
+
   const run = async ({ options: { signal } }: Context): Promise<Drilled> => {
     // Faults are reverted also after a stop was requested.
-    const session = await openSession(target, { emit, signal: new AbortController().signal, bundleDigest: '', readOnly: true })
+    const session = await openSession(target, {
+      emit,
+      signal: new AbortController().signal,
+      bundleDigest: '',
+      readOnly: true,
+    })
+
     try {
       await requireEmpty(directory)
       const result = await runDrill(await drillEnvironment(session, scope, options.probes), {
@@ -104,14 +128,24 @@ export const drill = async (file: string | undefined, options: DrillRequest): Pr
         emit,
         signal,
       })
+
       return { ...result, files: await writeReports(directory, result.report) }
     } finally {
       await session.close()
       await scope.fleet.close()
     }
   }
-  const outcomeOf = ({ complete, problem }: Drilled): Outcome => ({ ok: complete && !problem, changed: 0 })
-  return change({ verb: 'drill', intent: { kind: 'drill', force: options.force === true }, run, outcomeOf }, target, options)
+
+  const outcomeOf = ({ complete, problem }: Drilled): Outcome => ({
+    ok: complete && !problem,
+    changed: 0,
+  })
+
+  return change(
+    { verb: 'drill', intent: { kind: 'drill', force: options.force === true }, run, outcomeOf },
+    target,
+    options,
+  )
 }
 
 /** A cluster and, if its control plane is hosted, the nodes of the host cluster. */
@@ -127,63 +161,125 @@ const requireEmpty = async (directory: string): Promise<void> => {
   if (found !== undefined) throw problemError('run-directory-in-use', { directory })
 }
 
-/** The faults of a drill for this cluster, without running it. Surveys an observed cluster again, and the next drill uses that survey. */
+/**
+ * The faults of a drill for this cluster, without running it. Surveys an observed cluster again,
+ * and the next drill uses that survey.
+ */
 export const planFaults = async (
   file: string | undefined,
   select: DrillSelection,
-  { emit, signal = new AbortController().signal }: Pick<VerbOptions, 'emit'> & Partial<VerbOptions>,
+  {
+    emit,
+    signal = new AbortController().signal,
+  }: Pick<CommandOptions, 'emit'> & Partial<CommandOptions>,
 ): Promise<{ cluster: Cluster; lab: boolean; plan: DrillPlan }> => {
-  const { target, now } = await surveyForDrill(await findRunning(file, emit), { emit, signal })
+  const { target, now } = await discoverForDrill(await findRunning(file, emit), { emit, signal })
   const { cluster, lab } = drillScope(target)
   return {
     cluster,
     lab: lab !== undefined,
-    plan: planDrill(cluster, lab !== undefined, select, (spec) => predictFault(spec, cluster), {}, now),
+    plan: planDrill(
+      cluster,
+      lab !== undefined,
+      select,
+      (spec) => predictFault(spec, cluster),
+      {},
+      now,
+    ),
   }
 }
 
-/** An API server may respond again only some seconds after its fault was reverted. If none does, the next measurement removes the namespaces. */
-const removeNamespaces = async ({ cluster, state }: Target, options: VerbOptions): Promise<void> => {
+/**
+ * An API server may respond again only some seconds after its fault was reverted. If none does, the
+ * next measurement removes the namespaces.
+ */
+const removeNamespaces = async (
+  { cluster, state }: Target,
+  options: CommandOptions,
+): Promise<void> => {
   const { signal, emit } = options
-  const names = await withSession(targetOf(cluster, state.place), options, async ({ connections }) => {
-    const client = await connections?.anyServer.ready(10_000, { signal })
-    return client ? removeLeftNamespaces(client) : []
-  }).catch(fallBackTo<string[]>([]))
+  const names = await withSession(
+    targetOf(cluster, state.place),
+    options,
+    async ({ connections }) => {
+      const client = await connections?.anyServer.ready(10_000, { signal })
+      return client ? removeLeftNamespaces(client) : []
+    },
+  ).catch(fallBackTo<string[]>([]))
+
   for (const name of names)
-    emit({ type: 'note', level: 'info', text: `removed the Kubernetes namespace ${name} of an interrupted command` })
+    emit({
+      type: 'note',
+      level: 'info',
+      text: `removed the Kubernetes namespace ${name} of an interrupted command`,
+    })
 }
 
-/** A killed drill leaves the file of its lock on the hosts. Taking the lock and releasing it removes the file, unless its owner is alive. */
-const removeHostLock = (target: Target, options: VerbOptions): Promise<void> =>
-  onHosts('heal', target, options, async () => undefined, { mustUndo: true }).catch((error: unknown) => {
-    options.emit({ type: 'note', level: 'warning', text: `the lock in /run/quorate stays on the hosts: ${reasonOf(error)}` })
-  })
+/**
+ * A killed drill leaves the file of its lock on the hosts. Taking the lock and releasing it removes
+ * the file, unless its owner is alive.
+ */
+const removeHostLock = (target: Target, options: CommandOptions): Promise<void> =>
+  onHosts('heal', target, options, async () => undefined, { mustUndo: true }).catch(
+    (error: unknown) => {
+      options.emit({
+        type: 'note',
+        level: 'warning',
+        text: `the lock in /run/quorate stays on the hosts: ${describeError(error)}`,
+      })
+    },
+  )
 
 /**
- * Reverts all faults that drills left open on any machine, and removes the Kubernetes namespaces of killed measurements. Throws cluster-locked
- * while a drill from this computer is running.
+ * Reverts all faults that drills left open on any machine, and removes the Kubernetes namespaces of
+ * killed measurements. Throws cluster-locked while a drill from this computer is running.
  */
-export const heal = async (file: string | undefined, options: ChangeOptions): Promise<{ cluster: Cluster; healed: UndoneFault[] }> => {
+export const heal = async (
+  file: string | undefined,
+  options: ChangeOptions,
+): Promise<{ cluster: Cluster; healed: UndoneFault[] }> => {
   const target = await findRunning(file, options.emit)
-  const step = { id: 'heal/faults', title: 'faults and namespaces that a drill has left are removed, if there are any' }
+  const step = {
+    id: 'heal/faults',
+    title: 'faults and namespaces that a drill has left are removed, if there are any',
+  }
+
   if (options.dryRun) throw new DryRun(planOfSteps(target.cluster.name, 'quorate heal', [step]))
+
   const scope = drillScope(target)
+
   const work = async (): Promise<UndoneFault[]> => {
     const undone = await undoOpenFaults(scope).finally(() => scope.fleet.close())
     await removeNamespaces(target, options)
     if (target.cluster.observed) await removeHostLock(target, options)
     return undone
   }
-  const healed = await changing('heal', withHostCluster(target), options, work, (found) => ({ ok: true, changed: found.length }))
+
+  const healed = await changing('heal', withHostCluster(target), options, work, (found) => ({
+    ok: true,
+    changed: found.length,
+  }))
+
   return { cluster: target.cluster, healed }
 }
 
-/** Evaluates a stored run again from its records, and optionally writes its reports again. Does not access the cluster. */
-export const judge = async (
+/**
+ * Evaluates a stored run again from its records, and optionally writes its reports again. Does not
+ * access the cluster.
+ */
+export const evaluate = async (
   directory: string,
   { compare, write = false }: { compare?: string; write?: boolean } = {},
-): Promise<JudgedRun & { directory: string; files?: ReportFiles }> => {
+): Promise<EvaluatedRun & { directory: string; files?: ReportFiles }> => {
   const now = Date.now()
-  const judged = await judgeRun(resolve(directory), { now, ...(compare === undefined ? {} : { against: await earlier(compare, now) }) })
-  return { ...judged, directory: resolve(directory), ...(write ? { files: await writeReports(resolve(directory), judged.report) } : {}) }
+  const evaluated = await evaluateRun(resolve(directory), {
+    now,
+    ...(compare === undefined ? {} : { against: await earlier(compare, now) }),
+  })
+
+  return {
+    ...evaluated,
+    directory: resolve(directory),
+    ...(write ? { files: await writeReports(resolve(directory), evaluated.report) } : {}),
+  }
 }

@@ -5,7 +5,13 @@ import type { EtcdAccess } from '../../etcd/access.js'
 import { type AlarmState, examineAlarms } from '../../etcd/alarms.js'
 import type { Defragmented } from '../../etcd/defragment.js'
 import { handOverLeader } from '../../etcd/leader.js'
-import { agreedMembers, askMember, type MemberList, memberAt, staleMembers } from '../../etcd/members.js'
+import {
+  agreedMembers,
+  type MemberList,
+  memberAt,
+  queryMember,
+  staleMembers,
+} from '../../etcd/members.js'
 import { reclaimSpace } from '../../etcd/reclaim.js'
 import { type SavedSnapshot, saveSnapshot } from '../../etcd/snapshot.js'
 import { pick } from '../../machine/ssh-fleet.js'
@@ -16,7 +22,7 @@ import { findOperated, withReader } from '../access/target.js'
 import type { Outcome } from '../change/command.js'
 import { inOneStep, type ListedStep } from '../change/listed-steps.js'
 import { change } from '../change/path.js'
-import type { ChangeOptions, VerbOptions } from '../options.js'
+import type { ChangeOptions, CommandOptions } from '../options.js'
 
 export interface MemberRow {
   member: string
@@ -51,46 +57,83 @@ const listOf = async (access: EtcdAccess): Promise<MemberList> => {
   if (!list) throw problemError('etcd-quorum-missing', {})
   return list
 }
+
 /** A member that has never started has no name. */
 const nameOf = ({ name, peerUrls: [url], id }: EtcdMemberFacts): string => name || url || id
 
 /** etcd's own member list. Throws etcd-quorum-missing if no majority responds. */
-export const etcdMembers = (file: string | undefined, options: VerbOptions): Promise<MemberEntry[]> =>
+export const etcdMembers = (
+  file: string | undefined,
+  options: CommandOptions,
+): Promise<MemberEntry[]> =>
   withReader(file, options, async (session) => {
     const access = accessOf(session)
     const { members } = await listOf(access)
     const stale = staleMembers(access, members)
-    return members.map((one) => {
-      const { id, isLearner, peerUrls, clientUrls } = one
-      return { member: nameOf(one), id, votes: !isLearner, inFile: !stale.includes(one), peerUrls, clientUrls }
+
+    return members.map((member) => {
+      const { id, isLearner, peerUrls, clientUrls } = member
+      return {
+        member: nameOf(member),
+        id,
+        votes: !isLearner,
+        inFile: !stale.includes(member),
+        peerUrls,
+        clientUrls,
+      }
     })
   })
 
 /** The active alarms and their causes. */
-export const etcdAlarms = (file: string | undefined, options: VerbOptions): Promise<AlarmState[]> =>
-  withReader(file, options, (session) => examineAlarms(accessOf(session)))
+export const etcdAlarms = (
+  file: string | undefined,
+  options: CommandOptions,
+): Promise<AlarmState[]> => withReader(file, options, (session) => examineAlarms(accessOf(session)))
 
 const rowOf = (member: string, role: MemberRow['role'], status?: EtcdStatus): MemberRow => {
   if (!status) return { member, role: 'unreachable', alarms: [] }
-  const { version, dbSizeBytes: sizeBytes, dbSizeInUseBytes: inUseBytes, dbQuotaBytes: quotaBytes, revision } = status
-  const alarms = status.alarms.filter((one) => one.memberId === status.memberId).map((one) => one.alarm)
+
+  const {
+    version,
+    dbSizeBytes: sizeBytes,
+    dbSizeInUseBytes: inUseBytes,
+    dbQuotaBytes: quotaBytes,
+    revision,
+  } = status
+
+  const alarms = status.alarms
+    .filter((alarm) => alarm.memberId === status.memberId)
+    .map((alarm) => alarm.alarm)
   return { member, role, version, sizeBytes, inUseBytes, quotaBytes, revision, alarms }
 }
 
-/** The members in etcd's own list, including those that are not in the file. Without a quorum, the members in the file. */
-export const etcdStatus = (file: string | undefined, options: VerbOptions): Promise<MemberRow[]> =>
+/**
+ * The members in etcd's own list, including those that are not in the file. Without a quorum, the
+ * members in the file.
+ */
+export const etcdStatus = (
+  file: string | undefined,
+  options: CommandOptions,
+): Promise<MemberRow[]> =>
   withReader(file, options, async (session) => {
     const access = accessOf(session)
     const call = { deadlineMs: 3000 }
     const list = await agreedMembers(access)
     if (!list)
       return Promise.all(
-        access.etcd.map(async ({ machine, client }) => rowOf(machine, 'no leader', await client.status(call).catch(fallBackTo(undefined)))),
+        access.etcd.map(async ({ machine, client }) =>
+          rowOf(machine, 'no leader', await client.status(call).catch(fallBackTo(undefined))),
+        ),
       )
+
     return Promise.all(
       list.members.map(async (member) => {
-        const status = await askMember(access, list, member, (client) => client.status(call))
-        return rowOf(nameOf(member), member.isLearner ? 'learner' : status?.leaderId === member.id ? 'leader' : 'follower', status)
+        const status = await queryMember(access, list, member, (client) => client.status(call))
+        return rowOf(
+          nameOf(member),
+          member.isLearner ? 'learner' : status?.leaderId === member.id ? 'leader' : 'follower',
+          status,
+        )
       }),
     )
   })
@@ -106,14 +149,22 @@ const changeMembers = async <T>(
   const target = await findOperated(file, options.emit)
   const outcomeOf = (result: T): Outcome => ({ changed: countOf(result) })
   return change(
-    inOneStep(step, { verb, intent: { kind: 'operation' }, run: async ({ session }) => work(accessOf(await session())), outcomeOf }),
+    inOneStep(step, {
+      verb,
+      intent: { kind: 'operation' },
+      run: async ({ session }) => work(accessOf(await session())),
+      outcomeOf,
+    }),
     target,
     options,
   )
 }
 
 /** Ends the alarms whose cause is gone. Returns all. */
-export const etcdDisarm = (file: string | undefined, options: ChangeOptions): Promise<AlarmState[]> =>
+export const etcdDisarm = (
+  file: string | undefined,
+  options: ChangeOptions,
+): Promise<AlarmState[]> =>
   changeMembers(
     { verb: 'etcd alarms', id: 'etcd/disarm', title: 'alarms whose cause is gone are ended' },
     file,
@@ -122,10 +173,21 @@ export const etcdDisarm = (file: string | undefined, options: ChangeOptions): Pr
     (all) => all.filter(({ ended }) => ended).length,
   )
 
-/** Defragments the stores, one member after another, the leader last. Ends the alarm NOSPACE if there is one. */
-export const etcdDefrag = (file: string | undefined, options: ChangeOptions & { always?: boolean }): Promise<Defragmented[]> =>
+/**
+ * Defragments the stores, one member after another, the leader last. Ends the alarm NOSPACE if
+ * there is one.
+ */
+export const etcdDefrag = (
+  file: string | undefined,
+  options: ChangeOptions & { always?: boolean },
+): Promise<Defragmented[]> =>
   changeMembers(
-    { verb: 'etcd defrag', id: 'etcd/defragment', title: 'members are defragmented, one after another', risk: 'failover' },
+    {
+      verb: 'etcd defrag',
+      id: 'etcd/defragment',
+      title: 'members are defragmented, one after another',
+      risk: 'failover',
+    },
     file,
     options,
     (access) => reclaimSpace(access, { always: options.always ?? false }),
@@ -133,9 +195,19 @@ export const etcdDefrag = (file: string | undefined, options: ChangeOptions & { 
   )
 
 /** Moves the leader away from a machine, before work on that machine. */
-export const etcdMoveLeader = (file: string | undefined, machine: string, options: ChangeOptions): Promise<void> =>
+export const etcdMoveLeader = (
+  file: string | undefined,
+  machine: string,
+  options: ChangeOptions,
+): Promise<void> =>
   changeMembers(
-    { verb: 'etcd move-leader', id: `etcd/move-leader/${machine}`, title: 'is not the leader', machine, risk: 'failover' },
+    {
+      verb: 'etcd move-leader',
+      id: `etcd/move-leader/${machine}`,
+      title: 'is not the leader',
+      machine,
+      risk: 'failover',
+    },
     file,
     options,
     async (access) => {
@@ -148,9 +220,14 @@ export const etcdMoveLeader = (file: string | undefined, machine: string, option
   )
 
 /** Saves all data of etcd to a file on this computer, from a healthy follower. */
-export const etcdSnapshot = (file: string | undefined, path: string, options: VerbOptions): Promise<SavedSnapshot> =>
+export const etcdSnapshot = (
+  file: string | undefined,
+  path: string,
+  options: CommandOptions,
+): Promise<SavedSnapshot> =>
   withReader(file, options, async (session) => {
     const step = 'etcd/snapshot'
-    const onProgress = (done: number, total: number): void => options.emit({ type: 'step.progress', step, done, total, unit: 'bytes' })
+    const onProgress = (done: number, total: number): void =>
+      options.emit({ type: 'step.progress', step, done, total, unit: 'bytes' })
     return saveSnapshot(accessOf(session), resolve(path), { onProgress })
   })

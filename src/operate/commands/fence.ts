@@ -7,7 +7,10 @@ import { inOneStep } from '../change/listed-steps.js'
 import { change } from '../change/path.js'
 import type { ChangeOptions } from '../options.js'
 
-/** Whether quorate can turn the machine off itself. Otherwise the operator has to confirm that it is off. Throws unknown-machine. */
+/**
+ * Whether quorate can turn the machine off itself. Otherwise the operator has to confirm that it is
+ * off. Throws unknown-machine.
+ */
 export const canPowerOff = async (file: string | undefined, name: string): Promise<boolean> => {
   const { cluster, lab, fleet } = await findOperated(file, () => {}, [name])
   await fleet.close()
@@ -16,8 +19,8 @@ export const canPowerOff = async (file: string | undefined, name: string): Promi
 }
 
 /**
- * Releases the pods and volumes of a dead machine. For a host, `typed` must be the name of the cluster. Throws unknown-machine,
- * name-not-confirmed and the errors of `fence`.
+ * Releases the pods and volumes of a dead machine. For a host, `typed` must be the name of the
+ * cluster. Throws unknown-machine, name-not-confirmed and the errors of `fence`.
  */
 export const fenceMachine = async (
   file: string | undefined,
@@ -28,10 +31,28 @@ export const fenceMachine = async (
   const target = await findOperated(file, options.emit, [name])
   const { cluster, lab } = target
   pick(cluster.machines, name)
-  const intent = { kind: 'operation', machines: [name], ...(!lab || typed !== undefined ? { confirmation: { typed } } : {}) } as const
-  const run = async ({ session }: Context): Promise<Released> => fence((await session()).ctx, name, lab)
+
+  const intent = {
+    kind: 'operation',
+    machines: [name],
+    ...(!lab || typed !== undefined ? { confirmation: { typed } } : {}),
+  } as const
+
+  const run = async ({ session }: Context): Promise<Released> =>
+    fence((await session()).ctx, name, lab)
+
   const title = `${lab ? 'is powered off, and ' : ''}its pods and volumes are released`
   const step = { id: `fence/machine/${name}`, title, machine: name, risk: 'destructive' } as const
+
   // That the machine is off is the purpose of the command, so the checks are not compared.
-  return change(inOneStep(step, { verb: 'machine fence', intent, run, outcomeOf: () => ({ changed: 1, checks: [] }) }), target, options)
+  return change(
+    inOneStep(step, {
+      verb: 'machine fence',
+      intent,
+      run,
+      outcomeOf: () => ({ changed: 1, checks: [] }),
+    }),
+    target,
+    options,
+  )
 }

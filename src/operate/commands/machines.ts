@@ -5,7 +5,7 @@ import type { Machine } from '../../machine/machine.js'
 import type { MachineSpec } from '../../model/cluster.js'
 import type { Target } from '../access/place.js'
 import { findRunning } from '../access/target.js'
-import type { VerbOptions } from '../options.js'
+import type { CommandOptions } from '../options.js'
 import { stateRoot } from '../state/state.js'
 
 export interface MachineRow {
@@ -29,19 +29,28 @@ const inLab = async (target: Target, name: string): Promise<State> => {
   const made = await stat(paths.dir).catch(fallBackTo(undefined))
   if (!made) return { status: 'absent' }
   if (!(await target.lab?.isRunning(name))) return { status: 'stopped' }
+
   // This file is written when the machine starts.
   const started = await stat(paths.pid).catch(fallBackTo(undefined))
   return { status: 'running', ...(started ? { ageMs: Date.now() - started.mtimeMs } : {}) }
 }
 
 const onHost = async (machine: Machine): Promise<State> => {
-  const result = await machine.exec(['cat', '/proc/uptime'], { timeoutMs: 10_000 }).catch(fallBackTo(undefined))
-  return result ? { status: 'running', ageMs: Number(result.stdout.split(' ')[0]) * 1000 } : { status: 'unreachable' }
+  const result = await machine
+    .exec(['cat', '/proc/uptime'], { timeoutMs: 10_000 })
+    .catch(fallBackTo(undefined))
+  return result
+    ? { status: 'running', ageMs: Number(result.stdout.split(' ')[0]) * 1000 }
+    : { status: 'unreachable' }
 }
 
 /** Every machine in the file with its state. */
-export const machines = async (file: string | undefined, { emit }: VerbOptions): Promise<MachineRow[]> => {
+export const machines = async (
+  file: string | undefined,
+  { emit }: CommandOptions,
+): Promise<MachineRow[]> => {
   const target = await findRunning(file, emit)
+
   const row = async (machine: MachineSpec): Promise<MachineRow> => ({
     name: machine.name,
     cluster: target.cluster.name,
@@ -49,8 +58,11 @@ export const machines = async (file: string | undefined, { emit }: VerbOptions):
     ...(machine.zone === undefined ? {} : { zone: machine.zone }),
     address: machine.address,
     where: target.lab ? 'lab' : 'host',
-    ...(target.lab ? await inLab(target, machine.name) : await onHost(target.fleet.machine(machine.name))),
+    ...(target.lab
+      ? await inLab(target, machine.name)
+      : await onHost(target.fleet.machine(machine.name))),
   })
+
   try {
     return await Promise.all(target.cluster.machines.map(row))
   } finally {

@@ -1,7 +1,7 @@
 import { mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type BackupKeys, decrypterFor } from '../../backup/keys.js'
-import { authoritiesDir, type Manifest, snapshotName } from '../../backup/manifest.js'
+import { casDir, type Manifest, snapshotName } from '../../backup/manifest.js'
 import { splitBackup, stoppable } from '../../backup/place.js'
 import { recognise } from '../../backup/raw-snapshot.js'
 import { shrinkSnapshot } from '../../backup/shrink.js'
@@ -13,19 +13,27 @@ import { etcdMinorOf, etcdPartOf, minorNumberOf } from '../../config/etcd-versio
 import { fullShare } from '../../etcd/reclaim.js'
 import type { Cluster } from '../../model/cluster.js'
 import { problem, problemError } from '../../model/problem.js'
-import { authoritiesExist, crossSignedName, exportAuthorities } from '../../pki/authorities.js'
+import { casExist, crossSignedName, exportCAs } from '../../pki/authorities.js'
 import { isSuccessor } from '../../pki/rotation.js'
 import { quotaBytesOf } from '../../render/etcd.js'
 import { type Target, targetOf } from '../access/place.js'
 import { findBackedUp, withSession } from '../access/target.js'
-import type { ApplyOptions, VerbOptions } from '../options.js'
+import type { ApplyOptions, CommandOptions } from '../options.js'
 import { requireOthersGone } from '../reconcile/machines/previous-machines.js'
 import { describeChange, readApplied, readIntended } from '../state/applied.js'
 import { begunIn, clusterIn, versionIn } from '../state/saved-cluster.js'
 import { placeOfName, type StateDir, stateOf, stateRoot } from '../state/state.js'
-import { localSnapshot, type SnapshotOptions, targetOfSnapshot, unpackSnapshot } from './open-snapshot.js'
+import {
+  localSnapshot,
+  type SnapshotOptions,
+  targetOfSnapshot,
+  unpackSnapshot,
+} from './open-snapshot.js'
 
-/** A verified backup that can be restored to its cluster. Its data is stored unencrypted on this computer until `discard` is called. */
+/**
+ * A verified backup that can be restored to its cluster. Its data is stored unencrypted on this
+ * computer until `discard` is called.
+ */
 export interface OpenBackup {
   name: string
   /** Its location, as the user named it. */
@@ -41,9 +49,11 @@ export interface OpenBackup {
 }
 
 /**
- * Reads and verifies a backup or a raw snapshot of etcd, and determines the cluster to restore: from the given file, or a cluster with the
- * same name that this computer manages, or the description in the backup. Changes nothing. Throws backup-of-another-cluster,
- * backup-version-unsupported, machines-not-in-file and the errors of `unpack`, `unpackSnapshot` and `shrinkSnapshot`.
+ * Reads and verifies a backup or a raw snapshot of etcd, and determines the cluster to restore:
+ * from the given file, or a cluster with the same name that this computer manages, or the
+ * description in the backup. Changes nothing. Throws backup-of-another-cluster,
+ * backup-version-unsupported, machines-not-in-file and the errors of `unpack`, `unpackSnapshot` and
+ * `shrinkSnapshot`.
  */
 export const openBackup = async (
   backup: string,
@@ -54,10 +64,12 @@ export const openBackup = async (
     await requireOthersGone(await found, gone)
     return found
   }
+
   const opened = await openFor(backup, options, {
     ofBackup: (contents) => usable(targetFor(contents, file, options.emit)),
     ofSnapshot: () => usable(targetOfSnapshot(backup, file, options.emit)),
   })
+
   return withinQuota(opened, options).catch(async (error: unknown) => {
     await opened.discard()
     throw error
@@ -71,7 +83,11 @@ interface ChooseTarget {
 }
 
 /** Like `openBackup`, but leaves the snapshot as it was saved. */
-export const openFor = async (backup: string, options: SnapshotOptions & BackupKeys, choose: ChooseTarget): Promise<OpenBackup> => {
+export const openFor = async (
+  backup: string,
+  options: SnapshotOptions & BackupKeys,
+  choose: ChooseTarget,
+): Promise<OpenBackup> => {
   const { emit, signal } = options
   const { place, name } = splitBackup(backup)
   const snapshotPath = besideOf(join(stateRoot(), 'restore'))
@@ -79,6 +95,7 @@ export const openFor = async (backup: string, options: SnapshotOptions & BackupK
   await removeAbandoned(join(stateRoot(), 'restore'))
   const discard = (): Promise<void> => rm(snapshotPath, { force: true })
   const { isRaw, content } = await recognise(stoppable(place.read(name), signal))
+
   try {
     const ofSnapshot = isRaw ? await choose.ofSnapshot() : undefined
     const contents = ofSnapshot
@@ -86,17 +103,35 @@ export const openFor = async (backup: string, options: SnapshotOptions & BackupK
       : await unpack(content, await decrypterFor(options, stateRoot()), { name, snapshotPath })
     const { manifest } = contents
     if (manifest.observed) throw problemError('backup-of-observed-cluster', { name })
+
     const target = ofSnapshot ?? (await choose.ofBackup(contents))
     const { cluster, state } = target
     if (cluster.etcd.external) throw problemError('etcd-is-external', { cluster: cluster.name })
-    const own = await authoritiesHere(state)
-    const saved = authoritiesIn(contents)
+
+    const own = await casHere(state)
+    const saved = casIn(contents)
     if (own && !succeeds(own, saved) && !succeeds(saved, own))
-      throw problemError('backup-of-another-cluster', { name, backup: manifest.cluster, cluster: cluster.name })
+      throw problemError('backup-of-another-cluster', {
+        name,
+        backup: manifest.cluster,
+        cluster: cluster.name,
+      })
+
     const kubernetes = isRaw ? manifest.versions.kubernetes : versionIn(contents)
     requireVersions(name, { ...manifest.versions, kubernetes }, cluster)
+
     const present = own && (await presentData(target, { emit, signal }))
-    return { name, from: backup, manifest, cluster: cluster.name, target, contents, snapshotPath, discard, ...(present ? { present } : {}) }
+    return {
+      name,
+      from: backup,
+      manifest,
+      cluster: cluster.name,
+      target,
+      contents,
+      snapshotPath,
+      discard,
+      ...(present ? { present } : {}),
+    }
   } catch (error) {
     await content.return(undefined)
     await discard()
@@ -105,53 +140,88 @@ export const openFor = async (backup: string, options: SnapshotOptions & BackupK
   }
 }
 
-/** Shrinks the snapshot of a full or nearly full database on this computer, while the cluster still serves. */
-export const withinQuota = async (opened: OpenBackup, options: SnapshotOptions): Promise<OpenBackup> => {
+/**
+ * Shrinks the snapshot of a full or nearly full database on this computer, while the cluster still
+ * serves.
+ */
+export const withinQuota = async (
+  opened: OpenBackup,
+  options: SnapshotOptions,
+): Promise<OpenBackup> => {
   const { manifest, name } = opened
   const quotaBytes = quotaBytesOf(opened.target.cluster)
   const isLarge = (bytes = 0): boolean => bytes > fullShare * quotaBytes
   if (!isLarge(manifest.files[snapshotName]?.bytes)) return opened
+
   const snapshot = localSnapshot(opened, opened.target, options)
-  options.emit({ type: 'note', level: 'info', text: `etcd was nearly full: deleting the history from a copy of ${name}` })
+  options.emit({
+    type: 'note',
+    level: 'info',
+    text: `etcd was nearly full: deleting the history from a copy of ${name}`,
+  })
+
   const { bytes, fileSha256: sha256 } = await shrinkSnapshot(snapshot, quotaBytes)
   if (isLarge(bytes)) {
     const data = { name, size: Math.round(bytes / 1024 ** 2), quota: quotaBytes / 1024 ** 2 }
-    options.emit({ type: 'warned', problem: problem('snapshot-nearly-full', data, { severity: 'warning' }) })
+    options.emit({
+      type: 'warned',
+      problem: problem('snapshot-nearly-full', data, { severity: 'warning' }),
+    })
   }
-  return { ...opened, manifest: { ...manifest, files: { ...manifest.files, [snapshotName]: { bytes, sha256 } } } }
+
+  return {
+    ...opened,
+    manifest: { ...manifest, files: { ...manifest.files, [snapshotName]: { bytes, sha256 } } },
+  }
 }
 
 type Files = Record<string, string>
 
-export const authoritiesHere = async ({ pki }: StateDir): Promise<Files | undefined> =>
-  (await authoritiesExist(pki)) ? exportAuthorities(pki) : undefined
+export const casHere = async ({ pki }: StateDir): Promise<Files | undefined> =>
+  (await casExist(pki)) ? exportCAs(pki) : undefined
 
-export const authoritiesIn = ({ texts }: Unpacked): Files =>
+export const casIn = ({ texts }: Unpacked): Files =>
   Object.fromEntries(
-    Object.entries(texts).flatMap(([name, text]) => (name.startsWith(authoritiesDir) ? [[name.slice(authoritiesDir.length), text]] : [])),
+    Object.entries(texts).flatMap(([name, text]) =>
+      name.startsWith(casDir) ? [[name.slice(casDir.length), text]] : [],
+    ),
   )
 
 /** Whether they are the same, or replaced the others. */
-export const succeeds = (files: Files, former: Files): boolean =>
-  isSuccessor(files['ca.crt'] ?? '', files[crossSignedName] ?? '', former['ca.crt'] ?? '')
+export const succeeds = (files: Files, previous: Files): boolean =>
+  isSuccessor(files['ca.crt'] ?? '', files[crossSignedName] ?? '', previous['ca.crt'] ?? '')
 
-const targetFor = async (contents: Unpacked, file: string | undefined, emit: VerbOptions['emit']): Promise<Target> => {
+const targetFor = async (
+  contents: Unpacked,
+  file: string | undefined,
+  emit: CommandOptions['emit'],
+): Promise<Target> => {
   const { cluster, place } = contents.manifest
   if (file !== undefined) {
     const target = await findBackedUp(file, emit)
     if (target.cluster.name === cluster) return target
-    throw problemError('backup-of-another-cluster', { name: file, backup: cluster, cluster: target.cluster.name })
+
+    throw problemError('backup-of-another-cluster', {
+      name: file,
+      backup: cluster,
+      cluster: target.cluster.name,
+    })
   }
+
   const here = placeOfName(cluster)
   const state = here && stateOf(cluster, here)
-  // An interrupted restore may have begun on other machines than those of the last completed change.
+
+  // An interrupted restore may have begun on other machines than those of the last completed
+  // change.
   const known = state && ((await readIntended(state)) ?? (await readApplied(state)))
   if (known) return targetOf(known.cluster, here)
+
   const begun = begunIn(contents)
   if (begun) {
     const text = `when this backup was made, ${describeChange(begun)} was not completed. The cluster will be as before that change. To restore it with the change, add the cluster file`
     emit({ type: 'note', level: 'warning', text })
   }
+
   return targetOf(clusterIn(contents), here ?? place)
 }
 
@@ -161,17 +231,33 @@ const requireVersions = (name: string, versions: Manifest['versions'], cluster: 
     ['etcd', versions.etcd, versionOfProgram('etcd', etcdPartOf(etcdMinorOf(cluster))) ?? ''],
     ['Kubernetes', versions.kubernetes, cluster.kubernetesVersion],
   ] as const
+
   for (const [program, have, want] of pairs)
     if (![0, 1].includes(minorNumberOf(want) - minorNumberOf(have)))
-      throw problemError('backup-version-unsupported', { name, program, have, want, quorate: versions.quorate })
+      throw problemError('backup-version-unsupported', {
+        name,
+        program,
+        have,
+        want,
+        quorate: versions.quorate,
+      })
 }
 
-const presentData = (target: Target, options: VerbOptions): Promise<OpenBackup['present']> =>
+const presentData = (target: Target, options: CommandOptions): Promise<OpenBackup['present']> =>
   withSession(target, options, async ({ ctx }) => {
     const asked = ctx.etcd.map(async ({ machine, client }) => {
-      const { revision, count } = await client.range('/registry/', { prefix: true, countOnly: true, serializable: true, deadlineMs: 4000 })
+      const { revision, count } = await client.range('/registry/', {
+        prefix: true,
+        countOnly: true,
+        serializable: true,
+        deadlineMs: 4000,
+      })
+
       return { revision, objects: count, machine }
     })
-    const answers = (await Promise.allSettled(asked)).flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []))
-    return answers.sort((a, b) => b.revision - a.revision)[0]
+
+    const responses = (await Promise.allSettled(asked)).flatMap((one) =>
+      one.status === 'fulfilled' ? [one.value] : [],
+    )
+    return responses.sort((a, b) => b.revision - a.revision)[0]
   }).catch(fallBackTo(undefined))

@@ -5,9 +5,18 @@ import { preview } from '../change/path.js'
 import type { PlanOptions } from '../options.js'
 import { proposalToApply } from '../reconcile/apply.js'
 
-/** Returns the steps of `up` or `apply` in order, and what they would refuse, without running them. */
-export const plan = async (file: string | undefined, options: PlanOptions): Promise<{ cluster: Cluster; plan: Plan }> => {
+/**
+ * Returns the steps of `up` or `apply` in order, and what they would refuse, without running them.
+ */
+export const plan = async (
+  file: string | undefined,
+  options: PlanOptions,
+): Promise<{ cluster: Cluster; plan: Plan }> => {
   const target = await findTarget(file, options.emit)
-  const proposal = proposalToApply({ file, version: 'newer', leaving: target.lab ? 'any' : [] }, { addons: 'all' })
+  const proposal = proposalToApply(
+    { file, version: 'newer', leaving: target.lab ? 'any' : [] },
+    { addons: 'all' },
+  )
+
   return { cluster: target.cluster, plan: await preview(proposal, target, options) }
 }

@@ -26,6 +26,7 @@ export const preflight = async (file: string, options: PlanOptions): Promise<Pre
   const startedMs = performance.now()
   const target = targetOf(await loadOrDefault(file, options.emit, 'hosts'), 'hosts')
   const { cluster, fleet } = target
+
   try {
     let foreign: Problem[] = []
     const members = await requireOwnership(target).catch((error: unknown) => {
@@ -33,12 +34,25 @@ export const preflight = async (file: string, options: PlanOptions): Promise<Pre
       return new Set<string>()
     })
     const others = new Set(foreign.flatMap((one) => one.machine ?? []))
-    const seen = await asStage(options.emit, 'preflight', 'Hosts', () => inspectHosts(target, new Set([...members, ...others]), options))
-    const silent = seen.hosts.flatMap(({ machine, status }) => (status === 'unreachable' ? [machine] : []))
+    const seen = await asStage(options.emit, 'preflight', 'Hosts', () =>
+      inspectHosts(target, new Set([...members, ...others]), options),
+    )
+
+    const silent = seen.hosts.flatMap(({ machine, status }) =>
+      status === 'unreachable' ? [machine] : [],
+    )
     const queues = await inspectQueues(target, [...others, ...silent])
     const refused = new Set([...others, ...queues.map(({ machine }) => machine)])
-    const hosts = seen.hosts.map((host) => (refused.has(host.machine) ? { ...host, status: 'not-ready' as const } : host))
-    return { cluster, hosts, problems: [...foreign, ...seen.problems, ...queues], ms: performance.now() - startedMs }
+    const hosts = seen.hosts.map((host) =>
+      refused.has(host.machine) ? { ...host, status: 'not-ready' as const } : host,
+    )
+
+    return {
+      cluster,
+      hosts,
+      problems: [...foreign, ...seen.problems, ...queues],
+      ms: performance.now() - startedMs,
+    }
   } finally {
     await fleet.close()
   }

@@ -5,7 +5,7 @@ import type { BackupKeys } from '../../backup/keys.js'
 import { type Manifest, parseProofName, proofName } from '../../backup/manifest.js'
 import { splitBackup } from '../../backup/place.js'
 import { isLinux } from '../../base/processor.js'
-import { reasonOf } from '../../base/reason.js'
+import { describeError } from '../../base/reason.js'
 import { labPaths } from '../../lab/paths.js'
 import type { Cluster } from '../../model/cluster.js'
 import { problemError } from '../../model/problem.js'
@@ -27,22 +27,29 @@ export interface Proof {
   at: string
 }
 
-/** Records the proof beside the backup. If that is not possible, for example because the folder is read-only, the proof is still valid. */
-const recordProof = async (backup: string, at: string, emit: ApplyOptions['emit']): Promise<void> => {
+/**
+ * Records the proof beside the backup. If that is not possible, for example because the directory
+ * is read-only, the proof is still valid.
+ */
+const recordProof = async (
+  backup: string,
+  at: string,
+  emit: ApplyOptions['emit'],
+): Promise<void> => {
   const { place, name } = splitBackup(backup)
   try {
-    const former = (await place.list()).filter((one) => parseProofName(one.name)?.backup === name)
+    const previous = (await place.list()).filter((one) => parseProofName(one.name)?.backup === name)
     await place.write(proofName(name, at), Readable.from([Buffer.from(`${at}\n`)]))
-    for (const one of former) await place.remove(one.name)
+    for (const one of previous) await place.remove(one.name)
   } catch (error) {
-    const text = `the successful test is not recorded beside the backup: ${reasonOf(error)}`
+    const text = `the successful test is not recorded beside the backup: ${describeError(error)}`
     emit({ type: 'note', level: 'warning', text })
   }
 }
 
 /**
- * The same cluster in a separate lab. It does not share anything with the real cluster, which can also be a lab on this computer. It pulls
- * nothing, so it needs no password of a registry or proxy.
+ * The same cluster in a separate lab. It does not share anything with the real cluster, which can
+ * also be a lab on this computer. It pulls nothing, so it needs no password of a registry or proxy.
  */
 const asLab = ({ registries: _registries, proxy: _proxy, keep, ...cluster }: Cluster): Cluster => ({
   ...cluster,
@@ -58,26 +65,40 @@ const withoutPulls = ({ lab, ...target }: Target): Target => ({
 })
 
 /**
- * Restores a backup to temporary lab machines on this computer, runs all checks and deletes the machines. Throws backup-not-proven if the
- * restored data differs or a check fails, and the errors of `restore`.
+ * Restores a backup to temporary lab machines on this computer, runs all checks and deletes the
+ * machines. Throws backup-not-proven if the restored data differs or a check fails, and the errors
+ * of `restore`.
  */
-export const proveBackup = async (backup: string, options: ApplyOptions & BackupKeys): Promise<Proof> => {
+export const proveBackup = async (
+  backup: string,
+  options: ApplyOptions & BackupKeys,
+): Promise<Proof> => {
   if (!isLinux()) throw problemError('linux-required', { what: 'a test restore in a lab' })
+
   const opened = await openFor(backup, options, {
     ofBackup: async (contents) => withoutPulls(targetOf(asLab(clusterIn(contents)), 'lab')),
     ofSnapshot: () => Promise.reject(problemError('snapshot-is-no-backup', { name: backup })),
   })
   const { manifest, name, cluster } = opened
+
   try {
     await compareContent(manifest, localSnapshot(opened, opened.target, options))
-    const { checks, ms } = await restore(await withinQuota(opened, options), cluster, options, { isTrial: true })
-    const failed = checks.find((one) => one.verdict !== 'True')
-    if (failed) throw problemError('backup-not-proven', { name, reason: `${failed.claim} (${failed.evidence})` })
+    const { checks, ms } = await restore(await withinQuota(opened, options), cluster, options, {
+      isTrial: true,
+    })
+    const failed = checks.find((check) => check.verdict !== 'True')
+    if (failed)
+      throw problemError('backup-not-proven', {
+        name,
+        reason: `${failed.claim} (${failed.evidence})`,
+      })
+
     const at = new Date().toISOString()
     await recordProof(backup, at, options.emit)
     return { manifest, checks: checks.length, ms, at }
   } finally {
     await opened.discard()
-    if (existsSync(labPaths(stateRoot(), cluster).dir)) await down(cluster, { ...options, signal: new AbortController().signal })
+    if (existsSync(labPaths(stateRoot(), cluster).dir))
+      await down(cluster, { ...options, signal: new AbortController().signal })
   }
 }

@@ -11,17 +11,22 @@ import type { Session } from '../access/session.js'
 import type { StateDir } from '../state/state.js'
 
 /**
- * Boot IDs from the time when each reboot was requested. The file exists until all machines have rebooted, so that an interrupted command
- * can continue.
+ * Boot IDs from the time when each reboot was requested. The file exists until all machines have
+ * rebooted, so that an interrupted command can continue.
  */
 export type RequestedReboots = Readonly<Record<string, RequestedReboot>>
+
 interface RequestedReboot {
   bootId: string
   at: string
 }
+
 const schema = z.record(z.string(), record<RequestedReboot>({ bootId: z.string(), at: z.string() }))
 const recordOf = ({ dir }: StateDir): string => join(dir, 'reboots.json')
-/** An older interrupted reboot is not continued, because the machine may have rebooted for another reason since then. */
+/**
+ * An older interrupted reboot is not continued, because the machine may have rebooted for another
+ * reason since then.
+ */
 const continuedMs = 2 * 3600_000
 
 export const readReboots = async (state: StateDir): Promise<RequestedReboots> => {
@@ -30,7 +35,10 @@ export const readReboots = async (state: StateDir): Promise<RequestedReboots> =>
   return Object.fromEntries(all.filter(([, { at }]) => Date.now() - Date.parse(at) < continuedMs))
 }
 
-/** Returns the boot ID of each machine before its reboot. Keeps the recorded IDs of an interrupted command. Throws machine-unreachable. */
+/**
+ * Returns the boot ID of each machine before its reboot. Keeps the recorded IDs of an interrupted
+ * command. Throws machine-unreachable.
+ */
 export const bootIdsBefore = async (
   { fleet, state }: Session,
   lab: Lab | undefined,
@@ -41,13 +49,21 @@ export const bootIdsBefore = async (
   const entries = names.map(async (name): Promise<[string, RequestedReboots[string]]> => {
     const before = known[name]
     if (before) return [name, before]
+
     const machine = fleet.machine(name)
     const bootId = await bootIdOf(machine, 10_000)
+
     // A stopped lab machine only has to be started.
     if (bootId === undefined && (!lab || (await lab.isRunning(name))))
-      throw problemError('machine-unreachable', { address: machine.address, reason: 'no response' }, { machine: name })
+      throw problemError(
+        'machine-unreachable',
+        { address: machine.address, reason: 'no response' },
+        { machine: name },
+      )
+
     return [name, { bootId: bootId ?? 'off', at }]
   })
+
   return Object.fromEntries(await Promise.all(entries))
 }
 

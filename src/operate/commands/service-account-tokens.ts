@@ -8,9 +8,15 @@ import type { Session } from '../access/session.js'
 
 /** Tokens that a key signed and that are still in use. */
 export interface TokensInUse {
-  /** Pods, as namespace/name. Their tokens are replaced within an hour, unless the pod requests a longer lifetime. */
+  /**
+   * Pods, as namespace/name. Their tokens are replaced within an hour, unless the pod requests a
+   * longer lifetime.
+   */
   pods: string[]
-  /** Secrets of type kubernetes.io/service-account-token, as namespace/name. Their tokens never expire. */
+  /**
+   * Secrets of type kubernetes.io/service-account-token, as namespace/name. Their tokens never
+   * expire.
+   */
   secrets: string[]
 }
 
@@ -28,28 +34,48 @@ export const isSignedBy = (keys: readonly string[], header: string): boolean => 
   return keys.some((key) => keyIdOf(key) === kid)
 }
 
-/** Finds the tokens that one of these public keys verifies. Cannot find tokens that users requested and stored elsewhere. */
-export const tokensSignedBy = async ({ cluster, fleet, connections }: Session, keys: readonly string[]): Promise<TokensInUse> => {
+/**
+ * Finds the tokens that one of these public keys verifies. Cannot find tokens that users requested
+ * and stored elsewhere.
+ */
+export const tokensSignedBy = async (
+  { cluster, fleet, connections }: Session,
+  keys: readonly string[],
+): Promise<TokensInUse> => {
   if (!connections) throw problemError('cluster-not-built', { cluster: cluster.name })
-  // The API server may read all Secrets before it has a page of this type. It ends a request itself after a minute.
+
+  // The API server may read all Secrets before it has a page of this type. It ends a request itself
+  // after a minute.
   const call = { deadlineMs: 60_000 }
   const type = { fieldSelector: 'type=kubernetes.io/service-account-token' }
   const onNodes = nodes(cluster).map(async ({ name }) => {
-    const { stdout } = await fleet.machine(name).sh(guestScript('observe/pod-tokens.sh'), { timeoutMs: 30_000 })
+    const { stdout } = await fleet
+      .machine(name)
+      .sh(guestScript('observe/pod-tokens.sh'), { timeoutMs: 30_000 })
     return stdout.split('\n').flatMap((line) => {
       const [uid = '', header = ''] = line.split(' ')
       return header !== '' && isSignedBy(keys, header) ? [uid] : []
     })
   })
+
   const uids = new Set((await Promise.all(onNodes)).flat())
   const { anyServer } = connections
   const [pods, secrets] = await Promise.all([
-    anyServer.ask((client, signal) => client.list<Pod>('/api/v1/pods', { ...call, signal, metadataOnly: true })),
-    anyServer.ask((client, signal) => client.list<TokenSecret>('/api/v1/secrets', { ...call, ...type, signal })),
+    anyServer.ask((client, signal) =>
+      client.list<Pod>('/api/v1/pods', { ...call, signal, metadataOnly: true }),
+    ),
+    anyServer.ask((client, signal) =>
+      client.list<TokenSecret>('/api/v1/secrets', { ...call, ...type, signal }),
+    ),
   ])
-  const headerOf = (token = ''): string => Buffer.from(token, 'base64').toString().split('.')[0] ?? ''
+
+  const headerOf = (token = ''): string =>
+    Buffer.from(token, 'base64').toString().split('.')[0] ?? ''
+
   return {
     pods: pods.items.filter(({ metadata }) => uids.has(metadata.uid ?? '')).map(podName),
-    secrets: secrets.items.filter(({ data }) => data?.token && isSignedBy(keys, headerOf(data.token))).map(podName),
+    secrets: secrets.items
+      .filter(({ data }) => data?.token && isSignedBy(keys, headerOf(data.token)))
+      .map(podName),
   }
 }

@@ -22,7 +22,9 @@ import { chooseVersion, type VersionChange } from '../state/version-record.js'
 import { editClusterFile } from './edit-cluster-file.js'
 
 export interface UpgradeRequest extends ApplyOptions {
-  /** Default: the newest possible pinned version. With `back`, the version before the last upgrade. */
+  /**
+   * Default: the newest possible pinned version. With `back`, the version before the last upgrade.
+   */
   to?: string | undefined
   back?: boolean
 }
@@ -52,43 +54,80 @@ interface Upgrade {
 const resolve = async (file: string, request: UpgradeRequest): Promise<Upgrade> => {
   const { to, back = false, probes, emit } = request
   parseProbes(probes)
+
   const cluster = await loadOrDefault(file, emit)
   const target = targetOf(cluster, placeOf(cluster))
   await requireRunning(target, 'upgrade NAME')
-  const [last, applied] = await Promise.all([readVersionRecord(target.state), readApplied(target.state)])
+
+  const [last, applied] = await Promise.all([
+    readVersionRecord(target.state),
+    readApplied(target.state),
+  ])
   if (!applied) throw problemError('cluster-not-built', { cluster: target.cluster.name })
+
   const running = applied.cluster.kubernetesVersion
-  // An adopted cluster gets the programs of quorate even if no newer version is pinned, or an interrupted upgrade has already changed it.
+  // An adopted cluster gets the programs of quorate even if no newer version is pinned, or an
+  // interrupted upgrade has already changed it.
   const isBegun = last?.ended === false
   const staysAt =
-    keepsPrograms(applied.cluster) && !back && !isBegun && (!nextVersion(running) || !keepsPrograms(cluster))
+    keepsPrograms(applied.cluster) &&
+    !back &&
+    !isBegun &&
+    (!nextVersion(running) || !keepsPrograms(cluster))
       ? cluster.kubernetesVersion
       : undefined
+
   const versions = chooseVersion(running, last, { to: to ?? staysAt, back })
   // An interrupted upgrade has decided that already, and its API may be down.
-  const proxyVersion = isBegun || back || (await keepsProxyMode(target, request)) ? versions.to : undefined
+  const proxyVersion =
+    isBegun || back || (await keepsProxyMode(target, request)) ? versions.to : undefined
+
   // etcd 3.5 ends with the version with which kubeadm ends it.
-  const endsOldEtcd = !back && cluster.etcd.version === '3.5' && parseVersion(versions.to).minor >= firstCurrentMinor
+  const endsOldEtcd =
+    !back && cluster.etcd.version === '3.5' && parseVersion(versions.to).minor >= firstCurrentMinor
   const edited = await editClusterFile(file, (text) =>
-    withoutKeptPrograms(withKubernetesVersion(endsOldEtcd ? withoutEtcdVersion(text) : text, versions.to), proxyVersion),
+    withoutKeptPrograms(
+      withKubernetesVersion(endsOldEtcd ? withoutEtcdVersion(text) : text, versions.to),
+      proxyVersion,
+    ),
   )
-  return { versions, after: targetOf(edited.cluster, target.state.place), inFile: cluster, save: edited.save }
+
+  return {
+    versions,
+    after: targetOf(edited.cluster, target.state.place),
+    inFile: cluster,
+    save: edited.save,
+  }
 }
 
 /** Runs the checks of an upgrade and returns its plan. */
 export const planUpgrade = async (file: string, request: UpgradeRequest): Promise<UpgradePlan> => {
   const { versions, after, inFile } = await resolve(file, request)
-  return { ...versions, plan: await preview(proposalToApply({ file, version: 'any' }, { inFile }), after, request) }
+  return {
+    ...versions,
+    plan: await preview(proposalToApply({ file, version: 'any' }, { inFile }), after, request),
+  }
 }
 
 /**
- * Changes the Kubernetes version in the cluster file and on one machine after another. Measures the outage for clients. Before that, saves
- * a backup. After an interruption, another call continues. Throws the reason if the cluster cannot change to this version, and
- * the errors of `apply`.
+ * Changes the Kubernetes version in the cluster file and on one machine after another. Measures the
+ * outage for clients. Before that, saves a backup. After an interruption, another call continues.
+ * Throws the reason if the cluster cannot change to this version, and the errors of `apply`.
  */
 export const upgrade = async (file: string, request: UpgradeRequest): Promise<UpgradeResult> => {
   const { versions, after, inFile, save } = await resolve(file, request)
   const { from, to } = versions
-  const result = await change(applying('upgrade', { file, version: 'any' }, { inFile, measure: true, onAccepted: save }), after, request)
-  return { ...result, from, to, snapshot: backupBefore(after.state, to), clients: result.clients ?? [] }
+  const result = await change(
+    applying('upgrade', { file, version: 'any' }, { inFile, measure: true, onAccepted: save }),
+    after,
+    request,
+  )
+
+  return {
+    ...result,
+    from,
+    to,
+    snapshot: backupBefore(after.state, to),
+    clients: result.clients ?? [],
+  }
 }

@@ -3,7 +3,7 @@ import { startSamplers } from '../../drill/probes/samplers/start.js'
 import { ownership } from '../../drill/probes/timeline.js'
 import { problemError } from '../../model/problem.js'
 import { withReader } from '../access/target.js'
-import type { VerbOptions } from '../options.js'
+import type { CommandOptions } from '../options.js'
 
 /** Changes of leaders and addresses while no fault is active. */
 export interface Moves {
@@ -18,24 +18,34 @@ export interface Moves {
   scheduler: number
 }
 
-/** Counts successive intervals with different holders. The same holder after a gap does not count. */
+/**
+ * Counts successive intervals with different holders. The same holder after a gap does not count.
+ */
 export const movesOf = (intervals: readonly { fromMs: number; label: string }[]): number => {
   const order = [...intervals].sort((a, b) => a.fromMs - b.fromMs)
   return order.filter((one, i) => i > 0 && one.label !== order[i - 1]?.label).length
 }
 
 /** Observes a running cluster for a time and counts the changes. */
-export const watchMoves = (file: string | undefined, forMs: number, options: VerbOptions): Promise<Moves> =>
+export const watchMoves = (
+  file: string | undefined,
+  forMs: number,
+  options: CommandOptions,
+): Promise<Moves> =>
   withReader(file, options, async ({ cluster, fleet, connections }) => {
     if (!connections) throw problemError('cluster-not-built', { cluster: cluster.name })
+
     const over = new AbortController()
     const samplers = startSamplers({ cluster, fleet, connections, signal: over.signal })
     await samplers.ready(20_000)
+
     const fromMs = monotonicMs()
     await pause(forMs, options.signal)
+
     const toMs = monotonicMs()
     const { owners, etcdLeader, controllerManager, scheduler } = samplers.intervals()
     over.abort()
+
     return {
       watchedMs: toMs - fromMs,
       virtualIp: movesOf(owners),

@@ -7,24 +7,37 @@ import type { Scope } from './plan/round.js'
 import type { ApplyResult } from './run/run-round.js'
 import { runRounds } from './run/run-rounds.js'
 import { warnOfOtherEdits } from './validation/other-edits.js'
-import { allExaminations, runExaminations } from './validation/validations.js'
+import { allValidations, runValidations } from './validation/validations.js'
 import { noteVersionChange } from './versions/kubernetes.js'
 
 /** What applying the file would do. */
-export const proposalToApply = (intent: Omit<Intent, 'kind'>, scope: Scope = {}): Proposal<PlanOptions> => ({
+export const proposalToApply = (
+  intent: Omit<Intent, 'kind'>,
+  scope: Scope = {},
+): Proposal<PlanOptions> => ({
   intent: { kind: 'apply', ...intent },
-  examine: (context) => {
+  validate: (context) => {
     if (scope.inFile) warnOfOtherEdits(context, scope.inFile)
-    return runExaminations(allExaminations, context, scope.dataLost)
+    return runValidations(allValidations, context, scope.dataLost)
   },
   plan: (context) => planRounds(context, scope),
   warnOfRest: scope.addons === 'all' ? undefined : warnOfOtherAddons,
 })
 
-export const outcomeOfApply = ({ changed, checks }: ApplyResult): Pick<ApplyResult, 'changed' | 'checks'> => ({ changed, checks })
+export const outcomeOfApply = ({
+  changed,
+  checks,
+}: ApplyResult): Pick<ApplyResult, 'changed' | 'checks'> => ({ changed, checks })
 
-/** A command that applies a cluster. With `onAccepted`, it saves its edit of the file, so that `apply` continues after an interruption. */
-export const applying = (verb: string, intent: Omit<Intent, 'kind'>, scope: Scope = {}): Command<ApplyResult, ApplyOptions> => ({
+/**
+ * A command that applies a cluster. With `onAccepted`, it saves its edit of the file, so that
+ * `apply` continues after an interruption.
+ */
+export const applying = (
+  verb: string,
+  intent: Omit<Intent, 'kind'>,
+  scope: Scope = {},
+): Command<ApplyResult, ApplyOptions> => ({
   ...proposalToApply(intent, scope),
   verb,
   run: async (context, plan) => {

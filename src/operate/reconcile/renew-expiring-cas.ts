@@ -1,12 +1,12 @@
 import { problemCodes } from '../../model/problem-codes.js'
-import { hasOldAuthorities, renewAuthorities } from '../../pki/renew-authorities.js'
+import { hasOldCAs, renewCAs } from '../../pki/renew-authorities.js'
 import type { KeyEdit } from './plan/round.js'
 
-/** Issues authorities that expire within `withinMs` again, and tells the operator who else needs them. */
-export const renewOldAuthorities =
+/** Issues CAs that expire within `withinMs` again, and tells the operator who else needs them. */
+export const renewOldCAs =
   (withinMs: number): KeyEdit =>
   async (pki, emit) => {
-    const names = await renewAuthorities(pki, withinMs, Date.now())
+    const names = await renewCAs(pki, withinMs, Date.now())
     if (names.length === 0) return
     const text = `the certificate authorities ${names.join(', ')} get new certificates with the same keys. What to do afterwards: quorate explain ${problemCodes['authority-expired']}`
     emit({ type: 'note', level: 'warning', text })
@@ -14,4 +14,4 @@ export const renewOldAuthorities =
 
 /** That edit, if the keys in `pki` need it. */
 export const renewalIfDue = async (pki: string, withinMs: number): Promise<KeyEdit[]> =>
-  (await hasOldAuthorities(pki, withinMs, Date.now())) ? [renewOldAuthorities(withinMs)] : []
+  (await hasOldCAs(pki, withinMs, Date.now())) ? [renewOldCAs(withinMs)] : []

@@ -12,17 +12,27 @@ export interface Draft {
   edit(change: (state: StateDir) => Promise<void>): Promise<void>
 }
 
-/** Lets `work` see what an edit would lead to. The copy contains private keys, so it is in the state directory, and only while `work` runs. */
-export const withDraft = async <T>(real: StateDir, work: (draft: Draft) => Promise<T>): Promise<T> => {
+/**
+ * Lets `work` see what an edit would lead to. The copy contains private keys, so it is in the state
+ * directory, and only while `work` runs.
+ */
+export const withDraft = async <T>(
+  real: StateDir,
+  work: (draft: Draft) => Promise<T>,
+): Promise<T> => {
   const place = join(stateRoot(), 'draft')
-  const folder = besideOf(place)
+  const directory = besideOf(place)
+
   const copy = async (): Promise<StateDir> => {
     await removeAbandoned(place)
-    await mkdir(folder, { recursive: true, mode: 0o700 })
-    const paths = { pki: join(folder, 'pki'), cluster: join(folder, 'cluster.json') }
-    for (const name of ['pki', 'cluster'] as const) if (existsSync(real[name])) await cp(real[name], paths[name], { recursive: true })
+    await mkdir(directory, { recursive: true, mode: 0o700 })
+
+    const paths = { pki: join(directory, 'pki'), cluster: join(directory, 'cluster.json') }
+    for (const name of ['pki', 'cluster'] as const)
+      if (existsSync(real[name])) await cp(real[name], paths[name], { recursive: true })
     return { ...real, ...paths }
   }
+
   const draft: Draft = {
     state: real,
     edit: async (change) => {
@@ -30,9 +40,10 @@ export const withDraft = async <T>(real: StateDir, work: (draft: Draft) => Promi
       await change(draft.state)
     },
   }
+
   try {
     return await work(draft)
   } finally {
-    await rm(folder, { recursive: true, force: true })
+    await rm(directory, { recursive: true, force: true })
   }
 }

@@ -23,9 +23,13 @@ export interface StateDir {
   rootLogin: string
 }
 
-/** The state of one cluster in a state directory. That of a lab is in the folder of the lab and is removed with it. */
+/**
+ * The state of one cluster in a state directory. That of a lab is in the directory of the lab and
+ * is removed with it.
+ */
 export const stateIn = (root: string, cluster: string, place: Place): StateDir => {
-  const dir = place === 'lab' ? join(labPaths(root, cluster).dir, 'cluster') : join(root, 'clusters', cluster)
+  const dir =
+    place === 'lab' ? join(labPaths(root, cluster).dir, 'cluster') : join(root, 'clusters', cluster)
   return {
     place,
     dir,
@@ -40,6 +44,8 @@ export const stateIn = (root: string, cluster: string, place: Place): StateDir =
   }
 }
 
-export const journalIn = (root: string, cluster: string, place: Place): string => join(root, 'journal', `${place}-${cluster}.ndjson`)
+export const journalIn = (root: string, cluster: string, place: Place): string =>
+  join(root, 'journal', `${place}-${cluster}.ndjson`)
 
-export const drillsIn = (root: string, cluster: string, place: Place): string => join(root, 'drills', `${place}-${cluster}`)
+export const drillsIn = (root: string, cluster: string, place: Place): string =>
+  join(root, 'drills', `${place}-${cluster}`)

@@ -20,9 +20,16 @@ export interface ObservedRecord {
   credentials: Credentials
 }
 
-const identity = z.object({ ca: z.string(), cert: z.string().optional(), key: z.string().optional() })
+const identity = z.object({
+  ca: z.string(),
+  cert: z.string().optional(),
+  key: z.string().optional(),
+})
 
-/** Members that this version does not know are kept: nothing is applied from this record, so none can be reverted. */
+/**
+ * Members that this version does not know are kept: nothing is applied from this record, so none
+ * can be reverted.
+ */
 const schema = z.object({
   v: z.literal(1),
   cluster: clusterRecord,
@@ -37,27 +44,52 @@ const schema = z.object({
 })
 
 /** Whether quorate has applied, or begun to apply, a file to the cluster. */
-export const isManaged = ({ cluster, intended }: StateDir): boolean => existsSync(cluster) || existsSync(intended)
+export const isManaged = ({ cluster, intended }: StateDir): boolean =>
+  existsSync(cluster) || existsSync(intended)
 
-export const isObserved = (state: StateDir): boolean => existsSync(state.observed) && !isManaged(state)
+export const isObserved = (state: StateDir): boolean =>
+  existsSync(state.observed) && !isManaged(state)
 
 /** Undefined unless the cluster is only observed. Throws the problems of `parseRecord`. */
 export const readObserved = async (state: StateDir): Promise<ObservedRecord | undefined> => {
   if (!isObserved(state)) return undefined
-  const { cluster, observed, credentials } = parseRecord(schema, await readFile(state.observed, 'utf8'), state.observed)
-  return { cluster: { ...cluster, observed: observed as unknown as Observation }, credentials: credentials as Credentials }
+
+  const { cluster, observed, credentials } = parseRecord(
+    schema,
+    await readFile(state.observed, 'utf8'),
+    state.observed,
+  )
+
+  return {
+    cluster: { ...cluster, observed: observed as unknown as Observation },
+    credentials: credentials as Credentials,
+  }
 }
 
 /** One file, so that a cluster never has the credentials of another survey. */
-export const keepObserved = async (state: StateDir, { cluster: { observed, ...cluster }, credentials }: ObservedRecord): Promise<void> => {
+export const keepObserved = async (
+  state: StateDir,
+  { cluster: { observed, ...cluster }, credentials }: ObservedRecord,
+): Promise<void> => {
   await mkdir(state.dir, { recursive: true, mode: 0o700 })
-  await replaceFile(state.observed, `${JSON.stringify({ v: 1, cluster, observed, credentials }, null, 2)}\n`)
+  await replaceFile(
+    state.observed,
+    `${JSON.stringify({ v: 1, cluster, observed, credentials }, null, 2)}\n`,
+  )
 }
 
-export const forgetObserved = (state: StateDir): Promise<void> => rm(state.observed, { force: true })
+export const forgetObserved = (state: StateDir): Promise<void> =>
+  rm(state.observed, { force: true })
 
-/** Throws cluster-only-observed. It asks the state, so that it also refuses a cluster file with the name of an observed cluster. */
+/**
+ * Throws cluster-only-observed. It asks the state, so that it also refuses a cluster file with the
+ * name of an observed cluster.
+ */
 export const requireNotObserved = async (state: StateDir): Promise<void> => {
   const cluster = (await readObserved(state))?.cluster
-  if (cluster) throw problemError('cluster-only-observed', { cluster: cluster.name, host: cluster.observed.named[0] ?? 'USER@HOST' })
+  if (cluster)
+    throw problemError('cluster-only-observed', {
+      cluster: cluster.name,
+      host: cluster.observed.named[0] ?? 'USER@HOST',
+    })
 }

@@ -4,8 +4,9 @@ import { begunMachines, readApplied, readIntended } from './applied.js'
 import { type Place, stateOf } from './state.js'
 
 /**
- * Finds a host by name in the records of its cluster, and only a new one in DNS. With another address, quorate would take the machine for
- * another host, and remove the one that serves. A command for existing hosts ignores the records of a lab with the same name.
+ * Finds a host by name in the records of its cluster, and only a new one in DNS. With another
+ * address, quorate would take the machine for another host, and remove the one that serves. A
+ * command for existing hosts ignores the records of a lab with the same name.
  */
 export const findRecordedHost =
   (only?: Place, resolve?: Resolve): FindHost =>
@@ -18,5 +19,6 @@ export const findRecordedHost =
       if (known) return { address: known.address }
       if (machines.length > 0) break
     }
+
     return findInDns(host, resolve)
   }

@@ -3,10 +3,19 @@ import type { Cluster } from '../../model/cluster.js'
 import type { StateDir } from './layout.js'
 
 /**
- * The first release logged in as root on port 22 unless the file said otherwise. A cluster that it built keeps these defaults, in place of those of
- * ssh_config.
+ * The first release logged in as root on port 22 unless the file said otherwise. A cluster that it
+ * built keeps these defaults, in place of those of ssh_config.
  */
-export const withRecordedLogin = (cluster: Cluster, { rootLogin }: Pick<StateDir, 'rootLogin'>): Cluster =>
+export const withRecordedLogin = (
+  cluster: Cluster,
+  { rootLogin }: Pick<StateDir, 'rootLogin'>,
+): Cluster =>
   existsSync(rootLogin)
-    ? { ...cluster, machines: cluster.machines.map((machine) => ({ ...machine, ssh: { user: 'root', port: 22, ...machine.ssh } })) }
+    ? {
+        ...cluster,
+        machines: cluster.machines.map((machine) => ({
+          ...machine,
+          ssh: { user: 'root', port: 22, ...machine.ssh },
+        })),
+      }
     : cluster

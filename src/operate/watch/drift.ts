@@ -10,7 +10,11 @@ import { lockOf, type StateDir } from '../state/state.js'
 
 /** Whether a process of this computer changes or drills the cluster. Does not touch its lock. */
 export const isChanging = async (cluster: string, { place }: StateDir): Promise<boolean> => {
-  const owner = await readFile(lockOf(cluster, place), 'utf8').then(parseOwner, fallBackTo(undefined))
+  const owner = await readFile(lockOf(cluster, place), 'utf8').then(
+    parseOwner,
+    fallBackTo(undefined),
+  )
+
   try {
     return owner !== undefined && process.kill(owner.pid, 0)
   } catch (error) {
@@ -19,21 +23,35 @@ export const isChanging = async (cluster: string, { place }: StateDir): Promise<
   }
 }
 
-/** Undefined if a part of the cluster could not be compared and the rest has no difference. A check that fails is no drift. */
+/**
+ * Undefined if a part of the cluster could not be compared and the rest has no difference. A check
+ * that fails is no drift.
+ */
 export const driftIn = (plan: Plan): Pick<Drift, 'steps' | 'edits' | 'first'> | undefined => {
   const all = allSteps(plan)
-  const open = all.filter(({ id, state, unobserved }) => state !== 'done' && !unobserved && id !== 'claims/hold')
-  if (open.length === 0 && (plan.leftOut || all.some(({ unobserved }) => unobserved))) return undefined
+  const open = all.filter(
+    ({ id, state, unobserved }) => state !== 'done' && !unobserved && id !== 'claims/hold',
+  )
+  if (open.length === 0 && (plan.leftOut || all.some(({ unobserved }) => unobserved)))
+    return undefined
+
   return {
     steps: open.length,
-    edits: new Set(all.flatMap(({ machine, edits = [] }) => edits.map(({ of }) => `${machine} ${of}`))).size,
-    first: open
-      .slice(0, 20)
-      .map(({ title, machine, reason }) => ({ title, ...(machine ? { machine } : {}), ...(reason ? { reason } : {}) })),
+    edits: new Set(
+      all.flatMap(({ machine, edits = [] }) => edits.map(({ of }) => `${machine} ${of}`)),
+    ).size,
+    first: open.slice(0, 20).map(({ title, machine, reason }) => ({
+      title,
+      ...(machine ? { machine } : {}),
+      ...(reason ? { reason } : {}),
+    })),
   }
 }
 
-/** Plans like `quorate plan`, but without its examinations, which start programs and listeners on hosts. */
+/**
+ * Plans like `quorate plan`, but without its examinations, which start programs and listeners on
+ * hosts.
+ */
 export const findDrift = async (
   file: string | undefined,
   { place }: StateDir,
@@ -41,6 +59,10 @@ export const findDrift = async (
 ): Promise<ReturnType<typeof driftIn>> => {
   const emit = (): void => {}
   const target = await findTarget(file, emit, place)
-  const { examine: _, ...proposal } = proposalToApply({ file, version: 'newer', leaving: 'any' }, { addons: 'all' })
+  const { validate: _, ...proposal } = proposalToApply(
+    { file, version: 'newer', leaving: 'any' },
+    { addons: 'all' },
+  )
+
   return driftIn(await preview(proposal, target, { emit, signal }))
 }

@@ -7,8 +7,9 @@ const [second, minute] = [1000, 60_000]
 export type WatchedPart = Exclude<Part, 'etcd-hash'>
 
 /**
- * How often each part is observed while nothing changes. Requests on open connections are cheap, scripts on all machines are not. `writes` and
- * `permissions` send POST requests that store nothing.
+ * How often each part is observed while nothing changes. Requests on open connections are cheap,
+ * scripts on all machines are not. `writes` and `permissions` send POST requests that store
+ * nothing.
  */
 export const intervalsMs: Readonly<Record<WatchedPart, number>> = {
   etcd: 5 * second,
@@ -41,7 +42,10 @@ export const intervalsMs: Readonly<Record<WatchedPart, number>> = {
 }
 
 /** Stale when the next two looks are missing. A look may take some seconds itself. */
-export const seenAt = (atMs: number, everyMs: number): Seen => ({ atMs, staleAtMs: atMs + 2 * everyMs + 10 * second })
+export const seenAt = (atMs: number, everyMs: number): Seen => ({
+  atMs,
+  staleAtMs: atMs + 2 * everyMs + 10 * second,
+})
 
 /** The last look at a part that succeeded, and why the latest one failed. */
 export interface Fact {
@@ -52,10 +56,19 @@ export interface Fact {
 export type Facts = Partial<Record<Part, Fact>>
 
 /** A look that has failed leaves the earlier facts, but makes them stale. */
-export const learn = (known: Fact | undefined, part: WatchedPart, sight: Sight, nowMs: number): Fact => {
+export const learn = (
+  known: Fact | undefined,
+  part: WatchedPart,
+  sight: Sight,
+  nowMs: number,
+): Fact => {
   const failure = sight.unseen?.[part]
   if (failure === undefined) return { last: { sight, seen: seenAt(nowMs, intervalsMs[part]) } }
   if (!known?.last) return { failure }
+
   const { seen } = known.last
-  return { failure, last: { ...known.last, seen: { ...seen, staleAtMs: Math.min(seen.staleAtMs, nowMs) } } }
+  return {
+    failure,
+    last: { ...known.last, seen: { ...seen, staleAtMs: Math.min(seen.staleAtMs, nowMs) } },
+  }
 }

@@ -5,11 +5,15 @@ export const beatMs = { holding: 1000, idle: 2000 }
 /** A balancer is silent if its report is this late. */
 const lateMs = 2000
 
-export const silentAfterMs = (holds: boolean): number => (holds ? beatMs.holding : beatMs.idle) + lateMs
+export const silentAfterMs = (holds: boolean): number =>
+  (holds ? beatMs.holding : beatMs.idle) + lateMs
 
 /** What the balancers report about the virtual IP. Times are milliseconds since the epoch. */
 export class Holders {
-  /** `order` counts the reports of all balancers, because two of them can arrive in the same millisecond. */
+  /**
+   * `order` counts the reports of all balancers, because two of them can arrive in the same
+   * millisecond.
+   */
   readonly #reports = new Map<string, { holds: boolean; atMs: number; order: number }>()
   readonly #lost = new Set<string>()
   #count = 0
@@ -27,6 +31,7 @@ export class Holders {
       if (this.#gain && this.#gain.machine !== machine) this.#movedAtMs = atMs
       this.#gain = { machine, order }
     }
+
     this.#lost.delete(machine)
     this.#reports.set(machine, { holds, atMs, order })
   }
@@ -40,13 +45,17 @@ export class Holders {
   at(nowMs: number): WatchedVirtualIp | undefined {
     const isAwaited = (name: string): boolean => !this.#reports.has(name) && !this.#lost.has(name)
     if (this.#reports.size === 0 || this.balancers.some(isAwaited)) return undefined
+
     const [holders, silent]: [string[], string[]] = [[], []]
     for (const name of this.balancers) {
       const last = this.#reports.get(name)
-      if (!last || this.#lost.has(name) || nowMs - last.atMs >= silentAfterMs(last.holds)) silent.push(name)
-      // A dead holder does not report its loss. So after a takeover, an earlier holder counts only when it reports again.
+      if (!last || this.#lost.has(name) || nowMs - last.atMs >= silentAfterMs(last.holds))
+        silent.push(name)
+      // A dead holder does not report its loss. So after a takeover, an earlier holder counts only
+      // when it reports again.
       else if (last.holds && last.order >= (this.#gain?.order ?? 0)) holders.push(name)
     }
+
     const atMs = Math.max(...[...this.#reports.values()].map((one) => one.atMs))
     // Long enough for a consumer that gets a snapshot every few seconds.
     const staleAtMs = silent.length === this.balancers.length ? atMs : atMs + 15_000

@@ -34,39 +34,62 @@ export interface JobContext {
 }
 
 /** A job whose failure is shown as a trouble until it succeeds. */
-const guarded = ({ knowledge, signal, learned }: JobContext, what: string, everyMs: () => number, work: () => Promise<unknown>): Job => ({
+const guarded = (
+  { knowledge, signal, learned }: JobContext,
+  what: string,
+  everyMs: () => number,
+  work: () => Promise<unknown>,
+): Job => ({
   everyMs,
   run: async () => {
     const trouble = await work().then(() => undefined, errorText)
     if (signal.aborted) return
+
     if (trouble === undefined) knowledge.troubles.delete(what)
     else knowledge.troubles.set(what, `cannot ${what}: ${trouble}`)
     learned(false)
   },
 })
 
-/** One job for each part that a claim needs. Throws cluster-not-built if this computer has no keys. */
-export const partJobs = async ({ session, knowledge, signal, isDoubted, learned }: JobContext): Promise<Job[]> => {
+/**
+ * One job for each part that a check needs. Throws cluster-not-built if this computer has no keys.
+ */
+export const partJobs = async ({
+  session,
+  knowledge,
+  signal,
+  isDoubted,
+  learned,
+}: JobContext): Promise<Job[]> => {
   const { connections } = await currentAccess(session)
   const quick = contextOf({ ...(await observing(session)), signal }, connections)
+
   // A first look also opens connections. One late response would leave a rare check wrong for long.
   const patient = { ...quick, deadlineMs: quick.deadlineMs + 3000 }
   const loggedIn = logIn(session, session.ctx.signal)
   const rare = new Slots(rareAtOnce)
+
   const look = async (part: WatchedPart, isFirst: boolean): Promise<Sight> => {
     // After a failure, the state of the machines must not wait behind other looks.
     const isRare = intervalsMs[part] > minuteMs && part !== 'machines'
     if (isRare || part === 'machines' || part === 'balancers') await loggedIn
-    return isRare ? rare.use(() => lookAt(part, patient), signal) : lookAt(part, isFirst ? patient : quick)
+    return isRare
+      ? rare.use(() => lookAt(part, patient), signal)
+      : lookAt(part, isFirst ? patient : quick)
   }
+
   return watchedParts(session.cluster).map((part) => {
     let looks = 0
     return {
-      everyMs: () => (isDoubted(part) && intervalsMs[part] > 2 * minuteMs ? intervalsMs[part] / 5 : intervalsMs[part]),
+      everyMs: () =>
+        isDoubted(part) && intervalsMs[part] > 2 * minuteMs
+          ? intervalsMs[part] / 5
+          : intervalsMs[part],
       run: async () => {
         // Throws only if the signal has aborted.
         const sight = await look(part, looks++ === 0).catch(fallBackTo(undefined))
         if (!sight || signal.aborted) return
+
         const known = knowledge.facts[part]
         knowledge.facts[part] = learn(known, part, sight, Date.now())
         learned(known === undefined)
@@ -77,9 +100,12 @@ export const partJobs = async ({ session, knowledge, signal, isDoubted, learned 
 
 /** The end of the last drill that has a report. */
 const lastDrillMs = async ({ cluster, state }: Session): Promise<number | undefined> => {
-  const folder = drillsOf(cluster.name, state.place)
-  const reports = (existsSync(folder) ? await readdir(folder) : []).map((run) => join(folder, run, 'report.json'))
+  const directory = drillsOf(cluster.name, state.place)
+  const reports = (existsSync(directory) ? await readdir(directory) : []).map((run) =>
+    join(directory, run, 'report.json'),
+  )
   const last = reports.sort().findLast((path) => existsSync(path))
+
   return last === undefined ? undefined : Math.round((await stat(last)).mtimeMs)
 }
 
@@ -96,31 +122,52 @@ export const recordsJob = (context: JobContext): Job =>
   )
 
 /**
- * Compares the cluster with its file, and looks for what is set aside. A plan costs as much as minutes of watching, and hashes etcd. So it is made
- * once an hour, or every ten minutes while there is drift, and only while machines, etcd and API servers work and nothing changes them.
+ * Compares the cluster with its file, and looks for what is set aside. A plan costs as much as
+ * minutes of watching, and hashes etcd. So it is made once an hour, or every ten minutes while
+ * there is drift, and only while machines, etcd and API servers work and nothing changes them.
  */
-export const driftJob = (context: JobContext, file: string | undefined, withDrift: boolean): Job => {
+export const driftJob = (
+  context: JobContext,
+  file: string | undefined,
+  withDrift: boolean,
+): Job => {
   const { session, knowledge, signal } = context
   let nextMs = 0
+
   /** Drift that made a check fail may have ended with the failure. */
   let doubted: Part[] = []
   const isRepaired = (): boolean => doubted.length > 0 && !doubted.some(context.isDoubted)
+
   const compare = async (): Promise<void> => {
     const machines = knowledge.facts.machines?.last?.sight.machines ?? []
     const isQuiet = machines.length > 0 && machines.every(({ reachable }) => reachable)
     const isWeak = context.isDoubted('etcd') || context.isDoubted('api-servers')
     if (!isQuiet || isWeak || (await isChanging(session.cluster.name, session.state))) return
+
     nextMs = performance.now() + 10 * minuteMs
     doubted = []
+
     const observed = { ...emptyObserved(session.cluster.name), machines }
-    knowledge.setAside = (await lookForSetAside((name) => session.fleet.machine(name), observed, signal)).items
-    const found = withDrift && !knowledge.troubles.has('file') ? await findDrift(file, session.state, signal) : undefined
+    knowledge.setAside = (
+      await lookForSetAside((name) => session.fleet.machine(name), observed, signal)
+    ).items
+
+    const found =
+      withDrift && !knowledge.troubles.has('file')
+        ? await findDrift(file, session.state, signal)
+        : undefined
+
     // A change that has begun meanwhile was seen half done.
     if (signal.aborted || (await isChanging(session.cluster.name, session.state))) return
+
     knowledge.drift = found && { ...found, ...seenAt(Date.now(), hourMs) }
     if (!withDrift || found?.steps === 0) nextMs = performance.now() + hourMs
     else doubted = watchedParts(session.cluster).filter(context.isDoubted)
   }
+
   const job = guarded(context, 'compare the cluster with its file', () => 10_000, compare)
-  return { ...job, run: async () => (performance.now() < nextMs && !isRepaired() ? undefined : job.run()) }
+  return {
+    ...job,
+    run: async () => (performance.now() < nextMs && !isRepaired() ? undefined : job.run()),
+  }
 }

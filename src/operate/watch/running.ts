@@ -9,13 +9,17 @@ import { readObserved } from '../state/observed.js'
 import type { StateDir } from '../state/state.js'
 
 /**
- * The cluster as it was last applied, so that a machine which is only in the file does not count as lost. `wanted` says how its machines are
- * reached. Throws cluster-not-built if this computer has no record of it.
+ * The cluster as it was last applied, so that a machine which is only in the file does not count as
+ * lost. `desired` says how its machines are reached. Throws cluster-not-built if this computer has
+ * no record of it.
  */
-export const runningTarget = async (wanted: Cluster, state: StateDir): Promise<Target> => {
+export const runningTarget = async (desired: Cluster, state: StateDir): Promise<Target> => {
   const applied = (await readApplied(state)) ?? (await readIntended(state))
-  const cluster = applied ? reachedAs(wanted, applied.cluster) : (await readObserved(state))?.cluster
-  if (!cluster) throw problemError('cluster-not-built', { cluster: wanted.name })
+  const cluster = applied
+    ? reachedAs(desired, applied.cluster)
+    : (await readObserved(state))?.cluster
+  if (!cluster) throw problemError('cluster-not-built', { cluster: desired.name })
+
   return targetOf(cluster, state.place)
 }
 
@@ -29,8 +33,18 @@ const writtenMs = (path: string): number | undefined => {
   }
 }
 
-/** Changes when the file, the records or the authorities of a cluster are written. */
-export const stampOf = (file: string | undefined, { cluster, intended, observed, pki }: StateDir): string =>
-  [...(file === undefined ? [] : [file]), cluster, intended, observed, join(pki, 'ca.crt'), join(pki, 'etcd', 'ca.crt')]
+/** Changes when the file, the records or the CAs of a cluster are written. */
+export const stampOf = (
+  file: string | undefined,
+  { cluster, intended, observed, pki }: StateDir,
+): string =>
+  [
+    ...(file === undefined ? [] : [file]),
+    cluster,
+    intended,
+    observed,
+    join(pki, 'ca.crt'),
+    join(pki, 'etcd', 'ca.crt'),
+  ]
     .map(writtenMs)
     .join()

@@ -24,7 +24,10 @@ export interface Watcher {
   state: StateDir
   /** Starts nothing and never throws. */
   current(): Snapshot
-  /** Calls the function when something was seen: at once after a change, otherwise every few seconds. Returns the function that ends it. */
+  /**
+   * Calls the function when something was seen: at once after a change, otherwise every few
+   * seconds. Returns the function that ends it.
+   */
   listen(listener: (snapshot: Snapshot) => void): () => void
   close(): Promise<void>
 }
@@ -38,7 +41,12 @@ const emit = (): void => {}
 
 /** Facts about other machines, or about another endpoint, must be forgotten. */
 const shapeOf = ({ machines, endpoint, balancer, etcd }: Cluster): string =>
-  JSON.stringify([machines.map(({ name, address, roles, ssh }) => [name, address, roles, ssh]), endpoint, balancer, etcd.external])
+  JSON.stringify([
+    machines.map(({ name, address, roles, ssh }) => [name, address, roles, ssh]),
+    endpoint,
+    balancer,
+    etcd.external,
+  ])
 
 class ClusterWatcher implements Watcher {
   readonly state: StateDir
@@ -81,6 +89,7 @@ class ClusterWatcher implements Watcher {
       await this.#opening
       await Promise.all([this.#open?.close(), this.#unfollow?.()])
     })()
+
     return this.#closing
   }
 
@@ -104,9 +113,11 @@ class ClusterWatcher implements Watcher {
   #tick(): void {
     this.#update({ stirs: true, always: true })
     if (this.#opening) return
+
     const stamp = stampOf(this.file, this.state)
     const isSame = stamp === this.#stamp
     if (isSame && this.#open && performance.now() - this.#open.sinceMs < sessionMs) return
+
     this.#stamp = stamp
     if (!isSame) this.#knowledge.drift = undefined
     this.#opening = this.#reconnect().finally(() => {
@@ -114,17 +125,23 @@ class ClusterWatcher implements Watcher {
     })
   }
 
-  /** A file with an error does not stop the watcher. Without a record or keys, it tries again with the next tick. */
+  /**
+   * A file with an error does not stop the watcher. Without a record or keys, it tries again with
+   * the next tick.
+   */
   async #reconnect(): Promise<void> {
     const { troubles } = this.#knowledge
     try {
       const { cluster } = await findRunning(this.file, emit)
-      if (cluster.name !== this.#wanted.name) throw new Error(`it now describes the cluster ${cluster.name}`)
+      if (cluster.name !== this.#wanted.name)
+        throw new Error(`it now describes the cluster ${cluster.name}`)
+
       this.#wanted = cluster
       troubles.delete('file')
     } catch (error) {
       troubles.set('file', `cannot use the cluster file: ${errorText(error)}`)
     }
+
     try {
       const open = this.#open
       this.#open = undefined
@@ -142,10 +159,13 @@ class ClusterWatcher implements Watcher {
     const stop = new AbortController()
     const { signal } = stop
     setMaxListeners(0, signal)
+
     const session = await openReader(target, { emit, signal })
     const before = this.#knowledge
-    const kept = shapeOf(before.cluster) === shapeOf(cluster) ? before : knowNothing(cluster, before.file)
+    const kept =
+      shapeOf(before.cluster) === shapeOf(cluster) ? before : knowNothing(cluster, before.file)
     const knowledge = { ...kept, cluster, troubles: before.troubles }
+
     const context: JobContext = {
       session,
       knowledge,
@@ -153,6 +173,7 @@ class ClusterWatcher implements Watcher {
       isDoubted: (part) => this.#last.doubted.has(part),
       learned: (isFirst) => this.#update({ stirs: !isFirst }),
     }
+
     const jobs = await partJobs(context).catch(async (error: unknown) => {
       await session.close()
       throw error
@@ -160,29 +181,38 @@ class ClusterWatcher implements Watcher {
     jobs.push(recordsJob(context))
     if (!cluster.observed) jobs.push(driftJob(context, this.file, this.options.drift !== false))
     this.#knowledge = knowledge
+
     const close = async (): Promise<void> => {
       stop.abort(new Error('the watcher has stopped'))
       await session.close()
     }
+
     this.#open = { schedule: startSchedule(jobs, signal), sinceMs: performance.now(), close }
     if (this.#unfollow && kept === before) return
+
     const unfollow = this.#unfollow
-    this.#unfollow = knowledge.holders && followHolders(targetOf(cluster, this.state.place), knowledge.holders, () => this.#heard())
+    this.#unfollow =
+      knowledge.holders &&
+      followHolders(targetOf(cluster, this.state.place), knowledge.holders, () => this.#heard())
     await unfollow?.()
   }
 
   /** Most reports repeat the last one, and need no new snapshot. */
   #heard(): void {
     const [now, before] = [this.#knowledge.holders?.at(Date.now()), this.#last.snapshot.virtualIp]
-    if (`${now?.holders}/${now?.silent}` !== `${before?.holders}/${before?.silent}`) this.#update({ stirs: before !== undefined })
+    if (`${now?.holders}/${now?.silent}` !== `${before?.holders}/${before?.silent}`)
+      this.#update({ stirs: before !== undefined })
   }
 }
 
 /**
- * Watches a cluster until it is closed. Takes no lock and changes nothing. Throws if the file is wrong or this computer does not know the cluster,
- * but not if it is down.
+ * Watches a cluster until it is closed. Takes no lock and changes nothing. Throws if the file is
+ * wrong or this computer does not know the cluster, but not if it is down.
  */
-export const watchCluster = async (file: string | undefined, options: WatchOptions): Promise<Watcher> => {
+export const watchCluster = async (
+  file: string | undefined,
+  options: WatchOptions,
+): Promise<Watcher> => {
   const watcher = new ClusterWatcher(file, options, await findRunning(file, emit))
   await watcher.start()
   return watcher

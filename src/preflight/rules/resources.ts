@@ -6,25 +6,37 @@ import { error, type Rule, type Subject, warning } from '../rule.js'
 
 const mib = 1024 ** 2
 
-/** For control planes, the requirement of kubeadm. For others, the memory of kubelet, containerd and the default pods. */
+/**
+ * For control planes, the requirement of kubeadm. For others, the memory of kubelet, containerd and
+ * the default pods.
+ */
 const leastMemory = { controlPlane: 1700, other: 500 }
 /** The kernel and the firmware reserve a part of the memory. */
 const kernelShare = 0.94
 
-const isControlPlane = ({ cluster, machine }: Subject): boolean => controlPlanes(cluster).includes(machine)
+const isControlPlane = ({ cluster, machine }: Subject): boolean =>
+  controlPlanes(cluster).includes(machine)
 
 export const memory: Rule = (subject) => {
   const needMiB = isControlPlane(subject) ? leastMemory.controlPlane : leastMemory.other
   const hasMiB = Math.round(subject.facts.memoryBytes / mib)
-  return hasMiB >= needMiB * kernelShare ? [] : [warning(subject, 'host-memory-small', { hasMiB, needMiB })]
+  return hasMiB >= needMiB * kernelShare
+    ? []
+    : [warning(subject, 'host-memory-small', { hasMiB, needMiB })]
 }
 
 export const processors: Rule = (subject) =>
   isControlPlane(subject) && subject.facts.cpus === 1 ? [warning(subject, 'one-processor')] : []
 
-const need = (ownMiB: number, reserveMiB = 1024): Need => ({ bytes: ownMiB * mib, reserveBytes: reserveMiB * mib })
+const need = (ownMiB: number, reserveMiB = 1024): Need => ({
+  bytes: ownMiB * mib,
+  reserveBytes: reserveMiB * mib,
+})
 
-/** The folders in which quorate and Kubernetes write on a new host. Each can be a disk of its own. On one disk, they need 4 GiB together. */
+/**
+ * The directories in which quorate and Kubernetes write on a new host. Each can be a disk of its
+ * own. On one disk, they need 4 GiB together.
+ */
 export const diskNeeds: Readonly<Record<string, Need>> = {
   // Programs and images until they are installed.
   '/var/lib/quorate': need(960),
@@ -37,14 +49,17 @@ export const diskNeeds: Readonly<Record<string, Need>> = {
 }
 
 export const disk: Rule = (subject) =>
-  missingSpace(subject.facts.spaces, diskNeeds).map((data) => error(subject, 'machine-disk-too-small', data))
+  missingSpace(subject.facts.spaces, diskNeeds).map((data) =>
+    error(subject, 'machine-disk-too-small', data),
+  )
 
 /** The 99th percentile that the etcd documentation recommends (hardware, disks). */
 const slowMs = 10
 
 export const diskLatency: Rule = (subject) => {
   const ms = subject.facts.diskLatencyMs
-  if (ms === undefined || ms <= slowMs || !etcdMachines(subject.cluster).includes(subject.machine)) return []
+  if (ms === undefined || ms <= slowMs || !etcdMachines(subject.cluster).includes(subject.machine))
+    return []
   return [warning(subject, 'host-disk-slow', { ms: Math.round(ms), slowMs })]
 }
 

@@ -9,38 +9,63 @@ import { error, type Rule, warning } from '../rule.js'
 export const services: Rule = (subject) => {
   const { cluster, machine, facts } = subject
   const manager = managerOn(cluster, machine)
-  const ofManager = manager && facts.otherUse ? [inOtherUse(manager, facts.otherUse, machine.name)] : []
+  const ofManager =
+    manager && facts.otherUse ? [inOtherUse(manager, facts.otherUse, machine.name)] : []
+
   const units = occupiedUnits(cluster, machine, {
     units: Object.fromEntries(facts.activeUnits.map((unit) => [unit, 'active'])),
     files: Object.fromEntries(facts.foreignConfigs.map((path) => [path, 'present'])),
     written: [],
   })
-  return units.length === 0 ? ofManager : [...ofManager, error(subject, 'service-in-use', { units: units.join(' and ') })]
+
+  return units.length === 0
+    ? ofManager
+    : [...ofManager, error(subject, 'service-in-use', { units: units.join(' and ') })]
 }
 
-const cniFolder = cniConfigPath.replace(/[^/]*$/, '')
+const cniDirectory = cniConfigPath.replace(/[^/]*$/, '')
 
-/** containerd uses the first network configuration by name, so only files that come before ours are a problem. */
-const isInTheWay = (path: string): boolean => !path.startsWith(cniFolder) || (/\.(conf|conflist|json)$/.test(path) && path < cniConfigPath)
+/**
+ * containerd uses the first network configuration by name, so only files that come before ours are
+ * a problem.
+ */
+const isInTheWay = (path: string): boolean =>
+  !path.startsWith(cniDirectory) || (/\.(conf|conflist|json)$/.test(path) && path < cniConfigPath)
 
 export const leftovers: Rule = (subject) => {
   const { cluster, machine, facts } = subject
   // The host did not respond in time for operate/access/ownership.ts.
   if (facts.owner?.name === cluster.name)
-    return [error(subject, 'cluster-not-known-here', { cluster: cluster.name, address: machine.address })]
-  if (facts.owner) return [error(subject, 'machine-of-another-cluster', { other: facts.owner.name ?? 'another Kubernetes cluster' })]
+    return [
+      error(subject, 'cluster-not-known-here', { cluster: cluster.name, address: machine.address }),
+    ]
+
+  if (facts.owner)
+    return [
+      error(subject, 'machine-of-another-cluster', {
+        other: facts.owner.name ?? 'another Kubernetes cluster',
+      }),
+    ]
+
   const paths = facts.leftovers.filter(isInTheWay)
   return paths.length === 0 ? [] : [error(subject, 'cluster-leftovers', { paths: paths.join(' ') })]
 }
 
-/** Its containers and images would disappear from containerd and Docker, because render/containerd.ts sets the default folders. */
-export const containerdFolders: Rule = (subject) => {
+/**
+ * Its containers and images would disappear from containerd and Docker, because
+ * render/containerd.ts sets the default directories.
+ */
+export const containerdDirectories: Rule = (subject) => {
   const { cluster, machine, facts } = subject
   if (!nodes(cluster).includes(machine) || facts.containerdFolders.length === 0) return []
-  return [error(subject, 'containerd-folder-differs', { folders: facts.containerdFolders.join(' and ') })]
+
+  return [
+    error(subject, 'containerd-folder-differs', { folders: facts.containerdFolders.join(' and ') }),
+  ]
 }
 
-const ownerOf = (namespace: string): string => (namespace === 'moby' ? 'Docker' : `containerd (namespace ${namespace})`)
+const ownerOf = (namespace: string): string =>
+  namespace === 'moby' ? 'Docker' : `containerd (namespace ${namespace})`
 
 export const containers: Rule = (subject) =>
   Object.entries(subject.facts.containers).map(([namespace, count]) =>

@@ -4,7 +4,10 @@ import { nodes } from '../../model/cluster.js'
 import type { HostFacts } from '../facts.js'
 import { error, type Rule, warning } from '../rule.js'
 
-/** The oldest release of each known system that has the versions that quorate needs, by its name in os-release(5). */
+/**
+ * The oldest release of each known system that has the versions that quorate needs, by its name in
+ * os-release(5).
+ */
 export const oldestReleases: Readonly<Record<string, string>> = {
   debian: '12',
   ubuntu: '22.04',
@@ -16,7 +19,10 @@ export const oldestReleases: Readonly<Record<string, string>> = {
 
 const triedSystems = ['debian 12', 'debian 13']
 
-/** That of Ubuntu 22.04. Systems with an older one also have an haproxy and an nftables that are too old. */
+/**
+ * That of Ubuntu 22.04. Systems with an older one also have an haproxy and an nftables that are too
+ * old.
+ */
 const oldestSystemd = 249
 
 const whyUnsupported = ({ packageManager, systemd }: HostFacts): string | undefined => {
@@ -31,12 +37,25 @@ export const operatingSystem: Rule = (subject) => {
   const [os, reason] = [name || id || 'an unknown system', whyUnsupported(subject.facts)]
   if (subject.allowUntestedOs) return []
   if (reason) return [error(subject, 'operating-system-unsupported', { os, reason })]
-  return triedSystems.includes(`${id} ${version}`) ? [] : [warning(subject, 'operating-system-not-tried', { os })]
+
+  return triedSystems.includes(`${id} ${version}`)
+    ? []
+    : [warning(subject, 'operating-system-not-tried', { os })]
 }
 
-/** The packages with a program. A minimal installation of the RHEL family has no Perl, and each module is a package. */
+/**
+ * The packages with a program. A minimal installation of the RHEL family has no Perl, and each
+ * module is a package.
+ */
 const packagesWith: Readonly<Record<'apt' | 'dnf', Readonly<Record<string, string>>>> = {
-  apt: { awk: 'mawk', find: 'findutils', flock: 'util-linux', ip: 'iproute2', ss: 'iproute2', perl: 'perl-base' },
+  apt: {
+    awk: 'mawk',
+    find: 'findutils',
+    flock: 'util-linux',
+    ip: 'iproute2',
+    ss: 'iproute2',
+    perl: 'perl-base',
+  },
   dnf: {
     ...{ awk: 'gawk', find: 'findutils', flock: 'util-linux', ip: 'iproute', ss: 'iproute' },
     perl: 'perl-interpreter perl-Errno perl-Fcntl perl-IO perl-IPC-Open3 perl-POSIX perl-Scalar-List-Utils perl-Socket',
@@ -46,8 +65,12 @@ const packagesWith: Readonly<Record<'apt' | 'dnf', Readonly<Record<string, strin
 export const firstPrograms: Rule = (subject) => {
   const { lacks, packageManager } = subject.facts
   if (lacks.length === 0 || packageManager === 'none') return []
-  const packages = [...new Set(lacks.map((name) => packagesWith[packageManager][name] ?? name))].join(' ')
+
+  const packages = [
+    ...new Set(lacks.map((name) => packagesWith[packageManager][name] ?? name)),
+  ].join(' ')
   const command = `${packageManager === 'apt' ? 'apt-get' : 'dnf'} install -y ${packages}`
+
   return [error(subject, 'host-lacks-programs', { programs: lacks.join(', '), command })]
 }
 
@@ -58,12 +81,16 @@ export const processorType: Rule = (subject) => {
     : [error(subject, 'processor-type-differs', { has, needs: supportedProcessors.join(' or ') })]
 }
 
-/** kube-proxy uses nftables, which requires this version (Kubernetes documentation: virtual IPs). */
+/**
+ * kube-proxy uses nftables, which requires this version (Kubernetes documentation: virtual IPs).
+ */
 export const oldestKernel: KernelVersion = [5, 13]
 
 export const kernel: Rule = (subject) => {
   const { kernel } = subject.facts
-  return isOlderKernel(kernel, oldestKernel) ? [error(subject, 'kernel-too-old', { kernel, needs: oldestKernel.join('.') })] : []
+  return isOlderKernel(kernel, oldestKernel)
+    ? [error(subject, 'kernel-too-old', { kernel, needs: oldestKernel.join('.') })]
+    : []
 }
 
 /** A container uses the kernel of its host and cannot load modules. */
@@ -74,21 +101,43 @@ export const modules: Rule = (subject) => {
 }
 
 export const cgroups: Rule = (subject) =>
-  subject.facts.cgroupVersion === 2 || subject.facts.container ? [] : [error(subject, 'cgroup-version-1')]
+  subject.facts.cgroupVersion === 2 || subject.facts.container
+    ? []
+    : [error(subject, 'cgroup-version-1')]
 
-/** The policy of the RHEL family confines haproxy and keepalived, which could neither use their sockets nor run their scripts. */
+/**
+ * The policy of the RHEL family confines haproxy and keepalived, which could neither use their
+ * sockets nor run their scripts.
+ */
 export const selinux: Rule = (subject) => {
   const { selinux, packageManager } = subject.facts
-  return selinux ? [(packageManager === 'dnf' && !subject.allowUntestedOs ? error : warning)(subject, 'selinux-enforcing')] : []
+  return selinux
+    ? [
+        (packageManager === 'dnf' && !subject.allowUntestedOs ? error : warning)(
+          subject,
+          'selinux-enforcing',
+        ),
+      ]
+    : []
 }
 
-/** unattended-upgrades and dnf-automatic do not wait for other machines. With the default settings, they never reboot. */
+/**
+ * unattended-upgrades and dnf-automatic do not wait for other machines. With the default settings,
+ * they never reboot.
+ */
 export const automaticReboot: Rule = (subject) => {
   const { rebootsAt } = subject.facts
   if (!rebootsAt) return []
-  return [warning(subject, 'host-reboots-itself', { when: rebootsAt === 'now' ? 'after an upgrade' : `at ${rebootsAt} after an upgrade` })]
+
+  return [
+    warning(subject, 'host-reboots-itself', {
+      when: rebootsAt === 'now' ? 'after an upgrade' : `at ${rebootsAt} after an upgrade`,
+    }),
+  ]
 }
 
 /** The kubelet allows overcommitment when it starts. Databases recommend the opposite. */
 export const overcommitment: Rule = (subject) =>
-  subject.facts.overcommit === 2 && nodes(subject.cluster).includes(subject.machine) ? [warning(subject, 'host-memory-strict')] : []
+  subject.facts.overcommit === 2 && nodes(subject.cluster).includes(subject.machine)
+    ? [warning(subject, 'host-memory-strict')]
+    : []

@@ -1,6 +1,6 @@
 import { until } from '../../base/until.js'
 import type { KubernetesObject } from '../../client/kubernetes-object.js'
-import { type ApiAccess, askApiServer, type NodeClient } from '../../drain/access.js'
+import { type ApiAccess, type NodeClient, queryApiServer } from '../../drain/access.js'
 import { applicationOf, isFinished, type Pod } from '../../drain/pods.js'
 import { problemError } from '../../model/problem.js'
 
@@ -13,7 +13,10 @@ export interface Deployment extends KubernetesObject {
   spec: {
     replicas: number
     paused?: boolean
-    template: { metadata: { labels?: Record<string, string>; annotations?: Record<string, string> }; spec: NonNullable<Pod['spec']> }
+    template: {
+      metadata: { labels?: Record<string, string>; annotations?: Record<string, string> }
+      spec: NonNullable<Pod['spec']>
+    }
   }
   status: {
     observedGeneration?: number
@@ -27,18 +30,25 @@ export interface Deployment extends KubernetesObject {
 export const findDeployment = (client: NodeClient): Promise<Deployment | undefined> =>
   client.find<Deployment>('/apis/apps/v1/namespaces/kube-system/deployments/coredns')
 
-export const isCorednsPod = (pod: Pod): boolean => applicationOf(pod) === corednsName && !isFinished(pod)
+export const isCorednsPod = (pod: Pod): boolean =>
+  applicationOf(pod) === corednsName && !isFinished(pod)
 
 /** Includes pods that are terminating. */
 export const listCorednsPods = async (client: NodeClient): Promise<Pod[]> => {
-  const { items } = await client.list<Pod>('/api/v1/namespaces/kube-system/pods', { labelSelector: 'k8s-app=kube-dns' })
+  const { items } = await client.list<Pod>('/api/v1/namespaces/kube-system/pods', {
+    labelSelector: 'k8s-app=kube-dns',
+  })
   return items.filter(isCorednsPod)
 }
 
 /** Whether the Deployment still has to replace pods of a previous template. */
 export const hasOutdatedPods = ({ metadata, spec, status }: Deployment): boolean => {
   if (spec.paused) return false
-  return status.observedGeneration !== metadata.generation || (status.replicas ?? 0) > (status.updatedReplicas ?? 0)
+
+  return (
+    status.observedGeneration !== metadata.generation ||
+    (status.replicas ?? 0) > (status.updatedReplicas ?? 0)
+  )
 }
 
 /** Also true while the last new pod starts, but not if a replica fails long after a rollout. */
@@ -49,14 +59,26 @@ export const isRollingOut = (deployment: Deployment): boolean => {
   return hasOutdatedPods(deployment) || (isProgressing && readyReplicas < deployment.spec.replicas)
 }
 
-/** Waits for a state of the Deployment for as long as it replaces pods. Throws coredns-not-updated. */
-export const waitForDeployment = async (access: ApiAccess, isReached: (deployment: Deployment) => boolean): Promise<void> => {
-  const retry = { everyMs: 500, withinMs: replicaTimeoutMs, signal: access.signal, clock: access.clock }
+/**
+ * Waits for a state of the Deployment for as long as it replaces pods. Throws coredns-not-updated.
+ */
+export const waitForDeployment = async (
+  access: ApiAccess,
+  isReached: (deployment: Deployment) => boolean,
+): Promise<void> => {
+  const retry = {
+    everyMs: 500,
+    withinMs: replicaTimeoutMs,
+    signal: access.signal,
+    clock: access.clock,
+  }
+
   let mostUpdated = 0
 
   const poll = async (): Promise<'reached' | 'progress' | undefined> => {
-    const deployment = await askApiServer(access, findDeployment)
-    if (!deployment || deployment.status.observedGeneration !== deployment.metadata.generation) return undefined
+    const deployment = await queryApiServer(access, findDeployment)
+    if (!deployment || deployment.status.observedGeneration !== deployment.metadata.generation)
+      return undefined
     if (isReached(deployment)) return 'reached'
 
     const { updatedReplicas = 0 } = deployment.status

@@ -36,11 +36,15 @@ export const findPreemptedNode = (
   const outdated = replacesPods ? present : []
   const updated = replacesPods ? [] : present
 
-  const isAtLimit = (node: string): boolean => updated.filter(({ spec }) => spec?.nodeName === node).length >= maxPerNode
+  const isAtLimit = (node: string): boolean =>
+    updated.filter(({ spec }) => spec?.nodeName === node).length >= maxPerNode
 
   while (updated.length < replicas) {
     const excluded = workloads.nodes.map(({ metadata }) => metadata.name).filter(isAtLimit)
-    const placement = new Placement({ ...workloads, pods: [...otherPods, ...outdated, ...updated] }, excluded)
+    const placement = new Placement(
+      { ...workloads, pods: [...otherPods, ...outdated, ...updated] },
+      excluded,
+    )
     const spec = { ...pod.spec, priority: criticalPriority }
 
     const nodeName = placement.findNodeWithRoom(pod)
@@ -57,8 +61,11 @@ export const findPreemptedNode = (
  * The applications that could lose a pod, because a new replica of CoreDNS fits nowhere without
  * preemption. None while DNS is down: its repair goes first.
  */
-export const findPreemptionLosses = async (ctx: ApiAccess & { cluster: Cluster }, reviews: readonly ObjectReview[]): Promise<Loss[]> => {
-  const review = reviews.find(({ wanted }) => nameOf(wanted) === corednsName)
+export const findPreemptionLosses = async (
+  ctx: ApiAccess & { cluster: Cluster },
+  reviews: readonly ObjectReview[],
+): Promise<Loss[]> => {
+  const review = reviews.find(({ desired }) => nameOf(desired) === corednsName)
   const live = review?.live as Deployment | undefined
   if (!review || !live?.status?.readyReplicas) return []
 
@@ -67,10 +74,21 @@ export const findPreemptionLosses = async (ctx: ApiAccess & { cluster: Cluster }
   const replacesPods = replacesServingPods(review)
   if (!replacesPods && replicas <= live.spec.replicas) return []
 
-  const { metadata, spec } = (review.wanted as Deployment).spec.template
-  const pod = { apiVersion: 'v1', kind: 'Pod', metadata: { ...metadata, name: 'coredns', namespace: 'kube-system' }, spec }
+  const { metadata, spec } = (review.desired as Deployment).spec.template
+  const pod = {
+    apiVersion: 'v1',
+    kind: 'Pod',
+    metadata: { ...metadata, name: 'coredns', namespace: 'kube-system' },
+    spec,
+  }
+
   const workloads = await recentWorkloads(ctx)
-  const node = findPreemptedNode(workloads, { pod, replicas, replacesPods, maxPerNode: maxDnsReplicasPerNode(ctx.cluster) })
+  const node = findPreemptedNode(workloads, {
+    pod,
+    replicas,
+    replacesPods,
+    maxPerNode: maxDnsReplicasPerNode(ctx.cluster),
+  })
   if (node === undefined) return []
 
   const [victim] = workloads.pods
@@ -78,5 +96,11 @@ export const findPreemptionLosses = async (ctx: ApiAccess & { cluster: Cluster }
     .sort((a, b) => (a.spec?.priority ?? 0) - (b.spec?.priority ?? 0))
   const application = victim ? applicationOf(victim) : 'a DaemonSet'
 
-  return [{ loses: 'replica', application, problem: problem('coredns-would-preempt', { application, node }, { machine: node }) }]
+  return [
+    {
+      loses: 'replica',
+      application,
+      problem: problem('coredns-would-preempt', { application, node }, { machine: node }),
+    },
+  ]
 }

@@ -1,9 +1,9 @@
-// CoreDNS falls back to a control plane while a worker is drained, tainted or full. Kubernetes never
-// moves a running pod, so quorate evicts that replica when a worker can take it again.
+// CoreDNS falls back to a control plane while a worker is drained, tainted or full. Kubernetes
+// never moves a running pod, so quorate evicts that replica when a worker can take it again.
 import { isDeepStrictEqual } from 'node:util'
 import { until } from '../../base/until.js'
 import { isReady } from '../../client/kubernetes-object.js'
-import { type ApiAccess, askApiServer } from '../../drain/access.js'
+import { type ApiAccess, queryApiServer } from '../../drain/access.js'
 import { cordonTaint, type Node, readNode } from '../../drain/cordon.js'
 import { evict } from '../../drain/evict.js'
 import { Placement } from '../../drain/placement.js'
@@ -13,7 +13,12 @@ import { readWorkloads, type Workloads } from '../../drain/workloads.js'
 import { type Cluster, controlPlanes } from '../../model/cluster.js'
 import type { Emit } from '../../model/event.js'
 import { problemError } from '../../model/problem.js'
-import { dnsWorkers, maxDnsReplicasPerNode, prefersDnsOnWorkers, workerAffinity } from '../../render/coredns-scheduling.js'
+import {
+  dnsWorkers,
+  maxDnsReplicasPerNode,
+  prefersDnsOnWorkers,
+  workerAffinity,
+} from '../../render/coredns-scheduling.js'
 import { isCorednsPod, listCorednsPods, replicaTimeoutMs } from './deployment.js'
 
 export interface RebalanceContext extends ApiAccess {
@@ -32,20 +37,27 @@ const findMisplaced = (cluster: Cluster, pods: readonly Pod[]): Pod[] => {
   if (!prefersDnsOnWorkers(cluster) || replicas.length < 2 || !replicas.every(isReady)) return []
 
   const shareNode = new Set(replicas.map(nodeNameOf)).size === 1
-  const isOnControlPlane = (pod: Pod): boolean => controlPlanes(cluster).some(({ name }) => name === nodeNameOf(pod))
+  const isOnControlPlane = (pod: Pod): boolean =>
+    controlPlanes(cluster).some(({ name }) => name === nodeNameOf(pod))
+
   // The owner may have given CoreDNS another affinity.
-  const prefersWorkers = (pod: Pod): boolean => isDeepStrictEqual(pod.spec?.affinity?.nodeAffinity, workerAffinity.nodeAffinity)
+  const prefersWorkers = (pod: Pod): boolean =>
+    isDeepStrictEqual(pod.spec?.affinity?.nodeAffinity, workerAffinity.nodeAffinity)
 
   return replicas.filter((pod) => prefersWorkers(pod) && (shareNode || isOnControlPlane(pod)))
 }
 
-/** A misplaced replica whose replacement the scheduler would put on a worker, without preemption. */
+/**
+ * A misplaced replica whose replacement the scheduler would put on a worker, without preemption.
+ */
 export const chooseReplicaToMove = (cluster: Cluster, workloads: Workloads): Pod | undefined => {
   const [replica] = findMisplaced(cluster, workloads.pods)
   if (!replica) return undefined
 
   const workers = dnsWorkers(cluster).map(({ name }) => name)
-  const occupied = workloads.pods.filter((pod) => isCorednsPod(pod) && !isLeaving(pod)).map(nodeNameOf)
+  const occupied = workloads.pods
+    .filter((pod) => isCorednsPod(pod) && !isLeaving(pod))
+    .map(nodeNameOf)
   const maxPerNode = maxDnsReplicasPerNode(cluster) ?? 1
 
   const isCandidate = ({ metadata: { name }, spec }: Node): boolean => {
@@ -61,20 +73,22 @@ export const chooseReplicaToMove = (cluster: Cluster, workloads: Workloads): Pod
 
 /** Reads all pods of the cluster only if a replica is misplaced. Changes nothing. */
 export const findReplicaToMove = async (ctx: RebalanceContext): Promise<Pod | undefined> => {
-  const pods = await askApiServer(ctx, listCorednsPods)
+  const pods = await queryApiServer(ctx, listCorednsPods)
   if (findMisplaced(ctx.cluster, pods).length === 0) return undefined
 
   const replica = chooseReplicaToMove(ctx.cluster, await readWorkloads(ctx))
   if (!replica) return undefined
 
-  const refusal = await askApiServer(ctx, (client) => whyNotRecreated(client, replica))
+  const refusal = await queryApiServer(ctx, (client) => whyNotRecreated(client, replica))
   return refusal === undefined ? replica : undefined
 }
 
 /** For the scheduler, a pod occupies its requests until it has terminated. */
 const countingTerminating = (workloads: Workloads): Workloads => ({
   ...workloads,
-  pods: workloads.pods.map((pod) => (isLeaving(pod) ? { ...pod, metadata: { name: pod.metadata.name } } : pod)),
+  pods: workloads.pods.map((pod) =>
+    isLeaving(pod) ? { ...pod, metadata: { name: pod.metadata.name } } : pod,
+  ),
 })
 
 /** Evicts one replica as soon as a worker has room. Returns the reason if it stays. */
@@ -83,33 +97,45 @@ const evictReplica = async (ctx: RebalanceContext): Promise<string | undefined> 
 
   const attempt = async (): Promise<true | undefined> => {
     const replica = chooseReplicaToMove(ctx.cluster, countingTerminating(await readWorkloads(ctx)))
-    obstacle = replica ? await askApiServer(ctx, (client) => evict(client, replica)) : 'no worker has room for it'
+    obstacle = replica
+      ? await queryApiServer(ctx, (client) => evict(client, replica))
+      : 'no worker has room for it'
+
     return obstacle === undefined || undefined
   }
 
-  await until({ everyMs: 500, withinMs: evictionTimeoutMs, signal: ctx.signal, clock: ctx.clock }, attempt, () => true)
+  await until(
+    { everyMs: 500, withinMs: evictionTimeoutMs, signal: ctx.signal, clock: ctx.clock },
+    attempt,
+    () => true,
+  )
+
   return obstacle
 }
 
 /** Waits for a state of the pods of CoreDNS. Throws coredns-not-updated. */
-export const waitForPods = async (ctx: ApiAccess, isReached: (pods: readonly Pod[]) => boolean): Promise<void> => {
+export const waitForPods = async (
+  ctx: ApiAccess,
+  isReached: (pods: readonly Pod[]) => boolean,
+): Promise<void> => {
   await until(
     { everyMs: 300, withinMs: replicaTimeoutMs, signal: ctx.signal, clock: ctx.clock },
-    async () => isReached(await askApiServer(ctx, listCorednsPods)) || undefined,
+    async () => isReached(await queryApiServer(ctx, listCorednsPods)) || undefined,
     () => {
       throw problemError('coredns-not-updated', { seconds: replicaTimeoutMs / 1000 })
     },
   )
 }
 
-const countServing = (pods: readonly Pod[]): number => pods.filter((pod) => isReady(pod) && !isLeaving(pod)).length
+const countServing = (pods: readonly Pod[]): number =>
+  pods.filter((pod) => isReady(pod) && !isLeaving(pod)).length
 
 /**
  * Moves replicas to the workers, one at a time, and returns their number. Warns of one that stays
  * although a worker has room. Throws coredns-not-updated if a replacement does not become ready.
  */
 export const rebalanceCoredns = async (ctx: RebalanceContext): Promise<number> => {
-  const before = await askApiServer(ctx, listCorednsPods)
+  const before = await queryApiServer(ctx, listCorednsPods)
   const maxMoves = findMisplaced(ctx.cluster, before).length
   if (maxMoves === 0) return 0
 
@@ -117,9 +143,17 @@ export const rebalanceCoredns = async (ctx: RebalanceContext): Promise<number> =
     const replica = await findReplicaToMove(ctx)
     if (!replica) return moved
 
-    const obstacle = moved < maxMoves ? await evictReplica(ctx) : 'the scheduler has chosen that node instead of a free worker'
+    const obstacle =
+      moved < maxMoves
+        ? await evictReplica(ctx)
+        : 'the scheduler has chosen that node instead of a free worker'
     if (obstacle) {
-      ctx.emit({ type: 'note', level: 'warning', text: `a replica of CoreDNS stays on ${nodeNameOf(replica)}: ${obstacle}` })
+      ctx.emit({
+        type: 'note',
+        level: 'warning',
+        text: `a replica of CoreDNS stays on ${nodeNameOf(replica)}: ${obstacle}`,
+      })
+
       return moved
     }
 
@@ -128,12 +162,20 @@ export const rebalanceCoredns = async (ctx: RebalanceContext): Promise<number> =
 }
 
 /** Kubernetes removes the taint of a cordon a moment after the cordon itself. */
-export const rebalanceAfterUncordon = async (ctx: RebalanceContext, nodeName: string): Promise<void> => {
+export const rebalanceAfterUncordon = async (
+  ctx: RebalanceContext,
+  nodeName: string,
+): Promise<void> => {
   const isSchedulable = async (): Promise<true | undefined> => {
     const { spec } = await readNode(ctx, nodeName)
     return !spec?.taints?.some(({ key }) => key === cordonTaint.key) || undefined
   }
 
-  await until({ everyMs: 200, withinMs: 5000, signal: ctx.signal, clock: ctx.clock }, isSchedulable, () => true)
+  await until(
+    { everyMs: 200, withinMs: 5000, signal: ctx.signal, clock: ctx.clock },
+    isSchedulable,
+    () => true,
+  )
+
   await rebalanceCoredns(ctx)
 }

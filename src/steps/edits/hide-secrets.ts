@@ -6,7 +6,10 @@ const secretName = `(?:pass(?:word|wd|phrase)?|pwd|secret|tokens?|credentials?|a
 /** Each pattern captures the text before a secret, and matches to the end of the secret. */
 const secrets: readonly RegExp[] = [
   // name: value, name = value and --name=value. A path and a switch are no secrets.
-  new RegExp(String.raw`(${secretName}["']?\s*[:=]\s*)(?!\s|["']?(?:true|false)["']?\s*$|["']?/(?:etc|var|run|usr)/|[|>][-+]?\s*$).+`, 'i'),
+  new RegExp(
+    String.raw`(${secretName}["']?\s*[:=]\s*)(?!\s|["']?(?:true|false)["']?\s*$|["']?/(?:etc|var|run|usr)/|[|>][-+]?\s*$).+`,
+    'i',
+  ),
   // keepalived, haproxy, nginx and CoreDNS separate a value with a space.
   /^([^#]*?(?:\b|_)(?:auth_pass|password|stats\s+auth|secret|token|credentials|authorization|bearer|(?:api|access)[-_]?key)["']?\s+)(?![\s:=]).+/i,
   // The credentials in a configuration file of curl, and in a URL.
@@ -34,13 +37,16 @@ export const hideSecrets = (text: string): string[] => {
       inPem = !line.includes('-----END ')
       return indent + hidden
     }
+
     if (line.trim() === '') return line
     if (indent.length > blockIndent) return indent + hidden
+
     blockIndent = opensBlock.test(line) ? indent.length : Number.POSITIVE_INFINITY
     if (/^\s*value:/.test(line) && namesVariable.test(lines[i - 1] ?? '')) {
       blockIndent = indent.length
       return `${indent}value: ${hidden}`
     }
+
     return secrets.reduce((shown, secret) => shown.replace(secret, `$1${hidden}`), line)
   })
 }

@@ -7,7 +7,10 @@ import type { StepContext } from '../context.js'
 import { recordPath } from '../edits/last-written.js'
 import { stampPath } from '../stamp.js'
 
-/** Phases of `kubeadm init` that are skipped: quorate creates the certificates, and the others run once for the cluster. */
+/**
+ * Phases of `kubeadm init` that are skipped: quorate creates the certificates, and the others run
+ * once for the cluster.
+ */
 export const skippedPhases = [
   'preflight',
   'certs',
@@ -23,33 +26,56 @@ export const skippedPhases = [
 ].join(',')
 
 /** In the order in which they depend on each other. */
-export const staticPods = ['etcd', 'kube-apiserver', 'kube-controller-manager', 'kube-scheduler'] as const
+export const staticPods = [
+  'etcd',
+  'kube-apiserver',
+  'kube-controller-manager',
+  'kube-scheduler',
+] as const
+
 export type StaticPod = (typeof staticPods)[number]
 
-export const manifestOf = (program: StaticPod): string => `/etc/kubernetes/manifests/${program}.yaml`
-export const programOf = (path: string): StaticPod | undefined => staticPods.find((program) => manifestOf(program) === path)
+export const manifestOf = (program: StaticPod): string =>
+  `/etc/kubernetes/manifests/${program}.yaml`
 
-export const kubeletFiles = [kubeletConfigPath, kubeletFlagsPath, '/var/lib/kubelet/instance-config.yaml']
+export const programOf = (path: string): StaticPod | undefined =>
+  staticPods.find((program) => manifestOf(program) === path)
+
+export const kubeletFiles = [
+  kubeletConfigPath,
+  kubeletFlagsPath,
+  '/var/lib/kubelet/instance-config.yaml',
+]
 
 export const hasMember = ({ cluster }: StepContext, machine: string): boolean =>
-  controlPlanes(cluster).some((one) => one.name === machine && hasEtcdPod(one))
+  controlPlanes(cluster).some((candidate) => candidate.name === machine && hasEtcdPod(candidate))
 
 export const manifestsOf = (ctx: StepContext, machine: string): string[] =>
   staticPods.filter((program) => program !== 'etcd' || hasMember(ctx, machine)).map(manifestOf)
 
 /** The files that kubeadm writes on a control plane. */
-export const kubeadmOutputs = (ctx: StepContext, machine: string): string[] => [...manifestsOf(ctx, machine), ...kubeletFiles]
+export const kubeadmOutputs = (ctx: StepContext, machine: string): string[] => [
+  ...manifestsOf(ctx, machine),
+  ...kubeletFiles,
+]
 
-export const isKubeadmInput = (path: string): boolean => path === kubeadmConfigPath || path.startsWith(`${kubeadmPatchesDir}/`)
+export const isKubeadmInput = (path: string): boolean =>
+  path === kubeadmConfigPath || path.startsWith(`${kubeadmPatchesDir}/`)
 
-/** Output of sha256sum for the manifests. Earlier versions of quorate wrote it in place of records. */
+/**
+ * Output of sha256sum for the manifests. Earlier versions of quorate wrote it in place of records.
+ */
 export const digestsPath = stampPath('manifests')
 
 /** Whether the digests alone show that nobody has edited these files. */
-export const looksUnedited = (paths: readonly string[], { files }: Pick<MachineFacts, 'files'>): boolean => {
+export const looksUnedited = (
+  paths: readonly string[],
+  { files }: Pick<MachineFacts, 'files'>,
+): boolean => {
   const present = paths.filter((path) => files[path] !== undefined)
   const recorded = present.filter((path) => files[recordPath(path)] !== undefined)
   if (recorded.length > 0) return recorded.every((path) => files[path] === files[recordPath(path)])
+
   const lines = present.filter(programOf).map((path) => `${files[path]}  ${path}\n`)
   return files[digestsPath] === undefined || files[digestsPath] === sha256(lines.join(''))
 }

@@ -35,7 +35,8 @@ const listOf = <T>(value: T[] | undefined): T[] => (Array.isArray(value) ? value
 
 export const imageOf = (manifest: string): string | undefined => containerOf(manifest).image
 
-export const annotationOf = (manifest: string, name: string): string | undefined => podOf(manifest).metadata?.annotations?.[name]
+export const annotationOf = (manifest: string, name: string): string | undefined =>
+  podOf(manifest).metadata?.annotations?.[name]
 
 export const hostPathOf = (manifest: string, volume: string): string | undefined =>
   listOf(podOf(manifest).spec?.volumes).find(({ name }) => name === volume)?.hostPath?.path
@@ -46,18 +47,26 @@ export const commandOf = (manifest: string): string[] => {
   return [...listOf(command), ...listOf(args)].map(String)
 }
 
-/** Such as `1.37`. Earlier versions of quorate gave the image of etcd a tag that is not its version, and an annotation that is. */
+/**
+ * Such as `1.37`. Earlier versions of quorate gave the image of etcd a tag that is not its version,
+ * and an annotation that is.
+ */
 export const minorOf = (manifest: string): string | undefined => {
-  const version = annotationOf(manifest, 'quorate.dev/version') ?? String(imageOf(manifest)).split(':').at(-1)
+  const version =
+    annotationOf(manifest, 'quorate.dev/version') ?? String(imageOf(manifest)).split(':').at(-1)
   return /\d+\.\d+/.exec(String(version))?.[0]
 }
 
 /** The URL that the kubelet requests for this probe. */
-export const probeUrl = (manifest: string, probe: 'livenessProbe' | 'readinessProbe'): string | undefined => {
+export const probeUrl = (
+  manifest: string,
+  probe: 'livenessProbe' | 'readinessProbe',
+): string | undefined => {
   const container = containerOf(manifest)
   const { host = '127.0.0.1', port, path = '/', scheme = 'HTTP' } = container[probe]?.httpGet ?? {}
   const number = listOf(container.ports).find(({ name }) => name === port)?.containerPort ?? port
   const url = `${String(scheme).toLowerCase()}://${host}:${number}${path}`
+
   return typeof number === 'number' && !/\s/.test(url) ? url : undefined
 }
 
@@ -66,14 +75,21 @@ const nameIn = (item: unknown, index: number): string => {
   return String((item as { name?: unknown } | null)?.name ?? index)
 }
 
-/** Each value of a document by its path. Flags and items with a name are found by that name, so their order does not count. */
+/**
+ * Each value of a document by its path. Flags and items with a name are found by that name, so
+ * their order does not count.
+ */
 const settingsOf = (text: string): Map<string, string> => {
   const settings = new Map<string, string>()
+
   const visit = (value: unknown, path: string): void => {
-    if (Array.isArray(value)) for (const [i, item] of value.entries()) visit(item, `${path}/${nameIn(item, i)}`)
-    else if (value !== null && typeof value === 'object') for (const [key, item] of Object.entries(value)) visit(item, `${path}/${key}`)
+    if (Array.isArray(value))
+      for (const [i, item] of value.entries()) visit(item, `${path}/${nameIn(item, i)}`)
+    else if (value !== null && typeof value === 'object')
+      for (const [key, item] of Object.entries(value)) visit(item, `${path}/${key}`)
     else settings.set(path, `${settings.get(path) ?? ''}${JSON.stringify(value)}`)
   }
+
   visit(parsed(text), '')
   return settings
 }
@@ -81,12 +97,17 @@ const settingsOf = (text: string): Map<string, string> => {
 /** Paths of the settings that differ between two documents. */
 export const changedSettings = (from: string, to: string): string[] => {
   const [before, after] = [settingsOf(from), settingsOf(to)]
-  return [...new Set([...before.keys(), ...after.keys()])].filter((path) => before.get(path) !== after.get(path))
+  return [...new Set([...before.keys(), ...after.keys()])].filter(
+    (path) => before.get(path) !== after.get(path),
+  )
 }
 
-/** Paths of the settings that a person changed, and that the wanted version does not have in the same way. */
-export const lostSettings = (written: string, live: string, wanted: string): string[] => {
-  const differing = new Set(changedSettings(live, wanted))
+/**
+ * Paths of the settings that a person changed, and that the wanted version does not have in the
+ * same way.
+ */
+export const lostSettings = (written: string, live: string, desired: string): string[] => {
+  const differing = new Set(changedSettings(live, desired))
   return changedSettings(written, live).filter((path) => differing.has(path))
 }
 

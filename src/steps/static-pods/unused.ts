@@ -9,8 +9,14 @@ import { mountedDir, optionalPatchMark } from '../../render/part-files.js'
 import { recordPath } from '../edits/last-written.js'
 import { manifestOf } from './files.js'
 
-/** Removes the patches and files of settings that the cluster file no longer has. `desired` are all files of the machine. */
-export const removeUnusedParts = async (machine: Machine, desired: readonly FileSpec[]): Promise<void> => {
+/**
+ * Removes the patches and files of settings that the cluster file no longer has. `desired` are all
+ * files of the machine.
+ */
+export const removeUnusedParts = async (
+  machine: Machine,
+  desired: readonly FileSpec[],
+): Promise<void> => {
   const parameters = {
     wanted: desired.map(({ path }) => path).join('\n'),
     patches: kubeadmPatchesDir,
@@ -21,16 +27,23 @@ export const removeUnusedParts = async (machine: Machine, desired: readonly File
     records: recordPath(''),
     marker: etcdDiskMarker,
   }
+
   await machine.sh(guestScript('steps/remove-unused-parts.sh', parameters), { timeoutMs: 30_000 })
 }
 
 /** The patches of settings that a machine has, and that are not among `known`. */
-export const formerPatches = async (machine: Machine, known: readonly FileSpec[]): Promise<FileSpec[]> => {
+export const previousPatches = async (
+  machine: Machine,
+  known: readonly FileSpec[],
+): Promise<FileSpec[]> => {
   const { stdout } = await machine.exec(['ls', kubeadmPatchesDir], { allowFailure: true })
   const paths = stdout
     .split('\n')
     .filter((name) => name.includes(optionalPatchMark))
     .map((name) => `${kubeadmPatchesDir}/${name}`)
     .filter((path) => !known.some((file) => file.path === path))
-  return Promise.all(paths.map(async (path) => ({ path, content: (await machine.read(path)) ?? '' })))
+
+  return Promise.all(
+    paths.map(async (path) => ({ path, content: (await machine.read(path)) ?? '' })),
+  )
 }

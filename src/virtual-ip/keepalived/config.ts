@@ -1,6 +1,12 @@
 import { wholeSeconds } from '../../base/duration.js'
 import { ipv6Of } from '../../features/dual-stack/model.js'
-import { balancers, type Cluster, entriesOf, type MachineSpec, type RoutedEntry } from '../../model/cluster.js'
+import {
+  balancers,
+  type Cluster,
+  entriesOf,
+  type MachineSpec,
+  type RoutedEntry,
+} from '../../model/cluster.js'
 import { libexec } from '../../model/managed-file.js'
 import type { Timing } from '../../model/timing.js'
 import { proxyHealthCheck, proxyHealthParameters } from '../proxy-check.js'
@@ -10,15 +16,19 @@ export const keepalivedConfigPath = '/etc/keepalived/keepalived.conf'
 export const vrrpStateScript = `${libexec}/vrrp-state`
 
 /**
- * The first balancer has the highest priority, and the others decrease by 20. 255 is reserved for the owner of the address, and the
- * distance prevents two standbys from taking over at the same time.
+ * The first balancer has the highest priority, and the others decrease by 20. 255 is reserved for
+ * the owner of the address, and the distance prevents two standbys from taking over at the same
+ * time.
  */
 export const priorityOf = (cluster: Cluster, machine: MachineSpec): number => {
-  const index = balancers(cluster).findIndex((m) => m.name === machine.name)
+  const index = balancers(cluster).findIndex((balancer) => balancer.name === machine.name)
   return Math.max(1, 250 - 20 * index)
 }
 
-/** Time without adverts after which a standby takes over: three adverts and a skew (RFC 9568, 6.1). Milliseconds. */
+/**
+ * Time without adverts after which a standby takes over: three adverts and a skew (RFC 9568, 6.1).
+ * Milliseconds.
+ */
 export const masterDownMs = (timing: Timing, priority: number): number =>
   3 * timing.vrrpAdvertMs + ((256 - priority) / 256) * timing.vrrpAdvertMs
 
@@ -28,32 +38,47 @@ const seconds = (ms: number): string => String(ms / 1000)
 /** Addresses of the other balancers. */
 const peersOf = (cluster: Cluster, machine: MachineSpec): string[] =>
   balancers(cluster)
-    .filter((m) => m.name !== machine.name)
-    .map((m) => m.address)
+    .filter((balancer) => balancer.name !== machine.name)
+    .map((balancer) => balancer.address)
 
 /** Addresses that exchange messages with this machine. Without them, keepalived uses multicast. */
 const peerLines = (own: string, peers: readonly string[]): string[] =>
-  peers.length === 0 ? [] : [`  unicast_src_ip ${own}`, '  unicast_peer {', ...peers.map((address) => `    ${address}`), '  }']
+  peers.length === 0
+    ? []
+    : [
+        `  unicast_src_ip ${own}`,
+        '  unicast_peer {',
+        ...peers.map((address) => `    ${address}`),
+        '  }',
+      ]
 
-/** Adds the load balancers of `cluster` to the peers in a keepalived.conf that quorate wrote earlier. Everything else stays. */
+/**
+ * Adds the load balancers of `cluster` to the peers in a keepalived.conf that quorate wrote
+ * earlier. Everything else stays.
+ */
 export const withPeers = (config: string, cluster: Cluster, machine: MachineSpec): string => {
-  const wanted = peersOf(cluster, machine)
-  const block = /(\n {2}advert_int .*)(?:\n {2}unicast_src_ip .*\n {2}unicast_peer \{((?:\n {4}.*)*)\n {2}\})?/g
+  const desired = peersOf(cluster, machine)
+  const block =
+    /(\n {2}advert_int .*)(?:\n {2}unicast_src_ip .*\n {2}unicast_peer \{((?:\n {4}.*)*)\n {2}\})?/g
+
   return config.replace(block, (_, before: string, known = '') => {
-    const others = known.split(/\s+/).filter((address: string) => address !== '' && !wanted.includes(address))
-    return [before, ...peerLines(machine.address, [...wanted, ...others])].join('\n')
+    const others = known
+      .split(/\s+/)
+      .filter((address: string) => address !== '' && !desired.includes(address))
+    return [before, ...peerLines(machine.address, [...desired, ...others])].join('\n')
   })
 }
 
 /**
- * A /32 belongs to no subnet, so the kernel never uses the virtual IP as the source of a new connection. etcd peers would reject that
- * source, and the connection would break when the address moves.
+ * A /32 belongs to no subnet, so the kernel never uses the virtual IP as the source of a new
+ * connection. etcd peers would reject that source, and the connection would break when the address
+ * moves.
  */
 const virtualAddress = ({ address }: RoutedEntry): string => `${address}/32`
 
 /**
- * keepalived runs a check at most once a second. For shorter intervals, the check makes several attempts in each run and counts the
- * failures itself, so keepalived's own counters are 1.
+ * keepalived runs a check at most once a second. For shorter intervals, the check makes several
+ * attempts in each run and counts the failures itself, so keepalived's own counters are 1.
  */
 const checkBlock = (cluster: Cluster, timing: Timing): string[] => {
   const check = timing.vrrpCheck
@@ -63,7 +88,8 @@ const checkBlock = (cluster: Cluster, timing: Timing): string[] => {
     'vrrp_script proxy {',
     `  script "${proxyHealthCheck} ${proxyHealthParameters(cluster, timing).join(' ')}"`,
     `  interval ${wholeSeconds(check.intervalMs)}`,
-    // A run that waits for the proxy's restart may take longer than the interval; the next run is skipped then.
+    // A run that waits for the proxy's restart may take longer than the interval; the next run is
+    // skipped then.
     `  timeout ${wholeSeconds(Math.max(1000, check.intervalMs) + check.restartMs)}`,
     '  # With weight 0, a failure leads to the state FAULT. With nopreempt, a lower priority would not move the address.',
     '  weight 0',
@@ -73,18 +99,28 @@ const checkBlock = (cluster: Cluster, timing: Timing): string[] => {
   ]
 }
 
-/** Adverts for IPv4 cannot list an IPv6 address. keepalived still moves and announces it with the instance of the endpoint. */
+/**
+ * Adverts for IPv4 cannot list an IPv6 address. keepalived still moves and announces it with the
+ * instance of the endpoint.
+ */
 const ipv6Lines = ({ endpoint }: Cluster, iface: string, entry: RoutedEntry): string[] =>
   endpoint.ipv6Address && entry.address === endpoint.address
     ? ['  virtual_ipaddress_excluded {', `    ${ipv6Of(endpoint)}/128 dev ${iface}`, '  }']
     : []
 
 /**
- * Each address has an instance of its own. Balancers reject adverts with other addresses than their own, so if one instance had several, each
- * balancer would take all of them while one after another is changed. Its name contains the address, because a reload that gives an instance
- * another address removes the previous one for seconds.
+ * Each address has an instance of its own. Balancers reject adverts with other addresses than their
+ * own, so if one instance had several, each balancer would take all of them while one after another
+ * is changed. Its name contains the address, because a reload that gives an instance another
+ * address removes the previous one for seconds.
  */
-const instanceBlock = (cluster: Cluster, machine: MachineSpec, timing: Timing, iface: string, entry: RoutedEntry): string[] => {
+const instanceBlock = (
+  cluster: Cluster,
+  machine: MachineSpec,
+  timing: Timing,
+  iface: string,
+  entry: RoutedEntry,
+): string[] => {
   return [
     `vrrp_instance api-${entry.address} {`,
     '  # The holder keeps the address, so a machine that recovers does not move it a second time.',
@@ -110,10 +146,18 @@ const instanceBlock = (cluster: Cluster, machine: MachineSpec, timing: Timing, i
 }
 
 /** The interface of the virtual IP in a keepalived.conf that quorate has rendered. */
-export const interfaceIn = (config: string): string => /^ {2}interface (\S+)$/m.exec(config)?.[1] ?? ''
+export const interfaceIn = (config: string): string =>
+  /^ {2}interface (\S+)$/m.exec(config)?.[1] ?? ''
 
-/** keepalived.conf of one balancer. `iface` is the interface whose subnet contains the virtual IP. */
-export const renderKeepalived = (cluster: Cluster, machine: MachineSpec, timing: Timing, iface: string): string => {
+/**
+ * keepalived.conf of one balancer. `iface` is the interface whose subnet contains the virtual IP.
+ */
+export const renderKeepalived = (
+  cluster: Cluster,
+  machine: MachineSpec,
+  timing: Timing,
+  iface: string,
+): string => {
   const globals = [
     'global_defs {',
     `  router_id ${machine.name}`,
@@ -129,9 +173,13 @@ export const renderKeepalived = (cluster: Cluster, machine: MachineSpec, timing:
     '  vrrp_no_swap',
     '}',
   ]
+
   const entries = entriesOf(cluster)
-  const oneForEach = entries.filter(({ address }, i) => entries.findIndex((other) => other.address === address) === i)
+  const oneForEach = entries.filter(
+    ({ address }, i) => entries.findIndex((other) => other.address === address) === i,
+  )
   const instances = oneForEach.map((entry) => instanceBlock(cluster, machine, timing, iface, entry))
   const blocks = [globals, checkBlock(cluster, timing), ...instances]
+
   return `# Written by quorate; changes here are overwritten.\n${blocks.map((lines) => lines.join('\n')).join('\n\n')}\n`
 }

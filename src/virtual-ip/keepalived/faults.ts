@@ -34,7 +34,8 @@ export const faults: Faults = {
     {
       id: 'vrrp-cut',
       title: 'VRRP advertisements between the balancers lost',
-      description: 'Only IP protocol 112. Each balancer assumes that the other is down, and both take the address.',
+      description:
+        'Only IP protocol 112. Each balancer assumes that the other is down, and both take the address.',
       between: 'all',
       packets: 'ip protocol 112',
       predicted: 'vrrp-split',

@@ -10,10 +10,11 @@ import { keepalivedConfigPath, masterDownMs, renderKeepalived, vrrpStateScript }
 const restartMs = (timing: Timing): number => Math.ceil((masterDownMs(timing, 1) + 250) / 50) * 50
 
 /**
- * A killed keepalived leaves the virtual IP on the machine, where it still works. If keepalived restarted at once, it would remove the
- * address before a standby takes over: measured with adverts every 0.1 s, the address was missing for 0.16 s, and for 0.3 s if keepalived
- * itself restarts its child process. If it restarts after the takeover, there is no outage. So the restart is delayed, and a killed child
- * process ends keepalived.
+ * A killed keepalived leaves the virtual IP on the machine, where it still works. If keepalived
+ * restarted at once, it would remove the address before a standby takes over: measured with adverts
+ * every 0.1 s, the address was missing for 0.16 s, and for 0.3 s if keepalived itself restarts its
+ * child process. If it restarts after the takeover, there is no outage. So the restart is delayed,
+ * and a killed child process ends keepalived.
  */
 export const renderKeepalivedDropIn = (
   proxy: string,
@@ -47,7 +48,11 @@ export const files: ManagerFiles = {
       action: 'reload',
     },
     proxyHealthCheckFile(),
-    { path: vrrpStateScript, content: guestFile('virtual-ip/keepalived/vrrp-state.sh'), mode: 0o755 },
+    {
+      path: vrrpStateScript,
+      content: guestFile('virtual-ip/keepalived/vrrp-state.sh'),
+      mode: 0o755,
+    },
     renderKeepalivedDropIn(proxyIn(cluster), timing, options),
   ],
   configs: { 'keepalived.service': keepalivedConfigPath },

@@ -7,7 +7,10 @@ import { outages } from './outages.js'
 import { packages } from './packages.js'
 import { rules } from './rules.js'
 
-/** Each balancer takes the address if it hears no other that has it. So one suffices, and a partition leads to several holders. */
+/**
+ * Each balancer takes the address if it hears no other that has it. So one suffices, and a
+ * partition leads to several holders.
+ */
 export const keepalived: VirtualIpManager = {
   id: 'keepalived',
   title: 'keepalived',

@@ -17,14 +17,28 @@ const duration = (ms: number): string => `${wholeSeconds(ms)}s`
 
 /** The values are addresses, numbers and fixed words, so none needs escaping. */
 const element = (tag: string, attributes: Values, children: readonly string[] = []): string => {
-  const start = [tag, ...Object.entries(attributes).map(([name, value]) => `${name}="${value}"`)].join(' ')
-  return children.length === 0 ? `<${start}/>` : `<${start}>\n${children.join('\n').replace(/^/gm, '  ')}\n</${tag}>`
+  const start = [
+    tag,
+    ...Object.entries(attributes).map(([name, value]) => `${name}="${value}"`),
+  ].join(' ')
+
+  return children.length === 0
+    ? `<${start}/>`
+    : `<${start}>\n${children.join('\n').replace(/^/gm, '  ')}\n</${tag}>`
 }
 
 const pairs = (id: string, values: Values): string[] =>
-  Object.entries(values).map(([name, value]) => element('nvpair', { id: `${id}-${name}`, name, value }))
+  Object.entries(values).map(([name, value]) =>
+    element('nvpair', { id: `${id}-${name}`, name, value }),
+  )
 
-const object = (section: CibObject['section'], tag: string, id: string, attributes: Values, children?: string[]): CibObject => ({
+const object = (
+  section: CibObject['section'],
+  tag: string,
+  id: string,
+  attributes: Values,
+  children?: string[],
+): CibObject => ({
   section,
   id,
   xml: element(tag, { id, ...attributes }, children),
@@ -50,45 +64,87 @@ const options = (times: PacemakerTimes, id = `${idPrefix}options`): CibObject =>
     }),
   )
 
-const primitive = (id: string, agent: Values, times: PacemakerTimes, parameters?: Values): CibObject => {
+const primitive = (
+  id: string,
+  agent: Values,
+  times: PacemakerTimes,
+  parameters?: Values,
+): CibObject => {
   const timeout = duration(20_000 + times.marginMs)
+
   const operation = (name: string, intervalMs = 0): string =>
-    element('op', { id: `${id}-${name}`, name, interval: intervalMs ? duration(intervalMs) : '0s', timeout })
+    element('op', {
+      id: `${id}-${name}`,
+      name,
+      interval: intervalMs ? duration(intervalMs) : '0s',
+      timeout,
+    })
+
   const meta = {
     // Finite, so that a ban still moves the address.
     'resource-stickiness': 1000,
     'failure-timeout': duration(times.failureTimeoutMs),
-    // A former holder that returns must not interrupt the present one.
+    // A previous holder that returns must not interrupt the present one.
     'multiple-active': 'stop_unexpected',
   }
+
   return object('resources', 'primitive', id, { class: 'ocf', ...agent }, [
-    ...(parameters ? [element('instance_attributes', { id: `${id}-parameters` }, pairs(id, parameters))] : []),
+    ...(parameters
+      ? [element('instance_attributes', { id: `${id}-parameters` }, pairs(id, parameters))]
+      : []),
     element('meta_attributes', { id: `${id}-meta` }, pairs(id, meta)),
-    element('operations', {}, [operation('start'), operation('stop'), operation('monitor', times.monitorMs)]),
+    element('operations', {}, [
+      operation('start'),
+      operation('stop'),
+      operation('monitor', times.monitorMs),
+    ]),
   ])
 }
 
 const needsProxy = (id = `${turnId}-needs-proxy`): CibObject =>
   object('constraints', 'rsc_location', id, { rsc: turnId }, [
     element('rule', { id: `${id}-rule`, score: '-INFINITY', 'boolean-op': 'or' }, [
-      element('expression', { id: `${id}-unknown`, attribute: proxyAttribute, operation: 'not_defined' }),
-      element('expression', { id: `${id}-silent`, attribute: proxyAttribute, operation: 'ne', value: 1 }),
+      element('expression', {
+        id: `${id}-unknown`,
+        attribute: proxyAttribute,
+        operation: 'not_defined',
+      }),
+      element('expression', {
+        id: `${id}-silent`,
+        attribute: proxyAttribute,
+        operation: 'ne',
+        value: 1,
+      }),
     ]),
   ])
 
-/** A /32 is never the source of a new connection. IPaddr2 finds the interface by the subnet, so its name may differ between balancers. */
+/**
+ * A /32 is never the source of a new connection. IPaddr2 finds the interface by the subnet, so its
+ * name may differ between balancers.
+ */
 const addressObjects = (address: string, times: PacemakerTimes): CibObject[] => {
   const id = addressId(address)
   const parameters = { ip: address, cidr_netmask: 32, arp_count_refresh: 1 }
   return [
     primitive(id, { provider: 'heartbeat', type: 'IPaddr2' }, times, parameters),
-    object('constraints', 'rsc_colocation', `${id}-with-turn`, { rsc: id, 'with-rsc': turnId, score: 'INFINITY' }),
+    object('constraints', 'rsc_colocation', `${id}-with-turn`, {
+      rsc: id,
+      'with-rsc': turnId,
+      score: 'INFINITY',
+    }),
     // biome-ignore lint/suspicious/noThenProperty: an attribute of Pacemaker
-    object('constraints', 'rsc_order', `${id}-after-turn`, { first: turnId, then: id, kind: 'Mandatory' }),
+    object('constraints', 'rsc_order', `${id}-after-turn`, {
+      first: turnId,
+      then: id,
+      kind: 'Mandatory',
+    }),
   ]
 }
 
-/** All that quorate has in the CIB. Apply it in one update: an address without its constraints would start anywhere. */
+/**
+ * All that quorate has in the CIB. Apply it in one update: an address without its constraints would
+ * start anywhere.
+ */
 export const cibObjects = (cluster: Cluster, timing: Timing): CibObject[] => {
   const times = pacemakerTimes(timing)
   return [
@@ -99,7 +155,10 @@ export const cibObjects = (cluster: Cluster, timing: Timing): CibObject[] => {
   ]
 }
 
-/** The same as input for `cibadmin --modify --scope configuration`, which adds and changes objects and removes none. */
+/**
+ * The same as input for `cibadmin --modify --scope configuration`, which adds and changes objects
+ * and removes none.
+ */
 export const renderCib = (cluster: Cluster, timing: Timing): string => {
   const objects = cibObjects(cluster, timing)
   const sections = [...new Set(objects.map(({ section }) => section))].map((name) =>
@@ -109,5 +168,6 @@ export const renderCib = (cluster: Cluster, timing: Timing): string => {
       objects.filter(({ section }) => section === name).map(({ xml }) => xml),
     ),
   )
+
   return `${element('configuration', {}, sections)}\n`
 }

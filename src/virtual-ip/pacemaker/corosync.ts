@@ -10,7 +10,9 @@ export interface Member {
   votes?: number
 }
 
-/** The low 16 bits of the address, so it does not depend on the other members. Corosync rejects 0. */
+/**
+ * The low 16 bits of the address, so it does not depend on the other members. Corosync rejects 0.
+ */
 export const nodeIdOf = (address: string): number =>
   address
     .split('.')
@@ -28,7 +30,11 @@ const nodeBlock = ({ name, address, votes = 1 }: Member): string => `  node {
 `
 
 /** corosync.conf, which is the same on all members. Their order does not matter. */
-export const renderCorosync = (cluster: Cluster, timing: Timing, members: readonly Member[] = balancers(cluster)): string => {
+export const renderCorosync = (
+  cluster: Cluster,
+  timing: Timing,
+  members: readonly Member[] = balancers(cluster),
+): string => {
   const { tokenMs, consensusMs } = pacemakerTimes(timing)
   const sorted = [...members].sort((a, b) => nodeIdOf(a.address) - nodeIdOf(b.address))
   return `# Written by quorate; changes here are overwritten.

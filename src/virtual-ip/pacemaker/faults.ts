@@ -19,7 +19,8 @@ export const faults: Faults = {
     {
       id: 'corosync-freeze',
       title: 'Corosync frozen on the virtual IP holder',
-      description: 'The others take the address, and nothing tells Pacemaker on the holder. The machine must give it up by itself.',
+      description:
+        'The others take the address, and nothing tells Pacemaker on the holder. The machine must give it up by itself.',
       how: 'freeze',
       predicted: 'membership-cut',
       ...corosync,
@@ -61,7 +62,8 @@ export const faults: Faults = {
     {
       id: 'corosync-holder-cut',
       title: "Corosync's traffic lost at the virtual IP holder",
-      description: 'Clients still reach the holder. It must give the address up before the majority takes it.',
+      description:
+        'Clients still reach the holder. It must give the address up before the majority takes it.',
       between: 'the holder and the others',
       packets,
       predicted: 'membership-cut',
@@ -69,7 +71,8 @@ export const faults: Faults = {
     {
       id: 'corosync-pair-cut',
       title: "Corosync's traffic lost between the virtual IP holder and one other balancer",
-      description: 'The others reach both, so each of the two could form a majority with them. Only one may.',
+      description:
+        'The others reach both, so each of the two could form a majority with them. Only one may.',
       between: 'the holder and one other',
       packets,
       predicted: 'pair-cut',
@@ -77,7 +80,8 @@ export const faults: Faults = {
     {
       id: 'corosync-all-cut',
       title: "Corosync's traffic lost between all balancers",
-      description: 'No balancer has a majority, so none may have the address. It must return after the revert.',
+      description:
+        'No balancer has a majority, so none may have the address. It must return after the revert.',
       between: 'all',
       packets,
       predicted: 'majority-lost',

@@ -80,12 +80,16 @@ outsider_consensus_ms=${outsiderConsensusMs}
 `
 }
 
-/** For an interval below a second, the check makes several attempts in each run and counts the failures itself. */
+/**
+ * For an interval below a second, the check makes several attempts in each run and counts the
+ * failures itself.
+ */
 const proxyWatchCommand = (cluster: Cluster, timing: Timing): string => {
   const { intervalMs, restartMs, fall, rise } = timing.vrrpCheck
   const periodMs = Math.max(1000, intervalMs)
   const counts = intervalMs < 1000 ? [1, 1] : [fall, rise]
   const limit = wholeSeconds(periodMs + restartMs + 2 * timing.vrrpCheck.timeoutMs)
+
   return [
     proxyWatchScript,
     proxyAttribute,
@@ -98,28 +102,55 @@ const proxyWatchCommand = (cluster: Cluster, timing: Timing): string => {
   ].join(' ')
 }
 
-const script = (path: string, name: string): ManagedFile => ({ path, content: guestFile(`virtual-ip/pacemaker/${name}.sh`), mode: 0o755 })
+const script = (path: string, name: string): ManagedFile => ({
+  path,
+  content: guestFile(`virtual-ip/pacemaker/${name}.sh`),
+  mode: 0o755,
+})
 
 export const files: ManagerFiles = {
   render: (cluster, _machine, timing, { lab }) => {
     const { restartMs } = pacemakerTimes(timing)
     const protection = lab ? '' : 'OOMScoreAdjust=-900\n'
+
     const helper = (unit: string, description: string, command: string): ManagedFile => ({
       path: `/etc/systemd/system/${unit}`,
       content: helperUnit(description, command, protection),
       unit,
     })
+
     return [
-      { path: corosyncConfigPath, content: renderCorosync(cluster, timing), unit: corosyncUnit, action: 'reload' },
-      { path: dropInPath(corosyncUnit), content: corosyncDropIn(restartMs, protection), unit: corosyncUnit },
-      { path: dropInPath(pacemakerUnit), content: pacemakerDropIn(restartMs, protection), unit: pacemakerUnit },
+      {
+        path: corosyncConfigPath,
+        content: renderCorosync(cluster, timing),
+        unit: corosyncUnit,
+        action: 'reload',
+      },
+      {
+        path: dropInPath(corosyncUnit),
+        content: corosyncDropIn(restartMs, protection),
+        unit: corosyncUnit,
+      },
+      {
+        path: dropInPath(pacemakerUnit),
+        content: pacemakerDropIn(restartMs, protection),
+        unit: pacemakerUnit,
+      },
       { path: settingsPath, content: renderSettings(cluster, timing), unit: quorumWatchUnit },
       script(turnAgentPath, 'turn'),
       { ...script(quorumWatchScript, 'quorum-watch'), unit: quorumWatchUnit },
-      helper(quorumWatchUnit, 'Removes the virtual IP from a balancer that has lost the majority', quorumWatchScript),
+      helper(
+        quorumWatchUnit,
+        'Removes the virtual IP from a balancer that has lost the majority',
+        quorumWatchScript,
+      ),
       proxyHealthCheckFile(),
       { ...script(proxyWatchScript, 'proxy-watch'), unit: proxyWatchUnit },
-      helper(proxyWatchUnit, 'Tells Pacemaker whether haproxy answers', proxyWatchCommand(cluster, timing)),
+      helper(
+        proxyWatchUnit,
+        'Tells Pacemaker whether haproxy answers',
+        proxyWatchCommand(cluster, timing),
+      ),
     ]
   },
   configs: { [corosyncUnit]: corosyncConfigPath, [pacemakerUnit]: dropInPath(pacemakerUnit) },

@@ -1,4 +1,4 @@
-import { quorumOf } from '../../model/cluster.js'
+import { quorumSize } from '../../model/cluster.js'
 import type { VirtualIpManager } from '../manager.js'
 import { changes } from './changes.js'
 import { facts } from './facts.js'
@@ -9,12 +9,14 @@ import { outages } from './outages.js'
 import { packages } from './packages.js'
 import { rules } from './rules.js'
 
-/** A majority of the balancers decides which one has the address. Without a majority, none has it. */
+/**
+ * A majority of the balancers decides which one has the address. Without a majority, none has it.
+ */
 export const pacemaker: VirtualIpManager = {
   id: 'pacemaker',
   title: 'Pacemaker',
   units: ['corosync.service', 'pacemaker.service'],
-  needed: quorumOf,
+  needed: quorumSize,
   rules,
   facts,
   checks: { repair: 'crm_mon -1 --include=bans,failcounts' },

@@ -17,8 +17,13 @@ export interface MemberState<H extends Host = Host> extends Membership {
 
 /** Parses the output of `state` in guest/virtual-ip/pacemaker/member.sh. */
 export const parseMemberState = <H extends Host>(host: H, text: string): MemberState<H> => {
-  const all = (pattern: RegExp): string[] => [...text.matchAll(pattern)].map(([, value = '']) => value)
-  const cmap = new Map([...text.matchAll(/^(\S+) \(\w+\) = (.*)$/gm)].map(([, key = '', value = '']) => [key, value]))
+  const all = (pattern: RegExp): string[] =>
+    [...text.matchAll(pattern)].map(([, value = '']) => value)
+
+  const cmap = new Map(
+    [...text.matchAll(/^(\S+) \(\w+\) = (.*)$/gm)].map(([, key = '', value = '']) => [key, value]),
+  )
+
   const nodes = all(/^(nodelist\.node\.\d+)\.nodeid /gm).map((node) => ({
     member: {
       name: cmap.get(`${node}.name`) ?? '',
@@ -27,6 +32,7 @@ export const parseMemberState = <H extends Host>(host: H, text: string): MemberS
     },
     hasJoined: cmap.get(`runtime.members.${cmap.get(`${node}.nodeid`)}.status`) === 'joined',
   }))
+
   return {
     host,
     listed: nodes.map(({ member }) => member),
@@ -48,11 +54,19 @@ export const listText = (members: readonly Member[]): string =>
     .sort()
     .join()
 
-/** The member whose view counts: one with a quorum, then one that sees the most members, then one with the most common list. */
+/**
+ * The member whose view counts: one with a quorum, then one that sees the most members, then one
+ * with the most common list.
+ */
 export const referenceOf = <S extends MemberState>(states: readonly S[]): S | undefined => {
   const running = states.filter(({ present }) => present.length > 0)
-  const agreeing = (one: S): number => running.filter(({ listed }) => listText(listed) === listText(one.listed)).length
+  const agreeing = (one: S): number =>
+    running.filter(({ listed }) => listText(listed) === listText(one.listed)).length
+
   return running.sort(
-    (a, b) => Number(b.isQuorate) - Number(a.isQuorate) || b.present.length - a.present.length || agreeing(b) - agreeing(a),
+    (a, b) =>
+      Number(b.isQuorate) - Number(a.isQuorate) ||
+      b.present.length - a.present.length ||
+      agreeing(b) - agreeing(a),
   )[0]
 }

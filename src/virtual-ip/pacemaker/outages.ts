@@ -4,14 +4,24 @@ import type { Outages } from '../outages.js'
 import { proxyFrozenSeenMs, proxyGoneSeenMs } from '../proxy-seen.js'
 import { pacemakerTimes } from './times.js'
 
-/** After it has lost a member, Pacemaker may elect a coordinator, and sleeps twice for a second before it decides. */
+/**
+ * After it has lost a member, Pacemaker may elect a coordinator, and sleeps twice for a second
+ * before it decides.
+ */
 const decisionMs = 2100
-/** Pacemaker calculates a plan and runs the agents, which are shell scripts. Measured up to 0.4 s; the rest allows for CPU contention. */
+/**
+ * Pacemaker calculates a plan and runs the agents, which are shell scripts. Measured up to 0.4 s;
+ * the rest allows for CPU contention.
+ */
 const startMs = 1000
 
-const handOver = (): Span => span(0, startMs, 'Pacemaker stops the address, then starts it on another balancer')
+const handOver = (): Span =>
+  span(0, startMs, 'Pacemaker stops the address, then starts it on another balancer')
 
-/** The others exclude the holder when the token and then the consensus have timed out. The margin runs while Pacemaker decides. */
+/**
+ * The others exclude the holder when the token and then the consensus have timed out. The margin
+ * runs while Pacemaker decides.
+ */
 const holderLost = (timing: Timing): Span => {
   const { tokenMs, consensusMs, marginMs, lookMs } = pacemakerTimes(timing)
   const excludedMs = tokenMs + consensusMs
@@ -22,10 +32,15 @@ const holderLost = (timing: Timing): Span => {
   )
 }
 
-/** Clients still reach the holder until it lets go, which may be at once or at the end of its lease. */
+/**
+ * Clients still reach the holder until it lets go, which may be at once or at the end of its lease.
+ */
 const membershipCut = (timing: Timing): Span => ({ ...holderLost(timing), lowMs: 0 })
 
-/** Two balancers do not hear each other, and the others hear both. Corosync needs up to two further rounds to exclude one of the two. */
+/**
+ * Two balancers do not hear each other, and the others hear both. Corosync needs up to two further
+ * rounds to exclude one of the two.
+ */
 const pairCut = (timing: Timing): Span =>
   inTurn(
     membershipCut(timing),
@@ -43,7 +58,10 @@ const resourcesKilled = (timing: Timing): Span => {
   )
 }
 
-/** Another machine announces the address up to three times, one second apart. The holder does so with each test of it. */
+/**
+ * Another machine announces the address up to three times, one second apart. The holder does so
+ * with each test of it.
+ */
 const claimed = (timing: Timing): Span => {
   const { monitorMs } = pacemakerTimes(timing)
   return span(0, 3000 + monitorMs, `the holder announces itself every ${monitorMs} ms`)

@@ -13,10 +13,23 @@ export const rules: Rules = {
     const valid = balancers.filter(({ address }) => parseAddress(address) !== undefined)
     return valid.flatMap((machine, i) => {
       const id = nodeIdOf(machine.address)
-      const twin = valid.slice(0, i).find((other) => nodeIdOf(other.address) === id && other.address !== machine.address)
+      const twin = valid
+        .slice(0, i)
+        .find((other) => nodeIdOf(other.address) === id && other.address !== machine.address)
       if (!twin && id !== 0) return []
+
       const why = twin ? `which ${twin.name} has too` : 'which Corosync reserves'
-      return [{ machine, problem: problem('balancer-node-id-unusable', { name: machine.name, address: machine.address, id, why }) }]
+      return [
+        {
+          machine,
+          problem: problem('balancer-node-id-unusable', {
+            name: machine.name,
+            address: machine.address,
+            id,
+            why,
+          }),
+        },
+      ]
     })
   },
 }

@@ -4,7 +4,7 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { createConnection, createServer, type Server, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { TestAuthority } from '../../client/support/certificates.js'
+import { TestCa } from '../../client/support/certificates.js'
 import { freePort } from '../../client/support/etcd-cluster.js'
 import { endChild } from '../../end-child.js'
 
@@ -12,7 +12,10 @@ import { endChild } from '../../end-child.js'
 export const s3Program = (): string | undefined => {
   const path = process.env.QUORATE_S3_SERVER
   if (path && existsSync(path)) return path
-  console.warn('SKIPPED: tests against a real S3 server need QUORATE_S3_SERVER=/path/to/versitygw, built by `scripts/test s3`')
+
+  console.warn(
+    'SKIPPED: tests against a real S3 server need QUORATE_S3_SERVER=/path/to/versitygw, built by `scripts/test s3`',
+  )
   return undefined
 }
 
@@ -24,7 +27,10 @@ interface Cut {
 
 const credentials = { ROOT_ACCESS_KEY: 'tester', ROOT_SECRET_KEY: 'a/secret+"quoted"\\=' }
 
-/** A real server for S3 on loopback, with TLS from an authority of its own. Its connections can be cut. `stop` removes everything. */
+/**
+ * A real server for S3 on loopback, with TLS from a CA of its own. Its connections can be cut.
+ * `stop` removes everything.
+ */
 export class S3Server {
   cut: Cut = { afterBytes: 0, times: 0 }
   readonly accessKeyId = credentials.ROOT_ACCESS_KEY
@@ -37,27 +43,45 @@ export class S3Server {
     readonly authorityFile: string,
     readonly process: ChildProcess,
     readonly relay: Server,
-    readonly authority: TestAuthority,
+    readonly authority: TestCa,
   ) {}
 
   static async start(program: string): Promise<S3Server> {
     const directory = await mkdtemp(join(tmpdir(), 'quorate-s3-'))
-    const authority = await TestAuthority.make()
-    const { cert, key } = await authority.leaf('s3', { dns: ['localhost'], ip: ['127.0.0.1'] })
+    const ca = await TestCa.make()
+    const { cert, key } = await ca.leaf('s3', { dns: ['localhost'], ip: ['127.0.0.1'] })
     const at = (name: string): string => join(directory, name)
+
     await Promise.all([
-      writeFile(at('ca.crt'), authority.ca),
+      writeFile(at('ca.crt'), ca.ca),
       writeFile(at('server.crt'), cert),
       writeFile(at('server.key'), key, { mode: 0o600 }),
       mkdir(join(directory, 'data', 'backups'), { recursive: true }),
     ])
+
     const port = await freePort()
     const relay = createServer()
     await new Promise<void>((resolve) => relay.listen(0, '127.0.0.1', resolve))
+
     const endpoint = `https://127.0.0.1:${(relay.address() as { port: number }).port}`
-    const flags = ['--port', `127.0.0.1:${port}`, '--cert', at('server.crt'), '--key', at('server.key'), '--quiet', 'posix', at('data')]
-    const child = spawn(program, flags, { stdio: ['ignore', 'ignore', 'pipe'], env: { ...process.env, ...credentials } })
-    const server = new S3Server(directory, endpoint, at('ca.crt'), child, relay, authority)
+    const flags = [
+      '--port',
+      `127.0.0.1:${port}`,
+      '--cert',
+      at('server.crt'),
+      '--key',
+      at('server.key'),
+      '--quiet',
+      'posix',
+      at('data'),
+    ]
+
+    const child = spawn(program, flags, {
+      stdio: ['ignore', 'ignore', 'pipe'],
+      env: { ...process.env, ...credentials },
+    })
+    const server = new S3Server(directory, endpoint, at('ca.crt'), child, relay, ca)
+
     relay.on('connection', (socket) => server.#pass(socket, port))
     return server
   }
@@ -74,10 +98,12 @@ export class S3Server {
 
   #pass(socket: Socket, port: number): void {
     const next = createConnection(port, '127.0.0.1')
+
     const end = (): void => {
       socket.destroy()
       next.destroy()
     }
+
     let bytes = 0
     socket.on('data', (chunk) => {
       bytes += chunk.length
@@ -85,6 +111,7 @@ export class S3Server {
       this.cut.times--
       end()
     })
+
     for (const one of [socket, next]) one.on('error', end).on('close', end)
     socket.pipe(next).pipe(socket)
   }

@@ -3,7 +3,7 @@ import type { Setting } from './trial.js'
 
 const files = readdirSync(import.meta.dirname).filter((name) => name.endsWith('.setting.ts'))
 
-/** What the files `*.setting.ts` of this folder export as `settings`. */
-export const settings: Setting[] = (await Promise.all(files.sort().map((name) => import(`${import.meta.dirname}/${name}`)))).flatMap(
-  (module) => module.settings,
-)
+/** What the files `*.setting.ts` of this directory export as `settings`. */
+export const settings: Setting[] = (
+  await Promise.all(files.sort().map((name) => import(`${import.meta.dirname}/${name}`)))
+).flatMap((module) => module.settings)

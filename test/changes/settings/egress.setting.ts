@@ -15,7 +15,12 @@ const proxyPassword = 'through-the-wall'
 let caFile = ''
 
 const prepare = async (trial: Trial) => {
-  const made = await privateRegistry(mkdtempSync(join(trial.cwd, 'registry-')), `IP:${server},DNS:behind.test`, ['web:1'])
+  const made = await privateRegistry(
+    mkdtempSync(join(trial.cwd, 'registry-')),
+    `IP:${server},DNS:behind.test`,
+    ['web:1'],
+  )
+
   caFile = made.caFile
   const files = {
     ...made.files,
@@ -24,8 +29,16 @@ const prepare = async (trial: Trial) => {
     registry: readFileSync('/usr/bin/docker-registry'),
     tinyproxy: readFileSync('/usr/bin/tinyproxy'),
   }
+
   const { fleet } = openLab((await loadClusterFile(trial.file)).cluster, trial.state)
-  await fleet.machine('lb-1').write(Object.entries(files).map(([name, content]) => ({ path: `/srv/${name}`, content, mode: 0o700 })))
+  await fleet.machine('lb-1').write(
+    Object.entries(files).map(([name, content]) => ({
+      path: `/srv/${name}`,
+      content,
+      mode: 0o700,
+    })),
+  )
+
   await fleet.close()
   await trial.ssh(
     'lb-1',
@@ -39,19 +52,36 @@ nft 'table inet owner { chain input { type filter hook input priority 0; tcp dpo
 const pulls = async ({ kubectl }: Trial, image: string): Promise<boolean> => {
   const pod = `pull-${randomUUID()}`
   const overrides = JSON.stringify({ spec: { nodeName: 'w-2', terminationGracePeriodSeconds: 0 } })
-  await kubectl('run', pod, `--image=${image}`, '--image-pull-policy=Always', '--restart=Never', `--overrides=${overrides}`)
+  await kubectl(
+    'run',
+    pod,
+    `--image=${image}`,
+    '--image-pull-policy=Always',
+    '--restart=Never',
+    `--overrides=${overrides}`,
+  )
+
   const status = () => kubectl('get', 'pod', pod, '-o', 'jsonpath={.status.containerStatuses[0]}')
-  await vi.waitFor(async () => expect(await status()).toMatch(/"imageID":"[^"]|ErrImagePull|ImagePullBackOff/), {
-    interval: 500,
-    timeout: 120_000,
-  })
+  await vi.waitFor(
+    async () => expect(await status()).toMatch(/"imageID":"[^"]|ErrImagePull|ImagePullBackOff/),
+    {
+      interval: 500,
+      timeout: 120_000,
+    },
+  )
+
   const last = await status()
   await kubectl('delete', 'pod', pod, '--force')
   return /"imageID":"[^"]/.test(last)
 }
 
 const connects = async ({ ssh }: Trial, host: string) =>
-  (await ssh(host, `curl -so /dev/null --connect-timeout 2 http://${server}:5444/ && echo open || echo closed`)).trim()
+  (
+    await ssh(
+      host,
+      `curl -so /dev/null --connect-timeout 2 http://${server}:5444/ && echo open || echo closed`,
+    )
+  ).trim()
 
 export const settings: Setting[] = [
   {
@@ -60,31 +90,60 @@ export const settings: Setting[] = [
     addTo: (spec, trial) => {
       trial.env.REGISTRY_PASSWORD = login.password
       writeFileSync(join(trial.cwd, 'proxy-password'), `${proxyPassword}\n`, { mode: 0o600 })
+
       const own = { caFile, username: login.username, password: { env: 'REGISTRY_PASSWORD' } }
       spec.registries = {
         'images.test': { mirrors: [`https://${server}:5443`], fallback: false },
         [`${server}:5443`]: own,
         [behindProxy]: own,
       }
-      spec.proxy = { url: `http://${server}:3128`, username: 'puller', password: { file: 'proxy-password' } }
+
+      spec.proxy = {
+        url: `http://${server}:3128`,
+        username: 'puller',
+        password: { file: 'proxy-password' },
+      }
+
       spec.firewall = { ports: [{ port: 5444, from: ['10.99.0.31'], roles: ['balancer'] }] }
     },
     expectOn: async (trial) => {
-      expect(await Promise.all([pulls(trial, 'images.test/web:1'), pulls(trial, `${behindProxy}/web:1`)])).toEqual([true, true])
-      const requests = (await trial.ssh('lb-1', 'cat /srv/proxy.log')).match(/(?<=Request \(file descriptor \d+\): )\S+ \S+/g)
+      expect(
+        await Promise.all([
+          pulls(trial, 'images.test/web:1'),
+          pulls(trial, `${behindProxy}/web:1`),
+        ]),
+      ).toEqual([true, true])
+
+      const requests = (await trial.ssh('lb-1', 'cat /srv/proxy.log')).match(
+        /(?<=Request \(file descriptor \d+\): )\S+ \S+/g,
+      )
       expect(new Set(requests)).toEqual(new Set([`CONNECT ${behindProxy}`]))
-      expect(await Promise.all([connects(trial, 'w-1'), connects(trial, 'w-2')])).toEqual(['open', 'closed'])
+      expect(await Promise.all([connects(trial, 'w-1'), connects(trial, 'w-2')])).toEqual([
+        'open',
+        'closed',
+      ])
 
       const header = Buffer.from(`${login.username}:${login.password}`).toString('base64')
       const search = `grep -rlsF -e ${header} -e ${proxyPassword} /etc /var/lib/quorate /var/log | sort | xargs stat -c '%a %n'`
       expect((await trial.ssh('w-2', search)).trim().split('\n')).toEqual(
         [
           'proxy/environment',
-          ...[`${server}_5443_`, 'behind.test_5443_', 'images.test'].map((host) => `registries/${host}/hosts.toml`),
+          ...[`${server}_5443_`, 'behind.test_5443_', 'images.test'].map(
+            (host) => `registries/${host}/hosts.toml`,
+          ),
         ].map((path) => `600 /etc/quorate/${path}`),
       )
-      const records = ['--include=*.json', '--include=*.jsonl', '--include=*.log', '--exclude-dir=machines']
-      await expect(run('grep', '-rlsF', ...records, '-e', header, '-e', proxyPassword, trial.state)).rejects.toMatchObject({ stdout: '' })
+
+      const records = [
+        '--include=*.json',
+        '--include=*.jsonl',
+        '--include=*.log',
+        '--exclude-dir=machines',
+      ]
+
+      await expect(
+        run('grep', '-rlsF', ...records, '-e', header, '-e', proxyPassword, trial.state),
+      ).rejects.toMatchObject({ stdout: '' })
     },
     expectOff: async (trial) => {
       expect(await pulls(trial, 'images.test/web:1')).toBe(false)

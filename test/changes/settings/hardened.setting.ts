@@ -3,12 +3,23 @@ import type { Setting, Trial } from './trial.js'
 
 const etcdctl =
   'etcdctl --cacert /etc/kubernetes/pki/etcd/ca.crt --cert /etc/kubernetes/pki/apiserver-etcd-client.crt --key /etc/kubernetes/pki/apiserver-etcd-client.key --endpoints https://10.99.0.21:2379'
+
 const auditLog = '/var/log/kubernetes/audit/audit.log'
 
-/** The beginnings of all stored Secrets: `k8s` if they are not encrypted, or the provider and the name of the key. */
+/**
+ * The beginnings of all stored Secrets: `k8s` if they are not encrypted, or the provider and the
+ * name of the key.
+ */
 export const storedForms = async ({ ssh }: Trial): Promise<string[]> => {
-  const { kvs } = JSON.parse(await ssh('cp-1', `${etcdctl} get /registry/secrets/ --prefix -w json`))
-  return [...new Set<string>(kvs.map(({ value }) => /^k8s(:enc:secretbox:v1:[\w-]+)?/.exec(atob(value))?.[0]))]
+  const { kvs } = JSON.parse(
+    await ssh('cp-1', `${etcdctl} get /registry/secrets/ --prefix -w json`),
+  )
+
+  return [
+    ...new Set<string>(
+      kvs.map(({ value }) => /^k8s(:enc:secretbox:v1:[\w-]+)?/.exec(atob(value))?.[0]),
+    ),
+  ]
 }
 
 const hostPod = { containers: [{ name: 'main', image: 'example.com/agent:1' }], hostPID: true }
@@ -18,16 +29,36 @@ const agent = {
   apiVersion: 'apps/v1',
   kind: 'Deployment',
   metadata: { name: 'agent', namespace: 'monitoring' },
-  spec: { replicas: 0, selector: { matchLabels: { app: 'agent' } }, template: { metadata: { labels: { app: 'agent' } }, spec: hostPod } },
+  spec: {
+    replicas: 0,
+    selector: { matchLabels: { app: 'agent' } },
+    template: { metadata: { labels: { app: 'agent' } }, spec: hostPod },
+  },
 }
 
 const tryHostPod = ({ run, file }: Trial, namespace: string) =>
-  run(['kubectl', '--file', file, '--', '-n', namespace, 'run', 'host', '--image=example.com/a:1', '--privileged', '--dry-run=server'])
+  run([
+    'kubectl',
+    '--file',
+    file,
+    '--',
+    '-n',
+    namespace,
+    'run',
+    'host',
+    '--image=example.com/a:1',
+    '--privileged',
+    '--dry-run=server',
+  ])
 
 const anonymousStatus = ({ ssh }: Trial, path: string) =>
-  ssh('cp-1', `curl -sk --noproxy '*' -o /dev/null -w '%{http_code}' https://10.99.0.21:6443${path}`)
+  ssh(
+    'cp-1',
+    `curl -sk --noproxy '*' -o /dev/null -w '%{http_code}' https://10.99.0.21:6443${path}`,
+  )
 
-const oldSecret = async ({ kubectl }: Trial) => atob(await kubectl('get', 'secret', 'from-before', '-o', 'jsonpath={.data.word}'))
+const oldSecret = async ({ kubectl }: Trial) =>
+  atob(await kubectl('get', 'secret', 'from-before', '-o', 'jsonpath={.data.word}'))
 
 export const hardened: Setting = {
   name: 'the hardened profile',
@@ -43,34 +74,63 @@ export const hardened: Setting = {
     const { kubectl, ssh, machines } = trial
     const [name, word] = [`later-${Date.now()}`, `unreadable-${Date.now()}`]
     await kubectl('create', 'secret', 'generic', name, `--from-literal=word=${word}`)
-    expect(await storedForms(trial)).toEqual([expect.stringContaining('k8s:enc:secretbox:v1:quorate-')])
+    expect(await storedForms(trial)).toEqual([
+      expect.stringContaining('k8s:enc:secretbox:v1:quorate-'),
+    ])
     expect(await oldSecret(trial)).toBe('sesame')
+
     const inFiles = (text: string) => ssh('cp-1', `grep -rlF ${text} /var/lib/etcd/member || true`)
     await vi.waitFor(async () => expect(await inFiles(name)).not.toBe(''), { timeout: 60_000 })
     expect(await inFiles(word)).toBe('')
 
     // Another setting replaces the policy with one for ConfigMaps.
     await kubectl('create', 'configmap', name)
+
     const audited = async () =>
-      (await Promise.all(machines('control-plane').map((host) => ssh(host, `grep -F ${name} ${auditLog} || true`)))).join('')
-    await vi.waitFor(async () => expect(await audited()).toContain('"verb":"create"'), { timeout: 60_000 })
+      (
+        await Promise.all(
+          machines('control-plane').map((host) => ssh(host, `grep -F ${name} ${auditLog} || true`)),
+        )
+      ).join('')
+
+    await vi.waitFor(async () => expect(await audited()).toContain('"verb":"create"'), {
+      timeout: 60_000,
+    })
     expect(await audited()).not.toContain(btoa(word))
 
     expect((await tryHostPod(trial, 'default')).err).toContain('violates PodSecurity "baseline')
     expect(await tryHostPod(trial, 'monitoring')).toMatchObject({ exit: 0 })
-    expect([await anonymousStatus(trial, '/readyz'), await anonymousStatus(trial, '/version')]).toEqual(['200', '401'])
-    const kubelet = JSON.parse(await kubectl('get', '--raw', '/api/v1/nodes/cp-1/proxy/configz')).kubeletconfig
+    expect([
+      await anonymousStatus(trial, '/readyz'),
+      await anonymousStatus(trial, '/version'),
+    ]).toEqual(['200', '401'])
+
+    const kubelet = JSON.parse(
+      await kubectl('get', '--raw', '/api/v1/nodes/cp-1/proxy/configz'),
+    ).kubeletconfig
     expect(kubelet).toMatchObject({ seccompDefault: true, podPidsLimit: 16_384 })
     for (const host of machines('control-plane'))
-      expect(await ssh(host, 'stat -c %a /var/lib/kubelet/config.yaml /etc/kubernetes/encryption-keys.json')).toBe('600\n600\n')
+      expect(
+        await ssh(
+          host,
+          'stat -c %a /var/lib/kubelet/config.yaml /etc/kubernetes/encryption-keys.json',
+        ),
+      ).toBe('600\n600\n')
   },
   expectOff: async (trial) => {
     expect(await storedForms(trial)).toEqual(['k8s'])
     expect(await oldSecret(trial)).toBe('sesame')
     expect(await tryHostPod(trial, 'default')).toMatchObject({ exit: 0 })
     expect(await anonymousStatus(trial, '/version')).toBe('200')
-    expect(await trial.kubectl('get', 'namespace', 'monitoring', 'kube-system', '-o', 'json')).not.toContain('pod-security')
-    expect(await trial.ssh('cp-1', "find /etc/kubernetes -name 'encryption-keys*' -o -name 'hardened-*'")).toBe('')
+    expect(
+      await trial.kubectl('get', 'namespace', 'monitoring', 'kube-system', '-o', 'json'),
+    ).not.toContain('pod-security')
+    expect(
+      await trial.ssh(
+        'cp-1',
+        "find /etc/kubernetes -name 'encryption-keys*' -o -name 'hardened-*'",
+      ),
+    ).toBe('')
   },
 }
 

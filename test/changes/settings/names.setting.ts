@@ -3,15 +3,24 @@ import type { Setting, Trial } from './trial.js'
 
 const names = ['api.corp.example', 'k8s.corp.example']
 
-/** curl's status for each name at each API server, and at the endpoint. 60 = the certificate is not valid for the name. */
+/**
+ * curl's status for each name at each API server, and at the endpoint. 60 = the certificate is not
+ * valid for the name.
+ */
 const statuses = async (trial: Trial): Promise<string[]> => {
   const addresses = [
     '10.99.0.10',
-    ...trial.base.machines.flatMap(({ roles, address }) => (roles.includes('control-plane') ? [address] : [])),
+    ...trial.base.machines.flatMap(({ roles, address }) =>
+      roles.includes('control-plane') ? [address] : [],
+    ),
   ]
-  const ask = (name: string, address: string): string =>
+
+  const query = (name: string, address: string): string =>
     `curl -s -o /dev/null --noproxy '*' --cacert /etc/kubernetes/pki/ca.crt --resolve ${name}:6443:${address} https://${name}:6443/readyz; echo $?`
-  const script = names.flatMap((name) => addresses.map((address) => ask(name, address))).join('\n')
+
+  const script = names
+    .flatMap((name) => addresses.map((address) => query(name, address)))
+    .join('\n')
   return [...new Set((await trial.ssh('w-1', script)).trim().split('\n'))]
 }
 
@@ -19,7 +28,12 @@ export const settings: Setting[] = [
   {
     name: 'endpoint.name and endpoint.extraNames',
     addTo: (spec) => {
-      spec.endpoint = { address: '10.99.0.10', ...spec.endpoint, name: names[0], extraNames: names.slice(1) }
+      spec.endpoint = {
+        address: '10.99.0.10',
+        ...spec.endpoint,
+        name: names[0],
+        extraNames: names.slice(1),
+      }
     },
     expectOn: async (trial) => expect(await statuses(trial)).toEqual(['0']),
     expectOff: async (trial) => expect(await statuses(trial)).toEqual(['60']),

@@ -2,8 +2,10 @@ import { expect, vi } from 'vitest'
 import type { Setting, Trial } from './trial.js'
 
 const patience = { timeout: 90_000, interval: 1000 }
-const machineOf = (spec, name: string) => spec.machines.find((one) => one.name === name)
-const get = async (trial: Trial, ...what: string[]) => JSON.parse(await trial.kubectl('get', ...what, '-o', 'json'))
+const machineOf = (spec, name: string) => spec.machines.find((machine) => machine.name === name)
+
+const get = async (trial: Trial, ...what: string[]) =>
+  JSON.parse(await trial.kubectl('get', ...what, '-o', 'json'))
 
 const capacities = async (trial: Trial): Promise<string[]> =>
   (await get(trial, 'nodes', 'cp-1', 'w-1', 'w-2')).items.map(({ status }) => status.capacity.pods)
@@ -16,14 +18,28 @@ const kubelet: Setting = {
     machineOf(spec, 'w-2').kubelet = { extraArgs: { 'max-pods': 160 } }
   },
   expectOn: async (trial) => {
-    await vi.waitFor(async () => expect(await capacities(trial)).toEqual(['150', '200', '160']), patience)
-    const { kubeletconfig } = JSON.parse(await trial.kubectl('get', '--raw', '/api/v1/nodes/cp-1/proxy/configz'))
+    await vi.waitFor(
+      async () => expect(await capacities(trial)).toEqual(['150', '200', '160']),
+      patience,
+    )
+
+    const { kubeletconfig } = JSON.parse(
+      await trial.kubectl('get', '--raw', '/api/v1/nodes/cp-1/proxy/configz'),
+    )
     expect(kubeletconfig.systemReserved).toEqual({ memory: '256Mi', cpu: '10m' })
-    expect((await get(trial, '-n', 'kube-system', 'configmap', 'kubelet-config')).data.kubelet).toContain('maxPods: 200')
+    expect(
+      (await get(trial, '-n', 'kube-system', 'configmap', 'kubelet-config')).data.kubelet,
+    ).toContain('maxPods: 200')
   },
   expectOff: async (trial) => {
-    await vi.waitFor(async () => expect(await capacities(trial)).toEqual(['110', '110', '110']), patience)
-    expect(await trial.ssh('cp-1', 'ls /etc/kubernetes/patches')).not.toContain('kubeletconfiguration')
+    await vi.waitFor(
+      async () => expect(await capacities(trial)).toEqual(['110', '110', '110']),
+      patience,
+    )
+
+    expect(await trial.ssh('cp-1', 'ls /etc/kubernetes/patches')).not.toContain(
+      'kubeletconfiguration',
+    )
   },
 }
 
@@ -40,12 +56,25 @@ const labels: Setting = {
     await trial.kubectl('label', 'node', 'w-2', 'owner=person')
     await trial.kubectl('taint', 'node', 'w-2', 'personal:PreferNoSchedule')
   },
-  addTo: (spec) => void Object.assign(machineOf(spec, 'w-2'), { labels: { tier: 'db' }, taints: ['dedicated=db:PreferNoSchedule'] }),
-  expectOn: async (trial) => expect(await marksOf(trial)).toEqual({ tier: 'db', owner: 'person', taints: ['dedicated', 'personal'] }),
-  expectOff: async (trial) => expect(await marksOf(trial)).toEqual({ owner: 'person', taints: ['personal'] }),
+  addTo: (spec) =>
+    void Object.assign(machineOf(spec, 'w-2'), {
+      labels: { tier: 'db' },
+      taints: ['dedicated=db:PreferNoSchedule'],
+    }),
+  expectOn: async (trial) =>
+    expect(await marksOf(trial)).toEqual({
+      tier: 'db',
+      owner: 'person',
+      taints: ['dedicated', 'personal'],
+    }),
+  expectOff: async (trial) =>
+    expect(await marksOf(trial)).toEqual({ owner: 'person', taints: ['personal'] }),
 }
 
-/** Answers every name that has the label `test` with 192.0.2.N, where N is its argument, and refuses the others. */
+/**
+ * Answers every name that has the label `test` with 192.0.2.N, where N is its argument, and refuses
+ * the others.
+ */
 const nameServer = `use IO::Socket::INET;
 my $socket = IO::Socket::INET->new(LocalPort => 5300 + $ARGV[0], Proto => "udp") or die;
 while ($socket->recv(my $query, 512)) {
@@ -61,7 +90,11 @@ $socket->recv(my $answer, 512);
 print join ".", unpack "C4", substr $answer, -4 if unpack "x6n", $answer;`
 
 const resolved = (trial: Trial): Promise<string[]> =>
-  Promise.all(['db.corp.test', 'www.test'].map((name) => trial.ssh('w-1', `perl -e '${question}' ${name} || true`)))
+  Promise.all(
+    ['db.corp.test', 'www.test'].map((name) =>
+      trial.ssh('w-1', `perl -e '${question}' ${name} || true`),
+    ),
+  )
 
 const dnsLimits = async (trial: Trial): Promise<string[]> => {
   const { items } = await get(trial, '-n', 'kube-system', 'pods', '-l', 'k8s-app=kube-dns')
@@ -77,11 +110,22 @@ const dns: Setting = {
     )
   },
   addTo: (spec) => {
-    const servers = { stubDomains: { 'corp.test': ['10.99.0.11:5301'] }, upstreams: ['10.99.0.11:5302'] }
-    spec.dns = { ...spec.dns, ...servers, resources: { requests: { cpu: '50m' }, limits: { memory: '200Mi' } } }
+    const servers = {
+      stubDomains: { 'corp.test': ['10.99.0.11:5301'] },
+      upstreams: ['10.99.0.11:5302'],
+    }
+
+    spec.dns = {
+      ...spec.dns,
+      ...servers,
+      resources: { requests: { cpu: '50m' }, limits: { memory: '200Mi' } },
+    }
   },
   expectOn: async (trial) => {
-    await vi.waitFor(async () => expect(await resolved(trial)).toEqual(['192.0.2.1', '192.0.2.2']), patience)
+    await vi.waitFor(
+      async () => expect(await resolved(trial)).toEqual(['192.0.2.1', '192.0.2.2']),
+      patience,
+    )
     await vi.waitFor(async () => expect(await dnsLimits(trial)).toEqual(['200Mi']), patience)
   },
   expectOff: async (trial) => {
@@ -92,7 +136,10 @@ const dns: Setting = {
 
 const expectTimeout = (seconds: number) => (trial: Trial) =>
   vi.waitFor(
-    async () => expect(await trial.ssh('w-1', 'cat /proc/sys/net/netfilter/nf_conntrack_tcp_timeout_established')).toBe(`${seconds}\n`),
+    async () =>
+      expect(
+        await trial.ssh('w-1', 'cat /proc/sys/net/netfilter/nf_conntrack_tcp_timeout_established'),
+      ).toBe(`${seconds}\n`),
     patience,
   )
 

@@ -7,11 +7,17 @@ export type Trial = ReturnType<typeof trialOf>
 /** Fields of the cluster file, and how their effect shows on a running cluster. */
 export interface Setting {
   name: string
-  /** Runs once, while the cluster runs without the setting: starts servers on its machines, loads images, creates objects. */
+  /**
+   * Runs once, while the cluster runs without the setting: starts servers on its machines, loads
+   * images, creates objects.
+   */
   prepare?: (trial: Trial) => Promise<void>
   /** Adds the fields. Other settings use the same mappings. Files go to `trial.cwd`. */
   addTo: (spec, trial: Trial) => void | Promise<void>
-  /** Runs after the setting was added, and again after a replacement of machines, an upgrade and a restore. */
+  /**
+   * Runs after the setting was added, and again after a replacement of machines, an upgrade and a
+   * restore.
+   */
   expectOn: (trial: Trial) => Promise<void>
   expectOff: (trial: Trial) => Promise<void>
 }
@@ -23,8 +29,15 @@ export const smallMachines = [
   machine('w-2', 32, ['worker']),
 ]
 
-/** Every trial has the machines of `smallMachines`. Tests replace w-2, but never lb-1, so servers for a setting run there. */
-export const trialOf = (name: string, settings: readonly Setting[], base: Record<string, unknown> = { machines: smallMachines }) => {
+/**
+ * Every trial has the machines of `smallMachines`. Tests replace w-2, but never lb-1, so servers
+ * for a setting run there.
+ */
+export const trialOf = (
+  name: string,
+  settings: readonly Setting[],
+  base: Record<string, unknown> = { machines: smallMachines },
+) => {
   const lab = clusters(name)
   const file = lab.file(name, base)
   const trial = {
@@ -35,7 +48,8 @@ export const trialOf = (name: string, settings: readonly Setting[], base: Record
     base,
     /** Variables for each change, such as secrets. */
     env: {} as Record<string, string>,
-    machines: (role: string): string[] => base.machines.filter(({ roles }) => roles.includes(role)).map((host) => host.name),
+    machines: (role: string): string[] =>
+      base.machines.filter(({ roles }) => roles.includes(role)).map((host) => host.name),
     kubectl: async (...args: string[]): Promise<string> => (await lab.kubectl(file, ...args)).out,
     ssh: (host: string, script: string): Promise<string> => lab.ssh(file, host, script),
     change: (...args: string[]) => lab.ok(args, { env: trial.env, limitMs: 1_200_000 }),
@@ -44,14 +58,16 @@ export const trialOf = (name: string, settings: readonly Setting[], base: Record
       for (const setting of settings) await setting.prepare?.(trial)
     },
     /** Applies the file with these settings. A second `up` must have nothing to do. */
-    apply: async (wanted: readonly Setting[], ...flags: string[]): Promise<void> => {
+    apply: async (desired: readonly Setting[], ...flags: string[]): Promise<void> => {
       const spec = structuredClone(base)
-      for (const setting of wanted) await setting.addTo(spec, trial)
+      for (const setting of desired) await setting.addTo(spec, trial)
       lab.file(name, spec)
       await trial.change('up', file, ...flags)
+
       const { out, err } = await trial.change('up', file, '-o', 'json')
       expect(JSON.parse(out), err).toMatchObject({ alreadyUp: true, changes: [] })
     },
   }
+
   return trial
 }

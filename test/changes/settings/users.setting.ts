@@ -18,6 +18,7 @@ const whoIs = async ({ run, write, file }: Trial, kubeconfig: string): Promise<s
     '-o',
     'jsonpath={.status.userInfo.username} {.status.userInfo.groups[0]}',
   ]
+
   const { out, err } = await run(['kubectl', '--file', file, '--', ...args])
   return out || err
 }
@@ -36,20 +37,40 @@ const oidc: Setting = {
   },
   addTo: (spec, { write }) => {
     const files = spec.controlPlane?.files
-    const apiServer = { ...files?.apiServer, 'authentication-config': write('authentication', stringify(provider.configuration)) }
+    const apiServer = {
+      ...files?.apiServer,
+      'authentication-config': write('authentication', stringify(provider.configuration)),
+    }
+
     spec.controlPlane = { ...spec.controlPlane, files: { ...files, apiServer } }
   },
   expectOn: async (trial) => {
     const alice = await withToken(trial)
-    await vi.waitFor(async () => expect(await whoIs(trial, alice)).toBe('oidc:alice@corp.example oidc:dev'), soon)
-    const bob = await trial.ok(['kubeconfig', trial.file, '--user', 'bob', '--group', 'ops', '--ttl', '1h'])
+    await vi.waitFor(
+      async () => expect(await whoIs(trial, alice)).toBe('oidc:alice@corp.example oidc:dev'),
+      soon,
+    )
+
+    const bob = await trial.ok([
+      'kubeconfig',
+      trial.file,
+      '--user',
+      'bob',
+      '--group',
+      'ops',
+      '--ttl',
+      '1h',
+    ])
+
     expect(bob.err).toContain('cannot be revoked')
     expect(await whoIs(trial, bob.out)).toBe('bob ops')
   },
-  expectOff: async (trial) => expect(await whoIs(trial, await withToken(trial))).toContain('Unauthorized'),
+  expectOff: async (trial) =>
+    expect(await whoIs(trial, await withToken(trial))).toContain('Unauthorized'),
 }
 
-const reportOf = async ({ run, file }: Trial): Promise<CisReport> => JSON.parse((await run(['check', file, '--cis', '-o', 'json'])).out)
+const reportOf = async ({ run, file }: Trial): Promise<CisReport> =>
+  JSON.parse((await run(['check', file, '--cis', '-o', 'json'])).out)
 
 const cis: Setting = {
   name: 'check --cis',
@@ -59,12 +80,17 @@ const cis: Setting = {
   expectOn: async (trial) => {
     // Another setting adds static tokens, which the benchmark forbids.
     const open = async () =>
-      (await reportOf(trial)).controls.filter(({ id, status }) => id !== '1.2.2' && (status === 'fail' || status === 'unknown'))
+      (await reportOf(trial)).controls.filter(
+        ({ id, status }) => id !== '1.2.2' && (status === 'fail' || status === 'unknown'),
+      )
+
     await vi.waitFor(async () => expect(await open()).toEqual([]), { ...soon, timeout: 30_000 })
   },
   expectOff: async (trial) => {
     const failed = (await reportOf(trial)).controls.filter(({ status }) => status === 'fail')
-    expect(failed.map(({ id }) => id)).toEqual(expect.arrayContaining(['1.2.1', '1.2.15', '1.2.28', '4.2.14', '5.2.2']))
+    expect(failed.map(({ id }) => id)).toEqual(
+      expect.arrayContaining(['1.2.1', '1.2.15', '1.2.28', '4.2.14', '5.2.2']),
+    )
     expect(failed.filter(({ field }) => field !== 'spec.security.profile')).toEqual([])
   },
 }

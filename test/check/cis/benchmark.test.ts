@@ -2,7 +2,7 @@ import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { controls, judgeCis } from '../../../src/check/cis/benchmark.js'
+import { controls, evaluateCis } from '../../../src/check/cis/benchmark.js'
 import { hardenedKubelet } from '../../../src/features/hardening/render/profile.js'
 import { runProcess } from '../../../src/machine/process.js'
 import { fileModesOn } from '../../../src/observe/cis/file-modes.js'
@@ -15,10 +15,18 @@ import { demo } from '../../demo.js'
 
 const hardened = { ...demo, security: { profile: 'hardened' } }
 const on = (value, source = 'cp-1') => ({ source, value })
-const names = ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler', 'etcd', 'kubelet', 'kube-proxy']
+
+const names = [
+  'kube-apiserver',
+  'kube-controller-manager',
+  'kube-scheduler',
+  'etcd',
+  'kubelet',
+  'kube-proxy',
+]
 
 const reportOf = ({ programs = {}, ...more } = {}) =>
-  judgeCis({
+  evaluateCis({
     cluster: demo,
     ca: '',
     programs: { ...Object.fromEntries(names.map((name) => [name, []])), ...programs },
@@ -30,15 +38,38 @@ const reportOf = ({ programs = {}, ...more } = {}) =>
     daemonSets: on(['kube-proxy'], 'API'),
     ...more,
   })
-const resultOf = (id: string, facts) => reportOf(facts).controls.find((one) => one.id === id)
+
+const resultOf = (id: string, facts) =>
+  reportOf(facts).controls.find((control) => control.id === id)
+
 const api = (flags, files = {}) => ({ programs: { 'kube-apiserver': [on({ flags, files })] } })
-const apiFile = (flag: string, content) => api({ [flag]: '/a.yaml' }, { [flag]: JSON.stringify(content) })
-const file = (path: string, mode: number, more = {}) => ({ files: [on([{ path, mode, owner: 'root:root', ...more }])] })
+
+const apiFile = (flag: string, content) =>
+  api({ [flag]: '/a.yaml' }, { [flag]: JSON.stringify(content) })
+
+const file = (path: string, mode: number, more = {}) => ({
+  files: [on([{ path, mode, owner: 'root:root', ...more }])],
+})
 
 it('has each number of the benchmark once', () => {
-  const counts = { '1.1': 21, '1.2': 30, '1.3': 7, '1.4': 2, '2': 7, '3.1': 3, '3.2': 2, '4.1': 10, '4.2': 14, '4.3': 1 }
+  const counts = {
+    '1.1': 21,
+    '1.2': 30,
+    '1.3': 7,
+    '1.4': 2,
+    '2': 7,
+    '3.1': 3,
+    '3.2': 2,
+    '4.1': 10,
+    '4.2': 14,
+    '4.3': 1,
+  }
+
   const policies = { '5.1': 13, '5.2': 12, '5.3': 2, '5.4': 2, '5.5': 1, '5.6': 4 }
-  const all = Object.entries({ ...counts, ...policies }).flatMap(([part, length]) => Array.from({ length }, (_, i) => `${part}.${i + 1}`))
+  const all = Object.entries({ ...counts, ...policies }).flatMap(([part, length]) =>
+    Array.from({ length }, (_, i) => `${part}.${i + 1}`),
+  )
+
   expect(controls.map(({ id }) => id).sort()).toEqual(all.sort())
 })
 
@@ -53,20 +84,57 @@ it.each([
   ['1.2.1', 'pass', api({ 'anonymous-auth': 'False' })],
   ['1.2.1', 'fail', apiFile('authentication-config', { jwt: [] })],
   ['1.2.1', 'fail', apiFile('authentication-config', { anonymous: { enabled: true } })],
-  ['1.2.1', 'fail', apiFile('authentication-config', { anonymous: { enabled: true, conditions: [{ path: '/metrics' }] } })],
-  ['1.2.1', 'deviation', apiFile('authentication-config', { anonymous: { enabled: true, conditions: [{ path: '/livez' }] } })],
+  [
+    '1.2.1',
+    'fail',
+    apiFile('authentication-config', {
+      anonymous: { enabled: true, conditions: [{ path: '/metrics' }] },
+    }),
+  ],
+  [
+    '1.2.1',
+    'deviation',
+    apiFile('authentication-config', {
+      anonymous: { enabled: true, conditions: [{ path: '/livez' }] },
+    }),
+  ],
   ['1.2.1', 'unknown', api({ 'authentication-config': '/a.yaml' })],
   ['1.2.6', 'fail', api({})],
-  ['1.2.8', 'pass', apiFile('authorization-config', { authorizers: [{ type: 'Node' }, { type: 'RBAC' }] })],
+  [
+    '1.2.8',
+    'pass',
+    apiFile('authorization-config', { authorizers: [{ type: 'Node' }, { type: 'RBAC' }] }),
+  ],
   ['1.2.17', 'fail', api({ 'audit-log-maxage': '7' })],
   ['1.2.28', 'fail', { secrets: on({ secretbox: 9, identity: 1 }) }],
   ['1.2.28', 'unknown', { secrets: on({}) }],
-  ['1.2.29', 'fail', api({ 'tls-cipher-suites': 'TLS_AES_128_GCM_SHA256,TLS_RSA_WITH_AES_128_GCM_SHA256' })],
+  [
+    '1.2.29',
+    'fail',
+    api({ 'tls-cipher-suites': 'TLS_AES_128_GCM_SHA256,TLS_RSA_WITH_AES_128_GCM_SHA256' }),
+  ],
   ['4.2.1', 'fail', { kubelets: [on({ authentication: { anonymous: { enabled: true } } })] }],
   ['4.2.6', 'deviation', { kubelets: [on({ makeIPTablesUtilChains: false })] }],
-  ['4.2.6', 'fail', { kubelets: [on({ makeIPTablesUtilChains: false })], cluster: { ...demo, network: { plugin: { kind: 'none' } } } }],
+  [
+    '4.2.6',
+    'fail',
+    {
+      kubelets: [on({ makeIPTablesUtilChains: false })],
+      cluster: { ...demo, network: { plugin: { kind: 'none' } } },
+    },
+  ],
   ['4.2.13', 'fail', { kubelets: [on({ podPidsLimit: -1 })] }],
-  ['4.3.1', 'fail', { programs: { 'kube-proxy': [on({ flags: { config: '/a' }, files: { config: 'metricsBindAddress: 0.0.0.0' } })] } }],
+  [
+    '4.3.1',
+    'fail',
+    {
+      programs: {
+        'kube-proxy': [
+          on({ flags: { config: '/a' }, files: { config: 'metricsBindAddress: 0.0.0.0' } }),
+        ],
+      },
+    },
+  ],
   ['5.1.2', 'manual', {}],
   ['5.2.2', 'fail', api({})],
   ['5.3.1', 'deviation', {}],
@@ -78,9 +146,14 @@ it.each([
 describe('with the settings of the hardened profile', () => {
   const running = (component) => {
     const { flags, files } = partOf(hardened, component, demo.machines[2])
-    const texts = Object.entries(flags).map(([flag, path]) => [flag, files.find(({ name }) => partPath(name) === path)?.content])
+    const texts = Object.entries(flags).map(([flag, path]) => [
+      flag,
+      files.find(({ name }) => partPath(name) === path)?.content,
+    ])
+
     return [on({ flags, files: Object.fromEntries(texts) })]
   }
+
   const facts = {
     programs: {
       'kube-apiserver': running('apiServer'),
@@ -96,7 +169,12 @@ describe('with the settings of the hardened profile', () => {
   })
 
   it('a namespace with a weaker level is named', () => {
-    const namespaces = on([{ name: 'kube-system' }, { name: 'shop' }, { name: 'agents', enforce: 'privileged' }])
+    const namespaces = on([
+      { name: 'kube-system' },
+      { name: 'shop' },
+      { name: 'agents', enforce: 'privileged' },
+    ])
+
     expect(resultOf('5.2.2', facts).status).toBe('pass')
     expect(resultOf('5.2.2', { ...facts, namespaces })).toMatchObject({
       status: 'deviation',
@@ -106,7 +184,10 @@ describe('with the settings of the hardened profile', () => {
 })
 
 it('believes the machines, not the file, and names the field that helps', () => {
-  expect(resultOf('1.2.15', api({}))).toMatchObject({ status: 'fail', field: 'spec.security.profile' })
+  expect(resultOf('1.2.15', api({}))).toMatchObject({
+    status: 'fail',
+    field: 'spec.security.profile',
+  })
   expect(resultOf('1.2.15', { ...api({}), cluster: hardened })).toMatchObject({
     status: 'fail',
     field: 'spec.controlPlane.extraArgs.apiServer.profiling',
@@ -123,17 +204,21 @@ it('passes nothing of a cluster that does not answer', async () => {
     connections,
     signal: new AbortController().signal,
   })
-  expect(judgeCis(facts).summary).toMatchObject({ pass: 0, fail: 0, 'not-applicable': 1 })
+
+  expect(evaluateCis(facts).summary).toMatchObject({ pass: 0, fail: 0, 'not-applicable': 1 })
 })
 
 describe('quorate check --cis', () => {
-  const run = (facts, ...flags: string[]) => cli(['check', '--cis', ...flags], { verbs: { checkCis: async () => reportOf(facts) } })
+  const run = (facts, ...flags: string[]) =>
+    cli(['check', '--cis', ...flags], { verbs: { checkCis: async () => reportOf(facts) } })
 
   it('prints evidence, the next step and the version, and exits with 4 after a failure', async () => {
     const { status, out } = await run({ secrets: on({ identity: 3 }, 'etcd') })
     expect(status).toBe(4)
     expect(out).toMatch(/1\.2\.28 fail .*\n +etcd: Secrets: 3 in plain text\n/)
-    expect(out).toMatch(/Benchmark 1\.12: 1 fail.*\nnext: set spec\.security\.profile .*\(for 1\.2\.28\)\n.*no certification/)
+    expect(out).toMatch(
+      /Benchmark 1\.12: 1 fail.*\nnext: set spec\.security\.profile .*\(for 1\.2\.28\)\n.*no certification/,
+    )
   })
 
   it('exits with 4 if a machine does not answer, and with 0 for deviations', async () => {
@@ -146,29 +231,56 @@ describe('quorate check --cis', () => {
 
 describe('the facts of a machine', () => {
   it('has flags as Go reads them', () => {
-    const argv = ['--a=1=2', '--b', 'x', '--c_d', '--e=1', '--e=2', '--feature-gates=A=true', '--feature-gates=B=false']
-    expect(flagsOf(argv)).toEqual({ a: '1=2', b: 'x', 'c-d': 'true', e: '2', 'feature-gates': 'A=true,B=false' })
+    const argv = [
+      '--a=1=2',
+      '--b',
+      'x',
+      '--c_d',
+      '--e=1',
+      '--e=2',
+      '--feature-gates=A=true',
+      '--feature-gates=B=false',
+    ]
+
+    expect(flagsOf(argv)).toEqual({
+      a: '1=2',
+      b: 'x',
+      'c-d': 'true',
+      e: '2',
+      'feature-gates': 'A=true,B=false',
+    })
   })
 
   it('has the configuration file of etcd as flags', async () => {
     const machine = {
-      sh: async () => ({ stdout: `7 ${btoa('/usr/local/bin/etcd\0--config-file=/etc/etcd/etcd.yaml\0')}\n` }),
+      sh: async () => ({
+        stdout: `7 ${btoa('/usr/local/bin/etcd\0--config-file=/etc/etcd/etcd.yaml\0')}\n`,
+      }),
       exec: async () => ({
         exit: 0,
-        stdout: 'client-transport-security: { cert-file: /a }\npeer-transport-security: { client-cert-auth: true }',
+        stdout:
+          'client-transport-security: { cert-file: /a }\npeer-transport-security: { client-cert-auth: true }',
       }),
     }
-    expect((await programsOn(machine, {})).etcd.flags).toEqual({ 'cert-file': '/a', 'peer-client-cert-auth': 'true' })
+
+    expect((await programsOn(machine, {})).etcd.flags).toEqual({
+      'cert-file': '/a',
+      'peer-client-cert-auth': 'true',
+    })
   })
 
-  it('has the modes of files with any name, and of the data folder without its content', async () => {
+  it('has the modes of files with any name, and of the data directory without its content', async () => {
     const root = mkdtempSync(join(tmpdir(), 'quorate-modes-'))
     onTestFinished(() => rmSync(root, { recursive: true }))
-    for (const folder of ['etc/cni/net.d', 'data/member']) mkdirSync(join(root, folder), { recursive: true })
+    for (const directory of ['etc/cni/net.d', 'data/member'])
+      mkdirSync(join(root, directory), { recursive: true })
     writeFileSync(join(root, 'etc/cni/net.d/a b\nc'), '')
     chmodSync(join(root, 'etc/cni/net.d/a b\nc'), 0o640)
     chmodSync(join(root, 'data'), 0o700)
-    expect(await fileModesOn({ sh: (stdin) => runProcess(['sh'], { stdin }) }, '/data', {}, root)).toMatchObject([
+
+    expect(
+      await fileModesOn({ sh: (stdin) => runProcess(['sh'], { stdin }) }, '/data', {}, root),
+    ).toMatchObject([
       { path: '/data', mode: 0o700, isEtcdData: true },
       { path: '/etc/cni/net.d', isFolder: true },
       { path: '/etc/cni/net.d/a b\nc', mode: 0o640, isFolder: false },

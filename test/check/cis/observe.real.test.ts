@@ -2,10 +2,10 @@ import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { judgeCis } from '../../../src/check/cis/benchmark.js'
+import { evaluateCis } from '../../../src/check/cis/benchmark.js'
 import { runProcess } from '../../../src/machine/process.js'
 import { observeCis } from '../../../src/observe/cis/observe.js'
-import { FirstAnswer } from '../../../src/observe/first-answer.js'
+import { FirstResponse } from '../../../src/observe/first-answer.js'
 import { ApiServer, apiServerBinary } from '../../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../../client/support/etcd-cluster.js'
 import { demo } from '../../demo.js'
@@ -18,19 +18,36 @@ describe.skipIf(!etcdPath || !apiPath)('the evidence from a real API server and 
 
   beforeAll(async () => {
     etcd = await EtcdCluster.start(etcdPath, 1)
+
     const file = (name: string, content: object): string => {
-      writeFileSync(join(etcd.directory, name), JSON.stringify({ apiVersion: 'apiserver.config.k8s.io/v1', ...content }))
+      writeFileSync(
+        join(etcd.directory, name),
+        JSON.stringify({ apiVersion: 'apiserver.config.k8s.io/v1', ...content }),
+      )
+
       return join(etcd.directory, name)
     }
-    const providers = [{ secretbox: { keys: [{ name: 'a', secret: randomBytes(32).toString('base64') }] } }, { identity: {} }]
+
+    const providers = [
+      { secretbox: { keys: [{ name: 'a', secret: randomBytes(32).toString('base64') }] } },
+      { identity: {} },
+    ]
     const anonymous = { enabled: true, conditions: [{ path: '/readyz' }] }
+
     api = await ApiServer.start(apiPath, etcd, {
       'authorization-mode': 'RBAC',
       'etcd-prefix': '/other',
-      'encryption-provider-config': file('keys', { kind: 'EncryptionConfiguration', resources: [{ resources: ['secrets'], providers }] }),
-      'authentication-config': file('authentication', { kind: 'AuthenticationConfiguration', anonymous }),
+      'encryption-provider-config': file('keys', {
+        kind: 'EncryptionConfiguration',
+        resources: [{ resources: ['secrets'], providers }],
+      }),
+      'authentication-config': file('authentication', {
+        kind: 'AuthenticationConfiguration',
+        anonymous,
+      }),
     })
   })
+
   afterAll(async () => {
     await api?.stop()
     await etcd?.stop()
@@ -41,16 +58,27 @@ describe.skipIf(!etcdPath || !apiPath)('the evidence from a real API server and 
     exec: runProcess,
     sh: async (script: string) => {
       if (script.includes('file-modes.sh')) return { stdout: '' }
+
       const result = await runProcess(['sh'], { stdin: script })
       const own = [api.process.pid, etcd.members[0].process.pid]
-      const lines = result.stdout.split('\n').filter((line) => own.includes(Number.parseInt(line, 10)))
+      const lines = result.stdout
+        .split('\n')
+        .filter((line) => own.includes(Number.parseInt(line, 10)))
+
       return { ...result, stdout: lines.join('\n') }
     },
   }
 
   const check = async () => {
-    const cluster = { ...demo, machines: [{ name: 'cp-1', address: '127.0.0.1', roles: ['control-plane', 'etcd'] }] }
-    const connections = { anyServer: new FirstAnswer([api.client]), etcd: [{ machine: 'cp-1', client: etcd.clients[0] }] }
+    const cluster = {
+      ...demo,
+      machines: [{ name: 'cp-1', address: '127.0.0.1', roles: ['control-plane', 'etcd'] }],
+    }
+    const connections = {
+      anyServer: new FirstResponse([api.client]),
+      etcd: [{ machine: 'cp-1', client: etcd.clients[0] }],
+    }
+
     const facts = await observeCis({
       cluster,
       ca: etcd.authority.ca,
@@ -58,7 +86,13 @@ describe.skipIf(!etcdPath || !apiPath)('the evidence from a real API server and 
       connections,
       signal: new AbortController().signal,
     })
-    return Object.fromEntries(judgeCis(facts).controls.map(({ id, status, evidence }) => [id, `${status}: ${evidence[0]?.seen}`]))
+
+    return Object.fromEntries(
+      evaluateCis(facts).controls.map(({ id, status, evidence }) => [
+        id,
+        `${status}: ${evidence[0]?.seen}`,
+      ]),
+    )
   }
 
   it('has the flags and files of the processes', async () => {
@@ -77,10 +111,18 @@ describe.skipIf(!etcdPath || !apiPath)('the evidence from a real API server and 
 
   it('finds a Secret in plain text behind many that are encrypted', async () => {
     for (let i = 0; i < 60; i++)
-      await api.client.create({ apiVersion: 'v1', kind: 'Secret', metadata: { name: `s-${i}`, namespace: 'default' } })
+      await api.client.create({
+        apiVersion: 'v1',
+        kind: 'Secret',
+        metadata: { name: `s-${i}`, namespace: 'default' },
+      })
+
     expect((await check())['1.2.28']).toBe('pass: Secrets: 60 encrypted with secretbox')
+
     const old = { apiVersion: 'v1', kind: 'Secret', metadata: { name: 'z', namespace: 'default' } }
     await etcd.clients[0].put('/other/secrets/default/z', JSON.stringify(old))
-    expect((await check())['1.2.28']).toBe('fail: Secrets: 60 encrypted with secretbox, 1 in plain text')
+    expect((await check())['1.2.28']).toBe(
+      'fail: Secrets: 60 encrypted with secretbox, 1 in plain text',
+    )
   })
 })

@@ -1,26 +1,40 @@
 import { podCidrOf } from '../../../src/config/pod-cidr.js'
 import { hostedComponents } from '../../../src/features/hosted/render/names.js'
 import type { Cluster } from '../../../src/model/cluster.js'
-import { apiServerCount, balancers, controlPlanes, etcdMachines, nodes, workers } from '../../../src/model/cluster.js'
+import {
+  apiServerCount,
+  balancers,
+  controlPlanes,
+  etcdMachines,
+  nodes,
+  workers,
+} from '../../../src/model/cluster.js'
 import type { Observed, PodFacts } from '../../../src/model/observed.js'
 import type { Live } from '../../../src/observe/live.js'
 import { apiAddressesOfPods, apiEndpoints } from '../../../src/render/endpoint.js'
 import { decidesByMajority } from '../../../src/virtual-ip/managers.js'
 import { demo, machine } from '../../demo.js'
 
-/** With an address pool for Services, so that every claim applies. */
-export const pooled: Cluster = { ...demo, loadBalancer: { addressPool: ['10.99.0.200-10.99.0.220'] } }
+/** With an address pool for Services, so that every check applies. */
+export const pooled: Cluster = {
+  ...demo,
+  loadBalancer: { addressPool: ['10.99.0.200-10.99.0.220'] },
+}
+
 /** Its clients move to another address. */
 export const moving: Cluster = {
   ...demo,
   endpoint: { ...demo.endpoint, also: [{ address: '10.99.0.9', port: 6443, virtualRouterId: 52 }] },
 }
+
 export const voting: Cluster = {
   ...demo,
   balancer: 'haproxy-pacemaker',
   machines: [...demo.machines, machine('lb-3', 13, 'c', ['balancer'])],
 }
+
 export const named: Cluster = { ...demo, endpoint: { ...demo.endpoint, name: 'api.corp.example' } }
+
 export const backedUp: Cluster = {
   ...pooled,
   backup: { folder: '/mnt/backups', everyHours: 6, keep: 28, recipients: ['age1x'] },
@@ -33,17 +47,35 @@ export const guest: Cluster = {
   balancer: 'node-local',
   endpoint: { address: '10.99.0.40', port: 6443 },
   network: { ...demo.network, podSubnet: '10.245.0.0/16', serviceSubnet: '10.97.0.0/16' },
-  machines: [machine('e-1', 41, 'a', ['etcd']), machine('g-1', 51, 'a', ['worker']), machine('g-2', 52, 'b', ['worker'])],
-  hosted: { host: demo, hostFile: '/host.yaml', replicas: 3, service: { type: 'NodePort', port: 30443 } },
-}
-const hostOfGuest = guest.hosted
-if (!hostOfGuest) throw new Error('not hosted')
-export const balancedGuest: Cluster = {
-  ...guest,
-  hosted: { ...hostOfGuest, host: pooled, service: { type: 'LoadBalancer', address: '10.99.0.200' } },
+  machines: [
+    machine('e-1', 41, 'a', ['etcd']),
+    machine('g-1', 51, 'a', ['worker']),
+    machine('g-2', 52, 'b', ['worker']),
+  ],
+  hosted: {
+    host: demo,
+    hostFile: '/host.yaml',
+    replicas: 3,
+    service: { type: 'NodePort', port: 30443 },
+  },
 }
 
-/** Endpoints that reach an API server. For a hosted control plane: the workers of the host cluster and one control plane. */
+const hostOfGuest = guest.hosted
+if (!hostOfGuest) throw new Error('not hosted')
+
+export const balancedGuest: Cluster = {
+  ...guest,
+  hosted: {
+    ...hostOfGuest,
+    host: pooled,
+    service: { type: 'LoadBalancer', address: '10.99.0.200' },
+  },
+}
+
+/**
+ * Endpoints that reach an API server. For a hosted control plane: the workers of the host cluster
+ * and one control plane.
+ */
 const openEndpoints = (cluster: Cluster) => {
   const doors = apiEndpoints(cluster)
   return cluster.hosted ? doors.slice(-apiServerCount(cluster)) : doors
@@ -63,7 +95,8 @@ const hostedFacts = (cluster: Cluster): NonNullable<Live['hosted']> => ({
     })),
   ),
   budgets: [...hostedComponents],
-  addresses: cluster.hosted?.service.type === 'LoadBalancer' ? [cluster.hosted.service.address] : [],
+  addresses:
+    cluster.hosted?.service.type === 'LoadBalancer' ? [cluster.hosted.service.address] : [],
 })
 
 const votingFacts = (names: string[]) => ({
@@ -79,28 +112,28 @@ export const healthyObserved = (cluster: Cluster = demo): Observed => ({
   v: 1,
   cluster: cluster.name,
   at: '2026-11-21T04:00:00.000Z',
-  machines: cluster.machines.map((m, index) => ({
-    machine: m.name,
+  machines: cluster.machines.map((machine, index) => ({
+    machine: machine.name,
     observedAtMs: 1,
     reachable: true,
-    hostname: m.name,
+    hostname: machine.name,
     kernel: '6.1',
     os: 'Debian GNU/Linux 12',
     cpus: 2,
     memoryBytes: 2 ** 34,
     diskFreeBytes: 20 * 2 ** 30,
     clockSkewMs: index * 5,
-    addresses: { host0: [`${m.address}/24`] },
+    addresses: { host0: [`${machine.address}/24`] },
     files: {},
     written: [],
     units: { 'containerd.service': 'active' },
     versions: {},
   })),
-  etcd: etcdMachines(cluster).map((m) => ({
-    machine: m.name,
-    endpoint: `${m.address}:2379`,
+  etcd: etcdMachines(cluster).map((machine) => ({
+    machine: machine.name,
+    endpoint: `${machine.address}:2379`,
     reachable: true,
-    memberId: memberIds[m.name] ?? m.name,
+    memberId: memberIds[machine.name] ?? machine.name,
     clusterId: 'c1',
     leaderId: 'aaa2',
     raftTerm: 4,
@@ -124,23 +157,28 @@ export const healthyObserved = (cluster: Cluster = demo): Observed => ({
     hashRevision: 900,
     compactRevision: 100,
   })),
-  apiServers: openEndpoints(cluster).map((m) => ({
-    machine: m.name,
-    endpoint: `${m.address}:${m.port}`,
+  apiServers: openEndpoints(cluster).map((endpoint) => ({
+    machine: endpoint.name,
+    endpoint: `${endpoint.address}:${endpoint.port}`,
     ready: true,
     failed: [],
     version: cluster.kubernetesVersion,
     latencyMs: 2,
   })),
-  balancers: balancers(cluster).map((m) => ({
-    machine: m.name,
+  balancers: balancers(cluster).map((balancer) => ({
+    machine: balancer.name,
     running: true,
     standby: 'ready',
     ...(decidesByMajority(cluster) ? votingFacts(balancers(cluster).map(({ name }) => name)) : {}),
     configSum: 'f'.repeat(64),
-    backends: controlPlanes(cluster).flatMap((one) => [
-      { backend: 'apiservers', server: one.name, status: 'UP', checkStatus: 'L7OK' },
-      { backend: 'apiservers', server: `${one.name}-unchecked`, status: 'no check', checkStatus: '' },
+    backends: controlPlanes(cluster).flatMap((machine) => [
+      { backend: 'apiservers', server: machine.name, status: 'UP', checkStatus: 'L7OK' },
+      {
+        backend: 'apiservers',
+        server: `${machine.name}-unchecked`,
+        status: 'no check',
+        checkStatus: '',
+      },
     ]),
   })),
   virtualIpHolders: ['lb-1'],
@@ -153,23 +191,23 @@ export const healthyObserved = (cluster: Cluster = demo): Observed => ({
     durationMs: 5000,
     transitions: 0,
   })),
-  nodes: nodes(cluster).map((m) => ({
-    name: m.name,
+  nodes: nodes(cluster).map((node) => ({
+    name: node.name,
     ready: true,
     reason: '',
-    zone: m.zone ?? '',
-    podCidr: podCidrOf(cluster, m),
+    zone: node.zone ?? '',
+    podCidr: podCidrOf(cluster, node),
     kubeletVersion: cluster.kubernetesVersion,
-    internalIp: m.address,
-    ...(cluster.cloudProvider ? { providerId: `test://${m.name}` } : {}),
+    internalIp: node.address,
+    ...(cluster.cloudProvider ? { providerId: `test://${node.name}` } : {}),
     unschedulable: false,
     pressure: [],
   })),
   pods: [
-    ...workers(cluster).map((m, index) => ({
+    ...workers(cluster).map((worker, index) => ({
       namespace: 'kube-system',
       name: `coredns-${index}`,
-      node: m.name,
+      node: worker.name,
       ready: true,
       phase: 'Running',
       ip: `10.244.${30 + index}.2`,
@@ -177,10 +215,10 @@ export const healthyObserved = (cluster: Cluster = demo): Observed => ({
       images: [],
       labels: { 'k8s-app': 'kube-dns' },
     })),
-    ...workers(cluster).map((m, index) => ({
+    ...workers(cluster).map((worker, index) => ({
       namespace: 'quorate-system',
       name: `probe-${index}`,
-      node: m.name,
+      node: worker.name,
       ready: true,
       phase: 'Running',
       ip: `10.244.${30 + index}.3`,
@@ -189,10 +227,10 @@ export const healthyObserved = (cluster: Cluster = demo): Observed => ({
       labels: { 'app.kubernetes.io/name': 'probe' },
     })),
     ...(cluster.loadBalancer ? poolPods(cluster) : []),
-    ...nodes(cluster).map((m) => ({
+    ...nodes(cluster).map((node) => ({
       namespace: 'kube-system',
-      name: `kube-proxy-${m.name}`,
-      node: m.name,
+      name: `kube-proxy-${node.name}`,
+      node: node.name,
       ready: true,
       phase: 'Running',
       restarts: 0,
@@ -203,7 +241,12 @@ export const healthyObserved = (cluster: Cluster = demo): Observed => ({
 })
 
 const poolPods = (cluster: Cluster): PodFacts[] => {
-  const pod = (namespace: string, name: string, node: string, labels: Record<string, string>): PodFacts => ({
+  const pod = (
+    namespace: string,
+    name: string,
+    node: string,
+    labels: Record<string, string>,
+  ): PodFacts => ({
     namespace,
     name,
     node,
@@ -213,11 +256,19 @@ const poolPods = (cluster: Cluster): PodFacts[] => {
     images: [],
     labels,
   })
-  const nodes = workers(cluster).map((m) => m.name)
+
+  const nodes = workers(cluster).map((worker) => worker.name)
   return [
-    ...nodes.map((node, i) => pod('quorate-system', `web-${i}`, node, { 'app.kubernetes.io/name': 'web' })),
-    pod('metallb-system', 'controller-0', nodes[0] ?? '', { app: 'metallb', component: 'controller' }),
-    ...nodes.map((node, i) => pod('metallb-system', `speaker-${i}`, node, { app: 'metallb', component: 'speaker' })),
+    ...nodes.map((node, i) =>
+      pod('quorate-system', `web-${i}`, node, { 'app.kubernetes.io/name': 'web' }),
+    ),
+    pod('metallb-system', 'controller-0', nodes[0] ?? '', {
+      app: 'metallb',
+      component: 'controller',
+    }),
+    ...nodes.map((node, i) =>
+      pod('metallb-system', `speaker-${i}`, node, { app: 'metallb', component: 'speaker' }),
+    ),
   ]
 }
 
@@ -226,38 +277,79 @@ export const healthyLive = (cluster: Cluster = demo): Live => ({
   endpointName: { addresses: [{ address: cluster.endpoint.address, fault: '' }] },
   ...(cluster.hosted ? { hosted: hostedFacts(cluster) } : {}),
   budgets: [{ name: 'coredns', matchLabels: { 'k8s-app': 'kube-dns' } }],
-  certificates: controlPlanes(cluster).map((m) => ({
-    machine: m.name,
+  certificates: controlPlanes(cluster).map((machine) => ({
+    machine: machine.name,
     notAfterMs: Date.parse('2027-11-01T00:00:00Z'),
     endsWithAuthority: false,
-    names: ['kubernetes', cluster.endpoint.address, m.address],
+    names: ['kubernetes', cluster.endpoint.address, machine.address],
   })),
   certificateFiles: nodes(cluster).flatMap(({ name: machine }) => [
-    { machine, path: '/etc/kubernetes/pki/ca.crt', notAfterMs: Date.parse('2036-11-01T00:00:00Z'), isAuthority: true },
-    { machine, path: '/etc/kubernetes/pki/etcd/peer.crt', notAfterMs: Date.parse('2027-11-01T00:00:00Z'), isAuthority: false },
-  ]),
-  etcdDisks: etcdMachines(cluster).map((m) => ({ machine: m.name, slow: 1, longestMs: 1200 })),
-  probes: workers(cluster).flatMap((m) => [
     {
-      node: m.name,
+      machine,
+      path: '/etc/kubernetes/pki/ca.crt',
+      notAfterMs: Date.parse('2036-11-01T00:00:00Z'),
+      isAuthority: true,
+    },
+    {
+      machine,
+      path: '/etc/kubernetes/pki/etcd/peer.crt',
+      notAfterMs: Date.parse('2027-11-01T00:00:00Z'),
+      isAuthority: false,
+    },
+  ]),
+  etcdDisks: etcdMachines(cluster).map((machine) => ({
+    machine: machine.name,
+    slow: 1,
+    longestMs: 1200,
+  })),
+  probes: workers(cluster).flatMap((worker) => [
+    {
+      node: worker.name,
       what: 'name' as const,
       target: 'kubernetes.default',
       ok: true,
       detail: 'Client sent an HTTP request to an HTTPS server.',
     },
-    { node: m.name, what: 'pod' as const, target: 'the other', ok: true, detail: 'probe-1' },
-    { node: m.name, what: 'service' as const, target: 'probe.quorate-system', ok: true, detail: 'probe-0' },
+    { node: worker.name, what: 'pod' as const, target: 'the other', ok: true, detail: 'probe-1' },
+    {
+      node: worker.name,
+      what: 'service' as const,
+      target: 'probe.quorate-system',
+      ok: true,
+      detail: 'probe-0',
+    },
   ]),
-  startup: cluster.machines.map((m) => ({ machine: m.name, boot: [], stale: [] })),
+  startup: cluster.machines.map((machine) => ({ machine: machine.name, boot: [], stale: [] })),
   blockedWrites: [],
   deadExtensions: [],
   unreadyAddons: [],
   missingPermissions: [],
   deletedObjects: [],
-  nodeServices: nodes(cluster).map((m) => ({ node: m.name, proxy: 'ok', service: 'ok', dns: 'ok' })),
-  entries: nodes(cluster).map((m) => ({ node: m.name, tries: 8, failed: 0, servers: controlPlanes(cluster).map((one) => one.name) })),
+  nodeServices: nodes(cluster).map((node) => ({
+    node: node.name,
+    proxy: 'ok',
+    service: 'ok',
+    dns: 'ok',
+  })),
+  entries: nodes(cluster).map((node) => ({
+    node: node.name,
+    tries: 8,
+    failed: 0,
+    servers: controlPlanes(cluster).map((machine) => machine.name),
+  })),
   ...(cluster.backup
-    ? { backups: [{ machine: 'cp-1', sinceMs: 0, outcome: 'ok', newestMs: Date.parse(healthyObserved(cluster).at) - 3_600_000 }] }
+    ? {
+        backups: [
+          {
+            machine: 'cp-1',
+            sinceMs: 0,
+            outcome: 'ok',
+            newestMs: Date.parse(healthyObserved(cluster).at) - 3_600_000,
+          },
+        ],
+      }
     : {}),
-  ...(cluster.loadBalancer ? { web: { address: '10.99.0.200', announcer: 'w-1', ok: true, detail: 'web-0' } } : {}),
+  ...(cluster.loadBalancer
+    ? { web: { address: '10.99.0.200', announcer: 'w-1', ok: true, detail: 'web-0' } }
+    : {}),
 })

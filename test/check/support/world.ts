@@ -9,14 +9,15 @@ import type { Observed } from '../../../src/model/observed.js'
 import { problemError } from '../../../src/model/problem.js'
 import type { Live } from '../../../src/observe/live.js'
 import { clusterObjects } from '../../../src/render/addons.js'
-import { TestAuthority } from '../../client/support/certificates.js'
+import { TestCa } from '../../client/support/certificates.js'
 import { healthyLive, healthyObserved } from './healthy.js'
 
 const id = (hex: string): string => BigInt(`0x${hex}`).toString()
 
 /**
- * Simulates a cluster on loopback with real TLS and HTTP. The responses come from `observed` and `live`, which a test can change at any
- * time. `down` contains addresses and machine names that reject connections, `silent` those that accept them without responding.
+ * Simulates a cluster on loopback with real TLS and HTTP. The responses come from `observed` and
+ * `live`, which a test can change at any time. `down` contains addresses and machine names that
+ * reject connections, `silent` those that accept them without responding.
  */
 export class World {
   observed: Observed
@@ -39,27 +40,43 @@ export class World {
 
   static async start(cluster: Cluster): Promise<World> {
     const world = new World(cluster)
-    const authority = await TestAuthority.make(3650)
-    const addresses = [cluster.endpoint.address, ...cluster.machines.map((m) => m.address)]
-    const leaf = await authority.leaf('everyone', { dns: ['kubernetes'], ip: addresses })
-    world.admin = await authority.identity('admin')
-    world.#certificateFiles = `file /etc/kubernetes/pki/ca.crt\n${authority.ca}\nfile /etc/kubernetes/pki/apiserver.crt\n${leaf.cert}\n`
-    const server = createServer({ ...leaf, ca: authority.ca, requestCert: true, rejectUnauthorized: true }, (request, response) => {
-      const parts: Buffer[] = []
-      request.on('data', (part: Buffer) => parts.push(part))
-      request.on('end', () => {
-        const host = world.#hosts.get(request.socket.remotePort ?? 0) ?? ''
-        if (world.silent.has(host)) return
-        const [status, body] = world.#answer(host, request.url ?? '/', Buffer.concat(parts).toString())
-        response.writeHead(status, { 'content-type': 'application/json' })
-        response.end(typeof body === 'string' ? body : JSON.stringify(body))
-      })
-    })
+    const ca = await TestCa.make(3650)
+    const addresses = [
+      cluster.endpoint.address,
+      ...cluster.machines.map((machine) => machine.address),
+    ]
+    const leaf = await ca.leaf('everyone', { dns: ['kubernetes'], ip: addresses })
+
+    world.admin = await ca.identity('admin')
+    world.#certificateFiles = `file /etc/kubernetes/pki/ca.crt\n${ca.ca}\nfile /etc/kubernetes/pki/apiserver.crt\n${leaf.cert}\n`
+
+    const server = createServer(
+      { ...leaf, ca: ca.ca, requestCert: true, rejectUnauthorized: true },
+      (request, response) => {
+        const parts: Buffer[] = []
+        request.on('data', (part: Buffer) => parts.push(part))
+        request.on('end', () => {
+          const host = world.#hosts.get(request.socket.remotePort ?? 0) ?? ''
+          if (world.silent.has(host)) return
+
+          const [status, body] = world.#answer(
+            host,
+            request.url ?? '/',
+            Buffer.concat(parts).toString(),
+          )
+
+          response.writeHead(status, { 'content-type': 'application/json' })
+          response.end(typeof body === 'string' ? body : JSON.stringify(body))
+        })
+      },
+    )
+
     server.on('connection', (socket: Socket) => {
       world.#sockets.add(socket)
       socket.on('error', () => {})
       socket.on('close', () => world.#sockets.delete(socket))
     })
+
     world.#server = server
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
     world.#port = (server.address() as AddressInfo).port
@@ -74,7 +91,8 @@ export class World {
   /** Closes open connections, like a process that ends. */
   takeDown(...names: string[]): void {
     for (const name of names) this.down.add(name)
-    for (const socket of this.#sockets) if (this.down.has(this.#hosts.get(socket.remotePort ?? 0) ?? '')) socket.destroy()
+    for (const socket of this.#sockets)
+      if (this.down.has(this.#hosts.get(socket.remotePort ?? 0) ?? '')) socket.destroy()
   }
 
   get fleet(): Fleet {
@@ -85,8 +103,14 @@ export class World {
       dial: (host, port) =>
         new Promise((resolve, reject) => {
           this.asked.push(`dial ${host}`)
-          if (this.down.has(host)) return reject(problemError('machine-port-unreachable', { reason: 'connection refused' }))
-          if (port === 80) return resolve(saying(`HTTP/1.0 200 OK\r\n\r\n${this.live.web?.detail}\n`))
+          if (this.down.has(host))
+            return reject(
+              problemError('machine-port-unreachable', { reason: 'connection refused' }),
+            )
+
+          if (port === 80)
+            return resolve(saying(`HTTP/1.0 200 OK\r\n\r\n${this.live.web?.detail}\n`))
+
           const socket = connect(this.#port, '127.0.0.1')
           socket.once('error', reject)
           socket.once('connect', () => {
@@ -99,22 +123,33 @@ export class World {
   }
 
   #machine(name: string): Machine {
-    const facts = () => this.observed.machines.find((m) => m.machine === name)
+    const facts = () => this.observed.machines.find((machine) => machine.machine === name)
     return {
       name,
-      address: this.cluster.machines.find((m) => m.name === name)?.address ?? '',
+      address: this.cluster.machines.find((machine) => machine.name === name)?.address ?? '',
       sh: async (script: string) => {
         const isBalancer = script.includes('show stat')
         const isServices = script.startsWith('# guest/observe/services.pl')
         this.asked.push(`${isBalancer ? 'balancer' : isServices ? 'services' : 'machine'} ${name}`)
-        if (this.down.has(name)) throw problemError('machine-port-unreachable', { reason: 'no route to host' })
-        if (script.startsWith('# guest/observe/certificates.sh')) return { exit: 0, stdout: this.#certificateFiles, stderr: '', ms: 1 }
-        if (script.includes('# guest/observe/startup.sh')) return { exit: 0, stdout: startupText, stderr: '', ms: 1 }
+        if (this.down.has(name))
+          throw problemError('machine-port-unreachable', { reason: 'no route to host' })
+        if (script.startsWith('# guest/observe/certificates.sh'))
+          return { exit: 0, stdout: this.#certificateFiles, stderr: '', ms: 1 }
+        if (script.includes('# guest/observe/startup.sh'))
+          return { exit: 0, stdout: startupText, stderr: '', ms: 1 }
         if (isServices) {
           const seen = this.live.nodeServices?.find(({ node }) => node === name)
-          return { exit: 0, stdout: `proxy ${seen?.proxy}\nservice ${seen?.service}\ndns ${seen?.dns}\n`, stderr: '', ms: 1 }
+          return {
+            exit: 0,
+            stdout: `proxy ${seen?.proxy}\nservice ${seen?.service}\ndns ${seen?.dns}\n`,
+            stderr: '',
+            ms: 1,
+          }
         }
-        const stdout = isBalancer ? this.#balancer(name) : machineText(facts()?.clockSkewMs ?? 0, facts()?.diskFreeBytes ?? 0)
+
+        const stdout = isBalancer
+          ? this.#balancer(name)
+          : machineText(facts()?.clockSkewMs ?? 0, facts()?.diskFreeBytes ?? 0)
         return { exit: 0, stdout, stderr: '', ms: 1 }
       },
     } as unknown as Machine
@@ -122,10 +157,13 @@ export class World {
 
   #balancer(name: string): string {
     const one = this.observed.balancers.find((b) => b.machine === name)
-    const rows = (one?.backends ?? []).map((b) => `${b.backend},${b.server},${b.status},2,${b.checkStatus},`)
+    const rows = (one?.backends ?? []).map(
+      (b) => `${b.backend},${b.server},${b.status},2,${b.checkStatus},`,
+    )
     const ip = this.observed.virtualIpHolders.includes(name)
       ? [{ family: 'inet', local: this.cluster.endpoint.address, prefixlen: 24 }]
       : []
+
     return [
       `unit ${one?.running ? 'active' : 'inactive'}`,
       `keepalived ${one?.standby === 'ready' ? 'active' : 'failed'}`,
@@ -142,22 +180,49 @@ export class World {
     const { pathname, searchParams } = new URL(url, 'https://x')
     this.asked.push(`${host} ${pathname}`)
     if (pathname.startsWith('/v3/')) return this.#etcd(host, pathname, body)
-    const machine = this.cluster.machines.find((m) => m.address === host)?.name
-    const server = this.observed.apiServers.find((one) => one.machine === machine)
+
+    const machine = this.cluster.machines.find((candidate) => candidate.address === host)?.name
+    const server = this.observed.apiServers.find((candidate) => candidate.machine === machine)
     if (pathname === '/readyz') {
-      const ready = host === this.cluster.endpoint.address ? this.observed.endpoint?.ready : server?.ready
-      return ready ? [200, 'ok'] : [500, (server?.failed ?? ['etcd']).map((name) => `[-]${name} failed: reason withheld\n`).join('')]
+      const ready =
+        host === this.cluster.endpoint.address ? this.observed.endpoint?.ready : server?.ready
+      return ready
+        ? [200, 'ok']
+        : [
+            500,
+            (server?.failed ?? ['etcd'])
+              .map((name) => `[-]${name} failed: reason withheld\n`)
+              .join(''),
+          ]
     }
-    if (pathname === '/version') return [200, { gitVersion: server?.version ?? this.cluster.kubernetesVersion }]
-    if (server && !server.ready) return [500, { code: 500, reason: 'InternalError', message: 'not ready' }]
+
+    if (pathname === '/version')
+      return [200, { gitVersion: server?.version ?? this.cluster.kubernetesVersion }]
+    if (server && !server.ready)
+      return [500, { code: 500, reason: 'InternalError', message: 'not ready' }]
+
     const items = this.#objects(pathname)
     if (items) return [200, { items, metadata: { resourceVersion: '1' } }]
     if (pathname === '/api/v1/namespaces/quorate-system/services/web')
-      return [200, { metadata: { name: 'web' }, status: { loadBalancer: { ingress: [{ ip: this.live.web?.address }] } } }]
+      return [
+        200,
+        {
+          metadata: { name: 'web' },
+          status: { loadBalancer: { ingress: [{ ip: this.live.web?.address }] } },
+        },
+      ]
+
     const [, pod] = /\/pods\/([^:]+):8080\/proxy\/dial/.exec(pathname) ?? []
     if (pod) return this.#dial(pod, searchParams)
-    if (searchParams.has('dryRun') || pathname.endsWith('/subjectaccessreviews')) return [201, { status: { allowed: true } }]
-    if (clusterObjects(this.cluster).some(({ metadata }) => pathname.endsWith(`/${encodeURIComponent(metadata.name)}`))) return [200, {}]
+    if (searchParams.has('dryRun') || pathname.endsWith('/subjectaccessreviews'))
+      return [201, { status: { allowed: true } }]
+    if (
+      clusterObjects(this.cluster).some(({ metadata }) =>
+        pathname.endsWith(`/${encodeURIComponent(metadata.name)}`),
+      )
+    )
+      return [200, {}]
+
     return [404, { code: 404, reason: 'NotFound', message: pathname }]
   }
 
@@ -173,16 +238,24 @@ export class World {
         },
       }))
     }
+
     const [, namespace] = /^\/api\/v1\/namespaces\/([^/]+)\/pods$/.exec(path) ?? []
     if (namespace) {
       return pods
-        .filter((p) => p.namespace === namespace)
-        .map((p) => ({
-          metadata: { name: p.name, namespace: p.namespace, labels: p.labels },
-          spec: { nodeName: p.node, containers: p.images.map((image) => ({ image })) },
-          status: { phase: p.phase, podIP: p.ip, conditions: [{ type: 'Ready', status: p.ready ? 'True' : 'False', reason: p.reason }] },
+        .filter((pod) => pod.namespace === namespace)
+        .map((pod) => ({
+          metadata: { name: pod.name, namespace: pod.namespace, labels: pod.labels },
+          spec: { nodeName: pod.node, containers: pod.images.map((image) => ({ image })) },
+          status: {
+            phase: pod.phase,
+            podIP: pod.ip,
+            conditions: [
+              { type: 'Ready', status: pod.ready ? 'True' : 'False', reason: pod.reason },
+            ],
+          },
         }))
     }
+
     if (path.endsWith('/leases')) {
       return leases.map((l) => ({
         metadata: { name: l.name },
@@ -193,30 +266,64 @@ export class World {
         },
       }))
     }
+
     if (path.endsWith('/apiservices')) return []
-    if (path.endsWith('/endpointslices')) return [{ endpoints: [{ addresses: this.live.apiAddresses ?? [] }] }]
+    if (path.endsWith('/endpointslices'))
+      return [{ endpoints: [{ addresses: this.live.apiAddresses ?? [] }] }]
     if (path.endsWith('/poddisruptionbudgets'))
-      return (this.live.budgets ?? []).map((b) => ({ metadata: { name: b.name }, spec: { selector: { matchLabels: b.matchLabels } } }))
+      return (this.live.budgets ?? []).map((b) => ({
+        metadata: { name: b.name },
+        spec: { selector: { matchLabels: b.matchLabels } },
+      }))
+
     if (path.endsWith('/servicel2statuses'))
-      return [{ metadata: {}, status: { node: this.live.web?.announcer, serviceName: 'web', serviceNamespace: 'quorate-system' } }]
+      return [
+        {
+          metadata: {},
+          status: {
+            node: this.live.web?.announcer,
+            serviceName: 'web',
+            serviceNamespace: 'quorate-system',
+          },
+        },
+      ]
+
     return undefined
   }
 
   #dial(pod: string, query: URLSearchParams): [number, unknown] {
-    const node = this.observed.pods.find((p) => p.name === pod)?.node
+    const node = this.observed.pods.find((candidate) => candidate.name === pod)?.node
     const host = query.get('host') ?? ''
-    const what = host === 'kubernetes.default' ? 'name' : host === 'probe.quorate-system' ? 'service' : 'pod'
-    const wanted = this.live.probes?.find((one) => one.node === node && one.what === what)
-    if (!wanted?.ok) return [200, { errors: [wanted?.detail ?? 'i/o timeout'] }]
-    if (what === 'name') return [200, { responses: ['Client sent an HTTP request to an HTTPS server.\n'] }]
-    return [200, { responses: [what === 'pod' ? this.observed.pods.find((p) => p.ip === host)?.name : pod] }]
+    const what =
+      host === 'kubernetes.default' ? 'name' : host === 'probe.quorate-system' ? 'service' : 'pod'
+    const desired = this.live.probes?.find((probe) => probe.node === node && probe.what === what)
+    if (!desired?.ok) return [200, { errors: [desired?.detail ?? 'i/o timeout'] }]
+    if (what === 'name')
+      return [200, { responses: ['Client sent an HTTP request to an HTTPS server.\n'] }]
+
+    return [
+      200,
+      {
+        responses: [
+          what === 'pod'
+            ? this.observed.pods.find((candidate) => candidate.ip === host)?.name
+            : pod,
+        ],
+      },
+    ]
   }
 
   #etcd(host: string, path: string, body: string): [number, unknown] {
-    const machine = etcdMachines(this.cluster).find((m) => m.address === host)?.name
+    const machine = etcdMachines(this.cluster).find((candidate) => candidate.address === host)?.name
     const one = this.observed.etcd.find((e) => e.machine === machine)
     if (!one) return [503, { code: 14, message: 'etcdserver: not here' }]
-    const header = { cluster_id: '193', member_id: id(one.memberId ?? '0'), revision: String(one.revision) }
+
+    const header = {
+      cluster_id: '193',
+      member_id: id(one.memberId ?? '0'),
+      revision: String(one.revision),
+    }
+
     if (path.endsWith('/status')) {
       const { leaderId, raftTerm, raftIndex, dbSizeBytes, dbSizeInUseBytes, dbQuotaBytes } = one
       return [
@@ -235,21 +342,23 @@ export class World {
         },
       ]
     }
+
     if (path.endsWith('/member/list')) {
       return [
         200,
         {
           header,
-          members: one.members?.map((m) => ({
-            ID: id(m.id),
-            name: m.name,
-            peerURLs: m.peerUrls,
-            clientURLs: m.clientUrls,
-            isLearner: m.isLearner,
+          members: one.members?.map((member) => ({
+            ID: id(member.id),
+            name: member.name,
+            peerURLs: member.peerUrls,
+            clientURLs: member.clientUrls,
+            isLearner: member.isLearner,
           })),
         },
       ]
     }
+
     if (path.endsWith('/hashkv')) {
       const { revision } = JSON.parse(body) as { revision: number }
       return [
@@ -262,12 +371,13 @@ export class World {
         },
       ]
     }
+
     return [404, { code: 12, message: path }]
   }
 
   /** Stops everything. */
   darken(): void {
-    for (const m of controlPlanes(this.cluster)) this.down.add(m.address)
+    for (const machine of controlPlanes(this.cluster)) this.down.add(machine.address)
     this.down.add(this.cluster.endpoint.address)
   }
 }
@@ -284,14 +394,28 @@ const saying = (text: string): Duplex =>
   })
 
 const base64 = (text: string): string => Buffer.from(text).toString('base64')
+
 const startupText = `${['etcd', 'kube-apiserver', 'kube-controller-manager', 'kube-scheduler']
   .map((name) => {
-    const manifest = JSON.stringify({ spec: { containers: [{ image: name, command: [name, `--name=${name}`] }] } })
+    const manifest = JSON.stringify({
+      spec: { containers: [{ image: name, command: [name, `--name=${name}`] }] },
+    })
     return `manifest ${base64(manifest)} /etc/kubernetes/manifests/${name}.yaml\nprocess ${base64(`${name}\0--name=${name}\0`)}\n`
   })
   .join('')}end\n`
 
 const machineText = (skewMs: number, diskFreeBytes: number): string => {
   const clock = `clock ${(BigInt(Date.now() + skewMs) * 1_000_000n).toString()}`
-  return [clock, 'hostname x', 'kernel 6.1', 'os Debian', 'cpus 2', 'memory 1000', `disk ${diskFreeBytes}`, 'ip []', clock, ''].join('\n')
+  return [
+    clock,
+    'hostname x',
+    'kernel 6.1',
+    'os Debian',
+    'cpus 2',
+    'memory 1000',
+    `disk ${diskFreeBytes}`,
+    'ip []',
+    clock,
+    '',
+  ].join('\n')
 }

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { claimsOf } from '../../../src/check/claims.js'
-import { brokenClaims } from '../../../src/cli/draw/claims.js'
+import { listChecks } from '../../../src/check/claims.js'
+import { brokenChecks } from '../../../src/cli/draw/claims.js'
 import { glyphsFor } from '../../../src/cli/glyphs.js'
 import { palette } from '../../../src/cli/style.js'
 import type { Observed } from '../../../src/model/observed.js'
@@ -14,8 +14,9 @@ const report = (fail: (observed: Observed, live: Live) => void): string[] => {
   const [observed, live] = [healthyObserved(demo), healthyLive(demo)]
   fail(observed, live)
   Object.assign(subject, { place: 'lab', file: undefined })
-  const results = claimsOf(demo).map((claim) => claim.evaluate(demo, observed, live))
-  return brokenClaims(results, { glyphs: glyphsFor({}), paint: palette(false), columns: 80 })
+
+  const results = listChecks(demo).map((check) => check.evaluate(demo, observed, live))
+  return brokenChecks(results, { glyphs: glyphsFor({}), palette: palette(false), columns: 80 })
 }
 
 /** Stops etcd on a machine, and with it the API server. */
@@ -23,8 +24,9 @@ const stopEtcd = (name: string, { etcd, apiServers, balancers }: Observed, live:
   const index = etcd.findIndex((one) => one.machine === name)
   etcd[index] = { machine: name, endpoint: '', reachable: false, error: 'connection refused' }
   apiServers[index] = { machine: name, endpoint: '', ready: false, failed: ['connection refused'] }
-  for (const one of balancers.flatMap(({ backends }) => backends)) if (one.server === name) one.status = 'DOWN'
-  live.certificates = live.certificates?.filter((one) => one.machine !== name) ?? []
+  for (const one of balancers.flatMap(({ backends }) => backends))
+    if (one.server === name) one.status = 'DOWN'
+  live.certificates = live.certificates?.filter((certificate) => certificate.machine !== name) ?? []
 }
 
 describe('the failed checks', () => {
@@ -40,12 +42,23 @@ describe('the failed checks', () => {
   it('name the lost majority of etcd as the cause on all control planes', () => {
     const lines = report((observed, live) => {
       for (const name of ['cp-1', 'cp-2']) stopEtcd(name, observed, live)
-      Object.assign(observed.apiServers[2] ?? {}, { ready: false, failed: ['etcd', 'poststarthook/a'] })
+      Object.assign(observed.apiServers[2] ?? {}, {
+        ready: false,
+        failed: ['etcd', 'poststarthook/a'],
+      })
       observed.endpoint = { ready: false, error: 'connection reset' }
-      observed.unseen = { nodes: 'no API server is ready', pods: 'no API server is ready', leases: 'no API server is ready' }
+
+      observed.unseen = {
+        nodes: 'no API server is ready',
+        pods: 'no API server is ready',
+        leases: 'no API server is ready',
+      }
     })
+
     expect(lines.filter((line) => line.startsWith('✗'))).toEqual([
-      expect.stringMatching(/^✗ cp-1: etcd .*; cp-2: etcd .*\. Without a majority of its members, etcd accepts no changes\. /),
+      expect.stringMatching(
+        /^✗ cp-1: etcd .*; cp-2: etcd .*\. Without a majority of its members, etcd accepts no changes\. /,
+      ),
       '✗ Endpoint unreachable: 10.99.0.10:6443: connection reset  Q5404',
     ])
   })
@@ -53,9 +66,13 @@ describe('the failed checks', () => {
   it('on several machines are all reported', () => {
     const lines = report((observed, live) => {
       stopEtcd('cp-2', observed, live)
-      Object.assign(observed.apiServers[0] ?? {}, { ready: false, failed: ['poststarthook/a', 'poststarthook/b'] })
+      Object.assign(observed.apiServers[0] ?? {}, {
+        ready: false,
+        failed: ['poststarthook/a', 'poststarthook/b'],
+      })
       Object.assign(observed.machines[5] ?? {}, { reachable: false, error: 'no route to host' })
     })
+
     expect(lines.filter((line) => line.startsWith('✗'))).toEqual([
       '✗ w-1: does not answer over SSH (no route to host)  Q5951',
       expect.stringContaining('cp-2: etcd is not running'),

@@ -5,14 +5,22 @@ import { palette, widthOf } from '../../../src/cli/style.js'
 import { sampleResult } from '../sample.js'
 
 const page = (changes: { step: string; reason: string }[], columns = 80): string[] =>
-  summaryLines({ ...sampleResult, changed: changes.length, changes }, undefined, { glyphs: glyphsFor({}), paint: palette(false), columns })
+  summaryLines({ ...sampleResult, changed: changes.length, changes }, undefined, {
+    glyphs: glyphsFor({}),
+    palette: palette(false),
+    columns,
+  })
 
 describe('the page at the end of up', () => {
   it('lists the repaired parts after a repair', () => {
     const lines = page([
-      { step: 'machines/configure/lb-1', reason: '1 missing, 0 different: /etc/haproxy/haproxy.cfg' },
+      {
+        step: 'machines/configure/lb-1',
+        reason: '1 missing, 0 different: /etc/haproxy/haproxy.cfg',
+      },
       { step: 'balancer/start/lb-1', reason: 'keepalived.service not running' },
     ])
+
     const at = lines.indexOf('What was missing')
     expect(lines.slice(at, at + 4)).toEqual([
       'What was missing',
@@ -23,13 +31,17 @@ describe('the page at the end of up', () => {
   })
 
   it('says which steps and checks it counts', () => {
-    expect(page([{ step: 'balancer/start/lb-1', reason: 'keepalived.service not running' }]).join('\n')).toMatch(
-      /, 1 step was needed\n.*4 of 4 necessary checks pass/s,
-    )
+    expect(
+      page([{ step: 'balancer/start/lb-1', reason: 'keepalived.service not running' }]).join('\n'),
+    ).toMatch(/, 1 step was needed\n.*4 of 4 necessary checks pass/s)
   })
 
   it('fits into the terminal with long reasons', () => {
-    const lines = page([{ step: 'machines/configure/lb-1', reason: '/etc/very/long/name '.repeat(20) }], 60)
+    const lines = page(
+      [{ step: 'machines/configure/lb-1', reason: '/etc/very/long/name '.repeat(20) }],
+      60,
+    )
+
     expect(widthOf(lines[lines.indexOf('What was missing') + 1] ?? '')).toBe(60)
   })
 
@@ -40,7 +52,12 @@ describe('the page at the end of up', () => {
 
   it('names the command that removes the cluster', () => {
     const last = (place: 'lab' | 'hosts') =>
-      summaryLines({ ...sampleResult, place }, 'prod.yaml', { glyphs: glyphsFor({}), paint: palette(false), columns: 80 }).at(-1)
+      summaryLines({ ...sampleResult, place }, 'prod.yaml', {
+        glyphs: glyphsFor({}),
+        palette: palette(false),
+        columns: 80,
+      }).at(-1)
+
     expect([last('lab'), last('hosts')]).toEqual([
       expect.stringContaining('quorate down prod.yaml'),
       expect.stringContaining('quorate leave prod.yaml'),

@@ -8,11 +8,11 @@ import type { Cluster, Role } from '../../../src/model/cluster.js'
 import { demo } from '../../demo.js'
 import { sampleObserved } from '../sample.js'
 
-const pen = (columns = 80) => ({ glyphs: glyphsFor({}), paint: palette(false), columns })
+const style = (columns = 80) => ({ glyphs: glyphsFor({}), palette: palette(false), columns })
 
 describe('drawTopology', () => {
   it('draws the default cluster with zones as columns and each kind of machine at the same height', () => {
-    expect(drawTopology(demo, plainMarks(demo), pen()).join('\n')).toMatchInlineSnapshot(`
+    expect(drawTopology(demo, plainMarks(demo), style()).join('\n')).toMatchInlineSnapshot(`
       "                                 10.99.0.10:6443
                               virtual IP, haproxy + keepalived
                    ╭──────────────────────────┤
@@ -31,7 +31,7 @@ describe('drawTopology', () => {
 
   it('uses different shapes for different states, not only colours', () => {
     const marks = marksOf(demo, sampleObserved(['cp-1', 'w-2']))
-    const text = drawTopology(demo, marks, pen()).join('\n')
+    const text = drawTopology(demo, marks, style()).join('\n')
     expect(text).toContain('✗ cp-1')
     expect(text).toContain('unreachable')
     expect(text).toContain('◐ lb-1')
@@ -42,25 +42,51 @@ describe('drawTopology', () => {
   })
 
   it('fits any width, keeps boxes closed, and counts every machine', () => {
-    const roles: Role[][] = [['balancer'], ['control-plane', 'etcd'], ['etcd'], ['worker'], ['balancer', 'control-plane', 'etcd', 'worker']]
+    const roles: Role[][] = [
+      ['balancer'],
+      ['control-plane', 'etcd'],
+      ['etcd'],
+      ['worker'],
+      ['balancer', 'control-plane', 'etcd', 'worker'],
+    ]
+
     const cluster = fc
-      .array(fc.record({ zone: fc.option(fc.constantFrom('a', 'b', 'c', 'd'), { nil: undefined }), roles: fc.constantFrom(...roles) }), {
-        minLength: 1,
-        maxLength: 60,
-      })
+      .array(
+        fc.record({
+          zone: fc.option(fc.constantFrom('a', 'b', 'c', 'd'), { nil: undefined }),
+          roles: fc.constantFrom(...roles),
+        }),
+        {
+          minLength: 1,
+          maxLength: 60,
+        },
+      )
       .map(
         (machines): Cluster => ({
           ...demo,
-          machines: machines.map(({ zone, roles }, i) => ({ name: `n-${i}`, address: `10.1.0.${i}`, roles, ...(zone ? { zone } : {}) })),
+          machines: machines.map(({ zone, roles }, i) => ({
+            name: `n-${i}`,
+            address: `10.1.0.${i}`,
+            roles,
+            ...(zone ? { zone } : {}),
+          })),
         }),
       )
+
     fc.assert(
       fc.property(cluster, fc.integer({ min: 40, max: 160 }), (one, columns) => {
-        const lines = drawTopology(one, plainMarks(one), pen(columns))
+        const lines = drawTopology(one, plainMarks(one), style(columns))
         for (const line of lines) expect(widthOf(line)).toBeLessThanOrEqual(columns)
+
         const text = lines.join('\n')
-        const drawn = one.machines.filter((machine) => new RegExp(`${machine.name}\\b`).test(text)).length
-        const counted = [...text.matchAll(/and (\d+) more/g)].reduce((sum, match) => sum + Number(match[1]), 0)
+        const drawn = one.machines.filter((machine) =>
+          new RegExp(`${machine.name}\\b`).test(text),
+        ).length
+        const counted = [...text.matchAll(/and (\d+) more/g)].reduce(
+          (sum, match) => sum + Number(match[1]),
+          0,
+        )
+
         expect(drawn + counted).toBe(one.machines.length)
         expect(text.split('╭─').length).toBeGreaterThan(1)
         expect((text.match(/╰─/g) ?? []).length).toBeGreaterThanOrEqual(1)
@@ -70,18 +96,30 @@ describe('drawTopology', () => {
 
   it('has an ASCII form', () => {
     const text = drawTopology(demo, marksOf(demo, sampleObserved()), {
-      ...pen(),
+      ...style(),
       glyphs: glyphsFor({ QUORATE_ASCII: '1' }),
     }).join('\n')
+
     expect(text).toMatch(/^[ -~\n]*$/)
   })
 })
 
 describe('marksOf', () => {
   it('never marks an unobserved machine as good', () => {
-    const blind = { ...sampleObserved(), machines: [], etcd: [], apiServers: [], balancers: [], virtualIpHolders: [], nodes: [] }
+    const blind = {
+      ...sampleObserved(),
+      machines: [],
+      etcd: [],
+      apiServers: [],
+      balancers: [],
+      virtualIpHolders: [],
+      nodes: [],
+    }
+
     const marks = marksOf(demo, blind)
-    for (const machine of demo.machines) expect(marks.machines.get(machine.name)?.level).toBe('unknown')
+    for (const machine of demo.machines)
+      expect(marks.machines.get(machine.name)?.level).toBe('unknown')
+
     const { endpoint: _, ...noEndpoint } = sampleObserved()
     expect(marksOf(demo, noEndpoint).endpoint.level).toBe('unknown')
   })

@@ -5,21 +5,36 @@ import { palette } from '../../../src/cli/style.js'
 import type { Plan } from '../../../src/model/plan.js'
 import { sampleChecks } from '../sample.js'
 
-const pen = { glyphs: glyphsFor({}), paint: palette(false), columns: 80 }
+const style = { glyphs: glyphsFor({}), palette: palette(false), columns: 80 }
+
 const updates = [
   { machine: 'lb-1', versions: [], reason: 'haproxy 2.6.12-3 becomes 2.6.12-4' },
   { machine: 'lb-10', versions: [], reason: 'the update of keepalived is not complete' },
 ]
 
 it('the versions before and after an update are shown for each machine', () => {
-  const lines = updateLines({ cluster: 'demo', component: 'balancers', updates, ms: 9000, clients: [], checks: sampleChecks }, pen)
+  const lines = updateLines(
+    {
+      cluster: 'demo',
+      component: 'balancers',
+      updates,
+      ms: 9000,
+      clients: [],
+      checks: sampleChecks,
+    },
+    style,
+  )
+
   expect(lines[0]).toContain('demo: balancers updated on 2 machines  9.0 s')
-  expect(lines.slice(1, 3)).toEqual(['  lb-1   haproxy 2.6.12-3 becomes 2.6.12-4', '  lb-10  the update of keepalived is not complete'])
+  expect(lines.slice(1, 3)).toEqual([
+    '  lb-1   haproxy 2.6.12-3 becomes 2.6.12-4',
+    '  lb-10  the update of keepalived is not complete',
+  ])
 })
 
 it('without a newer version, there is nothing to do', () => {
   const plan: Plan = { v: 1, cluster: 'demo', stages: [], steps: [], batches: [] }
-  expect(updatePlanLines({ cluster: 'demo', component: 'etcd', updates: [], plan }, pen)).toEqual([
-    'demo: nothing to do, there is no newer version for etcd',
-  ])
+  expect(updatePlanLines({ cluster: 'demo', component: 'etcd', updates: [], plan }, style)).toEqual(
+    ['demo: nothing to do, there is no newer version for etcd'],
+  )
 })

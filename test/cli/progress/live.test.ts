@@ -8,11 +8,21 @@ import { palette, widthOf } from '../../../src/cli/style.js'
 import type { Event, EventBody } from '../../../src/model/event.js'
 import { recorder, screenOf } from '../terminal.js'
 
-const look = { glyphs: glyphsFor({}), paint: palette(false) }
+const look = { glyphs: glyphsFor({}), palette: palette(false) }
 const startMs = Date.parse('2026-01-02T03:04:05Z')
-const event = (body: EventBody, afterMs = 0): Event => ({ v: 1, run: 'r', seq: 0, at: new Date(startMs + afterMs).toISOString(), ...body })
+
+const event = (body: EventBody, afterMs = 0): Event => ({
+  v: 1,
+  run: 'r',
+  seq: 0,
+  at: new Date(startMs + afterMs).toISOString(),
+  ...body,
+})
+
 const machinesNamed = (count: number) => Array.from({ length: count }, (_, i) => `m-${i + 1}`)
-const begun = (machines: string[]): Event => event({ type: 'run.started', verb: 'up', cluster: 'demo', place: 'lab', machines })
+
+const begun = (machines: string[]): Event =>
+  event({ type: 'run.started', verb: 'up', cluster: 'demo', place: 'lab', machines })
 
 describe('drawFrame', () => {
   it('never exceeds the size of the terminal', () => {
@@ -39,8 +49,13 @@ describe('drawFrame', () => {
         unit: fc.constant('packages'),
         note: fc.string(),
       }),
-      fc.record({ type: fc.constant('stage.started' as const), stage: fc.string(), title: fc.string() }),
+      fc.record({
+        type: fc.constant('stage.started' as const),
+        stage: fc.string(),
+        title: fc.string(),
+      }),
     )
+
     fc.assert(
       fc.property(
         fc.array(body, { maxLength: 80 }),
@@ -50,6 +65,7 @@ describe('drawFrame', () => {
           const state = emptyRun('up', startMs)
           takeEvent(state, begun(machinesNamed(50)))
           for (const [i, one] of bodies.entries()) takeEvent(state, event(one, i * 500))
+
           const frame = drawFrame(state, { columns, rows }, 0, look)
           expect(frame.length).toBeLessThan(rows)
           for (const line of frame) expect(widthOf(line)).toBeLessThan(columns)
@@ -61,7 +77,11 @@ describe('drawFrame', () => {
   it('shows active machines and counts the others if there are too many', () => {
     const state = emptyRun('up', startMs)
     takeEvent(state, begun(machinesNamed(100)))
-    takeEvent(state, event({ type: 'step.started', step: 's', title: 'kubelet runs', machine: 'm-99' }))
+    takeEvent(
+      state,
+      event({ type: 'step.started', step: 's', title: 'kubelet runs', machine: 'm-99' }),
+    )
+
     const text = drawFrame(state, { columns: 80, rows: 12 }, 0, look).join('\n')
     expect(text).toContain('m-99  ▸ kubelet runs')
     expect(text).toMatch(/and \d+ more: 0 working, 0 idle, \d+ waiting/)
@@ -71,8 +91,15 @@ describe('drawFrame', () => {
     const state = emptyRun('up', startMs)
     takeEvent(state, event({ type: 'step.started', step: 'b', title: 'Build Kubernetes' }))
     for (let i = 0; i <= 10; i++) {
-      takeEvent(state, event({ type: 'step.progress', step: 'b', done: i * 100, total: 3000, unit: 'packages' }, i * 6000))
+      takeEvent(
+        state,
+        event(
+          { type: 'step.progress', step: 'b', done: i * 100, total: 3000, unit: 'packages' },
+          i * 6000,
+        ),
+      )
     }
+
     expect(drawFrame(state, { columns: 100, rows: 20 }, 0, look).join('\n')).toContain(
       'this computer  ▸ Build Kubernetes  1,000 of 3,000 packages  33 %  about 2 min left',
     )
@@ -90,6 +117,7 @@ describe('remainingMs', () => {
         { atMs: 10_000, done: 50 },
       ],
     }
+
     expect(remainingMs(amount)).toBe(10_000)
     expect(remainingMs({ ...amount, samples: amount.samples.slice(1) })).toBeUndefined()
   })
@@ -111,15 +139,30 @@ describe('liveProgress', () => {
     view.take(event({ type: 'stage.started', stage: 's', title: 'Machines' }))
     view.take(event({ type: 'step.started', step: 'a', title: 'kubelet runs', machine: 'cp-1' }))
     vi.advanceTimersByTime(2000)
+
     const during = screenOf(err.text(), 60, 12).screen
     expect(during[0]).toMatch(/^\S up demo \(lab\) {2}Machines +2\.0 s$/)
     expect(during[3]).toMatch(/^ {2}cp-1 {2}▸ kubelet runs +2\.0 s$/)
     expect(during.filter((line) => line.includes('up demo'))).toHaveLength(1)
 
-    view.take(event({ type: 'step.done', step: 'a', title: 'kubelet runs', machine: 'cp-1', ms: 2000, changed: true }, 2000))
+    view.take(
+      event(
+        {
+          type: 'step.done',
+          step: 'a',
+          title: 'kubelet runs',
+          machine: 'cp-1',
+          ms: 2000,
+          changed: true,
+        },
+        2000,
+      ),
+    )
+
     view.take(event({ type: 'stage.done', stage: 's', ms: 2000 }, 2000))
     vi.advanceTimersByTime(1000)
     view.close()
+
     const after = screenOf(err.text(), 60, 12)
     expect(after.screen.filter(Boolean)).toEqual(['● Machines  2.0 s'])
     expect(after.history).toEqual([])
@@ -134,6 +177,7 @@ describe('liveProgress', () => {
     vi.advanceTimersByTime(1000)
     view.take(event({ type: 'stage.done', stage: 's', ms: 1000 }, 1000))
     view.close()
+
     expect(screenOf(err.text(), 80, 24).screen.filter(Boolean)).toEqual(['● Machines  1.0 s'])
   })
 
@@ -145,8 +189,11 @@ describe('liveProgress', () => {
       view.take(event({ type: 'check.changed', result }, i * 100))
       vi.advanceTimersByTime(200)
     }
+
     view.close()
-    expect(screenOf(err.text(), 100, 12).screen.filter((line) => line.includes('it holds'))).toHaveLength(1)
+    expect(
+      screenOf(err.text(), 100, 12).screen.filter((line) => line.includes('it holds')),
+    ).toHaveLength(1)
   })
 
   it('does not write if only the spinner and the clock change', () => {
@@ -155,6 +202,7 @@ describe('liveProgress', () => {
     view.take(begun(machinesNamed(7)))
     vi.advanceTimersByTime(10_000)
     view.close()
+
     expect(err.text().length).toBeLessThan(100_000)
   })
 })

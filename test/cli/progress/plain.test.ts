@@ -11,31 +11,94 @@ describe('plainProgress', () => {
   it('says once a minute what a silent step waits for', () => {
     vi.useFakeTimers({ now: startMs })
     onTestFinished(() => vi.useRealTimers())
+
     const err = recorder()
-    const view = plainProgress('machine reboot', err, { glyphs: glyphsFor({}), paint: palette(false) }, () => Date.now())
+    const view = plainProgress(
+      'machine reboot',
+      err,
+      { glyphs: glyphsFor({}), palette: palette(false) },
+      () => Date.now(),
+    )
+
     const step = { at: new Date().toISOString(), step: 'x', machine: 'w-1' }
     view.take({ ...step, type: 'step.started', title: 'has rebooted' })
-    view.take({ ...step, type: 'step.progress', done: 1, total: 3, unit: 'parts', note: 'until 03:19' })
+    view.take({
+      ...step,
+      type: 'step.progress',
+      done: 1,
+      total: 3,
+      unit: 'parts',
+      note: 'until 03:19',
+    })
+
     vi.advanceTimersByTime(150_000)
     view.close()
     vi.advanceTimersByTime(150_000)
-    expect(err.text().match(/w-1: not done after .*: has rebooted \(until 03:19\)/g)).toHaveLength(2)
+    expect(err.text().match(/w-1: not done after .*: has rebooted \(until 03:19\)/g)).toHaveLength(
+      2,
+    )
   })
 
   it('prints one line for each important event, with the time since the start and without control characters', () => {
     const err = recorder()
-    const view = plainProgress('up', err, { glyphs: glyphsFor({}), paint: palette(false) }, () => startMs)
+    const view = plainProgress(
+      'up',
+      err,
+      { glyphs: glyphsFor({}), palette: palette(false) },
+      () => startMs,
+    )
+
     let seq = 0
+
     const take = (afterMs: number, body: EventBody) =>
-      view.take({ v: 1, run: 'r', seq: seq++, at: new Date(startMs + afterMs).toISOString(), ...body })
-    take(0, { type: 'run.started', verb: 'up', cluster: 'demo', place: 'lab', machines: ['a', 'b'] })
+      view.take({
+        v: 1,
+        run: 'r',
+        seq: seq++,
+        at: new Date(startMs + afterMs).toISOString(),
+        ...body,
+      })
+
+    take(0, {
+      type: 'run.started',
+      verb: 'up',
+      cluster: 'demo',
+      place: 'lab',
+      machines: ['a', 'b'],
+    })
+
     take(0, { type: 'steps.planned', steps: 3 })
     take(0, { type: 'stage.started', stage: 's', title: 'Machines' })
     take(100, { type: 'step.started', step: 'x', title: 'kubelet runs', machine: 'a' })
+
     for (let i = 1; i <= 20; i++)
-      take(100 + i * 1000, { type: 'step.progress', step: 'x', machine: 'a', done: i, total: 20, unit: 'images' })
-    take(21_000, { type: 'step.done', step: 'x', title: 'kubelet runs', machine: 'a', ms: 20_900, changed: true })
-    take(21_000, { type: 'step.done', step: 'y', title: 'found done', machine: 'b', ms: 3, changed: false })
+      take(100 + i * 1000, {
+        type: 'step.progress',
+        step: 'x',
+        machine: 'a',
+        done: i,
+        total: 20,
+        unit: 'images',
+      })
+
+    take(21_000, {
+      type: 'step.done',
+      step: 'x',
+      title: 'kubelet runs',
+      machine: 'a',
+      ms: 20_900,
+      changed: true,
+    })
+
+    take(21_000, {
+      type: 'step.done',
+      step: 'y',
+      title: 'found done',
+      machine: 'b',
+      ms: 3,
+      changed: false,
+    })
+
     take(21_500, {
       type: 'step.failed',
       step: 'z',
@@ -45,16 +108,28 @@ describe('plainProgress', () => {
       problem: { code: 'Q4905', severity: 'error', data: { command: 'up' } },
       detail: 'deeper',
     })
+
     for (let i = 1; i <= 20; i++)
-      take(21_500 + i, { type: 'step.progress', step: 'v', machine: 'b', done: i * 4e6, total: 0, unit: 'bytes' })
+      take(21_500 + i, {
+        type: 'step.progress',
+        step: 'v',
+        machine: 'b',
+        done: i * 4e6,
+        total: 0,
+        unit: 'bytes',
+      })
+
     take(22_000, { type: 'stage.done', stage: 's', ms: 22_000 })
     view.close()
+
     const lines = err.text().trimEnd().split('\n')
     expect(lines).toEqual([
       '   0.0s  up demo (lab): 2 machines',
       '   0.0s  checking 3 steps',
       '   1.1s  a: kubelet runs: 1 of 20 images  5 %',
-      expect.stringMatching(/^ {2}11\.1s {2}a: kubelet runs: 11 of 20 images {2}55 % {2}about 9 s left$/),
+      expect.stringMatching(
+        /^ {2}11\.1s {2}a: kubelet runs: 11 of 20 images {2}55 % {2}about 9 s left$/,
+      ),
       '  20.1s  a: kubelet runs: 20 of 20 images  100 %',
       '  21.0s  a: kubelet runs (21 s)',
       expect.stringMatching(/^ {2}21\.5s {2}✗ b etcd runs: Q4905 /),

@@ -11,7 +11,10 @@ import type { EtcdCluster } from './etcd-cluster.js'
 export const apiServerBinary = (): string | undefined => {
   const path = process.env.QUORATE_APISERVER_BINARY
   if (path && existsSync(path)) return path
-  console.warn('SKIPPED: tests against a real API server need QUORATE_APISERVER_BINARY=/path/to/kube-apiserver')
+
+  console.warn(
+    'SKIPPED: tests against a real API server need QUORATE_APISERVER_BINARY=/path/to/kube-apiserver',
+  )
   return undefined
 }
 
@@ -23,7 +26,9 @@ const freePort = (): Promise<number> =>
     })
   })
 
-/** A real kube-apiserver on loopback with a given etcd. Its files are in the directory of that etcd. */
+/**
+ * A real kube-apiserver on loopback with a given etcd. Its files are in the directory of that etcd.
+ */
 export class ApiServer {
   private constructor(
     readonly process: ChildProcess,
@@ -33,20 +38,29 @@ export class ApiServer {
   ) {}
 
   /** `ownFlags` replace the usual ones. With RBAC, `client` has all rights. */
-  static async start(binary: string, store: EtcdCluster, ownFlags: Record<string, string> = {}): Promise<ApiServer> {
+  static async start(
+    binary: string,
+    store: EtcdCluster,
+    ownFlags: Record<string, string> = {},
+  ): Promise<ApiServer> {
     const { authority, directory } = store
     const port = await freePort()
     const leaf = await authority.leaf('kube-apiserver', { dns: ['kubernetes'], ip: ['127.0.0.1'] })
     const account = await authority.leaf('service accounts')
+
     const file = async (name: string, text: string): Promise<string> => {
       await writeFile(join(directory, name), text, { mode: 0o600 })
       return join(directory, name)
     }
+
     const cert = await file('api.crt', leaf.cert)
     const key = await file('api.key', leaf.key)
     const ca = join(directory, 'ca.crt')
+
     const flags = {
-      'etcd-servers': store.members.map((member) => `https://127.0.0.1:${member.clientPort}`).join(','),
+      'etcd-servers': store.members
+        .map((member) => `https://127.0.0.1:${member.clientPort}`)
+        .join(','),
       'etcd-cafile': ca,
       'etcd-certfile': cert,
       'etcd-keyfile': key,
@@ -66,27 +80,46 @@ export class ApiServer {
       'cert-dir': directory,
       ...ownFlags,
     }
+
     const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`)
     const server = spawn(binary, args, { stdio: ['ignore', 'ignore', 'pipe'] })
     let log = ''
     server.stderr?.on('data', (part: Buffer) => {
       log = (log + part).slice(-3000)
     })
-    const tls = await authority.identity('admin', ownFlags['authorization-mode'] && 'system:masters')
-    const client = new KubernetesClient({ host: '127.0.0.1', port, tls, dial: loopbackDial(), deadlineMs: 10_000 })
+
+    const tls = await authority.identity(
+      'admin',
+      ownFlags['authorization-mode'] && 'system:masters',
+    )
+
+    const client = new KubernetesClient({
+      host: '127.0.0.1',
+      port,
+      tls,
+      dial: loopbackDial(),
+      deadlineMs: 10_000,
+    })
+
     const it = new ApiServer(server, port, client, store)
     const limit = Date.now() + 120_000
+
     // The server creates its namespaces in the background, so it can be ready before they exist.
     const isUsable = async () =>
       (await client.readyz()).ready &&
-      (await Promise.all(['default', 'kube-system'].map((name) => client.get(`/api/v1/namespaces/${name}`))))
+      (await Promise.all(
+        ['default', 'kube-system'].map((name) => client.get(`/api/v1/namespaces/${name}`)),
+      ))
+
     while (!(await isUsable().catch(() => false))) {
       if (Date.now() > limit || server.exitCode !== null) {
         await it.stop()
         throw new Error(`the API server did not become ready: ${log}`)
       }
+
       await new Promise((done) => setTimeout(done, 200))
     }
+
     return it
   }
 
@@ -96,14 +129,29 @@ export class ApiServer {
     const { cert, key } = await authority.leaf(name)
     const data = (text: string) => Buffer.from(text).toString('base64')
     const path = join(directory, `${name}.kubeconfig`)
+
     const config = {
       apiVersion: 'v1',
       kind: 'Config',
-      clusters: [{ name: 'c', cluster: { server: `https://127.0.0.1:${port}`, 'certificate-authority-data': data(authority.ca) } }],
-      users: [{ name: 'u', user: { 'client-certificate-data': data(cert), 'client-key-data': data(key) } }],
+      clusters: [
+        {
+          name: 'c',
+          cluster: {
+            server: `https://127.0.0.1:${port}`,
+            'certificate-authority-data': data(authority.ca),
+          },
+        },
+      ],
+      users: [
+        {
+          name: 'u',
+          user: { 'client-certificate-data': data(cert), 'client-key-data': data(key) },
+        },
+      ],
       contexts: [{ name: 'x', context: { cluster: 'c', user: 'u', namespace: 'default' } }],
       'current-context': 'x',
     }
+
     await writeFile(path, JSON.stringify(config), { mode: 0o600 })
     return path
   }

@@ -1,15 +1,15 @@
 import type { TlsIdentity } from '../../../src/client/transport.js'
 import { lifetimes } from '../../../src/config/lifetimes.js'
-import { issueLeaf, type KeyPair, makeAuthority } from '../../../src/pki/issue.js'
+import { issueLeaf, type KeyPair, makeCa } from '../../../src/pki/issue.js'
 
 const day = 86_400_000
 
-/** A temporary authority. Its leaves are valid for both ends of a connection. */
-export class TestAuthority {
+/** A temporary CA. Its leaves are valid for both ends of a connection. */
+export class TestCa {
   private constructor(private readonly root: KeyPair) {}
 
-  static async make(days = 1): Promise<TestAuthority> {
-    return new TestAuthority(await makeAuthority('test authority', Date.now() + days * day - lifetimes.authorityMs))
+  static async make(days = 1): Promise<TestCa> {
+    return new TestCa(await makeCa('test CA', Date.now() + days * day - lifetimes.authorityMs))
   }
 
   get ca(): string {

@@ -16,13 +16,23 @@ describe('the answer of the page', () => {
     ['a healthy cluster', sampleSnapshot(), 'Redundant', undefined],
     ['a lost worker', sampleSnapshot({ down: ['w-1'] }), 'Needs attention', 'quorate up prod.yaml'],
     ['a lost standby', sampleSnapshot({ down: ['lb-2'] }), 'Not redundant', 'quorate up prod.yaml'],
-    ['a lost quorum', sampleSnapshot({ down: ['cp-1', 'cp-2'] }), 'Failing', 'quorate up prod.yaml'],
-    ['two holders, before a check fails', changed((one) => one.virtualIp?.holders.push('lb-2')), 'Failing', 'quorate check prod.yaml'],
+    [
+      'a lost quorum',
+      sampleSnapshot({ down: ['cp-1', 'cp-2'] }),
+      'Failing',
+      'quorate up prod.yaml',
+    ],
+    [
+      'two holders, before a check fails',
+      changed((one) => one.virtualIp?.holders.push('lb-2')),
+      'Failing',
+      'quorate check prod.yaml',
+    ],
     ['old data', sampleSnapshot({ ageMs: 700_000 }), 'Stale', 'quorate check prod.yaml'],
     ['a layer that was never seen', changed((one) => one.layers.pop()), 'Unknown', undefined],
   ])('for %s', (_, snapshot, word, remedy) => {
-    const answer = answerOf(snapshot, { nowMs: Date.now(), lost: false })
-    expect([answer.word, answer.remedy]).toEqual([word, remedy])
+    const response = answerOf(snapshot, { nowMs: Date.now(), lost: false })
+    expect([response.word, response.remedy]).toEqual([word, remedy])
   })
 })
 
@@ -35,7 +45,10 @@ it.each([
     virtualIp?.silent.push(...silent)
   })
   const { tiles } = drawingOf(snapshot, { nowMs: Date.now(), lost: false })
-  expect(tiles.filter((one) => one.mark !== 'good').map((one) => [one.name, one.mark])).toEqual([['lb-2', mark]])
+
+  expect(
+    tiles.filter((tile) => tile.mark !== 'good').map((tile) => [tile.name, tile.mark]),
+  ).toEqual([['lb-2', mark]])
 })
 
 describe('the commands in a remedy', () => {
@@ -43,7 +56,10 @@ describe('the commands in a remedy', () => {
     ['quorate up ./prod.yaml', ['quorate up ./prod.yaml']],
     ['quorate ssh lb-1 -- "cut -d, -f1; true"', ['quorate ssh lb-1 -- "cut -d, -f1; true"']],
     ['see the difference: quorate plan. Make the same edit', ['quorate plan']],
-    ['first: quorate status; then: quorate heal (it reverts faults)', ['quorate status', 'quorate heal']],
+    [
+      'first: quorate status; then: quorate heal (it reverts faults)',
+      ['quorate status', 'quorate heal'],
+    ],
     ['quorate only observes this cluster, so repair it with your own tools', []],
     ['wait until quorate has ended', []],
   ])('%s', (remedy, commands) => {

@@ -9,29 +9,35 @@ import { drawnWith, openPage, startBrowser } from './browser.js'
 import { sampleDrill, sampleReports, sampleSnapshot } from './views.js'
 
 let browser: Browser
+
 beforeAll(async () => {
   browser = await startBrowser()
 })
+
 afterAll(() => browser?.close())
 
 /** The real server and page, with given views. */
 const open = async (first: Partial<View>) => {
   let view = { snapshot: sampleSnapshot(), reports: sampleReports(), ...first }
   const changes = new EventTarget()
+
   const listen = (listener: () => void) => {
     changes.addEventListener('change', listener)
     return () => changes.removeEventListener('change', listener)
   }
+
   const server = await serveDashboard({ source: { current: () => view, listen }, port: 0 })
   const opened = await openPage(browser, server.url)
   onTestFinished(async () => {
     await opened.page.close()
     await server.close()
   })
+
   const show = (next: Partial<View>): void => {
     view = { ...view, ...next }
     changes.dispatchEvent(new Event('change'))
   }
+
   return { ...opened, server, show, headline: () => opened.page.locator('h1').textContent() }
 }
 
@@ -39,70 +45,118 @@ it('follows a failure, and the keyboard copies the remedy', async () => {
   const { page, show, headline, complaints } = await open({})
   expect(await headline()).toBe('prod is redundant')
   expect(await drawnWith(page, 'data-holds')).toEqual(['lb-1'])
+
   show({ snapshot: sampleSnapshot({ down: ['lb-1'] }) })
   await expect.poll(() => drawnWith(page, 'data-holds')).toEqual(['lb-2'])
   expect(await drawnWith(page, 'data-mark=bad')).toEqual(['lb-1'])
   expect(await page.locator('[data-layer=balancer] .figure').textContent()).toBe('0 more may fail')
+
   await page.keyboard.press('Tab')
   await page.keyboard.press('Enter')
-  await expect.poll(() => page.evaluate('navigator.clipboard.readText()')).toBe('quorate up prod.yaml')
+  await expect
+    .poll(() => page.evaluate('navigator.clipboard.readText()'))
+    .toBe('quorate up prod.yaml')
   expect(complaints).toEqual([])
 })
 
 it('shows text from the cluster as text, and requests nothing else', async () => {
   const text = `"'></title></text></svg><img id="made" src="made"><script>document.body.id="made"</script>\u202E`
   const kept = ['roles', 'layer', 'verdict', 'state', 'level', 'kind', 'at', 'startedAt', 'lastAt']
+
   const poison = (value: unknown, key = ''): unknown => {
     if (typeof value === 'string') return kept.includes(key) ? value : `${text}${value}`
     if (Array.isArray(value)) return value.map((one) => poison(one, key))
-    return value && typeof value === 'object' ? Object.fromEntries(Object.entries(value).map(([k, one]) => [k, poison(one, k)])) : value
+
+    return value && typeof value === 'object'
+      ? Object.fromEntries(Object.entries(value).map(([k, one]) => [k, poison(one, k)]))
+      : value
   }
-  const snapshot = { ...sampleSnapshot({ workers: 12, down: ['w-1'] }), troubles: ['the file has an error'] }
-  const { page, server, requests, complaints } = await open(poison({ snapshot, activity: sampleDrill(), reports: sampleReports() }) as View)
+
+  const snapshot = {
+    ...sampleSnapshot({ workers: 12, down: ['w-1'] }),
+    troubles: ['the file has an error'],
+  }
+  const { page, server, requests, complaints } = await open(
+    poison({ snapshot, activity: sampleDrill(), reports: sampleReports() }) as View,
+  )
+
   for (const summary of await page.locator('summary').all()) await summary.click()
   await page.locator('.scroll table').waitFor()
   expect(await page.locator('#made, #app img, #app script').count()).toBe(0)
   expect(await drawnWith(page, 'data-holds')).toEqual([`${text.slice(0, -1)}\uFFFDlb-1`])
   expect(await page.locator('h1').textContent()).toContain('<img id="made"')
   expect(await page.content()).not.toContain('\u202E')
-  expect(requests.map((url) => url.replace(server.url, '')).sort()).toEqual(['', 'app.css', 'app.js', 'events'])
+  expect(requests.map((url) => url.replace(server.url, '')).sort()).toEqual([
+    '',
+    'app.css',
+    'app.js',
+    'events',
+  ])
   expect(complaints).toEqual([])
+
   await page.setViewportSize({ width: 360, height: 800 })
   await expect.poll(() => page.evaluate('document.documentElement.scrollWidth')).toBe(360)
 })
 
 it('marks data that becomes stale without a new view, and a server that has ended', async () => {
-  const { page, show, server, headline } = await open({ snapshot: sampleSnapshot({ ageMs: 598_000 }) })
+  const { page, show, server, headline } = await open({
+    snapshot: sampleSnapshot({ ageMs: 598_000 }),
+  })
   await expect.poll(headline).toBe('The state of prod is not known')
   expect(await drawnWith(page, 'data-mark=good')).toEqual([])
   expect(await page.getByRole('region', { name: 'Checks' }).textContent()).toContain('stale')
+
   show({ snapshot: sampleSnapshot() })
   await expect.poll(headline).toBe('prod is redundant')
+
   await server.close()
   await expect.poll(() => page.getByRole('status').textContent()).toContain('Disconnected')
   expect(await headline()).toBe('The state of prod is not known')
   expect(await drawnWith(page, 'data-mark=good')).toEqual([])
 })
 
-it.each([2, 95])('fits narrow and wide windows with %i workers, and no machine covers another', async (workers) => {
-  const { page } = await open({ snapshot: sampleSnapshot({ workers, down: ['cp-2', 'w-2'] }), activity: sampleDrill() })
-  for (const width of [360, 768, 1280, 1920]) {
-    await page.setViewportSize({ width, height: 800 })
-    await expect
-      .poll(() => page.evaluate('(map => map.width.baseVal.value - map.parentNode.clientWidth)(document.querySelector(".map"))'))
-      .toBe(0)
-    expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(width)
-    const boxes = await page.locator('[data-machine]').evaluateAll((all) => all.map((one) => one.getBoundingClientRect().toJSON()))
-    expect(boxes).toHaveLength(workers + 5)
-    const covering = boxes.filter((a) =>
-      boxes.some((b) => a !== b && a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom),
-    )
-    expect(covering).toEqual([])
-  }
-})
+it.each([2, 95])(
+  'fits narrow and wide windows with %i workers, and no machine covers another',
+  async (workers) => {
+    const { page } = await open({
+      snapshot: sampleSnapshot({ workers, down: ['cp-2', 'w-2'] }),
+      activity: sampleDrill(),
+    })
+
+    for (const width of [360, 768, 1280, 1920]) {
+      await page.setViewportSize({ width, height: 800 })
+      await expect
+        .poll(() =>
+          page.evaluate(
+            '(map => map.width.baseVal.value - map.parentNode.clientWidth)(document.querySelector(".map"))',
+          ),
+        )
+        .toBe(0)
+      expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(width)
+
+      const boxes = await page
+        .locator('[data-machine]')
+        .evaluateAll((all) => all.map((one) => one.getBoundingClientRect().toJSON()))
+      expect(boxes).toHaveLength(workers + 5)
+
+      const covering = boxes.filter((a) =>
+        boxes.some(
+          (b) =>
+            a !== b && a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom,
+        ),
+      )
+
+      expect(covering).toEqual([])
+    }
+  },
+)
 
 it('is at most 120 kB compressed, and comes with the licences of its packages', () => {
-  const sizes = ['app.js', 'app.css'].map((name) => gzipSync(readFileSync(packageFile(`dist/page/${name}`))).length)
+  const sizes = ['app.js', 'app.css'].map(
+    (name) => gzipSync(readFileSync(packageFile(`dist/page/${name}`))).length,
+  )
   expect(sizes.reduce((sum, size) => sum + size)).toBeLessThan(120_000)
-  expect(readFileSync(packageFile('dist/THIRD-PARTY.txt'), 'utf8').match(/^(preact|uplot)(?= \d)/gm)).toEqual(['preact', 'uplot'])
+  expect(
+    readFileSync(packageFile('dist/THIRD-PARTY.txt'), 'utf8').match(/^(preact|uplot)(?= \d)/gm),
+  ).toEqual(['preact', 'uplot'])
 })

@@ -1,6 +1,6 @@
 import { certificatesIn } from '../../../src/discover/certificates.js'
-import type { Survey } from '../../../src/model/survey.js'
-import { TestAuthority } from '../../client/support/certificates.js'
+import type { Discovery } from '../../../src/model/survey.js'
+import { TestCa } from '../../client/support/certificates.js'
 
 export const ip = (n: number) => `192.0.2.${n}`
 
@@ -34,8 +34,24 @@ const host = (name: string, n: number, files: Record<string, string>, live: obje
   name,
   files: Object.entries(files).map(([path, text]) => ({ path, text })),
   live: {
-    ...{ address: ip(n), addresses: { eth0: [`${ip(n)}/24`] }, hostname: name, login: {}, stopped: [], certificates: [], listeners: [] },
-    ...{ units: {}, digests: {}, publicKeys: {}, scripts: {}, resolved: {}, neighbours: {}, versions: {} },
+    ...{
+      address: ip(n),
+      addresses: { eth0: [`${ip(n)}/24`] },
+      hostname: name,
+      login: {},
+      stopped: [],
+      certificates: [],
+      listeners: [],
+    },
+    ...{
+      units: {},
+      digests: {},
+      publicKeys: {},
+      scripts: {},
+      resolved: {},
+      neighbours: {},
+      versions: {},
+    },
     ...live,
   },
 })
@@ -49,7 +65,9 @@ const balancer = (name: string, n: number, peer: number) =>
       '/etc/keepalived/keepalived.conf': `vrrp_instance api {\n interface eth0\n virtual_router_id 7\n unicast_peer {\n ${ip(peer)}\n }\n virtual_ipaddress {\n ${ip(10)}\n }\n}\n`,
     },
     {
-      processes: ['haproxy', 'keepalived'].map((one) => process(one, {}, { unit: `${one}.service` })),
+      processes: ['haproxy', 'keepalived'].map((one) =>
+        process(one, {}, { unit: `${one}.service` }),
+      ),
       units: { 'haproxy.service': { enabled: true }, 'keepalived.service': { enabled: true } },
     },
   )
@@ -57,14 +75,23 @@ const balancer = (name: string, n: number, peer: number) =>
 export const kubeletConf = '/etc/kubernetes/kubelet.conf'
 const kubelet = () => process('kubelet', { kubeconfig: kubeletConf })
 
-const authority = await TestAuthority.make(3000)
+const ca = await TestCa.make(3000)
+
 export const served = async (names = [ip(10), '10.96.0.1'], days = 300) =>
-  certificatesIn('/pki/api.crt', (await authority.leaf('api', { ip: names }, days)).cert)
-const certificates = [...(await served()), ...certificatesIn('/pki/ca.crt', authority.ca)]
+  certificatesIn('/pki/api.crt', (await ca.leaf('api', { ip: names }, days)).cert)
+
+const certificates = [...(await served()), ...certificatesIn('/pki/ca.crt', ca.ca)]
 
 export const encryption = (...keys: string[]) =>
   JSON.stringify({
-    resources: [{ providers: [...keys.map((name) => ({ aescbc: { keys: [{ name, secret: name }] } })), { identity: {} }] }],
+    resources: [
+      {
+        providers: [
+          ...keys.map((name) => ({ aescbc: { keys: [{ name, secret: name }] } })),
+          { identity: {} },
+        ],
+      },
+    ],
   })
 
 const controlPlane = (n: number) =>
@@ -97,24 +124,45 @@ const node = (name: string, n: number, labels = {}) => ({
   metadata: { name, labels: { 'topology.kubernetes.io/zone': `z${n}`, ...labels } },
   status: { addresses: [{ type: 'InternalIP', address: ip(n) }] },
 })
+
 const ready = { conditions: [{ type: 'Ready', status: 'True' }] }
+
 const mirror = (component: string, nodeName: string) => ({
-  metadata: { name: component, labels: { component }, annotations: { 'kubernetes.io/config.mirror': 'x' } },
+  metadata: {
+    name: component,
+    labels: { component },
+    annotations: { 'kubernetes.io/config.mirror': 'x' },
+  },
   spec: { nodeName },
 })
 
-/** Two load balancers, three control planes and a worker, without a mistake that needs a live cluster. */
-export const sound = (): Survey => {
+/**
+ * Two load balancers, three control planes and a worker, without a mistake that needs a live
+ * cluster.
+ */
+export const sound = (): Discovery => {
   const planes = ['cp-1', 'cp-2', 'cp-3']
   const holder = balancer('lb-1', 11, 12)
   holder.live.addresses.eth0.push(`${ip(10)}/32`)
-  const worker = host('w-1', 31, { [kubeletConf]: kubeconfig(`${ip(10)}:6443`) }, { processes: [kubelet()] })
+
+  const worker = host(
+    'w-1',
+    31,
+    { [kubeletConf]: kubeconfig(`${ip(10)}:6443`) },
+    { processes: [kubelet()] },
+  )
+
   return {
     hosts: [holder, balancer('lb-2', 12, 11), ...[21, 22, 23].map(controlPlane), worker],
     endpoint: { host: ip(10), address: ip(10), port: 6443 },
     api: {
       server: `https://${ip(10)}:6443`,
-      nodes: [...planes.map((name, i) => node(name, 21 + i, { 'node-role.kubernetes.io/control-plane': '' })), node('w-1', 31)],
+      nodes: [
+        ...planes.map((name, i) =>
+          node(name, 21 + i, { 'node-role.kubernetes.io/control-plane': '' }),
+        ),
+        node('w-1', 31),
+      ],
       pods: [
         ...['cp-1', 'w-1'].map((nodeName) => ({
           metadata: { name: 'coredns', labels: { 'k8s-app': 'kube-dns' } },
@@ -124,7 +172,12 @@ export const sound = (): Survey => {
         ...planes.flatMap((name) => [mirror('kube-apiserver', name), mirror('etcd', name)]),
       ],
       daemonSets: [{ metadata: { name: 'kube-proxy', namespace: 'kube-system' } }],
-      services: [{ metadata: { name: 'kubernetes', namespace: 'default' }, spec: { clusterIP: '10.96.0.1' } }],
+      services: [
+        {
+          metadata: { name: 'kubernetes', namespace: 'default' },
+          spec: { clusterIP: '10.96.0.1' },
+        },
+      ],
       configMaps: { 'kube-proxy': { 'kubeconfig.conf': kubeconfig(`${ip(10)}:6443`) } },
     },
     unexamined: [],

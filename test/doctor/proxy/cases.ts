@@ -1,17 +1,27 @@
 import { readFileSync } from 'node:fs'
 import { examine } from '../../../src/doctor/examine.js'
 
-const fixture = (path: string) => readFileSync(new URL(`../../fixtures/doctor/${path}`, import.meta.url), 'utf8')
+const fixture = (path: string) =>
+  readFileSync(new URL(`../../fixtures/doctor/${path}`, import.meta.url), 'utf8')
+
 export const sound = { haproxy: fixture('haproxy/haproxy.cfg'), nginx: fixture('nginx/nginx.conf') }
 
 export const diagnose = (files: Record<string, string>) =>
-  examine({ hosts: [{ name: '', files: Object.entries(files).map(([path, text]) => ({ path, text })) }], unexamined: [] })
+  examine({
+    hosts: [{ name: '', files: Object.entries(files).map(([path, text]) => ({ path, text })) }],
+    unexamined: [],
+  })
 
 export const findingsOf = (text: string) => diagnose({ 'lb.conf': text }).findings
 
 /** `rule:line`, with `!` for an error. */
 export const brief = (findings: ReturnType<typeof findingsOf>) =>
-  findings.map(({ rule, at, severity }) => `${rule.split('/')[1]}:${at?.line}${severity === 'error' ? '!' : ''}`).join(' ')
+  findings
+    .map(
+      ({ rule, at, severity }) =>
+        `${rule.split('/')[1]}:${at?.line}${severity === 'error' ? '!' : ''}`,
+    )
+    .join(' ')
 
 type Edit = [string | RegExp, string]
 
@@ -20,9 +30,11 @@ const edited =
   ([name, expected, ...edits]: [string, string, ...Edit[]]) => {
     let text = sound[program]
     for (const [from, to] of edits) {
-      if (text.replace(from, () => '\0') === text) throw new Error(`${name}: the file has no ${from}`)
+      if (text.replace(from, () => '\0') === text)
+        throw new Error(`${name}: the file has no ${from}`)
       text = text.replace(from, () => to)
     }
+
     return { program, name, expected, text }
   }
 
@@ -30,12 +42,18 @@ const check = '  option httpchk GET /readyz\n'
 const noTls: Edit = ['check-ssl verify none ', '']
 const last = (line: string): Edit => [/$/, `${line}\n`]
 
-const onEach = (port: number, end: string) => [1, 2, 3].map((n) => `  server s${n} 192.0.2.${n}:${port}${end}`).join('\n')
+const onEach = (port: number, end: string) =>
+  [1, 2, 3].map((n) => `  server s${n} 192.0.2.${n}:${port}${end}`).join('\n')
 
 const haproxy: [string, string, ...Edit[]][] = [
   ['a sound file', ''],
   ['CRLF', '', [/\n/g, '\r\n']],
-  ['quotes, escapes and comments', '', ['GET /readyz', `'GET' "/ready"\\x7a # it's "open`], last('  description a\\ b\\#c "#d"')],
+  [
+    'quotes, escapes and comments',
+    '',
+    ['GET /readyz', `'GET' "/ready"\\x7a # it's "open`],
+    last('  description a\\ b\\#c "#d"'),
+  ],
   [
     'variables of the file',
     '',
@@ -46,7 +64,11 @@ const haproxy: [string, string, ...Edit[]][] = [
   ['text after a unit', '', ['client 1h', 'client 1hour']],
   ['no idle timeout', '', ['client 1h', 'client 0'], ['  timeout server 1h\n', '']],
   ['timeout tunnel', '', [/1h/g, '10s'], ['  mode tcp', '  timeout tunnel 2h']],
-  ['a decided condition', '', [check, `.if 0\n  option tcp-check\n.elif 1\n${check}.else\n  nonsense\n.endif\n`]],
+  [
+    'a decided condition',
+    '',
+    [check, `.if 0\n  option tcp-check\n.elif 1\n${check}.else\n  nonsense\n.endif\n`],
+  ],
   [
     'named defaults',
     '',
@@ -72,9 +94,22 @@ const haproxy: [string, string, ...Edit[]][] = [
   ['a handshake check', 'no-readiness:15!', [check, '']],
   ['a server without check', 'no-readiness:17!', ['.2:6443 check', '.2:6443']],
   ['no-check', 'no-readiness:17!', ['.2:6443 check', '.2:6443 check no-check']],
-  ['a check that expects a refusal', 'no-readiness:15!', [check, `${check}  http-check expect status 403\n`]],
-  ['a check that expects 401', 'no-readiness:15', [check, `${check}  http-check expect status 401\n`]],
-  ['an overridden check', 'check-overridden:15!', [check, `${check}  option ssl-hello-chk\n`], noTls],
+  [
+    'a check that expects a refusal',
+    'no-readiness:15!',
+    [check, `${check}  http-check expect status 403\n`],
+  ],
+  [
+    'a check that expects 401',
+    'no-readiness:15',
+    [check, `${check}  http-check expect status 401\n`],
+  ],
+  [
+    'an overridden check',
+    'check-overridden:15!',
+    [check, `${check}  option ssl-hello-chk\n`],
+    noTls,
+  ],
   ['HTTP to the TLS port', 'check-fails:16!', noTls],
   ['OPTIONS', 'check-fails:14!', ['GET /readyz', '/readyz']],
   ['/healthz', 'healthz:14', ['/readyz', '/healthz']],
@@ -82,8 +117,17 @@ const haproxy: [string, string, ...Edit[]][] = [
   ['10 s times 2', 'slow-detection:15!', ['verify none', 'verify none inter 10s fall 2']],
   ['5000 times 3 on a server', 'slow-detection:18!', ['.3:6443 check', '.3:6443 check inter 5000']],
   ['3 s times 3', 'slow-detection:15', ['verify none', 'verify none inter 3s']],
-  ['no connect timeout', 'connect-timeout:12! sessions-kept:15', ['  timeout connect 1s\n', ''], [' on-marked-down shutdown-sessions', '']],
-  ['a long connect timeout that closed sessions limit', 'connect-timeout:6', ['connect 1s', 'connect 40s']],
+  [
+    'no connect timeout',
+    'connect-timeout:12! sessions-kept:15',
+    ['  timeout connect 1s\n', ''],
+    [' on-marked-down shutdown-sessions', ''],
+  ],
+  [
+    'a long connect timeout that closed sessions limit',
+    'connect-timeout:6',
+    ['connect 1s', 'connect 40s'],
+  ],
   ['no option redispatch', 'no-redispatch:13', [check, `${check}  no option redispatch\n`]],
   ['no retries', 'no-redispatch:13', ['  mode tcp', '  retries 0']],
   ['20 s', 'idle-tiny:7!', ['client 1h', 'client 20s']],
@@ -92,7 +136,10 @@ const haproxy: [string, string, ...Edit[]][] = [
   [
     'a second section defaults',
     'no-redispatch:17',
-    ['frontend api', 'defaults\n  timeout connect 1s\n  timeout client 1d\n  timeout server 1d\nfrontend api'],
+    [
+      'frontend api',
+      'defaults\n  timeout connect 1s\n  timeout client 1d\n  timeout server 1d\nfrontend api',
+    ],
   ],
   ['few connections', 'throttled:15', ['verify none', 'verify none maxconn 250 slowstart 60s']],
   ['one server', 'one-backend:16!', [/ {2}server [bc].*\n/g, '']],
@@ -101,15 +148,34 @@ const haproxy: [string, string, ...Edit[]][] = [
   ['the virtual IP as a server', 'loop:18!', ['bind :8443', 'bind 192.0.2.3:6443']],
   ['mode http', 'http-mode:5!', ['mode tcp', 'mode http']],
   ['the PROXY protocol', 'proxy-protocol:16', ['.1:6443 check', '.1:6443 check send-proxy']],
-  ['the insecure port', 'insecure-port:23!', last('listen k8s-http-api\n  bind :80\n  server a 192.0.2.1:8080')],
-  ['port 8080 of the API servers', 'insecure-port:23!', last(`listen masters\n  bind :9080\n${onEach(8080, '')}`)],
-  ['an application on the control planes', '', last(`listen k8s-web\n  bind :80\n${onEach(8080, '')}`)],
-  ['port 8080 of other machines', '', last('listen masters\n  bind :9080\n  server a 192.0.2.7:8080')],
+  [
+    'the insecure port',
+    'insecure-port:23!',
+    last('listen k8s-http-api\n  bind :80\n  server a 192.0.2.1:8080'),
+  ],
+  [
+    'port 8080 of the API servers',
+    'insecure-port:23!',
+    last(`listen masters\n  bind :9080\n${onEach(8080, '')}`),
+  ],
+  [
+    'an application on the control planes',
+    '',
+    last(`listen k8s-web\n  bind :80\n${onEach(8080, '')}`),
+  ],
+  [
+    'port 8080 of other machines',
+    '',
+    last('listen masters\n  bind :9080\n  server a 192.0.2.7:8080'),
+  ],
   [
     'several mistakes in one line',
     'idle-tiny:7! no-readiness:14! slow-detection:15! no-redispatch:13 throttled:15 proxy-protocol:15 sessions-kept:16',
     ['httpchk GET /readyz', 'tcp-check'],
-    ['check-ssl verify none on-marked-down shutdown-sessions', 'inter 10s  fall 2 maxconn 250 slowstart 60s send-proxy'],
+    [
+      'check-ssl verify none on-marked-down shutdown-sessions',
+      'inter 10s  fall 2 maxconn 250 slowstart 60s send-proxy',
+    ],
     ['option redispatch', 'retries 0'],
     [/1h/g, '9s'],
   ],
@@ -119,8 +185,12 @@ const haproxy: [string, string, ...Edit[]][] = [
     [/frontend api.*?\nbackend apiservers/s, 'listen apiservers\n  bind :8443'],
     [/1h/g, '9s'],
   ],
-  ['open statistics', 'open-admin:27', last('listen stats\n  bind :9000\n  mode http\n  stats uri /\n  stats admin if TRUE')],
-  ['a former keyword', 'outdated:7', ['timeout client', 'clitimeout']],
+  [
+    'open statistics',
+    'open-admin:27',
+    last('listen stats\n  bind :9000\n  mode http\n  stats uri /\n  stats admin if TRUE'),
+  ],
+  ['a previous keyword', 'outdated:7', ['timeout client', 'clitimeout']],
   ['no last line break', 'outdated:22', [/\n$/, '']],
   ['a fraction', 'broken:7!', ['client 1h', 'client .5h']],
   ['25 days', 'broken:7!', ['client 1h', 'client 25d']],
@@ -134,7 +204,7 @@ const haproxy: [string, string, ...Edit[]][] = [
   ['bind without a colon', 'broken:11!', ['bind :8443', 'bind 8443']],
   ['a missing backend', 'broken:12!', ['default_backend apiservers', 'default_backend apiserver']],
   ['two modes', 'broken:13!', ['  bind :8443', '  bind :8443\n  mode http']],
-  ['TLS without an authority', 'broken:16! broken:17! broken:18!', [' verify none', '']],
+  ['TLS without a CA', 'broken:16! broken:17! broken:18!', [' verify none', '']],
   ['a setting of proxies in global', 'broken:2!', ['maxconn 2000', 'mode tcp']],
   ['a byte order mark', 'broken:1!', [/^/, '\uFEFF']],
   ['an open condition', 'broken:23!', last('.if 1')],
@@ -150,11 +220,20 @@ const nginx: [string, string, ...Edit[]][] = [
     ['1h;', `"1h 30m"; # it's {`],
     ['stream {', `stream {\n  log_format a '$remote_addr; "}"\n #' '$\{status}';`],
   ],
-  ['settings of the stream', '', ['    proxy_timeout 1h;\n', ''], ['stream {', 'stream {\n  proxy_timeout 1d;']],
+  [
+    'settings of the stream',
+    '',
+    ['    proxy_timeout 1h;\n', ''],
+    ['stream {', 'stream {\n  proxy_timeout 1d;'],
+  ],
   ['3 s', 'idle-tiny:12!', ['1h', '3']],
   ['the default idle timeout', 'idle-short:8', ['    proxy_timeout 1h;\n', '']],
   ['the default connect timeout', 'connect-timeout:8!', ['    proxy_connect_timeout 1s;\n', '']],
-  ['both default timeouts', 'connect-timeout:8! idle-short:8', [/ {4}proxy_(connect_)?timeout 1[sh];\n/g, '']],
+  [
+    'both default timeouts',
+    'connect-timeout:8! idle-short:8',
+    [/ {4}proxy_(connect_)?timeout 1[sh];\n/g, ''],
+  ],
   [
     'port 8080 of the API servers',
     'insecure-port:3!',

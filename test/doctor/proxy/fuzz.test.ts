@@ -6,16 +6,46 @@ import { brief, cases, diagnose, findingsOf } from './cases.js'
 
 const settings = { seed: 20_240_613, numRuns: 400 }
 const texts = cases.map(({ text }) => text)
-const marks = ['"', "'", '\\', '#', '{', '}', ';', '$', '{{', '{%', '\n', '\r', ' ', '0', '-1', '9'.repeat(30), '__proto__', 'constructor']
-const piece = fc.constantFrom(...marks, ...new Set(texts.flatMap((text) => text.split(/(?= )|(?<=\n)/))))
+
+const marks = [
+  '"',
+  "'",
+  '\\',
+  '#',
+  '{',
+  '}',
+  ';',
+  '$',
+  '{{',
+  '{%',
+  '\n',
+  '\r',
+  ' ',
+  '0',
+  '-1',
+  '9'.repeat(30),
+  '__proto__',
+  'constructor',
+]
+
+const piece = fc.constantFrom(
+  ...marks,
+  ...new Set(texts.flatMap((text) => text.split(/(?= )|(?<=\n)/))),
+)
 
 it('examines every damaged file, and reports lines that exist and numbers that are numbers', () => {
   const damage = fc.array(fc.tuple(fc.nat(), fc.nat(12), piece), { minLength: 1, maxLength: 6 })
   fc.assert(
     fc.property(fc.constantFrom(...texts), damage, (whole, edits) => {
-      const text = edits.reduce((now, [at, cut, put]) => now.slice(0, at % now.length) + put + now.slice((at % now.length) + cut), whole)
+      const text = edits.reduce(
+        (now, [at, cut, put]) =>
+          now.slice(0, at % now.length) + put + now.slice((at % now.length) + cut),
+        whole,
+      )
+
       const { findings, unexamined } = diagnose({ 'lb.conf': text })
       expect(unexamined.filter(({ reason }) => reason.includes('failed'))).toEqual([])
+
       for (const { at, message, consequence, correction } of findings) {
         expect(text.split('\n')[(at?.line ?? 0) - 1]).toBeDefined()
         expect([message, consequence, ...correction].join()).not.toMatch(/NaN|undefined|Infinity/)
@@ -26,13 +56,22 @@ it('examines every damaged file, and reports lines that exist and numbers that a
 })
 
 it('finds the same whatever the indentation, comments and line ends', () => {
-  const style = fc.tuple(fc.constantFrom('', '\t', '      '), fc.constantFrom('', ' ', ` # it's "{ ;`), fc.constantFrom('\n', '\r\n'))
+  const style = fc.tuple(
+    fc.constantFrom('', '\t', '      '),
+    fc.constantFrom('', ' ', ` # it's "{ ;`),
+    fc.constantFrom('\n', '\r\n'),
+  )
+
   fc.assert(
     fc.property(
       fc.constantFrom(...cases.filter(({ name }) => !/quote|order mark|CRLF/.test(name))),
       style,
       ({ text, expected }, [indent, tail, end]) => {
-        expect(brief(findingsOf(text.replace(/^ *(.*)\n/gm, (_, line) => `${indent}${line}${tail}${end}`)))).toBe(expected)
+        expect(
+          brief(
+            findingsOf(text.replace(/^ *(.*)\n/gm, (_, line) => `${indent}${line}${tail}${end}`)),
+          ),
+        ).toBe(expected)
       },
     ),
     settings,
@@ -42,9 +81,13 @@ it('finds the same whatever the indentation, comments and line ends', () => {
 it('reads back every quoted word', () => {
   fc.assert(
     fc.property(fc.array(fc.string(), { minLength: 1 }), (words) => {
-      const quoted = (special: RegExp) => words.map((word) => `"${word.replace(special, '\\$&')}"`).join(' ')
+      const quoted = (special: RegExp) =>
+        words.map((word) => `"${word.replace(special, '\\$&')}"`).join(' ')
+
       expect([...tokensOf(quoted(/["\\]/g))].map(({ text }) => text)).toEqual(words)
-      expect(splitWords(quoted(/["\\${<%]/g).replace(/\\([{<%])/g, `"'$1'"`), new Map()).words).toEqual(words)
+      expect(
+        splitWords(quoted(/["\\${<%]/g).replace(/\\([{<%])/g, `"'$1'"`), new Map()).words,
+      ).toEqual(words)
     }),
     settings,
   )

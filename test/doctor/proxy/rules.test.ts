@@ -6,23 +6,34 @@ import { brief, cases, diagnose, findingsOf, sound } from './cases.js'
 
 it.each(cases)('$program: $name', ({ text, expected }) => {
   expect(brief(findingsOf(text))).toBe(expected)
+
   for (const { correction } of findingsOf(text)) {
     const headings = correction.filter((line) => line.startsWith('# Add after'))
     expect(headings).toEqual([...new Set(headings)])
   }
 })
 
-it.each(['haproxy-fast', 'haproxy-node-local', 'nginx-fast', 'nginx-colocated'])('finds the API, and no mistake, in our %s', (name) => {
-  const text = readFileSync(new URL(`../../render/golden/${name}.golden`, import.meta.url), 'utf8')
-  expect(apiProxiesOf([{ path: name, text }])).toHaveLength(1)
-  expect(findingsOf(text)).toEqual([])
-})
+it.each(['haproxy-fast', 'haproxy-node-local', 'nginx-fast', 'nginx-colocated'])(
+  'finds the API, and no mistake, in our %s',
+  (name) => {
+    const text = readFileSync(
+      new URL(`../../render/golden/${name}.golden`, import.meta.url),
+      'utf8',
+    )
+
+    expect(apiProxiesOf([{ path: name, text }])).toHaveLength(1)
+    expect(findingsOf(text)).toEqual([])
+  },
+)
 
 it('takes the seconds of a slow check from the interval, the count and the time limit', () => {
   const slow = sound.haproxy.replace('verify none', 'verify none inter 10s fall 2')
   const spanOf = (text: string) => findingsOf(text)[0]?.outages?.[0]?.span
   expect(spanOf(slow)).toMatchObject({ lowMs: 30_000, highMs: 40_000 })
-  expect(spanOf(slow.replace('mode tcp', 'timeout check 5s'))).toMatchObject({ lowMs: 12_000, highMs: 22_000 })
+  expect(spanOf(slow.replace('mode tcp', 'timeout check 5s'))).toMatchObject({
+    lowMs: 12_000,
+    highMs: 22_000,
+  })
 })
 
 it('summarises a proxy', () => {
@@ -38,15 +49,24 @@ it('summarises a proxy', () => {
 })
 
 it('repeats no token of a check', () => {
-  const text = sound.haproxy.replace('GET /readyz', '\n  http-check send meth GET uri /healthz hdr Authorization "Bearer hunter2"')
+  const text = sound.haproxy.replace(
+    'GET /readyz',
+    '\n  http-check send meth GET uri /healthz hdr Authorization "Bearer hunter2"',
+  )
   const texts = findingsOf(text).map(({ message, correction }) => [message, correction])
+
   expect(texts).toHaveLength(1)
   expect(JSON.stringify(texts)).not.toContain('hunter2')
 })
 
 describe('the proxy for the API', () => {
   const isApi = (name: string, bind: number, port: number | string, mode = 'tcp') =>
-    apiProxiesOf([{ path: 'a.cfg', text: `listen ${name}\n  mode ${mode}\n  bind :${bind}\n  server s 192.0.2.1:${port}\n` }]).length > 0
+    apiProxiesOf([
+      {
+        path: 'a.cfg',
+        text: `listen ${name}\n  mode ${mode}\n  bind :${bind}\n  server s 192.0.2.1:${port}\n`,
+      },
+    ]).length > 0
 
   it.each([
     ['be', 443, 6443],
@@ -70,23 +90,35 @@ describe('files that are not whole', () => {
   const servers = / {2}server a.*(?=listen)/s
 
   it('examines a template with a loop and variables', () => {
-    const loop = "{% for h in groups['cp'] %}\n  server {{ h }} {{ hostvars[h]['ip'] }}:6443 check\n{% endfor %}\n"
-    const text = sound.haproxy.replace(servers, loop).replace('connect 1s', 'connect {{ wait | default("1s") }}')
+    const loop =
+      "{% for h in groups['cp'] %}\n  server {{ h }} {{ hostvars[h]['ip'] }}:6443 check\n{% endfor %}\n"
+    const text = sound.haproxy
+      .replace(servers, loop)
+      .replace('connect 1s', 'connect {{ wait | default("1s") }}')
+
     expect(findingsOf(text)).toEqual([])
     expect(brief(findingsOf(text.replace('client 1h', 'client 9s')))).toBe('idle-tiny:7!')
   })
 
-  it.each(['{% if old %}\n  option tcp-check\n{% endif %}\n', '.if feature(OPENSSL)\n  option tcp-check\n.endif\n', '  ...\n'])(
-    'names a backend with %j as not examined',
-    (lines) => {
-      const { findings, unexamined } = diagnose({ 'a.cfg': sound.haproxy.replace('  default-server', `${lines}  default-server`) })
-      expect(findings).toEqual([])
-      expect(unexamined).toMatchObject([{ isPartial: true }, { reason: expect.stringContaining('the section is left out') }])
-    },
-  )
+  it.each([
+    '{% if old %}\n  option tcp-check\n{% endif %}\n',
+    '.if feature(OPENSSL)\n  option tcp-check\n.endif\n',
+    '  ...\n',
+  ])('names a backend with %j as not examined', (lines) => {
+    const { findings, unexamined } = diagnose({
+      'a.cfg': sound.haproxy.replace('  default-server', `${lines}  default-server`),
+    })
+    expect(findings).toEqual([])
+    expect(unexamined).toMatchObject([
+      { isPartial: true },
+      { reason: expect.stringContaining('the section is left out') },
+    ])
+  })
 
   it('examines the backend of a frontend that a template decides', () => {
-    const text = sound.haproxy.replace('  bind :8443\n', '{% if v6 %}\n  bind :::8443\n{% endif %}\n').replace('server 1h', 'server 9s')
+    const text = sound.haproxy
+      .replace('  bind :8443\n', '{% if v6 %}\n  bind :::8443\n{% endif %}\n')
+      .replace('server 1h', 'server 9s')
     expect(brief(findingsOf(text))).toBe('idle-tiny:8!')
   })
 
@@ -100,21 +132,33 @@ describe('files that are not whole', () => {
   it('gives a file in conf.d the defaults and frontends of haproxy.cfg', () => {
     const [main = '', rest] = sound.haproxy.replace('server 1h', 'server 9s').split(/(?=^backend)/m)
     const { findings } = diagnose({ 'h/haproxy.cfg': main, 'h/conf.d/api.cfg': rest ?? '' })
-    expect(findings).toMatchObject([{ rule: 'haproxy/idle-tiny', at: { file: 'h/haproxy.cfg', line: 8 } }])
+    expect(findings).toMatchObject([
+      { rule: 'haproxy/idle-tiny', at: { file: 'h/haproxy.cfg', line: 8 } },
+    ])
     expect(findings[0]?.correction).toContain('# Add after line 1 of h/conf.d/api.cfg:')
   })
 
-  const fragment = sound.nginx.split('\n').slice(2, 13).join('\n').replace('    proxy_connect_timeout 1s;\n', '')
+  const fragment = sound.nginx
+    .split('\n')
+    .slice(2, 13)
+    .join('\n')
+    .replace('    proxy_connect_timeout 1s;\n', '')
 
   it('only warns of a setting that the parent of a fragment may have', () => {
     expect(brief(findingsOf(fragment))).toBe('connect-timeout:6')
   })
 
   it('follows the includes of nginx', () => {
-    const parent = (setting: string) => `events {}\nstream {\n  ${setting}\n  include /etc/nginx/stream.d/*.conf;\n}\n`
-    const findings = (setting: string) => diagnose({ 'n/nginx.conf': parent(setting), 'n/stream.d/api.conf': fragment }).findings
+    const parent = (setting: string) =>
+      `events {}\nstream {\n  ${setting}\n  include /etc/nginx/stream.d/*.conf;\n}\n`
+
+    const findings = (setting: string) =>
+      diagnose({ 'n/nginx.conf': parent(setting), 'n/stream.d/api.conf': fragment }).findings
+
     expect(findings('proxy_connect_timeout 1s;')).toEqual([])
-    expect(findings('')).toMatchObject([{ severity: 'error', at: { file: 'n/stream.d/api.conf', line: 6 } }])
+    expect(findings('')).toMatchObject([
+      { severity: 'error', at: { file: 'n/stream.d/api.conf', line: 6 } },
+    ])
   })
 
   it('gives up on a file that includes itself', () => {
@@ -127,24 +171,34 @@ describe('files that are not whole', () => {
     sound.haproxy + '  log global\n'.repeat(1000),
     sound.nginx + 'env A;\n'.repeat(1000),
   ])('refuses a file with too many parts (%#)', (text) =>
-    expect(diagnose({ a: text }).unexamined).toMatchObject([{ reason: expect.stringContaining('more than 1000') }]),
+    expect(diagnose({ a: text }).unexamined).toMatchObject([
+      { reason: expect.stringContaining('more than 1000') },
+    ]),
   )
 
   it('reads Lua, and a template of nginx', () => {
-    const lua = 'http { server { location / { content_by_lua_block { t = {"}"} -- it\'s }\n s = [[ } ]] } } } }\n'
+    const lua =
+      'http { server { location / { content_by_lua_block { t = {"}"} -- it\'s }\n s = [[ } ]] } } } }\n'
     const loop = '{% for h in hosts %}\n    server {{ h }}:6443;\n{% endfor %}\n'
     const text = sound.nginx.replace(/( {4}server 192.*\n)+/, loop).replace('1h', '5s') + lua
+
     expect(brief(findingsOf(text))).toBe('idle-tiny:12!')
   })
 
   it('leaves the prose of a page alone', () =>
-    expect(diagnose({ 'README.md': `# Setup\n\nWrite this:\n\n${sound.haproxy.replace('1h', '1s')}` }).findings).toEqual([]))
+    expect(
+      diagnose({ 'README.md': `# Setup\n\nWrite this:\n\n${sound.haproxy.replace('1h', '1s')}` })
+        .findings,
+    ).toEqual([]))
 })
 
 describe('hosts', () => {
   const rulesOf = (hosts: Record<string, Record<string, string>>) =>
     examine({
-      hosts: Object.entries(hosts).map(([name, files]) => ({ name, files: Object.entries(files).map(([path, text]) => ({ path, text })) })),
+      hosts: Object.entries(hosts).map(([name, files]) => ({
+        name,
+        files: Object.entries(files).map(([path, text]) => ({ path, text })),
+      })),
       unexamined: [],
     })
       .findings.filter(({ rule }) => rule.startsWith('haproxy/'))
@@ -152,12 +206,23 @@ describe('hosts', () => {
 
   it('finds the server that one balancer lacks', () => {
     const more = sound.haproxy.replace('listen', '  server d 192.0.2.4:6443 check\nlisten')
-    expect(rulesOf({ a: { 'haproxy.cfg': sound.haproxy }, b: { 'haproxy.cfg': more } })).toEqual(['a haproxy/missing-backend'])
+    expect(rulesOf({ a: { 'haproxy.cfg': sound.haproxy }, b: { 'haproxy.cfg': more } })).toEqual([
+      'a haproxy/missing-backend',
+    ])
   })
 
   it('finds a port that the API server of the host has', () => {
-    const pod = (flag: string) => `spec:\n  containers:\n  - command:\n    - kube-apiserver\n    - ${flag}\n`
-    const on = (flag: string) => rulesOf({ a: { 'haproxy.cfg': sound.haproxy.replace('8443', '6443'), 'kube-apiserver.yaml': pod(flag) } })
+    const pod = (flag: string) =>
+      `spec:\n  containers:\n  - command:\n    - kube-apiserver\n    - ${flag}\n`
+
+    const on = (flag: string) =>
+      rulesOf({
+        a: {
+          'haproxy.cfg': sound.haproxy.replace('8443', '6443'),
+          'kube-apiserver.yaml': pod(flag),
+        },
+      })
+
     expect(on('--secure-port=6443')).toEqual(['a haproxy/port-taken'])
     expect(on('--secure-port=6444')).toEqual([])
   })

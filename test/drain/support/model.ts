@@ -9,13 +9,17 @@ interface Workload {
   /** Seconds that a new pod needs until it is ready. */
   startS?: number
   labels?: Record<string, string>
-  /** Fields of its pods. The scheduler of this model knows only nodeSelector, and whether there are tolerations. */
+  /**
+   * Fields of its pods. The scheduler of this model knows only nodeSelector, and whether there are
+   * tolerations.
+   */
   spec?: Pod['spec']
 }
 
 /**
- * An API server with nodes, pods, their controllers and disruption budgets, on a clock that moves only when somebody waits. It refuses evictions by the rules of
- * Kubernetes (pkg/registry/core/pod/storage/eviction.go), for budgets given as minAvailable in pods.
+ * An API server with nodes, pods, their controllers and disruption budgets, on a clock that moves
+ * only when somebody waits. It refuses evictions by the rules of Kubernetes
+ * (pkg/registry/core/pod/storage/eviction.go), for budgets given as minAvailable in pods.
  */
 export class ModelCluster {
   nowMs = 0
@@ -54,8 +58,12 @@ export class ModelCluster {
     const matchExpressions = [{ key: 'kubernetes.io/hostname', operator: 'In', values: [node] }]
     this.volumes.push({
       metadata: { name },
-      spec: { local: {}, nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions }] } } },
+      spec: {
+        local: {},
+        nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions }] } },
+      },
     })
+
     this.claims.push({ metadata: { name, namespace: 'default' }, spec: { volumeName: name } })
   }
 
@@ -64,9 +72,14 @@ export class ModelCluster {
     this.nodes.get(node).status = { conditions: [{ type: 'Ready', status: 'Unknown' }] }
   }
 
-  #isAlive = (pod: Pod): boolean => this.nodes.get(pod.spec?.nodeName)?.status?.conditions?.[0]?.status !== 'Unknown'
+  #isAlive = (pod: Pod): boolean =>
+    this.nodes.get(pod.spec?.nodeName)?.status?.conditions?.[0]?.status !== 'Unknown'
 
-  protect(name: string, minAvailable: number, labels: Record<string, string> = { app: name }): void {
+  protect(
+    name: string,
+    minAvailable: number,
+    labels: Record<string, string> = { app: name },
+  ): void {
     const spec = { minAvailable, selector: { matchLabels: labels } }
     this.budgets.push({
       apiVersion: 'policy/v1',
@@ -79,14 +92,34 @@ export class ModelCluster {
   #start(app: string, node: string, startS: number): void {
     const workload = this.workloads.get(app)
     const name = `${app}-${++this.#count}`
-    const owner = workload?.kind === undefined ? [] : [{ apiVersion: 'apps/v1', kind: workload.kind, name: app, controller: true }]
-    const metadata = { name, namespace: 'default', uid: name, labels: { app, ...workload?.labels }, ownerReferences: owner }
-    const pod = { apiVersion: 'v1', kind: 'Pod', metadata, spec: { ...workload?.spec, nodeName: node }, status: { phase: 'Running' } }
+    const owner =
+      workload?.kind === undefined
+        ? []
+        : [{ apiVersion: 'apps/v1', kind: workload.kind, name: app, controller: true }]
+
+    const metadata = {
+      name,
+      namespace: 'default',
+      uid: name,
+      labels: { app, ...workload?.labels },
+      ownerReferences: owner,
+    }
+
+    const pod = {
+      apiVersion: 'v1',
+      kind: 'Pod',
+      metadata,
+      spec: { ...workload?.spec, nodeName: node },
+      status: { phase: 'Running' },
+    }
+
     this.pods.set(name, { ...pod, readyAtMs: this.nowMs + startS * 1000 })
   }
 
   readyOf(app: string): number {
-    return [...this.pods.values()].filter((pod) => pod.metadata.labels?.app === app && this.#isReady(pod)).length
+    return [...this.pods.values()].filter(
+      (pod) => pod.metadata.labels?.app === app && this.#isReady(pod),
+    ).length
   }
 
   #isReady = (pod: { readyAtMs: number; endsAtMs?: number }): boolean =>
@@ -94,21 +127,30 @@ export class ModelCluster {
 
   #shown = (pod: Pod & { readyAtMs: number; endsAtMs?: number }): Pod => ({
     ...pod,
-    metadata: { ...pod.metadata, ...(pod.endsAtMs === undefined ? {} : { deletionTimestamp: 'now' }) },
-    status: { phase: 'Running', conditions: [{ type: 'Ready', status: this.#isReady(pod) ? 'True' : 'False' }] },
+    metadata: {
+      ...pod.metadata,
+      ...(pod.endsAtMs === undefined ? {} : { deletionTimestamp: 'now' }),
+    },
+    status: {
+      phase: 'Running',
+      conditions: [{ type: 'Ready', status: this.#isReady(pod) ? 'True' : 'False' }],
+    },
   })
 
   advance(ms: number): void {
     for (const end = this.nowMs + ms; this.nowMs < end; ) {
       this.nowMs += 100
       for (const [name, pod] of this.pods)
-        if (pod.endsAtMs !== undefined && pod.endsAtMs <= this.nowMs && this.#isAlive(pod)) this.pods.delete(name)
+        if (pod.endsAtMs !== undefined && pod.endsAtMs <= this.nowMs && this.#isAlive(pod))
+          this.pods.delete(name)
+
       this.#watch()
     }
   }
 
   #watch(): void {
-    for (const app of this.workloads.keys()) this.fewest.set(app, Math.min(this.fewest.get(app) ?? Number.MAX_VALUE, this.readyOf(app)))
+    for (const app of this.workloads.keys())
+      this.fewest.set(app, Math.min(this.fewest.get(app) ?? Number.MAX_VALUE, this.readyOf(app)))
   }
 
   #budgetStatus(budget: KubernetesObject & { spec: Record<string, unknown> }): KubernetesObject {
@@ -119,7 +161,16 @@ export class ModelCluster {
     const healthy = own.filter(this.#isReady).length
     const desired = Number(budget.spec.minAvailable)
     const expected = this.workloads.get(own[0]?.metadata.labels?.app ?? '')?.replicas ?? own.length
-    return { ...budget, status: { observedGeneration: 1, expectedPods: expected, desiredHealthy: desired, currentHealthy: healthy } }
+
+    return {
+      ...budget,
+      status: {
+        observedGeneration: 1,
+        expectedPods: expected,
+        desiredHealthy: desired,
+        currentHealthy: healthy,
+      },
+    }
   }
 
   #evict(name: string): { status: number; body: Buffer } {
@@ -127,21 +178,34 @@ export class ModelCluster {
       status,
       body: Buffer.from(JSON.stringify({ code: status, reason: 'x', message })),
     })
+
     const pod = this.pods.get(name)
     if (!pod) return answer(404)
+
     const rejected = this.reject()
     if (rejected) return { ...rejected, body: Buffer.from(rejected.body) }
+
     const guards = this.budgets
-      .map((one) => this.#budgetStatus(one))
+      .map((budget) => this.#budgetStatus(budget))
       .filter(({ spec }) => {
-        const { matchLabels } = (spec as { selector: { matchLabels: Record<string, string> } }).selector
-        return Object.entries(matchLabels).every(([key, value]) => pod.metadata.labels?.[key] === value)
+        const { matchLabels } = (spec as { selector: { matchLabels: Record<string, string> } })
+          .selector
+        return Object.entries(matchLabels).every(
+          ([key, value]) => pod.metadata.labels?.[key] === value,
+        )
       })
+
     if (guards.length > 1) return answer(500, 'more than one PodDisruptionBudget')
-    const { currentHealthy = 1, desiredHealthy = 0 } = (guards[0]?.status ?? {}) as Record<string, number>
+
+    const { currentHealthy = 1, desiredHealthy = 0 } = (guards[0]?.status ?? {}) as Record<
+      string,
+      number
+    >
     if (currentHealthy <= desiredHealthy) return answer(429, 'would violate the budget')
+
     pod.endsAtMs = this.nowMs + (pod.spec?.terminationGracePeriodSeconds ?? 2) * 1000
     this.evictions.push({ pod: name, atMs: this.nowMs })
+
     const app = pod.metadata.labels?.app ?? ''
     const { nodeSelector = {}, tolerations } = pod.spec ?? {}
     const free = [...this.nodes.values()].find(
@@ -150,7 +214,9 @@ export class ModelCluster {
         this.#isAlive({ spec: { nodeName: metadata.name } }) &&
         Object.entries(nodeSelector).every(([key, value]) => metadata.labels?.[key] === value),
     )
-    if (free && this.workloads.get(app)?.kind) this.#start(app, free.metadata.name, this.workloads.get(app)?.startS ?? 3)
+    if (free && this.workloads.get(app)?.kind)
+      this.#start(app, free.metadata.name, this.workloads.get(app)?.startS ?? 3)
+
     this.#watch()
     return answer(201)
   }
@@ -158,20 +224,28 @@ export class ModelCluster {
   /** What a controller's status shows. */
   #controller(path: string): unknown {
     const app = path.split('/').at(-1) ?? ''
-    return { spec: { replicas: this.workloads.get(app)?.replicas }, status: { readyReplicas: this.readyOf(app) } }
+    return {
+      spec: { replicas: this.workloads.get(app)?.replicas },
+      status: { readyReplicas: this.readyOf(app) },
+    }
   }
 
   get client(): NodeClient {
     const find = async (path: string): Promise<unknown> =>
-      path.startsWith('/api/v1/nodes/') ? this.nodes.get(path.split('/').at(-1) ?? '') : this.#controller(path)
+      path.startsWith('/api/v1/nodes/')
+        ? this.nodes.get(path.split('/').at(-1) ?? '')
+        : this.#controller(path)
+
     const lists: Record<string, () => KubernetesObject[]> = {
       '/api/v1/nodes': () => [...this.nodes.values()],
       '/api/v1/pods': () => [...this.pods.values()].map(this.#shown),
       '/api/v1/persistentvolumes': () => this.volumes,
       '/api/v1/persistentvolumeclaims': () => this.claims,
-      '/apis/policy/v1/poddisruptionbudgets': () => this.budgets.map((one) => this.#budgetStatus(one)),
+      '/apis/policy/v1/poddisruptionbudgets': () =>
+        this.budgets.map((budget) => this.#budgetStatus(budget)),
       '/apis/storage.k8s.io/v1/volumeattachments': () => this.attachments,
     }
+
     const fake = {
       endpoint: 'model',
       find,
@@ -179,19 +253,31 @@ export class ModelCluster {
       list: async (path: string, { fieldSelector = '' } = {}) => {
         const node = /^spec.nodeName=(.*)$/.exec(fieldSelector)?.[1]
         const items = lists[path]?.() ?? []
-        return { metadata: {}, items: node ? items.filter((one) => (one as Pod).spec?.nodeName === node) : items }
+        return {
+          metadata: {},
+          items: node ? items.filter((item) => (item as Pod).spec?.nodeName === node) : items,
+        }
       },
-      patch: async (path: string, { metadata, spec }: { metadata: { annotations?: object }; spec: Record<string, unknown> }) => {
+      patch: async (
+        path: string,
+        { metadata, spec }: { metadata: { annotations?: object }; spec: Record<string, unknown> },
+      ) => {
         const node = this.nodes.get(path.split('/').at(-1) ?? '')
         if (!node) throw new ApiError(404, 'NotFound', '', 'model', path)
+
         // A merge patch: null removes a field.
         const merged = <T>(have: Record<string, T> = {}, change: object = {}): Record<string, T> =>
-          Object.fromEntries(Object.entries({ ...have, ...change }).filter(([, value]) => value !== null))
+          Object.fromEntries(
+            Object.entries({ ...have, ...change }).filter(([, value]) => value !== null),
+          )
+
         node.metadata.annotations = merged(node.metadata.annotations, metadata.annotations)
         node.spec = merged(node.spec, spec)
         if (node.spec.taints?.some(({ effect }) => effect === 'NoExecute'))
           for (const pod of this.pods.values())
-            if (pod.spec?.nodeName === node.metadata.name && !pod.spec.tolerations) pod.endsAtMs ??= this.nowMs + 2000
+            if (pod.spec?.nodeName === node.metadata.name && !pod.spec.tolerations)
+              pod.endsAtMs ??= this.nowMs + 2000
+
         return node
       },
       delete: async (path: string) => this.pods.delete(path.split('/').at(-1) ?? ''),
@@ -199,6 +285,7 @@ export class ModelCluster {
         `${collectionPath(apiVersion, knownResource(apiVersion, kind) ?? { plural: 'replicasets', namespaced: true }, 'default')}/${metadata.name}`,
       raw: async (_method: string, path: string) => this.#evict(path.split('/').at(-2) ?? ''),
     }
+
     return fake as unknown as NodeClient
   }
 

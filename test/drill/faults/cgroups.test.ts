@@ -5,31 +5,59 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { packageFile } from '../../../src/package.js'
 
-/** The functions for control groups, with plain files in the formats of the kernel. test/e2e/drill.test.ts uses real groups. */
+/**
+ * The functions for control groups, with plain files in the formats of the kernel.
+ * test/e2e/drill.test.ts uses real groups.
+ */
 
 let dir: string
 const pod = 'kubepods/pod1'
+
 beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), 'quorate-cgroups-'))
   mkdirSync(join(dir, pod), { recursive: true })
-  for (const name of ['cgroups.sh', 'functions.sh']) copyFileSync(packageFile(`guest/faults/${name}`), join(dir, name))
+  for (const name of ['cgroups.sh', 'functions.sh'])
+    copyFileSync(packageFile(`guest/faults/${name}`), join(dir, name))
 })
+
 afterEach(() => rmSync(dir, { recursive: true }))
 
-const sh = (script: string) => spawnSync('sh', ['-c', `. ./cgroups.sh; cgroups=.; ${script}`], { cwd: dir, encoding: 'utf8' })
+const sh = (script: string) =>
+  spawnSync('sh', ['-c', `. ./cgroups.sh; cgroups=.; ${script}`], { cwd: dir, encoding: 'utf8' })
+
 const limit = () => sh(`group_of() { group=${pod}/container; }; limit_processor etcd 250`).status
 
 it.each([
-  { version: 1, files: { [`${pod}/cpu.cfs_period_us`]: '100000' }, file: 'cpu.cfs_quota_us', before: '-1', limited: '25000' },
-  { version: 2, files: { 'cgroup.controllers': 'cpu' }, file: 'cpu.max', before: '200000 100000', limited: '25000 100000' },
-])('limits a pod and restores its former limit with version $version', ({ files, file, before, limited }) => {
-  for (const [name, text] of Object.entries({ ...files, [`${pod}/${file}`]: before })) writeFileSync(join(dir, name), `${text}\n`)
-  const value = () => readFileSync(join(dir, pod, file), 'utf8').trim()
-  expect([limit(), value(), sh('limits_are_gone').status]).toEqual([0, limited, 1])
-  expect([sh('remove_limits && remove_limits && limits_are_gone').status, value()]).toEqual([0, before])
-  rmSync(join(dir, pod), { recursive: true })
-  expect(sh('remove_limits && limits_are_gone').status).toBe(0)
-})
+  {
+    version: 1,
+    files: { [`${pod}/cpu.cfs_period_us`]: '100000' },
+    file: 'cpu.cfs_quota_us',
+    before: '-1',
+    limited: '25000',
+  },
+  {
+    version: 2,
+    files: { 'cgroup.controllers': 'cpu' },
+    file: 'cpu.max',
+    before: '200000 100000',
+    limited: '25000 100000',
+  },
+])(
+  'limits a pod and restores its previous limit with version $version',
+  ({ files, file, before, limited }) => {
+    for (const [name, text] of Object.entries({ ...files, [`${pod}/${file}`]: before }))
+      writeFileSync(join(dir, name), `${text}\n`)
+    const value = () => readFileSync(join(dir, pod, file), 'utf8').trim()
+    expect([limit(), value(), sh('limits_are_gone').status]).toEqual([0, limited, 1])
+    expect([sh('remove_limits && remove_limits && limits_are_gone').status, value()]).toEqual([
+      0,
+      before,
+    ])
+
+    rmSync(join(dir, pod), { recursive: true })
+    expect(sh('remove_limits && limits_are_gone').status).toBe(0)
+  },
+)
 
 it.each([
   ['8:0 10', 1],
@@ -45,5 +73,8 @@ it.each([
 
 it('refuses to limit a program that is in no pod', () => {
   const { status, stderr } = sh('pids() { echo $$; }; limit_processor etcd 250')
-  expect([status, stderr]).toEqual([1, expect.stringContaining('etcd is not in a control group of its own pod')])
+  expect([status, stderr]).toEqual([
+    1,
+    expect.stringContaining('etcd is not in a control group of its own pod'),
+  ])
 })

@@ -14,7 +14,11 @@ export let dir = ''
 export const makeImage = async (keepFree: number): Promise<string> => {
   const own = `image=${dir}/image data_dir=${dir}/data room_mib=8`
   const script = `keep_free_percent=${keepFree}; . ./etcd-disk.sh; ${own}; make_image`
-  const { exit, stderr } = await runProcess(['env', '-C', dir, 'sh', '-c', script], { allowFailure: true, timeoutMs: 20_000 })
+  const { exit, stderr } = await runProcess(['env', '-C', dir, 'sh', '-c', script], {
+    allowFailure: true,
+    timeoutMs: 20_000,
+  })
+
   return `${exit} ${stderr}`.trim()
 }
 
@@ -22,12 +26,20 @@ export const newDirectoryForEachTest = (): void => {
   beforeEach(() => {
     dir = mkdtempSync(join(tmpdir(), 'quorate-etcd-disk-'))
     const [machine] = etcdMachines(cluster)
-    const spec = storageFaults.find((one) => one.id === 'etcd-disk-full')
+    const spec = storageFaults.find((fault) => fault.id === 'etcd-disk-full')
     if (!machine || !spec) throw new Error('no member or no fault')
-    const { files } = faultFiles(spec.title, spec.mechanism, { cluster, machine, victims: [machine], id: 'x' })
+
+    const { files } = faultFiles(spec.title, spec.mechanism, {
+      cluster,
+      machine,
+      victims: [machine],
+      id: 'x',
+    })
+
     for (const { path, content } of files) writeFileSync(join(dir, basename(path)), content)
     mkdirSync(join(dir, 'data'))
     writeFileSync(join(dir, 'data', 'db'), Buffer.alloc(3 * 1024 ** 2, 1))
   })
+
   afterEach(() => rmSync(dir, { recursive: true, force: true }))
 }

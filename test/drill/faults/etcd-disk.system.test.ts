@@ -16,7 +16,8 @@ it('takes the whole space of the disk for a fault at once, with room for the sto
 it.runIf(process.getuid() === 0)(
   'moves the data back without losing the writes of a member whose container was just starting',
   async () => {
-    // The container has its mounts already, and runs its program a second later. That confirms each write in a file outside.
+    // The container has its mounts already, and runs its program a second later. That confirms each
+    // write in a file outside.
     const member = `sleep 1; exec ${dir}/etcd -c "while :; do echo x >> data/member/snap/db; echo x >> confirmed; sleep 0.05; done"`
     const script = `keep_free_percent=0; . ./etcd-disk.sh
 image=${dir}/image data_dir=${dir}/data mounted=${dir}/mounted manifest=${dir}/none room_mib=8
@@ -28,8 +29,12 @@ wait_for 100 test -e started
 from_image || exit
 sleep 2
 echo "$(($(wc -l < confirmed) > $(wc -l < data/member/snap/db))) $(pids etcd)"`
+
     const alone = ['unshare', '--mount', '--net', '--pid', '--fork', '--mount-proc'] as const
-    const { stdout } = await runProcess([...alone, 'env', '-C', dir, 'sh', '-c', script], { timeoutMs: 100_000 })
+    const { stdout } = await runProcess([...alone, 'env', '-C', dir, 'sh', '-c', script], {
+      timeoutMs: 100_000,
+    })
+
     expect(stdout.trim()).toBe('0')
   },
 )

@@ -6,7 +6,9 @@ import { dir, makeImage, newDirectoryForEachTest } from './etcd-disk-fixture.js'
 newDirectoryForEachTest()
 
 it('takes no space that kubelet needs', async () => {
-  expect(await makeImage(100)).toMatch(/^1 the disk has no room for this fault: it needs 1\d MiB, \d+ MiB are free, and 100 % /)
+  expect(await makeImage(100)).toMatch(
+    /^1 the disk has no room for this fault: it needs 1\d MiB, \d+ MiB are free, and 100 % /,
+  )
   expect(existsSync(join(dir, 'image'))).toBe(false)
   expect(existsSync(join(dir, 'image.new'))).toBe(false)
 })

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { claims } from '../../../src/check/claims.js'
+import { checks } from '../../../src/check/claims.js'
 import type { FaultSpec } from '../../../src/drill/faults/fault.js'
 import { faultFiles } from '../../../src/drill/faults/inject/fault-files.js'
 import { randomOf } from '../../../src/drill/faults/random.js'
@@ -22,10 +22,13 @@ const rolesOf = (cluster: Cluster): Roles => ({
   scheduler: serversOf(cluster).at(-1) ?? '',
   apiServer: serversOf(cluster)[0] ?? '',
   apiServers: serversOf(cluster),
-  dns: workers(cluster).map((m) => m.name),
+  dns: workers(cluster).map((worker) => worker.name),
 })
 
-const named: Cluster = { ...example('stacked'), endpoint: { ...example('stacked').endpoint, name: 'api.corp.example' } }
+const named: Cluster = {
+  ...example('stacked'),
+  endpoint: { ...example('stacked').endpoint, name: 'api.corp.example' },
+}
 
 interface Case {
   name: string
@@ -38,9 +41,16 @@ interface Case {
 const cases: Case[] = [...examples, ['named', named]].flatMap(([file, cluster]) =>
   faultTable.flatMap((spec) => {
     if (spec.mechanism.kind !== 'script' || !spec.requires.holds(cluster)) return []
+
     const { machines } = findVictims(spec.victim, cluster, rolesOf(cluster), randomOf(1))
     return machines.map((machine) => {
-      const { files } = faultFiles(spec.title, spec.mechanism, { cluster, machine, victims: machines, id: `x-${spec.id}` })
+      const { files } = faultFiles(spec.title, spec.mechanism, {
+        cluster,
+        machine,
+        victims: machines,
+        id: `x-${spec.id}`,
+      })
+
       return {
         name: `${spec.id} on ${machine.name} of ${file}`,
         spec,
@@ -49,60 +59,88 @@ const cases: Case[] = [...examples, ['named', named]].flatMap(([file, cluster]) 
     })
   }),
 )
+
 /** Each fault once, because its files differ between clusters only in their parameters. */
 const oneEach = [...new Map(cases.map((one) => [one.spec.id, one])).values()]
 
 describe('the table of faults', () => {
   it('has at least 30 faults and both controls', () => {
-    const controls = faultTable.filter((one) => one.control !== undefined)
+    const controls = faultTable.filter((fault) => fault.control !== undefined)
     expect(faultTable.length - controls.length).toBeGreaterThanOrEqual(30)
-    expect(controls.map((one) => one.control).sort()).toEqual(['must-fail', 'must-fail', 'must-hold'])
+    expect(controls.map((control) => control.control).sort()).toEqual([
+      'must-fail',
+      'must-fail',
+      'must-hold',
+    ])
     expect(faultTable[0]?.control).toBe('must-hold')
     expect(faultTable.at(-1)?.control).toBe('must-fail')
   })
 
   it('names each fault once, with names that can be typed', () => {
-    const ids = faultTable.map((one) => one.id)
+    const ids = faultTable.map((fault) => fault.id)
     expect(new Set(ids).size).toBe(ids.length)
     for (const id of ids) expect(id).toMatch(/^[a-z]+(-[a-z]+)*$/)
-    expect(new Set(faultTable.map((one) => one.title)).size).toBe(ids.length)
+    expect(new Set(faultTable.map((fault) => fault.title)).size).toBe(ids.length)
   })
 
-  it.each(faultTable.map((spec) => [spec.id, spec] as const))('%s has a description, proofs, and a prediction', (_, spec) => {
-    for (const text of [spec.title, spec.description, spec.inForceWhen, spec.goneWhen]) expect(text.length).toBeGreaterThan(10)
-    expect(spec.holdMs).toBeGreaterThanOrEqual(3000)
-    expect(spec.settleMs).toBeGreaterThan(0)
-    if (spec.expects.claimSeen) expect(claims.map((one) => one.id)).toContain(spec.expects.claimSeen)
-    const applicable = [...examples.values(), named].filter(spec.requires.holds)
-    expect(applicable.length).toBeGreaterThan(0)
-    for (const cluster of applicable) {
-      const { headline } = predictFault(spec, cluster)
-      expect(headline.formula.length).toBeGreaterThan(5)
-      expect(headline.worstMs === null || headline.worstMs >= 0).toBe(true)
-    }
-  })
+  it.each(faultTable.map((spec) => [spec.id, spec] as const))(
+    '%s has a description, proofs, and a prediction',
+    (_, spec) => {
+      for (const text of [spec.title, spec.description, spec.inForceWhen, spec.goneWhen])
+        expect(text.length).toBeGreaterThan(10)
+      expect(spec.holdMs).toBeGreaterThanOrEqual(3000)
+      expect(spec.settleMs).toBeGreaterThan(0)
+
+      if (spec.expects.claimSeen)
+        expect(checks.map((check) => check.id)).toContain(spec.expects.claimSeen)
+
+      const applicable = [...examples.values(), named].filter(spec.requires.holds)
+      expect(applicable.length).toBeGreaterThan(0)
+
+      for (const cluster of applicable) {
+        const { headline } = predictFault(spec, cluster)
+        expect(headline.formula.length).toBeGreaterThan(5)
+        expect(headline.worstMs === null || headline.worstMs >= 0).toBe(true)
+      }
+    },
+  )
 
   it('covers every component of every cluster, and all kinds of faults', () => {
     for (const [file, cluster] of examples) {
       const { faults } = chooseFaults(cluster, true, {})
       const lost = new Set(
         faults
-          .flatMap((one) => one.lost(findVictims(one.victim, cluster, rolesOf(cluster), randomOf(1)).machines, cluster))
+          .flatMap((fault) =>
+            fault.lost(
+              findVictims(fault.victim, cluster, rolesOf(cluster), randomOf(1)).machines,
+              cluster,
+            ),
+          )
           .filter((one) => one.kind === 'component')
           .map((one) => one.name),
       )
+
       if (serversOf(cluster).length < 3) continue
+
       expect(
         [...componentsOf(cluster)].filter((one) => !lost.has(one)),
         file,
       ).toEqual([])
     }
-    const kinds = new Set(faultTable.map((one) => one.category))
-    expect([...kinds].sort()).toEqual(['control', 'machine', 'network', 'overload', 'process', 'storage'])
+
+    const kinds = new Set(faultTable.map((fault) => fault.category))
+    expect([...kinds].sort()).toEqual([
+      'control',
+      'machine',
+      'network',
+      'overload',
+      'process',
+      'storage',
+    ])
   })
 
   it('has a short selection with each kind of fault except overload, and both controls', () => {
-    const chosen = faultTable.filter((one) => quickFaults.includes(one.id))
+    const chosen = faultTable.filter((fault) => quickFaults.includes(fault.id))
     expect(chosen).toHaveLength(quickFaults.length)
     expect(new Set(chosen.map((one) => one.category)).size).toBe(5)
     expect(chosen.filter((one) => one.control !== undefined)).toHaveLength(2)
@@ -110,22 +148,48 @@ describe('the table of faults', () => {
 
   it('takes all control planes only in a lab in which workers remain', () => {
     const chosen = (name: string, lab = true) =>
-      chooseFaults(example(name), lab, { only: ['control-planes-lost'] }).faults.find((one) => one.control === undefined)
-    expect([chosen('stacked', false), chosen('three-machines'), chosen('hosted/guest')]).toEqual([undefined, undefined, undefined])
+      chooseFaults(example(name), lab, { only: ['control-planes-lost'] }).faults.find(
+        (fault) => fault.control === undefined,
+      )
+
+    expect([chosen('stacked', false), chosen('three-machines'), chosen('hosted/guest')]).toEqual([
+      undefined,
+      undefined,
+      undefined,
+    ])
+
     const [spec, cluster] = [chosen('stacked'), example('stacked')]
     if (!spec) throw new Error('not chosen')
-    expect(findVictims(spec.victim, cluster, rolesOf(cluster), randomOf(1)).machines.map((m) => m.name)).toEqual(['cp-1', 'cp-2', 'cp-3'])
-    expect(predictFault(spec, cluster).headline).toMatchObject({ probe: 'pod to Service to pod', worstMs: 0 })
+
+    expect(
+      findVictims(spec.victim, cluster, rolesOf(cluster), randomOf(1)).machines.map(
+        (machine) => machine.name,
+      ),
+    ).toEqual(['cp-1', 'cp-2', 'cp-3'])
+    expect(predictFault(spec, cluster).headline).toMatchObject({
+      probe: 'pod to Service to pod',
+      worstMs: 0,
+    })
   })
 
   it('overloads hosts only if the fault or its category is named', () => {
     const chosen = (name: string, lab: boolean, only?: string[]) =>
-      chooseFaults(example(name), lab, only ? { only } : {}).faults.flatMap((one) => (one.expects.slow ? [one.id] : []))
+      chooseFaults(example(name), lab, only ? { only } : {}).faults.flatMap((fault) =>
+        fault.expects.slow ? [fault.id] : [],
+      )
+
     const all = ['overload-processor', 'overload-disk', 'overload-lists']
     expect([chosen('stacked', true), chosen('stacked', false, ['overload'])]).toEqual([all, all])
-    expect([chosen('stacked', false), chosen('stacked', false, []), chosen('stacked', false, ['storage'])]).toEqual([[], [], []])
+    expect([
+      chosen('stacked', false),
+      chosen('stacked', false, []),
+      chosen('stacked', false, ['storage']),
+    ]).toEqual([[], [], []])
     expect(chosen('stacked', false, ['overload-disk'])).toEqual(['overload-disk'])
-    expect([chosen('separate-etcd', true), chosen('hosted/guest', true)]).toEqual([['overload-processor', 'overload-lists'], []])
+    expect([chosen('separate-etcd', true), chosen('hosted/guest', true)]).toEqual([
+      ['overload-processor', 'overload-lists'],
+      [],
+    ])
   })
 
   it('takes DNS away only from a cluster with a name, and from hosts only on request', () => {
@@ -138,23 +202,39 @@ describe('the table of faults', () => {
   it('excludes faults that do not work on hosts or this cluster, with the reason', () => {
     const [, cluster] = [...examples][0] ?? []
     if (!cluster) throw new Error('no example')
+
     const { faults, leftOut } = chooseFaults(cluster, false, {})
-    expect(faults.every((one) => one.labOnly !== true)).toBe(true)
+    expect(faults.every((fault) => fault.labOnly !== true)).toBe(true)
     expect(leftOut.length).toBeGreaterThan(0)
     for (const one of leftOut) expect(one.because).not.toBe('')
+
     // Ubuntu 22.04 has Linux 5.15.
-    const withKernel = (kernel: string) => chooseFaults(cluster, true, { only: ['network'] }, { 'cp-1': '6.1.0-32-amd64', 'cp-2': kernel })
+    const withKernel = (kernel: string) =>
+      chooseFaults(
+        cluster,
+        true,
+        { only: ['network'] },
+        { 'cp-1': '6.1.0-32-amd64', 'cp-2': kernel },
+      )
+
     const old = withKernel('5.15.0-130-generic')
-    expect(old.faults.map((one) => one.id)).toContain('control-plane-deaf')
+    expect(old.faults.map((fault) => fault.id)).toContain('control-plane-deaf')
     expect(old.leftOut.find(({ fault }) => fault.id === 'control-plane-mute')?.because).toBe(
       'it needs Linux 5.16 on all machines, and cp-2 has 5.15.0-130-generic',
     )
-    expect(withKernel('5.16.0').faults.map((one) => one.id)).toContain('control-plane-mute')
-    expect(chooseFaults(cluster, true, { only: ['no-such-fault'] }).problems.map((one) => one.code)).toEqual(['Q6001'])
+    expect(withKernel('5.16.0').faults.map((fault) => fault.id)).toContain('control-plane-mute')
+    expect(
+      chooseFaults(cluster, true, { only: ['no-such-fault'] }).problems.map(
+        (problem) => problem.code,
+      ),
+    ).toEqual(['Q6001'])
   })
 })
 
-/** Programs that would change the machine. They are replaced by programs that only record their arguments. */
+/**
+ * Programs that would change the machine. They are replaced by programs that only record their
+ * arguments.
+ */
 const replaced = [
   'systemctl',
   'systemd-run',
@@ -170,83 +250,127 @@ const replaced = [
   'mkfs.ext4',
   'nft',
 ]
-const harmless = /^(systemctl is-active|nft delete table \w+ quorate_fault_|nft list|ip -o|curl|etcdctl .*member list)/
+
+const harmless =
+  /^(systemctl is-active|nft delete table \w+ quorate_fault_|nft list|ip -o|curl|etcdctl .*member list)/
 
 describe('scripts of faults', () => {
   let dir = ''
   beforeAll(() => {
     dir = mkdtempSync(join(tmpdir(), 'quorate-faults-'))
     mkdirSync(join(dir, 'bin'))
-    const answers: Record<string, string> = {
+
+    const responses: Record<string, string> = {
       ip: 'echo "2: eth0    inet 10.0.0.1/24 brd 10.0.0.255 scope global eth0"',
       ss: 'echo "0 0 10.0.0.1:22 10.0.0.254:4444"',
       nft: `[ "$1" != -f ] || cat >> ${dir}/rules`,
     }
+
     for (const name of replaced)
-      writeFileSync(join(dir, 'bin', name), `#!/bin/sh\necho "${name} $*" >> ${dir}/calls\n${answers[name] ?? ''}\n`, { mode: 0o755 })
+      writeFileSync(
+        join(dir, 'bin', name),
+        `#!/bin/sh\necho "${name} $*" >> ${dir}/calls\n${responses[name] ?? ''}\n`,
+        { mode: 0o755 },
+      )
   })
+
   afterAll(() => rmSync(dir, { recursive: true, force: true }))
 
   const layOut = ({ spec, files }: Case): string => {
-    const folder = join(dir, spec.id)
-    mkdirSync(folder, { recursive: true })
-    for (const [name, text] of files) writeFileSync(join(folder, name), text)
-    return folder
+    const directory = join(dir, spec.id)
+    mkdirSync(directory, { recursive: true })
+    for (const [name, text] of files) writeFileSync(join(directory, name), text)
+    return directory
   }
-  const run = (folder: string, action: string) =>
-    runProcess(['env', '-C', folder, `PATH=${dir}/bin:${process.env.PATH}`, 'sh', 'fault.sh', action], {
-      timeoutMs: 10_000,
-      allowFailure: true,
-    })
+
+  const run = (directory: string, action: string) =>
+    runProcess(
+      ['env', '-C', directory, `PATH=${dir}/bin:${process.env.PATH}`, 'sh', 'fault.sh', action],
+      {
+        timeoutMs: 10_000,
+        allowFailure: true,
+      },
+    )
 
   it('exist for every example', () => expect(cases.length).toBeGreaterThan(150))
 
   it('are valid for a POSIX shell, have all parameters and contain no secret', async () => {
-    const texts = [...new Set(cases.flatMap(({ files }) => [...files].filter(([name]) => name.endsWith('.sh')).map(([, text]) => text)))]
-    const folder = join(dir, 'all')
-    mkdirSync(folder)
+    const texts = [
+      ...new Set(
+        cases.flatMap(({ files }) =>
+          [...files].filter(([name]) => name.endsWith('.sh')).map(([, text]) => text),
+        ),
+      ),
+    ]
+
+    const directory = join(dir, 'all')
+    mkdirSync(directory)
     texts.forEach((text, i) => {
-      writeFileSync(join(folder, `${i}.sh`), text)
+      writeFileSync(join(directory, `${i}.sh`), text)
       expect(text).not.toMatch(/undefined|PRIVATE KEY|while true|while :/)
     })
-    const { stdout, stderr } = await runProcess(['sh', '-c', `cd ${folder} && for f in *.sh; do sh -n "$f" || echo "$f"; done`])
+
+    const { stdout, stderr } = await runProcess([
+      'sh',
+      '-c',
+      `cd ${directory} && for f in *.sh; do sh -n "$f" || echo "$f"; done`,
+    ])
+
     expect([stdout, stderr]).toEqual(['', ''])
   }, 60_000)
 
-  it.each(oneEach.map((one) => [one.spec.id, one] as const))('%s has every action', async (_, one) => {
-    const fault = one.files.get('fault.sh') ?? ''
-    for (const action of ['inject', 'effect', 'undo', 'undone'])
-      expect(one.files.has(`${action}.sh`) || fault.includes(`\n${action}() {`), action).toBe(true)
-  })
+  it.each(oneEach.map((one) => [one.spec.id, one] as const))(
+    '%s has every action',
+    async (_, one) => {
+      const fault = one.files.get('fault.sh') ?? ''
+      for (const action of ['inject', 'effect', 'undo', 'undone'])
+        expect(one.files.has(`${action}.sh`) || fault.includes(`\n${action}() {`), action).toBe(
+          true,
+        )
+    },
+  )
 
   it.each(oneEach.map((one) => [one.spec.id, one] as const))(
     'the undo of %s does nothing without a fault, even repeatedly',
     async (_, one) => {
-      const folder = layOut(one)
+      const directory = layOut(one)
       writeFileSync(join(dir, 'calls'), '')
       for (let n = 0; n < 2; n++) {
-        const { exit, stderr } = await run(folder, 'undo')
+        const { exit, stderr } = await run(directory, 'undo')
         expect([exit, stderr]).toEqual([0, ''])
       }
+
       const calls = readFileSync(join(dir, 'calls'), 'utf8').split('\n').filter(Boolean)
       expect(calls.filter((call) => !harmless.test(call))).toEqual([])
     },
   )
 
   it('keep SSH open: the rule that accepts it is the first one', async () => {
-    const cuts = oneEach.filter(({ files }) => /^(incoming|outgoing)=[^']*\S/m.test(files.get('fault.sh') ?? ''))
+    const cuts = oneEach.filter(({ files }) =>
+      /^(incoming|outgoing)=[^']*\S/m.test(files.get('fault.sh') ?? ''),
+    )
     expect(cuts.length).toBeGreaterThan(5)
-    for (const one of cuts) {
-      const folder = layOut({
-        ...one,
-        files: new Map(one.files).set('fault.sh', (one.files.get('fault.sh') ?? '').replace(/^address=.*/m, 'address=10.0.0.1')),
+
+    for (const cut of cuts) {
+      const directory = layOut({
+        ...cut,
+        files: new Map(cut.files).set(
+          'fault.sh',
+          (cut.files.get('fault.sh') ?? '').replace(/^address=.*/m, 'address=10.0.0.1'),
+        ),
       })
+
       writeFileSync(join(dir, 'rules'), '')
-      expect(await run(folder, 'inject')).toMatchObject({ exit: 0, stderr: '' })
+      expect(await run(directory, 'inject')).toMatchObject({ exit: 0, stderr: '' })
+
       const ruleset = readFileSync(join(dir, 'rules'), 'utf8')
-      expect(ruleset, one.name).toMatch(/drop$/m)
+      expect(ruleset, cut.name).toMatch(/drop$/m)
+
       const chains = ruleset.split(/chain (?:incoming|outgoing) \{/).slice(1)
-      const rules = chains.map((chain) => chain.split('\n').filter((line) => /accept$|drop$/.test(line) && !line.includes('policy')))
+      const rules = chains.map((chain) =>
+        chain.split('\n').filter((line) => /accept$|drop$/.test(line) && !line.includes('policy')),
+      )
+
       for (const [first, second] of rules)
         expect([first, second]).toEqual([
           expect.stringMatching(/tcp [ds]port 22 accept$/),

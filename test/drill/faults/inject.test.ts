@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
 import type { FaultSpec } from '../../../src/drill/faults/fault.js'
-import { allProofs, awaitProof } from '../../../src/drill/faults/inject/await-proof.js'
+import { allProofs, waitForProof } from '../../../src/drill/faults/inject/await-proof.js'
 import { withRecordLock } from '../../../src/drill/faults/inject/end-record.js'
 import { faultDir, unitOf } from '../../../src/drill/faults/inject/names.js'
 import { openFault } from '../../../src/drill/faults/inject/open-fault.js'
@@ -26,30 +26,52 @@ import { guestFile } from '../../../src/package.js'
 import { example } from './support/examples.js'
 
 const cluster = example('stacked')
+
 /** The parameters do not matter, because the machines are fakes. */
 const spec = (script = 'freeze-process'): FaultSpec => {
   const [first] = faultTable
   if (!first) throw new Error('the table is empty')
-  return { ...first, id: 'test', title: 'A test', mechanism: { kind: 'script', script, parameters: () => ({ program: 'x' }) } }
+
+  return {
+    ...first,
+    id: 'test',
+    title: 'A test',
+    mechanism: { kind: 'script', script, parameters: () => ({ program: 'x' }) },
+  }
 }
+
 const victims = cluster.machines.slice(0, 2)
 const scratch = mkdtempSync(join(tmpdir(), 'quorate-inject-'))
 afterAll(() => rmSync(scratch, { recursive: true, force: true }))
 
 /** A short name for the action of each script. */
 const word = (script: string): string => {
-  const value = (name: string): string | undefined => new RegExp(`^${name}=(.*)$`, 'm').exec(script)?.[1]
-  if (script.includes('systemd-run')) return `arm ${value('unit')?.endsWith('-prepare') ? 'preparation' : 'fault'}`
+  const value = (name: string): string | undefined =>
+    new RegExp(`^${name}=(.*)$`, 'm').exec(script)?.[1]
+
+  if (script.includes('systemd-run'))
+    return `arm ${value('unit')?.endsWith('-prepare') ? 'preparation' : 'fault'}`
   if (script.startsWith('systemctl stop')) return 'disarm preparation'
+
   return value('action') ?? (script.includes('rm -rf') ? 'forget' : script)
 }
+
 const words = (machine: FakeMachine | undefined): string[] => (machine?.scripts ?? []).map(word)
 
 describe('a fault made by scripts', () => {
   it('starts its timer on every machine before any change, and leaves nothing behind', async () => {
     const fleet = fakeFleet(cluster.machines)
-    const open = await openFault(spec(), victims, { cluster, fleet, id: 'f-1', undoAfterMs: 30_000 })
-    expect([...fleet.fakes.values()].every((m) => m.scripts.length === 0 && m.files.size === 0)).toBe(true)
+    const open = await openFault(spec(), victims, {
+      cluster,
+      fleet,
+      id: 'f-1',
+      undoAfterMs: 30_000,
+    })
+
+    expect(
+      [...fleet.fakes.values()].every((m) => m.scripts.length === 0 && m.files.size === 0),
+    ).toBe(true)
+
     await open.prepare()
     for (const { name } of victims) {
       expect(words(fleet.fakes.get(name))).toEqual(['arm fault'])
@@ -68,77 +90,143 @@ describe('a fault made by scripts', () => {
         ].map((file) => `${faultDir('f-1')}/${file}`),
       )
     }
+
     await open.inject()
     expect(await open.awaitEffect(1000)).toMatchObject({ proven: true })
+
     await open.undo()
     expect(await open.awaitUndone(1000)).toMatchObject({ proven: true })
     for (const { name } of victims)
-      expect(words(fleet.fakes.get(name))).toEqual(['arm fault', 'inject', 'effect', 'undo', 'undone', 'forget'])
+      expect(words(fleet.fakes.get(name))).toEqual([
+        'arm fault',
+        'inject',
+        'effect',
+        'undo',
+        'undone',
+        'forget',
+      ])
     expect(fleet.fakes.get(cluster.machines[3]?.name ?? '')?.scripts).toEqual([])
   })
 
   it('always has an active timer, also between preparation and injection', async () => {
     const fleet = fakeFleet(cluster.machines)
-    const open = await openFault(spec('fill-etcd-disk'), victims.slice(0, 1), { cluster, fleet, id: 'f-2', undoAfterMs: 30_000 })
+    const open = await openFault(spec('fill-etcd-disk'), victims.slice(0, 1), {
+      cluster,
+      fleet,
+      id: 'f-2',
+      undoAfterMs: 30_000,
+    })
+
     await open.prepare()
-    expect(words(fleet.fakes.get(victims[0]?.name ?? ''))).toEqual(['arm preparation', 'prepare', 'arm fault', 'disarm preparation'])
+    expect(words(fleet.fakes.get(victims[0]?.name ?? ''))).toEqual([
+      'arm preparation',
+      'prepare',
+      'arm fault',
+      'disarm preparation',
+    ])
   })
 
   it('is not injected if its timer does not start', async () => {
-    const fleet = fakeFleet(cluster.machines, (script) => (script.includes('systemd-run') ? { exit: 1, stderr: 'no systemd' } : undefined))
-    const open = await openFault(spec('fill-etcd-disk'), victims, { cluster, fleet, id: 'f-3', undoAfterMs: 30_000 })
-    await expect(open.prepare()).rejects.toMatchObject({ problem: { code: 'Q6010', data: { said: 'no systemd' } } })
+    const fleet = fakeFleet(cluster.machines, (script) =>
+      script.includes('systemd-run') ? { exit: 1, stderr: 'no systemd' } : undefined,
+    )
+
+    const open = await openFault(spec('fill-etcd-disk'), victims, {
+      cluster,
+      fleet,
+      id: 'f-3',
+      undoAfterMs: 30_000,
+    })
+
+    await expect(open.prepare()).rejects.toMatchObject({
+      problem: { code: 'Q6010', data: { said: 'no systemd' } },
+    })
     expect(words(fleet.fakes.get(victims[0]?.name ?? ''))).toEqual(['arm preparation'])
   })
 
   it('returns an unproven effect as a result, not as an error, with the machine', async () => {
     const fleet = fakeFleet(cluster.machines, (script, m) =>
-      word(script) === 'effect' && m.name === victims[1]?.name ? { exit: 1, stdout: 'it runs on\n' } : { stdout: 'gone\n' },
+      word(script) === 'effect' && m.name === victims[1]?.name
+        ? { exit: 1, stdout: 'it runs on\n' }
+        : { stdout: 'gone\n' },
     )
-    const open = await openFault(spec(), victims, { cluster, fleet, id: 'f-4', undoAfterMs: 30_000 })
+
+    const open = await openFault(spec(), victims, {
+      cluster,
+      fleet,
+      id: 'f-4',
+      undoAfterMs: 30_000,
+    })
+
     await open.inject()
-    expect(await open.awaitEffect(250)).toMatchObject({ proven: false, says: `${victims[1]?.name}: it runs on` })
+    expect(await open.awaitEffect(250)).toMatchObject({
+      proven: false,
+      says: `${victims[1]?.name}: it runs on`,
+    })
   })
 
   it('is reverted on all machines even if one fails, and after an interrupted drill', async () => {
     const stop = new AbortController()
     const fleet = fakeFleet(cluster.machines, (script, m) =>
-      word(script) === 'undo' && m.name === victims[0]?.name ? { exit: 1, stderr: 'no quorum' } : undefined,
+      word(script) === 'undo' && m.name === victims[0]?.name
+        ? { exit: 1, stderr: 'no quorum' }
+        : undefined,
     )
-    const open = await openFault(spec(), victims, { cluster, fleet, id: 'f-5', undoAfterMs: 30_000, signal: stop.signal })
+
+    const open = await openFault(spec(), victims, {
+      cluster,
+      fleet,
+      id: 'f-5',
+      undoAfterMs: 30_000,
+      signal: stop.signal,
+    })
+
     await open.inject()
     stop.abort()
     await expect(open.awaitEffect(1000)).rejects.toBeDefined()
-    await expect(open.undo()).rejects.toMatchObject({ problem: { code: 'Q6013', machine: victims[0]?.name } })
+    await expect(open.undo()).rejects.toMatchObject({
+      problem: { code: 'Q6013', machine: victims[0]?.name },
+    })
     expect(words(fleet.fakes.get(victims[1]?.name ?? ''))).toEqual(['inject', 'undo'])
   })
 
   it('accepts only ids that are valid for files, units and tables', async () => {
     const fleet = fakeFleet(cluster.machines)
     for (const id of ['', 'A', 'a b', '../x', 'x'.repeat(60)])
-      await expect(openFault(spec(), victims, { cluster, fleet, id, undoAfterMs: 1 })).rejects.toThrow()
+      await expect(
+        openFault(spec(), victims, { cluster, fleet, id, undoAfterMs: 1 }),
+      ).rejects.toThrow()
   })
 })
 
 describe('a fault made from outside', () => {
   const of = (id: string): FaultSpec => {
-    const found = faultTable.find((one) => one.id === id)
+    const found = faultTable.find((fault) => fault.id === id)
     if (!found) throw new Error(id)
     return found
   }
+
   it('is rejected on existing hosts, except for a clean reboot', async () => {
     const fleet = fakeFleet(cluster.machines)
     const options = { cluster, fleet, undoAfterMs: 1000 }
-    await expect(openFault(of('worker-power'), victims, { ...options, id: 'p' })).rejects.toMatchObject({ problem: { code: 'Q6015' } })
-    await expect(openFault(of('worker-freeze'), victims, { ...options, id: 'q' })).rejects.toMatchObject({ problem: { code: 'Q6015' } })
+    await expect(
+      openFault(of('worker-power'), victims, { ...options, id: 'p' }),
+    ).rejects.toMatchObject({ problem: { code: 'Q6015' } })
+    await expect(
+      openFault(of('worker-freeze'), victims, { ...options, id: 'q' }),
+    ).rejects.toMatchObject({ problem: { code: 'Q6015' } })
+
     const open = await openFault(of('worker-reboot'), victims.slice(0, 1), { ...options, id: 'r' })
     await open.inject()
-    expect(fleet.fakes.get(victims[0]?.name ?? '')?.scripts).toEqual(['systemctl reboot --no-block'])
+    expect(fleet.fakes.get(victims[0]?.name ?? '')?.scripts).toEqual([
+      'systemctl reboot --no-block',
+    ])
   })
 
   it('has a complete record or none', async () => {
     const paths = labPaths(scratch, 'demo')
     expect(stateRootOf(paths)).toBe(scratch)
+
     const record: FaultRecord = {
       v: 1,
       id: 'p-1',
@@ -149,15 +237,20 @@ describe('a fault made from outside', () => {
       stateRoot: scratch,
       undoAt: new Date().toISOString(),
     }
+
     const path = recordPath(paths, 'p-1')
     expect(await listRecords(paths)).toEqual([])
+
     await writeRecord(path, record)
     expect(await readRecord(path)).toEqual(record)
     expect(await listRecords(paths)).toEqual([path])
+
     writeFileSync(`${path}.new`, '{"v":1,"id"')
     expect(await listRecords(paths)).toEqual([path])
+
     writeFileSync(path, '{"v":1,"id"')
     expect(await readRecord(path)).toBeUndefined()
+
     await removeRecord(path)
     await removeRecord(path)
     expect(await readRecord(path)).toBeUndefined()
@@ -175,6 +268,7 @@ describe('a fault made from outside', () => {
         }),
       ),
     )
+
     expect(most).toBe(1)
   })
 })
@@ -193,11 +287,16 @@ describe('the undo timer', () => {
     mkdirSync(dir)
     writeFileSync(join(dir, 'end.sh'), guestFile('faults/undo/end.sh'))
     writeFileSync(join(dir, 'fault.sh'), fault)
+
     return { dir, run: () => spawnSync('sh', [join(dir, 'end.sh')], { timeout: 15_000 }).status }
   }
 
-  it('retries until the fault is proven to be gone, then removes the folder', () => {
-    const { dir, run } = layOut('end-1', `echo "$1" >> ${scratch}/log\n[ "$1" = undo ] || [ "$(grep -c undone ${scratch}/log)" -ge 3 ]`)
+  it('retries until the fault is proven to be gone, then removes the directory', () => {
+    const { dir, run } = layOut(
+      'end-1',
+      `echo "$1" >> ${scratch}/log\n[ "$1" = undo ] || [ "$(grep -c undone ${scratch}/log)" -ge 3 ]`,
+    )
+
     expect(run()).toBe(0)
     expect(readFileSync(`${scratch}/log`, 'utf8')).toBe('undo\nundone\nundone\nundone\n')
     expect(existsSync(dir)).toBe(false)
@@ -207,26 +306,47 @@ describe('the undo timer', () => {
     const root = join(scratch, 'machine')
     const bin = join(root, 'bin')
     const units = join(root, 'etc/systemd/system')
+
     const local = (text: string): string =>
-      text.replaceAll('/etc/systemd', `${root}/etc/systemd`).replaceAll('/var/lib/quorate', `${root}/quorate`)
+      text
+        .replaceAll('/etc/systemd', `${root}/etc/systemd`)
+        .replaceAll('/var/lib/quorate', `${root}/quorate`)
+
     const dir = local(faultDir('f-9'))
-    for (const folder of [bin, dir]) mkdirSync(folder, { recursive: true })
+    for (const directory of [bin, dir]) mkdirSync(directory, { recursive: true })
     writeFileSync(join(bin, 'systemd-run'), '#!/bin/sh\n', { mode: 0o755 })
     writeFileSync(join(dir, 'end.sh'), local(guestFile('faults/undo/end.sh')))
     writeFileSync(join(dir, 'fault.sh'), `echo "$1" >> ${root}/log`)
-    const sh = (input: string): number | null => spawnSync('sh', ['-s'], { input, env: { PATH: `${bin}:${process.env.PATH}` } }).status
+    const sh = (input: string): number | null =>
+      spawnSync('sh', ['-s'], { input, env: { PATH: `${bin}:${process.env.PATH}` } }).status
+
     expect(sh(local(armScript('f-9', 1000)))).toBe(0)
-    const service = readFileSync(join(units, 'multi-user.target.wants/quorate-undo.service'), 'utf8')
+
+    const service = readFileSync(
+      join(units, 'multi-user.target.wants/quorate-undo.service'),
+      'utf8',
+    )
+
     expect(existsSync(`${root}/log`)).toBe(false)
     // systemd replaces two dollar signs by one.
-    expect(sh(/^ExecStart=(.*)$/m.exec(service)?.[1]?.replaceAll('$$', () => '$') ?? 'false')).toBe(0)
+    expect(sh(/^ExecStart=(.*)$/m.exec(service)?.[1]?.replaceAll('$$', () => '$') ?? 'false')).toBe(
+      0,
+    )
     expect(readFileSync(`${root}/log`, 'utf8')).toBe('undo\nundone\n')
-    expect([existsSync(dir), existsSync(join(units, 'quorate-undo.service'))]).toEqual([false, false])
+    expect([existsSync(dir), existsSync(join(units, 'quorate-undo.service'))]).toEqual([
+      false,
+      false,
+    ])
   })
 
   it('waits for an injection that continues after the connection was lost', async () => {
-    const { dir } = layOut('end-2', `[ "$1" != inject ] || { echo begun; sleep 0.5; }; echo "$1" >> ${scratch}/order`)
-    const start = (action: string) => spawn('sh', ['-c', guestScript('faults/undo/run.sh', { dir, action })])
+    const { dir } = layOut(
+      'end-2',
+      `[ "$1" != inject ] || { echo begun; sleep 0.5; }; echo "$1" >> ${scratch}/order`,
+    )
+    const start = (action: string) =>
+      spawn('sh', ['-c', guestScript('faults/undo/run.sh', { dir, action })])
+
     const injecting = start('inject')
     await new Promise((resolve) => injecting.stdout.once('data', resolve))
     await new Promise((resolve) => start('undo').once('exit', resolve))
@@ -235,7 +355,10 @@ describe('the undo timer', () => {
 
   it('lets later calls find out that the fault is gone', () => {
     const run = (action: string): number | null =>
-      spawnSync('sh', ['-s'], { input: guestScript('faults/undo/run.sh', { dir: join(scratch, 'gone'), action }) }).status
+      spawnSync('sh', ['-s'], {
+        input: guestScript('faults/undo/run.sh', { dir: join(scratch, 'gone'), action }),
+      }).status
+
     expect(['undo', 'undone', 'inject', 'effect'].map(run)).toEqual([0, 0, 1, 1])
   })
 })
@@ -243,19 +366,29 @@ describe('the undo timer', () => {
 describe('proofs', () => {
   it('are requested repeatedly; an error counts as not yet', async () => {
     let n = 0
-    const seen = await awaitProof(5000, async () => {
+    const seen = await waitForProof(5000, async () => {
       if (++n === 1) throw new Error('no way in')
       return { proven: n > 2, says: `try ${n}` }
     })
+
     expect(seen).toMatchObject({ proven: true, says: 'try 3' })
-    const never = await awaitProof(150, () => Promise.reject(new Error('no way in')))
+
+    const never = await waitForProof(150, () => Promise.reject(new Error('no way in')))
     expect(never).toMatchObject({ proven: false, says: 'no answer: no way in' })
   })
 
   it('of several machines are combined: the latest time, and the machines without a proof', () => {
     const one = { name: 'a', proven: true, says: 'gone', atMs: 1 }
     expect(allProofs([one])).toEqual({ proven: true, says: 'gone', atMs: 1 })
-    expect(allProofs([one, { ...one, name: 'b', atMs: 3 }])).toEqual({ proven: true, says: 'a, b: gone', atMs: 3 })
-    expect(allProofs([one, { name: 'b', proven: false, says: 'runs', atMs: 2 }])).toEqual({ proven: false, says: 'b: runs', atMs: 2 })
+    expect(allProofs([one, { ...one, name: 'b', atMs: 3 }])).toEqual({
+      proven: true,
+      says: 'a, b: gone',
+      atMs: 3,
+    })
+    expect(allProofs([one, { name: 'b', proven: false, says: 'runs', atMs: 2 }])).toEqual({
+      proven: false,
+      says: 'b: runs',
+      atMs: 2,
+    })
   })
 })

@@ -14,12 +14,18 @@ import { example } from './support/examples.js'
 import '../../compile.js'
 
 const host = example('hosted/host')
-const guest: Cluster = { ...example('hosted/guest'), machines: example('hosted/guest').machines.filter((m) => m.roles.length > 0) }
+
+const guest: Cluster = {
+  ...example('hosted/guest'),
+  machines: example('hosted/guest').machines.filter((machine) => machine.roles.length > 0),
+}
 
 let scratch = ''
+
 beforeAll(() => {
   scratch = mkdtempSync(join(tmpdir(), 'quorate-scope-'))
 })
+
 afterAll(() => rmSync(scratch, { recursive: true, force: true }))
 
 /** A lab whose machines do nothing. It records its calls. */
@@ -27,7 +33,14 @@ const site = (cluster: Cluster): ClusterAccess & { told: string[] } => {
   const told: string[] = []
   const fleet = { ...fakeFleet(cluster.machines), isLab: true }
   const say = (what: string) => async (machine: string) => void told.push(`${what} ${machine}`)
-  const lab = { paths: labPaths(scratch, cluster.name), fleet, freeze: say('freeze'), thaw: say('thaw') } as unknown as Lab
+
+  const lab = {
+    paths: labPaths(scratch, cluster.name),
+    fleet,
+    freeze: say('freeze'),
+    thaw: say('thaw'),
+  } as unknown as Lab
+
   return { cluster, fleet, lab, told }
 }
 
@@ -43,8 +56,21 @@ describe('the scope of a drill', () => {
   it('contains the nodes of the host cluster and the machines of the hosted one, each with its own access', () => {
     const [own, carrier] = [site(guest), site(host)]
     const scope = scopeOf(own, carrier)
-    expect(scope.cluster.machines.map((m) => m.name)).toEqual(['e-1', 'e-2', 'e-3', 'g-1', 'g-2', 'm-1', 'm-2', 'm-3'])
-    expect(scope.cluster.machines.slice(5).every((m) => m.roles.length === 0 && m.zone !== undefined)).toBe(true)
+    expect(scope.cluster.machines.map((machine) => machine.name)).toEqual([
+      'e-1',
+      'e-2',
+      'e-3',
+      'g-1',
+      'g-2',
+      'm-1',
+      'm-2',
+      'm-3',
+    ])
+    expect(
+      scope.cluster.machines
+        .slice(5)
+        .every((machine) => machine.roles.length === 0 && machine.zone !== undefined),
+    ).toBe(true)
     expect(scope.fleet.machine('m-2')).toBe(carrier.fleet.machine('m-2'))
     expect(scope.fleet.machine('g-2')).toBe(own.fleet.machine('g-2'))
     expect([clusterOf(scope, 'm-1'), clusterOf(scope, 'e-1')]).toEqual([carrier, own])
@@ -52,35 +78,62 @@ describe('the scope of a drill', () => {
   })
 
   it('is a lab only if both clusters are', () => {
-    expect(scopeOf(site(guest), { cluster: host, fleet: fakeFleet(host.machines) }).lab).toBeUndefined()
+    expect(
+      scopeOf(site(guest), { cluster: host, fleet: fakeFleet(host.machines) }).lab,
+    ).toBeUndefined()
   })
 
   it('rejects two machines with the same name', () => {
-    const twins: Cluster = { ...guest, machines: guest.machines.map((m) => (m.name === 'g-1' ? { ...m, name: 'm-1' } : m)) }
-    expect(() => scopeOf(site(twins), site(host))).toThrow(expect.objectContaining({ problem: expect.objectContaining({ code: 'Q6016' }) }))
+    const twins: Cluster = {
+      ...guest,
+      machines: guest.machines.map((machine) =>
+        machine.name === 'g-1' ? { ...machine, name: 'm-1' } : machine,
+      ),
+    }
+
+    expect(() => scopeOf(site(twins), site(host))).toThrow(
+      expect.objectContaining({ problem: expect.objectContaining({ code: 'Q6016' }) }),
+    )
   })
 
   it('sends a fault from outside to the lab of the machine, and stores its record there', async () => {
     const [own, carrier] = [site(guest), site(host)]
     const scope = scopeOf(own, carrier)
-    const spec = faultTable.find((one) => one.id === 'carrier-freeze')
+    const spec = faultTable.find((fault) => fault.id === 'carrier-freeze')
     if (!spec) throw new Error('no such fault')
-    const victims = scope.cluster.machines.filter((m) => m.zone === 'a')
-    expect(victims.map((m) => m.name)).toEqual(['e-1', 'g-1', 'm-1'])
+
+    const victims = scope.cluster.machines.filter((machine) => machine.zone === 'a')
+    expect(victims.map((victim) => victim.name)).toEqual(['e-1', 'g-1', 'm-1'])
+
     const open = await openFault(spec, victims, { ...scope, id: 'f-1', undoAfterMs: 60_000 })
     await open.prepare()
+
     const recordIn = (name: string) => {
-      const folder = recordsDir(labPaths(scratch, name))
-      return readdirSync(folder).map(
-        (file) => JSON.parse(readFileSync(join(folder, file), 'utf8')) as { machines: string[]; cluster: Cluster },
+      const directory = recordsDir(labPaths(scratch, name))
+      return readdirSync(directory).map(
+        (file) =>
+          JSON.parse(readFileSync(join(directory, file), 'utf8')) as {
+            machines: string[]
+            cluster: Cluster
+          },
       )
     }
-    expect(recordIn('guest').map((one) => [one.machines, one.cluster.name])).toEqual([[['e-1', 'g-1'], 'guest']])
-    expect(recordIn('host').map((one) => [one.machines, one.cluster.name])).toEqual([[['m-1'], 'host']])
+
+    expect(recordIn('guest').map((one) => [one.machines, one.cluster.name])).toEqual([
+      [['e-1', 'g-1'], 'guest'],
+    ])
+    expect(recordIn('host').map((one) => [one.machines, one.cluster.name])).toEqual([
+      [['m-1'], 'host'],
+    ])
+
     await open.inject()
     expect([own.told, carrier.told]).toEqual([['freeze e-1', 'freeze g-1'], ['freeze m-1']])
+
     await open.undo()
-    expect([own.told.slice(2), carrier.told.slice(1)]).toEqual([['thaw e-1', 'thaw g-1'], ['thaw m-1']])
+    expect([own.told.slice(2), carrier.told.slice(1)]).toEqual([
+      ['thaw e-1', 'thaw g-1'],
+      ['thaw m-1'],
+    ])
     expect([recordIn('guest'), recordIn('host')]).toEqual([[], []])
   })
 })

@@ -17,6 +17,7 @@ describe('the faults that quorate heal finds', () => {
       'something else',
       '',
     ].join('\n')
+
     expect(parseFound(text)).toEqual({
       faults: [
         { id: 'd1-3', title: 'Disk of the etcd leader full' },
@@ -37,7 +38,8 @@ describe('undoing open faults', () => {
   it('does nothing without open faults', async () => {
     const fleet = fakeFleet(cluster.machines)
     expect(await undoOpenFaults({ cluster, fleet })).toEqual([])
-    for (const fake of fleet.fakes.values()) expect(fake.scripts.every((one) => one === findScript)).toBe(true)
+    for (const fake of fleet.fakes.values())
+      expect(fake.scripts.every((script) => script === findScript)).toBe(true)
   })
 
   it('reverts open faults, removes incomplete remains, and reports a machine that does not respond', async () => {
@@ -46,18 +48,45 @@ describe('undoing open faults', () => {
       if (name === 'w-1') throw new Error('unreachable')
       if (script.includes('end.sh')) {
         ended.add(name)
-        return name === 'cp-2' ? { exit: 1, stdout: 'not a voter\n' } : { stdout: 'member 1a serves and votes\n' }
+        return name === 'cp-2'
+          ? { exit: 1, stdout: 'not a voter\n' }
+          : { stdout: 'member 1a serves and votes\n' }
       }
+
       if (script !== findScript) return undefined
       if (name === 'cp-1') return { stdout: ended.has(name) ? '' : 'fault d1-3 Data wiped\n' }
       if (name === 'cp-2') return { stdout: 'fault d1-3 Data wiped\ntimer quorate-undo-d1-3\n' }
-      return name === 'lb-1' ? { stdout: 'table inet quorate_fault_d1_9\ntimer quorate-undo-d1-9\n' } : undefined
+
+      return name === 'lb-1'
+        ? { stdout: 'table inet quorate_fault_d1_9\ntimer quorate-undo-d1-9\n' }
+        : undefined
     })
+
     const healed = await undoOpenFaults({ cluster, fleet })
-    expect(healed).toContainEqual({ machine: 'cp-1', id: 'd1-3', what: 'Data wiped: undone (member 1a serves and votes)', ok: true })
-    expect(healed).toContainEqual({ machine: 'cp-2', id: 'd1-3', what: 'Data wiped: still there: not a voter', ok: false })
-    expect(healed).toContainEqual({ machine: 'lb-1', id: 'd1-9', what: 'rules inet quorate_fault_d1_9 removed', ok: true })
-    expect(healed).toContainEqual({ machine: 'lb-1', id: 'd1-9', what: 'timer quorate-undo-d1-9 stopped', ok: true })
+    expect(healed).toContainEqual({
+      machine: 'cp-1',
+      id: 'd1-3',
+      what: 'Data wiped: undone (member 1a serves and votes)',
+      ok: true,
+    })
+    expect(healed).toContainEqual({
+      machine: 'cp-2',
+      id: 'd1-3',
+      what: 'Data wiped: still there: not a voter',
+      ok: false,
+    })
+    expect(healed).toContainEqual({
+      machine: 'lb-1',
+      id: 'd1-9',
+      what: 'rules inet quorate_fault_d1_9 removed',
+      ok: true,
+    })
+    expect(healed).toContainEqual({
+      machine: 'lb-1',
+      id: 'd1-9',
+      what: 'timer quorate-undo-d1-9 stopped',
+      ok: true,
+    })
     expect(healed.find((one) => one.machine === 'w-1')).toMatchObject({ id: '?', ok: false })
   })
 })

@@ -4,10 +4,11 @@ import { randomOf } from '../../../src/drill/faults/random.js'
 import { faultTable } from '../../../src/drill/faults/table.js'
 import { findVictims, zonesOf } from '../../../src/drill/faults/victims.js'
 import type { Roles } from '../../../src/drill/probes/roles.js'
-import { etcdMachines, quorumOf } from '../../../src/model/cluster.js'
+import { etcdMachines, quorumSize } from '../../../src/model/cluster.js'
 import { example, examples } from './support/examples.js'
 
 const stacked = example('stacked')
+
 const roles: Roles = {
   etcdLeader: 'cp-2',
   virtualIpHolder: 'lb-2',
@@ -17,8 +18,14 @@ const roles: Roles = {
   apiServers: ['cp-1', 'cp-2', 'cp-3'],
   dns: ['w-1', 'w-1', 'w-2'],
 }
-const names = (role: Parameters<typeof findVictims>[0], own: Roles = roles, seed = 1, zone?: string): string[] =>
-  findVictims(role, stacked, own, randomOf(seed), zone).machines.map((m) => m.name)
+
+const names = (
+  role: Parameters<typeof findVictims>[0],
+  own: Roles = roles,
+  seed = 1,
+  zone?: string,
+): string[] =>
+  findVictims(role, stacked, own, randomOf(seed), zone).machines.map((machine) => machine.name)
 
 describe('victims', () => {
   it('are the machines that have the role now', () => {
@@ -40,7 +47,10 @@ describe('victims', () => {
       'one machine with CoreDNS',
     ] as const)
       expect(names(role, { apiServers: [], dns: [] })).toEqual([])
-    expect(names('etcd leader', { apiServers: [], dns: [], etcdLeader: 'not-a-machine' })).toEqual([])
+
+    expect(names('etcd leader', { apiServers: [], dns: [], etcdLeader: 'not-a-machine' })).toEqual(
+      [],
+    )
   })
 
   it('never confuse leader and follower, or the used API server and another one', () => {
@@ -48,6 +58,7 @@ describe('victims', () => {
       fc.property(fc.integer(), (seed) => {
         expect(['cp-1', 'cp-3']).toContain(names('etcd follower', roles, seed)[0])
         expect(['cp-1', 'cp-2']).toContain(names('another API server', roles, seed)[0])
+
         const [leader, follower, ...more] = names('etcd leader and a follower', roles, seed)
         expect(leader).toBe('cp-2')
         expect(follower).not.toBe('cp-2')
@@ -60,9 +71,16 @@ describe('victims', () => {
     for (const cluster of examples.values()) {
       const members = etcdMachines(cluster)
       if (members.length === 0) continue
+
       const own = { apiServers: [], dns: [], etcdLeader: members[0]?.name ?? '' }
-      const { machines } = findVictims('as many etcd members as quorum cannot spare', cluster, own, randomOf(1))
-      expect(members.length - machines.length).toBe(quorumOf(members.length) - 1)
+      const { machines } = findVictims(
+        'as many etcd members as quorum cannot spare',
+        cluster,
+        own,
+        randomOf(1),
+      )
+
+      expect(members.length - machines.length).toBe(quorumSize(members.length) - 1)
       expect(machines[0]?.name).toBe(own.etcdLeader)
     }
   })
@@ -71,8 +89,9 @@ describe('victims', () => {
     for (const zone of zonesOf(stacked)) {
       const { role, machines } = findVictims('zone', stacked, roles, randomOf(1), zone)
       expect(role).toBe(`zone ${zone}`)
-      expect(machines).toEqual(stacked.machines.filter((m) => m.zone === zone))
+      expect(machines).toEqual(stacked.machines.filter((machine) => machine.zone === zone))
     }
+
     expect(names('zone')).toEqual([])
   })
 
@@ -85,21 +104,24 @@ describe('victims', () => {
 
   it('are machines of the cluster, each once, for every cluster and fault', () => {
     for (const cluster of examples.values())
-      for (const spec of faultTable.filter((one) => one.requires.holds(cluster))) {
+      for (const spec of faultTable.filter((fault) => fault.requires.holds(cluster))) {
         const some = cluster.machines[0]?.name ?? ''
         const own: Roles = {
           etcdLeader: some,
           virtualIpHolder: some,
           controllerManager: some,
           scheduler: some,
-          apiServers: cluster.machines.map((m) => m.name),
-          dns: cluster.machines.map((m) => m.name),
+          apiServers: cluster.machines.map((machine) => machine.name),
+          dns: cluster.machines.map((machine) => machine.name),
         }
+
         const where = spec.victim === 'zone' ? zonesOf(cluster)[0] : cluster.machines[0].name
         const { machines } = findVictims(spec.victim, cluster, own, randomOf(3), where)
         expect(new Set(machines).size).toBe(machines.length)
-        expect(machines.every((m) => cluster.machines.includes(m))).toBe(true)
-        if (spec.victim !== 'nothing' && spec.category !== 'control') expect(machines.length, spec.id).toBeGreaterThan(0)
+        expect(machines.every((machine) => cluster.machines.includes(machine))).toBe(true)
+
+        if (spec.victim !== 'nothing' && spec.category !== 'control')
+          expect(machines.length, spec.id).toBeGreaterThan(0)
       }
   })
 })

@@ -1,27 +1,35 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { linearizable, type RegisterOperation } from '../../../src/drill/history/checks/linearize.js'
+import {
+  linearizable,
+  type RegisterOperation,
+} from '../../../src/drill/history/checks/linearize.js'
 import { shrink } from '../../../src/drill/history/checks/shrink.js'
 
 /**
- * The definition: there is a subset with all completed operations, and an order of it in real time, in which each required value is
- * correct.
+ * The definition: there is a subset with all completed operations, and an order of it in real time,
+ * in which each required value is correct.
  */
 const byDefinition = (ops: readonly RegisterOperation[]): boolean => {
   const used = ops.map(() => false)
   const open = (index: number): boolean => ops[index]?.endMs === Number.POSITIVE_INFINITY
+
   const search = (state: number): boolean => {
     if (ops.every((_, i) => used[i] || open(i))) return true
+
     for (const [i, op] of ops.entries()) {
       if (used[i] || (op.requires !== undefined && op.requires !== state)) continue
       if (ops.some((other, j) => !used[j] && j !== i && other.endMs < op.startMs)) continue
+
       used[i] = true
       const found = search(op.writes ?? state)
       used[i] = false
       if (found) return true
     }
+
     return false
   }
+
   return search(0)
 }
 
@@ -40,6 +48,7 @@ const operation = fc
     if (kind === 'write') return { ...span, writes: other }
     if (kind === 'swap') return { ...span, requires: value, writes: other }
     if (kind === 'delete') return { ...span, writes: 0 }
+
     return { ...span, requires: 0, writes: other }
   })
 
@@ -56,8 +65,10 @@ describe('the search for an order', () => {
       }),
       { numRuns: 6000 },
     )
+
     expect(yes).toBeGreaterThan(500)
   })
+
   it('reduces a history without a valid order to a smaller one that has none either', () => {
     fc.assert(
       fc.property(fc.array(operation, { minLength: 2, maxLength: 7 }), (ops) => {
@@ -69,12 +80,14 @@ describe('the search for an order', () => {
       { numRuns: 1000 },
     )
   })
+
   it('processes a register with 20,000 operations without backtracking', () => {
     const ops: RegisterOperation[] = []
     for (let i = 1; i <= 10_000; i++) {
       ops.push({ startMs: i * 10, endMs: i * 10 + 25, writes: i })
       ops.push({ startMs: i * 10 + 11, endMs: i * 10 + 19, requires: i })
     }
+
     // The search asks every 256 steps whether to give up. This allows two steps for each operation.
     let asked = 0
     expect(linearizable(ops, () => ++asked > (2 * ops.length) / 256)).toBe('yes')

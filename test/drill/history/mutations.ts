@@ -1,4 +1,9 @@
-import type { History, Operation, PropertyId, WatchEvent } from '../../../src/drill/history/types.js'
+import type {
+  History,
+  Operation,
+  PropertyId,
+  WatchEvent,
+} from '../../../src/drill/history/types.js'
 
 export interface Mutation {
   name: string
@@ -9,9 +14,14 @@ export interface Mutation {
   damage: (history: History, random: () => number) => boolean
 }
 
-const pick = <T>(from: readonly T[], random: () => number): T | undefined => from[Math.floor(random() * from.length)]
-const acknowledged = (op: Operation): boolean => op.outcome === 'ok' && (op.kind === 'create' || op.kind === 'update')
-const change = (one: WatchEvent): boolean => one.type === 'added' || one.type === 'modified' || one.type === 'deleted'
+const pick = <T>(from: readonly T[], random: () => number): T | undefined =>
+  from[Math.floor(random() * from.length)]
+
+const acknowledged = (op: Operation): boolean =>
+  op.outcome === 'ok' && (op.kind === 'create' || op.kind === 'update')
+
+const change = (one: WatchEvent): boolean =>
+  one.type === 'added' || one.type === 'modified' || one.type === 'deleted'
 
 /** Renumbers the events of a watcher, as if it had received them in this order. */
 const renumber = (history: History, watcher: string): void => {
@@ -19,25 +29,44 @@ const renumber = (history: History, watcher: string): void => {
   for (const event of history.watches) if (event.watcher === watcher) event.seq = ++seq
 }
 
-const neverDeleted = (history: History, key: string): boolean => !history.operations.some((op) => op.kind === 'delete' && op.key === key)
+const neverDeleted = (history: History, key: string): boolean =>
+  !history.operations.some((op) => op.kind === 'delete' && op.key === key)
+
 const overwritten = (history: History, of: Operation): boolean =>
   history.operations.some(
-    (op) => op !== of && op.key === of.key && op.outcome !== 'failed' && (op.kind === 'update' || op.kind === 'create'),
+    (op) =>
+      op !== of &&
+      op.key === of.key &&
+      op.outcome !== 'failed' &&
+      (op.kind === 'update' || op.kind === 'create'),
   )
 
 /** Acknowledged creates that were certainly not replaced or removed. */
 const lasting = (history: History): Operation[] =>
-  history.operations.filter((op) => acknowledged(op) && neverDeleted(history, op.key) && !overwritten(history, op))
+  history.operations.filter(
+    (op) => acknowledged(op) && neverDeleted(history, op.key) && !overwritten(history, op),
+  )
 
-/** Pairs of acknowledged writes of one key. The second one started after the first had ended, and each value was written once. */
+/**
+ * Pairs of acknowledged writes of one key. The second one started after the first had ended, and
+ * each value was written once.
+ */
 const successive = (history: History): [Operation, Operation][] => {
   const writes = history.operations.filter(acknowledged)
-  return writes.flatMap((a) => writes.filter((b) => b.key === a.key && b.startMs > a.endMs).map((b): [Operation, Operation] => [a, b]))
+  return writes.flatMap((a) =>
+    writes
+      .filter((b) => b.key === a.key && b.startMs > a.endMs)
+      .map((b): [Operation, Operation] => [a, b]),
+  )
 }
 
 const sourcesOf = (history: History, random: () => number) => pick(history.finals, random)
 
-const edit = (history: History, event: WatchEvent | undefined, how: (index: number, all: WatchEvent[]) => void): boolean => {
+const edit = (
+  history: History,
+  event: WatchEvent | undefined,
+  how: (index: number, all: WatchEvent[]) => void,
+): boolean => {
   if (!event) return false
   how(history.watches.indexOf(event), history.watches)
   renumber(history, event.watcher)
@@ -53,6 +82,7 @@ export const mutations: Mutation[] = [
       const op = pick(lasting(history), random)
       const final = sourcesOf(history, random)
       if (!op || !final) return false
+
       delete final.items[op.key]
       return true
     },
@@ -75,11 +105,16 @@ export const mutations: Mutation[] = [
     damage: (history, random) => {
       const op = pick(lasting(history), random)
       if (!op) return false
+
       for (const final of history.finals) delete final.items[op.key]
-      history.watches = history.watches.filter((one) => one.key !== op.key)
+      history.watches = history.watches.filter((watch) => watch.key !== op.key)
       for (const watcher of ['w1', 'w2', 'w3']) renumber(history, watcher)
-      history.operations = history.operations.filter((one) => one === op || one.key !== op.key)
-      for (const one of history.operations) if (one.items) delete one.items[op.key]
+      history.operations = history.operations.filter(
+        (operation) => operation === op || operation.key !== op.key,
+      )
+      for (const operation of history.operations)
+        if (operation.items) delete operation.items[op.key]
+
       return true
     },
   },
@@ -91,6 +126,7 @@ export const mutations: Mutation[] = [
       const pair = pick(successive(history), random)
       const final = sourcesOf(history, random)
       if (!pair || !final?.items[pair[0].key]) return false
+
       final.items[pair[0].key] = { value: pair[0].value ?? '', revision: pair[0].revision ?? 0 }
       return true
     },
@@ -101,8 +137,12 @@ export const mutations: Mutation[] = [
     revisions: true,
     damage: (history, random) => {
       const final = sourcesOf(history, random)
-      const revision = Math.max(0, ...history.operations.filter(acknowledged).map((op) => op.revision ?? 0))
+      const revision = Math.max(
+        0,
+        ...history.operations.filter(acknowledged).map((op) => op.revision ?? 0),
+      )
       if (!final || revision === 0) return false
+
       final.revision = revision - 1
       return true
     },
@@ -114,12 +154,16 @@ export const mutations: Mutation[] = [
     damage: (history, random) => {
       const writes = history.operations.filter(acknowledged)
       const pair = pick(
-        writes.flatMap((a) => writes.filter((b) => b.startMs > a.endMs).map((b): [Operation, Operation] => [a, b])),
+        writes.flatMap((a) =>
+          writes.filter((b) => b.startMs > a.endMs).map((b): [Operation, Operation] => [a, b]),
+        ),
         random,
       )
+
       const [a, b] = pair ?? []
       if (a?.revision === undefined || b?.revision === undefined) return false
       ;[a.revision, b.revision] = [b.revision, a.revision]
+
       // Without other records of the two writes, only their times remain.
       history.watches = []
       history.finals = []
@@ -133,9 +177,12 @@ export const mutations: Mutation[] = [
     revisions: true,
     damage: (history, random) => {
       const pair = pick(successive(history), random)
-      const seen = history.watches.some((one) => one.revision === pair?.[0].revision && change(one))
+      const seen = history.watches.some(
+        (watch) => watch.revision === pair?.[0].revision && change(watch),
+      )
       if (!pair || !seen) return false
       ;[pair[0].value, pair[1].value] = [pair[1].value ?? '', pair[0].value ?? '']
+
       return true
     },
   },
@@ -146,11 +193,19 @@ export const mutations: Mutation[] = [
     damage: (history, random) => {
       const pair = pick(successive(history), random)
       if (!pair) return false
+
       const [old, newer] = pair
       const read = history.operations.find(
-        (op) => op.kind === 'read' && op.outcome === 'ok' && !op.mayLag && op.key === old.key && op.startMs > newer.endMs,
+        (op) =>
+          op.kind === 'read' &&
+          op.outcome === 'ok' &&
+          !op.mayLag &&
+          op.key === old.key &&
+          op.startMs > newer.endMs,
       )
+
       if (!read || old.revision === undefined) return false
+
       read.observedValue = old.value ?? ''
       read.revision = old.revision
       return true
@@ -163,12 +218,21 @@ export const mutations: Mutation[] = [
     damage: (history, random) => {
       const pair = pick(successive(history), random)
       if (!pair) return false
+
       const [old, newer] = pair
       const read = history.operations.find(
-        (op) => op.kind === 'read' && op.outcome === 'ok' && op.key === old.key && op.startMs > newer.endMs,
+        (op) =>
+          op.kind === 'read' &&
+          op.outcome === 'ok' &&
+          op.key === old.key &&
+          op.startMs > newer.endMs,
       )
-      const writes = history.operations.filter((op) => op.key === old.key && op.value === old.value && op.outcome !== 'failed')
+
+      const writes = history.operations.filter(
+        (op) => op.key === old.key && op.value === old.value && op.outcome !== 'failed',
+      )
       if (!read || writes.length !== 1) return false
+
       read.observedValue = old.value ?? ''
       return true
     },
@@ -185,11 +249,15 @@ export const mutations: Mutation[] = [
             op.outcome === 'ok' &&
             !op.mayLag &&
             neverDeleted(history, op.key) &&
-            history.operations.some((write) => acknowledged(write) && write.key === op.key && write.endMs < op.startMs),
+            history.operations.some(
+              (write) => acknowledged(write) && write.key === op.key && write.endMs < op.startMs,
+            ),
         ),
         random,
       )
+
       if (!read) return false
+
       read.observedValue = null
       delete read.revision
       return true
@@ -206,9 +274,11 @@ export const mutations: Mutation[] = [
           random,
         )
         if (!op || !list.items) continue
+
         delete list.items[op.key]
         return true
       }
+
       return false
     },
   },
@@ -221,14 +291,19 @@ export const mutations: Mutation[] = [
         history.operations.filter((op) => op.kind === 'read' && op.outcome === 'ok'),
         random,
       )
+
       const later = history.operations.find(
         (op) =>
           acknowledged(op) &&
           op.key === read?.key &&
           op.startMs > read.endMs &&
-          history.operations.filter((one) => one.key === op.key && one.value === op.value).length === 1,
+          history.operations.filter(
+            (operation) => operation.key === op.key && operation.value === op.value,
+          ).length === 1,
       )
+
       if (!read || later?.revision === undefined) return false
+
       read.observedValue = later.value ?? ''
       read.revision = later.revision
       return true
@@ -253,7 +328,7 @@ export const mutations: Mutation[] = [
       return edit(
         history,
         pick(
-          history.watches.filter((one) => change(one) && known.has(one.revision)),
+          history.watches.filter((watch) => change(watch) && known.has(watch.revision)),
           random,
         ),
         (index, all) => all.splice(index, 1),
@@ -266,10 +341,16 @@ export const mutations: Mutation[] = [
     revisions: true,
     damage: (history, random) => {
       const known = new Set(history.operations.filter(acknowledged).map((op) => op.revision))
-      const after = history.watches.filter((one, i) => {
+      const after = history.watches.filter((watch, i) => {
         const before = history.watches[i - 1]
-        return change(one) && known.has(one.revision) && before?.type === 'resumed' && before.watcher === one.watcher
+        return (
+          change(watch) &&
+          known.has(watch.revision) &&
+          before?.type === 'resumed' &&
+          before.watcher === watch.watcher
+        )
       })
+
       return edit(history, pick(after, random), (index, all) => all.splice(index, 1))
     },
   },
@@ -280,8 +361,13 @@ export const mutations: Mutation[] = [
     damage: (history) => {
       const known = new Set(history.operations.filter(acknowledged).map((op) => op.revision))
       const last = history.watches.find(
-        (one, i) => change(one) && known.has(one.revision) && history.watches[i + 1]?.type === 'ended' && one.watcher === 'w1',
+        (watch, i) =>
+          change(watch) &&
+          known.has(watch.revision) &&
+          history.watches[i + 1]?.type === 'ended' &&
+          watch.watcher === 'w1',
       )
+
       return edit(history, last, (index, all) => all.splice(index, 1))
     },
   },
@@ -290,10 +376,11 @@ export const mutations: Mutation[] = [
     caughtBy: ['watch-ordered'],
     revisions: true,
     damage: (history, random) => {
-      const firsts = history.watches.filter((one, i) => {
+      const firsts = history.watches.filter((watch, i) => {
         const next = history.watches[i + 1]
-        return change(one) && next !== undefined && change(next) && next.watcher === one.watcher
+        return change(watch) && next !== undefined && change(next) && next.watcher === watch.watcher
       })
+
       return edit(history, pick(firsts, random), (index, all) => {
         const [a, b] = [all[index], all[index + 1]]
         if (a && b) all.splice(index, 2, b, a)
@@ -307,7 +394,7 @@ export const mutations: Mutation[] = [
     damage: (history, random) => {
       const known = new Set(history.operations.filter(acknowledged).map((op) => op.revision))
       const event = pick(
-        history.watches.filter((one) => one.value !== undefined && known.has(one.revision)),
+        history.watches.filter((watch) => watch.value !== undefined && known.has(watch.revision)),
         random,
       )
       const other = pick(
@@ -315,6 +402,7 @@ export const mutations: Mutation[] = [
         random,
       )
       if (!event || other?.value === undefined) return false
+
       event.value = other.value
       return true
     },
@@ -325,13 +413,29 @@ export const mutations: Mutation[] = [
     revisions: true,
     damage: (history, random) => {
       const op = pick(
-        history.operations.filter((one) => one.kind === 'update' && one.outcome === 'ok' && one.expectedRevision !== undefined),
+        history.operations.filter(
+          (operation) =>
+            operation.kind === 'update' &&
+            operation.outcome === 'ok' &&
+            operation.expectedRevision !== undefined,
+        ),
         random,
       )
+
       if (!op) return false
-      const endMs = Math.max(...history.operations.map((one) => one.endMs))
-      const revision = Math.max(...history.finals.map((one) => one.revision)) + 1
-      history.operations.push({ ...op, id: 'fork', client: 'late', value: 'v-fork', startMs: endMs + 1, endMs: endMs + 2, revision })
+
+      const endMs = Math.max(...history.operations.map((operation) => operation.endMs))
+      const revision = Math.max(...history.finals.map((final) => final.revision)) + 1
+      history.operations.push({
+        ...op,
+        id: 'fork',
+        client: 'late',
+        value: 'v-fork',
+        startMs: endMs + 1,
+        endMs: endMs + 2,
+        revision,
+      })
+
       return true
     },
   },
@@ -341,13 +445,34 @@ export const mutations: Mutation[] = [
     revisions: false,
     damage: (history, random) => {
       const op = pick(
-        history.operations.filter((one) => one.kind === 'update' && one.outcome === 'ok' && one.expectedValue !== undefined),
+        history.operations.filter(
+          (operation) =>
+            operation.kind === 'update' &&
+            operation.outcome === 'ok' &&
+            operation.expectedValue !== undefined,
+        ),
         random,
       )
+
       if (!op) return false
-      const wrote = history.operations.filter((one) => one.key === op.key && one.value === op.expectedValue && one.outcome !== 'failed')
+
+      const wrote = history.operations.filter(
+        (operation) =>
+          operation.key === op.key &&
+          operation.value === op.expectedValue &&
+          operation.outcome !== 'failed',
+      )
       if (wrote.length !== 1) return false
-      history.operations.push({ ...op, id: 'fork', client: 'late', value: 'v-fork', startMs: op.endMs + 1, endMs: op.endMs + 2 })
+
+      history.operations.push({
+        ...op,
+        id: 'fork',
+        client: 'late',
+        value: 'v-fork',
+        startMs: op.endMs + 1,
+        endMs: op.endMs + 2,
+      })
+
       return true
     },
   },
@@ -358,9 +483,19 @@ export const mutations: Mutation[] = [
     damage: (history, random) => {
       const op = pick(lasting(history), random)
       if (!op) return false
-      const endMs = Math.max(...history.operations.map((one) => one.endMs))
-      const revision = Math.max(...history.finals.map((one) => one.revision)) + 1
-      history.operations.push({ ...op, id: 'twin', kind: 'create', value: 'v-twin', startMs: endMs + 1, endMs: endMs + 2, revision })
+
+      const endMs = Math.max(...history.operations.map((operation) => operation.endMs))
+      const revision = Math.max(...history.finals.map((final) => final.revision)) + 1
+      history.operations.push({
+        ...op,
+        id: 'twin',
+        kind: 'create',
+        value: 'v-twin',
+        startMs: endMs + 1,
+        endMs: endMs + 2,
+        revision,
+      })
+
       return true
     },
   },
@@ -371,15 +506,19 @@ export const mutations: Mutation[] = [
     damage: (history, random) => {
       const op = pick(
         history.operations.filter(
-          (one) =>
-            one.outcome === 'failed' &&
-            one.value !== undefined &&
-            !history.operations.some((other) => other.value === one.value && other.outcome !== 'failed'),
+          (operation) =>
+            operation.outcome === 'failed' &&
+            operation.value !== undefined &&
+            !history.operations.some(
+              (other) => other.value === operation.value && other.outcome !== 'failed',
+            ),
         ),
         random,
       )
+
       const final = sourcesOf(history, random)
       if (!op || op.value === undefined || !final) return false
+
       final.items[op.key] = { value: op.value, revision: final.revision }
       return true
     },
@@ -394,6 +533,7 @@ export const mutations: Mutation[] = [
         random,
       )
       if (!read) return false
+
       read.observedValue = 'v-from-nowhere'
       return true
     },
@@ -405,16 +545,20 @@ export const mutations: Mutation[] = [
     damage: (history, random) => {
       const op = pick(
         history.operations.filter(
-          (one) =>
-            one.outcome === 'unknown' &&
-            one.value !== undefined &&
-            history.watches.some((event) => event.value === one.value) &&
-            history.operations.filter((other) => other.value === one.value && other.outcome !== 'failed').length === 1,
+          (operation) =>
+            operation.outcome === 'unknown' &&
+            operation.value !== undefined &&
+            history.watches.some((event) => event.value === operation.value) &&
+            history.operations.filter(
+              (other) => other.value === operation.value && other.outcome !== 'failed',
+            ).length === 1,
         ),
         random,
       )
-      const ended = history.watches.find((one) => one.type === 'ended')
+
+      const ended = history.watches.find((watch) => watch.type === 'ended')
       if (!op || op.value === undefined || !ended) return false
+
       const twin: WatchEvent = {
         ...ended,
         type: 'modified',
@@ -423,6 +567,7 @@ export const mutations: Mutation[] = [
         revision: ended.revision + 1,
         seq: ended.seq + 1,
       }
+
       history.watches.push(twin)
       return true
     },
@@ -433,14 +578,23 @@ export const mutations: Mutation[] = [
     revisions: true,
     damage: (history, random) => {
       const gone = pick(
-        history.operations.filter((op) => op.kind === 'delete' && op.outcome === 'ok' && op.revision !== undefined),
+        history.operations.filter(
+          (op) => op.kind === 'delete' && op.outcome === 'ok' && op.revision !== undefined,
+        ),
         random,
       )
+
       const write = history.operations.find(
-        (op) => acknowledged(op) && op.key === gone?.key && (op.revision ?? 0) < (gone?.revision ?? 0) && op.revision !== undefined,
+        (op) =>
+          acknowledged(op) &&
+          op.key === gone?.key &&
+          (op.revision ?? 0) < (gone?.revision ?? 0) &&
+          op.revision !== undefined,
       )
+
       const final = sourcesOf(history, random)
       if (!gone || !write || !final) return false
+
       final.items[gone.key] = { value: write.value ?? '', revision: write.revision ?? 0 }
       return true
     },

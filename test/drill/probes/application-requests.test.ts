@@ -4,7 +4,13 @@ import { describe as describeProblem } from '../../../src/model/codes.js'
 
 describe('a URL of --probe', () => {
   it('gets its usual form, once', () => {
-    const typed = [' HTTP://Web.Shop.svc:80 ', 'http://web.shop.svc/#top', 'tcp://DB:5432/', 'https://a.example/x y?z=1']
+    const typed = [
+      ' HTTP://Web.Shop.svc:80 ',
+      'http://web.shop.svc/#top',
+      'tcp://DB:5432/',
+      'https://a.example/x y?z=1',
+    ]
+
     expect(parseProbes(typed).map(({ url, port, path }) => [url, port, path])).toEqual([
       ['http://web.shop.svc/', 80, '/'],
       ['tcp://db:5432', 5432, '/'],
@@ -32,6 +38,7 @@ describe('a URL of --probe', () => {
     } catch (error) {
       message = describeProblem(error.problem).message
     }
+
     expect(message).toContain(reason)
     expect(message).not.toContain('s3cret')
   })

@@ -4,7 +4,11 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { monotonicMs } from '../../../src/base/clock.js'
 import { judgeHistory, type Operation, type WatchEvent } from '../../../src/drill/history/index.js'
-import { defaultDeadlines, defaultRates, type LoadClientConfig } from '../../../src/drill/probes/clients/protocol.js'
+import {
+  defaultDeadlines,
+  defaultRates,
+  type LoadClientConfig,
+} from '../../../src/drill/probes/clients/protocol.js'
 import { type LoadClient, startLoadClient } from '../../../src/drill/probes/clients/start.js'
 import { measure } from '../../../src/drill/probes/measure.js'
 import type { Sample, Series } from '../../../src/drill/probes/samples.js'
@@ -27,6 +31,7 @@ beforeAll(async () => {
   await api.start()
   proxy = new FaultyProxy(api.port)
   await proxy.open()
+
   config = {
     v: 1,
     endpoint: { name: 'endpoint', addresses: [{ host: '127.0.0.1', port: proxy.port }] },
@@ -35,7 +40,7 @@ beforeAll(async () => {
     serverName: 'kubernetes',
     namespace: 'drill',
     run: 'run',
-    // The target runs in this process. On one slow processor, it does not bear more handshakes.
+    // The target runs in this process. On one slow CPU, it does not bear more handshakes.
     rates: { ...defaultRates, newHz: 10, keptHz: 5, http2Hz: 10, directHz: 4, writeHz: 10 },
     deadlines: { ...defaultDeadlines, connectMs: 400, totalMs: 1000 },
   }
@@ -54,6 +59,7 @@ const named = (all: readonly Series[], probe: string): Series => {
 }
 
 const problems: string[] = []
+
 const begin = (more: Partial<Parameters<typeof startLoadClient>[1]> = {}): Promise<LoadClient> =>
   startLoadClient(config, { onProblem: (text) => problems.push(text), ...more })
 
@@ -61,17 +67,36 @@ const samplesOf = (client: LoadClient, probe: string, fromMs: number): readonly 
   named(client.series(fromMs, Number.POSITIVE_INFINITY), probe).samples
 
 /** Waits for `count` matching requests that were due after `fromMs`. */
-const awaitSamples = (client: LoadClient, probe: string, fromMs: number, matches: (one: Sample) => boolean, count = 2) =>
-  expect.poll(() => samplesOf(client, probe, fromMs).filter(matches).length, { message: probe }).toBeGreaterThanOrEqual(count)
+const waitForSamples = (
+  client: LoadClient,
+  probe: string,
+  fromMs: number,
+  matches: (one: Sample) => boolean,
+  count = 2,
+) =>
+  expect
+    .poll(() => samplesOf(client, probe, fromMs).filter(matches).length, { message: probe })
+    .toBeGreaterThanOrEqual(count)
 
-/** Waits for the results of all requests that are due in a period, and returns them. Fails unless they keep their interval. */
-const allSamples = async (client: LoadClient, probe: string, fromMs: number, toMs: number): Promise<readonly Sample[]> => {
+/**
+ * Waits for the results of all requests that are due in a period, and returns them. Fails unless
+ * they keep their interval.
+ */
+const allSamples = async (
+  client: LoadClient,
+  probe: string,
+  fromMs: number,
+  toMs: number,
+): Promise<readonly Sample[]> => {
   const series = (): Series => named(client.series(fromMs, toMs), probe)
+
   const longestGapMs = (): number => {
     const times = [fromMs, ...series().samples.map(({ atMs }) => atMs), toMs]
     return Math.max(...times.slice(1).map((atMs, i) => atMs - times[i]))
   }
+
   await expect.poll(longestGapMs, { message: probe }).toBeLessThan(series().intervalMs + 0.1)
+
   return series().samples
 }
 
@@ -80,11 +105,16 @@ const beginPatient = async (only?: Partial<LoadClientConfig['rates']>): Promise<
   const none = Object.fromEntries(Object.keys(config.rates).map((rate) => [rate, 0]))
   const rates = only ? { ...none, ...only } : config.rates
   const deadlines = { ...config.deadlines, connectMs: neverMs, totalMs: neverMs, pingMs: neverMs }
-  const client = await startLoadClient({ ...config, rates, deadlines }, { onProblem: (text) => problems.push(text) })
+  const client = await startLoadClient(
+    { ...config, rates, deadlines },
+    { onProblem: (text) => problems.push(text) },
+  )
+
   onTestFinished(async () => {
     api.mode = 'ok'
     await client.stop()
   })
+
   return client
 }
 
@@ -94,32 +124,50 @@ describe('a load client while its target fails', () => {
   const events: WatchEvent[] = []
 
   beforeAll(async () => {
-    client = await begin({ onOperation: (one) => operations.push(one), onWatchEvent: (one) => events.push(one) })
+    client = await begin({
+      onOperation: (one) => operations.push(one),
+      onWatchEvent: (one) => events.push(one),
+    })
     await client.beginSet('a')
   })
+
   afterAll(() => client.stop())
 
-  /** Injects a failure, and reverts it once the class and the writes have failed. Returns what was measured for the class. */
+  /**
+   * Injects a failure, and reverts it once the class and the writes have failed. Returns what was
+   * measured for the class.
+   */
   const outage = async (probe: string, breakIt: () => unknown, error?: string) => {
     const fromMs = monotonicMs()
-    await awaitSamples(client, probe, fromMs, (one) => one.ok)
+    await waitForSamples(client, probe, fromMs, (one) => one.ok)
+
     const brokenMs = monotonicMs()
     await breakIt()
+
     const refusedMs = monotonicMs()
     let mendedMs: number
     try {
-      await awaitSamples(client, probe, refusedMs, (one) => !one.ok && one.why === (error ?? one.why))
-      await awaitSamples(client, 'writes', refusedMs, (one) => !one.ok)
+      await waitForSamples(
+        client,
+        probe,
+        refusedMs,
+        (one) => !one.ok && one.why === (error ?? one.why),
+      )
+
+      await waitForSamples(client, 'writes', refusedMs, (one) => !one.ok)
     } finally {
       mendedMs = monotonicMs()
       api.mode = 'ok'
       await proxy.set('open')
     }
+
     const healedMs = monotonicMs()
-    await awaitSamples(client, probe, healedMs, (one) => one.ok, 5)
-    await awaitSamples(client, 'writes', healedMs, (one) => one.ok)
-    const toMs = (samplesOf(client, probe, healedMs).findLast((one) => one.ok)?.atMs ?? 0) + 1
+    await waitForSamples(client, probe, healedMs, (one) => one.ok, 5)
+    await waitForSamples(client, 'writes', healedMs, (one) => one.ok)
+
+    const toMs = (samplesOf(client, probe, healedMs).findLast((sample) => sample.ok)?.atMs ?? 0) + 1
     const series = named(client.series(fromMs, toMs), probe)
+
     // On a busy computer, the load client marks many samples as void. That has its own test.
     const samples = series.samples.map(({ void: _, ...sample }) => sample)
     const [felt]: ProbeResult[] = measure({ ...series, samples }, { fromMs, brokenMs, toMs })
@@ -129,6 +177,7 @@ describe('a load client while its target fails', () => {
   const answering = (mode: TestApi['mode']) => () => {
     api.mode = mode
   }
+
   it.each([
     ['refuses', () => proxy.set('refuse'), 'connect refused'],
     ['accepts and says nothing', () => proxy.set('silent'), 'TLS timeout'],
@@ -148,27 +197,47 @@ describe('a load client while its target fails', () => {
     const { felt } = await outage('watch', () => proxy.set('refuse'))
     expect(felt.failed).toBeGreaterThan(1)
     expect(felt.returnedMs).toBeDefined()
-    await expect.poll(() => events.slice(before).map((one) => one.type)).toContain('resumed')
+    await expect.poll(() => events.slice(before).map((event) => event.type)).toContain('resumed')
   })
 
   it('records a valid history with unknown outcomes', async () => {
     api.swallow = 12
     await expect.poll(() => api.swallow).toBe(0)
-    const count = (outcome: string): number => operations.filter((one) => one.outcome === outcome).length
+
+    const count = (outcome: string): number =>
+      operations.filter((operation) => operation.outcome === outcome).length
+
     await proxy.set('refuse')
     await expect.poll(() => count('failed')).toBeGreaterThan(5)
+
     await proxy.set('open')
-    const kinds = () => new Set(operations.flatMap((one) => (one.outcome === 'ok' ? [one.kind] : [])))
-    await expect.poll(kinds, { timeout: 90_000 }).toEqual(new Set(['create', 'read', 'update', 'delete', 'list']))
+
+    const kinds = () =>
+      new Set(
+        operations.flatMap((operation) => (operation.outcome === 'ok' ? [operation.kind] : [])),
+      )
+
+    await expect
+      .poll(kinds, { timeout: 90_000 })
+      .toEqual(new Set(['create', 'read', 'update', 'delete', 'list']))
     expect(await client.endSet(neverMs)).toEqual([])
-    const verdict = judgeHistory({ operations, watches: events, finals: [api.final('run-a')], hashes: [] }, { budgetMs: neverMs })
-    const bad = verdict.properties.filter((one) => one.verdict === 'violated').map((one) => `${one.property}: ${one.witness?.says}`)
+
+    const verdict = judgeHistory(
+      { operations, watches: events, finals: [api.final('run-a')], hashes: [] },
+      { budgetMs: neverMs },
+    )
+    const bad = verdict.properties
+      .filter((property) => property.verdict === 'violated')
+      .map((property) => `${property.property}: ${property.witness?.says}`)
+
     expect(bad).toEqual([])
     expect(verdict.counts.unknown).toBeGreaterThan(5)
     expect(verdict.counts.failed).toBeGreaterThan(5)
-    for (const one of verdict.properties)
-      if (one.property !== 'hashes-equal') expect([one.property, one.verdict]).toEqual([one.property, 'valid'])
-    expect(events.filter((one) => one.type === 'ended')).toHaveLength(2)
+
+    for (const property of verdict.properties)
+      if (property.property !== 'hashes-equal')
+        expect([property.property, property.verdict]).toEqual([property.property, 'valid'])
+    expect(events.filter((event) => event.type === 'ended')).toHaveLength(2)
   })
 
   it('reports its own resource usage', async () => {
@@ -180,10 +249,23 @@ describe('a load client while its target fails', () => {
 it('reports no failures if nothing failed', async () => {
   const client = await beginPatient()
   await client.beginSet('quiet')
+
   const fromMs = monotonicMs()
-  const probes = ['new connection', 'kept connection', 'HTTP/2 with ping', 'watch', 'writes', 'API server directly']
-  for (const probe of probes) await awaitSamples(client, probe, fromMs, (one) => one.ok, 5)
-  for (const probe of probes) expect([probe, samplesOf(client, probe, fromMs).filter((one) => !one.ok && !one.void)]).toEqual([probe, []])
+  const probes = [
+    'new connection',
+    'kept connection',
+    'HTTP/2 with ping',
+    'watch',
+    'writes',
+    'API server directly',
+  ]
+
+  for (const probe of probes) await waitForSamples(client, probe, fromMs, (one) => one.ok, 5)
+  for (const probe of probes)
+    expect([
+      probe,
+      samplesOf(client, probe, fromMs).filter((sample) => !sample.ok && !sample.void),
+    ]).toEqual([probe, []])
   expect(client.figures().dropped).toBe(0)
 })
 
@@ -191,58 +273,77 @@ it('does not count a response as a write if nothing can be written', async () =>
   api.mode = 'no-namespace'
   const client = await beginPatient()
   await client.beginSet('nowhere')
-  await awaitSamples(client, 'writes', 0, (one) => !one.void, 10)
-  await awaitSamples(client, 'scheduler at work', 0, () => true)
-  const why = (probe: string) => new Set(samplesOf(client, probe, 0).flatMap((one) => (one.void ? [] : [one.why ?? 'ok'])))
+  await waitForSamples(client, 'writes', 0, (one) => !one.void, 10)
+  await waitForSamples(client, 'scheduler at work', 0, () => true)
+
+  const why = (probe: string) =>
+    new Set(
+      samplesOf(client, probe, 0).flatMap((sample) => (sample.void ? [] : [sample.why ?? 'ok'])),
+    )
+
   expect(why('writes')).toEqual(new Set(['HTTP 404']))
-  expect([...why('new connection'), ...why('scheduler at work')].filter((one) => one !== 'ok')).toEqual([])
+  expect(
+    [...why('new connection'), ...why('scheduler at work')].filter((one) => one !== 'ok'),
+  ).toEqual([])
 })
 
 it('repeats a request that an HTTP/2 server rejected without processing it', async () => {
   const client = await beginPatient({ http2Hz: 10 })
-  await awaitSamples(client, 'HTTP/2 with ping', 0, (one) => one.ok)
+  await waitForSamples(client, 'HTTP/2 with ping', 0, (one) => one.ok)
+
   const [{ atMs: fromMs }] = samplesOf(client, 'HTTP/2 with ping', 0)
   for (let i = 0; i < 3; i++) {
     api.refuse = 1
     await expect.poll(() => api.refuse).toBe(0)
     const samples = await allSamples(client, 'HTTP/2 with ping', fromMs, monotonicMs() + 200)
-    expect(samples.filter((one) => !one.ok)).toEqual([])
+    expect(samples.filter((sample) => !sample.ok)).toEqual([])
   }
 })
 
 it('retries a failed request, and records the outcome of both attempts', async () => {
   const client = await beginPatient({ newHz: 10 })
   api.fail = 1
-  await awaitSamples(client, 'new connection', 0, (one) => !one.ok, 1)
-  expect(samplesOf(client, 'new connection', 0).filter((one) => !one.ok)).toMatchObject([{ why: 'HTTP 500', retryOk: true }])
+  await waitForSamples(client, 'new connection', 0, (one) => !one.ok, 1)
+  expect(samplesOf(client, 'new connection', 0).filter((sample) => !sample.ok)).toMatchObject([
+    { why: 'HTTP 500', retryOk: true },
+  ])
+
   api.mode = '500'
-  await awaitSamples(client, 'new connection', monotonicMs(), (one) => one.retryOk === false)
+  await waitForSamples(client, 'new connection', monotonicMs(), (one) => one.retryOk === false)
 })
 
 it('keeps its rate while a server is slow', async () => {
   const client = await beginPatient({ newHz: 10 })
   api.mode = 'late'
+
   const fromMs = monotonicMs()
   const samples = await allSamples(client, 'new connection', fromMs, fromMs + 1000)
   expect(samples.length).toBeLessThanOrEqual(11)
-  expect(samples.filter((one) => !one.ok || one.tookMs < 290)).toEqual([])
+  expect(samples.filter((sample) => !sample.ok || sample.tookMs < 290)).toEqual([])
 })
 
 it('changes its rates on request, and describes each period with its own interval', async () => {
   const client = await beginPatient({ newHz: 10 })
   const beforeMs = monotonicMs()
   await client.setRates({ ...config.rates, newHz: 5 })
+
   const fromMs = monotonicMs()
-  const intervalAt = (atMs: number): number => named(client.series(atMs, atMs), 'new connection').intervalMs
+  const intervalAt = (atMs: number): number =>
+    named(client.series(atMs, atMs), 'new connection').intervalMs
+
   expect([beforeMs, fromMs].map(intervalAt)).toEqual([100, 200])
+
   const samples = await allSamples(client, 'new connection', fromMs, fromMs + 1000)
-  expect(new Set(samples.slice(1).map((one, i) => Math.round(one.atMs - samples[i].atMs)))).toEqual(new Set([200]))
+  expect(
+    new Set(samples.slice(1).map((sample, i) => Math.round(sample.atMs - samples[i].atMs))),
+  ).toEqual(new Set([200]))
 })
 
 it('has no real-time priority, which would starve a cluster on the same computer', async () => {
   await goAhead(false)
   const client = await begin()
   await goAhead(true)
+
   const policy = readFileSync(`/proc/${client.pid}/stat`, 'utf8').split(' ')[40]
   await client.stop()
   expect(policy).toBe('0')
@@ -251,20 +352,27 @@ it('has no real-time priority, which would starve a cluster on the same computer
 it('ignores samples from periods in which it did not run itself', async () => {
   const client = await beginPatient({ newHz: 10 })
   process.kill(client.pid, 'SIGSTOP')
-  await expect.poll(() => readFileSync(`/proc/${client.pid}/status`, 'utf8')).toMatch(/^State:\s+T/m)
+  await expect
+    .poll(() => readFileSync(`/proc/${client.pid}/status`, 'utf8'))
+    .toMatch(/^State:\s+T/m)
+
   const stoppedMs = monotonicMs()
   await sleep(700)
+
   // Taken before the signal, because the load client may continue before the call returns.
   const goneOnMs = monotonicMs()
   process.kill(client.pid, 'SIGCONT')
+
   const inside = await allSamples(client, 'new connection', stoppedMs + 5, goneOnMs - 125)
   expect(inside.length).toBeGreaterThan(3)
   expect(inside.filter((one) => one.void !== true)).toEqual([])
+
   const series = named(client.series(stoppedMs + 5, goneOnMs - 125), 'new connection')
   const [felt] = measure(series, { fromMs: stoppedMs, brokenMs: stoppedMs, toMs: goneOnMs })
   expect(felt).toMatchObject({ total: 0, voided: inside.length })
+
   // Samples outside that period count.
-  await awaitSamples(client, 'new connection', goneOnMs, (one) => !one.void)
+  await waitForSamples(client, 'new connection', goneOnMs, (one) => !one.void)
   await expect.poll(() => client.figures().delayMaxMs).toBeGreaterThan(300)
 })
 
@@ -274,13 +382,18 @@ const client = await startLoadClient(JSON.parse(process.env.CONFIG))
 console.log(client.pid)
 setInterval(() => {}, 1000)
 `
+
   const child = spawn(process.execPath, ['--input-type=module', '--eval', parent], {
     env: { ...process.env, CONFIG: JSON.stringify(config) },
     stdio: ['ignore', 'pipe', 'inherit'],
   })
-  const pid = await new Promise<number>((resolve) => child.stdout.once('data', (text: Buffer) => resolve(Number(text.toString('utf8')))))
+  const pid = await new Promise<number>((resolve) =>
+    child.stdout.once('data', (text: Buffer) => resolve(Number(text.toString('utf8')))),
+  )
+
   expect(hasEnded(pid)).toBe(false)
   expect(readFileSync(`/proc/${pid}/cmdline`, 'utf8')).not.toContain('PRIVATE')
+
   child.kill('SIGKILL')
   await expect.poll(() => hasEnded(pid)).toBe(true)
 })
@@ -290,21 +403,26 @@ it('reports that it was killed, and rejects commands afterwards', async () => {
   process.kill(client.pid, 'SIGKILL')
   expect(await client.ended).toContain('SIGKILL')
   await expect(client.beginSet('b')).rejects.toMatchObject({ problem: { code: 'Q6502' } })
+
   await client.stop()
 })
 
 it('loses only the endpoint while its path is cut', async () => {
   const client = await begin()
   onTestFinished(() => client.stop())
-  await awaitSamples(client, 'HTTP/2 with ping', 0, ({ ok }) => ok)
+  await waitForSamples(client, 'HTTP/2 with ping', 0, ({ ok }) => ok)
   await client.cutPath(true)
+
   const cutMs = monotonicMs()
   for (const probe of ['new connection', 'kept connection', 'HTTP/2 with ping']) {
-    await awaitSamples(client, probe, cutMs, ({ ok }) => !ok)
+    await waitForSamples(client, probe, cutMs, ({ ok }) => !ok)
     expect(samplesOf(client, probe, cutMs).filter(({ ok }) => ok)).toEqual([])
   }
-  await awaitSamples(client, 'API server directly', cutMs, ({ ok }) => ok)
+
+  await waitForSamples(client, 'API server directly', cutMs, ({ ok }) => ok)
   await client.cutPath(false)
+
   const mendedMs = monotonicMs()
-  for (const probe of ['new connection', 'kept connection', 'HTTP/2 with ping']) await awaitSamples(client, probe, mendedMs, ({ ok }) => ok)
+  for (const probe of ['new connection', 'kept connection', 'HTTP/2 with ping'])
+    await waitForSamples(client, probe, mendedMs, ({ ok }) => ok)
 })

@@ -10,7 +10,7 @@ import { makeNamespace } from '../../../src/drill/probes/namespace.js'
 import { fakeFleet } from '../../../src/machine/fake.js'
 import type { Cluster } from '../../../src/model/cluster.js'
 import { openConnections } from '../../../src/observe/connections.js'
-import { FirstAnswer } from '../../../src/observe/first-answer.js'
+import { FirstResponse } from '../../../src/observe/first-answer.js'
 import '../../compile.js'
 import { goAhead } from './support/ahead.js'
 import { TestApi } from './support/api.js'
@@ -25,17 +25,20 @@ beforeAll(async () => {
   await api.start()
   endpoint = new FaultyProxy(api.port)
   await endpoint.open()
+
   const all = defaultCluster()
   const cluster: Cluster = {
     ...all,
-    machines: all.machines.filter((m) => !m.roles.includes('worker')),
+    machines: all.machines.filter((machine) => !machine.roles.includes('worker')),
     endpoint: { ...all.endpoint, address: '127.0.0.1', port: endpoint.port },
   }
+
   // All API server addresses lead to the one of this test.
   const fleet = { ...fakeFleet(cluster.machines), dial: async () => connect(api.port, '127.0.0.1') }
   const connections = openConnections({ cluster, fleet, adminTls: api.tls, etcdTls: api.tls })
   access = { cluster, fleet, connections, adminTls: api.tls }
 }, 60_000)
+
 afterAll(async () => {
   await goAhead(false)
   access.connections.close()
@@ -43,7 +46,10 @@ afterAll(async () => {
   api.stop()
 })
 
-/** Waits until the clients have connected at so many different times. A short stall cannot make all of these samples void. */
+/**
+ * Waits until the clients have connected at so many different times. A short stall cannot make all
+ * of these samples void.
+ */
 const connecting = async (times: number): Promise<void> => {
   for (let i = 0; i < times; i++) {
     const before = endpoint.accepted
@@ -57,10 +63,17 @@ it('reports the effect on clients during the work, and cleans up', async () => {
     await connecting(30)
     await endpoint.set('open')
     await connecting(10)
+
     return 'done'
   })
+
   expect([result, incomplete]).toEqual(['done', undefined])
-  expect(felt.map((one) => one.probe)).toEqual(['new connection', 'new connection, one retry', 'writes'])
+  expect(felt.map((one) => one.probe)).toEqual([
+    'new connection',
+    'new connection, one retry',
+    'writes',
+  ])
+
   const [connection, retried, writes] = felt
   expect(connection?.longestMs).toBeGreaterThan(0)
   expect(connection?.returnedMs).toBeDefined()
@@ -74,9 +87,13 @@ it('reports the effect on clients during the work, and cleans up', async () => {
 
 it('stays at its gentlest pace if the cluster answers slowly', async () => {
   api.mode = 'late'
-  const { load } = await measureDuring(access, async () => undefined, { baselineMs: 0, afterMs: 0 }).finally(() => {
+  const { load } = await measureDuring(access, async () => undefined, {
+    baselineMs: 0,
+    afterMs: 0,
+  }).finally(() => {
     api.mode = 'ok'
   })
+
   expect(load).toEqual({ requestsPerSecond: 8, resolutionMs: 200, limitedBy: 'cluster' })
 })
 
@@ -85,40 +102,57 @@ it('throws the error of the work, and still cleans up', async () => {
     expect(api.namespaces()).toHaveLength(1)
     throw new Error('no quorum')
   }
+
   await expect(measureDuring(access, work, { baselineMs: 100 })).rejects.toThrow('no quorum')
   expect(api.namespaces()).toEqual([])
 })
 
 it('does not start the work after an earlier abort', async () => {
   let begun = false
+
   const work = async (): Promise<void> => {
     begun = true
   }
-  await expect(measureDuring(access, work, { signal: AbortSignal.abort(new Error('interrupted')) })).rejects.toThrow('interrupted')
+
+  await expect(
+    measureDuring(access, work, { signal: AbortSignal.abort(new Error('interrupted')) }),
+  ).rejects.toThrow('interrupted')
   expect([begun, api.namespaces()]).toEqual([false, []])
 })
 
 it('removes the namespace of a killed measurement, and no other', async () => {
   const gone = spawn('true')
   await new Promise((resolve) => gone.once('close', resolve))
+
   const client = [...access.connections.apiServers.values()][0]
+
   const leave = (name: string, usedBy: string) =>
     client?.apply({
       apiVersion: 'v1',
       kind: 'Namespace',
       metadata: { name, labels: { 'quorate.dev/drill': 'true', 'quorate.dev/used-by': usedBy } },
     })
+
   expect(existsSync(`/proc/${gone.pid}`)).toBe(false)
+
   await leave('killed', `${hostname()}.${gone.pid}`)
   await leave('at-work', `${hostname()}.${process.pid}`)
   await leave('elsewhere', `another-computer.${gone.pid}`)
+
   const remove = await makeNamespace(access, 'own')
   expect(api.namespaces().sort()).toEqual(['at-work', 'elsewhere', 'own'])
+
   await remove()
   expect(api.namespaces().sort()).toEqual(['at-work', 'elsewhere'])
 })
 
 it('reports that the API does not respond, with the next command', async () => {
-  const dead = { ...access, connections: { ...access.connections, anyServer: new FirstAnswer([]) } }
-  await expect(makeNamespace(dead, 'x', 400)).rejects.toMatchObject({ problem: { code: 'Q6503', data: { cluster: access.cluster.name } } })
+  const dead = {
+    ...access,
+    connections: { ...access.connections, anyServer: new FirstResponse([]) },
+  }
+
+  await expect(makeNamespace(dead, 'x', 400)).rejects.toMatchObject({
+    problem: { code: 'Q6503', data: { cluster: access.cluster.name } },
+  })
 })

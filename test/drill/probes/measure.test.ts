@@ -1,11 +1,21 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { afterOneRetry, measure, measureAll, percentilesOf, windowsOf } from '../../../src/drill/probes/measure.js'
+import {
+  afterOneRetry,
+  measure,
+  measureAll,
+  percentilesOf,
+  windowsOf,
+} from '../../../src/drill/probes/measure.js'
 import { isVoid, type Sample, type Series } from '../../../src/drill/probes/samples.js'
 import { intervalLane, ownerLanes, probeLane } from '../../../src/drill/probes/timeline.js'
 
 /** Samples at 50 Hz from time 0. `bad` returns the reason of a failure. */
-const seriesOf = (count: number, bad: (atMs: number) => string | undefined, more: Partial<Series> = {}): Series => ({
+const seriesOf = (
+  count: number,
+  bad: (atMs: number) => string | undefined,
+  more: Partial<Series> = {},
+): Series => ({
   probe: 'new connection',
   intervalMs: 20,
   ownDelayMs: 2,
@@ -21,14 +31,29 @@ const only = (series: Series) => measure(series, phases)[0]
 
 describe('measure', () => {
   it('measures an outage from its first failure to the next success', () => {
-    const felt = only(seriesOf(300, (at) => (at >= 1500 && at < 2200 ? 'connect refused' : undefined)))
-    expect(felt).toMatchObject({ longestMs: 700, spanMs: 700, count: 1, failed: 35, total: 150, voided: 0, returnedMs: 2205 })
+    const felt = only(
+      seriesOf(300, (at) => (at >= 1500 && at < 2200 ? 'connect refused' : undefined)),
+    )
+    expect(felt).toMatchObject({
+      longestMs: 700,
+      spanMs: 700,
+      count: 1,
+      failed: 35,
+      total: 150,
+      voided: 0,
+      returnedMs: 2205,
+    })
     expect(felt?.errors).toEqual({ 'connect refused': 35 })
     expect(felt?.uncertaintyMs).toBe(22)
   })
 
   it('distinguishes many failed requests from one long outage', () => {
-    const felt = only(seriesOf(300, (at) => (at >= 1500 && at < 3000 && (at / 20) % 3 === 0 ? 'answer reset' : undefined)))
+    const felt = only(
+      seriesOf(300, (at) =>
+        at >= 1500 && at < 3000 && (at / 20) % 3 === 0 ? 'answer reset' : undefined,
+      ),
+    )
+
     // 75, 78, ... 147: separate failures, all in one outage.
     expect(felt).toMatchObject({ longestMs: 20, count: 1, spanMs: 1460 })
   })
@@ -40,16 +65,28 @@ describe('measure', () => {
 
   it('assigns an outage during the revert to the fault, and later ones to the revert', () => {
     const series = seriesOf(300, (at) =>
-      at >= 3900 && at < 4300 ? 'connect timeout' : at >= 5000 && at < 5100 ? 'answer reset' : undefined,
+      at >= 3900 && at < 4300
+        ? 'connect timeout'
+        : at >= 5000 && at < 5100
+          ? 'answer reset'
+          : undefined,
     )
+
     const [own, undo] = measure(series, phases)
     expect(own).toMatchObject({ longestMs: 400, returnedMs: 4305 })
     expect(undo).toMatchObject({ probe: 'new connection (undo)', longestMs: 100, failed: 5 })
   })
 
   it('counts requests that the revert interrupted', () => {
-    const answered = seriesOf(300, (at) => (at >= 1000 && at < 1300 ? 'TLS timeout' : at >= 3960 && at < 4100 ? 'answer reset' : undefined))
-    const samples = answered.samples.map((one) => ({ ...one, tookMs: one.ok ? 60 : 80 }))
+    const answered = seriesOf(300, (at) =>
+      at >= 1000 && at < 1300
+        ? 'TLS timeout'
+        : at >= 3960 && at < 4100
+          ? 'answer reset'
+          : undefined,
+    )
+
+    const samples = answered.samples.map((sample) => ({ ...sample, tookMs: sample.ok ? 60 : 80 }))
     const [own, undo] = measure({ ...answered, samples }, phases)
     expect(own).toMatchObject({ spanMs: 300, failed: 15 })
     expect(undo).toMatchObject({ probe: 'new connection (undo)', failed: 7 })
@@ -57,16 +94,27 @@ describe('measure', () => {
 
   it('ignores void samples within an outage', () => {
     const series = seriesOf(300, (at) => (at >= 1500 && at < 2200 ? 'connect refused' : undefined))
-    const samples = series.samples.map((one) => (one.atMs >= 1600 && one.atMs < 2000 ? { ...one, void: true as const } : one))
+    const samples = series.samples.map((sample) =>
+      sample.atMs >= 1600 && sample.atMs < 2000 ? { ...sample, void: true as const } : sample,
+    )
+
     expect(only({ ...series, samples })).toMatchObject({ spanMs: 700, voided: 0 })
-    const outside = series.samples.map((one) => (one.atMs >= 3000 && one.atMs < 3100 ? { ...one, void: true as const } : one))
+
+    const outside = series.samples.map((sample) =>
+      sample.atMs >= 3000 && sample.atMs < 3100 ? { ...sample, void: true as const } : sample,
+    )
     expect(only({ ...series, samples: outside })).toMatchObject({ voided: 5 })
   })
 
   it('counts a request that succeeded only because of the revert as a recovery by it', () => {
     const series = seriesOf(300, (at) => (at >= 1000 && at < 3000 ? 'answer timeout' : undefined))
     // Due while the fault was active, with a timeout long enough to succeed after it.
-    const samples = series.samples.map((one) => (one.atMs >= 3000 && one.atMs < 4100 ? { ...one, tookMs: 4100 - one.atMs } : one))
+    const samples = series.samples.map((sample) =>
+      sample.atMs >= 3000 && sample.atMs < 4100
+        ? { ...sample, tookMs: 4100 - sample.atMs }
+        : sample,
+    )
+
     const [own, undo] = measure({ ...series, samples }, phases)
     expect(own).toMatchObject({ spanMs: 2000, returnedMs: 4100 })
     expect(undo).toBeUndefined()
@@ -80,20 +128,33 @@ describe('measure', () => {
 
   it('includes requests that were running when the fault started, and no earlier ones', () => {
     const series = seriesOf(300, () => undefined)
-    const samples = series.samples.map((one) =>
-      one.atMs === 980
-        ? { ...one, ok: false, why: 'answer reset', tookMs: 30 }
-        : one.atMs === 500
-          ? { ...one, ok: false, why: 'HTTP 500' }
-          : one,
+    const samples = series.samples.map((sample) =>
+      sample.atMs === 980
+        ? { ...sample, ok: false, why: 'answer reset', tookMs: 30 }
+        : sample.atMs === 500
+          ? { ...sample, ok: false, why: 'HTTP 500' }
+          : sample,
     )
-    expect(only({ ...series, samples })).toMatchObject({ failed: 1, errors: { 'answer reset': 1 }, longestMs: 20 })
+
+    expect(only({ ...series, samples })).toMatchObject({
+      failed: 1,
+      errors: { 'answer reset': 1 },
+      longestMs: 20,
+    })
   })
 
   it('draws no conclusions from void samples', () => {
     const series = seriesOf(300, (at) => (at >= 2000 && at < 2500 ? 'TLS timeout' : undefined))
-    const samples = series.samples.map((one): Sample => (one.ok ? one : { ...one, void: true }))
-    expect(only({ ...series, samples })).toMatchObject({ failed: 0, longestMs: 0, voided: 25, total: 225 - 100 })
+    const samples = series.samples.map(
+      (sample): Sample => (sample.ok ? sample : { ...sample, void: true }),
+    )
+
+    expect(only({ ...series, samples })).toMatchObject({
+      failed: 0,
+      longestMs: 0,
+      voided: 25,
+      total: 225 - 100,
+    })
   })
 
   it('voids a sample only if the stall can explain its result', () => {
@@ -102,21 +163,36 @@ describe('measure', () => {
     expect(isVoid(25, 2000, 20)).toBe(false)
     expect(isVoid(400, 2000, 20)).toBe(true)
     // Servers on other computers do not share the stall.
-    expect([isVoid(400, 2000, 20, true), isVoid(100, 150, 20, true), isVoid(1500, 2000, 20, true)]).toEqual([false, false, true])
+    expect([
+      isVoid(400, 2000, 20, true),
+      isVoid(100, 150, 20, true),
+      isVoid(1500, 2000, 20, true),
+    ]).toEqual([false, false, true])
   })
 
   it('counts a retry only if it succeeded', () => {
     const series = seriesOf(300, (at) => (at >= 1500 && at < 2000 ? 'connect refused' : undefined))
-    const samples = series.samples.map((one) => (one.ok ? one : { ...one, retryOk: one.atMs >= 1600 }))
-    expect(only(afterOneRetry({ ...series, samples }))).toMatchObject({ probe: 'new connection, one retry', failed: 5, longestMs: 100 })
+    const samples = series.samples.map((sample) =>
+      sample.ok ? sample : { ...sample, retryOk: sample.atMs >= 1600 },
+    )
+
+    expect(only(afterOneRetry({ ...series, samples }))).toMatchObject({
+      probe: 'new connection, one retry',
+      failed: 5,
+      longestMs: 100,
+    })
   })
 
   it('contains the server of a class with several', () => {
-    expect(only(seriesOf(300, () => undefined, { probe: 'API server directly', server: 'cp-2' }))?.probe).toBe('API server directly: cp-2')
+    expect(
+      only(seriesOf(300, () => undefined, { probe: 'API server directly', server: 'cp-2' }))?.probe,
+    ).toBe('API server directly: cp-2')
   })
 
   it('uses the worst machine that the fault did not affect directly', () => {
-    const down = (fromMs: number, toMs: number) => (at: number) => (at >= fromMs && at < toMs ? 'connect timeout' : undefined)
+    const down = (fromMs: number, toMs: number) => (at: number) =>
+      at >= fromMs && at < toMs ? 'connect timeout' : undefined
+
     const direct = { probe: 'API server directly' }
     const rows = measureAll(
       [
@@ -129,7 +205,8 @@ describe('measure', () => {
       phases,
       { victims: ['cp-1'], budgets: { 'API server directly': 300, 'new connection': null } },
     )
-    expect(rows.map((one) => [one.probe, one.spanMs, one.budgetMs])).toEqual([
+
+    expect(rows.map((row) => [row.probe, row.spanMs, row.budgetMs])).toEqual([
       ['new connection', 100, undefined],
       ['new connection, one retry', 100, undefined],
       ['API server directly', 200, 300],
@@ -138,15 +215,30 @@ describe('measure', () => {
       ['API server directly: cp-3', 60, undefined],
       ['API server directly: cp-4', 0, undefined],
     ])
-    const allBroken = measureAll([seriesOf(300, () => undefined, { ...direct, server: 'cp-1' })], phases, {
-      victims: ['cp-1'],
-      budgets: {},
-    })
-    expect(allBroken.map((one) => one.probe)).toEqual(['API server directly', 'API server directly: cp-1'])
+
+    const allBroken = measureAll(
+      [seriesOf(300, () => undefined, { ...direct, server: 'cp-1' })],
+      phases,
+      {
+        victims: ['cp-1'],
+        budgets: {},
+      },
+    )
+
+    expect(allBroken.map((one) => one.probe)).toEqual([
+      'API server directly',
+      'API server directly: cp-1',
+    ])
   })
 
   it('returns latencies before, during and after the fault, by nearest rank, only of successes', () => {
-    const samples = Array.from({ length: 100 }, (_, i) => ({ atMs: i, tookMs: i + 1, ok: i < 99, ...(i < 99 ? {} : { why: 'x' }) }))
+    const samples = Array.from({ length: 100 }, (_, i) => ({
+      atMs: i,
+      tookMs: i + 1,
+      ok: i < 99,
+      ...(i < 99 ? {} : { why: 'x' }),
+    }))
+
     expect(percentilesOf(samples)).toEqual({ p50: 50, p95: 95, p99: 99 })
     expect(percentilesOf([])).toEqual({ p50: null, p95: null, p99: null })
   })
@@ -164,6 +256,7 @@ describe('measure', () => {
             return { atMs: at, tookMs, ok: at < from || at >= from + length, why: 'x' }
           })
           const felt = only({ ...series, samples })
+
           expect(Math.abs((felt?.longestMs ?? 0) - length)).toBeLessThanOrEqual(20.001)
         },
       ),
@@ -175,10 +268,16 @@ describe('measure', () => {
       fc.property(fc.array(fc.boolean(), { maxLength: 120 }), (oks) => {
         const samples = oks.map((ok, i) => ({ atMs: i * 20, tookMs: 1, ok }))
         const windows = windowsOf(samples)
-        expect(windows.reduce((sum, one) => sum + one.failed, 0)).toBe(oks.filter((ok) => !ok).length)
+        expect(windows.reduce((sum, one) => sum + one.failed, 0)).toBe(
+          oks.filter((ok) => !ok).length,
+        )
+
         for (const [i, one] of windows.entries()) {
           const next = windows[i + 1]
-          if (next) expect(next.fromMs - (one.toMs ?? Number.POSITIVE_INFINITY)).toBeGreaterThanOrEqual(5 * 20)
+          if (next)
+            expect(next.fromMs - (one.toMs ?? Number.POSITIVE_INFINITY)).toBeGreaterThanOrEqual(
+              5 * 20,
+            )
         }
       }),
     )
@@ -192,6 +291,7 @@ describe('lanes', () => {
       0,
       1000,
     )
+
     expect(lane.segments).toEqual([
       { fromMs: 0, toMs: 200, kind: 'ok' },
       { fromMs: 200, toMs: 400, kind: 'failing' },
@@ -202,7 +302,15 @@ describe('lanes', () => {
 
   it('have a gap without samples', () => {
     const series = seriesOf(50, () => undefined)
-    const lane = probeLane({ ...series, samples: series.samples.filter((one) => one.atMs < 300 || one.atMs >= 600) }, 0, 1000)
+    const lane = probeLane(
+      {
+        ...series,
+        samples: series.samples.filter((sample) => sample.atMs < 300 || sample.atMs >= 600),
+      },
+      0,
+      1000,
+    )
+
     expect(lane.segments.length).toBeGreaterThan(1)
   })
 
@@ -212,14 +320,22 @@ describe('lanes', () => {
       { label: 'w-1', fromMs: 100, toMs: 200 },
     ]
     const lanes = ownerLanes(owners, ['lb-1', 'lb-2'], 0, 1000)
-    expect(lanes.map((one) => [one.name, one.segments.length])).toEqual([
+
+    expect(lanes.map((lane) => [lane.name, lane.segments.length])).toEqual([
       ['VIP on lb-1', 1],
       ['VIP on lb-2', 0],
       ['VIP on w-1', 1],
     ])
     expect(lanes[0]?.segments[0]).toEqual({ fromMs: 0, toMs: 400, kind: 'owner' })
-    expect(intervalLane('leader', 'etcd leader', [{ fromMs: 5, toMs: 9, label: 'cp-1' }], 'holder', 0, 10).segments).toEqual([
-      { fromMs: 5, toMs: 9, kind: 'holder', label: 'cp-1' },
-    ])
+    expect(
+      intervalLane(
+        'leader',
+        'etcd leader',
+        [{ fromMs: 5, toMs: 9, label: 'cp-1' }],
+        'holder',
+        0,
+        10,
+      ).segments,
+    ).toEqual([{ fromMs: 5, toMs: 9, kind: 'holder', label: 'cp-1' }])
   })
 })

@@ -6,7 +6,10 @@ import { reader } from '../../../src/drill/probes/clients/reader.js'
 import { SampleBuffer } from '../../../src/drill/probes/clients/sample-buffer.js'
 import { findPace, gentlestPace, ratesAt } from '../../../src/drill/probes/pace.js'
 
-/** A computer on which the cluster takes `rest` of the processor time, and the full rates `own` for quorate and `served` for the cluster. */
+/**
+ * A computer on which the cluster takes `rest` of the CPU time, and the full rates `own` for
+ * quorate and `served` for the cluster.
+ */
 const search = async ({ rest = 0, own = 0, served = 0, failsAbove = 1, slowAbove = 1 }) => {
   const trials = []
   const found = await findPace(async (pace) => {
@@ -16,49 +19,76 @@ const search = async ({ rest = 0, own = 0, served = 0, failsAbove = 1, slowAbove
       ownShare: own * pace,
       busyShare: rest + (own + served) * pace,
     }
+
     trials.push({ pace, ...trial })
     return trial
   })
+
   return { ...found, trials }
 }
 
 describe('the search for a pace', () => {
   it('starts gently and reaches the full rates on a large computer', async () => {
     const { pace, limitedBy, trials } = await search({ rest: 0.05, own: 0.03, served: 0.05 })
-    expect([pace, limitedBy, trials.map((one) => one.pace)]).toEqual([1, undefined, [0.1, 0.2, 0.4, 0.8, 1]])
+    expect([pace, limitedBy, trials.map((trial) => trial.pace)]).toEqual([
+      1,
+      undefined,
+      [0.1, 0.2, 0.4, 0.8, 1],
+    ])
   })
 
-  it('never raises the pace beyond its share of the processors, not even for a trial', async () => {
+  it('never raises the pace beyond its share of the CPUs, not even for a trial', async () => {
     const share = (max) => fc.double({ min: 0, max, noNaN: true })
     await fc.assert(
       fc.asyncProperty(share(1), share(2), share(3), async (rest, own, served) => {
         const { pace, trials } = await search({ rest, own, served })
-        expect(trials.slice(1).filter((one) => one.ownShare > 0.150001 || one.busyShare > 0.650001)).toEqual([])
-        expect(trials.map((one) => one.pace)).toContain(pace)
+        expect(
+          trials
+            .slice(1)
+            .filter((trial) => trial.ownShare > 0.150001 || trial.busyShare > 0.650001),
+        ).toEqual([])
+        expect(trials.map((trial) => trial.pace)).toContain(pace)
       }),
       { seed: 1 },
     )
   })
 
-  it('names the processor if that is the limit', async () => {
-    expect(await search({ rest: 0.9 })).toMatchObject({ pace: gentlestPace, limitedBy: 'processor' })
-    expect(await search({ own: 0.5 })).toMatchObject({ pace: expect.closeTo(0.3), limitedBy: 'processor' })
+  it('names the CPU if that is the limit', async () => {
+    expect(await search({ rest: 0.9 })).toMatchObject({
+      pace: gentlestPace,
+      limitedBy: 'processor',
+    })
+    expect(await search({ own: 0.5 })).toMatchObject({
+      pace: expect.closeTo(0.3),
+      limitedBy: 'processor',
+    })
   })
 
-  it.each(['failsAbove', 'slowAbove'])('returns to the last pace that the cluster bore (%s)', async (limit) => {
-    expect(await search({ [limit]: 0.5 })).toMatchObject({ pace: 0.4, limitedBy: 'cluster' })
-  })
+  it.each(['failsAbove', 'slowAbove'])(
+    'returns to the last pace that the cluster bore (%s)',
+    async (limit) => {
+      expect(await search({ [limit]: 0.5 })).toMatchObject({ pace: 0.4, limitedBy: 'cluster' })
+    },
+  )
 })
 
 it('keeps enough requests for a verdict at every pace, and starts no class that is off', () => {
   expect(ratesAt(defaultRates, 1)).toEqual(defaultRates)
-  expect(ratesAt({ ...defaultRates, keptHz: 0 }, gentlestPace)).toMatchObject({ newHz: 5, writeHz: 3, keptHz: 0 })
+  expect(ratesAt({ ...defaultRates, keptHz: 0 }, gentlestPace)).toMatchObject({
+    newHz: 5,
+    writeHz: 3,
+    keptHz: 0,
+  })
 })
 
 describe('the open requests of a class', () => {
   const fire = (count, attempt) => {
     const buffer = new SampleBuffer({ within: () => 0 })
-    const send = reader({ key: 'k', intervalMs: 100 }, attempt, buffer, { totalMs: 2000, retry: true })
+    const send = reader({ key: 'k', intervalMs: 100 }, attempt, buffer, {
+      totalMs: 2000,
+      retry: true,
+    })
+
     for (let i = 0; i < count; i++) send(i * 100)
     return buffer
   }
@@ -67,21 +97,28 @@ describe('the open requests of a class', () => {
     let open = 0
     const hang = () => new Promise(() => open++)
     expect(fire(20, hang).dropped).toBe(0)
+
     open = 0
     expect([fire(1000, hang).dropped, open]).toEqual([976, 24])
   })
 
   it('do not double by retries while those hang', async () => {
     let attempts = 0
-    const buffer = fire(20, () => (++attempts <= 20 ? Promise.resolve('answer timeout') : new Promise(() => {})))
+    const buffer = fire(20, () =>
+      ++attempts <= 20 ? Promise.resolve('answer timeout') : new Promise(() => {}),
+    )
     await new Promise(setImmediate)
+
     expect(attempts).toBe(29)
-    expect(buffer.take().map(([, , , why, retry]) => [why, retry])).toEqual(Array(11).fill(['answer timeout', 0]))
+    expect(buffer.take().map(([, , , why, retry]) => [why, retry])).toEqual(
+      Array(11).fill(['answer timeout', 0]),
+    )
   })
 })
 
-it('counts only the allowed processors, and work of low priority as free', () => {
-  const stat = 'cpu  9 9 9 9\ncpu0 10 20 5 60 2 1 2 0 0 0\ncpu1 99 0 1 0 0 0 0 0 0 0\ncpu10 7 7 7 7 0 0 0 0 0 0\n'
+it('counts only the allowed CPUs, and work of low priority as free', () => {
+  const stat =
+    'cpu  9 9 9 9\ncpu0 10 20 5 60 2 1 2 0 0 0\ncpu1 99 0 1 0 0 0 0 0 0 0\ncpu10 7 7 7 7 0 0 0 0 0 0\n'
   expect(parseProcessorTimes(stat, [0])).toEqual({ totalMs: 1000, busyMs: 180 })
   expect(parseProcessorList('0-2,10')).toEqual([0, 1, 2, 10])
 })

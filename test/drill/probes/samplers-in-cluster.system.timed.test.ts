@@ -9,7 +9,11 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { monotonicMs } from '../../../src/base/clock.js'
 import { MachineClock } from '../../../src/drill/probes/samplers/clock.js'
 import { dnsAnswered, dnsQuery } from '../../../src/drill/probes/samplers/dns-query.js'
-import { type Ask, inClusterScript, onNodeScript } from '../../../src/drill/probes/samplers/in-cluster-script.js'
+import {
+  inClusterScript,
+  onNodeScript,
+  type Query,
+} from '../../../src/drill/probes/samplers/in-cluster-script.js'
 import { InCluster } from '../../../src/drill/probes/samplers/request-agents.js'
 import type { Sample } from '../../../src/drill/probes/samples.js'
 import { runProcess } from '../../../src/machine/process.js'
@@ -18,7 +22,11 @@ import { FaultyProxy } from './support/faulty-proxy.js'
 import { expectOutage, isLate } from './support/outage.js'
 
 const root = process.getuid?.() === 0
-const api = createServer((_, response) => response.writeHead(400).end('Client sent an HTTP request to an HTTPS server.'))
+
+const api = createServer((_, response) =>
+  response.writeHead(400).end('Client sent an HTTP request to an HTTPS server.'),
+)
+
 let proxy: FaultyProxy
 let dns: UdpSocket
 let directory: string
@@ -30,13 +38,19 @@ beforeAll(async () => {
   await new Promise<void>((resolve) => api.listen(0, '127.0.0.1', () => resolve()))
   proxy = new FaultyProxy((api.address() as AddressInfo).port)
   await proxy.open()
+
   dns = createSocket('udp4', (question, from) => {
     if (dnsMode === 'mute') return
-    const answer = Buffer.concat([question, Buffer.from('c00c000100010000001e00040a600001', 'hex')])
-    answer.writeUInt16BE(dnsMode === 'ok' ? 0x8580 : 0x8182, 2)
-    answer.writeUInt16BE(dnsMode === 'ok' ? 1 : 0, 6)
-    dns.send(answer, from.port, from.address)
+
+    const response = Buffer.concat([
+      question,
+      Buffer.from('c00c000100010000001e00040a600001', 'hex'),
+    ])
+    response.writeUInt16BE(dnsMode === 'ok' ? 0x8580 : 0x8182, 2)
+    response.writeUInt16BE(dnsMode === 'ok' ? 1 : 0, 6)
+    dns.send(response, from.port, from.address)
   })
+
   await new Promise<void>((resolve) => dns.bind(0, '127.0.0.1', () => resolve()))
   directory = await mkdtemp(join(tmpdir(), 'quorate-pod-'))
   await symlink('/usr/bin/perl', join(directory, 'drillpod'))
@@ -51,7 +65,7 @@ afterAll(async () => {
   await rm(directory, { recursive: true, force: true })
 })
 
-const asks = (): Ask[] => [
+const asks = (): Query[] => [
   {
     key: 'service',
     intervalMs: 50,
@@ -72,69 +86,108 @@ const asks = (): Ask[] => [
   },
 ]
 
-/** Runs an agent until the end of the test. `reports` waits for a request that is due from now on, with this cause or without one. */
+/**
+ * Runs an agent until the end of the test. `reports` waits for a request that is due from now on,
+ * with this cause or without one.
+ */
 const startAgent = (stdin: string) => {
   const told = new InCluster((key) => (key === 'dns' ? 100 : 50))
   const clock = new MachineClock(true, 0)
   const stop = new AbortController()
   const onLine = (line: string): void => told.line(line, clock)
-  const run = runProcess(['sh', '-s'], { stdin, signal: stop.signal, allowFailure: true, timeoutMs: neverMs, onLine })
+
+  const run = runProcess(['sh', '-s'], {
+    stdin,
+    signal: stop.signal,
+    allowFailure: true,
+    timeoutMs: neverMs,
+    onLine,
+  })
+
   const ended = run.catch((error: unknown) => error)
   onTestFinished(async () => {
     stop.abort()
     await ended
     await proxy.set('open')
   })
+
   const samples = (key: string): Sample[] => told.samples.get(key) ?? []
+
   const reports = (key: string, why = 'ok') => {
     const fromMs = monotonicMs()
-    return expect.poll(() => samples(key).flatMap((one) => (one.atMs > fromMs && !one.void ? [one.why ?? 'ok'] : []))).toContain(why)
+    return expect
+      .poll(() =>
+        samples(key).flatMap((sample) =>
+          sample.atMs > fromMs && !sample.void ? [sample.why ?? 'ok'] : [],
+        ),
+      )
+      .toContain(why)
   }
+
   return { told, ended, samples, reports }
 }
 
-it.skipIf(!root)('sends requests from the network of a pod, open loop, and reports phase and cause', async () => {
-  const { told, samples, reports } = startAgent(inClusterScript(asks(), 'drillpod', podPort))
-  await reports('service')
-  await reports('dns')
-  const brokenMs = monotonicMs()
-  dnsMode = 'mute'
-  await proxy.set('refuse')
-  const refusedMs = monotonicMs()
-  await Promise.all([reports('service', 'connect refused'), reports('dns', 'answer timeout')])
-  const mendedMs = monotonicMs()
-  await proxy.set('open')
-  const healedMs = monotonicMs()
-  dnsMode = 'servfail'
-  await reports('dns', 'answer wrong')
-  dnsMode = 'ok'
-  const goodMs = monotonicMs()
-  await reports('dns')
-  await reports('service')
-  expect(told.notes).toEqual([])
-  expectOutage(samples('service'), { brokenMs, refusedMs, mendedMs, healedMs })
-  expect(samples('dns').filter((one) => one.atMs > goodMs && !one.ok && !isLate(one))).toEqual([])
-  // Open loop: the due times keep their interval during the outage.
-  const longestGapMs = (key: string): number => {
-    const due = samples(key).flatMap(({ atMs }) => (atMs < goodMs ? [atMs] : []))
-    return Math.max(...due.sort((a, b) => a - b).map((atMs, i) => atMs - (due[i - 1] ?? atMs)))
-  }
-  await expect.poll(() => longestGapMs('service')).toBeLessThan(51)
-  await expect.poll(() => longestGapMs('dns')).toBeLessThan(101)
-})
+it.skipIf(!root)(
+  'sends requests from the network of a pod, open loop, and reports phase and cause',
+  async () => {
+    const { told, samples, reports } = startAgent(inClusterScript(asks(), 'drillpod', podPort))
+    await reports('service')
+    await reports('dns')
+
+    const brokenMs = monotonicMs()
+    dnsMode = 'mute'
+    await proxy.set('refuse')
+
+    const refusedMs = monotonicMs()
+    await Promise.all([reports('service', 'connect refused'), reports('dns', 'answer timeout')])
+
+    const mendedMs = monotonicMs()
+    await proxy.set('open')
+
+    const healedMs = monotonicMs()
+    dnsMode = 'servfail'
+    await reports('dns', 'answer wrong')
+    dnsMode = 'ok'
+
+    const goodMs = monotonicMs()
+    await reports('dns')
+    await reports('service')
+    expect(told.notes).toEqual([])
+    expectOutage(samples('service'), { brokenMs, refusedMs, mendedMs, healedMs })
+    expect(
+      samples('dns').filter((sample) => sample.atMs > goodMs && !sample.ok && !isLate(sample)),
+    ).toEqual([])
+
+    // Open loop: the due times keep their interval during the outage.
+    const longestGapMs = (key: string): number => {
+      const due = samples(key).flatMap(({ atMs }) => (atMs < goodMs ? [atMs] : []))
+      return Math.max(...due.sort((a, b) => a - b).map((atMs, i) => atMs - (due[i - 1] ?? atMs)))
+    }
+
+    await expect.poll(() => longestGapMs('service')).toBeLessThan(51)
+    await expect.poll(() => longestGapMs('dns')).toBeLessThan(101)
+  },
+)
 
 it.skipIf(!root)('ends with its pod, and reports that there is none', async () => {
   const own = spawn(join(directory, 'drillpod'), ['-e', 'sleep 600', '--', '--http-port=18081'])
   onTestFinished(() => void own.kill('SIGKILL'))
+
   const { ended, samples, reports } = startAgent(inClusterScript(asks(), 'drillpod', 18_081))
   await reports('service')
   own.kill('SIGKILL')
   await new Promise((resolve) => own.once('close', resolve))
+
   // The network of a pod ends with it. That is no failure of the Service.
   await proxy.set('refuse')
   expect(await ended).toMatchObject({ exit: 0 })
-  expect(samples('service').filter((one) => !one.ok && !isLate(one))).toEqual([])
-  const none = await runProcess(['sh', '-s'], { stdin: inClusterScript(asks(), 'drillpod', 18_082), allowFailure: true })
+  expect(samples('service').filter((sample) => !sample.ok && !isLate(sample))).toEqual([])
+
+  const none = await runProcess(['sh', '-s'], {
+    stdin: inClusterScript(asks(), 'drillpod', 18_082),
+    allowFailure: true,
+  })
+
   expect(none.exit).toBe(44)
   expect(none.stderr).toContain('no probe pod')
 })

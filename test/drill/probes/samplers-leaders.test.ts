@@ -16,10 +16,12 @@ it('ends the term of a lease when it expires, not when the next holder takes it'
   const record = new LeaseRecord()
   record.see(lease(1, 'cp-1_a'), 1000)
   record.see(lease(2, 'cp-1_a'), 2000)
+
   // The same version again, from a slower watch.
   record.see(lease(2, 'cp-1_a'), 5500)
   expect(record.holder(5900)).toBe('cp-1')
   expect(record.holder(6100)).toBeUndefined()
+
   record.see(lease(3, 'cp-2_b'), 7000)
   expect(record.intervals(7500)).toEqual([
     { fromMs: 1000, toMs: 6000, label: 'cp-1' },
@@ -32,6 +34,7 @@ it('detects that a lease was released', () => {
   record.see(lease(1, 'cp-1_a'), 1000)
   record.see(lease(2, ''), 2000)
   expect(record.holder(2100)).toBeUndefined()
+
   // Another process on the same machine is another holder.
   record.see(lease(3, 'cp-1_b'), 2500)
   expect(record.intervals(3000)).toEqual([
@@ -42,17 +45,26 @@ it('detects that a lease was released', () => {
 
 it('uses the highest term to find the etcd leader', () => {
   const record = new LeaderRecord()
-  const see = (machine: string, atMs: number, memberId: string, leaderId: string, term: number): void =>
-    record.see({ machine, atMs, answered: true, memberId, leaderId, term })
+
+  const see = (
+    machine: string,
+    atMs: number,
+    memberId: string,
+    leaderId: string,
+    term: number,
+  ): void => record.see({ machine, atMs, answered: true, memberId, leaderId, term })
+
   see('cp-1', 0, 'a', 'a', 5)
   see('cp-2', 10, 'b', 'a', 5)
   see('cp-1', 200, 'a', 'a', 5)
+
   // cp-1 is cut off and still reports the old leader. The others have no leader, then a new one.
   see('cp-2', 400, 'b', '0', 6)
   see('cp-1', 420, 'a', 'a', 5)
   see('cp-2', 600, 'b', 'c', 6)
   record.see({ machine: 'cp-1', atMs: 620, answered: false })
   see('cp-3', 640, 'c', 'c', 6)
+
   expect(record.held).toEqual([
     { fromMs: 0, toMs: 200, label: 'cp-1', term: 5 },
     { fromMs: 600, toMs: 640, label: 'cp-3', term: 6 },
@@ -71,6 +83,7 @@ apiservers,cp-3,2,2,
 apiservers,cp-2-unchecked,3,2,
 apiservers,BACKEND,8,1,
 `
+
   expect(busiestServer([stat])).toBe('cp-2')
   // With proxies on several nodes, all of them count.
   expect(busiestServer([stat, stat.replace('cp-3,2', 'cp-3,7')])).toBe('cp-3')

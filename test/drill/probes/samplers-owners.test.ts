@@ -9,17 +9,22 @@ it('ends an interval with the last report of a dead machine, and continues it af
   const clock = shared()
   const own = new Ownership()
   for (const line of ['hello 1000', '+ 1000', '. 1050 1', '. 1100 1']) own.line(line, clock, 0)
+
   // The machine was frozen. A new session finds the address with its old creation time.
   for (const line of ['hello 9000', '+ 9001 990', '. 9050 1']) own.line(line, clock, 0)
   expect(own.held).toEqual([{ fromMs: 1000, toMs: 9050, open: true }])
+
   // The machine died, restarted, and took the address again.
   for (const line of ['hello 20000', '+ 20001 19500', '- 20500']) own.line(line, clock, 0)
   expect(own.held).toEqual([
     { fromMs: 1000, toMs: 9050, open: false },
     { fromMs: 20000, toMs: 20500, open: false },
   ])
-  // The machine died with the address and restarted without it, so it had the address until it died.
-  for (const line of ['+ 21000', '. 21050 1', 'hello 40000', '- 40001', '. 40500 0']) own.line(line, clock, 0)
+
+  // The machine died with the address and restarted without it, so it had the address until it
+  // died.
+  for (const line of ['+ 21000', '. 21050 1', 'hello 40000', '- 40001', '. 40500 0'])
+    own.line(line, clock, 0)
   expect(own.held.at(-1)).toEqual({ fromMs: 21000, toMs: 21050, open: false })
 })
 
@@ -29,6 +34,7 @@ it('sums up gaps and overlaps of several machines', () => {
     { label: 'lb-2', fromMs: 600, toMs: 2000 },
     { label: 'lb-1', fromMs: 900, toMs: 950 },
   ]
+
   expect(ownership(owners, 100, 1000)).toEqual({ gapMs: 200, splitMs: 50 })
   expect(ownership([], 0, 10)).toEqual({ gapMs: 10, splitMs: 0 })
 })
@@ -38,6 +44,7 @@ it('converts the clock of a machine with the tightest limit', () => {
   clock.heard(100, true, 5110)
   clock.heard(200, false, 5203)
   clock.heard(300, false, 5340)
+
   expect(clock.toOurs(1000)).toBe(1000 + 5003 - 2)
   expect(clock.uncertaintyMs).toBe(2)
 })

@@ -7,11 +7,13 @@ it('notices a stall that begins while requests are being started', () => {
   const stalls = new Stalls(10)
   const schedule = new Schedule(stalls)
   let [fromMs, toMs] = [0, 0]
+
   schedule.add({ intervalMs: 60_000 }, () => {
     fromMs = monotonicMs()
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 50)
     toMs = monotonicMs()
   })
+
   schedule.start()
   schedule.stop()
   stalls.close()

@@ -21,7 +21,13 @@ beforeEach(async () => {
   proxy = new FaultyProxy(api.port)
   await proxy.open()
   events = []
-  const server = { addresses: [{ host: '127.0.0.1', port: proxy.port }], context: createSecureContext(api.tls), serverName: 'kubernetes' }
+
+  const server = {
+    addresses: [{ host: '127.0.0.1', port: proxy.port }],
+    context: createSecureContext(api.tls),
+    serverName: 'kubernetes',
+  }
+
   const onEvent = (event: WatchEvent): void => void events.push(event)
   watcher = new Watcher({
     name: 'cp-1',
@@ -31,7 +37,9 @@ beforeEach(async () => {
     namespace: 'drill',
     onEvent,
   })
+
   expect(await watcher.begin('a', neverMs)).toBe(true)
+
   await proxy.set('refuse')
   await expect.poll(() => watcher.downAt(monotonicMs())).toBeDefined()
 })
@@ -48,26 +56,35 @@ it('is awaited until it is open again, and then delivers the missing events', as
   const startNs = process.hrtime.bigint()
   const clock = vi.spyOn(process.hrtime, 'bigint').mockReturnValue(startNs)
   onTestFinished(() => clock.mockRestore())
+
   const ended = watcher.end(revision, { openWithinMs: 20_000, deliverWithinMs: 200 })
   clock.mockReturnValue(startNs + 800_000_000n)
-  expect(await Promise.race([ended, new Promise((resolve) => setTimeout(resolve, 100, 'waits'))])).toBe('waits')
+  expect(
+    await Promise.race([ended, new Promise((resolve) => setTimeout(resolve, 100, 'waits'))]),
+  ).toBe('waits')
+
   await proxy.set('open')
   expect(await ended).toBe(true)
-  expect(events.map((one) => one.type)).toEqual(expect.arrayContaining(['started', 'resumed', 'added', 'ended']))
+  expect(events.map((event) => event.type)).toEqual(
+    expect.arrayContaining(['started', 'resumed', 'added', 'ended']),
+  )
 })
 
 it('has no recorded end if it does not open in time, because the missing events are unknown', async () => {
   const revision = api.make('a', 'late')
   expect(await watcher.end(revision, { openWithinMs: 300, deliverWithinMs: 100 })).toBe(false)
-  expect(events.some((one) => one.type === 'ended')).toBe(false)
+  expect(events.some((event) => event.type === 'ended')).toBe(false)
 })
 
 it('does not treat an error response as an event', async () => {
   api.fail = 2
   await proxy.set('open')
   await expect.poll(() => api.fail).toBe(0)
+
   const revision = api.make('a', 'late')
-  expect(await watcher.end(revision, { openWithinMs: neverMs, deliverWithinMs: neverMs })).toBe(true)
+  expect(await watcher.end(revision, { openWithinMs: neverMs, deliverWithinMs: neverMs })).toBe(
+    true,
+  )
 })
 
 it('has a recorded end if it is open and does not deliver', async () => {

@@ -8,7 +8,9 @@ import { endChild } from '../../end-child.js'
 
 /** Path of the browser, or undefined if none is installed. */
 export const chromiumPath = (): string | undefined =>
-  ['chromium', 'chromium-browser', 'google-chrome'].find((name) => spawnSync(name, ['--version'], { stdio: 'ignore' }).status === 0)
+  ['chromium', 'chromium-browser', 'google-chrome'].find(
+    (name) => spawnSync(name, ['--version'], { stdio: 'ignore' }).status === 0,
+  )
 
 interface Reply {
   id?: number
@@ -30,7 +32,9 @@ const flags = [
   '--remote-debugging-pipe',
 ]
 
-/** Controls Chromium through two pipes, without opening a port. Every call ends within ten seconds. */
+/**
+ * Controls Chromium through two pipes, without opening a port. Every call ends within ten seconds.
+ */
 export class Chromium {
   private next = 0
   private readonly waiting = new Map<number, (reply: Reply) => void>()
@@ -53,12 +57,16 @@ export class Chromium {
 
   static async start(path: string): Promise<Chromium> {
     const directory = mkdtempSync(join(tmpdir(), 'quorate-chromium-'))
-    const process = spawn(path, [...flags, `--user-data-dir=${directory}`], { stdio: ['ignore', 'ignore', 'ignore', 'pipe', 'pipe'] })
+    const process = spawn(path, [...flags, `--user-data-dir=${directory}`], {
+      stdio: ['ignore', 'ignore', 'ignore', 'pipe', 'pipe'],
+    })
     const browser = new Chromium(process, directory)
     const { targetId } = await browser.call('Target.createTarget', { url: 'about:blank' })
     const { sessionId } = await browser.call('Target.attachToTarget', { targetId, flatten: true })
+
     browser.session = String(sessionId)
-    for (const domain of ['Page', 'Runtime', 'Log', 'Network']) await browser.call(`${domain}.enable`)
+    for (const domain of ['Page', 'Runtime', 'Log', 'Network'])
+      await browser.call(`${domain}.enable`)
     return browser
   }
 
@@ -77,8 +85,11 @@ export class Chromium {
         if (reply.error) reject(new Error(`${method}: ${reply.error.message}`))
         else resolve(reply.result ?? {})
       })
+
       const to = this.process.stdio[3] as Writable
-      to.write(`${JSON.stringify({ id, method, params, ...(this.session ? { sessionId: this.session } : {}) })}\0`)
+      to.write(
+        `${JSON.stringify({ id, method, params, ...(this.session ? { sessionId: this.session } : {}) })}\0`,
+      )
     })
   }
 
@@ -87,6 +98,7 @@ export class Chromium {
     const complaints: string[] = []
     const requests: string[] = []
     let loaded: () => void = () => {}
+
     const load = new Promise<void>((resolve, reject) => {
       const timer = setTimeout(() => reject(new Error(`${url} did not load within 60 s`)), 60_000)
       loaded = () => {
@@ -94,12 +106,17 @@ export class Chromium {
         resolve()
       }
     })
+
     const listener = ({ method, params = {} }: Reply): void => {
       if (method === 'Page.loadEventFired') loaded()
-      if (method === 'Network.requestWillBeSent') requests.push((params.request as { url: string }).url)
-      if (method === 'Log.entryAdded') complaints.push(JSON.stringify((params.entry as { text: string }).text))
-      if (method === 'Runtime.exceptionThrown' || method === 'Runtime.consoleAPICalled') complaints.push(JSON.stringify(params))
+      if (method === 'Network.requestWillBeSent')
+        requests.push((params.request as { url: string }).url)
+      if (method === 'Log.entryAdded')
+        complaints.push(JSON.stringify((params.entry as { text: string }).text))
+      if (method === 'Runtime.exceptionThrown' || method === 'Runtime.consoleAPICalled')
+        complaints.push(JSON.stringify(params))
     }
+
     this.listeners.add(listener)
     try {
       await this.call('Page.navigate', { url })
@@ -113,24 +130,39 @@ export class Chromium {
 
   /** Evaluates an expression in the page. */
   async evaluate<T>(expression: string): Promise<T> {
-    const { result, exceptionDetails } = await this.call('Runtime.evaluate', { expression, returnByValue: true })
+    const { result, exceptionDetails } = await this.call('Runtime.evaluate', {
+      expression,
+      returnByValue: true,
+    })
     if (exceptionDetails) throw new Error(JSON.stringify(exceptionDetails))
+
     return (result as { value: T }).value
   }
 
   async media(media: 'screen' | 'print', scheme: 'light' | 'dark'): Promise<void> {
-    await this.call('Emulation.setEmulatedMedia', { media, features: [{ name: 'prefers-color-scheme', value: scheme }] })
+    await this.call('Emulation.setEmulatedMedia', {
+      media,
+      features: [{ name: 'prefers-color-scheme', value: scheme }],
+    })
   }
 
   async width(width: number): Promise<void> {
-    await this.call('Emulation.setDeviceMetricsOverride', { width, height: 900, deviceScaleFactor: 1, mobile: false })
+    await this.call('Emulation.setDeviceMetricsOverride', {
+      width,
+      height: 900,
+      deviceScaleFactor: 1,
+      mobile: false,
+    })
   }
 
   async stop(): Promise<void> {
     // A clean exit also ends its helper processes, a kill does not.
-    const ended = once(this.process, 'exit', { signal: AbortSignal.timeout(5000) }).catch(() => endChild(this.process))
+    const ended = once(this.process, 'exit', { signal: AbortSignal.timeout(5000) }).catch(() =>
+      endChild(this.process),
+    )
     await this.call('Browser.close').catch(() => endChild(this.process))
     await ended
+
     // Helper processes of the browser may keep files open for a moment.
     rmSync(this.directory, { recursive: true, force: true, maxRetries: 10, retryDelay: 100 })
   }

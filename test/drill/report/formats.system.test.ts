@@ -12,12 +12,14 @@ describe('JUnit', () => {
     try {
       const file = join(directory, 'junit.xml')
       writeFileSync(file, reportJunit(hostile(attack)))
+
       const parse = spawnSync('python3', [
         '-c',
         'import sys, xml.dom.minidom as m; print(len(m.parse(sys.argv[1]).getElementsByTagName("testcase")))',
         file,
       ])
       if (parse.error) skip('python3 is not installed')
+
       expect(String(parse.stderr)).toBe('')
       expect(Number(parse.stdout)).toBeGreaterThan(0)
     } finally {

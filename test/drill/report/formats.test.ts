@@ -8,9 +8,13 @@ import { attack, few, hostile } from './hostile-report.js'
 import { sampleReport } from './sample.js'
 import { all, readXml } from './xml.js'
 
-const small = (): DrillReport => sampleReport({ change: (plans) => plans.filter((one) => few.includes(one.id)) })
+const small = (): DrillReport =>
+  sampleReport({ change: (plans) => plans.filter((plan) => few.includes(plan.id)) })
 
-/** The visible text of a page, one block per line. So the golden file is readable and independent of the style. */
+/**
+ * The visible text of a page, one block per line. So the golden file is readable and independent of
+ * the style.
+ */
 const textOf = (page: string): string =>
   page
     .replace(/<style>[\s\S]*?<\/style>/, '')
@@ -20,7 +24,8 @@ const textOf = (page: string): string =>
     .replace(/<[^>]+>/g, '')
     .replace(
       /&amp;|&lt;|&gt;|&quot;|&#39;|&nbsp;/g,
-      (one) => ({ '&amp;': '&', '&lt;': '<', '&gt;': '>', '&quot;': '"', '&nbsp;': ' ' })[one] ?? "'",
+      (one) =>
+        ({ '&amp;': '&', '&lt;': '<', '&gt;': '>', '&quot;': '"', '&nbsp;': ' ' })[one] ?? "'",
     )
     .split('\n')
     .map((line) => line.replace(/\s+/g, ' ').trim())
@@ -42,27 +47,41 @@ describe('golden', () => {
 describe('HTML', () => {
   const page = reportHtml(sampleReport())
   it('needs no external resources', () => {
-    expect(page).not.toMatch(/<script|<link(?! rel="icon" href="data:,")|<iframe|<object|@import|url\((?!#)/i)
-    expect(page.match(/(?:src|href)="([^"]*)"/g)?.filter((one) => !/="(#|data:,)/.test(one))).toEqual([])
+    expect(page).not.toMatch(
+      /<script|<link(?! rel="icon" href="data:,")|<iframe|<object|@import|url\((?!#)/i,
+    )
+    expect(
+      page.match(/(?:src|href)="([^"]*)"/g)?.filter((one) => !/="(#|data:,)/.test(one)),
+    ).toEqual([])
     expect(page).not.toMatch(/https?:\/\//)
   })
+
   it('has unique ids, and every link has a target', () => {
     const ids = [...page.matchAll(/\sid="([^"]+)"/g)].map((one) => one[1])
     expect(new Set(ids).size).toBe(ids.length)
-    for (const [, target] of page.matchAll(/(?:href="#|aria-labelledby=")([^"]+)"/g)) expect(ids).toContain(target)
+    for (const [, target] of page.matchAll(/(?:href="#|aria-labelledby=")([^"]+)"/g))
+      expect(ids).toContain(target)
   })
+
   it('escapes names from a cluster', () => {
     const bad = reportHtml(hostile(attack))
     expect(bad).not.toMatch(/<script|<img|onerror="/i)
     expect(bad).not.toContain('<!--')
     expect(bad).toContain('&lt;script&gt;')
+
     const turned = reportHtml(hostile('\u202Egnp.\u0000'))
     expect(turned.includes('\u202E') || turned.includes('\u0000')).toBe(false)
   })
+
   it('draws figures only with valid numbers: no NaN, no undefined', () => {
-    for (const report of [sampleReport(), sampleReport({ clean: true }), { ...sampleReport(), faults: [], domains: [] }])
+    for (const report of [
+      sampleReport(),
+      sampleReport({ clean: true }),
+      { ...sampleReport(), faults: [], domains: [] },
+    ])
       expect(reportHtml(report)).not.toMatch(/NaN|undefined|Infinity|\[object/)
   })
+
   it('draws a fault that never started and a report without zones', () => {
     const report = small()
     for (const fault of report.faults) {
@@ -70,6 +89,7 @@ describe('HTML', () => {
       delete fault.times.effectiveMs
       fault.measured = []
     }
+
     for (const machine of report.cluster.machines) delete machine.zone
     const drawn = reportHtml(report)
     expect(drawn).toContain('No timeline was recorded')
@@ -87,12 +107,27 @@ describe('JUnit', () => {
     expect(Number(root.attributes.tests)).toBe(cases.length)
     expect(Number(root.attributes.failures)).toBe(all(root, 'failure').length)
     expect(Number(root.attributes.skipped)).toBe(all(root, 'skipped').length)
-    expect(all(root, 'failure').length).toBe(report.faults.filter((one) => one.verdict === 'fail').length)
-    for (const suite of all(root, 'testsuite')) expect(Number(suite.attributes.tests)).toBe(all(suite, 'testcase').length)
-    const power = cases.find((one) => one.attributes.name?.startsWith('machine-power-loss-vip'))
-    const properties = Object.fromEntries(all(power ?? root, 'property').map((one) => [one.attributes.name, one.attributes.value]))
-    expect(properties).toMatchObject({ predicted_ms: '480', measured_span_ms: '380', runs: '5', safety: 'valid' })
+    expect(all(root, 'failure').length).toBe(
+      report.faults.filter((fault) => fault.verdict === 'fail').length,
+    )
+    for (const suite of all(root, 'testsuite'))
+      expect(Number(suite.attributes.tests)).toBe(all(suite, 'testcase').length)
+
+    const power = cases.find((candidate) =>
+      candidate.attributes.name?.startsWith('machine-power-loss-vip'),
+    )
+    const properties = Object.fromEntries(
+      all(power ?? root, 'property').map((one) => [one.attributes.name, one.attributes.value]),
+    )
+
+    expect(properties).toMatchObject({
+      predicted_ms: '480',
+      measured_span_ms: '380',
+      runs: '5',
+      safety: 'valid',
+    })
   })
+
   it('stays well formed with hostile names and characters that XML forbids', () => {
     for (const bad of [attack, '\u0000\u0008\uFFFE\uD800]]>&#x0;\n\t"<'])
       expect(all(readXml(reportJunit(hostile(bad))), 'testcase').length).toBeGreaterThan(0)
@@ -109,6 +144,7 @@ describe('Markdown', () => {
       else if (columns === 0) columns = cells
       else expect(cells, line).toBe(columns)
     }
+
     expect(lines.join('\n')).not.toMatch(/(?<!\\)<b>/)
   })
 })
@@ -116,8 +152,11 @@ describe('Markdown', () => {
 describe('JSON', () => {
   it('is unchanged after writing and reading', () => {
     const report = sampleReport()
-    expect(parseReport(reportJson(report), 'report.json')).toEqual(JSON.parse(JSON.stringify(report)))
+    expect(parseReport(reportJson(report), 'report.json')).toEqual(
+      JSON.parse(JSON.stringify(report)),
+    )
   })
+
   it('rejects other versions and other text', () => {
     const problem = (text: string): unknown => {
       try {
@@ -126,6 +165,7 @@ describe('JSON', () => {
         return (error as { problem: { code: string } }).problem.code
       }
     }
+
     expect(problem('{"v":7,"faults":[]}')).toBe('Q6903')
     expect(problem('nonsense')).toBe('Q6902')
     expect(problem('null')).toBe('Q6903')

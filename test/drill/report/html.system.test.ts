@@ -7,8 +7,11 @@ import { Chromium, chromiumPath } from './chromium.js'
 import { sampleReport } from './sample.js'
 
 const path = chromiumPath()
+
 if (path === undefined)
-  console.warn('SKIPPED: the report was not looked at in a browser, because chromium is not installed (apt-get install chromium)')
+  console.warn(
+    'SKIPPED: the report was not looked at in a browser, because chromium is not installed (apt-get install chromium)',
+  )
 
 /** Finds texts whose contrast with their background is too low, according to WCAG 2. */
 const poorContrast = `(() => {
@@ -53,12 +56,14 @@ describe.skipIf(path === undefined)('the page in Chromium', () => {
   const page = join(directory, 'report.html')
   let browser: Chromium
   let seen: Awaited<ReturnType<Chromium['open']>>
+
   beforeAll(async () => {
     writeFileSync(page, reportHtml(report))
     browser = await Chromium.start(path ?? '')
     await browser.width(1280)
     seen = await browser.open(`file://${page}`)
   }, 30_000)
+
   afterAll(async () => {
     await browser?.stop()
     rmSync(directory, { recursive: true, force: true })
@@ -66,49 +71,87 @@ describe.skipIf(path === undefined)('the page in Chromium', () => {
 
   it('has no errors and no external requests', () => {
     expect(seen.complaints).toEqual([])
-    expect(seen.requests.filter((one) => !one.startsWith('data:'))).toEqual([`file://${page}`])
+    expect(seen.requests.filter((request) => !request.startsWith('data:'))).toEqual([
+      `file://${page}`,
+    ])
   })
+
   it('has a timeline for every fault, with every lane', async () => {
-    const drawn = await browser.evaluate<{ title: string; wide: number; high: number; lanes: string[] }[]>(
+    const drawn = await browser.evaluate<
+      { title: string; wide: number; high: number; lanes: string[] }[]
+    >(
       `[...document.querySelectorAll('.fault')].map((one) => { const svg = one.querySelector('svg.timeline'), box = svg.getBoundingClientRect()
         return { title: one.querySelector('h3').textContent, wide: box.width, high: box.height, lanes: [...svg.querySelectorAll('g > text:first-child')].map((text) => text.textContent) } })`,
     )
-    expect(drawn.map((one) => one.title)).toEqual(report.faults.map((one) => one.title))
+
+    expect(drawn.map((one) => one.title)).toEqual(report.faults.map((fault) => fault.title))
+
     for (const [i, one] of drawn.entries()) {
       expect(one.wide).toBeGreaterThan(800)
       expect(one.high).toBeGreaterThan(200)
-      expect(new Set(one.lanes)).toEqual(new Set(report.faults[i]?.timeline.lanes.map((lane) => lane.name)))
+      expect(new Set(one.lanes)).toEqual(
+        new Set(report.faults[i]?.timeline.lanes.map((lane) => lane.name)),
+      )
     }
   })
-  it.each(['light', 'dark'] as const)('is readable in %s mode: contrast of at least 4.5 everywhere', async (scheme) => {
-    await browser.media('screen', scheme)
-    expect(await browser.evaluate(poorContrast)).toEqual([])
-    const ground = await browser.evaluate<string>('getComputedStyle(document.body).backgroundColor')
-    expect(ground).toBe(scheme === 'light' ? 'rgb(246, 247, 249)' : 'rgb(16, 21, 27)')
-  })
-  it.each([1280, 1000, 390])('fits into a window of %i pixels without truncated text', async (width) => {
-    await browser.media('screen', 'light')
-    await browser.width(width)
-    expect(await browser.evaluate<number>('document.documentElement.scrollWidth')).toBeLessThanOrEqual(width)
-    expect(await browser.evaluate(cutOff)).toEqual([])
-    await browser.width(1280)
-  })
+
+  it.each(['light', 'dark'] as const)(
+    'is readable in %s mode: contrast of at least 4.5 everywhere',
+    async (scheme) => {
+      await browser.media('screen', scheme)
+      expect(await browser.evaluate(poorContrast)).toEqual([])
+
+      const ground = await browser.evaluate<string>(
+        'getComputedStyle(document.body).backgroundColor',
+      )
+      expect(ground).toBe(scheme === 'light' ? 'rgb(246, 247, 249)' : 'rgb(16, 21, 27)')
+    },
+  )
+
+  it.each([1280, 1000, 390])(
+    'fits into a window of %i pixels without truncated text',
+    async (width) => {
+      await browser.media('screen', 'light')
+      await browser.width(width)
+      expect(
+        await browser.evaluate<number>('document.documentElement.scrollWidth'),
+      ).toBeLessThanOrEqual(width)
+      expect(await browser.evaluate(cutOff)).toEqual([])
+
+      await browser.width(1280)
+    },
+  )
+
   it('prints in light colours even in dark mode, with every fault on one page', async () => {
     await browser.media('print', 'dark')
-    expect(await browser.evaluate<string>('getComputedStyle(document.body).backgroundColor')).toBe('rgb(255, 255, 255)')
-    expect(await browser.evaluate<string>(`getComputedStyle(document.querySelector('nav')).display`)).toBe('none')
+    expect(await browser.evaluate<string>('getComputedStyle(document.body).backgroundColor')).toBe(
+      'rgb(255, 255, 255)',
+    )
+    expect(
+      await browser.evaluate<string>(`getComputedStyle(document.querySelector('nav')).display`),
+    ).toBe('none')
     expect(await browser.evaluate(poorContrast)).toEqual([])
-    const { data } = await browser.call('Page.printToPDF', { preferCSSPageSize: true, printBackground: true })
+
+    const { data } = await browser.call('Page.printToPDF', {
+      preferCSSPageSize: true,
+      printBackground: true,
+    })
     const pdf = Buffer.from(String(data), 'base64').toString('latin1')
     const pages = pdf.match(/\/Type\s*\/Page\b/g)?.length ?? 0
+
     expect(pages).toBeGreaterThan(report.faults.length / 2)
     expect(pages).toBeLessThanOrEqual(report.faults.length + 8)
   })
+
   it('does not run scripts in names', async () => {
     const attacked = sampleReport({
       change: (plans) =>
-        plans.slice(0, 3).map((one) => ({ ...one, title: `<img src=x onerror="window.pwned=1"><script>window.pwned=1</script>` })),
+        plans.slice(0, 3).map((plan) => ({
+          ...plan,
+          title: `<img src=x onerror="window.pwned=1"><script>window.pwned=1</script>`,
+        })),
     })
+
     writeFileSync(page, reportHtml(attacked))
     const { complaints } = await browser.open(`file://${page}`)
     expect(complaints).toEqual([])

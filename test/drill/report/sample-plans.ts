@@ -1,4 +1,9 @@
-import type { ClusterSummary, Domain, FaultCategory, FaultReport } from '../../../src/drill/report/drill-report.js'
+import type {
+  ClusterSummary,
+  Domain,
+  FaultCategory,
+  FaultReport,
+} from '../../../src/drill/report/drill-report.js'
 import type { Timing } from '../../../src/model/timing.js'
 import { demo } from '../../demo.js'
 
@@ -20,7 +25,13 @@ export const timing: Timing = {
   retries: 2,
   etcd: { heartbeatMs: 50, electionMs: 500, readyCheckMs: 1000, lookMs: 100, silentMs: 300 },
   lease: { durationMs: 5000, renewMs: 3000, retryMs: 1000 },
-  node: { statusUpdateMs: 10_000, monitorGraceMs: 50_000, monitorPeriodMs: 5000, leaseDurationMs: 40_000, tolerationMs: 300_000 },
+  node: {
+    statusUpdateMs: 10_000,
+    monitorGraceMs: 50_000,
+    monitorPeriodMs: 5000,
+    leaseDurationMs: 40_000,
+    tolerationMs: 300_000,
+  },
   http2: { readIdleMs: 5000, pingMs: 3000 },
   apiShutdownDelayMs: 2000,
 }
@@ -61,12 +72,21 @@ export interface Plan {
   repeats?: number[]
 }
 
-export const probes = ['new connection', 'kept connection', 'HTTP/2 with ping', 'writes', 'watch', 'pod to Service', 'DNS']
+export const probes = [
+  'new connection',
+  'kept connection',
+  'HTTP/2 with ping',
+  'writes',
+  'watch',
+  'pod to Service',
+  'DNS',
+]
 
 export const machine = (name: string): Domain => ({ kind: 'machine', name })
 export const zone = (name: string): Domain => ({ kind: 'zone', name })
 const component = (name: string): Domain => ({ kind: 'component', name })
 const quiet: Record<string, Felt> = {}
+
 const all = (...windows: [number, number, number][]): Record<string, Felt> => ({
   'new connection': { windows },
   'kept connection': { windows: windows.map(([a, b, s]) => [a, b * 1.3, s]) },
@@ -127,7 +147,11 @@ export const plans: Plan[] = [
     domains: [component('API server')],
     predictedMs: 850,
     formula: 'interval 200 ms + 2 x timeout 200 ms + fast interval 100 ms + connect 150 ms',
-    felt: { ...all([30, 560, 0.34]), 'HTTP/2 with ping': { windows: [[30, 2050, 0.4]] }, watch: { windows: [[30, 3100, 1]] } },
+    felt: {
+      ...all([30, 560, 0.34]),
+      'HTTP/2 with ping': { windows: [[30, 2050, 0.4]] },
+      watch: { windows: [[30, 3100, 1]] },
+    },
     inForceMs: 12_000,
     redundancyMs: 1500,
     effect: 'state T in /proc/911/stat; /readyz at 10.99.0.21 timed out',
@@ -173,7 +197,11 @@ export const plans: Plan[] = [
     domains: [machine('lb-1')],
     predictedMs: 480,
     formula: '3 x advert 100 ms + skew 60 ms + advert gap 100 ms + ARP 20 ms',
-    felt: { ...all([0, 360, 1]), 'HTTP/2 with ping': { windows: [[0, 1900, 1]] }, watch: { windows: [[0, 2100, 1]] } },
+    felt: {
+      ...all([0, 360, 1]),
+      'HTTP/2 with ping': { windows: [[0, 1900, 1]] },
+      watch: { windows: [[0, 2100, 1]] },
+    },
     inForceMs: 15_000,
     vip: { gapMs: 350, splitMs: 0 },
     redundancyMs: 4200,

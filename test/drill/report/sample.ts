@@ -1,10 +1,25 @@
-import { judgeHistory } from '../../../src/drill/history/judge.js'
+import { evaluateHistory } from '../../../src/drill/history/judge.js'
 import { assembleReport } from '../../../src/drill/report/assemble.js'
-import type { DrillReport, FaultReport, Lane, ProbeResult, Segment } from '../../../src/drill/report/drill-report.js'
-import { judgeFault, type Unjudged } from '../../../src/drill/report/verdict.js'
+import type {
+  DrillReport,
+  FaultReport,
+  Lane,
+  ProbeResult,
+  Segment,
+} from '../../../src/drill/report/drill-report.js'
+import { evaluateFault, type Unjudged } from '../../../src/drill/report/verdict.js'
 import type { CheckResult } from '../../../src/model/check.js'
 import { randomOf, simulate } from '../history/simulate.js'
-import { cluster, type Felt, machine, type Plan, plans, probes, timing, zone } from './sample-plans.js'
+import {
+  cluster,
+  type Felt,
+  machine,
+  type Plan,
+  plans,
+  probes,
+  timing,
+  zone,
+} from './sample-plans.js'
 
 const laneOf = (
   name: string,
@@ -17,11 +32,13 @@ const laneOf = (
   const stepMs = 1000 / hz
   const failedAt: number[] = []
   let total = 0
+
   for (let at = fromMs; at < toMs; at += stepMs) {
     total++
     const hit = windows.find(([from, to]) => at >= from && at <= to)
     if (hit && random() < hit[2]) failedAt.push(at)
   }
+
   const segments: Segment[] = []
   let cursor = fromMs
   for (const at of failedAt) {
@@ -32,23 +49,33 @@ const laneOf = (
       if (at > cursor) segments.push({ fromMs: cursor, toMs: at, kind: 'ok' })
       segments.push({ fromMs: at, toMs: at + stepMs, kind: 'failing' })
     }
+
     cursor = at + stepMs
   }
+
   segments.push({ fromMs: cursor, toMs, kind: 'ok' })
-  const failing = segments.filter((one) => one.kind === 'failing')
+  const failing = segments.filter((segment) => segment.kind === 'failing')
   const first = failedAt[0]
   const last = failedAt[failedAt.length - 1]
   const spanMs = first === undefined || last === undefined ? 0 : last - first + stepMs
   const slow = name === 'DNS' ? 1.2 : name === 'writes' ? 9 : 4
+
   return {
     lane: {
       group: name === 'watch' ? 'watch' : 'probe',
       name,
       segments:
         name === 'watch'
-          ? segments.map((one) => (one.kind === 'ok' ? { ...one, kind: 'open' as const } : { ...one, kind: 'missing' as const }))
+          ? segments.map((segment) =>
+              segment.kind === 'ok'
+                ? { ...segment, kind: 'open' as const }
+                : { ...segment, kind: 'missing' as const },
+            )
           : segments,
-      points: name === 'watch' ? [] : failedAt.map((atMs) => ({ atMs, kind: 'failed' as const, label: 'connect timeout' })),
+      points:
+        name === 'watch'
+          ? []
+          : failedAt.map((atMs) => ({ atMs, kind: 'failed' as const, label: 'connect timeout' })),
     },
     probe: {
       probe: name,
@@ -62,12 +89,18 @@ const laneOf = (
       errors: (failedAt.length > 0
         ? {
             'connect timeout': Math.ceil(failedAt.length * 0.7),
-            ...(failedAt.length > 1 ? { 'connection reset': Math.floor(failedAt.length * 0.3) } : {}),
+            ...(failedAt.length > 1
+              ? { 'connection reset': Math.floor(failedAt.length * 0.3) }
+              : {}),
           }
         : {}) as Record<string, number>,
       latency: {
         before: { p50: slow, p95: slow * 1.8, p99: slow * 3.1 },
-        during: { p50: slow * 1.3, p95: slow * 9, p99: failedAt.length > 0 ? 300 + slow * 20 : slow * 12 },
+        during: {
+          p50: slow * 1.3,
+          p95: slow * 9,
+          p99: failedAt.length > 0 ? 300 + slow * 20 : slow * 12,
+        },
         after: { p50: slow, p95: slow * 1.9, p99: slow * 3.4 },
       },
       uncertaintyMs: stepMs + 5,
@@ -75,26 +108,43 @@ const laneOf = (
   }
 }
 
-const judged = new Map<string, FaultReport['safety']>()
+const evaluated = new Map<string, FaultReport['safety']>()
 
-/** The same seeds are in every report, so each history is judged once. */
+/** The same seeds are in every report, so each history is evaluated once. */
 const safe = (seed: number, unsafe: boolean): FaultReport['safety'] => {
   const key = `${seed} ${unsafe}`
-  const safety = judged.get(key) ?? judge(seed, unsafe)
-  judged.set(key, safety)
+  const safety = evaluated.get(key) ?? evaluate(seed, unsafe)
+  evaluated.set(key, safety)
   return structuredClone(safety)
 }
 
-const judge = (seed: number, unsafe: boolean): FaultReport['safety'] => {
-  const history = simulate({ seed, operations: 400, clients: 5, registers: 3, revisions: true, lost: 0.03, refused: 0.03 })
+const evaluate = (seed: number, unsafe: boolean): FaultReport['safety'] => {
+  const history = simulate({
+    seed,
+    operations: 400,
+    clients: 5,
+    registers: 3,
+    revisions: true,
+    lost: 0.03,
+    refused: 0.03,
+  })
+
   if (unsafe) {
     const lost = history.operations.find(
-      (op) => op.kind === 'create' && op.outcome === 'ok' && history.finals[3]?.items[op.key]?.value === op.value,
+      (op) =>
+        op.kind === 'create' &&
+        op.outcome === 'ok' &&
+        history.finals[3]?.items[op.key]?.value === op.value,
     )
     if (lost) delete history.finals[3]?.items[lost.key]
   }
-  const verdict = judgeHistory(history, { now: () => 0 })
-  return { verdict: verdict.verdict, properties: verdict.properties, acknowledgedWrites: verdict.counts.acknowledgedWrites * 9 }
+
+  const verdict = evaluateHistory(history, { now: () => 0 })
+  return {
+    verdict: verdict.verdict,
+    properties: verdict.properties,
+    acknowledgedWrites: verdict.counts.acknowledgedWrites * 9,
+  }
 }
 
 const faultOf = (plan: Plan, index: number): FaultReport => {
@@ -104,18 +154,40 @@ const faultOf = (plan: Plan, index: number): FaultReport => {
   const effective = plan.category === 'control' && plan.control === 'must-hold' ? undefined : 0
   const lanes: Lane[] = []
   const measured: ProbeResult[] = []
+
   for (const name of probes) {
-    const { lane, probe } = laneOf(name, plan.felt[name]?.windows ?? [], fromMs, toMs, name === 'writes' ? 20 : 50, random)
+    const { lane, probe } = laneOf(
+      name,
+      plan.felt[name]?.windows ?? [],
+      fromMs,
+      toMs,
+      name === 'writes' ? 20 : 50,
+      random,
+    )
+
     lanes.push(lane)
     measured.push(probe)
   }
+
   const gap = plan.vip?.gapMs ?? 0
   const split = plan.vip?.splitMs ?? 0
   const moves = plan.vip !== undefined
+
   lanes.push(
-    { group: 'virtual-ip', name: 'VIP on lb-1', segments: [{ fromMs, toMs: moves ? split : toMs, kind: 'owner' }], points: [] },
-    { group: 'virtual-ip', name: 'VIP on lb-2', segments: moves ? [{ fromMs: split > 0 ? 0 : gap, toMs, kind: 'owner' }] : [], points: [] },
+    {
+      group: 'virtual-ip',
+      name: 'VIP on lb-1',
+      segments: [{ fromMs, toMs: moves ? split : toMs, kind: 'owner' }],
+      points: [],
+    },
+    {
+      group: 'virtual-ip',
+      name: 'VIP on lb-2',
+      segments: moves ? [{ fromMs: split > 0 ? 0 : gap, toMs, kind: 'owner' }] : [],
+      points: [],
+    },
   )
+
   const leader = plan.leader ?? { from: 'cp-2', to: 'cp-2', gapMs: 0 }
   lanes.push({
     group: 'leader',
@@ -129,7 +201,14 @@ const faultOf = (plan: Plan, index: number): FaultReport => {
         : [{ fromMs, toMs, kind: 'holder', label: leader.from }],
     points: [],
   })
-  lanes.push({ group: 'leader', name: 'controller-manager', segments: [{ fromMs, toMs, kind: 'holder', label: 'cp-3' }], points: [] })
+
+  lanes.push({
+    group: 'leader',
+    name: 'controller-manager',
+    segments: [{ fromMs, toMs, kind: 'holder', label: 'cp-3' }],
+    points: [],
+  })
+
   lanes.push({
     group: 'leader',
     name: 'scheduler',
@@ -141,14 +220,19 @@ const faultOf = (plan: Plan, index: number): FaultReport => {
       : [{ fromMs, toMs, kind: 'holder', label: 'cp-1' }],
     points: [],
   })
+
   const healedMs = plan.inForceMs
   const back = plan.redundancyMs
   lanes.push({
     group: 'redundancy',
     name: 'all claims true',
-    segments: back === null ? [] : [{ fromMs: effective ?? 0, toMs: healedMs + back, kind: 'missing', label: 'degraded' }],
+    segments:
+      back === null
+        ? []
+        : [{ fromMs: effective ?? 0, toMs: healedMs + back, kind: 'missing', label: 'degraded' }],
     points: [],
   })
+
   const headline = measured[0]
   const unjudged: Unjudged = {
     id: plan.id,
@@ -189,10 +273,14 @@ const faultOf = (plan: Plan, index: number): FaultReport => {
       longestMs: spanMs,
       failed: Math.round(spanMs / 20),
       total: headline?.total ?? 0,
-      verdict: plan.predictedMs !== null && spanMs > plan.predictedMs + 25 ? ('fail' as const) : ('pass' as const),
+      verdict:
+        plan.predictedMs !== null && spanMs > plan.predictedMs + 25
+          ? ('fail' as const)
+          : ('pass' as const),
     })),
   }
-  return { ...unjudged, ...judgeFault(unjudged) }
+
+  return { ...unjudged, ...evaluateFault(unjudged) }
 }
 
 const claims: CheckResult[] = [
@@ -238,21 +326,24 @@ const base = (chosen: Plan[], against?: { report: DrillReport; name: string }): 
     { now: Date.parse(startedAt) + 3_600_000, ...(against ? { against } : {}) },
   )
 
-/** A realistic report: several repetitions, one exceeded limit, one unevaluated fault, two machines that were never lost. */
+/**
+ * A realistic report: several repetitions, one exceeded limit, one unevaluated fault, two machines
+ * that were never lost.
+ */
 export const sampleReport = ({
   clean = false,
   unsafe = false,
   compared = true,
   change = (all) => all,
 }: SampleOptions = {}): DrillReport => {
-  let chosen = plans.map((one) => ({ ...one }))
+  let chosen = plans.map((plan) => ({ ...plan }))
   if (clean) {
     chosen = chosen.filter((one) => one.id !== 'network-vrrp-drop' && one.id !== 'network-mtu')
     for (const [id, name, machines] of [
       ['b', 'Zone b loses power', ['lb-2', 'cp-2', 'w-2']],
       ['c', 'Zone c loses power', ['cp-3']],
     ] as const) {
-      const like = plans.find((one) => one.id === 'zone-power-loss')
+      const like = plans.find((plan) => plan.id === 'zone-power-loss')
       if (like)
         chosen.push({
           ...like,
@@ -264,13 +355,19 @@ export const sampleReport = ({
         })
     }
   }
+
   if (unsafe) for (const one of chosen) if (one.id === 'machine-power-loss-etcd') one.unsafe = true
   const before = plans
-    .filter((one) => one.id !== 'etcd-data-wiped')
-    .map((one) => ({
-      ...one,
-      ...(one.repeats ? { repeats: one.repeats.map((ms) => ms * (one.id === 'etcd-leader-kill' ? 3.1 : 1.05)) } : {}),
+    .filter((plan) => plan.id !== 'etcd-data-wiped')
+    .map((plan) => ({
+      ...plan,
+      ...(plan.repeats
+        ? { repeats: plan.repeats.map((ms) => ms * (plan.id === 'etcd-leader-kill' ? 3.1 : 1.05)) }
+        : {}),
     }))
+
   const picked = change(chosen)
-  return compared ? base(picked, { report: { ...base(before), quorate: '0.0.9' }, name: 'the run of 2026-11-14' }) : base(picked)
+  return compared
+    ? base(picked, { report: { ...base(before), quorate: '0.0.9' }, name: 'the run of 2026-11-14' })
+    : base(picked)
 }

@@ -1,32 +1,38 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { compareReports } from '../../../src/drill/report/compare.js'
-import { judgeDomains } from '../../../src/drill/report/domains.js'
+import { evaluateDomains } from '../../../src/drill/report/domains.js'
 import type { DomainReport, FaultReport } from '../../../src/drill/report/drill-report.js'
 import { median, milliseconds } from '../../../src/drill/report/format.js'
 import { mergeRepeats } from '../../../src/drill/report/repeats.js'
 import { type Finding, scoreOf } from '../../../src/drill/report/score.js'
 import { summaryOf } from '../../../src/drill/report/summary.js'
-import { controlsOf, exitStatusOf, judgeFault } from '../../../src/drill/report/verdict.js'
+import { controlsOf, evaluateFault, exitStatusOf } from '../../../src/drill/report/verdict.js'
 import { sampleReport } from './sample.js'
 
 const report = sampleReport()
+
 const get = (id: string): FaultReport => {
-  const fault = report.faults.find((one) => one.id === id)
+  const fault = report.faults.find((candidate) => candidate.id === id)
   if (!fault) throw new Error(`no ${id} in the sample`)
   return structuredClone(fault)
 }
-const kindsOf = (fault: FaultReport): string[] => judgeFault(fault).reasons.map((one) => one.kind)
+
+const kindsOf = (fault: FaultReport): string[] =>
+  evaluateFault(fault).reasons.map((reason) => reason.kind)
+
 const changed = (id: string, change: (fault: FaultReport) => void): FaultReport => {
   const fault = get(id)
   change(fault)
-  return { ...fault, ...judgeFault(fault) }
+  return { ...fault, ...evaluateFault(fault) }
 }
+
 const headline = (fault: FaultReport) => {
   const probe = fault.measured[0]
   if (!probe) throw new Error('no probe')
   return probe
 }
+
 const vip = 'machine-power-loss-vip'
 
 describe('the verdict of a fault', () => {
@@ -35,57 +41,128 @@ describe('the verdict of a fault', () => {
       changed(vip, (fault) => {
         headline(fault).spanMs = ms
       })
+
     expect(at(480).verdict).toBe('pass')
     expect(at(480 + headline(get(vip)).uncertaintyMs).verdict).toBe('pass')
     expect(at(506)).toMatchObject({ verdict: 'fail', reasons: [{ kind: 'outage-over-budget' }] })
   })
+
   it('distinguishes a late recovery from none: a recovery only after the revert means a single point of failure', () => {
     const gone = changed(vip, (fault) => {
       headline(fault).returnedMs = (fault.times.healedMs ?? 0) + 10
     })
     expect(kindsOf(gone)).toEqual(['service-never-returned'])
+
     const never = changed(vip, (fault) => {
       delete headline(fault).returnedMs
     })
     expect(kindsOf(never)).toEqual(['service-never-returned'])
   })
+
   it.each<[string, (fault: FaultReport) => void, string, FaultReport['verdict']]>([
-    ['was not seen in force', (one) => Object.assign(one.effectProof, { proven: false }), 'fault-not-effective', 'not-evaluated'],
-    ['never began', (one) => delete one.times.effectiveMs, 'not-run', 'not-evaluated'],
-    ['was not undone', (one) => Object.assign(one.undoProof, { proven: false }), 'fault-not-undone', 'fail'],
-    ['left redundancy away', (one) => Object.assign(one.redundancy, { back: false }), 'redundancy-not-back', 'fail'],
-    ['brought redundancy back too late', (one) => Object.assign(one.redundancy, { tookMs: 61_000 }), 'redundancy-not-back', 'fail'],
-    ['split the virtual IP', (one) => Object.assign(one, { virtualIp: { gapMs: 0, splitMs: 1500 } }), 'virtual-ip-split', 'fail'],
-    ['lost a write', (one) => Object.assign(one.safety, { verdict: 'violated' }), 'safety-violated', 'fail'],
-    ['could not be judged for safety', (one) => Object.assign(one.safety, { verdict: 'unknown' }), 'safety-unknown', 'not-evaluated'],
-    ['was probed too little', (one) => Object.assign(headline(one), { total: 3 }), 'too-few-samples', 'not-evaluated'],
-    ['was probed by a stalled load client', (one) => Object.assign(headline(one), { voided: 1000 }), 'too-few-samples', 'not-evaluated'],
-    ['was not probed', (one) => Object.assign(one, { measured: [] }), 'too-few-samples', 'not-evaluated'],
     [
-      'has a limit for a class without requests',
-      (one) => Object.assign(one.measured[4] ?? {}, { budgetMs: 1000, total: 0, failed: 0, spanMs: 0 }),
+      'was not seen in force',
+      (one) => Object.assign(one.effectProof, { proven: false }),
+      'fault-not-effective',
+      'not-evaluated',
+    ],
+    ['never began', (one) => delete one.times.effectiveMs, 'not-run', 'not-evaluated'],
+    [
+      'was not undone',
+      (one) => Object.assign(one.undoProof, { proven: false }),
+      'fault-not-undone',
+      'fail',
+    ],
+    [
+      'left redundancy away',
+      (one) => Object.assign(one.redundancy, { back: false }),
+      'redundancy-not-back',
+      'fail',
+    ],
+    [
+      'brought redundancy back too late',
+      (one) => Object.assign(one.redundancy, { tookMs: 61_000 }),
+      'redundancy-not-back',
+      'fail',
+    ],
+    [
+      'split the virtual IP',
+      (one) => Object.assign(one, { virtualIp: { gapMs: 0, splitMs: 1500 } }),
+      'virtual-ip-split',
+      'fail',
+    ],
+    [
+      'lost a write',
+      (one) => Object.assign(one.safety, { verdict: 'violated' }),
+      'safety-violated',
+      'fail',
+    ],
+    [
+      'could not be evaluated for safety',
+      (one) => Object.assign(one.safety, { verdict: 'unknown' }),
+      'safety-unknown',
+      'not-evaluated',
+    ],
+    [
+      'was probed too little',
+      (one) => Object.assign(headline(one), { total: 3 }),
       'too-few-samples',
       'not-evaluated',
     ],
-    ['broke the limit of another class', (one) => Object.assign(one.measured[4] ?? {}, { budgetMs: 1000 }), 'outage-over-budget', 'fail'],
+    [
+      'was probed by a stalled load client',
+      (one) => Object.assign(headline(one), { voided: 1000 }),
+      'too-few-samples',
+      'not-evaluated',
+    ],
+    [
+      'was not probed',
+      (one) => Object.assign(one, { measured: [] }),
+      'too-few-samples',
+      'not-evaluated',
+    ],
+    [
+      'has a limit for a class without requests',
+      (one) =>
+        Object.assign(one.measured[4] ?? {}, { budgetMs: 1000, total: 0, failed: 0, spanMs: 0 }),
+      'too-few-samples',
+      'not-evaluated',
+    ],
+    [
+      'broke the limit of another class',
+      (one) => Object.assign(one.measured[4] ?? {}, { budgetMs: 1000 }),
+      'outage-over-budget',
+      'fail',
+    ],
   ])('of one that %s', (_, change, kind, verdict) => {
     const fault = changed(vip, change)
-    expect(fault.reasons.map((one) => one.kind)).toEqual([kind])
+    expect(fault.reasons.map((reason) => reason.kind)).toEqual([kind])
     expect(fault.verdict).toBe(verdict)
   })
+
   it('of the controls requires a detected outage, and no failures without a fault', () => {
     expect(get('quorum-lost').verdict).toBe('pass')
-    const blind = changed('quorum-lost', (fault) => Object.assign(headline(fault), { failed: 0, spanMs: 0 }))
+
+    const blind = changed('quorum-lost', (fault) =>
+      Object.assign(headline(fault), { failed: 0, spanMs: 0 }),
+    )
     expect(blind).toMatchObject({ verdict: 'fail', reasons: [{ kind: 'control-missed' }] })
-    const lossy = changed('quorum-lost', (fault) => Object.assign(fault.safety, { verdict: 'violated' }))
+
+    const lossy = changed('quorum-lost', (fault) =>
+      Object.assign(fault.safety, { verdict: 'violated' }),
+    )
     expect(lossy.verdict).toBe('fail')
-    const noisy = changed('no-fault', (fault) => Object.assign(headline(fault), { failed: 1, errors: { reset: 1 } }))
+
+    const noisy = changed('no-fault', (fault) =>
+      Object.assign(headline(fault), { failed: 1, errors: { reset: 1 } }),
+    )
     expect(noisy).toMatchObject({ verdict: 'fail', reasons: [{ kind: 'control-disturbed' }] })
     expect(noisy.reasons[0]?.says).toContain('requests of new connection (reset) failed')
     expect(controlsOf(report.faults)).toBe('passed')
     expect(controlsOf([get('no-fault')])).toBe('not run')
     expect(controlsOf([get('quorum-lost'), noisy])).toBe('failed')
   })
+
   it('ends the command with 4 unless everything passed', () => {
     expect(exitStatusOf(report)).toBe(4)
     expect(exitStatusOf({ faults: [] })).toBe(4)
@@ -94,19 +171,26 @@ describe('the verdict of a fault', () => {
 })
 
 describe('repeats', () => {
-  const run = (spanMs: number) => changed(vip, (fault) => Object.assign(headline(fault), { spanMs }))
+  const run = (spanMs: number) =>
+    changed(vip, (fault) => Object.assign(headline(fault), { spanMs }))
+
   it('contain the median run, and the outages of all runs', () => {
     const merged = mergeRepeats([run(400), run(300), run(350)])
     expect(headline(merged).spanMs).toBe(350)
-    expect(merged.repeats.map((one) => one.spanMs)).toEqual([400, 300, 350])
+    expect(merged.repeats.map((repeat) => repeat.spanMs)).toEqual([400, 300, 350])
     expect(merged.verdict).toBe('pass')
     expect(merged.safety.acknowledgedWrites).toBe(3 * get(vip).safety.acknowledgedWrites)
   })
+
   it('fail if one run fails, and contain that one', () => {
     const merged = mergeRepeats([run(400), run(5000), run(350)])
-    expect(merged).toMatchObject({ verdict: 'fail', reasons: [{ kind: 'outage-over-budget' }, { kind: 'repeat-failed' }] })
+    expect(merged).toMatchObject({
+      verdict: 'fail',
+      reasons: [{ kind: 'outage-over-budget' }, { kind: 'repeat-failed' }],
+    })
     expect(headline(merged).spanMs).toBe(5000)
   })
+
   it('ignore a run that could not be evaluated, unless there is no other', () => {
     const open = changed(vip, (fault) => Object.assign(fault.effectProof, { proven: false }))
     expect(mergeRepeats([open, run(400)]).verdict).toBe('pass')
@@ -118,34 +202,67 @@ describe('repeats', () => {
 describe('failure domains', () => {
   const lb1 = { kind: 'machine', name: 'lb-1' } as const
   it('are proven only by their own loss', () => {
-    expect(judgeDomains([lb1, { kind: 'machine', name: 'lb-2' }], [get(vip)]).map((one) => one.verdict)).toEqual(['proven', 'not proven'])
+    expect(
+      evaluateDomains([lb1, { kind: 'machine', name: 'lb-2' }], [get(vip)]).map(
+        (domain) => domain.verdict,
+      ),
+    ).toEqual(['proven', 'not proven'])
   })
+
   it('are disproved by one loss with an outage, even if all others passed', () => {
     const gone = changed(vip, (fault) => {
       delete headline(fault).returnedMs
     })
-    expect(judgeDomains([lb1], [get('zone-power-loss'), gone])).toMatchObject([{ verdict: 'disproved', faults: ['zone-power-loss', vip] }])
+    expect(evaluateDomains([lb1], [get('zone-power-loss'), gone])).toMatchObject([
+      { verdict: 'disproved', faults: ['zone-power-loss', vip] },
+    ])
   })
+
   it('are not proven by a late recovery or an unevaluated fault', () => {
     const late = changed(vip, (fault) => Object.assign(headline(fault), { spanMs: 5000 }))
     const open = changed(vip, (fault) => Object.assign(fault.effectProof, { proven: false }))
-    for (const one of [late, open]) expect(judgeDomains([lb1], [one, get('zone-power-loss')])).toMatchObject([{ verdict: 'not proven' }])
+    for (const one of [late, open])
+      expect(evaluateDomains([lb1], [one, get('zone-power-loss')])).toMatchObject([
+        { verdict: 'not proven' },
+      ])
   })
+
   it('ignore the controls', () => {
     expect(
-      judgeDomains([{ kind: 'machine', name: 'cp-2' }], [{ ...get('quorum-lost'), domains: [{ kind: 'machine', name: 'cp-2' }] }]),
+      evaluateDomains(
+        [{ kind: 'machine', name: 'cp-2' }],
+        [{ ...get('quorum-lost'), domains: [{ kind: 'machine', name: 'cp-2' }] }],
+      ),
     ).toMatchObject([{ verdict: 'not proven', faults: [] }])
   })
 })
 
 describe('the score', () => {
   const now = Date.parse('2026-12-01T00:00:00Z')
-  const domain = (verdict: DomainReport['verdict']): DomainReport => ({ domain: 'x', kind: 'machine', verdict, because: [], faults: [] })
-  const held: Finding = { id: 'a', title: 'a', weight: 1, verdict: 'True', evidence: 'drilled', drilledAt: '2026-11-21T00:00:00Z' }
+
+  const domain = (verdict: DomainReport['verdict']): DomainReport => ({
+    domain: 'x',
+    kind: 'machine',
+    verdict,
+    because: [],
+    faults: [],
+  })
+
+  const held: Finding = {
+    id: 'a',
+    title: 'a',
+    weight: 1,
+    verdict: 'True',
+    evidence: 'drilled',
+    drilledAt: '2026-11-21T00:00:00Z',
+  }
+
   const options = { now, controls: 'passed' } as const
   it('is 100 only if all findings hold with a recent drill, every domain is proven, and the controls passed', () => {
     expect(scoreOf([domain('proven')], [held], options).value).toBe(100)
-    expect(scoreOf([domain('proven')], [held], { ...options, now: now + 40 * 86_400_000 }).value).toBe(75)
+    expect(
+      scoreOf([domain('proven')], [held], { ...options, now: now + 40 * 86_400_000 }).value,
+    ).toBe(75)
     expect(scoreOf([domain('proven')], [{ ...held, drilledAt: 'never' }], options).value).toBe(75)
     expect(scoreOf([domain('proven')], [held], { ...options, controls: 'not run' }).value).toBe(79)
     expect(scoreOf([], [held], options).value).toBe(79)
@@ -153,10 +270,15 @@ describe('the score', () => {
     expect(scoreOf([domain('proven'), domain('disproved')], [held], options).value).toBe(49)
     expect(scoreOf([domain('proven')], [], options).value).toBe(0)
   })
-  it('counts a claim that cannot be drilled fully if it was observed live', () => {
-    expect(scoreOf([domain('proven')], [{ ...held, evidence: 'live', attainable: 'live' }], options).value).toBe(100)
+
+  it('counts a check that cannot be drilled fully if it was observed live', () => {
+    expect(
+      scoreOf([domain('proven')], [{ ...held, evidence: 'live', attainable: 'live' }], options)
+        .value,
+    ).toBe(100)
     expect(scoreOf([domain('proven')], [{ ...held, evidence: 'live' }], options).value).toBe(75)
   })
+
   it('never increases if something becomes unknown, false, weaker or older, and never exceeds its limit', () => {
     const finding = fc.record({
       id: fc.constant('x'),
@@ -166,12 +288,17 @@ describe('the score', () => {
       evidence: fc.constantFrom<Finding['evidence'][]>('declared', 'static', 'live', 'drilled'),
       drilledAt: fc.constantFrom('2026-11-30T00:00:00Z', '2020-01-01T00:00:00Z'),
     })
-    const domains = fc.array(fc.constantFrom(domain('proven'), domain('not proven'), domain('disproved')))
+
+    const domains = fc.array(
+      fc.constantFrom(domain('proven'), domain('not proven'), domain('disproved')),
+    )
+
     fc.assert(
       fc.property(fc.array(finding, { minLength: 1 }), domains, fc.nat(), (findings, some, at) => {
         const score = scoreOf(some, findings, options)
         expect(score.value).toBeLessThanOrEqual(score.cap)
         expect(score.value).toBeGreaterThanOrEqual(0)
+
         const index = at % findings.length
         for (const worse of [
           { verdict: 'Unknown' },
@@ -182,7 +309,10 @@ describe('the score', () => {
           const less = findings.map((one, i) => (i === index ? { ...one, ...worse } : one))
           expect(scoreOf(some, less, options).value).toBeLessThanOrEqual(score.value)
         }
-        expect(scoreOf([...some, domain('disproved')], findings, options).value).toBeLessThanOrEqual(49)
+
+        expect(
+          scoreOf([...some, domain('disproved')], findings, options).value,
+        ).toBeLessThanOrEqual(49)
       }),
     )
   })
@@ -192,16 +322,29 @@ describe('the summary', () => {
   it('contains the result', () => {
     expect(summaryOf(sampleReport({ clean: true }))).toMatchObject({
       tone: 'good',
-      sentence: 'demo survives the loss of any one machine and of any one zone, without losing a write.',
+      sentence:
+        'demo survives the loss of any one machine and of any one zone, without losing a write.',
       controls: 'passed',
     })
     expect(summaryOf(report)).toMatchObject({ tone: 'bad', label: 'Limit exceeded' })
-    expect(summaryOf(sampleReport({ unsafe: true }))).toMatchObject({ tone: 'bad', label: 'Writes not safe', unsafe: 1 })
-    expect(summaryOf({ ...report, faults: [], domains: [] })).toMatchObject({ tone: 'open', label: 'Not proven' })
+    expect(summaryOf(sampleReport({ unsafe: true }))).toMatchObject({
+      tone: 'bad',
+      label: 'Writes not safe',
+      unsafe: 1,
+    })
+    expect(summaryOf({ ...report, faults: [], domains: [] })).toMatchObject({
+      tone: 'open',
+      label: 'Not proven',
+    })
   })
-  it('claims nothing without the controls', () => {
+
+  it('checks nothing without the controls', () => {
     const clean = sampleReport({ clean: true })
-    const summary = summaryOf({ ...clean, faults: clean.faults.filter((one) => one.control === undefined) })
+    const summary = summaryOf({
+      ...clean,
+      faults: clean.faults.filter((fault) => fault.control === undefined),
+    })
+
     expect(summary).toMatchObject({ tone: 'open', controls: 'not run' })
     expect(summary.sentence).toContain('nothing is proven')
   })
@@ -210,23 +353,40 @@ describe('the summary', () => {
 describe('a comparison', () => {
   const with_ = (spans: number[], change: (fault: FaultReport) => void = () => {}) => {
     const fault = get(vip)
-    fault.repeats = spans.map((spanMs) => ({ victim: 'lb-1', spanMs, longestMs: spanMs, failed: 1, total: 10, verdict: 'pass' }))
+    fault.repeats = spans.map((spanMs) => ({
+      victim: 'lb-1',
+      spanMs,
+      longestMs: spanMs,
+      failed: 1,
+      total: 10,
+      verdict: 'pass',
+    }))
+
     change(fault)
     return { ...report, faults: [fault] }
   }
-  const rowOf = (now: number[], then: number[]) => compareReports(with_(now), with_(then), 'before').rows[0]
+
+  const rowOf = (now: number[], then: number[]) =>
+    compareReports(with_(now), with_(then), 'before').rows[0]
+
   it('reports only differences that are larger than the spread of both runs', () => {
     expect(rowOf([360, 390, 340, 372, 410], [365, 380, 350, 377, 402])?.change).toBe('same')
-    expect(rowOf([360, 390, 340, 372, 410], [3400, 3200, 3500, 3300, 3450])).toMatchObject({ change: 'better', nowMs: 372, thenMs: 3400 })
+    expect(rowOf([360, 390, 340, 372, 410], [3400, 3200, 3500, 3300, 3450])).toMatchObject({
+      change: 'better',
+      nowMs: 372,
+      thenMs: 3400,
+    })
     expect(rowOf([900, 910, 905], [400, 410, 420])?.change).toBe('worse')
     // The same medians with a wide spread prove nothing.
     expect(rowOf([100, 905, 1800], [50, 410, 1500])?.change).toBe('same')
   })
+
   it('requires larger differences for single runs', () => {
     expect(rowOf([300], [400])?.change).toBe('same')
     expect(rowOf([300], [3000])).toMatchObject({ change: 'better', nowRuns: 1, thenRuns: 1 })
     expect(rowOf([300], [3000])?.ratio).toBeCloseTo(10)
   })
+
   it('prefers a changed verdict to any figure, and has no ratio below the uncertainty', () => {
     const failed = with_([100], (fault) => {
       fault.verdict = 'fail'
@@ -234,11 +394,21 @@ describe('a comparison', () => {
     expect(compareReports(failed, with_([3000]), 'before').rows[0]?.change).toBe('worse')
     expect(rowOf([0], [3000])?.ratio).toBeUndefined()
   })
+
   it('lists other differences, new faults and missing faults', () => {
-    const other = { ...with_([300]), timing: { ...report.timing, connectMs: 999 }, quorate: '0.0.1', faults: [get('haproxy-kill')] }
+    const other = {
+      ...with_([300]),
+      timing: { ...report.timing, connectMs: 999 },
+      quorate: '0.0.1',
+      faults: [get('haproxy-kill')],
+    }
+
     const { differences, rows } = compareReports(with_([300]), other, 'before')
-    expect(differences).toEqual(['quorate 0.1.0 now, 0.0.1 then', 'timing profile fast has other values'])
-    expect(rows.map((one) => [one.fault, one.change])).toEqual([
+    expect(differences).toEqual([
+      'quorate 0.1.0 now, 0.0.1 then',
+      'timing profile fast has other values',
+    ])
+    expect(rows.map((row) => [row.fault, row.change])).toEqual([
       [vip, 'new'],
       ['haproxy-kill', 'gone'],
     ])
@@ -247,7 +417,9 @@ describe('a comparison', () => {
 
 describe('figures', () => {
   it('have a suitable precision', () => {
-    expect([0, 0.4, 48.2, 99.6, 410, 9994, 12_340, 60_000, 250_000, 7_500_000].map(milliseconds)).toEqual([
+    expect(
+      [0, 0.4, 48.2, 99.6, 410, 9994, 12_340, 60_000, 250_000, 7_500_000].map(milliseconds),
+    ).toEqual([
       '0',
       '0',
       '48 ms',
@@ -260,6 +432,7 @@ describe('figures', () => {
       '2 h 5 min',
     ])
   })
+
   it('the median is the middle value', () => {
     expect([median([3, 1, 2]), median([4, 1, 3, 2]), median([5])]).toEqual([2, 2.5, 5])
   })

@@ -1,6 +1,6 @@
 import { monotonicMs } from '../../../src/base/clock.js'
 import { defaultCluster } from '../../../src/config/init.js'
-import { timingOf } from '../../../src/config/timing.js'
+import { getTiming } from '../../../src/config/timing.js'
 import type { DrillEnvironment } from '../../../src/drill/environment.js'
 import type { ActiveFault } from '../../../src/drill/faults/active-fault.js'
 import type { FaultSpec } from '../../../src/drill/faults/fault.js'
@@ -20,10 +20,13 @@ export interface Script {
   undoProven?: boolean
   /** An acknowledged write is missing at the end. */
   loses?: boolean
-  /** Time until the claims hold again after the revert. Infinity = never. */
+  /** Time until the checks pass again after the revert. Infinity = never. */
   redundancyMs?: number
   injectFails?: string
-  /** Every `every`th request to the application fails for this long after the injection. Infinity = until the revert. */
+  /**
+   * Every `every`th request to the application fails for this long after the injection. Infinity =
+   * until the revert.
+   */
   application?: { outageMs: number; every?: number }
   seenClaims?: readonly string[]
   onInject?: () => void
@@ -35,8 +38,16 @@ export const cluster = defaultCluster()
 /** A simulated cluster. The runner, records and verdicts are real. */
 export class FakeEnvironment implements DrillEnvironment {
   readonly cluster = cluster
-  readonly timing = timingOf(cluster)
-  readonly computer = { lab: true, cpus: 2, cpuModel: 'x', memoryBytes: 1e9, kernel: '6', os: 'Debian', node: 'v20' }
+  readonly timing = getTiming(cluster)
+  readonly computer = {
+    lab: true,
+    cpus: 2,
+    cpuModel: 'x',
+    memoryBytes: 1e9,
+    kernel: '6',
+    os: 'Debian',
+    node: 'v20',
+  }
   kernels = {}
   readonly mayHold = ['lb-1', 'lb-2']
   readonly done: string[] = []
@@ -68,10 +79,18 @@ export class FakeEnvironment implements DrillEnvironment {
     this.#sink = sink
     const beganMs = monotonicMs()
     const { application } = this
+
     const requireReady = async (when: string) => {
-      if (this.notReady) throw problemError('probe-not-answering', { probe: application?.url ?? '', when, reason: this.notReady })
+      if (this.notReady)
+        throw problemError('probe-not-answering', {
+          probe: application?.url ?? '',
+          when,
+          reason: this.notReady,
+        })
+
       return application ? [application] : []
     }
+
     return {
       load: { requestsPerSecond: 150, resolutionMs: intervalMs },
       ...(application ? { applications: { requireReady } } : {}),
@@ -80,8 +99,17 @@ export class FakeEnvironment implements DrillEnvironment {
         const final: FinalState = { source: '', revision: this.#revision, items: {} }
         this.#set = { prefix, final, timer: setInterval(() => this.#writeDue(), 10) }
         this.#writtenMs = monotonicMs()
+
         for (const watcher of ['w'])
-          sink.watchEvent({ watcher, seq: 1, type: 'started', key: prefix, revision: this.#revision, atMs: monotonicMs() })
+          sink.watchEvent({
+            watcher,
+            seq: 1,
+            type: 'started',
+            key: prefix,
+            revision: this.#revision,
+            atMs: monotonicMs(),
+          })
+
         this.#seq = 1
         return { prefix }
       },
@@ -89,7 +117,16 @@ export class FakeEnvironment implements DrillEnvironment {
         this.#writeDue()
         this.#writtenMs = undefined
         clearInterval(this.#set?.timer)
-        sink.watchEvent({ watcher: 'w', seq: ++this.#seq, type: 'ended', key: '', revision: this.#revision, atMs: monotonicMs() })
+
+        sink.watchEvent({
+          watcher: 'w',
+          seq: ++this.#seq,
+          type: 'ended',
+          key: '',
+          revision: this.#revision,
+          atMs: monotonicMs(),
+        })
+
         return []
       },
       series: (fromMs, toMs) => [
@@ -99,7 +136,12 @@ export class FakeEnvironment implements DrillEnvironment {
       intervals: () => ({
         owners: [{ fromMs: beganMs, toMs: monotonicMs(), label: 'lb-1' }],
         unseen: [],
-        leaders: [{ name: 'etcd leader', intervals: [{ fromMs: beganMs, toMs: monotonicMs(), label: 'cp-2' }] }],
+        leaders: [
+          {
+            name: 'etcd leader',
+            intervals: [{ fromMs: beganMs, toMs: monotonicMs(), label: 'cp-2' }],
+          },
+        ],
       }),
       roles: async () => ({
         etcdLeader: 'cp-2',
@@ -114,7 +156,7 @@ export class FakeEnvironment implements DrillEnvironment {
         const atMs = monotonicMs()
         this.done.push(isCut ? 'cut the path' : 'mend the path')
         if (isCut) this.#outages.push({ fromMs: atMs, toMs: Number.POSITIVE_INFINITY })
-        else for (const one of this.#outages) one.toMs = Math.min(one.toMs, atMs + 60)
+        else for (const outage of this.#outages) outage.toMs = Math.min(outage.toMs, atMs + 60)
       },
       forget: () => {},
       blind: () => [],
@@ -141,10 +183,12 @@ export class FakeEnvironment implements DrillEnvironment {
 
   #write(atMs: number): void {
     if (!this.#set || this.#failingAt(atMs)) return
+
     const { prefix, final } = this.#set
     const n = ++this.#count
     const revision = ++this.#revision
     const key = `${prefix}s${n}`
+
     const operation: Operation = {
       id: `o${n}`,
       client: 'c1',
@@ -157,6 +201,7 @@ export class FakeEnvironment implements DrillEnvironment {
       revision,
       endpoint: 'virtual-ip',
     }
+
     this.#sink?.operation(operation)
     this.#sink?.operation({
       ...operation,
@@ -168,13 +213,23 @@ export class FakeEnvironment implements DrillEnvironment {
       observedValue: `v${n}`,
       storeRevision: revision,
     })
-    this.#sink?.watchEvent({ watcher: 'w', seq: ++this.#seq, type: 'added', key, value: `v${n}`, revision, atMs })
+
+    this.#sink?.watchEvent({
+      watcher: 'w',
+      seq: ++this.#seq,
+      type: 'added',
+      key,
+      value: `v${n}`,
+      revision,
+      atMs,
+    })
+
     final.revision = revision
     final.items[key] = { value: `v${n}`, revision }
   }
 
   #failingAt(atMs: number): boolean {
-    return this.#outages.some((one) => atMs >= one.fromMs && atMs < one.toMs)
+    return this.#outages.some((outage) => atMs >= outage.fromMs && atMs < outage.toMs)
   }
 
   #series(fromMs: number, toMs: number): Series {
@@ -183,14 +238,25 @@ export class FakeEnvironment implements DrillEnvironment {
       const ok = !this.#failingAt(atMs)
       samples.push({ atMs, tookMs: 2, ok, ...(ok ? {} : { why: 'connect refused' }) })
     }
+
     return { probe: 'new connection', intervalMs, ownDelayMs: 1, samples }
   }
 
   #applicationSeries(fromMs: number, toMs: number): Series[] {
     if (!this.application) return []
+
     const fails = (atMs: number) =>
-      this.#applicationOutages.some((one) => atMs >= one.fromMs && atMs < one.toMs && (atMs / intervalMs) % one.every === 0)
-    const samples = this.#series(fromMs, toMs).samples.map(({ atMs }) => ({ atMs, tookMs: 2, ok: !fails(atMs) }))
+      this.#applicationOutages.some(
+        (outage) =>
+          atMs >= outage.fromMs && atMs < outage.toMs && (atMs / intervalMs) % outage.every === 0,
+      )
+
+    const samples = this.#series(fromMs, toMs).samples.map(({ atMs }) => ({
+      atMs,
+      tookMs: 2,
+      ok: !fails(atMs),
+    }))
+
     return [{ probe: this.application.url, application: true, intervalMs, ownDelayMs: 1, samples }]
   }
 
@@ -199,17 +265,21 @@ export class FakeEnvironment implements DrillEnvironment {
     const state: { script: Script; brokenMs?: number; mendedMs?: number } = { script }
     this.#open = state
     this.done.push(`open ${spec.id}`)
+
     return {
       prepare: async () => undefined,
       inject: async () => {
         if (script.injectFails) throw new Error(script.injectFails)
+
         const atMs = monotonicMs()
         state.brokenMs = atMs
         if (script.outageMs) this.#outages.push({ fromMs: atMs, toMs: atMs + script.outageMs })
+
         const { outageMs = 0, every = 1 } = script.application ?? {}
         this.#applicationOutages.push({ fromMs: atMs, toMs: atMs + outageMs, every })
         this.done.push(`inject ${spec.id}`)
         script.onInject?.()
+
         return { atMs }
       },
       awaitEffect: async () => ({
@@ -219,8 +289,10 @@ export class FakeEnvironment implements DrillEnvironment {
       }),
       undo: async () => {
         const atMs = monotonicMs()
-        for (const one of [...this.#outages, ...this.#applicationOutages]) one.toMs = Math.min(one.toMs, atMs + 60)
+        for (const one of [...this.#outages, ...this.#applicationOutages])
+          one.toMs = Math.min(one.toMs, atMs + 60)
         this.done.push(`undo ${spec.id}`)
+
         return { atMs }
       },
       awaitUndone: async () => {
@@ -237,24 +309,46 @@ export class FakeEnvironment implements DrillEnvironment {
 
   #claims(): CheckResult[] {
     const state = this.#open
-    const backMs = state?.mendedMs === undefined ? Number.NEGATIVE_INFINITY : state.mendedMs + (state.script.redundancyMs ?? 0)
+    const backMs =
+      state?.mendedMs === undefined
+        ? Number.NEGATIVE_INFINITY
+        : state.mendedMs + (state.script.redundancyMs ?? 0)
     const holds = this.healthy && monotonicMs() >= backMs
-    return [{ id: 'etcd/members', claim: 'all members vote', verdict: holds ? 'True' : 'False', evidence: holds ? '3 of 3' : '2 of 3' }]
+
+    return [
+      {
+        id: 'etcd/members',
+        claim: 'all members vote',
+        verdict: holds ? 'True' : 'False',
+        evidence: holds ? '3 of 3' : '2 of 3',
+      },
+    ]
   }
 
   async check(only?: readonly string[]): Promise<CheckResult[]> {
     if (!only) return this.#claims()
+
     const seen = this.#open?.script.seenClaims ?? []
-    return only.map((id) => ({ id, claim: id, verdict: seen.includes(id) ? 'False' : 'True', evidence: '' }))
+    return only.map((id) => ({
+      id,
+      claim: id,
+      verdict: seen.includes(id) ? 'False' : 'True',
+      evidence: '',
+    }))
   }
 
-  async waitForClaims(deadlineMs: number, signal: AbortSignal): Promise<{ ok: boolean; results: CheckResult[] }> {
+  async waitForChecks(
+    deadlineMs: number,
+    signal: AbortSignal,
+  ): Promise<{ ok: boolean; results: CheckResult[] }> {
     const endMs = monotonicMs() + Math.min(deadlineMs, 400)
     for (;;) {
       if (signal.aborted) throw signal.reason
+
       const results = this.#claims()
-      const ok = results.every((one) => one.verdict === 'True')
+      const ok = results.every((result) => result.verdict === 'True')
       if (ok || monotonicMs() > endMs) return { ok, results }
+
       await new Promise((resolve) => setTimeout(resolve, 10))
     }
   }
@@ -267,6 +361,7 @@ export class FakeEnvironment implements DrillEnvironment {
         const items = { ...final.items }
         const first = Object.keys(items)[0]
         if (this.#open?.script.loses && name === 'etcd cp-2' && first) delete items[first]
+
         const told = name.startsWith('etcd')
           ? Object.fromEntries(Object.entries(items).map(([k, { revision }]) => [k, { revision }]))
           : items

@@ -1,4 +1,5 @@
-// left-behind.test.ts runs this with a separate vitest. It boots a machine, then fails or is killed, depending on HOW.
+// left-behind.test.ts runs this with a separate vitest. It boots a machine, then fails or is
+// killed, depending on HOW.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { afterAll, expect, it } from 'vitest'
 import { openLab } from '../../../src/lab/lab.js'
@@ -15,7 +16,9 @@ it('boots a machine and does not remove it', async () => {
   await lab.prepare()
   await lab.boot('m-1', await labImage())
   writeFileSync(FOUND, JSON.stringify({ root, traces: tracesOf(cluster.name, root) }))
-  if (HOW === 'orphaned') process.kill(JSON.parse(readFileSync(`${root}/janitor.json`, 'utf8')).pid, 'SIGKILL')
+  if (HOW === 'orphaned')
+    process.kill(JSON.parse(readFileSync(`${root}/janitor.json`, 'utf8')).pid, 'SIGKILL')
   if (HOW === 'killed' || HOW === 'orphaned') process.kill(process.pid, 'SIGKILL')
+
   expect(HOW).toBe('passes')
 }, 120_000)

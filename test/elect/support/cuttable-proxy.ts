@@ -1,7 +1,10 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
 
-/** A proxy in front of one server that can be cut off. Then no data passes and no connection is closed, as with a failed switch. */
+/**
+ * A proxy in front of one server that can be cut off. Then no data passes and no connection is
+ * closed, as with a failed switch.
+ */
 export class CuttableProxy {
   #cut = false
   readonly #sockets = new Set<Socket>()
@@ -14,6 +17,7 @@ export class CuttableProxy {
     const server = createServer({ pauseOnConnect: true })
     server.listen(0, '127.0.0.1')
     await once(server, 'listening')
+
     const it = new CuttableProxy(server, (server.address() as AddressInfo).port)
     server.on('connection', (near) => it.#join(near, port))
     return it
@@ -23,6 +27,7 @@ export class CuttableProxy {
     const far = connect({ host: '127.0.0.1', port, noDelay: true })
     near.setNoDelay(true)
     far.pause()
+
     for (const [from, to] of [
       [near, far],
       [far, near],
@@ -36,7 +41,9 @@ export class CuttableProxy {
         to.destroy()
       })
     }
+
     if (this.#cut) return
+
     near.resume()
     far.resume()
   }

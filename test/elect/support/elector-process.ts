@@ -16,10 +16,15 @@ export class ElectorProcess {
     readonly args: readonly string[],
     env: Record<string, string> = {},
   ) {
-    this.process = spawn(process.execPath, [packageProgram('cli/main'), 'elect', '--log', 'json', ...args], {
-      stdio: ['ignore', 'pipe', 'pipe'],
-      env: { ...process.env, ...env },
-    })
+    this.process = spawn(
+      process.execPath,
+      [packageProgram('cli/main'), 'elect', '--log', 'json', ...args],
+      {
+        stdio: ['ignore', 'pipe', 'pipe'],
+        env: { ...process.env, ...env },
+      },
+    )
+
     const line = eachLine((text) => {
       try {
         this.said.push(JSON.parse(text) as Said)
@@ -27,6 +32,7 @@ export class ElectorProcess {
         this.#stderr += `${text}\n`
       }
     })
+
     this.process.stderr?.on('data', line)
     this.exit = new Promise((resolve) => this.process.once('close', (code) => resolve(code)))
   }
@@ -55,10 +61,18 @@ export class ElectorProcess {
     return { guards, workers: guards.flatMap(childrenOf) }
   }
 
-  async until(what: string, holds: (it: ElectorProcess) => boolean, limitMs = 60_000): Promise<void> {
+  async until(
+    what: string,
+    holds: (it: ElectorProcess) => boolean,
+    limitMs = 60_000,
+  ): Promise<void> {
     const limit = Date.now() + limitMs
     while (!holds(this)) {
-      if (Date.now() > limit) throw new Error(`waited in vain for ${what}: ${JSON.stringify(this.said.slice(-8))} ${this.#stderr}`)
+      if (Date.now() > limit)
+        throw new Error(
+          `waited in vain for ${what}: ${JSON.stringify(this.said.slice(-8))} ${this.#stderr}`,
+        )
+
       await new Promise((done) => setTimeout(done, 5))
     }
   }

@@ -10,7 +10,10 @@ export interface Write {
   accepted: boolean
 }
 
-/** A resource for COMMAND that must never have two writers at once. It rejects tokens that are older than a previous one. */
+/**
+ * A resource for COMMAND that must never have two writers at once. It rejects tokens that are older
+ * than a previous one.
+ */
 export class FencedResource {
   readonly writes: Write[] = []
   #highest = 0n
@@ -22,6 +25,7 @@ export class FencedResource {
       this.#sockets.add(socket)
       socket.on('error', () => {})
       socket.on('close', () => this.#sockets.delete(socket))
+
       socket.on(
         'data',
         eachLine((line) => {

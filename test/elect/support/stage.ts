@@ -13,7 +13,14 @@ export interface Run {
   lastNs: bigint
 }
 
-export type Fault = 'clean' | 'kill' | 'kill both' | 'freeze' | 'freeze both' | 'partition' | 'freeze all'
+export type Fault =
+  | 'clean'
+  | 'kill'
+  | 'kill both'
+  | 'freeze'
+  | 'freeze both'
+  | 'partition'
+  | 'freeze all'
 
 export interface Takeover {
   fault: Fault
@@ -23,7 +30,10 @@ export interface Takeover {
   electedMs: number
   /** Time from the fault until the first write of the next COMMAND. */
   ms: number
-  /** Time from the last write of the old COMMAND to the first write of the new one. Negative = both were running. */
+  /**
+   * Time from the last write of the old COMMAND to the first write of the new one. Negative = both
+   * were running.
+   */
   gapMs: number
 }
 
@@ -47,8 +57,18 @@ export class Stage {
 
   start(place: number): void {
     const worker = join(import.meta.dirname, 'worker.mjs')
-    const command = [process.execPath, '--max-old-space-size=32', worker, this.beats, this.resource.path]
-    this.electors[place] = new ElectorProcess([...this.flagsOf(place), '--identity', `place-${place}`, '--', ...command], { STUBBORN: '1' })
+    const command = [
+      process.execPath,
+      '--max-old-space-size=32',
+      worker,
+      this.beats,
+      this.resource.path,
+    ]
+
+    this.electors[place] = new ElectorProcess(
+      [...this.flagsOf(place), '--identity', `place-${place}`, '--', ...command],
+      { STUBBORN: '1' },
+    )
   }
 
   /** All runs so far, in the order of their tokens. */
@@ -60,14 +80,23 @@ export class Stage {
     } catch {
       return []
     }
+
     for (const line of text.split('\n')) {
       const [token, pid, at] = line.split(' ')
       if (!token || !at) continue
+
       const known = byToken.get(BigInt(token))
-      if (!known) byToken.set(BigInt(token), { token: BigInt(token), pid: Number(pid), firstNs: BigInt(at), lastNs: BigInt(at) })
+      if (!known)
+        byToken.set(BigInt(token), {
+          token: BigInt(token),
+          pid: Number(pid),
+          firstNs: BigInt(at),
+          lastNs: BigInt(at),
+        })
       else if (known.pid !== Number(pid)) throw new Error(`two processes with token ${token}`)
       else known.lastNs = BigInt(at)
     }
+
     return [...byToken.values()].sort((a, b) => (a.token < b.token ? -1 : 1))
   }
 
@@ -77,9 +106,12 @@ export class Stage {
       const found = look()
       if (found !== undefined) return found
       if (Date.now() > limit) {
-        const said = this.electors.map((one) => JSON.stringify(one.said.slice(-5)) + one.stderr)
-        throw new Error(`waited in vain for ${what}\n${said.join('\n')}`)
+        const output = this.electors.map(
+          (elector) => JSON.stringify(elector.said.slice(-5)) + elector.stderr,
+        )
+        throw new Error(`waited in vain for ${what}\n${output.join('\n')}`)
       }
+
       await new Promise((done) => setTimeout(done, 5))
     }
   }
@@ -90,7 +122,12 @@ export class Stage {
       // A process that was just continued may still write; these writes are rejected.
       const last = this.resource.writes.findLast((write) => write.accepted)
       if (!last || last.token <= after) return undefined
-      const place = this.electors.findIndex((one) => one.active && one.said.some((said) => said.token === String(last.token)))
+
+      const place = this.electors.findIndex(
+        (elector) =>
+          elector.active && elector.said.some((output) => output.token === String(last.token)),
+      )
+
       return place < 0 ? undefined : { place, token: last.token }
     })
   }
@@ -101,6 +138,7 @@ export class Stage {
     const elector = this.electors[place] as ElectorProcess
     const { guards, workers } = elector.family()
     for (const pid of [elector.pid, ...guards, ...workers]) this.#family.add(pid)
+
     const startNs = process.hrtime.bigint()
     const startMs = Date.now()
     if (fault === 'clean') elector.process.kill('SIGTERM')
@@ -109,6 +147,7 @@ export class Stage {
     if (fault === 'freeze') elector.process.kill('SIGSTOP')
     if (fault === 'freeze all') signal([elector.pid, ...guards, ...workers], 'SIGSTOP')
     if (fault === 'partition' || fault === 'freeze both') this.cut(place)
+
     // Its guard hangs and it is cut off, so the elector itself has to end COMMAND.
     if (fault === 'freeze both') signal(guards, 'SIGSTOP')
 
@@ -120,11 +159,15 @@ export class Stage {
       await elector.exit
       this.start(place)
     }
+
     const runs = this.runs()
-    const before = runs.find((one) => one.token === token) as Run
-    const after = runs.find((one) => one.token === next.token) as Run
-    const elected = this.electors.flatMap((one) => one.said).find((one) => one.type === 'elected' && one.token === String(next.token))
+    const before = runs.find((run) => run.token === token) as Run
+    const after = runs.find((run) => run.token === next.token) as Run
+    const elected = this.electors
+      .flatMap((one) => one.said)
+      .find((one) => one.type === 'elected' && one.token === String(next.token))
     const electedMs = Date.parse(String(elected?.time)) - startMs
+
     const done = {
       fault,
       from: token,
@@ -133,16 +176,18 @@ export class Stage {
       ms: ms(after.firstNs - startNs),
       gapMs: ms(after.firstNs - before.lastNs),
     }
+
     this.takeovers.push(done)
     return done
   }
 
   async stop(): Promise<void> {
-    for (const one of this.electors) {
-      const { guards, workers } = one.family()
+    for (const elector of this.electors) {
+      const { guards, workers } = elector.family()
       for (const pid of [...guards, ...workers]) this.#family.add(pid)
-      await one.end()
+      await elector.end()
     }
+
     signal([...this.#family], 'SIGCONT')
     this.resource.stop()
     rmSync(this.directory, { recursive: true, force: true })

@@ -1,13 +1,23 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { randomInt } from 'node:crypto'
 import { existsSync } from 'node:fs'
-import { appendFile, chmod, mkdir, mkdtemp, open, readFile, rm, symlink, writeFile } from 'node:fs/promises'
+import {
+  appendFile,
+  chmod,
+  mkdir,
+  mkdtemp,
+  open,
+  readFile,
+  rm,
+  symlink,
+  writeFile,
+} from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { makeEmptySnapshot } from '../../../src/bundle/empty-etcd.js'
 import { EtcdClient } from '../../../src/client/etcd.js'
-import { timingOf } from '../../../src/config/timing.js'
+import { getTiming } from '../../../src/config/timing.js'
 import type { FaultSpec } from '../../../src/drill/faults/fault.js'
 import { faultFiles } from '../../../src/drill/faults/inject/fault-files.js'
 import type { CommandResult, Machine } from '../../../src/machine/machine.js'
@@ -16,16 +26,23 @@ import type { Cluster, MachineSpec } from '../../../src/model/cluster.js'
 import { renderEtcdConfig } from '../../../src/render/etcd.js'
 import type { StepContext } from '../../../src/steps/context.js'
 import { etcdLog, initialiseEtcd } from '../../../src/steps/etcd.js'
-import { TestAuthority } from '../../client/support/certificates.js'
+import { TestCa } from '../../client/support/certificates.js'
 import { loopbackDial } from '../../client/support/dial.js'
 import { demo } from '../../demo.js'
 
 /** Each run has its own network, because members always use the same ports. */
 const network = `127.${1 + randomInt(254)}.${randomInt(255)}`
 const address = (n: number): string => `${network}.${n}`
-export const hostOf = (n: number): MachineSpec => ({ name: `m${n}`, address: address(n), roles: ['etcd'] })
 
-/** Replaces systemd-run: starts a unit in the background and restarts it. `systemctl stop` ends it. */
+export const hostOf = (n: number): MachineSpec => ({
+  name: `m${n}`,
+  address: address(n),
+  roles: ['etcd'],
+})
+
+/**
+ * Replaces systemd-run: starts a unit in the background and restarts it. `systemctl stop` ends it.
+ */
 const systemdRun = `#!/bin/sh
 for one in "$@"; do
   case $one in --unit=*) unit=\${one#--unit=}; shift ;; --*) shift ;; *) break ;; esac
@@ -33,6 +50,7 @@ done
 setsid sh -c 'until "$@"; do sleep 0.2; done' sh "$@" > "$UNITS/$unit.log" 2>&1 < /dev/null &
 echo $! > "$UNITS/$unit"
 `
+
 const systemctl = `#!/bin/sh
 for unit in "$@"; do :; done
 [ "$1" != start ] || exec systemd-run --unit="$unit" etcd --config-file="$ETCD_CONFIG"
@@ -43,8 +61,9 @@ sleep 0.2
 `
 
 /**
- * Hosts on loopback, each with its own address and folders. The etcd steps run their real scripts and programs on them. Paths are below one
- * folder, and units are background processes. \`stop\` removes everything.
+ * Hosts on loopback, each with its own address and directories. The etcd steps run their real
+ * scripts and programs on them. Paths are below one directory, and units are background processes.
+ * \`stop\` removes everything.
  */
 export class HostCluster {
   cluster: Cluster
@@ -57,21 +76,26 @@ export class HostCluster {
   private constructor(
     readonly directory: string,
     readonly programs: string,
-    readonly authority: TestAuthority,
+    readonly authority: TestCa,
   ) {
     this.cluster = { ...demo, machines: [] }
   }
 
   static async make(binary: string, ...numbers: number[]): Promise<HostCluster> {
     const directory = await mkdtemp(join(tmpdir(), 'quorate-hosts-'))
-    const it = new HostCluster(directory, dirname(binary), await TestAuthority.make())
+    const it = new HostCluster(directory, dirname(binary), await TestCa.make())
     await Promise.all(['bin', 'pki', 'units'].map((name) => mkdir(join(directory, name))))
-    for (const name of ['etcd', 'etcdctl', 'etcdutl']) await symlink(join(it.programs, name), join(directory, 'bin', name))
+    for (const name of ['etcd', 'etcdctl', 'etcdutl'])
+      await symlink(join(it.programs, name), join(directory, 'bin', name))
     for (const [name, text] of Object.entries({ 'systemd-run': systemdRun, systemctl })) {
       await writeFile(join(directory, 'bin', name), text)
       await chmod(join(directory, 'bin', name), 0o755)
     }
-    const { cert, key } = await it.authority.leaf('etcd', { ip: ['127.0.0.1', ...[1, 2, 3, 4, 5].map(address)] })
+
+    const { cert, key } = await it.authority.leaf('etcd', {
+      ip: ['127.0.0.1', ...[1, 2, 3, 4, 5].map(address)],
+    })
+
     const files = {
       'ca.crt': it.authority.ca,
       'server.crt': cert,
@@ -81,9 +105,12 @@ export class HostCluster {
       'healthcheck-client.crt': cert,
       'healthcheck-client.key': key,
     }
-    for (const [name, text] of Object.entries(files)) await writeFile(join(directory, 'pki', name), text)
+
+    for (const [name, text] of Object.entries(files))
+      await writeFile(join(directory, 'pki', name), text)
     await makeEmptySnapshot(join(directory, 'empty.db'), it.programs)
     await it.name(...numbers)
+
     return it
   }
 
@@ -92,7 +119,8 @@ export class HostCluster {
     this.cluster = { ...this.cluster, machines: numbers.map(hostOf) }
     const tls = await this.authority.identity('tester')
     for (const { name, address: host } of this.cluster.machines)
-      if (!this.clients.has(name)) this.clients.set(name, new EtcdClient({ host, port: 2379, tls, dial: loopbackDial() }))
+      if (!this.clients.has(name))
+        this.clients.set(name, new EtcdClient({ host, port: 2379, tls, dial: loopbackDial() }))
   }
 
   client(name: string): EtcdClient {
@@ -117,7 +145,10 @@ export class HostCluster {
   }
 
   get #environment(): string[] {
-    return [`PATH=${join(this.directory, 'bin')}:${process.env.PATH}`, `UNITS=${join(this.directory, 'units')}`]
+    return [
+      `PATH=${join(this.directory, 'bin')}:${process.env.PATH}`,
+      `UNITS=${join(this.directory, 'units')}`,
+    ]
   }
 
   #machine(host: MachineSpec): Machine {
@@ -126,33 +157,50 @@ export class HostCluster {
       name: host.name,
       address: host.address,
       sh: async (text, options) => {
-        const result = await runProcess(['env', ...env, 'sh', '-s'], { ...options, stdin: this.#localised(host, text) })
-        return { ...result, stdout: result.stdout.replaceAll(this.path(host.name, '/var/lib/etcd'), '/var/lib/etcd') }
+        const result = await runProcess(['env', ...env, 'sh', '-s'], {
+          ...options,
+          stdin: this.#localised(host, text),
+        })
+
+        return {
+          ...result,
+          stdout: result.stdout.replaceAll(this.path(host.name, '/var/lib/etcd'), '/var/lib/etcd'),
+        }
       },
       read: async (path) => this.#files.get(host.name)?.[path],
       write: async (files) => {
         const have = this.#files.get(host.name) ?? {}
         for (const { path, content } of files) have[path] = String(content)
         this.#files.set(host.name, have)
-        return files.map((one) => one.path)
+        return files.map((file) => file.path)
       },
     } as Machine
   }
 
   get ctx(): StepContext {
-    const named = new Map(this.cluster.machines.map((one) => [one.name, one]))
+    const named = new Map(this.cluster.machines.map((machine) => [machine.name, machine]))
     return {
       cluster: this.cluster,
-      timing: timingOf(this.cluster),
+      timing: getTiming(this.cluster),
       dataLost: this.dataLost,
       // Every host that a file has named has a client.
-      knownAddresses: new Set([...this.clients.values()].map(({ endpoint }) => endpoint.replace(/:2379$/, ''))),
+      knownAddresses: new Set(
+        [...this.clients.values()].map(({ endpoint }) => endpoint.replace(/:2379$/, '')),
+      ),
       etcd: [...named.keys()].map((machine) => ({ machine, client: this.client(machine) })),
       fleet: { machine: (name: string) => this.#machine(named.get(name) ?? hostOf(0)) },
       facts: async (name: string) => {
         const { sha256 } = await import('../../../src/base/sha256.js')
-        const files = Object.fromEntries(Object.entries(this.#files.get(name) ?? {}).map(([path, text]) => [path, sha256(text)]))
-        return { files: { ...files, ...(existsSync(this.path(name, etcdLog)) ? { [etcdLog]: 'present' } : {}) } }
+        const files = Object.fromEntries(
+          Object.entries(this.#files.get(name) ?? {}).map(([path, text]) => [path, sha256(text)]),
+        )
+
+        return {
+          files: {
+            ...files,
+            ...(existsSync(this.path(name, etcdLog)) ? { [etcdLog]: 'present' } : {}),
+          },
+        }
       },
       learn: () => undefined,
       forget: () => undefined,
@@ -162,38 +210,72 @@ export class HostCluster {
 
   /** Starts the member of a host with the configuration of its unit. */
   async start(name: string): Promise<void> {
-    const host = this.cluster.machines.find((one) => one.name === name)
+    const host = this.cluster.machines.find((machine) => machine.name === name)
     if (!host) throw new Error(`no host ${name}`)
+
     const config = join(this.directory, name, 'etcd.yaml')
     await mkdir(dirname(config), { recursive: true })
-    await writeFile(config, this.#localised(host, renderEtcdConfig(this.cluster, host, timingOf(this.cluster))))
+    await writeFile(
+      config,
+      this.#localised(host, renderEtcdConfig(this.cluster, host, getTiming(this.cluster))),
+    )
+
     const log = await open(join(this.directory, name, 'log'), 'a')
-    this.#members.set(name, spawn(join(this.programs, 'etcd'), ['--config-file', config], { stdio: ['ignore', log.fd, log.fd] }))
+    this.#members.set(
+      name,
+      spawn(join(this.programs, 'etcd'), ['--config-file', config], {
+        stdio: ['ignore', log.fd, log.fd],
+      }),
+    )
+
     await log.close()
   }
 
-  /** Runs one action of a fault on a host, like its own timer: without an operator. `functions` replace those of the scripts. */
-  async runFault(spec: FaultSpec, name: string, action: string, functions = ''): Promise<CommandResult> {
-    const machine = this.cluster.machines.find((one) => one.name === name)
+  /**
+   * Runs one action of a fault on a host, like its own timer: without an operator. `functions`
+   * replace those of the scripts.
+   */
+  async runFault(
+    spec: FaultSpec,
+    name: string,
+    action: string,
+    functions = '',
+  ): Promise<CommandResult> {
+    const machine = this.cluster.machines.find((candidate) => candidate.name === name)
     if (!machine) throw new Error(`no host ${name}`)
-    const folder = join(this.directory, name, 'fault')
-    await mkdir(folder, { recursive: true })
-    const { files } = faultFiles(spec.title, spec.mechanism, { cluster: this.cluster, machine, victims: [machine], id: 'x' })
-    for (const { path, content } of files) await writeFile(join(folder, basename(path)), this.#localised(machine, String(content)))
+
+    const directory = join(this.directory, name, 'fault')
+    await mkdir(directory, { recursive: true })
+
+    const { files } = faultFiles(spec.title, spec.mechanism, {
+      cluster: this.cluster,
+      machine,
+      victims: [machine],
+      id: 'x',
+    })
+
+    for (const { path, content } of files)
+      await writeFile(join(directory, basename(path)), this.#localised(machine, String(content)))
+
     // All hosts share the processes and ports of this computer.
     const own = `pids() { [ "$1" != etcd ] || pgrep -f '^[^ ]*etcd --config-file[= ]${join(this.directory, name)}/'; }
 ss() { command ss "$@" | grep -F '${machine.address}:'; }
 ${functions}
 `
-    await appendFile(join(folder, 'functions.sh'), own)
+    await appendFile(join(directory, 'functions.sh'), own)
+
     const env = [...this.#environment, `ETCD_CONFIG=${join(this.directory, name, 'etcd.yaml')}`]
-    return runProcess(['env', '-C', folder, ...env, 'sh', 'fault.sh', action], { timeoutMs: 100_000, allowFailure: true })
+    return runProcess(['env', '-C', directory, ...env, 'sh', 'fault.sh', action], {
+      timeoutMs: 100_000,
+      allowFailure: true,
+    })
   }
 
   async end(name: string, signal: 'SIGKILL' | 'SIGTERM' = 'SIGKILL'): Promise<void> {
     const child = this.#members.get(name)
     this.#members.delete(name)
     if (!child || child.exitCode !== null || child.signalCode !== null) return
+
     const gone = new Promise((done) => child.once('exit', done))
     child.kill(signal)
     await gone
@@ -201,7 +283,7 @@ ${functions}
 
   /** Initialises and starts all hosts, like the steps of a new cluster. */
   async begin(): Promise<void> {
-    const names = this.cluster.machines.map((one) => one.name)
+    const names = this.cluster.machines.map((machine) => machine.name)
     await Promise.all(names.map((name) => initialiseEtcd.run(this.ctx, name)))
     await Promise.all(names.map((name) => this.start(name)))
     await Promise.all(names.map((name) => this.ready(name)))
@@ -214,8 +296,10 @@ ${functions}
         .status({ deadlineMs: 1000 })
         .catch(() => undefined)
       if (status && status.leaderId !== '0') return
+
       await sleep(100)
     }
+
     const log = await readFile(join(this.directory, name, 'log'), 'utf8')
     throw new Error(`${name} does not serve:\n${log.slice(-1500)}`)
   }
@@ -224,9 +308,29 @@ ${functions}
   async raiseAlarm(name: string, alarm: 'CORRUPT'): Promise<void> {
     const { memberId } = await this.client(name).status()
     const pki = (file: string): string => join(this.directory, 'pki', file)
-    const credentials = ['--cacert', pki('ca.crt'), '--cert', pki('server.crt'), '--key', pki('server.key')]
-    const body = JSON.stringify({ action: 'ACTIVATE', memberID: BigInt(`0x${memberId}`).toString(), alarm })
-    await runProcess(['curl', '-sSf', ...credentials, '-d', body, `https://${this.client(name).endpoint}/v3/maintenance/alarm`])
+    const credentials = [
+      '--cacert',
+      pki('ca.crt'),
+      '--cert',
+      pki('server.crt'),
+      '--key',
+      pki('server.key'),
+    ]
+
+    const body = JSON.stringify({
+      action: 'ACTIVATE',
+      memberID: BigInt(`0x${memberId}`).toString(),
+      alarm,
+    })
+
+    await runProcess([
+      'curl',
+      '-sSf',
+      ...credentials,
+      '-d',
+      body,
+      `https://${this.client(name).endpoint}/v3/maintenance/alarm`,
+    ])
   }
 
   async wipe(name: string): Promise<void> {
@@ -239,8 +343,10 @@ ${functions}
         const status = await client.status({ deadlineMs: 1000 }).catch(() => undefined)
         if (status && status.leaderId === status.memberId) return name
       }
+
       await sleep(100)
     }
+
     throw new Error('no leader')
   }
 
@@ -248,7 +354,10 @@ ${functions}
     for (const client of this.clients.values()) client.close()
     await Promise.all([...this.#members.keys()].map((name) => this.end(name)))
     for (const unit of ['quorate-etcd-join', 'etcd.service'])
-      await runProcess(['env', ...this.#environment, 'systemctl', 'stop', unit], { allowFailure: true })
+      await runProcess(['env', ...this.#environment, 'systemctl', 'stop', unit], {
+        allowFailure: true,
+      })
+
     await rm(this.directory, { recursive: true, force: true })
   }
 }

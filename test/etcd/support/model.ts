@@ -1,12 +1,12 @@
 import type { Clock } from '../../../src/base/clock.js'
 import type { EtcdStatus } from '../../../src/client/etcd.js'
 import { EtcdError } from '../../../src/client/etcd-error.js'
-import { timingOf } from '../../../src/config/timing.js'
+import { getTiming } from '../../../src/config/timing.js'
 import type { MemberClient } from '../../../src/etcd/access.js'
 import type { MachineAccess } from '../../../src/etcd/join.js'
 import type { ServingAccess } from '../../../src/etcd/stop.js'
 import type { CommandResult, Machine } from '../../../src/machine/machine.js'
-import { type Cluster, type MachineSpec, quorumOf } from '../../../src/model/cluster.js'
+import { type Cluster, type MachineSpec, quorumSize } from '../../../src/model/cluster.js'
 import type { EtcdMemberFacts } from '../../../src/model/observed.js'
 import { etcdClientUrl, etcdPeerUrl } from '../../../src/render/etcd.js'
 import { demo } from '../../demo.js'
@@ -21,12 +21,21 @@ interface Member extends EtcdMemberFacts {
   raftIndex: number
 }
 
-export const machineOf = (n: number): MachineSpec => ({ name: `m${n}`, address: `10.0.0.${n}`, roles: ['etcd'] })
-export const clusterOf = (...numbers: number[]): Cluster => ({ ...demo, machines: numbers.map(machineOf) })
+export const machineOf = (n: number): MachineSpec => ({
+  name: `m${n}`,
+  address: `10.0.0.${n}`,
+  roles: ['etcd'],
+})
+
+export const clusterOf = (...numbers: number[]): Cluster => ({
+  ...demo,
+  machines: numbers.map(machineOf),
+})
 
 /**
- * Simulates members with the rules of etcd 3.6 for members and leaders (server.go: mayAddMember, mayRemoveMember, mayPromoteMember), and
- * with a clock that advances during sleeps. test/etcd/members.real.test.ts tests the same with real members.
+ * Simulates members with the rules of etcd 3.6 for members and leaders (server.go: mayAddMember,
+ * mayRemoveMember, mayPromoteMember), and with a clock that advances during sleeps.
+ * test/etcd/members.real.test.ts tests the same with real members.
  */
 export class MemberModel {
   nowMs = 0
@@ -44,7 +53,8 @@ export class MemberModel {
   #ids = 0
 
   constructor(...numbers: number[]) {
-    for (const n of numbers) this.members.push({ ...this.#make(machineOf(n)), name: `m${n}`, isLearner: false, up: true })
+    for (const n of numbers)
+      this.members.push({ ...this.#make(machineOf(n)), name: `m${n}`, isLearner: false, up: true })
     for (const { machine, id } of this.members) this.data.set(machine, id)
     this.elect()
     this.nowMs = 60_000
@@ -53,52 +63,63 @@ export class MemberModel {
   #make({ name, address }: Pick<MachineSpec, 'name' | 'address'>): Member {
     const [peer, client] = [etcdPeerUrl({ address }), etcdClientUrl({ address })]
     return {
-      ...{ id: `${(++this.#ids).toString(16)}a`, name: '', peerUrls: [peer], clientUrls: [client], isLearner: true },
+      ...{
+        id: `${(++this.#ids).toString(16)}a`,
+        name: '',
+        peerUrls: [peer],
+        clientUrls: [client],
+        isLearner: true,
+      },
       ...{ machine: name, up: false, upSinceMs: this.nowMs, raftIndex: 100 },
     }
   }
 
   get voters(): Member[] {
-    return this.members.filter((one) => !one.isLearner)
+    return this.members.filter((member) => !member.isLearner)
   }
   get hasQuorum(): boolean {
-    return this.voters.filter((one) => one.up).length >= quorumOf(this.voters.length)
+    return this.voters.filter((voter) => voter.up).length >= quorumSize(this.voters.length)
   }
   at(machine: string): Member | undefined {
-    return this.members.find((one) => one.machine === machine)
+    return this.members.find((member) => member.machine === machine)
   }
   member(machine: string): Member {
     return this.at(machine) ?? this.#refuse(5, 'member not found')
   }
 
   elect(): void {
-    const leader = this.members.find((one) => one.id === this.leaderId)
+    const leader = this.members.find((member) => member.id === this.leaderId)
     if (!this.hasQuorum) this.leaderId = '0'
-    else if (!leader?.up || leader.isLearner) this.leaderId = this.voters.find((one) => one.up)?.id ?? '0'
+    else if (!leader?.up || leader.isLearner)
+      this.leaderId = this.voters.find((voter) => voter.up)?.id ?? '0'
   }
   stop(machine: string): void {
     const member = this.at(machine)
     if (member) member.up = false
     this.elect()
   }
-  /** Starts the member of a machine. A member on the list takes part and adds its name to the list. */
+  /**
+   * Starts the member of a machine. A member on the list takes part and adds its name to the list.
+   */
   start(machine: string): void {
     const member = this.at(machine)
     // etcd does not start without the data that a member had (initial-cluster-state `existing`).
     if (!member || member.up || this.data.get(machine) !== member.id) return
+
     Object.assign(member, { up: true, upSinceMs: this.nowMs, name: machine, raftIndex: 100 })
     this.elect()
   }
 
   #connected(): number {
-    return this.voters.filter((one) => one.up && this.nowMs - one.upSinceMs >= connectedMs).length
+    return this.voters.filter((voter) => voter.up && this.nowMs - voter.upSinceMs >= connectedMs)
+      .length
   }
   #refuse(code: number, text: string): never {
     throw new EtcdError(code, text, 'model', 'membership')
   }
   #change(id: string): Member {
     if (!this.hasQuorum) this.#refuse(14, 'no leader')
-    return this.members.find((one) => one.id === id) ?? this.#refuse(5, 'member not found')
+    return this.members.find((member) => member.id === id) ?? this.#refuse(5, 'member not found')
   }
 
   #did(what: string): void {
@@ -109,28 +130,37 @@ export class MemberModel {
 
   add(peerUrl: string): Member {
     if (!this.hasQuorum) this.#refuse(14, 'no leader')
-    if (this.members.some((one) => one.isLearner)) this.#refuse(9, 'too many learner members in cluster')
+    if (this.members.some((candidate) => candidate.isLearner))
+      this.#refuse(9, 'too many learner members in cluster')
+
     const count = this.voters.length
-    if (count > 1 && this.#connected() < quorumOf(count + 1)) this.#refuse(14, 'unhealthy cluster')
+    if (count > 1 && this.#connected() < quorumSize(count + 1))
+      this.#refuse(14, 'unhealthy cluster')
+
     const address = new URL(peerUrl).hostname
     const member = this.#make({ name: `m${address.split('.').at(-1)}`, address })
     this.members.push(member)
     this.#did(`add ${member.machine}`)
+
     return member
   }
   remove(id: string): void {
     const member = this.#change(id)
     if (!member.isLearner) {
-      const rest = this.voters.filter((one) => one !== member)
-      if (rest.filter((one) => one.name).length < quorumOf(rest.length)) this.#refuse(9, 'not enough started members')
-      if (member.up && this.#connected() - 1 < quorumOf(rest.length)) this.#refuse(14, 'unhealthy cluster')
+      const rest = this.voters.filter((voter) => voter !== member)
+      if (rest.filter((one) => one.name).length < quorumSize(rest.length))
+        this.#refuse(9, 'not enough started members')
+      if (member.up && this.#connected() - 1 < quorumSize(rest.length))
+        this.#refuse(14, 'unhealthy cluster')
     }
-    this.members = this.members.filter((one) => one !== member)
+
+    this.members = this.members.filter((candidate) => candidate !== member)
     this.#did(`remove ${member.machine}`)
   }
   promote(id: string): void {
     const member = this.#change(id)
-    if (!member.up) this.#refuse(9, 'can only promote a learner member which is in sync with leader')
+    if (!member.up)
+      this.#refuse(9, 'can only promote a learner member which is in sync with leader')
     member.isLearner = false
     this.#did(`promote ${member.machine}`)
   }
@@ -141,6 +171,7 @@ export class MemberModel {
       if (!member?.up) throw new Error('connection refused')
       return member
     }
+
     const facts = (): EtcdMemberFacts[] =>
       this.members.map(({ id, name, peerUrls, clientUrls, isLearner }) => ({
         id,
@@ -149,6 +180,7 @@ export class MemberModel {
         clientUrls: name ? clientUrls : [],
         isLearner,
       }))
+
     const part: Partial<MemberClient> = {
       endpoint: `10.0.0.${machine.slice(1)}:2379`,
       close: () => undefined,
@@ -194,6 +226,7 @@ export class MemberModel {
         this.done.push(`lead ${to.machine}`)
       },
     }
+
     return part as MemberClient
   }
 
@@ -208,23 +241,34 @@ export class MemberModel {
   /** Simulates the effect of guest/etcd/join.sh on a machine. */
   #machine(name: string): Machine {
     const sh = async (script: string): Promise<CommandResult> => {
-      const [, called = '', again] = /^(join_state|begin_join|end_join)(?:.* (again)$)?/m.exec(script.trim().split('\n').at(-1) ?? '') ?? []
+      const [, called = '', again] =
+        /^(join_state|begin_join|end_join)(?:.* (again)$)?/m.exec(
+          script.trim().split('\n').at(-1) ?? '',
+        ) ?? []
       const id = this.at(name)?.id ?? ''
+
       if (called === 'begin_join') {
         if (!again) this.data.delete(name)
         this.data.set(name, id)
         this.start(name)
       }
+
       if (called === 'end_join') this.stop(name)
-      return { exit: 0, stdout: called === 'join_state' && this.data.has(name) ? 'joined' : '', stderr: '', ms: 0 }
+      return {
+        exit: 0,
+        stdout: called === 'join_state' && this.data.has(name) ? 'joined' : '',
+        stderr: '',
+        ms: 0,
+      }
     }
+
     return { name, sh } as Machine
   }
 
   access(cluster: Cluster): ServingAccess & MachineAccess {
     return {
       cluster,
-      timing: timingOf(cluster),
+      timing: getTiming(cluster),
       fleet: { machine: (name) => this.#machine(name) },
       etcd: cluster.machines.map(({ name }) => ({ machine: name, client: this.client(name) })),
       clock: this.clock,

@@ -2,8 +2,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { EtcdClient } from '../../../src/client/etcd.js'
 
 /**
- * Writes new keys continuously, with one loop for each member, because each API server uses the member on its own machine. If a member does
- * not respond within 300 ms, its loop uses the next one.
+ * Writes new keys continuously, with one loop for each member, because each API server uses the
+ * member on its own machine. If a member does not respond within 300 ms, its loop uses the next
+ * one.
  */
 export class Writers {
   readonly acknowledged: string[] = []
@@ -26,6 +27,7 @@ export class Writers {
         await sleep(5)
         continue
       }
+
       this.acknowledged.push(key)
     }
   }

@@ -3,10 +3,19 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { secretForms } from '../../../src/backup/secret-keys.js'
 import { KubernetesClient } from '../../../src/client/kubernetes.js'
-import { beginningWith, keepEncryption, makeKey, reading, writing } from '../../../src/features/encryption/pki.js'
+import {
+  beginningWith,
+  keepEncryption,
+  makeKey,
+  reading,
+  writing,
+} from '../../../src/features/encryption/pki.js'
 import { rewriteSecrets } from '../../../src/features/encryption/steps/rewrite-secrets.js'
 import { baselineViolations } from '../../../src/features/hardening/steps/baseline.js'
-import { exemptWorkloads, removeExemptions } from '../../../src/features/hardening/steps/pod-security.js'
+import {
+  exemptWorkloads,
+  removeExemptions,
+} from '../../../src/features/hardening/steps/pod-security.js'
 import { partOf } from '../../../src/render/control-plane-parts.js'
 import { partsDir } from '../../../src/render/part.js'
 import { ApiServer, apiServerBinary } from '../../client/support/api-server.js'
@@ -18,6 +27,7 @@ const container = { name: 'c', image: 'none.invalid/none' }
 const withContainer = (more) => ({ containers: [{ ...container, ...more }] })
 const withContext = (securityContext) => withContainer({ securityContext })
 const sysctl = (name) => ({ securityContext: { sysctls: [{ name, value: '1' }] } })
+
 const specs = [
   {},
   { hostNetwork: true },
@@ -29,100 +39,180 @@ const specs = [
   { securityContext: { seccompProfile: { type: 'Unconfined' } } },
   { securityContext: { runAsUser: 0, seccompProfile: { type: 'RuntimeDefault' } } },
   ...['net.core.somaxconn', 'net.ipv4.tcp_rmem', 'net.ipv4.ping_group_range'].map(sysctl),
-  ...[{ hostPort: 80 }, {}].map((port) => withContainer({ ports: [{ containerPort: 80, ...port }] })),
-  ...[{ host: '192.0.2.1' }, {}].map((host) => withContainer({ readinessProbe: { tcpSocket: { port: 80, ...host } } })),
+  ...[{ hostPort: 80 }, {}].map((port) =>
+    withContainer({ ports: [{ containerPort: 80, ...port }] }),
+  ),
+  ...[{ host: '192.0.2.1' }, {}].map((host) =>
+    withContainer({ readinessProbe: { tcpSocket: { port: 80, ...host } } }),
+  ),
   withContainer({ lifecycle: { preStop: { httpGet: { host: '192.0.2.1', port: 80 } } } }),
-  ...['NET_ADMIN', 'NET_RAW', 'SETPCAP', 'CHOWN'].map((name) => withContext({ capabilities: { add: [name] } })),
+  ...['NET_ADMIN', 'NET_RAW', 'SETPCAP', 'CHOWN'].map((name) =>
+    withContext({ capabilities: { add: [name] } }),
+  ),
   ...['Unconfined', 'RuntimeDefault'].map((type) => withContext({ appArmorProfile: { type } })),
-  ...[{ type: 'spc_t' }, { type: 'container_init_t' }, { user: 'u' }, { level: 's0' }].map((seLinuxOptions) =>
-    withContext({ seLinuxOptions }),
+  ...[{ type: 'spc_t' }, { type: 'container_init_t' }, { user: 'u' }, { level: 's0' }].map(
+    (seLinuxOptions) => withContext({ seLinuxOptions }),
   ),
 ]
 
-describe.skipIf(!etcdBinary() || !apiServerBinary())('an API server with the hardened profile', () => {
-  const cluster = stacked({ security: { profile: 'hardened' } })
-  const [first, second] = [makeKey(), makeKey()]
-  let store: EtcdCluster
-  let server: ApiServer
-  const ctx = { cluster, api: async () => server.client, forgetApi: () => {}, inService: async () => true, emit: vi.fn() }
-  const create = (kind, namespace, name, rest = {}, apiVersion = 'v1') =>
-    server.client.create({ apiVersion, kind, metadata: { name, namespace }, ...rest })
-  const isAdmitted = async (namespace: string, spec: object): Promise<boolean> => {
-    const body = { apiVersion: 'v1', kind: 'Pod', metadata: { name: 'p' }, spec: { containers: [container], ...spec } }
-    const answer = await server.client.raw('POST', `/api/v1/namespaces/${namespace}/pods?dryRun=All`, { body })
-    if (answer.status !== 201) expect(String(answer.body)).toContain('violates PodSecurity')
-    return answer.status === 201
-  }
+describe.skipIf(!etcdBinary() || !apiServerBinary())(
+  'an API server with the hardened profile',
+  () => {
+    const cluster = stacked({ security: { profile: 'hardened' } })
+    const [first, second] = [makeKey(), makeKey()]
+    let store: EtcdCluster
+    let server: ApiServer
 
-  const start = async (encryption): Promise<void> => {
-    const dir = store.directory
-    await keepEncryption(dir, encryption)
-    const { flags, files } = partOf(cluster, 'apiServer', cluster.machines[0])
-    for (const file of files) writeFileSync(join(dir, file.name), file.content ?? (await file.secret({ dir, readOnly: false })))
-    const here = Object.fromEntries(Object.entries(flags).map(([flag, value]) => [flag, value.replace(partsDir, dir)]))
-    await server?.stop()
-    const more = { 'audit-log-path': join(dir, 'audit.log'), 'disable-admission-plugins': 'ServiceAccount' }
-    server = await ApiServer.start(apiServerBinary(), store, { ...here, ...more })
-  }
+    const ctx = {
+      cluster,
+      api: async () => server.client,
+      forgetApi: () => {},
+      inService: async () => true,
+      emit: vi.fn(),
+    }
 
-  beforeAll(async () => {
-    store = await EtcdCluster.start(etcdBinary(), 1)
-    await start(beginningWith(first))
-  })
-  afterAll(async () => {
-    await server?.stop()
-    await store?.stop()
-  })
+    const create = (kind, namespace, name, rest = {}, apiVersion = 'v1') =>
+      server.client.create({ apiVersion, kind, metadata: { name, namespace }, ...rest })
 
-  it('rejects exactly the pods for which quorate predicts it', async () => {
-    for (const spec of specs)
-      expect(baselineViolations({ spec }).length === 0, JSON.stringify(spec)).toBe(await isAdmitted('default', spec))
-    expect(await isAdmitted('kube-system', { hostNetwork: true })).toBe(true)
-  })
+    const isAdmitted = async (namespace: string, spec: object): Promise<boolean> => {
+      const body = {
+        apiVersion: 'v1',
+        kind: 'Pod',
+        metadata: { name: 'p' },
+        spec: { containers: [container], ...spec },
+      }
 
-  it('answers anonymous requests only at the health paths', async () => {
-    const anonymous = new KubernetesClient({ host: '127.0.0.1', port: server.port, tls: { ca: store.authority.ca }, dial: loopbackDial() })
-    const paths = ['/readyz', '/readyz?verbose', '/livez', '/healthz', '/version', '/api']
-    const answers = await Promise.all(paths.map((path) => anonymous.raw('GET', path)))
-    anonymous.close()
-    expect(answers.map(({ status }) => status)).toEqual([200, 200, 200, 200, 401, 401])
-  })
+      const response = await server.client.raw(
+        'POST',
+        `/api/v1/namespaces/${namespace}/pods?dryRun=All`,
+        { body },
+      )
+      if (response.status !== 201) expect(String(response.body)).toContain('violates PodSecurity')
 
-  it('exempts the namespaces of existing workloads once, and removes only its own labels', async () => {
-    const template = { spec: { containers: [container], hostPID: true, restartPolicy: 'Never' } }
-    const cronJob = (namespace) =>
-      create('CronJob', namespace, 'scan', { spec: { schedule: '@daily', jobTemplate: { spec: { template } } } }, 'batch/v1')
-    const labelOf = async (name) =>
-      (await server.client.get(`/api/v1/namespaces/${name}`)).metadata.labels['pod-security.kubernetes.io/enforce']
-    for (const name of ['old', 'chosen', 'later']) await create('Namespace', undefined, name)
-    await server.client.patch('/api/v1/namespaces/chosen', { metadata: { labels: { 'pod-security.kubernetes.io/enforce': 'privileged' } } })
-    for (const name of ['old', 'chosen', 'kube-system']) await cronJob(name)
-    const { before, after } = exemptWorkloads(false)
-    expect(await before.observe(ctx)).toMatchObject({
-      reason: expect.stringContaining('next pod of CronJob old/scan (host namespaces). To'),
-      differences: [{ of: 'Namespace old' }],
+      return response.status === 201
+    }
+
+    const start = async (encryption): Promise<void> => {
+      const dir = store.directory
+      await keepEncryption(dir, encryption)
+
+      const { flags, files } = partOf(cluster, 'apiServer', cluster.machines[0])
+      for (const file of files)
+        writeFileSync(
+          join(dir, file.name),
+          file.content ?? (await file.secret({ dir, readOnly: false })),
+        )
+
+      const here = Object.fromEntries(
+        Object.entries(flags).map(([flag, value]) => [flag, value.replace(partsDir, dir)]),
+      )
+      await server?.stop()
+
+      const more = {
+        'audit-log-path': join(dir, 'audit.log'),
+        'disable-admission-plugins': 'ServiceAccount',
+      }
+      server = await ApiServer.start(apiServerBinary(), store, { ...here, ...more })
+    }
+
+    beforeAll(async () => {
+      store = await EtcdCluster.start(etcdBinary(), 1)
+      await start(beginningWith(first))
     })
-    await after.run(ctx)
-    await expect.poll(() => isAdmitted('old', template.spec)).toBe(true)
-    await cronJob('later')
-    expect([await before.observe(ctx), await after.observe(ctx)]).toEqual([{ state: 'done' }, { state: 'done' }])
-    await removeExemptions.run(ctx)
-    expect([await labelOf('old'), await labelOf('chosen')]).toEqual([undefined, 'privileged'])
-    expect(await removeExemptions.observe(ctx)).toEqual({ state: 'done' })
-  })
+    afterAll(async () => {
+      await server?.stop()
+      await store?.stop()
+    })
 
-  it('stores and logs Secrets without their content, and writes all of them again with the next key', async () => {
-    for (let n = 0; n < 60; n++) await create('Secret', 'default', `s-${n}`, { stringData: { word: 'sesame' }, immutable: n % 2 === 0 })
-    expect(await secretForms(store.client(0))).toEqual([first.name])
-    const log = () => readFileSync(join(store.directory, 'audit.log'), 'utf8')
-    await expect.poll(log).toContain('"name":"s-59"')
-    expect(log()).not.toMatch(new RegExp(`sesame|${btoa('sesame')}`))
+    it('rejects exactly the pods for which quorate predicts it', async () => {
+      for (const spec of specs)
+        expect(baselineViolations({ spec }).length === 0, JSON.stringify(spec)).toBe(
+          await isAdmitted('default', spec),
+        )
+      expect(await isAdmitted('kube-system', { hostNetwork: true })).toBe(true)
+    })
 
-    await start(writing(reading(beginningWith(first), second), second.name))
-    await server.client.patch('/api/v1/namespaces/default/secrets/s-9', { metadata: { labels: { a: 'b' } } })
-    expect(await secretForms(store.client(0))).toEqual([first.name, second.name].sort())
-    expect(await rewriteSecrets(ctx)).toBe(60)
-    expect(await secretForms(store.client(0))).toEqual([second.name])
-    expect((await server.client.get('/api/v1/namespaces/default/secrets/s-0')).data).toEqual({ word: btoa('sesame') })
-  })
-})
+    it('answers anonymous requests only at the health paths', async () => {
+      const anonymous = new KubernetesClient({
+        host: '127.0.0.1',
+        port: server.port,
+        tls: { ca: store.authority.ca },
+        dial: loopbackDial(),
+      })
+
+      const paths = ['/readyz', '/readyz?verbose', '/livez', '/healthz', '/version', '/api']
+      const responses = await Promise.all(paths.map((path) => anonymous.raw('GET', path)))
+      anonymous.close()
+      expect(responses.map(({ status }) => status)).toEqual([200, 200, 200, 200, 401, 401])
+    })
+
+    it('exempts the namespaces of existing workloads once, and removes only its own labels', async () => {
+      const template = { spec: { containers: [container], hostPID: true, restartPolicy: 'Never' } }
+
+      const cronJob = (namespace) =>
+        create(
+          'CronJob',
+          namespace,
+          'scan',
+          { spec: { schedule: '@daily', jobTemplate: { spec: { template } } } },
+          'batch/v1',
+        )
+
+      const labelOf = async (name) =>
+        (await server.client.get(`/api/v1/namespaces/${name}`)).metadata.labels[
+          'pod-security.kubernetes.io/enforce'
+        ]
+
+      for (const name of ['old', 'chosen', 'later']) await create('Namespace', undefined, name)
+      await server.client.patch('/api/v1/namespaces/chosen', {
+        metadata: { labels: { 'pod-security.kubernetes.io/enforce': 'privileged' } },
+      })
+      for (const name of ['old', 'chosen', 'kube-system']) await cronJob(name)
+
+      const { before, after } = exemptWorkloads(false)
+      expect(await before.observe(ctx)).toMatchObject({
+        reason: expect.stringContaining('next pod of CronJob old/scan (host namespaces). To'),
+        differences: [{ of: 'Namespace old' }],
+      })
+
+      await after.run(ctx)
+      await expect.poll(() => isAdmitted('old', template.spec)).toBe(true)
+
+      await cronJob('later')
+      expect([await before.observe(ctx), await after.observe(ctx)]).toEqual([
+        { state: 'done' },
+        { state: 'done' },
+      ])
+
+      await removeExemptions.run(ctx)
+      expect([await labelOf('old'), await labelOf('chosen')]).toEqual([undefined, 'privileged'])
+      expect(await removeExemptions.observe(ctx)).toEqual({ state: 'done' })
+    })
+
+    it('stores and logs Secrets without their content, and writes all of them again with the next key', async () => {
+      for (let n = 0; n < 60; n++)
+        await create('Secret', 'default', `s-${n}`, {
+          stringData: { word: 'sesame' },
+          immutable: n % 2 === 0,
+        })
+
+      expect(await secretForms(store.client(0))).toEqual([first.name])
+
+      const log = () => readFileSync(join(store.directory, 'audit.log'), 'utf8')
+      await expect.poll(log).toContain('"name":"s-59"')
+      expect(log()).not.toMatch(new RegExp(`sesame|${btoa('sesame')}`))
+
+      await start(writing(reading(beginningWith(first), second), second.name))
+      await server.client.patch('/api/v1/namespaces/default/secrets/s-9', {
+        metadata: { labels: { a: 'b' } },
+      })
+
+      expect(await secretForms(store.client(0))).toEqual([first.name, second.name].sort())
+      expect(await rewriteSecrets(ctx)).toBe(60)
+      expect(await secretForms(store.client(0))).toEqual([second.name])
+      expect((await server.client.get('/api/v1/namespaces/default/secrets/s-0')).data).toEqual({
+        word: btoa('sesame'),
+      })
+    })
+  },
+)

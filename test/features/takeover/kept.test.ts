@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest'
 import { parse } from 'yaml'
 import { imageOfProgram } from '../../../src/bundle/pins.js'
 import { loadCluster } from '../../../src/config/load.js'
-import { timingOf } from '../../../src/config/timing.js'
+import { getTiming } from '../../../src/config/timing.js'
 import { toYaml } from '../../../src/config/to-yaml.js'
 import { withoutKeptPrograms, withoutMachineKeep } from '../../../src/features/takeover/config.js'
 import { keepsPrograms } from '../../../src/features/takeover/model.js'
@@ -26,39 +26,66 @@ import { adopted, released } from './clusters.js'
 newStateForEachTest()
 
 const filesOf = (cluster, name) =>
-  machineFiles(cluster, pick(cluster.machines, name), timingOf(cluster), { lab: false, isHost: true, iface: 'eth0' })
-const textOf = (cluster, name, path) => filesOf(cluster, name).find((file) => file.path === path).content
+  machineFiles(cluster, pick(cluster.machines, name), getTiming(cluster), {
+    lab: false,
+    isHost: true,
+    iface: 'eth0',
+  })
+
+const textOf = (cluster, name, path) =>
+  filesOf(cluster, name).find((file) => file.path === path).content
 
 it('a kept node gets no file of containerd, of the network plugin or for the serving certificate', async () => {
   const pki = await openPki(join(root, 'pki'))
+
   const owners = async (cluster) =>
-    [...filesOf(cluster, 'w-1'), ...(await pki.filesFor(cluster, pick(cluster.machines, 'w-1')))].filter(({ path }) =>
-      /containerd|cni|kubelet\.(crt|key)/.test(path),
-    )
+    [
+      ...filesOf(cluster, 'w-1'),
+      ...(await pki.filesFor(cluster, pick(cluster.machines, 'w-1'))),
+    ].filter(({ path }) => /containerd|cni|kubelet\.(crt|key)/.test(path))
+
   expect(await owners(adopted)).toEqual([])
   expect(await owners(released)).not.toEqual([])
-  expect(parse(textOf(adopted, 'w-1', '/var/lib/kubelet/config.yaml'))).toMatchObject({ cgroupDriver: 'cgroupfs', tlsCertFile: '' })
+  expect(parse(textOf(adopted, 'w-1', '/var/lib/kubelet/config.yaml'))).toMatchObject({
+    cgroupDriver: 'cgroupfs',
+    tlsCertFile: '',
+  })
 })
 
 it("a kept worker has the owner's back-off for containers and limit of TCP retries", () => {
   const settings = (cluster, name) => [
     /maxContainerRestartPeriod: (\S+)/.exec(
-      textOf(cluster, name, name === 'cp-1' ? '/etc/kubernetes/kubeadm.yaml' : '/var/lib/kubelet/config.yaml'),
+      textOf(
+        cluster,
+        name,
+        name === 'cp-1' ? '/etc/kubernetes/kubeadm.yaml' : '/var/lib/kubelet/config.yaml',
+      ),
     )[1],
     textOf(cluster, name, networkScriptPath).includes('retries'),
   ]
+
   expect(settings(adopted, 'w-1')).toEqual(['5m0s', false])
   expect(settings(adopted, 'cp-1')).toEqual(['10s', true])
   expect(settings(released, 'w-1')).toEqual(['10s', true])
+
   const lines = (cluster) => textOf(cluster, 'w-1', networkScriptPath).split('\n').length
   expect(lines(released) - lines(adopted)).toBe(4)
 })
 
 it('API servers verify the kubelets only after every node has its certificate', async () => {
   await recordServing(adopted)
-  const verifies = (cluster) => textOf(cluster, 'cp-1', '/etc/kubernetes/kubeadm.yaml').includes('kubelet-certificate-authority')
+
+  const verifies = (cluster) =>
+    textOf(cluster, 'cp-1', '/etc/kubernetes/kubeadm.yaml').includes(
+      'kubelet-certificate-authority',
+    )
+
   const parts = await partsOf(targetOf(released, 'hosts'), undefined)
-  expect([adopted, ...parts.map(({ cluster }) => cluster)].map(verifies)).toEqual([false, false, true])
+  expect([adopted, ...parts.map(({ cluster }) => cluster)].map(verifies)).toEqual([
+    false,
+    false,
+    true,
+  ])
   expect(parts[0].cluster.machines).toEqual(released.machines)
 })
 
@@ -74,22 +101,42 @@ describe('an upload', () => {
     writeFileSync(join(root, path), '')
     return join(root, path)
   }
+
   /** The programs and image archives that w-1 receives. */
   const sent = async (cluster, { present = [], isAdopted = true }) => {
-    const programs = ['usr/local/bin/containerd', 'usr/local/bin/kubeadm', 'usr/local/bin/kubelet', 'opt/cni/bin/bridge']
+    const programs = [
+      'usr/local/bin/containerd',
+      'usr/local/bin/kubeadm',
+      'usr/local/bin/kubelet',
+      'opt/cni/bin/bridge',
+    ]
+
     for (const path of programs) file(`layer/${path}`)
     const images = ['coredns', 'kube-proxy', 'pause'].map((name) => ({
       reference: name,
       archive: file(`${name}.tar`),
       digest: `new-${name}`,
     }))
+
     const versions = Object.fromEntries(programs.map((path) => [path.split('/').at(-1), '2']))
     const listed = `REF TYPE DIGEST\n${present.map((name) => `${name} x owners-${name}\n`).join('')}`
-    const fleet = fakeFleet(cluster.machines, (script) => (script.includes('images ls 2>') ? { stdout: listed } : {}))
+    const fleet = fakeFleet(cluster.machines, (script) =>
+      script.includes('images ls 2>') ? { stdout: listed } : {},
+    )
+
     if (isAdopted) await fleet.machine('w-1').write([{ path: adoptedStamp, content: 'x' }])
     const notes = []
-    await uploader(cluster, fleet, { digest: 'new', layer: join(root, 'layer'), versions, images }, ({ note }) => notes.push(note))('w-1')
-    return { parts: notes.slice(1).sort(), versions: await fleet.machine('w-1').read(`${uploadDir}/versions`) }
+    await uploader(
+      cluster,
+      fleet,
+      { digest: 'new', layer: join(root, 'layer'), versions, images },
+      ({ note }) => notes.push(note),
+    )('w-1')
+
+    return {
+      parts: notes.slice(1).sort(),
+      versions: await fleet.machine('w-1').read(`${uploadDir}/versions`),
+    }
   }
 
   it('replaces no program and no image of a kept node', async () => {
@@ -101,7 +148,14 @@ describe('an upload', () => {
 
   it('gives a new node all programs, but no kube-proxy without the programs for the kept mode', async () => {
     const { parts } = await sent({ ...adopted, machines: released.machines }, { isAdopted: false })
-    expect(parts).toEqual(['bridge', 'containerd', 'coredns.tar', 'kubeadm', 'kubelet', 'pause.tar'])
+    expect(parts).toEqual([
+      'bridge',
+      'containerd',
+      'coredns.tar',
+      'kubeadm',
+      'kubelet',
+      'pause.tar',
+    ])
   })
 
   it('leaves the running kube-proxy its image during the upgrade', async () => {
@@ -114,30 +168,52 @@ describe('the end of keep in a cluster file', () => {
   it('leaves the rest of what quorate adopt wrote', () => {
     const load = (text) => loadCluster(text, 'prod.yaml').cluster
     expect(load(withoutKeptPrograms(toYaml(adopted)))).toEqual(load(toYaml(released)))
+
     const staying = { corefile: true, etcdImage: 'etcd:3.6.100' }
-    const text = toYaml({ ...adopted, keep: { ...adopted.keep, ...staying, unverifiedKubelets: true } })
+    const text = toYaml({
+      ...adopted,
+      keep: { ...adopted.keep, ...staying, unverifiedKubelets: true },
+    })
+
     expect(load(withoutKeptPrograms(text)).keep).toEqual(staying)
   })
 
   it('never gives kube-proxy the mode nftables if the machines are in the subnet of Services', () => {
-    const kept = { overlappingSubnets: true, kubeProxy: { mode: 'iptables', image: 'mirror:5000/kube-proxy:v1.34.3' } }
-    const text = toYaml({ ...adopted, network: { ...adopted.network, serviceSubnet: '10.96.0.0/12' }, keep: kept })
+    const kept = {
+      overlappingSubnets: true,
+      kubeProxy: { mode: 'iptables', image: 'mirror:5000/kube-proxy:v1.34.3' },
+    }
+
+    const text = toYaml({
+      ...adopted,
+      network: { ...adopted.network, serviceSubnet: '10.96.0.0/12' },
+      keep: kept,
+    })
+
     expect(loadCluster(withoutKeptPrograms(text), 'prod.yaml').problems).toMatchObject([
       { severity: 'error', at: { path: 'spec.keep.overlappingSubnets' } },
     ])
+
     const { cluster } = loadCluster(withoutKeptPrograms(text, 'v1.35.1'), 'prod.yaml')
-    expect(cluster.keep.kubeProxy).toEqual({ mode: 'iptables', image: 'mirror:5000/kube-proxy:v1.35.1' })
+    expect(cluster.keep.kubeProxy).toEqual({
+      mode: 'iptables',
+      image: 'mirror:5000/kube-proxy:v1.35.1',
+    })
     expect(keepsPrograms(cluster)).toBe(false)
   })
 
   it.each([
     ['- { name: a, keep: { kubelet: /k }, zone: z } # why', '- { name: a, zone: z } # why'],
     ['- { keep: { kubelet: /k }, name: a }', '- { name: a }'],
-    ['- name: a\n    keep:\n      kubelet: /k\n    # why\n    zone: z', '- name: a\n    # why\n    zone: z'],
+    [
+      '- name: a\n    keep:\n      kubelet: /k\n    # why\n    zone: z',
+      '- name: a\n    # why\n    zone: z',
+    ],
     ['- keep:\n      kubelet: /k\n    name: a', '- name: a'],
     ['- name: a\n    keep: { kubelet: /k }', '- name: a'],
   ])('keeps the formatting of %j', (row, expected) => {
-    const file = (first) => `spec:\n  machines:\n  ${first}\n  - { name: b, keep: { kubelet: /k } }\n`
+    const file = (first) =>
+      `spec:\n  machines:\n  ${first}\n  - { name: b, keep: { kubelet: /k } }\n`
     expect(withoutMachineKeep(file(row), ['a'])).toBe(file(expected))
   })
 })
@@ -145,9 +221,19 @@ describe('the end of keep in a cluster file', () => {
 it.each([
   [false, { 'memory.available': '1Gi' }],
   [undefined, expect.objectContaining({ 'memory.available': '1Gi', 'nodefs.available': '10%' })],
-])('a kubelet of 1.32 gets the effect of mergeDefaultEvictionSettings: %s, and not the field', (merges, evictionHard) => {
-  const config = { evictionHard: { 'memory.available': '1Gi' }, ...(merges === false && { mergeDefaultEvictionSettings: false }) }
-  const old = { ...adopted, kubernetesVersion: 'v1.32.3', kubelet: { config } }
-  expect(parse(textOf(old, 'w-1', '/var/lib/kubelet/config.yaml')).evictionHard).toEqual(evictionHard)
-  for (const name of ['w-1', 'cp-1']) expect(JSON.stringify(filesOf(old, name))).not.toContain('mergeDefault')
-})
+])(
+  'a kubelet of 1.32 gets the effect of mergeDefaultEvictionSettings: %s, and not the field',
+  (merges, evictionHard) => {
+    const config = {
+      evictionHard: { 'memory.available': '1Gi' },
+      ...(merges === false && { mergeDefaultEvictionSettings: false }),
+    }
+    const old = { ...adopted, kubernetesVersion: 'v1.32.3', kubelet: { config } }
+
+    expect(parse(textOf(old, 'w-1', '/var/lib/kubelet/config.yaml')).evictionHard).toEqual(
+      evictionHard,
+    )
+    for (const name of ['w-1', 'cp-1'])
+      expect(JSON.stringify(filesOf(old, name))).not.toContain('mergeDefault')
+  },
+)

@@ -1,7 +1,10 @@
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
-import { examineAdmission } from '../../../src/features/takeover/operate/admission.js'
+import { validateAdmission } from '../../../src/features/takeover/operate/admission.js'
 import { hasCalico } from '../../../src/features/takeover/operate/proxy-mode.js'
-import { withKubernetesService, withoutSpareSlice } from '../../../src/features/takeover/steps/kubernetes-service.js'
+import {
+  withKubernetesService,
+  withoutSpareSlice,
+} from '../../../src/features/takeover/steps/kubernetes-service.js'
 import { ownersObjects } from '../../../src/features/takeover/steps/owners-objects.js'
 import { readyPodsWork } from '../../../src/features/takeover/steps/ready-pods.js'
 import { declareObjects } from '../../../src/steps/cluster.js'
@@ -11,165 +14,286 @@ import { adopted } from './clusters.js'
 
 const [etcdPath, serverPath] = [etcdBinary(), apiServerBinary()]
 
-describe.skipIf(!etcdPath || !serverPath)('objects of an adopted cluster in a real API server', () => {
-  let etcd: EtcdCluster
-  let server: ApiServer
-  beforeAll(async () => {
-    etcd = await EtcdCluster.start(etcdPath ?? '', 1)
-    server = await ApiServer.start(serverPath ?? '', etcd)
-  }, 180_000)
-  afterAll(async () => {
-    await server?.stop()
-    await etcd?.stop()
-  })
-
-  const contextOf = (more = {}) => ({ cluster: adopted, api: async () => server.client, forgetApi: () => {}, emit: () => {}, ...more })
-  const asOwner = async (path: string, object: object) => {
-    const call = { body: object, headers: { 'content-type': 'application/apply-patch+yaml' } }
-    expect((await server.client.raw('PATCH', `${path}?fieldManager=kubectl&force=true`, call)).status).toBeLessThan(300)
-  }
-
-  it('what the owner changed before quorate adopt is no edit, and what changed afterwards is', async () => {
-    const edit = (Corefile: string) =>
-      asOwner('/api/v1/namespaces/kube-system/configmaps/coredns', {
-        apiVersion: 'v1',
-        kind: 'ConfigMap',
-        metadata: { name: 'coredns' },
-        data: { Corefile },
-      })
-    await edit('.:53 { before }')
-    const ctx = contextOf({ adopted: { machines: new Map(), objects: await ownersObjects(contextOf(), server.client) } })
-    expect((await declareObjects.observe(ctx, '')).edits).toBeUndefined()
-    await edit('.:53 { after }')
-    expect((await declareObjects.observe(ctx, '')).edits).toMatchObject([{ of: 'ConfigMap kube-system/coredns', kept: false }])
-  })
-
-  it('Calico is recognised in any namespace', async () => {
-    const [labels, containers] = [{ app: 'node' }, [{ name: 'node', image: 'none' }]]
-    const spec = { selector: { matchLabels: labels }, template: { metadata: { labels }, spec: { containers } } }
-    const add = (name) => server.client.create({ apiVersion: 'apps/v1', kind: 'DaemonSet', metadata: { name, namespace: 'default' }, spec })
-    await add('cilium')
-    expect(await hasCalico(server.client)).toBe(false)
-    await add('calico-node')
-    expect(await hasCalico(server.client)).toBe(true)
-  })
-
-  it("pods get the endpoint while the last of kubeadm's API servers restarts", async () => {
-    const path = '/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes'
-    const slice = {
-      apiVersion: 'discovery.k8s.io/v1',
-      kind: 'EndpointSlice',
-      metadata: { name: 'kubernetes' },
-      addressType: 'IPv4',
-      endpoints: [],
-    }
-    const restart = async () => {
-      await asOwner(path, slice)
-      const addresses = async () => (await server.client.get(path)).endpoints?.flatMap(({ addresses }) => addresses)
-      await vi.waitFor(async () => expect(await addresses()).toEqual([adopted.endpoint.address]), { timeout: 60_000 })
-    }
-    const ctx = contextOf({ adopted: { machines: new Map([['cp-1', {}]]), objects: [] } })
-    await withKubernetesService({ run: restart }, new Map([['cp-2', server.client]])).run(ctx, 'cp-1')
-  })
-
-  it('pods keep the endpoint if the command is killed during that restart, until the Service is declared', async () => {
-    const slices = '/apis/discovery.k8s.io/v1/namespaces/default/endpointslices'
-    const addresses = async () =>
-      (await server.client.list(slices, { labelSelector: 'kubernetes.io/service-name=kubernetes' })).items.flatMap(
-        ({ metadata, endpoints }) => (metadata.name === 'kubernetes' ? [] : endpoints.flatMap(({ addresses }) => addresses)),
-      )
-    const ctx = contextOf({ adopted: { machines: new Map([['cp-1', {}]]), objects: [] } })
-    const declare = withoutSpareSlice({ observe: async () => ({ state: 'done' }), run: async () => {} })
-    await declare.run(ctx, '')
-    expect(await addresses()).toEqual([])
-    // The slice of the API servers has only the last one.
-    const last = { endpoints: [{ addresses: [adopted.machines.find(({ name }) => name === 'cp-1').address] }] }
-    const client = { find: async () => last, apply: (object) => server.client.apply(object) }
-    let atRestart: string[]
-    await withKubernetesService({ run: async () => (atRestart = await addresses()) }, new Map([['cp-2', client]])).run(ctx, 'cp-1')
-    expect(atRestart).toEqual([adopted.endpoint.address])
-    expect(await declare.observe(ctx, '')).toMatchObject({ state: 'todo' })
-    await declare.run(ctx, '')
-    expect(await declare.observe(ctx, '')).toEqual({ state: 'done' })
-  })
-
-  it('finds a policy that rejects the namespace of the test pods or their DaemonSet', async () => {
-    const found = async () => {
-      const context = { baseline: { cluster: adopted, takeover: {} }, session: async () => ({ ctx: contextOf() }) }
-      return (await examineAdmission(context)).map(({ data }) => data.reasons).join()
-    }
-    expect(await found()).toBe('')
-    expect(await server.client.find('/api/v1/namespaces/quorate-system')).toBeUndefined()
-    const common = { apiVersion: 'admissionregistration.k8s.io/v1', metadata: { name: 'team' } }
-    const rule = { apiGroups: ['', 'apps'], apiVersions: ['v1'], operations: ['CREATE'], resources: ['namespaces', 'daemonsets'] }
-    const validations = [{ expression: "has(object.metadata.labels) && 'team' in object.metadata.labels", message: 'name a team' }]
-    await server.client.apply({
-      ...common,
-      kind: 'ValidatingAdmissionPolicy',
-      spec: { matchConstraints: { resourceRules: [rule] }, validations },
-    })
-    await server.client.apply({
-      ...common,
-      kind: 'ValidatingAdmissionPolicyBinding',
-      spec: { policyName: 'team', validationActions: ['Deny'] },
-    })
-    await vi.waitFor(async () => expect(await found()).toMatch(/^Namespace: .*name a team; DaemonSet .*name a team$/), { timeout: 60_000 })
-  })
-
-  describe('after a restart of a kubelet', () => {
-    const pods = '/api/v1/namespaces/default/pods'
-    const report = (name: string, status: string, second = 0) =>
-      server.client.patch(`${pods}/${name}/status`, {
-        status: { phase: 'Running', conditions: [{ type: 'Ready', status, lastTransitionTime: new Date(second * 1000).toISOString() }] },
-      })
-    const renew = (second: number) =>
-      server.client.apply({
-        apiVersion: 'coordination.k8s.io/v1',
-        kind: 'Lease',
-        metadata: { name: 'w-1', namespace: 'kube-node-lease' },
-        spec: { renewTime: new Date(second * 1000).toISOString().replace('Z', '000Z') },
-      })
+describe.skipIf(!etcdPath || !serverPath)(
+  'objects of an adopted cluster in a real API server',
+  () => {
+    let etcd: EtcdCluster
+    let server: ApiServer
     beforeAll(async () => {
-      await server.client.apply({ apiVersion: 'v1', kind: 'ServiceAccount', metadata: { name: 'default', namespace: 'default' } })
-      const containers = [{ name: 'web', image: 'web', readinessProbe: { tcpSocket: { port: 80 }, periodSeconds: 5 } }]
-      for (const name of ['web', 'broken'])
-        await server.client.create({
-          apiVersion: 'v1',
-          kind: 'Pod',
-          metadata: { name, namespace: 'default' },
-          spec: { nodeName: 'w-1', containers },
-        })
-      await report('broken', 'False')
+      etcd = await EtcdCluster.start(etcdPath ?? '', 1)
+      server = await ApiServer.start(serverPath ?? '', etcd)
+    }, 180_000)
+    afterAll(async () => {
+      await server?.stop()
+      await etcd?.stop()
     })
 
-    /** The seconds of the wait. `kubelet` has what it does in each second. */
-    const waited = async (kubelet: Record<number, () => Promise<unknown>>, endpoint = server.client): Promise<number> => {
-      await Promise.all([report('web', 'True'), renew(0)])
-      let second = 0
-      const ctx = contextOf({ endpoint, clock: { nowMs: () => second * 1000, sleep: async () => kubelet[++second]?.() } })
-      const { noting, awaiting } = readyPodsWork(['w-1'])
-      await noting({ run: async () => kubelet[0]?.() }).run(ctx, 'w-1')
-      expect(await awaiting.observe(ctx, 'w-1')).toMatchObject({ state: 'todo' })
-      await awaiting.run(ctx, 'w-1')
-      return second
+    const contextOf = (more = {}) => ({
+      cluster: adopted,
+      api: async () => server.client,
+      forgetApi: () => {},
+      emit: () => {},
+      ...more,
+    })
+
+    const asOwner = async (path: string, object: object) => {
+      const call = { body: object, headers: { 'content-type': 'application/apply-patch+yaml' } }
+      expect(
+        (await server.client.raw('PATCH', `${path}?fieldManager=kubectl&force=true`, call)).status,
+      ).toBeLessThan(300)
     }
 
-    it('waits for the pods that were Ready, and does not trust the status from before', async () => {
-      expect(await waited({ 1: () => renew(1), 3: () => report('web', 'False', 3), 20: () => report('web', 'True', 20) })).toBe(20)
+    it('what the owner changed before quorate adopt is no edit, and what changed afterwards is', async () => {
+      const edit = (Corefile: string) =>
+        asOwner('/api/v1/namespaces/kube-system/configmaps/coredns', {
+          apiVersion: 'v1',
+          kind: 'ConfigMap',
+          metadata: { name: 'coredns' },
+          data: { Corefile },
+        })
+
+      await edit('.:53 { before }')
+      const ctx = contextOf({
+        adopted: { machines: new Map(), objects: await ownersObjects(contextOf(), server.client) },
+      })
+
+      expect((await declareObjects.observe(ctx, '')).edits).toBeUndefined()
+
+      await edit('.:53 { after }')
+      expect((await declareObjects.observe(ctx, '')).edits).toMatchObject([
+        { of: 'ConfigMap kube-system/coredns', kept: false },
+      ])
     })
 
-    it('accepts a pod that stays Ready when the new kubelet has had the time to probe it', async () => {
-      expect(await waited({ 4: () => renew(4) })).toBe(19)
+    it('Calico is recognised in any namespace', async () => {
+      const [labels, containers] = [{ app: 'node' }, [{ name: 'node', image: 'none' }]]
+      const spec = {
+        selector: { matchLabels: labels },
+        template: { metadata: { labels }, spec: { containers } },
+      }
+
+      const add = (name) =>
+        server.client.create({
+          apiVersion: 'apps/v1',
+          kind: 'DaemonSet',
+          metadata: { name, namespace: 'default' },
+          spec,
+        })
+
+      await add('cilium')
+      expect(await hasCalico(server.client)).toBe(false)
+
+      await add('calico-node')
+      expect(await hasCalico(server.client)).toBe(true)
     })
 
-    it('does not wait for a kubelet whose endpoint a later step starts', async () => {
-      expect(await waited({}, { version: () => Promise.reject(new Error('no route')) })).toBe(15)
+    it("pods get the endpoint while the last of kubeadm's API servers restarts", async () => {
+      const path = '/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes'
+      const slice = {
+        apiVersion: 'discovery.k8s.io/v1',
+        kind: 'EndpointSlice',
+        metadata: { name: 'kubernetes' },
+        addressType: 'IPv4',
+        endpoints: [],
+      }
+
+      const restart = async () => {
+        await asOwner(path, slice)
+        const addresses = async () =>
+          (await server.client.get(path)).endpoints?.flatMap(({ addresses }) => addresses)
+
+        await vi.waitFor(
+          async () => expect(await addresses()).toEqual([adopted.endpoint.address]),
+          { timeout: 60_000 },
+        )
+      }
+
+      const ctx = contextOf({ adopted: { machines: new Map([['cp-1', {}]]), objects: [] } })
+      await withKubernetesService({ run: restart }, new Map([['cp-2', server.client]])).run(
+        ctx,
+        'cp-1',
+      )
     })
 
-    it('names the pods when it gives up', async () => {
-      await expect(waited({ 0: () => report('web', 'False'), 1: () => renew(1) })).rejects.toMatchObject({
-        problem: { code: 'Q8621', data: { pods: 'default/web' } },
+    it('pods keep the endpoint if the command is killed during that restart, until the Service is declared', async () => {
+      const slices = '/apis/discovery.k8s.io/v1/namespaces/default/endpointslices'
+
+      const addresses = async () =>
+        (
+          await server.client.list(slices, {
+            labelSelector: 'kubernetes.io/service-name=kubernetes',
+          })
+        ).items.flatMap(({ metadata, endpoints }) =>
+          metadata.name === 'kubernetes' ? [] : endpoints.flatMap(({ addresses }) => addresses),
+        )
+
+      const ctx = contextOf({ adopted: { machines: new Map([['cp-1', {}]]), objects: [] } })
+      const declare = withoutSpareSlice({
+        observe: async () => ({ state: 'done' }),
+        run: async () => {},
+      })
+
+      await declare.run(ctx, '')
+      expect(await addresses()).toEqual([])
+
+      // The slice of the API servers has only the last one.
+      const last = {
+        endpoints: [{ addresses: [adopted.machines.find(({ name }) => name === 'cp-1').address] }],
+      }
+      const client = { find: async () => last, apply: (object) => server.client.apply(object) }
+      let atRestart: string[]
+
+      await withKubernetesService(
+        { run: async () => (atRestart = await addresses()) },
+        new Map([['cp-2', client]]),
+      ).run(ctx, 'cp-1')
+
+      expect(atRestart).toEqual([adopted.endpoint.address])
+      expect(await declare.observe(ctx, '')).toMatchObject({ state: 'todo' })
+
+      await declare.run(ctx, '')
+      expect(await declare.observe(ctx, '')).toEqual({ state: 'done' })
+    })
+
+    it('finds a policy that rejects the namespace of the test pods or their DaemonSet', async () => {
+      const found = async () => {
+        const context = {
+          baseline: { cluster: adopted, takeover: {} },
+          session: async () => ({ ctx: contextOf() }),
+        }
+
+        return (await validateAdmission(context)).map(({ data }) => data.reasons).join()
+      }
+
+      expect(await found()).toBe('')
+      expect(await server.client.find('/api/v1/namespaces/quorate-system')).toBeUndefined()
+
+      const common = { apiVersion: 'admissionregistration.k8s.io/v1', metadata: { name: 'team' } }
+      const rule = {
+        apiGroups: ['', 'apps'],
+        apiVersions: ['v1'],
+        operations: ['CREATE'],
+        resources: ['namespaces', 'daemonsets'],
+      }
+
+      const validations = [
+        {
+          expression: "has(object.metadata.labels) && 'team' in object.metadata.labels",
+          message: 'name a team',
+        },
+      ]
+
+      await server.client.apply({
+        ...common,
+        kind: 'ValidatingAdmissionPolicy',
+        spec: { matchConstraints: { resourceRules: [rule] }, validations },
+      })
+
+      await server.client.apply({
+        ...common,
+        kind: 'ValidatingAdmissionPolicyBinding',
+        spec: { policyName: 'team', validationActions: ['Deny'] },
+      })
+
+      await vi.waitFor(
+        async () =>
+          expect(await found()).toMatch(/^Namespace: .*name a team; DaemonSet .*name a team$/),
+        { timeout: 60_000 },
+      )
+    })
+
+    describe('after a restart of a kubelet', () => {
+      const pods = '/api/v1/namespaces/default/pods'
+
+      const report = (name: string, status: string, second = 0) =>
+        server.client.patch(`${pods}/${name}/status`, {
+          status: {
+            phase: 'Running',
+            conditions: [
+              { type: 'Ready', status, lastTransitionTime: new Date(second * 1000).toISOString() },
+            ],
+          },
+        })
+
+      const renew = (second: number) =>
+        server.client.apply({
+          apiVersion: 'coordination.k8s.io/v1',
+          kind: 'Lease',
+          metadata: { name: 'w-1', namespace: 'kube-node-lease' },
+          spec: { renewTime: new Date(second * 1000).toISOString().replace('Z', '000Z') },
+        })
+
+      beforeAll(async () => {
+        await server.client.apply({
+          apiVersion: 'v1',
+          kind: 'ServiceAccount',
+          metadata: { name: 'default', namespace: 'default' },
+        })
+
+        const containers = [
+          {
+            name: 'web',
+            image: 'web',
+            readinessProbe: { tcpSocket: { port: 80 }, periodSeconds: 5 },
+          },
+        ]
+
+        for (const name of ['web', 'broken'])
+          await server.client.create({
+            apiVersion: 'v1',
+            kind: 'Pod',
+            metadata: { name, namespace: 'default' },
+            spec: { nodeName: 'w-1', containers },
+          })
+
+        await report('broken', 'False')
+      })
+
+      /** The seconds of the wait. `kubelet` has what it does in each second. */
+      const waited = async (
+        kubelet: Record<number, () => Promise<unknown>>,
+        endpoint = server.client,
+      ): Promise<number> => {
+        await Promise.all([report('web', 'True'), renew(0)])
+        let second = 0
+        const ctx = contextOf({
+          endpoint,
+          clock: { nowMs: () => second * 1000, sleep: async () => kubelet[++second]?.() },
+        })
+        const { noting, awaiting } = readyPodsWork(['w-1'])
+
+        await noting({ run: async () => kubelet[0]?.() }).run(ctx, 'w-1')
+        expect(await awaiting.observe(ctx, 'w-1')).toMatchObject({ state: 'todo' })
+
+        await awaiting.run(ctx, 'w-1')
+        return second
+      }
+
+      it('waits for the pods that were Ready, and does not trust the status from before', async () => {
+        expect(
+          await waited({
+            1: () => renew(1),
+            3: () => report('web', 'False', 3),
+            20: () => report('web', 'True', 20),
+          }),
+        ).toBe(20)
+      })
+
+      it('accepts a pod that stays Ready when the new kubelet has had the time to probe it', async () => {
+        expect(await waited({ 4: () => renew(4) })).toBe(19)
+      })
+
+      it('does not wait for a kubelet whose endpoint a later step starts', async () => {
+        expect(await waited({}, { version: () => Promise.reject(new Error('no route')) })).toBe(15)
+      })
+
+      it('names the pods when it gives up', async () => {
+        await expect(
+          waited({ 0: () => report('web', 'False'), 1: () => renew(1) }),
+        ).rejects.toMatchObject({
+          problem: { code: 'Q8621', data: { pods: 'default/web' } },
+        })
       })
     })
-  })
-})
+  },
+)

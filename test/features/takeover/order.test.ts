@@ -9,19 +9,28 @@ const names = adopted.machines.map(({ name }) => name)
 const nothing = { machines: [], releasesPort: false }
 
 const before = (all: readonly Slot[], id: string, found = new Set<string>()): Set<string> => {
-  for (const need of all.find((slot) => slot.id === id).needs) if (!found.has(need)) before(all, need, found.add(need))
+  for (const need of all.find((slot) => slot.id === id).needs)
+    if (!found.has(need)) before(all, need, found.add(need))
   return found
 }
 
 const ordered = (cluster, needs): Slot[] => {
   const interrupts = new Set(names.map((name) => `machines/configure/${name}`))
   const slots = expand(cluster, [takeoverStage({ ...nothing, ...needs }), ...bootstrap])
-  return rollOut(cluster, slots, { interrupts, impaired: [], leads: [], newEntry: false, movedMembers: [] }).slots
+  return rollOut(cluster, slots, {
+    interrupts,
+    impaired: [],
+    leads: [],
+    newEntry: false,
+    movedMembers: [],
+  }).slots
 }
 
 it('changes no machine before its files are set aside', () => {
   const slots = ordered(adopted, { machines: names })
-  for (const { id, machine } of slots.filter(({ awaits, stage }) => !awaits && stage !== 'takeover')) {
+  for (const { id, machine } of slots.filter(
+    ({ awaits, stage }) => !awaits && stage !== 'takeover',
+  )) {
     if (machine) expect(before(slots, id), id).toContain(`takeover/files/${machine}`)
   }
 })
@@ -42,14 +51,22 @@ it('changes a node only after the pods of the previous one are Ready again', () 
 })
 
 it('starts a new load balancer only when the API server beside it has released the port', () => {
-  const machines = adopted.machines.map((one) => (one.name === 'cp-1' ? { ...one, roles: [...one.roles, 'balancer'] } : one))
+  const machines = adopted.machines.map((machine) =>
+    machine.name === 'cp-1' ? { ...machine, roles: [...machine.roles, 'balancer'] } : machine,
+  )
+
   const waits = (releasesPort: boolean) =>
-    before(ordered({ ...adopted, machines }, { releasesPort }), 'balancer/start/cp-1').has('control-plane/start/cp-1')
+    before(ordered({ ...adopted, machines }, { releasesPort }), 'balancer/start/cp-1').has(
+      'control-plane/start/cp-1',
+    )
+
   expect([waits(true), waits(false)]).toEqual([true, false])
 })
 
 it('adds no step and no dependency to any other cluster', () => {
-  expect(expand(adopted, [takeoverStage(nothing), ...bootstrap])).toEqual(expand(adopted, bootstrap))
+  expect(expand(adopted, [takeoverStage(nothing), ...bootstrap])).toEqual(
+    expand(adopted, bootstrap),
+  )
 })
 
 it('gives a running API server its new names before any load balancer leads to it', () => {

@@ -2,10 +2,13 @@ import { spawnSync } from 'node:child_process'
 import { describe, expect, it } from 'vitest'
 import { guestScript } from '../../../src/machine/guest-script.js'
 
-const inNewNetwork = (script: string) => spawnSync('unshare', ['--net', 'sh', '-e'], { input: script, encoding: 'utf8' })
-const step = (verb: string): string => `(set +e\n${guestScript('steps/former-proxy-rules.sh', { verb, patience: 0 })}\n)`
+const inNewNetwork = (script: string) =>
+  spawnSync('unshare', ['--net', 'sh', '-e'], { input: script, encoding: 'utf8' })
 
-const formerRules = `iptables-nft-restore <<END
+const step = (verb: string): string =>
+  `(set +e\n${guestScript('steps/former-proxy-rules.sh', { verb, patience: 0 })}\n)`
+
+const previousRules = `iptables-nft-restore <<END
 *nat
 :KUBE-SERVICES - [0:0]
 :KUBE-SVC-ABC234 - [0:0]
@@ -18,6 +21,7 @@ const formerRules = `iptables-nft-restore <<END
 COMMIT
 END
 `
+
 const newRules = `nft -f - <<END
 add table ip kube-proxy
 add chain ip kube-proxy service
@@ -26,16 +30,37 @@ add element ip kube-proxy service-ips { 10.96.0.1 : goto service }
 END
 `
 
-describe.runIf(inNewNetwork(formerRules + newRules).status === 0)('the rules of a former mode of kube-proxy', () => {
-  it('are removed, and those of the kubelet and the network plugin stay', () => {
-    const { stdout, stderr } = inNewNetwork(
-      [formerRules, newRules, step('find'), step('remove'), step('find'), 'iptables-nft -t nat -S | grep -v ^-P'].join('\n'),
-    )
-    expect(stdout.trim().split('\n'), stderr).toEqual(['iptables-nft', '-N KUBE-KUBELET-CANARY', '-N PLUGIN', '-A POSTROUTING -j PLUGIN'])
-  })
+describe.runIf(inNewNetwork(previousRules + newRules).status === 0)(
+  'the rules of a previous mode of kube-proxy',
+  () => {
+    it('are removed, and those of the kubelet and the network plugin stay', () => {
+      const { stdout, stderr } = inNewNetwork(
+        [
+          previousRules,
+          newRules,
+          step('find'),
+          step('remove'),
+          step('find'),
+          'iptables-nft -t nat -S | grep -v ^-P',
+        ].join('\n'),
+      )
 
-  it('stay until kube-proxy serves with nftables', () => {
-    const { stdout, stderr } = inNewNetwork([formerRules, `${step('remove')} || ${step('find')}`].join('\n'))
-    expect({ stdout, stderr }).toEqual({ stdout: 'iptables-nft\n', stderr: 'kube-proxy has not started with nftables on this node\n' })
-  })
-})
+      expect(stdout.trim().split('\n'), stderr).toEqual([
+        'iptables-nft',
+        '-N KUBE-KUBELET-CANARY',
+        '-N PLUGIN',
+        '-A POSTROUTING -j PLUGIN',
+      ])
+    })
+
+    it('stay until kube-proxy serves with nftables', () => {
+      const { stdout, stderr } = inNewNetwork(
+        [previousRules, `${step('remove')} || ${step('find')}`].join('\n'),
+      )
+      expect({ stdout, stderr }).toEqual({
+        stdout: 'iptables-nft\n',
+        stderr: 'kube-proxy has not started with nftables on this node\n',
+      })
+    })
+  },
+)

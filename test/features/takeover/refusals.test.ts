@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { sha256 } from '../../../src/base/sha256.js'
-import { examineTakeover } from '../../../src/features/takeover/operate/examine.js'
+import { validateTakeover } from '../../../src/features/takeover/operate/examine.js'
 import { fakeFleet } from '../../../src/machine/fake.js'
 import { firstRefusals } from '../../../src/operate/change/guards.js'
 import { recordPath } from '../../../src/steps/edits/last-written.js'
@@ -9,14 +9,17 @@ import { changeOf } from '../../operate/state-root.js'
 import { adopted, keep, released } from './clusters.js'
 
 const manifest = '/etc/kubernetes/manifests/kube-apiserver.yaml'
+
 const machines = adopted.machines.map(({ name, address }) => ({
   name,
   address,
   files: name === 'cp-2' ? { [manifest]: sha256('found') } : {},
 }))
+
 const takeover = { v: 1, machines, objects: [] }
 
-const ownersWithout = (empty = '') => new Map(adopted.machines.map(({ name }) => [name, name === empty ? {} : { kubeletRuns: true }]))
+const ownersWithout = (empty = '') =>
+  new Map(adopted.machines.map(({ name }) => [name, name === empty ? {} : { kubeletRuns: true }]))
 
 /** `files`: what cp-2 has now. */
 const refusals = async (
@@ -33,15 +36,25 @@ const refusals = async (
 ) => {
   const digests = Object.entries(files).map(([path, text]) => `${sha256(text)}  ${path}\n`)
   return namesOf(
-    await examineTakeover({
-      baseline: baselineOf({ kind: 'apply' }, { cluster: running, owners: ownersWithout(), ...more }, running),
+    await validateTakeover({
+      baseline: baselineOf(
+        { kind: 'apply' },
+        { cluster: running, owners: ownersWithout(), ...more },
+        running,
+      ),
       target: {
-        fleet: fakeFleet(adopted.machines, (script) => ({ stdout: script.includes('pods-reach.sh') ? pods : digests.join('') + host })),
+        fleet: fakeFleet(adopted.machines, (script) => ({
+          stdout: script.includes('pods-reach.sh') ? pods : digests.join('') + host,
+        })),
       },
       options: { overwrite },
       session: async () => ({
         ctx: {
-          facts: async (machine) => ({ machine, reachable: true, kernel: machine === 'w-1' ? kernel : '6.1.0' }),
+          facts: async (machine) => ({
+            machine,
+            reachable: true,
+            kernel: machine === 'w-1' ? kernel : '6.1.0',
+          }),
           api: async () => undefined,
           etcd: [{ client: { status: async () => ({ version: etcd }) } }],
         },
@@ -51,7 +64,9 @@ const refusals = async (
 }
 
 it('takes over a cluster as it was found, also with a node that is not Ready', async () => {
-  expect(await refusals({ takeover, checks: [holds('endpoint/answers'), fails('nodes/ready', 'w-1')] })).toEqual([])
+  expect(
+    await refusals({ takeover, checks: [holds('endpoint/answers'), fails('nodes/ready', 'w-1')] }),
+  ).toEqual([])
 })
 
 it('does not begin without all etcd members, but continues', async () => {
@@ -64,33 +79,49 @@ it('does not lose a change by hand, and takes its own for none', async () => {
   const files = { [manifest]: 'edited' }
   expect(await refusals({ takeover }, { files })).toEqual(['changed-since-adoption cp-2'])
   expect(await refusals({ takeover }, { files, overwrite: true })).toEqual([])
-  expect(await refusals({ takeover }, { files: { ...files, [recordPath(manifest)]: 'edited' } })).toEqual([])
+  expect(
+    await refusals({ takeover }, { files: { ...files, [recordPath(manifest)]: 'edited' } }),
+  ).toEqual([])
 })
 
 it('gives etcd no older version', async () => {
   expect(await refusals({ takeover }, { etcd: '3.6.100' })).toEqual(['etcd-would-be-older'])
+
   const running = { ...adopted, keep: { ...adopted.keep, etcdImage: 'etcd:3.6.100-0' } }
   expect(await refusals({ takeover }, { running, etcd: '3.6.100' })).toEqual([])
-  expect(await refusals({ cluster: adopted }, { running, etcd: '3.6.100' })).toEqual(['etcd-would-be-older'])
+  expect(await refusals({ cluster: adopted }, { running, etcd: '3.6.100' })).toEqual([
+    'etcd-would-be-older',
+  ])
 })
 
 it('replaces kept programs only after the takeover, and changes the version only with them', async () => {
   expect(await refusals({ takeover, cluster: released })).toEqual(['takeover-unfinished'])
   expect(await refusals({ cluster: released })).toEqual([])
+
   const running = { ...adopted, kubernetesVersion: 'v1.36.3' }
   expect(await refusals({ cluster: adopted }, { running })).toEqual(['kept-programs-outdated'])
   expect(await refusals({ cluster: released }, { running })).toEqual([])
-  const withProxy = (image) => ({ cluster: { ...released, keep: { kubeProxy: { mode: 'iptables', image } } } })
-  expect(await refusals(withProxy('kube-proxy:v1.36.3'), { running })).toEqual(['kept-programs-outdated'])
-  expect(await refusals(withProxy(`kube-proxy:${released.kubernetesVersion}`), { running })).toEqual([])
+
+  const withProxy = (image) => ({
+    cluster: { ...released, keep: { kubeProxy: { mode: 'iptables', image } } },
+  })
+
+  expect(await refusals(withProxy('kube-proxy:v1.36.3'), { running })).toEqual([
+    'kept-programs-outdated',
+  ])
+  expect(
+    await refusals(withProxy(`kube-proxy:${released.kubernetesVersion}`), { running }),
+  ).toEqual([])
 })
 
 it('gives kube-proxy the mode nftables only if every kernel supports it', async () => {
   expect(await refusals({ takeover }, { kernel: '5.10.0' })).toEqual([])
-  expect(await refusals({ cluster: released }, { kernel: '5.10.0' })).toEqual(['kernel-too-old w-1'])
+  expect(await refusals({ cluster: released }, { kernel: '5.10.0' })).toEqual([
+    'kernel-too-old w-1',
+  ])
 })
 
-it('does not replace the programs of a node with cgroups v1, or with the data of containerd in another folder', async () => {
+it('does not replace the programs of a node with cgroups v1, or with the data of containerd in another directory', async () => {
   const host = 'cgroup tmpfs\ncontainerd-folder /data/containerd\n'
   expect(await refusals({ takeover }, { host })).toEqual([])
   expect(await refusals({ cluster: released }, { host })).toEqual(
@@ -99,32 +130,58 @@ it('does not replace the programs of a node with cgroups v1, or with the data of
 })
 
 it('drains only a healthy cluster, but repairs a host that was installed again', async () => {
-  const cluster = { ...adopted, machines: adopted.machines.map((one) => (one.name === 'cp-1' ? { ...one, keep: undefined } : one)) }
+  const cluster = {
+    ...adopted,
+    machines: adopted.machines.map((machine) =>
+      machine.name === 'cp-1' ? { ...machine, keep: undefined } : machine,
+    ),
+  }
+
   const checks = [fails('etcd/voting', 'cp-1')]
   expect(await refusals({ cluster, checks })).toEqual(['cluster-unhealthy'])
+
   const owners = ownersWithout('cp-1')
   expect(await refusals({ cluster, checks, owners })).toEqual([])
-  expect(await refusals({ cluster, checks, owners, takeover, intended: changeOf(adopted) })).toEqual([])
+  expect(
+    await refusals({ cluster, checks, owners, takeover, intended: changeOf(adopted) }),
+  ).toEqual([])
 })
 
 it('sends no pods to a virtual IP that they cannot reach', async () => {
-  expect(await refusals({ takeover }, { pods: 'server\nserver\n' })).toEqual(['pods-cannot-reach-endpoint'])
+  expect(await refusals({ takeover }, { pods: 'server\nserver\n' })).toEqual([
+    'pods-cannot-reach-endpoint',
+  ])
   expect(await refusals({ takeover }, { pods: 'server\nendpoint\n' })).toEqual([])
+
   const cluster = { ...adopted, keep: { ...adopted.keep, podsBypassBalancer: true } }
   expect(await refusals({ takeover, cluster }, { pods: 'server\n' })).toEqual([])
 })
 
 it('refuses keep for a new machine', async () => {
-  const cluster = { ...adopted, machines: [...adopted.machines, { name: 'w-9', address: '10.99.0.99', roles: ['worker'], keep }] }
+  const cluster = {
+    ...adopted,
+    machines: [
+      ...adopted.machines,
+      { name: 'w-9', address: '10.99.0.99', roles: ['worker'], keep },
+    ],
+  }
+
   expect(await refusals({ cluster })).toEqual(['nothing-to-keep w-9'])
 })
 
 it('refuses maintenance and drills until the takeover has ended, and leave while programs are kept', () => {
-  const refused = (kind, more = {}, cluster = adopted) => namesOf(firstRefusals(baselineOf({ kind }, { cluster, ...more })))
+  const refused = (kind, more = {}, cluster = adopted) =>
+    namesOf(firstRefusals(baselineOf({ kind }, { cluster, ...more })))
+
   for (const kind of ['maintenance', 'drill']) {
     expect(refused(kind, { takeover })).toEqual(['takeover-unfinished'])
     expect(refused(kind, { takeover: { ...takeover, ended: true } })).toEqual([])
   }
-  for (const kind of ['apply', 'restore', 'operation']) expect(refused(kind, { takeover })).toEqual([])
-  expect([refused('removal'), refused('removal', {}, released)]).toEqual([['adopted-cluster-stays'], []])
+
+  for (const kind of ['apply', 'restore', 'operation'])
+    expect(refused(kind, { takeover })).toEqual([])
+  expect([refused('removal'), refused('removal', {}, released)]).toEqual([
+    ['adopted-cluster-stays'],
+    [],
+  ])
 })

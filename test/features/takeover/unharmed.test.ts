@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process'
 import { statfsSync } from 'node:fs'
 import { expect, it } from 'vitest'
-import { timingOf } from '../../../src/config/timing.js'
+import { getTiming } from '../../../src/config/timing.js'
 import { FakeMachine } from '../../../src/machine/fake.js'
 import { pick } from '../../../src/machine/ssh-fleet.js'
 import { expand } from '../../../src/plan/expand.js'
@@ -14,18 +14,28 @@ import { bootstrap } from '../../plan/bootstrap.js'
 import { adopted, keep, released } from './clusters.js'
 
 const textOf = (cluster): string =>
-  machineFiles(cluster, pick(cluster.machines, 'w-1'), timingOf(cluster), { lab: false, isHost: true, iface: 'eth0' })
+  machineFiles(cluster, pick(cluster.machines, 'w-1'), getTiming(cluster), {
+    lab: false,
+    isHost: true,
+    iface: 'eth0',
+  })
     .map(({ content }) => content)
     .join('\n')
 
-it.each([/^PODS=/m, /^net\.bridge/m, /^shutdownGracePeriod: 30s/m])('a node gets %s only with the programs of quorate', (line) => {
-  expect(textOf(adopted)).not.toMatch(line)
-  expect(textOf(released)).toMatch(line)
-})
+it.each([/^PODS=/m, /^net\.bridge/m, /^shutdownGracePeriod: 30s/m])(
+  'a node gets %s only with the programs of quorate',
+  (line) => {
+    expect(textOf(adopted)).not.toMatch(line)
+    expect(textOf(released)).toMatch(line)
+  },
+)
 
 it('no pod is sent to the endpoint if pods bypass the load balancer', () => {
   const usesEndpoint = (cluster): string[] =>
-    clusterObjects(cluster).flatMap((one) => (JSON.stringify(one).includes(`"${cluster.endpoint.address}"`) ? [one.kind] : []))
+    clusterObjects(cluster).flatMap((object) =>
+      JSON.stringify(object).includes(`"${cluster.endpoint.address}"`) ? [object.kind] : [],
+    )
+
   expect(usesEndpoint(adopted)).toEqual(['EndpointSlice', 'Endpoints', 'Deployment'])
   expect(usesEndpoint({ ...adopted, keep: { podsBypassBalancer: true } })).toEqual([])
 })
@@ -40,27 +50,58 @@ it('kube-proxy reaches a single control plane from a node that was left out', ()
 it.each([
   [undefined, 15e9],
   [{ evictionHard: { 'imagefs.available': '5%' } }, 10e9],
-  [{ evictionHard: { 'nodefs.available': '2Gi' }, mergeDefaultEvictionSettings: false }, 2 * 1024 ** 3],
+  [
+    { evictionHard: { 'nodefs.available': '2Gi' }, mergeDefaultEvictionSettings: false },
+    2 * 1024 ** 3,
+  ],
   [{ evictionSoft: { 'nodefs.available': '20%' } }, 20e9],
 ])('an upload leaves the space that the kubelet needs with %j', async (config, bytes) => {
   const machine = new FakeMachine('w-1', '10.99.0.31', () => ({ stdout: '100000000 1000\n' }))
-  expect(await evictionBytes({ ...adopted, kubelet: { config } }, pick(adopted.machines, 'w-1'), machine, '/var')).toBeCloseTo(bytes)
+  expect(
+    await evictionBytes(
+      { ...adopted, kubelet: { config } },
+      pick(adopted.machines, 'w-1'),
+      machine,
+      '/var',
+    ),
+  ).toBeCloseTo(bytes)
 })
 
-it('a folder that does not exist yet gets the threshold of the disk of its parent', async () => {
-  const machine = new FakeMachine('w-1', '10.99.0.31', (script) => ({ stdout: execFileSync('sh', ['-c', script], { encoding: 'utf8' }) }))
+it('a directory that does not exist yet gets the threshold of the disk of its parent', async () => {
+  const machine = new FakeMachine('w-1', '10.99.0.31', (script) => ({
+    stdout: execFileSync('sh', ['-c', script], { encoding: 'utf8' }),
+  }))
   const { blocks, bsize } = statfsSync(import.meta.dirname)
-  const bytes = await evictionBytes(adopted, pick(adopted.machines, 'w-1'), machine, `${import.meta.dirname}/not here/yet`)
+
+  const bytes = await evictionBytes(
+    adopted,
+    pick(adopted.machines, 'w-1'),
+    machine,
+    `${import.meta.dirname}/not here/yet`,
+  )
+
   expect(bytes / (blocks * bsize)).toBeCloseTo(0.15)
 })
 
 it('a disk whose size cannot be read is an error, and no threshold of zero', async () => {
-  const machine = new FakeMachine('w-1', '10.99.0.31', () => ({ exit: 1, stderr: 'stat: Input/output error' }))
-  await expect(evictionBytes(adopted, pick(adopted.machines, 'w-1'), machine, '/var')).rejects.toThrow('Input/output error')
+  const machine = new FakeMachine('w-1', '10.99.0.31', () => ({
+    exit: 1,
+    stderr: 'stat: Input/output error',
+  }))
+
+  await expect(
+    evictionBytes(adopted, pick(adopted.machines, 'w-1'), machine, '/var'),
+  ).rejects.toThrow('Input/output error')
 })
 
 it('the kubelets of many workers restart one after another', () => {
-  const more = Array.from({ length: 9 }, (_, i) => ({ name: `x-${i}`, address: `10.99.0.${101 + i}`, roles: ['worker'], keep }))
+  const more = Array.from({ length: 9 }, (_, i) => ({
+    name: `x-${i}`,
+    address: `10.99.0.${101 + i}`,
+    roles: ['worker'],
+    keep,
+  }))
+
   const cluster = { ...adopted, machines: [...adopted.machines, ...more] }
   const interrupts = new Set(more.map(({ name }) => `machines/configure/${name}`))
   const { batches } = rollOut(cluster, expand(cluster, bootstrap), {
@@ -70,13 +111,25 @@ it('the kubelets of many workers restart one after another', () => {
     newEntry: false,
     movedMembers: [],
   })
+
   expect(batches.map(({ machines }) => machines)).toEqual(more.map(({ name }) => [name]))
 })
 
 it('a control plane that announces the addresses of Services continues to do so', async () => {
-  const items = [{ metadata: { name: 'cp-1', labels: { 'node-role.kubernetes.io/control-plane': '' } }, spec: {} }]
-  const client = { list: async (path) => ({ items: path.endsWith('/nodes') ? items : [] }), find: async () => undefined }
-  const planned = async (cluster) => JSON.stringify(await declareNodes.observe({ cluster, api: async () => client }))
+  const items = [
+    {
+      metadata: { name: 'cp-1', labels: { 'node-role.kubernetes.io/control-plane': '' } },
+      spec: {},
+    },
+  ]
+
+  const client = {
+    list: async (path) => ({ items: path.endsWith('/nodes') ? items : [] }),
+    find: async () => undefined,
+  }
+  const planned = async (cluster) =>
+    JSON.stringify(await declareNodes.observe({ cluster, api: async () => client }))
+
   expect(await planned(released)).toContain('exclude-from-external')
   expect(await planned(adopted)).not.toContain('exclude-from-external')
 })

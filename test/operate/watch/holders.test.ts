@@ -19,6 +19,7 @@ describe('the holders of the virtual IP', () => {
     const holders = new Holders('10.99.0.10', ['lb-1', 'lb-2'])
     holders.report('lb-2', false, 0)
     expect(holders.at(0)).toBeUndefined()
+
     holders.lose('lb-1')
     expect(holders.at(0)).toMatchObject({ holders: [], silent: ['lb-1'] })
   })
@@ -34,6 +35,7 @@ describe('the holders of the virtual IP', () => {
     const holders = heldByFirst()
     holders.report('lb-2', true, 400)
     expect(holders.at(400)).toMatchObject({ holders: ['lb-2'], movedAtMs: 400 })
+
     holders.report('lb-1', true, 1000)
     holders.report('lb-2', true, 1400)
     expect(holders.at(1400)).toMatchObject({ holders: ['lb-1', 'lb-2'], movedAtMs: 400 })
@@ -50,7 +52,12 @@ describe('the session on a balancer', () => {
   afterEach(() => void vi.useRealTimers())
 
   const follow = (refuses = false) => {
-    const [holders, stop, sessions] = [new Holders('10.99.0.10', ['lb-1']), new AbortController(), [] as (RunOptions & { atMs: number })[]]
+    const [holders, stop, sessions] = [
+      new Holders('10.99.0.10', ['lb-1']),
+      new AbortController(),
+      [] as (RunOptions & { atMs: number })[],
+    ]
+
     const sh = (_: string, options: RunOptions = {}): Promise<never> =>
       new Promise((_resolve, reject) => {
         sessions.push({ ...options, atMs: Date.now() })
@@ -59,21 +66,32 @@ describe('the session on a balancer', () => {
         if (refuses) reject(new Error('refused'))
         options.signal?.addEventListener('abort', () => reject(new Error('ended')))
       })
+
     const heard = vi.fn()
-    return { holders, stop, sessions, heard, ended: followBalancer({ name: 'lb-1', sh }, holders, heard, stop.signal, sleep) }
+    return {
+      holders,
+      stop,
+      sessions,
+      heard,
+      ended: followBalancer({ name: 'lb-1', sh }, holders, heard, stop.signal, sleep),
+    }
   }
 
   it('is ended and opened again when its reports stop', async () => {
     const { holders, sessions, heard, stop, ended } = follow()
     for (const line of ['hello 5.000', 'a banner', '+ 6.000 2']) sessions[0]?.onLine?.(line)
     expect(holders.at(0)?.holders).toEqual(['lb-1'])
+
     await vi.advanceTimersByTimeAsync(4000)
     expect(heard).toHaveBeenCalledTimes(2)
     expect(sessions.map(({ signal }) => signal?.aborted)).toEqual([true, false])
+
     sessions[0]?.onLine?.('. 7.000 1')
     expect(holders.at(4000)).toMatchObject({ holders: [], silent: ['lb-1'] })
+
     sessions[1]?.onLine?.('- 8.000')
     expect(holders.at(4000)).toMatchObject({ holders: [], silent: [] })
+
     stop.abort()
     await ended
     expect(vi.getTimerCount()).toBe(0)
@@ -86,6 +104,7 @@ describe('the session on a balancer', () => {
       sessions.at(-1)?.onLine?.('. 1.000 0')
       await vi.advanceTimersByTimeAsync(2000)
     }
+
     expect(sessions.map(({ atMs }) => atMs)).toEqual([0, 7_200_000])
     expect(lose).not.toHaveBeenCalled()
   })

@@ -7,12 +7,15 @@ afterEach(() => void vi.useRealTimers())
 /** A job that notes the second of each start. */
 const noting = (everyS: number, takesS = 0) => {
   const [starts, zeroMs] = [[] as number[], performance.now()]
+
   const run = async (): Promise<void> => {
     starts.push((performance.now() - zeroMs) / 1000)
     if (takesS > 0) await new Promise((resolve) => setTimeout(resolve, takesS * 1000))
   }
+
   return { starts, everyMs: () => everyS * 1000, run }
 }
+
 const pass = (seconds: number) => vi.advanceTimersByTimeAsync(seconds * 1000)
 const never = new AbortController().signal
 
@@ -30,6 +33,7 @@ it('looks at once after a change, and then doubles the pauses', async () => {
   await pass(30)
   schedule.stir()
   await pass(220)
+
   expect(job.starts).toEqual([0, 30, 36, 42, 54, 78, 126, 186, 246])
 })
 
@@ -39,6 +43,7 @@ it('repeats a look that was under way during a change', async () => {
   await pass(1)
   schedule.stir()
   await pass(8)
+
   expect(job.starts).toEqual([0, 8])
 })
 
@@ -49,6 +54,7 @@ it('runs a job at most ten times as often in a cluster that changes all the time
     schedule.stir()
     await pass(1)
   }
+
   expect(job.starts).toEqual([0, 60, 120, 180])
 })
 
@@ -59,6 +65,7 @@ it('leaves no timer after its end, even if a job was running', async () => {
   stop.abort()
   schedule.stir()
   await pass(3)
+
   expect(vi.getTimerCount()).toBe(0)
   expect(jobs.map(({ starts }) => starts)).toEqual([[0], [0]])
 })

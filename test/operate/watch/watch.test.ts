@@ -12,16 +12,21 @@ import { changeOf, newStateForEachTest, root } from '../state-root.js'
 
 // The cluster is a lab that does not run, so nothing is sent anywhere.
 const name = 'watched-and-off'
-const textWith = (workers: number): string => initText({ name, controlPlanes: 1, workers, balancers: 1, zones: 1 })
+
+const textWith = (workers: number): string =>
+  initText({ name, controlPlanes: 1, workers, balancers: 1, zones: 1 })
+
 let [file, stop] = ['', new AbortController()]
 let watcher: Watcher | undefined
 
 newStateForEachTest()
+
 beforeEach(() => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
   ;[file, stop, watcher] = [join(root, 'cluster.yaml'), new AbortController(), undefined]
   writeFileSync(file, textWith(1))
 })
+
 afterEach(async () => {
   await watcher?.close()
   vi.useRealTimers()
@@ -31,14 +36,17 @@ afterEach(async () => {
 const apply = async (workers: number): Promise<void> => {
   const [state, { cluster }] = [stateOf(name, 'lab'), loadCluster(textWith(workers), file)]
   if (!cluster) throw new Error('the file does not load')
+
   mkdirSync(state.dir, { recursive: true })
   await openPki(state.pki)
   writeFileSync(state.cluster, JSON.stringify(changeOf(cluster)))
 }
+
 const watch = async (): Promise<void> => {
   await apply(1)
   watcher = await watchCluster(file, { signal: stop.signal })
 }
+
 const eventually = (test: (snapshot: Snapshot) => void): Promise<void> =>
   vi.waitFor(
     () => {
@@ -49,13 +57,19 @@ const eventually = (test: (snapshot: Snapshot) => void): Promise<void> =>
   )
 
 it('refuses a cluster that this computer has not built', async () => {
-  await expect(watchCluster(file, stop)).rejects.toMatchObject({ problem: { data: { cluster: name } } })
+  await expect(watchCluster(file, stop)).rejects.toMatchObject({
+    problem: { data: { cluster: name } },
+  })
 })
 
 it('reports a cluster that is down, and leaves no timer when its signal aborts', async () => {
   await watch()
-  await eventually(({ layers }) => expect(layers.map(({ survives }) => survives)).toEqual([-1, -1, -1]))
+  await eventually(({ layers }) =>
+    expect(layers.map(({ survives }) => survives)).toEqual([-1, -1, -1]),
+  )
+
   expect(watcher.current().checks?.items.filter(({ verdict }) => verdict === 'True')).toEqual([])
+
   stop.abort()
   expect(vi.getTimerCount()).toBe(0)
 }, 60_000)
@@ -66,7 +80,9 @@ it('survives an error in the file, and shows a new machine only when it is appli
   await eventually(({ troubles }) => expect(troubles).toEqual([expect.stringContaining('Q1001')]))
   writeFileSync(file, textWith(2))
   await eventually(({ troubles }) => expect(troubles).toEqual([]))
+
   expect(watcher.current().machines).toHaveLength(3)
+
   await apply(2)
   await eventually(({ machines }) => expect(machines).toHaveLength(4))
 }, 60_000)
@@ -74,7 +90,9 @@ it('survives an error in the file, and shows a new machine only when it is appli
 it('waits for a cluster that was removed, and watches the next one', async () => {
   await watch()
   rmSync(stateOf(name, 'lab').dir, { recursive: true })
-  await eventually(({ troubles }) => expect(troubles).toEqual([expect.stringContaining('cannot watch the cluster')]))
+  await eventually(({ troubles }) =>
+    expect(troubles).toEqual([expect.stringContaining('cannot watch the cluster')]),
+  )
   await apply(1)
   await eventually(({ troubles }) => expect(troubles).toEqual([]))
 }, 60_000)

@@ -4,8 +4,13 @@ import { compare, diffLines } from '../../../src/steps/edits/compare.js'
 import { readVersions, withRecords } from '../../../src/steps/edits/last-written.js'
 
 describe('three versions of a file', () => {
-  const decide = (written: string | undefined, live: string | undefined, wanted: string, overwrite = false) => {
-    const { action, setAside, edit } = compare('/f', { written, live, wanted }, { overwrite })
+  const decide = (
+    written: string | undefined,
+    live: string | undefined,
+    desired: string,
+    overwrite = false,
+  ) => {
+    const { action, setAside, edit } = compare('/f', { written, live, desired }, { overwrite })
     return [action, setAside, edit?.kept]
   }
 
@@ -17,12 +22,20 @@ describe('three versions of a file', () => {
     ['is edited', 'a', 'mine', 'a', ['keep', false, true]],
     ['is edited, and quorate has a new version', 'a', 'mine', 'b', ['write', true, false]],
     ['has no record', undefined, 'older', 'b', ['write', true, undefined]],
-  ])('that %s', (_, written, live, wanted, expected) => expect(decide(written, live, wanted)).toEqual(expected))
+  ])('that %s', (_, written, live, desired, expected) =>
+    expect(decide(written, live, desired)).toEqual(expected),
+  )
 
-  it('revert a kept edit with --overwrite', () => expect(decide('a', 'mine', 'a', true)).toEqual(['write', true, false]))
+  it('revert a kept edit with --overwrite', () =>
+    expect(decide('a', 'mine', 'a', true)).toEqual(['write', true, false]))
 
   it('show the edit and the change separately', () => {
-    const { edit, difference } = compare('/f', { written: 'a\n', live: 'a\nmine\n', wanted: 'b\n' })
+    const { edit, difference } = compare('/f', {
+      written: 'a\n',
+      live: 'a\nmine\n',
+      desired: 'b\n',
+    })
+
     expect(edit?.lines).toEqual(['@@ -1,1 +1,2 @@', ' a', '+mine'])
     expect(difference?.lines).toEqual(['@@ -1,2 +1,1 @@', '-a', '-mine', '+b'])
   })
@@ -31,8 +44,11 @@ describe('three versions of a file', () => {
     const machine = new FakeMachine('m', '')
     await machine.write(withRecords([{ path: '/f', content: 'first' }]))
     await machine.write(withRecords([{ path: '/f', content: 'second' }]).slice(0, count))
-    for (const wanted of ['first', 'second', 'third'])
-      expect(compare('/f', { ...(await readVersions(machine, '/f')), wanted }).edit, wanted).toBeUndefined()
+    for (const desired of ['first', 'second', 'third'])
+      expect(
+        compare('/f', { ...(await readVersions(machine, '/f')), desired }).edit,
+        desired,
+      ).toBeUndefined()
   })
 })
 
@@ -60,9 +76,12 @@ describe('a difference', () => {
     const full = `first\n${text}\nlast: 1\n`
     const changed = diffLines(full, full.replace('s3cr3t', 's3cr3u'))
     expect(changed.map((line) => line[0])).toEqual(expect.arrayContaining(['-', '+']))
+
     const around = diffLines(full, full.replace('last: 1', 'last: 2'))
     expect(around).toContain('+last: 2')
-    expect([...diffLines('', full), ...diffLines(full, ''), ...changed, ...around].join('\n')).not.toMatch(/s3cr3/)
+    expect(
+      [...diffLines('', full), ...diffLines(full, ''), ...changed, ...around].join('\n'),
+    ).not.toMatch(/s3cr3/)
   })
 
   it.each([
@@ -74,5 +93,6 @@ describe('a difference', () => {
     '  server cp-1 10.99.0.21:6443 check',
   ])('shows %j', (line) => expect(diffLines('', `${line}\n`)).toContain(`+${line}`))
 
-  it('contains no control characters', () => expect(diffLines('', '\u001b[2J\n')).toContain('+?[2J'))
+  it('contains no control characters', () =>
+    expect(diffLines('', '\u001b[2J\n')).toContain('+?[2J'))
 })

@@ -10,161 +10,257 @@ const corefile = '/api/v1/namespaces/kube-system/configmaps/coredns'
 const coredns = '/apis/apps/v1/namespaces/kube-system/deployments/coredns'
 const stub = 'corp.example:53 {\n    forward . 192.0.2.53\n}\n'
 
-describe.skipIf(!etcdBinary() || !apiServerBinary())('edits of objects in a real API server', () => {
-  let store: EtcdCluster
-  let server: ApiServer
-  const cluster = { ...pooled, loadBalancer: { addressPool: ['10.99.0.200-10.99.0.209'] } }
-  const fleet = fakeFleet(cluster.machines)
-  const warnings = []
-  const ctx = (change = {}, more = {}) => ({
-    cluster: { ...cluster, ...change },
-    fleet,
-    api: async () => server.client,
-    forgetApi: () => {},
-    desired: async () => [],
-    inService: async () => true,
-    emit: ({ problem }) => warnings.push(problem),
-    ...more,
-  })
-  const get = (path) => server.client.get(path)
-  /** As kubectl patch. */
-  const edit = async (path, body, type = 'merge') => {
-    const headers = { 'content-type': `application/${type}-patch+json` }
-    const answer = await server.client.raw('PATCH', `${path}?fieldManager=kubectl-patch`, { body, headers })
-    expect(answer.status, answer.body.toString()).toBe(200)
-  }
-  const addStub = async () => edit(corefile, { data: { Corefile: (await get(corefile)).data.Corefile + stub } })
-  const forgetRecord = () => server.client.delete('/api/v1/namespaces/kube-system/secrets/quorate-written')
+describe.skipIf(!etcdBinary() || !apiServerBinary())(
+  'edits of objects in a real API server',
+  () => {
+    let store: EtcdCluster
+    let server: ApiServer
+    const cluster = { ...pooled, loadBalancer: { addressPool: ['10.99.0.200-10.99.0.209'] } }
+    const fleet = fakeFleet(cluster.machines)
+    const warnings = []
 
-  beforeAll(async () => {
-    store = await EtcdCluster.start(etcdBinary(), 1)
-    server = await ApiServer.start(apiServerBinary(), store)
-    await declareObjects.run(ctx(), '')
-  }, 180_000)
-  afterEach(async () => {
-    await declareObjects.run(ctx({}, { overwrite: true, acceptLoss: true }), '')
-    expect(await declareObjects.observe(ctx(), '')).toEqual({ state: 'done' })
-    warnings.length = 0
-  }, 60_000)
-  afterAll(async () => {
-    await server?.stop()
-    await store?.stop()
-  })
-
-  it.each([true, false])('keep a stub domain while something else changes (with a record: %s)', async (hasRecord) => {
-    await addStub()
-    if (!hasRecord) await forgetRecord()
-    const more = ctx({ dns: { replicas: 3 } })
-    const seen = await declareObjects.observe(more, '')
-    expect(seen.edits).toEqual([
-      {
-        of: 'ConfigMap kube-system/coredns',
-        field: 'spec.dns.stubDomains or spec.dns.upstreams',
-        kept: true,
-        lines: expect.arrayContaining(['+    corp.example:53 {']),
-      },
-    ])
-    expect(seen.differences).toEqual([
-      { of: 'Deployment kube-system/coredns', action: 'update', lines: expect.arrayContaining(['-  replicas: 2', '+  replicas: 3']) },
-    ])
-    await declareObjects.run(more, '')
-    expect([(await get(corefile)).data.Corefile.endsWith(stub), (await get(coredns)).spec.replicas]).toEqual([true, 3])
-    expect(await declareObjects.observe(more, '')).toMatchObject({ state: 'done', edits: [{ kept: true }] })
-  })
-
-  it('keep replicas, tolerations, limits and labels while another field of the object changes', async () => {
-    await edit(`${coredns}/scale`, { spec: { replicas: 5 } })
-    const tolerations = [...(await get(coredns)).spec.template.spec.tolerations, { key: 'dedicated', operator: 'Exists' }]
-    const containers = [{ name: 'coredns', resources: { limits: { memory: '1Gi' } } }]
-    await edit(
-      coredns,
-      { metadata: { labels: { team: 'net' } }, spec: { template: { spec: { tolerations, containers } } } },
-      'strategic-merge',
-    )
-    await declareObjects.run(ctx({ endpoint: { ...cluster.endpoint, port: 7443 } }), '')
-    const { metadata, spec } = await get(coredns)
-    const [container] = spec.template.spec.containers
-    expect([metadata.labels.team, spec.replicas, container.resources.limits.memory]).toEqual(['net', 5, '1Gi'])
-    expect(spec.template.spec.tolerations).toEqual(tolerations)
-    expect(container.env).toContainEqual({ name: 'KUBERNETES_SERVICE_PORT', value: '7443' })
-  })
-
-  it('stop a new value for the same field, until --overwrite sets the object aside', async () => {
-    await edit(`${coredns}/scale`, { spec: { replicas: 7 } })
-    const change = { dns: { replicas: 3 } }
-    expect((await declareObjects.observe(ctx(change), '')).edits).toMatchObject([{ kept: false, field: 'spec.dns.replicas' }])
-    await expect(declareObjects.run(ctx(change), '')).rejects.toMatchObject({ problem: { code: 'Q4331' } })
-    expect((await get(coredns)).spec.replicas).toBe(7)
-    await declareObjects.run(ctx(change, { overwrite: true }), '')
-    expect((await get(coredns)).spec.replicas).toBe(3)
-    const [{ machine, data }] = warnings
-    expect(await fleet.machine(machine).read(`${data.folder}/objects/Deployment/kube-system/coredns.yaml`)).toContain('replicas: 7')
-  })
-
-  it('are not what somebody has removed, which is repaired', async () => {
-    const role = '/apis/rbac.authorization.k8s.io/v1/clusterroles/system:coredns'
-    await edit(role, { rules: (await get(role)).rules.slice(1) })
-    await edit(corefile, { data: { Corefile: null } })
-    await edit(`${coredns}/scale`, { spec: { replicas: 0 } })
-    await server.client.delete('/api/v1/namespaces/kube-system/services/kube-dns')
-    const seen = await declareObjects.observe(ctx(), '')
-    expect([seen.edits, seen.differences.length]).toEqual([undefined, 4])
-    await declareObjects.run(ctx(), '')
-    expect(await declareObjects.observe(ctx(), '')).toEqual({ state: 'done' })
-  })
-
-  it('are not what quorate has declared without recording it', async () => {
-    await declareObjects.run(ctx({ dns: { replicas: 3 } }), '')
-    await forgetRecord()
-    const seen = await declareObjects.observe(ctx(), '')
-    expect([seen.state, seen.edits]).toEqual(['todo', undefined])
-  })
-
-  it('name the Service that a smaller pool takes the address from', async () => {
-    for (const [name, ip] of Object.entries({ stays: '10.99.0.200', shop: '10.99.0.208', foreign: '192.0.2.1' })) {
-      const spec = { type: 'LoadBalancer', ports: [{ port: 80 }] }
-      await server.client.create({ apiVersion: 'v1', kind: 'Service', metadata: { name, namespace: 'default' }, spec })
-      await edit(`/api/v1/namespaces/default/services/${name}/status`, { status: { loadBalancer: { ingress: [{ ip }] } } })
-    }
-    const smaller = { loadBalancer: { addressPool: ['10.99.0.200/30'] } }
-    expect((await declareObjects.observe(ctx(smaller), '')).losses).toMatchObject([
-      { loses: 'address', application: 'Service default/shop' },
-    ])
-    await expect(declareObjects.run(ctx(smaller), '')).rejects.toMatchObject({ problem: { code: 'Q4336' } })
-    expect(await declareObjects.observe(ctx(), '')).toEqual({ state: 'done' })
-    await declareObjects.run(ctx(smaller, { acceptLoss: true }), '')
-    expect(await declareObjects.observe(ctx(smaller), '')).toEqual({ state: 'done' })
-  })
-
-  it('follow the manifest of a plugin in its own format, and show nothing of its Secrets', async () => {
-    const plugin = (password) => {
-      const metadata = { name: 'plugin', namespace: 'default' }
-      const text = [
-        { apiVersion: 'v1', kind: 'Secret', metadata, stringData: { word: password } },
-        { apiVersion: 'v1', kind: 'ResourceQuota', metadata, spec: { hard: { cpu: '0.1' } } },
-      ]
-        .map((one) => JSON.stringify(one))
-        .join('\n---\n')
-      return ctx({ network: { ...cluster.network, plugin: { kind: 'manifest', text } } })
-    }
-    await declarePlugin.run(plugin('first'), '')
-    expect(await declarePlugin.observe(plugin('first'), '')).toEqual({ state: 'done' })
-    await edit('/api/v1/namespaces/default/secrets/plugin', { stringData: { word: 'mine' } })
-    expect(await declarePlugin.observe(plugin('first'), '')).toMatchObject({ state: 'done', edits: [{ kept: true, lines: [] }] })
-    expect(await declarePlugin.observe(plugin('second'), '')).toMatchObject({ edits: [{ kept: false }], differences: [{ lines: [] }] })
-  })
-
-  it('stop kubeadm from replacing its ConfigMaps, if it has something new', async () => {
-    for (const name of ['kubeadm-config', 'kubelet-config'])
-      await server.client.create({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name, namespace: 'kube-system' }, data: { a: '1' } })
-    await recordKubeadm.run(ctx(), '')
-    await edit('/api/v1/namespaces/kube-system/configmaps/kubelet-config', { data: { a: '2' } })
-    expect(await recordKubeadm.observe(ctx(), '')).toMatchObject({
-      state: 'done',
-      edits: [{ kept: true, lines: expect.arrayContaining(['+  a: "2"']) }],
+    const ctx = (change = {}, more = {}) => ({
+      cluster: { ...cluster, ...change },
+      fleet,
+      api: async () => server.client,
+      forgetApi: () => {},
+      desired: async () => [],
+      inService: async () => true,
+      emit: ({ problem }) => warnings.push(problem),
+      ...more,
     })
-    const changed = ctx({}, { desired: async () => [{ path: '/etc/kubernetes/pki/ca.crt', content: 'another' }] })
-    expect(await recordKubeadm.observe(changed, '')).toMatchObject({ state: 'todo', edits: [{ kept: false }] })
-    await expect(recordKubeadm.run(changed, '')).rejects.toMatchObject({ problem: { code: 'Q4331' } })
-  })
-})
+
+    const get = (path) => server.client.get(path)
+
+    /** As kubectl patch. */
+    const edit = async (path, body, type = 'merge') => {
+      const headers = { 'content-type': `application/${type}-patch+json` }
+      const response = await server.client.raw('PATCH', `${path}?fieldManager=kubectl-patch`, {
+        body,
+        headers,
+      })
+
+      expect(response.status, response.body.toString()).toBe(200)
+    }
+
+    const addStub = async () =>
+      edit(corefile, { data: { Corefile: (await get(corefile)).data.Corefile + stub } })
+
+    const forgetRecord = () =>
+      server.client.delete('/api/v1/namespaces/kube-system/secrets/quorate-written')
+
+    beforeAll(async () => {
+      store = await EtcdCluster.start(etcdBinary(), 1)
+      server = await ApiServer.start(apiServerBinary(), store)
+      await declareObjects.run(ctx(), '')
+    }, 180_000)
+
+    afterEach(async () => {
+      await declareObjects.run(ctx({}, { overwrite: true, acceptLoss: true }), '')
+      expect(await declareObjects.observe(ctx(), '')).toEqual({ state: 'done' })
+      warnings.length = 0
+    }, 60_000)
+
+    afterAll(async () => {
+      await server?.stop()
+      await store?.stop()
+    })
+
+    it.each([true, false])(
+      'keep a stub domain while something else changes (with a record: %s)',
+      async (hasRecord) => {
+        await addStub()
+        if (!hasRecord) await forgetRecord()
+
+        const more = ctx({ dns: { replicas: 3 } })
+        const seen = await declareObjects.observe(more, '')
+        expect(seen.edits).toEqual([
+          {
+            of: 'ConfigMap kube-system/coredns',
+            field: 'spec.dns.stubDomains or spec.dns.upstreams',
+            kept: true,
+            lines: expect.arrayContaining(['+    corp.example:53 {']),
+          },
+        ])
+        expect(seen.differences).toEqual([
+          {
+            of: 'Deployment kube-system/coredns',
+            action: 'update',
+            lines: expect.arrayContaining(['-  replicas: 2', '+  replicas: 3']),
+          },
+        ])
+
+        await declareObjects.run(more, '')
+        expect([
+          (await get(corefile)).data.Corefile.endsWith(stub),
+          (await get(coredns)).spec.replicas,
+        ]).toEqual([true, 3])
+        expect(await declareObjects.observe(more, '')).toMatchObject({
+          state: 'done',
+          edits: [{ kept: true }],
+        })
+      },
+    )
+
+    it('keep replicas, tolerations, limits and labels while another field of the object changes', async () => {
+      await edit(`${coredns}/scale`, { spec: { replicas: 5 } })
+      const tolerations = [
+        ...(await get(coredns)).spec.template.spec.tolerations,
+        { key: 'dedicated', operator: 'Exists' },
+      ]
+      const containers = [{ name: 'coredns', resources: { limits: { memory: '1Gi' } } }]
+
+      await edit(
+        coredns,
+        {
+          metadata: { labels: { team: 'net' } },
+          spec: { template: { spec: { tolerations, containers } } },
+        },
+        'strategic-merge',
+      )
+
+      await declareObjects.run(ctx({ endpoint: { ...cluster.endpoint, port: 7443 } }), '')
+      const { metadata, spec } = await get(coredns)
+      const [container] = spec.template.spec.containers
+      expect([metadata.labels.team, spec.replicas, container.resources.limits.memory]).toEqual([
+        'net',
+        5,
+        '1Gi',
+      ])
+      expect(spec.template.spec.tolerations).toEqual(tolerations)
+      expect(container.env).toContainEqual({ name: 'KUBERNETES_SERVICE_PORT', value: '7443' })
+    })
+
+    it('stop a new value for the same field, until --overwrite sets the object aside', async () => {
+      await edit(`${coredns}/scale`, { spec: { replicas: 7 } })
+      const change = { dns: { replicas: 3 } }
+      expect((await declareObjects.observe(ctx(change), '')).edits).toMatchObject([
+        { kept: false, field: 'spec.dns.replicas' },
+      ])
+      await expect(declareObjects.run(ctx(change), '')).rejects.toMatchObject({
+        problem: { code: 'Q4331' },
+      })
+      expect((await get(coredns)).spec.replicas).toBe(7)
+
+      await declareObjects.run(ctx(change, { overwrite: true }), '')
+      expect((await get(coredns)).spec.replicas).toBe(3)
+
+      const [{ machine, data }] = warnings
+      expect(
+        await fleet
+          .machine(machine)
+          .read(`${data.folder}/objects/Deployment/kube-system/coredns.yaml`),
+      ).toContain('replicas: 7')
+    })
+
+    it('are not what somebody has removed, which is repaired', async () => {
+      const role = '/apis/rbac.authorization.k8s.io/v1/clusterroles/system:coredns'
+      await edit(role, { rules: (await get(role)).rules.slice(1) })
+      await edit(corefile, { data: { Corefile: null } })
+      await edit(`${coredns}/scale`, { spec: { replicas: 0 } })
+      await server.client.delete('/api/v1/namespaces/kube-system/services/kube-dns')
+
+      const seen = await declareObjects.observe(ctx(), '')
+      expect([seen.edits, seen.differences.length]).toEqual([undefined, 4])
+
+      await declareObjects.run(ctx(), '')
+      expect(await declareObjects.observe(ctx(), '')).toEqual({ state: 'done' })
+    })
+
+    it('are not what quorate has declared without recording it', async () => {
+      await declareObjects.run(ctx({ dns: { replicas: 3 } }), '')
+      await forgetRecord()
+      const seen = await declareObjects.observe(ctx(), '')
+      expect([seen.state, seen.edits]).toEqual(['todo', undefined])
+    })
+
+    it('name the Service that a smaller pool takes the address from', async () => {
+      for (const [name, ip] of Object.entries({
+        stays: '10.99.0.200',
+        shop: '10.99.0.208',
+        foreign: '192.0.2.1',
+      })) {
+        const spec = { type: 'LoadBalancer', ports: [{ port: 80 }] }
+        await server.client.create({
+          apiVersion: 'v1',
+          kind: 'Service',
+          metadata: { name, namespace: 'default' },
+          spec,
+        })
+
+        await edit(`/api/v1/namespaces/default/services/${name}/status`, {
+          status: { loadBalancer: { ingress: [{ ip }] } },
+        })
+      }
+
+      const smaller = { loadBalancer: { addressPool: ['10.99.0.200/30'] } }
+      expect((await declareObjects.observe(ctx(smaller), '')).losses).toMatchObject([
+        { loses: 'address', application: 'Service default/shop' },
+      ])
+      await expect(declareObjects.run(ctx(smaller), '')).rejects.toMatchObject({
+        problem: { code: 'Q4336' },
+      })
+      expect(await declareObjects.observe(ctx(), '')).toEqual({ state: 'done' })
+
+      await declareObjects.run(ctx(smaller, { acceptLoss: true }), '')
+      expect(await declareObjects.observe(ctx(smaller), '')).toEqual({ state: 'done' })
+    })
+
+    it('follow the manifest of a plugin in its own format, and show nothing of its Secrets', async () => {
+      const plugin = (password) => {
+        const metadata = { name: 'plugin', namespace: 'default' }
+        const text = [
+          { apiVersion: 'v1', kind: 'Secret', metadata, stringData: { word: password } },
+          { apiVersion: 'v1', kind: 'ResourceQuota', metadata, spec: { hard: { cpu: '0.1' } } },
+        ]
+          .map((one) => JSON.stringify(one))
+          .join('\n---\n')
+
+        return ctx({ network: { ...cluster.network, plugin: { kind: 'manifest', text } } })
+      }
+
+      await declarePlugin.run(plugin('first'), '')
+      expect(await declarePlugin.observe(plugin('first'), '')).toEqual({ state: 'done' })
+
+      await edit('/api/v1/namespaces/default/secrets/plugin', { stringData: { word: 'mine' } })
+      expect(await declarePlugin.observe(plugin('first'), '')).toMatchObject({
+        state: 'done',
+        edits: [{ kept: true, lines: [] }],
+      })
+      expect(await declarePlugin.observe(plugin('second'), '')).toMatchObject({
+        edits: [{ kept: false }],
+        differences: [{ lines: [] }],
+      })
+    })
+
+    it('stop kubeadm from replacing its ConfigMaps, if it has something new', async () => {
+      for (const name of ['kubeadm-config', 'kubelet-config'])
+        await server.client.create({
+          apiVersion: 'v1',
+          kind: 'ConfigMap',
+          metadata: { name, namespace: 'kube-system' },
+          data: { a: '1' },
+        })
+
+      await recordKubeadm.run(ctx(), '')
+      await edit('/api/v1/namespaces/kube-system/configmaps/kubelet-config', { data: { a: '2' } })
+      expect(await recordKubeadm.observe(ctx(), '')).toMatchObject({
+        state: 'done',
+        edits: [{ kept: true, lines: expect.arrayContaining(['+  a: "2"']) }],
+      })
+
+      const changed = ctx(
+        {},
+        { desired: async () => [{ path: '/etc/kubernetes/pki/ca.crt', content: 'another' }] },
+      )
+
+      expect(await recordKubeadm.observe(changed, '')).toMatchObject({
+        state: 'todo',
+        edits: [{ kept: false }],
+      })
+      await expect(recordKubeadm.run(changed, '')).rejects.toMatchObject({
+        problem: { code: 'Q4331' },
+      })
+    })
+  },
+)

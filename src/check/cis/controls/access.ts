@@ -1,5 +1,5 @@
 import { tokenIssuers } from '../api-access.js'
-import { type Control, judgeEach } from '../control.js'
+import { type Control, evaluateEach } from '../control.js'
 import { flagsOf, isSet } from '../settings.js'
 
 export const access: readonly Control[] = [
@@ -9,7 +9,10 @@ export const access: readonly Control[] = [
   {
     id: '3.2.1',
     title: 'An audit policy exists',
-    test: { ...flagsOf('kube-apiserver')(isSet, 'audit-policy-file'), field: 'spec.controlPlane.files.apiServer.audit-policy-file' },
+    test: {
+      ...flagsOf('kube-apiserver')(isSet, 'audit-policy-file'),
+      field: 'spec.controlPlane.files.apiServer.audit-policy-file',
+    },
     profile: true,
   },
   { id: '3.2.2', title: 'The audit policy records what an investigation needs' },
@@ -18,7 +21,7 @@ export const access: readonly Control[] = [
     title: 'Few have the role cluster-admin',
     test: {
       run: ({ administrators }) =>
-        judgeEach([administrators], (bindings) => [
+        evaluateEach([administrators], (bindings) => [
           'manual',
           bindings.map(({ name, subjects }) => `${name}: ${subjects.join(', ')}`).join('; '),
         ]),

@@ -3,16 +3,29 @@ import type { Control } from '../control.js'
 import { type Files, files, modeControl, ownedBy, ownerControl } from '../files.js'
 
 const manifest = (program: string): Files =>
-  files(`Manifest of ${program}`, controlPlanes, new RegExp(`^/etc/kubernetes/manifests/${program}\\.yaml$`))
+  files(
+    `Manifest of ${program}`,
+    controlPlanes,
+    new RegExp(`^/etc/kubernetes/manifests/${program}\\.yaml$`),
+  )
+
 const kubeconfig = (name: string, pattern: string): Files =>
   files(`Kubeconfig of ${name}`, controlPlanes, new RegExp(`^/etc/kubernetes/${pattern}\\.conf$`))
+
 const all: Files['on'] = ({ machines }) => [...machines]
 
 const network = files('Configuration of the network plugin', nodes, /^\/etc\/cni\/net\.d\//)
-const etcdData: Files = { name: 'Data folder of etcd', on: etcdMachines, matches: ({ isEtcdData }) => isEtcdData }
+
+const etcdData: Files = {
+  name: 'Data directory of etcd',
+  on: etcdMachines,
+  matches: ({ isEtcdData }) => isEtcdData,
+}
+
 const admin = kubeconfig('administrators', '(super-)?admin')
 const scheduler = kubeconfig('the scheduler', 'scheduler')
 const controllers = kubeconfig('the controller manager', 'controller-manager')
+
 const pki: Files = {
   name: 'Everything in /etc/kubernetes/pki',
   on: all,
@@ -33,7 +46,10 @@ export const controlPlaneFiles: readonly Control[] = [
   modeControl('1.1.11', etcdData, 0o700),
   {
     ...ownerControl('1.1.12', etcdData, 'etcd'),
-    deviation: { reason: 'etcd runs as root, as with kubeadm, so its data belongs to root.', onlyIf: ownedBy(etcdData, 'root:root') },
+    deviation: {
+      reason: 'etcd runs as root, as with kubeadm, so its data belongs to root.',
+      onlyIf: ownedBy(etcdData, 'root:root'),
+    },
   },
   modeControl('1.1.13', admin, 0o600),
   ownerControl('1.1.14', admin),

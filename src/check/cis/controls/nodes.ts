@@ -1,5 +1,5 @@
 import { nodes } from '../../../model/cluster.js'
-import { type Control, judgeEach, type Test } from '../control.js'
+import { type Control, evaluateEach, type Test } from '../control.js'
 import { files, modeControl, ownerControl } from '../files.js'
 import {
   atLeast,
@@ -19,19 +19,26 @@ import {
 const unit = files('Unit of the kubelet', nodes, /\/kubelet\.service(\.d\/.*\.conf)?$/)
 const proxy = files('Kubeconfig of kube-proxy', nodes, /^\/var\/lib\/kube-proxy\/kubeconfig\.conf$/)
 const kubeconfig = files('Kubeconfig of the kubelet', nodes, /^\/etc\/kubernetes\/kubelet\.conf$/)
-const authority = files('Authority that the kubelet trusts', nodes, /^\/etc\/kubernetes\/pki\/ca\.crt$/)
+const ca = files('CA that the kubelet trusts', nodes, /^\/etc\/kubernetes\/pki\/ca\.crt$/)
 const config = files('Configuration of the kubelet', nodes, /^\/var\/lib\/kubelet\/config\.yaml$/)
 const profile = true
 
 const isRouted: Test = {
-  run: ({ cluster, kubelets }) => judgeEach(kubelets, () => [cluster.network.plugin.kind === 'routed', cluster.network.plugin.kind]),
+  run: ({ cluster, kubelets }) =>
+    evaluateEach(kubelets, () => [
+      cluster.network.plugin.kind === 'routed',
+      cluster.network.plugin.kind,
+    ]),
 }
 
 /** With a configuration file, kube-proxy ignores the flag. */
 const proxyMetrics = program('kube-proxy', 'metricsBindAddress', (running) => {
   const file = documentOf<{ metricsBindAddress?: string }>(running, 'config')
   const address = file ? file.metricsBindAddress : running.flags['metrics-bind-address']
-  return [!address || isLoopback(address), `metricsBindAddress: ${address || 'not set, so 127.0.0.1:10249'}`]
+  return [
+    !address || isLoopback(address),
+    `metricsBindAddress: ${address || 'not set, so 127.0.0.1:10249'}`,
+  ]
 })
 
 export const nodeControls: readonly Control[] = [
@@ -41,45 +48,94 @@ export const nodeControls: readonly Control[] = [
   ownerControl('4.1.4', proxy),
   modeControl('4.1.5', kubeconfig, 0o600),
   ownerControl('4.1.6', kubeconfig),
-  modeControl('4.1.7', authority, 0o644),
-  ownerControl('4.1.8', authority),
+  modeControl('4.1.7', ca, 0o644),
+  ownerControl('4.1.8', ca),
   { ...modeControl('4.1.9', config, 0o600), profile },
   ownerControl('4.1.10', config),
-  { id: '4.2.1', title: 'The kubelet rejects anonymous requests', test: kubelet(isFalse, 'authentication.anonymous.enabled') },
-  { id: '4.2.2', title: 'Requests to the kubelet need authorization', test: kubelet((mode) => mode === 'Webhook', 'authorization.mode') },
-  { id: '4.2.3', title: 'The kubelet verifies client certificates', test: kubelet(isSet, 'authentication.x509.clientCAFile') },
-  { id: '4.2.4', title: 'The kubelet has no port without a login', test: kubelet(not(atLeast(1)), 'readOnlyPort') },
-  { id: '4.2.5', title: 'Idle streams of the kubelet end', test: kubelet((value) => value !== '0s', 'streamingConnectionIdleTimeout') },
+  {
+    id: '4.2.1',
+    title: 'The kubelet rejects anonymous requests',
+    test: kubelet(isFalse, 'authentication.anonymous.enabled'),
+  },
+  {
+    id: '4.2.2',
+    title: 'Requests to the kubelet need authorization',
+    test: kubelet((mode) => mode === 'Webhook', 'authorization.mode'),
+  },
+  {
+    id: '4.2.3',
+    title: 'The kubelet verifies client certificates',
+    test: kubelet(isSet, 'authentication.x509.clientCAFile'),
+  },
+  {
+    id: '4.2.4',
+    title: 'The kubelet has no port without a login',
+    test: kubelet(not(atLeast(1)), 'readOnlyPort'),
+  },
+  {
+    id: '4.2.5',
+    title: 'Idle streams of the kubelet end',
+    test: kubelet((value) => value !== '0s', 'streamingConnectionIdleTimeout'),
+  },
   {
     id: '4.2.6',
     title: 'The kubelet creates its chains of iptables',
     test: kubelet(isTrue, 'makeIPTablesUtilChains'),
-    deviation: { reason: 'With the plugin routed, all rules are in nftables, and nothing uses these chains.', onlyIf: isRouted },
+    deviation: {
+      reason: 'With the plugin routed, all rules are in nftables, and nothing uses these chains.',
+      onlyIf: isRouted,
+    },
   },
   {
     id: '4.2.7',
     title: 'A node has the name of its host',
     test: flagsOf('kubelet')(isUnset, 'hostname-override'),
-    deviation: { reason: 'A node has its name from the cluster file, and so have its certificates.' },
+    deviation: {
+      reason: 'A node has its name from the cluster file, and so have its certificates.',
+    },
   },
   {
     id: '4.2.8',
     title: 'The kubelet may send 5 events per second or more',
     test: kubelet((value) => value === '0' || atLeast(5)(value), 'eventRecordQPS'),
   },
-  { id: '4.2.9', title: 'The kubelet has an issued certificate', test: kubelet(isSet, 'tlsCertFile', 'tlsPrivateKeyFile') },
-  { id: '4.2.10', title: 'The kubelet renews its client certificate', test: kubelet(isTrue, 'rotateCertificates') },
+  {
+    id: '4.2.9',
+    title: 'The kubelet has an issued certificate',
+    test: kubelet(isSet, 'tlsCertFile', 'tlsPrivateKeyFile'),
+  },
+  {
+    id: '4.2.10',
+    title: 'The kubelet renews its client certificate',
+    test: kubelet(isTrue, 'rotateCertificates'),
+  },
   {
     id: '4.2.11',
     title: 'The kubelet renews its server certificate',
     test: kubelet(isTrue, 'serverTLSBootstrap'),
     deviation: {
-      reason: 'quorate issues these certificates. Kubernetes would need somebody to approve each request.',
+      reason:
+        'quorate issues these certificates. Kubernetes would need somebody to approve each request.',
       onlyIf: kubelet(isSet, 'tlsCertFile'),
     },
   },
-  { id: '4.2.12', title: 'The kubelet offers no weak cipher', test: kubelet(strongCiphers, 'tlsCipherSuites'), profile },
-  { id: '4.2.13', title: 'The processes of a pod have a limit', test: kubelet(atLeast(1), 'podPidsLimit'), profile },
-  { id: '4.2.14', title: 'Containers get a seccomp filter by default', test: kubelet(isTrue, 'seccompDefault'), profile },
+  {
+    id: '4.2.12',
+    title: 'The kubelet offers no weak cipher',
+    test: kubelet(strongCiphers, 'tlsCipherSuites'),
+    profile,
+  },
+  {
+    id: '4.2.13',
+    title: 'The processes of a pod have a limit',
+    test: kubelet(atLeast(1), 'podPidsLimit'),
+    profile,
+  },
+  {
+    id: '4.2.14',
+    title: 'Containers get a seccomp filter by default',
+    test: kubelet(isTrue, 'seccompDefault'),
+    profile,
+  },
   { id: '4.3.1', title: 'kube-proxy serves metrics only on loopback', test: proxyMetrics },
 ]

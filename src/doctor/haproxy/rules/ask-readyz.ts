@@ -1,5 +1,9 @@
 import { editsOf, type Located } from '../../correction.js'
-import { type AnonymousRefusal, anonymousRefusalOf, confirmReadyz } from '../../kubernetes/anonymous.js'
+import {
+  type AnonymousRefusal,
+  anonymousRefusalOf,
+  confirmReadyz,
+} from '../../kubernetes/anonymous.js'
 import type { Site } from '../../program.js'
 import type { ApiBackend } from '../api-backends.js'
 import { ancestry, type Line, type Section } from '../config.js'
@@ -7,20 +11,36 @@ import { healthCheckOf, selectsCheck } from '../health-check.js'
 import { type Server, serversOf } from '../servers.js'
 import { withoutOptions } from './backend-rule.js'
 
-/** Why the servers of a backend refuse an anonymous request for a path. A check that expects status 401 also shows it. */
-export const refusalBy = (site: Site, { section, frontends, servers, checks }: ApiBackend, path?: string): AnonymousRefusal | undefined => {
+/**
+ * Why the servers of a backend refuse an anonymous request for a path. A check that expects status
+ * 401 also shows it.
+ */
+export const refusalBy = (
+  site: Site,
+  { section, frontends, servers, checks }: ApiBackend,
+  path?: string,
+): AnonymousRefusal | undefined => {
   const names = [section, ...frontends, ...servers].map(({ name }) => name)
-  const expects401 = [...checks.values()].some((check) => /^r?status \^?401\$?$/.test(check?.expect?.words.slice(2).join(' ') ?? ''))
+  const expects401 = [...checks.values()].some((check) =>
+    /^r?status \^?401\$?$/.test(check?.expect?.words.slice(2).join(' ') ?? ''),
+  )
+
   return (
     anonymousRefusalOf(site, { names, addresses: servers.map(({ address }) => address) }, path) ??
-    (expects401 ? { reason: 'The check expects that anonymous requests are refused', isCertain: false } : undefined)
+    (expects401
+      ? { reason: 'The check expects that anonymous requests are refused', isCertain: false }
+      : undefined)
   )
 }
 
 const certificatePath = '/etc/haproxy/readyz.pem'
-const openReadyz = 'allow anonymous requests for /readyz in the AuthenticationConfiguration of the API servers'
 
-/** `crt` is not among the corrected lines, because haproxy does not start while its file is missing. */
+const openReadyz =
+  'allow anonymous requests for /readyz in the AuthenticationConfiguration of the API servers'
+
+/**
+ * `crt` is not among the corrected lines, because haproxy does not start while its file is missing.
+ */
 const preparation = (refusal: AnonymousRefusal, offersCertificate: boolean): string[] => [
   `# ${refusal.reason}. First confirm that \`curl -k https://SERVER:6443/readyz\` gets status 401.`,
   offersCertificate
@@ -30,22 +50,36 @@ const preparation = (refusal: AnonymousRefusal, offersCertificate: boolean): str
 ]
 
 const isRequest = ({ words }: Line): boolean =>
-  (words[0] === 'option' && words[1] === 'httpchk') || (words[0] === 'http-check' && words[1] === 'send')
+  (words[0] === 'option' && words[1] === 'httpchk') ||
+  (words[0] === 'http-check' && words[1] === 'send')
 
 const isCheckedElsewhere = (section: Section, server: Server): boolean => {
   const needsCheckPort = server.portText === undefined && server.options.has('port')
   return needsCheckPort || healthCheckOf(section, server)?.isDirect === false
 }
 
-const verifiesCertificate = ({ options }: Server): boolean => options.has('ca-file') && options.get('verify')?.value !== 'none'
+const verifiesCertificate = ({ options }: Server): boolean =>
+  options.has('ca-file') && options.get('verify')?.value !== 'none'
 
-/** Replaces the check of a section with a request for /readyz. It keeps the credentials that the check has. */
-export const askReadyz = (home: Located, section: Section, refusal: AnonymousRefusal | undefined): string[] => {
+/**
+ * Replaces the check of a section with a request for /readyz. It keeps the credentials that the
+ * check has.
+ */
+export const queryReadyz = (
+  home: Located,
+  section: Section,
+  refusal: AnonymousRefusal | undefined,
+): string[] => {
   const indirect = serversOf(section).find((server) => isCheckedElsewhere(section, server))
-  if (indirect) return [`# Give every server a check of its readiness. Keep the port and address at which ${indirect.name} is checked.`]
+  if (indirect)
+    return [
+      `# Give every server a check of its readiness. Keep the port and address at which ${indirect.name} is checked.`,
+    ]
 
   const edits = editsOf(home)
-  const all = (option: string): boolean => serversOf(section).every(({ options }) => options.has(option))
+  const all = (option: string): boolean =>
+    serversOf(section).every(({ options }) => options.has(option))
+
   const token = ancestry(section)
     .flatMap(({ lines }) => lines)
     .findLast((line) => isRequest(line) && /authorization/i.test(line.words.join(' ')))
@@ -54,28 +88,44 @@ export const askReadyz = (home: Located, section: Section, refusal: AnonymousRef
   const verified = serversOf(section).find(verifiesCertificate)
   const tls = `default-server check check-ssl${verified || all('ca-file') ? '' : ' verify none'}`
   const cleanUp = [
-    ...(verified && !all('ca-file') ? [`# Give every server the ca-file of ${verified.name}. Otherwise haproxy does not start.`] : []),
+    ...(verified && !all('ca-file')
+      ? [`# Give every server the ca-file of ${verified.name}. Otherwise haproxy does not start.`]
+      : []),
     ...section.lines
-      .filter((line) => (selectsCheck(line.words) || /^(http|tcp)-check$/.test(line.words[0] ?? '')) && !(token && isRequest(line)))
+      .filter(
+        (line) =>
+          (selectsCheck(line.words) || /^(http|tcp)-check$/.test(line.words[0] ?? '')) &&
+          !(token && isRequest(line)),
+      )
       .flatMap(edits.remove),
     ...withoutOptions(home, section, ['no-check', 'no-check-ssl', 'port', 'addr']),
   ]
-  const ask = (expected: string, servers: string): string[] => [
-    ...edits.addAfter(section, 'option httpchk GET /readyz', `http-check expect ${expected}`, servers),
+
+  const query = (expected: string, servers: string): string[] => [
+    ...edits.addAfter(
+      section,
+      'option httpchk GET /readyz',
+      `http-check expect ${expected}`,
+      servers,
+    ),
     ...cleanUp,
   ]
+
   if (token)
     return [
       `# First confirm that the token in line ${token.at.line} is valid, and make that line request GET /readyz. Otherwise these lines stop the API.`,
       ...edits.addAfter(section, tls),
       ...cleanUp,
     ]
+
   if (all('crt'))
     return [
       '# First confirm that `curl -k --cert CRT https://SERVER:6443/readyz` prints ok for each server. With status 401, these lines stop the API.',
-      ...ask('status 200', tls),
+      ...query('status 200', tls),
     ]
-  if (!refusal) return [confirmReadyz('haproxy/no-readiness'), ...ask('status 200', tls)]
+
+  if (!refusal) return [confirmReadyz('haproxy/no-readiness'), ...query('status 200', tls)]
+
   const offersCertificate = !serversOf(section).some(({ options }) => options.has('ssl'))
-  return [...preparation(refusal, offersCertificate), ...ask('rstatus 200|401', tls)]
+  return [...preparation(refusal, offersCertificate), ...query('rstatus 200|401', tls)]
 }

@@ -15,16 +15,32 @@ export const certainBackends = (site: Site): { file: SourceFile; backend: ApiBac
   )
 
 /** A rule that looks at one backend for the API at a time. */
-export const backendRule = (rule: Omit<Rule, 'check'>, check: (backend: ApiBackend, site: Site) => Mistake | undefined): Rule =>
+export const backendRule = (
+  rule: Omit<Rule, 'check'>,
+  check: (backend: ApiBackend, site: Site) => Mistake | undefined,
+): Rule =>
   ruleForEach('haproxy', rule, certainBackends, ({ backend }, site) => check(backend, site))
 
-/** Gives a section a setting, such as `timeout connect 1s`. It never changes `defaults`, on which other proxies depend. */
-export const withSetting = (home: Located, section: Section, keyword: string, value: string): string[] => {
+/**
+ * Gives a section a setting, such as `timeout connect 1s`. It never changes `defaults`, on which
+ * other proxies depend.
+ */
+export const withSetting = (
+  home: Located,
+  section: Section,
+  keyword: string,
+  value: string,
+): string[] => {
   const own = ownLines(section, ...keyword.split(' ')).at(-1)
-  return own ? editsOf(home).replace(own, `${keyword} ${value}`) : editsOf(home).addAfter(section, `${keyword} ${value}`)
+  return own
+    ? editsOf(home).replace(own, `${keyword} ${value}`)
+    : editsOf(home).addAfter(section, `${keyword} ${value}`)
 }
 
-/** Removes options from the servers of a section, so that a `default-server` at its top decides them. */
+/**
+ * Removes options from the servers of a section, so that a `default-server` at its top decides
+ * them.
+ */
 export const withoutOptions = (
   home: Located,
   { lines }: Pick<Section, 'lines'>,
@@ -32,7 +48,12 @@ export const withoutOptions = (
   shouldRemove: (option: ServerOption) => boolean = () => true,
 ): string[] =>
   lines.flatMap((line) => {
-    const found = optionsOn(line).filter((option) => names.includes(option.name) && shouldRemove(option))
-    const written = found.map(({ index, value }) => line.raw.slice(index, index + (value === undefined ? 1 : 2)).join(' '))
+    const found = optionsOn(line).filter(
+      (option) => names.includes(option.name) && shouldRemove(option),
+    )
+    const written = found.map(({ index, value }) =>
+      line.raw.slice(index, index + (value === undefined ? 1 : 2)).join(' '),
+    )
+
     return written.length > 0 ? editsOf(home).removeWords(line, written) : []
   })

@@ -1,4 +1,9 @@
-import { backendDetectMs, backendFailedMs, connectWaitMs, keptConnectionMs } from '../../../config/outage/api-server.js'
+import {
+  backendDetectMs,
+  backendFailedMs,
+  connectWaitMs,
+  keptConnectionMs,
+} from '../../../config/outage/api-server.js'
 import type { Span } from '../../../model/span.js'
 import { confirmNotInherited, editsOf } from '../../correction.js'
 import { seriousOutageMs, spanText } from '../../finding.js'
@@ -22,7 +27,8 @@ const slowestCheck = ({ checks }: ApiBackend): HealthCheck | undefined =>
     .filter((check) => Number.isFinite(silentMs(check).highMs))
     .sort((a, b) => silentMs(b).highMs - silentMs(a).highMs)[0]
 
-const hasSeveral = ({ summary }: ApiBackend): boolean => summary.servers.length > 1 || !summary.listsAllServers
+const hasSeveral = ({ summary }: ApiBackend): boolean =>
+  summary.servers.length > 1 || !summary.listsAllServers
 
 const slowDetection = backendRule(
   {
@@ -35,21 +41,29 @@ const slowDetection = backendRule(
   (backend) => {
     const check = slowestCheck(backend)
     if (!check || silentMs(check).highMs < seriousOutageMs) return undefined
+
     const [silent, failed] = [silentMs(check), backendFailedMs(check)]
     const { options } = check.server
     const home = (options.get('inter') ?? options.get('fall') ?? check.server).line
+
     const outages = [
-      ...['control-plane-power', 'control-plane-isolated'].map((fault) => ({ fault, span: silent })),
+      ...['control-plane-power', 'control-plane-isolated'].map((fault) => ({
+        fault,
+        span: silent,
+      })),
       ...(check.kind === 'http' ? [{ fault: 'apiserver-freeze', span: silent }] : []),
       ...(backend.summary.redispatch ? [] : [{ fault: 'apiserver-kill', span: failed }]),
     ]
+
     return {
       at: home.at,
       message: `haproxy checks every ${seconds(check.intervalMs)} and stops using a server after ${check.fall} failed checks.`,
       consequence: `If a control plane stops responding, its share of the new connections hangs or fails for ${spanText(silent)}.`,
       outages: check.intervalMs * check.fall >= seriousOutageMs ? outages : [],
       correction: [
-        ...(backend.config.isFragment ? [confirmNotInherited('grep -r default-server /etc/haproxy')] : []),
+        ...(backend.config.isFragment
+          ? [confirmNotInherited('grep -r default-server /etc/haproxy')]
+          : []),
         ...speedUpChecks(home, check.section),
       ],
     }
@@ -67,20 +81,27 @@ const connectTimeout = backendRule(
   (backend) => {
     const { section, summary, config } = backend
     if (!(summary.connectMs >= longConnectMs)) return undefined
+
     const line = setting(section, 'timeout', 'connect')
     const home = line ?? section
     const check = slowestCheck(backend)
     const waited = connectWaitMs(summary.connectMs, 1)
+
     // Closing the sessions of a server also ends those that still wait for it.
-    const wait = summary.closesSessions && check ? { ...waited, highMs: Math.min(waited.highMs, silentMs(check).highMs) } : waited
+    const wait =
+      summary.closesSessions && check
+        ? { ...waited, highMs: Math.min(waited.highMs, silentMs(check).highMs) }
+        : waited
     const isUnknown = !line && config.isFragment
+
     return {
       at: home.at,
       message: Number.isFinite(summary.connectMs)
         ? `timeout connect is ${seconds(summary.connectMs)}.`
         : `${section.name} has no timeout connect${isUnknown ? ', unless another file sets it' : ''}.`,
       consequence: `If a control plane loses power, each connection that is sent there hangs for ${spanText(wait)}.`,
-      outages: isUnknown || !hasSeveral(backend) ? [] : [{ fault: 'control-plane-power', span: wait }],
+      outages:
+        isUnknown || !hasSeveral(backend) ? [] : [{ fault: 'control-plane-power', span: wait }],
       correction: [
         ...(isUnknown ? [confirmNotInherited('grep -r "timeout connect" /etc/haproxy')] : []),
         ...withSetting(home, section, 'timeout connect', '1s'),
@@ -100,18 +121,26 @@ const noRedispatch = backendRule(
   (backend) => {
     const { section, summary } = backend
     if (summary.redispatch || backend.servers.length === 0) return undefined
+
     const check = slowestCheck(backend)
     const failed = check && backendFailedMs(check)
     const edits = editsOf(section)
+
     return {
       at: section.at,
       message: `${section.name} does not repeat a failed connection attempt with another server.`,
       consequence: `If an API server ends, its share of the new connections fails ${failed ? `for ${spanText(failed)}` : 'until it is back'}.`,
       // A longer outage belongs to the finding about the check.
-      outages: failed && hasSeveral(backend) && failed.highMs < seriousOutageMs ? [{ fault: 'apiserver-kill', span: failed }] : [],
+      outages:
+        failed && hasSeveral(backend) && failed.highMs < seriousOutageMs
+          ? [{ fault: 'apiserver-kill', span: failed }]
+          : [],
       correction: [
         ...edits.addAfter(section, 'option redispatch 1'),
-        ...[...ownLines(section, 'option', 'redispatch'), ...ownLines(section, 'no', 'option', 'redispatch')].flatMap(edits.remove),
+        ...[
+          ...ownLines(section, 'option', 'redispatch'),
+          ...ownLines(section, 'no', 'option', 'redispatch'),
+        ].flatMap(edits.remove),
         ...(summary.retries === 0 ? withSetting(section, section, 'retries', '2') : []),
       ],
     }
@@ -129,13 +158,17 @@ const sessionsKept = backendRule(
   (backend) => {
     const { section, summary, servers } = backend
     if (summary.closesSessions || !servers[0]) return undefined
+
     return {
       at: servers[0].line.at,
       message: `The connections to a server of ${section.name} stay open when it is marked as down.`,
       consequence:
         `If an API server hangs, Go clients that are connected to it wait ${spanText(keptConnectionMs({ http2: clientPing }))}, ` +
         'and other clients until the idle timeout. New connections are not affected.',
-      correction: editsOf(servers[0].line).addAfter(section, 'default-server on-marked-down shutdown-sessions'),
+      correction: editsOf(servers[0].line).addAfter(
+        section,
+        'default-server on-marked-down shutdown-sessions',
+      ),
     }
   },
 )
@@ -158,10 +191,12 @@ const throttled = backendRule(
     })
     const option = limited?.options.get('maxconn')
     if (!option) return undefined
+
     return {
       at: option.line.at,
       message: `An API server gets at most ${option.value} connections${limited?.options.has('slowstart') ? ', and fewer after a restart' : ''}.`,
-      consequence: 'After a failure, the clients of all servers connect to those that are left. Clients beyond the limit wait in a queue.',
+      consequence:
+        'After a failure, the clients of all servers connect to those that are left. Clients beyond the limit wait in a queue.',
       correction: [
         ...editsOf(option.line).addAfter(section, 'default-server maxconn 0 slowstart 0'),
         ...withoutOptions(option.line, section, ['maxconn', 'slowstart']),

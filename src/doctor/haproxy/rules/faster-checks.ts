@@ -35,11 +35,14 @@ export const speedUpChecks = (home: Located, section: Section): string[] => {
     const values = affected.map((check) => check[field])
 
     if (values.some(Number.isNaN)) continue
-    if (values.some((value) => value > limit)) defaults.push(formatOption(name, Math.min(limit, ...values)))
+
+    if (values.some((value) => value > limit))
+      defaults.push(formatOption(name, Math.min(limit, ...values)))
   }
 
   const names = limits.map(({ name }) => name)
   const removals = withoutOptions(home, section, names, exceedsLimit)
   if (defaults.length === 0) return ['# Lower the variables that set inter and fall.', ...removals]
+
   return [...editsOf(home).addAfter(section, `default-server ${defaults.join(' ')}`), ...removals]
 }

@@ -8,14 +8,24 @@ import { haproxyReader } from '../parse.js'
 const openAdmin: Rule = {
   id: 'haproxy/open-admin',
   title: 'Everybody in the network can switch API servers off in haproxy',
-  explanation: '`stats admin if TRUE` without `stats auth` lets every visitor of the statistics page disable servers.',
+  explanation:
+    '`stats admin if TRUE` without `stats auth` lets every visitor of the statistics page disable servers.',
   *check(site) {
-    for (const { file, config } of site.read(haproxyReader).filter(({ config }) => apiBackendsOf(config).length > 0))
+    for (const { file, config } of site
+      .read(haproxyReader)
+      .filter(({ config }) => apiBackendsOf(config).length > 0))
       for (const page of config.sections.filter(isFrontend)) {
         const [admin] = ownLines(page, 'stats', 'admin', 'if', 'TRUE')
-        const guards = [['stats', 'auth'], ['stats', 'http-request'], ['http-request'], ['tcp-request']]
+        const guards = [
+          ['stats', 'auth'],
+          ['stats', 'http-request'],
+          ['http-request'],
+          ['tcp-request'],
+        ]
+
         const isOpen = listenersOf(page).some(({ address }) => address && !isLoopback(address))
         if (!admin || !isOpen || guards.some((start) => setting(page, ...start))) continue
+
         yield {
           host: file.host,
           at: admin.at,
@@ -37,14 +47,22 @@ const knownPassword: Rule = {
     'Guides print a password, and their readers keep it. The page shows the address and the state of every server, and with `stats admin` ' +
     'it can disable them. The rule reports a page on all addresses whose password is common, or the name of its user.',
   *check(site) {
-    for (const { file, config } of site.read(haproxyReader).filter(({ config }) => apiBackendsOf(config).length > 0))
-      for (const page of config.sections.filter((one) => isFrontend(one) && modeOf(one) === 'http')) {
+    for (const { file, config } of site
+      .read(haproxyReader)
+      .filter(({ config }) => apiBackendsOf(config).length > 0))
+      for (const page of config.sections.filter(
+        (section) => isFrontend(section) && modeOf(section) === 'http',
+      )) {
         const login = ancestry(page)
           .flatMap((section) => ownLines(section, 'stats', 'auth'))
           .find(({ words: [, , both = ''] }) =>
-            both.split(':').some((part, i, [user]) => i === 1 && (part === user || wellKnown.test(part))),
+            both
+              .split(':')
+              .some((part, i, [user]) => i === 1 && (part === user || wellKnown.test(part))),
           )
+
         if (!login || !listenersOf(page).some(({ address }) => address === '*')) continue
+
         yield {
           host: file.host,
           at: login.at,

@@ -29,7 +29,8 @@ export const syntaxRules = [
     {
       id: 'haproxy/outdated',
       title: 'Current versions of haproxy refuse the file',
-      explanation: 'The file works only with an old haproxy. An upgrade of the operating system then stops the balancer.',
+      explanation:
+        'The file works only with an old haproxy. An upgrade of the operating system then stops the balancer.',
     },
     true,
   ),

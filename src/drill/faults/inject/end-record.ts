@@ -6,23 +6,36 @@ import { problemError } from '../../../model/problem.js'
 import { type FaultRecord, type OutsideKind, readRecord, removeRecord } from './record.js'
 
 /** Reverts a fault of each kind. Does nothing if the machine is in its normal state. */
-export const revert = async (lab: Lab, kind: OutsideKind, machines: readonly string[]): Promise<void> => {
-  const results = await Promise.allSettled(machines.map((name) => (kind === 'freeze' ? lab.thaw(name) : powerOn(lab, name))))
-  const failed = results.find((one) => one.status === 'rejected')
+export const revert = async (
+  lab: Lab,
+  kind: OutsideKind,
+  machines: readonly string[],
+): Promise<void> => {
+  const results = await Promise.allSettled(
+    machines.map((name) => (kind === 'freeze' ? lab.thaw(name) : powerOn(lab, name))),
+  )
+  const failed = results.find((result) => result.status === 'rejected')
   if (failed) throw failed.reason
 }
 
 const waitMs = 150_000
 
-/** Only one process at a time reverts a fault. Otherwise two of them could start the same machine twice. */
+/**
+ * Only one process at a time reverts a fault. Otherwise two of them could start the same machine
+ * twice.
+ */
 export const withRecordLock = async <T>(path: string, work: () => Promise<T>): Promise<T> => {
   const lock = await until(
     { everyMs: 50, withinMs: waitMs },
     () => tryProcessLock(`fault ${path}`),
     () => {
-      throw problemError('fault-not-reverted', { fault: path, said: 'another process has been ending it for too long' })
+      throw problemError('fault-not-reverted', {
+        fault: path,
+        said: 'another process has been ending it for too long',
+      })
     },
   )
+
   return await work().finally(() => lock.release())
 }
 
@@ -31,6 +44,7 @@ export const endRecord = (path: string, lab: Lab): Promise<FaultRecord | undefin
   withRecordLock(path, async () => {
     const record = await readRecord(path)
     if (!record) return undefined
+
     await revert(lab, record.kind, record.machines)
     await removeRecord(path)
     return record

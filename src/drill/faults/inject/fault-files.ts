@@ -1,4 +1,4 @@
-import { timingOf } from '../../../config/timing.js'
+import { getTiming } from '../../../config/timing.js'
 import { joinParameters } from '../../../etcd/join.js'
 import { guestScript } from '../../../machine/guest-script.js'
 import { etcdMachines } from '../../../model/cluster.js'
@@ -9,7 +9,7 @@ import { etcdClientUrl, etcdPeerUrl } from '../../../render/etcd.js'
 import type { FaultContext, Mechanism } from '../fault.js'
 import { faultDir } from './names.js'
 
-/** Functions for the fault scripts, which source them from their own folder. */
+/** Functions for the fault scripts, which source them from their own directory. */
 const shared = ['functions.sh', 'program.sh', 'etcd-disk.sh', 'loop-devices.sh', 'cgroups.sh']
 
 const etcdParameters = ({ cluster, machine }: FaultContext): Record<string, string> => ({
@@ -17,7 +17,7 @@ const etcdParameters = ({ cluster, machine }: FaultContext): Record<string, stri
   PEER: etcdPeerUrl(machine),
   OTHERS:
     etcdMachines(cluster)
-      .filter((one) => one.name !== machine.name)
+      .filter((candidate) => candidate.name !== machine.name)
       .map(etcdClientUrl)
       .join(',') || 'none',
   server_ready: `${apiServerUrl(machine)}/readyz`,
@@ -25,11 +25,12 @@ const etcdParameters = ({ cluster, machine }: FaultContext): Record<string, stri
 
 const scriptFiles = (mechanism: Mechanism, context: FaultContext): Record<string, string> => {
   if (mechanism.kind !== 'script') return {}
+
   const { cluster, machine } = context
   return {
     'fault.sh': guestScript(`faults/${mechanism.script}.sh`, mechanism.parameters(context)),
     'etcd.sh': guestScript('faults/etcd.sh', etcdParameters(context)),
-    'join.sh': guestScript('etcd/join.sh', joinParameters(cluster, machine, timingOf(cluster))),
+    'join.sh': guestScript('etcd/join.sh', joinParameters(cluster, machine, getTiming(cluster))),
     ...Object.fromEntries(shared.map((name) => [name, guestFile(`faults/${name}`)])),
   }
 }
@@ -41,14 +42,23 @@ export interface FaultFiles {
   prepares: boolean
 }
 
-export const faultFiles = (title: string, mechanism: Mechanism, context: FaultContext): FaultFiles => {
+export const faultFiles = (
+  title: string,
+  mechanism: Mechanism,
+  context: FaultContext,
+): FaultFiles => {
   const texts: Record<string, string> = {
     title: `${title}\n`,
     'end.sh': guestFile('faults/undo/end.sh'),
     ...scriptFiles(mechanism, context),
   }
+
   return {
-    files: Object.entries(texts).map(([name, content]) => ({ path: `${faultDir(context.id)}/${name}`, content, mode: 0o600 })),
+    files: Object.entries(texts).map(([name, content]) => ({
+      path: `${faultDir(context.id)}/${name}`,
+      content,
+      mode: 0o600,
+    })),
     prepares: /^prepare\(\)/m.test(texts['fault.sh'] ?? ''),
   }
 }

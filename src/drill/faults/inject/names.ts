@@ -1,16 +1,22 @@
-/** Names of everything that a fault leaves on a machine. `quorate heal` finds the remains by these names. */
+/**
+ * Names of everything that a fault leaves on a machine. `quorate heal` finds the remains by these
+ * names.
+ */
 
 /** Unique among faults that are open at the same time. */
 export const faultId = /^[a-z0-9][a-z0-9-]{0,40}$/
 
-/** Each fault has a folder here. It is on disk, so that it survives a power loss. */
+/** Each fault has a directory here. It is on disk, so that it survives a power loss. */
 export const faultsDir = '/var/lib/quorate/drill'
 export const faultDir = (id: string): string => `${faultsDir}/${id}`
 
 /** Prefix of the systemd timers that revert faults. */
 export const unitPrefix = 'quorate-undo-'
 export const unitOf = (id: string): string => `${unitPrefix}${id}`
-/** The timer during the preparation. It is stopped only after the timer of the fault itself has started. */
+/**
+ * The timer during the preparation. It is stopped only after the timer of the fault itself has
+ * started.
+ */
 export const prepareUnitOf = (id: string): string => `${unitOf(id)}-prepare`
 
 /** Prefix of the nftables tables of faults. */

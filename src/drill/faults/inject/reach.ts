@@ -1,13 +1,22 @@
 import { discardError, fallBackTo } from '../../../base/trace.js'
 import type { Fleet } from '../../../machine/fleet.js'
 
-/** `greets`: sshd sent its banner. `silent`: the kernel accepted the connection, but sshd did not respond. `none`: no connection. */
+/**
+ * `greets`: sshd sent its banner. `silent`: the kernel accepted the connection, but sshd did not
+ * respond. `none`: no connection.
+ */
 export type Greeting = 'greets' | 'silent' | 'none'
 
 /** Tests a machine's SSH port with a new connection. */
-export const greeting = async (fleet: Fleet, address: string, port: number, timeoutMs: number): Promise<Greeting> => {
+export const greeting = async (
+  fleet: Fleet,
+  address: string,
+  port: number,
+  timeoutMs: number,
+): Promise<Greeting> => {
   const socket = await fleet.dial(address, port, { timeoutMs }).catch(fallBackTo(undefined))
   if (!socket) return 'none'
+
   return await new Promise((done) => {
     const finish = (what: Greeting): void => {
       clearTimeout(timer)
@@ -15,6 +24,7 @@ export const greeting = async (fleet: Fleet, address: string, port: number, time
       socket.destroy()
       done(what)
     }
+
     const timer = setTimeout(() => finish('silent'), timeoutMs)
     socket.once('data', () => finish('greets'))
     socket.once('error', (error: unknown) => {

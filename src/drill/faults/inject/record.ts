@@ -8,7 +8,10 @@ import type { Cluster } from '../../../model/cluster.js'
 /** Faults that act on a lab machine from outside. */
 export type OutsideKind = 'power' | 'power-cycle' | 'freeze' | 'reboot'
 
-/** Record of a fault that acts from outside the machine. Written before the injection, removed when the fault is gone. */
+/**
+ * Record of a fault that acts from outside the machine. Written before the injection, removed when
+ * the fault is gone.
+ */
 export interface FaultRecord {
   v: 1
   id: string
@@ -23,7 +26,10 @@ export interface FaultRecord {
 }
 
 export const recordsDir = (paths: LabPaths): string => join(paths.dir, 'faults')
-export const recordPath = (paths: LabPaths, id: string): string => join(recordsDir(paths), `${id}.json`)
+
+export const recordPath = (paths: LabPaths, id: string): string =>
+  join(recordsDir(paths), `${id}.json`)
+
 /** Lab directories are STATE/labs/NAME (lab/paths.ts). */
 export const stateRootOf = (paths: LabPaths): string => dirname(dirname(paths.dir))
 

@@ -4,8 +4,9 @@ import { endRecord } from './end-record.js'
 import { readRecord } from './record.js'
 
 /**
- * The watchdog of one fault that acts from outside the machine. It reverts the fault at its deadline, even if quorate was killed, and ends
- * when the record of the fault is removed. Argument: path of the record. Prints `ready` when it is active.
+ * The watchdog of one fault that acts from outside the machine. It reverts the fault at its
+ * deadline, even if quorate was killed, and ends when the record of the fault is removed. Argument:
+ * path of the record. Prints `ready` when it is active.
  */
 const [path = ''] = process.argv.slice(2)
 const lookMs = 250
@@ -14,7 +15,9 @@ const tries = 20
 const main = async (): Promise<void> => {
   const record = await readRecord(path)
   if (!record) return
-  // The remaining time is calculated once. From here on, only the monotonic clock counts, which is independent of the time of day.
+
+  // The remaining time is calculated once. From here on, only the monotonic clock counts, which is
+  // independent of the time of day.
   const endMs = performance.now() + Date.parse(record.undoAt) - Date.now()
   process.stdout.on('error', () => undefined)
   process.stdout.write('ready\n')
@@ -22,6 +25,7 @@ const main = async (): Promise<void> => {
     await sleep(Math.max(1, Math.min(lookMs, endMs - performance.now())))
     if (!(await readRecord(path))) return
   }
+
   const lab = openLab(record.cluster, record.stateRoot)
   for (let n = 0; n < tries; n++) {
     try {
@@ -31,6 +35,7 @@ const main = async (): Promise<void> => {
       await sleep(5000)
     }
   }
+
   await lab.fleet.close()
 }
 

@@ -5,21 +5,33 @@ import { packageProgram } from '../../../package.js'
 const readyMs = 10_000
 
 /**
- * Starts the watchdog of a recorded fault as a detached process, which continues after this process ends. Returns its pid when it is
- * active. Throws fault-preparation-failed if it does not start.
+ * Starts the watchdog of a recorded fault as a detached process, which continues after this process
+ * ends. Returns its pid when it is active. Throws fault-preparation-failed if it does not start.
  */
 export const startWatchdog = async (path: string, title: string): Promise<number> => {
-  const child = spawn(process.execPath, ['--max-old-space-size=64', packageProgram('drill/faults/inject/watchdog-main'), path], {
-    cwd: '/',
-    detached: true,
-    stdio: ['ignore', 'pipe', 'ignore'],
-  })
+  const child = spawn(
+    process.execPath,
+    ['--max-old-space-size=64', packageProgram('drill/faults/inject/watchdog-main'), path],
+    {
+      cwd: '/',
+      detached: true,
+      stdio: ['ignore', 'pipe', 'ignore'],
+    },
+  )
+
   const { stdout } = child
   let timer: NodeJS.Timeout | undefined
   try {
     await new Promise<void>((resolve, reject) => {
       const fail = (reason: string, cause?: unknown): void =>
-        reject(problemError('fault-preparation-failed', { fault: title, said: `its watchdog ${reason}` }, { cause }))
+        reject(
+          problemError(
+            'fault-preparation-failed',
+            { fault: title, said: `its watchdog ${reason}` },
+            { cause },
+          ),
+        )
+
       timer = setTimeout(() => fail(`did not begin within ${readyMs / 1000} s`), readyMs)
       stdout.once('data', () => resolve())
       child.once('error', (error) => fail(`cannot be started: ${error.message}`, error))
@@ -34,5 +46,6 @@ export const startWatchdog = async (path: string, title: string): Promise<number
     child.removeAllListeners('exit')
     child.unref()
   }
+
   return child.pid ?? 0
 }

@@ -8,7 +8,13 @@ import { proxyComponent } from '../what-is-lost.js'
 import { programFault } from './program-fault.js'
 
 const holder = { victim: 'virtual IP holder' as const, requires: withVirtualIp }
-const proxy = { ...holder, program: proxyProgram, lost: proxyComponent, alsoRequires: [withRestart('proxy')] }
+
+const proxy = {
+  ...holder,
+  program: proxyProgram,
+  lost: proxyComponent,
+  alsoRequires: [withRestart('proxy')],
+}
 
 const scripts = { kill: 'kill-process', freeze: 'freeze-process', stop: 'stop-unit' } as const
 
@@ -23,12 +29,20 @@ const programFaultsOf = (manager: VirtualIpManager): FaultSpec[] =>
       predicted,
       victim: holder.victim,
       script: scripts[how],
-      program: ({ observed }, { name }) => asFound({ program, unit, namespace: '' }, observedAs && observed?.machines[name]?.[observedAs]),
+      program: ({ observed }, { name }) =>
+        asFound(
+          { program, unit, namespace: '' },
+          observedAs && observed?.machines[name]?.[observedAs],
+        ),
       // A unit that stops takes those with it that need it.
-      parameters: () => ({ later_units: manager.units.slice(manager.units.indexOf(unit) + 1).join(' ') }),
+      parameters: () => ({
+        later_units: manager.units.slice(manager.units.indexOf(unit) + 1).join(' '),
+      }),
       lost: () => [{ kind: 'component', name: component }],
       ...ofManager(manager, fault),
-      alsoRequires: observedAs ? [how === 'stop' ? withService(observedAs) : withRestart(observedAs)] : [],
+      alsoRequires: observedAs
+        ? [how === 'stop' ? withService(observedAs) : withRestart(observedAs)]
+        : [],
     })
   })
 

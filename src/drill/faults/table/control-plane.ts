@@ -4,14 +4,19 @@ import { controlPlaneProgram, programs } from '../program.js'
 import { component } from '../what-is-lost.js'
 import { programFault } from './program-fault.js'
 
-const server = { program: controlPlaneProgram(programs.apiServer), lost: component('API server'), requires: withServers }
+const server = {
+  program: controlPlaneProgram(programs.apiServer),
+  lost: component('API server'),
+  requires: withServers,
+}
 
 /** API servers and leading controllers. */
 export const controlPlaneFaults: readonly FaultSpec[] = [
   programFault({
     id: 'apiserver-kill',
     title: 'API server behind the endpoint killed',
-    description: 'The API server with the most connections through the endpoint. Its connections are reset.',
+    description:
+      'The API server with the most connections through the endpoint. Its connections are reset.',
     victim: 'API server behind the endpoint',
     script: 'kill-process',
     predicted: 'api-server-killed',
@@ -20,7 +25,8 @@ export const controlPlaneFaults: readonly FaultSpec[] = [
   programFault({
     id: 'apiserver-freeze',
     title: 'API server behind the endpoint frozen',
-    description: 'The kernel still accepts connections for it, so a check of the port does not detect it.',
+    description:
+      'The kernel still accepts connections for it, so a check of the port does not detect it.',
     victim: 'API server behind the endpoint',
     script: 'freeze-process',
     predicted: 'api-server-frozen',

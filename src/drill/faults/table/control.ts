@@ -3,21 +3,26 @@ import type { FaultSpec } from '../fault.js'
 import { etcdProgram } from '../program.js'
 import { nothing } from '../what-is-lost.js'
 
-/** Tests of the detection itself: a drill that misses a real outage, or reports one that does not exist, proves nothing. */
+/**
+ * Tests of the detection itself: a drill that misses a real outage, or reports one that does not
+ * exist, proves nothing.
+ */
 export const controls: readonly FaultSpec[] = [
   {
     id: 'no-fault',
     title: 'No fault at all',
     category: 'control',
     control: 'must-hold',
-    description: 'Everything is measured without a fault. Failures here are noise of the drill or the cluster.',
+    description:
+      'Everything is measured without a fault. Failures here are noise of the drill or the cluster.',
     victim: 'nothing',
     mechanism: { kind: 'nothing' },
     inForceWhen: 'nothing was changed',
     goneWhen: 'there is nothing to revert',
     lost: nothing,
     predicted: 'nothing',
-    // Nothing has to recover. If checks fail, the requests of the drill overload the cluster, and they must end soon.
+    // Nothing has to recover. If checks fail, the requests of the drill overload the cluster, and
+    // they must end soon.
     expects: { redundancyMs: 20_000 },
     holdMs: 8000,
     settleMs: 1000,
@@ -28,7 +33,8 @@ export const controls: readonly FaultSpec[] = [
     title: 'Clients of the drill cut off',
     category: 'control',
     control: 'must-fail',
-    description: 'Only the clients of the drill lose the endpoint. Their writes fail until it is back, and the drill must detect this.',
+    description:
+      'Only the clients of the drill lose the endpoint. Their writes fail until it is back, and the drill must detect this.',
     victim: 'nothing',
     mechanism: { kind: 'probe-path' },
     inForceWhen: 'their connections are closed, and new ones lead to a port that never responds',
@@ -45,14 +51,20 @@ export const controls: readonly FaultSpec[] = [
     title: 'Quorum lost',
     category: 'control',
     control: 'must-fail',
-    description: 'Most etcd members are frozen. Writes fail until one of them recovers, and the drill must detect this.',
+    description:
+      'Most etcd members are frozen. Writes fail until one of them recovers, and the drill must detect this.',
     victim: 'as many etcd members as quorum cannot spare',
-    mechanism: { kind: 'script', script: 'freeze-process', parameters: ({ cluster, machine }) => etcdProgram(cluster, machine) },
+    mechanism: {
+      kind: 'script',
+      script: 'freeze-process',
+      parameters: ({ cluster, machine }) => etcdProgram(cluster, machine),
+    },
     inForceWhen: 'every etcd process on the majority of the members is in state T',
     goneWhen: 'none of them is in state T',
     lost: nothing,
     predicted: 'unbounded',
-    // Writes certainly fail. With node-local proxies, new connections succeed, because they transfer no data.
+    // Writes certainly fail. With node-local proxies, new connections succeed, because they
+    // transfer no data.
     expects: { headline: 'writes' },
     holdMs: 8000,
     settleMs: 3000,

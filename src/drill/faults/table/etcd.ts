@@ -1,4 +1,4 @@
-import { timingOf } from '../../../config/timing.js'
+import { getTiming } from '../../../config/timing.js'
 import type { Cluster } from '../../../model/cluster.js'
 import { withEtcdMajority, withEtcdTools, withRestart } from '../conditions.js'
 import type { FaultSpec } from '../fault.js'
@@ -6,11 +6,16 @@ import { etcdProgram } from '../program.js'
 import { component } from '../what-is-lost.js'
 import { programFault } from './program-fault.js'
 
-const etcd = { program: etcdProgram, lost: component('etcd member'), requires: withEtcdMajority, alsoRequires: [withRestart('etcd')] }
+const etcd = {
+  program: etcdProgram,
+  lost: component('etcd member'),
+  requires: withEtcdMajority,
+  alsoRequires: [withRestart('etcd')],
+}
 
 /** Maximum time until a balancer detects that an API server shuts down. */
 const balancersSeeSeconds = (cluster: Cluster): number => {
-  const { backendCheck: check } = timingOf(cluster)
+  const { backendCheck: check } = getTiming(cluster)
   return (check.intervalMs + (check.fall - 1) * check.fastIntervalMs + check.timeoutMs) / 1000
 }
 
@@ -19,7 +24,8 @@ export const etcdFaults: readonly FaultSpec[] = [
   programFault({
     id: 'etcd-leader-kill',
     title: 'etcd leader killed',
-    description: 'The process ends at once. Followers miss its heartbeats and elect another leader.',
+    description:
+      'The process ends at once. Followers miss its heartbeats and elect another leader.',
     victim: 'etcd leader',
     script: 'kill-process',
     predicted: 'etcd-leader-lost',
@@ -68,7 +74,8 @@ export const etcdFaults: readonly FaultSpec[] = [
   programFault({
     id: 'etcd-follower-freeze',
     title: 'etcd follower frozen',
-    description: 'Its connections stay open, including those of the API server on the same machine.',
+    description:
+      'Its connections stay open, including those of the API server on the same machine.',
     victim: 'etcd follower',
     script: 'freeze-process',
     predicted: 'etcd-follower-lost',

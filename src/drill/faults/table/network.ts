@@ -1,4 +1,11 @@
-import { type Cluster, type MachineSpec, nodes, type Role, topologyOf, withRole } from '../../../model/cluster.js'
+import {
+  type Cluster,
+  getTopology,
+  type MachineSpec,
+  nodes,
+  type Role,
+  withRole,
+} from '../../../model/cluster.js'
 import { managed } from '../../../model/condition.js'
 import { apiEndpoints } from '../../../render/endpoint.js'
 import type { VirtualIpManager } from '../../../virtual-ip/manager.js'
@@ -24,18 +31,35 @@ const everything = { incoming: ['all'], outgoing: ['all'] }
 
 /** Packets to all API servers, or to the one on this machine. */
 const toServers = (cluster: Cluster, on?: MachineSpec): string[] =>
-  apiEndpoints(cluster).flatMap(({ name, address, port }) => (on && name !== on.name ? [] : [`ip daddr ${address} tcp dport ${port}`]))
+  apiEndpoints(cluster).flatMap(({ name, address, port }) =>
+    on && name !== on.name ? [] : [`ip daddr ${address} tcp dport ${port}`],
+  )
 
 /** For faults that affect all packets of a machine with this role, including those of its pods. */
 const unlessPods =
   (role: Role) =>
   (cluster: Cluster): string | undefined => {
-    const machines = cluster.hosted && role === 'control-plane' ? nodes(cluster.hosted.host) : withRole(cluster, role)
-    return machines.some(({ roles }) => roles.includes('worker')) ? 'it also cuts off the pods of applications on that machine' : undefined
+    const machines =
+      cluster.hosted && role === 'control-plane'
+        ? nodes(cluster.hosted.host)
+        : withRole(cluster, role)
+
+    return machines.some(({ roles }) => roles.includes('worker'))
+      ? 'it also cuts off the pods of applications on that machine'
+      : undefined
   }
 
-const holder = { victim: 'virtual IP holder' as const, requires: withVirtualIp, namedOnHosts: unlessPods('balancer') }
-const leader = { victim: 'etcd leader' as const, requires: withEtcdMajority, namedOnHosts: unlessPods('etcd') }
+const holder = {
+  victim: 'virtual IP holder' as const,
+  requires: withVirtualIp,
+  namedOnHosts: unlessPods('balancer'),
+}
+
+const leader = {
+  victim: 'etcd leader' as const,
+  requires: withEtcdMajority,
+  namedOnHosts: unlessPods('etcd'),
+}
 
 const victimsOfCut = {
   'the holder and the others': 'virtual IP holder',
@@ -53,9 +77,15 @@ const trafficFaultsOf = (manager: VirtualIpManager): FaultSpec[] =>
       predicted,
       victim: victimsOfCut[between],
       drop: ({ machine, victims }) => {
-        if (between !== 'the holder and one other') return { incoming: [packets], outgoing: [packets] }
+        if (between !== 'the holder and one other')
+          return { incoming: [packets], outgoing: [packets] }
+
         // Each of the two drops what the other sends.
-        return { incoming: victims.filter(({ name }) => name !== machine.name).map(({ address }) => `ip saddr ${address} ${packets}`) }
+        return {
+          incoming: victims
+            .filter(({ name }) => name !== machine.name)
+            .map(({ address }) => `ip saddr ${address} ${packets}`),
+        }
       },
       lost: nothing,
       ...ofManager(manager, cut),
@@ -63,7 +93,10 @@ const trafficFaultsOf = (manager: VirtualIpManager): FaultSpec[] =>
     })
   })
 
-/** Packet loss, created by nftables on the affected machine. SSH is never blocked, so that the fault can be reverted. */
+/**
+ * Packet loss, created by nftables on the affected machine. SSH is never blocked, so that the fault
+ * can be reverted.
+ */
 export const networkFaults: readonly FaultSpec[] = [
   fault({
     id: 'holder-isolated',
@@ -78,7 +111,8 @@ export const networkFaults: readonly FaultSpec[] = [
   fault({
     id: 'control-plane-isolated',
     title: 'Control plane with the etcd leader cut off',
-    description: 'In both directions. The leader in the minority must step down, and the majority must continue.',
+    description:
+      'In both directions. The leader in the minority must step down, and the majority must continue.',
     drop: () => everything,
     lost: wholeMachines,
     predicted: 'control-plane-lost',
@@ -87,7 +121,8 @@ export const networkFaults: readonly FaultSpec[] = [
   fault({
     id: 'control-plane-deaf',
     title: 'Control plane with the etcd leader receives no packets',
-    description: 'Incoming packets are lost. Its heartbeats are sent, but the responses do not arrive.',
+    description:
+      'Incoming packets are lost. Its heartbeats are sent, but the responses do not arrive.',
     drop: () => ({ incoming: ['all'] }),
     lost: nothing,
     predicted: 'control-plane-lost',
@@ -124,19 +159,30 @@ export const networkFaults: readonly FaultSpec[] = [
   fault({
     id: 'holder-without-servers',
     title: 'Virtual IP holder reaches no API server',
-    description: 'Only the port of the API servers. The other balancers still hear it, and reach all servers.',
-    drop: ({ cluster, machine }) => ({ outgoing: toServers(cluster), loopback: toServers(cluster, machine) }),
+    description:
+      'Only the port of the API servers. The other balancers still hear it, and reach all servers.',
+    drop: ({ cluster, machine }) => ({
+      outgoing: toServers(cluster),
+      loopback: toServers(cluster, machine),
+    }),
     lost: nothing,
     predicted: 'holder-cut-off',
     ...holder,
-    namedOnHosts: (cluster) => (withRole(cluster, 'balancer').some((one) => nodes(cluster).includes(one)) ? nodesNotReady : undefined),
+    namedOnHosts: (cluster) =>
+      withRole(cluster, 'balancer').some((one) => nodes(cluster).includes(one))
+        ? nodesNotReady
+        : undefined,
   }),
   fault({
     id: 'apiservers-cut',
     title: 'No API server accepts connections',
-    description: 'No balancer does better than the holder, so the virtual IP must neither move nor vanish.',
+    description:
+      'No balancer does better than the holder, so the virtual IP must neither move nor vanish.',
     victim: 'every control plane',
-    drop: ({ cluster, machine }) => ({ incoming: toServers(cluster, machine), loopback: toServers(cluster, machine) }),
+    drop: ({ cluster, machine }) => ({
+      incoming: toServers(cluster, machine),
+      loopback: toServers(cluster, machine),
+    }),
     lost: nothing,
     predicted: 'servers-cut',
     expects: { apiLost: true, holderStays: true, headline: 'pod to Service to pod' },
@@ -150,7 +196,8 @@ export const networkFaults: readonly FaultSpec[] = [
     description: 'The third member reaches both. Without pre-vote, this causes repeated elections.',
     victim: 'etcd leader and a follower',
     drop: ({ machine, victims }) => {
-      const other = victims.find((m) => m.name !== machine.name)?.address ?? machine.address
+      const other =
+        victims.find((victim) => victim.name !== machine.name)?.address ?? machine.address
       return { incoming: [`ip saddr ${other}`], outgoing: [`ip daddr ${other}`] }
     },
     lost: nothing,
@@ -161,11 +208,15 @@ export const networkFaults: readonly FaultSpec[] = [
   fault({
     id: 'apiserver-etcd-cut',
     title: 'API server cut off from its etcd member',
-    description: 'Only port 2379. The API server accepts connections, but can neither read nor write.',
+    description:
+      'Only port 2379. The API server accepts connections, but can neither read nor write.',
     victim: 'API server with an etcd of its own',
     drop: ({ cluster, victims, machine }) => {
-      if (topologyOf(cluster) === 'stacked') return { loopback: ['tcp dport 2379'] }
-      const member = withRole(cluster, 'etcd').find((m) => m.name !== machine.name && !victims.includes(m))
+      if (getTopology(cluster) === 'stacked') return { loopback: ['tcp dport 2379'] }
+
+      const member = withRole(cluster, 'etcd').find(
+        (m) => m.name !== machine.name && !victims.includes(m),
+      )
       return { outgoing: [`ip daddr ${member?.address ?? machine.address} tcp dport 2379`] }
     },
     lost: nothing,
@@ -177,16 +228,20 @@ export const networkFaults: readonly FaultSpec[] = [
     // The cut, and the time until TCP repeats what was lost.
     namedOnHosts: (cluster) => (nodesOutlastMs(cluster) < 20_000 ? nodesNotReady : undefined),
     title: 'Workers cut off from the endpoint',
-    description: 'Their nodes cannot report their state. Their pods must keep running and must not be evicted immediately.',
+    description:
+      'Their nodes cannot report their state. Their pods must keep running and must not be evicted immediately.',
     victim: 'every worker',
     drop: ({ cluster }) => {
       // With node-local balancers, the endpoint is every API server.
       const servers = cluster.balancer === 'node-local' ? apiEndpoints(cluster) : [cluster.endpoint]
-      return { outgoing: servers.map(({ address, port }) => `ip daddr ${address} tcp dport ${port}`) }
+      return {
+        outgoing: servers.map(({ address, port }) => `ip daddr ${address} tcp dport ${port}`),
+      }
     },
     lost: nothing,
     predicted: 'nothing',
-    // With node-local balancers, new connections reach the proxy on the same node, which is cut off from the API servers.
+    // With node-local balancers, new connections reach the proxy on the same node, which is cut off
+    // from the API servers.
     expects: { headline: 'writes', also: { 'pod to Service to pod': 'nothing', DNS: 'nothing' } },
     requires: withWorkers,
   }),
@@ -200,13 +255,20 @@ export const networkFaults: readonly FaultSpec[] = [
       drop: () => ({}),
       lost: nothing,
       predicted: 'address-claimed',
-      expects: { also: { 'API server directly': 'nothing' }, splitIsTheFault: true, claimSeen: 'virtual-ip/one-holder' },
+      expects: {
+        also: { 'API server directly': 'nothing' },
+        splitIsTheFault: true,
+        claimSeen: 'virtual-ip/one-holder',
+      },
       requires: withOtherThanBalancers,
     }),
     mechanism: {
       kind: 'script',
       script: 'take-virtual-ip',
-      parameters: ({ machine, cluster }) => ({ address: machine.address, virtual_ip: cluster.endpoint.address }),
+      parameters: ({ machine, cluster }) => ({
+        address: machine.address,
+        virtual_ip: cluster.endpoint.address,
+      }),
     },
     alsoRequires: [withAnnouncements],
     tools: ['arping'],
@@ -221,10 +283,16 @@ export const networkFaults: readonly FaultSpec[] = [
     victim: 'every machine',
     drop: ({ cluster, id }) => {
       // The drill of a hosted control plane includes the machines of its host cluster.
-      const inside = [cluster, cluster.hosted?.host].flatMap((one) => (one ? [one.network.podSubnet, one.network.serviceSubnet] : []))
+      const inside = [cluster, cluster.hosted?.host].flatMap((one) =>
+        one ? [one.network.podSubnet, one.network.serviceSubnet] : [],
+      )
       const outside = inside.map((subnet) => `ip daddr != ${subnet}`).join(' ')
+
       // No cache and no hosts file has this name.
-      return { outgoing: ['udp', 'tcp'].map((protocol) => `${outside} ${protocol} dport 53`), lookup: `${id}.${dnsNameOf(cluster)}.` }
+      return {
+        outgoing: ['udp', 'tcp'].map((protocol) => `${outside} ${protocol} dport 53`),
+        lookup: `${id}.${dnsNameOf(cluster)}.`,
+      }
     },
     lost: nothing,
     predicted: 'nothing',

@@ -16,10 +16,19 @@ const withKubeProxy: Condition = {
 }
 
 const ownUnit = ({ observed, machines }: Cluster): string | undefined =>
-  observed || machines.some(({ keep }) => keep) ? 'with some systemd units, all containers of the node end with containerd' : undefined
+  observed || machines.some(({ keep }) => keep)
+    ? 'with some systemd units, all containers of the node end with containerd'
+    : undefined
 
-/** Before 1.35, a kubelet that starts marks running containers as not ready. The owner's kubelets can be older than the cluster. */
-const forgetsReadiness = ({ observed, machines, kubernetesVersion }: Cluster): string | undefined =>
+/**
+ * Before 1.35, a kubelet that starts marks running containers as not ready. The owner's kubelets
+ * can be older than the cluster.
+ */
+const forgetsReadiness = ({
+  observed,
+  machines,
+  kubernetesVersion,
+}: Cluster): string | undefined =>
   observed || machines.some(({ keep }) => keep) || compareVersions(kubernetesVersion, 'v1.35.0') < 0
     ? 'pods can leave their Services until their next readiness probe'
     : undefined
@@ -68,7 +77,8 @@ export const nodeFaults: readonly FaultSpec[] = [
   programFault({
     id: 'kube-proxy-kill',
     title: 'kube-proxy of a worker killed',
-    description: 'The rules for Services stay in the kernel, and the new process has to take them over.',
+    description:
+      'The rules for Services stay in the kernel, and the new process has to take them over.',
     victim: 'worker',
     program: programs.kubeProxy,
     script: 'kill-process',
@@ -92,7 +102,8 @@ export const nodeFaults: readonly FaultSpec[] = [
   programFault({
     id: 'coredns-all-kill',
     title: 'All CoreDNS pods killed',
-    description: 'Names do not resolve until the kubelet has restarted the pods. Connections by address continue.',
+    description:
+      'Names do not resolve until the kubelet has restarted the pods. Connections by address continue.',
     victim: 'every machine with CoreDNS',
     program: programs.coreDns,
     script: 'kill-process',

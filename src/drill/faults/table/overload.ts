@@ -23,32 +23,45 @@ const stormParameters = ({ id, cluster, machine, victims }: FaultContext): Scrip
   parallel: 50,
   most_requests: 100_000,
   most_seconds: 60,
-  // The machines of a lab share their processors. Half of them stays for the other machines and for the measurement.
+  // The machines of a lab share their CPUs. Half of them stays for the other machines and for the
+  // measurement.
   percent_of_computer: machine.ssh ? 0 : Math.ceil(50 / victims.length),
 })
 
-/** All control planes are slow at once, so no failover can help. The cluster must stay reachable, lose nothing, and recover. */
+/**
+ * All control planes are slow at once, so no failover can help. The cluster must stay reachable,
+ * lose nothing, and recover.
+ */
 export const overloadFaults: readonly FaultSpec[] = [
   {
     ...common,
     id: 'overload-processor',
-    title: 'All control planes short of processor time',
-    description: 'Each API server, and the etcd member beside it, gets half of the processor time that it used before.',
+    title: 'All control planes short of CPU time',
+    description:
+      'Each API server, and the etcd member beside it, gets half of the CPU time that it used before.',
     mechanism: {
       kind: 'script',
       script: 'limit-processor',
-      parameters: ({ machine }) => ({ programs: hasEtcdPod(machine) ? 'kube-apiserver etcd' : 'kube-apiserver', percent: 50 }),
+      parameters: ({ machine }) => ({
+        programs: hasEtcdPod(machine) ? 'kube-apiserver etcd' : 'kube-apiserver',
+        percent: 50,
+      }),
     },
     inForceWhen: 'the kernel has throttled each of these programs',
-    goneWhen: 'their control groups have the former limits',
+    goneWhen: 'their control groups have the previous limits',
     requires: withControlPlaneMachines,
   },
   {
     ...common,
     id: 'overload-disk',
     title: 'Disks of all control planes slow',
-    description: 'Each etcd member can write to its disk ten times a second, as on a cloud volume that has used up its credit.',
-    mechanism: { kind: 'script', script: 'slow-etcd-disk', parameters: () => ({ data_dir: etcdDataDir, writes_per_second: 10 }) },
+    description:
+      'Each etcd member can write to its disk ten times a second, as on a cloud volume that has used up its credit.',
+    mechanism: {
+      kind: 'script',
+      script: 'slow-etcd-disk',
+      parameters: () => ({ data_dir: etcdDataDir, writes_per_second: 10 }),
+    },
     inForceWhen: 'each member reports that a write to its log takes 50 ms or more',
     goneWhen: 'their control groups have no limit for the disk',
     requires: withStackedEtcd,

@@ -9,11 +9,16 @@ interface Dropped {
   outgoing?: readonly string[]
   /** Packets that the machine sends to itself. */
   loopback?: readonly string[]
-  /** A name that the machine resolves for the proof, because it may send no such packet by itself. */
+  /**
+   * A name that the machine resolves for the proof, because it may send no such packet by itself.
+   */
   lookup?: string
 }
 
-type Entry = Omit<FaultSpec, 'category' | 'mechanism' | 'inForceWhen' | 'goneWhen' | 'holdMs' | 'settleMs' | 'expects'> & {
+type Entry = Omit<
+  FaultSpec,
+  'category' | 'mechanism' | 'inForceWhen' | 'goneWhen' | 'holdMs' | 'settleMs' | 'expects'
+> & {
   drop: (context: FaultContext) => Dropped
   holdMs?: number
   expects?: FaultSpec['expects']
@@ -23,7 +28,9 @@ type Entry = Omit<FaultSpec, 'category' | 'mechanism' | 'inForceWhen' | 'goneWhe
 const withEgress: KernelVersion = [5, 16]
 
 const dropsOutgoing = (drop: Entry['drop'], cluster: Cluster): boolean =>
-  cluster.machines.slice(0, 1).some((machine) => drop({ cluster, machine, victims: [machine], id: '' }).outgoing?.length)
+  cluster.machines
+    .slice(0, 1)
+    .some((machine) => drop({ cluster, machine, victims: [machine], id: '' }).outgoing?.length)
 
 /** Creates a fault that drops packets. */
 export const packetFault = ({ drop, ...rest }: Entry): FaultSpec => ({

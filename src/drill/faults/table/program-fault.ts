@@ -2,10 +2,20 @@ import type { Cluster, MachineSpec } from '../../../model/cluster.js'
 import type { FaultSpec, ScriptParameters } from '../fault.js'
 import type { Program } from '../program.js'
 
-/** Scripts in guest/faults/ that affect one program, with the proofs of their `effect` and `undone`. */
+/**
+ * Scripts in guest/faults/ that affect one program, with the proofs of their `effect` and `undone`.
+ */
 const scripts = {
-  'kill-process': { inForceWhen: 'the process with its start time has ended', goneWhen: 'a new process of the program runs', holdMs: 8000 },
-  'freeze-process': { inForceWhen: 'every process of the program is in state T', goneWhen: 'none of them is in state T', holdMs: 10_000 },
+  'kill-process': {
+    inForceWhen: 'the process with its start time has ended',
+    goneWhen: 'a new process of the program runs',
+    holdMs: 8000,
+  },
+  'freeze-process': {
+    inForceWhen: 'every process of the program is in state T',
+    goneWhen: 'none of them is in state T',
+    holdMs: 10_000,
+  },
   'stop-unit': {
     inForceWhen: 'the unit is not active and its process has ended',
     goneWhen: 'the unit is active and a new process runs',
@@ -18,7 +28,10 @@ const scripts = {
   },
 } as const
 
-type Entry = Omit<FaultSpec, 'category' | 'mechanism' | 'inForceWhen' | 'goneWhen' | 'holdMs' | 'settleMs' | 'expects'> & {
+type Entry = Omit<
+  FaultSpec,
+  'category' | 'mechanism' | 'inForceWhen' | 'goneWhen' | 'holdMs' | 'settleMs' | 'expects'
+> & {
   /** The script in guest/faults/. */
   script: keyof typeof scripts
   program: Program | ((cluster: Cluster, machine: MachineSpec) => Program)
@@ -28,7 +41,13 @@ type Entry = Omit<FaultSpec, 'category' | 'mechanism' | 'inForceWhen' | 'goneWhe
 } & Partial<Pick<FaultSpec, 'holdMs' | 'settleMs' | 'expects'>>
 
 /** Creates a fault that affects one program. */
-export const programFault = ({ script, program, signal = 'KILL', parameters, ...rest }: Entry): FaultSpec => ({
+export const programFault = ({
+  script,
+  program,
+  signal = 'KILL',
+  parameters,
+  ...rest
+}: Entry): FaultSpec => ({
   category: 'process',
   mechanism: {
     kind: 'script',

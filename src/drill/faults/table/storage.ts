@@ -6,8 +6,13 @@ import { component, nothing } from '../what-is-lost.js'
 /** The store can grow by this much before it reaches its quota. */
 const roomBytes = 2 * 1024 * 1024
 
-/** By default, kubelet removes pods from a host when less than 15 % of the disk with its images is free. In a lab, it does not. */
-const diskParameters = ({ machine }: FaultContext): ScriptParameters => ({ keep_free_percent: machine.ssh ? 16 : 1 })
+/**
+ * By default, kubelet removes pods from a host when less than 15 % of the disk with its images is
+ * free. In a lab, it does not.
+ */
+const diskParameters = ({ machine }: FaultContext): ScriptParameters => ({
+  keep_free_percent: machine.ssh ? 16 : 1,
+})
 
 const common = {
   category: 'storage',
@@ -16,12 +21,13 @@ const common = {
   expects: { redundancyMs: 180_000 },
   requires: withEtcdMajority,
   alsoRequires: [withEtcdTools],
-  namedOnHosts: 'it changes the data or the disk of an etcd member, and a failed revert needs a repair by hand',
+  namedOnHosts:
+    'it changes the data or the disk of an etcd member, and a failed revert needs a repair by hand',
 } as const
 
 /**
- * Faults of the disks of etcd members. For a full or hanging disk, the member gets its own loop device, so that other programs are not
- * affected.
+ * Faults of the disks of etcd members. For a full or hanging disk, the member gets its own loop
+ * device, so that other programs are not affected.
  */
 export const storageFaults: readonly FaultSpec[] = [
   {
@@ -40,7 +46,8 @@ export const storageFaults: readonly FaultSpec[] = [
     ...common,
     id: 'etcd-disk-hang',
     title: 'Disk of the etcd leader hangs',
-    description: 'Writes never finish, but the network still works, so the member seems to be alive.',
+    description:
+      'Writes never finish, but the network still works, so the member seems to be alive.',
     victim: 'etcd leader',
     mechanism: { kind: 'script', script: 'hang-etcd-disk', parameters: diskParameters },
     inForceWhen: 'a write to its file system does not return',
@@ -52,7 +59,8 @@ export const storageFaults: readonly FaultSpec[] = [
     ...common,
     id: 'etcd-quota',
     title: 'etcd at its space quota',
-    description: 'One database reaches its quota, and etcd rejects all writes until space is freed. Reads must continue.',
+    description:
+      'One database reaches its quota, and etcd rejects all writes until space is freed. Reads must continue.',
     victim: 'etcd follower',
     mechanism: {
       kind: 'script',
@@ -70,7 +78,8 @@ export const storageFaults: readonly FaultSpec[] = [
     ...common,
     id: 'etcd-wiped',
     title: 'Data of an etcd member wiped',
-    description: 'The member must not start with an empty database. It is removed, and joins again as a learner.',
+    description:
+      'The member must not start with an empty database. It is removed, and joins again as a learner.',
     victim: 'etcd follower',
     mechanism: { kind: 'script', script: 'wipe-etcd-data', parameters: () => ({}) },
     inForceWhen: 'its data directory was emptied and it does not serve',
@@ -82,7 +91,8 @@ export const storageFaults: readonly FaultSpec[] = [
     ...common,
     id: 'etcd-bit-flip',
     title: 'One bit flipped in the store of an etcd member',
-    description: 'Database pages have no checksums. The comparison with other members must detect it before the member serves.',
+    description:
+      'Database pages have no checksums. The comparison with other members must detect it before the member serves.',
     victim: 'etcd follower',
     mechanism: { kind: 'script', script: 'flip-etcd-bit', parameters: () => ({}) },
     inForceWhen: 'the byte differs in its database, and it does not serve',

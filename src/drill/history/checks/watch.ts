@@ -12,13 +12,18 @@ export const byWatcher = (events: readonly WatchEvent[]): Map<string, WatchEvent
     if (own) own.push(event)
     else watchers.set(event.watcher, [event])
   }
+
   for (const own of watchers.values()) own.sort((a, b) => a.seq - b.seq)
   return watchers
 }
 
-const delivers = (event: WatchEvent): boolean => event.type === 'added' || event.type === 'modified' || event.type === 'deleted'
+const delivers = (event: WatchEvent): boolean =>
+  event.type === 'added' || event.type === 'modified' || event.type === 'deleted'
 
-/** Revisions increase from event to event, no event is repeated, and the types (added, modified, deleted) follow the life of a key. */
+/**
+ * Revisions increase from event to event, no event is repeated, and the types (added, modified,
+ * deleted) follow the life of a key.
+ */
 export const checkOrdered = (watchers: Map<string, WatchEvent[]>): PropertyVerdict => {
   const findings = new Findings('watch-ordered')
   let torn: string | undefined
@@ -28,16 +33,20 @@ export const checkOrdered = (watchers: Map<string, WatchEvent[]>): PropertyVerdi
     const alive = new Map<string, WatchEvent>()
     const gone = new Map<string, WatchEvent>()
     const delivered = new Map<number, WatchEvent>()
+
     for (const event of events) {
-      if (event.seq !== seq + 1 && seq > 0) torn ??= `the record of watcher ${watcher} has a gap after number ${seq}`
+      if (event.seq !== seq + 1 && seq > 0)
+        torn ??= `the record of watcher ${watcher} has a gap after number ${seq}`
       seq = event.seq
+
       if (event.type === 'started' || event.type === 'relisted') {
         cursor = { revision: event.revision }
         alive.clear()
         gone.clear()
         delivered.clear()
       } else if (event.type === 'resumed') {
-        // The client may request events again that it has already received. A repetition after that is not an error of the server.
+        // The client may request events again that it has already received. A repetition after that
+        // is not an error of the server.
         if (event.revision < cursor.revision) {
           cursor = { revision: event.revision }
           delivered.clear()
@@ -50,8 +59,13 @@ export const checkOrdered = (watchers: Map<string, WatchEvent[]>): PropertyVerdi
         findings.checked++
         const twin = delivered.get(event.revision)
         const before = cursor
+
         if (twin?.key === event.key)
-          findings.violated(() => `Delivered twice: ${eventInWords(twin)}; and again as number ${event.seq}.`, [], [twin, event])
+          findings.violated(
+            () => `Delivered twice: ${eventInWords(twin)}; and again as number ${event.seq}.`,
+            [],
+            [twin, event],
+          )
         else if (event.revision <= before.revision)
           findings.violated(
             () =>
@@ -64,13 +78,21 @@ export const checkOrdered = (watchers: Map<string, WatchEvent[]>): PropertyVerdi
           const dead = gone.get(event.key)
           if (event.type === 'added' && living)
             findings.violated(
-              () => `Added although it was there: ${eventInWords(living)}; then ${eventInWords(event)}.`,
+              () =>
+                `Added although it was there: ${eventInWords(living)}; then ${eventInWords(event)}.`,
               [],
               [living, event],
             )
+
           if (event.type !== 'added' && dead)
-            findings.violated(() => `Changed after its deletion: ${eventInWords(dead)}; then ${eventInWords(event)}.`, [], [dead, event])
+            findings.violated(
+              () =>
+                `Changed after its deletion: ${eventInWords(dead)}; then ${eventInWords(event)}.`,
+              [],
+              [dead, event],
+            )
         }
+
         delivered.set(event.revision, event)
         if (event.type === 'deleted') {
           alive.delete(event.key)
@@ -79,12 +101,14 @@ export const checkOrdered = (watchers: Map<string, WatchEvent[]>): PropertyVerdi
           gone.delete(event.key)
           alive.set(event.key, event)
         }
+
         if (event.revision > cursor.revision) cursor = { revision: event.revision, event }
       }
     }
   }
-  const said = `${plural(findings.checked, 'event')} of ${plural(watchers.size, 'watcher')}`
-  return findings.close(said, findings.checked === 0 ? 'no event was recorded' : torn)
+
+  const output = `${plural(findings.checked, 'event')} of ${plural(watchers.size, 'watcher')}`
+  return findings.close(output, findings.checked === 0 ? 'no event was recorded' : torn)
 }
 
 interface Covered {
@@ -93,16 +117,18 @@ interface Covered {
 }
 
 /**
- * Revision ranges that a watcher must have received completely: from its start or last list request to the last revision that it has
- * certainly passed.
+ * Revision ranges that a watcher must have received completely: from its start or last list request
+ * to the last revision that it has certainly passed.
  */
 const coveredBy = (events: readonly WatchEvent[]): Covered[] => {
   const ranges: Covered[] = []
   let from: number | undefined
   let to = 0
+
   const close = (): void => {
     if (from !== undefined && to > from) ranges.push({ fromRevision: from, toRevision: to })
   }
+
   for (const event of events) {
     if (event.type === 'started' || event.type === 'relisted') {
       close()
@@ -110,32 +136,51 @@ const coveredBy = (events: readonly WatchEvent[]): Covered[] => {
       to = event.revision
       continue
     }
+
     // `resumed` only contains the client's request; it does not prove a delivery.
     if (event.type === 'resumed') continue
+
     from ??= event.revision - 1
     to = Math.max(to, event.revision)
   }
+
   close()
   return ranges
 }
 
-/** Position of a missing event in the stream, between two events that may be on both sides of a reconnection. */
+/**
+ * Position of a missing event in the stream, between two events that may be on both sides of a
+ * reconnection.
+ */
 const gapInWords = (events: readonly WatchEvent[], revision: number): string => {
-  const last = events.findLast((one) => delivers(one) && one.revision < revision)
-  const next = events.find((one) => delivers(one) && one.revision > revision)
-  const resumed = events.some((one) => one.type === 'resumed' && (!last || one.seq > last.seq) && (!next || one.seq < next.seq))
+  const last = events.findLast((event) => delivers(event) && event.revision < revision)
+  const next = events.find((event) => delivers(event) && event.revision > revision)
+  const resumed = events.some(
+    (event) =>
+      event.type === 'resumed' &&
+      (!last || event.seq > last.seq) &&
+      (!next || event.seq < next.seq),
+  )
+
   const sides = `${last ? `number ${last.seq} at revision ${last.revision}` : 'its start'} and ${next ? `number ${next.seq} at revision ${next.revision}` : 'its end'}`
-  return resumed ? `lost across the reconnection between ${sides}` : `it should have come between ${sides}`
+  return resumed
+    ? `lost across the reconnection between ${sides}`
+    : `it should have come between ${sides}`
 }
 
 /** All committed changes in the range of a watcher, from any source, must be among its events. */
-export const checkComplete = (watchers: Map<string, WatchEvent[]>, committed: Committed, writers: Writers): PropertyVerdict => {
+export const checkComplete = (
+  watchers: Map<string, WatchEvent[]>,
+  committed: Committed,
+  writers: Writers,
+): PropertyVerdict => {
   const findings = new Findings('watch-complete')
   let withoutEnd = 0
   for (const [watcher, events] of watchers) {
-    const prefix = events.find((one) => one.type === 'started')?.key ?? ''
-    const ended = events.some((one) => one.type === 'ended')
+    const prefix = events.find((event) => event.type === 'started')?.key ?? ''
+    const ended = events.some((event) => event.type === 'ended')
     if (!ended) withoutEnd++
+
     const received = new Set<number>()
     const deletions = new Map<string, number>()
     for (const event of events) {
@@ -143,34 +188,68 @@ export const checkComplete = (watchers: Map<string, WatchEvent[]>, committed: Co
       received.add(event.revision)
       if (event.type === 'deleted') deletions.set(event.key, (deletions.get(event.key) ?? 0) + 1)
     }
+
     const ranges = coveredBy(events)
     for (const version of committed.all) {
       if (!version.key.startsWith(prefix)) continue
-      if (!ranges.some((one) => version.revision > one.fromRevision && version.revision <= one.toRevision)) continue
+      if (
+        !ranges.some(
+          (range) => version.revision > range.fromRevision && version.revision <= range.toRevision,
+        )
+      )
+        continue
+
       findings.checked++
       if (received.has(version.revision)) continue
+
       const { operation } = version
       const what = operation
         ? operationInWords(operation)
         : `${version.key} = ${valueInWords(version.value)} at revision ${version.revision}, as ${version.source} shows`
-      findings.violated(() => `Watcher ${watcher} never received ${what}; ${gapInWords(events, version.revision)}.`, [operation], [])
+
+      findings.violated(
+        () => `Watcher ${watcher} never received ${what}; ${gapInWords(events, version.revision)}.`,
+        [operation],
+        [],
+      )
     }
-    // A delete without a revision in its response can only be counted, and only by a watcher that received everything.
-    if (!ended || events.some((one) => one.type === 'relisted')) continue
-    const started = events.find((one) => one.type === 'started')?.atMs ?? Number.POSITIVE_INFINITY
+
+    // A delete without a revision in its response can only be counted, and only by a watcher that
+    // received everything.
+    if (!ended || events.some((event) => event.type === 'relisted')) continue
+
+    const started =
+      events.find((event) => event.type === 'started')?.atMs ?? Number.POSITIVE_INFINITY
     for (const [key, of] of writers) {
       if (!key.startsWith(prefix)) continue
-      const due = of.deletes.filter((one) => one.outcome === 'ok' && one.revision === undefined && one.startMs > started)
+
+      const due = of.deletes.filter(
+        (candidate) =>
+          candidate.outcome === 'ok' &&
+          candidate.revision === undefined &&
+          candidate.startMs > started,
+      )
+
       const least = due.length - (deletions.get(key) ?? 0)
       findings.checked += due.length
       if (least > 0)
-        findings.violated(() => `Watcher ${watcher} never received a deletion of ${key}: ${due.map(operationInWords).join('; ')}.`, due, [])
+        findings.violated(
+          () =>
+            `Watcher ${watcher} never received a deletion of ${key}: ${due.map(operationInWords).join('; ')}.`,
+          due,
+          [],
+        )
     }
   }
-  const said = `${plural(findings.checked, 'event')} due at ${plural(watchers.size, 'watcher')}`
-  if (findings.checked === 0) return findings.close(said, 'no watcher covers a committed revision')
+
+  const output = `${plural(findings.checked, 'event')} due at ${plural(watchers.size, 'watcher')}`
+  if (findings.checked === 0)
+    return findings.close(output, 'no watcher covers a committed revision')
+
   return findings.close(
-    said,
-    withoutEnd > 0 ? `${plural(withoutEnd, 'watcher')} without an end: what was still due is not known` : undefined,
+    output,
+    withoutEnd > 0
+      ? `${plural(withoutEnd, 'watcher')} without an end: what was still due is not known`
+      : undefined,
   )
 }

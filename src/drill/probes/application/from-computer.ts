@@ -3,7 +3,7 @@ import { isIP } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { connect } from 'node:tls'
 import { monotonicMs } from '../../../base/clock.js'
-import { reasonOf } from '../../../base/reason.js'
+import { describeError } from '../../../base/reason.js'
 import { fallBackTo } from '../../../base/trace.js'
 import type { Fleet } from '../../../machine/fleet.js'
 import { causeOf } from '../clients/connect.js'
@@ -28,24 +28,36 @@ const causes: readonly (readonly [RegExp, string])[] = [
 
 /** `dial` reports the cause as text, because it may come from a relay or from SSH. */
 const whyNotConnected = (error: unknown): string => {
-  const text = reasonOf(error)
+  const text = describeError(error)
   return causes.find(([pattern]) => pattern.test(text))?.[1] ?? `connect ${text}`
 }
 
 /** Reads only the status. As for the probes of a kubelet, 200 to 399 is a success. */
-const get = (connection: Duplex, { protocol, host, authority, path }: Probe, untilMs: number): Promise<string> =>
+const get = (
+  connection: Duplex,
+  { protocol, host, authority, path }: Probe,
+  untilMs: number,
+): Promise<string> =>
   new Promise((resolve) => {
-    const socket = protocol === 'https' ? connect({ socket: connection, host, ...(isIP(host) ? {} : { servername: host }) }) : connection
+    const socket =
+      protocol === 'https'
+        ? connect({ socket: connection, host, ...(isIP(host) ? {} : { servername: host }) })
+        : connection
     const headers = { host: authority, 'user-agent': 'quorate', connection: 'close' }
     const asked = request({ path, headers, createConnection: () => socket })
+
     const end = (why: string): void => {
       clearTimeout(timer)
       asked.destroy()
       resolve(why)
     }
+
     const timer = setTimeout(() => end('answer timeout'), Math.max(1, untilMs - monotonicMs()))
     asked.on('error', (error) => end(`answer ${causeOf(error)}`))
-    asked.on('response', ({ statusCode = 0 }) => end(statusCode >= 200 && statusCode < 400 ? '' : `HTTP ${statusCode}`))
+    asked.on('response', ({ statusCode = 0 }) =>
+      end(statusCode >= 200 && statusCode < 400 ? '' : `HTTP ${statusCode}`),
+    )
+
     // A connection through the relay of a lab arrives paused.
     asked.on('socket', () => socket.resume())
     asked.end()
@@ -55,10 +67,13 @@ const attempt = async (dial: Fleet['dial'], probe: Probe, untilMs: number): Prom
   let connection: Duplex
   try {
     // The address may be far away, so connecting can take the whole time of the request.
-    connection = await dial(probe.host, probe.port, { timeoutMs: Math.max(1, Math.round(untilMs - monotonicMs())) })
+    connection = await dial(probe.host, probe.port, {
+      timeoutMs: Math.max(1, Math.round(untilMs - monotonicMs())),
+    })
   } catch (error) {
     return whyNotConnected(error)
   }
+
   // The request reports the errors of its connection.
   connection.on('error', fallBackTo(undefined))
   const why = probe.protocol === 'tcp' ? '' : await get(connection, probe, untilMs)
@@ -66,22 +81,32 @@ const attempt = async (dial: Fleet['dial'], probe: Probe, untilMs: number): Prom
   return why
 }
 
-/** Sends requests from this computer, each on a new connection, until `stop`. For a lab, they start and stay in its network. */
+/**
+ * Sends requests from this computer, each on a new connection, until `stop`. For a lab, they start
+ * and stay in its network.
+ */
 export const probeFromComputer = (
   dial: Fleet['dial'],
   probes: readonly Probe[],
   intervalMs: number,
 ): Pick<InClusterSampler, 'series' | 'forget' | 'stop'> => {
   const stalls = new Stalls(leastStallMs)
-  const [schedule, buffer, samples] = [new Schedule(stalls), new SampleBuffer(stalls), new Samples()]
+  const [schedule, buffer, samples] = [
+    new Schedule(stalls),
+    new SampleBuffer(stalls),
+    new Samples(),
+  ]
+
   const heads = probes.map((probe) => {
     const head = { key: probe.url, probe: probe.url, intervalMs }
     schedule.add(
       head,
       reader(head, (untilMs) => attempt(dial, probe, untilMs), buffer, { totalMs }),
     )
+
     return head
   })
+
   samples.setClasses(heads)
   schedule.start()
   return {

@@ -25,29 +25,49 @@ interface Volume {
   }
 }
 
-/** Drivers of local disks bind their volumes to a node with a label of their own, such as topology.topolvm.io/node. */
+/**
+ * Drivers of local disks bind their volumes to a node with a label of their own, such as
+ * topology.topolvm.io/node.
+ */
 const isLocal = ({ spec }: Volume): boolean => {
   const terms = spec?.nodeAffinity?.required?.nodeSelectorTerms ?? []
-  const namesNode = terms.some(({ matchExpressions = [] }) => matchExpressions.some(({ key }) => /\/(hostname|node|nodename)$/.test(key)))
+  const namesNode = terms.some(({ matchExpressions = [] }) =>
+    matchExpressions.some(({ key }) => /\/(hostname|node|nodename)$/.test(key)),
+  )
+
   return spec?.local !== undefined || spec?.hostPath !== undefined || namesNode
 }
 
-const localVolumeOf = async (client: KubernetesClient, { metadata, spec }: Pod): Promise<string | undefined> => {
+const localVolumeOf = async (
+  client: KubernetesClient,
+  { metadata, spec }: Pod,
+): Promise<string | undefined> => {
   for (const { persistentVolumeClaim: claim } of spec.volumes ?? []) {
     if (!claim) continue
+
     const path = `/api/v1/namespaces/${metadata.namespace}/persistentvolumeclaims/${claim.claimName}`
     const name = (await client.find<{ spec?: { volumeName?: string } }>(path))?.spec?.volumeName
-    const volume = name === undefined ? undefined : await client.find<Volume>(`/api/v1/persistentvolumes/${name}`)
+    const volume =
+      name === undefined
+        ? undefined
+        : await client.find<Volume>(`/api/v1/persistentvolumes/${name}`)
     if (volume && isLocal(volume)) return name
   }
+
   return undefined
 }
 
-const replicaOf = async (client: KubernetesClient, cluster: Cluster, pod: Pod): Promise<Replica> => {
+const replicaOf = async (
+  client: KubernetesClient,
+  cluster: Cluster,
+  pod: Pod,
+): Promise<Replica> => {
   const { nodeName: machine, containers } = pod.spec
   const zone = cluster.machines.find(({ name }) => name === machine)?.zone
   const localVolume = await localVolumeOf(client, pod)
-  const waiting = pod.status?.containerStatuses?.find(({ state }) => state?.waiting?.reason)?.state?.waiting?.reason
+  const waiting = pod.status?.containerStatuses?.find(({ state }) => state?.waiting?.reason)?.state
+    ?.waiting?.reason
+
   return {
     pod: pod.metadata.name,
     ...(machine === undefined ? {} : { machine }),
@@ -60,15 +80,36 @@ const replicaOf = async (client: KubernetesClient, cluster: Cluster, pod: Pod): 
 }
 
 const isAlive = ({ metadata, status }: Pod): boolean =>
-  metadata.deletionTimestamp === undefined && status?.phase !== 'Succeeded' && status?.phase !== 'Failed'
+  metadata.deletionTimestamp === undefined &&
+  status?.phase !== 'Succeeded' &&
+  status?.phase !== 'Failed'
 
 /** Reads the pods behind a probe. Throws the errors of the client. */
-export const observeApplication = async (client: KubernetesClient, cluster: Cluster, located: Located): Promise<ApplicationFacts> => {
+export const observeApplication = async (
+  client: KubernetesClient,
+  cluster: Cluster,
+  located: Located,
+): Promise<ApplicationFacts> => {
   const { url, service, machine } = located
-  const facts: ApplicationFacts = { url, ...(service ? { service: serviceName(service) } : {}), ...(machine ? { machine } : {}) }
+  const facts: ApplicationFacts = {
+    url,
+    ...(service ? { service: serviceName(service) } : {}),
+    ...(machine ? { machine } : {}),
+  }
+
   const labels = Object.entries(service?.spec?.selector ?? {})
   if (!service || labels.length === 0) return facts
+
   const labelSelector = labels.map(([key, value]) => `${key}=${value}`).join(',')
-  const { items } = await client.list<Pod>(`/api/v1/namespaces/${service.metadata.namespace}/pods`, { labelSelector })
-  return { ...facts, replicas: await Promise.all(items.filter(isAlive).map((pod) => replicaOf(client, cluster, pod))) }
+  const { items } = await client.list<Pod>(
+    `/api/v1/namespaces/${service.metadata.namespace}/pods`,
+    { labelSelector },
+  )
+
+  return {
+    ...facts,
+    replicas: await Promise.all(
+      items.filter(isAlive).map((pod) => replicaOf(client, cluster, pod)),
+    ),
+  }
 }

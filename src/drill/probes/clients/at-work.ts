@@ -6,7 +6,9 @@ import type { Seen } from './objects.js'
 import type { ClassHead } from './protocol.js'
 import type { SampleBuffer } from './sample-buffer.js'
 
-/** The result is checked after these times, in milliseconds. After the last one, the check fails. */
+/**
+ * The result is checked after these times, in milliseconds. After the last one, the check fails.
+ */
 const looksMs = [40, 120, 300, 600] as const
 
 export interface AtWorkOptions {
@@ -22,8 +24,9 @@ export interface AtWorkOptions {
 class Unasked extends Error {}
 
 /**
- * Tests whether the controllers work, which a lease does not prove. controller-manager: after a change of a ReplicaSet without replicas,
- * its controller must update the observed generation. scheduler: a pod that fits on no node must be marked unschedulable. No pod ever runs.
+ * Tests whether the controllers work, which a lease does not prove. controller-manager: after a
+ * change of a ReplicaSet without replicas, its controller must update the observed generation.
+ * scheduler: a pod that fits on no node must be marked unschedulable. No pod ever runs.
  */
 export class AtWork {
   #count = 0
@@ -31,7 +34,12 @@ export class AtWork {
 
   constructor(private readonly options: AtWorkOptions) {}
 
-  async #call(method: string, path: string, body?: unknown, contentType?: string): Promise<Seen | undefined> {
+  async #call(
+    method: string,
+    path: string,
+    body?: unknown,
+    contentType?: string,
+  ): Promise<Seen | undefined> {
     const { client, server, totalMs } = this.options
     const request = {
       method,
@@ -40,11 +48,12 @@ export class AtWork {
       ...(body === undefined ? {} : { body: JSON.stringify(body) }),
       ...(contentType ? { contentType } : {}),
     }
+
     try {
-      const answer = await client.call(request, monotonicMs() + totalMs)
-      if (answer.status === 404 || answer.status === 409) return undefined
-      if (answer.status > 299) throw new Unasked(`HTTP ${answer.status}`)
-      return JSON.parse(answer.body) as Seen
+      const response = await client.call(request, monotonicMs() + totalMs)
+      if (response.status === 404 || response.status === 409) return undefined
+      if (response.status > 299) throw new Unasked(`HTTP ${response.status}`)
+      return JSON.parse(response.body) as Seen
     } catch (error) {
       throw new Unasked(error instanceof Failure ? error.why : (error as Error).message)
     }
@@ -56,7 +65,13 @@ export class AtWork {
       const done = await job()
       buffer.add({ ...head, dueMs, endMs: monotonicMs(), why: done ? '' : 'not done in time' })
     } catch (error) {
-      buffer.add({ ...head, dueMs, endMs: monotonicMs(), why: `not sent: ${(error as Error).message}`, noVerdict: true })
+      buffer.add({
+        ...head,
+        dueMs,
+        endMs: monotonicMs(),
+        why: `not sent: ${(error as Error).message}`,
+        noVerdict: true,
+      })
     }
   }
 
@@ -67,6 +82,7 @@ export class AtWork {
       const object = await this.#call('GET', path)
       if (object && done(object)) return true
     }
+
     return false
   }
 
@@ -75,16 +91,24 @@ export class AtWork {
     const n = ++this.#count
     const all = `/apis/apps/v1/namespaces/${namespace}/replicasets`
     const path = `${all}/${run}-work`
+
     void this.#record(head, dueMs, async () => {
       if (!this.#made) {
         await this.#call('POST', all, replicaSet(`${run}-work`))
         this.#made = true
       }
-      const changed = await this.#call('PATCH', path, { spec: { minReadySeconds: n } }, 'application/merge-patch+json')
+
+      const changed = await this.#call(
+        'PATCH',
+        path,
+        { spec: { minReadySeconds: n } },
+        'application/merge-patch+json',
+      )
       if (!changed) {
         this.#made = false
         throw new Unasked('no ReplicaSet')
       }
+
       const generation = changed.metadata?.generation ?? 0
       return await this.#seen(path, (one) => (one.status?.observedGeneration ?? 0) >= generation)
     })
@@ -94,11 +118,20 @@ export class AtWork {
     const { namespace, run } = this.options
     const name = `${run}-nowhere-${++this.#count}`
     const all = `/api/v1/namespaces/${namespace}/pods`
+
     void this.#record(head, dueMs, async () => {
       const made = await this.#call('POST', all, pod(name))
       if (!made) throw new Unasked('no pod could be made')
-      const done = await this.#seen(`${all}/${name}`, (one) => one.status?.conditions?.some((c) => c.type === 'PodScheduled') === true)
-      await this.#call('DELETE', `${all}/${name}`, { gracePeriodSeconds: 0 }).catch(fallBackTo(undefined))
+
+      const done = await this.#seen(
+        `${all}/${name}`,
+        (one) =>
+          one.status?.conditions?.some((condition) => condition.type === 'PodScheduled') === true,
+      )
+
+      await this.#call('DELETE', `${all}/${name}`, { gracePeriodSeconds: 0 }).catch(
+        fallBackTo(undefined),
+      )
       return done
     })
   }
@@ -118,7 +151,12 @@ const podSpec = {
   containers: [{ name: 'none', image: 'none.invalid/none', securityContext: restricted }],
 }
 
-const pod = (name: string): unknown => ({ apiVersion: 'v1', kind: 'Pod', metadata: { name }, spec: podSpec })
+const pod = (name: string): unknown => ({
+  apiVersion: 'v1',
+  kind: 'Pod',
+  metadata: { name },
+  spec: podSpec,
+})
 
 const replicaSet = (name: string): unknown => ({
   apiVersion: 'apps/v1',

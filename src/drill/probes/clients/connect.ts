@@ -44,10 +44,12 @@ export const causeOf = (error: unknown): string => {
   const reset = /NGHTTP2_([A-Z_]+)/.exec(message ?? '')?.[1]
   if (reset) return reset.toLowerCase().replaceAll('_', ' ')
   if (code?.startsWith('HPE_')) return 'no HTTP/1.1'
+
   return (code && words[code]) ?? code ?? message ?? String(error)
 }
 
 type Protocol = 'http/1.1' | 'h2'
+
 interface Limits {
   connectMs: number
   untilMs: number
@@ -60,10 +62,14 @@ export interface Server {
   path?: Path
 }
 
-/** Opens a TCP connection with its own deadline. Without it, the kernel's SYN retries would make an outage of 3 s look like 7 s. */
+/**
+ * Opens a TCP connection with its own deadline. Without it, the kernel's SYN retries would make an
+ * outage of 3 s look like 7 s.
+ */
 const openTcp = (address: ServerAddress, timeoutMs: number): Promise<Socket> =>
   new Promise((resolve, reject) => {
     const socket = tcpConnect({ ...address, noDelay: true })
+
     const fail = (cause: string, stage: Stage = 'connect'): void => {
       clearTimeout(timer)
       // A late error of a socket without a listener must not end the process.
@@ -71,8 +77,12 @@ const openTcp = (address: ServerAddress, timeoutMs: number): Promise<Socket> =>
       socket.destroy()
       reject(new Failure(stage, cause))
     }
+
     const timer = setTimeout(() => fail('timeout'), timeoutMs)
-    socket.once('error', (error: NodeJS.ErrnoException) => fail(causeOf(error), error.syscall === 'getaddrinfo' ? 'name' : 'connect'))
+    socket.once('error', (error: NodeJS.ErrnoException) =>
+      fail(causeOf(error), error.syscall === 'getaddrinfo' ? 'name' : 'connect'),
+    )
+
     socket.once('connect', () => {
       clearTimeout(timer)
       socket.removeAllListeners('error')
@@ -84,13 +94,18 @@ const openTcp = (address: ServerAddress, timeoutMs: number): Promise<Socket> =>
 const nextAddress = new WeakMap<Server, number>()
 
 /**
- * TCP, then TLS, each with its own deadline. Throws Failure in stage connect or TLS; the next call then uses the next address. `protocol`
- * is offered by ALPN.
+ * TCP, then TLS, each with its own deadline. Throws Failure in stage connect or TLS; the next call
+ * then uses the next address. `protocol` is offered by ALPN.
  */
-export const openTls = async (server: Server, protocol: Protocol, limits: Limits): Promise<TLSSocket> => {
+export const openTls = async (
+  server: Server,
+  protocol: Protocol,
+  limits: Limits,
+): Promise<TLSSocket> => {
   const at = nextAddress.get(server) ?? 0
   const address = server.path?.detour ?? server.addresses[at % server.addresses.length]
   if (!address) throw new Failure('connect', 'no address')
+
   try {
     return await openAt(server, address, protocol, limits)
   } catch (error) {
@@ -100,7 +115,12 @@ export const openTls = async (server: Server, protocol: Protocol, limits: Limits
   }
 }
 
-const openAt = async (server: Server, address: ServerAddress, protocol: Protocol, { connectMs, untilMs }: Limits): Promise<TLSSocket> => {
+const openAt = async (
+  server: Server,
+  address: ServerAddress,
+  protocol: Protocol,
+  { connectMs, untilMs }: Limits,
+): Promise<TLSSocket> => {
   const raw = await openTcp(address, Math.max(1, Math.min(connectMs, untilMs - monotonicMs())))
   const detour = server.path?.detour
   if (detour && detour.port !== address.port) {
@@ -108,22 +128,33 @@ const openAt = async (server: Server, address: ServerAddress, protocol: Protocol
     raw.destroy()
     throw new Failure('connect', 'reset')
   }
+
   return await new Promise((resolve, reject) => {
-    const socket = tlsConnect({ socket: raw, secureContext: server.context, servername: server.serverName, ALPNProtocols: [protocol] })
+    const socket = tlsConnect({
+      socket: raw,
+      secureContext: server.context,
+      servername: server.serverName,
+      ALPNProtocols: [protocol],
+    })
+
     server.path?.follow(socket)
+
     const fail = (cause: string): void => {
       clearTimeout(timer)
       for (const one of [socket, raw]) {
         one.on('error', fallBackTo(undefined))
         one.destroy()
       }
+
       reject(new Failure('TLS', cause))
     }
+
     const timer = setTimeout(() => fail('timeout'), Math.max(1, untilMs - monotonicMs()))
     const onError = (error: unknown): void => fail(causeOf(error))
     const onClose = (): void => fail('reset')
     socket.once('error', onError)
     socket.once('close', onClose)
+
     socket.once('secureConnect', () => {
       clearTimeout(timer)
       socket.off('error', onError)

@@ -1,9 +1,14 @@
-import { type ClientHttp2Session, type ClientHttp2Stream, connect as connectHttp2, constants } from 'node:http2'
+import {
+  type ClientHttp2Session,
+  type ClientHttp2Stream,
+  connect as connectHttp2,
+  constants,
+} from 'node:http2'
 import { monotonicMs } from '../../../base/clock.js'
 import { discardError, fallBackTo } from '../../../base/trace.js'
-import type { Client, Patience } from './clients.js'
+import type { Client, RetryOptions } from './clients.js'
 import { causeOf, Failure, openTls, type Server, type Stage } from './connect.js'
-import type { Answer, Request } from './http1.js'
+import type { Request, Response } from './http1.js'
 
 /** A streamed response. */
 export interface Stream {
@@ -13,12 +18,19 @@ export interface Stream {
   close(): void
 }
 
-/** Errors for requests that the server did not process. GOAWAY can arrive between any two requests. */
-const unprocessed = new Set(['refused stream', 'ERR_HTTP2_GOAWAY_SESSION', 'ERR_HTTP2_INVALID_SESSION'])
+/**
+ * Errors for requests that the server did not process. GOAWAY can arrive between any two requests.
+ */
+const unprocessed = new Set([
+  'refused stream',
+  'ERR_HTTP2_GOAWAY_SESSION',
+  'ERR_HTTP2_INVALID_SESSION',
+])
 
 /**
- * One HTTP/2 session with health pings, which Node does not send itself: after `pingIdleMs` without data, it sends a ping, and without a
- * response within `pingMs`, it ends the session. Go clients do the same, but later.
+ * One HTTP/2 session with health pings, which Node does not send itself: after `pingIdleMs` without
+ * data, it sends a ping, and without a response within `pingMs`, it ends the session. Go clients do
+ * the same, but later.
  */
 export class Http2Client implements Client {
   #session: ClientHttp2Session | undefined
@@ -28,11 +40,14 @@ export class Http2Client implements Client {
 
   constructor(
     private readonly server: Server,
-    private readonly patience: Patience,
+    private readonly patience: RetryOptions,
   ) {}
 
-  /** Requests that the server rejected without processing them (RFC 9113, 8.7) are repeated once on a new session, as in Go clients. */
-  async call(request: Request, untilMs: number): Promise<Answer> {
+  /**
+   * Requests that the server rejected without processing them (RFC 9113, 8.7) are repeated once on
+   * a new session, as in Go clients.
+   */
+  async call(request: Request, untilMs: number): Promise<Response> {
     try {
       return await this.#once(request, untilMs)
     } catch (error) {
@@ -40,11 +55,12 @@ export class Http2Client implements Client {
         discardError(error)
         return await this.#once(request, untilMs)
       }
+
       throw error
     }
   }
 
-  async #once(request: Request, untilMs: number): Promise<Answer> {
+  async #once(request: Request, untilMs: number): Promise<Response> {
     const session = await this.#sessionUntil(untilMs)
     const parts: Buffer[] = []
     return await new Promise((resolve, reject) => {
@@ -68,15 +84,18 @@ export class Http2Client implements Client {
     const session = await this.#sessionUntil(untilMs)
     const asked = new Asked(session, request, onData)
     const timer = setTimeout(() => asked.give('timeout'), Math.max(1, untilMs - monotonicMs()))
+
     try {
       await asked.begun
     } finally {
       clearTimeout(timer)
     }
+
     const ended = asked.ended.then(
       () => 'closed',
       (failure: Failure) => failure.why,
     )
+
     return { status: asked.status, ended, close: () => asked.give('closed') }
   }
 
@@ -87,7 +106,9 @@ export class Http2Client implements Client {
 
   #sessionUntil(untilMs: number): Promise<ClientHttp2Session> {
     if (this.#closed) return Promise.reject(new Failure('connect', 'closed'))
-    if (this.#session && !this.#session.closed && !this.#session.destroyed) return Promise.resolve(this.#session)
+    if (this.#session && !this.#session.closed && !this.#session.destroyed)
+      return Promise.resolve(this.#session)
+
     this.#opening ??= this.#connect(untilMs).finally(() => {
       this.#opening = undefined
     })
@@ -96,43 +117,57 @@ export class Http2Client implements Client {
 
   async #connect(untilMs: number): Promise<ClientHttp2Session> {
     const socket = await openTls(this.server, 'h2', { connectMs: this.patience.connectMs, untilMs })
-    const session = connectHttp2(`https://${this.server.serverName}`, { createConnection: () => socket })
+    const session = connectHttp2(`https://${this.server.serverName}`, {
+      createConnection: () => socket,
+    })
     this.#open.add(session)
     session.setMaxListeners(0)
     session.on('error', fallBackTo(undefined))
+
     session.on('goaway', () => {
       // Open streams may finish. New ones use a new session.
       if (this.#session === session) this.#session = undefined
       if (!session.destroyed) session.close()
     })
+
     const stopGuard = guard(session, this.patience, (onHeard) => socket.on('data', onHeard))
     session.on('close', () => {
       stopGuard()
       this.#open.delete(session)
       if (this.#session === session) this.#session = undefined
     })
+
     this.#session = session
     if (this.#closed) session.destroy()
     return session
   }
 }
 
-/** Pings an idle session and ends it if there is no response. Returns a function that stops this. */
-const guard = (session: ClientHttp2Session, patience: Patience, onData: (heard: () => void) => void): (() => void) => {
+/**
+ * Pings an idle session and ends it if there is no response. Returns a function that stops this.
+ */
+const guard = (
+  session: ClientHttp2Session,
+  patience: RetryOptions,
+  onData: (heard: () => void) => void,
+): (() => void) => {
   let heardMs = monotonicMs()
   let timer: NodeJS.Timeout | undefined
   onData(() => {
     heardMs = monotonicMs()
   })
+
   const wait = (): void => {
     timer = setTimeout(look, Math.max(10, patience.pingIdleMs - (monotonicMs() - heardMs)))
   }
+
   const look = (): void => {
     if (session.destroyed) return
     if (monotonicMs() - heardMs < patience.pingIdleMs) {
       wait()
       return
     }
+
     timer = setTimeout(() => session.destroy(), patience.pingMs)
     try {
       session.ping((error) => {
@@ -146,6 +181,7 @@ const guard = (session: ClientHttp2Session, patience: Patience, onData: (heard: 
       session.destroy()
     }
   }
+
   wait()
   return () => clearTimeout(timer)
 }
@@ -172,6 +208,7 @@ class Asked {
   constructor(session: ClientHttp2Session, request: Request, onData: (part: Buffer) => void) {
     this.begun.catch(fallBackTo(undefined))
     this.ended.catch(fallBackTo(undefined))
+
     const { method, path, host, body } = request
     try {
       this.#stream = session.request(
@@ -180,7 +217,9 @@ class Asked {
           ':path': path,
           ':authority': host,
           accept: 'application/json',
-          ...(body === undefined ? {} : { 'content-type': request.contentType ?? 'application/json' }),
+          ...(body === undefined
+            ? {}
+            : { 'content-type': request.contentType ?? 'application/json' }),
         },
         { endStream: body === undefined },
       )
@@ -188,6 +227,7 @@ class Asked {
       this.give(causeOf(error))
       return
     }
+
     const stream = this.#stream
     this.#stage = 'answer'
     stream.on('response', (headers) => {
@@ -195,19 +235,24 @@ class Asked {
       this.#stage = 'body'
       this.#begin()
     })
+
     stream.on('data', onData)
     stream.on('error', (error) => this.give(causeOf(error)))
     stream.on('close', () => {
       if (this.#done) return
-      if (this.status === 0 || stream.rstCode !== constants.NGHTTP2_NO_ERROR) return this.give('reset')
+      if (this.status === 0 || stream.rstCode !== constants.NGHTTP2_NO_ERROR)
+        return this.give('reset')
+
       this.#done = true
       this.#end()
     })
+
     if (body !== undefined) stream.end(body)
   }
 
   give(cause: string): void {
     if (this.#done) return
+
     this.#done = true
     const failure = new Failure(this.#stage, cause)
     this.#failBegin(failure)

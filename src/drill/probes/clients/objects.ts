@@ -2,7 +2,8 @@
 
 export const setLabel = 'quorate.dev/set'
 
-export const collectionOf = (namespace: string): string => `/api/v1/namespaces/${namespace}/configmaps`
+export const collectionOf = (namespace: string): string =>
+  `/api/v1/namespaces/${namespace}/configmaps`
 
 /** Path that lists all objects of one set with a quorum read. */
 export const listPath = (namespace: string, set: string, limit?: number): string =>
@@ -16,7 +17,11 @@ export const configMap = (name: string, set: string, value: string, revision?: n
   JSON.stringify({
     apiVersion: 'v1',
     kind: 'ConfigMap',
-    metadata: { name, labels: { [setLabel]: set }, ...(revision === undefined ? {} : { resourceVersion: String(revision) }) },
+    metadata: {
+      name,
+      labels: { [setLabel]: set },
+      ...(revision === undefined ? {} : { resourceVersion: String(revision) }),
+    },
     data: { v: value },
   })
 

@@ -5,11 +5,15 @@ import { Failure } from './connect.js'
 import type { Request } from './http1.js'
 import type { Seen } from './objects.js'
 
-/** HTTP statuses after which a write certainly had no effect. After other statuses, it may have taken effect. */
-const without = new Set([400, 403, 404, 405, 409, 410, 413, 415, 422, 429])
 /**
- * For the class `writes`: whether the API server processed the request, even if another client was faster. A create with status 404 means
- * that the namespace is gone, so nothing can be written.
+ * HTTP statuses after which a write certainly had no effect. After other statuses, it may have
+ * taken effect.
+ */
+const without = new Set([400, 403, 404, 405, 409, 410, 413, 415, 422, 429])
+
+/**
+ * For the class `writes`: whether the API server processed the request, even if another client was
+ * faster. A create with status 404 means that the namespace is gone, so nothing can be written.
  */
 export const served = ({ outcome, status }: Reply, kind: 'create' | 'update' | 'delete'): boolean =>
   outcome === 'ok' || status === 409 || (status === 404 && kind !== 'create')
@@ -19,7 +23,10 @@ export interface Reply {
   status: number
   object?: Seen & { items?: Seen[] }
   why: string
-  /** The API server reported that the object does not exist. A plain 404 can come from another program. */
+  /**
+   * The API server reported that the object does not exist. A plain 404 can come from another
+   * program.
+   */
   absent?: boolean
 }
 
@@ -33,17 +40,28 @@ const saysAbsent = (body: string): boolean => {
 }
 
 /**
- * Sends one request and classifies its effect. `failed` only if it certainly had none, because a write that is wrongly recorded as failed
- * would make every verdict worthless. Never throws.
+ * Sends one request and classifies its effect. `failed` only if it certainly had none, because a
+ * write that is wrongly recorded as failed would make every verdict worthless. Never throws.
  */
-export const askOnce = async (client: Client, request: Request, untilMs: number): Promise<Reply> => {
+export const queryOnce = async (
+  client: Client,
+  request: Request,
+  untilMs: number,
+): Promise<Reply> => {
   try {
     const { status, body } = await client.call(request, untilMs)
     if (status <= 299) return { outcome: 'ok', status, object: JSON.parse(body) as Seen, why: '' }
+
     const absent = status === 404 && saysAbsent(body)
-    return { outcome: without.has(status) ? 'failed' : 'unknown', status, why: `HTTP ${status}`, absent }
+    return {
+      outcome: without.has(status) ? 'failed' : 'unknown',
+      status,
+      why: `HTTP ${status}`,
+      absent,
+    }
   } catch (error) {
-    if (error instanceof Failure) return { outcome: error.definite ? 'failed' : 'unknown', status: 0, why: error.why }
+    if (error instanceof Failure)
+      return { outcome: error.definite ? 'failed' : 'unknown', status: 0, why: error.why }
     return { outcome: 'unknown', status: 0, why: `answer ${(error as Error).message}` }
   }
 }

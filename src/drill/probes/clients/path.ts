@@ -4,8 +4,9 @@ import { fallBackTo } from '../../../base/trace.js'
 import type { ServerAddress } from './protocol.js'
 
 /**
- * The way of the clients to one server, which a control can cut. Then their connections are closed, and new ones lead to a local port that
- * accepts them and never responds. So requests fail in the same code, and by the same deadlines, as in a real outage.
+ * The way of the clients to one server, which a control can cut. Then their connections are closed,
+ * and new ones lead to a local port that accepts them and never responds. So requests fail in the
+ * same code, and by the same deadlines, as in a real outage.
  */
 export class Path {
   readonly #open = new Set<Socket>()
@@ -13,7 +14,9 @@ export class Path {
 
   /** Where new connections lead while the path is cut. */
   get detour(): ServerAddress | undefined {
-    return this.#deadEnd && { host: '127.0.0.1', port: (this.#deadEnd.address() as AddressInfo).port }
+    return (
+      this.#deadEnd && { host: '127.0.0.1', port: (this.#deadEnd.address() as AddressInfo).port }
+    )
   }
 
   follow(socket: Socket): void {
@@ -23,6 +26,7 @@ export class Path {
 
   async cut(): Promise<void> {
     if (this.#deadEnd) return
+
     const server = createServer((socket) => socket.on('error', fallBackTo(undefined)).resume())
     await once(server.listen(0, '127.0.0.1'), 'listening')
     this.#deadEnd = server

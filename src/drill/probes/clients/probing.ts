@@ -2,7 +2,7 @@ import type { SecureContext } from 'node:tls'
 import { monotonicMs } from '../../../base/clock.js'
 import type { ProbeClass } from '../samples.js'
 import { AtWork } from './at-work.js'
-import { type Client, keptConnections, newConnection, type Patience } from './clients.js'
+import { type Client, keptConnections, newConnection, type RetryOptions } from './clients.js'
 import type { Server } from './connect.js'
 import { Http2Client } from './http2.js'
 import { Path } from './path.js'
@@ -19,18 +19,22 @@ import { Work } from './work.js'
 const leastStallMs = 10
 const reportMs = 100
 /**
- * A watch that is open but delivers nothing for this long has lost events. After some seconds of packet loss, TCP may wait half a minute
- * before its next attempt.
+ * A watch that is open but delivers nothing for this long has lost events. After some seconds of
+ * packet loss, TCP may wait half a minute before its next attempt.
  */
 const watchersMs = 60_000
 /** Open connections to one server: at 10 Hz, enough for responses that take 400 ms. */
 const keptPool = 4
 const ownMs = 1000
-/** Reads one object by its key. The API server reads it from etcd with a quorum, so this tests the whole path. */
+/**
+ * Reads one object by its key. The API server reads it from etcd with a quorum, so this tests the
+ * whole path.
+ */
 const readPath = '/api/v1/namespaces/default'
 
 /**
- * Runs all classes of one load client on their schedule and reports the results. Starts at once and continues while sets of objects change.
+ * Runs all classes of one load client on their schedule and reports the results. Starts at once and
+ * continues while sets of objects change.
  */
 export class Probing {
   /** To the endpoint. */
@@ -55,35 +59,64 @@ export class Probing {
   ) {
     const { rates, deadlines } = config
     this.#buffer = new SampleBuffer(this.#stalls, config.isRemote)
-    const patience: Patience = deadlines
+
+    const patience: RetryOptions = deadlines
     const { totalMs } = deadlines
-    const serverOf = ({ addresses }: Target): Server => ({ addresses, context, serverName: config.serverName })
+
+    const serverOf = ({ addresses }: Target): Server => ({
+      addresses,
+      context,
+      serverName: config.serverName,
+    })
+
     const endpoint = { ...serverOf(config.endpoint), path: this.path }
-    const direct = config.apiServers.map((one) => ({ name: one.name, server: serverOf(one) }))
-    const head = (key: string, probe: ProbeClass, rate: keyof Rates, server?: string): ClassHead => {
-      const one = this.#follow(rate, { key, probe, intervalMs: 0, ...(server === undefined ? {} : { server }) })
+    const direct = config.apiServers.map((server) => ({
+      name: server.name,
+      server: serverOf(server),
+    }))
+
+    const head = (
+      key: string,
+      probe: ProbeClass,
+      rate: keyof Rates,
+      server?: string,
+    ): ClassHead => {
+      const one = this.#follow(rate, {
+        key,
+        probe,
+        intervalMs: 0,
+        ...(server === undefined ? {} : { server }),
+      })
+
       if (rates[rate] > 0) this.#heads.push(one)
       return one
     }
+
     const read = { method: 'GET', path: readPath, host: config.serverName }
     const kept = keptConnections(keptPool, endpoint, patience)
     const http2 = new Http2Client(endpoint, patience)
     this.#clients.push(kept, http2)
+
     const schedule = this.#schedule
+
     const addReads = (of: ClassHead, client: Client, retry = false): void =>
       schedule.add(
         of,
         reader(of, (untilMs) => readOnce(client, read, untilMs), this.#buffer, { totalMs, retry }),
       )
+
     addReads(head('new', 'new connection', 'newHz'), newConnection(endpoint, patience), true)
     addReads(head('kept', 'kept connection', 'keptHz'), kept)
     addReads(head('http2', 'HTTP/2 with ping', 'http2Hz'), http2)
+
     for (const { name, server } of direct) {
-      // With a single connection, each response would wait for the previous ones, and a slow server would appear to be dead.
+      // With a single connection, each response would wait for the previous ones, and a slow server
+      // would appear to be dead.
       const client = keptConnections(keptPool, server, patience)
       this.#clients.push(client)
       addReads(head(`direct-${name}`, 'API server directly', 'directHz', name), client)
     }
+
     const watched = rates.watchHz > 0 ? [{ name: 'endpoint', server: endpoint }, ...direct] : []
     this.#watchers = watched.map(
       ({ name, server }) =>
@@ -94,13 +127,17 @@ export class Probing {
           totalMs,
           namespace: config.namespace,
           onEvent: (event) => say({ w: event }),
-          ...(name === 'endpoint' ? { onValue: (value: string) => this.#watchClass?.delivered(value) } : {}),
+          ...(name === 'endpoint'
+            ? { onValue: (value: string) => this.#watchClass?.delivered(value) }
+            : {}),
         }),
     )
+
     const [watcher] = this.#watchers
     const [watch, writes] = [head('watch', 'watch', 'watchHz'), head('writes', 'writes', 'writeHz')]
     this.#watchClass = watcher && new WatchClass(watch, watcher, this.#buffer, deadlines.staleMs)
     schedule.add(watch, (dueMs) => this.#watchClass?.fire(dueMs))
+
     this.#work = new Work({
       server: endpoint,
       direct,
@@ -113,12 +150,23 @@ export class Probing {
       onBegun: (value) => this.#watchClass?.begun(value),
       onAcknowledged: (revision) => this.#watchClass?.acknowledged(revision),
     })
+
     schedule.add(writes, (dueMs) => this.#work.write(dueMs))
     schedule.add(this.#follow('readHz', { intervalMs: 0 }), () => this.#work.read())
+
     const canary = new Http2Client(endpoint, patience)
     this.#clients.push(canary)
+
     const { namespace, run } = config
-    const atWork = new AtWork({ client: canary, server: endpoint, namespace, run, totalMs, buffer: this.#buffer })
+    const atWork = new AtWork({
+      client: canary,
+      server: endpoint,
+      namespace,
+      run,
+      totalMs,
+      buffer: this.#buffer,
+    })
+
     const manager = head('controller-manager', 'controller-manager at work', 'workHz')
     const scheduler = head('scheduler', 'scheduler at work', 'workHz')
     schedule.add(manager, (dueMs) => atWork.controllerManager(manager, dueMs))
@@ -132,31 +180,46 @@ export class Probing {
   }
 
   setRates(rates: Rates): void {
-    for (const { rate, rhythm } of this.#rhythms) if (rates[rate] > 0) rhythm.intervalMs = 1000 / rates[rate]
+    for (const { rate, rhythm } of this.#rhythms)
+      if (rates[rate] > 0) rhythm.intervalMs = 1000 / rates[rate]
     this.#schedule.retime()
     this.say({ classes: this.#heads })
   }
 
-  /** Ends the current set, if there is one, and starts another. Operations start when the watches are open, or after 3 s without them. */
+  /**
+   * Ends the current set, if there is one, and starts another. Operations start when the watches
+   * are open, or after 3 s without them.
+   */
   async beginSet(set: string): Promise<{ prefix: string }> {
     if (this.#set !== undefined) await this.endSet(0)
     const name = `${this.config.run}-${set}`
-    await Promise.all(this.#watchers.map((one) => one.begin(name, 3000)))
+    await Promise.all(this.#watchers.map((watcher) => watcher.begin(name, 3000)))
     this.#set = name
     this.#watchClass?.begin()
     this.#work.begin(name)
+
     return { prefix: `${name}-` }
   }
 
   async endSet(openWithinMs: number): Promise<{ ended: string; unended: string[] }> {
     const set = this.#set
     if (set === undefined) return { ended: '', unended: [] }
+
     this.#set = undefined
     const fence = await this.#work.end()
     this.#watchClass?.end()
-    const ends = await Promise.all(this.#watchers.map((one) => one.end(fence, { openWithinMs, deliverWithinMs: watchersMs })))
+
+    const ends = await Promise.all(
+      this.#watchers.map((watcher) =>
+        watcher.end(fence, { openWithinMs, deliverWithinMs: watchersMs }),
+      ),
+    )
+
     this.#report()
-    return { ended: set, unended: this.#watchers.filter((_, i) => !ends[i]).map((one) => one.name) }
+    return {
+      ended: set,
+      unended: this.#watchers.filter((_, i) => !ends[i]).map((watcher) => watcher.name),
+    }
   }
 
   stop(): void {
@@ -193,6 +256,7 @@ export class Probing {
         dropped: this.#buffer.dropped,
       },
     })
+
     this.#work.tidy()
   }
 }

@@ -10,7 +10,10 @@ export interface ServerAddress {
 export interface Target {
   /** `endpoint`, or the machine's name. */
   name: string
-  /** Addresses of the server. If a client cannot connect to one, it uses the next, and stays with the one that accepts the connection. */
+  /**
+   * Addresses of the server. If a client cannot connect to one, it uses the next, and stays with
+   * the one that accepts the connection.
+   */
   addresses: readonly ServerAddress[]
 }
 
@@ -41,12 +44,19 @@ export interface LoadClientConfig {
   /** The cluster runs on other computers than the clients. */
   isRemote?: boolean
   rates: Rates
-  deadlines: { connectMs: number; totalMs: number; pingIdleMs: number; pingMs: number; staleMs: number }
+  deadlines: {
+    connectMs: number
+    totalMs: number
+    pingIdleMs: number
+    pingMs: number
+    staleMs: number
+  }
 }
 
 /**
- * The full rates of a drill, if the computer and the cluster bear them (pace.ts). Outages are measured with new connections. The other classes
- * send fewer requests, as many as their limits require.
+ * The full rates of a drill, if the computer and the cluster bear them (pace.ts). Outages are
+ * measured with new connections. The other classes send fewer requests, as many as their limits
+ * require.
  */
 export const defaultRates: Rates = {
   newHz: 50,
@@ -83,8 +93,8 @@ export type Order =
   /** Starts a new set of keys: `<run>-<set>-...`. Reads and writes continue with it. */
   | { do: 'set'; set: string }
   /**
-   * Ends the operations, waits for the last ones and for the watchers to receive all events. A watch that is not open gets this long to
-   * open. The response is `ended`.
+   * Ends the operations, waits for the last ones and for the watchers to receive all events. A
+   * watch that is not open gets this long to open. The response is `ended`.
    */
   | { do: 'end-set'; openWithinMs: number }
   /** The response is `classes`, with the new intervals. */
@@ -104,7 +114,9 @@ export type Line =
   | { s: SampleRow[] }
   | { op: Operation }
   | { w: WatchEvent }
-  /** The set has ended. `unended` = watchers that have not received all events up to the last write. */
+  /**
+   * The set has ended. `unended` = watchers that have not received all events up to the last write.
+   */
   | { ended: string; unended: string[] }
   | {
       own: {

@@ -7,7 +7,7 @@ type Own = Extract<Line, { own: unknown }>['own']
 
 /** Resource usage and delays of the load client. */
 export interface LoadClientFigures {
-  /** Average number of used processors since the start. */
+  /** Average number of used CPUs since the start. */
   cores: number
   rssBytes: number
   /** p99 of the event loop delay in the worst second, and the longest stall. */
@@ -42,13 +42,17 @@ export class Samples {
   series(fromMs: number, toMs: number): Series[] {
     const during = this.#own.filter((one) => one.atMs >= fromMs && one.atMs < toMs + 1000)
     const ownDelayMs = Math.max(0, ...during.map((one) => one.delayP99Ms))
-    const period = this.#periods.findLast((one) => one.fromMs <= fromMs) ?? this.#periods[0]
+    const period =
+      this.#periods.findLast((candidate) => candidate.fromMs <= fromMs) ?? this.#periods[0]
+
     return (period?.heads ?? []).map(({ key, probe, server, intervalMs }) => ({
       probe,
       ...(server === undefined ? {} : { server }),
       intervalMs,
       ownDelayMs,
-      samples: (this.#byKey.get(key) ?? []).filter((one) => one.atMs >= fromMs && one.atMs < toMs).sort((a, b) => a.atMs - b.atMs),
+      samples: (this.#byKey.get(key) ?? [])
+        .filter((one) => one.atMs >= fromMs && one.atMs < toMs)
+        .sort((a, b) => a.atMs - b.atMs),
     }))
   }
 
@@ -56,7 +60,7 @@ export class Samples {
     for (const [key, samples] of this.#byKey)
       this.#byKey.set(
         key,
-        samples.filter((one) => one.atMs >= beforeMs),
+        samples.filter((sample) => sample.atMs >= beforeMs),
       )
   }
 
@@ -65,6 +69,7 @@ export class Samples {
     const last = this.#own.at(-1)
     const spanMs = first && last ? last.atMs - first.atMs : 0
     const cpuMs = this.#own.reduce((sum, one) => sum + one.cpuMs, 0)
+
     return {
       cores: spanMs > 0 ? cpuMs / spanMs : 0,
       rssBytes: Math.max(0, ...this.#own.map((one) => one.rssBytes)),

@@ -13,8 +13,9 @@ interface Entry {
 }
 
 /**
- * Stores samples until they are reported. Only then is it decided whether a sample is void: a response that is read right after a stall is
- * processed before the timer tick that detects the stall.
+ * Stores samples until they are reported. Only then is it decided whether a sample is void: a
+ * response that is read right after a stall is processed before the timer tick that detects the
+ * stall.
  */
 export class SampleBuffer {
   #entries: Entry[] = []
@@ -39,12 +40,24 @@ export class SampleBuffer {
     this.#entries.push({ retry: -1, noVerdict: false, ...entry })
   }
 
-  /** Returns all samples that ended before the last tick, or all of them if the schedule has stopped. */
+  /**
+   * Returns all samples that ended before the last tick, or all of them if the schedule has
+   * stopped.
+   */
   take(): SampleRow[] {
-    const rows = this.#entries.map(({ key, intervalMs, dueMs, endMs, why, retry, noVerdict }): SampleRow => {
-      const stalled = isVoid(this.stalls.within(dueMs, endMs), endMs - dueMs, intervalMs, this.isRemote)
-      return [key, round(dueMs), round(endMs - dueMs), why, retry, stalled || noVerdict ? 1 : 0]
-    })
+    const rows = this.#entries.map(
+      ({ key, intervalMs, dueMs, endMs, why, retry, noVerdict }): SampleRow => {
+        const stalled = isVoid(
+          this.stalls.within(dueMs, endMs),
+          endMs - dueMs,
+          intervalMs,
+          this.isRemote,
+        )
+
+        return [key, round(dueMs), round(endMs - dueMs), why, retry, stalled || noVerdict ? 1 : 0]
+      },
+    )
+
     this.#entries = []
     return rows
   }

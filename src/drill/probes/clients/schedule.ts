@@ -12,15 +12,20 @@ interface Entry {
   fire: (dueMs: number) => void
 }
 
-/** Minimum time between two ticks: shorter than any interval, but long enough not to keep a processor busy. */
+/**
+ * Minimum time between two ticks: shorter than any interval, but long enough not to keep a CPU
+ * busy.
+ */
 const tickMs = 4
 
 /** Distributed over the interval, so that the classes do not all start in the same tick. */
-const firstDueMs = ({ intervalMs }: Rhythm, position: number): number => monotonicMs() + (intervalMs * ((position * 7) % 10)) / 10
+const firstDueMs = ({ intervalMs }: Rhythm, position: number): number =>
+  monotonicMs() + (intervalMs * ((position * 7) % 10)) / 10
 
 /**
- * Starts each request when it is due, whether or not earlier ones have returned (open loop). After a stall, overdue requests start at once
- * with their original due time, so the record shows the delay.
+ * Starts each request when it is due, whether or not earlier ones have returned (open loop). After
+ * a stall, overdue requests start at once with their original due time, so the record shows the
+ * delay.
  */
 export class Schedule {
   readonly #entries: Entry[] = []
@@ -38,7 +43,8 @@ export class Schedule {
 
   /** Keeps requests from waiting for the end of a longer interval that no longer applies. */
   retime(): void {
-    for (const [i, entry] of this.#entries.entries()) entry.nextMs = Math.min(entry.nextMs, firstDueMs(entry.rhythm, i))
+    for (const [i, entry] of this.#entries.entries())
+      entry.nextMs = Math.min(entry.nextMs, firstDueMs(entry.rhythm, i))
   }
 
   start(): void {
@@ -53,8 +59,10 @@ export class Schedule {
 
   #tick(): void {
     if (this.#stopped) return
+
     const nowMs = monotonicMs()
     this.stalls.tick(this.#expectedMs, nowMs)
+
     let wakeMs = Number.POSITIVE_INFINITY
     for (const entry of this.#entries) {
       while (entry.nextMs <= nowMs) {
@@ -62,12 +70,15 @@ export class Schedule {
         entry.nextMs += entry.rhythm.intervalMs
         entry.fire(dueMs)
       }
+
       wakeMs = Math.min(wakeMs, entry.nextMs)
     }
+
     const afterMs = monotonicMs()
     // The process can also be stopped within a tick.
     this.stalls.tick(nowMs, afterMs)
     this.#expectedMs = Math.max(wakeMs, nowMs + tickMs, afterMs)
+
     // Node rounds down to whole milliseconds, and an early tick would start nothing.
     this.#timer = setTimeout(() => this.#tick(), Math.max(1, Math.ceil(this.#expectedMs - afterMs)))
   }

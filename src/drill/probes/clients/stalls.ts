@@ -4,8 +4,8 @@ import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks'
 export type Stall = [fromMs: number, toMs: number]
 
 /**
- * Measures the delays of the load client itself. Node's histogram shows their length, and the ticks of the schedule show their time: a late
- * tick means that nothing ran since it was due.
+ * Measures the delays of the load client itself. Node's histogram shows their length, and the ticks
+ * of the schedule show their time: a late tick means that nothing ran since it was due.
  */
 export class Stalls {
   readonly #histogram: IntervalHistogram = monitorEventLoopDelay({ resolution: 5 })
@@ -32,15 +32,22 @@ export class Stalls {
       if (!stall || stall[1] < fromMs) break
       sum += Math.max(0, Math.min(toMs, stall[1]) - Math.max(fromMs, stall[0]))
     }
+
     return sum
   }
 
   /** Returns the figures since the last call and resets them. */
   take(): { delayP99Ms: number; delayMaxMs: number; stalls: Stall[] } {
-    // After a stall, the histogram may be read before its own timer has recorded it, and the reset would lose it.
+    // After a stall, the histogram may be read before its own timer has recorded it, and the reset
+    // would lose it.
     const longest = Math.max(0, ...this.#unreported.map(([fromMs, toMs]) => toMs - fromMs))
     const delayMaxMs = Math.max(this.#histogram.max / 1e6, longest)
-    const figures = { delayP99Ms: this.#histogram.percentile(99) / 1e6, delayMaxMs, stalls: this.#unreported }
+    const figures = {
+      delayP99Ms: this.#histogram.percentile(99) / 1e6,
+      delayMaxMs,
+      stalls: this.#unreported,
+    }
+
     this.#histogram.reset()
     this.#unreported = []
     return figures

@@ -4,8 +4,9 @@ import type { SampleBuffer } from './sample-buffer.js'
 import type { Watcher } from './watcher.js'
 
 /**
- * Evaluates an open watch at regular times. It fails if it is not connected, or if an earlier acknowledged write is not delivered within
- * `staleMs`. The latency is the time from the start of the latest delivered write to its delivery.
+ * Evaluates an open watch at regular times. It fails if it is not connected, or if an earlier
+ * acknowledged write is not delivered within `staleMs`. The latency is the time from the start of
+ * the latest delivered write to its delivery.
  */
 export class WatchClass {
   #acknowledged: { revision: number; atMs: number }[] = []
@@ -33,7 +34,8 @@ export class WatchClass {
   begun(value: string): void {
     this.#begun.set(value, monotonicMs())
     // Writes that never took effect are never delivered.
-    if (this.#begun.size > 2000) for (const old of [...this.#begun.keys()].slice(0, 1000)) this.#begun.delete(old)
+    if (this.#begun.size > 2000)
+      for (const old of [...this.#begun.keys()].slice(0, 1000)) this.#begun.delete(old)
   }
 
   delivered(value: string): void {
@@ -55,6 +57,7 @@ export class WatchClass {
 
   #judge(dueMs: number): void {
     if (!this.#active) return
+
     this.#acknowledged = this.#acknowledged.filter((one) => one.revision > this.watcher.revision)
     const stale = this.#acknowledged.some((one) => one.atMs <= dueMs)
     const why = this.watcher.downAt(dueMs) ?? (stale ? 'stale' : '')

@@ -1,6 +1,6 @@
 import { monotonicMs, pause } from '../../../base/clock.js'
 import type { WatchEvent } from '../../history/types.js'
-import type { Patience } from './clients.js'
+import type { RetryOptions } from './clients.js'
 import { Failure, type Server } from './connect.js'
 import { Http2Client } from './http2.js'
 import { listPath, revisionOf, type Seen, watchPath } from './objects.js'
@@ -8,7 +8,7 @@ import { listPath, revisionOf, type Seen, watchPath } from './objects.js'
 export interface WatcherOptions {
   name: string
   server: Server
-  patience: Patience
+  patience: RetryOptions
   totalMs: number
   namespace: string
   onEvent: (event: WatchEvent) => void
@@ -19,14 +19,19 @@ export interface WatcherOptions {
 /** Messages other than events, such as the Status of an error, have no object. */
 type Message = { type: string; object?: Seen & { code?: number } }
 
-const typeOf: Record<string, WatchEvent['type']> = { ADDED: 'added', MODIFIED: 'modified', DELETED: 'deleted' }
+const typeOf: Record<string, WatchEvent['type']> = {
+  ADDED: 'added',
+  MODIFIED: 'modified',
+  DELETED: 'deleted',
+}
 
 /** Pause between two attempts, so that the watcher does not add load to a failing server. */
 const retryMs = 50
 
 /**
- * An open watch over one set of objects, like that of a controller: lists, watches from that revision, continues from the last revision
- * after a lost connection, and lists again after 410 Gone. Records all events. Uses HTTP/2 with ping to detect an unresponsive server.
+ * An open watch over one set of objects, like that of a controller: lists, watches from that
+ * revision, continues from the last revision after a lost connection, and lists again after 410
+ * Gone. Records all events. Uses HTTP/2 with ping to detect an unresponsive server.
  */
 export class Watcher {
   readonly #client: Http2Client
@@ -50,27 +55,37 @@ export class Watcher {
     return this.#revision ?? 0
   }
 
-  /** Why it was not connected at this time. Undefined = it was connected, or there is nothing to watch. */
+  /**
+   * Why it was not connected at this time. Undefined = it was connected, or there is nothing to
+   * watch.
+   */
   downAt(atMs: number): string | undefined {
-    return this.#down.findLast((one) => one.fromMs <= atMs && (one.toMs === undefined || one.toMs > atMs))?.why
+    return this.#down.findLast(
+      (one) => one.fromMs <= atMs && (one.toMs === undefined || one.toMs > atMs),
+    )?.why
   }
 
-  /** Watches another set. Returns true when the watch is open. Returns false if it is not open within `withinMs`, and continues to try. */
+  /**
+   * Watches another set. Returns true when the watch is open. Returns false if it is not open
+   * within `withinMs`, and continues to try.
+   */
   async begin(set: string, withinMs: number): Promise<boolean> {
     await this.#leave()
     this.#set = set
     this.#revision = undefined
     this.#down = [{ fromMs: monotonicMs(), why: 'not started' }]
     this.#loop = this.#run(set)
+
     const untilMs = monotonicMs() + withinMs
     while (this.#down.at(-1)?.toMs === undefined && monotonicMs() < untilMs) await pause(10)
     return this.#down.at(-1)?.toMs !== undefined
   }
 
   /**
-   * Waits until everything up to `revision` was delivered. Undefined = the last revision is unknown, so no end is recorded. If the watch is
-   * open but does not deliver everything, the end is recorded anyway, so that the missing events count as a violation. If it does not open
-   * in time, no end is recorded.
+   * Waits until everything up to `revision` was delivered. Undefined = the last revision is
+   * unknown, so no end is recorded. If the watch is open but does not deliver everything, the end
+   * is recorded anyway, so that the missing events count as a violation. If it does not open in
+   * time, no end is recorded.
    */
   async end(
     revision: number | undefined,
@@ -80,15 +95,22 @@ export class Watcher {
       await this.#leave()
       return false
     }
+
     const fromMs = monotonicMs()
+
     const untilMs = (): number => {
       const last = this.#down.at(-1)
-      return last?.toMs === undefined ? fromMs + Math.max(openWithinMs, deliverWithinMs) : Math.max(fromMs, last.toMs) + deliverWithinMs
+      return last?.toMs === undefined
+        ? fromMs + Math.max(openWithinMs, deliverWithinMs)
+        : Math.max(fromMs, last.toMs) + deliverWithinMs
     }
+
     while (this.revision < revision && monotonicMs() < untilMs()) await pause(20)
     const complete = this.revision >= revision
-    if (complete || this.#isUp()) this.#record('ended', this.#set ? `${this.#set}-` : '', Math.max(revision, this.revision))
+    if (complete || this.#isUp())
+      this.#record('ended', this.#set ? `${this.#set}-` : '', Math.max(revision, this.revision))
     await this.#leave()
+
     return complete
   }
 
@@ -110,7 +132,16 @@ export class Watcher {
 
   #record(type: WatchEvent['type'], key: string, revision: number, value?: string): void {
     const { name, onEvent } = this.options
-    const event = { watcher: name, seq: ++this.#seq, type, key, ...(value === undefined ? {} : { value }), revision, atMs: monotonicMs() }
+    const event = {
+      watcher: name,
+      seq: ++this.#seq,
+      type,
+      key,
+      ...(value === undefined ? {} : { value }),
+      revision,
+      atMs: monotonicMs(),
+    }
+
     onEvent(event)
   }
 
@@ -123,18 +154,22 @@ export class Watcher {
           this.#record(began ? 'relisted' : 'started', `${set}-`, this.#revision)
           began = true
         } else this.#record('resumed', `${set}-`, this.#revision)
+
         this.#lost(await this.#watch(set, this.#revision))
       } catch (error) {
         this.#lost(error instanceof Failure ? error.why : (error as Error).message)
       }
+
       if (this.#set === set) await pause(retryMs)
     }
   }
 
   #lost(why: string): void {
     const last = this.#down.at(-1)
-    // Repeated failed reconnections are one period without a watch, with the reason of the first one.
+    // Repeated failed reconnections are one period without a watch, with the reason of the first
+    // one.
     if (last && last.toMs === undefined) return
+
     this.#down.push({ fromMs: monotonicMs(), why })
     if (this.#down.length > 200) this.#down = this.#down.slice(-100)
   }
@@ -142,9 +177,10 @@ export class Watcher {
   async #list(set: string): Promise<number> {
     const { namespace, server, totalMs } = this.options
     const request = { method: 'GET', path: listPath(namespace, set, 1), host: server.serverName }
-    const answer = await this.#client.call(request, monotonicMs() + totalMs)
-    if (answer.status !== 200) throw new Error(`HTTP ${answer.status}`)
-    return revisionOf(JSON.parse(answer.body) as Seen)
+    const response = await this.#client.call(request, monotonicMs() + totalMs)
+    if (response.status !== 200) throw new Error(`HTTP ${response.status}`)
+
+    return revisionOf(JSON.parse(response.body) as Seen)
   }
 
   /** Runs until the watch ends, and returns the reason. */
@@ -153,23 +189,33 @@ export class Watcher {
     let rest = ''
     let gone = false
     const decoder = new TextDecoder()
+
     const onData = (part: Buffer): void => {
       const lines = (rest + decoder.decode(part, { stream: true })).split('\n')
       rest = lines.pop() ?? ''
-      for (const line of lines) if (line !== '' && !this.#hear(JSON.parse(line) as Message)) gone = true
+      for (const line of lines)
+        if (line !== '' && !this.#hear(JSON.parse(line) as Message)) gone = true
     }
-    const request = { method: 'GET', path: watchPath(namespace, set, from), host: server.serverName }
+
+    const request = {
+      method: 'GET',
+      path: watchPath(namespace, set, from),
+      host: server.serverName,
+    }
+
     const stream = await this.#client.stream(request, monotonicMs() + totalMs, onData)
     this.#stop = stream.close
     if (stream.status === 200) {
       const last = this.#down.at(-1)
       if (last && last.toMs === undefined) last.toMs = monotonicMs()
     }
+
     if (this.#set !== set) stream.close()
     const why = await stream.ended
     this.#stop = undefined
     if (gone || stream.status === 410) this.#revision = undefined
     if (stream.status !== 200) return `HTTP ${stream.status}`
+
     return gone ? 'HTTP 410' : why
   }
 
@@ -177,13 +223,21 @@ export class Watcher {
   #hear({ type, object }: Message): boolean {
     if (object === undefined) return true
     if (type === 'ERROR') return object.code !== 410
+
     const revision = revisionOf(object)
     const kind = typeOf[type]
     if (kind) {
-      this.#record(kind, object.metadata?.name ?? '', revision, kind === 'deleted' ? undefined : object.data?.v)
+      this.#record(
+        kind,
+        object.metadata?.name ?? '',
+        revision,
+        kind === 'deleted' ? undefined : object.data?.v,
+      )
+
       if (object.data?.v !== undefined && kind !== 'deleted') this.options.onValue?.(object.data.v)
     } else if (type === 'BOOKMARK') this.#record('bookmark', '', revision)
     else return true
+
     this.#revision = Math.max(this.#revision ?? 0, revision)
     return true
   }

@@ -1,15 +1,17 @@
 import { monotonicMs } from '../../../base/clock.js'
 import type { Operation } from '../../history/types.js'
-import { keptConnection, type Patience } from './clients.js'
+import { keptConnection, type RetryOptions } from './clients.js'
 import type { Server } from './connect.js'
 import { collectionOf, configMap, listPath, revisionOf } from './objects.js'
-import { askOnce, type Reply, served } from './outcome.js'
+import { queryOnce, type Reply, served } from './outcome.js'
 import type { ClassHead } from './protocol.js'
 import { countUpdate, newRegisters, type Register } from './registers.js'
 import type { SampleBuffer } from './sample-buffer.js'
 import { type Worker, Writers } from './writers.js'
 
-/** If the final write does not succeed within this time, the set has no end that could be checked. */
+/**
+ * If the final write does not succeed within this time, the set has no end that could be checked.
+ */
 const fenceMs = 15_000
 
 /** `served`: the API processed the request, even if another client was faster. */
@@ -19,7 +21,7 @@ export interface WorkOptions {
   server: Server
   /** The API servers for direct reads. */
   direct: readonly { name: string; server: Server }[]
-  patience: Patience
+  patience: RetryOptions
   totalMs: number
   namespace: string
   head: ClassHead
@@ -32,8 +34,9 @@ export interface WorkOptions {
 }
 
 /**
- * Writes and reads ConfigMaps and records each request as an Operation: compare-and-swap on a few registers, creates, deletes, reads from
- * all servers, lists. Open loop: if an operation hangs, its client stays busy, and the next operation uses another client.
+ * Writes and reads ConfigMaps and records each request as an Operation: compare-and-swap on a few
+ * registers, creates, deletes, reads from all servers, lists. Open loop: if an operation hangs, its
+ * client stays busy, and the next operation uses another client.
  */
 export class Work {
   #set: string | undefined
@@ -65,26 +68,34 @@ export class Work {
     this.#singles = []
   }
 
-  /** Ends the operations and waits for the last one. Returns the revision of a final write after all of them. */
+  /**
+   * Ends the operations and waits for the last one. Returns the revision of a final write after all
+   * of them.
+   */
   async end(): Promise<number | undefined> {
     const set = this.#set
     this.#set = undefined
     if (set === undefined) return undefined
+
     while (this.#underWay > 0) await new Promise((resolve) => setTimeout(resolve, 20))
     const untilMs = monotonicMs() + fenceMs
     for (let i = 0; monotonicMs() < untilMs; i++) {
       const worker = this.#writers.take()
       if (!worker) return undefined
+
       const reply = await this.#write(worker, set, 'create', `${set}-fence-${i}`)
       if (reply.outcome === 'ok' && reply.object) return revisionOf(reply.object)
+
       await new Promise((resolve) => setTimeout(resolve, 250))
     }
+
     return undefined
   }
 
   write(dueMs: number): void {
     const set = this.#set
     if (set === undefined) return
+
     const { head, buffer } = this.options
     const worker = this.#writers.take()
     if (!worker) {
@@ -92,27 +103,47 @@ export class Work {
       buffer.add({ ...head, dueMs, endMs: dueMs, why: 'not sent', noVerdict: true })
       return
     }
+
     const turn = this.#count % 10
     const single = turn === 9 ? this.#singles.shift() : undefined
-    const job = single ? this.#write(worker, set, 'delete', single) : turn < 6 ? this.#swap(worker, set) : this.#single(worker, set)
+    const job = single
+      ? this.#write(worker, set, 'delete', single)
+      : turn < 6
+        ? this.#swap(worker, set)
+        : this.#single(worker, set)
+
     void job.then((reply) => {
       buffer.add({ ...head, dueMs, endMs: monotonicMs(), why: reply.served ? '' : reply.why })
     })
   }
 
-  /** Reads in turn through the endpoint and from each API server. Skips those that have not responded yet. */
+  /**
+   * Reads in turn through the endpoint and from each API server. Skips those that have not
+   * responded yet.
+   */
   read(): void {
     const set = this.#set
     const reader = this.#readers[this.#reads++ % this.#readers.length]
     if (set === undefined || !reader || reader.busy) return
+
     reader.busy = true
     const round = Math.floor(this.#reads / this.#readers.length)
-    const unsure = reader.endpoint === 'endpoint' ? this.#registers.find((one) => one.at === 'unsure') : undefined
+    const unsure =
+      reader.endpoint === 'endpoint'
+        ? this.#registers.find((candidate) => candidate.at === 'unsure')
+        : undefined
     const register = unsure ?? this.#registers[round % this.#registers.length]
-    // A list of hundreds of objects costs more than everything else, so it is rare. The servers take turns.
+
+    // A list of hundreds of objects costs more than everything else, so it is rare. The servers
+    // take turns.
     const id = `${set}-read-${this.#reads}`
     const job =
-      round % 25 === 24 ? this.#list(reader, set, id) : register ? this.#read(reader, register, id, round % 5 === 4) : Promise.resolve()
+      round % 25 === 24
+        ? this.#list(reader, set, id)
+        : register
+          ? this.#read(reader, register, id, round % 5 === 4)
+          : Promise.resolve()
+
     void job.finally(() => {
       reader.busy = false
     })
@@ -125,13 +156,16 @@ export class Work {
 
   close(): void {
     this.#writers.close()
-    for (const one of this.#readers) one.client.close()
+    for (const reader of this.#readers) reader.client.close()
   }
 
   async #swap(worker: Worker, set: string): Promise<Written> {
-    const ready = this.#registers.filter((one) => one.at === 'absent' || typeof one.at === 'number')
+    const ready = this.#registers.filter(
+      (candidate) => candidate.at === 'absent' || typeof candidate.at === 'number',
+    )
     const register = ready[(this.#count * 7) % Math.max(1, ready.length)]
     if (!register) return await this.#single(worker, set)
+
     const { at } = register
     if (typeof at !== 'number') {
       register.at = 'creating'
@@ -142,13 +176,20 @@ export class Work {
           : reply.outcome === 'failed' && reply.status === 0
             ? 'absent'
             : 'unsure'
+
       return reply
     }
+
     const reply = await this.#write(worker, set, 'update', register.name, at)
     if (reply.outcome === 'ok' && reply.object) {
-      register.at = Math.max(revisionOf(reply.object), typeof register.at === 'number' ? register.at : 0)
+      register.at = Math.max(
+        revisionOf(reply.object),
+        typeof register.at === 'number' ? register.at : 0,
+      )
       countUpdate(register)
-    } else if (register.at === at && !(reply.outcome === 'failed' && reply.status === 0)) register.at = 'unsure'
+    } else if (register.at === at && !(reply.outcome === 'failed' && reply.status === 0))
+      register.at = 'unsure'
+
     return reply
   }
 
@@ -159,20 +200,40 @@ export class Work {
     return reply
   }
 
-  async #write(worker: Worker, set: string, kind: 'create' | 'update' | 'delete', key: string, expected?: number): Promise<Written> {
+  async #write(
+    worker: Worker,
+    set: string,
+    kind: 'create' | 'update' | 'delete',
+    key: string,
+    expected?: number,
+  ): Promise<Written> {
     const id = `${set}-${this.#count++}`
     const path = collectionOf(this.options.namespace)
-    const base = { id, client: worker.id, kind, key, endpoint: worker.endpoint, startMs: monotonicMs() }
+    const base = {
+      id,
+      client: worker.id,
+      kind,
+      key,
+      endpoint: worker.endpoint,
+      startMs: monotonicMs(),
+    }
+
     this.#underWay++
     if (kind !== 'delete') this.options.onBegun(id)
+
     const reply =
       kind === 'delete'
         ? await this.#ask(worker, 'DELETE', `${path}/${key}`)
         : kind === 'create'
           ? await this.#ask(worker, 'POST', path, configMap(key, set, id))
           : await this.#ask(worker, 'PUT', `${path}/${key}`, configMap(key, set, id, expected))
+
     this.#underWay--
-    const revision = kind !== 'delete' && reply.outcome === 'ok' && reply.object ? revisionOf(reply.object) : undefined
+    const revision =
+      kind !== 'delete' && reply.outcome === 'ok' && reply.object
+        ? revisionOf(reply.object)
+        : undefined
+
     this.options.onOperation({
       ...base,
       ...(kind === 'delete' ? {} : { value: id }),
@@ -182,6 +243,7 @@ export class Work {
       ...(revision === undefined ? {} : { revision }),
       ...(reply.why ? { error: reply.why } : {}),
     })
+
     if (revision !== undefined) this.options.onAcknowledged(revision)
     this.#writers.release(worker, reply.outcome)
     return { ...reply, served: served(reply, kind) }
@@ -191,9 +253,11 @@ export class Work {
     const { name } = register
     const startMs = monotonicMs()
     this.#underWay++
+
     const path = `${collectionOf(this.options.namespace)}/${name}${mayLag ? '?resourceVersion=0' : ''}`
     const reply = await this.#ask(reader, 'GET', path)
     this.#underWay--
+
     const answered = reply.outcome === 'ok' || reply.absent === true
     const revision = reply.outcome === 'ok' && reply.object ? revisionOf(reply.object) : undefined
     this.options.onOperation({
@@ -209,18 +273,23 @@ export class Work {
       ...(mayLag ? { mayLag } : {}),
       endpoint: reader.endpoint,
     })
-    if (register.at === 'unsure' && register.name === name && answered && !mayLag) register.at = revision ?? 'absent'
+
+    if (register.at === 'unsure' && register.name === name && answered && !mayLag)
+      register.at = revision ?? 'absent'
   }
 
   async #list(reader: Worker, set: string, id: string): Promise<void> {
     const startMs = monotonicMs()
     this.#underWay++
+
     const reply = await this.#ask(reader, 'GET', listPath(this.options.namespace, set))
     this.#underWay--
-    const items = (reply.object?.items ?? []).map((one) => [
-      one.metadata?.name ?? '',
-      { value: one.data?.v ?? '', revision: revisionOf(one) },
+
+    const items = (reply.object?.items ?? []).map((item) => [
+      item.metadata?.name ?? '',
+      { value: item.data?.v ?? '', revision: revisionOf(item) },
     ])
+
     this.options.onOperation({
       id,
       client: reader.id,
@@ -229,7 +298,9 @@ export class Work {
       startMs,
       endMs: monotonicMs(),
       outcome: reply.outcome === 'ok' ? 'ok' : 'failed',
-      ...(reply.outcome === 'ok' && reply.object ? { storeRevision: revisionOf(reply.object), items: Object.fromEntries(items) } : {}),
+      ...(reply.outcome === 'ok' && reply.object
+        ? { storeRevision: revisionOf(reply.object), items: Object.fromEntries(items) }
+        : {}),
       ...(reply.why ? { error: reply.why } : {}),
       endpoint: reader.endpoint,
     })
@@ -237,7 +308,7 @@ export class Work {
 
   #ask(worker: Worker, method: string, path: string, body?: string): Promise<Reply> {
     const { server, totalMs } = this.options
-    return askOnce(
+    return queryOnce(
       worker.client,
       { method, path, host: server.serverName, ...(body === undefined ? {} : { body }) },
       monotonicMs() + totalMs,

@@ -1,6 +1,6 @@
 import { monotonicMs } from '../../../base/clock.js'
 import type { Outcome } from '../../history/types.js'
-import { type Client, keptConnection, type Patience } from './clients.js'
+import { type Client, keptConnection, type RetryOptions } from './clients.js'
 import type { Server } from './connect.js'
 
 /** At 20 writes per second and a timeout of 2 s, 40 requests can run at once. */
@@ -14,7 +14,10 @@ export interface Worker {
   usedMs: number
 }
 
-/** Clients that write through the endpoint, each with its own connection. A client with a request under way is not available. */
+/**
+ * Clients that write through the endpoint, each with its own connection. A client with a request
+ * under way is not available.
+ */
 export class Writers {
   #idle: Worker[] = []
   #count = 0
@@ -22,7 +25,7 @@ export class Writers {
 
   constructor(
     private readonly server: Server,
-    private readonly patience: Patience,
+    private readonly patience: RetryOptions,
   ) {}
 
   /** Undefined if too many requests are under way. */
@@ -30,13 +33,20 @@ export class Writers {
     const idle = this.#idle.pop()
     if (idle) return idle
     if (this.#count >= mostClients) return undefined
+
     this.#count++
-    return { id: `writer-${++this.#names}`, endpoint: 'endpoint', client: keptConnection(this.server, this.patience), usedMs: 0 }
+    return {
+      id: `writer-${++this.#names}`,
+      endpoint: 'endpoint',
+      client: keptConnection(this.server, this.patience),
+      usedMs: 0,
+    }
   }
 
   release(worker: Worker, outcome: Outcome): void {
     worker.usedMs = monotonicMs()
-    // A write with an unknown outcome may still take effect during the next operation, so that one belongs to another client.
+    // A write with an unknown outcome may still take effect during the next operation, so that one
+    // belongs to another client.
     if (outcome === 'unknown') worker.id = `writer-${++this.#names}`
     this.#idle.push(worker)
   }

@@ -1,5 +1,5 @@
 import { pause } from '../../../base/clock.js'
-import { reasonOf } from '../../../base/reason.js'
+import { describeError } from '../../../base/reason.js'
 import type { Machine } from '../../../machine/machine.js'
 
 /** Maximum delay of a Node timer. */
@@ -21,10 +21,18 @@ export interface AgentOptions {
 }
 
 /**
- * Keeps one agent running on a machine in one long session, and restarts it after failures, until the signal aborts. Never throws. The
- * agent on the machine ends by itself after a lost connection, because it cannot write its next line.
+ * Keeps one agent running on a machine in one long session, and restarts it after failures, until
+ * the signal aborts. Never throws. The agent on the machine ends by itself after a lost connection,
+ * because it cannot write its next line.
  */
-export const keepAgent = async ({ machine, script, onLine, onEnd, silentMs, signal }: AgentOptions): Promise<void> => {
+export const keepAgent = async ({
+  machine,
+  script,
+  onLine,
+  onEnd,
+  silentMs,
+  signal,
+}: AgentOptions): Promise<void> => {
   let waitMs = retryMs
   while (!signal.aborted) {
     const text = script()
@@ -32,14 +40,17 @@ export const keepAgent = async ({ machine, script, onLine, onEnd, silentMs, sign
       await pause(retryMs, signal)
       continue
     }
+
     const silence = new AbortController()
     let heardMs = performance.now()
     const watch = setInterval(
       () => {
-        if (performance.now() - heardMs > silentMs) silence.abort(new Error(`silent for ${silentMs} ms`))
+        if (performance.now() - heardMs > silentMs)
+          silence.abort(new Error(`silent for ${silentMs} ms`))
       },
       Math.max(50, silentMs / 4),
     )
+
     let reason = 'ended'
     try {
       const result = await machine.sh(text, {
@@ -52,13 +63,18 @@ export const keepAgent = async ({ machine, script, onLine, onEnd, silentMs, sign
           onLine(line)
         },
       })
-      reason = `exit status ${result.exit} ${result.stderr.trim().split('\n').at(-1) ?? ''}`.trim().slice(0, 200)
+
+      reason = `exit status ${result.exit} ${result.stderr.trim().split('\n').at(-1) ?? ''}`
+        .trim()
+        .slice(0, 200)
     } catch (error) {
-      reason = reasonOf(error)
+      reason = describeError(error)
     } finally {
       clearInterval(watch)
     }
+
     if (signal.aborted) return
+
     onEnd?.(reason)
     await pause(waitMs, signal)
     waitMs = Math.min(waitMs * 2, mostRetryMs)

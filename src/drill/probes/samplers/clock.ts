@@ -4,9 +4,10 @@ import type { Fleet } from '../../../machine/fleet.js'
 import type { Cluster } from '../../../model/cluster.js'
 
 /**
- * Converts a machine's monotonic clock to that of this computer. Lab machines share this computer's clock. For other machines, each line
- * gives an upper limit of the difference, because it was written before it was read. The smallest limit is used. Its error is at most the
- * fastest transfer time of a line; half of a round trip measured at the start is reported as the uncertainty.
+ * Converts a machine's monotonic clock to that of this computer. Lab machines share this computer's
+ * clock. For other machines, each line gives an upper limit of the difference, because it was
+ * written before it was read. The smallest limit is used. Its error is at most the fastest transfer
+ * time of a line; half of a round trip measured at the start is reported as the uncertainty.
  */
 export class MachineClock {
   #offsetMs = Number.POSITIVE_INFINITY
@@ -16,7 +17,10 @@ export class MachineClock {
     public roundTripMs: number,
   ) {}
 
-  /** Call this for each line with the machine's time `theirsMs`. A machine that has rebooted has a new clock. */
+  /**
+   * Call this for each line with the machine's time `theirsMs`. A machine that has rebooted has a
+   * new clock.
+   */
   heard(theirsMs: number, hello: boolean, nowMs = monotonicMs()): void {
     if (this.shared) return
     const bound = nowMs - theirsMs
@@ -41,13 +45,21 @@ const roundTrip = async (fleet: Fleet, address: string, port: number): Promise<n
 }
 
 /** The clock of each machine, by name. */
-export const machineClocks = (cluster: Cluster, fleet: Fleet): ((machine: string) => MachineClock) => {
-  const clocks = new Map(cluster.machines.map((m) => [m.name, new MachineClock(fleet.isLab, 0)]))
-  const clockOf = (name: string): MachineClock => clocks.get(name) ?? new MachineClock(fleet.isLab, 0)
+export const machineClocks = (
+  cluster: Cluster,
+  fleet: Fleet,
+): ((machine: string) => MachineClock) => {
+  const clocks = new Map(
+    cluster.machines.map((machine) => [machine.name, new MachineClock(fleet.isLab, 0)]),
+  )
+  const clockOf = (name: string): MachineClock =>
+    clocks.get(name) ?? new MachineClock(fleet.isLab, 0)
+
   if (!fleet.isLab)
-    for (const m of cluster.machines)
-      void roundTrip(fleet, m.address, m.ssh?.port ?? 22).then((ms) => {
-        clockOf(m.name).roundTripMs = ms
+    for (const machine of cluster.machines)
+      void roundTrip(fleet, machine.address, machine.ssh?.port ?? 22).then((ms) => {
+        clockOf(machine.name).roundTripMs = ms
       })
+
   return clockOf
 }

@@ -1,9 +1,23 @@
-/** A DNS query for the IPv4 address of a name (RFC 1035). Its first two bytes are the id of the query. */
+/**
+ * A DNS query for the IPv4 address of a name (RFC 1035). Its first two bytes are the id of the
+ * query.
+ */
 export const dnsQuery = (name: string): Uint8Array => {
-  const labels = name.split('.').flatMap((label) => [Buffer.from([label.length]), Buffer.from(label, 'latin1')])
+  const labels = name
+    .split('.')
+    .flatMap((label) => [Buffer.from([label.length]), Buffer.from(label, 'latin1')])
+
   // Recursion desired, one query; type A, class IN.
-  return Buffer.concat([Buffer.from([0, 0, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0]), ...labels, Buffer.from([0, 0, 1, 0, 1])])
+  return Buffer.concat([
+    Buffer.from([0, 0, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0]),
+    ...labels,
+    Buffer.from([0, 0, 1, 0, 1]),
+  ])
 }
 
-/** Pattern of a successful response from its third byte on: a response, no error, at least one record. */
-export const dnsAnswered = '^[\\x80-\\xff][\\x00\\x10\\x20\\x30\\x40\\x50\\x60\\x70\\x80\\x90\\xa0\\xb0\\xc0\\xd0\\xe0\\xf0]..\\x00[^\\x00]'
+/**
+ * Pattern of a successful response from its third byte on: a response, no error, at least one
+ * record.
+ */
+export const dnsAnswered =
+  '^[\\x80-\\xff][\\x00\\x10\\x20\\x30\\x40\\x50\\x60\\x70\\x80\\x90\\xa0\\xb0\\xc0\\xd0\\xe0\\xf0]..\\x00[^\\x00]'

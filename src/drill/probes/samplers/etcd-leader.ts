@@ -17,7 +17,10 @@ export interface MemberSight {
   isLearner?: boolean
 }
 
-/** The leader over time, from the reports of the members: the one with the highest recent term counts. */
+/**
+ * The leader over time, from the reports of the members: the one with the highest recent term
+ * counts.
+ */
 export class LeaderRecord {
   readonly #sights = new Map<string, MemberSight>()
   readonly #names = new Map<string, string>()
@@ -30,16 +33,28 @@ export class LeaderRecord {
     this.#sights.set(sight.machine, sight)
     if (sight.memberId !== undefined) this.#names.set(sight.memberId, sight.machine)
     if (!sight.answered || sight.term === undefined) return
+
     if (sight.term > this.#term) {
       if (this.#term > 0) this.elections += sight.term - this.#term
       this.#term = sight.term
     }
+
     // An older term has ended, even if a member still reports it.
     if (sight.term < this.#term) return
-    const leader = sight.leaderId === undefined || sight.leaderId === '0' ? undefined : (this.#names.get(sight.leaderId) ?? sight.leaderId)
+
+    const leader =
+      sight.leaderId === undefined || sight.leaderId === '0'
+        ? undefined
+        : (this.#names.get(sight.leaderId) ?? sight.leaderId)
     const last = this.held.at(-1)
+
     if (leader === undefined) return
-    if (last && last.term === sight.term && (last.label === leader || last.label === sight.leaderId)) {
+
+    if (
+      last &&
+      last.term === sight.term &&
+      (last.label === leader || last.label === sight.leaderId)
+    ) {
       // Until the name of a member is known, its id is used.
       last.label = leader
       last.toMs = sight.atMs
@@ -68,10 +83,17 @@ export interface EtcdSampler {
   term(): number
 }
 
-/** Queries every member five times a second, independently, until the signal aborts. `clients` by machine. */
-export const sampleEtcd = (clients: readonly { machine: string; client: EtcdClient }[], signal: AbortSignal): EtcdSampler => {
+/**
+ * Queries every member five times a second, independently, until the signal aborts. `clients` by
+ * machine.
+ */
+export const sampleEtcd = (
+  clients: readonly { machine: string; client: EtcdClient }[],
+  signal: AbortSignal,
+): EtcdSampler => {
   const record = new LeaderRecord()
-  const ask = async (machine: string, client: EtcdClient): Promise<void> => {
+
+  const query = async (machine: string, client: EtcdClient): Promise<void> => {
     const atMs = monotonicMs()
     try {
       const status = await client.status({ deadlineMs, signal })
@@ -82,20 +104,25 @@ export const sampleEtcd = (clients: readonly { machine: string; client: EtcdClie
       if (!signal.aborted) record.see({ machine, atMs, answered: false })
     }
   }
+
   for (const { machine, client } of clients) {
     let underWay = false
     const timer = setInterval(() => {
       // If a member hangs, it is queried again only after its response or timeout.
       if (underWay) return
+
       underWay = true
-      void ask(machine, client).finally(() => {
+      void query(machine, client).finally(() => {
         underWay = false
       })
     }, intervalMs)
+
     signal.addEventListener('abort', () => clearInterval(timer), { once: true })
   }
+
   return {
-    intervals: () => record.held.map(({ fromMs, toMs, label }) => ({ fromMs, toMs: toMs + intervalMs, label })),
+    intervals: () =>
+      record.held.map(({ fromMs, toMs, label }) => ({ fromMs, toMs: toMs + intervalMs, label })),
     leader: () => record.leader(monotonicMs()),
     members: () => record.sights(),
     term: () => record.term,

@@ -9,7 +9,13 @@ export const leaseNames = ['kube-controller-manager', 'kube-scheduler'] as const
 export type LeaseName = (typeof leaseNames)[number]
 
 type Lease = KubernetesObject & {
-  spec?: { holderIdentity?: string; renewTime?: string; acquireTime?: string; leaseDurationSeconds?: number; leaseTransitions?: number }
+  spec?: {
+    holderIdentity?: string
+    renewTime?: string
+    acquireTime?: string
+    leaseDurationSeconds?: number
+    leaseTransitions?: number
+  }
 }
 
 /** `cp-1_5d0c...` is a process on a computer with the host name cp-1. */
@@ -26,8 +32,8 @@ interface Held {
 }
 
 /**
- * The holders of one lease over time, from its observed versions. Times are those of the observation, on this computer's clock, so they are
- * never too early.
+ * The holders of one lease over time, from its observed versions. Times are those of the
+ * observation, on this computer's clock, so they are never too early.
  */
 export class LeaseRecord {
   readonly held: Held[] = []
@@ -39,6 +45,7 @@ export class LeaseRecord {
   see(lease: Lease, nowMs: number): void {
     const { holderIdentity = '', leaseDurationSeconds = 15 } = lease.spec ?? {}
     if (lease.metadata.resourceVersion === this.#version) return
+
     this.#version = lease.metadata.resourceVersion ?? ''
     const last = this.held.at(-1)
     if (last && last.endMs === undefined && last.holder === holderIdentity) {
@@ -46,15 +53,23 @@ export class LeaseRecord {
       last.durationMs = leaseDurationSeconds * 1000
       return
     }
+
     // After a lease has expired, it has no holder, even if nothing reports that.
-    if (last && last.endMs === undefined) last.endMs = Math.min(nowMs, last.renewedMs + last.durationMs)
+    if (last && last.endMs === undefined)
+      last.endMs = Math.min(nowMs, last.renewedMs + last.durationMs)
     if (holderIdentity !== '')
-      this.held.push({ holder: holderIdentity, fromMs: nowMs, renewedMs: nowMs, durationMs: leaseDurationSeconds * 1000 })
+      this.held.push({
+        holder: holderIdentity,
+        fromMs: nowMs,
+        renewedMs: nowMs,
+        durationMs: leaseDurationSeconds * 1000,
+      })
   }
 
   holder(nowMs: number): string | undefined {
     const last = this.held.at(-1)
-    if (!last || last.endMs !== undefined || nowMs > last.renewedMs + last.durationMs) return undefined
+    if (!last || last.endMs !== undefined || nowMs > last.renewedMs + last.durationMs)
+      return undefined
     return this.machineOf(computerOf(last.holder))
   }
 
@@ -73,8 +88,9 @@ export interface LeaseSampler {
 }
 
 /**
- * Watches the leases of the leaders on every API server directly, until the signal aborts. The first server that reports a version
- * determines its time, so the loss of one API server or of the balancer hides nothing.
+ * Watches the leases of the leaders on every API server directly, until the signal aborts. The
+ * first server that reports a version determines its time, so the loss of one API server or of the
+ * balancer hides nothing.
  */
 export const sampleLeases = (
   apiServers: ReadonlyMap<string, KubernetesClient>,
@@ -83,28 +99,42 @@ export const sampleLeases = (
 ): LeaseSampler => {
   const records = new Map(leaseNames.map((name) => [name as string, new LeaseRecord(machineOf)]))
   const newest = new Map<string, number>()
+
   const see = (lease: Lease): void => {
     const version = Number(lease.metadata.resourceVersion ?? 0)
     // Slower watches repeat what the fastest one has reported.
     if (version <= (newest.get(lease.metadata.name) ?? 0)) return
+
     newest.set(lease.metadata.name, version)
     records.get(lease.metadata.name)?.see(lease, monotonicMs())
   }
+
   const follow = async (client: KubernetesClient): Promise<void> => {
     while (!signal.aborted) {
       try {
         const list = await client.list<Lease>(leasesPath, { deadlineMs: 1500, signal })
         for (const lease of list.items) see(lease)
-        // Every holder renews its lease every few seconds. Without any event, the connection is dead.
-        const options = { deadlineMs: 1500, idleMs: 4000, signal, resourceVersion: list.metadata.resourceVersion ?? '' }
-        for await (const event of client.watch<Lease>(leasesPath, options)) if (event.type !== 'BOOKMARK') see(event.object)
+
+        // Every holder renews its lease every few seconds. Without any event, the connection is
+        // dead.
+        const options = {
+          deadlineMs: 1500,
+          idleMs: 4000,
+          signal,
+          resourceVersion: list.metadata.resourceVersion ?? '',
+        }
+
+        for await (const event of client.watch<Lease>(leasesPath, options))
+          if (event.type !== 'BOOKMARK') see(event.object)
       } catch (error) {
         // The server is down or cut off. The other watches continue, and this one reconnects.
         discardError(error)
       }
+
       if (!signal.aborted) await pause(300)
     }
   }
+
   for (const client of apiServers.values()) void follow(client)
   return {
     intervals: (lease) => records.get(lease)?.intervals(monotonicMs()) ?? [],

@@ -2,8 +2,8 @@ import { guestFile } from '../../../package.js'
 import { runPerl } from './perl-prelude.js'
 
 /**
- * Reports when a machine gets or loses one IPv4 address. Uses events of the kernel (rtnetlink), which are precise and cost almost nothing.
- * A dump every second finds missed events. Output lines:
+ * Reports when a machine gets or loses one IPv4 address. Uses events of the kernel (rtnetlink),
+ * which are precise and cost almost nothing. A dump every second finds missed events. Output lines:
  *   + MS [SINCE]   the machine has the address; SINCE = its creation time, if it had the address before
  *   - MS           the address is gone
  *   . MS 0|1       still running, with or without the address: every `holdingMs` with it, every `idleMs` without

@@ -1,9 +1,10 @@
 import { guestFile } from '../../../package.js'
 
 /**
- * Common start of all agents on machines. They use Perl, because one process can wait for many sockets, read kernel events and record their
- * times; a shell would have to start a program for each. Perl is part of every Debian and Ubuntu (perl-base is essential), and only core
- * modules are used. Output goes to standard error, which a session delivers line by line.
+ * Common start of all agents on machines. They use Perl, because one process can wait for many
+ * sockets, read kernel events and record their times; a shell would have to start a program for
+ * each. Perl is part of every Debian and Ubuntu (perl-base is essential), and only core modules are
+ * used. Output goes to standard error, which a session delivers line by line.
  */
 export const perlPrelude = guestFile('probes/prelude.pl')
 

@@ -25,15 +25,22 @@ export class InCluster {
   line(line: string, clock: MachineClock): void {
     const [word, ...rest] = line.split(' ')
     if (word === 'hello' || word === '.') clock.heard(Number(rest[0]), word === 'hello')
-    else if (word === 'v') this.#stalls.push({ fromMs: clock.toOurs(Number(rest[0])), toMs: clock.toOurs(Number(rest[1])) })
+    else if (word === 'v')
+      this.#stalls.push({
+        fromMs: clock.toOurs(Number(rest[0])),
+        toMs: clock.toOurs(Number(rest[1])),
+      })
     else if (word === 's') {
       const [key = '', due, took, ...why] = rest
       const atMs = clock.toOurs(Number(due))
       const tookMs = Number(took)
+
       const stalled = this.#stalls.reduce(
-        (sum, one) => sum + Math.max(0, Math.min(one.toMs, atMs + tookMs) - Math.max(one.fromMs, atMs)),
+        (sum, one) =>
+          sum + Math.max(0, Math.min(one.toMs, atMs + tookMs) - Math.max(one.fromMs, atMs)),
         0,
       )
+
       const cause = why.join(' ')
       const list = this.samples.get(key) ?? []
       list.push({
@@ -43,6 +50,7 @@ export class InCluster {
         ...(cause === '' ? {} : { why: cause }),
         ...(isVoid(stalled, tookMs, this.interval(key)) ? { void: true as const } : {}),
       })
+
       this.samples.set(key, list)
       if (this.#stalls.length > 200) this.#stalls = this.#stalls.slice(-100)
     } else if (!line.startsWith('+')) this.notes = [...this.notes.slice(-4), line.slice(0, 200)]
@@ -57,16 +65,26 @@ export interface InClusterSampler {
   stop(): void
 }
 
-/** Keeps the agents running until `stop`. A machine that is directly affected by a fault reports nothing, which does not count as a failure. */
-export const runAgents = ({ cluster, fleet }: Pick<MeasuredCluster, 'cluster' | 'fleet'>, wanted: readonly Agent[]): InClusterSampler => {
+/**
+ * Keeps the agents running until `stop`. A machine that is directly affected by a fault reports
+ * nothing, which does not count as a failure.
+ */
+export const runAgents = (
+  { cluster, fleet }: Pick<MeasuredCluster, 'cluster' | 'fleet'>,
+  desired: readonly Agent[],
+): InClusterSampler => {
   const over = new AbortController()
   setMaxListeners(0, over.signal)
+
   const clockOf = machineClocks(cluster, fleet)
-  const agents = wanted.map((agent) => ({
+  const agents = desired.map((agent) => ({
     ...agent,
     clock: clockOf(agent.machine),
-    results: new InCluster((key) => agent.classes.find((one) => one.key === key)?.intervalMs ?? 0),
+    results: new InCluster(
+      (key) => agent.classes.find((kind) => kind.key === key)?.intervalMs ?? 0,
+    ),
   }))
+
   for (const { machine, clock, results, script } of agents) {
     void keepAgent({
       machine: fleet.machine(machine),
@@ -77,6 +95,7 @@ export const runAgents = ({ cluster, fleet }: Pick<MeasuredCluster, 'cluster' | 
       signal: over.signal,
     })
   }
+
   return {
     series: (fromMs, toMs) =>
       agents.flatMap(({ machine, results, clock, classes }) =>
@@ -85,7 +104,9 @@ export const runAgents = ({ cluster, fleet }: Pick<MeasuredCluster, 'cluster' | 
           server: machine,
           intervalMs,
           ownDelayMs: clock.uncertaintyMs,
-          samples: (results.samples.get(key) ?? []).filter((one) => one.atMs >= fromMs && one.atMs < toMs).sort((a, b) => a.atMs - b.atMs),
+          samples: (results.samples.get(key) ?? [])
+            .filter((one) => one.atMs >= fromMs && one.atMs < toMs)
+            .sort((a, b) => a.atMs - b.atMs),
         })),
       ),
     forget: (beforeMs) => {
@@ -93,7 +114,7 @@ export const runAgents = ({ cluster, fleet }: Pick<MeasuredCluster, 'cluster' | 
         for (const [key, samples] of results.samples)
           results.samples.set(
             key,
-            samples.filter((one) => one.atMs >= beforeMs),
+            samples.filter((sample) => sample.atMs >= beforeMs),
           )
     },
     silent: () =>

@@ -11,9 +11,11 @@ export const chartWidth = 1080
 export const plotRight = chartWidth - 14
 
 export const xAt = (atMs: number, { fromMs, toMs }: Window): number =>
-  labelWidth + ((Math.min(toMs, Math.max(fromMs, atMs)) - fromMs) / (toMs - fromMs)) * (plotRight - labelWidth)
+  labelWidth +
+  ((Math.min(toMs, Math.max(fromMs, atMs)) - fromMs) / (toMs - fromMs)) * (plotRight - labelWidth)
 
-export const overlaps = (from: number, to: number, window: Window): boolean => to > window.fromMs && from < window.toMs
+export const overlaps = (from: number, to: number, window: Window): boolean =>
+  to > window.fromMs && from < window.toMs
 
 /** Distance between ticks: 1, 2 or 5 times a power of ten, at most nine ticks. */
 const stepOf = ({ fromMs, toMs }: Window): number => {
@@ -34,6 +36,7 @@ export const axis = (window: Window, top: number, bottom: number): Markup => {
   const step = stepOf(window)
   const ticks: number[] = []
   for (let i = Math.ceil(window.fromMs / step); i * step <= window.toMs; i++) ticks.push(i * step)
+
   return html`${ticks.map((ms) => {
     const x = px(xAt(ms, window))
     const anchor = xAt(ms, window) > plotRight - 12 ? 'end' : 'middle'
@@ -47,8 +50,14 @@ export interface Moment {
   strong: boolean
 }
 
-/** Labelled times above the lanes. Labels that would overlap move to another row. Returns the height. */
-export const moments = (all: readonly Moment[], window: Window): { height: number; draw: (offset: number, bottom: number) => Markup } => {
+/**
+ * Labelled times above the lanes. Labels that would overlap move to another row. Returns the
+ * height.
+ */
+export const moments = (
+  all: readonly Moment[],
+  window: Window,
+): { height: number; draw: (offset: number, bottom: number) => Markup } => {
   const rowHeight = 16
   const ends: number[] = []
   const placed = all
@@ -57,14 +66,17 @@ export const moments = (all: readonly Moment[], window: Window): { height: numbe
     .map((one) => {
       const x = xAt(one.atMs, window)
       const wide = one.text.length * 6.4 + 14
+
       // Near the right edge, the label is to the left of its line.
       const before = x + wide > plotRight + 10
       const from = before ? x - wide : x
       let row = ends.findIndex((end) => end <= from)
       if (row < 0) row = ends.length
       ends[row] = from + wide
+
       return { ...one, x, before, row }
     })
+
   return {
     height: Math.max(1, ends.length) * rowHeight + 4,
     draw: (offset, bottom) =>

@@ -14,12 +14,13 @@ const fact = (name: string, value: Markup | string, more?: Markup | string): Mar
 const quick = (fault: FaultReport): Markup => {
   const probe = headlineOf(fault)
   const { predicted, safety, redundancy, virtualIp } = fault
-  const broken = safety.properties.filter((one) => one.verdict === 'violated').length
+  const broken = safety.properties.filter((property) => property.verdict === 'violated').length
+
   return html`<dl class="quick">
 ${fact('Predicted at most', predicted.worstMs === null ? 'no limit' : predicted.worstMs < 0.5 ? 'nothing' : milliseconds(predicted.worstMs), predicted.formula)}
 ${fact(`Measured, ${probe?.probe ?? predicted.probe}`, probe ? (probe.spanMs < 0.5 ? 'nothing failed' : milliseconds(probe.spanMs)) : 'not measured', probe && probe.spanMs >= 0.5 ? `longest run ${milliseconds(probe.longestMs)}; ${count(probe.failed)} of ${count(probe.total)} failed; ± ${milliseconds(probe.uncertaintyMs)}` : probe && `${count(probe.total)} requests; ± ${milliseconds(probe.uncertaintyMs)}`)}
 ${virtualIp && fact('Virtual IP', virtualIp.gapMs < 0.5 ? 'no gap' : `${milliseconds(virtualIp.gapMs)} gap`, holdersInWords(virtualIp))}
-${fact('Acknowledged writes', safety.verdict === 'valid' ? `all ${count(safety.acknowledgedWrites)} safe` : safety.verdict === 'unknown' ? 'not certain' : plural(broken, 'rule broken', 'rules broken'), `${safety.properties.filter((one) => one.verdict === 'valid').length} of ${safety.properties.length} rules hold`)}
+${fact('Acknowledged writes', safety.verdict === 'valid' ? `all ${count(safety.acknowledgedWrites)} safe` : safety.verdict === 'unknown' ? 'not certain' : plural(broken, 'rule broken', 'rules broken'), `${safety.properties.filter((property) => property.verdict === 'valid').length} of ${safety.properties.length} rules hold`)}
 ${fact('Redundancy restored', redundancy.back ? (redundancy.tookMs === undefined ? 'yes' : milliseconds(redundancy.tookMs)) : 'no', redundancy.limitMs === undefined ? 'after the fault was reverted' : `after the fault was reverted; limit ${milliseconds(redundancy.limitMs)}`)}
 </dl>`
 }
@@ -44,22 +45,25 @@ const probes = (fault: FaultReport): Markup => html`<h4>Outage for each class of
 
 const repeats = (fault: FaultReport): Markup | undefined => {
   if (fault.repeats.length < 2) return undefined
-  const spans = fault.repeats.map((one) => one.spanMs)
-  const failures = fault.repeats.filter((one) => one.verdict !== 'pass').length
+
+  const spans = fault.repeats.map((repeat) => repeat.spanMs)
+  const failures = fault.repeats.filter((repeat) => repeat.verdict !== 'pass').length
+
   // Rule of three: no failure in n runs leaves a failure rate of at most 3/n with 95 % confidence.
   const bound =
     failures === 0
       ? `; no failure in ${spans.length} runs bounds the failure rate at ${Math.min(100, Math.round(300 / spans.length))} % (95 % confidence)`
       : `; ${failures} did not pass`
+
   return html`<p class="small">${spans.length} runs: ${spans.map(milliseconds).join(', ')}; median ${milliseconds(median(spans))}, from ${milliseconds(Math.min(...spans))} to ${milliseconds(Math.max(...spans))}${bound}.</p>`
 }
 
 const witnesses = (fault: FaultReport): Markup =>
   html`${fault.safety.properties
-    .filter((one) => one.verdict !== 'valid')
+    .filter((property) => property.verdict !== 'valid')
     .map(
-      (one) =>
-        html`<div class="${one.verdict === 'violated' ? 'witness' : 'small'}"><b>${sign(markOfSafety(one.verdict), one.verdict)} ${one.title}</b><br>${one.because}.${one.witness && html`<br>${one.witness.says}`}</div>`,
+      (property) =>
+        html`<div class="${property.verdict === 'violated' ? 'witness' : 'small'}"><b>${sign(markOfSafety(property.verdict), property.verdict)} ${property.title}</b><br>${property.because}.${property.witness && html`<br>${property.witness.says}`}</div>`,
     )}`
 
 const causes = (fault: FaultReport): Markup | undefined =>
@@ -69,21 +73,30 @@ const causes = (fault: FaultReport): Markup | undefined =>
 const proof = (name: string, { proven, says }: FaultReport['effectProof']): Markup =>
   html`<dt>${name}</dt><dd>${badge(proven ? 'good' : 'open', proven ? 'seen' : 'not seen')} ${says}</dd>`
 
-/** Everything about one fault, on about one printed page: verdict, figures, timelines, clients, proofs, missing data. */
-export const faultSection = (fault: FaultReport, index: number, names: readonly string[]): Markup => {
+/**
+ * Everything about one fault, on about one printed page: verdict, figures, timelines, clients,
+ * proofs, missing data.
+ */
+export const faultSection = (
+  fault: FaultReport,
+  index: number,
+  names: readonly string[],
+): Markup => {
   const mark = markOfFault(fault.verdict)
   const machines = fault.victim.machines.join(', ')
-  const missing = fault.redundancy.claims.filter((one) => one.verdict !== 'True')
+  const missing = fault.redundancy.claims.filter((check) => check.verdict !== 'True')
+
   const expected =
     fault.control === 'must-fail'
       ? 'Control: this outage must be detected.'
       : fault.control === 'must-hold'
         ? 'Control: nothing may fail here.'
         : ''
+
   return html`<section class="card fault ${mark}" id="${anchorOf(index)}" aria-labelledby="${anchorOf(index)}-title">
 <header><h3 id="${anchorOf(index)}-title">${fault.title}</h3>${badge(mark, wordOfFault[fault.verdict])}
 <div class="small">${expected} Target: ${fault.victim.role}${machines && machines !== fault.victim.role && ` (${machines})`}. <span class="mono">${fault.id}</span></div></header>
-${fault.reasons.length > 0 && html`<ul class="reasons">${fault.reasons.map((one) => html`<li>${one.says}</li>`)}</ul>`}
+${fault.reasons.length > 0 && html`<ul class="reasons">${fault.reasons.map((reason) => html`<li>${reason.says}</li>`)}</ul>`}
 ${causes(fault)}${quick(fault)}${repeats(fault)}${witnesses(fault)}
 ${timelines(fault, names)}
 ${probes(fault)}

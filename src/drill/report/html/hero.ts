@@ -9,20 +9,25 @@ import { html, type Markup, px } from './markup.js'
 const gauge = (value: number, cap: number): Markup => {
   const tone = cap < 50 ? 'bad' : cap < 100 ? 'open' : 'good'
   const radius = 62
+
   const at = (share: number): [number, number] => {
     const angle = ((135 + 270 * share) * Math.PI) / 180
     return [75 + radius * Math.cos(angle), 75 + radius * Math.sin(angle)]
   }
+
   const arc = (to: number): string => {
     const [x0, y0] = at(0)
     const [x1, y1] = at(to)
     return `M${px(x0)} ${px(y0)}A${radius} ${radius} 0 ${to * 270 > 180 ? 1 : 0} 1 ${px(x1)} ${px(y1)}`
   }
+
   const tick = (share: number): string => {
     const angle = ((135 + 270 * share) * Math.PI) / 180
-    const point = (r: number): string => `${px(75 + r * Math.cos(angle))} ${px(75 + r * Math.sin(angle))}`
+    const point = (r: number): string =>
+      `${px(75 + r * Math.cos(angle))} ${px(75 + r * Math.sin(angle))}`
     return `M${point(radius - 11)}L${point(radius + 11)}`
   }
+
   return html`<svg viewBox="0 0 150 140" role="img" aria-label="Score ${value} of 100, at most ${cap} possible">
 <path d="${arc(1)}" fill="none" stroke="var(--track)" stroke-width="11" stroke-linecap="round"/>
 ${value > 0 && html`<path d="${arc(value / 100)}" fill="none" stroke="var(--${tone}-fill)" stroke-width="11" stroke-linecap="round"/>`}
@@ -34,25 +39,29 @@ ${cap < 100 && html`<path d="${tick(cap / 100)}" stroke="var(--ink)" stroke-widt
 const tile = (figure: string, what: string, more: Markup | string): Markup =>
   html`<div class="card tile"><div class="figure">${figure}</div><div class="what">${what}</div><div class="small">${more}</div></div>`
 
-/** First screen: the verdict in one sentence, the score with the reason for its limit, four figures. */
+/**
+ * First screen: the verdict in one sentence, the score with the reason for its limit, four figures.
+ */
 export const hero = (report: DrillReport, summary: Summary): Markup => {
   const { faults, domains, worst, untried } = summary
   const { score } = report
-  const within = report.faults.filter((one) => {
-    const probe = headlineOf(one)
+  const within = report.faults.filter((fault) => {
+    const probe = headlineOf(fault)
     return (
-      one.control === undefined &&
+      fault.control === undefined &&
       probe !== undefined &&
-      one.predicted.worstMs !== null &&
-      probe.spanMs <= one.predicted.worstMs + probe.uncertaintyMs
+      fault.predicted.worstMs !== null &&
+      probe.spanMs <= fault.predicted.worstMs + probe.uncertaintyMs
     )
   }).length
+
   const controls =
     summary.controls === 'passed'
       ? 'and both controls: no outage without a fault, and a real outage was detected'
       : summary.controls === 'failed'
         ? 'but a control failed'
         : 'but the controls were not run'
+
   return html`<section class="card hero ${summary.tone}" aria-labelledby="verdict">
 <div>${badge(summary.tone, summary.label)}
 <h1 id="verdict">${summary.sentence}</h1>

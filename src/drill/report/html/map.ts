@@ -9,30 +9,45 @@ export interface Drawing {
   endpoint: { text: string; caption: string; mark?: Mark }
   tiles: readonly Tile[]
   noteOn: (zone: string) => { mark: Mark; text: string } | undefined
-  /** The pixels to fill. Without it, the drawing is as wide as its zones need, and shrinks with the page. */
+  /**
+   * The pixels to fill. Without it, the drawing is as wide as its zones need, and shrinks with the
+   * page.
+   */
   width?: number
 }
 
-const drawZone = ({ name, x, y, width, height }: PlacedZone, note: ReturnType<Drawing['noteOn']>): Markup => {
+const drawZone = (
+  { name, x, y, width, height }: PlacedZone,
+  note: ReturnType<Drawing['noteOn']>,
+): Markup => {
   const title = html`<text x="${px(x + pad)}" y="${px(y + 22)}" font-size="12.5" font-weight="650" class="soft">zone ${cut(name, note ? Math.max(6, (width - 150) / 7.5) : (width - 70) / 7.5)}</text>`
   const verdict =
     note &&
     html`${seal(x + width - pad - 17, y + 8, note.mark)}<text x="${px(x + width - pad - 22)}" y="${px(y + 21)}" font-size="11" text-anchor="end" class="soft">${note.text}</text>`
+
   return html`<rect x="${px(x)}" y="${px(y)}" width="${px(width)}" height="${px(height)}" rx="10" fill="var(--rule)" stroke="var(--line)"/>
 ${name !== '' && [title, verdict]}`
 }
 
 /**
- * The drawing of a cluster in the drill report and on the dashboard: the endpoint on top, and a column of machines for each zone. It has no
- * attribute `style`, which the dashboard's content security policy forbids.
+ * The drawing of a cluster in the drill report and on the dashboard: the endpoint on top, and a
+ * column of machines for each zone. It has no attribute `style`, which the dashboard's content
+ * security policy forbids.
  */
 export const drawMap = ({ label, endpoint, tiles, noteOn, width }: Drawing): Markup => {
   const top = width === undefined ? 118 : 94
   const zones = placeZones(tiles, top, width && width - 3)
-  const total = Math.max(width === undefined ? 0 : width - 3, ...zones.map((zone) => zone.x + zone.width))
+  const total = Math.max(
+    width === undefined ? 0 : width - 3,
+    ...zones.map((zone) => zone.x + zone.width),
+  )
   const height = Math.max(62, ...zones.map((zone) => zone.y + zone.height))
   const middle = total / 2
-  const entry = Math.min((width ?? Infinity) - 5, Math.max(250, endpoint.text.length * 9 + 40, endpoint.caption.length * 6.4 + 36))
+  const entry = Math.min(
+    (width ?? Infinity) - 5,
+    Math.max(250, endpoint.text.length * 9 + 40, endpoint.caption.length * 6.4 + 36),
+  )
+
   const colour = endpoint.mark === 'bad' || endpoint.mark === 'open' ? endpoint.mark : 'accent'
   const upper = zones.filter((zone) => zone.y === top)
   const wires = upper
@@ -41,13 +56,17 @@ export const drawMap = ({ label, endpoint, tiles, noteOn, width }: Drawing): Mar
       (zone) =>
         html`<path d="M${px(middle)} 62V78H${px(zone.x + zone.width / 2)}V${top}" fill="none" stroke="var(--faint)" stroke-width="1.4"/>`,
     )
+
   const toHolders = upper
-    .flatMap((zone) => zone.tiles.filter(({ tile }) => tile.holds).map(({ box }) => ({ zone, box })))
+    .flatMap((zone) =>
+      zone.tiles.filter(({ tile }) => tile.holds).map(({ box }) => ({ zone, box })),
+    )
     .map(({ zone, box }) => {
       const x = box.x + box.width / 2
       const crossesTitle = x < zone.x + pad + (zone.name.length + 5) * 8
       return html`<path d="M${px(middle)} 62V78H${px(x)}V${px(crossesTitle ? top : box.y)}" fill="none" stroke="var(--${colour}-fill)" stroke-width="3.5" stroke-linejoin="round"/>`
     })
+
   const shown = width ?? Math.round(Math.max(560, Math.min(1100, total * 1.05)))
   return html`<svg class="map" width="${shown}" viewBox="${px(Math.min(-1, middle - entry / 2 - 2))} 0 ${px(Math.max(total, entry + 2) + 3)} ${px(height + 2)}" role="img" aria-label="${label}">
 ${(zones.length > 1 || toHolders.length === 0) && wires}${zones.map((zone) => drawZone(zone, noteOn(zone.name)))}${toHolders}

@@ -3,7 +3,10 @@ import { html, type Markup } from './markup.js'
 /** Only the dashboard uses `warn`, and has colours for it. */
 export type Mark = 'good' | 'bad' | 'open' | 'plain' | 'warn'
 
-/** Shapes that differ without colour: a check, a cross, a question mark in a ring, a dash, a warning triangle. Size 16 by 16. */
+/**
+ * Shapes that differ without colour: a check, a cross, a question mark in a ring, a dash, a warning
+ * triangle. Size 16 by 16.
+ */
 export const shape = (mark: Mark): Markup =>
   ({
     good: html`<path d="M3 8.6 6.6 12 13 4.6" fill="none" stroke="currentColor" stroke-width="2.4" stroke-linecap="round" stroke-linejoin="round"/>`,
@@ -22,9 +25,17 @@ export const sign = (mark: Mark, meaning: string): Markup =>
 
 export const markOfFault = (verdict: 'pass' | 'fail' | 'not-evaluated'): Mark =>
   verdict === 'pass' ? 'good' : verdict === 'fail' ? 'bad' : 'open'
-export const wordOfFault = { pass: 'passed', fail: 'failed', 'not-evaluated': 'not evaluated' } as const
+
+export const wordOfFault = {
+  pass: 'passed',
+  fail: 'failed',
+  'not-evaluated': 'not evaluated',
+} as const
+
 export const markOfDomain = (verdict: 'proven' | 'disproved' | 'not proven'): Mark =>
   verdict === 'proven' ? 'good' : verdict === 'disproved' ? 'bad' : 'open'
+
 export const markOfSafety = (verdict: 'valid' | 'violated' | 'unknown'): Mark =>
   verdict === 'valid' ? 'good' : verdict === 'violated' ? 'bad' : 'open'
+
 export const wordOfSafety = { valid: 'safe', violated: 'violated', unknown: 'unknown' } as const

@@ -1,6 +1,7 @@
 /**
- * The only style sheet. Foreground and background colours have a contrast of at least 4.5 to 1 in both modes, and every state also has a
- * shape or a word. Dark mode changes only the variables at the top, and printing uses the light ones.
+ * The only style sheet. Foreground and background colours have a contrast of at least 4.5 to 1 in
+ * both modes, and every state also has a shape or a word. Dark mode changes only the variables at
+ * the top, and printing uses the light ones.
  */
 const light = `
 --page:#f6f7f9;--card:#fff;--ink:#16202c;--soft:#4d5b6b;--faint:#66727f;--line:#dfe4ea;--rule:#eef1f4;

@@ -1,4 +1,4 @@
-import { managerOf } from '../../../virtual-ip/managers.js'
+import { getVipManager } from '../../../virtual-ip/managers.js'
 import { propertyIds } from '../../history/types.js'
 import type { Comparison, ComparisonRow } from '../comparison.js'
 import type { DrillReport } from '../drill-report.js'
@@ -13,8 +13,8 @@ export const domainTable = (
   report: DrillReport,
 ): Markup => html`<div class="card scroll"><table><thead><tr><th scope="col">Failure domain</th><th scope="col">Loss survived</th><th scope="col">Because</th></tr></thead>
 <tbody>${report.domains.map(
-  (one) =>
-    html`<tr><th scope="row" class="w">${one.kind} ${one.domain}</th><td class="w">${badge(markOfDomain(one.verdict), one.verdict)}</td><td>${one.because.join('; ')}</td></tr>`,
+  (domain) =>
+    html`<tr><th scope="row" class="w">${domain.kind} ${domain.domain}</th><td class="w">${badge(markOfDomain(domain.verdict), domain.verdict)}</td><td>${domain.because.join('; ')}</td></tr>`,
 )}</tbody></table></div>`
 
 const shortNames: Record<(typeof propertyIds)[number], string> = {
@@ -37,19 +37,35 @@ export const safetyTable = (
 ): Markup => html`<div class="card scroll"><table class="matrix"><thead><tr><th scope="col">Fault</th>${propertyIds.map((id) => html`<th scope="col">${shortNames[id]}</th>`)}</tr></thead>
 <tbody>${report.faults.map(
   (fault, index) =>
-    html`<tr><th scope="row"><a href="#${anchorOf(index)}">${fault.title}</a></th>${propertyIds.map((id) => {
-      const one = fault.safety.properties.find((property) => property.property === id)
-      return html`<td>${one ? sign(markOfSafety(one.verdict), `${one.verdict}: ${one.because}`) : sign('plain', 'not evaluated')}</td>`
-    })}</tr>`,
+    html`<tr><th scope="row"><a href="#${anchorOf(index)}">${fault.title}</a></th>${propertyIds.map(
+      (id) => {
+        const one = fault.safety.properties.find((property) => property.property === id)
+        return html`<td>${one ? sign(markOfSafety(one.verdict), `${one.verdict}: ${one.because}`) : sign('plain', 'not evaluated')}</td>`
+      },
+    )}</tr>`,
 )}</tbody></table></div>
 <ul class="legend">${(['good', 'bad', 'open'] as Mark[]).map((mark, i) => html`<li>${sign(mark, '')}${['holds', 'violated', 'unknown: no data, or the check timed out'][i]}</li>`)}</ul>`
 
-const changeMark: Record<ComparisonRow['change'], Mark> = { better: 'good', worse: 'bad', same: 'plain', new: 'open', gone: 'open' }
+const changeMark: Record<ComparisonRow['change'], Mark> = {
+  better: 'good',
+  worse: 'bad',
+  same: 'plain',
+  new: 'open',
+  gone: 'open',
+}
 
 /** How many times shorter or longer. Omitted if it contradicts the direction of the change. */
 const changeInWords = ({ change, ratio }: ComparisonRow): string => {
-  if (ratio === undefined || (change !== 'better' && change !== 'worse') || ratio >= 1 !== (change === 'better')) return change
-  return ratio >= 1 ? `${change}, ${ratio.toFixed(1)} times shorter` : `${change}, ${(1 / ratio).toFixed(1)} times longer`
+  if (
+    ratio === undefined ||
+    (change !== 'better' && change !== 'worse') ||
+    ratio >= 1 !== (change === 'better')
+  )
+    return change
+
+  return ratio >= 1
+    ? `${change}, ${ratio.toFixed(1)} times shorter`
+    : `${change}, ${(1 / ratio).toFixed(1)} times longer`
 }
 
 /** Comparison with another run, with the minimum difference that is not random. */
@@ -59,8 +75,8 @@ export const comparisonTable = ({
 }: Comparison): Markup => html`${differences.length > 0 && html`<p class="note">The conditions were not the same: ${differences.join('; ')}.</p>`}
 <div class="card scroll"><table><thead><tr><th scope="col">Fault</th><th scope="col" class="n">Now</th><th scope="col" class="n">Then</th><th scope="col">Change</th><th scope="col">Because</th></tr></thead>
 <tbody>${rows.map(
-  (one) =>
-    html`<tr><th scope="row">${one.title}</th><td class="n">${one.nowMs === undefined ? '-' : one.nowMs < 0.5 ? 'none' : milliseconds(one.nowMs)}</td><td class="n">${one.thenMs === undefined ? '-' : one.thenMs < 0.5 ? 'none' : milliseconds(one.thenMs)}</td><td class="w">${badge(changeMark[one.change], changeInWords(one))}</td><td>${one.because}</td></tr>`,
+  (row) =>
+    html`<tr><th scope="row">${row.title}</th><td class="n">${row.nowMs === undefined ? '-' : row.nowMs < 0.5 ? 'none' : milliseconds(row.nowMs)}</td><td class="n">${row.thenMs === undefined ? '-' : row.thenMs < 0.5 ? 'none' : milliseconds(row.thenMs)}</td><td class="w">${badge(changeMark[row.change], changeInWords(row))}</td><td>${row.because}</td></tr>`,
 )}</tbody></table></div>`
 
 const pairs = (entries: readonly (readonly [string, string | number])[]): Markup =>
@@ -69,24 +85,30 @@ const pairs = (entries: readonly (readonly [string, string | number])[]): Markup
 /** The computer, the method, and the timings behind the predictions. */
 export const method = (report: DrillReport): Markup => {
   const { computer, cluster, timing } = report
-  const detection = managerOf(cluster)?.outages.detection(timing)
+  const detection = getVipManager(cluster)?.outages.detection(timing)
   return html`<div class="card pad two"><div><h4>Where</h4>${pairs([
     [
       'machines',
       computer.lab
-        ? `${cluster.machines.length}, in a lab on one computer: they share its processors and disk`
+        ? `${cluster.machines.length}, in a lab on one computer: they share its CPUs and disk`
         : `${cluster.machines.length} hosts over SSH`,
     ],
     ['computer', `${computer.cpus} x ${computer.cpuModel}, ${bytes(computer.memoryBytes)}`],
     ['system', `${computer.os}, Linux ${computer.kernel}, Node ${computer.node}`],
-    ['cluster', `Kubernetes ${cluster.kubernetesVersion}, ${cluster.topology}, ${cluster.balancer}`],
+    [
+      'cluster',
+      `Kubernetes ${cluster.kubernetesVersion}, ${cluster.topology}, ${cluster.balancer}`,
+    ],
     ['started', `${moment(report.startedAt)}, took ${milliseconds(report.tookMs)}`],
     ...(report.load ? [['load', loadInWords(report.load)] as const] : []),
     ...(report.seed === undefined ? [] : [['seed', report.seed] as const]),
     ['quorate', report.quorate],
   ])}</div><div><h4>Timing profile ${timing.name}</h4>${pairs([
     ...(detection ? [[detection.name, `${detection.ms} ms`] as const] : []),
-    ['check of the local proxy', `every ${timing.vrrpCheck.intervalMs} ms, ${timing.vrrpCheck.fall} failures`],
+    [
+      'check of the local proxy',
+      `every ${timing.vrrpCheck.intervalMs} ms, ${timing.vrrpCheck.fall} failures`,
+    ],
     [
       'check of each API server',
       `/readyz every ${timing.backendCheck.intervalMs} ms, timeout ${timing.backendCheck.timeoutMs} ms, ${timing.backendCheck.fall} failures`,
@@ -95,7 +117,10 @@ export const method = (report: DrillReport): Markup => {
     ['etcd heartbeat, election', `${timing.etcd.heartbeatMs} ms, ${timing.etcd.electionMs} ms`],
     ['leader lease', `${timing.lease.durationMs} ms, renewed within ${timing.lease.renewMs} ms`],
     ['node grace', milliseconds(timing.node.monitorGraceMs)],
-    ['HTTP/2 ping', `after ${timing.http2.readIdleMs} ms idle, ${timing.http2.pingMs} ms to answer`],
+    [
+      'HTTP/2 ping',
+      `after ${timing.http2.readIdleMs} ms idle, ${timing.http2.pingMs} ms to answer`,
+    ],
   ])}</div></div>
 <ul class="plain small" style="margin-top:14px">
 <li>Requests are sent on a schedule and do not wait for earlier responses. Their times are the scheduled ones. Requests that were due while the load client stalled are not counted.</li>

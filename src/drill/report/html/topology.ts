@@ -6,14 +6,24 @@ import type { Markup } from './markup.js'
 /** A drawing of the cluster with the verdict for the loss of every machine and zone. */
 export const topology = (report: DrillReport): Markup => {
   const { machines, endpoint, balancer, name } = report.cluster
-  const verdicts = new Map(report.domains.map((one) => [`${one.kind} ${one.domain}`, one.verdict]))
+  const verdicts = new Map(
+    report.domains.map((domain) => [`${domain.kind} ${domain.domain}`, domain.verdict]),
+  )
+
   return drawMap({
     label: `Topology of ${name} with the verdict on the loss of each machine and zone`,
     endpoint: { text: endpoint, caption: `API endpoint: ${balancer}` },
     tiles: machines.map(({ name, zone = '', roles, address }) => {
       const verdict = verdicts.get(`machine ${name}`)
       const hint = `${name}: ${verdict ? `loss survived: ${verdict}` : 'not evaluated'}`
-      return { name, zone, roles, detail: address, hint, mark: verdict ? markOfDomain(verdict) : 'plain' }
+      return {
+        name,
+        zone,
+        roles,
+        detail: address,
+        hint,
+        mark: verdict ? markOfDomain(verdict) : 'plain',
+      }
     }),
     noteOn: (zone) => {
       const verdict = verdicts.get(`zone ${zone}`)

@@ -1,4 +1,4 @@
-import { reasonOf } from '../../../base/reason.js'
+import { describeError } from '../../../base/reason.js'
 import { withSession } from '../../../operate/access/target.js'
 import type { Context } from '../../../operate/change/context.js'
 import { declarePlugin } from '../../../steps/cluster.js'
@@ -18,7 +18,7 @@ const differenceOf = async (ctx: StepContext, work: StepWork): Promise<string[]>
   } catch (error) {
     ctx.signal?.throwIfAborted()
     // The command has done its work, even if this computer lacks a manifest.
-    return [`not compared: ${reasonOf(error)}`]
+    return [`not compared: ${describeError(error)}`]
   }
 }
 
@@ -29,6 +29,7 @@ export const warnOfOtherAddons = ({ target, options }: Context): Promise<void> =
     const works = [switchOff, ...plugin, reconcileBuiltIn, reconcileManifests, reconcileCharts]
     const differences = (await Promise.all(works.map((work) => differenceOf(ctx, work)))).flat()
     if (differences.length === 0) return
+
     const next = `To make them as in the files, read quorate plan and run quorate ${target.lab ? 'up' : 'apply'}`
     options.emit({
       type: 'note',

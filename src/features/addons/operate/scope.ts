@@ -17,63 +17,94 @@ import { updateBuiltIn } from '../steps/sets.js'
 
 /**
  * Which add-ons a command changes.
- * - `all`: also the user's manifests and charts, and it deletes what has left the files. Only `up` and `apply` do that.
- * - `built-in`: those of quorate follow the machines, versions and authorities. Nothing is deleted.
- * - `none`: they stay as the data of etcd has them. Only the manifest of the network plugin is applied, because it can name addresses of machines.
+ * - `all`: also the user's manifests and charts, and it deletes what has left the files. Only `up`
+ *   and `apply` do that.
+ * - `built-in`: those of quorate follow the machines, versions and CAs. Nothing is deleted.
+ * - `none`: they stay as the data of etcd has them. Only the manifest of the network plugin is
+ *   applied, because it can name addresses of machines.
  */
 export type AddonScope = 'all' | 'built-in' | 'none'
 
-/** Exists while add-ons have failed or were left out. Without it, a file without add-ons would count as applied before their removal. */
+/**
+ * Exists while add-ons have failed or were left out. Without it, a file without add-ons would count
+ * as applied before their removal.
+ */
 const unfinishedPath = ({ state }: Session): string => join(state.dir, 'addons-unfinished')
 
 const hasAddons = async (session: Session): Promise<boolean> =>
-  [session.cluster, ...(await possibleFiles(session.state))].some((one) => one.addons || hasMetrics(one)) ||
-  existsSync(unfinishedPath(session))
+  [session.cluster, ...(await possibleFiles(session.state))].some(
+    (one) => one.addons || hasMetrics(one),
+  ) || existsSync(unfinishedPath(session))
 
 /** Whether a manifest or a chart may provide the pod network, Services or DNS. */
 const podsMayNeedAddons = (cluster: Cluster): boolean => {
   const { manifests = [], charts = [] } = cluster.addons ?? {}
-  const hasOwn = cluster.network.plugin.kind !== 'none' && hasKubeProxy(cluster) && hasCoredns(cluster)
+  const hasOwn =
+    cluster.network.plugin.kind !== 'none' && hasKubeProxy(cluster) && hasCoredns(cluster)
   return !hasOwn && manifests.length + charts.length > 0
 }
 
 const leaveAlone: StepWork = { observe: async () => ({ state: 'done' }), run: async () => {} }
 
-/** The phases of add-ons, if there can be something to install or to remove. With a `goal`, the next round must not wait for one. */
+/**
+ * The phases of add-ons, if there can be something to install or to remove. With a `goal`, the next
+ * round must not wait for one.
+ */
 export const addons = async (
   session: Session,
   { addons: scope, goal }: { addons?: AddonScope | undefined; goal?: Cluster | undefined },
 ): Promise<Contribution> => {
   const keepsSwitchedOff = { 'cluster/objects': declareObjects }
-  // A network plugin among the add-ons may not work until `apply` gives it a new endpoint. Then failed checks must not keep the change from
-  // being recorded, because `apply` refuses to leave the recorded machines all at once.
+  // A network plugin among the add-ons may not work until `apply` gives it a new endpoint. Then
+  // failed checks must not keep the change from being recorded, because `apply` refuses to leave
+  // the recorded machines all at once.
   if (scope === 'none')
-    return { work: keepsSwitchedOff, mayFail: podsMayNeedAddons(session.cluster) ? ['claims/hold', 'dns/placement'] : [] }
+    return {
+      work: keepsSwitchedOff,
+      mayFail: podsMayNeedAddons(session.cluster) ? ['claims/hold', 'dns/placement'] : [],
+    }
 
   // Any command can complete the first build, which may need an add-on for the pod network.
   const isWhole = scope === 'all' || !(await readApplied(session.state))
   // The replacement of a component comes with the add-ons, in the last round.
   const ofWhole = goal ? keepsSwitchedOff : {}
   const phases = addonStage.phases.filter(({ id }) => isWhole || id === 'addons/built-in')
+
   return {
     stages: !goal && (await hasAddons(session)) ? [{ ...addonStage, phases }] : [],
-    work: isWhole ? ofWhole : { ...keepsSwitchedOff, 'cluster/plugin': leaveAlone, 'addons/built-in': updateBuiltIn },
+    work: isWhole
+      ? ofWhole
+      : { ...keepsSwitchedOff, 'cluster/plugin': leaveAlone, 'addons/built-in': updateBuiltIn },
     mayFail: phases.map(({ id }) => id),
   }
 }
 
-/** Makes the next change look for add-ons in the cluster, even if no file on this computer names any. */
-export const expectAddons = (session: Session): Promise<void> => replaceFile(unfinishedPath(session), '')
+/**
+ * Makes the next change look for add-ons in the cluster, even if no file on this computer names
+ * any.
+ */
+export const expectAddons = (session: Session): Promise<void> =>
+  replaceFile(unfinishedPath(session), '')
 
 /** Call this before the file is recorded as applied. */
 export const noteAddons = async (session: Session, { ok, results }: RunOutcome): Promise<void> => {
-  if (ok && results.some(({ step }) => step === 'addons/manifests')) await rm(unfinishedPath(session), { force: true })
+  if (ok && results.some(({ step }) => step === 'addons/manifests'))
+    await rm(unfinishedPath(session), { force: true })
   else if (await hasAddons(session)) await expectAddons(session)
 }
 
-/** Throws the problems of add-ons if the command is about them. A repair or an upgrade only warns. */
-export const reportAddons = ({ ctx }: Session, { results }: RunOutcome, isRequired: boolean): void => {
+/**
+ * Throws the problems of add-ons if the command is about them. A repair or an upgrade only warns.
+ */
+export const reportAddons = (
+  { ctx }: Session,
+  { results }: RunOutcome,
+  isRequired: boolean,
+): void => {
   const problems = results.flatMap(({ problem, more = [] }) => (problem ? [problem, ...more] : []))
-  if (isRequired && problems.length > 0) throw new AggregateError(problems.map((problem) => new ProblemError(problem)))
-  for (const problem of problems) ctx.emit({ type: 'warned', problem: { ...problem, severity: 'warning' } })
+  if (isRequired && problems.length > 0)
+    throw new AggregateError(problems.map((problem) => new ProblemError(problem)))
+
+  for (const problem of problems)
+    ctx.emit({ type: 'warned', problem: { ...problem, severity: 'warning' } })
 }

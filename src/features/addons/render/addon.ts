@@ -3,13 +3,21 @@ import { type Cluster, nodes } from '../../../model/cluster.js'
 import { repellingTaints } from '../../../model/node.js'
 import { dnsTolerations } from '../../../render/coredns-scheduling.js'
 
-/** Software that one switch of spec.addons installs. Its programs and images are those with `only: NAME` in bundle/bundle.yaml. */
+/**
+ * Software that one switch of spec.addons installs. Its programs and images are those with `only:
+ * NAME` in bundle/bundle.yaml.
+ */
 export interface Addon {
   isOn(cluster: Cluster): boolean
   objects(cluster: Cluster): KubernetesObject[]
 }
 
-export const rule = (apiGroup: string, resources: string[], verbs: string[]): object => ({ apiGroups: [apiGroup], resources, verbs })
+export const rule = (apiGroup: string, resources: string[], verbs: string[]): object => ({
+  apiGroups: [apiGroup],
+  resources,
+  verbs,
+})
+
 export const read = ['get', 'list', 'watch']
 
 /** A ClusterRole, or a Role if there is a namespace. */
@@ -34,9 +42,14 @@ export const binding = (
 })
 
 /** A role and its binding. */
-export const permit = (account: KubernetesObject, granted: KubernetesObject): KubernetesObject[] => [granted, binding(account, granted)]
+export const permit = (
+  account: KubernetesObject,
+  granted: KubernetesObject,
+): KubernetesObject[] => [granted, binding(account, granted)]
 
-/** Fields of a pod that passes the PodSecurity level `restricted`, and runs wherever CoreDNS may. */
+/**
+ * Fields of a pod that passes the PodSecurity level `restricted`, and runs wherever CoreDNS may.
+ */
 export const systemPod = (cluster: Cluster): object => ({
   priorityClassName: 'system-cluster-critical',
   nodeSelector: { 'kubernetes.io/os': 'linux' },
@@ -45,14 +58,24 @@ export const systemPod = (cluster: Cluster): object => ({
     { key: 'node-role.kubernetes.io/control-plane', effect: 'NoSchedule' },
     ...dnsTolerations(cluster),
   ],
-  securityContext: { runAsNonRoot: true, runAsUser: 65534, runAsGroup: 65534, seccompProfile: { type: 'RuntimeDefault' } },
+  securityContext: {
+    runAsNonRoot: true,
+    runAsUser: 65534,
+    runAsGroup: 65534,
+    seccompProfile: { type: 'RuntimeDefault' },
+  },
 })
 
 /** Number of nodes on which such a pod can run. */
 export const placesIn = (cluster: Cluster): number =>
-  nodes(cluster).filter((machine) => repellingTaints(machine).length === 0).length || nodes(cluster).length
+  nodes(cluster).filter((machine) => repellingTaints(machine).length === 0).length ||
+  nodes(cluster).length
 
 export const systemContainer = {
   imagePullPolicy: 'IfNotPresent',
-  securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] }, readOnlyRootFilesystem: true },
+  securityContext: {
+    allowPrivilegeEscalation: false,
+    capabilities: { drop: ['ALL'] },
+    readOnlyRootFilesystem: true,
+  },
 }

@@ -17,4 +17,6 @@ export const builtInAddons: Readonly<Record<string, Addon>> = {
 export const addonLabel = 'quorate.dev/addon'
 
 export const builtInObjects = (cluster: Cluster): KubernetesObject[] =>
-  [...Object.values(builtInAddons), scrapeAccess].flatMap((addon) => (addon.isOn(cluster) ? addon.objects(cluster) : []))
+  [...Object.values(builtInAddons), scrapeAccess].flatMap((addon) =>
+    addon.isOn(cluster) ? addon.objects(cluster) : [],
+  )

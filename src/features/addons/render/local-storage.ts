@@ -2,17 +2,21 @@ import type { KubernetesObject } from '../../../client/kubernetes-object.js'
 import type { Cluster } from '../../../model/cluster.js'
 import { type Addon, permit, read, role, rule, systemContainer, systemPod } from './addon.js'
 
-// Names and folder are those of the official manifest, so that volumes from it stay usable.
+// Names and directory are those of the official manifest, so that volumes from it stay usable.
 const name = 'local-path-provisioner'
 const namespace = 'local-path-storage'
-const folder = '/opt/local-path-provisioner'
+const directory = '/opt/local-path-provisioner'
 const labels = { app: name }
-/** It also has sh, mkdir and rm, for the pods that create and delete the folders. */
+/** It also has sh, mkdir and rm, for the pods that create and delete the directories. */
 const image = 'docker.io/rancher/local-path-provisioner:v0.0.37'
 
 export const defaultClassAnnotation = 'storageclass.kubernetes.io/is-default-class'
 
-const account: KubernetesObject = { apiVersion: 'v1', kind: 'ServiceAccount', metadata: { name: `${name}-service-account`, namespace } }
+const account: KubernetesObject = {
+  apiVersion: 'v1',
+  kind: 'ServiceAccount',
+  metadata: { name: `${name}-service-account`, namespace },
+}
 
 const permissions = [
   ...permit(
@@ -26,7 +30,14 @@ const permissions = [
   ),
   ...permit(
     account,
-    role(name, [rule('', ['pods'], [...read, 'create', 'delete']), rule('', ['pods/log', 'configmaps'], read)], namespace),
+    role(
+      name,
+      [
+        rule('', ['pods'], [...read, 'create', 'delete']),
+        rule('', ['pods/log', 'configmaps'], read),
+      ],
+      namespace,
+    ),
   ),
 ]
 
@@ -48,7 +59,9 @@ const config: KubernetesObject = {
   kind: 'ConfigMap',
   metadata: { name: 'local-path-config', namespace },
   data: {
-    'config.json': JSON.stringify({ nodePathMap: [{ node: 'DEFAULT_PATH_FOR_NON_LISTED_NODES', paths: [folder] }] }),
+    'config.json': JSON.stringify({
+      nodePathMap: [{ node: 'DEFAULT_PATH_FOR_NON_LISTED_NODES', paths: [directory] }],
+    }),
     'helperPod.yaml': JSON.stringify(helperPod),
     // A pod may run as any user.
     setup: 'exec mkdir -p -m 0777 -- "$VOL_DIR"\n',
@@ -74,9 +87,19 @@ const deployment = (cluster: Cluster): KubernetesObject => ({
             name,
             image,
             ...systemContainer,
-            command: [name, 'start', '--config=/etc/config/config.json', `--namespace=${namespace}`, `--helper-image=${image}`],
+            command: [
+              name,
+              'start',
+              '--config=/etc/config/config.json',
+              `--namespace=${namespace}`,
+              `--helper-image=${image}`,
+            ],
             ports: [{ name: 'health', containerPort: 8080, protocol: 'TCP' }],
-            readinessProbe: { httpGet: { path: '/ready', port: 'health' }, periodSeconds: 3, timeoutSeconds: 3 },
+            readinessProbe: {
+              httpGet: { path: '/ready', port: 'health' },
+              periodSeconds: 3,
+              timeoutSeconds: 3,
+            },
             resources: { requests: { cpu: '10m', memory: '32Mi' } },
             volumeMounts: [{ name: 'config-volume', mountPath: '/etc/config/', readOnly: true }],
           },
@@ -90,8 +113,12 @@ const deployment = (cluster: Cluster): KubernetesObject => ({
 export const localStorage: Addon = {
   isOn: ({ addons }) => addons?.localStorage === true,
   objects: (cluster) => [
-    // The helper pods mount a folder of the node.
-    { apiVersion: 'v1', kind: 'Namespace', metadata: { name: namespace, labels: { 'pod-security.kubernetes.io/enforce': 'privileged' } } },
+    // The helper pods mount a directory of the node.
+    {
+      apiVersion: 'v1',
+      kind: 'Namespace',
+      metadata: { name: namespace, labels: { 'pod-security.kubernetes.io/enforce': 'privileged' } },
+    },
     account,
     ...permissions,
     config,
@@ -99,8 +126,12 @@ export const localStorage: Addon = {
     {
       apiVersion: 'storage.k8s.io/v1',
       kind: 'StorageClass',
-      // Unlike hostPath, a volume of the type local follows the fsGroup of a pod, and the kubelet never creates a missing one empty.
-      metadata: { name: 'local-path', annotations: { [defaultClassAnnotation]: 'true', defaultVolumeType: 'local' } },
+      // Unlike hostPath, a volume of the type local follows the fsGroup of a pod, and the kubelet
+      // never creates a missing one empty.
+      metadata: {
+        name: 'local-path',
+        annotations: { [defaultClassAnnotation]: 'true', defaultVolumeType: 'local' },
+      },
       provisioner: 'rancher.io/local-path',
       volumeBindingMode: 'WaitForFirstConsumer',
       reclaimPolicy: 'Delete',

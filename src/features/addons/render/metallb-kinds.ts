@@ -23,7 +23,10 @@ const pool = {
   'x-kubernetes-preserve-unknown-fields': true,
 }
 
-/** MetalLB's caches request every kind, and both versions of BGPPeer, even without BGP. If one is missing, neither program starts. */
+/**
+ * MetalLB's caches request every kind, and both versions of BGPPeer, even without BGP. If one is
+ * missing, neither program starts.
+ */
 const kinds: readonly Kind[] = [
   { kind: 'IPAddressPool', plural: 'ipaddresspools', spec: pool },
   { kind: 'L2Advertisement', plural: 'l2advertisements' },
@@ -35,7 +38,12 @@ const kinds: readonly Kind[] = [
   { kind: 'ServiceBGPStatus', plural: 'servicebgpstatuses' },
 ]
 
-const definition = ({ kind, plural, versions = ['v1beta1'], spec = anything }: Kind): KubernetesObject => ({
+const definition = ({
+  kind,
+  plural,
+  versions = ['v1beta1'],
+  spec = anything,
+}: Kind): KubernetesObject => ({
   apiVersion: 'apiextensions.k8s.io/v1',
   kind: 'CustomResourceDefinition',
   metadata: { name: `${plural}.${group}` },

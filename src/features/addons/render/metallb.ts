@@ -6,8 +6,9 @@ import { metallbKinds } from './metallb-kinds.js'
 export const metallbVersion = 'v0.15.2'
 export const metallbNamespace = 'metallb-system'
 /**
- * Secret with the key for communication between the speakers. A step creates it once. If it were part of the declaration, each apply would
- * replace the key and disconnect the speakers from each other.
+ * Secret with the key for communication between the speakers. A step creates it once. If it were
+ * part of the declaration, each apply would replace the key and disconnect the speakers from each
+ * other.
  */
 export const memberlistSecret = 'memberlist'
 export const gossipPort = 7946
@@ -16,8 +17,17 @@ export const metricsPort = 7472
 const namespace = metallbNamespace
 const labelsOf = (component: string): Record<string, string> => ({ app: 'metallb', component })
 
-const rbac = (component: string, clusterRules: object[], ownRules: object[]): KubernetesObject[] => {
-  const account = { apiVersion: 'v1', kind: 'ServiceAccount', metadata: { name: component, namespace } }
+const rbac = (
+  component: string,
+  clusterRules: object[],
+  ownRules: object[],
+): KubernetesObject[] => {
+  const account = {
+    apiVersion: 'v1',
+    kind: 'ServiceAccount',
+    metadata: { name: component, namespace },
+  }
+
   return [
     account,
     ...permit(account, role(`${namespace}:${component}`, clusterRules)),
@@ -28,9 +38,17 @@ const rbac = (component: string, clusterRules: object[], ownRules: object[]): Ku
 /** All configuration objects. The programs write only their status. */
 const configured = rule(
   'metallb.io',
-  ['ipaddresspools', 'l2advertisements', 'bgpadvertisements', 'bgppeers', 'bfdprofiles', 'communities'],
+  [
+    'ipaddresspools',
+    'l2advertisements',
+    'bgpadvertisements',
+    'bgppeers',
+    'bfdprofiles',
+    'communities',
+  ],
   read,
 )
+
 const events = rule('', ['events'], ['create', 'patch'])
 
 const controllerRules = rbac(
@@ -41,7 +59,11 @@ const controllerRules = rbac(
     rule('', ['services/status'], ['update', 'patch']),
     events,
   ],
-  [configured, rule('metallb.io', ['ipaddresspools/status'], ['update', 'patch']), rule('', ['secrets', 'configmaps'], read)],
+  [
+    configured,
+    rule('metallb.io', ['ipaddresspools/status'], ['update', 'patch']),
+    rule('', ['secrets', 'configmaps'], read),
+  ],
 )
 
 const speakerRules = rbac(
@@ -66,12 +88,16 @@ const probe = (periodSeconds: number, failureThreshold: number): object => ({
   failureThreshold,
 })
 
-const probes = { readinessProbe: probe(2, 3), livenessProbe: { ...probe(10, 6), initialDelaySeconds: 30 } }
+const probes = {
+  readinessProbe: probe(2, 3),
+  livenessProbe: { ...probe(10, 6), initialDelaySeconds: 30 },
+}
 
 /**
- * One replica is sufficient, because it only assigns addresses. Announced addresses stay announced without it. Its webhooks, which validate
- * pools, are off: they would need a certificate, and would reject every change while the only pod is down. quorate validates the pools of
- * the cluster file itself.
+ * One replica is sufficient, because it only assigns addresses. Announced addresses stay announced
+ * without it. Its webhooks, which validate pools, are off: they would need a certificate, and would
+ * reject every change while the only pod is down. quorate validates the pools of the cluster file
+ * itself.
  */
 const controller: KubernetesObject = {
   apiVersion: 'apps/v1',
@@ -88,7 +114,12 @@ const controller: KubernetesObject = {
         serviceAccountName: 'controller',
         terminationGracePeriodSeconds: 0,
         nodeSelector: { 'kubernetes.io/os': 'linux' },
-        securityContext: { runAsNonRoot: true, runAsUser: 65534, fsGroup: 65534, seccompProfile: { type: 'RuntimeDefault' } },
+        securityContext: {
+          runAsNonRoot: true,
+          runAsUser: 65534,
+          fsGroup: 65534,
+          seccompProfile: { type: 'RuntimeDefault' },
+        },
         containers: [
           {
             name: 'controller',
@@ -97,7 +128,11 @@ const controller: KubernetesObject = {
             args: [`--port=${metricsPort}`, '--log-level=info', '--webhook-mode=disabled'],
             ports: [{ name: 'metrics', containerPort: metricsPort }],
             ...probes,
-            securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] }, readOnlyRootFilesystem: true },
+            securityContext: {
+              allowPrivilegeEscalation: false,
+              capabilities: { drop: ['ALL'] },
+              readOnlyRootFilesystem: true,
+            },
           },
         ],
       },
@@ -105,11 +140,14 @@ const controller: KubernetesObject = {
   },
 }
 
-const fromField = (name: string, fieldPath: string): object => ({ name, valueFrom: { fieldRef: { fieldPath } } })
+const fromField = (name: string, fieldPath: string): object => ({
+  name,
+  valueFrom: { fieldRef: { fieldPath } },
+})
 
 /**
- * Runs on every node with ordinary pods and responds to ARP for the addresses of its node. The speakers detect a failed speaker within
- * seconds, without the API.
+ * Runs on every node with ordinary pods and responds to ARP for the addresses of its node. The
+ * speakers detect a failed speaker within seconds, without the API.
  */
 const speaker: KubernetesObject = {
   apiVersion: 'apps/v1',
@@ -193,6 +231,7 @@ const poolObjects = (addresses: readonly string[]): KubernetesObject[] => [
 /** MetalLB in layer-2 mode with the pool of the file. Nothing without a pool. */
 export const metallbObjects = (cluster: Cluster): KubernetesObject[] => {
   if (!cluster.loadBalancer) return []
+
   const privileged = { 'pod-security.kubernetes.io/enforce': 'privileged' }
   return [
     { apiVersion: 'v1', kind: 'Namespace', metadata: { name: namespace, labels: privileged } },

@@ -1,35 +1,76 @@
 import type { KubernetesObject } from '../../../client/kubernetes-object.js'
-import { timingOf } from '../../../config/timing.js'
+import { getTiming } from '../../../config/timing.js'
 import type { Cluster } from '../../../model/cluster.js'
 import { environmentList } from '../../../render/environment.js'
 import { http2Environment } from '../../../render/systemd.js'
-import { type Addon, binding, permit, placesIn, read, role, rule, systemContainer, systemPod } from './addon.js'
+import {
+  type Addon,
+  binding,
+  permit,
+  placesIn,
+  read,
+  role,
+  rule,
+  systemContainer,
+  systemPod,
+} from './addon.js'
 
-// Names and selector are those of the official manifest, so that --overwrite can take over an installation from it.
+// Names and selector are those of the official manifest, so that --overwrite can take over an
+// installation from it.
 const name = 'metrics-server'
 const namespace = 'kube-system'
 const labels = { 'k8s-app': name }
 const metadata = { name, namespace, labels }
 const port = 10_250
 
-const account: KubernetesObject = { apiVersion: 'v1', kind: 'ServiceAccount', metadata: { name, namespace } }
+const account: KubernetesObject = {
+  apiVersion: 'v1',
+  kind: 'ServiceAccount',
+  metadata: { name, namespace },
+}
 
-const reader = role('system:aggregated-metrics-reader', [rule('metrics.k8s.io', ['pods', 'nodes'], read)])
-const aggregated = Object.fromEntries(['view', 'edit', 'admin'].map((to) => [`rbac.authorization.k8s.io/aggregate-to-${to}`, 'true']))
+const reader = role('system:aggregated-metrics-reader', [
+  rule('metrics.k8s.io', ['pods', 'nodes'], read),
+])
+
+const aggregated = Object.fromEntries(
+  ['view', 'edit', 'admin'].map((to) => [`rbac.authorization.k8s.io/aggregate-to-${to}`, 'true']),
+)
 
 const permissions = [
-  ...permit(account, role(`system:${name}`, [rule('', ['nodes/metrics'], ['get']), rule('', ['pods', 'nodes'], read)])),
+  ...permit(
+    account,
+    role(`system:${name}`, [
+      rule('', ['nodes/metrics'], ['get']),
+      rule('', ['pods', 'nodes'], read),
+    ]),
+  ),
   // An aggregated API asks the API server who a client is and what it may do.
   binding(account, role('system:auth-delegator', []), `${name}:system:auth-delegator`),
-  binding(account, role('extension-apiserver-authentication-reader', [], namespace), `${name}-auth-reader`),
+  binding(
+    account,
+    role('extension-apiserver-authentication-reader', [], namespace),
+    `${name}-auth-reader`,
+  ),
   { ...reader, metadata: { ...reader.metadata, labels: aggregated } },
 ]
 
-const probe = (path: string): object => ({ httpGet: { path, port: 'https', scheme: 'HTTPS' }, timeoutSeconds: 3 })
+const probe = (path: string): object => ({
+  httpGet: { path, port: 'https', scheme: 'HTTPS' },
+  timeoutSeconds: 3,
+})
 
-/** While an aggregated API is down, no namespace can be deleted. So two replicas run on different nodes. */
+/**
+ * While an aggregated API is down, no namespace can be deleted. So two replicas run on different
+ * nodes.
+ */
 const deployment = (cluster: Cluster): KubernetesObject => {
-  const spread = { maxSkew: 1, labelSelector: { matchLabels: labels }, matchLabelKeys: ['pod-template-hash'] }
+  const spread = {
+    maxSkew: 1,
+    labelSelector: { matchLabels: labels },
+    matchLabelKeys: ['pod-template-hash'],
+  }
+
   return {
     apiVersion: 'apps/v1',
     kind: 'Deployment',
@@ -44,15 +85,24 @@ const deployment = (cluster: Cluster): KubernetesObject => {
           ...systemPod(cluster),
           serviceAccountName: name,
           topologySpreadConstraints: [
-            { ...spread, topologyKey: 'kubernetes.io/hostname', whenUnsatisfiable: 'DoNotSchedule' },
-            { ...spread, topologyKey: 'topology.kubernetes.io/zone', whenUnsatisfiable: 'ScheduleAnyway' },
+            {
+              ...spread,
+              topologyKey: 'kubernetes.io/hostname',
+              whenUnsatisfiable: 'DoNotSchedule',
+            },
+            {
+              ...spread,
+              topologyKey: 'topology.kubernetes.io/zone',
+              whenUnsatisfiable: 'ScheduleAnyway',
+            },
           ],
           containers: [
             {
               name,
               image: 'registry.k8s.io/metrics-server/metrics-server:v0.8.1',
               ...systemContainer,
-              // The cluster's authority has issued the certificates of the kubelets for their addresses, so they are verified.
+              // The cluster's CA has issued the certificates of the kubelets for their addresses,
+              // so they are verified.
               args: [
                 '--cert-dir=/tmp',
                 `--secure-port=${port}`,
@@ -60,7 +110,7 @@ const deployment = (cluster: Cluster): KubernetesObject => {
                 '--kubelet-use-node-status-port',
                 '--metric-resolution=15s',
               ],
-              env: environmentList(http2Environment(timingOf(cluster))),
+              env: environmentList(http2Environment(getTiming(cluster))),
               ports: [{ name: 'https', containerPort: port, protocol: 'TCP' }],
               // The Service needs a moment to forget a pod that ends.
               lifecycle: { preStop: { sleep: { seconds: 2 } } },
@@ -87,13 +137,20 @@ export const metricsServer: Addon = {
       apiVersion: 'policy/v1',
       kind: 'PodDisruptionBudget',
       metadata,
-      spec: { maxUnavailable: 1, unhealthyPodEvictionPolicy: 'AlwaysAllow', selector: { matchLabels: labels } },
+      spec: {
+        maxUnavailable: 1,
+        unhealthyPodEvictionPolicy: 'AlwaysAllow',
+        selector: { matchLabels: labels },
+      },
     },
     {
       apiVersion: 'v1',
       kind: 'Service',
       metadata,
-      spec: { selector: labels, ports: [{ name: 'https', port: 443, protocol: 'TCP', targetPort: 'https' }] },
+      spec: {
+        selector: labels,
+        ports: [{ name: 'https', port: 443, protocol: 'TCP', targetPort: 'https' }],
+      },
     },
     {
       apiVersion: 'apiregistration.k8s.io/v1',

@@ -1,23 +1,38 @@
 import type { KubernetesObject } from '../../../client/kubernetes-object.js'
-import { timingOf } from '../../../config/timing.js'
+import { getTiming } from '../../../config/timing.js'
 import type { Cluster } from '../../../model/cluster.js'
 import { environmentList } from '../../../render/environment.js'
 import { http2Environment } from '../../../render/systemd.js'
 import { type Addon, permit, role, rule, systemContainer } from './addon.js'
 
-// Names, selector and queue are those of the official manifest, so that --overwrite can take over an installation from it.
+// Names, selector and queue are those of the official manifest, so that --overwrite can take over
+// an installation from it.
 const name = 'kube-network-policies'
 const namespace = 'kube-system'
 const labels = { app: name }
 
-/** The program's table in the family inet of nftables, and the queue in which the kernel hands it the first packet of a connection. */
+/**
+ * The program's table in the family inet of nftables, and the queue in which the kernel hands it
+ * the first packet of a connection.
+ */
 export const policyRules = { table: name, queue: 98 } as const
 
-export const policyEnforcer: KubernetesObject = { apiVersion: 'apps/v1', kind: 'DaemonSet', metadata: { name, namespace, labels } }
+export const policyEnforcer: KubernetesObject = {
+  apiVersion: 'apps/v1',
+  kind: 'DaemonSet',
+  metadata: { name, namespace, labels },
+}
 
-const account: KubernetesObject = { apiVersion: 'v1', kind: 'ServiceAccount', metadata: { name, namespace } }
+const account: KubernetesObject = {
+  apiVersion: 'v1',
+  kind: 'ServiceAccount',
+  metadata: { name, namespace },
+}
 
-/** The program keeps running if it gets no rules or no queue, and does not notice that a firewall has flushed its rules. */
+/**
+ * The program keeps running if it gets no rules or no queue, and does not notice that a firewall
+ * has flushed its rules.
+ */
 const enforces = {
   exec: {
     command: [
@@ -49,19 +64,24 @@ const daemonSet = (cluster: Cluster): KubernetesObject => ({
             name,
             image: 'registry.k8s.io/networking/kube-network-policies:v0.8.0',
             ...systemContainer,
-            securityContext: { ...systemContainer.securityContext, capabilities: { drop: ['ALL'], add: ['NET_ADMIN'] } },
+            securityContext: {
+              ...systemContainer.securityContext,
+              capabilities: { drop: ['ALL'], add: ['NET_ADMIN'] },
+            },
             command: [
               '/bin/netpol',
               '--hostname-override=$(NODE_NAME)',
               `--nfqueue-id=${policyRules.queue}`,
-              // Otherwise, allowed connections also fail while the pod restarts, and until an API server answers it.
+              // Otherwise, allowed connections also fail while the pod restarts, and until an API
+              // server answers it.
               '--fail-open',
-              // The metrics cannot be switched off. Their default port, 9080, may belong to an application.
+              // The metrics cannot be switched off. Their default port, 9080, may belong to an
+              // application.
               '--metrics-bind-address=127.0.0.1:0',
             ],
             env: [
               { name: 'NODE_NAME', valueFrom: { fieldRef: { fieldPath: 'spec.nodeName' } } },
-              ...environmentList(http2Environment(timingOf(cluster))),
+              ...environmentList(http2Environment(getTiming(cluster))),
             ],
             // The program waits for an API server before it writes its rules.
             startupProbe: { ...enforces, periodSeconds: 2, failureThreshold: 300 },
@@ -80,7 +100,13 @@ export const networkPolicies: Addon = {
   isOn: ({ addons }) => addons?.networkPolicies === true,
   objects: (cluster) => [
     account,
-    ...permit(account, role(name, [rule('', ['pods', 'namespaces'], watch), rule('networking.k8s.io', ['networkpolicies'], watch)])),
+    ...permit(
+      account,
+      role(name, [
+        rule('', ['pods', 'namespaces'], watch),
+        rule('networking.k8s.io', ['networkpolicies'], watch),
+      ]),
+    ),
     daemonSet(cluster),
   ],
 }

@@ -30,23 +30,46 @@ const digestsOf = async (path: string): Promise<unknown> => {
 }
 
 const textsIn = (value: unknown): string[] =>
-  typeof value === 'object' ? Object.values(value ?? {}).flatMap(textsIn) : typeof value === 'string' ? [value] : []
+  typeof value === 'object'
+    ? Object.values(value ?? {}).flatMap(textsIn)
+    : typeof value === 'string'
+      ? [value]
+      : []
 
-/** Any text in a file of values can be a secret. Hiding the short ones would make messages unreadable. */
+/**
+ * Any text in a file of values can be a secret. Hiding the short ones would make messages
+ * unreadable.
+ */
 const possibleSecrets = (file: string): string[] =>
-  textsIn(looseDocuments(file).map((document) => document.toJS({ maxAliasCount: 10_000 }))).filter(({ length }) => length >= 6)
+  textsIn(looseDocuments(file).map((document) => document.toJS({ maxAliasCount: 10_000 }))).filter(
+    ({ length }) => length >= 6,
+  )
 
 export const hasSecrets = ({ valuesFiles = [], secretValues = {} }: Chart): boolean =>
   valuesFiles.length + Object.keys(secretValues).length > 0
 
 /** Reads the files and secrets of a chart. Throws secret-missing. */
 export const inputOf = async (entry: Chart): Promise<ChartInput> => {
-  const { name, chart, repository, version, path, valuesFiles = [], values = {}, secretValues = {} } = entry
+  const {
+    name,
+    chart,
+    repository,
+    version,
+    path,
+    valuesFiles = [],
+    values = {},
+    secretValues = {},
+  } = entry
+
   const secrets = Object.entries(secretValues).map(
-    ([key, source]) => [key, readSecret(source, `secretValues.${key} of the chart ${name}`)] as const,
+    ([key, source]) =>
+      [key, readSecret(source, `secretValues.${key} of the chart ${name}`)] as const,
   )
-  const stdin = JSON.stringify(secrets.reduce<unknown>((all, [key, value]) => withValue(all, key.split('.'), value), values))
+  const stdin = JSON.stringify(
+    secrets.reduce<unknown>((all, [key, value]) => withValue(all, key.split('.'), value), values),
+  )
   const files = await Promise.all(valuesFiles.map((file) => readFile(file, 'utf8')))
+
   return {
     args: [
       path ?? chart ?? '',
@@ -58,12 +81,21 @@ export const inputOf = async (entry: Chart): Promise<ChartInput> => {
     ],
     stdin,
     secrets: [...secrets.map(([, value]) => value), ...files.flatMap(possibleSecrets)],
-    digest: sha256(JSON.stringify([path ? await digestsOf(path) : [chart, repository, version], files, stdin])),
+    digest: sha256(
+      JSON.stringify([path ? await digestsOf(path) : [chart, repository, version], files, stdin]),
+    ),
   }
 }
 
 export const withoutSecrets = (text: string, secrets: readonly string[]): string => {
-  const forms = secrets.flatMap((secret) => [secret, JSON.stringify(secret).slice(1, -1), Buffer.from(secret).toString('base64')])
-  const shown = forms.sort((a, b) => b.length - a.length).reduce((rest, form) => rest.replaceAll(form, hidden), text)
+  const forms = secrets.flatMap((secret) => [
+    secret,
+    JSON.stringify(secret).slice(1, -1),
+    Buffer.from(secret).toString('base64'),
+  ])
+
+  const shown = forms
+    .sort((a, b) => b.length - a.length)
+    .reduce((rest, form) => rest.replaceAll(form, hidden), text)
   return hideSecrets(shown).join('\n')
 }

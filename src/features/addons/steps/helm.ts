@@ -27,7 +27,10 @@ export interface HelmCall {
 
 const base64 = (text = ''): string => Buffer.from(text).toString('base64')
 
-const kubeconfigFor = ({ tls, serverName = 'kubernetes' }: KubernetesTarget, port: number): string =>
+const kubeconfigFor = (
+  { tls, serverName = 'kubernetes' }: KubernetesTarget,
+  port: number,
+): string =>
   JSON.stringify({
     apiVersion: 'v1',
     kind: 'Config',
@@ -36,18 +39,34 @@ const kubeconfigFor = ({ tls, serverName = 'kubernetes' }: KubernetesTarget, por
     clusters: [
       {
         name: 'quorate',
-        cluster: { server: `https://127.0.0.1:${port}`, 'tls-server-name': serverName, 'certificate-authority-data': base64(tls.ca) },
+        cluster: {
+          server: `https://127.0.0.1:${port}`,
+          'tls-server-name': serverName,
+          'certificate-authority-data': base64(tls.ca),
+        },
       },
     ],
-    users: [{ name: 'quorate', user: { 'client-certificate-data': base64(tls.cert), 'client-key-data': base64(tls.key) } }],
+    users: [
+      {
+        name: 'quorate',
+        user: { 'client-certificate-data': base64(tls.cert), 'client-key-data': base64(tls.key) },
+      },
+    ],
   })
 
-/** A kubeconfig for the time of `use`. Its port leads to an API server as quorate reaches it: in a lab, or behind a jump host. */
-const withKubeconfig = async <T>(ctx: StepContext, use: (path: string) => Promise<T>): Promise<T> => {
+/**
+ * A kubeconfig for the time of `use`. Its port leads to an API server as quorate reaches it: in a
+ * lab, or behind a jump host.
+ */
+const withKubeconfig = async <T>(
+  ctx: StepContext,
+  use: (path: string) => Promise<T>,
+): Promise<T> => {
   const connect = async () => {
     const { dial, host, port } = (await requireApi(ctx)).target
     return dial(host, port, { timeoutMs: 10_000 })
   }
+
   const relay = createServer((socket) => {
     socket.on('error', fallBackTo(undefined))
     connect()
@@ -64,11 +83,17 @@ const withKubeconfig = async <T>(ctx: StepContext, use: (path: string) => Promis
         },
       )
   })
+
   const { target } = await requireApi(ctx)
   const dir = await mkdtemp(join(tmpdir(), 'quorate-helm-'))
   try {
     await once(relay.listen(0, '127.0.0.1'), 'listening')
-    await writeFile(join(dir, 'kubeconfig'), kubeconfigFor(target, (relay.address() as AddressInfo).port), { mode: 0o600 })
+    await writeFile(
+      join(dir, 'kubeconfig'),
+      kubeconfigFor(target, (relay.address() as AddressInfo).port),
+      { mode: 0o600 },
+    )
+
     return await use(join(dir, 'kubeconfig'))
   } finally {
     relay.close()
@@ -76,13 +101,24 @@ const withKubeconfig = async <T>(ctx: StepContext, use: (path: string) => Promis
   }
 }
 
-/** Runs the helm of this computer for one release, and returns its output. Throws helm-missing, helm-failed. */
-export const runHelm = (ctx: StepContext, { verb, release, args, stdin = '', secrets = [], explain }: HelmCall): Promise<string> =>
+/**
+ * Runs the helm of this computer for one release, and returns its output. Throws helm-missing,
+ * helm-failed.
+ */
+export const runHelm = (
+  ctx: StepContext,
+  { verb, release, args, stdin = '', secrets = [], explain }: HelmCall,
+): Promise<string> =>
   withKubeconfig(ctx, async (kubeconfig) => {
     // These would select another cluster or another store, or print the values.
     const unset = Object.keys(process.env).filter((name) => /^HELM_(KUBE|DRIVER|DEBUG)/.test(name))
     const seconds = timeoutSecondsOf(ctx)
-    const common = [`--kubeconfig=${kubeconfig}`, `--namespace=${release.namespace}`, `--timeout=${seconds}s`]
+    const common = [
+      `--kubeconfig=${kubeconfig}`,
+      `--namespace=${release.namespace}`,
+      `--timeout=${seconds}s`,
+    ]
+
     const words = verb === 'show' ? args : [release.name, ...args, ...common]
     const { exit, stdout, stderr } = await runProcess(['helm', verb, ...words], {
       env: Object.fromEntries(unset.map((name) => [name, undefined])),
@@ -93,9 +129,20 @@ export const runHelm = (ctx: StepContext, { verb, release, args, stdin = '', sec
       timeoutMs: (3 * seconds + 300) * 1000,
       ...(ctx.signal ? { signal: ctx.signal } : {}),
     })
+
     if (exit === 0) return stdout
+
     const name = `${release.namespace}/${release.name}`
     if (exit === 127) throw problemError('helm-missing', { release: name })
-    const said = clip(withoutSecrets(stderr.slice(Math.max(0, stderr.search(/^Error: /m))).trim(), secrets), 800)
-    throw problemError('helm-failed', { verb, release: name, said: [said, ...((await explain?.()) ?? [])].join('\n') })
+
+    const output = clip(
+      withoutSecrets(stderr.slice(Math.max(0, stderr.search(/^Error: /m))).trim(), secrets),
+      800,
+    )
+
+    throw problemError('helm-failed', {
+      verb,
+      release: name,
+      said: [output, ...((await explain?.()) ?? [])].join('\n'),
+    })
   })

@@ -2,7 +2,17 @@ import { groupOf, type KubernetesObject } from '../../../client/kubernetes-objec
 
 /** By API group. */
 const withoutData: Readonly<Record<string, readonly string[]>> = {
-  '': ['ConfigMap', 'Endpoints', 'LimitRange', 'Namespace', 'Pod', 'ResourceQuota', 'Secret', 'Service', 'ServiceAccount'],
+  '': [
+    'ConfigMap',
+    'Endpoints',
+    'LimitRange',
+    'Namespace',
+    'Pod',
+    'ResourceQuota',
+    'Secret',
+    'Service',
+    'ServiceAccount',
+  ],
   apps: ['ControllerRevision', 'DaemonSet', 'Deployment', 'ReplicaSet', 'StatefulSet'],
   autoscaling: ['HorizontalPodAutoscaler'],
   batch: ['CronJob', 'Job'],
@@ -23,5 +33,9 @@ const withoutData: Readonly<Record<string, readonly string[]>> = {
   'storage.k8s.io': ['CSIDriver', 'CSIStorageCapacity', 'StorageClass'],
 }
 
-/** Whether its declaration is enough to bring an object of this kind back. Every other kind counts as holding data. */
-export const isReplaceable = (object: KubernetesObject): boolean => withoutData[groupOf(object)]?.includes(object.kind) === true
+/**
+ * Whether its declaration is enough to bring an object of this kind back. Every other kind counts
+ * as holding data.
+ */
+export const isReplaceable = (object: KubernetesObject): boolean =>
+  withoutData[groupOf(object)]?.includes(object.kind) === true

@@ -1,6 +1,6 @@
-import { reasonOf } from '../../../base/reason.js'
+import { describeError } from '../../../base/reason.js'
 import type { KubernetesClient, KubernetesObject } from '../../../client/kubernetes.js'
-import { askApiServer } from '../../../drain/access.js'
+import { queryApiServer } from '../../../drain/access.js'
 import { guestScript } from '../../../machine/guest-script.js'
 import { nodes } from '../../../model/cluster.js'
 import type { Loss } from '../../../model/plan.js'
@@ -10,11 +10,19 @@ import { findObject } from '../../../steps/edits/managed-objects.js'
 import { nameOf } from '../../../steps/edits/object-record.js'
 import { policyEnforcer, policyRules } from '../render/network-policies.js'
 
-const hasEnforcer = (objects: readonly KubernetesObject[]): boolean => objects.some((object) => nameOf(object) === nameOf(policyEnforcer))
+const hasEnforcer = (objects: readonly KubernetesObject[]): boolean =>
+  objects.some((object) => nameOf(object) === nameOf(policyEnforcer))
 
-/** The NetworkPolicies that have had no effect so far, and begin to drop connections if these objects are added. */
-export const policyLosses = async (client: KubernetesClient, added: readonly KubernetesObject[]): Promise<Loss[]> => {
+/**
+ * The NetworkPolicies that have had no effect so far, and begin to drop connections if these
+ * objects are added.
+ */
+export const policyLosses = async (
+  client: KubernetesClient,
+  added: readonly KubernetesObject[],
+): Promise<Loss[]> => {
   if (!hasEnforcer(added)) return []
+
   const { items } = await client.list('/apis/networking.k8s.io/v1/networkpolicies')
   return items.map(({ metadata }) => {
     const application = `NetworkPolicy ${metadata.namespace}/${metadata.name}`
@@ -25,20 +33,36 @@ export const policyLosses = async (client: KubernetesClient, added: readonly Kub
 
 const patience = 45
 
-/** The program leaves its table behind. That lets all packets pass, so a node that does not respond only gets a warning. */
-export const removePolicyRules = async (ctx: StepContext, former: readonly KubernetesObject[]): Promise<void> => {
-  if (!hasEnforcer(former)) return
-  const kept = await askApiServer(ctx, (client) => findObject(client, policyEnforcer))
+/**
+ * The program leaves its table behind. That lets all packets pass, so a node that does not respond
+ * only gets a warning.
+ */
+export const removePolicyRules = async (
+  ctx: StepContext,
+  previous: readonly KubernetesObject[],
+): Promise<void> => {
+  if (!hasEnforcer(previous)) return
+
+  const kept = await queryApiServer(ctx, (client) => findObject(client, policyEnforcer))
   if (kept && !kept.metadata.deletionTimestamp) return
+
   const script = guestScript('steps/remove-policy-rules.sh', { ...policyRules, patience })
+
   const remove = async (machine: string): Promise<void> => {
     const reason = await ctx.fleet
       .machine(machine)
       .sh(script, { timeoutMs: (patience + 30) * 1000, allowFailure: true })
-      .then(({ exit, stderr }) => (exit === 0 ? undefined : exit === 3 ? 'its pod still runs there' : stderr.trim()), reasonOf)
+      .then(
+        ({ exit, stderr }) =>
+          exit === 0 ? undefined : exit === 3 ? 'its pod still runs there' : stderr.trim(),
+        describeError,
+      )
+
     if (reason === undefined) return
+
     const text = `the rules of ${policyRules.table} stay until a reboot, and block nothing once its pod has ended: ${reason}`
     ctx.emit({ type: 'note', level: 'warning', text, machine })
   }
+
   await Promise.all(nodes(ctx.cluster).map(({ name }) => remove(name)))
 }

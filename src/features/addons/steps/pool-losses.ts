@@ -12,7 +12,8 @@ interface Service extends KubernetesObject {
   status?: { loadBalancer?: { ingress?: { ip?: string }[] } }
 }
 
-const rangesOf = (pool: KubernetesObject): string[] | undefined => (pool.spec as { addresses?: string[] } | undefined)?.addresses
+const rangesOf = (pool: KubernetesObject): string[] | undefined =>
+  (pool.spec as { addresses?: string[] } | undefined)?.addresses
 
 const hasAddress = (pool: KubernetesObject, address: string): boolean =>
   (rangesOf(pool) ?? []).some((text) => {
@@ -31,22 +32,33 @@ const poolsIn = (client: Client): Promise<KubernetesObject[]> =>
         discardError(error)
         return []
       }
+
       throw error
     },
   )
 
-/** A loss for each address of a Service that is in one of the `former` pools and in none of the `remaining`. */
+/**
+ * A loss for each address of a Service that is in one of the `previous` pools and in none of the
+ * `remaining`.
+ */
 const addressLosses = async (
   client: Client,
   cause: 'address-leaves-pool' | 'address-loses-metallb',
-  former: readonly KubernetesObject[],
+  previous: readonly KubernetesObject[],
   remaining: readonly KubernetesObject[],
 ): Promise<Loss[]> => {
-  const services = await client.list<Service>('/api/v1/services', { fieldSelector: 'spec.type=LoadBalancer' })
+  const services = await client.list<Service>('/api/v1/services', {
+    fieldSelector: 'spec.type=LoadBalancer',
+  })
+
   return services.items.flatMap((service) =>
     (service.status?.loadBalancer?.ingress ?? [])
       .flatMap(({ ip }) => ip ?? [])
-      .filter((address) => former.some((pool) => hasAddress(pool, address)) && !remaining.some((pool) => hasAddress(pool, address)))
+      .filter(
+        (address) =>
+          previous.some((pool) => hasAddress(pool, address)) &&
+          !remaining.some((pool) => hasAddress(pool, address)),
+      )
       .map((address): Loss => {
         const application = nameOf({ ...service, kind: 'Service' })
         return { loses: 'address', application, problem: problem(cause, { application, address }) }
@@ -54,17 +66,39 @@ const addressLosses = async (
   )
 }
 
-/** The Services whose address MetalLB would take away, because it leaves quorate's pool and no pool of the owner has it. */
-export const poolLosses = async (client: Client, reviews: readonly ObjectReview[]): Promise<Loss[]> => {
-  const { live, applied } = reviews.find(({ wanted }) => wanted.kind === 'IPAddressPool') ?? {}
+/**
+ * The Services whose address MetalLB would take away, because it leaves quorate's pool and no pool
+ * of the owner has it.
+ */
+export const poolLosses = async (
+  client: Client,
+  reviews: readonly ObjectReview[],
+): Promise<Loss[]> => {
+  const { live, applied } = reviews.find(({ desired }) => desired.kind === 'IPAddressPool') ?? {}
   // A kept edit of the addresses leaves them as they are.
-  if (!live || !applied || !rangesOf(applied) || String(rangesOf(live)) === String(rangesOf(applied))) return []
-  const others = (await poolsIn(client)).filter(({ metadata }) => metadata.name !== live.metadata.name)
+  if (
+    !live ||
+    !applied ||
+    !rangesOf(applied) ||
+    String(rangesOf(live)) === String(rangesOf(applied))
+  )
+    return []
+
+  const others = (await poolsIn(client)).filter(
+    ({ metadata }) => metadata.name !== live.metadata.name,
+  )
   return addressLosses(client, 'address-leaves-pool', [live], [applied, ...others])
 }
 
-/** The Services with an address of any pool of MetalLB, except those among the `leaving` objects. */
-export const metallbLosses = async (client: Client, leaving: readonly KubernetesObject[]): Promise<Loss[]> => {
+/**
+ * The Services with an address of any pool of MetalLB, except those among the `leaving` objects.
+ */
+export const metallbLosses = async (
+  client: Client,
+  leaving: readonly KubernetesObject[],
+): Promise<Loss[]> => {
   const losses = await addressLosses(client, 'address-loses-metallb', await poolsIn(client), [])
-  return losses.filter(({ application }) => !leaving.some((object) => nameOf(object) === application))
+  return losses.filter(
+    ({ application }) => !leaving.some((object) => nameOf(object) === application),
+  )
 }

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import { reasonOf } from '../../../base/reason.js'
+import { describeError } from '../../../base/reason.js'
 import type { KubernetesClient, KubernetesObject } from '../../../client/kubernetes.js'
 import { splitDocuments } from '../../../config/loose-yaml.js'
 import { chartObjects } from '../../../config/manifest.js'
@@ -13,7 +13,10 @@ import { addonDefaults, type Chart } from '../settings.js'
 /** The releases that quorate has installed. */
 export const releasesRecord = addonRecord('charts')
 
-/** A release in the record. While quorate changes it, and after a failure, it has `attempt` instead of `revision` and `digest`. */
+/**
+ * A release in the record. While quorate changes it, and after a failure, it has `attempt` instead
+ * of `revision` and `digest`.
+ */
 export interface Recorded extends KubernetesObject {
   metadata: { name: string; namespace: string }
   revision?: number
@@ -30,24 +33,46 @@ export const releaseOf = ({ name, namespace = addonDefaults.namespace }: Chart):
 
 /** By `nameOf`. */
 export const readReleases = async (client: KubernetesClient): Promise<Map<string, Recorded>> =>
-  new Map([...(await readRecord(client, releasesRecord)).values()].map((release) => [nameOf(release), release as Recorded]))
+  new Map(
+    [...(await readRecord(client, releasesRecord)).values()].map((release) => [
+      nameOf(release),
+      release as Recorded,
+    ]),
+  )
 
 /** Whether somebody else has made this revision with helm. */
-export const isForeign = ({ revision, isRollback }: Release, recorded: Recorded | undefined): boolean =>
+export const isForeign = (
+  { revision, isRollback }: Release,
+  recorded: Recorded | undefined,
+): boolean =>
   !recorded ||
-  (recorded.revision === undefined ? isRollback || revision > (recorded.attempt?.revision ?? revision) : revision !== recorded.revision)
+  (recorded.revision === undefined
+    ? isRollback || revision > (recorded.attempt?.revision ?? revision)
+    : revision !== recorded.revision)
 
 /** The objects that these revisions may have created. Throws addon-not-applied. */
-export const objectsOf = (revisions: readonly Pick<Release, 'manifest'>[], release: Recorded): KubernetesObject[] => {
+export const objectsOf = (
+  revisions: readonly Pick<Release, 'manifest'>[],
+  release: Recorded,
+): KubernetesObject[] => {
   try {
-    const objects = revisions.toReversed().flatMap(({ manifest }) => chartObjects(manifest, release.metadata.namespace))
+    const objects = revisions
+      .toReversed()
+      .flatMap(({ manifest }) => chartObjects(manifest, release.metadata.namespace))
     return [...new Map(objects.map((object) => [keyOf(object), object])).values()]
   } catch (cause) {
-    throw problemError('addon-not-applied', { of: nameOf(release), reason: `its YAML is not valid: ${reasonOf(cause)}` }, { cause })
+    throw problemError(
+      'addon-not-applied',
+      { of: nameOf(release), reason: `its YAML is not valid: ${describeError(cause)}` },
+      { cause },
+    )
   }
 }
 
-/** Takes objects out of a stored revision. helm uninstall deletes whatever that names, even if it belongs to something else by now. */
+/**
+ * Takes objects out of a stored revision. helm uninstall deletes whatever that names, even if it
+ * belongs to something else by now.
+ */
 export const disown = (
   client: KubernetesClient,
   release: Recorded,
@@ -56,17 +81,32 @@ export const disown = (
 ): Promise<void> => {
   const documents = splitDocuments(revision.manifest).flatMap((manifest) => {
     const objects = objectsOf([{ manifest }], release)
-    return objects.some(stays) ? objects.filter((object) => !stays(object)).map((object) => `---\n${JSON.stringify(object)}\n`) : [manifest]
+    return objects.some(stays)
+      ? objects
+          .filter((object) => !stays(object))
+          .map((object) => `---\n${JSON.stringify(object)}\n`)
+      : [manifest]
   })
+
   return amendRelease(client, { ...revision, manifest: documents.join('') })
 }
 
-/** What helm creates and updates to get from one set of objects to the other. `showsLines` is false if a secret can be anywhere in them. */
-export const changesOf = (from: readonly KubernetesObject[], to: readonly KubernetesObject[], showsLines: boolean): Difference[] => {
+/**
+ * What helm creates and updates to get from one set of objects to the other. `showsLines` is false
+ * if a secret can be anywhere in them.
+ */
+export const changesOf = (
+  from: readonly KubernetesObject[],
+  to: readonly KubernetesObject[],
+  showsLines: boolean,
+): Difference[] => {
   const before = new Map(from.map((object) => [keyOf(object), object]))
   return to.flatMap((object): Difference[] => {
     const [of, previous] = [nameOf(object), before.get(keyOf(object))]
     if (!previous) return [{ of, action: 'create', lines: [] }]
-    return isDeepStrictEqual(previous, object) ? [] : [{ of, action: 'update', lines: showsLines ? objectLines(previous, object) : [] }]
+
+    return isDeepStrictEqual(previous, object)
+      ? []
+      : [{ of, action: 'update', lines: showsLines ? objectLines(previous, object) : [] }]
   })
 }

@@ -22,29 +22,52 @@ export interface KeyRotated {
 }
 
 /**
- * Replaces the key of Secrets in the phases of features/encryption/pki.ts. After an interruption, another call continues, and so does `apply`. Throws
- * secrets-not-encrypted and cluster-unhealthy before any change, and the errors of `apply`.
+ * Replaces the key of Secrets in the phases of features/encryption/pki.ts. After an interruption,
+ * another call continues, and so does `apply`. Throws secrets-not-encrypted and cluster-unhealthy
+ * before any change, and the errors of `apply`.
  */
-export const rotateKey = async (file: string | undefined, options: ApplyOptions): Promise<KeyRotated> => {
+export const rotateKey = async (
+  file: string | undefined,
+  options: ApplyOptions,
+): Promise<KeyRotated> => {
   const target = await withoutOtherEdits(await findTarget(file, options.emit), options.emit)
   const { cluster, state } = target
   await requireRunning(target, 'secrets rotate-key NAME')
+
   const from = encryptsSecrets(cluster) ? await readEncryption(state.pki) : undefined
   const isBegun = from?.rotates === true || from?.next !== undefined
+
   const edit: KeyEdit = async (pki) => {
     const keys = encryptsSecrets(cluster) ? await readEncryption(pki) : undefined
     if (!keys) {
-      const reason = hasOwnEncryption(cluster) ? 'it uses your own encryption-provider-config' : 'it does not have the hardened profile'
+      const reason = hasOwnEncryption(cluster)
+        ? 'it uses your own encryption-provider-config'
+        : 'it does not have the hardened profile'
       throw problemError('secrets-not-encrypted', { cluster: cluster.name, reason })
     }
-    await keepEncryption(pki, { ...(keys.rotates || keys.next !== undefined ? keys : reading(keys, makeKey())), rotates: true })
+
+    await keepEncryption(pki, {
+      ...(keys.rotates || keys.next !== undefined ? keys : reading(keys, makeKey())),
+      rotates: true,
+    })
   }
-  const aim = isBegun ? 'continues the change of the key that was interrupted' : 'all API servers get the new key, only for reading'
+
+  const aim = isBegun
+    ? 'continues the change of the key that was interrupted'
+    : 'all API servers get the new key, only for reading'
+
   const command = applying(
     'secrets rotate-key',
     { file, onlyKeys: true, needsHealth: encryptsSecrets(cluster) && !isBegun },
     { edit, aim, measure: true },
   )
+
   const { ms, clients = [], checks } = await change(command, target, options)
-  return { cluster: cluster.name, key: (await readEncryption(state.pki))?.forms[0] ?? '', ms, clients, checks }
+  return {
+    cluster: cluster.name,
+    key: (await readEncryption(state.pki))?.forms[0] ?? '',
+    ms,
+    clients,
+    checks,
+  }
 }

@@ -1,33 +1,51 @@
 import { mapFewAtOnce } from '../../../base/few-at-once.js'
-import { reasonOf } from '../../../base/reason.js'
+import { describeError } from '../../../base/reason.js'
 import { discardError } from '../../../base/trace.js'
 import { ApiError } from '../../../client/kubernetes-error.js'
-import { type ApiAccess, askApiServer } from '../../../drain/access.js'
+import { type ApiAccess, queryApiServer } from '../../../drain/access.js'
 import { problemError } from '../../../model/problem.js'
 
 /** Few enough that the requests of users do not wait behind them. */
 const atOnce = 4
 
 /**
- * Stores every Secret in the form that the API servers write now. An empty patch changes no field, and the server writes only if the stored form
- * differs, so this can be repeated. Returns their number. Throws secret-not-rewritten, for example if a webhook rejects one.
+ * Stores every Secret in the form that the API servers write now. An empty patch changes no field,
+ * and the server writes only if the stored form differs, so this can be repeated. Returns their
+ * number. Throws secret-not-rewritten, for example if a webhook rejects one.
  */
-export const rewriteSecrets = async (access: ApiAccess, onProgress: (done: number, total: number) => void = () => {}): Promise<number> => {
-  const { items } = await askApiServer(access, (client) => client.list('/api/v1/secrets', { metadataOnly: true, deadlineMs: 60_000 }))
+export const rewriteSecrets = async (
+  access: ApiAccess,
+  onProgress: (done: number, total: number) => void = () => {},
+): Promise<number> => {
+  const { items } = await queryApiServer(access, (client) =>
+    client.list('/api/v1/secrets', { metadataOnly: true, deadlineMs: 60_000 }),
+  )
   let done = 0
+
   await mapFewAtOnce(items, atOnce, async ({ metadata: { namespace, name } }) => {
     access.signal?.throwIfAborted()
     const path = `/api/v1/namespaces/${namespace}/secrets/${name}`
     try {
-      await askApiServer(access, (client) => client.patch(path, {}, { deadlineMs: 30_000 }))
+      await queryApiServer(access, (client) => client.patch(path, {}, { deadlineMs: 30_000 }))
     } catch (cause) {
       access.signal?.throwIfAborted()
       // A webhook can answer 404 too.
-      const isGone = cause instanceof ApiError && cause.status === 404 && !(await askApiServer(access, (client) => client.find(path)))
-      if (!isGone) throw problemError('secret-not-rewritten', { secret: `${namespace}/${name}`, reason: reasonOf(cause) }, { cause })
+      const isGone =
+        cause instanceof ApiError &&
+        cause.status === 404 &&
+        !(await queryApiServer(access, (client) => client.find(path)))
+      if (!isGone)
+        throw problemError(
+          'secret-not-rewritten',
+          { secret: `${namespace}/${name}`, reason: describeError(cause) },
+          { cause },
+        )
+
       discardError(cause)
     }
+
     onProgress(++done, items.length)
   })
+
   return items.length
 }

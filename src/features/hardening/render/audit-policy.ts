@@ -7,8 +7,9 @@ const components = ['system:apiserver', 'system:kube-controller-manager', 'syste
 const ownAccounts = 'system:serviceaccounts:kube-system'
 
 /**
- * Records who did what, without the content of requests: that of Secrets, ConfigMaps and pods can contain credentials. The first matching rule
- * counts. Routine requests would push everything else out of the log within hours.
+ * Records who did what, without the content of requests: that of Secrets, ConfigMaps and pods can
+ * contain credentials. The first matching rule counts. Routine requests would push everything else
+ * out of the log within hours.
  */
 export const renderAuditPolicy = (): string =>
   stringify(
@@ -18,8 +19,15 @@ export const renderAuditPolicy = (): string =>
       omitStages: ['RequestReceived'],
       rules: [
         { level: 'None', nonResourceURLs: ['/healthz*', '/livez*', '/readyz*', '/version'] },
-        { level: 'Metadata', resources: [{ group: '', resources: ['secrets', 'serviceaccounts/token'] }] },
-        { level: 'None', verbs: ['get', 'update'], resources: [{ group: 'coordination.k8s.io', resources: ['leases'] }] },
+        {
+          level: 'Metadata',
+          resources: [{ group: '', resources: ['secrets', 'serviceaccounts/token'] }],
+        },
+        {
+          level: 'None',
+          verbs: ['get', 'update'],
+          resources: [{ group: 'coordination.k8s.io', resources: ['leases'] }],
+        },
         { level: 'None', verbs: reads, users: components },
         { level: 'None', verbs: reads, userGroups: ['system:nodes', ownAccounts] },
         {
@@ -27,7 +35,11 @@ export const renderAuditPolicy = (): string =>
           verbs: ['create', 'patch'],
           resources: ['', 'events.k8s.io'].map((group) => ({ group, resources: ['events'] })),
         },
-        { level: 'RequestResponse', verbs: ['create', 'update', 'patch', 'delete'], resources: [{ group: 'rbac.authorization.k8s.io' }] },
+        {
+          level: 'RequestResponse',
+          verbs: ['create', 'update', 'patch', 'delete'],
+          resources: [{ group: 'rbac.authorization.k8s.io' }],
+        },
         { level: 'Metadata' },
       ],
     },

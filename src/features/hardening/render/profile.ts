@@ -2,36 +2,61 @@ import type { Cluster } from '../../../model/cluster.js'
 import { renderAdmissionConfig } from '../../../render/admission.js'
 import { type ControlPlanePart, type PartFile, partPath } from '../../../render/part.js'
 import { encryptionConfig } from '../../encryption/render.js'
-import { encryptionFlag, enforcesBaseline, isHardened, ownApiFlags, ownAuthentication } from '../model.js'
+import {
+  encryptionFlag,
+  enforcesBaseline,
+  isHardened,
+  ownApiFlags,
+  ownAuthentication,
+} from '../model.js'
 import { auditDir, renderAuditPolicy } from './audit-policy.js'
 
 /** For TLS 1.2: forward secrecy and authenticated encryption. All suites of TLS 1.3 have both. */
 const cipherSuites = ['ECDSA', 'RSA'].flatMap((key) =>
-  ['AES_128_GCM_SHA256', 'AES_256_GCM_SHA384', 'CHACHA20_POLY1305_SHA256'].map((cipher) => `TLS_ECDHE_${key}_WITH_${cipher}`),
+  ['AES_128_GCM_SHA256', 'AES_256_GCM_SHA384', 'CHACHA20_POLY1305_SHA256'].map(
+    (cipher) => `TLS_ECDHE_${key}_WITH_${cipher}`,
+  ),
 )
 
-/** The field `anonymous` of an AuthenticationConfiguration. Load balancers and the kubelet's probes have no credentials. */
+/**
+ * The field `anonymous` of an AuthenticationConfiguration. Load balancers and the kubelet's probes
+ * have no credentials.
+ */
 export const anonymousAccess = (cluster: Cluster): object | undefined =>
   isHardened(cluster) && ownAuthentication(cluster) === undefined
     ? { enabled: true, conditions: ['/healthz', '/livez', '/readyz'].map((path) => ({ path })) }
     : undefined
 
-/** The API server does not start with EventRateLimit and without its configuration, or with a plugin that is also disabled. */
+/**
+ * The API server does not start with EventRateLimit and without its configuration, or with a plugin
+ * that is also disabled.
+ */
 export const admissionPlugins = (cluster: Cluster): string => {
-  const { 'enable-admission-plugins': enabled, 'disable-admission-plugins': disabled = '' } = cluster.extraArgs?.apiServer ?? {}
-  const plugins = ['NodeRestriction', 'DenyServiceExternalIPs', ...(enforcesBaseline(cluster) ? ['EventRateLimit'] : [])]
+  const { 'enable-admission-plugins': enabled, 'disable-admission-plugins': disabled = '' } =
+    cluster.extraArgs?.apiServer ?? {}
+  const plugins = [
+    'NodeRestriction',
+    'DenyServiceExternalIPs',
+    ...(enforcesBaseline(cluster) ? ['EventRateLimit'] : []),
+  ]
+
   return enabled ?? plugins.filter((plugin) => !disabled.split(',').includes(plugin)).join()
 }
 
 /** What the hardened profile adds to the control plane. */
 export const hardenedControlPlane = (cluster: Cluster): ControlPlanePart => {
   if (!isHardened(cluster)) return {}
+
   const own = ownApiFlags(cluster)
   const files = Object.entries<PartFile>({
     [encryptionFlag]: encryptionConfig,
     'audit-policy-file': { name: 'hardened-audit-policy.yaml', content: renderAuditPolicy() },
-    'admission-control-config-file': { name: 'hardened-admission.yaml', content: renderAdmissionConfig(cluster) },
+    'admission-control-config-file': {
+      name: 'hardened-admission.yaml',
+      content: renderAdmissionConfig(cluster),
+    },
   }).filter(([flag]) => !own.includes(flag))
+
   const profiling = 'false'
   return {
     apiServer: {
@@ -49,7 +74,8 @@ export const hardenedControlPlane = (cluster: Cluster): ControlPlanePart => {
       files: files.map(([, file]) => file),
       writes: own.includes('audit-log-path') ? [] : [auditDir],
     },
-    // The benchmark asks for an explicit threshold. This is the default, so the profile deletes no pod.
+    // The benchmark asks for an explicit threshold. This is the default, so the profile deletes no
+    // pod.
     controllerManager: { flags: { profiling, 'terminated-pod-gc-threshold': '12500' } },
     scheduler: { flags: { profiling } },
   }
@@ -57,4 +83,6 @@ export const hardenedControlPlane = (cluster: Cluster): ControlPlanePart => {
 
 /** The limit counts threads too. It stops a fork bomb, and leaves room for large Java programs. */
 export const hardenedKubelet = (cluster: Cluster): { config?: Record<string, unknown> } =>
-  isHardened(cluster) ? { config: { podPidsLimit: 16_384, seccompDefault: true, tlsCipherSuites: cipherSuites } } : {}
+  isHardened(cluster)
+    ? { config: { podPidsLimit: 16_384, seccompDefault: true, tlsCipherSuites: cipherSuites } }
+    : {}

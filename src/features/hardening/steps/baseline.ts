@@ -27,50 +27,85 @@ interface SecurityContext {
 
 type Handler = Partial<Record<'httpGet' | 'tcpSocket', { host?: string }>>
 
-interface Container extends Partial<Record<'livenessProbe' | 'readinessProbe' | 'startupProbe', Handler>> {
+interface Container
+  extends Partial<Record<'livenessProbe' | 'readinessProbe' | 'startupProbe', Handler>> {
   securityContext?: SecurityContext
   ports?: { hostPort?: number }[]
   lifecycle?: { postStart?: Handler; preStop?: Handler }
 }
 
-const capabilities = /^(AUDIT_WRITE|CHOWN|DAC_OVERRIDE|FOWNER|FSETID|KILL|MKNOD|NET_BIND_SERVICE|SET(FCAP|GID|PCAP|UID)|SYS_CHROOT)$/
+const capabilities =
+  /^(AUDIT_WRITE|CHOWN|DAC_OVERRIDE|FOWNER|FSETID|KILL|MKNOD|NET_BIND_SERVICE|SET(FCAP|GID|PCAP|UID)|SYS_CHROOT)$/
+
 const seLinuxTypes = /^(container_(init_|kvm_|engine_)?t)?$/
+
 /** Those that all supported versions of Kubernetes allow. */
 const sysctls = [
   'kernel.shm_rmid_forced',
-  ...['ip_local_port_range', 'ip_local_reserved_ports', 'ip_unprivileged_port_start', 'ping_group_range'].map((name) => `net.ipv4.${name}`),
-  ...['syncookies', 'keepalive_time', 'keepalive_intvl', 'keepalive_probes', 'fin_timeout', 'rmem', 'wmem'].map(
-    (name) => `net.ipv4.tcp_${name}`,
-  ),
+  ...[
+    'ip_local_port_range',
+    'ip_local_reserved_ports',
+    'ip_unprivileged_port_start',
+    'ping_group_range',
+  ].map((name) => `net.ipv4.${name}`),
+  ...[
+    'syncookies',
+    'keepalive_time',
+    'keepalive_intvl',
+    'keepalive_probes',
+    'fin_timeout',
+    'rmem',
+    'wmem',
+  ].map((name) => `net.ipv4.tcp_${name}`),
 ]
 
-const handlersOf = ({ livenessProbe, readinessProbe, startupProbe, lifecycle }: Container): Handler[] =>
-  [livenessProbe, readinessProbe, startupProbe, lifecycle?.postStart, lifecycle?.preStop].flatMap((handler) => handler ?? [])
+const handlersOf = ({
+  livenessProbe,
+  readinessProbe,
+  startupProbe,
+  lifecycle,
+}: Container): Handler[] =>
+  [livenessProbe, readinessProbe, startupProbe, lifecycle?.postStart, lifecycle?.preStop].flatMap(
+    (handler) => handler ?? [],
+  )
 
 /**
- * Why the level baseline rejects a new pod. Empty if it does not. The API server can only judge existing pods, and only before it enforces the
- * level, so it misses a CronJob and a Deployment without replicas. A test compares both.
+ * Why the level baseline rejects a new pod. Empty if it does not. The API server can only judge
+ * existing pods, and only before it enforces the level, so it misses a CronJob and a Deployment
+ * without replicas. A test compares both.
  */
 export const baselineViolations = ({ metadata, spec = {} }: PodTemplate): string[] => {
   const containers = [...(spec.initContainers ?? []), ...(spec.containers ?? [])]
   const contexts = [spec, ...containers].flatMap(({ securityContext }) => securityContext ?? [])
   const hasAppArmorAnnotation = Object.entries(metadata?.annotations ?? {}).some(
     ([name, value]) =>
-      name.startsWith('container.apparmor.security.beta.kubernetes.io/') && !/^(runtime\/default|localhost\/.*)?$/.test(value),
+      name.startsWith('container.apparmor.security.beta.kubernetes.io/') &&
+      !/^(runtime\/default|localhost\/.*)?$/.test(value),
   )
+
   const found = {
     'host namespaces': spec.hostNetwork || spec.hostPID || spec.hostIPC,
     'hostPath volumes': spec.volumes?.some(({ hostPath }) => hostPath),
     hostPort: containers.some(({ ports }) => ports?.some(({ hostPort }) => hostPort)),
-    'probe or lifecycle host': containers.flatMap(handlersOf).some(({ httpGet, tcpSocket }) => httpGet?.host || tcpSocket?.host),
+    'probe or lifecycle host': containers
+      .flatMap(handlersOf)
+      .some(({ httpGet, tcpSocket }) => httpGet?.host || tcpSocket?.host),
     privileged: contexts.some(({ privileged }) => privileged),
-    'non-default capabilities': contexts.some((context) => context.capabilities?.add?.some((name) => !capabilities.test(name))),
+    'non-default capabilities': contexts.some((context) =>
+      context.capabilities?.add?.some((name) => !capabilities.test(name)),
+    ),
     procMount: contexts.some(({ procMount = 'Default' }) => procMount !== 'Default'),
     'forbidden sysctls': spec.securityContext?.sysctls?.some(({ name }) => !sysctls.includes(name)),
     seccompProfile: contexts.some(({ seccompProfile }) => seccompProfile?.type === 'Unconfined'),
-    'forbidden AppArmor profile': hasAppArmorAnnotation || contexts.some(({ appArmorProfile }) => appArmorProfile?.type === 'Unconfined'),
-    seLinuxOptions: contexts.some(({ seLinuxOptions: { type = '', user, role } = {} }) => user || role || !seLinuxTypes.test(type)),
+    'forbidden AppArmor profile':
+      hasAppArmorAnnotation ||
+      contexts.some(({ appArmorProfile }) => appArmorProfile?.type === 'Unconfined'),
+    seLinuxOptions: contexts.some(
+      ({ seLinuxOptions: { type = '', user, role } = {} }) =>
+        user || role || !seLinuxTypes.test(type),
+    ),
     hostProcess: contexts.some(({ windowsOptions }) => windowsOptions?.hostProcess),
   }
+
   return Object.entries(found).flatMap(([reason, applies]) => (applies ? [reason] : []))
 }

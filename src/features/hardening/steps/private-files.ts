@@ -6,7 +6,10 @@ import type { StepWork } from '../../../steps/step.js'
 import { sharedKeysPath } from '../../encryption/render.js'
 import { encryptsSecrets, isHardened } from '../model.js'
 
-/** CIS 1.1.1 to 1.1.9, 4.1.1 and 4.1.9. kubeadm and the network plugin write some of them for everybody. */
+/**
+ * CIS 1.1.1 to 1.1.9, 4.1.1 and 4.1.9. kubeadm and the network plugin write some of them for
+ * everybody.
+ */
 const privatePatterns = [
   '/etc/kubernetes/manifests/*.yaml',
   '/etc/cni/net.d/*',
@@ -15,17 +18,26 @@ const privatePatterns = [
   kubeletConfigPath,
 ]
 
-const wrongFiles = async ({ cluster, fleet }: StepContext, machine: string, repairs: boolean): Promise<string[]> => {
+const wrongFiles = async (
+  { cluster, fleet }: StepContext,
+  machine: string,
+  repairs: boolean,
+): Promise<string[]> => {
   const parameters = {
     private: isHardened(cluster) ? privatePatterns.join(' ') : '',
     left: encryptsSecrets(cluster) ? '' : sharedKeysPath,
     repairs: repairs ? 'yes' : '',
   }
-  const { stdout } = await fleet.machine(machine).sh(guestScript('steps/private-files.sh', parameters), { timeoutMs: 30_000 })
+
+  const { stdout } = await fleet
+    .machine(machine)
+    .sh(guestScript('steps/private-files.sh', parameters), { timeoutMs: 30_000 })
   return stdout.split('\n').filter(Boolean)
 }
 
-/** Corrects the modes of files on a node. Removes the keys of Secrets when no API server uses them. */
+/**
+ * Corrects the modes of files on a node. Removes the keys of Secrets when no API server uses them.
+ */
 export const protectFiles: StepWork = {
   observe: async (ctx, machine) => {
     if (!(await ctx.facts(machine)).reachable) return { state: 'todo', reason: 'does not answer' }

@@ -9,9 +9,21 @@ const mountedBy = (cluster: Cluster): string[] =>
     return [...files.map(({ name }) => name), ...writes]
   })
 
-/** Hosted pods get a new version and its flags before their Secrets and volumes change. A flag must not name what they lack then. */
-export const examineHostedFiles = (wanted: Cluster, running: Cluster | undefined): Problem[] => {
-  if (!wanted.hosted || !running || running.kubernetesVersion === wanted.kubernetesVersion) return []
-  const added = mountedBy(wanted).filter((name) => !mountedBy(running).includes(name))
-  return added.length > 0 ? [problem('hosted-files-with-version', { names: added.join(', '), version: running.kubernetesVersion })] : []
+/**
+ * Hosted pods get a new version and its flags before their Secrets and volumes change. A flag must
+ * not name what they lack then.
+ */
+export const validateHostedFiles = (desired: Cluster, running: Cluster | undefined): Problem[] => {
+  if (!desired.hosted || !running || running.kubernetesVersion === desired.kubernetesVersion)
+    return []
+
+  const added = mountedBy(desired).filter((name) => !mountedBy(running).includes(name))
+  return added.length > 0
+    ? [
+        problem('hosted-files-with-version', {
+          names: added.join(', '),
+          version: running.kubernetesVersion,
+        }),
+      ]
+    : []
 }

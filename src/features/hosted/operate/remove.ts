@@ -1,4 +1,4 @@
-import { reasonOf } from '../../../base/reason.js'
+import { describeError } from '../../../base/reason.js'
 import { until } from '../../../base/until.js'
 import type { KubernetesClient } from '../../../client/kubernetes.js'
 import { hostLabOf } from '../../../lab/lab.js'
@@ -13,13 +13,22 @@ import { guestRoutesRemoval } from '../render/guest-routes.js'
 import { hostedNamespace } from '../render/names.js'
 
 const callMs = 5000
-/** The machines of the hosted cluster no longer exist, so its programs need no time for running requests. */
+/**
+ * The machines of the hosted cluster no longer exist, so its programs need no time for running
+ * requests.
+ */
 const graceMs = 1000
-/** The kubelet of a failed node cannot confirm the end of its pods, so they are deleted after this time. */
+/**
+ * The kubelet of a failed node cannot confirm the end of its pods, so they are deleted after this
+ * time.
+ */
 const forceAfterMs = 12_000
 const goneMs = 60_000
 
-/** The host cluster of a hosted cluster on this computer, even if its file is lost or it was never started. */
+/**
+ * The host cluster of a hosted cluster on this computer, even if its file is lost or it was never
+ * started.
+ */
 const hostOf = async (guest: string): Promise<Cluster | undefined> => {
   const applied = await readApplied(stateOf(guest, 'lab'))
   if (applied?.cluster.hosted) return applied.cluster.hosted.host
@@ -28,15 +37,20 @@ const hostOf = async (guest: string): Promise<Cluster | undefined> => {
 }
 
 /**
- * Deletes the programs first. Otherwise the namespace controller would check their pods again only after half of their termination time.
+ * Deletes the programs first. Otherwise the namespace controller would check their pods again only
+ * after half of their termination time.
  */
 const removeNamespace = async (client: KubernetesClient, guest: string): Promise<void> => {
   const namespace = hostedNamespace(guest)
   const path = `/api/v1/namespaces/${namespace}`
   const call = { deadlineMs: callMs }
   if (!(await client.find(path, call))) return
-  for (const kind of ['deployments', 'replicasets']) await client.raw('DELETE', `/apis/apps/v1/namespaces/${namespace}/${kind}`, call)
+
+  for (const kind of ['deployments', 'replicasets'])
+    await client.raw('DELETE', `/apis/apps/v1/namespaces/${namespace}/${kind}`, call)
+
   const startedMs = performance.now()
+
   const wait = (isGone: () => Promise<boolean>): Promise<true> =>
     until(
       { everyMs: 300, withinMs: startedMs + goneMs - performance.now() },
@@ -45,29 +59,46 @@ const removeNamespace = async (client: KubernetesClient, guest: string): Promise
         throw new Error(`the namespace ${namespace} was not deleted within ${goneMs / 1000} s`)
       },
     )
+
   await wait(async () => {
     const { items } = await client.list(`${path}/pods`, call)
     const grace = performance.now() - startedMs > forceAfterMs ? 0 : graceMs
-    await Promise.all(items.map((pod) => client.delete(`${path}/pods/${pod.metadata.name}`, { ...call, graceMs: grace })))
+    await Promise.all(
+      items.map((pod) =>
+        client.delete(`${path}/pods/${pod.metadata.name}`, { ...call, graceMs: grace }),
+      ),
+    )
+
     return items.length === 0
   })
+
   await client.delete(path, call)
   await wait(async () => !(await client.find(path, call)))
 }
 
 /** Returns the clusters whose control plane runs as pods in this cluster. */
 export const guestsOf = async (client: KubernetesClient): Promise<string[]> => {
-  const { items } = await client.list('/apis/apps/v1/deployments', { fieldSelector: 'metadata.name=kube-apiserver', deadlineMs: callMs })
-  return items.map((one) => (one.metadata.namespace ?? '').replace('quorate-', ''))
+  const { items } = await client.list('/apis/apps/v1/deployments', {
+    fieldSelector: 'metadata.name=kube-apiserver',
+    deadlineMs: callMs,
+  })
+
+  return items.map((item) => (item.metadata.namespace ?? '').replace('quorate-', ''))
 }
 
 /**
- * Removes a hosted control plane from its host cluster, and its routes from the nodes. If the host cluster does not respond, the hosted
- * cluster is removed anyway, and the remains are reported as a warning.
+ * Removes a hosted control plane from its host cluster, and its routes from the nodes. If the host
+ * cluster does not respond, the hosted cluster is removed anyway, and the remains are reported as a
+ * warning.
  */
-export const removeHosted = async (guest: string, emit: Emit, on: { place: Place; host?: Cluster } = { place: 'lab' }): Promise<void> => {
+export const removeHosted = async (
+  guest: string,
+  emit: Emit,
+  on: { place: Place; host?: Cluster } = { place: 'lab' },
+): Promise<void> => {
   const host = on.host ?? (await hostOf(guest))
   if (!host) return
+
   const open = await openHost(host, on.place)
   try {
     const client = await open.access.api(5000)
@@ -75,10 +106,21 @@ export const removeHosted = async (guest: string, emit: Emit, on: { place: Place
       for (const script of [guestRoutesRemoval(guest), hostedImagesRelease(guest)])
         await open.access.fleet.machine(name).sh(script, { timeoutMs: 15_000, allowFailure: true })
     })
-    const pods = client ? removeNamespace(client, guest) : Promise.reject(new Error('its API does not answer'))
-    const failed = (await Promise.allSettled([pods, ...onNodes])).find((one) => one.status === 'rejected')
+    const pods = client
+      ? removeNamespace(client, guest)
+      : Promise.reject(new Error('its API does not answer'))
+    const failed = (await Promise.allSettled([pods, ...onNodes])).find(
+      (one) => one.status === 'rejected',
+    )
     if (!failed) return
-    const data = { guest, host: host.name, namespace: hostedNamespace(guest), reason: reasonOf(failed.reason) }
+
+    const data = {
+      guest,
+      host: host.name,
+      namespace: hostedNamespace(guest),
+      reason: describeError(failed.reason),
+    }
+
     emit({ type: 'warned', problem: problem('hosted-objects-left', data, { severity: 'warning' }) })
   } finally {
     await open.close()

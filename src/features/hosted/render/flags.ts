@@ -17,22 +17,26 @@ export const controllerManagerPort = 10_257
 export const schedulerPort = 10_259
 
 const apiServer = (cluster: Cluster, timing: Timing): Flags => ({
-  // On the loopback interface of every node: the Service `kubernetes` sends each pod to the proxy on its own node.
+  // On the loopback interface of every node: the Service `kubernetes` sends each pod to the proxy
+  // on its own node.
   'advertise-address': cluster.endpoint.address,
   'endpoint-reconciler-type': endpointReconciler(cluster),
   'secure-port': cluster.endpoint.port,
   'allow-privileged': true,
-  'authorization-mode': 'authorization-config' in partOf(cluster, 'apiServer').flags ? undefined : 'Node,RBAC',
+  'authorization-mode':
+    'authorization-config' in partOf(cluster, 'apiServer').flags ? undefined : 'Node,RBAC',
   'client-ca-file': file('ca.crt'),
   'enable-admission-plugins': 'NodeRestriction',
   'enable-bootstrap-token-auth': true,
-  // The Service addresses of the hosted cluster mean other Services in the host cluster, so webhooks and extension API servers are called
-  // at their pods.
+  // The Service addresses of the hosted cluster mean other Services in the host cluster, so
+  // webhooks and extension API servers are called at their pods.
   'enable-aggregator-routing': true,
   'etcd-cafile': file('etcd-ca.crt'),
   'etcd-certfile': file('apiserver-etcd-client.crt'),
   'etcd-keyfile': file('apiserver-etcd-client.key'),
-  'etcd-servers': (cluster.etcd.external?.endpoints ?? etcdMachines(cluster).map(etcdClientUrl)).join(','),
+  'etcd-servers': (
+    cluster.etcd.external?.endpoints ?? etcdMachines(cluster).map(etcdClientUrl)
+  ).join(','),
   'etcd-readycheck-timeout': duration(timing.etcd.readyCheckMs),
   'etcd-prefix': cluster.etcd.external?.prefix,
   'kubelet-certificate-authority': file('ca.crt'),
@@ -69,7 +73,8 @@ const leaderElection = (timing: Timing): Flags => ({
 
 const controllerManager = (cluster: Cluster, timing: Timing): Flags => ({
   ...leaderElection(timing),
-  // As on machines (kubeadm.ts): with the default, a new leader needs seconds for the tokens of its controllers.
+  // As on machines (kubeadm.ts): with the default, a new leader needs seconds for the tokens of its
+  // controllers.
   'kube-api-qps': 200,
   'kube-api-burst': 400,
   'allocate-node-cidrs': cluster.network.plugin.kind !== 'routed',
@@ -107,11 +112,19 @@ const flagsOf: Record<HostedComponent, (cluster: Cluster, timing: Timing) => Fla
 }
 
 /**
- * The command line of one component as a pod: kubeadm's flags for a control plane, with replacements for those that do not work in a pod.
+ * The command line of one component as a pod: kubeadm's flags for a control plane, with
+ * replacements for those that do not work in a pod.
  */
-export const hostedCommand = (component: HostedComponent, cluster: Cluster, timing: Timing): string[] => [
+export const hostedCommand = (
+  component: HostedComponent,
+  cluster: Cluster,
+  timing: Timing,
+): string[] => [
   component,
-  ...Object.entries({ ...flagsOf[component](cluster, timing), ...partOf(cluster, componentOfProgram[component]).flags })
+  ...Object.entries({
+    ...flagsOf[component](cluster, timing),
+    ...partOf(cluster, componentOfProgram[component]).flags,
+  })
     .flatMap(([name, value]) => (value === undefined ? [] : [`--${name}=${value}`]))
     .sort(),
 ]

@@ -11,27 +11,35 @@ const program = (guest: string): string => `${libexec}/guest-${guest}`
 const routesPath = (guest: string): string => `/etc/quorate/guest-${guest}-pod-routes`
 
 /**
- * Required if both clusters are on the same network segment, and the hosted cluster's pods have routable addresses there. Otherwise, the
- * user's network must route them.
+ * Required if both clusters are on the same network segment, and the hosted cluster's pods have
+ * routable addresses there. Otherwise, the user's network must route them.
  */
 export const needsGuestRoutes = (cluster: Cluster, { host }: Hosted): boolean => {
   const subnet = parseCidr(host.network.machineSubnet)
+
   const inside = (address: string): boolean => {
     const n = parseAddress(address)
     return n !== undefined && subnet !== undefined && within(n, subnet)
   }
-  return cluster.network.plugin.kind === 'routed' && !host.network.zoneSubnets && nodes(cluster).every((m) => inside(m.address))
+
+  return (
+    cluster.network.plugin.kind === 'routed' &&
+    !host.network.zoneSubnets &&
+    nodes(cluster).every((node) => inside(node.address))
+  )
 }
 
 /**
- * Files on every node of the host cluster. The API servers of the hosted cluster connect directly to the pods of webhooks and extension API
- * servers; packets from a pod of the host cluster have the address of its node. This is a separate unit, so that adding or removing hosted
- * clusters changes nothing else in the host cluster.
+ * Files on every node of the host cluster. The API servers of the hosted cluster connect directly
+ * to the pods of webhooks and extension API servers; packets from a pod of the host cluster have
+ * the address of its node. This is a separate unit, so that adding or removing hosted clusters
+ * changes nothing else in the host cluster.
  */
 export const guestRouteFiles = (cluster: Cluster): ManagedFile[] => {
   const { name, network } = cluster
   const unit = guestUnit(name)
-  const routes = nodes(cluster).map((m) => `${podCidrOf(cluster, m)} via ${m.address}\n`)
+  const routes = nodes(cluster).map((node) => `${podCidrOf(cluster, node)} via ${node.address}\n`)
+
   return [
     { path: program(name), mode: 0o755, unit, content: guestFile('services/hosted-pod-routes.sh') },
     { path: routesPath(name), unit, content: routes.join('') },
@@ -59,7 +67,10 @@ WantedBy=multi-user.target
 }
 
 /** Prints `in-place` if files and routes are up to date. Changes nothing. */
-export const guestRoutesQuestion = (cluster: Cluster, sums: readonly { path: string; sum: string }[]): string =>
+export const guestRoutesQuestion = (
+  cluster: Cluster,
+  sums: readonly { path: string; sum: string }[],
+): string =>
   guestScript('observe/hosted-pod-routes.sh', {
     sums: sums.map(({ path, sum }) => `${sum}  ${path}`).join('\n'),
     unit: guestUnit(cluster.name),
@@ -69,4 +80,8 @@ export const guestRoutesQuestion = (cluster: Cluster, sums: readonly { path: str
 
 /** Removes routes, unit and files. Does nothing if there are none. */
 export const guestRoutesRemoval = (guest: string): string =>
-  guestScript('steps/remove-hosted-pod-routes.sh', { unit: guestUnit(guest), program: program(guest), routes: routesPath(guest) })
+  guestScript('steps/remove-hosted-pod-routes.sh', {
+    unit: guestUnit(guest),
+    program: program(guest),
+    routes: routesPath(guest),
+  })

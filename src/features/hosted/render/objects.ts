@@ -19,13 +19,18 @@ import {
   hostedService,
 } from './names.js'
 
-/** Annotation on every object with the digest of its declaration. A later run uses it to find objects that are missing or differ. */
+/**
+ * Annotation on every object with the digest of its declaration. A later run uses it to find
+ * objects that are missing or differ.
+ */
 export const hostedDigest = 'quorate.dev/digest'
 
 /** The user `nobody` of the images. Its group can read the files. */
 const user = 65_532
 
-const labelsOf = (component: HostedComponent): Record<string, string> => ({ 'app.kubernetes.io/name': component })
+const labelsOf = (component: HostedComponent): Record<string, string> => ({
+  'app.kubernetes.io/name': component,
+})
 
 const ownerLabels = (cluster: Cluster): Record<string, string> => ({
   'app.kubernetes.io/managed-by': 'quorate',
@@ -33,13 +38,17 @@ const ownerLabels = (cluster: Cluster): Record<string, string> => ({
 })
 
 const portOf = (component: HostedComponent, cluster: Cluster): number =>
-  ({ 'kube-apiserver': cluster.endpoint.port, 'kube-controller-manager': controllerManagerPort, 'kube-scheduler': schedulerPort })[
-    component
-  ]
+  ({
+    'kube-apiserver': cluster.endpoint.port,
+    'kube-controller-manager': controllerManagerPort,
+    'kube-scheduler': schedulerPort,
+  })[component]
 
 const probesOf = (component: HostedComponent): object => {
   const get = (path: string) => ({ httpGet: { path, port: 'https', scheme: 'HTTPS' } })
-  const [live, ready] = component === 'kube-apiserver' ? ['/livez', '/readyz'] : ['/healthz', '/healthz']
+  const [live, ready] =
+    component === 'kube-apiserver' ? ['/livez', '/readyz'] : ['/healthz', '/healthz']
+
   return {
     // Allows a slow first start on a busy machine, with frequent probes so that it ends soon.
     startupProbe: { ...get(live), periodSeconds: 1, timeoutSeconds: 5, failureThreshold: 240 },
@@ -54,15 +63,29 @@ const cpuOf: Record<HostedComponent, string> = {
   'kube-scheduler': '100m',
 }
 
-/** Never two pods of one component on a node. Spread over zones if possible, but a failed zone must not prevent a pod from starting. */
+/**
+ * Never two pods of one component on a node. Spread over zones if possible, but a failed zone must
+ * not prevent a pod from starting.
+ */
 const placement = (component: HostedComponent): object => {
   const labelSelector = { matchLabels: labelsOf(component) }
   return {
     affinity: {
-      podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: [{ labelSelector, topologyKey: 'kubernetes.io/hostname' }] },
+      podAntiAffinity: {
+        requiredDuringSchedulingIgnoredDuringExecution: [
+          { labelSelector, topologyKey: 'kubernetes.io/hostname' },
+        ],
+      },
       nodeAffinity: {
         preferredDuringSchedulingIgnoredDuringExecution: [
-          { weight: 100, preference: { matchExpressions: [{ key: 'node-role.kubernetes.io/control-plane', operator: 'DoesNotExist' }] } },
+          {
+            weight: 100,
+            preference: {
+              matchExpressions: [
+                { key: 'node-role.kubernetes.io/control-plane', operator: 'DoesNotExist' },
+              ],
+            },
+          },
         ],
       },
     },
@@ -75,11 +98,16 @@ const placement = (component: HostedComponent): object => {
         matchLabelKeys: ['pod-template-hash'],
       },
     ],
-    tolerations: [{ key: 'node-role.kubernetes.io/control-plane', operator: 'Exists', effect: 'NoSchedule' }],
+    tolerations: [
+      { key: 'node-role.kubernetes.io/control-plane', operator: 'Exists', effect: 'NoSchedule' },
+    ],
   }
 }
 
-/** The parts of a container that change together in an upgrade, because another version can reject a flag. */
+/**
+ * The parts of a container that change together in an upgrade, because another version can reject a
+ * flag.
+ */
 export const hostedProgram = (component: HostedComponent, cluster: Cluster, timing: Timing) => ({
   name: component,
   image: hostedImages(cluster)[component],
@@ -87,13 +115,23 @@ export const hostedProgram = (component: HostedComponent, cluster: Cluster, timi
   command: hostedCommand(component, cluster, timing),
 })
 
-const deployment = (component: HostedComponent, cluster: Cluster, hosted: Hosted, timing: Timing, files: HostedFiles): KubernetesObject => {
+const deployment = (
+  component: HostedComponent,
+  cluster: Cluster,
+  hosted: Hosted,
+  timing: Timing,
+  files: HostedFiles,
+): KubernetesObject => {
   const isServer = component === 'kube-apiserver'
   const { environment, writes } = partOf(cluster, componentOfProgram[component])
   return {
     apiVersion: 'apps/v1',
     kind: 'Deployment',
-    metadata: { name: component, namespace: hostedNamespace(cluster.name), labels: { ...labelsOf(component), ...ownerLabels(cluster) } },
+    metadata: {
+      name: component,
+      namespace: hostedNamespace(cluster.name),
+      labels: { ...labelsOf(component), ...ownerLabels(cluster) },
+    },
     spec: {
       replicas: hostedReplicas(hosted),
       revisionHistoryLimit: 3,
@@ -104,14 +142,17 @@ const deployment = (component: HostedComponent, cluster: Cluster, hosted: Hosted
       template: {
         metadata: {
           labels: { ...labelsOf(component), ...ownerLabels(cluster) },
-          // Components read their keys only at start, so new keys replace the pods, one after another.
+          // Components read their keys only at start, so new keys replace the pods, one after
+          // another.
           annotations: filesAnnotation(files),
         },
         spec: {
           automountServiceAccountToken: false,
           enableServiceLinks: false,
           priorityClassName: 'system-cluster-critical',
-          terminationGracePeriodSeconds: isServer ? Math.ceil(timing.apiShutdownDelayMs / 1000) + drainSeconds : 10,
+          terminationGracePeriodSeconds: isServer
+            ? Math.ceil(timing.apiShutdownDelayMs / 1000) + drainSeconds
+            : 10,
           securityContext: {
             runAsNonRoot: true,
             runAsUser: user,
@@ -124,10 +165,16 @@ const deployment = (component: HostedComponent, cluster: Cluster, hosted: Hosted
             {
               ...hostedProgram(component, cluster, timing),
               env: environmentList({ ...http2Environment(timing), ...environment }),
-              ports: [{ name: 'https', containerPort: portOf(component, cluster), protocol: 'TCP' }],
+              ports: [
+                { name: 'https', containerPort: portOf(component, cluster), protocol: 'TCP' },
+              ],
               ...probesOf(component),
               resources: { requests: { cpu: cpuOf[component] } },
-              securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] }, readOnlyRootFilesystem: true },
+              securityContext: {
+                allowPrivilegeEscalation: false,
+                capabilities: { drop: ['ALL'] },
+                readOnlyRootFilesystem: true,
+              },
               volumeMounts: [
                 { name: 'files', mountPath: hostedFilesDir, readOnly: true },
                 ...writes.map((mountPath, i) => ({ name: `writes-${i}`, mountPath })),
@@ -147,27 +194,43 @@ const deployment = (component: HostedComponent, cluster: Cluster, hosted: Hosted
 const budget = (component: HostedComponent, cluster: Cluster): KubernetesObject => ({
   apiVersion: 'policy/v1',
   kind: 'PodDisruptionBudget',
-  metadata: { name: component, namespace: hostedNamespace(cluster.name), labels: ownerLabels(cluster) },
+  metadata: {
+    name: component,
+    namespace: hostedNamespace(cluster.name),
+    labels: ownerLabels(cluster),
+  },
   spec: { maxUnavailable: 1, selector: { matchLabels: labelsOf(component) } },
 })
 
-const secret = (component: HostedComponent, cluster: Cluster, files: HostedFiles): KubernetesObject => ({
+const secret = (
+  component: HostedComponent,
+  cluster: Cluster,
+  files: HostedFiles,
+): KubernetesObject => ({
   apiVersion: 'v1',
   kind: 'Secret',
-  metadata: { name: component, namespace: hostedNamespace(cluster.name), labels: ownerLabels(cluster) },
+  metadata: {
+    name: component,
+    namespace: hostedNamespace(cluster.name),
+    labels: ownerLabels(cluster),
+  },
   type: 'Opaque',
-  data: Object.fromEntries(Object.entries(files).map(([name, text]) => [name, Buffer.from(text).toString('base64')])),
+  data: Object.fromEntries(
+    Object.entries(files).map(([name, text]) => [name, Buffer.from(text).toString('base64')]),
+  ),
 })
 
 /**
- * externalTrafficPolicy Local: a node of the host cluster forwards only to its own pod. With Cluster, a healthy node would still forward to
- * the pod of a dead node until the host cluster detects the failure, which takes 40 s by default. With Local, the proxies' checks of
- * /readyz on each node decide, with the timing profile of the hosted cluster.
+ * externalTrafficPolicy Local: a node of the host cluster forwards only to its own pod. With
+ * Cluster, a healthy node would still forward to the pod of a dead node until the host cluster
+ * detects the failure, which takes 40 s by default. With Local, the proxies' checks of /readyz on
+ * each node decide, with the timing profile of the hosted cluster.
  */
-const service = (cluster: Cluster, { service: wanted }: Hosted): KubernetesObject => {
+const service = (cluster: Cluster, { service: desired }: Hosted): KubernetesObject => {
   const { port } = cluster.endpoint
   const https = { name: 'https', protocol: 'TCP', port, targetPort: 'https' }
   const common = { selector: labelsOf('kube-apiserver'), externalTrafficPolicy: 'Local' }
+
   return {
     apiVersion: 'v1',
     kind: 'Service',
@@ -175,12 +238,14 @@ const service = (cluster: Cluster, { service: wanted }: Hosted): KubernetesObjec
       name: hostedService,
       namespace: hostedNamespace(cluster.name),
       labels: ownerLabels(cluster),
-      ...(wanted.type === 'LoadBalancer' ? { annotations: { 'metallb.io/loadBalancerIPs': wanted.address } } : {}),
+      ...(desired.type === 'LoadBalancer'
+        ? { annotations: { 'metallb.io/loadBalancerIPs': desired.address } }
+        : {}),
     },
     spec:
-      wanted.type === 'LoadBalancer'
+      desired.type === 'LoadBalancer'
         ? { type: 'LoadBalancer', allocateLoadBalancerNodePorts: false, ...common, ports: [https] }
-        : { type: 'NodePort', ...common, ports: [{ ...https, nodePort: wanted.port }] },
+        : { type: 'NodePort', ...common, ports: [{ ...https, nodePort: desired.port }] },
   }
 }
 
@@ -189,12 +254,26 @@ const stamped = (object: KubernetesObject): KubernetesObject => {
   return { ...object, metadata: { ...object.metadata, annotations } }
 }
 
-/** All objects of one hosted cluster in the host cluster, in an order in which they can be applied. Contains keys. */
-export const hostedObjects = (cluster: Cluster, hosted: Hosted, timing: Timing, secrets: HostedSecrets): KubernetesObject[] =>
+/**
+ * All objects of one hosted cluster in the host cluster, in an order in which they can be applied.
+ * Contains keys.
+ */
+export const hostedObjects = (
+  cluster: Cluster,
+  hosted: Hosted,
+  timing: Timing,
+  secrets: HostedSecrets,
+): KubernetesObject[] =>
   [
-    { apiVersion: 'v1', kind: 'Namespace', metadata: { name: hostedNamespace(cluster.name), labels: ownerLabels(cluster) } },
-    ...hostedComponents.map((one) => secret(one, cluster, secrets[one])),
+    {
+      apiVersion: 'v1',
+      kind: 'Namespace',
+      metadata: { name: hostedNamespace(cluster.name), labels: ownerLabels(cluster) },
+    },
+    ...hostedComponents.map((component) => secret(component, cluster, secrets[component])),
     service(cluster, hosted),
-    ...hostedComponents.map((one) => budget(one, cluster)),
-    ...hostedComponents.map((one) => deployment(one, cluster, hosted, timing, secrets[one])),
+    ...hostedComponents.map((component) => budget(component, cluster)),
+    ...hostedComponents.map((component) =>
+      deployment(component, cluster, hosted, timing, secrets[component]),
+    ),
   ].map(stamped)

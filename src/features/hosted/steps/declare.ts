@@ -5,56 +5,85 @@ import { ApiError, type KubernetesClient } from '../../../client/kubernetes.js'
 import { nodes } from '../../../model/cluster.js'
 import { problem, problemError } from '../../../model/problem.js'
 import type { StepContext } from '../../../steps/context.js'
-import { declareReviewed, type ObjectSet, reviewObjects, seenOf } from '../../../steps/edits/managed-objects.js'
-import type { Seen, StepWork } from '../../../steps/step.js'
+import {
+  declareReviewed,
+  type ObjectSet,
+  reviewObjects,
+  seenOf,
+} from '../../../steps/edits/managed-objects.js'
+import type { StepStatus, StepWork } from '../../../steps/step.js'
 import { guestRouteFiles, guestRoutesQuestion, guestUnit } from '../render/guest-routes.js'
 import { hostedNamespace } from '../render/names.js'
 import { hostedObjects } from '../render/objects.js'
 import { hostOf, onHostNodes } from './host-nodes.js'
 
-const askMs = 5000
+const queryTimeoutMs = 5000
 /** API servers that shut down have one minute for running requests. */
 const leavingMs = 150_000
 
 const hostApi = async (ctx: StepContext, deadlineMs: number): Promise<KubernetesClient> => {
   const host = hostOf(ctx)
   const client = await host.api(deadlineMs)
-  if (!client) throw problemError('host-cluster-unreachable', { host: host.cluster.name, seconds: Math.round(deadlineMs / 1000) })
+  if (!client)
+    throw problemError('host-cluster-unreachable', {
+      host: host.cluster.name,
+      seconds: Math.round(deadlineMs / 1000),
+    })
+
   return client
 }
 
 /** Checked before any change, because a hosted cluster needs its host cluster. */
 export const findHost: StepWork = {
-  observe: async (ctx): Promise<Seen> => {
+  observe: async (ctx): Promise<StepStatus> => {
     const host = hostOf(ctx)
     if (!host.known)
       return {
         state: 'blocked',
-        problem: problem('host-cluster-keys-missing', { host: host.cluster.name, file: ctx.cluster.hosted?.hostFile ?? '' }),
+        problem: problem('host-cluster-keys-missing', {
+          host: host.cluster.name,
+          file: ctx.cluster.hosted?.hostFile ?? '',
+        }),
       }
+
     if (await host.api(10_000)) return { state: 'done' }
-    return { state: 'blocked', problem: problem('host-cluster-unreachable', { host: host.cluster.name, seconds: 10 }) }
+
+    return {
+      state: 'blocked',
+      problem: problem('host-cluster-unreachable', { host: host.cluster.name, seconds: 10 }),
+    }
   },
   run: async () => {},
 }
 
-/** Installs the routes to the pods of the hosted cluster on each node of the host cluster, with separate files and a separate unit. */
+/**
+ * Installs the routes to the pods of the hosted cluster on each node of the host cluster, with
+ * separate files and a separate unit.
+ */
 export const leadToGuest: StepWork = {
-  observe: async (ctx): Promise<Seen> => {
+  observe: async (ctx): Promise<StepStatus> => {
     const { cluster, fleet } = hostOf(ctx)
-    const sums = guestRouteFiles(ctx.cluster).map(({ path, content }) => ({ path, sum: sha256(content) }))
+    const sums = guestRouteFiles(ctx.cluster).map(({ path, content }) => ({
+      path,
+      sum: sha256(content),
+    }))
     const question = guestRoutesQuestion(ctx.cluster, sums)
+
     const asked = await Promise.all(
       nodes(cluster).map(async ({ name }) => {
         const { stdout } = await fleet
           .machine(name)
           .sh(question, { timeoutMs: 15_000, allowFailure: true })
           .catch(fallBackTo({ stdout: '' }))
+
         return stdout.trim() === 'in-place' ? [] : [name]
       }),
     )
+
     const without = asked.flat()
-    return without.length === 0 ? { state: 'done' } : { state: 'todo', reason: `not on ${without.join(', ')}` }
+    return without.length === 0
+      ? { state: 'done' }
+      : { state: 'todo', reason: `not on ${without.join(', ')}` }
   },
   run: async (ctx) => {
     const names = nodes(hostOf(ctx).cluster).map(({ name }) => name)
@@ -66,6 +95,7 @@ systemctl start ${unit}
 # Also where it was active already, with other routes.
 systemctl reload ${unit}
 `
+
     await onHostNodes(ctx, names, async (node) => {
       await node.write(guestRouteFiles(ctx.cluster))
       await node.sh(script, { timeoutMs: 30_000 })
@@ -73,11 +103,15 @@ systemctl reload ${unit}
   },
 }
 
-/** The objects of the control plane in the host cluster. Undefined if its certificates are not issued yet. */
+/**
+ * The objects of the control plane in the host cluster. Undefined if its certificates are not
+ * issued yet.
+ */
 export const hostedSet = async (ctx: StepContext): Promise<ObjectSet | undefined> => {
   const { hosted, name } = ctx.cluster
   const secrets = await ctx.hostedSecrets?.()
   if (!hosted || !secrets) return undefined
+
   return {
     record: { namespace: hostedNamespace(name), name: 'quorate-written' },
     objects: hostedObjects(ctx.cluster, hosted, ctx.timing, secrets),
@@ -88,21 +122,37 @@ export const hostedSet = async (ctx: StepContext): Promise<ObjectSet | undefined
   }
 }
 
-const isLeaving = (object: { metadata: object } | undefined): boolean => object !== undefined && 'deletionTimestamp' in object.metadata
+const isLeaving = (object: { metadata: object } | undefined): boolean =>
+  object !== undefined && 'deletionTimestamp' in object.metadata
 
 /** Errors of the host cluster that the user can fix. */
 const refusal = (ctx: StepContext, error: unknown): unknown => {
-  if (!(error instanceof ApiError) || error.status !== 422 || !/port|loadBalancer/i.test(error.text)) return error
-  return problemError('hosted-service-refused', { host: hostOf(ctx).cluster.name, message: error.text }, { cause: error })
+  if (
+    !(error instanceof ApiError) ||
+    error.status !== 422 ||
+    !/port|loadBalancer/i.test(error.text)
+  )
+    return error
+
+  return problemError(
+    'hosted-service-refused',
+    { host: hostOf(ctx).cluster.name, message: error.text },
+    { cause: error },
+  )
 }
 
-/** Declares all objects of the control plane, which can be repeated. Changed keys replace the pods, one after another. */
+/**
+ * Declares all objects of the control plane, which can be repeated. Changed keys replace the pods,
+ * one after another.
+ */
 export const declareHosted: StepWork = {
-  observe: async (ctx): Promise<Seen> => {
+  observe: async (ctx): Promise<StepStatus> => {
     const client = await hostOf(ctx).api(2000)
     if (!client) return { state: 'todo', reason: 'the host cluster does not answer' }
+
     const set = await hostedSet(ctx)
     if (!set) return { state: 'todo', reason: 'certificates are not issued yet' }
+
     const reviews = await reviewObjects(ctx, client, set)
     return reviews.some(({ live }) => isLeaving(live))
       ? { state: 'todo', reason: 'its objects are being deleted' }
@@ -112,8 +162,11 @@ export const declareHosted: StepWork = {
     const client = await hostApi(ctx, 30_000)
     const set = await hostedSet(ctx)
     if (!set) throw problemError('unexpected-step-error', { reason: 'no certificates were issued' })
+
     const path = `/api/v1/namespaces/${hostedNamespace(ctx.cluster.name)}`
-    const isFree = async (): Promise<true | undefined> => (isLeaving(await client.find(path, { deadlineMs: askMs })) ? undefined : true)
+    const isFree = async (): Promise<true | undefined> =>
+      isLeaving(await client.find(path, { deadlineMs: queryTimeoutMs })) ? undefined : true
+
     await until({ everyMs: 500, withinMs: leavingMs, signal: ctx.signal }, isFree, () => {
       throw problemError('hosted-namespace-terminating', {
         host: hostOf(ctx).cluster.name,
@@ -121,6 +174,7 @@ export const declareHosted: StepWork = {
         seconds: leavingMs / 1000,
       })
     })
+
     try {
       await declareReviewed(ctx, client, set.record, await reviewObjects(ctx, client, set))
     } catch (error) {

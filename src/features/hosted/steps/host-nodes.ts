@@ -23,15 +23,24 @@ export const readyNodes = async (client: KubernetesClient): Promise<Set<string>>
 const patience = { everyMs: 1000, withinMs: 60_000, passing: isSilence }
 
 /**
- * Changes these nodes of the host cluster, in parallel. Skips a failed node, because the hosted cluster may need this change to survive the
- * failure: the node does not respond and is not Ready. Throws the error of a node that may still run pods, or if no node is left.
+ * Changes these nodes of the host cluster, in parallel. Skips a failed node, because the hosted
+ * cluster may need this change to survive the failure: the node does not respond and is not Ready.
+ * Throws the error of a node that may still run pods, or if no node is left.
  */
-export const onHostNodes = async (ctx: StepContext, names: readonly string[], change: (node: Machine) => Promise<void>): Promise<void> => {
+export const onHostNodes = async (
+  ctx: StepContext,
+  names: readonly string[],
+  change: (node: Machine) => Promise<void>,
+): Promise<void> => {
   const { cluster, fleet, api } = hostOf(ctx)
+
   const mayServe = async (name: string): Promise<boolean> => {
-    const ready = await api(5000).then((client) => client && readyNodes(client).catch(fallBackTo(undefined)))
+    const ready = await api(5000).then(
+      (client) => client && readyNodes(client).catch(fallBackTo(undefined)),
+    )
     return !ready || ready.has(name)
   }
+
   const changed = names.map((name) =>
     until<{ name: string; error?: unknown }>(
       { ...patience, signal: ctx.signal },
@@ -49,9 +58,11 @@ export const onHostNodes = async (ctx: StepContext, names: readonly string[], ch
       },
     ),
   )
+
   const failed = (await Promise.all(changed)).filter(({ error }) => error !== undefined)
   if (failed.length === 0) return
   if (failed.length === nodes(cluster).length) throw failed[0]?.error
+
   const text = `skipped ${failed.map(({ name }) => name).join(', ')} of the host cluster ${cluster.name}: no answer, and not Ready. Run the same command again after the repair`
   ctx.emit({ type: 'note', level: 'warning', text })
 }

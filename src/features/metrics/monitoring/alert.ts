@@ -3,7 +3,10 @@ import type { ProblemName } from '../../../model/problem-codes.js'
 /** An alert, before it becomes a rule. Texts are templates of Prometheus. */
 export interface Alert {
   name: string
-  /** `critical`: clients of the cluster notice it now. `warning`: they would notice the next failure. */
+  /**
+   * `critical`: clients of the cluster notice it now. `warning`: they would notice the next
+   * failure.
+   */
   severity: 'critical' | 'warning' | 'info'
   /** PromQL. The result has the label `cluster`, and only such others as tell two causes apart. */
   when: string
@@ -20,6 +23,9 @@ export interface Alert {
 export const cluster = '{{ $labels.cluster }}'
 export const machine = '{{ $labels.machine }}'
 
-/** A template that repeats `text` for each series of the alert's cluster. `expr` has %s in the place of a matcher. */
+/**
+ * A template that repeats `text` for each series of the alert's cluster. `expr` has %s in the place
+ * of a matcher.
+ */
 export const forEach = (expr: string, text: string): string =>
   `{{ range $i, $one := printf \`${expr.replace('%s', 'cluster=%q')}\` $labels.cluster | query }}${text}{{ end }}`

@@ -3,11 +3,16 @@ import { instanceAlerts, lostInstanceFor, outageAlerts, outageFor } from './mach
 import { recorded } from './recording.js'
 
 /** Pending or firing. They come earlier in the group, so they have been evaluated. */
-const active = (alerts: readonly Alert[]): string => `ALERTS{alertname=~"${alerts.map(({ name }) => name).join('|')}"}`
+const active = (alerts: readonly Alert[]): string =>
+  `ALERTS{alertname=~"${alerts.map(({ name }) => name).join('|')}"}`
 
 const endpointDown = 'max by (cluster) (quorate_endpoint_ready) == 0'
-const unhealthy = 'min by (cluster, machine) (quorate_machine_reachable or quorate_component_ready) == 0'
+
+const unhealthy =
+  'min by (cluster, machine) (quorate_machine_reachable or quorate_component_ready) == 0'
+
 const outage = [`on (cluster) ${active(outageAlerts)}`, `on (cluster) ${endpointDown}`]
+
 /** Many checks fail while a machine is down, and during a change or drill. */
 const anythingDown = [
   ...outage,
@@ -17,11 +22,16 @@ const anythingDown = [
 ]
 
 const failing = (matcher: string): string => `quorate_check_status{status="fail", ${matcher}} == 1`
-/** Versions differ during the whole of an upgrade. QuorateDrift reports one that was not completed. */
+/**
+ * Versions differ during the whole of an upgrade. QuorateDrift reports one that was not completed.
+ */
 const versions = '.*/versions'
 const withOwnAlert = 'backup/recent|certificates/valid|certificates/authorities|etcd/space'
 
-/** Alerts on what `quorate exporter` publishes. They are silent about what the alerts of `spec.metrics` report. */
+/**
+ * Alerts on what `quorate exporter` publishes. They are silent about what the alerts of
+ * `spec.metrics` report.
+ */
 export const exporterAlerts: readonly Alert[] = [
   {
     name: 'QuorateEndpointDown',

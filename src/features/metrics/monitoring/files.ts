@@ -2,7 +2,7 @@ import { stringify } from 'yaml'
 import type { Cluster } from '../../../model/cluster.js'
 import { grafanaDashboard } from './grafana.js'
 import { kubePrometheusObjects } from './kube-prometheus.js'
-import { authorityFile, prometheusConfig, rulesFile, tokenFile } from './prometheus.js'
+import { caFile, prometheusConfig, rulesFile, tokenFile } from './prometheus.js'
 import { rules } from './rules.js'
 
 export interface MonitoringFile {
@@ -17,7 +17,10 @@ export interface MonitoringOptions {
   runbookUrl: string
   /** HOST:PORT of `quorate exporter`. */
   exporter?: string | undefined
-  /** For the API servers. Absent for a cluster without `spec.metrics`, of which only the exporter is scraped. */
+  /**
+   * For the API servers. Absent for a cluster without `spec.metrics`, of which only the exporter is
+   * scraped.
+   */
   login?: { token: string; ca: string } | undefined
 }
 
@@ -26,16 +29,31 @@ export const writtenBy = '# Written by quorate metrics config, which replaces th
 
 /** Prometheus reads YAML 1.1, in which a zone `no` or `y` needs quotes. */
 const yaml = (...documents: object[]): string =>
-  writtenBy + documents.map((one) => stringify(one, { lineWidth: 0, aliasDuplicateObjects: false, version: '1.1' })).join('---\n')
+  writtenBy +
+  documents
+    .map((document) =>
+      stringify(document, { lineWidth: 0, aliasDuplicateObjects: false, version: '1.1' }),
+    )
+    .join('---\n')
 
 /** All files of `quorate metrics config`. Each comes after those that it names. */
-export const monitoringFiles = (cluster: Cluster, { runbookUrl, exporter, login }: MonitoringOptions): MonitoringFile[] => {
+export const monitoringFiles = (
+  cluster: Cluster,
+  { runbookUrl, exporter, login }: MonitoringOptions,
+): MonitoringFile[] => {
   const all = rules(runbookUrl)
   const dashboard = `${JSON.stringify(grafanaDashboard, undefined, 2)}\n`
-  const file = (name: string, about: string, content: string, mode = 0o644): MonitoringFile => ({ name, about, content, mode })
+
+  const file = (name: string, about: string, content: string, mode = 0o644): MonitoringFile => ({
+    name,
+    about,
+    content,
+    mode,
+  })
+
   const ofMachines = login && [
     file(tokenFile(cluster), 'secret: may get /metrics of the API servers', login.token, 0o600),
-    file(authorityFile(cluster), 'verifies the API servers', login.ca, 0o600),
+    file(caFile(cluster), 'verifies the API servers', login.ca, 0o600),
     file('quorate-dashboard.json', 'dashboard for Grafana', dashboard),
     file(
       'quorate-kube-prometheus.yaml',
@@ -43,6 +61,7 @@ export const monitoringFiles = (cluster: Cluster, { runbookUrl, exporter, login 
       yaml(...kubePrometheusObjects(cluster, all, dashboard)),
     ),
   ]
+
   return [
     ...(ofMachines ?? []),
     file(rulesFile, 'recording rules and alerts', yaml(all)),

@@ -16,15 +16,27 @@ interface Panel {
   states?: [string, string]
 }
 
-const of = (metric: string, ...more: string[]): string => `${metric}{${['cluster="$cluster"', ...more].join(', ')}}`
+const of = (metric: string, ...more: string[]): string =>
+  `${metric}{${['cluster="$cluster"', ...more].join(', ')}}`
+
 const job = (name: ScrapeJob): string => `job="${jobName(name)}"`
 const etcd = (metric: string): string => of(metric, job('etcd'))
-const rate = (series: string, by = 'machine'): string => `sum by (${by}) (rate(${series}[$__rate_interval]))`
-const requests = (...more: string[]): string => rate(of('apiserver_request_total', job('apiserver'), ...more))
+
+const rate = (series: string, by = 'machine'): string =>
+  `sum by (${by}) (rate(${series}[$__rate_interval]))`
+
+const requests = (...more: string[]): string =>
+  rate(of('apiserver_request_total', job('apiserver'), ...more))
+
 const byMachine = (expr: string): Panel['queries'] => ({ '{{machine}}': expr })
 const day = 86_400
 
-const timeline = (title: string, queries: Panel['queries'], states: [string, string], low = 'transparent'): Panel => ({
+const timeline = (
+  title: string,
+  queries: Panel['queries'],
+  states: [string, string],
+  low = 'transparent',
+): Panel => ({
   title,
   type: 'state-timeline',
   width: 12,
@@ -32,6 +44,7 @@ const timeline = (title: string, queries: Panel['queries'], states: [string, str
   states,
   colours: [low, [1, 'green']],
 })
+
 const graph = (title: string, unit: string, expr: string): Panel => ({
   title,
   type: 'timeseries',
@@ -54,7 +67,9 @@ const rows: Panel[][] = [
       title: 'Alerts',
       type: 'stat',
       width: 3,
-      queries: { firing: `count(${of('ALERTS', 'alertname=~"Quorate.*"', 'alertstate="firing"')}) or vector(0)` },
+      queries: {
+        firing: `count(${of('ALERTS', 'alertname=~"Quorate.*"', 'alertstate="firing"')}) or vector(0)`,
+      },
       colours: ['green', [1, 'red']],
     },
     {
@@ -70,11 +85,19 @@ const rows: Panel[][] = [
       type: 'stat',
       width: 6,
       unit: 's',
-      queries: { newest: `time() - max(${of(gauge.backupLast)})`, 'test restore': `time() - max(${of(gauge.backupProven)})` },
+      queries: {
+        newest: `time() - max(${of(gauge.backupLast)})`,
+        'test restore': `time() - max(${of(gauge.backupProven)})`,
+      },
     },
   ],
   [
-    timeline('Instances', { '{{layer}} {{machine}}': of(recorded.working) }, ['down', 'works'], 'red'),
+    timeline(
+      'Instances',
+      { '{{layer}} {{machine}}': of(recorded.working) },
+      ['down', 'works'],
+      'red',
+    ),
     timeline('Machines', byMachine(of(recorded.answers)), ['silent', 'answers'], 'red'),
   ],
   [
@@ -83,8 +106,16 @@ const rows: Panel[][] = [
   ],
   [
     graph('Requests to each API server', 'reqps', requests()),
-    graph('Share of server errors', 'percentunit', `(${requests('code=~"5.."')} or ${requests()} * 0) / ${requests()}`),
-    graph('Connections through haproxy', 'short', of('haproxy_backend_current_sessions', job('haproxy'), `proxy="${haproxyBackend}"`)),
+    graph(
+      'Share of server errors',
+      'percentunit',
+      `(${requests('code=~"5.."')} or ${requests()} * 0) / ${requests()}`,
+    ),
+    graph(
+      'Connections through haproxy',
+      'short',
+      of('haproxy_backend_current_sessions', job('haproxy'), `proxy="${haproxyBackend}"`),
+    ),
   ],
   [
     graph(
@@ -97,7 +128,11 @@ const rows: Panel[][] = [
       's',
       `histogram_quantile(0.99, ${rate(etcd('etcd_disk_wal_fsync_duration_seconds_bucket'), 'machine, le')})`,
     ),
-    graph('etcd: changes of the leader in an hour', 'short', `increase(${etcd('etcd_server_leader_changes_seen_total')}[1h])`),
+    graph(
+      'etcd: changes of the leader in an hour',
+      'short',
+      `increase(${etcd('etcd_server_leader_changes_seen_total')}[1h])`,
+    ),
   ],
 ]
 
@@ -106,18 +141,29 @@ const height = 7
 
 const fieldsOf = ({ type, unit, colours = ['text'], states }: Panel): object => {
   const [low, ...steps] = colours
-  const words = states?.map((text, value) => [value, { text, color: value === 0 ? low : steps[0]?.[1] }])
+  const words = states?.map((text, value) => [
+    value,
+    { text, color: value === 0 ? low : steps[0]?.[1] },
+  ])
+
   return {
     unit,
     noValue: 'none',
     color: { mode: type === 'stat' ? 'thresholds' : 'palette-classic' },
-    thresholds: { mode: 'absolute', steps: [{ value: null, color: low }, ...steps.map(([value, color]) => ({ value, color }))] },
+    thresholds: {
+      mode: 'absolute',
+      steps: [{ value: null, color: low }, ...steps.map(([value, color]) => ({ value, color }))],
+    },
     mappings: words ? [{ type: 'value', options: Object.fromEntries(words) }] : [],
   }
 }
 
 const options: Record<Panel['type'], object> = {
-  stat: { textMode: 'value_and_name', graphMode: 'none', reduceOptions: { calcs: ['lastNotNull'] } },
+  stat: {
+    textMode: 'value_and_name',
+    graphMode: 'none',
+    reduceOptions: { calcs: ['lastNotNull'] },
+  },
   'state-timeline': { mergeValues: true, legend: { showLegend: false } },
   timeseries: { tooltip: { mode: 'multi' } },
 }
@@ -128,7 +174,12 @@ const panels = rows.flatMap((row, y) =>
     title: panel.title,
     type: panel.type,
     datasource,
-    gridPos: { x: row.slice(0, i).reduce((sum, one) => sum + one.width, 0), y: y * height, w: panel.width, h: height },
+    gridPos: {
+      x: row.slice(0, i).reduce((sum, one) => sum + one.width, 0),
+      y: y * height,
+      w: panel.width,
+      h: height,
+    },
     fieldConfig: { defaults: fieldsOf(panel), overrides: [] },
     options: options[panel.type],
     targets: Object.entries(panel.queries).map(([legendFormat, expr], n) => ({
@@ -142,7 +193,10 @@ const panels = rows.flatMap((row, y) =>
   })),
 )
 
-/** A dashboard in the JSON model of Grafana, the same for all clusters. It needs the recording rules. */
+/**
+ * A dashboard in the JSON model of Grafana, the same for all clusters. It needs the recording
+ * rules.
+ */
 export const grafanaDashboard = {
   uid: 'quorate',
   title: 'quorate: high availability',
@@ -154,7 +208,14 @@ export const grafanaDashboard = {
   templating: {
     list: [
       { name: 'datasource', label: 'Data source', type: 'datasource', query: 'prometheus' },
-      { name: 'cluster', label: 'Cluster', type: 'query', datasource, query: `label_values(${recorded.answers}, cluster)`, refresh: 2 },
+      {
+        name: 'cluster',
+        label: 'Cluster',
+        type: 'query',
+        datasource,
+        query: `label_values(${recorded.answers}, cluster)`,
+        refresh: 2,
+      },
     ],
   },
   panels,

@@ -1,5 +1,12 @@
 import type { Cluster } from '../../../model/cluster.js'
-import { jobName, metricsNamespace, metricsServiceLabel, type ScrapeJob, scrapeJobs, scrapeTargets } from '../model.js'
+import {
+  jobName,
+  metricsNamespace,
+  metricsServiceLabel,
+  type ScrapeJob,
+  scrapeJobs,
+  scrapeTargets,
+} from '../model.js'
 import { scrapeInterval, serverName } from './prometheus.js'
 import type { Rules } from './rules.js'
 
@@ -7,16 +14,29 @@ const apiVersion = 'monitoring.coreos.com/v1'
 const labels = { 'app.kubernetes.io/part-of': 'quorate' }
 const account = '/var/run/secrets/kubernetes.io/serviceaccount'
 
-/** Prometheus uses its own account, which kube-prometheus allows to get /metrics. So the objects contain no secret. */
-const login = { scheme: 'https', bearerTokenFile: `${account}/token`, tlsConfig: { caFile: `${account}/ca.crt`, serverName } }
+/**
+ * Prometheus uses its own account, which kube-prometheus allows to get /metrics. So the objects
+ * contain no secret.
+ */
+const login = {
+  scheme: 'https',
+  bearerTokenFile: `${account}/token`,
+  tlsConfig: { caFile: `${account}/ca.crt`, serverName },
+}
 
-/** The operator finds targets by Endpoints or by EndpointSlices, and only the labels of one of them exist. Endpoints have no zone. */
+/**
+ * The operator finds targets by Endpoints or by EndpointSlices, and only the labels of one of them
+ * exist. Endpoints have no zone.
+ */
 const relabelings = (cluster: Cluster): object[] => [
   { targetLabel: 'cluster', replacement: cluster.name },
   // For a machine with a dot in its name, which cannot be the hostname of an endpoint.
   { sourceLabels: ['__address__'], regex: '(.+):[0-9]+', targetLabel: 'machine' },
   {
-    sourceLabels: ['__meta_kubernetes_endpoint_hostname', '__meta_kubernetes_endpointslice_endpoint_hostname'],
+    sourceLabels: [
+      '__meta_kubernetes_endpoint_hostname',
+      '__meta_kubernetes_endpointslice_endpoint_hostname',
+    ],
     separator: ';',
     regex: ';?([^;]+).*',
     targetLabel: 'machine',
@@ -32,13 +52,29 @@ const monitorOf = (cluster: Cluster, job: ScrapeJob): object => ({
   spec: {
     namespaceSelector: { matchNames: [metricsNamespace] },
     selector: { matchLabels: { [metricsServiceLabel]: jobName(job) } },
-    endpoints: [{ port: 'metrics', interval: scrapeInterval, ...(job === 'apiserver' ? login : {}), relabelings: relabelings(cluster) }],
+    endpoints: [
+      {
+        port: 'metrics',
+        interval: scrapeInterval,
+        ...(job === 'apiserver' ? login : {}),
+        relabelings: relabelings(cluster),
+      },
+    ],
   },
 })
 
-/** Objects for a Prometheus Operator in the cluster. They have no namespace, so `kubectl apply -n` chooses it. */
-export const kubePrometheusObjects = (cluster: Cluster, rules: Rules, dashboard: string): object[] => [
-  ...scrapeJobs.filter((job) => scrapeTargets(cluster).some((one) => one.job === job)).map((job) => monitorOf(cluster, job)),
+/**
+ * Objects for a Prometheus Operator in the cluster. They have no namespace, so `kubectl apply -n`
+ * chooses it.
+ */
+export const kubePrometheusObjects = (
+  cluster: Cluster,
+  rules: Rules,
+  dashboard: string,
+): object[] => [
+  ...scrapeJobs
+    .filter((job) => scrapeTargets(cluster).some((target) => target.job === job))
+    .map((job) => monitorOf(cluster, job)),
   { apiVersion, kind: 'PrometheusRule', metadata: { name: 'quorate', labels }, spec: rules },
   {
     apiVersion: 'v1',

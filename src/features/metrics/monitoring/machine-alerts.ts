@@ -2,7 +2,10 @@ import { machineMetrics as gauge } from '../model.js'
 import { type Alert, cluster, machine } from './alert.js'
 import { perMachine, recorded, survived, up, working } from './recording.js'
 
-/** Longer than quorate waits for a reboot and the node after it (src/steps/reboot.ts). Alerts are per machine, so turns do not add up. */
+/**
+ * Longer than quorate waits for a reboot and the node after it (src/steps/reboot.ts). Alerts are
+ * per machine, so turns do not add up.
+ */
 export const lostInstanceFor = '20m'
 /** Longer than a failover, and than the restart of the only instance of a layer. */
 export const outageFor = '3m'
@@ -19,6 +22,7 @@ const because = {
   machineDown: `on (cluster, machine) (${machineDown})`,
   noQuorum: `on (cluster) ${survived('etcd')} < 0`,
 }
+
 /** The machine answers, but not with its own gauges. */
 const gaugesMissing = `${up('machine')} == 0 and on (cluster, machine) ${recorded.answers} == 1`
 
@@ -57,8 +61,12 @@ export const outageAlerts: readonly Alert[] = [
     name: 'QuorateVirtualIpUnassigned',
     severity: 'critical',
     when: `(${holders} or max by (cluster) (${gauge.balancersNeeded}) * 0) == 0`,
-    // A machine without metrics may be the holder. If it were dead, the balancers that are ready would have taken the address.
-    unless: [`on (cluster) (${gaugesMissing})`, `on (cluster) (${up('machine')} == 0 and on (cluster) ${survived('balancer')} >= 0)`],
+    // A machine without metrics may be the holder. If it were dead, the balancers that are ready
+    // would have taken the address.
+    unless: [
+      `on (cluster) (${gaugesMissing})`,
+      `on (cluster) (${up('machine')} == 0 and on (cluster) ${survived('balancer')} >= 0)`,
+    ],
     for: outageFor,
     summary: `No balancer of ${cluster} has the virtual IP, so clients cannot reach the API.`,
     command: `quorate check ${cluster}`,
@@ -93,7 +101,10 @@ export const instanceAlerts: readonly Alert[] = [
     name: 'QuorateEtcdMemberDown',
     when: `${perMachine(working('etcd'))} == 0`,
     // Without a quorum, the remaining members have no leader.
-    unless: [because.machineDown, `on (cluster, machine) (${up('etcd')} == 1 and ${because.noQuorum})`],
+    unless: [
+      because.machineDown,
+      `on (cluster, machine) (${up('etcd')} == 1 and ${because.noQuorum})`,
+    ],
     summary: `The etcd member on ${machine} of ${cluster} is down, has no leader or does not vote.`,
     command: apply,
     problem: 'etcd-member-not-running',
@@ -102,7 +113,11 @@ export const instanceAlerts: readonly Alert[] = [
     ...lost,
     name: 'QuorateApiServerDown',
     when: `${perMachine(working('api-server'))} == 0`,
-    unless: [because.machineDown, `on (cluster, machine) ${working('etcd')} == 0`, `on (cluster) ${survived('api-server')} < 0`],
+    unless: [
+      because.machineDown,
+      `on (cluster, machine) ${working('etcd')} == 0`,
+      `on (cluster) ${survived('api-server')} < 0`,
+    ],
     summary: `The API server on ${machine} of ${cluster} is not ready.`,
     command: apply,
     problem: 'api-server-not-ready',

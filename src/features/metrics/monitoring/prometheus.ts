@@ -1,10 +1,13 @@
 import type { Cluster } from '../../../model/cluster.js'
 import { jobName, type ScrapeJob, scrapeJobs, scrapeTargets } from '../model.js'
 
-/** Paths are relative to prometheus.yml. They and the names of jobs contain the cluster, so one Prometheus can scrape several. */
+/**
+ * Paths are relative to prometheus.yml. They and the names of jobs contain the cluster, so one
+ * Prometheus can scrape several.
+ */
 export const rulesFile = 'quorate-rules.yml'
 export const tokenFile = ({ name }: Cluster): string => `quorate-${name}.token`
-export const authorityFile = ({ name }: Cluster): string => `quorate-${name}-ca.crt`
+export const caFile = ({ name }: Cluster): string => `quorate-${name}-ca.crt`
 
 /** In the certificate of each API server. */
 export const serverName = 'kubernetes'
@@ -13,18 +16,25 @@ export const scrapeInterval = '30s'
 const login = (cluster: Cluster): object => ({
   scheme: 'https',
   authorization: { credentials_file: tokenFile(cluster) },
-  tls_config: { ca_file: authorityFile(cluster), server_name: serverName },
+  tls_config: { ca_file: caFile(cluster), server_name: serverName },
 })
 
 const jobOf = (cluster: Cluster, job: ScrapeJob): object[] => {
   const targets = scrapeTargets(cluster)
-    .filter((one) => one.job === job)
+    .filter((target) => target.job === job)
     .map(({ address, port, machine, zone }) => ({
       targets: [`${address}:${port}`],
       labels: { job: jobName(job), cluster: cluster.name, machine, zone },
     }))
   if (targets.length === 0) return []
-  return [{ job_name: `${jobName(job)}-${cluster.name}`, ...(job === 'apiserver' ? login(cluster) : {}), static_configs: targets }]
+
+  return [
+    {
+      job_name: `${jobName(job)}-${cluster.name}`,
+      ...(job === 'apiserver' ? login(cluster) : {}),
+      static_configs: targets,
+    },
+  ]
 }
 
 const exporterJob = ({ name }: Cluster, address: string): object => ({
@@ -34,10 +44,16 @@ const exporterJob = ({ name }: Cluster, address: string): object => ({
   static_configs: [{ targets: [address], labels: { job: jobName('exporter'), cluster: name } }],
 })
 
-/** A complete prometheus.yml, for an Alertmanager on the same computer. `exporter` is HOST:PORT of `quorate exporter`. */
+/**
+ * A complete prometheus.yml, for an Alertmanager on the same computer. `exporter` is HOST:PORT of
+ * `quorate exporter`.
+ */
 export const prometheusConfig = (cluster: Cluster, exporter?: string): object => ({
   global: { scrape_interval: scrapeInterval, evaluation_interval: scrapeInterval },
   alerting: { alertmanagers: [{ static_configs: [{ targets: ['127.0.0.1:9093'] }] }] },
   rule_files: [rulesFile],
-  scrape_configs: [...scrapeJobs.flatMap((job) => jobOf(cluster, job)), ...(exporter ? [exporterJob(cluster, exporter)] : [])],
+  scrape_configs: [
+    ...scrapeJobs.flatMap((job) => jobOf(cluster, job)),
+    ...(exporter ? [exporterJob(cluster, exporter)] : []),
+  ],
 })

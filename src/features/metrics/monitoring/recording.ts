@@ -1,8 +1,11 @@
 import { haproxyChecks } from '../../../render/haproxy.js'
 import { jobName, machineMetrics, type ScrapeJob, scrapeJobs } from '../model.js'
 
-/** Selects the series of some jobs. Other jobs of the same Prometheus can scrape the same programs. */
-export const ofJobs = (...jobs: (ScrapeJob | 'exporter')[]): string => `job${jobs.length > 1 ? '=~' : '='}"${jobs.map(jobName).join('|')}"`
+/**
+ * Selects the series of some jobs. Other jobs of the same Prometheus can scrape the same programs.
+ */
+export const ofJobs = (...jobs: (ScrapeJob | 'exporter')[]): string =>
+  `job${jobs.length > 1 ? '=~' : '='}"${jobs.map(jobName).join('|')}"`
 
 /** Names of the recorded series. */
 export const recorded = {
@@ -29,7 +32,12 @@ export interface RecordingRule {
   labels?: { layer: Layer }
 }
 
-const rule = (record: string, layer: Layer, ...lines: string[]): RecordingRule => ({ record, expr: lines.join('\n'), labels: { layer } })
+const rule = (record: string, layer: Layer, ...lines: string[]): RecordingRule => ({
+  record,
+  expr: lines.join('\n'),
+  labels: { layer },
+})
+
 const needed = `max by (cluster) (${machineMetrics.balancersNeeded})`
 
 /** Later rules use earlier ones, so all belong in one group, in this order. */
@@ -45,8 +53,9 @@ export const recordingRules: readonly RecordingRule[] = [
     perMachine(`${ofEtcd('etcd_server_has_leader')} * (1 - ${ofEtcd('etcd_server_is_learner')})`),
     `or ${perMachine(up('etcd'))} * 0`,
   ),
-  // An API server that is not ready still answers /metrics, and one that rejects the token can be ready. So the checks of haproxy decide.
-  // Without haproxy: it answers, and so does the member on its machine, which is the only one that it uses.
+  // An API server that is not ready still answers /metrics, and one that rejects the token can be
+  // ready. So the checks of haproxy decide. Without haproxy: it answers, and so does the member on
+  // its machine, which is the only one that it uses.
   rule(
     recorded.working,
     'api-server',
@@ -64,5 +73,10 @@ export const recordingRules: readonly RecordingRule[] = [
     `- floor(count by (cluster) (${working('etcd')} unless on (cluster, machine) ${ofEtcd('etcd_server_is_learner')} == 1) / 2) - 1`,
   ),
   rule(recorded.survived, 'api-server', `sum by (cluster) (${working('api-server')}) - 1`),
-  rule(recorded.survived, 'balancer', `sum by (cluster) (${working('balancer')}) - ${needed}`, `or 0 - ${needed}`),
+  rule(
+    recorded.survived,
+    'balancer',
+    `sum by (cluster) (${working('balancer')}) - ${needed}`,
+    `or 0 - ${needed}`,
+  ),
 ]

@@ -18,7 +18,13 @@ export interface Rules {
   groups: { name: string; rules: (RecordingRule | AlertingRule)[] }[]
 }
 
-const alerts = [...outageAlerts, ...instanceAlerts, metricsMissing, ...upkeepAlerts, ...exporterAlerts]
+const alerts = [
+  ...outageAlerts,
+  ...instanceAlerts,
+  metricsMissing,
+  ...upkeepAlerts,
+  ...exporterAlerts,
+]
 
 /** The anchor of a heading in docs/reference/codes.md, as GitHub and GitLab make it. */
 const anchorOf = (code: string): string =>
@@ -43,9 +49,15 @@ const ruleOf = (alert: Alert, runbookUrl: string): AlertingRule => {
 }
 
 /**
- * A rule file of Prometheus, the same for all clusters. `runbookUrl` is the address of docs/reference/codes.md. There is one group, so each
- * alert sees the series that were recorded in the same evaluation.
+ * A rule file of Prometheus, the same for all clusters. `runbookUrl` is the address of
+ * docs/reference/codes.md. There is one group, so each alert sees the series that were recorded in
+ * the same evaluation.
  */
 export const rules = (runbookUrl: string): Rules => ({
-  groups: [{ name: 'quorate', rules: [...recordingRules, ...alerts.map((one) => ruleOf(one, runbookUrl))] }],
+  groups: [
+    {
+      name: 'quorate',
+      rules: [...recordingRules, ...alerts.map((alert) => ruleOf(alert, runbookUrl))],
+    },
+  ],
 })

@@ -3,13 +3,18 @@ import { type Alert, cluster, forEach } from './alert.js'
 import { ofEtcd } from './recording.js'
 
 const backupFailed = `max by (cluster) (${gauge.backupFailed}) == 1`
-const authorities = '".*[/-]ca[.]crt"'
+const cas = '".*[/-]ca[.]crt"'
+
 const daysLeft = (match: '=~' | '!~'): string =>
-  `(min by (cluster) (${gauge.certificateExpiry}{name${match}${authorities}}) - time()) / 86400`
+  `(min by (cluster) (${gauge.certificateExpiry}{name${match}${cas}}) - time()) / 86400`
+
 const days = '{{ $value | printf "%.0f" }} days'
 const slow = { severity: 'warning', for: '15m' } as const
 
-/** The limits are those of the checks backup/recent, certificates/* and etcd/space. All machines share the cause, so there is one alert. */
+/**
+ * The limits are those of the checks backup/recent, certificates/* and etcd/space. All machines
+ * share the cause, so there is one alert.
+ */
 export const upkeepAlerts: readonly Alert[] = [
   {
     ...slow,
@@ -30,7 +35,7 @@ export const upkeepAlerts: readonly Alert[] = [
       `> 2 * max by (cluster) (${gauge.backupInterval}) + 3600`,
     ].join('\n'),
     unless: [`on (cluster) ${backupFailed}`],
-    // After a reboot, or a repair of the folder, the timer needs up to 25 minutes.
+    // After a reboot, or a repair of the directory, the timer needs up to 25 minutes.
     for: '30m',
     summary: `${cluster} has had no scheduled backup for {{ $value | humanizeDuration }}.`,
     command: `quorate check ${cluster}`,
@@ -40,7 +45,7 @@ export const upkeepAlerts: readonly Alert[] = [
     ...slow,
     name: 'QuorateCertificateExpiring',
     when: `${daysLeft('!~')} < 15`,
-    // No certificate outlives its authority.
+    // No certificate outlives its CA.
     unless: [`on (cluster) ${daysLeft('=~')} < 15`],
     summary: `A certificate of ${cluster} expires in ${days}.`,
     command: `quorate certs renew ${cluster}`,

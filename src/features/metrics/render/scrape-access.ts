@@ -19,39 +19,55 @@ const account: KubernetesObject = {
   metadata: { name: metricsAccount, namespace: metricsNamespace },
 }
 
-/** Kubernetes fills it with a token that does not expire: a Prometheus outside the cluster cannot renew one. */
+/**
+ * Kubernetes fills it with a token that does not expire: a Prometheus outside the cluster cannot
+ * renew one.
+ */
 const token: KubernetesObject = {
   apiVersion: 'v1',
   kind: 'Secret',
-  metadata: { ...account.metadata, annotations: { 'kubernetes.io/service-account.name': metricsAccount } },
+  metadata: {
+    ...account.metadata,
+    annotations: { 'kubernetes.io/service-account.name': metricsAccount },
+  },
   type: 'kubernetes.io/service-account-token',
 }
 
 /** Kubernetes accepts only one DNS label here. */
-const hostnameOf = ({ machine }: ScrapeTarget): object => (machine.includes('.') ? {} : { hostname: machine })
+const hostnameOf = ({ machine }: ScrapeTarget): object =>
+  machine.includes('.') ? {} : { hostname: machine }
 
-/** Prometheus reads Endpoints or EndpointSlices. A dead machine stays in both, so that its scrape fails. */
+/**
+ * Prometheus reads Endpoints or EndpointSlices. A dead machine stays in both, so that its scrape
+ * fails.
+ */
 const serviceOf = (job: ScrapeJob, targets: readonly ScrapeTarget[]): KubernetesObject[] => {
   if (targets.length === 0) return []
+
   const name = jobName(job)
+
   const metadata = (labels = {}): KubernetesObject['metadata'] => ({
     name,
     namespace: metricsNamespace,
     labels: { [metricsServiceLabel]: name, ...labels },
   })
+
   const ports = [{ name: 'metrics', port: metricsPorts[job], protocol: 'TCP' }]
   return [
     { apiVersion: 'v1', kind: 'Service', metadata: metadata(), spec: { clusterIP: 'None', ports } },
     {
       apiVersion: 'discovery.k8s.io/v1',
       kind: 'EndpointSlice',
-      metadata: metadata({ 'kubernetes.io/service-name': name, 'endpointslice.kubernetes.io/managed-by': 'quorate.dev' }),
+      metadata: metadata({
+        'kubernetes.io/service-name': name,
+        'endpointslice.kubernetes.io/managed-by': 'quorate.dev',
+      }),
       addressType: 'IPv4',
-      endpoints: targets.map((one) => ({
-        addresses: [one.address],
+      endpoints: targets.map((target) => ({
+        addresses: [target.address],
         conditions: { ready: true },
-        ...hostnameOf(one),
-        ...(one.zone && { zone: one.zone }),
+        ...hostnameOf(target),
+        ...(target.zone && { zone: target.zone }),
       })),
       ports,
     },
@@ -59,12 +75,20 @@ const serviceOf = (job: ScrapeJob, targets: readonly ScrapeTarget[]): Kubernetes
       apiVersion: 'v1',
       kind: 'Endpoints',
       metadata: metadata({ 'endpointslice.kubernetes.io/skip-mirror': 'true' }),
-      subsets: [{ addresses: targets.map((one) => ({ ip: one.address, ...hostnameOf(one) })), ports }],
+      subsets: [
+        {
+          addresses: targets.map((target) => ({ ip: target.address, ...hostnameOf(target) })),
+          ports,
+        },
+      ],
     },
   ]
 }
 
-/** The objects of `spec.metrics`: a token that may only read metrics, and a headless Service for each job. */
+/**
+ * The objects of `spec.metrics`: a token that may only read metrics, and a headless Service for
+ * each job.
+ */
 export const scrapeAccess: Addon = {
   isOn: hasMetrics,
   objects: (cluster) => [
@@ -74,7 +98,7 @@ export const scrapeAccess: Addon = {
     ...scrapeJobs.flatMap((job) =>
       serviceOf(
         job,
-        scrapeTargets(cluster).filter((one) => one.job === job),
+        scrapeTargets(cluster).filter((target) => target.job === job),
       ),
     ),
   ],

@@ -6,7 +6,7 @@ import { proxyAlivePath, proxyAlivePort } from '../../../model/proxy.js'
 import { guestFile } from '../../../package.js'
 import { haproxyMetricsSocket } from '../../../render/haproxy.js'
 import { networkUnit } from '../../../render/routes.js'
-import { managerOf } from '../../../virtual-ip/managers.js'
+import { getVipManager } from '../../../virtual-ip/managers.js'
 import { jobsOn, metricsPorts } from '../model.js'
 import { defaultStatsUser } from '../settings.js'
 
@@ -21,14 +21,31 @@ const collectPath = `${libexec}/metrics-collect`
 const readyPath = `${libexec}/balancer-ready`
 const userPath = '/etc/quorate/stats-user'
 const loginPath = '/etc/quorate/stats-login'
+
 /** Every file that a machine can have for its metrics. */
-export const metricsPaths = [servePath, collectPath, readyPath, userPath, loginPath, ...metricsUnits.map(metricsUnitPath)]
+export const metricsPaths = [
+  servePath,
+  collectPath,
+  readyPath,
+  userPath,
+  loginPath,
+  ...metricsUnits.map(metricsUnitPath),
+]
 
 const runtimeDirectory = 'quorate-metrics'
 const METRICS = `/run/${runtimeDirectory}/machine.prom`
 
-/** `settings` are further lines for the service. The limits keep it from competing with the programs of the cluster. */
-const service = (unit: string, description: string, path: string, variables: object, settings: readonly string[]): ManagedFile => ({
+/**
+ * `settings` are further lines for the service. The limits keep it from competing with the programs
+ * of the cluster.
+ */
+const service = (
+  unit: string,
+  description: string,
+  path: string,
+  variables: object,
+  settings: readonly string[],
+): ManagedFile => ({
   path: metricsUnitPath(unit),
   unit,
   content: `[Unit]
@@ -56,7 +73,7 @@ WantedBy=multi-user.target
 })
 
 const collectFiles = (cluster: Cluster, machine: MachineSpec): ManagedFile[] => {
-  const manager = managerOf(cluster)
+  const manager = getVipManager(cluster)
   const ready = machine.roles.includes('balancer') ? manager?.facts.ready : undefined
   const ofBalancer = {
     MACHINE: machine.name,
@@ -65,9 +82,20 @@ const collectFiles = (cluster: Cluster, machine: MachineSpec): ManagedFile[] => 
     PROXY_PATH: proxyAlivePath,
     READY: readyPath,
   }
-  const variables = { METRICS, ...(manager && { NEEDED: manager.needed(balancers(cluster).length) }), ...(ready && ofBalancer) }
+
+  const variables = {
+    METRICS,
+    ...(manager && { NEEDED: manager.needed(balancers(cluster).length) }),
+    ...(ready && ofBalancer),
+  }
+
   return [
-    { path: collectPath, content: guestFile('services/metrics-collect.pl'), mode: 0o755, unit: collectUnit },
+    {
+      path: collectPath,
+      content: guestFile('services/metrics-collect.pl'),
+      mode: 0o755,
+      unit: collectUnit,
+    },
     ...(ready ? [{ path: readyPath, content: guestFile(ready), mode: 0o755 }] : []),
     service(collectUnit, 'Collects the metrics of this machine', collectPath, variables, [
       `RuntimeDirectory=${runtimeDirectory}`,
@@ -81,30 +109,47 @@ const collectFiles = (cluster: Cluster, machine: MachineSpec): ManagedFile[] => 
 /** The salt is not random, so that the same password gives the same file. */
 const loginFiles = ({ name, metrics }: Cluster, { address }: MachineSpec): ManagedFile[] => {
   if (!metrics?.statsPage) return []
+
   const { user = defaultStatsUser, password } = metrics.statsPage
   const salt = sha256(`stats ${name} ${address}`)
+
   const content = (): string => {
-    const credentials = Buffer.from(`${user}:${readSecret(password, 'spec.metrics.statsPage.password')}`).toString('base64')
+    const credentials = Buffer.from(
+      `${user}:${readSecret(password, 'spec.metrics.statsPage.password')}`,
+    ).toString('base64')
     return `SALT=${salt}\nLOGIN=${sha256(salt + credentials)}\n`
   }
-  return [{ path: userPath, content: `${user}\n`, filled: { path: loginPath, content, unit: serveUnit } }]
+
+  return [
+    { path: userPath, content: `${user}\n`, filled: { path: loginPath, content, unit: serveUnit } },
+  ]
 }
 
-/** The services for the jobs `machine` and `haproxy`. No other unit depends on them, so their failure stops nothing. */
+/**
+ * The services for the jobs `machine` and `haproxy`. No other unit depends on them, so their
+ * failure stops nothing.
+ */
 export const metricsFiles = (cluster: Cluster, machine: MachineSpec): ManagedFile[] => {
   const jobs = jobsOn(cluster, machine)
   const [collects, relays] = [jobs.includes('machine'), jobs.includes('haproxy')]
   if (!collects && !relays) return []
+
   const login = relays ? loginFiles(cluster, machine) : []
   const variables = {
     ADDRESS: machine.address,
     ...(collects && { MACHINE_PORT: metricsPorts.machine, METRICS }),
     ...(relays && { HAPROXY_PORT: metricsPorts.haproxy, HAPROXY: haproxyMetricsSocket }),
   }
+
   return [
     ...(collects ? collectFiles(cluster, machine) : []),
     ...login,
-    { path: servePath, content: guestFile('services/metrics-serve.pl'), mode: 0o755, unit: serveUnit },
+    {
+      path: servePath,
+      content: guestFile('services/metrics-serve.pl'),
+      mode: 0o755,
+      unit: serveUnit,
+    },
     service(serveUnit, 'Serves metrics to Prometheus', servePath, variables, [
       'Type=forking',
       'DynamicUser=yes',

@@ -2,23 +2,40 @@ import { isDeepStrictEqual } from 'node:util'
 import { parseCidr } from '../../../base/ipv4.js'
 import { type Mapping, mergeDeeply } from '../../../base/merge.js'
 import { ownedByKubeProxy } from '../../../config/owned-fields.js'
-import type { SurveyedObject } from '../../../model/survey.js'
+import type { DiscoveredObject } from '../../../model/survey.js'
 import { dnsServiceIp } from '../../../render/subnet.js'
 import { corefileSettings } from './corefile.js'
 import { compact, type Draft, mappingIn, withoutDefaults } from './draft.js'
 import { isOwned } from './kubelet.js'
 import type { Network } from './network.js'
 
-const inSystem = (objects: readonly SurveyedObject[] = [], name: string): SurveyedObject | undefined =>
+const inSystem = (
+  objects: readonly DiscoveredObject[] = [],
+  name: string,
+): DiscoveredObject | undefined =>
   objects.find(({ metadata }) => metadata.name === name && metadata.namespace === 'kube-system')
 
 /** quorate replaces these fields of the pods. Others, such as variables and volumes, stay. */
-const requireUsual = (draft: Draft, name: string, { spec }: SurveyedObject, usual: Mapping): void => {
+const requireUsual = (
+  draft: Draft,
+  name: string,
+  { spec }: DiscoveredObject,
+  usual: Mapping,
+): void => {
   const pod = spec.template.spec
   const { command, args } = pod.containers[0]
-  const found: Mapping = { command, args, nodeSelector: pod.nodeSelector, tolerations: pod.tolerations }
-  const changed = Object.keys(found).filter((field) => !isDeepStrictEqual(found[field], usual[field]))
+  const found: Mapping = {
+    command,
+    args,
+    nodeSelector: pod.nodeSelector,
+    tolerations: pod.tolerations,
+  }
+
+  const changed = Object.keys(found).filter(
+    (field) => !isDeepStrictEqual(found[field], usual[field]),
+  )
   if (changed.length === 0) return
+
   draft.obstacles.push({
     what: `the ${name} has other ${changed.join(' and ')} than kubeadm's, and a cluster file has no field for that`,
     next: "restore kubeadm's values. After quorate apply you can edit them again; quorate then keeps your edit",
@@ -27,25 +44,39 @@ const requireUsual = (draft: Draft, name: string, { spec }: SurveyedObject, usua
 
 const nodeSelector = { 'kubernetes.io/os': 'linux' }
 
-/** kubeadm writes every field of KubeProxyConfiguration, with the zero of its type. For these, zero and false are settings. */
-const zeroCounts = /^(conntrack\.(maxPerCore|min|tcp\w+Timeout)|oomScoreAdj|\w+\.(masqueradeBit|localhostNodePorts)|featureGates\..*)$/
+/**
+ * kubeadm writes every field of KubeProxyConfiguration, with the zero of its type. For these, zero
+ * and false are settings.
+ */
+const zeroCounts =
+  /^(conntrack\.(maxPerCore|min|tcp\w+Timeout)|oomScoreAdj|\w+\.(masqueradeBit|localhostNodePorts)|featureGates\..*)$/
 
 /** `spec.kubeProxy`, and what stays of it. */
-export const kubeProxySettings = (draft: Draft, { podSubnet }: Network): { kubeProxy: Mapping | undefined; keep?: Mapping } => {
-  const { api } = draft.survey
+export const kubeProxySettings = (
+  draft: Draft,
+  { podSubnet }: Network,
+): { kubeProxy: Mapping | undefined; keep?: Mapping } => {
+  const { api } = draft.discovery
   const daemonSet = inSystem(api?.daemonSets, 'kube-proxy')
   if (!daemonSet) return { kubeProxy: { enabled: false } }
+
   requireUsual(draft, 'DaemonSet kube-proxy', daemonSet, {
-    command: ['/usr/local/bin/kube-proxy', '--config=/var/lib/kube-proxy/config.conf', '--hostname-override=$(NODE_NAME)'],
+    command: [
+      '/usr/local/bin/kube-proxy',
+      '--config=/var/lib/kube-proxy/config.conf',
+      '--hostname-override=$(NODE_NAME)',
+    ],
     nodeSelector,
     tolerations: [{ operator: 'Exists' }],
   })
+
   const given = mappingIn(api?.configMaps['kube-proxy']?.['config.conf'])
   if (!given)
     draft.obstacles.push({
       what: 'the ConfigMap kube-proxy has no valid config.conf',
       next: 'kubeadm init phase addon kube-proxy writes it again',
     })
+
   const { mode, clusterCIDR, ...rest } = given ?? {}
   if (!clusterCIDR) draft.notes.push(`kube-proxy gets clusterCIDR ${podSubnet}, instead of none.`)
   else if (!isDeepStrictEqual(parseCidr(String(clusterCIDR)), parseCidr(podSubnet)))
@@ -53,6 +84,7 @@ export const kubeProxySettings = (draft: Draft, { podSubnet }: Network): { kubeP
       what: `kube-proxy has clusterCIDR ${clusterCIDR}, and the cluster the pod subnet ${podSubnet}. Pods outside it would lose their source address`,
       next: 'give kube-proxy and kube-controller-manager the subnet that the pods use',
     })
+
   const config = withoutDefaults(
     rest,
     (path, value) =>
@@ -66,34 +98,69 @@ export const kubeProxySettings = (draft: Draft, { podSubnet }: Network): { kubeP
         value,
       ),
   )
+
   const keep = { mode: mode || 'iptables', image: daemonSet.spec.template.spec.containers[0].image }
   // With quorate's default, a large node would have a smaller connection table after its next boot.
-  const table = (config.conntrack as Mapping | undefined)?.maxPerCore === 0 ? {} : { conntrack: { maxPerCore: 32_768, min: 131_072 } }
-  return { kubeProxy: compact({ config: mergeDeeply(table, config) }), ...(mode === 'nftables' ? {} : { keep }) }
+  const table =
+    (config.conntrack as Mapping | undefined)?.maxPerCore === 0
+      ? {}
+      : { conntrack: { maxPerCore: 32_768, min: 131_072 } }
+
+  return {
+    kubeProxy: compact({ config: mergeDeeply(table, config) }),
+    ...(mode === 'nftables' ? {} : { keep }),
+  }
 }
 
 const usualResources = { limits: { memory: '170Mi' }, requests: { cpu: '100m', memory: '70Mi' } }
 
-/** Why quorate's objects for CoreDNS would do harm. `image`: that of a Corefile which may need further plugins. */
-const reasonToLeave = ({ survey: { api } }: Draft, { spec }: SurveyedObject, image: string | undefined): string | undefined => {
-  const { items } = spec.template.spec.volumes?.find(({ name }: { name: string }) => name === 'config-volume')?.configMap ?? {}
-  if (!isDeepStrictEqual(items, [{ key: 'Corefile', path: 'Corefile' }])) return 'its pods get further files than the Corefile'
-  if (image && !/\/coredns:v?\d+\.\d+\.\d+(@|$)/.test(image)) return `its image ${image} may have further plugins`
+/**
+ * Why quorate's objects for CoreDNS would do harm. `image`: that of a Corefile which may need
+ * further plugins.
+ */
+const reasonToLeave = (
+  { discovery: { api } }: Draft,
+  { spec }: DiscoveredObject,
+  image: string | undefined,
+): string | undefined => {
+  const { items } =
+    spec.template.spec.volumes?.find(({ name }: { name: string }) => name === 'config-volume')
+      ?.configMap ?? {}
+  if (!isDeepStrictEqual(items, [{ key: 'Corefile', path: 'Corefile' }]))
+    return 'its pods get further files than the Corefile'
+  if (image && !/\/coredns:v?\d+\.\d+\.\d+(@|$)/.test(image))
+    return `its image ${image} may have further plugins`
+
   const budget = api?.disruptionBudgets?.find(
-    (one) => one.metadata.name !== 'coredns' && one.spec?.selector?.matchLabels?.['k8s-app'] === 'kube-dns',
+    (candidate) =>
+      candidate.metadata.name !== 'coredns' &&
+      candidate.spec?.selector?.matchLabels?.['k8s-app'] === 'kube-dns',
   )
-  return budget && `it has the PodDisruptionBudget ${budget.metadata.name}, and a pod with a second one cannot be evicted`
+
+  return (
+    budget &&
+    `it has the PodDisruptionBudget ${budget.metadata.name}, and a pod with a second one cannot be evicted`
+  )
 }
 
 /** `spec.dns`. `keepsCorefile` if its fields cannot express the Corefile. */
-export const dnsSettings = (draft: Draft, { serviceSubnet, dnsDomain }: Network): { dns: Mapping; keepsCorefile: boolean } => {
-  const { api } = draft.survey
-  const [deployment, service] = [inSystem(api?.deployments, 'coredns'), inSystem(api?.services, 'kube-dns')]
-  const isKubeadms = deployment && isDeepStrictEqual(deployment.spec.selector?.matchLabels, { 'k8s-app': 'kube-dns' })
+export const dnsSettings = (
+  draft: Draft,
+  { serviceSubnet, dnsDomain }: Network,
+): { dns: Mapping; keepsCorefile: boolean } => {
+  const { api } = draft.discovery
+  const [deployment, service] = [
+    inSystem(api?.deployments, 'coredns'),
+    inSystem(api?.services, 'kube-dns'),
+  ]
+  const isKubeadms =
+    deployment &&
+    isDeepStrictEqual(deployment.spec.selector?.matchLabels, { 'k8s-app': 'kube-dns' })
   if (!isKubeadms || service?.spec.clusterIP !== dnsServiceIp(serviceSubnet)) {
     draft.notes.push("The cluster DNS is not kubeadm's CoreDNS, so it stays yours.")
     return { dns: { enabled: false }, keepsCorefile: false }
   }
+
   const { resources, image } = deployment.spec.template.spec.containers[0]
   const corefile = corefileSettings(api?.configMaps.coredns?.Corefile ?? '', dnsDomain)
   const obstacle = reasonToLeave(draft, deployment, corefile ? undefined : image)
@@ -101,6 +168,7 @@ export const dnsSettings = (draft: Draft, { serviceSubnet, dnsDomain }: Network)
     draft.notes.push(`CoreDNS stays yours, because ${obstacle}.`)
     return { dns: { enabled: false }, keepsCorefile: false }
   }
+
   requireUsual(draft, 'Deployment coredns', deployment, {
     args: ['-conf', '/etc/coredns/Corefile'],
     nodeSelector,
@@ -109,6 +177,7 @@ export const dnsSettings = (draft: Draft, { serviceSubnet, dnsDomain }: Network)
       { key: 'node-role.kubernetes.io/control-plane', effect: 'NoSchedule' },
     ],
   })
+
   return {
     dns: {
       replicas: Math.max(2, deployment.spec.replicas ?? 0),

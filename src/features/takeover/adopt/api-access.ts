@@ -14,46 +14,84 @@ const allows = ({ to = [], ports = [] }: EgressRule, { address, port }: ApiEntry
     const block = parseCidr(cidr)
     return block !== undefined && within(parseAddress(address) ?? -1, block)
   }
+
   return (
-    (to.length === 0 || to.some(({ ipBlock }) => ipBlock && contains(ipBlock.cidr) && !ipBlock.except?.some(contains))) &&
-    (ports.length === 0 || ports.some(({ port: first = port, endPort = first }) => Number(first) <= port && port <= Number(endPort)))
+    (to.length === 0 ||
+      to.some(
+        ({ ipBlock }) => ipBlock && contains(ipBlock.cidr) && !ipBlock.except?.some(contains),
+      )) &&
+    (ports.length === 0 ||
+      ports.some(
+        ({ port: first = port, endPort = first }) =>
+          Number(first) <= port && port <= Number(endPort),
+      ))
   )
 }
 
-/** The NetworkPolicies that let pods reach an API server, but not the endpoint. They see the address behind the Service kubernetes. */
-const policiesInTheWay = (draft: Draft, { address = '', port = apiServerPort }: Entry['endpoint']): string[] => {
-  const servers = hostsWith(draft, 'control-plane').map(({ machine }) => ({ address: machine.address, port: apiServerPort }))
-  return (draft.survey.api?.networkPolicies ?? []).flatMap(({ metadata, spec }) => {
-    const reaches = (entry: ApiEntry): boolean => (spec?.egress ?? []).some((rule: EgressRule) => allows(rule, entry))
-    return servers.some(reaches) && !reaches({ address, port }) ? [`${metadata.namespace}/${metadata.name}`] : []
+/**
+ * The NetworkPolicies that let pods reach an API server, but not the endpoint. They see the address
+ * behind the Service kubernetes.
+ */
+const policiesInTheWay = (
+  draft: Draft,
+  { address = '', port = apiServerPort }: Entry['endpoint'],
+): string[] => {
+  const servers = hostsWith(draft, 'control-plane').map(({ machine }) => ({
+    address: machine.address,
+    port: apiServerPort,
+  }))
+
+  return (draft.discovery.api?.networkPolicies ?? []).flatMap(({ metadata, spec }) => {
+    const reaches = (entry: ApiEntry): boolean =>
+      (spec?.egress ?? []).some((rule: EgressRule) => allows(rule, entry))
+
+    return servers.some(reaches) && !reaches({ address, port })
+      ? [`${metadata.namespace}/${metadata.name}`]
+      : []
   })
 }
 
-/** Policies of Calico and Cilium that limit where pods connect to. quorate does not interpret their selectors, sets and entities. */
-const unreadPolicies = ({ survey }: Draft): string[] =>
-  (survey.api?.pluginPolicies ?? []).flatMap(({ metadata: { namespace, name }, spec, specs = [] }) =>
-    [spec, ...specs].some((rules) => rules?.egress || rules?.egressDeny) ? [namespace ? `${namespace}/${name}` : name] : [],
+/**
+ * Policies of Calico and Cilium that limit where pods connect to. quorate does not interpret their
+ * selectors, sets and entities.
+ */
+const unreadPolicies = ({ discovery }: Draft): string[] =>
+  (discovery.api?.pluginPolicies ?? []).flatMap(
+    ({ metadata: { namespace, name }, spec, specs = [] }) =>
+      [spec, ...specs].some((rules) => rules?.egress || rules?.egressDeny)
+        ? [namespace ? `${namespace}/${name}` : name]
+        : [],
   )
 
 /**
- * Whether pods must continue to reach the API servers directly. Of the owner's load balancer, quorate does not know whether it is redundant,
- * keeps idle connections, or lets a control plane reach itself.
+ * Whether pods must continue to reach the API servers directly. Of the owner's load balancer,
+ * quorate does not know whether it is redundant, keeps idle connections, or lets a control plane
+ * reach itself.
  */
 export const podsBypassBalancer = (draft: Draft, { balancer, endpoint }: Entry): boolean => {
   if (hostsWith(draft, 'control-plane').length === 1) {
     const names = [...policiesInTheWay(draft, {}), ...unreadPolicies(draft)]
     if (names.length > 0)
-      draft.notes.push(`Before you add control planes, allow the new endpoint in the NetworkPolicies ${names.join(', ')}.`)
+      draft.notes.push(
+        `Before you add control planes, allow the new endpoint in the NetworkPolicies ${names.join(', ')}.`,
+      )
+
     return balancer === 'external'
   }
+
   if (!balancer.endsWith('-keepalived')) return true
+
   const names = policiesInTheWay(draft, endpoint)
   if (names.length > 0)
-    draft.notes.push(`Pods do not use the virtual IP, because the NetworkPolicies ${names.join(', ')} allow only the API servers.`)
+    draft.notes.push(
+      `Pods do not use the virtual IP, because the NetworkPolicies ${names.join(', ')} allow only the API servers.`,
+    )
+
   const unread = unreadPolicies(draft)
   if (unread.length > 0)
     draft.notes.push(
       `Pods do not use the virtual IP, because the policies ${unread.join(', ')} may forbid it. If they allow it, remove keep.podsBypassBalancer.`,
     )
+
   return names.length + unread.length > 0
 }

@@ -25,59 +25,122 @@ export interface ControlPlane {
 }
 
 const checkApiServers = (draft: Draft, apiServers: readonly Manifest[]): void => {
-  for (const one of apiServers) {
+  for (const server of apiServers) {
     const refuse = (what: string, next: string): void =>
-      void draft.obstacles.push({ machine: one.host.name, what: `kube-apiserver ${what}`, next })
-    const [bind = '0.0.0.0', suites = 'ECDSA'] = [flagOf(one, 'bind-address'), flagOf(one, 'tls-cipher-suites')]
-    if (!['0.0.0.0', one.host.machine.address].includes(bind))
-      refuse(`listens on ${bind}`, `set --bind-address=${one.host.machine.address}`)
+      void draft.obstacles.push({ machine: server.host.name, what: `kube-apiserver ${what}`, next })
+
+    const [bind = '0.0.0.0', suites = 'ECDSA'] = [
+      flagOf(server, 'bind-address'),
+      flagOf(server, 'tls-cipher-suites'),
+    ]
+    if (!['0.0.0.0', server.host.machine.address].includes(bind))
+      refuse(`listens on ${bind}`, `set --bind-address=${server.host.machine.address}`)
+
     if (!suites.includes('ECDSA'))
       refuse(
         "has no cipher suite for ECDSA, which quorate's certificates use",
         'add TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256 to --tls-cipher-suites',
       )
-    const [prefix = '/registry', reconciler = 'lease'] = [flagOf(one, 'etcd-prefix'), flagOf(one, 'endpoint-reconciler-type')]
-    if (prefix !== (manifestOn(one.host, 'etcd') ? '/registry' : (flagOf(apiServers[0], 'etcd-prefix') ?? '/registry')))
-      refuse(`keeps its objects under ${prefix} in etcd, which a cluster file cannot say for this machine`, 'go on with kubeadm')
+
+    const [prefix = '/registry', reconciler = 'lease'] = [
+      flagOf(server, 'etcd-prefix'),
+      flagOf(server, 'endpoint-reconciler-type'),
+    ]
+    if (
+      prefix !==
+      (manifestOn(server.host, 'etcd')
+        ? '/registry'
+        : (flagOf(apiServers[0], 'etcd-prefix') ?? '/registry'))
+    )
+      refuse(
+        `keeps its objects under ${prefix} in etcd, which a cluster file cannot say for this machine`,
+        'go on with kubeadm',
+      )
+
     if (reconciler !== 'lease')
-      draft.notes.push(`quorate maintains the Service kubernetes, so --endpoint-reconciler-type=${reconciler} is left out.`)
-    if (flagOf(one, 'service-node-port-range') !== flagOf(apiServers[0], 'service-node-port-range'))
-      refuse(`has another --service-node-port-range than on ${apiServers[0]?.host.name}`, 'use the same on all control planes')
+      draft.notes.push(
+        `quorate maintains the Service kubernetes, so --endpoint-reconciler-type=${reconciler} is left out.`,
+      )
+
+    if (
+      flagOf(server, 'service-node-port-range') !== flagOf(apiServers[0], 'service-node-port-range')
+    )
+      refuse(
+        `has another --service-node-port-range than on ${apiServers[0]?.host.name}`,
+        'use the same on all control planes',
+      )
   }
 }
 
 /** Those that show in no static pod. */
-const checkKubeadmSettings = ({ survey, notes, obstacles }: Draft): void => {
-  const { certificateValidityPeriod = '8760h0m0s', encryptionAlgorithm = 'RSA-2048', featureGates } = kubeadmConfigOf(survey) ?? {}
-  if (certificateValidityPeriod !== '8760h0m0s' || !['RSA-2048', 'ECDSA-P256'].includes(encryptionAlgorithm))
-    notes.push(`New certificates have ECDSA-P256 keys and last a year, instead of ${encryptionAlgorithm} and ${certificateValidityPeriod}.`)
+const checkKubeadmSettings = ({ discovery, notes, obstacles }: Draft): void => {
+  const {
+    certificateValidityPeriod = '8760h0m0s',
+    encryptionAlgorithm = 'RSA-2048',
+    featureGates,
+  } = kubeadmConfigOf(discovery) ?? {}
+  if (
+    certificateValidityPeriod !== '8760h0m0s' ||
+    !['RSA-2048', 'ECDSA-P256'].includes(encryptionAlgorithm)
+  )
+    notes.push(
+      `New certificates have ECDSA-P256 keys and last a year, instead of ${encryptionAlgorithm} and ${certificateValidityPeriod}.`,
+    )
+
   const { RootlessControlPlane, ...gates } = featureGates ?? {}
   if (RootlessControlPlane)
     obstacles.push({
       what: 'the control plane does not run as root (RootlessControlPlane), so it could not read new keys',
       next: 'turn that feature gate of kubeadm off',
     })
-  if (compact(gates)) notes.push(`The feature gates of kubeadm itself are left out: ${Object.keys(gates).join(', ')}.`)
+
+  if (compact(gates))
+    notes.push(
+      `The feature gates of kubeadm itself are left out: ${Object.keys(gates).join(', ')}.`,
+    )
 }
 
-/** The settings in the static pods of all control planes. `name` is that of the cluster in its file. */
+/**
+ * The settings in the static pods of all control planes. `name` is that of the cluster in its file.
+ */
 export const controlPlaneOf = (draft: Draft, name: string): ControlPlane => {
   const planes = hostsWith(draft, 'control-plane')
-  const manifests = (pod: StaticPod): Manifest[] => planes.flatMap((host) => manifestOn(host, pod) ?? [])
-  const [apiServers, members, [controllers]] = [manifests('apiServer'), manifests('etcd'), manifests('controllerManager')]
-  const [domain] = planes.map((host) => processOf(host, 'kubelet')?.flags['cluster-domain'] ?? kubeletConfigOf(host)?.clusterDomain)
+  const manifests = (pod: StaticPod): Manifest[] =>
+    planes.flatMap((host) => manifestOn(host, pod) ?? [])
+
+  const [apiServers, members, [controllers]] = [
+    manifests('apiServer'),
+    manifests('etcd'),
+    manifests('controllerManager'),
+  ]
+
+  const [domain] = planes.map(
+    (host) =>
+      processOf(host, 'kubelet')?.flags['cluster-domain'] ?? kubeletConfigOf(host)?.clusterDomain,
+  )
   const network = networkOf(draft, apiServers, controllers, domain)
+
   checkApiServers(draft, apiServers)
   checkKubeadmSettings(draft)
 
   const isStacked = members.length > 0
   for (const one of isStacked ? apiServers : []) {
-    const own = ['127.0.0.1', 'localhost', ...planes.map(({ machine }) => machine.address)].map((address) => `https://${address}:2379`)
+    const own = ['127.0.0.1', 'localhost', ...planes.map(({ machine }) => machine.address)].map(
+      (address) => `https://${address}:2379`,
+    )
     const servers = flagOf(one, 'etcd-servers')?.split(',') ?? []
-    if (!members.some(({ host }) => host === one.host) || !servers.every((url) => own.includes(url))) {
+    if (
+      !members.some(({ host }) => host === one.host) ||
+      !servers.every((url) => own.includes(url))
+    ) {
       const what = `its API server uses etcd at ${servers.join(', ')}, and only a part of that is in static pods of all control planes`
-      draft.obstacles.push({ machine: one.host.name, what, next: 'run etcd on every control plane, or on none' })
-    } else if (servers.length > 1) draft.notes.push('Each API server will use only the etcd member on its own machine.')
+      draft.obstacles.push({
+        machine: one.host.name,
+        what,
+        next: 'run etcd on every control plane, or on none',
+      })
+    } else if (servers.length > 1)
+      draft.notes.push('Each API server will use only the etcd member on its own machine.')
   }
 
   const etcd = podSettings(draft, 'etcd', members, network.dnsDomain)
@@ -85,17 +148,21 @@ export const controlPlaneOf = (draft: Draft, name: string): ControlPlane => {
     component,
     ...podSettings(draft, component, manifests(component), network.dnsDomain),
   }))
-  // Cloud resources have the former in their names. kubeadm derives both from the cluster file.
+
+  // Cloud resources have the previous in their names. kubeadm derives both from the cluster file.
   const clusterName = flagOf(controllers, 'cluster-name') ?? 'kubernetes'
   const derived = compact({
     'cluster-name': clusterName === name ? undefined : clusterName,
-    'allocate-node-cidrs': flagOf(controllers, 'allocate-node-cidrs') === 'true' ? undefined : 'false',
+    'allocate-node-cidrs':
+      flagOf(controllers, 'allocate-node-cidrs') === 'true' ? undefined : 'false',
   })
+
   const hasMetrics = members.some(offersOwnMetrics)
   if (hasMetrics)
     draft.notes.push(
       'etcd offers its metrics on the address of its machine. spec.metrics keeps that, and adds the metrics of the machines and of haproxy.',
     )
+
   const stacked = isStacked ? stackedEtcd(draft, members) : undefined
   const range = flagOf(apiServers[0], 'service-node-port-range')
   return {
@@ -114,10 +181,18 @@ export const controlPlaneOf = (draft: Draft, name: string): ControlPlane => {
       patches: [...parts, etcd].flatMap(({ patches }) => patches),
     }),
     etcd: isStacked
-      ? { ...compact({ version: stacked?.version, extraArgs: etcd.extraArgs, allowEvenMembers: members.length % 2 === 0 || undefined }) }
+      ? {
+          ...compact({
+            version: stacked?.version,
+            extraArgs: etcd.extraArgs,
+            allowEvenMembers: members.length % 2 === 0 || undefined,
+          }),
+        }
       : { external: ownersEtcd(draft, apiServers) },
     metrics: hasMetrics ? { enabled: true } : undefined,
     etcdImage: stacked?.image,
-    listensEverywhere: apiServers.filter((one) => flagOf(one, 'bind-address') !== one.host.machine.address).map(({ host }) => host.name),
+    listensEverywhere: apiServers
+      .filter((server) => flagOf(server, 'bind-address') !== server.host.machine.address)
+      .map(({ host }) => host.name),
   }
 }

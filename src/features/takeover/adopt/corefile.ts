@@ -2,7 +2,10 @@ const servers = String.raw`(\d[\d.: ]*\d)`
 const limit = String.raw`(?: \{ max_concurrent 1000 \})?`
 
 /** A block for one domain, as in the documentation of Kubernetes. */
-const stubBlock = new RegExp(String.raw`(?<=^|\} )([a-z][\w.-]*):53 \{ errors cache 30 forward \. ${servers} \} ?`, 'g')
+const stubBlock = new RegExp(
+  String.raw`(?<=^|\} )([a-z][\w.-]*):53 \{ errors cache 30 forward \. ${servers} \} ?`,
+  'g',
+)
 
 /** kubeadm's Corefile. Clusters from earlier releases have no block after `cache`. */
 const usual = new RegExp(
@@ -20,9 +23,13 @@ export const corefileSettings = (
   dnsDomain: string,
 ): { upstreams?: string[]; stubDomains?: Record<string, string[]> } | undefined => {
   const words = text.replace(/#.*/g, '').replace(/\s+/g, ' ').trim()
-  const stubs = [...words.matchAll(stubBlock)].map(([, domain = '', addresses = '']) => [domain, addresses.split(' ')])
+  const stubs = [...words.matchAll(stubBlock)].map(([, domain = '', addresses = '']) => [
+    domain,
+    addresses.split(' '),
+  ])
   const [, domain, upstreams] = usual.exec(words.replace(stubBlock, '').trim()) ?? []
   if (domain !== dnsDomain) return undefined
+
   return {
     ...(upstreams ? { upstreams: upstreams.split(' ') } : {}),
     ...(stubs.length > 0 ? { stubDomains: Object.fromEntries(stubs) } : {}),

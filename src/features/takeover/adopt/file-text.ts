@@ -1,7 +1,7 @@
 import { posix } from 'node:path'
 import { Document, isMap, isScalar, visit } from 'yaml'
 import type { Mapping } from '../../../base/merge.js'
-import type { Folders } from './draft.js'
+import type { Directories } from './draft.js'
 
 const comments: Readonly<Record<string, string>> = {
   kubernetesVersion: 'The version that runs. quorate upgrade changes it.',
@@ -11,7 +11,8 @@ const comments: Readonly<Record<string, string>> = {
   controlPlane: "Where the static pods differ from kubeadm's.",
   kubelet: "Where all kubelets differ from kubeadm's.",
   keep: 'What stays as it is. See also keep of each machine.',
-  machines: 'keep: the container runtime and the kubelet program stay until quorate upgrade drains the node.',
+  machines:
+    'keep: the container runtime and the kubelet program stay until quorate upgrade drains the node.',
 }
 
 const oneHost = [
@@ -22,26 +23,45 @@ const oneHost = [
 
 const asComment = (text: string): string => text.replace(/^/gm, ' ')
 
-/** The text of a cluster file, with comments. It names the files in `folders.plain` relative to itself, so that both can move. */
-export const fileText = (name: string, spec: Mapping, notes: readonly string[], folders: Folders): string => {
+/**
+ * The text of a cluster file, with comments. It names the files in `folders.plain` relative to
+ * itself, so that both can move.
+ */
+export const fileText = (
+  name: string,
+  spec: Mapping,
+  notes: readonly string[],
+  directories: Directories,
+): string => {
   const content = { apiVersion: 'quorate.dev/v1alpha1', kind: 'Cluster', metadata: { name }, spec }
   const doc = new Document(content, { aliasDuplicateObjects: false })
   doc.commentBefore = asComment(
-    ['A cluster of kubeadm, as quorate adopt found it. quorate plan shows what quorate apply would change.', ...notes].join('\n'),
+    [
+      'A cluster of kubeadm, as quorate adopt found it. quorate plan shows what quorate apply would change.',
+      ...notes,
+    ].join('\n'),
   )
+
   const fields = doc.get('spec')
   for (const { key } of isMap(fields) ? fields.items : []) {
     if (!isScalar(key)) continue
-    const comment = key.value === 'endpoint' && spec.balancer === 'node-local' ? oneHost : comments[String(key.value)]
+
+    const comment =
+      key.value === 'endpoint' && spec.balancer === 'node-local'
+        ? oneHost
+        : comments[String(key.value)]
     if (comment) key.commentBefore = asComment(comment)
   }
+
   visit(doc, {
     Scalar: (_, node) => {
-      if (String(node.value).startsWith(`${folders.plain}/`)) node.value = posix.relative(posix.dirname(folders.plain), String(node.value))
+      if (String(node.value).startsWith(`${directories.plain}/`))
+        node.value = posix.relative(posix.dirname(directories.plain), String(node.value))
     },
     Seq: (_, node) => {
-      node.flow = node.items.every((one) => isScalar(one) && String(one.value).length < 30)
+      node.flow = node.items.every((item) => isScalar(item) && String(item.value).length < 30)
     },
   })
+
   return doc.toString({ lineWidth: 0, flowCollectionPadding: false })
 }

@@ -7,7 +7,11 @@ import type { Draft, Host } from './draft.js'
 import { etcdClientFiles, staticPods } from './kubeadm-defaults.js'
 import { flagOf, type Manifest, manifestOn, placeOnHost } from './manifest.js'
 
-export const flaggedComponents: readonly FlaggedComponent[] = ['apiServer', 'controllerManager', 'scheduler']
+export const flaggedComponents: readonly FlaggedComponent[] = [
+  'apiServer',
+  'controllerManager',
+  'scheduler',
+]
 
 /** The flags of `controlPlane.files`, each with whether its file is secret. */
 const fileFlags = (component: FlaggedComponent): [flag: string, isSecret: boolean][] =>
@@ -18,7 +22,10 @@ const fileFlags = (component: FlaggedComponent): [flag: string, isSecret: boolea
 export const fileOfFlag = (manifest: Manifest, flag: string): string | undefined =>
   placeOnHost(manifest, flagOf(manifest, flag) ?? '')?.hostPath
 
-/** The paths of the files on a control plane that a cluster file needs in full. A survey has them without their secrets, or not at all. */
+/**
+ * The paths of the files on a control plane that a cluster file needs in full. A survey has them
+ * without their secrets, or not at all.
+ */
 export const flagFilesOn = (host: Host): string[] =>
   flaggedComponents.flatMap((component) => {
     const manifest = manifestOn(host, component)
@@ -26,20 +33,32 @@ export const flagFilesOn = (host: Host): string[] =>
     return manifest ? flags.flatMap((flag) => fileOfFlag(manifest, flag) ?? []) : []
   })
 
-/** A copy in another folder would not find these files. An AuthenticationConfiguration has paths of URLs. */
+/**
+ * A copy in another directory would not find these files. An AuthenticationConfiguration has paths
+ * of URLs.
+ */
 const namesFiles = (flag: string, text: string): boolean =>
   flag !== 'authentication-config' &&
-  /^[\s-]*"?(path|\w+File|caBundle|client(Key|Cert)|certificate-authority|client-(certificate|key))"?: *["']?[^\s"']/m.test(text)
+  /^[\s-]*"?(path|\w+File|caBundle|client(Key|Cert)|certificate-authority|client-(certificate|key))"?: *["']?[^\s"']/m.test(
+    text,
+  )
 
 /**
- * Copies the files that flags name to this computer. Returns their paths by flag. A file that names further files stays on the machines, with
- * its flag and its volume.
+ * Copies the files that flags name to this computer. Returns their paths by flag. A file that names
+ * further files stays on the machines, with its flag and its volume.
  */
-export const copyFlagFiles = (draft: Draft, component: FlaggedComponent, manifests: readonly Manifest[]): Record<string, string> => {
+export const copyFlagFiles = (
+  draft: Draft,
+  component: FlaggedComponent,
+  manifests: readonly Manifest[],
+): Record<string, string> => {
   const copies = fileFlags(component).flatMap(([flag, isSecret]) => {
-    const found = manifests.filter((one) => flagOf(one, flag)).map((one) => ({ ...one, text: textOf(one.host, fileOfFlag(one, flag)) }))
+    const found = manifests
+      .filter((manifest) => flagOf(manifest, flag))
+      .map((manifest) => ({ ...manifest, text: textOf(manifest.host, fileOfFlag(manifest, flag)) }))
     const [first] = found
     if (!first) return []
+
     const name = `${flagOf(first, flag)} (--${flag} of ${staticPods[component]})`
     for (const { host, text } of found) {
       if (text === undefined)
@@ -55,11 +74,14 @@ export const copyFlagFiles = (draft: Draft, component: FlaggedComponent, manifes
           next: 'make it the same on all control planes',
         })
     }
+
     if (first.text === undefined || namesFiles(flag, first.text)) return []
+
     const file = `${flag === 'config' ? 'scheduler-config' : flag.replace(/-file$/, '')}${posix.extname(flagOf(first, flag) ?? '')}`
     const path = posix.join(isSecret ? draft.folders.secret : draft.folders.plain, file)
     draft.files.push({ path, text: first.text })
     return [[flag, path]]
   })
+
   return Object.fromEntries(copies)
 }

@@ -1,9 +1,15 @@
 import { supportedProcessors } from '../../../base/processor.js'
-import { isSupported, kubeletSkew, parseVersion, supportedMinors, supportedVersions } from '../../../config/versions.js'
+import {
+  isSupported,
+  kubeletSkew,
+  parseVersion,
+  supportedMinors,
+  supportedVersions,
+} from '../../../config/versions.js'
 import { nodeAddressOf } from '../../../doctor/live/topology.js'
 import { pacemakerRuns } from '../../../doctor/pacemaker/hosts.js'
 import { pkiDir } from '../../../model/managed-file.js'
-import { processOf, programOf, type Survey, type SurveyedHost } from '../../../model/survey.js'
+import { type DiscoveredHost, type Discovery, processOf, programOf } from '../../../model/survey.js'
 import { oldestReleases } from '../../../preflight/rules/system.js'
 import { type Draft, hostsWith, type Obstacle } from './draft.js'
 import { flaggedComponents } from './flag-files.js'
@@ -24,7 +30,7 @@ const distributions: readonly [name: string, sign: RegExp][] = [
 ]
 
 /** The name of what has installed a host, if it is known and not plain kubeadm. */
-const distributionOf = ({ live }: SurveyedHost): string | undefined => {
+const distributionOf = ({ live }: DiscoveredHost): string | undefined => {
   const texts = [
     live?.os ?? '',
     ...(live?.processes ?? []).flatMap(({ program, executable, flags }) => [
@@ -34,20 +40,41 @@ const distributionOf = ({ live }: SurveyedHost): string | undefined => {
       flags['client-ca-file'] ?? '',
     ]),
   ]
+
   return distributions.find(([, sign]) => texts.some((text) => sign.test(text)))?.[0]
 }
 
-/** Why this is no kubeadm cluster whose settings could be read. The other obstacles would only follow from these. */
-export const otherKind = (survey: Survey): Obstacle[] => {
-  const [name] = survey.hosts.flatMap((host) => distributionOf(host) ?? [])
-  const next = name === 'Kubespray' ? `build a new cluster with quorate init, and move the workloads there. ${observe}` : stay
-  if (name) return [{ what: `the cluster was installed with ${name}, and quorate takes over only clusters of plain kubeadm`, next }]
-  const servers = survey.hosts.flatMap((host) => programOf(host, 'kube-apiserver') ?? [])
+/**
+ * Why this is no kubeadm cluster whose settings could be read. The other obstacles would only
+ * follow from these.
+ */
+export const otherKind = (discovery: Discovery): Obstacle[] => {
+  const [name] = discovery.hosts.flatMap((host) => distributionOf(host) ?? [])
+  const next =
+    name === 'Kubespray'
+      ? `build a new cluster with quorate init, and move the workloads there. ${observe}`
+      : stay
+
+  if (name)
+    return [
+      {
+        what: `the cluster was installed with ${name}, and quorate takes over only clusters of plain kubeadm`,
+        next,
+      },
+    ]
+
+  const servers = discovery.hosts.flatMap((host) => programOf(host, 'kube-apiserver') ?? [])
   if (servers.length > 0 && servers.every(({ manifest }) => !manifest))
-    return [{ what: 'the cluster was installed from binaries: its API servers are no static pods of kubeadm', next: stay }]
-  const { nodes, daemonSets, deployments, services, configMaps } = survey.api ?? {}
+    return [
+      {
+        what: 'the cluster was installed from binaries: its API servers are no static pods of kubeadm',
+        next: stay,
+      },
+    ]
+
+  const { nodes, daemonSets, deployments, services, configMaps } = discovery.api ?? {}
   if (servers.length === 0 || !(nodes && daemonSets && deployments && services)) {
-    const reasons = survey.unexamined.map(({ what, reason }) => `${what}: ${reason}`).join('; ')
+    const reasons = discovery.unexamined.map(({ what, reason }) => `${what}: ${reason}`).join('; ')
     return [
       {
         what: `its API cannot be read${reasons ? ` (${reasons})` : ''}`,
@@ -55,17 +82,23 @@ export const otherKind = (survey: Survey): Obstacle[] => {
       },
     ]
   }
+
   return configMaps?.['kubeadm-config']
     ? []
-    : [{ what: 'kubeadm did not install the cluster: there is no ConfigMap kubeadm-config', next: stay }]
+    : [
+        {
+          what: 'kubeadm did not install the cluster: there is no ConfigMap kubeadm-config',
+          next: stay,
+        },
+      ]
 }
 
 const runtimes: Readonly<Record<string, string>> = { 'cri-o': 'CRI-O', docker: 'Docker Engine' }
 
-/** Checks machines, versions, runtimes and authorities. Returns the version of Kubernetes. */
+/** Checks machines, versions, runtimes and CAs. Returns the version of Kubernetes. */
 export const checkFoundation = (draft: Draft): string => {
-  const { survey, hosts, obstacles } = draft
-  const version = survey.api?.version ?? ''
+  const { discovery, hosts, obstacles } = draft
+  const version = discovery.api?.version ?? ''
   if (!isSupported(version))
     obstacles.push({
       what: `the cluster runs Kubernetes ${version}, and quorate installs ${supportedVersions}`,
@@ -74,7 +107,8 @@ export const checkFoundation = (draft: Draft): string => {
           ? `upgrade it with kubeadm to v1.${supportedMinors[0]} first. ${observe}`
           : observe,
     })
-  for (const { name, address, reason } of survey.unreached?.filter(
+
+  for (const { name, address, reason } of discovery.unreached?.filter(
     ({ roles }) => roles.includes('worker') || roles.includes('control-plane'),
   ) ?? [])
     obstacles.push({
@@ -82,9 +116,12 @@ export const checkFoundation = (draft: Draft): string => {
       what: `quorate cannot log in at ${address}: ${reason}`,
       next: 'allow the same login there, or remove the machine from the cluster',
     })
+
   for (const host of hosts) {
-    const refuse = (what: string, next: string): void => void obstacles.push({ machine: host.name, what, next })
-    const node = survey.api?.nodes?.find(({ metadata }) => metadata.name === host.name)
+    const refuse = (what: string, next: string): void =>
+      void obstacles.push({ machine: host.name, what, next })
+
+    const node = discovery.api?.nodes?.find(({ metadata }) => metadata.name === host.name)
     const { containerRuntimeVersion = 'containerd' } = node?.status?.nodeInfo ?? {}
     const [runtime] = containerRuntimeVersion.split(':')
     const { os, processor } = host.live
@@ -97,57 +134,97 @@ export const checkFoundation = (draft: Draft): string => {
       )
     else if (Number.parseFloat(release) < Number(oldest))
       refuse(`it runs ${os}, and quorate needs ${oldest} or later`, 'upgrade its operating system')
+
     if (!supportedProcessors.includes(processor))
-      refuse(`its processor is ${processor}, and quorate has programs for ${supportedProcessors.join(' and ')}`, 'remove this machine')
+      refuse(
+        `its CPU is ${processor}, and quorate has programs for ${supportedProcessors.join(' and ')}`,
+        'remove this machine',
+      )
+
     if (runtime !== 'containerd')
       refuse(
         `its container runtime is ${runtimes[runtime] ?? runtime}, and quorate supports only containerd`,
         'migrate the node to containerd',
       )
+
     const { kubeletVersion, lag } = kubeletVersionOf(draft, host)
     if (lag < 0 || lag > kubeletSkew)
       refuse(
         `its kubelet has ${kubeletVersion}, which Kubernetes does not support with an API server of ${version}`,
-        lag < 0 ? 'complete the upgrade of the control plane with kubeadm' : 'drain the node, and upgrade its kubelet',
+        lag < 0
+          ? 'complete the upgrade of the control plane with kubeadm'
+          : 'drain the node, and upgrade its kubelet',
       )
+
     if (!node) continue
+
     const address = nodeAddressOf(node)
     if (address && address !== host.machine.address)
       draft.notes.push(
         `The node ${host.name} gets the InternalIP ${host.machine.address}, instead of ${address}. Your network plugin may need a restart there.`,
       )
-    for (const program of ['kubelet', 'containerd', 'etcd'].filter((one) => pacemakerRuns(host, one)))
+
+    for (const program of ['kubelet', 'containerd', 'etcd'].filter((one) =>
+      pacemakerRuns(host, one),
+    ))
       refuse(
         `Pacemaker starts and stops its ${program}, which quorate has to restart`,
         'remove that resource from Pacemaker, and enable the service',
       )
+
     if (programOf(host, 'pacemaker'))
-      draft.notes.push('Pacemaker stays yours. quorate does not know its majority or its fencing when it reboots or removes a machine.')
+      draft.notes.push(
+        'Pacemaker stays yours. quorate does not know its majority or its fencing when it reboots or removes a machine.',
+      )
+
     const config = kubeletConfigOf(host)
-    const socket = processOf(host, 'kubelet')?.flags['container-runtime-endpoint'] ?? config?.containerRuntimeEndpoint
-    if (!config) refuse('its kubelet does not run, or has no configuration file', 'start the kubelet, or delete the node')
-    else if (runtime === 'containerd' && socket && !/^(unix:\/\/)?(\/var)?\/run\/containerd\/containerd\.sock$/.test(String(socket)))
+    const socket =
+      processOf(host, 'kubelet')?.flags['container-runtime-endpoint'] ??
+      config?.containerRuntimeEndpoint
+
+    if (!config)
+      refuse(
+        'its kubelet does not run, or has no configuration file',
+        'start the kubelet, or delete the node',
+      )
+    else if (
+      runtime === 'containerd' &&
+      socket &&
+      !/^(unix:\/\/)?(\/var)?\/run\/containerd\/containerd\.sock$/.test(String(socket))
+    )
       refuse(`containerd listens at ${socket}`, 'move it to /run/containerd/containerd.sock')
   }
+
   const planes = hostsWith(draft, 'control-plane')
   for (const host of planes) {
-    const refuse = (what: string, next: string): void => void obstacles.push({ machine: host.name, what, next })
+    const refuse = (what: string, next: string): void =>
+      void obstacles.push({ machine: host.name, what, next })
+
     for (const pod of flaggedComponents) {
       const image = manifestOn(host, pod)?.container.image
-      if (!image) refuse(`it has no valid ${manifestPath(pod)}`, 'repair the control plane with kubeadm')
+      if (!image)
+        refuse(`it has no valid ${manifestPath(pod)}`, 'repair the control plane with kubeadm')
       else if (!image.replace(/@.*/, '').endsWith(`:${version}`))
-        refuse(`${staticPods[pod]} has the image ${image}, and the cluster ${version}`, 'complete the upgrade with kubeadm')
+        refuse(
+          `${staticPods[pod]} has the image ${image}, and the cluster ${version}`,
+          'complete the upgrade with kubeadm',
+        )
       else if (!image.startsWith('registry.k8s.io/'))
-        draft.notes.push(`The control plane runs from the images in quorate's bundle, instead of those of ${image.split('/')[0]}.`)
+        draft.notes.push(
+          `The control plane runs from the images in quorate's bundle, instead of those of ${image.split('/')[0]}.`,
+        )
     }
+
     const digests = ['ca.crt', 'front-proxy-ca.crt', 'sa.pub'].filter(
-      (name) => host.live.digests[`${pkiDir}/${name}`] !== planes[0]?.live.digests[`${pkiDir}/${name}`],
+      (name) =>
+        host.live.digests[`${pkiDir}/${name}`] !== planes[0]?.live.digests[`${pkiDir}/${name}`],
     )
     if (digests.length > 0)
       refuse(
         `${digests.join(' and ')} in ${pkiDir} is not the same as on ${planes[0]?.name}`,
-        'give all control planes the same authorities and keys',
+        'give all control planes the same CAs and keys',
       )
   }
+
   return version
 }

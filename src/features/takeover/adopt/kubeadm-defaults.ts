@@ -1,4 +1,7 @@
-/** What kubeadm 1.34 to 1.37 writes into static pods without settings of the owner (kubeadm: phases/controlplane, phases/etcd). */
+/**
+ * What kubeadm 1.34 to 1.37 writes into static pods without settings of the owner (kubeadm:
+ * phases/controlplane, phases/etcd).
+ */
 
 import { pkiDir } from '../../../model/managed-file.js'
 
@@ -8,6 +11,7 @@ export const staticPods = {
   scheduler: 'kube-scheduler',
   etcd: 'etcd',
 } as const
+
 export type StaticPod = keyof typeof staticPods
 
 export interface KubeadmFlags {
@@ -24,7 +28,10 @@ const inPki = (names: Record<string, string>): Record<string, string> =>
 
 const kubeconfigs = (name: string): Record<string, string> =>
   Object.fromEntries(
-    ['kubeconfig', 'authentication-kubeconfig', 'authorization-kubeconfig'].map((flag) => [flag, `/etc/kubernetes/${name}.conf`]),
+    ['kubeconfig', 'authentication-kubeconfig', 'authorization-kubeconfig'].map((flag) => [
+      flag,
+      `/etc/kubernetes/${name}.conf`,
+    ]),
   )
 
 export const etcdClientFiles = inPki({
@@ -33,7 +40,11 @@ export const etcdClientFiles = inPki({
   'etcd-keyfile': 'apiserver-etcd-client.key',
 })
 
-export const kubeadmFlags = (pod: StaticPod, { name, address }: { name: string; address: string }, dnsDomain: string): KubeadmFlags =>
+export const kubeadmFlags = (
+  pod: StaticPod,
+  { name, address }: { name: string; address: string },
+  dnsDomain: string,
+): KubeadmFlags =>
   ({
     apiServer: {
       fixed: {
@@ -87,10 +98,18 @@ export const kubeadmFlags = (pod: StaticPod, { name, address }: { name: string; 
           'service-account-private-key-file': 'sa.key',
         }),
       },
-      free: { 'bind-address': '127.0.0.1', controllers: '*,bootstrapsigner,tokencleaner', 'use-service-account-credentials': 'true' },
+      free: {
+        'bind-address': '127.0.0.1',
+        controllers: '*,bootstrapsigner,tokencleaner',
+        'use-service-account-credentials': 'true',
+      },
       derived: ['allocate-node-cidrs', 'cluster-cidr', 'cluster-name', 'service-cluster-ip-range'],
     },
-    scheduler: { fixed: { ...kubeconfigs('scheduler'), 'leader-elect': 'true' }, free: { 'bind-address': '127.0.0.1' }, derived: [] },
+    scheduler: {
+      fixed: { ...kubeconfigs('scheduler'), 'leader-elect': 'true' },
+      free: { 'bind-address': '127.0.0.1' },
+      derived: [],
+    },
     etcd: {
       fixed: {
         name,
@@ -124,17 +143,25 @@ export const kubeadmFlags = (pod: StaticPod, { name, address }: { name: string; 
   })[pod]
 
 export const isKubeadmVolume = (name: string): boolean =>
-  /^(ca-certs|k8s-certs|kubeconfig|flexvolume-dir|etcd-(data|certs)|etc-pki.*|(etc|usr-share|usr-local-share)-ca-certificates)$/.test(name)
+  /^(ca-certs|k8s-certs|kubeconfig|flexvolume-dir|etcd-(data|certs)|etc-pki.*|(etc|usr-share|usr-local-share)-ca-certificates)$/.test(
+    name,
+  )
 
 const slowProbe = { initialDelaySeconds: 10, periodSeconds: 10, timeoutSeconds: 15 }
 
 /** The other fields, by their paths in the pod. `container` stands for the first container. */
 export const kubeadmFields = (pod: StaticPod): Record<string, unknown> => {
-  const probe = (name: string, path: string, numbers: Record<string, number>): [string, unknown][] =>
-    Object.entries({ ...numbers, 'httpGet.path': path, 'httpGet.scheme': pod === 'etcd' ? 'HTTP' : 'HTTPS' }).map(([field, value]) => [
-      `container.${name}Probe.${field}`,
-      value,
-    ])
+  const probe = (
+    name: string,
+    path: string,
+    numbers: Record<string, number>,
+  ): [string, unknown][] =>
+    Object.entries({
+      ...numbers,
+      'httpGet.path': path,
+      'httpGet.scheme': pod === 'etcd' ? 'HTTP' : 'HTTPS',
+    }).map(([field, value]) => [`container.${name}Probe.${field}`, value])
+
   const live = pod === 'controllerManager' ? '/healthz' : '/livez'
   return {
     'metadata.name': staticPods[pod],
@@ -145,12 +172,24 @@ export const kubeadmFields = (pod: StaticPod): Record<string, unknown> => {
     'spec.priority': 2_000_001_000,
     'spec.priorityClassName': 'system-node-critical',
     'spec.securityContext.seccompProfile.type': 'RuntimeDefault',
-    'container.resources.requests.cpu': { apiServer: '250m', controllerManager: '200m', scheduler: '100m', etcd: '100m' }[pod],
+    'container.resources.requests.cpu': {
+      apiServer: '250m',
+      controllerManager: '200m',
+      scheduler: '100m',
+      etcd: '100m',
+    }[pod],
     ...(pod === 'etcd' ? { 'container.resources.requests.memory': '100Mi' } : {}),
     ...Object.fromEntries([
       ...probe('liveness', live, { ...slowProbe, failureThreshold: 8 }),
-      ...probe('startup', pod === 'etcd' ? '/readyz' : live, { ...slowProbe, failureThreshold: 24 }),
-      ...probe('readiness', '/readyz', { failureThreshold: 3, periodSeconds: 1, timeoutSeconds: 15 }),
+      ...probe('startup', pod === 'etcd' ? '/readyz' : live, {
+        ...slowProbe,
+        failureThreshold: 24,
+      }),
+      ...probe('readiness', '/readyz', {
+        failureThreshold: 3,
+        periodSeconds: 1,
+        timeoutSeconds: 15,
+      }),
     ]),
   }
 }

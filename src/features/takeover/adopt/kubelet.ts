@@ -15,16 +15,29 @@ export interface KubeletSettings {
   hasCloud: boolean
 }
 
-export const kubeletConfigOf = (host: Host): Mapping | undefined => mappingIn(textOf(host, processOf(host, 'kubelet')?.flags.config))
+export const kubeletConfigOf = (host: Host): Mapping | undefined =>
+  mappingIn(textOf(host, processOf(host, 'kubelet')?.flags.config))
 
 /** `lag`: by how many minor versions it is older than the API server. */
-export const kubeletVersionOf = ({ survey: { api } }: Draft, { name }: Host): { kubeletVersion: string; lag: number } => {
+export const kubeletVersionOf = (
+  { discovery: { api } }: Draft,
+  { name }: Host,
+): { kubeletVersion: string; lag: number } => {
   const { nodes = [], version = '' } = api ?? {}
-  const reported = nodes.find(({ metadata }) => metadata.name === name)?.status?.nodeInfo?.kubeletVersion ?? version
-  return { kubeletVersion: reported.replace(/[-+].*/, ''), lag: parseVersion(version).minor - parseVersion(reported).minor }
+  const reported =
+    nodes.find(({ metadata }) => metadata.name === name)?.status?.nodeInfo?.kubeletVersion ??
+    version
+
+  return {
+    kubeletVersion: reported.replace(/[-+].*/, ''),
+    lag: parseVersion(version).minor - parseVersion(reported).minor,
+  }
 }
 
-/** Those of kubeadm (componentconfigs/kubelet.go). quorate finds the file of systemd-resolved itself. */
+/**
+ * Those of kubeadm (componentconfigs/kubelet.go). quorate finds the file of systemd-resolved
+ * itself.
+ */
 const usualFields = ({ serviceSubnet, dnsDomain }: Network): Mapping => ({
   'authentication.anonymous.enabled': false,
   'authentication.webhook.enabled': true,
@@ -37,7 +50,10 @@ const usualFields = ({ serviceSubnet, dnsDomain }: Network): Mapping => ({
   resolvConf: '/run/systemd/resolve/resolv.conf',
 })
 
-const usualFlags = ({ name, address }: MachineSpec, { dnsDomain }: Network): Record<string, string> => ({
+const usualFlags = (
+  { name, address }: MachineSpec,
+  { dnsDomain }: Network,
+): Record<string, string> => ({
   'bootstrap-kubeconfig': '/etc/kubernetes/bootstrap-kubelet.conf',
   kubeconfig: '/etc/kubernetes/kubelet.conf',
   config: '/var/lib/kubelet/config.yaml',
@@ -49,11 +65,17 @@ const usualFlags = ({ name, address }: MachineSpec, { dnsDomain }: Network): Rec
   'cloud-provider': 'external',
 })
 
-/** They have other fields of the cluster file, or are checked elsewhere. Labels and taints are read from the node. */
+/**
+ * They have other fields of the cluster file, or are checked elsewhere. Labels and taints are read
+ * from the node.
+ */
 const elsewhere =
   /^(cgroupDriver|cgroup-driver|serverTLSBootstrap|rotate-server-certificates|containerRuntimeEndpoint|container-runtime-endpoint|registerWithTaints|register-with-taints|node-labels|pod-infra-container-image)$/
 
-/** Whether quorate sets this field or flag itself. Another value than its own is an obstacle, or a note if only times change. */
+/**
+ * Whether quorate sets this field or flag itself. Another value than its own is an obstacle, or a
+ * note if only times change.
+ */
 export const isOwned = (
   draft: Draft,
   place: { machine?: string; program: string },
@@ -63,10 +85,20 @@ export const isOwned = (
 ): boolean => {
   if (!owned) return false
   if (owned.same !== undefined && String(owned.same) === String(value)) return true
+
   const found = `${place.program} has ${name}: ${JSON.stringify(value)}`
-  const next = owned.same === undefined ? 'remove the setting' : `set it to ${owned.same}, or remove it`
-  if (owned.instead.includes('spec.timing')) draft.notes.push(`${found}. From now on ${owned.instead}.`)
-  else draft.obstacles.push({ ...(place.machine ? { machine: place.machine } : {}), what: `${found}, which quorate sets itself`, next })
+  const next =
+    owned.same === undefined ? 'remove the setting' : `set it to ${owned.same}, or remove it`
+
+  if (owned.instead.includes('spec.timing'))
+    draft.notes.push(`${found}. From now on ${owned.instead}.`)
+  else
+    draft.obstacles.push({
+      ...(place.machine ? { machine: place.machine } : {}),
+      what: `${found}, which quorate sets itself`,
+      next,
+    })
+
   return true
 }
 
@@ -75,8 +107,12 @@ export const kubeletSettings = (draft: Draft, host: Host, network: Network): Kub
   const { argv = [], executable = '' } = processOf(host, 'kubelet') ?? {}
   const given = kubeletConfigOf(host) ?? {}
   const flags = Object.fromEntries(
-    Object.entries(flagsIn(argv)).map(([name, all]) => [name, name === 'feature-gates' ? all.join() : (all.at(-1) ?? '')]),
+    Object.entries(flagsIn(argv)).map(([name, all]) => [
+      name,
+      name === 'feature-gates' ? all.join() : (all.at(-1) ?? ''),
+    ]),
   )
+
   const place = { machine: host.name, program: 'the kubelet' }
   const [fields, usual] = [usualFields(network), usualFlags(host.machine, network)]
   const config = withoutDefaults(
@@ -93,10 +129,17 @@ export const kubeletSettings = (draft: Draft, host: Host, network: Network): Kub
         value,
       ),
   )
+
   const isOwners = ([name, value]: [string, string]): boolean => {
     if (elsewhere.test(name) || usual[name] === value) return false
+
     if (isSecret(name, value))
-      draft.obstacles.push({ machine: host.name, what: `the kubelet has a secret in --${name}`, next: 'remove the flag' })
+      draft.obstacles.push({
+        machine: host.name,
+        what: `the kubelet has a secret in --${name}`,
+        next: 'remove the flag',
+      })
+
     return (
       !isSecret(name, value) &&
       !isOwned(
@@ -108,11 +151,15 @@ export const kubeletSettings = (draft: Draft, host: Host, network: Network): Kub
       )
     )
   }
+
   const { kubeletVersion, lag } = kubeletVersionOf(draft, host)
-  const bootstraps = String(flags['rotate-server-certificates'] ?? given.serverTLSBootstrap) === 'true'
+  const bootstraps =
+    String(flags['rotate-server-certificates'] ?? given.serverTLSBootstrap) === 'true'
+
   return {
     config: {
-      // quorate's defaults would add thresholds that evict running pods, or contradict the owner's setting.
+      // quorate's defaults would add thresholds that evict running pods, or contradict the owner's
+      // setting.
       ...(config.evictionHard ? { mergeDefaultEvictionSettings: false } : {}),
       ...(Object.keys(config).some((field) => field.startsWith('shutdownGracePeriod'))
         ? { shutdownGracePeriod: '0s', shutdownGracePeriodCriticalPods: '0s' }
@@ -124,7 +171,8 @@ export const kubeletSettings = (draft: Draft, host: Host, network: Network): Kub
     keep: {
       kubelet: executable.replace(/ \(deleted\)$/, ''),
       ...(lag > 0 ? { kubeletVersion } : {}),
-      cgroupDriver: (flags['cgroup-driver'] ?? given.cgroupDriver) === 'systemd' ? 'systemd' : 'cgroupfs',
+      cgroupDriver:
+        (flags['cgroup-driver'] ?? given.cgroupDriver) === 'systemd' ? 'systemd' : 'cgroupfs',
       ...(bootstraps ? { serverTLSBootstrap: true } : {}),
     },
     hasCloud: flags['cloud-provider'] === 'external',

@@ -18,32 +18,54 @@ export interface Manifest {
   host: Host
   path: string
   metadata: Mapping
-  spec: Mapping & { containers: Container[]; volumes?: { name: string; hostPath?: { path: string } }[] }
+  spec: Mapping & {
+    containers: Container[]
+    volumes?: { name: string; hostPath?: { path: string } }[]
+  }
   /** The one that runs the program. */
   container: Container
   flags: Record<string, string[]>
 }
 
-export const manifestPath = (pod: StaticPod): string => `/etc/kubernetes/manifests/${staticPods[pod]}.yaml`
+export const manifestPath = (pod: StaticPod): string =>
+  `/etc/kubernetes/manifests/${staticPods[pod]}.yaml`
 
 /** Undefined if the machine has no such file, or not one with a container of kubeadm's name. */
 export const manifestOn = (host: Host, pod: StaticPod): Manifest | undefined => {
   const path = manifestPath(pod)
   const { metadata = {}, spec } = (mappingIn(textOf(host, path)) ?? {}) as Partial<Manifest>
-  const container = Array.isArray(spec?.containers) ? spec.containers.find((one) => one?.name === staticPods[pod]) : undefined
+  const container = Array.isArray(spec?.containers)
+    ? spec.containers.find((candidate) => candidate?.name === staticPods[pod])
+    : undefined
   if (!spec || !container) return undefined
-  return { host, path, metadata, spec, container, flags: flagsIn([...(container.command ?? []), ...(container.args ?? [])].map(String)) }
+
+  return {
+    host,
+    path,
+    metadata,
+    spec,
+    container,
+    flags: flagsIn([...(container.command ?? []), ...(container.args ?? [])].map(String)),
+  }
 }
 
 /** The value that counts. */
-export const flagOf = (manifest: Manifest | undefined, name: string): string | undefined => manifest?.flags[name]?.at(-1)
+export const flagOf = (manifest: Manifest | undefined, name: string): string | undefined =>
+  manifest?.flags[name]?.at(-1)
 
 /** The volume that has a path of the container, and the path on the machine. */
-export const placeOnHost = ({ container, spec }: Manifest, path: string): { volume: string; hostPath: string } | undefined => {
+export const placeOnHost = (
+  { container, spec }: Manifest,
+  path: string,
+): { volume: string; hostPath: string } | undefined => {
   const [mount] = (container.volumeMounts ?? [])
     .filter(({ mountPath }) => !posix.relative(mountPath, path).startsWith('..'))
     .sort((a, b) => b.mountPath.length - a.mountPath.length)
-  const folder = spec.volumes?.find(({ name }) => name === mount?.name)?.hostPath?.path
-  if (!mount || !folder || !path.startsWith('/')) return undefined
-  return { volume: mount.name, hostPath: posix.join(folder, mount.subPath ?? '', posix.relative(mount.mountPath, path)) }
+  const directory = spec.volumes?.find(({ name }) => name === mount?.name)?.hostPath?.path
+  if (!mount || !directory || !path.startsWith('/')) return undefined
+
+  return {
+    volume: mount.name,
+    hostPath: posix.join(directory, mount.subPath ?? '', posix.relative(mount.mountPath, path)),
+  }
 }

@@ -5,21 +5,38 @@ import { compact, type Draft, type Host } from './draft.js'
 const zoneLabel = 'topology.kubernetes.io/zone'
 const controlPlane = 'node-role.kubernetes.io/control-plane'
 
-/** The kubelet, kubeadm and controllers write these. They stay on the node, and in the file they would no longer follow their source. */
+/**
+ * The kubelet, kubeadm and controllers write these. They stay on the node, and in the file they
+ * would no longer follow their source.
+ */
 const writtenByPrograms =
   /^((beta\.)?kubernetes\.io\/(hostname|os|arch|instance-type)$|node-role\.kubernetes\.io\/control-plane$|topology\.kubernetes\.io\/zone$|([\w-]+\.)*node\.(cloudprovider\.)?kubernetes\.io\/|failure-domain\.beta\.|[\w.-]*csi[\w.-]*\/|nvidia\.com\/gpu\.|(ToBeDeleted|DeletionCandidate)\w+Autoscaler$|node\.cilium\.io\/)/
 
-/** Zone, labels and taints of a node. `takesPods` is false for a control plane with kubeadm's taint. */
-export const nodeSettings = ({ survey }: Draft, host: Host): Pick<MachineSpec, 'zone' | 'labels' | 'taints'> & { takesPods: boolean } => {
-  const node = survey.api?.nodes?.find(({ metadata }) => metadata.name === host.name)
+/**
+ * Zone, labels and taints of a node. `takesPods` is false for a control plane with kubeadm's taint.
+ */
+export const nodeSettings = (
+  { discovery }: Draft,
+  host: Host,
+): Pick<MachineSpec, 'zone' | 'labels' | 'taints'> & { takesPods: boolean } => {
+  const node = discovery.api?.nodes?.find(({ metadata }) => metadata.name === host.name)
   const labels = node?.metadata.labels ?? {}
   const taints: DeclaredTaint[] = node?.spec?.taints ?? []
+
   const own = compact({
     zone: labels[zoneLabel],
-    labels: Object.fromEntries(Object.entries(labels).filter(([key]) => !writtenByPrograms.test(key))),
+    labels: Object.fromEntries(
+      Object.entries(labels).filter(([key]) => !writtenByPrograms.test(key)),
+    ),
     taints: taints.filter(({ key }) => !writtenByPrograms.test(key)).map(taintText),
   }) as Pick<MachineSpec, 'zone' | 'labels' | 'taints'> | undefined
-  return { ...own, takesPods: !taints.some(({ key, effect }) => key === controlPlane && effect !== 'PreferNoSchedule') }
+
+  return {
+    ...own,
+    takesPods: !taints.some(
+      ({ key, effect }) => key === controlPlane && effect !== 'PreferNoSchedule',
+    ),
+  }
 }
 
 /** containerd keeps its configuration. New machines get quorate's, which has none of this. */
@@ -28,13 +45,21 @@ export const noteRuntimeSettings = ({ hosts, notes }: Draft): void => {
   const registries = files.flatMap(({ path, text }) => [
     ...(/^\/etc\/containerd\/certs\.d\/([^/]+)\/hosts\.toml$/.exec(path)?.slice(1) ?? []),
     ...(path.startsWith('/etc/containerd/')
-      ? [...text.matchAll(/^\s*\[.*registry\.(?:mirrors|configs)\.["']([^"']+)/gm)].map(([, name = '']) => name)
+      ? [...text.matchAll(/^\s*\[.*registry\.(?:mirrors|configs)\.["']([^"']+)/gm)].map(
+          ([, name = '']) => name,
+        )
       : []),
   ])
+
   if (registries.length > 0)
     notes.push(
       `containerd keeps its settings for the registries ${[...new Set(registries)].join(', ')}. For new machines, write them in spec.registries.`,
     )
-  if (files.some(({ path, text }) => path.includes('containerd.service') && /^[^#]*https?_proxy=/im.test(text)))
+
+  if (
+    files.some(
+      ({ path, text }) => path.includes('containerd.service') && /^[^#]*https?_proxy=/im.test(text),
+    )
+  )
     notes.push('containerd keeps its HTTP proxy. For new machines, write it in spec.proxy.')
 }

@@ -16,12 +16,21 @@ export interface PodSettings {
   patches: string[]
 }
 
-/** The volumes of single files that were copied, and that of the audit log, which quorate mounts at the same path. */
+/**
+ * The volumes of single files that were copied, and that of the audit log, which quorate mounts at
+ * the same path.
+ */
 const replacedVolumes = (manifest: Manifest, files: Record<string, string>): Set<string> => {
   const log = files['audit-policy-file'] ? flagOf(manifest, 'audit-log-path') : undefined
-  const paths = [...Object.keys(files).map((flag) => flagOf(manifest, flag)), ...(log?.startsWith('/') ? [log, posix.dirname(log)] : [])]
+  const paths = [
+    ...Object.keys(files).map((flag) => flagOf(manifest, flag)),
+    ...(log?.startsWith('/') ? [log, posix.dirname(log)] : []),
+  ]
+
   return new Set(
-    manifest.container.volumeMounts?.flatMap(({ name, mountPath }) => (paths.includes(posix.resolve(mountPath)) ? [name] : [])),
+    manifest.container.volumeMounts?.flatMap(({ name, mountPath }) =>
+      paths.includes(posix.resolve(mountPath)) ? [name] : [],
+    ),
   )
 }
 
@@ -32,55 +41,105 @@ const requireSame = (
 ): void => {
   const [first, ...others] = found
   if (!first) return
+
   for (const { manifest, flags, patch } of others) {
     const common = commonOf([first.flags, flags])
-    const names = Object.keys({ ...first.flags, ...flags }).flatMap((name) => (name in common ? [] : [`--${name}`]))
-    const parts = [...names, ...(isDeepStrictEqual(patch, first.patch) ? [] : ['volumes, variables, resources or probes'])]
+    const names = Object.keys({ ...first.flags, ...flags }).flatMap((name) =>
+      name in common ? [] : [`--${name}`],
+    )
+    const parts = [
+      ...names,
+      ...(isDeepStrictEqual(patch, first.patch) ? [] : ['volumes, variables, resources or probes']),
+    ]
     if (parts.length === 0) continue
+
     const what = `${staticPods[pod]} differs from that on ${first.manifest.host.name} in ${parts.join(', ')}, and a cluster file has one setting for all`
-    draft.obstacles.push({ machine: manifest.host.name, what, next: `make ${manifest.path} the same on all control planes` })
+    draft.obstacles.push({
+      machine: manifest.host.name,
+      what,
+      next: `make ${manifest.path} the same on all control planes`,
+    })
   }
 }
 
 /** Compares the manifests of all control planes with kubeadm's, and with each other. */
-export const podSettings = (draft: Draft, pod: StaticPod, manifests: readonly Manifest[], dnsDomain: string): PodSettings => {
+export const podSettings = (
+  draft: Draft,
+  pod: StaticPod,
+  manifests: readonly Manifest[],
+  dnsDomain: string,
+): PodSettings => {
   const files = pod === 'etcd' ? {} : copyFlagFiles(draft, pod, manifests)
   const found = manifests.map((manifest) => ({
     manifest,
     flags: ownersFlags(draft, pod, manifest, dnsDomain),
     patch: ownersPatch(draft, pod, manifest, replacedVolumes(manifest, files)),
   }))
+
   requireSame(draft, pod, found)
   const [first] = found
   if (!first) return { extraArgs: {}, files, patches: [] }
+
   const { manifest, patch } = first
   const flags = Object.entries(first.flags).filter(([name]) => !(name in files))
 
   const log = files['audit-policy-file'] ? flagOf(manifest, 'audit-log-path') : undefined
   const logOnHost = log && placeOnHost(manifest, log)?.hostPath
-  if (logOnHost && logOnHost !== log) draft.notes.push(`The audit log continues in ${log} on the control planes, instead of ${logOnHost}.`)
+  if (logOnHost && logOnHost !== log)
+    draft.notes.push(
+      `The audit log continues in ${log} on the control planes, instead of ${logOnHost}.`,
+    )
+
   // quorate would keep only ten older logs.
-  if (log?.startsWith('/') && !first.flags['audit-log-maxbackup']) flags.push(['audit-log-maxbackup', ['0']])
+  if (log?.startsWith('/') && !first.flags['audit-log-maxbackup'])
+    flags.push(['audit-log-maxbackup', ['0']])
+
   const replaced = replacedVolumes(manifest, files)
   const mounted = manifest.spec.volumes?.flatMap(({ name, hostPath }) =>
     hostPath && !isKubeadmVolume(name) && !replaced.has(name) ? [hostPath.path] : [],
   )
+
   const named = flags.flatMap(([name, values]) =>
-    name === 'audit-log-path' ? [] : values.flatMap((one) => placeOnHost(manifest, one)?.hostPath ?? []),
+    name === 'audit-log-path'
+      ? []
+      : values.flatMap((value) => placeOnHost(manifest, value)?.hostPath ?? []),
   )
-  const staying = [...new Set([...(mounted ?? []), ...named])].filter((path) => !/^\/etc\/kubernetes\/pki\/(ca\.crt|sa\.pub)$/.test(path))
+
+  const staying = [...new Set([...(mounted ?? []), ...named])].filter(
+    (path) => !/^\/etc\/kubernetes\/pki\/(ca\.crt|sa\.pub)$/.test(path),
+  )
   if (staying.length > 0)
-    draft.notes.push(`${staticPods[pod]} uses ${staying.join(', ')} on its machine. Copy these to a new control plane before you add it.`)
+    draft.notes.push(
+      `${staticPods[pod]} uses ${staying.join(', ')} on its machine. Copy these to a new control plane before you add it.`,
+    )
 
   // A mapping has each flag once, so a patch appends further values.
   const repeated = flags.flatMap(([name, values]) =>
-    values.slice(1).map((value) => ({ op: 'add', path: '/spec/containers/0/command/-', value: `--${name}=${value}` })),
+    values.slice(1).map((value) => ({
+      op: 'add',
+      path: '/spec/containers/0/command/-',
+      value: `--${name}=${value}`,
+    })),
   )
-  const patches = Object.entries({ strategic: patch, json: repeated.length > 0 ? repeated : undefined }).flatMap(([type, content]) => {
+
+  const patches = Object.entries({
+    strategic: patch,
+    json: repeated.length > 0 ? repeated : undefined,
+  }).flatMap(([type, content]) => {
     if (!content) return []
+
     const path = posix.join(draft.folders.plain, `${staticPods[pod]}+${type}.yaml`)
-    draft.files.push({ path, text: stringify(content, { compat: 'yaml-1.1', lineWidth: 0, aliasDuplicateObjects: false }) })
+    draft.files.push({
+      path,
+      text: stringify(content, { compat: 'yaml-1.1', lineWidth: 0, aliasDuplicateObjects: false }),
+    })
+
     return [path]
   })
-  return { extraArgs: Object.fromEntries(flags.map(([name, [value = '']]) => [name, value])), files, patches }
+
+  return {
+    extraArgs: Object.fromEntries(flags.map(([name, [value = '']]) => [name, value])),
+    files,
+    patches,
+  }
 }

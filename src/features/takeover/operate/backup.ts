@@ -8,21 +8,37 @@ import { backupStage } from '../plan.js'
 import { keepTakeover, type Takeover } from './record.js'
 
 /** Throws backup-not-proven and the errors of `saveBackup`. */
-const saveAndProve = async (session: Session, takeover: Takeover, withWorkplace: WithWorkplace): Promise<void> => {
+const saveAndProve = async (
+  session: Session,
+  takeover: Takeover,
+  withWorkplace: WithWorkplace,
+): Promise<void> => {
   const backup = await provenBackup(session, 'before-takeover', withWorkplace)
   await keepTakeover(session.state, { ...takeover, backup })
-  session.ctx.emit({ type: 'note', level: 'info', text: `backup from before the takeover, tested with etcd: ${backup}` })
+  session.ctx.emit({
+    type: 'note',
+    level: 'info',
+    text: `backup from before the takeover, tested with etcd: ${backup}`,
+  })
 }
 
-/** Before the first change of an adopted cluster. A takeover that continues keeps that backup. A restore needs none: it replaces the data. */
-export const backupBeforeTakeover = ({ baseline: { takeover, intended } }: Context): Preparation[] => {
+/**
+ * Before the first change of an adopted cluster. A takeover that continues keeps that backup. A
+ * restore needs none: it replaces the data.
+ */
+export const backupBeforeTakeover = ({
+  baseline: { takeover, intended },
+}: Context): Preparation[] => {
   if (!takeover || takeover.backup !== undefined || intended?.restore) return []
+
   const preparation: Preparation = (session, bundles) => {
     const save: StepWork = {
       observe: async () => ({ state: 'todo', reason: 'before the first change' }),
       run: async () => saveAndProve(session, takeover, await bundles.workplace()),
     }
+
     return { stages: [backupStage], work: { 'takeover/backup': save } }
   }
+
   return [preparation]
 }

@@ -6,7 +6,7 @@ import type { Cluster, MachineSpec } from '../../../model/cluster.js'
 import { targetOf } from '../../../operate/access/place.js'
 import { openSession } from '../../../operate/access/session.js'
 import { isOnlyWorker } from '../../../operate/change/baseline.js'
-import type { VerbOptions } from '../../../operate/options.js'
+import type { CommandOptions } from '../../../operate/options.js'
 import { writeKubeconfig } from '../../../operate/reconcile/plan/build.js'
 import { keepApplied } from '../../../operate/state/applied.js'
 import { requireApi } from '../../../steps/ask-api.js'
@@ -15,14 +15,19 @@ import { ownersObjects } from '../steps/owners-objects.js'
 import { keepTakeover, type Takeover } from './record.js'
 
 /**
- * Records a cluster of kubeadm as the running one, so that `quorate apply` takes it over. Its authorities must be in the state directory. Issues
- * the certificates of all machines on this computer, because a plan issues none. Only reads the hosts and the API. Throws if the API, or a machine
- * that is not only a worker, does not respond.
+ * Records a cluster of kubeadm as the running one, so that `quorate apply` takes it over. Its CAs
+ * must be in the state directory. Issues the certificates of all machines on this computer, because
+ * a plan issues none. Only reads the hosts and the API. Throws if the API, or a machine that is not
+ * only a worker, does not respond.
  */
-export const prepareTakeover = async (found: Cluster, { emit, signal }: VerbOptions): Promise<void> => {
+export const prepareTakeover = async (
+  found: Cluster,
+  { emit, signal }: CommandOptions,
+): Promise<void> => {
   const target = targetOf(found, 'hosts')
   const session = await openSession(target, { emit, signal, bundleDigest: '', readOnly: false })
   const { cluster, ctx, fleet, pki, state } = session
+
   const look = async (machine: MachineSpec): Promise<Takeover['machines'][number]> => {
     const { name, address } = machine
     await pki?.filesFor(cluster, machine)
@@ -34,14 +39,21 @@ export const prepareTakeover = async (found: Cluster, { emit, signal }: VerbOpti
       return { name, address }
     }
   }
+
   try {
     const machines = await Promise.all(cluster.machines.map(look))
-    await keepTakeover(state, { v: 1, machines, objects: await ownersObjects(ctx, await requireApi(ctx)) })
+    await keepTakeover(state, {
+      v: 1,
+      machines,
+      objects: await ownersObjects(ctx, await requireApi(ctx)),
+    })
+
     await writeKubeconfig(session, undefined)
     const at = new Date().toISOString()
     await replaceFile(state.served, `${at}\n`)
     await rm(state.intended, { force: true })
-    // No authorities match these, so the takeover is recorded as a change even if the file stays as it is.
+
+    // No CAs match these, so the takeover is recorded as a change even if the file stays as it is.
     await keepApplied(state, {
       v: 1,
       generation: 0,

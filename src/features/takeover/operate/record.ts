@@ -7,10 +7,16 @@ import type { KubernetesObject } from '../../../client/kubernetes-object.js'
 import { parseRecord, record } from '../../../config/record.js'
 import type { StateDir } from '../../../operate/state/layout.js'
 
-/** What `quorate adopt` found in a cluster of kubeadm. It exists until `quorate apply` has taken over the last machine. */
+/**
+ * What `quorate adopt` found in a cluster of kubeadm. It exists until `quorate apply` has taken
+ * over the last machine.
+ */
 export interface Takeover {
   v: 1
-  /** The machines that are left. `files`: digests of the owner's files by path; absent if the machine did not respond. */
+  /**
+   * The machines that are left. `files`: digests of the owner's files by path; absent if the
+   * machine did not respond.
+   */
   machines: { name: string; address: string; files?: Record<string, string> }[]
   /** The objects that quorate declares, as the owner had them. */
   objects: KubernetesObject[]
@@ -22,7 +28,13 @@ export interface Takeover {
 
 const schema = record<Takeover>({
   v: z.literal(1),
-  machines: z.array(z.strictObject({ name: z.string(), address: z.string(), files: z.record(z.string(), z.string()).exactOptional() })),
+  machines: z.array(
+    z.strictObject({
+      name: z.string(),
+      address: z.string(),
+      files: z.record(z.string(), z.string()).exactOptional(),
+    }),
+  ),
   objects: z.array(z.custom<KubernetesObject>()),
   backup: z.string().optional(),
   ended: z.literal(true).optional(),
@@ -36,11 +48,15 @@ export const readTakeover = async (state: Pick<StateDir, 'dir'>): Promise<Takeov
     if (error.code === 'ENOENT') return discardError(error)
     throw error
   })
+
   return text === undefined ? undefined : parseRecord(schema, text, pathOf(state))
 }
 
 export const keepTakeover = (state: Pick<StateDir, 'dir'>, takeover: Takeover): Promise<void> =>
-  takeover.machines.length > 0 ? replaceFile(pathOf(state), JSON.stringify(takeover), { mode: 0o600 }) : rm(pathOf(state), { force: true })
+  takeover.machines.length > 0
+    ? replaceFile(pathOf(state), JSON.stringify(takeover), { mode: 0o600 })
+    : rm(pathOf(state), { force: true })
 
 /** Whether the cluster as a whole still waits for `quorate apply`. */
-export const isUnfinished = (takeover: Takeover | undefined): takeover is Takeover => takeover !== undefined && !takeover.ended
+export const isUnfinished = (takeover: Takeover | undefined): takeover is Takeover =>
+  takeover !== undefined && !takeover.ended

@@ -1,7 +1,7 @@
 import { type Cluster, controlPlanes, nodes, sameMachine } from '../../../model/cluster.js'
 import type { Session } from '../../../operate/access/session.js'
 import type { Contribution } from '../../../operate/change/contribution.js'
-import { formerEntry } from '../../../operate/reconcile/machines/pinned-clients.js'
+import { previousEntry } from '../../../operate/reconcile/machines/pinned-clients.js'
 import { possibleFiles } from '../../../operate/state/applied.js'
 import { isColocated } from '../../../render/endpoint.js'
 import type { Adopted } from '../../../steps/context.js'
@@ -27,33 +27,47 @@ export const adoptedIn = (cluster: Cluster, takeover: Takeover): Adopted => ({
 /** The session, whose steps also know what `quorate adopt` has found. */
 export const withAdopted = async (session: Session): Promise<Session> => {
   const takeover = await readTakeover(session.state)
-  return takeover ? { ...session, ctx: { ...session.ctx, adopted: adoptedIn(session.cluster, takeover) } } : session
+  return takeover
+    ? { ...session, ctx: { ...session.ctx, adopted: adoptedIn(session.cluster, takeover) } }
+    : session
 }
 
-const releasesPort = (running: Cluster, wanted: Cluster): boolean =>
-  wanted.machines.some(
+const releasesPort = (running: Cluster, desired: Cluster): boolean =>
+  desired.machines.some(
     (machine) =>
-      isColocated(wanted, machine) &&
-      !listensEverywhere(wanted, machine) &&
-      running.machines.some((before) => sameMachine(before, machine) && listensEverywhere(running, before)),
+      isColocated(desired, machine) &&
+      !listensEverywhere(desired, machine) &&
+      running.machines.some(
+        (before) => sameMachine(before, machine) && listensEverywhere(running, before),
+      ),
   )
 
-/** The phases of the takeover, and of the end of what was kept, for a cluster that kubeadm built. */
+/**
+ * The phases of the takeover, and of the end of what was kept, for a cluster that kubeadm built.
+ */
 export const takeoverOfKubeadm = async (session: Session): Promise<Contribution> => {
   const { cluster, ctx, connections, state } = session
   const files = await possibleFiles(state)
   const needs = {
     machines: [...(ctx.adopted?.machines.keys() ?? [])],
-    renamed: ctx.adopted && files[0] && formerEntry(files[0], cluster) ? controlPlanes(files[0]).map(({ name }) => name) : [],
+    renamed:
+      ctx.adopted && files[0] && previousEntry(files[0], cluster)
+        ? controlPlanes(files[0]).map(({ name }) => name)
+        : [],
     releasesPort: files.some((running) => releasesPort(running, cluster)),
   }
-  const pods = readyPodsWork(nodes(cluster).flatMap(({ name }) => (needs.machines.includes(name) ? [name] : [])))
+
+  const pods = readyPodsWork(
+    nodes(cluster).flatMap(({ name }) => (needs.machines.includes(name) ? [name] : [])),
+  )
   const hasStage = needs.machines.length > 0 || needs.renamed.length > 0 || needs.releasesPort
+
   return {
     stages: hasStage ? [takeoverStage(needs)] : [],
     around: {
       'machines/configure': pods.noting,
-      'control-plane/start': (start) => pods.noting(withKubernetesService(start, connections?.apiServers ?? new Map())),
+      'control-plane/start': (start) =>
+        pods.noting(withKubernetesService(start, connections?.apiServers ?? new Map())),
       'cluster/objects': withoutSpareSlice,
     },
     work: {
@@ -66,10 +80,16 @@ export const takeoverOfKubeadm = async (session: Session): Promise<Contribution>
   }
 }
 
-/** Call this when all checks have passed. Workers that were left out are taken over by a later change. */
+/**
+ * Call this when all checks have passed. Workers that were left out are taken over by a later
+ * change.
+ */
 export const endTakeover = async ({ cluster, state, excused }: Session): Promise<void> => {
   const takeover = await readTakeover(state)
   if (!takeover) return
-  const machines = machinesIn(cluster, takeover).filter(({ name }) => excused?.workers.includes(name))
+
+  const machines = machinesIn(cluster, takeover).filter(({ name }) =>
+    excused?.workers.includes(name),
+  )
   await keepTakeover(state, { ...takeover, machines, objects: [], ended: true })
 }

@@ -5,18 +5,23 @@ import type { StepWork } from '../../../steps/step.js'
 
 const paths = [`${pkiDir}/apiserver.crt`, `${pkiDir}/apiserver.key`]
 
-const servingFiles = async (ctx: StepContext, machine: string): Promise<ManagedFile[] | undefined> =>
+const servingFiles = async (
+  ctx: StepContext,
+  machine: string,
+): Promise<ManagedFile[] | undefined> =>
   (await ctx.desired(machine))?.filter(({ path }) => paths.includes(path))
 
 /**
- * Gives a running API server the certificate with all names of the cluster file. It reads the files again by itself, and keeps the previous pair
- * until they match.
+ * Gives a running API server the certificate with all names of the cluster file. It reads the files
+ * again by itself, and keeps the previous pair until they match.
  */
 export const serveNewNames: StepWork = {
   observe: async (ctx, machine) => {
-    const [{ files }, wanted] = await Promise.all([ctx.facts(machine), servingFiles(ctx, machine)])
-    const isDone = wanted?.every(({ path, content }) => files[path] === sha256(content))
-    return isDone ? { state: 'done' } : { state: 'todo', reason: 'clients will use another address' }
+    const [{ files }, desired] = await Promise.all([ctx.facts(machine), servingFiles(ctx, machine)])
+    const isDone = desired?.every(({ path, content }) => files[path] === sha256(content))
+    return isDone
+      ? { state: 'done' }
+      : { state: 'todo', reason: 'clients will use another address' }
   },
   run: async (ctx, machine) => {
     await ctx.fleet.machine(machine).write((await servingFiles(ctx, machine)) ?? [])

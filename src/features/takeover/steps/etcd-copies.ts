@@ -3,10 +3,16 @@ import type { StepContext } from '../../../steps/context.js'
 import { warnAbout } from '../../../steps/move-pods.js'
 import { adoptedStamp } from '../../../steps/stamp.js'
 
-/** kubeadm leaves a copy of etcd's data after each upgrade. It is the owner's, so it stays on a machine that is removed. */
+/**
+ * kubeadm leaves a copy of etcd's data after each upgrade. It is the owner's, so it stays on a
+ * machine that is removed.
+ */
 export const warnOfEtcdCopies = async (ctx: StepContext, machine: Machine): Promise<void> => {
   const script = `[ ! -e ${adoptedStamp} ] || ls -d /etc/kubernetes/tmp/kubeadm-backup-etcd-* 2>/dev/null || true`
-  const copies = (await machine.sh(script, { timeoutMs: 30_000 })).stdout.split('\n').filter(Boolean)
+  const copies = (await machine.sh(script, { timeoutMs: 30_000 })).stdout
+    .split('\n')
+    .filter(Boolean)
+
   warnAbout(
     ctx,
     machine.name,

@@ -17,54 +17,96 @@ export const withKeptKubelet = (upload: StepWork): StepWork => ({
     const seen = await upload.observe(ctx, machine)
     const path = pick(ctx.cluster.machines, machine).keep?.kubelet
     if (path === undefined || !(await ctx.facts(machine)).reachable) return seen
-    const { exit } = await ctx.fleet.machine(machine).exec(['test', '-x', path], { timeoutMs: 30_000, allowFailure: true })
-    return exit === 1 ? { state: 'blocked', problem: problem('nothing-to-keep', { reason: `it has no ${path}` }, { machine }) } : seen
+
+    const { exit } = await ctx.fleet
+      .machine(machine)
+      .exec(['test', '-x', path], { timeoutMs: 30_000, allowFailure: true })
+
+    return exit === 1
+      ? {
+          state: 'blocked',
+          problem: problem('nothing-to-keep', { reason: `it has no ${path}` }, { machine }),
+        }
+      : seen
   },
   run: upload.run,
 })
 
-/** containerd takes over running containers only from the minor version before, and 2.0 from 1.7 (containerd: RELEASES.md). */
+/**
+ * containerd takes over running containers only from the minor version before, and 2.0 from 1.7
+ * (containerd: RELEASES.md).
+ */
 export const takesOverContainers = (from: string, to: string): boolean => {
   const [was = 0, will = 0] = [from, to].map((version) => {
     const [, major, minor] = /(\d+)\.(\d+)/.exec(version) ?? []
     return Number(minor) + (major === '1' ? 0 : 8)
   })
+
   return will === was || will === was + 1
 }
 
-/** Why the pods of an adopted node cannot go on when it gets quorate's programs. render/kubelet.ts chooses the cgroup driver. */
+/**
+ * Why the pods of an adopted node cannot go on when it gets quorate's programs. render/kubelet.ts
+ * chooses the cgroup driver.
+ */
 const whyPodsEnd = async (ctx: StepContext, machine: string): Promise<string | undefined> => {
   const { files, versions, container } = await ctx.facts(machine)
-  if (files[adoptedStamp] === undefined || versions.kubelet !== undefined || pick(ctx.cluster.machines, machine).keep) return undefined
+  if (
+    files[adoptedStamp] === undefined ||
+    versions.kubelet !== undefined ||
+    pick(ctx.cluster.machines, machine).keep
+  )
+    return undefined
+
   const host = ctx.fleet.machine(machine)
   const config = await host.read(kubeletConfigPath)
   if (config === undefined) return undefined
-  if (/^cgroupDriver: systemd$/m.test(config) !== (container === undefined)) return 'the cgroup driver changes'
+  if (/^cgroupDriver: systemd$/m.test(config) !== (container === undefined))
+    return 'the cgroup driver changes'
+
   // Nothing is printed if it does not run. Its containers may still do so.
-  const { stdout } = await host.sh('"/proc/$(systemctl show -P MainPID containerd)/exe" --version', {
-    timeoutMs: 30_000,
-    allowFailure: true,
-  })
+  const { stdout } = await host.sh(
+    '"/proc/$(systemctl show -P MainPID containerd)/exe" --version',
+    {
+      timeoutMs: 30_000,
+      allowFailure: true,
+    },
+  )
+
   const [from = 'an unknown version'] = /\d+\.\d+\.\d+/.exec(stdout) ?? []
   const to = versionOfProgram('containerd') ?? ''
-  return takesOverContainers(from, to) ? undefined : `containerd ${to} does not take over the containers of ${from}`
+  return takesOverContainers(from, to)
+    ? undefined
+    : `containerd ${to} does not take over the containers of ${from}`
 }
 
-/** The pods that are left after the drain end if they cannot go on, and later steps start the node again. */
+/**
+ * The pods that are left after the drain end if they cannot go on, and later steps start the node
+ * again.
+ */
 export const withEndOfPods = (install: StepWork): StepWork => ({
   observe: async (ctx, machine) => {
     const seen = await install.observe(ctx, machine)
     const why = seen.state === 'todo' ? await whyPodsEnd(ctx, machine) : undefined
     if (seen.state !== 'todo' || !why) return seen
-    const interrupts = providedBy(pick(ctx.cluster.machines, machine)).filter((part) => part !== 'entry')
+
+    const interrupts = providedBy(pick(ctx.cluster.machines, machine)).filter(
+      (part) => part !== 'entry',
+    )
     return { ...seen, reason: `${why}, so all pods of the node restart`, interrupts }
   },
   run: async (ctx, machine) => {
     if (await whyPodsEnd(ctx, machine)) {
       if (hasEtcdPod(pick(ctx.cluster.machines, machine))) await prepareToStop(ctx, machine)
-      const script = guestScript('steps/stop-pods.sh', { patience: drainSeconds }, 'faults/functions.sh')
+      const script = guestScript(
+        'steps/stop-pods.sh',
+        { patience: drainSeconds },
+        'faults/functions.sh',
+      )
+
       await ctx.fleet.machine(machine).sh(script, { timeoutMs: (3 * drainSeconds + 120) * 1000 })
     }
+
     await install.run(ctx, machine)
   },
 })

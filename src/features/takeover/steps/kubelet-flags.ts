@@ -6,17 +6,23 @@ import type { StepWork } from '../../../steps/step.js'
 /** guest/leave/ knows it too. */
 const dropIn = {
   path: `${kubeletUnitPath}.d/quorate-flags.conf`,
-  content: '# Written by quorate. The flags of this kubelet are in the cluster file.\n[Service]\nUnsetEnvironment=KUBELET_EXTRA_ARGS\n',
+  content:
+    '# Written by quorate. The flags of this kubelet are in the cluster file.\n[Service]\nUnsetEnvironment=KUBELET_EXTRA_ARGS\n',
 }
 
 /**
- * `quorate adopt` has copied the flags of KUBELET_EXTRA_ARGS to the cluster file, and the variable would override each change there. This comes after
- * the kubelet has got them from the file, so that it never runs without them. The owner's files stay as they are.
+ * `quorate adopt` has copied the flags of KUBELET_EXTRA_ARGS to the cluster file, and the variable
+ * would override each change there. This comes after the kubelet has got them from the file, so
+ * that it never runs without them. The owner's files stay as they are.
  */
 export const endOwnersKubeletFlags: StepWork = {
   observe: async (ctx, machine) => {
-    const { stdout } = await ctx.fleet.machine(machine).sh(guestScript('steps/owners-kubelet-flags.sh'), { timeoutMs: 30_000 })
-    return stdout === '' ? { state: 'done' } : { state: 'todo', reason: 'KUBELET_EXTRA_ARGS overrides them', interrupts: ['kubelet'] }
+    const { stdout } = await ctx.fleet
+      .machine(machine)
+      .sh(guestScript('steps/owners-kubelet-flags.sh'), { timeoutMs: 30_000 })
+    return stdout === ''
+      ? { state: 'done' }
+      : { state: 'todo', reason: 'KUBELET_EXTRA_ARGS overrides them', interrupts: ['kubelet'] }
   },
   run: async (ctx, machine) => {
     const target = ctx.fleet.machine(machine)
@@ -24,6 +30,12 @@ export const endOwnersKubeletFlags: StepWork = {
     await target.sh('systemctl daemon-reload', { timeoutMs: 60_000 })
     await notifyUnit(ctx, machine, 'kubelet.service', 'restart')
     ctx.forget(machine)
-    ctx.emit({ type: 'note', level: 'info', text: 'KUBELET_EXTRA_ARGS, as in /etc/default/kubelet, no longer has an effect', machine })
+
+    ctx.emit({
+      type: 'note',
+      level: 'info',
+      text: 'KUBELET_EXTRA_ARGS, as in /etc/default/kubelet, no longer has an effect',
+      machine,
+    })
   },
 }

@@ -1,12 +1,12 @@
 import { realClock } from '../../../base/clock.js'
 import { fallBackTo } from '../../../base/trace.js'
 import { until } from '../../../base/until.js'
-import { type ApiAccess, askApiServer, type NodeClient } from '../../../drain/access.js'
+import { type ApiAccess, type NodeClient, queryApiServer } from '../../../drain/access.js'
 import { problemError } from '../../../model/problem.js'
 import type { StepContext } from '../../../steps/context.js'
 import type { StepWork } from '../../../steps/step.js'
 
-const patienceMs = 300_000
+const timeoutMs = 300_000
 /** For the kubelet to find its pods, and to report them. */
 const reportMs = 10_000
 /** A kubelet that reaches the API renews its lease at least every 10 s. */
@@ -19,16 +19,27 @@ interface Container {
 }
 
 interface Pod {
-  metadata: { uid: string; name: string; namespace: string; deletionTimestamp?: string; annotations?: Record<string, string> }
+  metadata: {
+    uid: string
+    name: string
+    namespace: string
+    deletionTimestamp?: string
+    annotations?: Record<string, string>
+  }
   spec: { containers: Container[]; initContainers?: Container[] }
-  status?: { phase?: string; conditions?: { type: string; status: string; lastTransitionTime?: string }[] }
+  status?: {
+    phase?: string
+    conditions?: { type: string; status: string; lastTransitionTime?: string }[]
+  }
 }
 
 /** The Ready pods of a node by uid, each with the time at which it became so. */
 type ReadyPods = ReadonlyMap<string, string>
 
 const readySince = ({ status }: Pod): string | undefined => {
-  const ready = status?.conditions?.find(({ type, status }) => type === 'Ready' && status === 'True')
+  const ready = status?.conditions?.find(
+    ({ type, status }) => type === 'Ready' && status === 'True',
+  )
   return ready && (ready.lastTransitionTime ?? '')
 }
 
@@ -36,89 +47,140 @@ const readySince = ({ status }: Pod): string | undefined => {
 const podsOn = async (client: NodeClient, node: string): Promise<Pod[]> =>
   (await client.list<Pod>('/api/v1/pods', { fieldSelector: `spec.nodeName=${node}` })).items.filter(
     ({ metadata, status }) =>
-      !metadata.deletionTimestamp && !metadata.annotations?.['kubernetes.io/config.mirror'] && status?.phase === 'Running',
+      !metadata.deletionTimestamp &&
+      !metadata.annotations?.['kubernetes.io/config.mirror'] &&
+      status?.phase === 'Running',
   )
 
 /** Empty if the API is down, because the restart may be what repairs it. */
 const readyPodsOn = async (access: ApiAccess, node: string): Promise<ReadyPods> => {
   const pods = (await access.api(5000))
-    ? await askApiServer(
+    ? await queryApiServer(
         access,
         (client) => podsOn(client, node),
         () => [],
       )
     : []
-  return new Map(pods.flatMap((pod) => (readySince(pod) === undefined ? [] : [[pod.metadata.uid, readySince(pod) ?? '']])))
+
+  return new Map(
+    pods.flatMap((pod) =>
+      readySince(pod) === undefined ? [] : [[pod.metadata.uid, readySince(pod) ?? '']],
+    ),
+  )
 }
 
-/** When a restarted kubelet has probed a pod at the latest: it begins each probe at a random time in its period (prober/worker.go). */
+/**
+ * When a restarted kubelet has probed a pod at the latest: it begins each probe at a random time in
+ * its period (prober/worker.go).
+ */
 const probedAfterMs = ({ spec }: Pod): number => {
-  const probes = [...spec.containers, ...(spec.initContainers ?? [])].flatMap((one) => [one.readinessProbe ?? [], one.startupProbe ?? []])
+  const probes = [...spec.containers, ...(spec.initContainers ?? [])].flatMap((one) => [
+    one.readinessProbe ?? [],
+    one.startupProbe ?? [],
+  ])
   const periods = probes.flat().map(({ periodSeconds = 10 }) => periodSeconds * 1000)
+
   return periods.length === 0 ? 0 : reportMs + Math.min(longestProbeMs, Math.max(...periods))
 }
 
 const isServed = async ({ endpoint }: Pick<StepContext, 'endpoint'>): Promise<boolean> =>
-  endpoint === undefined || (await endpoint.version({ deadlineMs: 3000 }).catch(fallBackTo(undefined))) !== undefined
+  endpoint === undefined ||
+  (await endpoint.version({ deadlineMs: 3000 }).catch(fallBackTo(undefined))) !== undefined
 
 /**
- * A status can be that of the previous kubelet. So it counts if the pod has become Ready anew, or if the kubelet has renewed its lease and has had
- * the time to probe the pod.
+ * A status can be that of the previous kubelet. So it counts if the pod has become Ready anew, or
+ * if the kubelet has renewed its lease and has had the time to probe the pod.
  */
-const awaitPods = async (access: ApiAccess & Pick<StepContext, 'endpoint' | 'emit'>, node: string, before: ReadyPods): Promise<void> => {
+const waitForPods = async (
+  access: ApiAccess & Pick<StepContext, 'endpoint' | 'emit'>,
+  node: string,
+  before: ReadyPods,
+): Promise<void> => {
   const { signal, clock = realClock } = access
   const leasePath = `/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/${node}`
+
   const renewal = async (): Promise<string | undefined> =>
-    (await askApiServer(access, (client) => client.find<{ spec?: { renewTime?: string } }>(leasePath)))?.spec?.renewTime
+    (
+      await queryApiServer(access, (client) =>
+        client.find<{ spec?: { renewTime?: string } }>(leasePath),
+      )
+    )?.spec?.renewTime
+
   const first = await renewal()
   const startMs = clock.nowMs()
   let reportsSinceMs: number | undefined
   let open: Pod[] = []
+
   const isBack = (pod: Pod): boolean => {
     const since = readySince(pod)
     if (since === undefined) return false
-    return since !== before.get(pod.metadata.uid) || (reportsSinceMs !== undefined && clock.nowMs() - reportsSinceMs >= probedAfterMs(pod))
+
+    return (
+      since !== before.get(pod.metadata.uid) ||
+      (reportsSinceMs !== undefined && clock.nowMs() - reportsSinceMs >= probedAfterMs(pod))
+    )
   }
+
   const areBack = async (): Promise<true | undefined> => {
     if (reportsSinceMs === undefined && (await renewal()) !== first) reportsSinceMs = clock.nowMs()
-    // The load balancers of a new endpoint may start only after this node, and must not wait for it.
-    if (reportsSinceMs === undefined && clock.nowMs() - startMs >= silenceMs && !(await isServed(access))) {
+    // The load balancers of a new endpoint may start only after this node, and must not wait for
+    // it.
+    if (
+      reportsSinceMs === undefined &&
+      clock.nowMs() - startMs >= silenceMs &&
+      !(await isServed(access))
+    ) {
       access.emit({
         type: 'note',
         level: 'warning',
         text: 'not waiting for its pods, because the endpoint does not answer yet',
         machine: node,
       })
+
       return true
     }
-    open = (await askApiServer(access, (client) => podsOn(client, node))).filter((pod) => before.has(pod.metadata.uid) && !isBack(pod))
+
+    open = (await queryApiServer(access, (client) => podsOn(client, node))).filter(
+      (pod) => before.has(pod.metadata.uid) && !isBack(pod),
+    )
     return open.length === 0 || undefined
   }
-  await until({ everyMs: 1000, withinMs: patienceMs, signal, clock }, areBack, () => {
+
+  await until({ everyMs: 1000, withinMs: timeoutMs, signal, clock }, areBack, () => {
     const pods = open.map(({ metadata }) => `${metadata.namespace}/${metadata.name}`).join(', ')
-    throw problemError('pods-not-ready-again', { node, pods, seconds: patienceMs / 1000 }, { machine: node })
+    throw problemError(
+      'pods-not-ready-again',
+      { node, pods, seconds: timeoutMs / 1000 },
+      { machine: node },
+    )
   })
 }
 
 /**
- * Before Kubernetes 1.35, a restart of the kubelet makes pods with probes not ready. `noting` wraps the work that restarts it on one of the `nodes`,
- * and notes the Ready pods before. `awaiting` waits until these are Ready again, and throws pods-not-ready-again after five minutes.
+ * Before Kubernetes 1.35, a restart of the kubelet makes pods with probes not ready. `noting` wraps
+ * the work that restarts it on one of the `nodes`, and notes the Ready pods before. `awaiting`
+ * waits until these are Ready again, and throws pods-not-ready-again after five minutes.
  */
-export const readyPodsWork = (nodes: readonly string[]): { noting(restart: StepWork): StepWork; awaiting: StepWork } => {
+export const readyPodsWork = (
+  nodes: readonly string[],
+): { noting(restart: StepWork): StepWork; awaiting: StepWork } => {
   const noted = new Map<string, ReadyPods>()
   return {
     noting: (restart) => ({
       observe: restart.observe,
       run: async (ctx, machine) => {
-        if (nodes.includes(machine) && !noted.has(machine)) noted.set(machine, await readyPodsOn(ctx, machine))
+        if (nodes.includes(machine) && !noted.has(machine))
+          noted.set(machine, await readyPodsOn(ctx, machine))
         await restart.run(ctx, machine)
       },
     }),
     awaiting: {
       observe: async (_, machine) =>
-        noted.get(machine)?.size ? { state: 'todo', reason: 'its kubelet has restarted' } : { state: 'done' },
+        noted.get(machine)?.size
+          ? { state: 'todo', reason: 'its kubelet has restarted' }
+          : { state: 'done' },
       run: async (ctx, machine) => {
-        await awaitPods(ctx, machine, noted.get(machine) ?? new Map())
+        await waitForPods(ctx, machine, noted.get(machine) ?? new Map())
         noted.delete(machine)
       },
     },

@@ -70,7 +70,8 @@ disagree about the range.`,
   'Q1109 subnets-overlap': {
     title: 'Subnets overlap',
     message: '{field} {subnet} overlaps {otherField} {otherSubnet}',
-    remedy: 'change one of them; 10.0.0.0/8, 172.16.0.0/12 and 192.168.0.0/16 are private address ranges',
+    remedy:
+      'change one of them; 10.0.0.0/8, 172.16.0.0/12 and 192.168.0.0/16 are private address ranges',
     explain: `Machines, pods and Services need separate subnets. A node cannot route an address that belongs to two of them.`,
     exit: 2,
   },
@@ -103,7 +104,8 @@ subnet is its gateway. This rule applies only when the file does not set spec.ss
   'Q1112 invalid-dns-domain': {
     title: 'Invalid DNS domain',
     message: 'spec.network.dnsDomain is "{found}": {why}',
-    remedy: 'write labels of lower case letters, digits and hyphens, separated by dots, for example cluster.local',
+    remedy:
+      'write labels of lower case letters, digits and hyphens, separated by dots, for example cluster.local',
     explain: `Service names end in this domain, so it follows RFC 1123: no dot at the end, no upper case, no underscore.`,
     exit: 2,
   },

@@ -5,7 +5,8 @@ export const balancerCodes = {
   'Q1401 no-balancer': {
     title: 'No balancer',
     message: 'the balancer {kind} needs machines with the role balancer, and there are none',
-    remedy: 'add balancer to the roles of the control planes, or add two machines with the role balancer',
+    remedy:
+      'add balancer to the roles of the control planes, or add two machines with the role balancer',
     explain: `The load balancer, and keepalived or Pacemaker, run on machines with the role balancer. The smallest cluster without a single
 point of failure has three machines with all roles. Separate balancers keep client traffic away from the
 control planes.`,
@@ -39,14 +40,16 @@ with all others, and each further one makes a takeover slower.`,
     title: 'Too few balancers for a majority',
     message:
       'the balancer {kind} needs {fewest} or more machines with the role balancer, and the file has {count}: with fewer, no majority is left when one fails',
-    remedy: 'add the role balancer to {missing} more, such as control planes, or set spec.balancer to haproxy-keepalived',
+    remedy:
+      'add the role balancer to {missing} more, such as control planes, or set spec.balancer to haproxy-keepalived',
     explain: `Pacemaker gives the virtual IP only to a balancer that sees more than half of all balancers. The majority of two is two,
 so the failure of either would take the address away from both. Three balancers survive the loss of one.`,
     exit: 2,
   },
   'Q1672 even-balancers': {
     title: 'Even number of balancers',
-    message: '{count} balancers survive the loss of {survives}, the same as {odd}: the majority of {count} is {needed}',
+    message:
+      '{count} balancers survive the loss of {survives}, the same as {odd}: the majority of {count} is {needed}',
     remedy: 'remove the role balancer from one machine, or add it to one more',
     explain: `With Pacemaker, the virtual IP needs more than half of the balancers. If the network splits an even number into two
 halves, neither has the address.`,
@@ -54,7 +57,8 @@ halves, neither has the address.`,
   },
   'Q1673 balancer-majority-in-one-zone': {
     title: 'Virtual IP depends on one zone',
-    message: 'zone {zone} has {count} of {all} balancers: its failure leaves {left}, and the majority is {quorum}',
+    message:
+      'zone {zone} has {count} of {all} balancers: its failure leaves {left}, and the majority is {quorum}',
     remedy: '{how}',
     explain: `With Pacemaker, the virtual IP needs more than half of the balancers. With two zones, one of them always has at least
 half. Use three zones with at least one balancer each.`,
@@ -77,7 +81,8 @@ so that it stays the same when other balancers join or leave.`,
   },
   'Q1502 etcd-majority-in-one-zone': {
     title: 'etcd quorum depends on one zone',
-    message: 'zone {zone} has {count} of {all} etcd members: its failure leaves {left}, and the quorum is {quorum}',
+    message:
+      'zone {zone} has {count} of {all} etcd members: its failure leaves {left}, and the quorum is {quorum}',
     remedy: '{how}',
     explain: `etcd needs a majority of its members. With two zones, one of them always holds the majority. Use three zones
 with at least one member each.`,
@@ -93,7 +98,8 @@ across zones only on nodes that have the zone label.`,
   },
   'Q1504 single-zone': {
     title: 'Only one zone',
-    message: 'all {count} machines are in zone {zone}: the cluster does not survive the loss of this zone',
+    message:
+      'all {count} machines are in zone {zone}: the cluster does not survive the loss of this zone',
     remedy: 'spread them across three zones, or set no zone',
     explain: `The file says that all machines can fail together. If that is wrong, name the real failure domains: racks,
 rooms or virtualization hosts.`,

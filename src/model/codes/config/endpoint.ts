@@ -27,7 +27,8 @@ together with that machine, no matter how many API servers run. Use a free addre
   'Q1204 virtual-ip-without-balancer': {
     title: 'No balancer for the virtual IP',
     message: 'with balancer node-local, no machine holds the endpoint {address}',
-    remedy: 'set spec.endpoint.address to the address of a control plane ({example}), or set spec.balancer to haproxy-keepalived',
+    remedy:
+      'set spec.endpoint.address to the address of a control plane ({example}), or set spec.balancer to haproxy-keepalived',
     explain: `With node-local, every node reaches the API through its own local proxy and there is no virtual IP. Only
 clients outside the nodes use the endpoint. Set it to the address of a control plane, or to an address outside
 this subnet where your own load balancer listens.`,
@@ -44,7 +45,8 @@ must run an API server. API servers listen on port 6443.`,
   'Q1206 endpoint-depends-on-one-machine': {
     title: 'External clients depend on one machine',
     message: 'clients outside the nodes reach the API only through {machine}',
-    remedy: 'if that is not enough, put your own load balancer in front of the control planes and set its address here',
+    remedy:
+      'if that is not enough, put your own load balancer in front of the control planes and set its address here',
     explain: `With node-local, the nodes survive the loss of any control plane. A kubectl on another computer uses the
 endpoint in its kubeconfig, which is one machine here. If that machine fails, you can name another control
 plane by hand: all their addresses are in the certificates.`,

@@ -5,7 +5,8 @@ export const fileCodes = {
   'Q1001 invalid-yaml': {
     title: 'Invalid YAML',
     message: 'invalid YAML: {reason}',
-    remedy: 'correct the line; indent with spaces, and put quotes around text that contains ": " or " #"',
+    remedy:
+      'correct the line; indent with spaces, and put quotes around text that contains ": " or " #"',
     explain: `quorate could not parse the file as YAML 1.2. The position is where the parser stopped. The cause is often on
 a line above it: a missing quote, a tab, or an open bracket.`,
     exit: 2,
@@ -84,7 +85,7 @@ file and redirects its output to the same file.`,
     title: 'Not plain YAML',
     message: 'here is {found}',
     remedy: '{fix}',
-    explain: `Web pages, chats and word processors change text that you copy from them. The result looks the same, but YAML
+    explain: `Web pages, chats and word CPUs change text that you copy from them. The result looks the same, but YAML
 reads it differently. Comments and text in quotes may contain any character.`,
     exit: 2,
   },

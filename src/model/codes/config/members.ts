@@ -13,7 +13,8 @@ loss of one.`,
   'Q1302 no-etcd': {
     title: 'No etcd',
     message: 'no machine has the role etcd, and spec.etcd.external is not set',
-    remedy: 'add etcd to the roles of the control planes (stacked), or set spec.etcd.external to use your own etcd',
+    remedy:
+      'add etcd to the roles of the control planes (stacked), or set spec.etcd.external to use your own etcd',
     explain: `Kubernetes stores all its data in etcd. etcd can run on the control planes (stacked), on its own machines, or
 outside the cluster.`,
     exit: 2,
@@ -27,8 +28,10 @@ outside the cluster.`,
   },
   'Q1304 even-etcd-members': {
     title: 'Even number of etcd members',
-    message: '{count} etcd members survive the loss of {survives}, the same as {odd}: the quorum of {count} is {quorum}',
-    remedy: 'use {odd} or {more} machines with the role etcd, or accept the cost with spec.etcd.allowEvenMembers: true',
+    message:
+      '{count} etcd members survive the loss of {survives}, the same as {odd}: the quorum of {count} is {quorum}',
+    remedy:
+      'use {odd} or {more} machines with the role etcd, or accept the cost with spec.etcd.allowEvenMembers: true',
     explain: `etcd needs a quorum of floor(n/2)+1 members. Four members tolerate one failure, just like three, but have one
 more machine that can fail. Two members tolerate none.
 

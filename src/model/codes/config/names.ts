@@ -22,7 +22,8 @@ external or node-local. quorate never takes a virtual IP from DNS.`,
   'Q1707 host-name-not-resolved': {
     title: 'Host name without exactly one address',
     message: 'the address of {name} cannot be taken from {host}: {why}',
-    remedy: 'write its IPv4 address. If {host} is an alias of ssh_config, also write it as ssh.address of this machine',
+    remedy:
+      'write its IPv4 address. If {host} is an alias of ssh_config, also write it as ssh.address of this machine',
     explain: `quorate resolves a host name on this computer when the machine joins, and records the address with the cluster.
 After that, it does not ask DNS for this name again. The name must have exactly one IPv4 address.`,
     exit: 2,

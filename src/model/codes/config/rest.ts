@@ -1,6 +1,9 @@
 import type { CodeEntries } from '../../problem.js'
 
-/** Q16: several clusters on one network; Q17: DNS and load balancing; Q18: the user's own etcd, files; Q19: version and timing. */
+/**
+ * Q16: several clusters on one network; Q17: DNS and load balancing; Q18: the user's own etcd,
+ * files; Q19: version and timing.
+ */
 export const restCodes = {
   'Q1601 shared-endpoint': {
     title: 'Two clusters with the same endpoint',
@@ -59,7 +62,8 @@ the other cluster.`,
   'Q1701 invalid-address-range': {
     title: 'Invalid address range',
     message: '{field} is "{found}", which is not a range of IPv4 addresses',
-    remedy: 'write FIRST-LAST, for example 10.99.0.200-10.99.0.220, or a subnet, for example 10.99.0.192/27',
+    remedy:
+      'write FIRST-LAST, for example 10.99.0.200-10.99.0.220, or a subnet, for example 10.99.0.192/27',
     explain: `MetalLB assigns these addresses to Services of type LoadBalancer.`,
     exit: 2,
   },
@@ -73,14 +77,16 @@ has that address, clients lose the machine or the API.`,
   },
   'Q1703 pool-outside-subnet': {
     title: 'Address pool outside the machine subnet',
-    message: 'the pool {pool} is not inside {subnet}, so clients there cannot find its addresses by ARP',
+    message:
+      'the pool {pool} is not inside {subnet}, so clients there cannot find its addresses by ARP',
     remedy: 'choose a range in {subnet}, or route the pool to the machines yourself',
     explain: `In layer 2 mode, a node answers ARP requests for the address. Only hosts in the same subnet send them.`,
     exit: 2,
   },
   'Q1704 more-dns-replicas-than-nodes': {
     title: 'More DNS replicas than nodes',
-    message: 'CoreDNS has more replicas ({replicas}) than nodes ({nodes}): some share a node and fail together',
+    message:
+      'CoreDNS has more replicas ({replicas}) than nodes ({nodes}): some share a node and fail together',
     remedy: 'set at most {nodes}, or add nodes',
     explain: `Replicas on the same node fail together. More replicas than nodes add capacity, but no availability.`,
     exit: 2,
@@ -96,7 +102,7 @@ has that address, clients lose the machine or the API.`,
     title: 'Cannot read a referenced file',
     message: '{field} refers to {path}: {reason}',
     remedy: 'create the file or correct the path; paths are relative to the cluster file',
-    explain: `quorate reads certificates, keys and manifests on this computer. Paths are relative to the folder of the
+    explain: `quorate reads certificates, keys and manifests on this computer. Paths are relative to the directory of the
 cluster file.`,
     exit: 2,
   },
@@ -140,7 +146,8 @@ server that is stable from 1.34.`,
   'Q1904 old-kubernetes-version': {
     title: 'Old version of Kubernetes',
     message: 'Kubernetes {found} gets no more security fixes',
-    remedy: 'upgrade one minor version at a time, to v1.{current} or later: quorate upgrade --to {next}.PATCH',
+    remedy:
+      'upgrade one minor version at a time, to v1.{current} or later: quorate upgrade --to {next}.PATCH',
     explain: `quorate runs this version so that it can take an old cluster over and upgrade it. Until then, a crashed program of the
 control plane may wait up to five minutes for its next start, as with kubeadm.`,
     exit: 2,

@@ -1,7 +1,7 @@
 import type { NewerVersion } from '../../../steps/newer-version.js'
 import type { StepWork } from '../../../steps/step.js'
 import type { Session } from '../../access/session.js'
-import type { ApplyOptions, VerbOptions } from '../../options.js'
+import type { ApplyOptions, CommandOptions } from '../../options.js'
 
 /** The new versions on one machine, or in the whole cluster. */
 export interface MachineUpdate {
@@ -15,7 +15,10 @@ export interface MachineUpdate {
 export interface ComponentUpdate {
   /** Where an older version runs. */
   machines: MachineUpdate[]
-  /** An interrupted update has stopped a program. The cluster need not be healthy, because this update repairs it. */
+  /**
+   * An interrupted update has stopped a program. The cluster need not be healthy, because this
+   * update repairs it.
+   */
   continues?: boolean
   /** Prepares all machines. Interrupts nothing. */
   prepare?: () => Promise<void>
@@ -23,5 +26,5 @@ export interface ComponentUpdate {
   work: StepWork
 }
 
-export type UpdateOptions = VerbOptions & Pick<ApplyOptions, 'source'>
+export type UpdateOptions = CommandOptions & Pick<ApplyOptions, 'source'>
 export type FindUpdate = (session: Session, options: UpdateOptions) => Promise<ComponentUpdate>

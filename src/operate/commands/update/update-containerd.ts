@@ -1,7 +1,7 @@
 import { nodes } from '../../../model/cluster.js'
 import type { MachineFacts } from '../../../model/observed.js'
 import { programUpdate, updateText } from '../../../steps/newer-version.js'
-import { notJudged } from '../../../steps/node-trial/open.js'
+import { notEvaluated } from '../../../steps/node-trial/open.js'
 import { beginsTrial, endsTrial } from '../../../steps/node-trial/programs.js'
 import { programsTrialPath } from '../../../steps/node-trial/record.js'
 import { notifyUnit } from '../../../steps/pending.js'
@@ -16,20 +16,33 @@ import type { ComponentUpdate, FindUpdate } from './component-update.js'
 const programs = ['containerd', 'containerd-shim-runc-v2', 'ctr', 'runc'] as const
 const unit = 'containerd.service'
 
-/** A newer containerd in this release of quorate. Its configuration stays as it is. Running containers continue with their previous shim. */
-export const findContainerdUpdate: FindUpdate = async ({ cluster, ctx }, options): Promise<ComponentUpdate> => {
+/**
+ * A newer containerd in this release of quorate. Its configuration stays as it is. Running
+ * containers continue with their previous shim.
+ */
+export const findContainerdUpdate: FindUpdate = async (
+  { cluster, ctx },
+  options,
+): Promise<ComponentUpdate> => {
   const { bundleVersions } = await programsOf(cluster)
+
   const see = (facts: MachineFacts) => {
     const { versions, unfinished } = programUpdate(programs, facts, bundleVersions)
     return { versions, reason: updateText(versions, unfinished) }
   }
+
   const machines = await Promise.all(
     nodes(cluster).map(async ({ name }) => {
       const facts = await ctx.facts(name)
       const { versions, reason } = see(facts)
-      return { machine: name, versions, reason: reason || (programsTrialPath in facts.files ? notJudged : '') }
+      return {
+        machine: name,
+        versions,
+        reason: reason || (programsTrialPath in facts.files ? notEvaluated : ''),
+      }
     }),
   )
+
   const work: StepWork = {
     observe: async (_, machine) => {
       const { reason } = see(await ctx.facts(machine))
@@ -41,13 +54,16 @@ export const findContainerdUpdate: FindUpdate = async ({ cluster, ctx }, options
       ctx.forget(machine)
     },
   }
+
   return {
     machines: machines.filter(({ reason }) => reason !== ''),
     prepare: async () => {
       const bundles = bundlesOf({ cluster, fleet: ctx.fleet }, options)
       const old = machines.filter(({ versions }) => versions.length > 0)
       await Promise.all(
-        old.map(({ machine }) => ctx.fleet.machine(machine)).map(async (node) => uploadPrograms(node, await bundles.for(node), programs)),
+        old
+          .map(({ machine }) => ctx.fleet.machine(machine))
+          .map(async (node) => uploadPrograms(node, await bundles.for(node), programs)),
       )
     },
     work: endsTrial(beginsTrial(work)),

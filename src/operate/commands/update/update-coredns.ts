@@ -10,12 +10,21 @@ import type { FindUpdate } from './component-update.js'
 /** A newer CoreDNS in this release of quorate. Its Deployment replaces one pod after another. */
 export const findCorednsUpdate: FindUpdate = async ({ cluster, ctx }, options) => {
   const to = (await programsOf(cluster)).bundleVersions.coredns ?? ''
+
   const see = async () => {
     if (!hasCoredns(cluster)) return { versions: [], reason: '' }
+
     const { version: from, complete } = await observeCoredns(ctx)
     const versions = isNewer(to, from) ? [{ name: 'coredns', from, to }] : []
-    return { versions, reason: updateText(versions, complete || from !== to || versions.length > 0 ? [] : ['coredns']) }
+    return {
+      versions,
+      reason: updateText(
+        versions,
+        complete || from !== to || versions.length > 0 ? [] : ['coredns'],
+      ),
+    }
   }
+
   const found = await see()
   return {
     machines: found.reason === '' ? [] : [found],
@@ -30,7 +39,9 @@ export const findCorednsUpdate: FindUpdate = async ({ cluster, ctx }, options) =
     work: {
       observe: async () => {
         const { reason } = await see()
-        return reason === '' ? { state: 'done' } : { state: 'todo', reason, ...(await corednsEffects(ctx)) }
+        return reason === ''
+          ? { state: 'done' }
+          : { state: 'todo', reason, ...(await corednsEffects(ctx)) }
       },
       run: () => replaceCoredns(ctx),
     },

@@ -9,7 +9,7 @@ import type { On } from '../../../plan/phases.js'
 import { reachedAs, type Target, targetOf } from '../../access/place.js'
 import { requireRunning } from '../../access/running.js'
 import { findRunning } from '../../access/target.js'
-import { claimsAfterMaintenance } from '../../change/claims-work.js'
+import { checksAfterMaintenance } from '../../change/claims-work.js'
 import type { Proposal } from '../../change/command.js'
 import type { Context } from '../../change/context.js'
 import { planTree, runTree, type Tree } from '../../change/engine.js'
@@ -17,7 +17,7 @@ import { failedChecks } from '../../change/guards/effects.js'
 import { whileMeasuring } from '../../change/measured-change.js'
 import { change, preview } from '../../change/path.js'
 import { asStage } from '../../change/stages.js'
-import type { ChangeOptions, Permissions, ProbeOptions, VerbOptions } from '../../options.js'
+import type { ChangeOptions, CommandOptions, Permissions, ProbeOptions } from '../../options.js'
 import { readApplied } from '../../state/applied.js'
 import type { ComponentUpdate, MachineUpdate, UpdateOptions } from './component-update.js'
 import { updates } from './updates.js'
@@ -37,45 +37,74 @@ export interface Updated extends Omit<UpdatePlan, 'plan'> {
 }
 
 /** The cluster as it runs: an update of one component applies nothing else from the file. */
-const findCluster = async (file: string | undefined, component: Component, { emit }: VerbOptions): Promise<Target> => {
+const findCluster = async (
+  file: string | undefined,
+  component: Component,
+  { emit }: CommandOptions,
+): Promise<Target> => {
   const target = await findRunning(file, emit)
   await requireRunning(target, `upgrade --only ${component} NAME`)
+
   const applied = await readApplied(target.state)
   if (!applied) throw problemError('cluster-not-built', { cluster: target.cluster.name })
+
   return targetOf(reachedAs(target.cluster, applied.cluster), target.state.place)
 }
 
-const treeOf = (component: Component, { machines, work }: ComponentUpdate, claims: Tree['work']): Tree => {
+const treeOf = (
+  component: Component,
+  { machines, work }: ComponentUpdate,
+  checks: Tree['work'],
+): Tree => {
   const isOfCluster = machines.some(({ machine }) => machine === undefined)
-  const on: On = isOfCluster ? 'cluster' : (cluster) => cluster.machines.filter(({ name }) => machines.some((one) => one.machine === name))
+  const on: On = isOfCluster
+    ? 'cluster'
+    : (cluster) =>
+        cluster.machines.filter(({ name }) => machines.some((machine) => machine.machine === name))
   const stages = maintenanceStages('update', updates[component].title, 'is updated', on)
-  return { stages, work: { 'update/machine': work, ...claims } }
+
+  return { stages, work: { 'update/machine': work, ...checks } }
 }
 
-/** Finds out once what to do, which waits for an interrupted command. Requires a healthy cluster, unless the update continues. */
+/**
+ * Finds out once what to do, which waits for an interrupted command. Requires a healthy cluster,
+ * unless the update continues.
+ */
 const proposalToUpdate = (
   component: Component,
-): Proposal<UpdateOptions> & { find: (context: Context<UpdateOptions>) => Promise<ComponentUpdate> } => {
+): Proposal<UpdateOptions> & {
+  find: (context: Context<UpdateOptions>) => Promise<ComponentUpdate>
+} => {
   let finding: Promise<ComponentUpdate> | undefined
+
   const find = ({ session, options }: Context<UpdateOptions>): Promise<ComponentUpdate> => {
     finding ??= session().then((opened) => updates[component].find(opened, options))
     return finding
   }
+
   return {
     intent: { kind: 'maintenance', repairs: true },
     find,
-    examine: async (context) => {
+    validate: async (context) => {
       const { machines, continues } = await find(context)
-      return machines.length > 0 && !continues ? failedChecks(context.baseline, { exceptVersions: true }) : []
+      return machines.length > 0 && !continues
+        ? failedChecks(context.baseline, { exceptVersions: true })
+        : []
     },
     plan: async (context) => {
       const session = await context.session()
-      return planTree(session, treeOf(component, await find(context), claimsAfterMaintenance(session)))
+      return planTree(
+        session,
+        treeOf(component, await find(context), checksAfterMaintenance(session)),
+      )
     },
   }
 }
 
-/** Returns which machines have an older version of the component, and the order in which they change. */
+/**
+ * Returns which machines have an older version of the component, and the order in which they
+ * change.
+ */
 export const planUpdate = async (
   file: string | undefined,
   component: Component,
@@ -84,17 +113,20 @@ export const planUpdate = async (
   const target = await findCluster(file, component, options)
   const proposal = proposalToUpdate(component)
   let found: MachineUpdate[] = []
-  const examine: typeof proposal.examine = async (context) => {
+
+  const validate: typeof proposal.validate = async (context) => {
     found = (await proposal.find(context)).machines
-    return (await proposal.examine?.(context)) ?? []
+    return (await proposal.validate?.(context)) ?? []
   }
-  const plan = await preview({ ...proposal, examine }, target, options)
+
+  const plan = await preview({ ...proposal, validate }, target, options)
   return { cluster: target.cluster.name, component, updates: found, plan }
 }
 
 /**
- * Updates one component of a running cluster on one machine after another, while clients measure the effect. Everything else stays as it is.
- * After an interruption, another call continues. Throws cluster-unhealthy before any change.
+ * Updates one component of a running cluster on one machine after another, while clients measure
+ * the effect. Everything else stays as it is. After an interruption, another call continues. Throws
+ * cluster-unhealthy before any change.
  */
 export const update = async (
   file: string | undefined,
@@ -103,26 +135,46 @@ export const update = async (
 ): Promise<Updated> => {
   const startedMs = performance.now()
   parseProbes(options.probes)
+
   const target = await findCluster(file, component, options)
   const proposal = proposalToUpdate(component)
-  const run = async (context: Context<UpdateOptions>, plan: Plan | undefined): Promise<Omit<Updated, 'ms'>> => {
+
+  const run = async (
+    context: Context<UpdateOptions>,
+    plan: Plan | undefined,
+  ): Promise<Omit<Updated, 'ms'>> => {
     const [session, found] = await Promise.all([context.session(), proposal.find(context)])
     const result = { cluster: session.cluster.name, component, updates: found.machines }
     if (found.machines.length === 0) return { ...result, clients: [], checks: [] }
+
     let checks: CheckResult[] = []
-    const claims = claimsAfterMaintenance(session, (results) => {
+    const claims = checksAfterMaintenance(session, (results) => {
       checks = results
     })
     if (found.prepare) await asStage(options.emit, 'prepare', 'Preparation', found.prepare)
-    const { clients } = await whileMeasuring(session, target.lab, () => runTree(session, treeOf(component, found, claims), plan), {
-      probes: options.probes,
-    })
+
+    const { clients } = await whileMeasuring(
+      session,
+      target.lab,
+      () => runTree(session, treeOf(component, found, claims), plan),
+      {
+        probes: options.probes,
+      },
+    )
+
     return { ...result, clients, checks }
   }
+
   const result = await change(
-    { ...proposal, verb: 'upgrade', run, outcomeOf: ({ updates, checks }) => ({ changed: updates.length, checks }) },
+    {
+      ...proposal,
+      verb: 'upgrade',
+      run,
+      outcomeOf: ({ updates, checks }) => ({ changed: updates.length, checks }),
+    },
     target,
     options,
   )
+
   return { ...result, ms: performance.now() - startedMs }
 }

@@ -12,7 +12,10 @@ import { entryUnits } from '../../../steps/units.js'
 import type { VirtualIpManager } from '../../../virtual-ip/manager.js'
 import type { Packages } from '../../../virtual-ip/packages.js'
 
-/** Debian packages of control planes, balancers and workers: a program, its service, and the packages. guest/packages has the names of other systems. */
+/**
+ * Debian packages of control planes, balancers and workers: a program, its service, and the
+ * packages. guest/packages has the names of other systems.
+ */
 const packages: readonly string[] = [
   'haproxy haproxy.service haproxy',
   'nft nftables.service nftables',
@@ -26,6 +29,7 @@ const packages: readonly string[] = [
   'ip - iproute2',
   'openssl - openssl',
 ]
+
 /** Encrypts scheduled backups. */
 const agePackage = 'age - age'
 const nginxPackages = 'nginx nginx.service nginx-light libnginx-mod-stream'
@@ -47,7 +51,10 @@ const packagesFor = (cluster: Cluster, machine: MachineSpec): string[] => {
 export const packagedPrograms = (cluster: Cluster, machine: MachineSpec): string[] =>
   packagesFor(cluster, machine).flatMap((line) => line.slice(0, line.indexOf(' ')).split(','))
 
-/** Kernel settings that render/sysctl.ts and the kubelet can change. Larger tables are not listed, because they do no harm. */
+/**
+ * Kernel settings that render/sysctl.ts and the kubelet can change. Larger tables are not listed,
+ * because they do no harm.
+ */
 const settings = [
   'net.ipv4.tcp_retries2',
   'net.ipv4.ip_forward',
@@ -66,18 +73,30 @@ const settings = [
 
 const labArchive = '/var/lib/quorate/install/packages.tar'
 
-/** Sends a repository to a lab machine that lacks these packages. Returns its path there, or nothing. */
-const sendPackages = async (machine: Machine, wanted: Packages, emit: Emit, signal?: AbortSignal): Promise<string> => {
+/**
+ * Sends a repository to a lab machine that lacks these packages. Returns its path there, or
+ * nothing.
+ */
+const sendPackages = async (
+  machine: Machine,
+  wanted: Packages,
+  emit: Emit,
+  signal?: AbortSignal,
+): Promise<string> => {
   const { stdout } = await machine.sh(
-    `{ [ ! -e ${installingMark} ] && ls ${wanted.programs.join(' ')} >&2; } || sed -n 's/^VERSION_CODENAME=//p' /etc/os-release`,
+    `{ [ ! -e ${installingMark} ] && ls ${desired.programs.join(' ')} >&2; } || sed -n 's/^VERSION_CODENAME=//p' /etc/os-release`,
   )
   const suite = stdout.trim()
   if (suite === '') return ''
-  await machine.upload(await labPackages(suite, wanted, { emit, signal }), labArchive)
+
+  await machine.upload(await labPackages(suite, desired, { emit, signal }), labArchive)
   return labArchive
 }
 
-/** Records the state of the host for `quorate leave`, then installs missing packages, without changes to running services. */
+/**
+ * Records the state of the host for `quorate leave`, then installs missing packages, without
+ * changes to running services.
+ */
 export const installPackages = async (
   cluster: Cluster,
   fleet: Fleet,
@@ -87,13 +106,17 @@ export const installPackages = async (
 ): Promise<void> => {
   const machine = fleet.machine(spec.name)
   const manager = managerOn(cluster, spec)
-  const archive = fleet.isLab && manager ? await sendPackages(machine, manager.packages, emit, signal) : ''
+  const archive =
+    fleet.isLab && manager ? await sendPackages(machine, manager.packages, emit, signal) : ''
+
   const script =
     guestScript('install/remember-host.sh', {
       programs: installedPrograms().join(' '),
       settings: settings.join(' '),
       written: filesOfManagers.join(' '),
       units: [...entryUnits, 'containerd.service'].join(' '),
-    }) + packageScript('install/packages.sh', { wanted: packagesFor(cluster, spec).join('\n'), archive })
+    }) +
+    packageScript('install/packages.sh', { wanted: packagesFor(cluster, spec).join('\n'), archive })
+
   await machine.sh(script, { timeoutMs: 600_000 })
 }

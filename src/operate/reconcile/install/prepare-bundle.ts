@@ -15,31 +15,59 @@ import { errorText } from '../../../model/error-text.js'
 import { problemError } from '../../../model/problem.js'
 import type { StepContext } from '../../../steps/context.js'
 import { asStage } from '../../change/stages.js'
-import type { ApplyOptions, VerbOptions } from '../../options.js'
+import type { ApplyOptions, CommandOptions } from '../../options.js'
 
 /** The programs for this cluster, without the bundle that contains them, for a session. */
-export const programsOf = async (cluster: Cluster): Promise<Pick<StepContext, 'bundleDigest' | 'bundleVersions'>> => {
+export const programsOf = async (
+  cluster: Cluster,
+): Promise<Pick<StepContext, 'bundleDigest' | 'bundleVersions'>> => {
   const { digest, versions } = await contentOf(wantedBy(cluster))
   return { bundleDigest: digest, bundleVersions: versions }
 }
 
-/** The bundle for this cluster. It is built if it is not in the cache. `forLab` = with the root file system that new lab machines get. */
+/**
+ * The bundle for this cluster. It is built if it is not in the cache. `forLab` = with the root file
+ * system that new lab machines get.
+ */
 export const bundleFor = (
   cluster: Cluster,
   { emit, signal, source }: Pick<ApplyOptions, 'emit' | 'signal' | 'source'>,
-  { forLab = false, ...wanted }: Pick<BundleOptions, 'forLab' | 'kubernetesDigest' | 'processor'> = {},
+  {
+    forLab = false,
+    ...desired
+  }: Pick<BundleOptions, 'forLab' | 'kubernetesDigest' | 'processor'> = {},
 ): Promise<Bundle> =>
   asStage(emit, 'bundle', 'Bundle', async () => {
-    const bundle = await ensureBundle({ ...wantedBy(cluster), ...wanted, source, forLab, emit, signal })
-    return forLab ? { ...bundle, rootfs: await labRootfs(bundle, cluster.lab?.os ?? defaults.labSystem, { emit, signal }) } : bundle
+    const bundle = await ensureBundle({
+      ...wantedBy(cluster),
+      ...desired,
+      source,
+      forLab,
+      emit,
+      signal,
+    })
+
+    return forLab
+      ? {
+          ...bundle,
+          rootfs: await labRootfs(bundle, cluster.lab?.os ?? defaults.labSystem, { emit, signal }),
+        }
+      : bundle
   })
 
 /** Kubernetes supports kubectl with API servers that are one minor version older or newer. */
 const isInstalledFor = async ({ kubernetesVersion }: Cluster): Promise<boolean> => {
   try {
-    const { stdout } = await runProcess(['kubectl', 'version', '--client', '-o', 'json'], { timeoutMs: 10_000 })
+    const { stdout } = await runProcess(['kubectl', 'version', '--client', '-o', 'json'], {
+      timeoutMs: 10_000,
+    })
     const { clientVersion } = JSON.parse(stdout) as { clientVersion: { gitVersion: string } }
-    return Math.abs(parseVersion(clientVersion.gitVersion).minor - parseVersion(kubernetesVersion).minor) <= 1
+
+    return (
+      Math.abs(
+        parseVersion(clientVersion.gitVersion).minor - parseVersion(kubernetesVersion).minor,
+      ) <= 1
+    )
   } catch (error) {
     discardError(error)
     return false
@@ -47,14 +75,19 @@ const isInstalledFor = async ({ kubernetesVersion }: Cluster): Promise<boolean> 
 }
 
 /**
- * Path of kubectl: from the bundle, in the version of the cluster, or the one installed on this computer, or else a download. Throws
- * kubectl-missing instead of building a bundle, which takes minutes.
+ * Path of kubectl: from the bundle, in the version of the cluster, or the one installed on this
+ * computer, or else a download. Throws kubectl-missing instead of building a bundle, which takes
+ * minutes.
  */
-export const kubectlFor = async (cluster: Cluster, { emit, signal }: VerbOptions): Promise<string> => {
+export const kubectlFor = async (
+  cluster: Cluster,
+  { emit, signal }: CommandOptions,
+): Promise<string> => {
   const { kubernetesVersion: version } = cluster
   const binaries = isLinux() ? await findBinaries(wantedBy(cluster)) : undefined
   if (binaries?.kubectl) return binaries.kubectl
   if (await isInstalledFor(cluster)) return 'kubectl'
+
   return ownKubectl(version, emit, signal).catch((cause: unknown) => {
     signal.throwIfAborted()
     throw problemError('kubectl-missing', { version, reason: errorText(cause) }, { cause })

@@ -31,7 +31,11 @@ const versionsPath = '/usr/local/share/quorate/versions'
 type Versions = Readonly<Record<string, string>>
 
 const parseVersions = (text: string): Versions =>
-  Object.fromEntries(text.split('\n').flatMap((line) => (line.includes(' ') ? [line.split(' ') as [string, string]] : [])))
+  Object.fromEntries(
+    text
+      .split('\n')
+      .flatMap((line) => (line.includes(' ') ? [line.split(' ') as [string, string]] : [])),
+  )
 
 const textOf = (versions: Versions): string =>
   Object.entries(versions)
@@ -41,10 +45,19 @@ const textOf = (versions: Versions): string =>
 /** Returns the files of the bundle that a machine needs, relative to the layer. */
 const filesFor = async (layer: string, part: BundlePart): Promise<string[]> => {
   if (part === 'none') return []
+
   const entries = await readdir(layer, { recursive: true, withFileTypes: true })
-  const files = entries.filter((one) => one.isFile()).map((one) => join(one.parentPath, one.name).slice(layer.length + 1))
-  // The file with the versions is different on each machine, because some machines have only a part of the programs.
-  return files.filter((path) => !path.endsWith('/versions') && (isNode(part) || /\/(etcd|etcdctl|etcdutl|empty-etcd\.db)$/.test(path)))
+  const files = entries
+    .filter((entry) => entry.isFile())
+    .map((entry) => join(entry.parentPath, entry.name).slice(layer.length + 1))
+
+  // The file with the versions is different on each machine, because some machines have only a part
+  // of the programs.
+  return files.filter(
+    (path) =>
+      !path.endsWith('/versions') &&
+      (isNode(part) || /\/(etcd|etcdctl|etcdutl|empty-etcd\.db)$/.test(path)),
+  )
 }
 
 /** Images of static pods. Workers do not need them, and they are half of all images. */
@@ -52,12 +65,21 @@ const ofControlPlane = ['kube-apiserver', 'kube-controller-manager', 'kube-sched
 
 const imagesFor = ({ images }: Bundle, part: BundlePart): Bundle['images'] => {
   if (part === 'control-plane') return images
-  return part === 'worker' ? images.filter(({ archive }) => !ofControlPlane.includes(basename(archive, '.tar'))) : []
+  return part === 'worker'
+    ? images.filter(({ archive }) => !ofControlPlane.includes(basename(archive, '.tar')))
+    : []
 }
 
-/** Returns the images in containerd on a machine, by reference. Empty if containerd is not running yet. */
+/**
+ * Returns the images in containerd on a machine, by reference. Empty if containerd is not running
+ * yet.
+ */
 const imagesOn = async (machine: Machine): Promise<Map<string, string>> => {
-  const { stdout } = await machine.sh('ctr --namespace k8s.io images ls 2>/dev/null', { timeoutMs: 30_000, allowFailure: true })
+  const { stdout } = await machine.sh('ctr --namespace k8s.io images ls 2>/dev/null', {
+    timeoutMs: 30_000,
+    allowFailure: true,
+  })
+
   return new Map(
     stdout
       .split('\n')
@@ -77,7 +99,10 @@ const copiesInContainerd = 2
 /** Stays free, so that an etcd member on the same disk can write while the files arrive. */
 const leastReserve = 1024 ** 3
 
-/** Throws machine-disk-too-small if these files do not fit on the machine. `evictsBelow`: the threshold of its kubelet, in bytes. */
+/**
+ * Throws machine-disk-too-small if these files do not fit on the machine. `evictsBelow`: the
+ * threshold of its kubelet, in bytes.
+ */
 const requireSpaceFor = async (
   machine: Machine,
   programs: readonly string[],
@@ -87,19 +112,26 @@ const requireSpaceFor = async (
   const reserveBytes = Math.max(leastReserve, evictsBelow)
   const sizeOf = async (paths: readonly string[]): Promise<number> =>
     (await Promise.all(paths.map((path) => stat(path)))).reduce((sum, { size }) => sum + size, 0)
+
   const [ofPrograms, ofArchives] = [await sizeOf(programs), await sizeOf(archives)]
   if (ofPrograms + ofArchives > 0)
     await requireSpace(machine, {
       [imageDir]: { bytes: ofPrograms + ofArchives, reserveBytes: leastReserve },
-      ...(ofArchives > 0 ? { [containerdDir]: { bytes: copiesInContainerd * ofArchives, reserveBytes } } : {}),
+      ...(ofArchives > 0
+        ? { [containerdDir]: { bytes: copiesInContainerd * ofArchives, reserveBytes } }
+        : {}),
     })
-  // This can be another disk, which other programs of the host need. On the same disk, the programs only move.
-  if (ofPrograms > 0) await requireSpace(machine, { '/usr/local': { bytes: ofPrograms, reserveBytes: leastReserve } })
+
+  // This can be another disk, which other programs of the host need. On the same disk, the programs
+  // only move.
+  if (ofPrograms > 0)
+    await requireSpace(machine, { '/usr/local': { bytes: ofPrograms, reserveBytes: leastReserve } })
 }
 
 /**
- * Uploads the missing parts of the bundle to a machine: Debian packages, programs and images. Programs are stored in another folder until
- * they are installed (steps/programs.ts). Existing parts are not sent again, so an interrupted upload can continue.
+ * Uploads the missing parts of the bundle to a machine: Debian packages, programs and images.
+ * Programs are stored in another directory until they are installed (steps/programs.ts). Existing
+ * parts are not sent again, so an interrupted upload can continue.
  */
 export const uploader =
   (cluster: Cluster, fleet: Fleet, bundle: Bundle, emit: Emit, signal?: AbortSignal) =>
@@ -110,10 +142,21 @@ export const uploader =
     const stamp = bundleStamp(bundle.digest, part, spec.keep !== undefined)
     let done = 0
     let total = 1
+
     const report = (note: string): void =>
-      emit({ type: 'step.progress', step: `machines/upload/${name}`, machine: name, done: done++, total, unit: 'parts', note })
+      emit({
+        type: 'step.progress',
+        step: `machines/upload/${name}`,
+        machine: name,
+        done: done++,
+        total,
+        unit: 'parts',
+        note,
+      })
+
     report('Debian packages')
     await installPackages(cluster, fleet, spec, emit, signal)
+
     // Only a Debian package was missing, for example after a change from haproxy to nginx.
     const installedStamp = await machine.read(stampPath('bundle'))
     if (installedStamp === stamp) return
@@ -124,20 +167,33 @@ export const uploader =
       imagesOn(machine),
       machine.read(adoptedStamp),
     ])
+
     const files = all.filter((path) => !keepsProgram(spec, basename(path)))
     const versions = parseVersions(text ?? '')
+
     const isCurrent = (path: string): boolean => {
       const program = basename(path)
       return versions[program] !== undefined && versions[program] === bundle.versions[program]
     }
+
     const missing = files.filter((path) => !isCurrent(path))
-    // Programs with the same version can differ if they were built in another way. But if any version differs, it is another release.
+    // Programs with the same version can differ if they were built in another way. But if any
+    // version differs, it is another release.
     const isOtherRelease =
       (await stampsWithSameBuilds(cluster, spec)).includes(installedStamp ?? '') ||
-      Object.entries(bundle.versions).some(([program, version]) => (versions[program] ?? version) !== version)
-    const programs = isOtherRelease || missing.some((path) => bundle.versions[basename(path)]) ? missing : files
-    // The bundle's kube-proxy has the name of the official image, but only the programs for nftables.
-    const needed = imagesFor(bundle, part).filter(({ archive }) => basename(archive, '.tar') !== 'kube-proxy' || !cluster.keep?.kubeProxy)
+      Object.entries(bundle.versions).some(
+        ([program, version]) => (versions[program] ?? version) !== version,
+      )
+
+    const programs =
+      isOtherRelease || missing.some((path) => bundle.versions[basename(path)]) ? missing : files
+
+    // The bundle's kube-proxy has the name of the official image, but only the programs for
+    // nftables.
+    const needed = imagesFor(bundle, part).filter(
+      ({ archive }) => basename(archive, '.tar') !== 'kube-proxy' || !cluster.keep?.kubeProxy,
+    )
+
     // Pods of an adopted node may need more than the bundle's image with the same name has.
     const images = needed.filter(({ reference, digest }) =>
       adopted === undefined ? present.get(reference) !== digest : !present.has(reference),
@@ -149,51 +205,92 @@ export const uploader =
     await requireSpaceFor(
       machine,
       layerFiles,
-      images.filter(({ digest }) => !nameOf(present, digest)).map((one) => one.archive),
+      images.filter(({ digest }) => !nameOf(present, digest)).map((image) => image.archive),
       // An adopted node can be nearly full, and all nodes get their files at once.
-      adopted !== undefined && isNode(part) ? await evictionBytes(cluster, spec, machine, containerdDir) : 0,
+      adopted !== undefined && isNode(part)
+        ? await evictionBytes(cluster, spec, machine, containerdDir)
+        : 0,
     )
+
     for (const path of programs) {
       report(basename(path))
-      await machine.upload(join(bundle.layer, path), `${uploadDir}/root/${path}`, { mode: path.endsWith('.db') ? 0o644 : 0o755 })
+      await machine.upload(join(bundle.layer, path), `${uploadDir}/root/${path}`, {
+        mode: path.endsWith('.db') ? 0o644 : 0o755,
+      })
     }
+
     const pinned = needed.map((one) => one.reference)
-    if (pinned.length > 0) await importImages(machine, images, { present, pinned, owner: 'quorate', report })
+    if (pinned.length > 0)
+      await importImages(machine, images, { present, pinned, owner: 'quorate', report })
+
     const installed = Object.fromEntries(
       Object.entries(bundle.versions).filter(
-        ([program]) => (isNode(part) && !keepsProgram(spec, program)) || files.some((path) => basename(path) === program),
+        ([program]) =>
+          (isNode(part) && !keepsProgram(spec, program)) ||
+          files.some((path) => basename(path) === program),
       ),
     )
-    await machine.write([{ path: `${uploadDir}/versions`, content: textOf({ ...versions, ...installed }) }])
+
+    await machine.write([
+      { path: `${uploadDir}/versions`, content: textOf({ ...versions, ...installed }) },
+    ])
     await machine.write([{ path: uploadStamp, content: stamp, mode: 0o600 }])
   }
 
-/** Uploads single programs of the bundle, and nothing else. They replace the installed ones with guest/install/install-programs.sh. */
-export const uploadPrograms = async (machine: Machine, { layer, versions }: Bundle, names: readonly string[]): Promise<void> => {
-  const paths = (await filesFor(layer, 'control-plane')).filter((path) => names.includes(basename(path)))
+/**
+ * Uploads single programs of the bundle, and nothing else. They replace the installed ones with
+ * guest/install/install-programs.sh.
+ */
+export const uploadPrograms = async (
+  machine: Machine,
+  { layer, versions }: Bundle,
+  names: readonly string[],
+): Promise<void> => {
+  const paths = (await filesFor(layer, 'control-plane')).filter((path) =>
+    names.includes(basename(path)),
+  )
   const installed = parseVersions((await machine.read(versionsPath)) ?? '')
-  const chosen = Object.fromEntries(Object.entries(versions).filter(([name]) => names.includes(name)))
+  const chosen = Object.fromEntries(
+    Object.entries(versions).filter(([name]) => names.includes(name)),
+  )
+
   await machine.sh(`rm -rf ${uploadDir}`)
   const files = paths.map((path) => join(layer, path))
   await requireSpaceFor(machine, files, [])
-  for (const path of paths) await machine.upload(join(layer, path), `${uploadDir}/root/${path}`, { mode: 0o755 })
-  await machine.write([{ path: `${uploadDir}/versions`, content: textOf({ ...installed, ...chosen }) }])
+  for (const path of paths)
+    await machine.upload(join(layer, path), `${uploadDir}/root/${path}`, { mode: 0o755 })
+  await machine.write([
+    { path: `${uploadDir}/versions`, content: textOf({ ...installed, ...chosen }) },
+  ])
   await machine.write([{ path: uploadStamp, content: mixedStamp, mode: 0o600 }])
 }
 
 /** Uploads single images of the bundle. The next pods that use them start with them. */
-export const uploadImages = async (machine: Machine, { images }: Bundle, names: readonly string[]): Promise<void> => {
+export const uploadImages = async (
+  machine: Machine,
+  { images }: Bundle,
+  names: readonly string[],
+): Promise<void> => {
   const present = await imagesOn(machine)
   const chosen = images.filter(({ archive }) => names.includes(basename(archive, '.tar')))
   const missing = chosen.filter(({ reference, digest }) => present.get(reference) !== digest)
+
   await requireSpaceFor(
     machine,
     [],
     missing.map((one) => one.archive),
   )
+
   await machine.write([{ path: stampPath('bundle'), content: mixedStamp, mode: 0o600 }])
-  const pinned = await machine.sh(`ctr --namespace k8s.io images ls -q 'labels."quorate"==bundle'`, { timeoutMs: 30_000 })
-  const all = new Set([...pinned.stdout.split('\n').filter(Boolean), ...chosen.map((one) => one.reference)])
+  const pinned = await machine.sh(
+    `ctr --namespace k8s.io images ls -q 'labels."quorate"==bundle'`,
+    { timeoutMs: 30_000 },
+  )
+  const all = new Set([
+    ...pinned.stdout.split('\n').filter(Boolean),
+    ...chosen.map((one) => one.reference),
+  ])
+
   await importImages(machine, missing, { present, pinned: [...all], owner: 'quorate' })
 }
 
@@ -223,8 +320,15 @@ const importScript = (
     programs: `${uploadDir}/root/usr/local/bin`,
   })
 
-/** Images that containerd already has under another name get an additional name. The others are uploaded. */
-const importImages = async (machine: Machine, images: Bundle['images'], { present, pinned, owner, report }: Import): Promise<void> => {
+/**
+ * Images that containerd already has under another name get an additional name. The others are
+ * uploaded.
+ */
+const importImages = async (
+  machine: Machine,
+  images: Bundle['images'],
+  { present, pinned, owner, report }: Import,
+): Promise<void> => {
   const archives: string[] = []
   const tags: string[] = []
   for (const { reference, archive, digest } of images) {
@@ -237,23 +341,35 @@ const importImages = async (machine: Machine, images: Bundle['images'], { presen
       archives.push(to)
     }
   }
+
   await machine.sh(importScript({ pinned, owner }, archives, tags), { timeoutMs: importMs })
 }
 
-/** Uploads the images of a hosted control plane to a node of its host cluster. Images that the node has are only pinned. */
+/**
+ * Uploads the images of a hosted control plane to a node of its host cluster. Images that the node
+ * has are only pinned.
+ */
 export const hostedUploader =
   (cluster: Cluster, bundle: Bundle) =>
   async (node: Machine): Promise<void> => {
     const pinned = Object.values(hostedImages(cluster))
     const present = await imagesOn(node)
-    const images = bundle.images.filter(({ reference }) => pinned.includes(reference) && !present.has(reference))
+    const images = bundle.images.filter(
+      ({ reference }) => pinned.includes(reference) && !present.has(reference),
+    )
+
     await requireSpaceFor(
       node,
       [],
-      images.filter(({ digest }) => !nameOf(present, digest)).map((one) => one.archive),
+      images.filter(({ digest }) => !nameOf(present, digest)).map((image) => image.archive),
     )
+
     await importImages(node, images, { present, pinned, owner: hostedImageOwner(cluster.name) })
   }
 
-/** Releases the images of a former hosted cluster, so that the kubelet can delete them when it needs the space. */
-export const hostedImagesRelease = (guest: string): string => importScript({ pinned: [], owner: hostedImageOwner(guest) })
+/**
+ * Releases the images of a previous hosted cluster, so that the kubelet can delete them when it
+ * needs the space.
+ */
+export const hostedImagesRelease = (guest: string): string =>
+  importScript({ pinned: [], owner: hostedImageOwner(guest) })

@@ -2,7 +2,11 @@ import { isDeepStrictEqual } from 'node:util'
 import { keepsPrograms } from '../../../features/takeover/model.js'
 import type { Cluster } from '../../../model/cluster.js'
 import { hasCoredns, hasKubeProxy } from '../../../model/node.js'
-import { beginsTrial, endsTrialOfOthers, endsTrialOfWorker } from '../../../steps/node-trial/programs.js'
+import {
+  beginsTrial,
+  endsTrialOfOthers,
+  endsTrialOfWorker,
+} from '../../../steps/node-trial/programs.js'
 import { trialPaths } from '../../../steps/node-trial/record.js'
 import { onTrial, withoutTrial } from '../../../steps/node-trial/trial.js'
 import type { StepWork } from '../../../steps/step.js'
@@ -22,23 +26,49 @@ const networkOf = (cluster: Cluster): unknown[] => [
 ]
 
 /** If one of these changes, the previous configuration of a node may not work any more. */
-const programsOf = (cluster: Cluster): unknown[] => [cluster.kubernetesVersion, keepsPrograms(cluster)]
+const programsOf = (cluster: Cluster): unknown[] => [
+  cluster.kubernetesVersion,
+  keepsPrograms(cluster),
+]
 
-const keeps = async ({ cluster, state }: Session, part: (cluster: Cluster) => unknown[]): Promise<boolean> =>
+const keeps = async (
+  { cluster, state }: Session,
+  part: (cluster: Cluster) => unknown[],
+): Promise<boolean> =>
   (await possibleFiles(state)).every((file) => isDeepStrictEqual(part(file), part(cluster)))
 
-const canJudge = async (session: Session): Promise<boolean> =>
-  (await keeps(session, networkOf)) && !session.ctx.adopted?.machines.size && (await session.ctx.inService())
+const canEvaluate = async (session: Session): Promise<boolean> =>
+  (await keeps(session, networkOf)) &&
+  !session.ctx.adopted?.machines.size &&
+  (await session.ctx.inService())
 
-/** In a cluster in service, each node has to work with its new settings before the next one gets them. */
+/**
+ * In a cluster in service, each node has to work with its new settings before the next one gets
+ * them.
+ */
 export const trialOfSettings = async (session: Session): Promise<Contribution> => {
-  const wrap = (await keeps(session, programsOf)) && (await canJudge(session)) ? onTrial : withoutTrial
-  return { around: Object.fromEntries(Object.entries(trialPaths).map(([phase, path]) => [phase, (work: StepWork) => wrap(work, path)])) }
+  const wrap =
+    (await keeps(session, programsOf)) && (await canEvaluate(session)) ? onTrial : withoutTrial
+  return {
+    around: Object.fromEntries(
+      Object.entries(trialPaths).map(([phase, path]) => [
+        phase,
+        (work: StepWork) => wrap(work, path),
+      ]),
+    ),
+  }
 }
 
-/** The same for new programs. A restore and a recovery have no next node to protect, and must not stop halfway. */
-export const trialOfPrograms = async (session: Session, { restore, dataLost, absent }: BuildOptions): Promise<Contribution> => {
-  if (restore || dataLost?.length || absent?.length || !(await canJudge(session))) return {}
+/**
+ * The same for new programs. A restore and a recovery have no next node to protect, and must not
+ * stop halfway.
+ */
+export const trialOfPrograms = async (
+  session: Session,
+  { restore, dataLost, absent }: BuildOptions,
+): Promise<Contribution> => {
+  if (restore || dataLost?.length || absent?.length || !(await canEvaluate(session))) return {}
+
   return {
     around: {
       'nodes/drain': beginsTrial,

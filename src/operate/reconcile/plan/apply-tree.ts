@@ -2,14 +2,14 @@ import { lifetimes } from '../../../config/lifetimes.js'
 import { addons } from '../../../features/addons/operate/scope.js'
 import { withKeysOfSecrets } from '../../../features/encryption/operate/phases.js'
 import { hardening } from '../../../features/hardening/operate.js'
-import { formerProxyMode } from '../../../features/proxy-mode/operate.js'
+import { previousProxyMode } from '../../../features/proxy-mode/operate.js'
 import { backupBeforeTakeover } from '../../../features/takeover/operate/backup.js'
 import { takeoverOfKubeadm } from '../../../features/takeover/operate/tree.js'
 import { hasLoaded } from '../../../image/loaded.js'
 import { coreStages as core, imagesStage } from '../../../plan/phases.js'
 import { loadedImagesWork } from '../../../steps/loaded-images.js'
 import type { Session } from '../../access/session.js'
-import { type ClaimsWorkOptions, claimsWork, firstAnswer } from '../../change/claims-work.js'
+import { type ChecksWorkOptions, checksWork, firstAnswer } from '../../change/claims-work.js'
 import type { Context } from '../../change/context.js'
 import { type Contribution, treeOf } from '../../change/contribution.js'
 import { finalChecks } from '../../change/dns-placement.js'
@@ -18,7 +18,11 @@ import type { PlanOptions } from '../../options.js'
 import { type LabPart, labMachines } from '../../provider/lab-machines.js'
 import { deletedNodes } from '../machines/deleted-nodes.js'
 import { trialOfPrograms, trialOfSettings } from '../machines/node-trials.js'
-import { type Former, formerMachines, removedMachines } from '../machines/previous-machines.js'
+import {
+  type PreviousCluster,
+  previousMachines,
+  removedMachines,
+} from '../machines/previous-machines.js'
 import { renewalIfDue } from '../renew-expiring-cas.js'
 import { isDowngrade } from '../validation/supported-changes.js'
 import { backupBeforeEtcdVersion } from '../versions/etcd.js'
@@ -29,29 +33,42 @@ import type { BuildOptions, Round, Scope } from './round.js'
 // What `apply` does, from top to bottom, for both its plan and its run.
 
 /** The rounds of a change. Most changes have one. */
-const roundsOf = async (context: Context, former: Former | undefined, scope: Scope): Promise<Round[]> => {
+const roundsOf = async (
+  context: Context,
+  previous: PreviousCluster | undefined,
+  scope: Scope,
+): Promise<Round[]> => {
   const { state } = context.target
   const { repair, further = [] } = scope
+
   // Several if new machines join before others leave, or if etcd moves.
-  const [first, ...others] = await roundsOfFile(context, former, scope)
-  const preparations = repair ?? [backupBeforeVersion, backupBeforeEtcdVersion, backupBeforeTakeover].flatMap((backup) => backup(context))
+  const [first, ...others] = await roundsOfFile(context, previous, scope)
+  const preparations =
+    repair ??
+    [backupBeforeVersion, backupBeforeEtcdVersion, backupBeforeTakeover].flatMap((backup) =>
+      backup(context),
+    )
+
   const keyEdits = await renewalIfDue(state.pki, lifetimes.renewMs)
-  return [...(await withKeysOfSecrets([{ ...first, preparations, keyEdits }, ...others], state)), ...further]
+  return [
+    ...(await withKeysOfSecrets([{ ...first, preparations, keyEdits }, ...others], state)),
+    ...further,
+  ]
 }
 
 /**
- * The phases of each round. A feature is one line, and adds nothing if the cluster does not use it. Stages overlap where their phases do not wait for
- * each other.
+ * The phases of each round. A feature is one line, and adds nothing if the cluster does not use it.
+ * Stages overlap where their phases do not wait for each other.
  */
 export const applyTree = async (
   session: Session,
   lab: LabPart | undefined,
-  claims: ClaimsWorkOptions,
+  checks: ChecksWorkOptions,
   options: BuildOptions,
 ): Promise<Tree> => {
-  const { former, restore, absent = [] } = options
+  const { previous, restore, absent = [] } = options
   const tree = treeOf([
-    removedMachines(session, former), // drain and remove the machines that have left the file
+    removedMachines(session, previous), // drain and remove the machines that have left the file
     await takeoverOfKubeadm(session), // set the owner's files aside, hand the load balancers over
     labMachines(lab), // create and boot them
     core.externalEtcd, // check that it is usable
@@ -65,39 +82,50 @@ export const applyTree = async (
     core.workers, // start the kubelets, allow pods again
     await trialOfSettings(session), // each changed node must work before the next one changes, or gets its previous files back
     await trialOfPrograms(session, options), // the same in an upgrade, which stops instead
-    core.etcdMembers, // promote learners, remove former members
+    core.etcdMembers, // promote learners, remove previous members
     core.services, // nodes, network plugin, kube-proxy, CoreDNS, the records of kubeadm
-    await formerProxyMode(session), // remove its rules
+    await previousProxyMode(session), // remove its rules
     await deletedNodes(session, options), // register them again
     await addons(session, options), // built-in ones, manifests, charts
     await hardening(session), // Pod Security of namespaces, permissions of files
     restore ?? {}, // only `restore`: replace the data of etcd
-    absent.length === 0 ? healthChecks(session, claims) : {}, // wait until all checks pass
+    absent.length === 0 ? healthChecks(session, checks) : {}, // wait until all checks pass
   ])
 
-  const leftOut = session.cluster.machines.filter(({ name }) => absent.includes(name) || session.excused?.workers.includes(name))
+  const leftOut = session.cluster.machines.filter(
+    ({ name }) => absent.includes(name) || session.excused?.workers.includes(name),
+  )
   return { ...tree, leftOut, isDowngrade: await isDowngrade(session, restore) }
 }
 
 /** Calls `work` with the rounds, and closes the connections to the machines that leave. */
-export const withRounds = async <T>(context: Context<PlanOptions>, scope: Scope, work: (rounds: Round[]) => Promise<T>): Promise<T> => {
-  const former = scope.repair ? undefined : await formerMachines(context.target, context.options.gone)
+export const withRounds = async <T>(
+  context: Context<PlanOptions>,
+  scope: Scope,
+  work: (rounds: Round[]) => Promise<T>,
+): Promise<T> => {
+  const previous = scope.repair
+    ? undefined
+    : await previousMachines(context.target, context.options.gone)
+
   try {
-    return await work(await roundsOf(context, former, scope))
+    return await work(await roundsOf(context, previous, scope))
   } finally {
-    await former?.target.fleet.close()
+    await previous?.target.fleet.close()
   }
 }
 
 const loadedImages = ({ state: { images } }: Session): Contribution =>
-  hasLoaded(images) ? { stages: [imagesStage], work: { 'images/load': loadedImagesWork(images) } } : {}
+  hasLoaded(images)
+    ? { stages: [imagesStage], work: { 'images/load': loadedImagesWork(images) } }
+    : {}
 
 const controlPlanes = (session: Session): Contribution => ({
   stages: [core.controlPlanes],
   work: { 'control-plane/answer': firstAnswer(session) },
 })
 
-const healthChecks = (session: Session, claims: ClaimsWorkOptions): Contribution => ({
+const healthChecks = (session: Session, checks: ChecksWorkOptions): Contribution => ({
   stages: [core.healthChecks],
-  work: finalChecks(session, claimsWork(session, claims)),
+  work: finalChecks(session, checksWork(session, checks)),
 })

@@ -18,7 +18,7 @@ import { planTree, runTree, type Tree } from '../../change/engine.js'
 import type { LabPart } from '../../provider/lab-machines.js'
 import { recordApplied, recordIntended } from '../../state/applied.js'
 import type { Bundles } from '../install/bundles-by-architecture.js'
-import type { Former } from '../machines/previous-machines.js'
+import type { PreviousCluster } from '../machines/previous-machines.js'
 import { requirePossible } from '../validation/supported-changes.js'
 import { applyTree } from './apply-tree.js'
 import type { BuildOptions, Round } from './round.js'
@@ -29,19 +29,36 @@ export interface Built {
   kubeconfigPath: string
 }
 
-const isVerified = ({ step, problem }: RunOutcome['results'][number]): boolean => step === 'claims/hold' && !problem
+const isVerified = ({ step, problem }: RunOutcome['results'][number]): boolean =>
+  step === 'claims/hold' && !problem
 
-export const preparationTree = (session: Session, { preparations = [] }: Round, bundles: Bundles): Tree =>
-  treeOf(preparations.map((prepare) => prepare(session, bundles)))
+export const preparationTree = (
+  session: Session,
+  { preparations = [] }: Round,
+  bundles: Bundles,
+): Tree => treeOf(preparations.map((prepare) => prepare(session, bundles)))
 
 /** Which etcd members leave after an earlier round. Its new members cannot be asked yet. */
-const membersAfter = (running: Cluster, wanted: Cluster, former: Former | undefined): Readonly<Record<string, StepWork>> => {
-  const leaves = (reason: string): StepWork => ({ observe: async () => ({ state: 'todo', reason }), run: async () => {} })
-  const stale = missingMembers(wanted, running).filter((one) => !former?.machines.some(({ name }) => name === one.name))
+const membersAfter = (
+  running: Cluster,
+  desired: Cluster,
+  previous: PreviousCluster | undefined,
+): Readonly<Record<string, StepWork>> => {
+  const leaves = (reason: string): StepWork => ({
+    observe: async () => ({ state: 'todo', reason }),
+    run: async () => {},
+  })
+
+  const stale = missingMembers(desired, running).filter(
+    (member) => !previous?.machines.some(({ name }) => name === member.name),
+  )
   const names = stale.map((one) => one.name).join(', ')
+
   return {
     'leave/retire': leaves('no longer in the file'),
-    'etcd/retire': names ? leaves(`${names} no longer in the file`) : { observe: async () => ({ state: 'done' }), run: async () => {} },
+    'etcd/retire': names
+      ? leaves(`${names} no longer in the file`)
+      : { observe: async () => ({ state: 'done' }), run: async () => {} },
   }
 }
 
@@ -63,24 +80,40 @@ export const planCluster = async (
   { running, before = [], prepared }: Assumed = {},
 ): Promise<Plan> => {
   const session = await withAdopted(opened)
+
   const image = (): never => {
     throw new Error('a plan starts no machines')
   }
+
   await requirePossible(session, options.restore, running)
-  const tree = await applyTree(session, lab && { lab, image }, { changed: () => false, hold: () => {}, before }, options)
-  const assumed = running && membersAfter(running, session.cluster, options.former)
+  const tree = await applyTree(
+    session,
+    lab && { lab, image },
+    { changed: () => false, hold: () => {}, before },
+    options,
+  )
+
+  const assumed = running && membersAfter(running, session.cluster, options.previous)
   return planTree(session, { ...tree, work: { ...tree.work, ...assumed } }, prepared)
 }
 
 interface Accepted {
   plan?: Pick<Plan, 'steps'> | undefined
-  /** The checks that have just passed, if the plan has no work. Then only the records are written. */
+  /**
+   * The checks that have just passed, if the plan has no work. Then only the records are written.
+   */
   settled?: readonly CheckResult[] | undefined
-  /** Of the programs of Kubernetes, if their version is not pinned. The cluster accepts no others later. */
+  /**
+   * Of the programs of Kubernetes, if their version is not pinned. The cluster accepts no others
+   * later.
+   */
   kubernetesDigest?: string | undefined
 }
 
-/** Runs the missing steps until the claims hold. `changed` shows whether a step of this run changed anything. */
+/**
+ * Runs the missing steps until the checks pass. `changed` shows whether a step of this run changed
+ * anything.
+ */
 export const buildCluster = async (
   opened: Session,
   labPart: LabPart | undefined,
@@ -90,32 +123,53 @@ export const buildCluster = async (
   const { absent = [], restore, goal, kubernetesDigest, onAccepted, addons, settled } = options
   const session = await withAdopted(opened)
   let checks = [...(settled ?? [])]
+
   const hold = (results: CheckResult[]): void => {
     checks = results
   }
+
   await requirePossible(session, restore)
   const tree = await applyTree(session, labPart, { changed, hold }, options)
   await onAccepted?.()
-  // Certificates are created while the machines boot, because the processor is idle then.
-  for (const { name } of settled ? [] : withoutMachines(session.cluster, session.excused?.workers ?? []).machines)
+
+  // Certificates are created while the machines boot, because the CPU is idle then.
+  for (const { name } of settled
+    ? []
+    : withoutMachines(session.cluster, session.excused?.workers ?? []).machines)
     session.ctx.desired(name).catch(fallBackTo(undefined))
+
   const recorded = { ...session, kubernetesDigest, ...(goal ? { goal } : {}) }
   if (addons === 'none') await expectAddons(session)
   await recordIntended(recorded)
-  const outcome = await runTree(session, { ...tree, isSettled: settled !== undefined }, options.plan)
+
+  const outcome = await runTree(
+    session,
+    { ...tree, isSettled: settled !== undefined },
+    options.plan,
+  )
+
   if (absent.length > 0) checks = await confirmCluster(await observing(session))
   await noteAddons(session, outcome)
   await recordApplied(recorded)
   if (outcome.results.some(isVerified)) await endTakeover(session)
+
   const kubeconfigPath = await writeKubeconfig(session, await labPart?.lab.relayPort())
   reportAddons(session, outcome, addons === 'all')
   return { outcome, checks, kubeconfigPath }
 }
 
-/** Writes the kubeconfig for users of this computer: through the relay for a lab, directly to the endpoint for hosts. */
-export const writeKubeconfig = async (session: Session, relayPort: number | undefined): Promise<string> => {
-  const server = relayPort === undefined ? userEndpointUrl(session.cluster) : `https://127.0.0.1:${relayPort}`
+/**
+ * Writes the kubeconfig for users of this computer: through the relay for a lab, directly to the
+ * endpoint for hosts.
+ */
+export const writeKubeconfig = async (
+  session: Session,
+  relayPort: number | undefined,
+): Promise<string> => {
+  const server =
+    relayPort === undefined ? userEndpointUrl(session.cluster) : `https://127.0.0.1:${relayPort}`
   const text = await session.pki?.adminKubeconfig(session.cluster, server)
   if (text !== undefined) await replaceFile(session.state.kubeconfig, text)
+
   return session.state.kubeconfig
 }

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Plan, PlannedStep } from '../../../model/plan.js'
-import { authoritiesExist } from '../../../pki/authorities.js'
+import { casExist } from '../../../pki/authorities.js'
 import { asConditional } from '../../../plan/consequences.js'
 import type { Session } from '../../access/session.js'
 import { withSession } from '../../access/target.js'
@@ -21,31 +21,42 @@ import { planCluster, preparationTree } from './build.js'
 import { assume, type Forecast, filesAfter, remaining, withOtherKeys } from './forecast.js'
 import { type KeyEdit, type Round, type Scope, targetOfRound } from './round.js'
 
-/** The steps of all rounds of a change. The edits of keys are made to a copy, so the guards see what they lead to. */
+/**
+ * The steps of all rounds of a change. The edits of keys are made to a copy, so the guards see what
+ * they lead to.
+ */
 export const planRounds = (context: Context<PlanOptions>, scope: Scope): Promise<Plan> =>
   withDraft(context.target.state, async (draft) => {
     const { baseline, target } = context
     await editDraft(draft, scope.edit ? [scope.edit] : [])
-    return withRounds({ ...context, target: { ...target, state: draft.state } }, scope, async (rounds) => {
-      const planned: Forecast[] = []
-      for (const round of rounds) planned.push(await planRound(context, draft, round, planned.at(-1), round === rounds.at(-1)))
+    return withRounds(
+      { ...context, target: { ...target, state: draft.state } },
+      scope,
+      async (rounds) => {
+        const planned: Forecast[] = []
+        for (const round of rounds)
+          planned.push(
+            await planRound(context, draft, round, planned.at(-1), round === rounds.at(-1)),
+          )
 
-      const plans = planned.map(({ plan }) => plan)
-      const ofFile = rounds.findLastIndex(({ getsKeys }) => !getsKeys)
-      const later = plans.slice(ofFile + 1)
-      const change = versionChangeIn(baseline)
-      return {
-        ...plans.slice(0, ofFile + 1).reduce((first, plan) => ({ ...plan, first })),
-        ...(later.length > 0 ? { later } : {}),
-        ...(baseline.absent.length > 0 ? { leftOut: [...baseline.absent] } : {}),
-        ...(change ? { version: { from: change.from, to: change.to } } : {}),
-      }
-    })
+        const plans = planned.map(({ plan }) => plan)
+        const ofFile = rounds.findLastIndex(({ getsKeys }) => !getsKeys)
+        const later = plans.slice(ofFile + 1)
+        const change = versionChangeIn(baseline)
+
+        return {
+          ...plans.slice(0, ofFile + 1).reduce((first, plan) => ({ ...plan, first })),
+          ...(later.length > 0 ? { later } : {}),
+          ...(baseline.absent.length > 0 ? { leftOut: [...baseline.absent] } : {}),
+          ...(change ? { version: { from: change.from, to: change.to } } : {}),
+        }
+      },
+    )
   })
 
 const editDraft = async (draft: Draft, edits: readonly KeyEdit[]): Promise<void> => {
   // Without keys here, there is nothing to compare with the machines.
-  if (edits.length === 0 || !(await authoritiesExist(draft.state.pki))) return
+  if (edits.length === 0 || !(await casExist(draft.state.pki))) return
   for (const edit of edits) await draft.edit(({ pki }) => edit(pki, () => {}))
 }
 
@@ -58,10 +69,16 @@ const planRound = async (
 ): Promise<Forecast> => {
   const { cluster, aim, getsKeys } = given
   await editDraft(draft, given.keyEdits ?? [])
-  const round = earlier ? given : await withUnfinishedRestore(target, given, () => hasQuorum(target, options), { isPlan: true })
+
+  const round = earlier
+    ? given
+    : await withUnfinishedRestore(target, given, () => hasQuorum(target, options), { isPlan: true })
   const own = targetOfRound(target, round)
   const observed = { ...own, state: draft.state, fleet: failingFast(own.fleet, baseline) }
-  const unreachable = cluster.machines.filter((machine) => isIn(target.cluster, machine) && unreachableOf(baseline).includes(machine.name))
+  const unreachable = cluster.machines.filter(
+    (machine) => isIn(target.cluster, machine) && unreachableOf(baseline).includes(machine.name),
+  )
+
   const known = {
     ...options,
     ...(await programsOf(cluster)),
@@ -72,12 +89,17 @@ const planRound = async (
   }
 
   // Failed checks would only wait for the same timeouts again.
-  const before = failuresOf(baseline).length > 0 || hasPassed(baseline, cluster) ? baseline.checks : []
+  const before =
+    failuresOf(baseline).length > 0 || hasPassed(baseline, cluster) ? baseline.checks : []
 
   const planPhases = async (session: Session, prepared: readonly PlannedStep[]): Promise<Plan> => {
-    const observe = (): Promise<Plan> => planCluster(session, own.lab, round, { running: earlier?.cluster, before, prepared })
+    const observe = (): Promise<Plan> =>
+      planCluster(session, own.lab, round, { running: earlier?.cluster, before, prepared })
+
     if (!earlier) return observe()
-    if (getsKeys && isDeepStrictEqual(cluster, earlier.cluster)) return withOtherKeys(earlier.phases, getsKeys)
+    if (getsKeys && isDeepStrictEqual(cluster, earlier.cluster))
+      return withOtherKeys(earlier.phases, getsKeys)
+
     const changed = await assume(session, earlier.files)
     return remaining(await observe(), earlier.done, changed)
   }
@@ -86,11 +108,20 @@ const planRound = async (
     const preparation = await planTree(session, preparationTree(session, round, noBundles))
     const phases = await planPhases(session, preparation.steps)
     const steps = [...preparation.steps, ...(earlier ? asConditional(phases.steps) : phases.steps)]
+
     return {
-      plan: { ...phases, stages: [...preparation.stages, ...phases.stages], steps, ...(aim ? { aim } : {}) },
+      plan: {
+        ...phases,
+        stages: [...preparation.stages, ...phases.stages],
+        steps,
+        ...(aim ? { aim } : {}),
+      },
       phases,
       cluster,
-      done: new Set([...(earlier?.done ?? []), ...steps.flatMap(({ id, state }) => (state === 'todo' ? [id] : []))]),
+      done: new Set([
+        ...(earlier?.done ?? []),
+        ...steps.flatMap(({ id, state }) => (state === 'todo' ? [id] : [])),
+      ]),
       files: isLast ? new Map() : await filesAfter(session),
     }
   })
@@ -99,4 +130,10 @@ const planRound = async (
 const noBundle = (): never => {
   throw new Error('a plan builds no bundle')
 }
-const noBundles: Bundles = { for: noBundle, main: noBundle, kubernetesDigest: noBundle, workplace: noBundle }
+
+const noBundles: Bundles = {
+  for: noBundle,
+  main: noBundle,
+  kubernetesDigest: noBundle,
+  workplace: noBundle,
+}

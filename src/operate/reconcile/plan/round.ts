@@ -6,15 +6,15 @@ import type { Session } from '../../access/session.js'
 import type { Contribution } from '../../change/contribution.js'
 import type { Tree } from '../../change/engine.js'
 import type { Bundles } from '../install/bundles-by-architecture.js'
-import type { Former } from '../machines/previous-machines.js'
+import type { PreviousCluster } from '../machines/previous-machines.js'
 
 /** What no fact tells about a change. */
 export interface BuildOptions {
   /** Machines that were removed from the file. They leave the cluster before all other changes. */
-  former?: Former | undefined
+  previous?: PreviousCluster | undefined
   /** Machines whose etcd data is gone for good. */
   dataLost?: readonly string[] | undefined
-  /** Machines that are gone for now: nothing waits for them, nor for claims that need them. */
+  /** Machines that are gone for now: nothing waits for them, nor for checks that need them. */
   absent?: readonly string[] | undefined
   /** Phases of a restore, beside those of building, and their work. */
   restore?: Tree | undefined
@@ -30,13 +30,15 @@ export interface BuildOptions {
   onAccepted?: (() => Promise<void>) | undefined
 }
 
-/** Changes the keys in the folder `pki` on this computer. A plan does that to a copy. */
+/** Changes the keys in the directory `pki` on this computer. A plan does that to a copy. */
 export type KeyEdit = (pki: string, emit: Emit) => Promise<void>
 
 /** Steps that must be done before a round edits or records anything, such as a backup. */
 export type Preparation = (session: Session, bundles: Bundles) => Contribution
 
-/** One pass through the phases of apply-tree.ts. It ends with a complete cluster that serves users. */
+/**
+ * One pass through the phases of apply-tree.ts. It ends with a complete cluster that serves users.
+ */
 export interface Round extends BuildOptions {
   cluster: Cluster
   /** What it does, for the plan and the progress. Empty if the change has only one round. */
@@ -52,14 +54,19 @@ export interface Round extends BuildOptions {
 }
 
 /** What a command applies, apart from its cluster. */
-export interface Scope extends Omit<BuildOptions, 'former' | 'goal'> {
-  /** For a command with another purpose that also applies the file: the cluster before its own edit. */
+export interface Scope extends Omit<BuildOptions, 'previous' | 'goal'> {
+  /**
+   * For a command with another purpose that also applies the file: the cluster before its own edit.
+   */
   inFile?: Cluster | undefined
   /** The command's own edit of the keys. It comes before the rounds, which depend on the keys. */
   edit?: KeyEdit
   /** Of the first round. */
   aim?: string
-  /** The cluster has lost its data or its quorum. So no backup is saved, no machine leaves, and these steps come first. */
+  /**
+   * The cluster has lost its data or its quorum. So no backup is saved, no machine leaves, and
+   * these steps come first.
+   */
   repair?: readonly Preparation[]
   /** The command's own rounds, after all others. */
   further?: readonly Round[]

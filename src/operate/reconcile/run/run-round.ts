@@ -3,7 +3,13 @@ import { predictOutages } from '../../../config/budget.js'
 import type { Interval } from '../../../drill/probes/samples.js'
 import { isUnfinished } from '../../../features/takeover/operate/record.js'
 import type { CheckResult } from '../../../model/check.js'
-import { type Cluster, controlPlanes, type MachineSpec, sameMachine, withoutMachines } from '../../../model/cluster.js'
+import {
+  type Cluster,
+  controlPlanes,
+  type MachineSpec,
+  sameMachine,
+  withoutMachines,
+} from '../../../model/cluster.js'
 import type { ClientFigures } from '../../../model/event.js'
 import type { Plan } from '../../../model/plan.js'
 import { mayRun } from '../../../plan/consequences.js'
@@ -50,30 +56,55 @@ export interface ApplyResult {
   leftOut?: string[]
 }
 
-/** Machines that join during the change. Measurements from their own pods do not count, because these are still starting. */
-const joining = async ({ cluster, state }: Target, { dataLost = [] }: BuildOptions): Promise<Interval[]> => {
+/**
+ * Machines that join during the change. Measurements from their own pods do not count, because
+ * these are still starting.
+ */
+const joining = async (
+  { cluster, state }: Target,
+  { dataLost = [] }: BuildOptions,
+): Promise<Interval[]> => {
   const before = (await readApplied(state))?.cluster.machines ?? []
   const isNew = (machine: MachineSpec): boolean => !before.some((one) => sameMachine(one, machine))
-  const names = cluster.machines.filter((one) => isNew(one) || dataLost.includes(one.name)).map((one) => one.name)
-  return names.map((label) => ({ label, fromMs: Number.NEGATIVE_INFINITY, toMs: Number.POSITIVE_INFINITY }))
+  const names = cluster.machines
+    .filter((machine) => isNew(machine) || dataLost.includes(machine.name))
+    .map((machine) => machine.name)
+
+  return names.map((label) => ({
+    label,
+    fromMs: Number.NEGATIVE_INFINITY,
+    toMs: Number.POSITIVE_INFINITY,
+  }))
 }
 
 /**
- * Builds the bundles from which a host needs anything. Otherwise, the cluster can also be changed from a computer without them. Forgets the
- * facts, because they are old when a bundle is ready. A host that does not respond gets its programs later.
+ * Builds the bundles from which a host needs anything. Otherwise, the cluster can also be changed
+ * from a computer without them. Forgets the facts, because they are old when a bundle is ready. A
+ * host that does not respond gets its programs later.
  */
-const prepareBundles = async ({ cluster, ctx, excused }: Session, bundles: Bundles): Promise<void> => {
+const prepareBundles = async (
+  { cluster, ctx, excused }: Session,
+  bundles: Bundles,
+): Promise<void> => {
   const prepare = async ({ name }: MachineSpec): Promise<boolean> => {
-    const isLacking = (await uploadBundle.observe(ctx, name).catch(fallBackTo(undefined)))?.state === 'todo'
+    const isLacking =
+      (await uploadBundle.observe(ctx, name).catch(fallBackTo(undefined)))?.state === 'todo'
     if (isLacking) await bundles.for(ctx.fleet.machine(name))
     return isLacking
   }
+
   if (cluster.hosted) await bundles.main()
-  const prepared = await Promise.all(withoutMachines(cluster, excused?.workers ?? []).machines.map(prepare))
-  if (cluster.hosted || prepared.includes(true)) for (const { name } of cluster.machines) ctx.forget(name)
+  const prepared = await Promise.all(
+    withoutMachines(cluster, excused?.workers ?? []).machines.map(prepare),
+  )
+  if (cluster.hosted || prepared.includes(true))
+    for (const { name } of cluster.machines) ctx.forget(name)
 }
 
-/** Prepares a round, edits the keys, makes the machines of a lab where they are missing, and runs the phases. */
+/**
+ * Prepares a round, edits the keys, makes the machines of a lab where they are missing, and runs
+ * the phases.
+ */
 export const runRound = async (
   { target, options, baseline }: Context<ApplyOptions>,
   round: Round,
@@ -81,26 +112,35 @@ export const runRound = async (
 ): Promise<ApplyResult> => {
   const { cluster, lab, fleet } = target
   fleet.guard?.(options.requireLock)
+
   const startedMs = performance.now()
   let changed = false
   const { emit, stages } = collectStages((body) => {
     if (body.type === 'step.done' && body.changed) changed = true
     options.emit(body)
-    // The first API server responds, so its machine no longer needs more processor time than the others.
-    if (body.type === 'step.done' && body.step === 'control-plane/answer') void lab?.favour(undefined)
+
+    // The first API server responds, so its machine no longer needs more CPU time than the others.
+    if (body.type === 'step.done' && body.step === 'control-plane/answer')
+      void lab?.favour(undefined)
   })
+
   if (lab) {
     await requireCompatibleLabs(cluster)
     await lab.requireHost(emit)
   }
+
   const recorded = await recordedDigest(target.state, cluster.kubernetesVersion)
   const bundles = bundlesOf(target, { ...options, emit }, { forLab: lab !== undefined, recorded })
 
   const prepare = async (session: Session): Promise<StepResult[]> =>
     (await runTree(session, preparationTree(session, round, bundles), plan)).results
+
   const keptOpen = { ...target, fleet: { ...fleet, close: async () => {} } }
-  const prepared = round.preparations?.length ? await withSession(keptOpen, { ...options, emit }, prepare) : []
+  const prepared = round.preparations?.length
+    ? await withSession(keptOpen, { ...options, emit }, prepare)
+    : []
   for (const edit of round.keyEdits ?? []) await edit(target.state.pki, emit)
+
   const intent = await withUnfinishedRestore(target, round, () => hasQuorum(target, options))
 
   if (lab) {
@@ -110,6 +150,7 @@ export const runRound = async (
     await lab.prepare(emit)
     await lab.favour(controlPlanes(cluster)[0]?.name)
   }
+
   let close = (): Promise<void> => fleet.close()
   try {
     const session = await openSession(target, {
@@ -123,17 +164,28 @@ export const runRound = async (
       overwrite: options.overwrite,
       acceptLoss: options.acceptLoss,
       excused: options.excused,
-      upload: async (machine) => uploader(cluster, fleet, await bundles.for(fleet.machine(machine)), emit, options.signal)(machine),
+      upload: async (machine) =>
+        uploader(
+          cluster,
+          fleet,
+          await bundles.for(fleet.machine(machine)),
+          emit,
+          options.signal,
+        )(machine),
       uploadToHost: async (node) => hostedUploader(cluster, await bundles.for(node))(node),
     })
+
     close = session.close
     const isEmpty = plan !== undefined && plan.steps.length > 0 && !plan.steps.some(mayRun)
     const settled = isEmpty && hasPassed(baseline, cluster) ? baseline.checks : undefined
+
     // Before the first change, because it can take minutes, or fail.
     if (!lab && !settled) await prepareBundles(session, bundles)
     const part = lab && { lab, image: async () => labImageOf(await bundles.main()) }
     const kubernetesDigest = await bundles.kubernetesDigest()
-    const work = (): Promise<Built> => buildCluster(session, part, () => changed, { ...intent, kubernetesDigest, plan, settled })
+    const work = (): Promise<Built> =>
+      buildCluster(session, part, () => changed, { ...intent, kubernetesDigest, plan, settled })
+
     // A cluster that was never in service has no clients.
     const isMeasured = intent.measure === true && (await session.ctx.inService())
     const known = asClientsKnow(baseline.files[0], session.cluster, isUnfinished(baseline.takeover))
@@ -143,9 +195,11 @@ export const runRound = async (
           probes: options.probes,
         })
       : { result: await work() }
+
     const changes = [...prepared, ...built.outcome.results].flatMap((r) =>
       r.outcome === 'changed' ? [{ step: r.step, reason: r.reason ?? '' }] : [],
     )
+
     return {
       cluster,
       place: target.state.place,

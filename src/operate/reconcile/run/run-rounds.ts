@@ -7,21 +7,34 @@ import { withRounds } from '../plan/apply-tree.js'
 import { type Scope, targetOfRound } from '../plan/round.js'
 import { type ApplyResult, runRound } from './run-round.js'
 
-/** Makes the cluster match the target, in one round after another. Each does only what its part of `plan` names. */
-export const runRounds = async (context: Context<ApplyOptions>, scope: Scope, plan: Plan | undefined): Promise<ApplyResult> => {
+/**
+ * Makes the cluster match the target, in one round after another. Each does only what its part of
+ * `plan` names.
+ */
+export const runRounds = async (
+  context: Context<ApplyOptions>,
+  scope: Scope,
+  plan: Plan | undefined,
+): Promise<ApplyResult> => {
   const { target, options } = context
   const plans = plan ? roundsIn(plan) : []
   await scope.edit?.(target.state.pki, options.emit)
+
   return withRounds(context, scope, async (rounds) => {
     const results: ApplyResult[] = []
     for (const [i, round] of rounds.entries()) {
       if (round.isDue && !(await round.isDue())) break
+
       if (round.aim) options.emit({ type: 'note', level: 'info', text: round.aim })
-      round.former?.target.fleet.guard?.(options.requireLock)
+      round.previous?.target.fleet.guard?.(options.requireLock)
+
       const planned = plan && (plans[i] ?? { steps: [] })
-      results.push(await runRound({ ...context, target: targetOfRound(target, round) }, round, planned))
+      results.push(
+        await runRound({ ...context, target: targetOfRound(target, round) }, round, planned),
+      )
       await round.conclude?.(target.state.pki, options.emit)
     }
+
     return results.reduce(together)
   })
 }

@@ -9,28 +9,52 @@ import { hasOpenSettings } from '../../change/guards/records.js'
 import { readApplied, readIntended } from '../../state/applied.js'
 
 /** Names what a command applies only because it is in the file. */
-export const warnOfOtherEdits = ({ baseline: { applied }, options: { emit } }: Context, inFile: Cluster): void => {
+export const warnOfOtherEdits = (
+  { baseline: { applied }, options: { emit } }: Context,
+  inFile: Cluster,
+): void => {
   const fields = applied ? changedFields(applied.cluster, inFile).join(', ') : ''
   if (fields)
-    emit({ type: 'note', level: 'warning', text: `also applies what has changed in the file since the last completed change: ${fields}` })
+    emit({
+      type: 'note',
+      level: 'warning',
+      text: `also applies what has changed in the file since the last completed change: ${fields}`,
+    })
 }
 
 /**
- * The cluster of the last change, completed or not, for commands that change only keys. Edits of the file must wait: for example, a machine that
- * it no longer names would keep the previous authority. Throws cluster-not-built.
+ * The cluster of the last change, completed or not, for commands that change only keys. Edits of
+ * the file must wait: for example, a machine that it no longer names would keep the previous CA.
+ * Throws cluster-not-built.
  */
-export const withoutOtherEdits = async ({ cluster, state }: Target, emit: Emit): Promise<Target> => {
+export const withoutOtherEdits = async (
+  { cluster, state }: Target,
+  emit: Emit,
+): Promise<Target> => {
   const [applied, begun] = await Promise.all([readApplied(state), readIntended(state)])
   if (!applied) throw problemError('cluster-not-built', { cluster: cluster.name })
+
   const last = (begun ?? applied).cluster
   const fields = changedFields(last, cluster).join(', ')
   const next = `To apply it, run quorate ${state.place === 'lab' ? 'up' : 'apply'}`
-  if (fields) emit({ type: 'note', level: 'warning', text: `leaves out what has changed in the file: ${fields}. ${next}` })
+
+  if (fields)
+    emit({
+      type: 'note',
+      level: 'warning',
+      text: `leaves out what has changed in the file: ${fields}. ${next}`,
+    })
+
   return targetOf(reachedAs(cluster, last), state.place)
 }
 
 /** Whether a takeover or a change of the file has not been completed. */
 export const isHalfApplied = async ({ state }: Target): Promise<boolean> => {
-  const [takeover, applied, intended] = await Promise.all([readTakeover(state), readApplied(state), readIntended(state)])
+  const [takeover, applied, intended] = await Promise.all([
+    readTakeover(state),
+    readApplied(state),
+    readIntended(state),
+  ])
+
   return isUnfinished(takeover) || hasOpenSettings({ applied, intended })
 }

@@ -1,7 +1,12 @@
 import { refusedChanges } from '../../../config/fixed-fields.js'
 import { versionChangeProblem } from '../../../config/version-change.js'
 import { parseVersion } from '../../../config/versions.js'
-import { type Cluster, controlPlanes, type MachineSpec, sameMachine } from '../../../model/cluster.js'
+import {
+  type Cluster,
+  controlPlanes,
+  type MachineSpec,
+  sameMachine,
+} from '../../../model/cluster.js'
 import { ProblemError, problemError } from '../../../model/problem.js'
 import type { Session } from '../../access/session.js'
 import type { Tree } from '../../change/engine.js'
@@ -9,8 +14,8 @@ import { possibleFiles, readVersionRecord } from '../../state/applied.js'
 import { isOlder, versionBefore } from '../../state/version-record.js'
 
 /**
- * Throws if a running cluster does not support a change in the file: field-cannot-change, etcd-cannot-move, endpoint-in-use or
- * router-id-in-use.
+ * Throws if a running cluster does not support a change in the file: field-cannot-change,
+ * etcd-cannot-move, endpoint-in-use or router-id-in-use.
  */
 export const requirePossible = async (
   { cluster, state }: Pick<Session, 'cluster' | 'state'>,
@@ -24,19 +29,31 @@ export const requirePossible = async (
   if (refused.length > 0) throw new AggregateError(refused.map((one) => new ProblemError(one)))
 }
 
-/** Whether the cluster returns to an older minor version. Throws upgrade-skips-version and downgrade-adds-control-plane. */
-export const isDowngrade = async ({ cluster, state }: Session, restore: Tree | undefined): Promise<boolean> => {
+/**
+ * Whether the cluster returns to an older minor version. Throws upgrade-skips-version and
+ * downgrade-adds-control-plane.
+ */
+export const isDowngrade = async (
+  { cluster, state }: Session,
+  restore: Tree | undefined,
+): Promise<boolean> => {
   const [files, last] = await Promise.all([possibleFiles(state), readVersionRecord(state)])
   const [applied] = files
   if (!applied) return false
+
   const to = cluster.kubernetesVersion
   const from = versionBefore(applied.kubernetesVersion, last, to)
   const problem = versionChangeProblem(from, to, isOlder(to, from))
   if (problem) throw new ProblemError(problem)
   if (parseVersion(to).minor >= parseVersion(from).minor) return false
+
   // An unfinished change may have added control planes. They return with the others.
-  const isNew = (one: MachineSpec): boolean => !files.some((file) => controlPlanes(file).some((other) => sameMachine(one, other)))
-  const names = controlPlanes(cluster).flatMap((one) => (isNew(one) ? [one.name] : []))
-  if (names.length > 0 && !restore) throw problemError('downgrade-adds-control-plane', { names: names.join(', '), from, to })
+  const isNew = (machine: MachineSpec): boolean =>
+    !files.some((file) => controlPlanes(file).some((other) => sameMachine(machine, other)))
+
+  const names = controlPlanes(cluster).flatMap((machine) => (isNew(machine) ? [machine.name] : []))
+  if (names.length > 0 && !restore)
+    throw problemError('downgrade-adds-control-plane', { names: names.join(', '), from, to })
+
   return true
 }

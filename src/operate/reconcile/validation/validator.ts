@@ -11,4 +11,4 @@ export type RunProgram = (
 ) => Promise<Pick<CommandResult, 'exit' | 'stdout' | 'stderr'> | undefined>
 
 /** Asks programs about fields of the cluster file. It runs none for a file without these fields. */
-export type Examiner = (cluster: Cluster, run: RunProgram) => Promise<Finding[]>
+export type Validator = (cluster: Cluster, run: RunProgram) => Promise<Finding[]>

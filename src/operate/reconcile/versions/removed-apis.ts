@@ -1,7 +1,7 @@
 import { fallBackTo } from '../../../base/trace.js'
 import type { KubernetesClient } from '../../../client/kubernetes.js'
 import { versionOf } from '../../../config/versions.js'
-import { askApiServer } from '../../../drain/access.js'
+import { queryApiServer } from '../../../drain/access.js'
 import type { Emit } from '../../../model/event.js'
 import { type ProblemError, problemError } from '../../../model/problem.js'
 import type { StepContext } from '../../../steps/context.js'
@@ -11,43 +11,87 @@ interface ResourceList {
 }
 
 /**
- * Returns one problem (upgrade-removes-objects) for each resource of an API version that the new version removes, if objects of it exist.
+ * Returns one problem (upgrade-removes-objects) for each resource of an API version that the new
+ * version removes, if objects of it exist.
  */
-export const objectsOfRemovedApis = async (ctx: StepContext, to: string): Promise<ProblemError[]> => {
+export const objectsOfRemovedApis = async (
+  ctx: StepContext,
+  to: string,
+): Promise<ProblemError[]> => {
   const problems: ProblemError[] = []
   for (const api of versionOf(to).removedApis) {
-    const served = await askApiServer(ctx, (client) => client.find<ResourceList>(`/apis/${api}`))
-    const resources = served?.resources.filter(({ name, verbs }) => !name.includes('/') && verbs.includes('list')) ?? []
+    const served = await queryApiServer(ctx, (client) => client.find<ResourceList>(`/apis/${api}`))
+    const resources =
+      served?.resources.filter(
+        ({ name, verbs }) => !name.includes('/') && verbs.includes('list'),
+      ) ?? []
+
     for (const { name: resource } of resources) {
-      const { items } = await askApiServer(ctx, (client) => client.list(`/apis/${api}/${resource}`))
+      const { items } = await queryApiServer(ctx, (client) =>
+        client.list(`/apis/${api}/${resource}`),
+      )
       if (items.length === 0) continue
-      const names = items.slice(0, 3).map(({ metadata }) => (metadata.namespace ? `${metadata.namespace}/${metadata.name}` : metadata.name))
-      problems.push(problemError('upgrade-removes-objects', { to, api, resource, count: items.length, names: names.join(', ') }))
+
+      const names = items
+        .slice(0, 3)
+        .map(({ metadata }) =>
+          metadata.namespace ? `${metadata.namespace}/${metadata.name}` : metadata.name,
+        )
+
+      problems.push(
+        problemError('upgrade-removes-objects', {
+          to,
+          api,
+          resource,
+          count: items.length,
+          names: names.join(', '),
+        }),
+      )
     }
   }
+
   return problems
 }
 
 /**
- * Returns the API versions that clients have requested since the API server started, and that the given minor version removes. Parses the
- * metrics of the API server.
+ * Returns the API versions that clients have requested since the API server started, and that the
+ * given minor version removes. Parses the metrics of the API server.
  */
 export const deprecatedRequests = (metrics: string, minor: number): string[] => {
-  const found = [...metrics.matchAll(/^apiserver_requested_deprecated_apis\{([^}]*)\} 1$/gm)].map(([, labels = '']) =>
-    Object.fromEntries([...labels.matchAll(/(\w+)="([^"]*)"/g)].map(([, name = '', value = '']) => [name, value])),
+  const found = [...metrics.matchAll(/^apiserver_requested_deprecated_apis\{([^}]*)\} 1$/gm)].map(
+    ([, labels = '']) =>
+      Object.fromEntries(
+        [...labels.matchAll(/(\w+)="([^"]*)"/g)].map(([, name = '', value = '']) => [name, value]),
+      ),
   )
+
   return found
     .filter(({ removed_release }) => removed_release === `1.${minor}`)
     .map(({ group, version, resource }) => `${resource} of ${group ? `${group}/` : ''}${version}`)
 }
 
-/** Warns if clients use API versions that the new version removes. Ignores API servers that do not respond. */
-export const warnOfDeprecatedRequests = async (servers: Iterable<KubernetesClient>, minor: number, emit: Emit): Promise<void> => {
+/**
+ * Warns if clients use API versions that the new version removes. Ignores API servers that do not
+ * respond.
+ */
+export const warnOfDeprecatedRequests = async (
+  servers: Iterable<KubernetesClient>,
+  minor: number,
+  emit: Emit,
+): Promise<void> => {
   const texts = await Promise.all(
-    [...servers].map((one) => one.raw('GET', '/metrics', { deadlineMs: 15_000 }).catch(fallBackTo(undefined))),
+    [...servers].map((one) =>
+      one.raw('GET', '/metrics', { deadlineMs: 15_000 }).catch(fallBackTo(undefined)),
+    ),
   )
-  const used = new Set(texts.flatMap((one) => (one?.status === 200 ? deprecatedRequests(one.body.toString('utf8'), minor) : [])))
+
+  const used = new Set(
+    texts.flatMap((one) =>
+      one?.status === 200 ? deprecatedRequests(one.body.toString('utf8'), minor) : [],
+    ),
+  )
   if (used.size === 0) return
+
   const text = `Kubernetes 1.${minor} does not support these API versions, which clients of this cluster have used: ${[...used].sort().join(', ')}`
   emit({ type: 'note', level: 'warning', text })
 }

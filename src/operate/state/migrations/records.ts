@@ -1,5 +1,5 @@
 import { withEtcdServices } from '../../../config/convert.js'
-import { formerTimings } from '../../../config/former-values.js'
+import { previousTimings } from '../../../config/former-values.js'
 import { readOrEmpty } from '../../../config/local-files.js'
 import type { Cluster } from '../../../model/cluster.js'
 
@@ -17,14 +17,20 @@ const clusterOfVersion1 = (cluster: Cluster): Cluster => {
   const { plugin } = network
   return {
     ...cluster,
-    timing: formerTimings.get(cluster.timing) ?? cluster.timing,
-    network: { ...network, plugin: plugin.kind === 'manifest' ? { ...plugin, text: readOrEmpty(plugin.path) } : plugin },
+    timing: previousTimings.get(cluster.timing) ?? cluster.timing,
+    network: {
+      ...network,
+      plugin: plugin.kind === 'manifest' ? { ...plugin, text: readOrEmpty(plugin.path) } : plugin,
+    },
     machines: withEtcdServices(cluster.machines),
     ...(hosted ? { hosted: { ...hosted, host: clusterOfVersion1(hosted.host) } } : {}),
   }
 }
 
-/** Time and author were not recorded. Without a digest of the certificates, the next change writes a new record and shares it with the hosts. */
+/**
+ * Time and author were not recorded. Without a digest of the certificates, the next change writes a
+ * new record and shares it with the hosts.
+ */
 const toVersion1 = (cluster: unknown): Content => ({
   v: 1,
   generation: 1,
@@ -35,10 +41,17 @@ const toVersion1 = (cluster: unknown): Content => ({
 })
 
 /** Oldest first. Each converts a record to the next version. */
-const migrations: readonly { applies(content: unknown): boolean; convert(content: unknown): Content }[] = [
-  { applies: hasNoVersion, convert: toVersion1 },
-]
+const migrations: readonly {
+  applies(content: unknown): boolean
+  convert(content: unknown): Content
+}[] = [{ applies: hasNoVersion, convert: toVersion1 }]
 
-/** Converts the record of a change from any earlier version, in memory. Returns all other content unchanged. */
+/**
+ * Converts the record of a change from any earlier version, in memory. Returns all other content
+ * unchanged.
+ */
 export const migrateRecord = (content: unknown): unknown =>
-  migrations.reduce((record, { applies, convert }) => (applies(record) ? convert(record) : record), content)
+  migrations.reduce(
+    (record, { applies, convert }) => (applies(record) ? convert(record) : record),
+    content,
+  )

@@ -1,7 +1,8 @@
 import { connect, createServer, type Server, type Socket } from 'node:net'
 
 /**
- * open: forwards data. refuse: nothing listens. silent: accepts connections without responding, on existing ones too. reset: RST at once.
+ * open: forwards data. refuse: nothing listens. silent: accepts connections without responding, on
+ * existing ones too. reset: RST at once.
  */
 export type ProxyMode = 'open' | 'refuse' | 'silent' | 'reset'
 
@@ -37,6 +38,7 @@ export class FaultyProxy {
         socket.pause()
       }
     }
+
     if (mode !== 'refuse') await this.#listen()
   }
 
@@ -47,6 +49,7 @@ export class FaultyProxy {
 
   #listen(): Promise<void> {
     if (this.#server) return Promise.resolve()
+
     const server = createServer((client) => this.#accept(client))
     this.#server = server
     return new Promise((resolve, reject) => {
@@ -65,14 +68,17 @@ export class FaultyProxy {
       client.resetAndDestroy()
       return
     }
+
     if (this.#mode === 'silent') {
       client.pause()
       return
     }
+
     client.setNoDelay()
     const server = connect({ host: '127.0.0.1', port: this.behind, noDelay: true })
     this.#keep(server)
     client.pipe(server).pipe(client)
+
     // In this mode, the client does not see that the server closed its connection.
     client.on('close', () => this.#mode !== 'silent' && server.destroy())
     server.on('close', () => this.#mode !== 'silent' && client.destroy())

@@ -13,7 +13,9 @@ export interface Notification {
 }
 
 const read = (file: string): string => (existsSync(file) ? readFileSync(file, 'utf8') : '')
-const write = (file: string, value: object): void => writeFileSync(file, stringify(value, { version: '1.1' }))
+
+const write = (file: string, value: object): void =>
+  writeFileSync(file, stringify(value, { version: '1.1' }))
 
 /** Prints each alert that Alertmanager sends, as one line. */
 const receiver = `require('node:http').createServer(async (request, response) => {
@@ -22,18 +24,29 @@ const receiver = `require('node:http').createServer(async (request, response) =>
 }).listen(9099, '127.0.0.1')`
 
 /**
- * Prometheus, Alertmanager and a receiver of webhooks, on the loopback of a lab's network. `dir` has the files of `quorate metrics config`.
- * Only the intervals are changed. Beside the unchanged rules, a copy of each alert fires after `shortFor` and has the label copy=short.
+ * Prometheus, Alertmanager and a receiver of webhooks, on the loopback of a lab's network. `dir`
+ * has the files of `quorate metrics config`. Only the intervals are changed. Beside the unchanged
+ * rules, a copy of each alert fires after `shortFor` and has the label copy=short.
  */
 export const startMonitoring = (namespace: string, dir: string, shortFor: string) => {
   const inLab = [`--net=/run/netns/${namespace}`, '--']
   const config = parse(read(join(dir, 'prometheus.yml')))
   const copies = (parse(read(join(dir, 'quorate-rules.yml'))) as Rules).groups
     .flatMap(({ rules }) => rules)
-    .flatMap((rule) => ('alert' in rule ? [{ ...rule, for: shortFor, labels: { ...rule.labels, copy: 'short' } }] : []))
+    .flatMap((rule) =>
+      'alert' in rule
+        ? [{ ...rule, for: shortFor, labels: { ...rule.labels, copy: 'short' } }]
+        : [],
+    )
+
   write(join(dir, 'short.yml'), { groups: [{ name: 'short', rules: copies }] })
   const global = { scrape_interval: '4s', evaluation_interval: '2s' }
-  write(join(dir, 'test.yml'), { ...config, global, rule_files: [...config.rule_files, 'short.yml'] })
+  write(join(dir, 'test.yml'), {
+    ...config,
+    global,
+    rule_files: [...config.rule_files, 'short.yml'],
+  })
+
   write(join(dir, 'alertmanager.yml'), {
     route: { receiver: 'test', group_by: ['...'], group_wait: '0s', group_interval: '1s' },
     receivers: [{ name: 'test', webhook_configs: [{ url: 'http://127.0.0.1:9099/' }] }],
@@ -43,21 +56,51 @@ export const startMonitoring = (namespace: string, dir: string, shortFor: string
     const output = openSync(join(dir, log), 'w')
     return spawn('nsenter', [...inLab, ...command], { cwd: dir, stdio: ['ignore', output, output] })
   }
+
   const listen = (port: number): string => `--web.listen-address=127.0.0.1:${port}`
   const alone = '--cluster.listen-address='
   const children = [
     start('received', process.execPath, '-e', receiver),
-    start('alertmanager.log', 'prometheus-alertmanager', '--config.file=alertmanager.yml', '--storage.path=alerts', listen(9093), alone),
-    start('prometheus.log', 'prometheus', '--config.file=test.yml', '--storage.tsdb.path=data', listen(9090)),
+    start(
+      'alertmanager.log',
+      'prometheus-alertmanager',
+      '--config.file=alertmanager.yml',
+      '--storage.path=alerts',
+      listen(9093),
+      alone,
+    ),
+    start(
+      'prometheus.log',
+      'prometheus',
+      '--config.file=test.yml',
+      '--storage.tsdb.path=data',
+      listen(9090),
+    ),
   ]
+
   const get = async (path: string, ...args: string[]) => {
-    const curl = ['curl', '-sS', '--noproxy', '*', '--max-time', '30', '--fail-with-body', ...args, `http://127.0.0.1:9090/api/v1/${path}`]
+    const curl = [
+      'curl',
+      '-sS',
+      '--noproxy',
+      '*',
+      '--max-time',
+      '30',
+      '--fail-with-body',
+      ...args,
+      `http://127.0.0.1:9090/api/v1/${path}`,
+    ]
+
     return JSON.parse((await promisify(execFile)('nsenter', [...inLab, ...curl])).stdout).data
   }
+
   return {
     query: async (expr: string): Promise<{ labels: Record<string, string>; value: number }[]> => {
       const { result } = await get('query', '--data-urlencode', `query=${expr}`)
-      return result.map((one: { metric: object; value: [number, string] }) => ({ labels: one.metric, value: Number(one.value[1]) }))
+      return result.map((one: { metric: object; value: [number, string] }) => ({
+        labels: one.metric,
+        value: Number(one.value[1]),
+      }))
     },
     received: (): Notification[] =>
       read(join(dir, 'received'))
@@ -65,7 +108,8 @@ export const startMonitoring = (namespace: string, dir: string, shortFor: string
         .slice(0, -1)
         .map((line) => JSON.parse(line)),
     /** The series of a rule that fails keep their last values for five minutes. */
-    failedRules: (): string[] => read(join(dir, 'prometheus.log')).match(/Evaluating rule failed.*/g) ?? [],
+    failedRules: (): string[] =>
+      read(join(dir, 'prometheus.log')).match(/Evaluating rule failed.*/g) ?? [],
     stop: () => Promise.all(children.map(endChild)),
   }
 }

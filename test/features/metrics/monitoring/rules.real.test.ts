@@ -16,46 +16,88 @@ const dir = mkdtempSync(join(tmpdir(), 'quorate-rules-'))
 afterAll(() => rmSync(dir, { recursive: true }))
 
 const cluster: Cluster = { ...demo, metrics: { enabled: true } }
-for (const { name, content } of monitoringFiles(cluster, { runbookUrl, exporter: '127.0.0.1:8407', login: { token: 't', ca: 'c' } }))
+
+for (const { name, content } of monitoringFiles(cluster, {
+  runbookUrl,
+  exporter: '127.0.0.1:8407',
+  login: { token: 't', ca: 'c' },
+}))
   writeFileSync(join(dir, name), content)
-const alerts = rules(runbookUrl).groups.flatMap((group) => group.rules.filter((one): one is AlertingRule => 'alert' in one))
+
+const alerts = rules(runbookUrl).groups.flatMap((group) =>
+  group.rules.filter((rule): rule is AlertingRule => 'alert' in rule),
+)
 
 const promtool = (...args: string[]): void => {
-  const { status, stdout, stderr, error } = spawnSync('promtool', args, { cwd: dir, encoding: 'utf8' })
+  const { status, stdout, stderr, error } = spawnSync('promtool', args, {
+    cwd: dir,
+    encoding: 'utf8',
+  })
+
   expect(status, `${error ?? ''}${stdout}${stderr}`).toBe(0)
 }
+
 const passes = (test: object): void => {
-  const file = { rule_files: ['quorate-rules.yml'], evaluation_interval: '1m', tests: [{ interval: '1m', ...test }] }
+  const file = {
+    rule_files: ['quorate-rules.yml'],
+    evaluation_interval: '1m',
+    tests: [{ interval: '1m', ...test }],
+  }
+
   writeFileSync(join(dir, 'test.yml'), stringify(file))
   promtool('test', 'rules', 'test.yml')
 }
+
 const gives = (minute: number, expr: string, samples: Record<string, number>) => ({
   expr,
   eval_time: `${minute}m`,
   exp_samples: Object.entries(samples).map(([labels, value]) => ({ labels, value })),
 })
+
 /** The number of different alerts of each name that have fired within the last minutes. */
-const fired = (minutes: number): string => `count by (alertname) (count_over_time(ALERTS{alertstate="firing"}[${minutes}m]))`
+const fired = (minutes: number): string =>
+  `count by (alertname) (count_over_time(ALERTS{alertstate="firing"}[${minutes}m]))`
+
 const counted = (names: readonly string[]): Record<string, number> =>
-  Object.fromEntries(names.map((name) => [`{alertname="Quorate${name}"}`, names.filter((one) => one === name).length]))
+  Object.fromEntries(
+    names.map((name) => [
+      `{alertname="Quorate${name}"}`,
+      names.filter((candidate) => candidate === name).length,
+    ]),
+  )
 
 const both: Shape = { machines: true, haproxy: true, exporter: true }
 const nginx: Shape = { machines: true, haproxy: false, exporter: false }
 const observed: Shape = { machines: false, haproxy: false, exporter: true }
 
 describe('promtool', () => {
-  it('accepts the configuration, with its rules and credentials', () => promtool('check', 'config', '--lint-fatal', 'prometheus.yml'))
+  it('accepts the configuration, with its rules and credentials', () =>
+    promtool('check', 'config', '--lint-fatal', 'prometheus.yml'))
 
   it('parses each query of the dashboard', () => {
-    const queries = grafanaDashboard.panels.flatMap(({ targets }) => targets.map(({ expr }) => expr.replaceAll('$__rate_interval', '2m')))
-    const group = { name: 'dashboard', rules: queries.map((expr, i) => ({ record: `query${i}`, expr })) }
+    const queries = grafanaDashboard.panels.flatMap(({ targets }) =>
+      targets.map(({ expr }) => expr.replaceAll('$__rate_interval', '2m')),
+    )
+    const group = {
+      name: 'dashboard',
+      rules: queries.map((expr, i) => ({ record: `query${i}`, expr })),
+    }
+
     writeFileSync(join(dir, 'queries.yml'), stringify({ groups: [group] }))
     promtool('check', 'rules', 'queries.yml')
   })
 })
 
-/** What is broken, its alerts, the failures that etcd, API servers and balancers still survive, and what Prometheus scrapes. */
-const causes: [broken: string[], alerts: string[], survived?: number[] | undefined, shape?: Shape][] = [
+/**
+ * What is broken, its alerts, the failures that etcd, API servers and balancers still survive, and
+ * what Prometheus scrapes.
+ */
+const causes: [
+  broken: string[],
+  alerts: string[],
+  survived?: number[] | undefined,
+  shape?: Shape,
+][] = [
   [[], [], [1, 2, 1]],
   [['lb-2'], ['MachineDown'], [1, 2, 0]],
   [['lb-2'], ['MachineDown'], [1, 2, 0], nginx],
@@ -110,27 +152,48 @@ const causes: [broken: string[], alerts: string[], survived?: number[] | undefin
 
 describe('with the real durations', () => {
   const cases = causes.map(([broken, names, survived, shape = both]) => {
-    const seen = shape === nginx ? ' with nginx' : shape === observed ? ' of an observed cluster' : ''
-    return [`${broken.join(', ') || 'nothing'}${seen}: ${names.join(', ') || 'no alert'}`, { broken, names, survived, shape }] as const
+    const seen =
+      shape === nginx ? ' with nginx' : shape === observed ? ' of an observed cluster' : ''
+    return [
+      `${broken.join(', ') || 'nothing'}${seen}: ${names.join(', ') || 'no alert'}`,
+      { broken, names, survived, shape },
+    ] as const
   })
 
   // A healthy cluster in the same Prometheus must hide nothing.
   it.each(cases)('%s, until the repair', (_, { broken, names, survived, shape }) => {
     const during: Broken = (minute) => (minute >= 2 && minute < 36 ? broken : [])
-    const layers = ['etcd', 'api-server', 'balancer'].map((layer, i) => [`{layer="${layer}"}`, survived?.[i]])
+    const layers = ['etcd', 'api-server', 'balancer'].map((layer, i) => [
+      `{layer="${layer}"}`,
+      survived?.[i],
+    ])
+
     passes({
-      input_series: [...seriesOf('prod', during, shape, 37), ...seriesOf('other', () => [], both, 37)],
+      input_series: [
+        ...seriesOf('prod', during, shape, 37),
+        ...seriesOf('other', () => [], both, 37),
+      ],
       promql_expr_test: [
         gives(35, fired(1), counted(names)),
         gives(37, fired(38), counted(names)),
         gives(36, 'ALERTS', {}),
-        ...(survived ? [gives(2, 'sum by (layer) (quorate:failures_survived{cluster="prod"})', Object.fromEntries(layers))] : []),
+        ...(survived
+          ? [
+              gives(
+                2,
+                'sum by (layer) (quorate:failures_survived{cluster="prod"})',
+                Object.fromEntries(layers),
+              ),
+            ]
+          : []),
       ],
     })
   })
 
   it('each alert has a cause here', () => {
-    const tested = new Set([...causes.flatMap(([, names]) => names), 'Drift'].map((name) => `Quorate${name}`))
+    const tested = new Set(
+      [...causes.flatMap(([, names]) => names), 'Drift'].map((name) => `Quorate${name}`),
+    )
     expect(alerts.map(({ alert }) => alert).sort()).toEqual([...tested].sort())
   })
 
@@ -140,13 +203,33 @@ describe('with the real durations', () => {
       promql_expr_test: [gives(359, fired(360), {}), gives(361, fired(360), counted(['Drift']))],
     }))
 
-  it.each([both, observed])('machines that are down for 18 minutes each, without a pause, raise no alert: %o', (shape) => {
-    const order = ['cp-1', 'cp-2', 'cp-3', 'lb-2', 'lb-1', 'w-1']
-    const rolling: Broken = (minute) => ['versions', 'drift', order[Math.floor(minute / 18)] ?? '']
-    passes({ input_series: seriesOf('prod', rolling, shape, 110), promql_expr_test: [gives(110, fired(111), {})] })
-  })
+  it.each([both, observed])(
+    'machines that are down for 18 minutes each, without a pause, raise no alert: %o',
+    (shape) => {
+      const order = ['cp-1', 'cp-2', 'cp-3', 'lb-2', 'lb-1', 'w-1']
 
-  const says = (broken: string, alertname: string, labels: object, summary: string, next: string, code: string, anchor: string) =>
+      const rolling: Broken = (minute) => [
+        'versions',
+        'drift',
+        order[Math.floor(minute / 18)] ?? '',
+      ]
+
+      passes({
+        input_series: seriesOf('prod', rolling, shape, 110),
+        promql_expr_test: [gives(110, fired(111), {})],
+      })
+    },
+  )
+
+  const says = (
+    broken: string,
+    alertname: string,
+    labels: object,
+    summary: string,
+    next: string,
+    code: string,
+    anchor: string,
+  ) =>
     passes({
       input_series: [
         ...seriesOf('prod', () => [broken], both, 21),
@@ -172,23 +255,42 @@ describe('with the real durations', () => {
 
   it('an alert names the machine, the command and the page', () => {
     const summary = 'The machine lb-2 of prod does not answer.'
-    says('lb-2', 'QuorateMachineDown', { machine: 'lb-2', zone: 'a' }, summary, 'quorate status prod', 'Q5951', 'q5951-machine-unreachable')
+    says(
+      'lb-2',
+      'QuorateMachineDown',
+      { machine: 'lb-2', zone: 'a' },
+      summary,
+      'quorate status prod',
+      'Q5951',
+      'q5951-machine-unreachable',
+    )
   })
 
   it('an alert lists the failed checks of its own cluster', () => {
     const summary = 'Checks of prod fail: machines/clocks (Q5952).'
-    says('clocks', 'QuorateChecksFail', {}, summary, 'quorate check prod', 'Q4018', 'q4018-checks-failed')
+    says(
+      'clocks',
+      'QuorateChecksFail',
+      {},
+      summary,
+      'quorate check prod',
+      'Q4018',
+      'q4018-checks-failed',
+    )
   })
 })
 
 it('each alert links to a heading of the problem pages, and is in the manual', () => {
-  const page = (path: string): string => readFileSync(new URL(`../../../../docs/${path}`, import.meta.url), 'utf8')
+  const page = (path: string): string =>
+    readFileSync(new URL(`../../../../docs/${path}`, import.meta.url), 'utf8')
+
   const anchors = [...page('reference/codes.md').matchAll(/^### (.+)$/gm)].map(([, title = '']) =>
     title
       .toLowerCase()
       .replace(/[^\p{L}\p{N}\- _]/gu, '')
       .replaceAll(' ', '-'),
   )
+
   for (const { alert, annotations } of alerts) {
     expect(anchors).toContain(annotations.runbook_url.split('#')[1])
     expect(page('how-to/monitor-a-cluster.md')).toContain(`\`${alert}\``)

@@ -7,39 +7,55 @@ import { loadCluster } from '../../../../src/config/load.js'
 import { describeCluster } from '../../../../src/features/takeover/adopt/cluster-file.js'
 import { corefileSettings } from '../../../../src/features/takeover/adopt/corefile.js'
 import { otherKind } from '../../../../src/features/takeover/adopt/foundation.js'
-import type { Survey } from '../../../../src/model/survey.js'
+import type { Discovery } from '../../../../src/model/survey.js'
 import { sample } from '../../../doctor/samples.js'
 import { bareHost, kubeadmCluster, running } from './survey.js'
 
 let root: string
+
 beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), 'quorate-adopt-'))
 })
+
 afterEach(() => rmSync(root, { recursive: true, force: true }))
 
-const described = (survey: Survey, wishes = {}) =>
-  describeCluster(survey, { name: 'kubernetes', folders: { plain: join(root, 'files'), secret: join(root, 'secret') }, ...wishes })
+const described = (discovery: Discovery, wishes = {}) =>
+  describeCluster(discovery, {
+    name: 'kubernetes',
+    folders: { plain: join(root, 'files'), secret: join(root, 'secret') },
+    ...wishes,
+  })
 
 /** Also proves that the file is valid. */
-const adopted = (survey: Survey, wishes = {}) => {
-  const { text, files, obstacles, notes } = described(survey, wishes)
-  expect([...otherKind(survey), ...obstacles]).toEqual([])
+const adopted = (discovery: Discovery, wishes = {}) => {
+  const { text, files, obstacles, notes } = described(discovery, wishes)
+  expect([...otherKind(discovery), ...obstacles]).toEqual([])
+
   for (const { path, text } of files) {
     mkdirSync(dirname(path), { recursive: true })
     writeFileSync(path, text)
   }
+
   const { problems } = loadCluster(text, join(root, 'cluster.yaml'))
   expect(problems.filter(({ severity }) => severity === 'error')).toEqual([])
-  return { spec: parse(text).spec, text, notes: notes.join('\n'), read: (path: string) => readFileSync(join(root, path), 'utf8') }
+
+  return {
+    spec: parse(text).spec,
+    text,
+    notes: notes.join('\n'),
+    read: (path: string) => readFileSync(join(root, path), 'utf8'),
+  }
 }
 
-const refusals = (survey: Survey): string[] => described(survey).obstacles.map(({ machine = '-', what }) => `${machine}: ${what}`)
+const refusals = (discovery: Discovery): string[] =>
+  described(discovery).obstacles.map(({ machine = '-', what }) => `${machine}: ${what}`)
+
 const conntrack = { maxPerCore: 32_768, min: 131_072 }
 const keep = { kubelet: '/usr/bin/kubelet', cgroupDriver: 'systemd' }
 
 describe('the cluster file for a cluster of kubeadm', () => {
   it("has none of kubeadm's defaults, and says how one control plane becomes three", () => {
-    const { spec, text, notes } = adopted(kubeadmCluster().survey)
+    const { spec, text, notes } = adopted(kubeadmCluster().discovery)
     expect(spec).toEqual({
       kubernetesVersion: 'v1.34.3',
       endpoint: { address: '10.99.0.21', port: 6443 },
@@ -79,11 +95,13 @@ describe('the cluster file for a cluster of kubeadm', () => {
       '--service-account-issuer=https://old.example',
       '--service-node-port-range=20000-22767',
     )
+
     it.replaceFlag('kube-apiserver', 'enable-admission-plugins', 'NodeRestriction,AlwaysPullImages')
     it.replaceFlag('kube-scheduler', 'bind-address')
     it.replaceFlag('kube-controller-manager', 'allocate-node-cidrs')
     it.addFlags('etcd', '--quota-backend-bytes=8589934592', '--initial-cluster-state=existing')
-    const { spec, read } = adopted(it.survey, { name: 'shop' })
+
+    const { spec, read } = adopted(it.discovery, { name: 'shop' })
     expect(spec.controlPlane.extraArgs).toEqual({
       apiServer: {
         'event-ttl': '2h',
@@ -94,44 +112,79 @@ describe('the cluster file for a cluster of kubeadm', () => {
       controllerManager: { 'cluster-name': 'kubernetes', 'allocate-node-cidrs': 'false' },
       scheduler: { 'bind-address': '0.0.0.0' },
     })
-    expect(parse(read(spec.controlPlane.patches[0]))).toMatchObject([{ op: 'add', value: '--service-account-issuer=https://old.example' }])
+    expect(parse(read(spec.controlPlane.patches[0]))).toMatchObject([
+      { op: 'add', value: '--service-account-issuer=https://old.example' },
+    ])
     expect(spec.etcd).toEqual({ extraArgs: { 'quota-backend-bytes': '8589934592' } })
     expect(spec.network.nodePortRange).toBe('20000-22767')
   })
 
   it('has what runs after years of changes, and names what disagrees', () => {
     const it = kubeadmCluster(3)
-    for (const n of [1, 2, 3]) it.replaceFlag('etcd', 'listen-metrics-urls', `http://127.0.0.1:2381,http://10.99.0.2${n}:2381`, `cp-${n}`)
+    for (const n of [1, 2, 3])
+      it.replaceFlag(
+        'etcd',
+        'listen-metrics-urls',
+        `http://127.0.0.1:2381,http://10.99.0.2${n}:2381`,
+        `cp-${n}`,
+      )
+
     it.node('w-1').status.nodeInfo.kubeletVersion = 'v1.34.1'
     it.node('cp-2').status.addresses = [{ type: 'InternalIP', address: '10.0.2.15' }]
-    it.survey.api.configMaps['kubeadm-config'].ClusterConfiguration += '\ncontrolPlaneEndpoint: 10.99.0.11:6443\n'
-    const { spec, notes } = adopted(it.survey)
-    expect([spec.metrics, spec.etcd ?? {}, spec.endpoint.address]).toEqual([{ enabled: true }, {}, '10.99.0.21'])
+    it.discovery.api.configMaps['kubeadm-config'].ClusterConfiguration +=
+      '\ncontrolPlaneEndpoint: 10.99.0.11:6443\n'
+
+    const { spec, notes } = adopted(it.discovery)
+    expect([spec.metrics, spec.etcd ?? {}, spec.endpoint.address]).toEqual([
+      { enabled: true },
+      {},
+      '10.99.0.21',
+    ])
     expect(notes).toContain('cp-2 gets the InternalIP 10.99.0.22, instead of 10.0.2.15')
-    expect(notes).toContain('controlPlaneEndpoint 10.99.0.11:6443, but the cluster uses 10.99.0.21:6443')
+    expect(notes).toContain(
+      'controlPlaneEndpoint 10.99.0.11:6443, but the cluster uses 10.99.0.21:6443',
+    )
   })
 
   it('copies the files that flags name, and keeps secrets apart', () => {
     const it = kubeadmCluster(3)
     const policy = 'apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: Metadata}]\n'
     const secret = btoa('k'.repeat(32))
-    const resources = [{ resources: ['secrets'], providers: [{ aescbc: { keys: [{ name: 'one', secret }] } }] }]
+    const resources = [
+      { resources: ['secrets'], providers: [{ aescbc: { keys: [{ name: 'one', secret }] } }] },
+    ]
+
     it.addFile('/srv/audit.yaml', policy)
     it.addFile(
       '/etc/kubernetes/pki/enc.yaml',
-      JSON.stringify({ apiVersion: 'apiserver.config.k8s.io/v1', kind: 'EncryptionConfiguration', resources }),
+      JSON.stringify({
+        apiVersion: 'apiserver.config.k8s.io/v1',
+        kind: 'EncryptionConfiguration',
+        resources,
+      }),
     )
-    it.addFile('/etc/admission/all.yaml', 'kind: AdmissionConfiguration\nplugins:\n- name: EventRateLimit\n  path: limits.yaml\n')
+
+    it.addFile(
+      '/etc/admission/all.yaml',
+      'kind: AdmissionConfiguration\nplugins:\n- name: EventRateLimit\n  path: limits.yaml\n',
+    )
     it.mount('kube-apiserver', 'policy', '/srv/audit.yaml', '/policy.yaml')
     it.mount('kube-apiserver', 'log', '/var/log/audit')
     it.mount('kube-apiserver', 'admission', '/etc/admission')
-    it.addFlags('kube-apiserver', '--audit-policy-file=/policy.yaml', '--audit-log-path=/var/log/audit/api.log')
+
+    it.addFlags(
+      'kube-apiserver',
+      '--audit-policy-file=/policy.yaml',
+      '--audit-log-path=/var/log/audit/api.log',
+    )
+
     it.addFlags(
       'kube-apiserver',
       '--encryption-provider-config=/etc/kubernetes/pki/enc.yaml',
       '--admission-control-config-file=/etc/admission/all.yaml',
     )
-    const { spec, text, notes, read } = adopted(it.survey)
+
+    const { spec, text, notes, read } = adopted(it.discovery)
     const { files, extraArgs, patches } = spec.controlPlane
     expect(files.apiServer).toEqual({
       'audit-policy-file': 'files/audit-policy.yaml',
@@ -146,7 +199,9 @@ describe('the cluster file for a cluster of kubeadm', () => {
       'audit-log-maxbackup': '0',
       'admission-control-config-file': '/etc/admission/all.yaml',
     })
-    expect(parse(read(patches[0])).spec.volumes).toEqual([{ name: 'admission', hostPath: { path: '/etc/admission' } }])
+    expect(parse(read(patches[0])).spec.volumes).toEqual([
+      { name: 'admission', hostPath: { path: '/etc/admission' } },
+    ])
     expect(notes).toContain('kube-apiserver uses /etc/admission')
   })
 
@@ -158,32 +213,58 @@ describe('the cluster file for a cluster of kubeadm', () => {
       container.livenessProbe.failureThreshold = 20
       spec.containers.push(sidecar)
     })
-    const { spec, read } = adopted(it.survey)
-    const own = { name: 'kube-apiserver', env, resources: { requests: { memory: '1Gi' } }, livenessProbe: { failureThreshold: 20 } }
-    expect(parse(read(spec.controlPlane.patches[0]))).toEqual({ spec: { containers: [own, sidecar] } })
+
+    const { spec, read } = adopted(it.discovery)
+    const own = {
+      name: 'kube-apiserver',
+      env,
+      resources: { requests: { memory: '1Gi' } },
+      livenessProbe: { failureThreshold: 20 },
+    }
+
+    expect(parse(read(spec.controlPlane.patches[0]))).toEqual({
+      spec: { containers: [own, sidecar] },
+    })
   })
 
   it('has the settings of nodes: for all, and for one', () => {
     const it = kubeadmCluster()
-    it.editKubelet({ maxPods: 150, evictionHard: { 'memory.available': '1Gi' }, nodeStatusUpdateFrequency: '4s' })
+    it.editKubelet({
+      maxPods: 150,
+      evictionHard: { 'memory.available': '1Gi' },
+      nodeStatusUpdateFrequency: '4s',
+    })
+
     it.editKubelet({ cpuManagerPolicy: 'static', serverTLSBootstrap: true }, 'w-1')
-    it.host('w-1').live.processes[0].argv.push('--v=4', '--node-ip=10.99.0.31', '--node-labels=tier=front')
+    it.host('w-1').live.processes[0].argv.push(
+      '--v=4',
+      '--node-ip=10.99.0.31',
+      '--node-labels=tier=front',
+    )
+
     it.host('w-1').files.push({ path: '/etc/containerd/certs.d/docker.io/hosts.toml', text: '' })
     Object.assign(it.node('w-1').metadata.labels, {
       tier: 'front',
       'topology.kubernetes.io/zone': 'b',
       'feature.node.kubernetes.io/avx': 'true',
     })
+
     it.node('w-1').spec.taints.push(
       { key: 'gpu', value: 'yes', effect: 'NoSchedule' },
       { key: 'node.kubernetes.io/unschedulable', effect: 'NoSchedule' },
     )
     it.node('cp-1').spec.taints = []
-    const { spec, notes } = adopted(it.survey)
+
+    const { spec, notes } = adopted(it.discovery)
     expect(spec.kubelet).toEqual({
-      config: { maxPods: 150, evictionHard: { 'memory.available': '1Gi' }, mergeDefaultEvictionSettings: false },
+      config: {
+        maxPods: 150,
+        evictionHard: { 'memory.available': '1Gi' },
+        mergeDefaultEvictionSettings: false,
+      },
     })
     expect(spec.machines[0].roles).toEqual(['control-plane', 'etcd', 'worker'])
+
     const { name, address, roles, ...worker } = spec.machines[1]
     expect(worker).toEqual({
       zone: 'b',
@@ -198,33 +279,72 @@ describe('the cluster file for a cluster of kubeadm', () => {
   it('has the settings of kube-proxy and CoreDNS', () => {
     const it = kubeadmCluster()
     it.editProxy((config) =>
-      Object.assign(config, { mode: 'ipvs', ipvs: { ...config.ipvs, strictARP: true }, iptables: { localhostNodePorts: false } }),
+      Object.assign(config, {
+        mode: 'ipvs',
+        ipvs: { ...config.ipvs, strictARP: true },
+        iptables: { localhostNodePorts: false },
+      }),
     )
-    const { coredns } = it.survey.api.configMaps
+
+    const { coredns } = it.discovery.api.configMaps
     const usual = coredns.Corefile
     coredns.Corefile = `${usual.replace('/etc/resolv.conf', '10.0.0.1 10.0.0.2')}corp.example:53 {\n errors\n cache 30\n forward . 10.1.0.1\n}\n`
-    const { spec } = adopted(it.survey)
-    expect(spec.kubeProxy).toEqual({ config: { conntrack, ipvs: { strictARP: true }, iptables: { localhostNodePorts: false } } })
-    expect(spec.keep).toEqual({ kubeProxy: expect.objectContaining({ mode: 'ipvs' }), overlappingSubnets: true, apiOnAllAddresses: true })
-    expect(spec.dns).toEqual({ replicas: 2, upstreams: ['10.0.0.1', '10.0.0.2'], stubDomains: { 'corp.example': ['10.1.0.1'] } })
-    for (const other of [usual.replace('ready', 'ready\n log'), usual.replace('ttl 30', 'ttl 5'), `${usual}a:53 {\n whoami\n}`])
+
+    const { spec } = adopted(it.discovery)
+    expect(spec.kubeProxy).toEqual({
+      config: { conntrack, ipvs: { strictARP: true }, iptables: { localhostNodePorts: false } },
+    })
+    expect(spec.keep).toEqual({
+      kubeProxy: expect.objectContaining({ mode: 'ipvs' }),
+      overlappingSubnets: true,
+      apiOnAllAddresses: true,
+    })
+    expect(spec.dns).toEqual({
+      replicas: 2,
+      upstreams: ['10.0.0.1', '10.0.0.2'],
+      stubDomains: { 'corp.example': ['10.1.0.1'] },
+    })
+
+    for (const other of [
+      usual.replace('ready', 'ready\n log'),
+      usual.replace('ttl 30', 'ttl 5'),
+      `${usual}a:53 {\n whoami\n}`,
+    ])
       expect(corefileSettings(other, 'cluster.local')).toBeUndefined()
+
     coredns.Corefile = usual.replace('loop', '')
-    it.survey.api.daemonSets = []
-    expect(adopted(it.survey).spec).toMatchObject({ kubeProxy: { enabled: false }, keep: { corefile: true } })
+    it.discovery.api.daemonSets = []
+    expect(adopted(it.discovery).spec).toMatchObject({
+      kubeProxy: { enabled: false },
+      keep: { corefile: true },
+    })
   })
 
   it("leaves the owner's etcd and load balancer as they are", () => {
     const it = kubeadmCluster(2)
-    for (const host of it.survey.hosts) host.files = host.files.filter(({ path }) => !path.endsWith('/etcd.yaml'))
-    it.replaceFlag('kube-apiserver', 'etcd-servers', 'https://10.99.0.41:2379,https://10.99.0.42:2379')
+    for (const host of it.discovery.hosts)
+      host.files = host.files.filter(({ path }) => !path.endsWith('/etcd.yaml'))
+
+    it.replaceFlag(
+      'kube-apiserver',
+      'etcd-servers',
+      'https://10.99.0.41:2379,https://10.99.0.42:2379',
+    )
+
     it.addFlags('kube-apiserver', '--etcd-prefix=/shop')
     const pem = (label: string) => `-----BEGIN ${label}-----\nAAAA\n-----END ${label}-----\n`
-    for (const name of ['etcd/ca.crt', 'apiserver-etcd-client.crt']) it.addFile(`/etc/kubernetes/pki/${name}`, pem('CERTIFICATE'))
+    for (const name of ['etcd/ca.crt', 'apiserver-etcd-client.crt'])
+      it.addFile(`/etc/kubernetes/pki/${name}`, pem('CERTIFICATE'))
     it.addFile('/etc/kubernetes/pki/apiserver-etcd-client.key', pem('RSA PRIVATE KEY'))
-    it.survey.endpoint = { host: 'api.example.org', address: '10.99.0.10', port: 443 }
-    it.host('cp-2').live.certificates[0].names.push('api.example.org', 'old.example.org', '192.0.2.7')
-    const { spec } = adopted(it.survey)
+    it.discovery.endpoint = { host: 'api.example.org', address: '10.99.0.10', port: 443 }
+
+    it.host('cp-2').live.certificates[0].names.push(
+      'api.example.org',
+      'old.example.org',
+      '192.0.2.7',
+    )
+
+    const { spec } = adopted(it.discovery)
     expect(spec.endpoint).toEqual({
       name: 'api.example.org',
       address: '10.99.0.10',
@@ -237,69 +357,100 @@ describe('the cluster file for a cluster of kubeadm', () => {
     })
     expect(spec.machines[0].roles).toEqual(['control-plane'])
     expect(spec.keep.podsBypassBalancer).toBe(true)
+
     it.host('w-1').live.resolved['api.example.org'] = ['10.99.0.10', '10.99.0.9']
-    expect(adopted(it.survey).spec.endpoint).not.toHaveProperty('address')
+    expect(adopted(it.discovery).spec.endpoint).not.toHaveProperty('address')
   })
 
   it.each([
-    ['further files', ({ volumes }) => volumes[0].configMap.items.push({ key: 'hosts', path: 'hosts' })],
-    ['further plugins', ({ containers }) => Object.assign(containers[0], { image: 'example.org/our-dns:1' })],
+    [
+      'further files',
+      ({ volumes }) => volumes[0].configMap.items.push({ key: 'hosts', path: 'hosts' }),
+    ],
+    [
+      'further plugins',
+      ({ containers }) => Object.assign(containers[0], { image: 'example.org/our-dns:1' }),
+    ],
     [
       'PodDisruptionBudget dns',
-      (_, api) => api.disruptionBudgets.push({ metadata: { name: 'dns' }, spec: { selector: { matchLabels: { 'k8s-app': 'kube-dns' } } } }),
+      (_, api) =>
+        api.disruptionBudgets.push({
+          metadata: { name: 'dns' },
+          spec: { selector: { matchLabels: { 'k8s-app': 'kube-dns' } } },
+        }),
     ],
   ])('leaves a CoreDNS with %s to its owner', (reason, change) => {
-    const { survey } = kubeadmCluster()
-    survey.api.configMaps.coredns.Corefile += 'a:53 {\n whoami\n}'
-    survey.api.disruptionBudgets = []
-    expect(adopted(survey).spec.dns).toEqual({ replicas: 2 })
-    change(survey.api.deployments[0].spec.template.spec, survey.api)
-    expect(adopted(survey)).toMatchObject({ spec: { dns: { enabled: false } }, notes: expect.stringContaining(reason) })
+    const { discovery } = kubeadmCluster()
+    discovery.api.configMaps.coredns.Corefile += 'a:53 {\n whoami\n}'
+    discovery.api.disruptionBudgets = []
+    expect(adopted(discovery).spec.dns).toEqual({ replicas: 2 })
+
+    change(discovery.api.deployments[0].spec.template.spec, discovery.api)
+    expect(adopted(discovery)).toMatchObject({
+      spec: { dns: { enabled: false } },
+      notes: expect.stringContaining(reason),
+    })
   })
 
   it('lets control planes serve applications as before', () => {
     const it = kubeadmCluster(3)
     it.node('cp-2').spec.taints[0].effect = 'PreferNoSchedule'
-    expect(adopted(it.survey).spec.machines.map(({ roles }) => roles.includes('worker'))).toEqual([false, true, false, true])
+    expect(
+      adopted(it.discovery).spec.machines.map(({ roles }) => roles.includes('worker')),
+    ).toEqual([false, true, false, true])
   })
 
   it("has no time for a shutdown that contradicts the owner's", () => {
     const it = kubeadmCluster()
     it.editKubelet({ shutdownGracePeriod: '5s' })
-    expect(adopted(it.survey).spec.kubelet.config).toEqual({ shutdownGracePeriod: '5s', shutdownGracePeriodCriticalPods: '0s' })
+    expect(adopted(it.discovery).spec.kubelet.config).toEqual({
+      shutdownGracePeriod: '5s',
+      shutdownGracePeriodCriticalPods: '0s',
+    })
   })
 
   it('does not give kube-proxy another pod subnet', () => {
     const it = kubeadmCluster()
     it.editProxy((config) => Object.assign(config, { clusterCIDR: '172.20.0.0/16' }))
-    expect(refusals(it.survey)).toEqual([expect.stringContaining('clusterCIDR 172.20.0.0/16')])
+    expect(refusals(it.discovery)).toEqual([expect.stringContaining('clusterCIDR 172.20.0.0/16')])
   })
 
   it('keeps the minor version 3.7 of etcd, and refuses a later one', () => {
     const it = kubeadmCluster()
-    it.survey.etcd[0].version = '3.7.0'
-    const { spec } = adopted(it.survey)
+    it.discovery.etcd[0].version = '3.7.0'
+
+    const { spec } = adopted(it.discovery)
     expect([spec.etcd, spec.keep.etcdImage]).toEqual([{ version: '3.7' }, undefined])
-    it.survey.etcd[0].version = '3.8.0'
-    expect(refusals(it.survey)).toEqual(['cp-1: it runs etcd 3.8.0, and quorate operates etcd up to 3.7'])
+
+    it.discovery.etcd[0].version = '3.8.0'
+    expect(refusals(it.discovery)).toEqual([
+      'cp-1: it runs etcd 3.8.0, and quorate operates etcd up to 3.7',
+    ])
   })
 
   it('keeps the image of an etcd that is newer than that of quorate', () => {
     const it = kubeadmCluster()
-    it.survey.etcd[0].version = '3.6.999'
-    expect(adopted(it.survey).spec.keep.etcdImage).toBe('registry.k8s.io/etcd:3.6.5-0')
+    it.discovery.etcd[0].version = '3.6.999'
+    expect(adopted(it.discovery).spec.keep.etcdImage).toBe('registry.k8s.io/etcd:3.6.5-0')
   })
 })
 
 describe('load balancers with keepalived', () => {
   const withBalancers = (names: string[], more = '') => {
-    const { survey } = kubeadmCluster(3)
-    survey.endpoint = { host: '10.99.0.10', address: '10.99.0.10', port: 6443 }
+    const { discovery } = kubeadmCluster(3)
+    discovery.endpoint = { host: '10.99.0.10', address: '10.99.0.10', port: 6443 }
+
     const haproxy = `defaults\n mode tcp\nlisten api\n bind *:6443\n server cp-1 10.99.0.21:6443 check\n server cp-2 10.99.0.22:6443 check\n${more}`
-    const keepalived = 'vrrp_instance api {\n interface eth0\n virtual_router_id 51\n virtual_ipaddress {\n 10.99.0.10\n }\n}\n'
+    const keepalived =
+      'vrrp_instance api {\n interface eth0\n virtual_router_id 51\n virtual_ipaddress {\n 10.99.0.10\n }\n}\n'
+
     for (const [i, name] of names.entries()) {
       const host = bareHost(name, `10.99.0.${11 + i}`)
-      host.files.push({ path: '/etc/haproxy/haproxy.cfg', text: haproxy }, { path: '/etc/keepalived/keepalived.conf', text: keepalived })
+      host.files.push(
+        { path: '/etc/haproxy/haproxy.cfg', text: haproxy },
+        { path: '/etc/keepalived/keepalived.conf', text: keepalived },
+      )
+
       host.live.processes.push(
         ...['haproxy', 'keepalived'].map((one) =>
           running(one, [], {
@@ -309,10 +460,12 @@ describe('load balancers with keepalived', () => {
           }),
         ),
       )
+
       if (i === 0) host.live.addresses.eth0.push('10.99.0.10/32')
-      survey.hosts.push(host)
+      discovery.hosts.push(host)
     }
-    return survey
+
+    return discovery
   }
 
   it('become machines, with their router ID', () => {
@@ -326,29 +479,46 @@ describe('load balancers with keepalived', () => {
     ['10.99.0.0/24', undefined],
     ['172.16.0.0/12', undefined],
   ])('get the requests of pods unless a NetworkPolicy for %s would drop them', (cidr, bypasses) => {
-    const survey = withBalancers(['lb-1', 'lb-2'])
-    const egress = [{ to: [{ ipBlock: { cidr } }], ports: [{ port: 6443 }] }, { ports: [{ port: 53 }] }]
-    survey.api.networkPolicies = [{ metadata: { name: 'api', namespace: 'shop' }, spec: { egress } }]
-    expect(adopted(survey).spec.keep.podsBypassBalancer).toBe(bypasses)
+    const discovery = withBalancers(['lb-1', 'lb-2'])
+    const egress = [
+      { to: [{ ipBlock: { cidr } }], ports: [{ port: 6443 }] },
+      { ports: [{ port: 53 }] },
+    ]
+
+    discovery.api.networkPolicies = [
+      { metadata: { name: 'api', namespace: 'shop' }, spec: { egress } },
+    ]
+    expect(adopted(discovery).spec.keep.podsBypassBalancer).toBe(bypasses)
   })
 
   it.each([
     [{ spec: { egress: [{ toEntities: ['remote-node'] }] } }, true],
     [{ specs: [{ ingress: [] }, { egress: [] }] }, true],
     [{ spec: { ingress: [{ action: 'Allow' }] } }, undefined],
-  ])('get no requests of pods if a policy of the network plugin has rules for egress: %j', (policy, bypasses) => {
-    const survey = withBalancers(['lb-1', 'lb-2'])
-    survey.api.pluginPolicies = [{ metadata: { name: 'api' }, ...policy }]
-    expect(adopted(survey).spec.keep.podsBypassBalancer).toBe(bypasses)
-  })
+  ])(
+    'get no requests of pods if a policy of the network plugin has rules for egress: %j',
+    (policy, bypasses) => {
+      const discovery = withBalancers(['lb-1', 'lb-2'])
+      discovery.api.pluginPolicies = [{ metadata: { name: 'api' }, ...policy }]
+      expect(adopted(discovery).spec.keep.podsBypassBalancer).toBe(bypasses)
+    },
+  )
 
   it('are refused if others may exist, or if they serve something else, unless they stay', () => {
-    expect(refusals(withBalancers(['lb-1']))).toEqual(['-: further load balancers than lb-1 may share the virtual IP'])
-    const shared = withBalancers(['lb-1', 'lb-2'], 'listen shop\n bind *:80\n server w-1 10.99.0.31:30080\n')
+    expect(refusals(withBalancers(['lb-1']))).toEqual([
+      '-: further load balancers than lb-1 may share the virtual IP',
+    ])
+
+    const shared = withBalancers(
+      ['lb-1', 'lb-2'],
+      'listen shop\n bind *:80\n server w-1 10.99.0.31:30080\n',
+    )
+
     expect(refusals(shared)).toEqual([
       expect.stringMatching(/^lb-1: haproxy also serves/),
       expect.stringMatching(/^lb-2: haproxy also serves/),
     ])
+
     const { spec } = adopted(shared, { keepBalancers: true })
     expect([spec.balancer, spec.machines.length]).toEqual(['external', 4])
   })
@@ -356,13 +526,14 @@ describe('load balancers with keepalived', () => {
 
 describe('a cluster with Pacemaker', () => {
   const withPacemaker = (...edits: string[]) => {
-    const { survey } = kubeadmCluster(3)
-    survey.endpoint = { host: '10.99.0.10', address: '10.99.0.10', port: 6443 }
-    for (const { files, live } of survey.hosts.slice(0, 3)) {
+    const { discovery } = kubeadmCluster(3)
+    discovery.endpoint = { host: '10.99.0.10', address: '10.99.0.10', port: 6443 }
+    for (const { files, live } of discovery.hosts.slice(0, 3)) {
       files.push(sample('pacemaker/cib.xml', '192.0.2.10', '10.99.0.10', ...edits))
       live.processes.push(running('pacemaker'))
     }
-    return survey
+
+    return discovery
   }
 
   it('keeps it as a load balancer of the owner', () => {
@@ -372,8 +543,17 @@ describe('a cluster with Pacemaker', () => {
   })
 
   it('is refused if Pacemaker runs a program that quorate restarts', () => {
-    expect(refusals(withPacemaker('class="ocf" provider="site" type="haproxy"', 'class="systemd" type="kubelet"'))).toEqual(
-      [1, 2, 3].map((n) => `cp-${n}: Pacemaker starts and stops its kubelet, which quorate has to restart`),
+    expect(
+      refusals(
+        withPacemaker(
+          'class="ocf" provider="site" type="haproxy"',
+          'class="systemd" type="kubelet"',
+        ),
+      ),
+    ).toEqual(
+      [1, 2, 3].map(
+        (n) => `cp-${n}: Pacemaker starts and stops its kubelet, which quorate has to restart`,
+      ),
     )
   })
 })
@@ -381,23 +561,34 @@ describe('a cluster with Pacemaker', () => {
 describe('what a cluster file cannot express', () => {
   it('is named all at once, without secrets', () => {
     const it = kubeadmCluster(3)
-    it.node('w-1').status.nodeInfo = { kubeletVersion: 'v1.30.5', containerRuntimeVersion: 'cri-o://1.33.0' }
+    it.node('w-1').status.nodeInfo = {
+      kubeletVersion: 'v1.30.5',
+      containerRuntimeVersion: 'cri-o://1.33.0',
+    }
     it.host('cp-3').live.digests['/etc/kubernetes/pki/sa.pub'] = 'other'
     it.replaceFlag('kube-apiserver', 'secure-port', '8443', 'cp-1')
     it.replaceFlag('kube-scheduler', 'v', '5', 'cp-2')
     it.replaceFlag('etcd', 'data-dir', '/data', 'cp-3')
+
     it.editPod(
       'kube-controller-manager',
-      (one) => Object.assign(one, { env: [{ name: 'HTTPS_PROXY', value: 'http://me:hunter2@proxy' }] }),
+      (one) =>
+        Object.assign(one, { env: [{ name: 'HTTPS_PROXY', value: 'http://me:hunter2@proxy' }] }),
       'cp-1',
     )
+
     it.editKubelet({ tlsCertFile: '/etc/ssl/node.crt' }, 'w-1')
-    it.survey.etcd[1].version = '3.5.9'
-    it.survey.api.deployments[0].spec.template.spec.nodeSelector = { dns: 'yes' }
-    it.host('cp-1').live.certificates.push({ path: '/etc/kubernetes/pki/etcd/server.crt', names: ['cp-1', '::1', 'etcd.example'] })
+    it.discovery.etcd[1].version = '3.5.9'
+    it.discovery.api.deployments[0].spec.template.spec.nodeSelector = { dns: 'yes' }
+    it.host('cp-1').live.certificates.push({
+      path: '/etc/kubernetes/pki/etcd/server.crt',
+      names: ['cp-1', '::1', 'etcd.example'],
+    })
     it.replaceFlag('kube-apiserver', 'etcd-prefix', '/other', 'cp-3')
-    it.survey.api.configMaps['kubeadm-config'].ClusterConfiguration += 'featureGates: { RootlessControlPlane: true }'
-    const found = refusals(it.survey)
+    it.discovery.api.configMaps['kubeadm-config'].ClusterConfiguration +=
+      'featureGates: { RootlessControlPlane: true }'
+
+    const found = refusals(it.discovery)
     for (const expected of [
       /^w-1: .*CRI-O/,
       /^w-1: .*v1\.30\.5/,
@@ -414,27 +605,37 @@ describe('what a cluster file cannot express', () => {
       /RootlessControlPlane/,
     ])
       expect(found).toContainEqual(expect.stringMatching(expected))
+
     expect(found.join()).not.toContain('hunter2')
   })
 
-  it('includes other processors, old systems, and an etcd of the owner that quorate would replace', () => {
+  it('includes other CPUs, old systems, and an etcd of the owner that quorate would replace', () => {
     const it = kubeadmCluster()
     Object.assign(it.host('w-1').live, { os: 'ubuntu 20.04', processor: 'riscv64' })
+
     const plane = it.host('cp-1')
     plane.files = plane.files.filter(({ path }) => !path.endsWith('/etcd.yaml'))
-    plane.live.processes.unshift(running('etcd', [], { unit: 'etcd.service', executable: '/usr/local/bin/etcd' }))
+    plane.live.processes.unshift(
+      running('etcd', [], { unit: 'etcd.service', executable: '/usr/local/bin/etcd' }),
+    )
     plane.live.digests['/etc/kubernetes/pki/etcd/peer.crt'] = 'digest'
-    expect(refusals(it.survey).join('\n')).toMatch(/ubuntu 20\.04.*riscv64.*etcd is in \/usr\/local\/bin.*etcd has its certificates/s)
+
+    expect(refusals(it.discovery).join('\n')).toMatch(
+      /ubuntu 20\.04.*riscv64.*etcd is in \/usr\/local\/bin.*etcd has its certificates/s,
+    )
   })
 
   it('includes other versions, IPv6 and unknown pod subnets', () => {
     const it = kubeadmCluster()
-    it.survey.api.version = 'v1.30.4'
+    it.discovery.api.version = 'v1.30.4'
     it.replaceFlag('kube-apiserver', 'service-cluster-ip-range', '10.96.0.0/12,fd00::/112')
     it.replaceFlag('kube-controller-manager', 'cluster-cidr')
-    it.survey.api.configMaps['kubeadm-config'].ClusterConfiguration = 'networking: {}'
+    it.discovery.api.configMaps['kubeadm-config'].ClusterConfiguration = 'networking: {}'
     it.editProxy((config) => Object.assign(config, { clusterCIDR: '' }))
-    expect(refusals(it.survey).join('\n')).toMatch(/Kubernetes v1\.30\.4.*no program names the podSubnet.*fd00::/s)
+
+    expect(refusals(it.discovery).join('\n')).toMatch(
+      /Kubernetes v1\.30\.4.*no program names the podSubnet.*fd00::/s,
+    )
   })
 
   it.each([
@@ -445,7 +646,7 @@ describe('what a cluster file cannot express', () => {
   ])('includes a cluster of %s, by name', (name, process) => {
     const host = bareHost('one', '10.99.0.21')
     host.live.processes.push(process)
-    expect(otherKind({ hosts: [host], unexamined: [] } as Survey)).toEqual([
+    expect(otherKind({ hosts: [host], unexamined: [] } as Discovery)).toEqual([
       { what: expect.stringContaining(name), next: expect.any(String) },
     ])
   })

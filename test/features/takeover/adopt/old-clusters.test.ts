@@ -7,18 +7,38 @@ import { takesOverContainers } from '../../../../src/features/takeover/steps/kep
 import { validated } from '../../../config/validated.js'
 import { kubeadmCluster } from './survey.js'
 
-const adopt = ({ version = 'v1.33.1', etcd = '3.5.21', os = 'ubuntu 24.04', runtime = 'containerd://1.7.24', worker = version }) => {
-  const { survey, editPod, node } = kubeadmCluster(3)
-  survey.api.version = version
+const adopt = ({
+  version = 'v1.33.1',
+  etcd = '3.5.21',
+  os = 'ubuntu 24.04',
+  runtime = 'containerd://1.7.24',
+  worker = version,
+}) => {
+  const { discovery, editPod, node } = kubeadmCluster(3)
+  discovery.api.version = version
   for (const pod of ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler'])
-    editPod(pod, (container) => Object.assign(container, { image: `registry.k8s.io/${pod}:${version}` }))
-  for (const member of survey.etcd) member.version = etcd
-  for (const { name, live } of survey.hosts) {
+    editPod(pod, (container) =>
+      Object.assign(container, { image: `registry.k8s.io/${pod}:${version}` }),
+    )
+
+  for (const member of discovery.etcd) member.version = etcd
+  for (const { name, live } of discovery.hosts) {
     live.os = os
-    node(name).status.nodeInfo = { kubeletVersion: name === 'w-1' ? worker : version, containerRuntimeVersion: runtime }
+    node(name).status.nodeInfo = {
+      kubeletVersion: name === 'w-1' ? worker : version,
+      containerRuntimeVersion: runtime,
+    }
   }
-  const { text, obstacles } = describeCluster(survey, { name: 'kubernetes', folders: { plain: '/files', secret: '/secret' } })
-  return { text, ways: [...new Set([...otherKind(survey), ...obstacles].map(({ next }) => next))] }
+
+  const { text, obstacles } = describeCluster(discovery, {
+    name: 'kubernetes',
+    folders: { plain: '/files', secret: '/secret' },
+  })
+
+  return {
+    text,
+    ways: [...new Set([...otherKind(discovery), ...obstacles].map(({ next }) => next))],
+  }
 }
 
 describe('adopt', () => {
@@ -33,7 +53,9 @@ describe('adopt', () => {
     const { text, ways } = adopt({ version, etcd })
     expect(ways).toEqual([])
     expect(parse(text).spec.etcd?.version).toBe(kept)
-    expect(loadCluster(text, 'cluster.yaml').problems.filter(({ severity }) => severity === 'error')).toEqual([])
+    expect(
+      loadCluster(text, 'cluster.yaml').problems.filter(({ severity }) => severity === 'error'),
+    ).toEqual([])
   })
 
   it.each(['ubuntu 22.04', 'ubuntu 24.10', 'ubuntu 26.04', 'debian 12'])('accepts %s', (os) => {
@@ -43,7 +65,12 @@ describe('adopt', () => {
   it('records a kubelet that is three minor versions behind', () => {
     const { text, ways } = adopt({ worker: 'v1.30.2' })
     expect(ways).toEqual([])
-    expect(parse(text).spec.machines.map(({ keep }) => keep.kubeletVersion)).toEqual([undefined, undefined, undefined, 'v1.30.2'])
+    expect(parse(text).spec.machines.map(({ keep }) => keep.kubeletVersion)).toEqual([
+      undefined,
+      undefined,
+      undefined,
+      'v1.30.2',
+    ])
   })
 
   it.each([
@@ -64,7 +91,9 @@ it.each([
   ['kubernetesVersion: v1.34.3\netcd: { version: "3.5" }', []],
   ['kubernetesVersion: v1.35.0\netcd: { version: "3.5" }', ['Q1903']],
 ])('a file with %j has the problems %j', async (spec, codes) => {
-  expect((await validated(spec)).codes.filter((code) => code.startsWith('Q19')).sort()).toEqual(codes)
+  expect((await validated(spec)).codes.filter((code) => code.startsWith('Q19')).sort()).toEqual(
+    codes,
+  )
 })
 
 it.each([
