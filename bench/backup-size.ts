@@ -77,8 +77,9 @@ await withScratch(name, ({ root, withCluster }) =>
       )
 
       // The cost of a passphrase does not depend on the size.
-      if (size === 200)
+      if (size === 200) {
         await create(size, 'backup create --passphrase-file', '--passphrase-file', passphrase)
+      }
       for (let round = 0; round < (size === 200 ? rounds : Math.ceil(rounds / 3)); round++) {
         const etcdctlMs = Number.parseFloat(await onMember(timeSnapshot))
         note(`etcdctl snapshot save: ${size} MB`, etcdctlMs / 1000)
@@ -96,8 +97,9 @@ await withScratch(name, ({ root, withCluster }) =>
       await noteCommand(size, 'restore', ['restore', backup, '--yes', name])
 
       const counted = await onMember('etcdctl get --prefix /fill/ --count-only -w fields')
-      if (!counted.includes(`"Count" : ${keys}\n`))
+      if (!counted.includes(`"Count" : ${keys}\n`)) {
         throw new Error(`etcd does not have ${keys} keys after the restore: ${counted}`)
+      }
     }
   }),
 )

@@ -59,9 +59,11 @@ columns([
 const applies = (kind: BalancerKind, id: string): boolean =>
   kind !== 'node-local' || !/^(holder|proxy)-/.test(id)
 
-for (const kind of kinds)
-  for (const id of faults)
+for (const kind of kinds) {
+  for (const id of faults) {
     if (applies(kind, id) && !found.get(kind)?.has(id)) notMeasured(`${id} with ${kind}`)
+  }
+}
 
 const rows = kinds.flatMap((kind) =>
   [...(found.get(kind)?.values() ?? [])].map((row) => ({ balancer: kind, ...row })),

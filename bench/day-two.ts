@@ -42,10 +42,11 @@ const showFailures = (change: string, events: readonly Event[]): void => {
   for (const event of events) {
     if (event.type === 'step.started') running.add(event.step)
     if (event.type === 'step.done') running.delete(event.step)
-    if (event.type === 'clients.sampled' && event.recent.failed > 0)
+    if (event.type === 'clients.sampled' && event.recent.failed > 0) {
       console.error(
         `${event.at} ${change}: ${event.recent.failed} requests failed during ${[...running].join(', ')}`,
       )
+    }
   }
 }
 
@@ -111,17 +112,20 @@ const recovered = async (file: string): Promise<void> => {
 
 await withScratch('day-two', async ({ withCluster }) => {
   await buildUpgradeBundles()
-  for (let round = 0; round < rounds; round++)
+  for (let round = 0; round < rounds; round++) {
     await withCluster(text, async (file) => {
       await measure(['up', file, '-o', 'json'])
       if (isDesired('replace')) await replaced(file)
-      if (isDesired('reboot'))
+      if (isDesired('reboot')) {
         await changed('machine reboot --all', ['machine', 'reboot', '--all', file])
+      }
       if (isDesired('upgrade')) await changed('upgrade', ['upgrade', file])
-      if (isDesired('rotate-ca'))
+      if (isDesired('rotate-ca')) {
         await changed('certs rotate-ca', ['certs', 'rotate-ca', file, '--yes', 'day-two'])
+      }
       if (isDesired('recover')) await recovered(file)
     })
+  }
 })
 
 const goals: Readonly<Record<string, number>> = {

@@ -30,8 +30,9 @@ await withScratch('doctor', async ({ root }) => {
   const [directory, file] = [join(root, 'hosts'), join(root, 'cluster.yaml')]
   for (const [host, files] of Object.entries(hosts)) {
     mkdirSync(join(directory, host), { recursive: true })
-    for (const one of files)
+    for (const one of files) {
       cpSync(join('test', one), join(directory, host, basename(one, '.golden')))
+    }
   }
 
   writeFileSync(

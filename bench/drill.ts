@@ -110,8 +110,9 @@ const waitForOutage = async (clients: Clients, fromMs: number): Promise<Outage |
     const [first, last] = [windows[0], windows.at(-1)]
     const endMs = last ? (last.toMs ?? nowMs) : activeMs
     const isLasting = nowMs < endMs + calmMs
-    if (!isLasting || nowMs > activeMs + longestHoldMs + calmMs)
+    if (!isLasting || nowMs > activeMs + longestHoldMs + calmMs) {
       return { ms: first ? endMs - first.fromMs : 0, isLasting }
+    }
   }
 }
 
@@ -138,13 +139,15 @@ const measureSettings = (file: string, settings: Settings): Promise<Measured> =>
         const outage = await waitForOutage(clients, atMs - resolutionMs)
         await clients.setRates({ ...rates, newHz: 1 })
         await fault.undo()
-        for (const { proven, says } of [effect, await fault.awaitUndone(120_000)])
+        for (const { proven, says } of [effect, await fault.awaitUndone(120_000)]) {
           if (!proven) throw new Error(`${spec.id}: ${says}`)
+        }
 
         const { ok } = await waitForChecks(looking, { deadlineMs: 180_000, everyMs: 500 })
         if (!ok) throw new Error(`could not measure: checks still fail after ${spec.id}`)
-        if (!outage && attemptsLeft === 0)
+        if (!outage && attemptsLeft === 0) {
           throw new Error(`could not measure ${spec.id}: the load client has stalled`)
+        }
         if (!outage) return once(spec, attemptsLeft - 1)
 
         console.error(
@@ -156,8 +159,9 @@ const measureSettings = (file: string, settings: Settings): Promise<Measured> =>
       try {
         await clients.beginSet('outages')
         const all = faults.map((): Outage[] => [])
-        for (let round = 0; round < Number(given.repeat); round++)
+        for (let round = 0; round < Number(given.repeat); round++) {
           for (const [i, spec] of faults.entries()) all[i]?.push(await once(spec))
+        }
 
         return { runs: all, deadWorkers: await deadNodesOf(access, workers(cluster)) }
       } finally {
@@ -202,8 +206,9 @@ raisePriority()
 await withScratch('drill', async (scratch) => {
   const settings = given.settings.split(',') as Settings[]
   const measured: Measured[] = []
-  for (const setting of settings)
+  for (const setting of settings) {
     measured.push(await withSettings(scratch, setting, (file) => measureSettings(file, setting)))
+  }
 
   const outages = faults.map(({ title }, i) => ({
     title,

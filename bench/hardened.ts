@@ -9,9 +9,9 @@ const rounds = countFrom('QUORATE_BENCH_ROUNDS', 5)
 const { values, note } = collect()
 
 await withScratch('hardened', async (scratch) => {
-  for (let round = 0; round < rounds; round++)
+  for (let round = 0; round < rounds; round++) {
     // Each one is first as often as the other, so that filled caches favour neither.
-    for (const hardened of round % 2 === 0 ? [false, true] : [true, false])
+    for (const hardened of round % 2 === 0 ? [false, true] : [true, false]) {
       await scratch.withCluster(
         initText({ name: 'bench', controlPlanes: 3, workers: 2, balancers: 2, zones: 3, hardened }),
         async (file) =>
@@ -20,6 +20,8 @@ await withScratch('hardened', async (scratch) => {
             (await measure(['up', file, '-o', 'json'])).ms / 1000,
           ),
       )
+    }
+  }
 })
 
 const { none = [], hardened = [] } = values

@@ -66,12 +66,13 @@ const subjects = [
 
 const ratioOf = (name: string): string => `${name}, times a tenth of them`
 
-for (let round = 0; round < rounds; round++)
+for (let round = 0; round < rounds; round++) {
   for (const { name, size, seconds } of subjects) {
     const large = await seconds(size)
     note(name, large)
     note(ratioOf(name), large / (await seconds(size / 10)))
   }
+}
 
 report(
   'Work without machines',

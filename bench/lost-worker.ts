@@ -27,7 +27,7 @@ const outageOf = ({ applications = [], effectProof }: FaultReport): number => {
 
 await withScratch('lost-worker', async (scratch) => {
   const { nginx } = await imageArchives()
-  for (const settings of chosenFrom(['eager', 'fast', 'standard']))
+  for (const settings of chosenFrom(['eager', 'fast', 'standard'])) {
     await withSettings(scratch, settings as Settings, async (file) => {
       const kubectl = (...args: string[]): Promise<unknown> =>
         measure(['kubectl', '--file', file, '--', ...args])
@@ -45,10 +45,13 @@ await withScratch('lost-worker', async (scratch) => {
         probe,
       )
 
-      for (const [id, words] of Object.entries(faults))
-        for (const run of runs.filter((candidate) => candidate.id === id))
+      for (const [id, words] of Object.entries(faults)) {
+        for (const run of runs.filter((candidate) => candidate.id === id)) {
           note(`${settings}: ${words}`, outageOf(run))
+        }
+      }
     })
+  }
 })
 
 const goals = {

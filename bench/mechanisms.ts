@@ -100,8 +100,9 @@ await withScratch('mechanisms', async ({ root, withCluster }) => {
 
       const lost = await endedWatches(on, endpoint)
       await on(balancers, sessions.on)
-      if (kept.length === 0)
+      if (kept.length === 0) {
         notMeasured('watches: none ended, so none may have reached the frozen server')
+      }
       console.error(
         `watches that ended, of 24: with sessions ${kept.length} after ${kept.join(' ')} ms, without ${lost.length} ${lost.join(' ')}`,
       )
@@ -121,8 +122,9 @@ await withScratch('mechanisms', async ({ root, withCluster }) => {
       const runs = await drill(file, faults, 1, join(root, `${name}-${round}`), [
         '--force-unhealthy',
       ])
-      for (const fault of faults)
+      for (const fault of faults) {
         if (!rowOf(fault, runs)) notMeasured(`${fault} in round ${round} of ${name}`)
+      }
       found.set(name, [...(found.get(name) ?? []), ...runs])
     }
 

@@ -45,8 +45,9 @@ const milder = ({ mechanism, ...spec }: FaultSpec): FaultSpec => ({
 
 const faults = (given.faults?.split(',') ?? overloadFaults.map(({ id }) => id)).map((id) => {
   const found = overloadFaults.find((fault) => fault.id === id)
-  if (!found)
+  if (!found) {
     throw new Error(`${id} is not one of ${overloadFaults.map((fault) => fault.id).join(', ')}`)
+  }
   return given.mild ? milder(found) : found
 })
 
@@ -179,12 +180,13 @@ const measureSettings = (file: string): Promise<string[][]> =>
         await waitForCalm(series, monotonicMs())
 
         const runs = faults.map((): string[][] => [])
-        for (let round = 0; round < Number(given.repeat); round++)
+        for (let round = 0; round < Number(given.repeat); round++) {
           for (const [i, spec] of faults.entries()) {
             const cells = await measureFault(access, series, spec)
             runs[i]?.push(cells)
             console.error(`  ${cells.join(' | ')}`)
           }
+        }
 
         return runs.map((rows) =>
           heads.slice(1).map((_, column) => worstOf(rows.map((row) => row[column] ?? unknown))),

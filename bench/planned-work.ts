@@ -55,8 +55,9 @@ const during = async (
 ): Promise<void> => {
   const verb = args.join(' ')
   const refusal = await writeOnce(api, 0)
-  if (refusal !== undefined)
+  if (refusal !== undefined) {
     throw new Error(`could not measure: a write fails before ${verb}: ${refusal}`)
+  }
 
   let [isOver, once, twice] = [false, 0, 0]
 
@@ -67,8 +68,9 @@ const during = async (
     const second = await writeOnce(api, n)
     once++
     if (second !== undefined) twice++
-    if (second !== undefined)
+    if (second !== undefined) {
       console.error(`  ${new Date().toISOString()} ${first}; then ${second}`)
+    }
   }
 
   const command = measure([...args, file, '-o', 'json'], 900_000).finally(() => {
@@ -81,8 +83,9 @@ const during = async (
     const startMs = performance.now();
     !isOver;
     await pause(Math.max(0, startMs + writes.length * everyMs - performance.now()))
-  )
+  ) {
     writes.push(write(writes.length))
+  }
 
   await Promise.all(writes)
   note(verb, (await command).ms / 1000)
@@ -93,7 +96,7 @@ const during = async (
 
 await withScratch('planned', async ({ withCluster }) => {
   await buildUpgradeBundles()
-  for (let round = 0; round < countFrom('QUORATE_BENCH_ROUNDS', 3); round++)
+  for (let round = 0; round < countFrom('QUORATE_BENCH_ROUNDS', 3); round++) {
     await withCluster(text, async (file) => {
       await measure(['up', file, '-o', 'json'])
       await withReader(
@@ -105,6 +108,7 @@ await withScratch('planned', async ({ withCluster }) => {
         },
       )
     })
+  }
 })
 
 const goals = Object.fromEntries(

@@ -92,10 +92,11 @@ await withScratch(name, ({ root, withCluster }) =>
         for (const [label, problem, args] of refusals) {
           const { exit, err, ms } = await attempt(args, 120_000)
           const isRefused = exit !== 0 && err.includes(problemCodes[problem])
-          if (!isRefused)
+          if (!isRefused) {
             notMeasured(
               `quorate ${args.join(' ')} ended with ${exit}, without ${problemCodes[problem]}\n${err}`,
             )
+          }
 
           note(`${label}: ${state}`, isRefused ? ms / 1000 : Number.NaN)
         }

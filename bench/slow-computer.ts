@@ -20,8 +20,9 @@ const processor = 0
 const confine = (group: string): void => {
   const entries = readdirSync(group, { withFileTypes: true })
   for (const entry of entries) if (entry.isDirectory()) confine(join(group, entry.name))
-  if (entries.some((entry) => entry.name === 'cpuset.cpus'))
+  if (entries.some((entry) => entry.name === 'cpuset.cpus')) {
     writeFileSync(join(group, 'cpuset.cpus'), String(processor))
+  }
 }
 
 /**
@@ -35,8 +36,9 @@ const probeTimes = (): Map<number, number> => {
   const times = new Map<number, number>()
   for (const pid of readdirSync('/proc').map(Number).filter(Number.isInteger)) {
     try {
-      if (isProbe(readFileSync(`/proc/${pid}/cmdline`, 'utf8').replaceAll('\0', ' ')))
+      if (isProbe(readFileSync(`/proc/${pid}/cmdline`, 'utf8').replaceAll('\0', ' '))) {
         times.set(pid, processTimeMs(pid))
+      }
     } catch {
       // The process has ended. Its last reading counts.
     }
@@ -66,8 +68,9 @@ const drillOnce = async (
   ] as const
 
   const running = runProcess(argv, { timeoutMs: 900_000, allowFailure: true })
-  while ((await Promise.race([running, sleep(1000)])) === undefined)
+  while ((await Promise.race([running, sleep(1000)])) === undefined) {
     for (const [pid, ms] of probeTimes()) latest.set(pid, ms)
+  }
 
   const { exit, stdout, stderr } = await running
   console.error(exit === 0 ? stdout.split('\n', 2).join('\n') : `${stderr}${stdout}`)

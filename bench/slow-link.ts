@@ -67,7 +67,7 @@ try {
     await msOf('apply', inNamespace(lab.paths))
     await sleep(settleMs)
 
-    for (let round = 0; round < rounds; round++)
+    for (let round = 0; round < rounds; round++) {
       for (const verb of ['status', 'plan', 'apply']) {
         link.roundTripMs = 0
         const nearMs = await msOf(verb, link.prefix)
@@ -77,6 +77,7 @@ try {
         note(`${verb}, ${size} hosts: without delay`, nearMs / 1000)
         note(`${verb}, ${size} hosts: round trips more`, (farMs - nearMs) / roundTripMs)
       }
+    }
   }
 } finally {
   link.close()

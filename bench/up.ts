@@ -22,8 +22,9 @@ const quorateRound = async (file: string): Promise<void> => {
   const up = await measure(['up', file, '-o', 'json'])
   note('up', up.ms / 1000)
   note('memory', up.peakMiB)
-  for (const stage of (JSON.parse(up.out) as { stages: { title: string; ms: number }[] }).stages)
+  for (const stage of (JSON.parse(up.out) as { stages: { title: string; ms: number }[] }).stages) {
     note(`  ${stage.title}`, stage.ms / 1000)
+  }
   note('second up', (await measure(['up', file, '-o', 'json'])).ms / 1000)
   note('check', (await measure(['check', file, '-o', 'json'])).ms / 1000)
   note('down', (await measure(['down', file])).ms / 1000)

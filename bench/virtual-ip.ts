@@ -42,10 +42,15 @@ const seconds = (ms: number): string =>
 
 const outageOf = (id: string, all: readonly FaultReport[]): string => {
   const { span, longest, untilRevert } = requireRow(id, all, repeat)
-  if (untilRevert > 0 || all.some((one) => one.id === id && one.apiExpected === 'unreachable'))
+  if (untilRevert > 0 || all.some((one) => one.id === id && one.apiExpected === 'unreachable')) {
     return 'until the repair'
-  if (span.median > 2 * longest.median && all.some((one) => one.id === id && one.predicted.repeats))
+  }
+  if (
+    span.median > 2 * longest.median &&
+    all.some((one) => one.id === id && one.predicted.repeats)
+  ) {
     return `${seconds(longest.median)}, repeatedly`
+  }
 
   return span.max === 0
     ? 'none'
@@ -63,8 +68,9 @@ const holdersOf = (id: string, all: readonly FaultReport[]): string => {
   if (thaws.length > 0) return `${seconds(median(thaws))} after the thaw`
 
   const longestMs = Math.max(...seen.map(({ splitMs }) => splitMs))
-  if (longestMs === 0)
+  if (longestMs === 0) {
     return seen.some(({ possibleSplitMs }) => possibleSplitMs) ? 'not known' : 'never'
+  }
 
   return all.some((one) => one.id === id && splitLasted(one))
     ? 'until the repair'

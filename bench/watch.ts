@@ -102,16 +102,18 @@ const watch = (file: string): Promise<void> =>
     const rare: (Rates & { seconds: number; everyMs: number })[] = []
 
     const self = (): number => timeOf([process.pid])
-    for (const [everyMs, parts] of rareParts)
+    for (const [everyMs, parts] of rareParts) {
       rare.push({ everyMs, ...(await during(() => lookAtParts(looking, parts), self)) })
+    }
     rare.push({ everyMs: 3_600_000, ...(await during(() => findDrift(file, state, signal), self)) })
 
     await rest()
     const exporter = await serve(['exporter', file, '--listen', '127.0.0.1:0'])
     const scrapes = setInterval(async () => (await fetch(exporter.url)).text(), 15_000)
     const withExporter = await steady(exporter.pid).finally(() => clearInterval(scrapes))
-    if (!/^quorate_virtual_ip_holders\S* 1$/m.test(await (await fetch(exporter.url)).text()))
+    if (!/^quorate_virtual_ip_holders\S* 1$/m.test(await (await fetch(exporter.url)).text())) {
       throw new Error('the exporter sees no holder')
+    }
 
     await stopAll()
     await rest()
@@ -163,7 +165,7 @@ const watch = (file: string): Promise<void> =>
         'the holder loses power': (name: string) => lab.powerOff(name),
       }
 
-      for (const [words, stop] of Object.entries(faults))
+      for (const [words, stop] of Object.entries(faults)) {
         for (let round = 0; round < rounds; round++) {
           const [holder] = await drawnWith(page, 'data-holds')
           if (!holder) throw new Error('the page shows no holder')
@@ -179,6 +181,7 @@ const watch = (file: string): Promise<void> =>
           // The dashboard opens new connections after a change, and to a machine that was off.
           await sleep(6000)
         }
+      }
     } finally {
       await browser.close()
       await stopAll()
@@ -188,23 +191,26 @@ const watch = (file: string): Promise<void> =>
 const compareHelp = (before: string): void => {
   const msOf = (program: string): number => {
     const startedMs = performance.now()
-    if (spawnSync(process.execPath, [program, '--help']).status !== 0)
+    if (spawnSync(process.execPath, [program, '--help']).status !== 0) {
       throw new Error(`${program} --help has failed`)
+    }
     return performance.now() - startedMs
   }
 
-  for (let round = 0; round < 3; round++)
+  for (let round = 0; round < 3; round++) {
     note(
       'quorate --help, compared with before',
       median(Array.from({ length: 9 }, () => msOf(main) / msOf(before))),
     )
+  }
 }
 
 const { QUORATE_BENCH_FILE: running, QUORATE_BENCH_BEFORE: before } = process.env
 if (before) compareHelp(before)
 
-if (running) await watch(running).finally(stopAll)
-else
+if (running) {
+  await watch(running).finally(stopAll)
+} else {
   await withScratch('watch', ({ withCluster }) =>
     withCluster(
       initText({
@@ -221,6 +227,7 @@ else
       },
     ),
   )
+}
 
 const kinds: [RegExp, string, number?][] = [
   [/at rest/, 'processors'],

@@ -6,8 +6,9 @@ const [file = 'cluster.yaml'] = process.argv.slice(2)
 
 try {
   const { cluster, warnings } = await load(file)
-  for (const warning of warnings)
+  for (const warning of warnings) {
     console.log(`warning ${warning.code} ${JSON.stringify(warning.data)}`)
+  }
 
   const { steps } = await plan(file)
   const open = steps.filter((step) => step.state !== 'done')
@@ -17,8 +18,9 @@ try {
 
   if (open.length === 0) {
     const checks = await check(file)
-    for (const check of checks.filter((candidate) => candidate.verdict !== 'True'))
+    for (const check of checks.filter((candidate) => candidate.verdict !== 'True')) {
       console.log(`${check.verdict}  ${check.claim}: ${check.evidence}`)
+    }
     console.log(
       `${checks.filter((check) => check.verdict === 'True').length} of ${checks.length} claims hold`,
     )

@@ -8,8 +8,9 @@ const [file = 'cluster.yaml', directory = '.'] = process.argv.slice(2)
 const { cluster, checks } = await status(file)
 const failing = checks.filter((check) => check.verdict !== 'True')
 
-if (failing.length > 0)
+if (failing.length > 0) {
   throw new Error(`not healthy: ${failing.map((check) => check.evidence).join('; ')}`)
+}
 
 const { place, name } = await backup(file, directory)
 console.log(`to return to this state: restore('${place}/${name}', { confirm: '${cluster.name}' })`)

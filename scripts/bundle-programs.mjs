@@ -77,8 +77,9 @@ const notice = (directory) => {
     readFileSync(join(directory, 'package.json'), 'utf8'),
   )
   const file = readdirSync(directory).find((one) => /^licen[cs]e/i.test(one))
-  if (file === undefined && license === undefined)
+  if (file === undefined && license === undefined) {
     throw new Error(`${name} has no licence: it cannot be part of a program`)
+  }
 
   return `${name} ${version} (${license})\n\n${file === undefined ? '' : readFileSync(join(directory, file), 'utf8').trim()}\n`
 }

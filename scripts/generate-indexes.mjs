@@ -52,8 +52,9 @@ const requiredExports = { problems: 'Codes', settings: 'Settings', check: 'Check
 const requireExports = (sources) => {
   for (const [file, text] of Object.entries(sources)) {
     const suffix = requiredExports[/^features\/[\w-]+\/(\w+)\.ts$/.exec(file)?.[1]]
-    if (suffix && !new RegExp(`^export const \\w+${suffix}\\b`, 'm').test(text))
+    if (suffix && !new RegExp(`^export const \\w+${suffix}\\b`, 'm').test(text)) {
       throw new Error(`src/${file} must export NAME${suffix}`)
+    }
   }
 }
 
@@ -82,12 +83,14 @@ const problemIndexes = (sources) => {
 
   for (const { file, groups } of problems) {
     const key = groups.join(' ')
-    if (!/^Q[1-8]\d{3} [a-z0-9-]+$/.test(key))
+    if (!/^Q[1-8]\d{3} [a-z0-9-]+$/.test(key)) {
       throw new Error(`src/${file}: '${key}' must have the form 'Q4002 cluster-locked'`)
+    }
 
     for (const word of groups) {
-      if (homes.has(word))
+      if (homes.has(word)) {
         throw new Error(`${word} is defined twice: in src/${homes.get(word)} and in src/${file}`)
+      }
       homes.set(word, file)
     }
   }
@@ -175,6 +178,8 @@ if (process.argv[1] === import.meta.filename) {
     if (process.argv.includes('--check')) {
       console.error(`src/${file} is out of date; run scripts/generate-docs`)
       process.exitCode = 1
-    } else writeFileSync(join(src, file), text)
+    } else {
+      writeFileSync(join(src, file), text)
+    }
   }
 }

@@ -80,11 +80,12 @@ const forChange = ({
 export const load = async (file: string): Promise<{ cluster: Cluster; warnings: Problem[] }> => {
   const { cluster, problems } = await loadClusterFile(file, findRecordedHost())
   const errors = problems.filter((problem) => problem.severity === 'error')
-  if (!cluster || errors.length > 0)
+  if (!cluster || errors.length > 0) {
     throw new AggregateError(
       errors.map((error) => new ProblemError(error)),
       `${file} has ${errors.length} errors`,
     )
+  }
 
   return { cluster, warnings: problems }
 }

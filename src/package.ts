@@ -21,10 +21,11 @@ const describe = (directory: string): Description | undefined => {
 const find = (directory: string): { root: string; version: string } => {
   const found = describe(directory)
   if (found?.name === 'quorate') return { root: directory, version: found.version ?? 'unknown' }
-  if (directory === dirname(directory))
+  if (directory === dirname(directory)) {
     throw new Error(
       `quorate's package.json is missing above ${fileURLToPath(import.meta.url)}: install it again`,
     )
+  }
 
   return find(dirname(directory))
 }

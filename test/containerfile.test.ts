@@ -16,8 +16,9 @@ it('the container image contains all packages that quorate needs, and nothing th
 })
 
 it('the documented container gets as much CPU time as a lab outside of it', () => {
-  for (const file of ['Containerfile', 'docs/how-to/run-in-a-container.md'])
+  for (const file of ['Containerfile', 'docs/how-to/run-in-a-container.md']) {
     expect(readFileSync(file, 'utf8')).toMatch(
       new RegExp(`podman run .*--cpu-shares=${labWeight * 1024} `),
     )
+  }
 })

@@ -21,8 +21,9 @@ export const goPrograms = (
     await mkdir(module)
     await writeFile(join(module, 'go.mod'), 'module programs\n')
     await go('get', ...Object.values(packages).map((path) => `${path}@v${version}`))
-    for (const [program, path] of Object.entries(packages))
+    for (const [program, path] of Object.entries(packages)) {
       await go('build', '-mod=mod', '-trimpath', '-o', join(out, program), path)
+    }
     await rm(module, { recursive: true })
   })
 

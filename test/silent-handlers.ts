@@ -20,8 +20,9 @@ const findHandler = (node: Node): Node | undefined => {
   const method = node.callee?.property?.name
   if (method === 'catch') return node.arguments[0]
   if (method === 'then') return node.arguments[1]
-  if (['on', 'once'].includes(method) && node.arguments[0]?.value === 'error')
+  if (['on', 'once'].includes(method) && node.arguments[0]?.value === 'error') {
     return node.arguments[1]
+  }
 
   return undefined
 }

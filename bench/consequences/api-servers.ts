@@ -58,10 +58,11 @@ export const startApiServer = async (
   const suffer = (fault: Fault): void => {
     state = fault
     if (fault === 'apiserver-kill') close()
-    if (fault === 'control-plane-power')
+    if (fault === 'control-plane-power') {
       execFileSync('nft', [
         `table ip off { chain input { type filter hook input priority 0; ip daddr ${address} drop; }; }`,
       ])
+    }
   }
 
   return { suffer, close }

@@ -169,8 +169,9 @@ const run = async (one: Case, text: string, network: string): Promise<number> =>
     await sleep(12_000 + Math.random() * 2000)
 
     const watching = one.measure === 'life of a watch' ? await watch(host, runMs) : undefined
-    if (one.fault && !watching && !(await succeeds(host)))
+    if (one.fault && !watching && !(await succeeds(host))) {
       throw new Error(`${one.rule}: the proxy does not work before the fault`)
+    }
 
     if (one.fault) servers[0]?.suffer(one.fault)
     return await (watching?.closedMs ??

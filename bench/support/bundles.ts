@@ -6,6 +6,7 @@ import { measure } from './command.js'
  * compile one.
  */
 export const buildUpgradeBundles = async (): Promise<void> => {
-  for (const version of knownVersions.slice(-2))
+  for (const version of knownVersions.slice(-2)) {
     await measure(['bundle', 'build', version], 3_600_000)
+  }
 }

@@ -9,11 +9,13 @@ import { median } from './figures.js'
 
 /** Prints one line on standard error for each finished fault and each warning. */
 export const tell = (event: EventBody): void => {
-  if (event.type === 'drill.fault.done')
+  if (event.type === 'drill.fault.done') {
     console.error(
       `  ${event.n}/${event.of} ${event.fault}: ${Math.round(event.spanMs)} ms, longest ${Math.round(event.longestMs)} ms, ${event.verdict}`,
     )
-  else if (event.type === 'note' && event.level === 'warning') console.error(`  ! ${event.text}`)
+  } else if (event.type === 'note' && event.level === 'warning') {
+    console.error(`  ! ${event.text}`)
+  }
 }
 
 /**
@@ -36,8 +38,9 @@ export const quorate = async (
   const exit = await new Promise<number>((resolve) =>
     child.once('close', (code) => resolve(code ?? 137)),
   )
-  if (!expected.includes(exit))
+  if (!expected.includes(exit)) {
     throw new Error(`quorate ${args.join(' ')} ended with ${exit}\n${err}`)
+  }
 }
 
 /** Throws unless both controls passed, because the other figures of such a drill mean nothing. */
@@ -169,8 +172,9 @@ export const requireRow = (
   probe?: string,
 ): Row => {
   const row = rowOf(fault, runs, probe)
-  if (!row || row.n < repeat)
+  if (!row || row.n < repeat) {
     throw new Error(`could not measure ${fault}: ${row?.n ?? 0} of ${repeat} runs are valid`)
+  }
   return row
 }
 

@@ -60,13 +60,14 @@ const shown = (value: number): string =>
 /** Prints aligned columns on standard error. */
 export const columns = (rows: readonly (readonly string[])[]): void => {
   const widths = rows[0]?.map((_, i) => Math.max(...rows.map((row) => (row[i] ?? '').length))) ?? []
-  for (const row of rows)
+  for (const row of rows) {
     console.error(
       row
         .map((cell, i) => cell.padEnd(widths[i] ?? 0))
         .join('  ')
         .trimEnd(),
     )
+  }
 }
 
 /**

@@ -83,8 +83,9 @@ ${write('/etc/haproxy/haproxy.cfg', haproxy)}${write('/etc/keepalived/keepalived
     )
   }
 
-  for (const { name } of controlPlanes(cluster))
+  for (const { name } of controlPlanes(cluster)) {
     await on(file, name, 'systemctl disable --now quorate-api-gate.service')
+  }
 }
 
 /**
@@ -104,8 +105,9 @@ export const settleGuide = async (cluster: Cluster, fleet: Fleet): Promise<void>
 
   const holds = `ip -o address | grep -qF ' ${cluster.endpoint.address}/'`
   await first.sh(`until ${holds}; do sleep 0.1; done`, { timeoutMs: 30_000 })
-  for (const machine of others)
+  for (const machine of others) {
     await machine.sh(`while ${holds}; do sleep 0.1; done`, { timeoutMs: 30_000 })
+  }
 }
 
 /**

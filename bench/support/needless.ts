@@ -70,8 +70,9 @@ export const readCounters = async (access: MeasuredCluster): Promise<Counters> =
   const { cluster, fleet } = access
 
   const numbers = (text: string, what: string): number[] => {
-    if (!/^\d+(\s+\d+)*$/.test(text.trim()))
+    if (!/^\d+(\s+\d+)*$/.test(text.trim())) {
       throw new Error(`could not measure: ${what} printed ${JSON.stringify(text)}`)
+    }
     return text.trim().split(/\s+/).map(Number)
   }
 

@@ -27,8 +27,9 @@ export const script = (
 }
 
 const rowOf = (name: string, values: readonly number[]): string[] => {
-  if (isMeasured(values))
+  if (isMeasured(values)) {
     return [name, `${median(values)} (${Math.min(...values)}..${Math.max(...values)})`]
+  }
   notMeasured(name)
   return [name, 'not measured']
 }

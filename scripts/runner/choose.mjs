@@ -36,8 +36,9 @@ export const choose = (words, { stages, sets, files }) => {
       throw new Error(`${word} selects no test. Name a test file, a directory, or one of: ${names}`)
     }
 
-    for (const one of stages)
+    for (const one of stages) {
       if (one.owns && found.some(one.owns)) add(one, found.filter(one.owns), true)
+    }
   }
 
   return stages.flatMap(({ name }) => chosen.get(name) ?? [])

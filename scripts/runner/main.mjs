@@ -29,15 +29,17 @@ const minutesIn = (text, what) => {
 }
 
 const readStale = ([minutes, ...rest], { list }) => {
-  if (rest.length > 0)
+  if (rest.length > 0) {
     throw new Error('stale chooses the tests itself: scripts/test stale [MINUTES]')
+  }
 
   const stale = { minutes: minutesIn(minutes, 'the word after stale'), entries: ledger.stalest() }
   const { obstacle } = ledger.tree()
-  if (obstacle && !list)
+  if (obstacle && !list) {
     throw new Error(
       `no result would be recorded, because ${obstacle}. Commit, or use another worktree`,
     )
+  }
 
   return stale
 }
@@ -49,8 +51,9 @@ const readCommand = () => {
   })
   const minutes = minutesIn(process.env.QUORATE_TEST_MINUTES, 'QUORATE_TEST_MINUTES')
 
-  if (values.continue && !existsSync(totals))
+  if (values.continue && !existsSync(totals)) {
     throw new Error('there is no finished run to continue: leave out --continue')
+  }
   if (words[0] === 'stale') return { ...values, minutes, stale: readStale(words.slice(1), values) }
 
   return { ...values, minutes, chosen: stagesOf(words.length > 0 ? words : ['basic']) }
@@ -67,8 +70,9 @@ try {
 
 if (command.list) {
   for (const entry of command.stale?.entries ?? []) console.log(describeEntry(entry))
-  for (const stage of command.chosen ?? [])
+  for (const stage of command.chosen ?? []) {
     console.log([stage.name, ...(stage.machines ? stage.files : [])].join('\n  '))
+  }
   process.exit(0)
 }
 

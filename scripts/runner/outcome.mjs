@@ -24,8 +24,9 @@ const outcomeOfFile = (file, { status, message, assertionResults: tests }) => {
   )
 
   // The file could not be loaded, or one of its hooks failed.
-  if (status === 'failed' && failed.length === 0)
+  if (status === 'failed' && failed.length === 0) {
     failures.push(`${file}\n${message || 'a hook failed: see the output above'}`)
+  }
 
   const skips = tests
     .filter((test) => !['passed', 'failed'].includes(test.status))
@@ -43,12 +44,13 @@ const outcomeOfFile = (file, { status, message, assertionResults: tests }) => {
  * a run that ended with a `failure`.
  */
 export const outcomeOfReport = (files, report, failure) => {
-  if (!report)
+  if (!report) {
     return outcome({
       failures: [
         `${files.length === 1 ? files[0] : `${files.length} files`}: ${failure ?? 'no report'}`,
       ],
     })
+  }
 
   const results = new Map(report.testResults.map((result) => [relative('.', result.name), result]))
   const all = sum(
@@ -59,7 +61,8 @@ export const outcomeOfReport = (files, report, failure) => {
     ),
   )
 
-  if (failure && all.failures.length === 0)
+  if (failure && all.failures.length === 0) {
     all.failures.push(`vitest ${failure}, although no test failed: see its output`)
+  }
   return all
 }

@@ -30,8 +30,9 @@ export const runProgram = ([program, ...args], { limitMs, isHeld = false, env = 
     })
 
     const said = []
-    for (const stream of [child.stdout, child.stderr])
+    for (const stream of [child.stdout, child.stderr]) {
       stream?.on('data', (chunk) => said.push(chunk))
+    }
 
     let isLate = false
     let timer = setTimeout(() => {

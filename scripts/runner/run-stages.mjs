@@ -57,16 +57,18 @@ const runStage = async (stage, rows, context) => {
   const blocking = rows.filter(
     (row) => stage.needs?.includes(row.name) && !row.optional && row.passed === 0,
   )
-  if (blocking.length > 0)
+  if (blocking.length > 0) {
     return skipped(`needs ${blocking.map((row) => row.name).join(' and ')}, which did not pass`)
+  }
   if ((stage.root || stage.machines) && !context.isRoot) return skipped('needs root')
 
   context.say(`\n== ${stage.name}`)
-  if (stage.command)
+  if (stage.command) {
     return inTime(stage.name, stage, context, async (limitMs) => {
       const { failure } = await context.runProgram(stage.command, { limitMs, isHeld: stage.beside })
       return outcome(failure ? { failures: [`${stage.name}: ${failure}`] } : { passed: 1 })
     })
+  }
 
   const parts = []
   if (stage.machines || stage.alone) {

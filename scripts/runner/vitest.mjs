@@ -8,8 +8,9 @@ export const s3Directory = resolve('.quorate/s3-server')
 
 /** Variables with which the tests of a project find real programs. */
 const programsFor = async (project) => {
-  if (project === 's3')
+  if (project === 's3') {
     return { QUORATE_S3_SERVER: process.env.QUORATE_S3_SERVER ?? `${s3Directory}/versitygw` }
+  }
   if (['unit', 'timed', 'system', 'system-timed', 'package'].includes(project)) return {}
 
   const [{ findBundle }, { defaults }] = await Promise.all([

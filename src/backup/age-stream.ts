@@ -45,8 +45,9 @@ async function* inChunks(
   for await (const piece of source) {
     held = Buffer.concat([held, piece])
     const results: Buffer[] = []
-    for (; held.length > size; held = held.subarray(size))
+    for (; held.length > size; held = held.subarray(size)) {
       results.push(...convert(held.subarray(0, size), nonceOf(index++, false)))
+    }
     if (results.length > 0) yield Buffer.concat(results)
   }
 
@@ -88,8 +89,9 @@ export async function* decrypt(
 
       start = Buffer.concat([start, next.value])
       const isAge = ageStart.startsWith(start.toString('latin1', 0, ageStart.length))
-      if (!isAge || (headerLength(start) === 0 && start.length > mostHeaderBytes))
+      if (!isAge || (headerLength(start) === 0 && start.length > mostHeaderBytes)) {
         throw new Error('it is not encrypted with age')
+      }
     }
 
     const length = headerLength(start)

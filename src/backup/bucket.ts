@@ -82,8 +82,9 @@ export const openBucket = (text: string, bucket: string, directory: string): Bac
       parseBackupName(key.slice(prefix.length)) !== undefined &&
       Date.parse(at) < Date.now() - 86_400_000
 
-    for (const upload of (await client.uploads(prefix)).filter(isOld))
+    for (const upload of (await client.uploads(prefix)).filter(isOld)) {
       await client.endUpload(upload)
+    }
   }
 
   const list = async (): Promise<{ name: string; bytes: number }[]> => {

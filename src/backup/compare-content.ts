@@ -19,8 +19,9 @@ export const compareContent = ({ etcd }: Manifest, snapshot: LocalSnapshot): Pro
     if (
       count === etcd.objects &&
       (etcd.hash === '' || compactRevision !== etcd.compactRevision || hash === etcd.hash)
-    )
+    ) {
       return
+    }
 
     const reason = `it contains ${count} objects with hash ${hash} instead of ${etcd.objects} objects with hash ${etcd.hash}`
     throw problemError('backup-not-proven', { name: snapshot.name, reason })

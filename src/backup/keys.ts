@@ -28,8 +28,9 @@ const read = (path: string): Promise<string> =>
 
 const passphraseIn = async (path: string): Promise<string> => {
   const [line = ''] = (await read(path)).split('\n')
-  if (line === '')
+  if (line === '') {
     throw problemError('backup-key-unusable', { key: path, reason: 'its first line is empty' })
+  }
   return line
 }
 
@@ -55,12 +56,14 @@ export const ownKey = async (stateRoot: string): Promise<{ path: string; recipie
       path,
       `# created: ${new Date().toISOString()}\n# public key: ${recipient}\n${made}\n`,
     )
-  )
+  ) {
     return { path, recipient }
+  }
 
   const [secret] = secretsIn(await read(path))
-  if (secret === undefined)
+  if (secret === undefined) {
     throw problemError('backup-key-unusable', { key: path, reason: 'it holds no secret key' })
+  }
 
   return { path, recipient: await identityToRecipient(secret) }
 }
@@ -123,8 +126,9 @@ export const encrypterFor = async (
   keys: BackupKeys,
   stateRoot: string,
 ): Promise<{ encrypter: Encrypter; keyFile?: string }> => {
-  if (keys.passphraseFile)
+  if (keys.passphraseFile) {
     return { encrypter: withPassphrase(await passphraseIn(keys.passphraseFile)) }
+  }
 
   const own = keys.recipients?.length ? undefined : await ownKey(stateRoot)
   const encrypter = (): Promise<AgeStart> =>
@@ -147,8 +151,9 @@ export const decrypterFor = async (keys: BackupKeys, stateRoot: string): Promise
 
   const path = keys.identityFile ?? ownKeyFile(stateRoot)
   const secrets = secretsIn(await read(path))
-  if (secrets.length === 0)
+  if (secrets.length === 0) {
     throw problemError('backup-key-unusable', { key: path, reason: 'it holds no secret key' })
+  }
 
   for (const secret of secrets) decrypter.addIdentity(secret)
   return decrypter

@@ -44,8 +44,9 @@ export const openPlace = (text: string): BackupPlace => {
   const place = openAny(text)
 
   const guard = (error: unknown): never => {
-    if (error instanceof ProblemError || (error instanceof Error && error.name === 'AbortError'))
+    if (error instanceof ProblemError || (error instanceof Error && error.name === 'AbortError')) {
       throw error
+    }
 
     throw problemError(
       'backup-place-unusable',

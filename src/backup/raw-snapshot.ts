@@ -79,11 +79,12 @@ export const examineSnapshot = (snapshot: LocalSnapshot): Promise<SnapshotFacts>
       prefix: true,
       countOnly: true,
     })
-    if (objects === 0)
+    if (objects === 0) {
       throw problemError('snapshot-unreadable', {
         name: snapshot.name,
         reason: 'it has no Kubernetes objects',
       })
+    }
 
     const stored = async (kind: string, name: string): Promise<Buffer> => {
       const value = (await client.range(`/registry/${kind}/kube-system/${name}`)).kvs[0]?.value

@@ -57,12 +57,13 @@ export const openRemotePlace = (text: string, host: string, directory: string): 
     child.stdin.on('error', fallBackTo(undefined))
 
     const ended = once(child, 'close').then(([code, signal]) => {
-      if (code !== 0)
+      if (code !== 0) {
         throw new Error(
           signal
             ? `no progress for ${stallMs / 1000} s`
             : lastLine(errors) || `ssh ended with status ${code}`,
         )
+      }
     })
 
     // The caller handles the error later. Without this, Node would report an unhandled rejection
@@ -116,7 +117,7 @@ export const openRemotePlace = (text: string, host: string, directory: string): 
           moved()
 
           // If the command ends early, its own error is the reason, not the closed pipe.
-          if (!child.stdin.write(chunk))
+          if (!child.stdin.write(chunk)) {
             await Promise.race([
               once(child.stdin, 'drain').catch((error: unknown) => {
                 discardError(error)
@@ -124,14 +125,16 @@ export const openRemotePlace = (text: string, host: string, directory: string): 
               }),
               ended,
             ])
+          }
         }
 
         child.stdin.end()
         await ended
 
         const response = await answering
-        if (Number(response) !== bytes)
+        if (Number(response) !== bytes) {
           throw new Error(`only ${response.trim()} of ${bytes} bytes were written`)
+        }
 
         await run('rename', `sync ${part} 2>/dev/null; mv ${part} ${at(name)}`)
         return bytes

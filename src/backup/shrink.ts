@@ -32,12 +32,13 @@ export const shrinkSnapshot = (
     await client.defragment({ deadlineMs: storeDeadlineMs(dbSizeBytes) })
 
     const { dbSizeBytes: size } = await client.status()
-    if (size > mostShare * quotaBytes)
+    if (size > mostShare * quotaBytes) {
       throw problemError('snapshot-too-large', {
         name: snapshot.name,
         size: mebibytes(size),
         quota: mebibytes(quotaBytes),
       })
+    }
 
     return client.snapshot(snapshot.path, { durable: false })
   })

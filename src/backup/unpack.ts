@@ -43,17 +43,18 @@ export const unpack = async (
     let manifest: Manifest | undefined
 
     for await (const entry of readTar(archive)) {
-      if (entry.path === snapshotName)
+      if (entry.path === snapshotName) {
         seen[entry.path] = await takeSnapshot(entry.body, snapshotPath)
-      else {
+      } else {
         const bytes = await contentOf(entry)
         seen[entry.path] = { bytes: bytes.length, sha256: sha256(bytes) }
         texts[entry.path] = bytes.toString('utf8')
       }
 
       if (manifest) continue
-      if (entry.path !== manifestName)
+      if (entry.path !== manifestName) {
         throw damaged(`it begins with ${entry.path} instead of ${manifestName}`)
+      }
 
       manifest = JSON.parse(texts[manifestName] ?? '') as Manifest
       if (manifest.v !== 1) throw problemError('backup-too-new', { name, version: manifest.v })
@@ -66,8 +67,9 @@ export const unpack = async (
     for (const [file, { bytes, sha256 }] of Object.entries(manifest.files)) {
       const found = seen[file]
       if (!found) throw damaged(`${file} is missing`)
-      if (found.bytes !== bytes || found.sha256 !== sha256)
+      if (found.bytes !== bytes || found.sha256 !== sha256) {
         throw damaged(`${file} has another sha256 than when the backup was made`)
+      }
     }
 
     return { manifest, texts }
@@ -75,8 +77,9 @@ export const unpack = async (
     if (error instanceof ProblemError) throw error
 
     const reason = describeError(error)
-    if (/no identity matched|passphrase/i.test(reason))
+    if (/no identity matched|passphrase/i.test(reason)) {
       throw problemError('backup-key-wrong', { name }, { cause: error })
+    }
 
     throw damaged(reason, error)
   } finally {

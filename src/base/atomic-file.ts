@@ -30,8 +30,9 @@ export const removeAbandoned = async (path: string): Promise<void> => {
   const start = `${basename(path)}.new-`
   for (const name of await readdir(directory).catch(fallBackTo([]))) {
     const pid = name.startsWith(start) ? Number.parseInt(name.slice(start.length), 10) : 0
-    if (pid > 0 && !isRunning(pid))
+    if (pid > 0 && !isRunning(pid)) {
       await rm(join(directory, name), { recursive: true, force: true })
+    }
   }
 }
 

@@ -11,8 +11,9 @@ export const mapFewAtOnce = async <T, R>(
   const queue = [...items.entries()]
 
   const lane = async (): Promise<void> => {
-    for (let next = queue.shift(); next; next = queue.shift())
+    for (let next = queue.shift(); next; next = queue.shift()) {
       results[next[0]] = await work(next[1])
+    }
   }
 
   try {

@@ -13,8 +13,9 @@ export const parseAddress = (text: string): number | undefined => {
   if (
     parts.length !== 4 ||
     !parts.every((part) => /^(0|[1-9]\d{0,2})$/.test(part) && Number(part) <= 255)
-  )
+  ) {
     return undefined
+  }
 
   return parts.reduce((n, part) => n * 256 + Number(part), 0)
 }
@@ -29,8 +30,9 @@ export const formatAddress = (n: number): string =>
 export const parseCidr = (text: string): (Range & { length: number }) | undefined => {
   const [address = '', length = '', ...rest] = text.split('/')
   const n = parseAddress(address)
-  if (n === undefined || rest.length > 0 || !/^(0|[1-9]\d?)$/.test(length) || Number(length) > 32)
+  if (n === undefined || rest.length > 0 || !/^(0|[1-9]\d?)$/.test(length) || Number(length) > 32) {
     return undefined
+  }
 
   const size = 2 ** (32 - Number(length))
   const first = Math.floor(n / size) * size

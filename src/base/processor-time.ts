@@ -59,8 +59,9 @@ export const processorTimes = (): ProcessorTimes =>
  * process counts as 0.
  */
 export const processTimeMs = (pid: number): number => {
-  if (!hasProc())
+  if (!hasProc()) {
     return pid === process.pid ? (process.cpuUsage().user + process.cpuUsage().system) / 1000 : 0
+  }
 
   // The name in brackets can contain spaces. utime and stime are the 12th and 13th fields after it.
   const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')

@@ -19,12 +19,15 @@ export const fieldsOf = (message: Buffer): Map<number, bigint | Buffer> => {
 
   while (at < message.length) {
     const key = Number(varint())
-    if ((key & 7) === 0) fields.set(key >> 3, varint())
-    else if ((key & 7) === 2) {
+    if ((key & 7) === 0) {
+      fields.set(key >> 3, varint())
+    } else if ((key & 7) === 2) {
       const length = Number(varint())
       fields.set(key >> 3, message.subarray(at, at + length))
       at += length
-    } else break
+    } else {
+      break
+    }
   }
 
   return fields

@@ -54,8 +54,9 @@ export const readArchive = async (path: string, signal?: AbortSignal): Promise<A
     for await (const entry of readTar(createReadStream(path, { highWaterMark: 4 << 20 }))) {
       signal?.throwIfAborted()
       if (!index) {
-        if (entry.path !== indexName || entry.size > indexLimit)
+        if (entry.path !== indexName || entry.size > indexLimit) {
           return refuse(`it does not begin with ${indexName}`)
+        }
 
         const parts: Buffer[] = []
         for await (const part of entry.body) parts.push(part)
@@ -69,20 +70,24 @@ export const readArchive = async (path: string, signal?: AbortSignal): Promise<A
         top !== 'objects' ||
         !(label in index.objects) ||
         parts.some((part) => part === '' || part === '.' || part === '..')
-      )
+      ) {
         return refuse(`the name "${entry.path}" is not of an object that it lists`)
+      }
 
-      for (let n = 2; n < parts.length; n++)
-        if (links.has(parts.slice(0, n).join('/')))
+      for (let n = 2; n < parts.length; n++) {
+        if (links.has(parts.slice(0, n).join('/'))) {
           return refuse(`the name "${entry.path}" leads through a link`)
+        }
+      }
 
       if (entry.type === '2') links.add(parts.join('/'))
     }
   } catch (error) {
     signal?.throwIfAborted()
     if (error instanceof Error && error.name === 'ProblemError') throw error
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT')
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') {
       return refuse('there is no such file', error)
+    }
 
     return refuse(describeError(error), error)
   }

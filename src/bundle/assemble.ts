@@ -103,15 +103,17 @@ export const assemble = async (
       const base = below[0] === undefined ? undefined : await readBase(dirname(pathOf(below[0])))
       const onBase = base && contentOnBase(pin, pathOf, base, linkage)
       if (onBase) return await make(onBase)
-      if (needsDebian && !runsHere(pins.processor))
+      if (needsDebian && !runsHere(pins.processor)) {
         throw problemError('image-needs-debian', {
           image: pin.reference,
           processor: pins.processor,
         })
+      }
 
       // The root file system has no ipset.
-      if (!needsDebian || (cache.find(debian) && !pin.iptables))
+      if (!needsDebian || (cache.find(debian) && !pin.iptables)) {
         return await make(await contentWithDebian(pin, pathOf, rootfs, linkage))
+      }
 
       const unpacked = join(out, 'debian')
 
@@ -121,7 +123,7 @@ export const assemble = async (
         return unpackDebian(pins.debian.suite, packages, unpacked, { signal })
       }
 
-      if (pin.debian)
+      if (pin.debian) {
         await shownStep(
           emit,
           pin.packages ? `bundle/debian/${pin.program}` : 'bundle/debian',
@@ -129,7 +131,9 @@ export const assemble = async (
           download,
           signal,
         )
-      else await unpackDebian(pins.debian.suite, ['libc6'], unpacked, { signal })
+      } else {
+        await unpackDebian(pins.debian.suite, ['libc6'], unpacked, { signal })
+      }
 
       await make(await contentWithDebian(pin, pathOf, unpacked, linkage))
       await rm(unpacked, { recursive: true })

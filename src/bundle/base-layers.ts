@@ -40,9 +40,13 @@ export const splitIntoLayers = async (
 
   const [{ Layers }] = JSON.parse(await readFile(list, 'utf8')) as [{ Layers: string[] }]
   // The same layer can occur twice.
-  for (const [number, path] of Layers.entries())
-    if ((await unpackFiles(archive, new Map([[path, layerPath(dir, number)]]), signal)).size === 0)
+  for (const [number, path] of Layers.entries()) {
+    if (
+      (await unpackFiles(archive, new Map([[path, layerPath(dir, number)]]), signal)).size === 0
+    ) {
       throw new Error(`${archive} lacks its layer ${path}`)
+    }
+  }
 
   await Promise.all([rm(list), rm(archive)])
 }

@@ -174,9 +174,11 @@ const withDirectory = async <T>(
 ): Promise<T> => {
   await mkdir(join(root, 'tmp'), { recursive: true })
   // Remains of killed builds of the same label. The lock proves that none of them still runs.
-  for (const name of await readdir(join(root, 'tmp')))
-    if (name.startsWith(`${label}.`))
+  for (const name of await readdir(join(root, 'tmp'))) {
+    if (name.startsWith(`${label}.`)) {
       await rm(join(root, 'tmp', name), { recursive: true, force: true })
+    }
+  }
 
   const owner = join(root, 'tmp', `${label}.owner`)
   await writeFile(owner, JSON.stringify({ pid: process.pid, since: new Date().toISOString() }))
@@ -228,7 +230,8 @@ export const syncTree = async (dir: string): Promise<void> => {
     return
   }
 
-  for (const entry of entries)
+  for (const entry of entries) {
     if (entry.isFile() || entry.isDirectory()) await syncPath(join(entry.parentPath, entry.name))
+  }
   await syncPath(dir)
 }

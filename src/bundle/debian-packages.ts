@@ -44,8 +44,9 @@ const aptGet = async (
     'etc/apt/preferences.d',
     'var/lib/apt/lists/partial',
     'var/cache/apt/archives/partial',
-  ])
+  ]) {
     await mkdir(join(dir, directory), { recursive: true })
+  }
 
   const own = `Dir "${dir}";\nDir::State::status "${dir}/status";\nAPT::Sandbox::User "root";\nAPT::Update::Error-Mode "any";\nAcquire::Languages "none";\n`
   await writeFile(join(dir, 'status'), '')
@@ -95,11 +96,12 @@ const unpackAll = async (directory: string, root: string, signal?: AbortSignal):
 
   const script =
     'dpkg-deb --fsys-tarfile "$1" > "$1.tar" && tar -xf "$1.tar" -C "$2" --keep-directory-symlink --no-same-owner && rm "$1.tar"'
-  for (const name of (await readdir(directory)).filter((one) => one.endsWith('.deb')))
+  for (const name of (await readdir(directory)).filter((one) => one.endsWith('.deb'))) {
     await runProcess(['sh', '-c', script, 'sh', join(directory, name), root], {
       timeoutMs: 300_000,
       ...(signal ? { signal } : {}),
     })
+  }
 }
 
 type Use = (directory: string) => Promise<void>
@@ -143,11 +145,12 @@ const ownKeyring = async (dir: string, signal?: AbortSignal): Promise<string> =>
     timeoutMs: 300_000,
     allowFailure: true,
   })
-  if (exit !== 0)
+  if (exit !== 0) {
     throw problemError('host-package-missing', {
       packages: 'debian-archive-keyring',
       reason: stderr.trim().slice(-300),
     })
+  }
 
   await unpackAll(dir, join(dir, 'own'), signal)
   return join(dir, 'own', keyringPath)

@@ -83,11 +83,12 @@ const fetchRest = async (
   const have = await sizeOf(part)
   const headers = { ...what.headers, ...(have > 0 ? { range: `bytes=${have}-` } : {}) }
   await withAnswer(what.url, { ...what, headers }, async (response, chunks) => {
-    if (response.status === 401)
+    if (response.status === 401) {
       throw problemError('download-failed', {
         url: what.url,
         reason: 'the server returned status 401',
       })
+    }
 
     const [, start] = /^bytes (\d+)-/.exec(response.headers.get('content-range') ?? '') ?? []
     const goesOn = response.status === 206 && Number(start) === have

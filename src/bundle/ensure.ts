@@ -60,12 +60,13 @@ export const prepareBundle = async (
   let isAnnounced = false
 
   const waiting = (who: string): void => {
-    if (!isAnnounced)
+    if (!isAnnounced) {
       emit({
         type: 'note',
         level: 'info',
         text: `waiting for another build of the same programs: ${who}`,
       })
+    }
 
     isAnnounced = true
   }
@@ -81,8 +82,9 @@ export const prepareBundle = async (
   const known = await readReady(cache.root, key, sourcesOf(options.source))
   if (known && (!forLab || isForLabs(known))) {
     // New clusters get the programs of the last written bundle.
-    if (options.folder !== undefined || (unpinned && options.source === 'releases'))
+    if (options.folder !== undefined || (unpinned && options.source === 'releases')) {
       await writeReady(cache.root, key, known)
+    }
     return { bundle: known, made: counted.made() }
   }
 

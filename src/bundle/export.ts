@@ -52,8 +52,9 @@ const sizeOf = async (cache: Cache, labels: readonly string[]): Promise<number> 
   const sizes = new Map<number, number>()
   for (const label of labels) {
     const dir = join(cache.root, 'objects', label)
-    for (const entry of await readManifest(dir))
+    for (const entry of await readManifest(dir)) {
       if (entry.size > 0) sizes.set((await lstat(join(dir, entry.path))).ino, entry.size)
+    }
   }
 
   return [...sizes.values()].reduce((sum, size) => sum + size, 0)
@@ -79,8 +80,9 @@ export const exportBundle = async (
     emit,
     ...(signal ? { signal } : {}),
   })
-  if (problems.length > 0)
+  if (problems.length > 0) {
     throw new AggregateError(problems.map((problem) => new ProblemError(problem)))
+  }
 
   const labels = Object.keys(index.objects).sort()
   const head = await mkdtemp(join(tmpdir(), 'quorate-export-'))

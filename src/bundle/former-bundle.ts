@@ -116,12 +116,13 @@ export const convertBundle = async (
       ? []
       : ['the present Debian packages']),
   ].join(', ')
-  if (parts)
+  if (parts) {
     emit({
       type: 'note',
       level: 'info',
       text: `the archive is from another version of quorate; adding ${parts}`,
     })
+  }
 
   let added: ReadonlyMap<string, string>
   try {

@@ -106,7 +106,8 @@ export const programsFromModules = async (
   )
 
   const programs: Record<string, string> = {}
-  for (const pin of pins)
+  for (const pin of pins) {
     for (const program of pin.programs) programs[program.as] = join(found(pin) ?? '', program.as)
+  }
   return programs
 }

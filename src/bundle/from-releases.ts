@@ -78,8 +78,9 @@ export const programsFromReleases = async (
         })),
       )
 
-      for (const { pin, files } of waiting)
+      for (const { pin, files } of waiting) {
         for (const file of pin.image ? files.slice(0, 1) : files) bytes.set(file, 0)
+      }
 
       const lane = async (signal: AbortSignal): Promise<void> => {
         const fetched = { ...options, signal }
@@ -99,9 +100,11 @@ export const programsFromReleases = async (
   )
 
   const programs: Record<string, string> = {}
-  for (const pin of pins)
-    for (const name of pin.programs)
+  for (const pin of pins) {
+    for (const name of pin.programs) {
       programs[name] = join(cache.find(releaseLabel(pin)) ?? '', name)
+    }
+  }
 
   return programs
 }
@@ -140,13 +143,16 @@ const fetchRelease = async (
     })
 
     const [program = ''] = pin.programs
-    if (!pin.unpack)
+    if (!pin.unpack) {
       await link(to, join(out, program)).catch((error: unknown) => {
         discardError(error)
         return copyFile(to, join(out, program))
       })
+    }
     // A program may be in several layers. The uppermost layer counts, and it comes first here.
-    else for (const path of await unpackFiles(to, missing, options.signal)) missing.delete(path)
+    else {
+      for (const path of await unpackFiles(to, missing, options.signal)) missing.delete(path)
+    }
 
     await (keepsLayers ? rename(to, layerPath(out, files.length - 1 - i)) : rm(to))
     if (missing.size === 0 && !keepsLayers) break
@@ -155,11 +161,12 @@ const fetchRelease = async (
   // Without it, the images take their files from Debian.
   if (pin.base && !missing.delete(pin.base)) await splitIntoLayers(saved, out, options.signal)
   const absent = [...missing.keys()].join(', ')
-  if (pin.unpack && absent)
+  if (pin.unpack && absent) {
     throw problemError('download-failed', {
       url: pin.image ?? pin.url ?? '',
       reason: `no ${absent} in it`,
     })
+  }
 
   for (const program of pin.programs) await chmod(join(out, program), 0o755)
 }

@@ -141,8 +141,9 @@ export const buildModule = async (
   )
 
   for (const program of pin.programs) {
-    if (program.output && program.output !== program.as)
+    if (program.output && program.output !== program.as) {
       await rename(join(out, program.output), join(out, program.as))
+    }
   }
 
   onProgress({ done: total, total, note: '' })
@@ -195,12 +196,13 @@ const go = async (
     allowFailure: true,
     ...options,
   }).catch((error: unknown) => {
-    if (error instanceof ProblemError && error.problem.code === problemCodes['command-timed-out'])
+    if (error instanceof ProblemError && error.problem.code === problemCodes['command-timed-out']) {
       throw problemError(
         'build-failed',
         { module: pin.name, output: 'not done after an hour' },
         { cause: error },
       )
+    }
 
     throw error
   })
@@ -208,8 +210,9 @@ const go = async (
   if (result.exit === 0) return result
 
   const output = result.stderr.trim()
-  if (/no space left on device/.test(output))
+  if (/no space left on device/.test(output)) {
     throw problemError('cache-disk-full', { where: "Go's caches" })
+  }
 
   // Each package has one line before this. The errors are at the end.
   throw problemError('build-failed', {

@@ -91,9 +91,10 @@ export const installPackages = async (
 install() { apt-get install -y -qq --no-install-recommends -o DPkg::Lock::Timeout=120 ${packages}; }
 install || { apt-get update -qq && install; }`
   const result = await runProcess(['sh', '-c', script], { timeoutMs: 600_000, allowFailure: true })
-  if (result.exit !== 0)
+  if (result.exit !== 0) {
     throw problemError('host-package-missing', {
       packages,
       reason: result.stderr.trim().slice(-300),
     })
+  }
 }

@@ -92,12 +92,13 @@ export const withRetries = async <T>(
 
       failed = headway() > best ? 1 : failed + 1
       best = Math.max(best, headway())
-      if (error instanceof Refused || failed >= attempts)
+      if (error instanceof Refused || failed >= attempts) {
         throw problemError(
           'download-failed',
           { url, reason: describeError(error) },
           { cause: error },
         )
+      }
 
       discardError(error)
       await sleep(

@@ -42,11 +42,12 @@ export const importBundle = async (
   const path = resolve(file)
   const index = await readArchive(path, signal)
   const ofArchive = processorName(index.arch)
-  if (!supportedProcessors.includes(ofArchive))
+  if (!supportedProcessors.includes(ofArchive)) {
     throw problemError('invalid-bundle-archive', {
       path,
       reason: `it is for the architecture ${ofArchive}`,
     })
+  }
 
   const forLab = mayHaveLabs && runsHere(ofArchive)
 
@@ -112,10 +113,11 @@ export const importBundle = async (
           ...(signal ? { signal } : {}),
         })
 
-        if (problems.length > 0)
+        if (problems.length > 0) {
           throw new AggregateError(
             problems.slice(0, shownProblems).map((problem) => new ProblemError(problem)),
           )
+        }
 
         if (!forLab) for (const label of labels) await recordOwners(join(at, label))
         await syncTree(aside)
@@ -124,23 +126,25 @@ export const importBundle = async (
       options,
     )
 
-    for (const bundle of previous)
+    for (const bundle of previous) {
       await convertBundle(
         bundle,
         path,
         { cache, dir: pinsDir ?? ownPins, emit, options },
         { forLab: forLab && runsHere(processorOf(bundle)) },
       )
+    }
   } catch (error) {
     throw asDiskFull(error, `the bundle in ${cache.root}`)
   }
 
-  if (!forLab && Object.keys(index.objects).some(isOnlyForLabs))
+  if (!forLab && Object.keys(index.objects).some(isOnlyForLabs)) {
     emit({
       type: 'note',
       level: 'info',
       text: `imported for existing hosts. For a lab, import the archive ${runsHere(ofArchive) ? 'again as root' : `on Linux with ${ofArchive}`}`,
     })
+  }
 
   return { items: labels.length }
 }

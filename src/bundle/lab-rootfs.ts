@@ -51,8 +51,9 @@ export const labRootfs = async (
     dir = pinsDir,
   }: { emit: Emit; signal?: AbortSignal | undefined; cache?: Cache; dir?: string },
 ): Promise<string> => {
-  if (os === defaults.labSystem && bundle.rootfs && !(await startsBalancers(bundle.rootfs)))
+  if (os === defaults.labSystem && bundle.rootfs && !(await startsBalancers(bundle.rootfs))) {
     return bundle.rootfs
+  }
 
   return ensureRootfs(cache, await debianOf(os, dir), emit, signal ? { signal } : {}).catch(
     (error: unknown) => {

@@ -54,8 +54,9 @@ export const libraryClosure = async (
   // The loader has its full path on the left, and libraries only their name.
   const libraries = [...stdout.matchAll(/^\s*(\S+) => (.+) \(0x/gm)].map(
     async ([, name = '', found = '']) => {
-      if (!found.startsWith(directory))
+      if (!found.startsWith(directory)) {
         throw new Error(`${path} needs ${name}, which is not in ${root}`)
+      }
 
       return {
         path: name.startsWith('/') ? name : found.slice(root.length),
@@ -85,9 +86,11 @@ export const iptablesFiles = async (root: string): Promise<{ path: string; sourc
   ]
   const extensions = `/usr/lib/${basename(await libraryDirectory(root))}/xtables`
 
-  for (const name of await readdir(join(root, extensions)))
-    if (/^lib(xt|ipt|ip6t)_/.test(name))
+  for (const name of await readdir(join(root, extensions))) {
+    if (/^lib(xt|ipt|ip6t)_/.test(name)) {
       files.push(...(await libraryClosure(root, `${extensions}/${name}`)))
+    }
+  }
 
   return files
 }

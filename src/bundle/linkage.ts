@@ -84,8 +84,9 @@ export const readLinkage = async (path: string): Promise<Linkage | undefined> =>
   const file = await open(path)
   try {
     const header = await bytesAt(file, 0, 64)
-    if (header.length < 64 || header.toString('latin1', 0, 6) !== '\x7fELF\x02\x01')
+    if (header.length < 64 || header.toString('latin1', 0, 6) !== '\x7fELF\x02\x01') {
       return undefined
+    }
 
     const segments = rowsOf(
       await bytesAt(file, numberAt(header, 32), 56 * header.readUInt16LE(56)),

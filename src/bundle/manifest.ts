@@ -107,8 +107,9 @@ export const compareTree = async (
 
   for (const path of [...new Set([...want.keys(), ...have.keys()])].sort()) {
     const [w, h] = [want.get(path), have.get(path)]
-    if (JSON.stringify(anyOwner && w && h ? { ...w, owner: h.owner } : w) === JSON.stringify(h))
+    if (JSON.stringify(anyOwner && w && h ? { ...w, owner: h.owner } : w) === JSON.stringify(h)) {
       continue
+    }
 
     problems.push(
       problem('digest-mismatch', { name: `${label}/${path}`, expected: shown(w), found: shown(h) }),

@@ -37,8 +37,9 @@ export interface ImageSpec {
  */
 const parentsOf = (files: readonly ImageFile[]): string[] => {
   const dirs = new Set<string>()
-  for (const file of files)
+  for (const file of files) {
     for (let d = posix.dirname(file.path); d !== '/'; d = posix.dirname(d)) dirs.add(d)
+  }
   return [...dirs].sort()
 }
 
@@ -46,8 +47,9 @@ const blobOf = ({ digest }: { digest: string }): string => `blobs/${digest.repla
 
 const writeLayer = async (files: readonly ImageFile[], write: Write): Promise<void> => {
   for (const dir of parentsOf(files)) await write(tarHeader(`${dir.slice(1)}/`, 0, 0o755, '5'))
-  for (const file of [...files].sort((a, b) => (a.path < b.path ? -1 : 1)))
+  for (const file of [...files].sort((a, b) => (a.path < b.path ? -1 : 1))) {
     await tarFile(write, file.path.slice(1), file.source, (await stat(file.source)).size, file.mode)
+  }
   await write(tarEnd())
 }
 

@@ -138,11 +138,12 @@ const readDigests = async (dir: string): Promise<Map<string, string>> =>
 
 /** Returns the values for the placeholders in bundle.yaml. Throws version-not-in-bundle. */
 export const placeholdersOf = (kubernetesVersion: string): Readonly<Record<string, string>> => {
-  if (!isSupported(kubernetesVersion))
+  if (!isSupported(kubernetesVersion)) {
     throw problemError('version-not-in-bundle', {
       have: supportedVersions,
       want: kubernetesVersion,
     })
+  }
 
   const { module, released, agnhost } = versionOf(kubernetesVersion)
   const minor = String(parseVersion(kubernetesVersion).minor)

@@ -56,8 +56,9 @@ export const locatePrograms = async (
     releases.flatMap((pin) => pin.programs.map((name) => [name, releaseLabel(pin)] as const)),
   )
   if (modules.length === 0) return { source, labels }
-  if (source === 'releases' && !(await canCompile()))
+  if (source === 'releases' && !(await canCompile())) {
     throw problemError('addon-needs-go', { names: modules.map(({ name }) => name).join(', ') })
+  }
 
   const go = await goVersion()
   for (const pin of modules) {
@@ -113,8 +114,9 @@ export const withPrograms = async <T>(
     if (!next || !failed || options.signal?.aborted) throw error
 
     const { url = '' } = error.problem.data
-    if (!(await canCompile()))
+    if (!(await canCompile())) {
       throw problemError('no-bundle-source', { url, reason: error.summary }, { cause: error })
+    }
 
     const text = `${url}: ${error.summary}. Compiling the programs instead, which takes minutes`
     emit({ type: 'note', level: 'warning', text })

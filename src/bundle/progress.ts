@@ -26,8 +26,9 @@ export const shownStep = async <T>(
       emit({ type: 'step.progress', step: id, done, total, unit, ...(note ? { note } : {}) })
     })
 
-    if (startedMs !== undefined)
+    if (startedMs !== undefined) {
       emit({ type: 'step.done', step: id, title, ms: performance.now() - startedMs, changed: true })
+    }
     return value
   } catch (error) {
     if (signal?.aborted) throw error
@@ -37,7 +38,7 @@ export const shownStep = async <T>(
         ? error.problem
         : problem('build-failed', { module: title, output: String(error) })
 
-    if (startedMs !== undefined)
+    if (startedMs !== undefined) {
       emit({
         type: 'step.failed',
         step: id,
@@ -45,6 +46,7 @@ export const shownStep = async <T>(
         ms: performance.now() - startedMs,
         problem: why,
       })
+    }
 
     throw error
   }

@@ -34,7 +34,7 @@ const keptMs = 3 * 3_600_000
 const sizeOf = async (directories: readonly string[]): Promise<number> => {
   const namesOf = new Map<number, number>()
   let freed = 0
-  for (const directory of directories)
+  for (const directory of directories) {
     for (const entry of await readdir(directory, { recursive: true, withFileTypes: true })) {
       if (!entry.isFile()) continue
 
@@ -43,6 +43,7 @@ const sizeOf = async (directories: readonly string[]): Promise<number> => {
       namesOf.set(ino, names)
       if (names === nlink) freed += blocks * 512
     }
+  }
 
   return freed
 }
@@ -73,9 +74,11 @@ export const pruneCache = async (
   if (dryRun) return pruned
 
   const known = ready.map(({ key, bundle }) => readyName(key, bundle.source))
-  for (const name of await readdir(cache.root).catch(fallBackTo([])))
-    if (/^ready-.*\.json$/.test(name) && !known.includes(name))
+  for (const name of await readdir(cache.root).catch(fallBackTo([]))) {
+    if (/^ready-.*\.json$/.test(name) && !known.includes(name)) {
       await rm(join(cache.root, name), { force: true })
+    }
+  }
 
   for (const label of names) await cache.remove(label)
   return pruned

@@ -227,9 +227,11 @@ export const readyBundles = async (
   dir?: string,
 ): Promise<{ key: string; desired: Desired; bundle: ReadyBundle }[]> => {
   const found = []
-  for (const { key, bundle } of await storedBundles(root))
-    if (await isCurrent(readyName(key, bundle.source), bundle, dir))
+  for (const { key, bundle } of await storedBundles(root)) {
+    if (await isCurrent(readyName(key, bundle.source), bundle, dir)) {
       found.push({ key, desired: desiredOf(bundle), bundle })
+    }
+  }
 
   const parts = ({ optional = [] }: Desired): number => optional.length
   return found

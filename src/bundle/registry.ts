@@ -79,19 +79,21 @@ export const imageLayers = async (
       response = await getText(url, { ...options, headers })
     }
 
-    if (response.status !== 200)
+    if (response.status !== 200) {
       throw problemError('download-failed', {
         url,
         reason: `the server returned status ${response.status}`,
       })
+    }
 
     const found = `sha256:${sha256(response.text)}`
-    if (found !== which)
+    if (found !== which) {
       throw problemError('digest-mismatch', {
         name: `${reference} from ${url}`,
         found,
         expected: which,
       })
+    }
 
     return JSON.parse(response.text)
   }
@@ -102,22 +104,24 @@ export const imageLayers = async (
       (candidate) =>
         candidate.platform?.os === 'linux' && candidate.platform.architecture === processor,
     )
-    if (!mine)
+    if (!mine) {
       throw problemError('download-failed', {
         url: `${base}/manifests/${digest}`,
         reason: `no image for linux/${processor}`,
       })
+    }
 
     top = await manifest(mine.digest)
   }
 
   const { accept: _, ...rest } = headers
   return (top.layers ?? []).reverse().map((layer) => {
-    if (!/^sha256:[0-9a-f]{64}$/.test(layer.digest))
+    if (!/^sha256:[0-9a-f]{64}$/.test(layer.digest)) {
       throw problemError('download-failed', {
         url: `${base}/manifests/${digest}`,
         reason: `a layer with the digest "${layer.digest}"`,
       })
+    }
 
     return {
       url: `${base}/blobs/${layer.digest}`,

@@ -24,17 +24,19 @@ export const releaseFiles = async (
   options: HttpOptions,
 ): Promise<ReleaseFile[]> => {
   const official = image ?? url
-  if (!digest)
+  if (!digest) {
     throw problemError('download-failed', {
       url: official,
       reason: 'bundle/releases.sum contains no digest of it',
     })
+  }
 
-  if (image)
+  if (image) {
     return (await imageLayers(image, digest, options, processor)).map((layer) => ({
       ...layer,
       name: image,
     }))
+  }
 
   const from = mirrored(official)
   return [
@@ -51,8 +53,9 @@ export const releaseFiles = async (
 export const publishedDigest = async (official: string, options: HttpOptions): Promise<string> => {
   const url = `${mirrored(official)}.sha512`
   const [checksum] = /^[0-9a-f]{128}\b/.exec((await getText(url, options)).text.trim()) ?? []
-  if (!checksum)
+  if (!checksum) {
     throw problemError('download-failed', { url, reason: 'the answer is not a checksum' })
+  }
 
   return `sha512:${checksum}`
 }

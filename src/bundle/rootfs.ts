@@ -112,8 +112,9 @@ const makeRootfs = async (
     onLine,
     ...(signal ? { signal } : {}),
   })
-  if (result.exit !== 0)
+  if (result.exit !== 0) {
     throw problemError('root-filesystem-failed', { output: result.stderr.trim().slice(-600) })
+  }
 
   await Promise.all([rm(settings), rm(sources)])
   amount(stages.length, stages.length, 'stages')

@@ -18,10 +18,11 @@ export const requireSpace = async (dir: string, neededBytes: number): Promise<vo
   await mkdir(dir, { recursive: true })
   const { bavail, bsize } = await statfs(dir)
   const free = bavail * bsize
-  if (free < neededBytes)
+  if (free < neededBytes) {
     throw problemError('cache-disk-full', {
       where: `the bundle in ${dir} (${mebibytes(free)} MiB free, ${mebibytes(neededBytes)} MiB needed)`,
     })
+  }
 }
 
 /**

@@ -49,12 +49,13 @@ export const runTar = async (
 
   const linked = isGnu && result.exit === 1 && args.includes('-cf')
   const lines = result.stderr.split('\n').filter((line) => line !== '' && !/^tar: \d+$/.test(line))
-  if (result.exit !== 0 && !linked)
+  if (result.exit !== 0 && !linked) {
     throw problemError('command-failed', {
       command: `tar ${args.join(' ')}`,
       exit: result.exit,
       stderr: lines.join('\n').slice(-600),
     })
+  }
 
   amount(totalBytes, totalBytes, 'bytes')
 }

@@ -59,12 +59,13 @@ const requireUsable = async (
 ): Promise<void> => {
   for (const program of release.programs) {
     const reason = await whyUnusable(join(dir, program), version, signal, release.processor)
-    if (reason)
+    if (reason) {
       throw problemError('kubernetes-programs-unusable', {
         version,
         from,
         reason: `${program} ${reason}`,
       })
+    }
   }
 }
 
@@ -145,11 +146,12 @@ const copyOrDownload = async (
 ): Promise<Found> => {
   const { version, release } = unpinned
   const { source, folder, kubernetesDigest: expected } = request
-  if (folder === undefined && source === 'modules')
+  if (folder === undefined && source === 'modules') {
     throw problemError('kubernetes-programs-unavailable', {
       version,
       reason: '--source modules compiles only pinned versions',
     })
+  }
 
   const from = folder === undefined ? mirrored(release.url ?? '') : resolve(folder)
   const label = await (folder === undefined
@@ -160,11 +162,13 @@ const copyOrDownload = async (
     release.programs,
     (name) => entries.find(({ path }) => path === name)?.is ?? '',
   )
-  if (expected !== undefined && digest !== expected)
+  if (expected !== undefined && digest !== expected) {
     throw problemError('kubernetes-programs-differ', { version, from, expected, found: digest })
+  }
 
-  if (folder === undefined)
+  if (folder === undefined) {
     await requireUsable(unpinned, work.cache.place(label), from, work.options.signal)
+  }
   return { label, digest }
 }
 

@@ -24,8 +24,9 @@ const linkageProblem = (
   desired: string,
 ): string | undefined => {
   if (processor !== desired) return `is for the architecture ${processor}, not ${desired}`
-  if (loader !== undefined && !glibcLoaders.includes(loader))
+  if (loader !== undefined && !glibcLoaders.includes(loader)) {
     return `needs the loader ${loader}, which machines do not have`
+  }
 
   const others = libraries.filter(
     (name) => !glibcLibraries.includes(name) && name !== basename(loader ?? ''),

@@ -27,7 +27,7 @@ const verifyObject = async (
   const dir = join(at, label)
   const list = await readFile(join(dir, manifestName)).catch(fallBackTo(undefined))
   const found = list ? `sha256:${sha256(list)}` : 'nothing'
-  if (!list || found !== `sha256:${expected}`)
+  if (!list || found !== `sha256:${expected}`) {
     return [
       problem('digest-mismatch', {
         name: `${label}/${manifestName}`,
@@ -35,6 +35,7 @@ const verifyObject = async (
         found,
       }),
     ]
+  }
 
   return compareTree(dir, label, JSON.parse(list.toString('utf8')) as ManifestEntry[], {
     anyOwner,

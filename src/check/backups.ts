@@ -39,7 +39,7 @@ const recent = defineCheck({
         Math.max(newestMs, newestMs > 0 ? 0 : Math.max(...seen.map((one) => one.sinceMs ?? 0))) >
       limitMs
 
-    if (early)
+    if (early) {
       return checkFailed(
         'backup-overdue',
         `${age}; another one has a time in the future, ${new Date(early.newestMs ?? 0).toISOString()}`,
@@ -48,15 +48,18 @@ const recent = defineCheck({
           severity: 'warning',
         },
       )
+    }
 
-    if (failed)
+    if (failed) {
       return checkFailed('backup-overdue', `${age}; ${failed.outcome}`, {
         machine: failed.machine,
         severity: 'warning',
       })
+    }
 
-    if (isLate)
+    if (isLate) {
       return checkFailed('backup-overdue', age, { machine: first.machine, severity: 'warning' })
+    }
 
     const provenMs = Math.max(...seen.map((one) => one.provenMs ?? 0))
     return checkPassed(

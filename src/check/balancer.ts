@@ -92,7 +92,7 @@ const backends = defineCheck({
       // With a hosted control plane, the balancer checks every node of the host cluster. Nodes
       // without an API server are down.
       const spare = cluster.hosted ? Math.max(0, apiEndpoints(cluster).length - desired) : 0
-      if (down.length > spare)
+      if (down.length > spare) {
         return down.map((b) =>
           wrong(
             one.machine,
@@ -100,6 +100,7 @@ const backends = defineCheck({
             { machine: b.server },
           ),
         )
+      }
 
       if (checked.length === 0) return notSeen(one.machine, 'haproxy reports no backends')
 
@@ -131,8 +132,9 @@ const listensAlone = (cluster: Cluster, name: string): boolean =>
 /** The machines by the digest of their configuration. */
 const bySum = (balancers: readonly BalancerFacts[]): Map<string, string[]> => {
   const sums = new Map<string, string[]>()
-  for (const { configSum, machine } of balancers)
+  for (const { configSum, machine } of balancers) {
     if (configSum) sums.set(configSum, [...(sums.get(configSum) ?? []), machine])
+  }
   return sums
 }
 

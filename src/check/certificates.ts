@@ -40,8 +40,9 @@ const valid = defineCheck({
     const nowMs = Date.parse(observed.at)
     const findings = serversOf(cluster, live).map(({ name }): Finding => {
       const seen = live.certificates?.find((certificate) => certificate.machine === name)
-      if (!seen || !Number.isFinite(seen.notAfterMs - nowMs))
+      if (!seen || !Number.isFinite(seen.notAfterMs - nowMs)) {
         return notSeen(name, 'showed no certificate')
+      }
 
       const leftMs = seen.notAfterMs - nowMs
       const days = Math.floor(leftMs / dayMs)
@@ -122,8 +123,9 @@ const filesLast = (
           (file) => file.machine === name && file.isAuthority === areCAs && isUsed(file.path),
         )
         const [first] = own.sort((a, b) => a.notAfterMs - b.notAfterMs)
-        if (!first || !Number.isFinite(first.notAfterMs - nowMs))
+        if (!first || !Number.isFinite(first.notAfterMs - nowMs)) {
           return notSeen(name, 'showed no certificate')
+        }
 
         const leftMs = first.notAfterMs - nowMs
         const endsWithCa =

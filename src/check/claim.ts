@@ -108,7 +108,7 @@ export const checkUnknown = (
 const resultOf = (draft: Draft, evaluation: Evaluation): CheckResult => {
   const { id, claim } = draft
   const { verdict, evidence } = evaluation
-  if (evaluation.verdict === 'True')
+  if (evaluation.verdict === 'True') {
     return {
       id,
       claim,
@@ -116,6 +116,7 @@ const resultOf = (draft: Draft, evaluation: Evaluation): CheckResult => {
       evidence,
       ...(evaluation.notes ? { notes: evaluation.notes } : {}),
     }
+  }
 
   const { machine, machines = machine ? [machine] : [], problemName, severity, data } = evaluation
   return {
@@ -180,8 +181,9 @@ const evaluateWithLogins = (
   live: Live,
 ): Evaluation => {
   const closed = cluster.machines.flatMap(({ name }) => (hasLogin(cluster, name) ? [] : [name]))
-  if (closed.length === 0 || !draft.needs.some((part) => overSsh.includes(part)))
+  if (closed.length === 0 || !draft.needs.some((part) => overSsh.includes(part))) {
     return evaluateInService(draft, cluster, observed, live)
+  }
 
   return withNote(
     evaluateInService(draft, withLogins(cluster), observed, live),

@@ -52,8 +52,9 @@ const replicas = defineCheck({
   applies: hasCoredns,
   judge: (cluster, observed, { dnsScale }) => {
     if (observed.pods.length === 0) return checkUnknown('no pod was seen')
-    if (dnsScale === 0)
+    if (dnsScale === 0) {
       return checkFailed('coredns-replicas-missing', 'the Deployment coredns is scaled to 0')
+    }
 
     // Replicas beyond those of the file are the business of the owner or an autoscaler.
     const declared = Math.min(
@@ -89,12 +90,13 @@ const replicas = defineCheck({
 
     // kubeadm leaves both replicas on the first node. That is a finding of `doctor`, and no
     // failure.
-    if (!isSpread && !cluster.observed && !mayShareNode)
+    if (!isSpread && !cluster.observed && !mayShareNode) {
       return checkFailed(
         'coredns-replicas-missing',
         `all replicas run on ${listed(machines)}`,
         machines[0] ? { machine: machines[0] } : {},
       )
+    }
 
     const isAlone =
       machines.length === 1 && nodes(cluster).length > 1 && desiredDnsReplicas(cluster) > 1

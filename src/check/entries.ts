@@ -68,10 +68,11 @@ const everyServer = defineCheck({
     if (!entries) return checkUnknown('the nodes were not queried')
 
     const asked = entries.filter((entry) => entry.tries > entry.failed)
-    if (asked.length < nodes(cluster).length)
+    if (asked.length < nodes(cluster).length) {
       return checkUnknown(
         `${listed(asked.map((one) => one.node))} of ${nodes(cluster).length} nodes got a connection`,
       )
+    }
 
     const seen = new Set(asked.flatMap((one) => one.servers))
     const known = controlPlanes(cluster).map((machine) => machine.name)

@@ -67,8 +67,9 @@ const listFinding = (
   responding: readonly string[],
 ): Finding => {
   const { machine, members } = facts
-  if (!members || members.length === 0 || !facts.clusterId)
+  if (!members || members.length === 0 || !facts.clusterId) {
     return notSeen(machine, 'member list unknown')
+  }
   if (cluster.etcd.external) {
     const idle = members.find((member) => member.name === '' && !member.isLearner)
     return idle ? wrong(machine, `lists member ${idle.id}, which never started`) : fine(machine)
@@ -83,8 +84,9 @@ const listFinding = (
     if (!host) {
       const other = `${member.name || member.id} (${member.peerUrls.join(', ')})`
       // A voter that is down takes away the reserve of the quorum.
-      if (!member.isLearner && !responding.includes(member.id))
+      if (!member.isLearner && !responding.includes(member.id)) {
         return wrong(machine, `lists member ${other}, which is not in the file and does not answer`)
+      }
 
       others.push(`the ${member.isLearner ? 'learner' : 'member'} ${other}`)
       continue
@@ -141,8 +143,9 @@ const members = defineCheck({
     if (awake.length === 0) return checkUnknown('no etcd member answers')
 
     const ids = new Map<string, string[]>()
-    for (const one of awake)
+    for (const one of awake) {
       if (one.clusterId) ids.set(one.clusterId, [...(ids.get(one.clusterId) ?? []), one.machine])
+    }
 
     if (ids.size > 1) {
       const groups = [...ids].sort((a, b) => a[1].length - b[1].length)
@@ -157,8 +160,9 @@ const members = defineCheck({
     const silent = expected(cluster)
       .flatMap((name) => factsOf(observed, name) ?? [])
       .filter((one) => !one.reachable)
-    if (silent.length > 0)
+    if (silent.length > 0) {
       return evaluateSilent(cluster, silent, awake.filter((one) => !one.isLearner).length)
+    }
 
     const findings = perMember(cluster, observed, (facts) =>
       listFinding(cluster, facts, otherMembers),
@@ -177,12 +181,13 @@ const oneLeader = defineCheck({
   judge: (cluster, observed) => {
     const awake = answering(observed)
     const lost = awake.filter((one) => one.memberId !== undefined && one.leaderId === undefined)
-    if (lost[0])
+    if (lost[0]) {
       return checkFailed(
         'etcd-without-agreed-leader',
         `${listed(lost.map((one) => one.machine))}: no leader`,
         { machine: lost[0].machine },
       )
+    }
 
     const views = new Map<string, string[]>()
     const nameOf = (id: string | undefined) =>
@@ -234,8 +239,9 @@ const noLearner = defineCheck({
       if (one.isLearner) return wrong(one.machine, 'is a learner')
 
       const learner = one.members?.find((member) => member.isLearner && isExpected(member))
-      if (!one.members?.every((member) => typeof member.isLearner === 'boolean'))
+      if (!one.members?.every((member) => typeof member.isLearner === 'boolean')) {
         return notSeen(one.machine, 'voting members unknown')
+      }
 
       return learner
         ? wrong(one.machine, `lists the learner ${learner.name || learner.id}`)
@@ -287,8 +293,9 @@ const noAlarm = defineCheck({
  * interrupts nothing.
  */
 const evaluateWithoutHashes = (cluster: Cluster, observed: Observed): Evaluation => {
-  if (observed.etcd.some(({ alarms = [] }) => alarms.some(({ alarm }) => alarm === 'CORRUPT')))
+  if (observed.etcd.some(({ alarms = [] }) => alarms.some(({ alarm }) => alarm === 'CORRUPT'))) {
     return checkUnknown('etcd has the alarm CORRUPT')
+  }
 
   const evidence = cluster.etcd.external
     ? 'no alarm CORRUPT'
@@ -318,8 +325,9 @@ const equalHash = defineCheck({
     // Hashes are comparable only if they cover the same range of revisions.
     const spans = new Set(hashed.map((one) => `${one.hashRevision}/${one.compactRevision}`))
     const hashes = new Map<string, string[]>()
-    for (const one of hashed)
+    for (const one of hashed) {
       hashes.set(one.hash ?? '', [...(hashes.get(one.hash ?? '') ?? []), one.machine])
+    }
 
     if (spans.size === 1 && hashes.size > 1) {
       const sorted = [...hashes].sort((a, b) => a[1].length - b[1].length)
@@ -331,8 +339,9 @@ const equalHash = defineCheck({
       )
     }
 
-    if (spans.size > 1)
+    if (spans.size > 1) {
       return checkUnknown('the history was compacted during the comparison; run the check again')
+    }
 
     return evaluateAll(
       findings,
@@ -405,8 +414,9 @@ const diskSpace = defineCheck({
       const machine = observed.machines.find((candidate) => candidate.machine === name)
       const free = machine?.etcdDiskFreeBytes ?? machine?.diskFreeBytes
       const size = factsOf(observed, name)?.dbSizeBytes
-      if (!machine?.reachable || free === undefined || size === undefined)
+      if (!machine?.reachable || free === undefined || size === undefined) {
         return notSeen(name, 'free space unknown')
+      }
 
       const text = `${mib(free)} MiB free, ${mib(size + logBytes)} MiB needed`
       return free < size + logBytes ? wrong(name, text) : fine(name, text)

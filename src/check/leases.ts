@@ -66,8 +66,9 @@ const fresh = (component: string, subject: string): Check =>
         }
 
         if (!lease.holder) return wrong(component, 'the lease has no holder')
-        if (!(lease.durationMs > 0) || !Number.isFinite(lease.renewAgeMs))
+        if (!(lease.durationMs > 0) || !Number.isFinite(lease.renewAgeMs)) {
           return notSeen(component, 'the lease has no valid times')
+        }
 
         const age = ageOf(lease, observed)
         const machine = machineOf(lease, observed)?.machine

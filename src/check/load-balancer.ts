@@ -125,17 +125,19 @@ const reached = defineCheck({
       : 'the web server'
     const data = { address: web.address ?? 'none' }
 
-    if (!web.ok && testPolicy && isTimeout(web.detail))
+    if (!web.ok && testPolicy && isTimeout(web.detail)) {
       return withNote(
         checkPassed(`${where}: not tested`),
         `test pods are not reached: the NetworkPolicy ${testPolicy} may forbid it`,
       )
+    }
 
-    if (!web.ok)
+    if (!web.ok) {
       return checkFailed('load-balancer-address-unreachable', `${where}: ${web.detail}`, {
         data,
         ...(web.announcer ? { machine: web.announcer } : {}),
       })
+    }
 
     return checkPassed(`${where}: ${web.detail} answered`)
   },

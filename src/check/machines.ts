@@ -89,8 +89,9 @@ const disk = defineCheck({
   judge: (cluster, observed) => {
     const findings = perMachine(cluster, observed, (one) => {
       // 0 can mean a full disk. If the memory is 0 too, the machine reported nothing.
-      if (!(one.diskFreeBytes >= 0) || (one.diskFreeBytes === 0 && one.memoryBytes === 0))
+      if (!(one.diskFreeBytes >= 0) || (one.diskFreeBytes === 0 && one.memoryBytes === 0)) {
         return notSeen(one.machine, 'free space unknown')
+      }
 
       return one.diskFreeBytes < leastFreeBytes
         ? wrong(one.machine, `${gib(one.diskFreeBytes)} free`)

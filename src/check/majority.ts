@@ -76,8 +76,9 @@ const members = defineCheck({
       observed,
       ({ machine, vote: { members, expected } = {} }) => {
         if (!members) return undefined
-        if (members.toSorted().join() !== desired.toSorted().join())
+        if (members.toSorted().join() !== desired.toSorted().join()) {
           return wrong(machine, `its members are ${listed(members)}`)
+        }
 
         return expected === desired.length
           ? fine(machine)

@@ -133,11 +133,12 @@ const versions = defineCheck({
       const isKept =
         keep &&
         parseVersion(kubeletVersion).minor === parseVersion(keep.kubeletVersion ?? desired).minor
-      if (kubeletVersion !== desired && !isKept)
+      if (kubeletVersion !== desired && !isKept) {
         return wrong(
           name,
           `kubelet runs ${kubeletVersion || 'an unknown version'} instead of ${desired}`,
         )
+      }
 
       const isCurrent = proxies.some(
         (pod) =>

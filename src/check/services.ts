@@ -30,8 +30,9 @@ const findingOf = (
     ...(passes(dns) || (dnsPolicy && isTimeout(dns)) ? [] : [`DNS does not answer (${dns})`]),
   ]
   if (failures.length > 0) return wrong(name, failures.join(', '))
-  if (service === 'no-route')
+  if (service === 'no-route') {
     return fine(name, 'Services were not tested from hosts without a default route')
+  }
 
   return fine(
     name,

@@ -24,35 +24,39 @@ const evaluateHolders = (
 ): Evaluation => {
   const known = balancers(cluster).map((balancer) => balancer.name)
   const data = { address, units: commandsOf(cluster).units }
-  if (holders.length > 1)
+  if (holders.length > 1) {
     return checkFailed('virtual-ip-duplicated', `${listed(holders)} hold ${address}`, {
       machine: holders[1] ?? '',
       data,
     })
+  }
 
   const [holder] = holders
-  if (holder && !known.includes(holder))
+  if (holder && !known.includes(holder)) {
     return checkFailed('virtual-ip-on-wrong-machine', `${holder} holds ${address}`, {
       machine: holder,
       data: { address },
     })
+  }
 
   // An unreachable machine may hold the address too, or instead.
   const hidden = known.filter((name) => {
     const facts = observed.balancers.find((balancer) => balancer.machine === name)
     return !facts || facts.reachable === false
   })
-  if (hidden.length > 0)
+  if (hidden.length > 0) {
     return checkUnknown(
       `${listed(hidden)} not reachable${holder ? `; ${holder} holds ${address}` : ''}`,
       hidden[0],
     )
+  }
 
-  if (!holder)
+  if (!holder) {
     return checkFailed('virtual-ip-unassigned', `no machine holds ${address}`, {
       machine: known[0] ?? '',
       data,
     })
+  }
 
   return checkPassed(`${holder} holds ${address}`)
 }
@@ -124,10 +128,11 @@ const responses = defineCheck({
       ? 'the nearest API server, without the name'
       : `${cluster.endpoint.address}:${cluster.endpoint.port}`
     if (!endpoint) return checkUnknown(`${where} was not queried`)
-    if (!endpoint.ready)
+    if (!endpoint.ready) {
       return checkFailed('endpoint-unreachable', `${where}: ${endpoint.error ?? 'not ready'}`, {
         data: { endpoint: where },
       })
+    }
 
     return checkPassed(
       `${where}${endpoint.latencyMs === undefined ? '' : ` in ${endpoint.latencyMs} ms`}`,

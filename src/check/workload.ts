@@ -43,11 +43,12 @@ const probedNow = (
   }
 
   const open = probedMachines(cluster).flatMap((machine) => (evicts(machine) ? [] : [machine.name]))
-  if (open.length === 0)
+  if (open.length === 0) {
     return {
       names: [],
       note: 'pods were not tested: the taints of all nodes keep the test pod away',
     }
+  }
 
   const refused = probeRefusal ? open.filter((name) => !hasPod(name)) : []
   if (refused.length === 0) return { names: open }
@@ -108,8 +109,9 @@ const reaches = (
 
       const { names, note } = probedNow(cluster, observed, live)
       if (names.length === 0) return withNote(checkPassed('not tested'), note)
-      if (what === 'pod' && names.length === 1)
+      if (what === 'pod' && names.length === 1) {
         return withNote(checkPassed('no other worker runs a test pod'), note)
+      }
 
       const asked = probes.filter((probe) => probe.what === what && names.includes(probe.node))
       const isForbidden = ({ ok, detail }: ProbeResponse): boolean =>
@@ -122,11 +124,12 @@ const reaches = (
         return responses.length > 0 ? fine(name) : notSeen(name, 'its probe pod was not queried')
       })
 
-      if (asked.some(isForbidden))
+      if (asked.some(isForbidden)) {
         return withNote(
           evaluateAll(findings, problem, 'not tested'),
           `test pods are not reached: the NetworkPolicy ${testPolicy} may forbid it`,
         )
+      }
 
       return withNote(
         evaluateAll(

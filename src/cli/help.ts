@@ -41,7 +41,9 @@ export const wrap = (text: string, width: number): string[] => {
       if (line && widthOf(line) + 1 + widthOf(word) > width) {
         lines.push(line)
         line = word
-      } else line = line ? `${line} ${word}` : word
+      } else {
+        line = line ? `${line} ${word}` : word
+      }
     }
 
     lines.push(line)
@@ -78,8 +80,9 @@ export const commandHelp = (spec: CommandSpec, palette: Palette, columns: number
   const lines = [`${title(`quorate ${spec.path}`)}  ${spec.summary}`, '']
   if (spec.about) lines.push(...wrap(spec.about, width), '')
   lines.push(`${title('Usage')}  ${usageOf(spec)}`, '', title('Examples'))
-  for (const example of spec.examples)
+  for (const example of spec.examples) {
     lines.push(`  ${palette.dim(`# ${example.why}`)}`, `  ${example.run}`)
+  }
 
   lines.push(
     '',
@@ -95,8 +98,9 @@ export const commandHelp = (spec: CommandSpec, palette: Palette, columns: number
     lines.push('', title('Arguments'), ...pairs(rows, palette, width))
   }
 
-  if (spec.flags?.length)
+  if (spec.flags?.length) {
     lines.push('', title('Flags'), ...pairs(flagRows(spec.flags), palette, width))
+  }
   lines.push('', title('Flags of every command'), ...pairs(flagRows(commonFlags), palette, width))
 
   const exits = exitsOf(spec).map((status): [string, string] => [
@@ -164,8 +168,9 @@ export const rootHelp = (
 
   for (const section of sections) {
     lines.push('', palette.bold(section.title))
-    for (const word of section.words)
+    for (const word of section.words) {
       lines.push(`  ${padTo(palette.cyan(word), left)}   ${entries.get(word) ?? ''}`)
+    }
   }
 
   lines.push(

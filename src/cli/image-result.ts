@@ -13,9 +13,11 @@ export const printImageChange = async (
   context: Context,
   lines: readonly string[],
 ): Promise<number> => {
-  if (!(await printStructured(change, output, context)) && output !== 'events')
-    for (const line of output === 'name' ? change.images.map(({ name }) => name) : lines)
+  if (!(await printStructured(change, output, context)) && output !== 'events') {
+    for (const line of output === 'name' ? change.images.map(({ name }) => name) : lines) {
       context.out.write(`${line}\n`)
+    }
+  }
 
   const failed = [...change.machines].flatMap(({ problem }) => problem ?? [])
   if (failed.length === 0) return 0

@@ -25,17 +25,20 @@ export const openerFor = (env: Env, uid: number | undefined): Opener => {
     env.BROWSER?.split(':')[0]
       ?.split(/\s+/)
       .filter((word) => word !== '' && word !== '%s') ?? []
-  if (process.platform === 'darwin' && chosen.length === 0 && uid !== 0)
+  if (process.platform === 'darwin' && chosen.length === 0 && uid !== 0) {
     return { program: 'open', args: [], env }
+  }
 
   const [program = env.WSL_DISTRO_NAME ? 'wslview' : 'xdg-open', ...args] = chosen
-  if (chosen.length === 0 && !env.DISPLAY && !env.WAYLAND_DISPLAY && !env.WSL_DISTRO_NAME)
+  if (chosen.length === 0 && !env.DISPLAY && !env.WAYLAND_DISPLAY && !env.WSL_DISTRO_NAME) {
     return { not: 'there is no display' }
+  }
   if (uid !== 0) return { program, args, env }
 
   const { SUDO_USER: user, SUDO_UID: id } = env
-  if (!user || !id || id === '0')
+  if (!user || !id || id === '0') {
     return chosen.length > 0 ? { program, args, env } : { not: 'a browser must not run as root' }
+  }
 
   const session = {
     XDG_RUNTIME_DIR: `/run/user/${id}`,

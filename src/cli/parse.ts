@@ -13,9 +13,11 @@ export type Parsed =
 
 const addFlags = (command: Command, flags: readonly FlagSpec[]): void => {
   for (const flag of flags) {
-    if (flag.kind === 'list')
+    if (flag.kind === 'list') {
       command.option(flag.flags, flag.about, (value, earlier: string[] = []) => [...earlier, value])
-    else if (!flag.flags.includes('--help')) command.option(flag.flags, flag.about)
+    } else if (!flag.flags.includes('--help')) {
+      command.option(flag.flags, flag.about)
+    }
 
     if (flag.alias) {
       command.option(takesValue(flag) ? `${flag.alias} <value>` : flag.alias)
@@ -55,14 +57,16 @@ const build = (
 
   root.action(() => {
     const flags = writtenFlags(root)
-    if (flags.version)
+    if (flags.version) {
       done({
         kind: 'run',
         spec: commands.find((command) => command.path === 'version') as CommandSpec,
         args: [],
         flags,
       })
-    else done({ kind: 'help', path: '', flags })
+    } else {
+      done({ kind: 'help', path: '', flags })
+    }
   })
 
   const parents = new Map<string, Command>()
@@ -101,8 +105,9 @@ const addCommand = (
  */
 const writtenFlags = (command: Command): Record<string, unknown> => {
   const flags: Record<string, unknown> = command.parent ? writtenFlags(command.parent) : {}
-  for (const [name, value] of Object.entries(command.opts()))
+  for (const [name, value] of Object.entries(command.opts())) {
     if (command.getOptionValueSource(name) === 'cli') flags[name] = value
+  }
   return flags
 }
 

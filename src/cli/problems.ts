@@ -58,8 +58,9 @@ const merged = (problems: readonly Problem[]): Problem[] => {
   for (const problem of problems) {
     const key = JSON.stringify([problem.code, problem.severity, problem.data, problem.at])
     const group = groups.get(key) ?? { problem, machines: [] }
-    if (problem.machine && !group.machines.includes(problem.machine))
+    if (problem.machine && !group.machines.includes(problem.machine)) {
       group.machines.push(problem.machine)
+    }
     groups.set(key, group)
   }
 

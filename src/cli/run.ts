@@ -69,8 +69,9 @@ const report = async (thrown: unknown, context: Context): Promise<number> => {
 
   if (context.verbose || faults.length === 0) {
     const errors = faults.length > 0 ? faults : [thrown]
-    for (const line of errors.flatMap(causesOf))
+    for (const line of errors.flatMap(causesOf)) {
       context.err.write(`  ${context.errPalette.dim('cause:')} ${line}\n`)
+    }
     if (context.verbose && thrown instanceof Error) context.err.write(`${thrown.stack}\n`)
   }
 

@@ -18,12 +18,13 @@ export const updateComponent = async (given: Given, context: Context): Promise<n
   const { output, dryRun } = flags
   const component = flags.only as Component
 
-  if (flags.to !== undefined || flags.back)
+  if (flags.to !== undefined || flags.back) {
     throw problemError('invalid-usage', {
       command: 'upgrade',
       what: `--only ${component} does not change the version of Kubernetes`,
       remedy: 'leave out --to and --back, or --only',
     })
+  }
 
   const file = clusterFile(args[0], context)
   const [{ withProgress }, operations, drawing] = await Promise.all([
@@ -44,8 +45,9 @@ export const updateComponent = async (given: Given, context: Context): Promise<n
     const planned = await withProgress('upgrade plan', context, output, (run) =>
       operations.planUpdate(file, component, { ...run, ...options }),
     )
-    if (!(await printStructured(planned, output, context)))
+    if (!(await printStructured(planned, output, context))) {
       context.out.write(`${drawing.updatePlanLines(planned, style).join('\n')}\n`)
+    }
 
     return dryRunStatus(planned.plan)
   }
@@ -53,8 +55,9 @@ export const updateComponent = async (given: Given, context: Context): Promise<n
   const result = await withProgress('upgrade', context, output, (run) =>
     operations.update(file, component, { ...run, ...options }),
   )
-  if (output !== 'events' && !(await printStructured(result, output, context)))
+  if (output !== 'events' && !(await printStructured(result, output, context))) {
     context.out.write(`${drawing.updateLines(result, style).join('\n')}\n`)
+  }
 
   return 0
 }

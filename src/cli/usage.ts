@@ -62,9 +62,11 @@ export const checkGiven = (
     const value = given.flags[flagKey(flag)] ?? flag.default
     if (value === undefined) continue
 
-    if (flag.choices && !flag.open)
-      for (const item of [value].flat())
+    if (flag.choices && !flag.open) {
+      for (const item of [value].flat()) {
         oneOf(longFlag(flag), String(item), flag.choices, spec.path)
+      }
+    }
 
     const isNumber = flag.kind === 'count' || flag.kind === 'seconds'
     flags[flagKey(flag)] = isNumber
@@ -76,12 +78,13 @@ export const checkGiven = (
   for (const [index, place] of places.entries()) {
     const value = given.args[index]
     if (value === undefined) {
-      if (place.required)
+      if (place.required) {
         throw refuse(
           spec.path,
           `${place.name} is missing: ${place.about}`,
           `quorate ${spec.path} --help`,
         )
+      }
 
       continue
     }

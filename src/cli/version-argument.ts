@@ -14,8 +14,9 @@ export const versionGiven = (text: unknown): string | undefined => {
   if (text === undefined) return undefined
 
   const version = String(text).replace(/^V?(?=\d)/, 'v')
-  if (!isSupported(version))
+  if (!isSupported(version)) {
     throw problemError('version-not-in-bundle', { have: supportedVersions, want: String(text) })
+  }
 
   return version
 }

@@ -41,7 +41,9 @@ export const watch = async (
         out.write(
           `${home}${shown.map((line) => `${cutTo(line, size.columns - 1)}${clearLineEnd}\n`).join('')}${clearBelow}`,
         )
-      } else out.write(`${lines.join('\n')}\n`)
+      } else {
+        out.write(`${lines.join('\n')}\n`)
+      }
 
       await pause(intervalMs, signal)
     }

@@ -92,8 +92,9 @@ export class EndpointAgent extends Agent {
   #contextOf(identity: TlsIdentity): SecureContext {
     const { ca, cert, key } = identity
     const last = this.#identity
-    if (this.#context && last?.ca === ca && last.cert === cert && last.key === key)
+    if (this.#context && last?.ca === ca && last.cert === cert && last.key === key) {
       return this.#context
+    }
 
     this.#context = createSecureContext({
       ca,

@@ -71,8 +71,9 @@ const comparison = { '=': 'EQUAL', '>': 'GREATER', '<': 'LESS', '!=': 'NOT_EQUAL
 
 export const compareBody = ({ key, target, op = '=', to }: Compare): Record<string, unknown> => {
   const head = { key: base64Of(key), result: comparison[op] }
-  if (target === 'value')
+  if (target === 'value') {
     return { ...head, target: 'VALUE', value: base64Of(typeof to === 'number' ? String(to) : to) }
+  }
   if (target === 'mod') return { ...head, target: 'MOD', mod_revision: Number(to) }
   if (target === 'create') return { ...head, target: 'CREATE', create_revision: Number(to) }
 
@@ -80,10 +81,12 @@ export const compareBody = ({ key, target, op = '=', to }: Compare): Record<stri
 }
 
 export const operationBody = (operation: Operation): Record<string, unknown> => {
-  if ('put' in operation)
+  if ('put' in operation) {
     return { request_put: { key: base64Of(operation.put), value: base64Of(operation.value) } }
-  if ('range' in operation)
+  }
+  if ('range' in operation) {
     return { request_range: rangeBody(operation.range, operation.options ?? {}) }
+  }
 
   return {
     request_delete_range: {

@@ -53,8 +53,9 @@ export class SnapshotCheck {
     const { bytes } = this
     // bbolt writes whole pages, so a file with its checksum is 32 bytes longer than a multiple of
     // 512.
-    if (bytes % 512 !== trailerBytes)
+    if (bytes % 512 !== trailerBytes) {
       return { reason: `it ends without its checksum, after ${bytes} bytes` }
+    }
 
     const fileSha256 = this.#hash.copy().update(this.#tail).digest('hex')
     const sha256 = this.#hash.digest('hex')
@@ -112,11 +113,12 @@ export const saveSnapshot = (
 
     await write()
     const result = check.end()
-    if ('reason' in result)
+    if ('reason' in result) {
       throw problemError('snapshot-damaged', {
         endpoint: `${target.host}:${target.port}`,
         reason: result.reason,
       })
+    }
 
     return { path, ...result }
   }

@@ -132,6 +132,7 @@ async function* readMessages(
 
   const status = outcome['grpc-status']
   if (status === undefined) throw explain(new Error('the response ended without a status'))
-  if (status !== '0')
+  if (status !== '0') {
     throw new EtcdError(Number(status), String(outcome['grpc-message'] ?? ''), endpoint, method)
+  }
 }

@@ -14,16 +14,22 @@ const fieldsOf = (line: string): string[] => {
   for (let at = 0; at < line.length; at++) {
     const c = line[at]
     if (quoted) {
-      if (c !== '"') field += c
-      else if (line[at + 1] === '"') {
+      if (c !== '"') {
+        field += c
+      } else if (line[at + 1] === '"') {
         field += '"'
         at++
-      } else quoted = false
-    } else if (c === '"') quoted = true
-    else if (c === ',') {
+      } else {
+        quoted = false
+      }
+    } else if (c === '"') {
+      quoted = true
+    } else if (c === ',') {
       fields.push(field)
       field = ''
-    } else field += c
+    } else {
+      field += c
+    }
   }
 
   fields.push(field)

@@ -45,8 +45,9 @@ export const pemField = (
   name: string,
 ): { text?: string; path?: string } => {
   const [inline, path] = [fields[`${name}-data`], fields[name]]
-  if (typeof inline === 'string' && inline)
+  if (typeof inline === 'string' && inline) {
     return { text: Buffer.from(inline, 'base64').toString('utf8') }
+  }
   return typeof path === 'string' && path ? { path } : {}
 }
 

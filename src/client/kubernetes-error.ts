@@ -70,8 +70,9 @@ export const apiErrorOf = (
 
 export const jsonOf = <T>(response: HttpResponse, endpoint: string, what: string): T => {
   const text = response.body.toString('utf8')
-  if (response.status < 200 || response.status > 299)
+  if (response.status < 200 || response.status > 299) {
     throw apiErrorOf(response.status, text, endpoint, what)
+  }
 
   try {
     return JSON.parse(text) as T

@@ -93,8 +93,9 @@ export const listObjects = async <T>(
     try {
       return await readPages<T>(http, path, options)
     } catch (error) {
-      if (!(error instanceof ApiError && error.status === 410) || attempt === mostAttempts)
+      if (!(error instanceof ApiError && error.status === 410) || attempt === mostAttempts) {
         throw error
+      }
       discardError(error)
     }
   }

@@ -33,8 +33,9 @@ export async function* watchObjects<T = KubernetesObject>(
   if (options.resourceVersion) query.set('resourceVersion', options.resourceVersion)
   if (options.labelSelector) query.set('labelSelector', options.labelSelector)
   if (options.fieldSelector) query.set('fieldSelector', options.fieldSelector)
-  if (options.timeoutMs)
+  if (options.timeoutMs) {
     query.set('timeoutSeconds', String(Math.max(1, Math.round(options.timeoutMs / 1000))))
+  }
 
   const stream = await http.stream({
     method: 'GET',

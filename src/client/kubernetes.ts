@@ -206,13 +206,14 @@ export class KubernetesClient {
     })
 
     if (response.status === 404) return false
-    if (response.status > 299)
+    if (response.status > 299) {
       throw apiErrorOf(
         response.status,
         response.body.toString('utf8'),
         this.endpoint,
         `DELETE ${path}`,
       )
+    }
 
     return true
   }
@@ -309,7 +310,7 @@ export class KubernetesClient {
     const match = response.resources.find(
       (candidate) => candidate.kind === kind && !candidate.name.includes('/'),
     )
-    if (!match)
+    if (!match) {
       throw new ApiError(
         404,
         'NotFound',
@@ -317,6 +318,7 @@ export class KubernetesClient {
         this.endpoint,
         `discover ${id}`,
       )
+    }
 
     const resource = { plural: match.name, namespaced: match.namespaced }
     this.#discovered.set(id, resource)

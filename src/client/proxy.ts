@@ -42,8 +42,9 @@ export const proxyInEnvironment = (url: URL, env: NodeJS.ProcessEnv): URL | unde
 
   const address = proxy.includes('://') ? proxy : `http://${proxy}`
   // The value can contain a password, so it is not shown.
-  if (!/^https?:/i.test(address) || !URL.canParse(address))
+  if (!/^https?:/i.test(address) || !URL.canParse(address)) {
     throw new Error(`${variable} is no http:// or https:// address`)
+  }
 
   return new URL(address)
 }

@@ -59,10 +59,11 @@ export const findS3Access = async (env: NodeJS.ProcessEnv = process.env): Promis
   const secretAccessKey = byVariable ? env.AWS_SECRET_ACCESS_KEY : values.aws_secret_access_key
 
   const sessionToken = byVariable ? env.AWS_SESSION_TOKEN : values.aws_session_token
-  if (!accessKeyId || !secretAccessKey)
+  if (!accessKeyId || !secretAccessKey) {
     throw new Error(
       `no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or write them to ${credentialsFile}`,
     )
+  }
 
   const region = env.AWS_REGION || env.AWS_DEFAULT_REGION
   const address = env.AWS_ENDPOINT_URL_S3 || env.AWS_ENDPOINT_URL
@@ -73,8 +74,9 @@ export const findS3Access = async (env: NodeJS.ProcessEnv = process.env): Promis
   })
 
   const { endpoint } = server
-  if (!/^https?:$/.test(URL.canParse(endpoint) ? new URL(endpoint).protocol : ''))
+  if (!/^https?:$/.test(URL.canParse(endpoint) ? new URL(endpoint).protocol : '')) {
     throw new Error(`${endpoint} is no address of a server`)
+  }
 
   const bundle = env.AWS_CA_BUNDLE || values.ca_bundle
   const proxy = proxyFor(new URL(endpoint), env)

@@ -63,8 +63,9 @@ const errorIn = (status: number, body: string): S3Error => {
 }
 
 const isPassing = (error: unknown): boolean => {
-  if (!(error instanceof TransportError))
+  if (!(error instanceof TransportError)) {
     return error instanceof S3Error && (error.status >= 500 || error.status === 429)
+  }
 
   const { code } = (error.cause ?? {}) as NodeJS.ErrnoException
   // Other errors in this phase are about certificates.
@@ -182,8 +183,9 @@ export class S3Client {
 
   async *read(key: string): AsyncGenerator<Uint8Array> {
     const stream = await this.#http.stream(await this.#signed({ method: 'GET', key }))
-    if (stream.status === 200) yield* stream.chunks({ idleMs })
-    else {
+    if (stream.status === 200) {
+      yield* stream.chunks({ idleMs })
+    } else {
       const parts: Buffer[] = []
       for await (const part of stream.chunks({ idleMs })) parts.push(part)
       throw errorIn(stream.status, Buffer.concat(parts).toString('utf8'))

@@ -37,8 +37,9 @@ export const asMeant = (content: unknown, doc: Document): unknown =>
     if (
       !(schema instanceof z.ZodString || schema instanceof z.ZodEnum) ||
       !['number', 'boolean'].includes(typeof value)
-    )
+    ) {
       return value
+    }
 
     const node = doc.getIn(path, true)
     return fromText((isScalar(node) ? node.source : undefined) ?? String(value), schema)

@@ -89,8 +89,9 @@ const killedServer = ({ cluster, timing, servers }: Shape): Span => {
 const silentServer = ({ cluster, timing, servers }: Shape): Span => {
   if (servers < 2) return unbounded(alone)
   if (cluster.balancer === 'external') return yours
-  if (proxyIn(cluster) === 'nginx')
+  if (proxyIn(cluster) === 'nginx') {
     return span(0, timing.connectMs * 2, 'connect limit, then nginx tries the next server')
+  }
 
   return backendDetectMs(timing)
 }
@@ -109,12 +110,13 @@ const yours = span(0, 30_000, 'your own balancer decides')
  */
 const lostLeader = (shape: Shape): Span => {
   const { cluster, timing } = shape
-  if (etcdMachines(cluster).length < 3)
+  if (etcdMachines(cluster).length < 3) {
     return span(
       1000,
       30_000,
       `${etcdMachines(cluster).length === 2 ? 'one of two etcd members' : 'the only etcd member'}: kubelet starts it again`,
     )
+  }
 
   const election = etcdElectionMs(timing)
   if (getTopology(cluster) !== 'stacked') return election

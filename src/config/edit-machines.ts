@@ -34,8 +34,9 @@ export const addMachines = (text: string, machines: readonly MachineRow[]): stri
   if (!last) throw new Error('the file has no machine')
 
   const [from, to] = extent(text, last)
-  if (list.flow)
+  if (list.flow) {
     return `${text.slice(0, to)}${machines.map((machine) => `, ${rowText(machine)}`).join('')}${text.slice(to)}`
+  }
 
   const indent = ' '.repeat(text.lastIndexOf('-', from) - lineStart(text, from))
   const at = lineEnd(text, to)

@@ -7,8 +7,9 @@ import { isMap, isScalar, parseDocument } from 'yaml'
 export const withKubernetesVersion = (text: string, version: string): string => {
   const document = parseDocument(text)
   const present = document.getIn(['spec', 'kubernetesVersion'], true)
-  if (isScalar(present) && present.range)
+  if (isScalar(present) && present.range) {
     return text.slice(0, present.range[0]) + version + text.slice(present.range[1])
+  }
 
   const spec = document.get('spec', true)
   const first = isMap(spec) ? spec.items[0]?.key : undefined

@@ -39,14 +39,15 @@ const mustStay = (applied: Cluster, desired: Cluster): boolean => {
 export const refusedEndpoint = (applied: Cluster, desired: Cluster): Problem[] => {
   const [was, now] = [textOf(applied.endpoint), textOf(desired.endpoint)]
   if (!mustStay(applied, desired)) return []
-  if (applied.hosted)
+  if (applied.hosted) {
     return was === now ? [] : [problem('field-cannot-change', { field: 'spec.endpoint', was, now })]
+  }
   if (!hasOnlyName(desired) && !leadsTo(applied, desired.endpoint)) {
     const next = `keep ${was} as spec.endpoint, add ${now} to spec.endpoint.also, and apply the file. Then exchange the two, and apply it again`
     return [problem('endpoint-in-use', { was, now, next })]
   }
 
-  if (!leadsTo(desired, applied.endpoint))
+  if (!leadsTo(desired, applied.endpoint)) {
     return [
       problem('endpoint-in-use', {
         was,
@@ -54,6 +55,7 @@ export const refusedEndpoint = (applied: Cluster, desired: Cluster): Problem[] =
         next: `add ${was} to spec.endpoint.also until all clients use ${now}`,
       }),
     ]
+  }
 
   return usesRouterIds(applied) && usesRouterIds(desired) ? changedRouterIds(applied, desired) : []
 }

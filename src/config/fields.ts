@@ -47,8 +47,9 @@ const typeOf = (schema: Schema): string => {
     return `list of ${items.enum ? typeOf(items) : (items.anyOf ?? [items]).map((one) => `${typeOf(one)}s`).join(' | ')}`
   }
 
-  if (schema.type === 'integer' && schema.maximum !== undefined && schema.maximum < 2 ** 31)
+  if (schema.type === 'integer' && schema.maximum !== undefined && schema.maximum < 2 ** 31) {
     return `${schema.minimum}..${schema.maximum}`
+  }
 
   return simpleTypes[schema.type ?? ''] ?? schema.type ?? 'anything'
 }
@@ -66,15 +67,17 @@ const rowsIn = (schema: Schema, path: string): FieldRow[] =>
       default: field.default === undefined ? (required ? 'required' : '') : String(field.default),
       about: field.description ?? '',
     }
-    if (row.type === secretType)
+    if (row.type === secretType) {
       return [
         row,
         ...(field.anyOf ?? []).flatMap((source) => rowsIn({ ...source, required: [] }, at)),
       ]
+    }
 
     const entries = field.additionalProperties || {}
-    if (typeOf(entries) === secretType)
+    if (typeOf(entries) === secretType) {
       return [row, ...rowsIn({ properties: { '*': entries } }, at)]
+    }
 
     return [
       row,

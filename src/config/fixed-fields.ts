@@ -71,10 +71,12 @@ const fixedPlugin = (
 
 const placeOfEtcd = (cluster: Cluster): string => {
   const { external } = cluster.etcd
-  if (external)
+  if (external) {
     return `the external etcd cluster ${external.endpoints.join(', ')}${external.prefix ? ` under ${external.prefix}` : ''}`
-  if (cluster.machines.some(({ etcdService }) => etcdService))
+  }
+  if (cluster.machines.some(({ etcdService }) => etcdService)) {
     return 'etcd on control planes and separate machines'
+  }
 
   return getTopology(cluster) === 'stacked'
     ? 'etcd on the control planes'

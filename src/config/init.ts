@@ -77,10 +77,12 @@ const endpointOf = (
   balancer: BalancerKind,
 ): { about: string; address: string } => {
   const plane = rows.find((row) => row.roles.startsWith('control-plane'))?.address ?? '10.99.0.21'
-  if (balancer === 'node-local')
+  if (balancer === 'node-local') {
     return { about: "For clients outside the nodes: a control plane's address.", address: plane }
-  if (balancer === 'external')
+  }
+  if (balancer === 'external') {
     return { about: 'The address of your balancer.', address: '10.99.0.10' }
+  }
 
   return {
     about: "The virtual IP, API endpoint: a free address of the machines' subnet.",

@@ -38,10 +38,11 @@ const shortestMs = 4 * minuteMs
  */
 export const lifetimesOf = (seconds: string | undefined): Lifetimes => {
   const leafMs = seconds ? Number(seconds) * 1000 : yearMs
-  if (!(leafMs >= shortestMs && leafMs <= yearMs))
+  if (!(leafMs >= shortestMs && leafMs <= yearMs)) {
     throw new RangeError(
       `QUORATE_CERTIFICATE_LIFE must be between ${shortestMs / 1000} and ${yearMs / 1000} seconds`,
     )
+  }
 
   const days = (count: number, atLeastMs: number): number =>
     Math.max((count * leafMs) / 365, atLeastMs)

@@ -51,8 +51,9 @@ const syntaxProblem = (error: YAMLError): ProblemName =>
  */
 const syntaxFault = (error: YAMLError, doc: Document): { reason: string; offset: number } => {
   const [end] = error.pos
-  if (error.code !== 'MISSING_CHAR' || !error.message.includes('quote'))
+  if (error.code !== 'MISSING_CHAR' || !error.message.includes('quote')) {
     return { reason: error.message, offset: end }
+  }
 
   let offset = end
   visit(doc, {
@@ -62,8 +63,9 @@ const syntaxFault = (error: YAMLError, doc: Document): { reason: string; offset:
         node.range &&
         node.range[0] <= end &&
         end <= node.range[2]
-      )
+      ) {
         offset = node.range[0]
+      }
     },
   })
 
@@ -132,7 +134,7 @@ const readHost = (wire: Wire, known: KnownHosts): { hosted?: Hosted; findings: F
   if (cluster) return { hosted: hostedOf(wire, cluster, hostFile), findings: [] }
 
   const first = problems.find((problem) => problem.severity === 'error')
-  if (first?.code === problemCodes['host-cluster-is-hosted'])
+  if (first?.code === problemCodes['host-cluster-is-hosted']) {
     return {
       findings: [
         wrong('host-cluster-is-hosted', ['spec', 'controlPlane', 'hosted', 'cluster'], {
@@ -140,6 +142,7 @@ const readHost = (wire: Wire, known: KnownHosts): { hosted?: Hosted; findings: F
         }),
       ],
     }
+  }
 
   return unusable(`${first?.code ?? 'an error'}${first?.at ? ` at line ${first.at.line}` : ''}`)
 }
@@ -168,7 +171,7 @@ const loadText = (text: string, file: string, asHost: boolean, known: KnownHosts
   })
 
   const leftover = leftoverIn(text)
-  if (leftover)
+  if (leftover) {
     return {
       problems: [
         problem(
@@ -178,10 +181,12 @@ const loadText = (text: string, file: string, asHost: boolean, known: KnownHosts
         ),
       ],
     }
+  }
 
   if (doc.errors.length > 0) return { problems: syntaxProblems(doc, text, at) }
-  if (doc.contents === null)
+  if (doc.contents === null) {
     return { problems: [problem('empty-cluster-file', { file }, { at: at(0) })] }
+  }
 
   let content: unknown
   try {
@@ -204,8 +209,9 @@ const loadText = (text: string, file: string, asHost: boolean, known: KnownHosts
   const { wire: written, files } = withAbsolutePaths(shape.wire, file)
   const { wire, findings: unresolved } = withAddresses(written, known)
   if (unresolved.length > 0) return { problems: inOrder(unresolved.map(locate)) }
-  if (asHost && wire.spec.controlPlane?.hosted)
+  if (asHost && wire.spec.controlPlane?.hosted) {
     return { problems: [problem('host-cluster-is-hosted', { file })] }
+  }
 
   const { hosted, findings: ofHost } = readHost(wire, known)
   const cluster: Cluster = {

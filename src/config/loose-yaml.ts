@@ -13,8 +13,9 @@ const shallowLine = (text: string): number | undefined => {
     if (token === CST.FLOW_END) return offset
 
     if (token !== CST.DOCUMENT && token !== CST.SCALAR) offset += token.length
-    if (previous !== CST.SCALAR && /^["']/.test(token) && !isClosed(token))
+    if (previous !== CST.SCALAR && /^["']/.test(token) && !isClosed(token)) {
       return text.indexOf('\n', offset) + 1 || undefined
+    }
 
     previous = token
   }

@@ -83,8 +83,9 @@ const itemsIn = (text: string): unknown[][] =>
  */
 export const manifestObjects = (text: string, { mayBeEmpty = false } = {}): ManifestObject[] => {
   const objects = itemsIn(text).flatMap((items, i) => {
-    if (!items.every(isObject))
+    if (!items.every(isObject)) {
       throw new Error(`document ${i + 1} has no apiVersion, kind or metadata.name`)
+    }
     return items
   })
   if (objects.length === 0 && !mayBeEmpty) throw new Error('it contains no object')

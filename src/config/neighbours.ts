@@ -54,7 +54,7 @@ const pools = (own: Cluster, other: Cluster): Finding[] =>
       const n = parseAddress(address)
       return n !== undefined && within(n, range)
     })
-    if (taken)
+    if (taken) {
       return [
         wrong('pool-holds-other-cluster-address', path, {
           pool: text,
@@ -63,6 +63,7 @@ const pools = (own: Cluster, other: Cluster): Finding[] =>
           other: other.name,
         }),
       ]
+    }
 
     const shared = other.loadBalancer?.addressPool.find((one) => {
       const second = parsePool(one)

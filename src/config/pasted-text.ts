@@ -39,8 +39,9 @@ const strayCharacter = (text: string): Leftover | undefined => {
     const isFree = /^[#"']/.test(token) || (offset === 0 && token === '\ufeff')
     for (const { pattern, name, fix } of isFree ? [] : characters) {
       const match = pattern.exec(token)
-      if (match)
+      if (match) {
         return { offset: offset + match.index, found: `${name} (${codeOf(match[0])})`, fix }
+      }
     }
 
     offset += token.length
@@ -55,20 +56,22 @@ const strayCharacter = (text: string): Leftover | undefined => {
  */
 export const leftoverIn = (text: string): Leftover | undefined => {
   const fence = /^(```|~~~)/m.exec(text)
-  if (fence)
+  if (fence) {
     return {
       offset: fence.index,
       found: 'a fence of Markdown',
       fix: `keep only the lines between the two ${fence[0]}`,
     }
+  }
 
   const end = /\r(?!\n|$)/.exec(text)
-  if (end)
+  if (end) {
     return {
       offset: end.index,
       found: 'a line that ends with CR alone',
       fix: 'save the file with the line ends LF or CRLF',
     }
+  }
 
   return strayCharacter(text)
 }

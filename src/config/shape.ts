@@ -259,8 +259,9 @@ const withoutRenamed = (findings: Finding[]): Finding[] => {
     if (finding.problem.code !== problemCodes['unknown-field'] || finding.meant) return finding
 
     const [lacking, ...more] = beside('missing-field', finding.path)
-    if (!lacking || more.length > 0 || beside('unknown-field', finding.path).length > 1)
+    if (!lacking || more.length > 0 || beside('unknown-field', finding.path).length > 1) {
       return finding
+    }
 
     const data = { ...finding.problem.data, hint: `did you mean ${lacking.path.at(-1)}?` }
     return { ...finding, problem: { ...finding.problem, data }, meant: lacking.path }

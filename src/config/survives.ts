@@ -46,15 +46,17 @@ export const lostWith = (cluster: Cluster, gone: readonly MachineSpec[]): string
     what.push(`${lost}, so the API cannot be reached`)
   }
 
-  if (left(workers(cluster).length > 0 ? workers(cluster) : nodes(cluster)) === 0)
+  if (left(workers(cluster).length > 0 ? workers(cluster) : nodes(cluster)) === 0) {
     what.push('every node that runs pods')
+  }
 
   const server =
     cluster.balancer === 'node-local' && !cluster.hosted
       ? gone.find((m) => m.address === cluster.endpoint.address)
       : undefined
-  if (server && what.length === 0)
+  if (server && what.length === 0) {
     what.push(`the endpoint ${cluster.endpoint.address}, for clients outside the nodes`)
+  }
 
   return what
 }

@@ -54,8 +54,9 @@ export const mayHoldSecret = (lines: readonly string[], number: number): boolean
   // Lines without a name belong to the last name, even if they have lost their indentation.
   const named = upToHere.findLastIndex((text) => /:(\s|$)/.test(text))
   const owners = upToHere.splice(Math.max(0, named))
-  for (const text of upToHere.toReversed())
+  for (const text of upToHere.toReversed()) {
     if (depthOf(text) < depthOf(owners[0] ?? '')) owners.unshift(text)
+  }
 
   return owners.some((text) => hidden(text) !== text)
 }

@@ -88,8 +88,9 @@ export const mapLeaves = (
     mapLeaves(childOf(schema, key), item, [...path, key], map)
 
   if (schema instanceof z.ZodArray && Array.isArray(value)) return value.map(mapped)
-  if (!isMapping(value) || !(schema instanceof z.ZodObject || schema instanceof z.ZodRecord))
+  if (!isMapping(value) || !(schema instanceof z.ZodObject || schema instanceof z.ZodRecord)) {
     return map(value, schema, path)
+  }
 
   return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, mapped(item, key)]))
 }

@@ -31,8 +31,9 @@ export const listen = async (
     await once(server.listen(port, host), 'listening')
   } catch (cause) {
     const address = addressOf(host, port)
-    if ((cause as NodeJS.ErrnoException).code === 'EADDRINUSE')
+    if ((cause as NodeJS.ErrnoException).code === 'EADDRINUSE') {
       throw problemError('port-in-use-here', { address, port, flag }, { cause })
+    }
     throw problemError('cannot-listen', { address, flag, reason: describeError(cause) }, { cause })
   }
 

@@ -18,8 +18,9 @@ const withoutFields = (
 
     visit(document, {
       Pair: (_, { key, value }) => {
-        if (!isScalar(key) || !fields.test(String(key.value)) || !isNode(value) || !value.range)
+        if (!isScalar(key) || !fields.test(String(key.value)) || !isNode(value) || !value.range) {
           return undefined
+        }
 
         const [from, to] = value.range
         if (to > from) found.unshift({ from, to, value: String(value).trim() })
@@ -46,10 +47,12 @@ export const hideSecrets = (given: string): string | undefined => {
   )
 
   // corosync.conf can have its key as a value.
-  if (/^[ \t]*totem[ \t]*\{/m.test(text))
+  if (/^[ \t]*totem[ \t]*\{/m.test(text)) {
     return text.replace(/^([ \t]*key[ \t]*:).*/gm, `$1 ${hiddenValue}`)
-  if (/kind"?: *["']?EncryptionConfig/.test(text))
+  }
+  if (/kind"?: *["']?EncryptionConfig/.test(text)) {
     return withoutFields(text, /^secret$/, (key) => `${hiddenValue}${sha256(key).slice(0, 16)}`)
+  }
 
   return /^(\s*"|\{.*")?users"?:/m.test(text)
     ? withoutFields(text, loginFields, () => hiddenValue)

@@ -143,8 +143,9 @@ export const parseHostFacts = (output: string): HostFacts => {
 
   const one = (key: string): string => all(key)[0]?.trim() ?? ''
   const addresses: Record<string, string[]> = {}
-  for (const [name, address] of pairs(all('address'), /^\d+:\s+(\S+)\s+inet (\S+)/))
+  for (const [name, address] of pairs(all('address'), /^\d+:\s+(\S+)\s+inet (\S+)/)) {
     addresses[name] = [...(addresses[name] ?? []), address]
+  }
 
   const units = all('unit').join('\n').split('\n\n').flatMap(unitOf)
   return {

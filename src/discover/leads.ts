@@ -65,7 +65,7 @@ const at = (discovery: Known, url: string | undefined, found: Role[] = []): Lead
 
 const ofEtcd = (discovery: Known): Lead[] => {
   const members = discovery.etcd?.find((one) => one.members)?.members
-  if (members)
+  if (members) {
     return members.flatMap(({ clientUrls, peerUrls }) =>
       at(
         discovery,
@@ -73,6 +73,7 @@ const ofEtcd = (discovery: Known): Lead[] => {
         ['etcd'],
       ),
     )
+  }
 
   const lists = discovery.hosts.map(
     (host) =>
@@ -151,8 +152,9 @@ export const holderOf = (discovery: Known): Lead[] => {
     isLoopback(address) ||
     onlyServerAt(discovery, endpoint) ||
     hosts.some((host) => hasAddress(host, address))
-  )
+  ) {
     return []
+  }
 
   const twins = hosts.flatMap(({ live }) => {
     const { [address]: hardware, ...others } = live?.neighbours ?? {}

@@ -165,8 +165,9 @@ export class Logins {
       : host
 
     const isItsName = host === destination && resolved === address
-    if (isItsName || virtual.includes(host) || virtual.includes(resolved))
+    if (isItsName || virtual.includes(host) || virtual.includes(resolved)) {
       return { address, hostName: destination, ssh }
+    }
 
     return { address, ssh: { ...ssh, address: destination } }
   }
@@ -199,8 +200,9 @@ export class Logins {
     })
 
     // A jump host may refuse commands.
-    if (exit === sshFailed && /host key|denied|^ssh: /im.test(stderr))
+    if (exit === sshFailed && /host key|denied|^ssh: /im.test(stderr)) {
       throw connectionError(await machine.login(), stderr, 'true', false)
+    }
   }
 
   async close(): Promise<void> {

@@ -34,8 +34,9 @@ export interface DiscoveryRequest extends CommonLogin {
 const loginsAtOnce = 8
 
 const reasonFor = (error: unknown): string => {
-  if (!(error instanceof ProblemError) || !/^Q(30|83)/.test(error.problem.code))
+  if (!(error instanceof ProblemError) || !/^Q(30|83)/.test(error.problem.code)) {
     return describeError(error)
+  }
   const { message, remedy } = describe(error.problem)
   return isUnknownKey(error) ? `${message}; ${remedy}` : message
 }
@@ -98,7 +99,7 @@ class Search {
         return host
       } catch (error) {
         this.request.signal?.throwIfAborted()
-        if (!way.hostName || !this.#failed.has(way.address))
+        if (!way.hostName || !this.#failed.has(way.address)) {
           this.#failed.set(way.address, {
             name,
             address: way.address,
@@ -106,6 +107,7 @@ class Search {
             reason: reasonFor(error),
             error,
           })
+        }
 
         if (!way.ssh?.address && !isUnknownKey(error)) break
       }
@@ -172,13 +174,14 @@ class Search {
 
     const instances = known.hosts.flatMap((host) => instanceOn(known, host) ?? [])
     const remedy = 'name them as further hosts'
-    if (instances.length === 0 && holder)
+    if (instances.length === 0 && holder) {
       return [
         {
           what: `the load balancers at ${known.endpoint?.host}`,
           reason: `no login there (${holder}). If they are machines of yours, ${remedy}`,
         },
       ]
+    }
 
     if (instances.length !== 1 || instances[0]?.peers.length || isOneDown) return []
 

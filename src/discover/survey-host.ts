@@ -158,11 +158,12 @@ export const discoverHost = async (
 
     const isWhole = Buffer.byteLength(read) <= limits.fileBytes
     const text = isWhole ? hideSecrets(read) : undefined
-    if (text === undefined)
+    if (text === undefined) {
       unexamined.push({
         what: `${name}:${path}`,
         reason: isWhole ? 'it is not valid YAML' : 'it is too large',
       })
+    }
 
     return text === undefined ? [] : [{ path, text }]
   })

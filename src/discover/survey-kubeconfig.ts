@@ -32,10 +32,11 @@ const connect = async (
   if (!server) throw new Error('its server is no https:// address')
 
   const url = new URL(String(cluster.server).replace(/^(?!https?:)/, 'https://'))
-  if (url.pathname !== '/')
+  if (url.pathname !== '/') {
     throw new Error(
       'its server has a path, as behind Rancher; use a context that leads to the cluster itself',
     )
+  }
 
   if (cluster['insecure-skip-tls-verify']) throw new Error('it sets insecure-skip-tls-verify')
   if (user['auth-provider']) throw new Error('it logs in with auth-provider; use exec or a token')
@@ -64,8 +65,9 @@ const connect = async (
     : isLocal
       ? undefined
       : proxyFor(url, process.env)
-  if (proxy && !proxy.protocol.startsWith('http'))
+  if (proxy && !proxy.protocol.startsWith('http')) {
     throw new Error('its proxy-url is no http:// or https:// address')
+  }
 
   const serverName = String(cluster['tls-server-name'] ?? server.host)
   const secure = {

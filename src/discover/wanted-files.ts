@@ -137,8 +137,9 @@ export const namedIn = (file: DiscoveredFile, of: Found | undefined): Desired[] 
   const { program, configs } = of.process
   if (program === 'pacemaker') return []
   // Its key file is never read.
-  if (program === 'corosync')
+  if (program === 'corosync') {
     return hostNames(parseCorosync(file.text).members.map(({ address }) => address))
+  }
 
   const text = file.text.replace(/^\s*[#!].*/gm, '')
   // nginx looks for a relative path beside its main file, keepalived beside the file that names it.

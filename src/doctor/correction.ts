@@ -42,9 +42,11 @@ export const joinAdditions = (correction: readonly string[]): string[] => {
     const earlier = line.startsWith('# Add after ')
       ? steps.find(([heading]) => heading === line)
       : undefined
-    if (earlier) step = earlier
-    else if (step && !line.startsWith('#')) step.push(line)
-    else {
+    if (earlier) {
+      step = earlier
+    } else if (step && !line.startsWith('#')) {
+      step.push(line)
+    } else {
       step = [line]
       steps.push(step)
     }
@@ -96,7 +98,9 @@ export const stepsOf = (
     } else if (open && !open.verb.startsWith('Remove') && !text.startsWith('#')) {
       open.lines.push(text)
       isAll &&= !gap.test(text)
-    } else [open, isAll] = [undefined, false]
+    } else {
+      ;[open, isAll] = [undefined, false]
+    }
   }
 
   return { steps, isAll: isAll && steps.length > 0 }

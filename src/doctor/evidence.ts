@@ -28,8 +28,9 @@ const purposesIn = (site: OpenSite): ((file: SourceFile) => boolean) => {
   for (const [path, text] of writtenFiles) {
     const says = (pattern: RegExp): boolean => pattern.test(path) || pattern.test(text)
     const vote = Number(says(ofKubernetes) || proxies.has(path)) - Number(says(ofOthers))
-    for (const place of [path, ...directoriesOf(path), ''])
+    for (const place of [path, ...directoriesOf(path), '']) {
       votes.set(place, (votes.get(place) ?? 0) + vote)
+    }
   }
 
   return (file) => {
@@ -37,8 +38,9 @@ const purposesIn = (site: OpenSite): ((file: SourceFile) => boolean) => {
       proxies.has(file.path) ||
       nameOfKubernetes.test(file.text) ||
       site.examined.get(file)?.has('certificates')
-    )
+    ) {
       return true
+    }
 
     const path = file.origin?.path ?? file.path
     const vote = [path, ...directoriesOf(path), ''].map((place) => votes.get(place)).find(Boolean)
@@ -56,8 +58,9 @@ export const doubtsIn = (
   const { api, hosts } = site.discovery
   const servesKubernetes = api || hosts.some(({ live }) => live) ? () => true : purposesIn(site)
   return ({ at, harm }, file) => {
-    if (at && file.origin?.conditional?.has(at.line))
+    if (at && file.origin?.conditional?.has(at.line)) {
       return 'The template writes this line only in some cases.'
+    }
     if (harm === 'cannot-start') return file.origin?.doubt
     return servesKubernetes(file) ? undefined : 'Nothing shows that this file serves Kubernetes.'
   }

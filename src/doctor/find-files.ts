@@ -49,8 +49,9 @@ export const findFiles = (
 
   const scored = files.map((file) => {
     const names = namesOf(file.path)
-    if (names.length === exact.length && commonEnd(exact, names) === exact.length)
+    if (names.length === exact.length && commonEnd(exact, names) === exact.length) {
       return { file, score: Number.POSITIVE_INFINITY }
+    }
 
     const common = file === from ? 0 : commonEnd(desired, names)
     const isBeside =
@@ -69,11 +70,12 @@ export const findFiles = (
 
   // Of several copies of one file, only the nearest part of the same script or page is known to be
   // meant.
-  if (found.length > 1 && !/[*?]/.test(pattern))
+  if (found.length > 1 && !/[*?]/.test(pattern)) {
     return found
       .filter((file) => Number.isFinite(distance(file, from)))
       .sort((a, b) => distance(a, from) - distance(b, from))
       .slice(0, 1)
+  }
 
   return found.sort((a, b) => (a.path < b.path ? -1 : 1))
 }

@@ -29,8 +29,9 @@ export const hostsOfPaths = (files: readonly string[], roots: readonly string[])
   })
 
   const counts = new Map<string, number>()
-  for (const directory of new Set(directories))
+  for (const directory of new Set(directories)) {
     counts.set(basename(directory), (counts.get(basename(directory)) ?? 0) + 1)
+  }
   return directories.map((directory) =>
     counts.get(basename(directory)) === 1 ? basename(directory) : directory,
   )

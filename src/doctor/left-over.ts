@@ -43,10 +43,11 @@ export const leftOverIn = (site: OpenSite): { unexamined: Unexamined[]; unrelate
 
   const unexamined = site.files.flatMap((file) => {
     const what = nameOf(file)
-    if (site.recognised.has(file))
+    if (site.recognised.has(file)) {
       return ignoredIn(file.text)
         .filter((pattern) => !rules.some(({ id }) => namesRule(pattern, id)))
         .map((pattern) => ({ what, reason: `a comment ignores ${pattern}, which is no rule` }))
+    }
 
     if (live.has(file.host) || (file.origin && file.origin.path !== file.path)) return []
 

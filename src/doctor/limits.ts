@@ -22,6 +22,7 @@ export const tooLarge = `it is larger than ${limits.fileBytes / 2 ** 20} MiB`
 export class BeyondLimit extends Error {}
 
 export const checkNesting = (depth: number): void => {
-  if (depth > limits.nesting)
+  if (depth > limits.nesting) {
     throw new BeyondLimit(`it is nested more than ${limits.nesting} levels deep`)
+  }
 }

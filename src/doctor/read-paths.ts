@@ -52,8 +52,9 @@ const listFiles = (
         let one = directory.readSync();
         one && ++count <= limits.entries;
         one = directory.readSync()
-      )
+      ) {
         names.push(one)
+      }
     } finally {
       directory.closeSync()
     }
@@ -67,17 +68,22 @@ const listFiles = (
 
     const target = name.isSymbolicLink() ? realpathSync(absolute) : undefined
     // In a copy of another host's files, an absolute link would lead to the files of this computer.
-    if (target && !isInsideAny(target, trees))
+    if (target && !isInsideAny(target, trees)) {
       return void skip(path, 'it is a link that leads out of the given paths')
+    }
 
     const stats = statSync(absolute)
-    if (target && (stats.isDirectory() || /\.(wants|requires)$/.test(parent.path)))
+    if (target && (stats.isDirectory() || /\.(wants|requires)$/.test(parent.path))) {
       return void skip(path, 'it is a link to what is read under its own name')
+    }
 
-    if (stats.isDirectory()) walk({ path, absolute, stats }, depth + 1)
-    else if (stats.isFile())
+    if (stats.isDirectory()) {
+      walk({ path, absolute, stats }, depth + 1)
+    } else if (stats.isFile()) {
       files.set(absolute, { path, absolute, stats, isFound: true, ...(target ? { target } : {}) })
-    else skip(path, 'it is not a regular file')
+    } else {
+      skip(path, 'it is not a regular file')
+    }
   }
 
   const orSkip = (path: string, work: () => void): void => {
@@ -89,12 +95,15 @@ const listFiles = (
   }
 
   const walk = (directory: Entry, depth: number): void => {
-    if (depth > limits.folderDepth)
+    if (depth > limits.folderDepth) {
       return void skip(directory.path, `it is more than ${limits.folderDepth} folders deep`)
+    }
 
-    for (const name of namesIn(directory.absolute))
-      if (count <= limits.entries)
+    for (const name of namesIn(directory.absolute)) {
+      if (count <= limits.entries) {
         orSkip(join(directory.path, name.name), () => visit(directory, name, depth))
+      }
+    }
   }
 
   for (const entry of given) {
@@ -123,8 +132,9 @@ const ofOtherKind =
 
 const whyNoText = (bytes: Buffer): string | undefined => {
   if (bytes.length > limits.fileBytes) return tooLarge
-  if (['fffe', 'feff'].includes(bytes.toString('hex', 0, 2)))
+  if (['fffe', 'feff'].includes(bytes.toString('hex', 0, 2))) {
     return 'it is in UTF-16; save it as UTF-8'
+  }
   if (bytes.includes(0)) return noText
 
   return bytes.includes('\r') && !bytes.includes('\n')
@@ -188,14 +198,17 @@ export const readPaths = async (
         !entry.target &&
         entry.stats.isFile() &&
         linked.has(`${name}\0${realpathSync(entry.absolute)}`)
-      )
+      ) {
         continue
+      }
 
       const bytes = entry.stats.size > limits.fileBytes ? undefined : await bytesOf(entry, signal)
       const reason = bytes && whyNoText(bytes)
-      if (reason === noText && entry.isFound) unrelated++
-      else if (!bytes || reason) skip(entry.path, reason ?? tooLarge)
-      else {
+      if (reason === noText && entry.isFound) {
+        unrelated++
+      } else if (!bytes || reason) {
+        skip(entry.path, reason ?? tooLarge)
+      } else {
         const host = hosts.get(name) ?? { name, files: [] }
         hosts.set(name, host)
         host.files.push({

@@ -41,9 +41,11 @@ export interface Redaction {
 /** Hides the passwords, tokens and keys of these files in whatever quotes them. */
 export const redactionFor = (texts: readonly string[]): Redaction => {
   const secrets = new Set<string>()
-  for (const text of texts)
-    for (const pattern of patterns)
+  for (const text of texts) {
+    for (const pattern of patterns) {
       for (const match of text.matchAll(pattern)) secrets.add(unquoted(match[2] ?? ''))
+    }
+  }
 
   secrets.delete('')
   const hideWord = (word: string, isQuoted: boolean): string =>

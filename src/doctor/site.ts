@@ -60,8 +60,9 @@ const attempt = <Config>(
     include: (pattern, from, line) => {
       const found = findFiles(files, pattern, from)
       includes += Math.max(1, found.length)
-      if (includes > limits.includes)
+      if (includes > limits.includes) {
         throw new BeyondLimit(`it includes more than ${limits.includes} files`)
+      }
 
       if (found.length === 0) siblings.skip(from, line, `${pattern} is not among the given files`)
       for (const one of found) if (one !== file) included.add(one)
@@ -94,9 +95,11 @@ const attempt = <Config>(
 const outermost = <Config>(attempts: readonly Attempt<Config>[]): Attempt<Config>[] => {
   const kept = new Set(attempts)
   const including = attempts.filter(({ included }) => included.size > 0)
-  for (const attempt of attempts)
-    if (including.some((other) => kept.has(other) && other.included.has(attempt.file)))
+  for (const attempt of attempts) {
+    if (including.some((other) => kept.has(other) && other.included.has(attempt.file))) {
       kept.delete(attempt)
+    }
+  }
 
   return [...kept]
 }
@@ -106,8 +109,9 @@ export const beyondLimits = ({ text }: SourceFile): string | undefined => {
   if (
     text.length > limits.lineCharacters &&
     text.split('\n').some((line) => line.length > limits.lineCharacters)
-  )
+  ) {
     return `it has a line of more than ${limits.lineCharacters} characters`
+  }
 
   return undefined
 }
@@ -144,11 +148,12 @@ export const openSite = (discovery: Discovery, apiBackends: readonly string[] = 
 
   const examined = new Map<SourceFile, Set<string>>()
   const copies = new Set(hosts.flatMap(copiesAmong))
-  for (const copy of copies)
+  for (const copy of copies) {
     unexamined.push({
       what: nameOf(copy),
       reason: 'it is a sample or a backup of the file beside it',
     })
+  }
 
   const recognised = new Set(copies)
   const cache = new Map<string, readonly Parsed<unknown>[]>()

@@ -55,21 +55,24 @@ const isOperated = (pod: Pod, budget: Budget): boolean =>
 export const permanentObstacle = (pod: Pod, all: readonly Budget[]): ProblemError | undefined => {
   const budgets = budgetsOf(pod, all)
   const [budget, second] = budgets
-  if (!budget || isIdle(pod) || budgets.some((candidate) => isOperated(pod, candidate)))
+  if (!budget || isIdle(pod) || budgets.some((candidate) => isOperated(pod, candidate))) {
     return undefined
+  }
 
   const names = { pod: podName(pod), namespace: pod.metadata.namespace ?? '' }
-  if (second)
+  if (second) {
     return problemError('pod-with-several-budgets', {
       ...names,
       budgets: budgets.map((one) => one.metadata.name).join(', '),
     })
+  }
 
   if (
     !neverAllows(budget) ||
     (!isReady(pod) && budget.spec.unhealthyPodEvictionPolicy === 'AlwaysAllow')
-  )
+  ) {
     return undefined
+  }
 
   const { minAvailable, maxUnavailable } = budget.spec
   const rule =

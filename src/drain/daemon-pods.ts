@@ -39,11 +39,13 @@ export const endDaemonPods = async (access: ApiAccess, name: string): Promise<st
 
   const haveEnded = async (): Promise<string[] | undefined> => {
     ending = (await read()).filter(ends)
-    for (const { metadata } of taint.effect === 'NoSchedule' ? ending : [])
-      if (metadata.deletionTimestamp === undefined)
+    for (const { metadata } of taint.effect === 'NoSchedule' ? ending : []) {
+      if (metadata.deletionTimestamp === undefined) {
         await queryApiServer(access, (client) =>
           client.delete(`/api/v1/namespaces/${metadata.namespace}/pods/${metadata.name}`),
         )
+      }
+    }
 
     return ending.length === 0 ? [] : undefined
   }

@@ -178,8 +178,9 @@ const emptyNode = async (
         held,
       })
 
-      if (silent && evicted.size === evictedBefore)
+      if (silent && evicted.size === evictedBefore) {
         return result(moving.filter((pod) => !isReplacedAtOnce(pod)).map(podName))
+      }
 
       total = Math.max(total, moving.length)
       onProgress(total - moving.length, total)
@@ -253,19 +254,21 @@ export const drainNode = async (
   if (options.how !== 'drain') return drained
 
   const { held, returned } = drained
-  if (held.length > 0)
+  if (held.length > 0) {
     throw problemError(
       'pods-held-by-silent-node',
       { node, pods: held.join(', ') },
       { machine: node },
     )
+  }
 
-  if (returned.length > 0)
+  if (returned.length > 0) {
     throw problemError(
       'pods-return-to-node',
       { node, pods: returned.join(', ') },
       { machine: node },
     )
+  }
 
   return drained
 }

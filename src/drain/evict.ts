@@ -51,8 +51,9 @@ export const evict = async (client: NodeClient, pod: Pod): Promise<string | unde
   if (
     status !== 429 &&
     !passing.some(([code, part]) => status === code && error.text.includes(part))
-  )
+  ) {
     throw error
+  }
 
   return causeIn(text) ?? error.text
 }

@@ -43,8 +43,9 @@ export const pacedEvictions = (access: ApiAccess, stranded: ReadonlySet<string>)
     const namespace = pod.metadata.namespace ?? 'default'
     const key = `${namespace}/${owner.kind}/${owner.name}`
     const lastMs = evictions.get(key)
-    if (lastMs !== undefined && clock.nowMs() - lastMs < pauseMs)
+    if (lastMs !== undefined && clock.nowMs() - lastMs < pauseMs) {
       return `another pod of ${owner.kind} ${owner.name} goes first`
+    }
 
     // Until this attempt ends, no other pod of the controller is evicted.
     evictions.set(key, Number.POSITIVE_INFINITY)

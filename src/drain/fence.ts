@@ -69,10 +69,11 @@ export const releaseNode = async (access: ApiAccess, node: string): Promise<Rele
   // The taint does not delete pods that tolerate it.
   for (const { metadata } of before.pods.filter(
     (pod) => tolerates(pod, fenceTaint) && !isLeaving(pod),
-  ))
+  )) {
     await queryApiServer(access, (client) =>
       client.delete(`/api/v1/namespaces/${metadata.namespace}/pods/${metadata.name}`),
     )
+  }
 
   let progress = { open: '', atMs: 0 }
 

@@ -73,11 +73,12 @@ export const strandedIn = (
 
   for (const pod of pods
     .filter((candidate) => leaving.includes(nodeOf(candidate)))
-    .sort((a, b) => Number(isReady(b)) - Number(isReady(a)) || bySize(a, b)))
+    .sort((a, b) => Number(isReady(b)) - Number(isReady(a)) || bySize(a, b))) {
     moving.set(applicationOf(pod), [...(moving.get(applicationOf(pod)) ?? []), pod] as [
       Pod,
       ...Pod[],
     ])
+  }
 
   const serving = new Set(
     nodes
@@ -85,8 +86,9 @@ export const strandedIn = (
       .map(({ metadata }) => metadata.name),
   )
 
-  for (const pod of pods)
+  for (const pod of pods) {
     if (serving.has(nodeOf(pod)) && isReady(pod)) moving.delete(applicationOf(pod))
+  }
 
   // Nothing is known about a node that has yet to join, except that it has none of the local
   // volumes.

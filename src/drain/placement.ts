@@ -77,8 +77,9 @@ export class Placement {
   constructor({ nodes, pods, volumes }: Omit<Workloads, 'budgets'>, leaving: readonly string[]) {
     const staying = nodes.filter(({ metadata }) => !leaving.includes(metadata.name))
     const places = new Map(staying.map((node) => [node.metadata.name, { node, pods: [] as Pod[] }]))
-    for (const pod of pods)
+    for (const pod of pods) {
       if (!isLeaving(pod)) places.get(pod.spec?.nodeName ?? '')?.pods.push(pod)
+    }
     this.#places = [...places.values()]
     this.#volumes = volumes
   }
@@ -127,15 +128,17 @@ export class Placement {
       ({ claim, nodes }) => claims.includes(claim) && !selectsNode(nodes, node),
     )
     if (volume) return `no access to the volume of claim ${volume.claim}`
-    if (!selects({ matchLabels: pod.spec?.nodeSelector ?? {} }, node.metadata.labels))
+    if (!selects({ matchLabels: pod.spec?.nodeSelector ?? {} }, node.metadata.labels)) {
       return 'not selected by its nodeSelector'
+    }
     if (
       !selectsNode(
         pod.spec?.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution,
         node,
       )
-    )
+    ) {
       return 'not selected by its node affinity'
+    }
 
     if (!isReady(node)) return 'not Ready'
     if (isCordoned(node) && !tolerates(pod, cordonTaint)) return 'cordoned'

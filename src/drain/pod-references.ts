@@ -70,8 +70,9 @@ export const missingReference = async (
   for (const [kind, names] of Object.entries(referencesOf(template))) {
     for (const name of names) {
       const path = await client.pathOf({ apiVersion: 'v1', kind, metadata: { name, namespace } })
-      if ((await client.raw('GET', path, { headers: metadataOnly })).status === 404)
+      if ((await client.raw('GET', path, { headers: metadataOnly })).status === 404) {
         return `the ${kind} ${name} does not exist`
+      }
     }
   }
 

@@ -59,8 +59,9 @@ export const applicationOf = (pod: Pod): string => {
   const { namespace, labels } = pod.metadata
   const { kind, name } = controllerOf(pod) ?? { kind: 'Pod', name: pod.metadata.name }
   const suffix = `-${labels?.['pod-template-hash']}`
-  if (kind === 'ReplicaSet' && name.endsWith(suffix))
+  if (kind === 'ReplicaSet' && name.endsWith(suffix)) {
     return `Deployment ${namespace}/${name.slice(0, -suffix.length)}`
+  }
 
   return `${kind} ${namespace}/${name}`
 }

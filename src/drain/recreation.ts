@@ -154,7 +154,7 @@ export const recreationLosses = async (
     const data = { application, pod: podName(pod), namespace: pod.metadata.namespace ?? 'default' }
     const where = pod.spec?.nodeName ? { machine: pod.spec.nodeName } : {}
     const reason = await whyNotRecreated(client, pod)
-    if (reason)
+    if (reason) {
       return [
         {
           loses: 'replica',
@@ -162,6 +162,7 @@ export const recreationLosses = async (
           problem: problem('pod-not-recreated', { ...data, reason }, where),
         },
       ]
+    }
 
     const webhook = await webhookOf(pod)
     return webhook
@@ -177,8 +178,9 @@ export const recreationLosses = async (
 
   const open = [...examples]
   const losses: Loss[] = []
-  while (open.length > 0)
+  while (open.length > 0) {
     losses.push(...(await Promise.all(open.splice(0, parallelControllers).map(lossOf))).flat())
+  }
 
   return losses
 }

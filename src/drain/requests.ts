@@ -25,8 +25,9 @@ export const requestsOf = (pod: Pod): ReadonlyMap<string, number> => {
   ): void => {
     for (const [name, quantity] of parts.flatMap(({ resources }) =>
       Object.entries(resources?.requests ?? {}),
-    ))
+    )) {
       requests.set(name, combine(requests.get(name) ?? 0, parseMilliValue(quantity)))
+    }
   }
 
   count(lastingContainers(pod), (a, b) => a + b)

@@ -19,8 +19,9 @@ const isMet = ({ operator, values = [] }: Requirement, value: string | undefined
   if (value === undefined) return operator === 'DoesNotExist' || operator === 'NotIn'
   if (operator === 'Gt') return Number(value) > Number(values[0])
   if (operator === 'Lt') return Number(value) < Number(values[0])
-  if (operator === 'In' || operator === 'NotIn')
+  if (operator === 'In' || operator === 'NotIn') {
     return values.includes(value) === (operator === 'In')
+  }
 
   return operator === 'Exists'
 }

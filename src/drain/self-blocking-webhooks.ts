@@ -57,8 +57,9 @@ export const blockingWebhooks = async (
         !clientConfig.service ||
         clientConfig.service.namespace !== namespace ||
         !selects(objectSelector, labels)
-      )
+      ) {
         continue
+      }
 
       const service = await client.find<{ spec?: { selector?: Record<string, string> } }>(
         `${base}/services/${clientConfig.service.name}`,
@@ -70,8 +71,9 @@ export const blockingWebhooks = async (
           namespaceSelector,
           (await client.get<KubernetesObject>(base)).metadata.labels ?? {},
         )
-      )
+      ) {
         continue
+      }
 
       const labelSelector = Object.entries(matchLabels).map(([key, value]) => `${key}=${value}`)
       const { items } = await client.list<Pod>(`${base}/pods`, {

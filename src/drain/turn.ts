@@ -85,8 +85,9 @@ export const waitForTurn = (
     } else if (
       starting &&
       waits(`another replica of ${starting}`, replicaMs[acceptLoss ? 'accepted' : 'refused'])
-    )
+    ) {
       return undefined
+    }
 
     away.add(node)
     return assessment

@@ -7,7 +7,7 @@ interface VolumeAttachment extends KubernetesObject {
   spec: { nodeName: string; source: { persistentVolumeName?: string } }
 }
 
-interface Check extends KubernetesObject {
+interface VolumeClaim extends KubernetesObject {
   spec?: { volumeName?: string }
 }
 
@@ -48,7 +48,7 @@ export const attachedVolumes = async (
   const kept = await Promise.all(
     staying
       .flatMap(listVolumeClaims)
-      .map(async (claim) => (await client.find<Check>(claimPath(claim)))?.spec?.volumeName),
+      .map(async (claim) => (await client.find<VolumeClaim>(claimPath(claim)))?.spec?.volumeName),
   )
 
   return attached.filter((name) => !kept.includes(name))
@@ -58,7 +58,7 @@ export const attachedVolumes = async (
  * Nobody needs the data of a claim that a user has deleted, or of one that ends with its pod (an
  * ephemeral volume).
  */
-const isNeeded = ({ metadata }: Check): boolean =>
+const isNeeded = ({ metadata }: VolumeClaim): boolean =>
   metadata.deletionTimestamp === undefined &&
   !((metadata.ownerReferences ?? []) as OwnerReference[]).some(({ kind }) => kind === 'Pod')
 
@@ -77,7 +77,9 @@ export const pinnedVolumes = async (client: NodeClient): Promise<PinnedVolume[]>
   )
   if (pinned.size === 0) return []
 
-  const claims = (await client.list<Check>('/api/v1/persistentvolumeclaims')).items.filter(isNeeded)
+  const claims = (await client.list<VolumeClaim>('/api/v1/persistentvolumeclaims')).items.filter(
+    isNeeded,
+  )
   return claims.flatMap(({ metadata: { namespace, name }, spec }) => {
     const volume = pinned.get(spec?.volumeName ?? '')
     const nodes = volume?.nodeAffinity?.required

@@ -131,8 +131,9 @@ export const runDrill = async (
   emit({ type: 'steps.planned', steps: plan.steps.length })
   for (const text of leftOutLines(
     plan.leftOut.filter(({ id }) => !announced.leftOut.some((known) => known.id === id)),
-  ))
+  )) {
     emit({ type: 'note', level: 'warning', text: `left out: ${text}` })
+  }
 
   const recording = await startRecording(environment, emit, signal)
   let head: DrillHead
@@ -190,12 +191,13 @@ const makeReady = async (
   )
   const open = requireHealthy(results, environment.cluster.name, force)
 
-  for (const one of open)
+  for (const one of open) {
     emit({
       type: 'note',
       level: 'warning',
       text: `drill started although this check fails: ${one.claim} (${one.evidence})`,
     })
+  }
 
   return open
 }

@@ -72,8 +72,9 @@ export const memberSource = (
     })
 
     const items: FinalState['items'] = {}
-    for (const { key, modRevision } of kvs)
+    for (const { key, modRevision } of kvs) {
       items[key.slice(directory.length)] = { revision: modRevision }
+    }
     return { source: `etcd ${machine}`, revision, items }
   },
 })

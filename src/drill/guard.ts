@@ -12,8 +12,9 @@ export const requireConfirmation = (
   cluster: string,
   confirmed: string | undefined,
 ): void => {
-  if (!lab && confirmed !== cluster)
+  if (!lab && confirmed !== cluster) {
     throw problemError('drill-not-confirmed', { cluster, given: confirmed ?? 'nothing' })
+  }
 }
 
 /**
@@ -26,12 +27,13 @@ export const revertOpen = async (
   emit: Emit,
 ): Promise<{ found: number; failed: string[] }> => {
   const found = await environment.undoOpenFaults()
-  for (const { what, ok } of found)
+  for (const { what, ok } of found) {
     emit({
       type: 'note',
       level: 'warning',
       text: ok ? `left by ${leftBy}, reverted: ${what}` : `faults may be left on ${what}`,
     })
+  }
 
   return { found: found.length, failed: found.flatMap((one) => (one.ok ? [] : [one.what])) }
 }
@@ -47,13 +49,14 @@ export const requireHealthy = (
 ): CheckResult[] => {
   const open = results.filter((result) => result.verdict !== 'True')
   const first = open[0]
-  if (first && !force)
+  if (first && !force) {
     throw problemError('drill-cluster-unhealthy', {
       cluster,
       open: open.length,
       total: results.length,
       first: `${first.claim} (${first.evidence})`,
     })
+  }
 
   return open
 }

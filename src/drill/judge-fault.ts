@@ -81,11 +81,12 @@ const timesOf = ({ moments, effectProof }: FaultRecord): FaultTimes => {
 }
 
 const stoppedReason = (record: FaultRecord): Reason | undefined => {
-  if (record.state === 'open')
+  if (record.state === 'open') {
     return {
       kind: 'not-run',
       says: 'the drill was interrupted before this fault could be evaluated',
     }
+  }
 
   return record.stopped === undefined
     ? undefined
@@ -197,8 +198,9 @@ const withOwnReasons = (
   }
 
   const { claimSeen } = record
-  if (!claimSeen || claimSeen.seen || !record.effectProof.proven)
+  if (!claimSeen || claimSeen.seen || !record.effectProof.proven) {
     return { ...unjudged, ...evaluated }
+  }
 
   const blind: Reason = {
     kind: 'claim-not-seen',

@@ -44,11 +44,13 @@ const whyMissing = (head: DrillHead): string => {
 
 const notesOf = (head: DrillHead, missing: number): string[] => {
   const notes: string[] = []
-  if (head.state === 'open')
+  if (head.state === 'open') {
     notes.push('the run is incomplete: the drill that recorded it was killed, or is still at work')
+  }
   if (head.state === 'interrupted') notes.push('the run is incomplete: it was interrupted')
-  if (missing > 0)
+  if (missing > 0) {
     notes.push(`${missing} of ${head.planned.length} planned faults were not drilled to their end`)
+  }
 
   return notes
 }
@@ -65,8 +67,9 @@ export const evaluateRun = async (
 ): Promise<EvaluatedRun> => {
   const { head: plain, faults: recorded } = await readRun(directory)
   const head = plain as DrillHead
-  if (!Array.isArray(head.planned))
+  if (!Array.isArray(head.planned)) {
     throw problemError('no-recorded-run', { directory, reason: 'it records no drill' })
+  }
 
   const byNumber = new Map<number, RecordedFault>(recorded.map((one) => [one.n, one]))
   const runs = new Map<string, FaultReport[]>()

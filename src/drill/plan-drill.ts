@@ -70,12 +70,13 @@ export const planDrill = (
 ): DrillPlan => {
   const { repeat = 1, zone } = selection
   const zones = zonesOf(cluster)
-  if (zone !== undefined && !zones.includes(zone))
+  if (zone !== undefined && !zones.includes(zone)) {
     throw problemError('unknown-zone', {
       cluster: cluster.name,
       zone,
       known: zones.join(', ') || 'none',
     })
+  }
 
   const lasting = (spec: FaultSpec): string | undefined => {
     const { worstMs, formula } = predict(spec).headline
@@ -93,12 +94,14 @@ export const planDrill = (
     ...now,
     lasting,
   })
-  if (problems.length > 0)
+  if (problems.length > 0) {
     throw new AggregateError(problems.map((problem) => new ProblemError(problem)))
+  }
 
   const placesOf = ({ victim }: FaultSpec): Pick<PlannedFault, 'zone' | 'machine'>[] => {
-    if (victim === 'zone')
+    if (victim === 'zone') {
       return (zone === undefined ? zones : [zone]).map((one) => ({ zone: one }))
+    }
 
     return victim === 'each machine in turn'
       ? cluster.machines.map(({ name }) => ({ machine: name }))

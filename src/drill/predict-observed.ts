@@ -26,8 +26,9 @@ const losesStore = (key: PredictionKey, cluster: Cluster): boolean =>
 const shows = (spec: FaultSpec, named: string, cluster: Cluster): boolean => {
   const key = faultTable.find(({ id }) => id === named)?.predicted
   if (named === spec.id) return true
-  if (key === undefined || key === 'nothing' || key === 'vrrp-killed' || key === 'vrrp-split')
+  if (key === undefined || key === 'nothing' || key === 'vrrp-killed' || key === 'vrrp-split') {
     return false
+  }
 
   // To a proxy, a server without its store is one that does not respond.
   return (
@@ -80,14 +81,16 @@ const proxyDelay = (
   if (!hasVirtualIp(cluster)) return [unknownBalancer]
 
   const asksServer = checks.every((check) => check === 'http' || check === 'custom')
-  if (id === 'large-packets-lost' && !asksServer)
+  if (id === 'large-packets-lost' && !asksServer) {
     return [unbounded('the check of the proxy needs only small packets')]
+  }
   if (isEnded) return [backendDetectMs(timing), ...(asksServer ? [] : [usedTooEarlyMs()])]
   if (!losesStore(key, cluster)) return [backendDetectMs(timing)]
-  if (!asksServer)
+  if (!asksServer) {
     return [
       unbounded('the proxy does not ask /readyz, so it keeps using an API server without etcd'),
     ]
+  }
 
   return [inTurn(withoutStoreMs(timing), etcdElectionMs(timing))]
 }

@@ -275,8 +275,9 @@ const headlineOf = (spec: FaultSpec, cluster: Cluster): Prediction => {
   )
 
   const repeats = predicted === 'vrrp-split' ? { repeats: true as const } : {}
-  if (!cluster.observed)
+  if (!cluster.observed) {
     return { ...inStages(predictionOf(usual, expects.headline), spec, cluster), ...repeats }
+  }
 
   const found = observedSpan(usual, spec, cluster, cluster.observed)
   return {

@@ -17,8 +17,9 @@ const waitForReports = async (
   const isBehind = (): boolean =>
     measurement.intervals().unseen.some(({ fromMs, toMs }) => fromMs < untilMs && toMs >= startMs)
 
-  while (!signal.aborted && monotonicMs() < startMs + reportWithinMs && isBehind())
+  while (!signal.aborted && monotonicMs() < startMs + reportWithinMs && isBehind()) {
     await pause(50, signal)
+  }
 }
 
 /**
@@ -47,8 +48,9 @@ export const recordHolders = async (
   ).filter(within)
 
   if (fromOutside) record.thawSeen = true
-  if (record.oneHolder)
+  if (record.oneHolder) {
     record.oneHolder.unseen = unseen.filter(
       (one) => within(one) && record.mayHold.includes(one.label),
     )
+  }
 }

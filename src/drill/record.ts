@@ -152,8 +152,9 @@ const samplesFile = (directory: string): string => join(directory, 'samples.ndjs
 /** Writes samples.ndjson, one line for each class. Throws record-not-written. */
 export const writeSamples = async (directory: string, series: readonly Series[]): Promise<void> => {
   const writer = await NdjsonWriter.open(samplesFile(directory))
-  for (const { samples, ...head } of series)
+  for (const { samples, ...head } of series) {
     writer.write({ ...head, rows: samples.map(fieldsOf) } satisfies SeriesLine)
+  }
   await writer.close()
 }
 

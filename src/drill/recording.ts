@@ -24,8 +24,9 @@ export const startRecording = async (
   const sink: Sink = {
     operation: (one) => {
       recording.recorder?.operation(one)
-      if (one.outcome === 'ok')
+      if (one.outcome === 'ok') {
         recording.acknowledged = Math.max(recording.acknowledged, one.revision ?? 0)
+      }
     },
     watchEvent: (one) => recording.recorder?.watchEvent(one),
     problem: (text) => {

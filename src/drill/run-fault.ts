@@ -80,8 +80,9 @@ export class FaultRun {
     this.#moments = this.record.moments
 
     const limitMs = applicationLimitMs(environment.timing, victims, planned.predicted.worstMs)
-    if (options.applications.length > 0)
+    if (options.applications.length > 0) {
       this.record.applications = { facts: options.applications, limitMs }
+    }
   }
 
   get #limitMs(): number {
@@ -125,8 +126,9 @@ export class FaultRun {
 
       const [begun] = await Promise.all([this.measurement.beginSet(set), fault.prepare()])
       prefix = begun.prefix
-      if (spec.expects.thaws)
+      if (spec.expects.thaws) {
         this.#endWatch = await this.environment.watchFromOutside?.(record.victims[0] ?? '')
+      }
       this.#moments.armedMs = monotonicMs()
       options.onPhase('baseline')
       await pause(options.baselineMs, options.signal)
@@ -140,8 +142,9 @@ export class FaultRun {
 
     const sleptMs = this.environment.suspendedMs() - suspendedMs
     // Requests that failed because of that look like an outage of the cluster.
-    if (sleptMs > mostSuspendedMs)
+    if (sleptMs > mostSuspendedMs) {
       this.#stop(`this computer was suspended for ${Math.round(sleptMs / 1000)} s`)
+    }
     await this.#write()
 
     return record
@@ -186,13 +189,14 @@ export class FaultRun {
       options.signal,
     )
 
-    if (record.applications)
+    if (record.applications) {
       await waitForFailover(
         this.measurement,
         record.victims,
         seenMs + record.applications.limitMs,
         options.signal,
       )
+    }
   }
 
   /** Verifies that a health check detects the fault: this check must become false. */
@@ -269,9 +273,11 @@ export class FaultRun {
       })
 
     const unended = await unlessAborted(ending, signal)
-    if (!unended) this.#stop('interrupted')
-    else if (unended.length > 0)
+    if (!unended) {
+      this.#stop('interrupted')
+    } else if (unended.length > 0) {
       this.record.notes.push(`watches not brought to their end: ${unended.join(', ')}`)
+    }
 
     return unended !== undefined
   }
@@ -311,8 +317,9 @@ export class FaultRun {
     })
 
     for (const final of finals) await this.recorder.final(final)
-    if (missing.length > 0)
+    if (missing.length > 0) {
       this.record.notes.push(`could not be read at the end: ${missing.join(', ')}`)
+    }
     await this.recorder.hashes(await this.environment.hashes(signal))
   }
 

@@ -81,11 +81,12 @@ class Elector {
 
         const begun = performance.now()
         const { ending, byItself } = await this.#serve(term)
-        if (ending.failed && !ending.late)
+        if (ending.failed && !ending.late) {
           throw problemError('elected-command-not-started', {
             command: this.#options.command[0] ?? '',
             reason: ending.failed,
           })
+        }
 
         if (signal.aborted) return ending
         if (!byItself) continue
@@ -156,12 +157,19 @@ class Elector {
         restMs = 50
         reportedAt = Number.NEGATIVE_INFINITY
 
-        if (!term) await this.#rest(jittered(10))
+        if (!term) {
+          await this.#rest(jittered(10))
+        }
         // If half of the lease is already over, this machine was suspended: too late to start
         // COMMAND.
-        else if (leftMs(after(term.renewedAt, term.ttlMs / 2), readClock()) > 0 && !signal.aborted)
+        else if (
+          leftMs(after(term.renewedAt, term.ttlMs / 2), readClock()) > 0 &&
+          !signal.aborted
+        ) {
           return term
-        else await lock.release(term)
+        } else {
+          await lock.release(term)
+        }
       } catch (error) {
         if (signal.aborted) return undefined
         if (hopeless(error) && !this.#everAnswered) throw error
@@ -196,8 +204,9 @@ class Elector {
         : {}),
     })
 
-    if (holder)
+    if (holder) {
       void this.#hooks.run('on-change', this.#about('standby', holder.identity, holder.token ?? ''))
+    }
   }
 
   #about(role: ElectStatus['role'], holder: string, token: string): Record<string, string> {

@@ -94,8 +94,11 @@ const tick = (): void => {
   }
 
   const now = readClock()
-  if (deadlines && leftMs(deadlines.killAt, now) <= 0) kill('deadline')
-  else if (killAt && leftMs(killAt, now) <= 0) kill(alone ? 'alone' : 'asked')
+  if (deadlines && leftMs(deadlines.killAt, now) <= 0) {
+    kill('deadline')
+  } else if (killAt && leftMs(killAt, now) <= 0) {
+    kill(alone ? 'alone' : 'asked')
+  }
   // Except if COMMAND has just ended by itself and its exit status is not known yet.
   else if (deadlines && leftMs(deadlines.termAt, now) <= 0 && !hasEnded(family.leader)) {
     terminate('deadline', Math.max(0, leftMs(deadlines.killAt, now)))

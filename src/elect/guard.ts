@@ -86,13 +86,14 @@ export class Guard extends EventEmitter<{ message: [FromGuard] }> {
     if (message.say === 'started') this.#family = familyOf(message.pid, this.#mark)
     if (message.say === 'ended') this.#finish({ code: message.code, signal: message.signal })
 
-    if (message.say === 'failed')
+    if (message.say === 'failed') {
       this.#finish({
         code: null,
         signal: null,
         failed: message.reason,
         late: message.late === true,
       })
+    }
 
     this.emit('message', message)
   }

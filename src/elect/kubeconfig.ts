@@ -55,8 +55,9 @@ export const serverOf = (
 ): { host: string; port: number; secure: boolean } => {
   try {
     const { protocol, hostname, port } = new URL(url)
-    if ((protocol !== 'https:' && protocol !== 'http:') || !hostname)
+    if ((protocol !== 'https:' && protocol !== 'http:') || !hostname) {
       throw new Error('not http or https')
+    }
 
     return {
       host: hostname.replace(/^\[|\]$/g, ''),
@@ -74,8 +75,9 @@ export const serverOf = (
 
 const bearerOf = (user: Fields, directory: string): (() => string) | undefined => {
   const { token, tokenFile } = user
-  if (typeof tokenFile === 'string' && tokenFile)
+  if (typeof tokenFile === 'string' && tokenFile) {
     return () => read(resolve(directory, tokenFile)).trim()
+  }
   return typeof token === 'string' && token ? () => token : undefined
 }
 
@@ -86,17 +88,19 @@ const bearerOf = (user: Fields, directory: string): (() => string) | undefined =
  */
 export const readKubeconfig = (path: string, context?: string): KubernetesAccess => {
   const { context: chosen, cluster, user } = chosenIn(path, context)
-  if (cluster['insecure-skip-tls-verify'])
+  if (cluster['insecure-skip-tls-verify']) {
     throw problemError('lock-credentials-invalid', {
       path,
       reason: 'it sets insecure-skip-tls-verify',
     })
+  }
 
-  if (user.exec || user['auth-provider'])
+  if (user.exec || user['auth-provider']) {
     throw problemError('lock-credentials-invalid', {
       path,
       reason: 'its user logs in through another program',
     })
+  }
 
   const directory = dirname(resolve(path))
   const server = serverOf(String(cluster.server ?? ''), 443)

@@ -139,8 +139,9 @@ export class KubernetesLock implements Lock {
     const { holder } = this.#seen
     // This process holds it without knowing: the response to a write was lost. COMMAND does not
     // run.
-    if (!holder || holder.instance === this.#options.claimant.instance)
+    if (!holder || holder.instance === this.#options.claimant.instance) {
       return { holder: undefined, leftMs: 0 }
+    }
 
     return { holder, leftMs: (holder.ttlMs ?? this.#options.ttlMs) - elapsedMs(this.#seen.at, now) }
   }
@@ -188,8 +189,9 @@ export class KubernetesLock implements Lock {
         })
 
         for await (const line of linesOf(stream.chunks())) {
-          if (stream.status !== 200)
+          if (stream.status !== 200) {
             throw apiErrorOf(stream.status, line, this.endpoint, `watch ${this.#path}`)
+          }
 
           const event = JSON.parse(line) as {
             type: string

@@ -119,11 +119,12 @@ export const isReleased = (lease: LeaseObject | undefined): boolean =>
  */
 export const tokenOfLease = (lease: LeaseObject, endpoint: string): string => {
   const version = lease.metadata.resourceVersion ?? ''
-  if (!/^[1-9]\d*$/.test(version))
+  if (!/^[1-9]\d*$/.test(version)) {
     throw problemError('lock-store-unsupported', {
       endpoint,
       reason: `the resourceVersion "${version}" is not a number`,
     })
+  }
 
   return version
 }

@@ -53,17 +53,21 @@ const etcdLock = (place: LockPlace, claimant: Claimant, ttlMs: number): Lock => 
     .split(',')
     .flatMap((url) => (url.trim() ? [serverOf(url.trim(), 2379)] : []))
   const secure = servers.some((server) => server.secure)
-  if (servers.length === 0)
+  if (servers.length === 0) {
     throw problemError('lock-options-invalid', { what: '--etcd names no address' })
-  if (secure && servers.some((server) => !server.secure))
+  }
+  if (secure && servers.some((server) => !server.secure)) {
     throw problemError('lock-options-invalid', { what: '--etcd mixes http and https' })
-  if (secure && !place.cacert)
+  }
+  if (secure && !place.cacert) {
     throw problemError('lock-options-invalid', {
       what: '--cacert is missing; it is required to verify the identity of etcd',
     })
+  }
 
-  if (!place.cert !== !place.key)
+  if (!place.cert !== !place.key) {
     throw problemError('lock-options-invalid', { what: '--cert and --key go together' })
+  }
 
   const read = (): TlsIdentity => ({
     ca: pem(place.cacert ?? '/dev/null'),
@@ -117,10 +121,11 @@ export const openLock = (
     })
   }
 
-  if (place.etcd && place.kubeconfig)
+  if (place.etcd && place.kubeconfig) {
     throw problemError('lock-options-invalid', {
       what: '--etcd and --kubeconfig are two places for one lock',
     })
+  }
 
   if (place.etcd) return etcdLock(place, claimant, ttlMs)
 
@@ -128,10 +133,11 @@ export const openLock = (
     const found = place.kubeconfig
       ? readKubeconfig(place.kubeconfig, place.context)
       : podAccess(env)
-    if (!found)
+    if (!found) {
       throw problemError('lock-options-invalid', {
         what: 'no store is named: write --etcd URLS or --kubeconfig FILE',
       })
+    }
 
     return found
   }

@@ -79,8 +79,9 @@ const inGroup = ({ leader }: Family, stat: Stat): boolean =>
 export const membersOf = (family: Family): number[] =>
   allPids().filter((pid) => {
     const stat = statOf(pid)
-    if (!stat || isOver(stat) || pid === process.pid || Number(stat.startTime) < family.since)
+    if (!stat || isOver(stat) || pid === process.pid || Number(stat.startTime) < family.since) {
       return false
+    }
 
     return (
       inGroup(family, stat) ||

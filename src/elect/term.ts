@@ -149,8 +149,9 @@ const giveUp = async (lock: Lock, term: Term, emit: EmitElect): Promise<void> =>
       await lock.release(term)
       return emit({ type: 'released' })
     } catch (error) {
-      if (leftMs(after(term.renewedAt, term.ttlMs), readClock()) <= 0)
+      if (leftMs(after(term.renewedAt, term.ttlMs), readClock()) <= 0) {
         return emit({ type: 'release-failed', reason: describeError(error) })
+      }
       await new Sleeper().sleep(jittered(100))
     }
   }

@@ -65,11 +65,12 @@ const units: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 
  */
 export const parseDurationMs = (text: string, flag: string): number => {
   const match = /^(\d+(?:\.\d+)?)(ms|s|m|h)?$/.exec(text.trim())
-  if (!match)
+  if (!match) {
     throw problemError('duration-invalid', {
       what: `${flag} "${text}"`,
       rule: 'write a duration such as 500ms, 5s or 1m',
     })
+  }
 
   return Number(match[1]) * (units[match[2] ?? 's'] ?? 1000)
 }

@@ -75,12 +75,13 @@ export const defragment = async (
       voters.length > 1 &&
       healthy < quorum &&
       !isHealthyPair(access.cluster, voters.length, healthy)
-    )
+    ) {
       throw problemError(
         'etcd-quorum-at-risk',
         { machine: member.name, healthy, members: voters.length, quorum },
         { machine: member.name },
       )
+    }
 
     await requireRoom(access, member, status)
     await handOverLeader(access, member)
@@ -120,8 +121,9 @@ const rewrite = async (
     await client.defragment({ deadlineMs: storeDeadlineMs(dbSizeBytes) })
     return client.status({ deadlineMs: 5000 })
   })
-  if (!after)
+  if (!after) {
     throw problemError('etcd-not-defragmented', { member: member.name }, { machine: member.name })
+  }
 
   return after.dbSizeBytes
 }

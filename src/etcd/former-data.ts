@@ -69,8 +69,9 @@ export const evaluatePreviousData = async (
     if (!recovered) return note(unknown)
 
     const revision = await revisionOf(machine, folder)
-    if (revision <= recovered || revision - recovered > largestLead)
+    if (revision <= recovered || revision - recovered > largestLead) {
       return note(`It has no write that the recovery lost. ${prune}`)
+    }
 
     const where = { machine: machine.name, severity: 'warning' } as const
     return {

@@ -89,10 +89,11 @@ const keepPreviousData = async (
   const directory = (
     await machine.sh(`${script}\nkeep_former_data`, { timeoutMs: 30_000 })
   ).stdout.trim()
-  if (directory !== '')
+  if (directory !== '') {
     access.emit?.(
       await evaluatePreviousData(machine, directory, (await agreedMembers(access))?.client),
     )
+  }
 }
 
 /**
@@ -124,11 +125,13 @@ export const joinMember = async (
   if (
     state === 'joined' &&
     (!isVoter || !dataLost || (await serves(access, machine.name, startMs)))
-  )
+  ) {
     return
+  }
 
-  if (isVoter && !dataLost)
+  if (isVoter && !dataLost) {
     throw problemError('etcd-data-lost', { dataDir: etcdDataDir }, { machine: machine.name })
+  }
 
   // The other members expect the data that a member had before, so a member without its data is
   // removed and added again. It is removed first, because etcd rejects a learner while one of three
@@ -151,12 +154,13 @@ export const joinMember = async (
     },
   )
 
-  if (started.exit !== 0)
+  if (started.exit !== 0) {
     throw problemError(
       'etcd-membership-unchanged',
       { what: 'starting it', reason: started.stderr.trim().slice(-400), seconds: 60 },
       { machine: machine.name },
     )
+  }
 
   const client = access.etcd.find((one) => one.machine === machine.name)?.client
 

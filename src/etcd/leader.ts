@@ -52,8 +52,9 @@ export const handOverLeader = async (
       leaderId === undefined ||
       voters.length === 1 ||
       (leaderId !== '0' && leaderId !== member.id)
-    )
+    ) {
       return true
+    }
 
     const candidates = successors(voters, member.id)
     const next = candidates[attempts++ % candidates.length]

@@ -50,8 +50,9 @@ export const addLearner = (access: EtcdAccess, machine: MachineSpec): Promise<Le
     const add = async (): Promise<EtcdMemberFacts[]> => {
       // An interrupted join of a machine that is no longer in the file left this learner. etcd
       // accepts only one at a time.
-      for (const stray of previousMembers(access, agreed.members))
+      for (const stray of previousMembers(access, agreed.members)) {
         if (stray.isLearner) await agreed.client.memberRemove(stray.id)
+      }
       try {
         return (await agreed.client.memberAdd([etcdPeerUrl(machine)])).members
       } catch (error) {
@@ -118,8 +119,9 @@ export const removeMember = async (access: EtcdAccess, member: EtcdMemberFacts):
     const agreed = await agreedMembers(access)
     if (!agreed) return undefined
 
-    if (agreed.members.some((candidate) => candidate.id === member.id))
+    if (agreed.members.some((candidate) => candidate.id === member.id)) {
       await agreed.client.memberRemove(member.id)
+    }
     return true
   })
 
@@ -133,7 +135,9 @@ export const removeMember = async (access: EtcdAccess, member: EtcdMemberFacts):
 export const disarmPreviousMembers = async (access: EtcdAccess): Promise<void> => {
   const agreed = await agreedMembers(access)
   const { alarms = [] } = (await agreed?.client.status()) ?? {}
-  for (const alarm of alarms)
-    if (!agreed?.members.some((member) => member.id === alarm.memberId))
+  for (const alarm of alarms) {
+    if (!agreed?.members.some((member) => member.id === alarm.memberId)) {
       await agreed?.client.alarmDisarm(alarm)
+    }
+  }
 }

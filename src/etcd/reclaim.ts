@@ -32,8 +32,9 @@ export const reclaimSpace = async (
   const alarms = async () =>
     (await list.client.alarms({ deadlineMs: 10_000 })).filter((alarm) => alarm.alarm === 'NOSPACE')
 
-  if ((await alarms()).length === 0 && !(await observeVoters(access, list)).some(isNearlyFull))
+  if ((await alarms()).length === 0 && !(await observeVoters(access, list)).some(isNearlyFull)) {
     return defragment(access, { always })
+  }
 
   const { client } = list
   const before = await client.status()

@@ -37,8 +37,9 @@ export const prepareToStopAfterApiServer = async (
   machine: string,
 ): Promise<void> => {
   const member = await requireOthers(access, machine)
-  if (member && !(getTopology(access.cluster) === 'stacked' && (await canAllLead(access))))
+  if (member && !(getTopology(access.cluster) === 'stacked' && (await canAllLead(access)))) {
     await handOverLeader(access, member)
+  }
 }
 
 const canAllLead = async (access: EtcdAccess): Promise<boolean> => {
@@ -70,11 +71,12 @@ export const requireOthers = async (
   const own = agreed && memberAt(agreed.members, self)
   if (agreed && (!own || own.isLearner)) return undefined
 
-  if (agreed)
+  if (agreed) {
     await retry(access, machine, 'waiting for the members that join', async () => {
       const voters = (await agreedMembers(access))?.members.filter((member) => !member.isLearner)
       return voters && machines.every((one) => memberAt(voters, one)) ? true : undefined
     })
+  }
 
   let left: Record<string, number> = {}
 

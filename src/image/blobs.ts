@@ -60,9 +60,11 @@ export const readImage = async (
     platform,
   )
 
-  for (const blob of image.blobs)
-    if ((await sizeAt(blobPath(directory, blob.digest))) !== blob.size)
+  for (const blob of image.blobs) {
+    if ((await sizeAt(blobPath(directory, blob.digest))) !== blob.size) {
       throw new Error(`the part ${blob.digest} is missing or damaged`)
+    }
+  }
 
   return image
 }

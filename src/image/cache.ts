@@ -50,8 +50,9 @@ export const recordPull = async (
   if (reference.digest) return
 
   const path = tagPath(directory, reference)
-  if ((await readFile(path, 'utf8').catch(fallBackTo(''))) === image.top.digest)
+  if ((await readFile(path, 'utf8').catch(fallBackTo(''))) === image.top.digest) {
     return utimes(path, now, now)
+  }
 
   await mkdir(dirname(path), { recursive: true, mode: 0o700 })
   await replaceFile(path, image.top.digest)
@@ -64,7 +65,7 @@ export const pruneImageCache = async (
   { dryRun = false } = {},
 ): Promise<{ bytes: number }> => {
   let bytes = 0
-  for (const part of ['tags', 'blobs/sha256'])
+  for (const part of ['tags', 'blobs/sha256']) {
     for (const name of await readdir(join(directory, part)).catch(fallBackTo([]))) {
       const path = join(directory, part, name)
       const file = await lstat(path).catch(fallBackTo(undefined))
@@ -73,6 +74,7 @@ export const pruneImageCache = async (
       if (!dryRun) await rm(path, { force: true })
       bytes += file.size
     }
+  }
 
   return { bytes }
 }

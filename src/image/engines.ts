@@ -40,8 +40,9 @@ export const saveFromEngine = async (
     if (
       exit !== notInstalled &&
       !/no such (image|object)|image not known|failed to find image/i.test(stderr)
-    )
+    ) {
       onFailure(engine, lastLine(stderr))
+    }
   }
 
   return undefined

@@ -44,8 +44,9 @@ export const readLoaded = async (folder: string): Promise<Loaded> => {
         (image) => isName(image.name) && [image.digest, ...image.parts].every(isDigest),
       ) ||
       !removed.every(isName)
-    )
+    ) {
       throw new Error('an entry is invalid')
+    }
 
     return { images, removed }
   } catch (error) {
@@ -83,9 +84,11 @@ export const findLoaded = async (
 const writeLoaded = async (directory: string, loaded: Loaded): Promise<void> => {
   await replaceFile(listPath(directory), `${JSON.stringify(loaded, null, 2)}\n`)
   const needed = new Set(loaded.images.flatMap(({ parts }) => parts))
-  for (const name of await readdir(join(directory, 'blobs/sha256')))
-    if (!needed.has(`sha256:${name}`))
+  for (const name of await readdir(join(directory, 'blobs/sha256'))) {
+    if (!needed.has(`sha256:${name}`)) {
       await rm(join(directory, 'blobs/sha256', name), { force: true })
+    }
+  }
 }
 
 export interface NamedImage {
@@ -108,8 +111,9 @@ export const addLoaded = async (
   for (const { digest } of named.flatMap(({ image }) => partsOf(image))) {
     await mkdir(dirname(blobPath(directory, digest)), { recursive: true, mode: 0o700 })
     // Images share layers, so the file may have moved already.
-    if ((await sizeAt(blobPath(from, digest))) !== undefined)
+    if ((await sizeAt(blobPath(from, digest))) !== undefined) {
       await moveIntoPlace(blobPath(from, digest), blobPath(directory, digest))
+    }
   }
 
   const added = [...groupBy(named, ({ name }) => name)].map(([name, forms]): LoadedImage => {

@@ -107,8 +107,9 @@ const ownEntry = (manifests: readonly Descriptor[], platform: string): Descripto
  */
 export const requirePlatform = (config: Buffer, platform = ownPlatform()): void => {
   const { os = 'linux', architecture } = (JSON.parse(config.toString('utf8')) ?? {}) as Platform
-  if (architecture && `${os}/${architecture}` !== platform)
+  if (architecture && `${os}/${architecture}` !== platform) {
     throw new OtherPlatform(`${os}/${architecture}`, platform)
+  }
 }
 
 /**

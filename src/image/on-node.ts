@@ -154,8 +154,9 @@ export const reconcileNode = async (
     differenceOf(listing, loaded, node.isLab, removing),
     platformIn(listing),
   ]
-  if (difference.stale.length > 0)
+  if (difference.stale.length > 0) {
     await machine.sh(nodeScript(node, { remove: difference.stale.join(' ') }), limits)
+  }
 
   for (const image of difference.missing) {
     await requireSpaceFor(node, image)

@@ -92,12 +92,13 @@ export const pullErrorOf = (line: string, registry: string): PullError => {
 
   for (const [pattern, kind, text] of causes) {
     const found = pattern.exec(output)
-    if (found)
+    if (found) {
       return new PullError(
         kind,
         text.replaceAll('{registry}', registry).replace('$1', () => found[1] ?? ''),
         { cause: output },
       )
+    }
   }
 
   return new PullError('failed', `pulling from ${registry} failed: ${output.slice(-300)}`, {

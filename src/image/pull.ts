@@ -67,8 +67,9 @@ export const openPuller = (options: PullerOptions): ((reference: Reference) => P
     const before = await sizes()
     if (blobs.some(({ size }, i) => before[i] !== size)) {
       // skopeo trusts every file that exists.
-      for (const [i, { digest, size }] of blobs.entries())
+      for (const [i, { digest, size }] of blobs.entries()) {
         if (before[i] !== size) await rm(blobPath(folder, digest), { force: true })
+      }
       await fetchBlobs(options, reference, async (unfinished) =>
         options.onProgress?.(
           unfinished + sum(await sizes().catch(fallBackTo([]))),
@@ -77,8 +78,9 @@ export const openPuller = (options: PullerOptions): ((reference: Reference) => P
       )
     }
 
-    if (blobs[0]?.mediaType?.endsWith('json'))
+    if (blobs[0]?.mediaType?.endsWith('json')) {
       requirePlatform(await readFile(blobPath(folder, blobs[0].digest)), platform)
+    }
   }
 
   const fromRegistry = async (reference: Reference): Promise<Pull> => {
@@ -101,8 +103,9 @@ export const openPuller = (options: PullerOptions): ((reference: Reference) => P
 
   return async (reference) => {
     const { registry } = reference
-    if (!isAllowed(registry, options.allowed))
+    if (!isAllowed(registry, options.allowed)) {
       throw new PullError('refused', `QUORATE_REGISTRIES does not allow ${registry}`)
+    }
 
     const cached = reference.digest ? undefined : await cachedImage(folder, reference, platform)
     const fresh = oneLookup(fullName(reference), () => fromRegistry(reference))

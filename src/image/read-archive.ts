@@ -95,8 +95,9 @@ const smallFile = async (
   what: string,
 ): Promise<Buffer> => {
   const size = digest === undefined ? undefined : await sizeAt(blobPath(directory, digest))
-  if (digest === undefined || size === undefined || size > largestManifest)
+  if (digest === undefined || size === undefined || size > largestManifest) {
     throw new Error(`${what} is missing or damaged`)
+  }
   return readFile(blobPath(directory, digest))
 }
 
@@ -150,8 +151,9 @@ const manifestOfSaved = async (
       if ((await compressionOf(blobPath(directory, digest))) !== 'gzip') throw damaged
 
       const hash = createHash('sha256')
-      for await (const chunk of contentOf(blobPath(directory, digest), true, options))
+      for await (const chunk of contentOf(blobPath(directory, digest), true, options)) {
         hash.update(chunk)
+      }
       if (`sha256:${hash.digest('hex')}` !== plain) throw damaged
     }
 
@@ -186,8 +188,9 @@ export const readArchive = async (
   options: ReadOptions = {},
 ): Promise<ArchiveEntry[]> => {
   const compression = await compressionOf(archive)
-  if (compression && compression !== 'gzip')
+  if (compression && compression !== 'gzip') {
     throw new Error(`it is compressed with ${compression}, and only gzip is supported`)
+  }
 
   const content = contentOf(archive, compression === 'gzip', options)
   const files = await unpack(content, directory).finally(() => content.destroy())
@@ -212,10 +215,11 @@ export const readArchive = async (
     }))
   }
 
-  if (!files.has('manifest.json'))
+  if (!files.has('manifest.json')) {
     throw new Error(
       'it contains neither index.json nor manifest.json, so it is not an archive of images',
     )
+  }
 
   const all: Saved[] = JSON.parse(
     (await smallFile(directory, files.get('manifest.json'), 'manifest.json')).toString('utf8'),
@@ -223,8 +227,9 @@ export const readArchive = async (
   if (
     !Array.isArray(all) ||
     !all.every((one) => typeof one?.Config === 'string' && Array.isArray(one.Layers))
-  )
+  ) {
     throw new Error('manifest.json has an unknown format')
+  }
 
   const quietly = options.signal ? { signal: options.signal } : {}
   return all.flatMap((saved) =>

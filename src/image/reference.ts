@@ -28,10 +28,12 @@ export const parseImageName = (text: string): Reference | undefined => {
   const hasRegistry = rest.length > 0 && (/[.:]/.test(first) || first === 'localhost')
   const registry = !hasRegistry || first === 'index.docker.io' ? 'docker.io' : first
   const path = hasRegistry ? rest : [first, ...rest]
-  if (!hostPattern.test(registry) || !path.every((one) => componentPattern.test(one)))
+  if (!hostPattern.test(registry) || !path.every((one) => componentPattern.test(one))) {
     return undefined
-  if ((tag !== undefined && !tagPattern.test(tag)) || (digest !== undefined && !isDigest(digest)))
+  }
+  if ((tag !== undefined && !tagPattern.test(tag)) || (digest !== undefined && !isDigest(digest))) {
     return undefined
+  }
 
   const repository = (
     registry === 'docker.io' && path.length === 1 ? ['library', ...path] : path

@@ -130,8 +130,9 @@ export const imageServer = ({
   }
 
   const answer = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
-    if (request.method !== 'GET' && request.method !== 'HEAD')
+    if (request.method !== 'GET' && request.method !== 'HEAD') {
       return refuse(response, 405, 'lab machines can only pull images')
+    }
 
     const [path = '', query] = (request.url ?? '').split('?')
     const [, lab = '', repository, kind, version = ''] = route.exec(path) ?? []
@@ -139,10 +140,11 @@ export const imageServer = ({
     const reference =
       kind && parseImageName(`${registry}/${repository}${isDigest(version) ? '@' : ':'}${version}`)
     if (!reference) return refuse(response, 404, 'not the address of an image')
-    if (kind === 'blobs')
+    if (kind === 'blobs') {
       return reference.digest
         ? sendBlob(lab, reference.digest, request, response)
         : refuse(response, 404, 'no such blob')
+    }
 
     const { mediaType, size, digest, bytes } = await manifestOf(lab, reference)
     response

@@ -106,11 +106,12 @@ export const fetchManifest = (client: Client, reference: Reference): Promise<Man
     const manifest = parseManifest(
       Buffer.from(await skopeo(client, scratch, 'inspect', reference, ['--raw'])),
     )
-    if (reference.digest && manifest.digest !== reference.digest)
+    if (reference.digest && manifest.digest !== reference.digest) {
       throw new PullError(
         'failed',
         `${reference.registry} sent content that does not match its digest`,
       )
+    }
 
     return manifest
   })

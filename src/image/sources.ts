@@ -55,21 +55,24 @@ const fromArchive = async (
 
     const name = options.name ?? entry.name
     if (name === undefined) throw problemError('image-without-name', { source })
-    if ((found.get(name)?.image ?? image).top.digest !== image.top.digest)
+    if ((found.get(name)?.image ?? image).top.digest !== image.top.digest) {
       throw problemError('image-name-ambiguous', { source, name })
-    if (name.includes('@') && !name.endsWith(image.top.digest))
+    }
+    if (name.includes('@') && !name.endsWith(image.top.digest)) {
       throw new Error(`its content does not have the digest of ${name}`)
+    }
 
     found.set(name, { name, image })
     usable.add(entry.name)
   }
 
   // An archive can have an entry for each platform, with the same name.
-  if (desired.some(({ name }) => !usable.has(name)))
+  if (desired.some(({ name }) => !usable.has(name))) {
     throw new OtherPlatform(
       [...new Set(others.map(({ has }) => has))].join(', '),
       options.platform ?? ownPlatform(),
     )
+  }
 
   if (found.size === 0) throw new Error('it contains no image')
 
@@ -156,12 +159,13 @@ const asProblem = (source: string, error: unknown): ProblemError => {
 
   const [cause, reason] = [{ cause: error }, describeError(error)]
   const other = [error, (error as Error).cause].find((one) => one instanceof OtherPlatform)
-  if (other)
+  if (other) {
     return problemError(
       'image-for-other-processor',
       { source, has: other.has, needs: other.needs },
       cause,
     )
+  }
 
   if (error instanceof PullError) return problemError('image-not-pulled', { source, reason }, cause)
 
@@ -219,8 +223,9 @@ export const readForPlatforms = async (
       if (
         !(error instanceof ProblemError) ||
         error.problem.code !== problemCodes['image-for-other-processor']
-      )
+      ) {
         throw error
+      }
 
       lacking.push(error)
     }

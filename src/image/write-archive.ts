@@ -44,7 +44,7 @@ const writeArchive = async (
         JSON.stringify({ schemaVersion: 2, mediaType: indexType, manifests }),
       )
 
-      for (const part of partsOf(image))
+      for (const part of partsOf(image)) {
         await tarFile(
           write,
           blobPath('', part.digest),
@@ -52,6 +52,7 @@ const writeArchive = async (
           part.size,
           0o644,
         )
+      }
 
       await write(tarEnd())
     },

@@ -78,21 +78,23 @@ export const raiseHostLimits = async (
       await writeFile(path, String(desired))
       raised.push(`${name} ${now} -> ${desired}`)
     } catch (error) {
-      if (now < needed)
+      if (now < needed) {
         throw problemError(
           'kernel-limit-too-low',
           { name, now, needed, wanted: desired, machines },
           { cause: error },
         )
+      }
 
       discardError(error)
     }
   }
 
-  if (raised.length > 0)
+  if (raised.length > 0) {
     emit({
       type: 'note',
       level: 'info',
       text: `raised limits of this computer: ${raised.join(', ')}`,
     })
+  }
 }

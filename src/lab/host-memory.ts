@@ -27,6 +27,7 @@ export const requireMemory = async (
   const needed = machines.reduce((sum, machine) => sum + mibOf(machine), 0)
   const text = await readFile(meminfo, 'utf8').catch(fallBackTo(''))
   const available = Math.floor(Number(/^MemAvailable: +(\d+) kB$/m.exec(text)?.[1]) / 1024)
-  if (available < needed)
+  if (available < needed) {
     throw problemError('memory-too-small', { needed, available, machines: machines.length })
+  }
 }

@@ -26,8 +26,9 @@ export const loadBridgeFilter = async (
   if (existsSync(directory)) {
     // Otherwise, the firewall of this computer would also apply to virtual machines on its bridges.
     // Each lab machine has its own settings.
-    for (const protocol of ['iptables', 'ip6tables', 'arptables'])
+    for (const protocol of ['iptables', 'ip6tables', 'arptables']) {
       await writeFile(`${directory}/bridge-nf-call-${protocol}`, '0')
+    }
     return
   }
 

@@ -185,13 +185,15 @@ export const openLab = (cluster: Cluster, stateRoot: string): Lab => {
     if (cluster.network.zoneSubnets) throw problemError('lab-has-one-subnet', {})
 
     requireRoot()
-    if (!host) await requireFreeNetwork(paths, cluster.network.machineSubnet)
-    else if (!(await hasNetwork(labPaths(stateRoot, host.name))))
+    if (!host) {
+      await requireFreeNetwork(paths, cluster.network.machineSubnet)
+    } else if (!(await hasNetwork(labPaths(stateRoot, host.name)))) {
       throw problemError('host-cluster-lab-missing', {
         cluster: cluster.name,
         host: host.name,
         file: cluster.hosted?.hostFile ?? '',
       })
+    }
 
     const running = await Promise.all(
       cluster.machines.map((machine) => isRunning(paths, machine.name)),
@@ -226,13 +228,14 @@ export const openLab = (cluster: Cluster, stateRoot: string): Lab => {
         await startRelay(paths, outsideEntries(cluster))
 
         const { name, network } = host ?? cluster
-        if (pulls)
+        if (pulls) {
           await startRegistry(
             labPaths(stateRoot, name),
             stateRoot,
             gatewayOf(network.machineSubnet),
             emit,
           )
+        }
       })
     },
     isRunning: (machine) => isRunning(paths, machine),

@@ -33,8 +33,9 @@ export const processesIn = async (namespace: string): Promise<number[]> => {
  * ended, its namespace stays, but this function returns.
  */
 export const endProcessesIn = async (namespace: string): Promise<void> => {
-  if (namespace === (await readlink('/proc/self/ns/net')))
+  if (namespace === (await readlink('/proc/self/ns/net'))) {
     throw new Error('that is the network of this computer')
+  }
 
   for (let round = 0; round < 100; round++) {
     const pids = await processesIn(namespace)

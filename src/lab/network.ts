@@ -84,8 +84,9 @@ export const hasNetwork = async (paths: LabPaths): Promise<boolean> =>
  */
 export const requireFreeNetwork = async (paths: LabPaths, subnet: string): Promise<void> => {
   const owned = await ownership(paths)
-  if (owned === 'foreign')
+  if (owned === 'foreign') {
     throw problemError('network-namespace-taken', { namespace: paths.namespace })
+  }
   if (owned !== 'ours') refuseOwnSubnet(subnet)
 }
 
@@ -97,8 +98,9 @@ export const requireFreeNetwork = async (paths: LabPaths, subnet: string): Promi
 const refuseOwnSubnet = (subnet: string): void => {
   for (const [name, addresses] of Object.entries(networkInterfaces())) {
     for (const own of addresses ?? []) {
-      if (own.family === 'IPv4' && own.cidr && subnetsOverlap(subnet, own.cidr))
+      if (own.family === 'IPv4' && own.cidr && subnetsOverlap(subnet, own.cidr)) {
         throw problemError('lab-subnet-in-use', { subnet, interface: name, own: own.cidr })
+      }
     }
   }
 }

@@ -65,7 +65,7 @@ export const startRegistry = async (
   await replaceFile(settingsPath, settings, { durable: false })
 
   // The cluster itself needs no registry.
-  if (process.env.QUORATE_REGISTRIES !== 'none')
+  if (process.env.QUORATE_REGISTRIES !== 'none') {
     await installClient(emit).catch((error: unknown) =>
       emit({
         type: 'warned',
@@ -76,6 +76,7 @@ export const startRegistry = async (
         ),
       }),
     )
+  }
 
   const [program = 'nsenter', ...enter] = inNamespace(paths)
   const [log, ownNetwork] = [

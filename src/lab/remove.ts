@@ -31,12 +31,13 @@ export const removeLab = async (cluster: string, stateRoot: string): Promise<str
 
   requireRoot()
   const [first, ...more] = await guestsOf(cluster, stateRoot)
-  if (first !== undefined)
+  if (first !== undefined) {
     throw problemError('lab-has-hosted-clusters', {
       cluster,
       first,
       guests: [first, ...more].join(', '),
     })
+  }
 
   // Remains of a removal that was killed near its end.
   await rm(removed, { recursive: true, force: true })

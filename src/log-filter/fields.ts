@@ -31,11 +31,13 @@ const filterFieldValue = ([key, value]: Field, names: PublicNames): string => {
   if (typeof value === 'object') return hidden
 
   const text = String(value)
-  if (identifiers.some((identifier) => identifier.key.test(key) && identifier.form.test(text)))
+  if (identifiers.some((identifier) => identifier.key.test(key) && identifier.form.test(text))) {
     return text
+  }
   // Kubernetes joins several errors as [first, second].
-  if (key === 'err' && /^\[.*\]$/.test(text) && text.includes(', '))
+  if (key === 'err' && /^\[.*\]$/.test(text) && text.includes(', ')) {
     return `[${filterText(text.slice(1, -1), names)}]`
+  }
   if (textKey.test(key)) return filterText(text, names)
   if (valueKey.test(key)) return filterValue(text, names) ?? hidden
   if (key === 'stacktrace') return text.match(/(?<=\/)\w+\.go:\d+$/gm)?.join(' ') ?? hidden

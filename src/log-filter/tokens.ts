@@ -66,8 +66,9 @@ const filterSystemPath = (token: string): string | undefined => {
 
 /** What may be shown of a token that is not a word, or undefined if it has no known form. */
 export const filterValue = (token: string, names: PublicNames): string | undefined => {
-  if ([component, quantity, version, timestamp, problemCode].some((form) => form.test(token)))
+  if ([component, quantity, version, timestamp, problemCode].some((form) => form.test(token))) {
     return token
+  }
   if (token.split('->').every((side) => isAddress(side, names))) return token
 
   return filterUrl(token) ?? filterSystemPath(token)

@@ -38,8 +38,9 @@ export const controlDirOf = (cluster: string): string => {
 export const ensureControlDir = (dir: string): void => {
   mkdirSync(dir, { recursive: true, mode: 0o700 })
   const found = lstatSync(dir)
-  if (!found.isDirectory() || found.uid !== process.getuid?.() || (found.mode & 0o077) !== 0)
+  if (!found.isDirectory() || found.uid !== process.getuid?.() || (found.mode & 0o077) !== 0) {
     throw problemError('ssh-socket-folder-not-private', { dir })
+  }
 }
 
 /**

@@ -99,11 +99,12 @@ export const fakeFleet = (
     isLab: true,
     machine: (name) => {
       const machine = fakes.get(name)
-      if (!machine)
+      if (!machine) {
         throw problemError('unknown-machine', {
           machine: name,
           names: [...fakes.keys()].slice(0, 9).join(', '),
         })
+      }
 
       return machine
     },

@@ -103,8 +103,9 @@ export const runProcess = (
         ms: performance.now() - startedMs,
       }
 
-      if (failure === undefined && options.allowMissing) resolve(result)
-      else
+      if (failure === undefined && options.allowMissing) {
+        resolve(result)
+      } else {
         reject(
           failure ??
             problemError(
@@ -113,6 +114,7 @@ export const runProcess = (
               { cause: error },
             ),
         )
+      }
     })
 
     // After a timeout or an abort, do not wait for the output: another process may keep it open,
@@ -148,8 +150,9 @@ export const commandError = (
 ): ProblemError => {
   const output = (result.stderr.trim() || result.stdout.trim()).slice(-600)
   const where = machine === undefined ? {} : { machine }
-  if (/no space left on device|disk quota exceeded/i.test(result.stderr))
+  if (/no space left on device|disk quota exceeded/i.test(result.stderr)) {
     return problemError('disk-full', { command, said: lastLine(output) }, where)
+  }
 
   return problemError('command-failed', { command, exit: result.exit, stderr: output }, where)
 }

@@ -108,14 +108,16 @@ export class SharedConnection {
         if (this.#channels.size === 0) this.#socket.unref()
         channel.lines?.end()
 
-        if ('error' in outcome) reject(outcome.error)
-        else
+        if ('error' in outcome) {
+          reject(outcome.error)
+        } else {
           resolve({
             exit: outcome.exit,
             stdout: channel.stdout.text(),
             stderr: channel.stderr.text(),
             ms: performance.now() - startedMs,
           })
+        }
       }
 
       const onAbort = (): void => this.#giveUp(channel, signal?.reason)
@@ -157,8 +159,9 @@ export class SharedConnection {
   #lost(why: Error): void {
     this.#over = why
     this.#greeted?.fail(new NotStarted(why.message))
-    for (const channel of [...this.#channels.values()])
+    for (const channel of [...this.#channels.values()]) {
       channel.end({ error: channel.peer === undefined ? new NotStarted(why.message) : why })
+    }
   }
 
   #receive(chunk: Buffer): void {
@@ -186,7 +189,9 @@ export class SharedConnection {
       this.#proxied = true
       this.#greeted?.done()
       this.#greeted = undefined
-    } else throw new Error('the master has no proxy mode')
+    } else {
+      throw new Error('the master has no proxy mode')
+    }
   }
 
   #handle(message: Fields): void {
@@ -196,18 +201,22 @@ export class SharedConnection {
 
     const id = message.uint32()
     const channel = this.#channels.get(id)
-    if (type === ssh.openConfirmation) this.#confirmed(channel, message)
+    if (type === ssh.openConfirmation) {
+      this.#confirmed(channel, message)
+    }
     // Remaining messages for a command that is no longer awaited.
-    else if (channel === undefined) return
-    else if (type === ssh.openFailure)
+    else if (channel === undefined) {
+      return
+    } else if (type === ssh.openFailure) {
       channel.end({ error: new NotStarted('the machine opens no further session') })
-    else if (type === ssh.failure)
+    } else if (type === ssh.failure) {
       this.#giveUp(channel, new NotStarted('the machine starts no command'))
-    else if (type === ssh.windowAdjust) {
+    } else if (type === ssh.windowAdjust) {
       channel.room += message.uint32()
       this.#feed(channel)
-    } else if (type === ssh.data) this.#take(channel, message.string(), channel.stdout)
-    else if (type === ssh.extendedData) {
+    } else if (type === ssh.data) {
+      this.#take(channel, message.string(), channel.stdout)
+    } else if (type === ssh.extendedData) {
       message.uint32()
       const text = message.string()
       channel.lines?.push(text)
@@ -215,9 +224,11 @@ export class SharedConnection {
     } else if (type === ssh.request) {
       const what = message.string().toString()
       message.byte()
-      if (what === 'exit-status') channel.exit = message.uint32()
-      else if (what === 'exit-signal')
+      if (what === 'exit-status') {
+        channel.exit = message.uint32()
+      } else if (what === 'exit-signal') {
         channel.exit = 128 + (constants.signals[`SIG${message.string()}` as NodeJS.Signals] ?? 0)
+      }
     } else if (type === ssh.close) {
       this.#send(ssh.close, uint32(channel.peer ?? 0))
       channel.end(

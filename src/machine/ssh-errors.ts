@@ -26,24 +26,28 @@ export const connectionError = (
   const data = { address: t.address, user: t.user, port: t.port, said }
   const where = { machine: t.name }
   const unknown = /No \S+ host key is known for (\S+)/.exec(stderr)?.[1]
-  if (unknown && t.jump)
+  if (unknown && t.jump) {
     return problemError('host-key-unknown-behind-jump', { ...data, unknown, jump: t.jump }, where)
+  }
   if (unknown) return problemError('host-key-unknown', data, where)
-  if (/Host key verification failed|REMOTE HOST IDENTIFICATION/.test(stderr))
+  if (/Host key verification failed|REMOTE HOST IDENTIFICATION/.test(stderr)) {
     return problemError('host-key-changed', data, where)
+  }
   // An agent with many keys can exceed MaxAuthTries. ssh prints nothing if the host ends the login,
   // for example without a common algorithm.
   if (
     /Permission denied|Too many authentication failures/.test(stderr) ||
     (!started && stderr.trim() === '')
-  )
+  ) {
     return problemError('ssh-login-refused', data, where)
+  }
 
   if (/Connection refused/.test(stderr)) return problemError('ssh-port-closed', data, where)
   // Errors before a session always contain a sentence with the host name. A session that is
   // interrupted ends with other messages, or with none.
-  if (/^ssh: |connect to host|kex_exchange_identification|banner exchange/m.test(stderr))
+  if (/^ssh: |connect to host|kex_exchange_identification|banner exchange/m.test(stderr)) {
     return problemError('ssh-connection-failed', data, where)
+  }
 
   return problemError('ssh-connection-lost', { ...data, command }, where)
 }

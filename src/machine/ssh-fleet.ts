@@ -15,8 +15,9 @@ const destinationOf = ({
   hostName,
   ssh,
 }: MachineSpec): Pick<SshTarget, 'address' | 'resolved' | 'nodeAddress'> => {
-  if (ssh?.address !== undefined && ssh.address !== address)
+  if (ssh?.address !== undefined && ssh.address !== address) {
     return { address: ssh.address, nodeAddress: address }
+  }
 
   return hostName === undefined || ssh?.address === address
     ? { address }
@@ -44,11 +45,12 @@ export const sshMachineOf = (
 /** Finds a machine by name. Throws unknown-machine with the existing names. */
 export const pick = <M extends { name: string }>(machines: readonly M[], name: string): M => {
   const found = machines.find((machine) => machine.name === name)
-  if (!found)
+  if (!found) {
     throw problemError('unknown-machine', {
       machine: name,
       names: machines.map((machine) => machine.name).join(', '),
     })
+  }
 
   return found
 }

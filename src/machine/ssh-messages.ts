@@ -49,8 +49,9 @@ export class Fields {
   }
   string(): Buffer {
     const length = this.uint32()
-    if (this.#at + length > this.bytes.length)
+    if (this.#at + length > this.bytes.length) {
       throw new RangeError('a string longer than its message')
+    }
 
     this.#at += length
     return this.bytes.subarray(this.#at - length, this.#at)

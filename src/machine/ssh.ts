@@ -206,7 +206,9 @@ export class SshMachine implements Machine {
   }
 
   async close(): Promise<void> {
-    if (!this.#target.keepConnection) return await this.disconnect()
+    if (!this.#target.keepConnection) {
+      return await this.disconnect()
+    }
     ;(await this.#shared)?.close()
   }
 
@@ -250,12 +252,13 @@ export class SshMachine implements Machine {
       const failed = await Promise.race([this.#opening, sleep(10)])
       signal?.throwIfAborted()
       if (failed) throw failed
-      if (performance.now() > endMs)
+      if (performance.now() > endMs) {
         throw problemError(
           'command-timed-out',
           { command: `ssh ${this.address}`, timeoutMs },
           { machine: this.name },
         )
+      }
     }
 
     if (existsSync(this.#socket)) return await work()
@@ -308,8 +311,9 @@ export class SshMachine implements Machine {
     const started = result.stdout.indexOf(`${command.start}\n`)
     if (started >= 0) result.stdout = result.stdout.slice(started + command.start.length + 1)
     if (result.exit === sshFailed) {
-      if (!result.stderr.includes(command.mark))
+      if (!result.stderr.includes(command.mark)) {
         throw connectionError(login, result.stderr, shown, started >= 0)
+      }
       result.stderr = result.stderr.replace(`${command.mark}\n`, '')
     }
 
@@ -317,12 +321,13 @@ export class SshMachine implements Machine {
       nodeAddress !== undefined &&
       result.exit === 1 &&
       result.stderr.includes(`${otherHostMark}\n`)
-    )
+    ) {
       throw problemError(
         'ssh-address-of-other-host',
         { ssh: login.address, address: nodeAddress },
         { machine: this.name },
       )
+    }
 
     if (result.exit === 0 || options.allowFailure) return result
 
@@ -343,8 +348,9 @@ export class SshMachine implements Machine {
       if (shared) return await shared.exec(line, options)
     } catch (error) {
       // The same result as from ssh itself.
-      if (error instanceof ConnectionLost)
+      if (error instanceof ConnectionLost) {
         return { exit: sshFailed, stdout: '', stderr: error.message, ms: 0 }
+      }
       if (!(error instanceof NotStarted)) throw error
     }
 
@@ -366,8 +372,9 @@ export class SshMachine implements Machine {
         result.exit !== sshFailed ||
         result.stdout !== '' ||
         !isTurnedAway(result.stderr)
-      )
+      ) {
         return result
+      }
 
       await pause(pauseMs, options.signal)
     }

@@ -26,8 +26,9 @@ export const describe = (
   problem: Problem,
 ): { title: string; message: string; remedy: string; exit: number } => {
   const entry = codes[problem.code]
-  if (!entry)
+  if (!entry) {
     return { title: problem.code, message: JSON.stringify(problem.data), remedy: '', exit: 1 }
+  }
 
   const data = {
     ...wordsFor(subject),

@@ -22,8 +22,9 @@ export const wordsFor = ({
 
   const remove = command('apply', '--remove-machines')
   if (place === 'lab') return { apply: command('up'), remove: command('up'), start: command('up') }
-  if (place === 'hosts')
+  if (place === 'hosts') {
     return { apply: command('apply'), remove, start: 'turn the machine on, or repair its network' }
+  }
 
   const inLab = '(in a lab: quorate up)'
   return {

@@ -55,8 +55,9 @@ export const blockedWrites = async (
 
       return refusal && refusal.status >= 500 ? [`${object.kind}: ${refusal.text}`] : []
     } catch (error) {
-      if (!(error instanceof TransportError && error.timedOut && error.phase === 'first-byte'))
+      if (!(error instanceof TransportError && error.timedOut && error.phase === 'first-byte')) {
         throw error
+      }
       discardError(error)
       return [`${object.kind}: not admitted within ${admissionMs / 1000} s`]
     }

@@ -106,8 +106,9 @@ export const observeBalancer = async (
       timeoutMs,
       allowFailure: true,
     })
-    if (result.stdout.startsWith('unit '))
+    if (result.stdout.startsWith('unit ')) {
       return ofApiServers(parseBalancer(cluster, machine.name, result.stdout, virtualIps), cluster)
+    }
 
     return silent(result.stderr.trim().split('\n').at(-1) || `exit status ${result.exit}`)
   } catch (error) {

@@ -72,8 +72,9 @@ export const join = (
 
   for (const { unseen: missing, ...facts } of sights) {
     Object.assign(unseen, missing)
-    for (const [field, value] of Object.entries(facts))
+    for (const [field, value] of Object.entries(facts)) {
       Object.assign(isObserved(field) ? observed : live, { [field]: value })
+    }
   }
 
   if (Object.keys(unseen).length > 0) observed.unseen = unseen

@@ -46,7 +46,7 @@ export interface ConnectionOptions {
 }
 
 const etcdTargets = (cluster: Cluster): { machine: string; host: string; port: number }[] => {
-  if (!cluster.etcd.external)
+  if (!cluster.etcd.external) {
     return etcdMachines(cluster).map(({ name, address }) => {
       const url = cluster.observed?.machines[name]?.etcd?.clientUrl
       return {
@@ -55,6 +55,7 @@ const etcdTargets = (cluster: Cluster): { machine: string; host: string; port: n
         port: (url && Number(new URL(url).port)) || etcdClientPort,
       }
     })
+  }
 
   return cluster.etcd.external.endpoints.map((text) => {
     const url = new URL(text)

@@ -53,13 +53,15 @@ export const parseEntry = (
       ? machineOf(new X509Certificate(certificate).serialNumber)
       : undefined
 
-    if (status === '200') servers.add(server ?? 'an unknown server')
-    else
+    if (status === '200') {
+      servers.add(server ?? 'an unknown server')
+    } else {
       failures.push(
         status === '000'
           ? words.join(' ') || 'no answer'
           : `HTTP ${status}${server ? ` of ${server}` : ''}`,
       )
+    }
   }
 
   return {

@@ -76,8 +76,9 @@ export const observeEtcd = async (
 
   const hashed = members.filter((_, i) => facts[i]?.reachable && !facts[i]?.isLearner)
   const hashes = await hashStores(hashed, Math.min(...revisions), asked)
-  if ((hashes.length < hashed.length || !areComparable(hashes)) && attempt < hashAttempts)
+  if ((hashes.length < hashed.length || !areComparable(hashes)) && attempt < hashAttempts) {
     return observeEtcd(members, asked, attempt + 1)
+  }
 
   return facts.map((one) => {
     const found = hashes.find(({ machine }) => machine === one.machine)

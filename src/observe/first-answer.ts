@@ -93,12 +93,13 @@ export class FirstResponse {
           timer = setTimeout(nextUnlessReady, this.linkMs(), firstReadyMs)
         }
 
-        if (started < count)
+        if (started < count) {
           timer = setTimeout(
             nextAfterMs > 0 ? allowForLink : nextUnlessReady,
             nextAfterMs,
             firstReadyMs,
           )
+        }
 
         question(client, stop.signal).then(
           (response) => {
@@ -113,14 +114,18 @@ export class FirstResponse {
             if (++failed === count) {
               finish()
               reject(error)
-            } else next()
+            } else {
+              next()
+            }
           },
         )
       }
 
-      if (signal?.aborted) reject(signal.reason)
-      else if (count === 0) reject(new Error('there is no API server'))
-      else {
+      if (signal?.aborted) {
+        reject(signal.reason)
+      } else if (count === 0) {
+        reject(new Error('there is no API server'))
+      } else {
         signal?.addEventListener('abort', onAbort, { once: true })
         next()
       }
@@ -138,8 +143,9 @@ export class FirstResponse {
       client: KubernetesClient,
       stop: AbortSignal,
     ): Promise<KubernetesClient> => {
-      if (!(await client.readyz({ deadlineMs: askMs, signal: stop })).ready)
+      if (!(await client.readyz({ deadlineMs: askMs, signal: stop })).ready) {
         throw new Error('not ready')
+      }
       return client
     }
 

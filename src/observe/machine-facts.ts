@@ -113,24 +113,41 @@ export const parseMachineFacts = (
       state = ''
     }
 
-    if (tag === 'clock') clocks.push(Number(value) / 1e6)
-    else if (tag === 'hostname') facts.hostname = value
-    else if (tag === 'kernel') facts.kernel = value
-    else if (tag === 'processor') facts.processor = processorName(value)
-    else if (tag === 'os') facts.os = value
-    else if (tag === 'container') facts.container = value
-    else if (tag === 'family') facts.family = 'rhel'
-    else if (tag === 'resolv') facts.resolvConf = value
-    else if (tag === 'online') facts.cpus = countOf(value)
-    else if (tag === 'memory') facts.memoryBytes = (Number(value) || 0) * 1024
-    else if (tag === 'disk') facts.diskFreeBytes = Number(value) || 0
-    else if (tag === 'etcd-disk') facts.etcdDiskFreeBytes = Number(value) || 0
-    else if (tag === 'ip') facts.addresses = addressesOf(value)
-    else if (tag === 'written') facts.written.push(value)
-    else if (tag === 'outdated') facts.outdated = [...(facts.outdated ?? []), value]
-    else if (tag === 'disabled') facts.disabled = [...(facts.disabled ?? []), value]
-    else if (tag === 'present') facts.files[value] = 'present'
-    else if (tag.length >= 64) {
+    if (tag === 'clock') {
+      clocks.push(Number(value) / 1e6)
+    } else if (tag === 'hostname') {
+      facts.hostname = value
+    } else if (tag === 'kernel') {
+      facts.kernel = value
+    } else if (tag === 'processor') {
+      facts.processor = processorName(value)
+    } else if (tag === 'os') {
+      facts.os = value
+    } else if (tag === 'container') {
+      facts.container = value
+    } else if (tag === 'family') {
+      facts.family = 'rhel'
+    } else if (tag === 'resolv') {
+      facts.resolvConf = value
+    } else if (tag === 'online') {
+      facts.cpus = countOf(value)
+    } else if (tag === 'memory') {
+      facts.memoryBytes = (Number(value) || 0) * 1024
+    } else if (tag === 'disk') {
+      facts.diskFreeBytes = Number(value) || 0
+    } else if (tag === 'etcd-disk') {
+      facts.etcdDiskFreeBytes = Number(value) || 0
+    } else if (tag === 'ip') {
+      facts.addresses = addressesOf(value)
+    } else if (tag === 'written') {
+      facts.written.push(value)
+    } else if (tag === 'outdated') {
+      facts.outdated = [...(facts.outdated ?? []), value]
+    } else if (tag === 'disabled') {
+      facts.disabled = [...(facts.disabled ?? []), value]
+    } else if (tag === 'present') {
+      facts.files[value] = 'present'
+    } else if (tag.length >= 64) {
       const [, sum, path] = /^\\?([0-9a-f]{64}) [ *](.*)$/.exec(line) ?? []
       if (sum && path) facts.files[path] = sum
     } else if (tag === 'large') {
@@ -145,8 +162,9 @@ export const parseMachineFacts = (
   const [first, last] = [clocks[0], clocks.at(-1)]
   // Compares the middle of both periods: sh and ssh take about as long before the first reading as
   // after the last one.
-  if (first !== undefined && last !== undefined)
+  if (first !== undefined && last !== undefined) {
     facts.clockSkewMs = Math.round(certainSkew(first - startedMs, last - endedMs))
+  }
   return facts
 }
 

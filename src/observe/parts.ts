@@ -293,8 +293,9 @@ export const parts: Readonly<Record<Part, (ctx: PartContext) => Promise<Sight>>>
 
     const pods = lists.flat()
     const probed = new Set(pods.filter((pod) => isProbe(pod) && pod.ready).map(({ node }) => node))
-    if (ctx.cluster.observed || probedMachines(ctx.cluster).every(({ name }) => probed.has(name)))
+    if (ctx.cluster.observed || probedMachines(ctx.cluster).every(({ name }) => probed.has(name))) {
       return { pods }
+    }
 
     return {
       pods,

@@ -52,8 +52,9 @@ const dialFrom = async (
     )
 
     const text = response.body.toString('utf8').trim()
-    if (response.status !== 200)
+    if (response.status !== 200) {
       return { ...head, ok: false, detail: text.slice(0, 200) || `HTTP ${response.status}` }
+    }
 
     const { responses = [], errors = [] } = JSON.parse(text) as {
       responses?: string[]

@@ -182,29 +182,33 @@ export const parseStartup = (
     return { path: path.join(' '), pod: yamlOf<Manifest>(content) }
   })
 
-  if (cluster.network.plugin.kind === 'routed')
+  if (cluster.network.plugin.kind === 'routed') {
     boot.push(...networkFindings(tagged('network'), tagged('plugin')))
+  }
 
   const needed = isNode(machine) && !machine.keep ? [pauseImage] : []
   if (
     tagged('kubelet').some(
       (content) => content && yamlOf<{ kind?: string }>(content)?.kind !== 'KubeletConfiguration',
     )
-  )
+  ) {
     boot.push(`${kubeletConfigPath} is not valid`)
+  }
 
   for (const name of staticPodsOf(machine)) {
     const path = manifestOf(name)
     const own = manifests.find((manifest) => manifest.path === path)
     const container = own?.pod?.spec?.containers?.[0]
 
-    for (const { path: other, pod } of manifests)
+    for (const { path: other, pod } of manifests) {
       if (
         other !== path &&
         pod?.metadata?.name === name &&
         pod.metadata.namespace === 'kube-system'
-      )
+      ) {
         stale.push(`${other} also declares ${name}, and the kubelet may run either`)
+      }
+    }
 
     if (!container?.image) {
       boot.push(`${path} is ${own ? 'not valid' : 'missing'}`)
@@ -212,8 +216,9 @@ export const parseStartup = (
     }
 
     // containerd completes other names.
-    if (container.image.startsWith('registry.k8s.io/') && !container.image.includes('@'))
+    if (container.image.startsWith('registry.k8s.io/') && !container.image.includes('@')) {
       needed.push(container.image)
+    }
 
     const desired = [container.command ?? [], container.args ?? []].flat().map(String)
     if (processes.some((process) => runs(process, desired))) continue
@@ -234,8 +239,9 @@ export const parseStartup = (
         .map((image) => `the image ${image} is missing`),
     )
 
-    if (hasKubeProxy(cluster) && !images.some((image) => image.includes('/kube-proxy:')))
+    if (hasKubeProxy(cluster) && !images.some((image) => image.includes('/kube-proxy:'))) {
       boot.push(`the image of kube-proxy ${cluster.kubernetesVersion} is missing`)
+    }
   }
 
   return {

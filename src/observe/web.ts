@@ -43,8 +43,9 @@ const fetchFrom = async (
     await whole
 
     const [head = '', body = ''] = text.split('\r\n\r\n')
-    if (!/^HTTP\/1\.\d 200/.test(head))
+    if (!/^HTTP\/1\.\d 200/.test(head)) {
       throw new Error(head.split('\r\n')[0] || 'the connection was closed without an answer')
+    }
 
     return body.trim()
   } finally {

@@ -102,10 +102,12 @@ export const adoptCAs = (dir: string, files: Record<string, string>): Promise<bo
  */
 export const replaceCAs = async (dir: string, files: Record<string, string>): Promise<void> => {
   const keys = Object.entries(files).filter(([name]) => name.endsWith('.key'))
-  for (const [name, text] of keys)
+  for (const [name, text] of keys) {
     await replaceFile(caPath(dir, name), text + (await readFile(caPath(dir, name), 'utf8')))
-  for (const [name, text] of Object.entries(files))
+  }
+  for (const [name, text] of Object.entries(files)) {
     if (!name.endsWith('.key')) await replaceFile(caPath(dir, name), text)
+  }
   for (const [name, text] of keys) await replaceFile(caPath(dir, name), text)
 }
 
@@ -183,13 +185,15 @@ export const readCAs = async (dir: string): Promise<CertificateAuthorities> => {
       cert,
       key: parse(path, () => keys.find((key) => belongs(cert, key))) ?? '',
     }))
-    if (!first)
+    if (!first) {
       throw problemError('authorities-damaged', { path, reason: 'it is not a valid PEM file' })
-    if (!first.key)
+    }
+    if (!first.key) {
       throw problemError('authorities-damaged', {
         path,
         reason: 'its key belongs to another certificate',
       })
+    }
 
     return {
       ...first,

@@ -27,10 +27,12 @@ const faultOf = async (
   try {
     const key = keys.find((candidate) => sameKey(candidate, certificate))
     if (!key) return 'its key does not belong to its first entry'
-    if (!signatureOf(createPrivateKey(key)))
+    if (!signatureOf(createPrivateKey(key))) {
       return 'its key is none of RSA, P-256, P-384, P-521 and Ed25519'
-    if (isCa && (await limitsOf(certificate)).names)
+    }
+    if (isCa && (await limitsOf(certificate)).names) {
       return 'it may sign only some names (name constraints)'
+    }
 
     return undefined
   } catch (error) {

@@ -119,10 +119,11 @@ const certify = (
   key: KeyObject,
 ): string => {
   const { hash, ...identifier } = signatureOf(key) ?? {}
-  if (hash === undefined)
+  if (hash === undefined) {
     throw new Error(
       `a key of the type ${key.asymmetricKeyType} cannot sign certificates for Kubernetes`,
     )
+  }
 
   const algorithm: AlgorithmIdentifier = new x.AlgorithmIdentifier(identifier)
   const tbsCertificate = new x.TBSCertificate({

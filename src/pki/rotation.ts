@@ -134,8 +134,9 @@ export const endOutdatedRotation = async (dir: string): Promise<void> => {
   })
 
   const all = await Promise.all(found)
-  if (all.every(({ left }) => left === 0) || all.some(({ successors }) => successors > 1))
+  if (all.every(({ left }) => left === 0) || all.some(({ successors }) => successors > 1)) {
     await endRotation(dir)
+  }
 }
 
 /** The phases that the stored CAs have not reached yet. */
@@ -207,8 +208,9 @@ const enter: Record<RotationPhase, Enter> = {
     const left = certificates.filter((certificate) => !previous.has(certificate))
     if (left.length === 0) return false
 
-    if (left.length < certificates.length)
+    if (left.length < certificates.length) {
       await replaceFile(certificatePath(dir, name), left.join(''))
+    }
 
     const keyPath = caPath(dir, `${name}.key`)
     const keys = pemBlocks(await readFile(keyPath, 'utf8'))
@@ -237,9 +239,11 @@ const writeCrossSigned = async (dir: string, next: string, signing: string): Pro
 export const isSuccessor = (current: string, crossSigned: string, previous: string): boolean => {
   const keys = pemBlocks(previous)
   // The latest is first, and the key of the next one signed it.
-  for (const block of pemBlocks(crossSigned).reverse())
-    if (keys.some((key) => new X509Certificate(block).verify(createPublicKey(key))))
+  for (const block of pemBlocks(crossSigned).reverse()) {
+    if (keys.some((key) => new X509Certificate(block).verify(createPublicKey(key)))) {
       keys.push(block)
+    }
+  }
 
   return pemBlocks(current).some((block) => keys.some((key) => sameKey(key, block)))
 }

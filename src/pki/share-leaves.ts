@@ -30,8 +30,9 @@ export const exportLeaves = async (dir: string): Promise<string> => {
 /** Throws SyntaxError if the text is not from `exportLeaves`. */
 export const importLeaves = async (dir: string, text: string): Promise<void> => {
   for (const [id, pair] of Object.entries(JSON.parse(text) as Record<string, string>)) {
-    if (!/^[a-z0-9.-]+(\/[a-z0-9.-]+)+$/.test(id) || id.includes('..'))
+    if (!/^[a-z0-9.-]+(\/[a-z0-9.-]+)+$/.test(id) || id.includes('..')) {
       throw new SyntaxError(`"${id}" is no name of a certificate`)
+    }
     await replaceFile(join(leavesDirectory(dir), `${id}${ending}`), pair)
   }
 }

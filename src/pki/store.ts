@@ -47,8 +47,9 @@ export const createDirectory = async (
 ): Promise<boolean> => {
   const scratch = besideOf(path)
   try {
-    for (const [name, content] of Object.entries(files))
+    for (const [name, content] of Object.entries(files)) {
       await replaceFile(`${scratch}/${name}`, content)
+    }
     await rename(scratch, path)
     await syncPath(dirname(path))
 

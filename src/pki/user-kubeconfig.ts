@@ -40,42 +40,48 @@ const refuse = (what: string, remedy: string): Error =>
 
 const requireName = (flag: '--user' | '--group', name: string): void => {
   const given = `${flag} ${JSON.stringify(name)}`
-  if (name === '' || name !== name.trim() || /\p{C}/u.test(name))
+  if (name === '' || name !== name.trim() || /\p{C}/u.test(name)) {
     throw refuse(
       `${given} is empty, has spaces around it, or has an invisible character`,
       'type the name again',
     )
+  }
 
   if (name.startsWith('-')) throw refuse(`${given} looks like a flag`, `write a name after ${flag}`)
-  if (flag === '--group' && name.includes(','))
+  if (flag === '--group' && name.includes(',')) {
     throw refuse(`${given} has a comma`, 'repeat --group for each group')
-  if (name === 'system:masters')
+  }
+  if (name === 'system:masters') {
     throw refuse(
       `${given} would have all rights, and nothing could take them away`,
       'use a group of your own, and bind cluster-admin to it',
     )
+  }
 
-  if (name.startsWith('system:') || (flag === '--user' && ownUsers.includes(name)))
+  if (name.startsWith('system:') || (flag === '--user' && ownUsers.includes(name))) {
     throw refuse(
       `${given} is reserved for the components of the cluster`,
       'use the name of a person or a team',
     )
+  }
 }
 
 const lifetimeOf = (ttl: string): number => {
   const [, count, unit] = /^(\d+)([mhd])$/.exec(ttl) ?? []
   const ms = Number(count) * units[unit as keyof typeof units]
-  if (!(ms > 0))
+  if (!(ms > 0)) {
     throw refuse(
       `--ttl cannot be ${JSON.stringify(ttl)}`,
       'write minutes, hours or days, such as 30m, 8h or 7d',
     )
+  }
 
-  if (ms > longestDays * units.d)
+  if (ms > longestDays * units.d) {
     throw refuse(
       `--ttl ${ttl} is too long for a certificate that cannot be revoked`,
       `use at most ${longestDays}d, or log in with OIDC`,
     )
+  }
 
   return ms
 }

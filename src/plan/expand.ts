@@ -100,11 +100,12 @@ export const expand = (
       const slotsOf = (need: Need): string[] => {
         const on = placed.get(need.phase) ?? []
         const own = placed.get(phase.id) ?? []
-        if (need.of === 'previous')
+        if (need.of === 'previous') {
           return own
             .slice(0, own.indexOf(machine))
             .slice(-1)
             .map((m) => slotId(need.phase, m))
+        }
 
         if (need.of === 'same') return on.includes(machine) ? [slotId(need.phase, machine)] : []
 

@@ -277,8 +277,9 @@ export const rollOut = (
     all.flatMap((batch) => batch.machines).filter((name) => !serving.unseen?.includes(name)),
   )
   const idsOf = new Map<string, string[]>()
-  for (const { id, phase, machine = '' } of slots)
+  for (const { id, phase, machine = '' } of slots) {
     if (rolled.has(machine)) idsOf.set(phase, [...(idsOf.get(phase) ?? []), id])
+  }
 
   const ordered = [
     ...slots.map((slot) => ({ ...slot, needs: needs.get(slot.id) ?? [] })),

@@ -146,8 +146,9 @@ export const tryConnections = async (
       typeof port === 'string' &&
       (!added.has(to) ||
         added.get(to)?.udpListeners?.some((listener) => `${listener.port}/udp` === port))
-    )
+    ) {
       return false
+    }
 
     return isThere(from) && isThere(to) && (added.has(from) || added.has(to))
   })

@@ -34,16 +34,18 @@ export interface ApiEndpoint extends ApiEntry {
  */
 export const apiEndpoints = (cluster: Cluster): ApiEndpoint[] => {
   const { hosted } = cluster
-  if (!hosted)
+  if (!hosted) {
     return controlPlanes(cluster).map(({ name, address }) => ({
       name,
       address,
       port: cluster.observed?.machines[name]?.apiServer?.port ?? apiServerPort,
     }))
+  }
 
   const { host, service } = hosted
-  if (service.type === 'LoadBalancer')
+  if (service.type === 'LoadBalancer') {
     return [{ name: host.name, address: service.address, port: cluster.endpoint.port }]
+  }
 
   return nodes(host).map(({ name, address }) => ({ name, address, port: service.port }))
 }

@@ -87,7 +87,7 @@ const etcdSection = (
   options: RenderOptions,
 ): object => {
   const extraEnvs = environmentList(goEnvironment(options))
-  if (!cluster.etcd.external && hasEtcdPod(machine))
+  if (!cluster.etcd.external && hasEtcdPod(machine)) {
     return {
       local: {
         imageTag: etcdImageOf(cluster).tag,
@@ -96,6 +96,7 @@ const etcdSection = (
         ...(extraEnvs.length > 0 ? { extraEnvs } : {}),
       },
     }
+  }
 
   return {
     external: {

@@ -36,10 +36,11 @@ export const renderNginx = (
   )
 
   const { endpoint } = cluster
-  if (endpoint.ipv6Address)
+  if (endpoint.ipv6Address) {
     listen.add(
       `    listen [${isColocated(cluster, machine) ? ipv6Of(endpoint) : '::'}]:${endpoint.port};`,
     )
+  }
 
   const tries = controlPlanes(cluster).length
   return `# Written by quorate; changes here are overwritten.

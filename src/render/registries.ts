@@ -48,8 +48,9 @@ const serversOf = (
   )
 
   // The mirror of all registries serves its own images under their own names.
-  if (!registry.mirrors && urls.some((url) => registryAt(cluster, url)?.[0] === host))
+  if (!registry.mirrors && urls.some((url) => registryAt(cluster, url)?.[0] === host)) {
     return inLab(cluster, [own], options)
+  }
 
   return inLab(
     cluster,

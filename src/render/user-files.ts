@@ -42,8 +42,9 @@ const readSecretFile = async (
     )
   })
 
-  if (!readOnly && content !== undefined && content !== kept)
+  if (!readOnly && content !== undefined && content !== kept) {
     await keepSecretFile(dir, name, content)
+  }
   return content
 }
 
@@ -77,8 +78,9 @@ export const userAuditLog: Feature = ({ controlPlane, extraArgs }, machine) => {
   if (
     !controlPlane?.files?.apiServer?.['audit-policy-file'] ||
     (flags['audit-webhook-config-file'] && !('audit-log-path' in flags))
-  )
+  ) {
     return {}
+  }
 
   const log = {
     'audit-log-path': '/var/log/kubernetes/audit/audit.log',

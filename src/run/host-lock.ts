@@ -92,8 +92,9 @@ export const takeHostLock = async (
     if (responses.some(isMine) || otherIn(responses) !== undefined) break
   }
 
-  if (otherIn(responses) === undefined)
+  if (otherIn(responses) === undefined) {
     responses.push(...(await query('take', responding.slice(responses.length))))
+  }
 
   const other = otherIn(responses)
   if (other !== undefined) {
@@ -162,8 +163,9 @@ const keepFresh = (
 
   const checkAge = (): void => {
     const ageMs = Date.now() - confirmedMs
-    if (ageMs >= staleMs && Date.now() >= excusedUntilMs)
+    if (ageMs >= staleMs && Date.now() >= excusedUntilMs) {
       lose(`no host confirmed it for ${Math.round(ageMs / 1000)} s`)
+    }
   }
 
   const look = async (): Promise<void> => {

@@ -18,8 +18,9 @@ export interface Lock {
 export const takeLock = async (path: string, verb: string, now: () => Date): Promise<Lock> => {
   await mkdir(dirname(path), { recursive: true, mode: 0o700 })
   const held = await tryProcessLock(resolve(path))
-  if (!held)
+  if (!held) {
     throw lockedBy(await readFile(path, 'utf8').then(parseOwner, fallBackTo(undefined)), now())
+  }
 
   const owner = thisProcess(verb, now())
   await replaceFile(path, JSON.stringify(owner), { durable: false }).catch(

@@ -47,8 +47,9 @@ const partsOf = (error: unknown): unknown[] =>
  * Returns the problem of an error. Unexpected errors become unexpected-step-error with their text.
  */
 export const asProblem = (error: unknown, machine?: string): Problem => {
-  if (error instanceof ProblemError)
+  if (error instanceof ProblemError) {
     return machine && !error.problem.machine ? { ...error.problem, machine } : error.problem
+  }
 
   return (
     ownDiskProblem(error) ??
@@ -126,12 +127,13 @@ export const runSteps = async (
       emit({ type: 'step.done', ...label, ms, changed })
     } catch (error) {
       // A step that ended because of the user's abort has not failed.
-      if (options.signal?.aborted)
+      if (options.signal?.aborted) {
         return void results.set(step.id, {
           step: step.id,
           outcome: 'not-run',
           ms: nowMs() - startedMs,
         })
+      }
 
       const [first = asProblem(error, step.machine), ...more] = partsOf(error).map((part) =>
         asProblem(part, step.machine),
@@ -181,8 +183,9 @@ export const runSteps = async (
 
 const causeChain = (error: Error): string => {
   const parts: string[] = []
-  for (let at: unknown = error.cause; at instanceof Error && parts.length < 5; at = at.cause)
+  for (let at: unknown = error.cause; at instanceof Error && parts.length < 5; at = at.cause) {
     parts.push(at.message)
+  }
   return parts.join(': ')
 }
 

@@ -6,8 +6,9 @@
 export const firstMissing = (have: unknown, want: unknown, path = ''): string | undefined => {
   if (want === null || want === undefined) return undefined
   // Servers omit empty values.
-  if (typeof want !== 'object')
+  if (typeof want !== 'object') {
     return have === want || (have === undefined && !want) ? undefined : path
+  }
   if (Array.isArray(want)) {
     const found = Array.isArray(have) ? have : []
     const missing = want.findIndex((one) =>

@@ -27,10 +27,13 @@ export const waitForNode = async (ctx: StepContext, machine: string): Promise<vo
     const node = await queryApiServer(ctx, (client) => client.find(nodePath(machine)))
     const { nodeInfo, conditions = [] } = (node?.status ?? {}) as NodeStatus
     const ready = conditions.find((condition) => condition.type === 'Ready')
-    if (nodeInfo?.kubeletVersion !== desired)
+    if (nodeInfo?.kubeletVersion !== desired) {
       reason = `it still reports version ${nodeInfo?.kubeletVersion ?? 'unknown'}`
-    else if (ready?.status !== 'True') reason = ready?.message ?? ready?.reason ?? 'it is not Ready'
-    else return true
+    } else if (ready?.status !== 'True') {
+      reason = ready?.message ?? ready?.reason ?? 'it is not Ready'
+    } else {
+      return true
+    }
 
     return undefined
   }

@@ -37,11 +37,15 @@ export const parsePackageUpdate = (text: string): PackageUpdate => {
   for (const line of text.split('\n')) {
     const [, name = '', from = '', to = ''] = /^Inst (\S+) (?:\[(\S+)\] )?\((\S+)/.exec(line) ?? []
     const [word, subject = ''] = line.split(' ')
-    if (name) found.packages.push({ name, from, to })
-    else if (word === 'Conf' && !found.packages.some((candidate) => candidate.name === subject))
+    if (name) {
+      found.packages.push({ name, from, to })
+    } else if (word === 'Conf' && !found.packages.some((candidate) => candidate.name === subject)) {
       found.unfinished.push(subject)
-    else if (word === 'Restart') found.unfinished.push(subject)
-    else if (word === 'Stale') found.stale = true
+    } else if (word === 'Restart') {
+      found.unfinished.push(subject)
+    } else if (word === 'Stale') {
+      found.stale = true
+    }
   }
 
   return found

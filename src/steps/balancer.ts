@@ -78,17 +78,19 @@ export const startBalancer: StepWork = {
     if (result.exit !== 0 || rivals.length > 0) ctx.forget(machine)
     else ctx.learn(machine, { units: activeUnits(units) })
 
-    if (result.exit !== 0)
+    if (result.exit !== 0) {
       throw problemError(
         'balancer-start-failed',
         { units: units.join(' '), stderr: result.stderr.trim().slice(-400) },
         { machine },
       )
+    }
 
     if (!inService || isSwitch || !manager.changes.start) return
 
-    for (const one of await responding(ctx, [machine]))
+    for (const one of await responding(ctx, [machine])) {
       await manager.changes.start(siteOf(ctx, manager), one).finally(() => ctx.forget(machine))
+    }
   },
 }
 
@@ -134,10 +136,12 @@ export const retireBalancer: StepWork = {
     const { stopped, retired } = remainsOf(ctx, facts)
     await stopInterimProxy(ctx, facts)
     await notifyPending(ctx, machine)
-    for (const manager of retired)
+    for (const manager of retired) {
       await manager.changes.retire(siteOf(ctx, manager), await responding(ctx, [machine]), [])
-    if (stopped.length > 0)
+    }
+    if (stopped.length > 0) {
       await ctx.fleet.machine(machine).sh(stopped.map(stopScript).join(''), { timeoutMs: 60_000 })
+    }
     ctx.forget(machine)
   },
 }

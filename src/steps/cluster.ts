@@ -89,7 +89,7 @@ const waitForCa = async (
       ? new Set(objects.flatMap(({ metadata }) => metadata.namespace ?? []))
       : []
 
-  for (const namespace of namespaces)
+  for (const namespace of namespaces) {
     await until(
       { everyMs: 500, withinMs: 120_000, signal, passing: isTransient },
       async () => {
@@ -108,6 +108,7 @@ const waitForCa = async (
         })
       },
     )
+  }
 }
 
 const fields: Readonly<Record<string, string>> = {

@@ -85,8 +85,9 @@ const usesLearner = async (ctx: StepContext, machine: string): Promise<boolean> 
     !hasMember(ctx, machine) ||
     getTopology(ctx.cluster) !== 'stacked' ||
     !(await ctx.inService())
-  )
+  ) {
     return false
+  }
 
   const agreed = await agreedMembers(ctx)
   return memberAt(agreed?.members ?? [], pick(ctx.cluster.machines, machine))?.isLearner === true
@@ -101,12 +102,13 @@ const reloadKubeconfigs = async (machine: Machine): Promise<void> => {
     },
   )
 
-  if (exit !== 0)
+  if (exit !== 0) {
     throw problemError(
       'kubeadm-failed',
       { what: 'a restart', output: (stdout + stderr).trim().slice(-600) },
       { machine: machine.name },
     )
+  }
 }
 
 /** Manifests that the machine lacks. One that is only switched off may have them all. */
@@ -138,37 +140,43 @@ const seeFacts = (
 
   const written = facts.files[stamp.file.path]
   const interrupts = written ? interruptedOn(ctx, machine) : []
-  if (isRestartUnfinished(facts))
+  if (isRestartUnfinished(facts)) {
     return {
       state: 'todo',
       reason: 'the last restart of its static pods was not completed',
       interrupts,
     }
+  }
 
-  if (written !== stamp.digest)
+  if (written !== stamp.digest) {
     return {
       state: 'todo',
       reason: 'static pods still run with another configuration or other certificates',
       interrupts,
     }
+  }
 
   const missing = manifestsOf(ctx, machine).filter((path) => facts.files[path] === undefined)
-  if (missing.length > 0)
+  if (missing.length > 0) {
     return { state: 'todo', reason: `missing: ${missing.join(', ')}`, interrupts }
+  }
 
   const lost = kubeletFiles.filter(
     (path) => facts.files[path] === undefined && facts.files[recordPath(path)] !== undefined,
   )
-  if (lost.length > 0)
+  if (lost.length > 0) {
     return { state: 'todo', reason: `missing: ${lost.join(', ')}`, interrupts: ['kubelet'] }
-  if (facts.units['kubelet.service'] !== 'active')
+  }
+  if (facts.units['kubelet.service'] !== 'active') {
     return { state: 'todo', reason: 'kubelet is not running' }
-  if (facts.outdated?.includes('kubelet.service'))
+  }
+  if (facts.outdated?.includes('kubelet.service')) {
     return {
       state: 'todo',
       reason: 'kubelet still runs the previous version',
       interrupts: ['kubelet'],
     }
+  }
 
   const idle = idleGateOf(ctx, facts)
   return idle ? { state: 'todo', reason: `${idle} is not running` } : { state: 'done' }
@@ -197,8 +205,9 @@ const see = async (ctx: StepContext, machine: string, facts: MachineFacts): Prom
     machine,
     facts.files[stamp.file.path] === stamp.digest,
   ).catch((error: unknown) => {
-    if (error instanceof ProblemError && error.problem.code === problemCodes['kubeadm-failed'])
+    if (error instanceof ProblemError && error.problem.code === problemCodes['kubeadm-failed']) {
       return error
+    }
     throw error
   })
 
@@ -206,16 +215,18 @@ const see = async (ctx: StepContext, machine: string, facts: MachineFacts): Prom
     outputs instanceof ProblemError &&
     ctx.cluster.controlPlane?.patches &&
     /patch|runtime\.Object/.test(String(outputs.problem.data.output))
-  )
+  ) {
     return { state: 'blocked', problem: outputs.problem }
+  }
 
-  if (outputs instanceof ProblemError)
+  if (outputs instanceof ProblemError) {
     return {
       state: 'todo',
       reason: 'kubeadm cannot write its manifests',
       interrupts: interruptedOn(ctx, machine),
       ...effectsOf(lacking),
     }
+  }
 
   const effects = effectsOf([...outputs, ...lacking])
   const rejected = await rejectedFlag(ctx.fleet.machine(machine), outputs)
@@ -247,12 +258,13 @@ const startFirst = async (ctx: StepContext, machine: string): Promise<void> => {
   const { exit, stdout, stderr } = await ctx.fleet
     .machine(machine)
     .sh(script, { timeoutMs: 240_000, allowFailure: true })
-  if (exit !== 0)
+  if (exit !== 0) {
     throw problemError(
       'kubeadm-failed',
       { what: 'starting the control plane', output: (stdout + stderr).trim().slice(-600) },
       { machine },
     )
+  }
 }
 
 const restart = async (
@@ -293,8 +305,9 @@ const restart = async (
   const restartsApi = outputs.some(
     ({ path, action }) => path === manifestOf('kube-apiserver') && action === 'write',
   )
-  if (member?.action === 'write')
+  if (member?.action === 'write') {
     await (restartsApi ? prepareToStopAfterApiServer : prepareToStop)(ctx, machine)
+  }
 
   // After a failed or killed restart, the previous configuration must not count as applied.
   await target.write([{ ...stamp.file, content: unfinished }])
@@ -317,12 +330,13 @@ const restart = async (
     )
 
     const { exit } = await target.sh(script, { timeoutMs: 400_000, allowFailure: true })
-    if (exit !== 0)
+    if (exit !== 0) {
       throw problemError(
         'control-plane-not-started',
         { reason: 'its API server is not ready' },
         { machine },
       )
+    }
   }
 
   await reloadKubeconfigs(target)
@@ -335,16 +349,18 @@ const start = async (
   desired?: readonly ManagedFile[],
 ): Promise<void> => {
   const [facts, stamp] = await Promise.all([ctx.facts(machine), kubeadmStamp(ctx, machine)])
-  if (!stamp)
+  if (!stamp) {
     throw problemError('unexpected-step-error', { reason: 'no kubeadm configuration' }, { machine })
+  }
 
   const target = ctx.fleet.machine(machine)
-  if (!ctx.overwrite)
+  if (!ctx.overwrite) {
     requireOverwrite(
       ctx,
       await editsOfOthers(ctx, machine, missingManifests(ctx, machine, facts)),
       machine,
     )
+  }
 
   try {
     // kubeadm would apply the patches that an earlier attempt has left.
@@ -423,7 +439,8 @@ export const waitForApi: StepWork = {
       text: `no API server is ready after ${usualStartMs / 1000} s. A slow host may need several minutes${log}`,
     })
 
-    if (!(await ctx.api(firstStartMs - usualStartMs)))
+    if (!(await ctx.api(firstStartMs - usualStartMs))) {
       throw problemError('api-server-timed-out', { seconds: firstStartMs / 1000 })
+    }
   },
 }

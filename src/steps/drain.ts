@@ -44,8 +44,9 @@ export const drainForUpgrade: StepWork = {
       !will ||
       units['kubelet.service'] !== 'active' ||
       !(await ctx.inService())
-    )
+    ) {
       return { state: 'done' }
+    }
 
     if (was && parseVersion(was).minor === parseVersion(will).minor) return { state: 'done' }
 
@@ -74,8 +75,9 @@ const findsFenced = async (ctx: StepContext, machine: string): Promise<boolean> 
 /** Opens a node again after an upgrade, and after a fence. */
 export const uncordonAfterUpgrade: StepWork = {
   observe: async (ctx, machine) => {
-    if ((await ctx.facts(machine)).files[drainedStamp] !== undefined)
+    if ((await ctx.facts(machine)).files[drainedStamp] !== undefined) {
       return { state: 'todo', reason: 'cordoned for an upgrade' }
+    }
 
     return (await findsFenced(ctx, machine))
       ? { state: 'todo', reason: 'fenced' }

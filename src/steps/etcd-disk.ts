@@ -7,15 +7,21 @@ import { etcdLog } from './etcd.js'
 import type { StepWork } from './step.js'
 
 const diskProblem = async (ctx: StepContext, machine: string): Promise<Problem | undefined> => {
-  if (!ctx.cluster.etcd.ownDisk || !etcdMachines(ctx.cluster).some(({ name }) => name === machine))
+  if (
+    !ctx.cluster.etcd.ownDisk ||
+    !etcdMachines(ctx.cluster).some(({ name }) => name === machine)
+  ) {
     return undefined
+  }
 
   const { reachable, etcdDiskFreeBytes, files } = await ctx.facts(machine)
   if (!reachable) return undefined
-  if (etcdDiskFreeBytes === undefined)
+  if (etcdDiskFreeBytes === undefined) {
     return problem('etcd-disk-not-mounted', { folder: etcdDataDir }, { machine })
-  if (files[etcdLog] !== undefined || ctx.dataLost?.has(machine) || !(await ctx.inService()))
+  }
+  if (files[etcdLog] !== undefined || ctx.dataLost?.has(machine) || !(await ctx.inService())) {
     return undefined
+  }
 
   const { stdout } = await ctx.fleet
     .machine(machine)

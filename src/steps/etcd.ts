@@ -49,12 +49,13 @@ export const etcdLog = `${etcdDataDir}/member/wal`
 
 const memberSpec = (ctx: StepContext, machine: string): MachineSpec => {
   const self = etcdMachines(ctx.cluster).find((candidate) => candidate.name === machine)
-  if (!self)
+  if (!self) {
     throw problemError(
       'unexpected-step-error',
       { reason: `${machine} has no etcd role` },
       { machine },
     )
+  }
 
   return self
 }
@@ -111,21 +112,23 @@ const seeMember = async (
   const hasData = files[etcdLog] !== undefined
   // An election may be in progress.
   const agreed = await agreedWithin(ctx, 5000)
-  if (!agreed)
+  if (!agreed) {
     return hasData
       ? { state: 'done' }
       : { state: 'blocked', problem: problem('etcd-quorum-missing', {}, { machine }) }
+  }
 
   const known = memberAt(agreed.members, memberSpec(ctx, machine))
   const lack = !known && hasData && (await lackOfRoom(ctx, memberSpec(ctx, machine)))
   if (lack) return { state: 'blocked', problem: lack }
-  if (!known)
+  if (!known) {
     return {
       state: 'todo',
       reason: hasData
         ? 'removed from the members; joins again'
         : 'not a member yet; joins as a learner',
     }
+  }
 
   // Without its manifest, a member does not run. That says nothing about its data, and
   // control-plane/start restores the manifest.
@@ -138,11 +141,12 @@ const seeMember = async (
   // A voter that has started has taken part, so its data is lost. The others were added, but their
   // first start was not completed.
   if (!hasStarted(known) || known.isLearner) return { state: 'todo', reason: 'is joining' }
-  if (lost && hasData)
+  if (lost && hasData) {
     return {
       state: 'todo',
       reason: 'does not serve; joins again without its data if it does not start',
     }
+  }
 
   if (lost) return { state: 'todo', reason: 'data lost; is removed and joins again as a learner' }
 
@@ -192,15 +196,17 @@ export const initialiseEtcd: StepWork = {
         hasEtcdPod(self) &&
         ctx.dataLost?.has(machine) &&
         (await ctx.facts(machine)).files[started] !== undefined
-      )
+      ) {
         await target.write([{ path: started, content: unfinished, mode: 0o600 }])
+      }
 
       // A member that was removed from the list has ended, and its unit does not restart it.
       ctx.forget(machine)
-    } else
+    } else {
       await target.sh(guestScript('etcd/initialise.sh', beginning(ctx, self)), {
         timeoutMs: await initialiseDeadlineMs(target),
       })
+    }
 
     const content = stampContent(ctx)
     await target.write([{ path: memberStamp, content, mode: 0o600 }])

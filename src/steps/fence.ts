@@ -62,8 +62,9 @@ export const fence = async (ctx: Context, machine: string, power?: Power): Promi
 
   if (power && (await power.isRunning(machine))) {
     // Its etcd member may still vote.
-    if (pick(ctx.cluster.machines, machine).roles.includes('etcd'))
+    if (pick(ctx.cluster.machines, machine).roles.includes('etcd')) {
       await requireOthers(ctx, machine, { returns: false })
+    }
     await power.powerOff(machine)
     ctx.forget(machine)
     ctx.forgetApi()

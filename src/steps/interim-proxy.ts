@@ -36,8 +36,9 @@ export const stopInterimProxy = async (
   ctx: StepContext,
   { machine, units }: MachineFacts,
 ): Promise<void> => {
-  if (units[interimProxyUnit] === 'active')
+  if (units[interimProxyUnit] === 'active') {
     await ctx.fleet.machine(machine).sh(`systemctl stop ${interimProxyUnit}`, { timeoutMs: 60_000 })
+  }
 }
 
 export const hasProxyOnLoopback = ({ cluster }: StepContext, machine: string): boolean =>

@@ -57,6 +57,7 @@ export const waitForKubeProxy = async (
   const { items } = await queryApiServer(access, (client) => client.list('/api/v1/nodes'))
   if (
     (seen?.status?.numberUnavailable ?? 0) > items.filter((node) => !nodeFactsOf(node).ready).length
-  )
+  ) {
     throw problemError('kube-proxy-not-running', { seconds: stallMs / 1000 })
+  }
 }

@@ -84,8 +84,9 @@ const outdatedRecords = async (
 ): Promise<string | undefined> => {
   const [first, second] = await storedConfigs(client)
   if (!first || !second) return 'kubeadm has no records in this cluster'
-  if (first.metadata.annotations?.[kubeadmRecord] !== (await kubeadmDigest(ctx)))
+  if (first.metadata.annotations?.[kubeadmRecord] !== (await kubeadmDigest(ctx))) {
     return 'recorded with another configuration'
+  }
 
   return (await correctedInfo(ctx, client)) === undefined
     ? undefined
@@ -127,18 +128,20 @@ export const recordKubeadm: StepWork = {
     const result = await ctx.fleet
       .machine(machine.name)
       .sh(script, { timeoutMs: recordMs, allowFailure: true })
-    if (result.exit !== 0)
+    if (result.exit !== 0) {
       throw problemError(
         'kubeadm-failed',
         { what: 'kubeadm init phase upload-config', output: result.stdout.trim().slice(-600) },
         { machine: machine.name },
       )
+    }
 
     // kubeadm copies the server from admin.conf, which is this control plane. New nodes would
     // depend on it.
     const kubeconfig = await correctedInfo(ctx, client)
-    if (kubeconfig !== undefined)
+    if (kubeconfig !== undefined) {
       await client.patch(clusterInfoPath, { data: { kubeconfig } }, { deadlineMs: 15_000 })
+    }
     await declare(client, recordObject(recordPlace, await storedConfigs(client)), ctx.signal)
 
     await client.patch(

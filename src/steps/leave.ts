@@ -72,8 +72,9 @@ const waitForDeletion = async (
       isGone,
       () => false,
     )
-  )
+  ) {
     return
+  }
 
   if (isNeeded) await client.patch(nodePath(name), { metadata: { finalizers: null } })
   const what = isNeeded
@@ -249,8 +250,9 @@ export const leaveWork = (leaving: Leaving): Record<string, StepWork> => {
           !(await findNode(ctx, name)) ||
           !(await responds(name)) ||
           (await isDrained(ctx, machineOfHost(name)))
-        )
+        ) {
           return done
+        }
 
         return { state: 'todo', reason: 'no longer in the file', interrupts: ['pods'] }
       },
@@ -260,8 +262,9 @@ export const leaveWork = (leaving: Leaving): Record<string, StepWork> => {
     },
     'leave/end': {
       observe: async (ctx, name) => {
-        if (!(await isPart(name)) || !(await responds(name)))
+        if (!(await isPart(name)) || !(await responds(name))) {
           return (await blockIfRunning(ctx, name)) ?? done
+        }
 
         const refusal = await whyBalancerStays(ctx, leaving, name)
         return refusal
@@ -287,13 +290,15 @@ export const leaveWork = (leaving: Leaving): Record<string, StepWork> => {
     },
     'leave/stop': {
       observe: async (ctx, name) => {
-        if ((await findNode(ctx, name)) || (await isPart(name)))
+        if ((await findNode(ctx, name)) || (await isPart(name))) {
           return { state: 'todo', reason: 'no longer in the file' }
+        }
         return done
       },
       run: async (ctx, name) => {
-        if (await isPart(name)) await remove(name, ctx)
-        else if (!(await responds(name)))
+        if (await isPart(name)) {
+          await remove(name, ctx)
+        } else if (!(await responds(name))) {
           ctx.emit({
             type: 'warned',
             problem: problem(
@@ -302,6 +307,7 @@ export const leaveWork = (leaving: Leaving): Record<string, StepWork> => {
               { machine: name, severity: 'warning' },
             ),
           })
+        }
 
         const node = await findNode(ctx, name)
         if (!node) return
@@ -313,8 +319,9 @@ export const leaveWork = (leaving: Leaving): Record<string, StepWork> => {
 
         await queryApiServer(ctx, async (client) => {
           await client.delete(nodePath(machineOfHost(name)))
-          if (node.metadata.finalizers)
+          if (node.metadata.finalizers) {
             await waitForDeletion(ctx, client, machineOfHost(name), next !== undefined)
+          }
           if (next) await client.create(next)
 
           // Kubernetes would wait a minute before it deletes the pods of a missing node.

@@ -104,8 +104,9 @@ const obstacle = (
 export const reachMachine: StepWork = {
   observe: async (ctx, machine): Promise<StepStatus> => {
     const facts = await ctx.facts(machine).catch((error: ProblemError) => error)
-    if (facts instanceof ProblemError)
+    if (facts instanceof ProblemError) {
       return { state: 'todo', reason: String(facts.problem.data.reason) }
+    }
     if (!facts.reachable) return { state: 'todo', reason: facts.error ?? 'does not answer' }
 
     const found = obstacle(ctx, facts)
@@ -140,9 +141,11 @@ const outdatedUnits = (
  * them while they start, and can hang.
  */
 const dropFollowers = (actions: Map<string, UnitAction>): void => {
-  for (const { units, files } of managers)
-    if (actions.get(units[0] ?? '') === 'restart')
+  for (const { units, files } of managers) {
+    if (actions.get(units[0] ?? '') === 'restart') {
       for (const unit of [...units.slice(1), ...files.helpers]) actions.delete(unit)
+    }
+  }
 }
 
 /** Running units that must reload a changed file or restart with a new program. */
@@ -211,16 +214,20 @@ const remainingWork = async (
     return { state: 'todo', reason, interrupts: outdated.flatMap(interruptedByProgram) }
   }
 
-  if (facts.files[pendingPath] !== undefined)
+  if (facts.files[pendingPath] !== undefined) {
     return { state: 'todo', reason: 'services still use the previous configuration' }
+  }
 
   const disabled = disabledUnits(ctx.cluster, facts)
-  if (disabled.length > 0)
+  if (disabled.length > 0) {
     return { state: 'todo', reason: `${disabled.join(' and ')} would not start at boot` }
-  if (hasPreviousFiles(facts))
+  }
+  if (hasPreviousFiles(facts)) {
     return { state: 'todo', reason: 'files of an earlier version of quorate are left' }
-  if (unusedPullFiles(facts, files).length > 0)
+  }
+  if (unusedPullFiles(facts, files).length > 0) {
     return { state: 'todo', reason: 'files of a removed registry or proxy are left' }
+  }
 
   return lacksRecords(facts, files)
     ? { state: 'todo', reason: 'its files are not recorded yet' }
@@ -236,11 +243,12 @@ export const configureMachine: StepWork = {
     const [facts, files] = await Promise.all([ctx.facts(machine), filesOf(ctx, machine)])
     const conflict = await registryConflict(ctx, facts)
     if (conflict) return { state: 'blocked', problem: conflict }
-    if (!files)
+    if (!files) {
       return {
         state: 'todo',
         reason: facts.reachable ? 'certificates are not issued yet' : 'does not answer',
       }
+    }
 
     const spec = ctx.cluster.machines.find((candidate) => candidate.name === machine)
     // The load balancers of an adopted cluster are handed over by an earlier step.
@@ -250,18 +258,20 @@ export const configureMachine: StepWork = {
     const occupied = spec
       ? occupiedUnits(ctx.cluster, spec, facts).filter((unit) => !isHandedOver(unit))
       : []
-    if (occupied.length > 0)
+    if (occupied.length > 0) {
       return {
         state: 'blocked',
         problem: problem('service-in-use', { units: occupied.join(' and ') }, { machine }),
       }
+    }
 
     let complete: ManagedFile[]
     try {
       complete = withPasswords(ctx, facts, files)
     } catch (error) {
-      if (error instanceof ProblemError)
+      if (error instanceof ProblemError) {
         return { state: 'blocked', problem: { ...error.problem, machine } }
+      }
       throw error
     }
 
@@ -296,12 +306,13 @@ export const configureMachine: StepWork = {
     await enableUnits(ctx, machine)
 
     const [facts, desired] = await Promise.all([ctx.facts(machine), filesOf(ctx, machine)])
-    if (!desired)
+    if (!desired) {
       throw problemError(
         'unexpected-step-error',
         { reason: 'no certificates were issued' },
         { machine },
       )
+    }
 
     const target = ctx.fleet.machine(machine)
     const complete = withPasswords(ctx, facts, desired)
@@ -315,8 +326,9 @@ export const configureMachine: StepWork = {
 
     const actions = toNotify(ctx, differs, facts)
     const wasCut = facts.files[pendingPath] !== undefined
-    for (const [unit, action] of await readPending(target, facts))
+    for (const [unit, action] of await readPending(target, facts)) {
       if (actions.get(unit) !== 'restart') actions.set(unit, action)
+    }
     dropFollowers(actions)
 
     const previous =
@@ -335,17 +347,19 @@ export const configureMachine: StepWork = {
     const sysctl = changed.filter(isSysctlFile).map((path) => `sysctl -q -e -p ${path}`)
     const tell = actions.size > 0 ? [...reread, ...sysctl] : [...reread, ...sysctl, nothingPending]
     if (tell.length > 0) await target.sh(`set -e\n${tell.join('\n')}\n`, { timeoutMs: 30_000 })
-    if (actions.size === 0 && !wasCut && !hasPreviousFiles(facts) && unused.length === 0)
+    if (actions.size === 0 && !wasCut && !hasPreviousFiles(facts) && unused.length === 0) {
       return ctx.learn(machine, {
         files: Object.fromEntries(all.map((f) => [f.path, sha256(f.content)])),
       })
+    }
 
     const later = new Map(
       [...actions].filter(([unit]) => isOfEntry(unit) && leavesVirtualIp(ctx, facts)),
     )
     const onLoopback = hasProxyOnLoopback(ctx, machine)
-    if (onLoopback && actions.has(apiSocket))
+    if (onLoopback && actions.has(apiSocket)) {
       await (later.has(apiSocket) ? startInterimProxy(ctx, machine) : stopInterimProxy(ctx, facts))
+    }
 
     await notifyUnits(
       ctx,
@@ -357,16 +371,19 @@ export const configureMachine: StepWork = {
 
     if (!onLoopback && hadProxyOnLoopback(previous)) await startInterimProxy(ctx, machine)
     if (outdatedUnits(ctx, facts).includes('kubelet.service')) await waitForNode(ctx, machine)
-    if (later.size > 0)
+    if (later.size > 0) {
       await target.write([
         previousFile(previous.filter(({ unit = '' }) => isOfEntry(unit))),
         pendingFile(later),
       ])
-    else if (actions.size > 0) await target.sh(nothingPending)
+    } else if (actions.size > 0) {
+      await target.sh(nothingPending)
+    }
 
     // Not while a program still runs with a configuration that refers to them.
-    if (later.size === 0 && hasPreviousFiles(facts))
+    if (later.size === 0 && hasPreviousFiles(facts)) {
       await target.sh(removePreviousFiles, { timeoutMs: 30_000 })
+    }
     await removePullFiles(ctx, machine, unused)
     ctx.forget(machine)
   },

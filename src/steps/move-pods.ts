@@ -11,8 +11,9 @@ export const warnAbout = (
   pods: readonly string[],
   what: string,
 ): void => {
-  if (pods.length > 0)
+  if (pods.length > 0) {
     emit({ type: 'note', level: 'warning', text: `${what}: ${pods.join(', ')}`, machine })
+  }
 }
 
 /**

@@ -69,9 +69,13 @@ const replace = async (client: KubernetesClient, next: Node): Promise<void> => {
     await client.patch(path, { metadata: { finalizers: null } })
     await client.delete(path)
     await client.create(next)
-  } else if (!present) await client.create(next)
+  } else if (!present) {
+    await client.create(next)
+  }
   // A kubelet has registered it in between. An empty pod subnet can be set.
-  else if (present.spec?.podCIDR === undefined) await client.patch(path, next)
+  else if (present.spec?.podCIDR === undefined) {
+    await client.patch(path, next)
+  }
 
   // Otherwise all fields would count as quorate's, because it has created the node.
   await client.patch(path, { metadata: { managedFields: next.metadata.managedFields } })
@@ -89,8 +93,9 @@ export const replaceMovedNodes = async (
   const { cluster } = ctx
   for (const machine of nodes(cluster)) {
     const node = seen.get(machine.name)
-    if (hasMoved(cluster, machine, node))
+    if (hasMoved(cluster, machine, node)) {
       await queryApiServer(ctx, (client) => client.apply(noteOf(copyOf(node))))
+    }
   }
 
   const moves = (await queryApiServer(ctx, unfinishedMoves)).map(async (next) => {

@@ -125,8 +125,9 @@ const declareNode = (
   queryApiServer(ctx, async (client) => {
     const have = await client.find<Node>(nodePath(machine.name))
     const desired = nodeOf(ctx, machine, annotations, have)
-    if (differenceOf(desired, have))
+    if (differenceOf(desired, have)) {
       await client.apply(desired, { deadlineMs: 15_000, ifVersion: have?.metadata.resourceVersion })
+    }
   })
 
 const lossesOf = (
@@ -168,12 +169,13 @@ export const declareNodes: StepWork = {
 
       const losses = await lossesOf(ctx, client, seen)
       const lost = losses.length > 0 ? { losses } : {}
-      if (moved.size > 0)
+      if (moved.size > 0) {
         return {
           state: 'todo',
           reason: `${[...moved].join(', ')} created again, with another pod subnet`,
           ...lost,
         }
+      }
 
       const annotationsOf = flannelAnnotations(ctx.cluster, seen)
       const found = nodes(ctx.cluster).map((machine) => {
@@ -235,8 +237,9 @@ export const withDeclaredNode = (start: StepWork): StepWork => ({
     // back.
     if (joins && (await ctx.inService()) && (await ctx.api(2000))) {
       const seen = await queryApiServer(ctx, readNodes)
-      if (!hasMoved(ctx.cluster, machine, seen.get(name)))
+      if (!hasMoved(ctx.cluster, machine, seen.get(name))) {
         await declareNode(ctx, machine, flannelAnnotations(ctx.cluster, seen)(machine))
+      }
     }
 
     await start.run(ctx, name)

@@ -135,12 +135,13 @@ export const notifyUnits = async (
     ctx.forget(machine)
 
     const data = { unit, reason, log, files: previous.map(({ path }) => path).join(', ') }
-    if (failures.length > 0)
+    if (failures.length > 0) {
       throw problemError(
         'take-back-failed',
         { ...data, failures: failures.join('; ') },
         { machine },
       )
+    }
 
     // The other units may have new certificates to read.
     const left = all.slice(i + 1)

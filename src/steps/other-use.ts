@@ -50,8 +50,9 @@ export const withFreeManager = (upload: StepWork): StepWork => ({
     if (use && 'problem' in use) throw new ProblemError(use.problem)
 
     // The upload records the state of the host, so it comes first.
-    if (!use || (await upload.observe(ctx, machine)).state !== 'done')
+    if (!use || (await upload.observe(ctx, machine)).state !== 'done') {
       await upload.run(ctx, machine)
+    }
     if (!use) return
 
     await ctx.fleet.machine(machine).sh(guestScript(use.free), { timeoutMs: 180_000 })

@@ -105,19 +105,23 @@ export const uploadPrograms: StepWork = {
   observe: async (ctx, machine) => {
     const facts = await ctx.facts(machine)
     const missing = missingPrograms(ctx.cluster, pick(ctx.cluster.machines, machine), facts.files)
-    if (missing.length > 0)
+    if (missing.length > 0) {
       return { state: 'todo', reason: `${missing.join(' and ')} not installed` }
-    if (facts.files[installingMark] !== undefined)
+    }
+    if (facts.files[installingMark] !== undefined) {
       return { state: 'todo', reason: 'an installation of Debian packages was interrupted' }
-    if (isInstalled(ctx, machine, facts) || isEnough(ctx, machine, facts.files[uploadStamp]))
+    }
+    if (isInstalled(ctx, machine, facts) || isEnough(ctx, machine, facts.files[uploadStamp])) {
       return { state: 'done' }
+    }
 
     const [has, needs] = [facts.processor, supportedProcessors.join(' or ')]
-    if (has && !supportedProcessors.includes(has))
+    if (has && !supportedProcessors.includes(has)) {
       return {
         state: 'blocked',
         problem: problem('processor-type-differs', { has, needs }, { machine }),
       }
+    }
 
     return {
       state: 'todo',
@@ -212,8 +216,9 @@ const interruptedOn = (
   if (restarts('etcd.service', ['etcd'])) found.push('etcd')
 
   // A new version of the kubelet restarts all static pods, including etcd.
-  if (isControlPlane && restarts('kubelet.service', apiPrograms))
+  if (isControlPlane && restarts('kubelet.service', apiPrograms)) {
     found.push('api-server', ...(roles.includes('etcd') ? (['etcd'] as const) : []))
+  }
   if (restarts('kubelet.service', nodePrograms)) found.push('kubelet')
   return [...new Set(found)]
 }

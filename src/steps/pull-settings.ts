@@ -16,8 +16,9 @@ const warned = new WeakMap<StepContext, Set<string>>()
 
 const warnOnce = (ctx: StepContext, { data }: Problem): void => {
   const fields = warned.get(ctx) ?? new Set()
-  if (!fields.has(String(data.field)))
+  if (!fields.has(String(data.field))) {
     ctx.emit({ type: 'warned', problem: problem('password-kept', data, { severity: 'warning' }) })
+  }
   warned.set(ctx, fields.add(String(data.field)))
 }
 
@@ -89,8 +90,9 @@ export const registryConflict = async (
     !reachable ||
     ctx.fleet.isLab ||
     !nodes(ctx.cluster).some(({ name, keep }) => name === machine && !keep)
-  )
+  ) {
     return undefined
+  }
 
   const { stdout } = await ctx.fleet
     .machine(machine)

@@ -115,12 +115,13 @@ const waitForDaemonSets = async (
   }
 
   const isLate = (): true => true
-  if (desired.length > 0)
+  if (desired.length > 0) {
     await until(
       { everyMs: 500, withinMs: daemonsMs, signal: ctx.signal, clock: ctx.clock },
       areBack,
       isLate,
     )
+  }
 
   warnAbout(
     ctx,
@@ -157,8 +158,9 @@ const hasServiceRules = async ({ fleet }: StepContext, machine: string): Promise
  * interrupted reboot has removed the machine's rules.
  */
 const anyHasServiceRules = async (ctx: StepContext): Promise<boolean> => {
-  for (const { name } of nodes(ctx.cluster))
+  for (const { name } of nodes(ctx.cluster)) {
     if (await hasServiceRules(ctx, name).catch(fallBackTo(false))) return true
+  }
   return false
 }
 
@@ -211,8 +213,9 @@ export const rebootWork = ({ before, powerOn }: Reboots): StepWork => {
     }
 
     if (!isNode(ctx, machine)) return { state: 'done' }
-    if (!(await hasReported(ctx, machine)))
+    if (!(await hasReported(ctx, machine))) {
       return { state: 'todo', reason: 'its kubelet has not reported since the reboot' }
+    }
 
     const node = await readNode(ctx, machine)
     const isOpen = cordonedFor(node) !== rebootReason && !keepsDaemonPodsAway(node)
@@ -279,8 +282,9 @@ export const rebootWork = ({ before, powerOn }: Reboots): StepWork => {
     const isBack = async (): Promise<boolean> => {
       await powerOn?.(machine)
       const state = await stateOf(ctx, machine)
-      if (state === 'as-before' && !requested && !ctx.signal?.aborted)
+      if (state === 'as-before' && !requested && !ctx.signal?.aborted) {
         requested = await request(ctx, machine)
+      }
 
       return state === 'rebooted'
     }

@@ -56,8 +56,9 @@ const removedImages = async (ctx: StepContext, facts: MachineFacts): Promise<str
     !isNode(part) ||
     facts.units['containerd.service'] !== 'active' ||
     Object.keys(ctx.bundleVersions).length === 0
-  )
+  ) {
     return []
+  }
 
   const { exit, stdout } = await ctx.fleet
     .machine(facts.machine)
@@ -140,8 +141,9 @@ export const installBundle: StepWork = {
     ])
     const interrupts = interruptedByReturn(ctx, facts)
 
-    if (seen.state === 'todo')
+    if (seen.state === 'todo') {
       return { ...seen, interrupts: [...new Set([...(seen.interrupts ?? []), ...interrupts])] }
+    }
 
     const removed = removedPrograms(ctx, facts)
     return seen.state === 'done' && removed.length > 0

@@ -97,8 +97,9 @@ export const renewExpired: StepWork = {
   run: async (ctx, machine) => {
     const target = ctx.fleet.machine(machine)
     const [invalid, desired = []] = [await invalidOn(ctx, machine), await ctx.desired(machine)]
-    if (invalid.some(isCa)) await replaceCa(target, desired)
-    else {
+    if (invalid.some(isCa)) {
+      await replaceCa(target, desired)
+    } else {
       await target.write(successors(invalid, desired))
       // Other programs read their files again. The kubelet selects its certificate at the start.
       await target.sh('systemctl try-restart kubelet.service', { timeoutMs: 60_000 })

@@ -33,8 +33,12 @@ export const endRestoredAlarms = async (ctx: StepContext): Promise<void> => {
   if (!alarms.some(({ alarm }) => alarm === 'NOSPACE')) return
 
   await reclaimSpace(ctx).catch((error: unknown) => {
-    if (!(error instanceof ProblemError) || error.problem.code !== problemCodes['etcd-still-full'])
+    if (
+      !(error instanceof ProblemError) ||
+      error.problem.code !== problemCodes['etcd-still-full']
+    ) {
       throw error
+    }
     // The API is needed to delete objects, so the restore continues.
     ctx.emit({ type: 'warned', problem: { ...error.problem, severity: 'warning' } })
   })

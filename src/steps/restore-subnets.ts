@@ -37,10 +37,11 @@ export const notePodSubnets = async (ctx: StepContext, machine: string): Promise
       })
     })
 
-  if (listed)
+  if (listed) {
     await ctx.fleet
       .machine(machine)
       .write([{ path, content: JSON.stringify(subnetsOf(listed.items)), mode: 0o600 }])
+  }
 }
 
 /**
@@ -77,9 +78,9 @@ export const keepPodSubnets = async (
       const isTaken = Object.values(now).some((others) =>
         others.split(',').some((other) => podCIDRs.includes(other)),
       )
-      if (now[name] === undefined && !isTaken)
+      if (now[name] === undefined && !isTaken) {
         await client.apply(node, { manager: 'quorate-restore' })
-      else {
+      } else {
         const text = `it loses the pod subnet ${subnets}. If its pods have no network then, run: quorate machine reboot ${name}`
         ctx.emit({ type: 'note', level: 'warning', text, machine: name })
       }

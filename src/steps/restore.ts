@@ -89,12 +89,13 @@ const requireRoom = async (machine: Machine, snapshot: string): Promise<void> =>
     timeoutMs: 30_000,
   })
   const [freeMiB, needMiB] = stdout.trim().split(' ').map(Number)
-  if (freeMiB !== undefined && needMiB !== undefined)
+  if (freeMiB !== undefined && needMiB !== undefined) {
     throw problemError(
       'machine-disk-too-small',
       { folder: etcdDataDir, freeMiB, needMiB },
       { machine: machine.name },
     )
+  }
 }
 
 const stop = async (
@@ -118,8 +119,9 @@ const stop = async (
   await target.sh([...functions, guestScript('etcd/restore.sh', parameters)].join('\n'), {
     timeoutMs,
   })
-  if (controlPlanes(ctx.cluster).some((candidate) => candidate.name === machine))
+  if (controlPlanes(ctx.cluster).some((candidate) => candidate.name === machine)) {
     await writeFlagFiles(target, files, id)
+  }
   ctx.forget(machine)
 }
 

@@ -60,8 +60,9 @@ export const signOfLife = async (
   machine: MachineSpec,
   hasNode: boolean,
 ): Promise<string | undefined> => {
-  if (hasNode && (await renewsLease(ctx, machineOfHost(machine.name))))
+  if (hasNode && (await renewsLease(ctx, machineOfHost(machine.name)))) {
     return 'its kubelet reports to the API'
+  }
   const mayHold = machine.roles.includes('balancer') && hasVirtualIp(ctx.cluster)
   return mayHold && (await hasVirtualIpElsewhere(ctx)) ? 'it has the virtual IP' : undefined
 }

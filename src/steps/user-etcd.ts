@@ -64,40 +64,44 @@ const examineUserEtcd = async (
   const failed = asked.flatMap((one) => (one.status ? [] : [one]))
   const mayMiss = ctx.usesSameEtcd && seen.length > 0
   const needed = failed.find(({ error }) => !mayMiss || !isSilence(error))
-  if (needed)
+  if (needed) {
     return blocked('external-etcd-unreachable', {
       endpoint: needed.machine,
       reason: describeError(needed.error),
     })
+  }
 
   for (const { machine, status, members } of seen) {
-    if (compareVersions(status.version, minimumEtcdVersion) < 0)
+    if (compareVersions(status.version, minimumEtcdVersion) < 0) {
       return blocked('external-etcd-too-old', {
         endpoint: machine,
         version: status.version,
         minimum: minimumEtcdVersion,
       })
+    }
 
     const alarm = status.alarms[0]
-    if (alarm)
+    if (alarm) {
       return blocked('external-etcd-alarm', {
         endpoint: machine,
         alarm: alarm.alarm,
         member: alarm.memberId,
       })
+    }
 
     if (status.leaderId === '0') return withoutQuorum(machine, 'it has no leader', members.length)
   }
 
   const clusters = new Set(seen.map((one) => one.status.clusterId))
   const [first] = seen
-  if (first && clusters.size > 1)
+  if (first && clusters.size > 1) {
     return blocked('external-etcd-without-quorum', {
       endpoint: first.machine,
       why: `the endpoints belong to ${clusters.size} different clusters`,
       members: 0,
       quorum: 0,
     })
+  }
 
   if (!first || failed.length === 0) return { state: 'done' }
 
@@ -106,8 +110,9 @@ const examineUserEtcd = async (
   const agreed = await Promise.any(seen.map(({ client }) => client.memberList(options))).catch(
     fallBackTo(undefined),
   )
-  if (!agreed)
+  if (!agreed) {
     return withoutQuorum(first.machine, 'it does not reach the other members', first.members.length)
+  }
 
   const silent = failed.map(({ machine, error }) => `${machine} (${describeError(error)})`)
   return { state: 'todo', reason: `no answer from ${silent.join(', ')}` }

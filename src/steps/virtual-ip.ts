@@ -117,18 +117,20 @@ export const settleVirtualIp: StepWork = {
       (await Promise.all(present.map(({ facts }) => differentManagersFiles(ctx, facts)))).flat(),
     )
     const [previous] = await previousManagers(ctx)
-    if (previous)
+    if (previous) {
       return {
         state: 'todo',
         reason: `${previous.title} hands the virtual IP over to ${manager.title}`,
         interrupts: ['entry'],
         ...effects,
       }
+    }
 
     const seen = seenOf([await manager.changes.settle(siteOf(ctx, manager))])
     const silent = balancerNames(ctx).filter((name) => !all.some((one) => one.name === name))
-    if (seen.state === 'done' && silent.length > 0 && manager.changes.start)
+    if (seen.state === 'done' && silent.length > 0 && manager.changes.start) {
       return { state: 'todo', reason: `${silent.join(' and ')} not joined yet`, ...effects }
+    }
 
     return { ...seen, ...effects }
   },

@@ -29,12 +29,13 @@ const checkRuns = (timing: Timing) => {
 export const proxyGoneSeenMs = (timing: Timing): Span => {
   const { quick, periodMs, looksMs, fall, intervalMs } = checkRuns(timing)
   // Worst case: the proxy stops just after the last attempt of a run.
-  if (quick)
+  if (quick) {
     return span(
       0,
       periodMs - looksMs + askedMs,
       `refused at the next check, ${intervalMs} ms apart`,
     )
+  }
 
   const because = `${fall} refused checks ${intervalMs} ms apart`
   return span((fall - 1) * periodMs, fall * periodMs, because)
@@ -47,12 +48,13 @@ export const proxyFrozenSeenMs = (timing: Timing): Span => {
   const because = `${fall} checks without an answer in ${timeoutMs} ms`
 
   // Attempts start at fixed times. If one takes until its time limit, the next starts at once.
-  if (quick)
+  if (quick) {
     return span(
       fall * timeoutMs,
       periodMs - looksMs + timeoutMs + (fall - 1) * Math.max(timeoutMs, intervalMs),
       because,
     )
+  }
 
   return span((fall - 1) * periodMs + timeoutMs, fall * periodMs + timeoutMs, because)
 }

@@ -60,8 +60,9 @@ it('fits on one screen, with its assumptions', async () => {
     'Pods keep running',
     'proven backup',
     'no drill of prod',
-  ])
+  ]) {
     expect(out).toContain(text)
+  }
 })
 
 it('names the fewest machines that keep the limit', async () => {

@@ -26,8 +26,9 @@ it('a file that lacks whole chunks at its end, or has more, is rejected', async 
     file.subarray(0, -chunk - 16),
     file.subarray(0, -2 * chunk - 32),
     Buffer.concat([file, Buffer.alloc(16)]),
-  ])
+  ]) {
     await expect(decrypted(changed, chunk)).rejects.toThrow('ends too early or was changed')
+  }
 })
 
 it('text is compressed and random data is not, in one file that gzip and earlier releases read', async () => {
@@ -48,6 +49,7 @@ it('text is compressed and random data is not, in one file that gzip and earlier
   // Earlier releases decrypt with the package, and decompress with one stream. A piece can end
   // exactly where a member ends.
   const opened = Buffer.from(await (await decrypterFor({}, dir)).decrypt(await encrypted(file)))
-  for (const pieces of [inPieces(opened, chunk), Readable.from(members)])
+  for (const pieces of [inPieces(opened, chunk), Readable.from(members)]) {
     expect((await buffer(pieces.pipe(createGunzip()))).equals(plain)).toBe(true)
+  }
 })

@@ -30,19 +30,24 @@ const brokenRule = ({ method, url, headers }, body, wantsToken) => {
     (name) => /^(host|x-amz-.*|content-md5)$/.test(name) && !signed.includes(name),
   )
   if (unsigned) return `${unsigned} is not signed`
-  if (headers['x-amz-security-token'] !== (wantsToken ? token : undefined))
+  if (headers['x-amz-security-token'] !== (wantsToken ? token : undefined)) {
     return 'the session token is wrong'
-  if (headers['x-amz-content-sha256'] !== createHash('sha256').update(body).digest('hex'))
+  }
+  if (headers['x-amz-content-sha256'] !== createHash('sha256').update(body).digest('hex')) {
     return 'the SHA-256 is wrong'
-  if (method === 'POST' && /form-urlencoded/.test(headers['content-type'] ?? ''))
+  }
+  if (method === 'POST' && /form-urlencoded/.test(headers['content-type'] ?? '')) {
     return `${url} is sent as a form`
-  if (method === 'PUT' && headers['content-length'] === undefined)
+  }
+  if (method === 'PUT' && headers['content-length'] === undefined) {
     return 'Content-Length is missing'
+  }
   if (
     method === 'PUT' &&
     headers['content-md5'] !== createHash('md5').update(body).digest('base64')
-  )
+  ) {
     return 'Object Lock requires a checksum'
+  }
 
   return undefined
 }
@@ -87,8 +92,9 @@ describe.skipIf(!program)(
         async (asked, response) => {
           const body = await buffer(asked)
           const broken = brokenRule(asked, body, wantsToken)
-          if (broken)
+          if (broken) {
             return response.writeHead(400).end(`<Error><Message>${broken}</Message></Error>`)
+          }
 
           const { expect: _, ...given } = asked.headers
           const headers = wantsToken ? await withoutToken(asked) : given
@@ -115,8 +121,9 @@ describe.skipIf(!program)(
       endpoint = `https://localhost:${port}`
       proxy = createProxy().on('connect', ({ url, headers }, socket) => {
         socket.on('error', () => socket.destroy())
-        if (headers['proxy-authorization'] !== `Basic ${btoa('ann:p@ss')}`)
+        if (headers['proxy-authorization'] !== `Basic ${btoa('ann:p@ss')}`) {
           return socket.end('HTTP/1.1 407 Proxy Authentication Required\r\n\r\n')
+        }
 
         tunnels.push(url)
         const next = connect(port, '127.0.0.1', () =>

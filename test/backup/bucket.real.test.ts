@@ -21,8 +21,9 @@ const content = randomBytes(20 * mebibyte + 7)
 
 /** In pieces that do not fit the parts of an upload. */
 async function* pieces(): AsyncGenerator<Uint8Array> {
-  for (let at = 0; at < content.length; at += 3 * mebibyte + 1)
+  for (let at = 0; at < content.length; at += 3 * mebibyte + 1) {
     yield content.subarray(at, at + 3 * mebibyte + 1)
+  }
 }
 
 describe.skipIf(!program)('a bucket on a real server', () => {
@@ -88,8 +89,9 @@ describe.skipIf(!program)('a bucket on a real server', () => {
   const makeOld = async (): Promise<void> => {
     const begun = join(server.directory, 'data', server.bucket, '.sgwtmp')
     const weekAgo = Date.now() / 1000 - 7 * 86_400
-    for (const name of await readdir(begun, { recursive: true }))
+    for (const name of await readdir(begun, { recursive: true })) {
       await utimes(join(begun, name), weekAgo, weekAgo)
+    }
   }
 
   it('keeps a backup that was uploaded in parts', async () => {

@@ -90,8 +90,9 @@ describe('a backup', () => {
   it('is rejected if it is truncated, changed or does not match its manifest', async () => {
     const file = await make()
     const damaged = problemCodes['backup-damaged']
-    for (const length of [0, 100, 70_000, file.length - 1])
+    for (const length of [0, 100, 70_000, file.length - 1]) {
       expect(await codeOf(open(file.subarray(0, length))), `${length}`).toBe(damaged)
+    }
 
     const flipped = Buffer.from(file)
     flipped[file.length >> 1] = (flipped[file.length >> 1] ?? 0) ^ 1

@@ -51,9 +51,11 @@ const stored = (): string[] =>
 
 /** As the schedule stores them. */
 const store = (...names: string[]): void => {
-  for (const name of names)
-    for (const file of [name, ...(name.endsWith('.age') ? [`${name}.scheduled`] : [])])
+  for (const name of names) {
+    for (const file of [name, ...(name.endsWith('.age') ? [`${name}.scheduled`] : [])]) {
       writeFileSync(at('folder', file), '')
+    }
+  }
 }
 
 const run = async (
@@ -115,8 +117,9 @@ const observed = async (): Promise<string> => {
 
 beforeEach(() => {
   rmSync(root, { recursive: true, force: true })
-  for (const name of ['folder', 'state', 'etc', 'members', 'bin', 'pki/etcd'])
+  for (const name of ['folder', 'state', 'etc', 'members', 'bin', 'pki/etcd']) {
     mkdirSync(at(name), { recursive: true })
+  }
 
   const { privateKey } = generateKeyPairSync('ed25519')
   const key = String(privateKey.export({ type: 'pkcs8', format: 'pem' }))
@@ -134,8 +137,9 @@ beforeEach(() => {
   writeFileSync(at('bin', 'age'), '#!/bin/sh\nwhile [ "$1" != -o ]; do shift; done\ncat > "$2"\n')
   writeFileSync(at('bin', 'etcdctl'), etcdctl)
   for (const name of ['age', 'etcdctl']) chmodSync(at('bin', name), 0o755)
-  for (const [i, name] of ['a', 'b', 'c'].entries())
+  for (const [i, name] of ['a', 'b', 'c'].entries()) {
     writeFileSync(at('members', name), statusOf(i + 1, 1, 100))
+  }
 })
 
 // Each run starts about fifty processes.
@@ -286,8 +290,9 @@ for i in 1 2 3 4 5; do read -r _ <&8; [ $i != 5 ] || rm ${at('slow')}; echo >&9;
     writeFileSync(at('members', 'b'), statusOf(2, 1, 200, 'memberID:2 alarm:CORRUPT '))
     expect(await sourceOf()).toBe('a')
 
-    for (const [i, name] of ['a', 'b', 'c'].entries())
+    for (const [i, name] of ['a', 'b', 'c'].entries()) {
       writeFileSync(at('members', name), statusOf(i + 1, 0, 100))
+    }
     expect(await sourceOf()).toBeUndefined()
     expect(readFileSync(at('state', 'backup-problem'), 'utf8')).toContain(
       'no etcd member responds and has a leader',

@@ -54,8 +54,9 @@ describe('a full disk', () => {
       stderr: 'tar: x: No space left on device',
     })
 
-    for (const error of [ours, theirs])
+    for (const error of [ours, theirs]) {
       expect(asDiskFull(error, 'x')).toMatchObject({ problem: { code: 'Q2003' }, cause: error })
+    }
 
     const other = problemError('build-failed', { module: 'x', output: 'syntax error' })
     expect(asDiskFull(other, 'x')).toBe(other)

@@ -65,7 +65,7 @@ export const mirrorOf = async (bundles: readonly Mirrored[], dir: string, option
     add(image, 'manifests', Buffer.from(JSON.stringify(manifest)))
 
   const indexes = new Map<string, object[]>()
-  for (const bundle of bundles)
+  for (const bundle of bundles) {
     for (const pin of (await pinsOf(bundle)).releases) {
       const content = await contentOf(pin, bundle, join(dir, bundle.processor), options)
       if (pin.image) {
@@ -82,9 +82,11 @@ export const mirrorOf = async (bundles: readonly Mirrored[], dir: string, option
         sums.push(`${pin.url} sha256:${digestOf(content)}`)
       }
     }
+  }
 
-  for (const [image, manifests] of indexes)
+  for (const [image, manifests] of indexes) {
     sums.push(`${image} ${addManifest(image, { manifests }).digest}`)
+  }
 
   const pins = join(dir, 'pins')
   await cp(pinsDir, pins, { recursive: true })

@@ -111,8 +111,9 @@ describe.each(knownVersions)('the pins of Kubernetes %s', async (version) => {
           .sort((a, b) => b.path.length - a.path.length)[0]
 
         // agnhost has its own version numbers.
-        if (as !== 'agnhost')
+        if (as !== 'agnhost') {
           expect([as, of?.version.replace('+incompatible', '')]).toEqual([as, version])
+        }
       }
     }
   })
@@ -120,11 +121,13 @@ describe.each(knownVersions)('the pins of Kubernetes %s', async (version) => {
   it('give each image the version of its programs as the tag', () => {
     const versions = programVersions(pins)
     // The program of pause has no version.
-    for (const image of pins.images.filter(({ program }) => program !== 'pause'))
-      for (const program of programsOfImage(image))
+    for (const image of pins.images.filter(({ program }) => program !== 'pause')) {
+      for (const program of programsOfImage(image)) {
         expect(image.reference.replace(/^.*:v?/, 'v').replace(/-0$/, ''), program).toBe(
           versions[program],
         )
+      }
+    }
   })
 
   it('contain the images that are rendered', () => {
@@ -167,20 +170,23 @@ describe.each(knownVersions)('the pins of Kubernetes %s', async (version) => {
       ),
     )
 
-    for (const { programs, url, image } of pins.releases)
-      for (const program of programs)
+    for (const { programs, url, image } of pins.releases) {
+      for (const program of programs) {
         expect(url ?? image).toContain(
           versions[program] ??
             pins.images.find((candidate) => candidate.program === program).reference,
         )
+      }
+    }
   })
 
   it('contain the digest of every release, for both architectures', async () => {
-    for (const processor of ['amd64', 'arm64'])
+    for (const processor of ['amd64', 'arm64']) {
       for (const { url, digest } of (await readPins(version, pinsDir, processor)).releases) {
         expect(digest).toMatch(/^sha(256:[0-9a-f]{64}|512:[0-9a-f]{128})$/)
         expect(url ?? processor).toContain(processor)
       }
+    }
   })
 
   it('use the same version of Kubernetes for all its images', () => {

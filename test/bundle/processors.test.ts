@@ -84,8 +84,9 @@ const build = async (processor: string, tools = ['usr/bin/sh', 'usr/sbin/nft'], 
 const bundles = {}
 
 beforeAll(async () => {
-  for (const processor of [ownProcessor(), otherProcessor])
+  for (const processor of [ownProcessor(), otherProcessor]) {
     bundles[processor] = await build(processor)
+  }
 })
 
 afterAll(() => vi.unstubAllEnvs())
@@ -107,8 +108,9 @@ it.each([ownProcessor(), otherProcessor])(
       )
 
       const root = directory()
-      for (const { digest } of (await entry.read()).blobs.slice(1))
+      for (const { digest } of (await entry.read()).blobs.slice(1)) {
         execFileSync('tar', ['-xf', join(blobs, 'blobs', digest.replace(':', '/')), '-C', root])
+      }
       return (...paths: string[]) => paths.map((path) => readFileSync(join(root, path), 'utf8'))
     }
 

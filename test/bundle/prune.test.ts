@@ -28,8 +28,9 @@ beforeEach(async () => {
   dir = await mkdtemp(join(tmpdir(), 'quorate-prune-'))
   pinsDir = await tinyPins(join(dir, 'pins'))
   cache = await tinyBundle(join(dir, 'cache'), pinsDir)
-  for (const label of await readdir(join(cache.root, 'objects')))
+  for (const label of await readdir(join(cache.root, 'objects'))) {
     await utimes(join(cache.root, 'objects', label), 0, 0)
+  }
 })
 
 afterEach(() => rm(dir, { recursive: true, force: true }))

@@ -26,26 +26,30 @@ export const releaseServer = async (
   const asked: Asked[] = []
   const server = createServer(async (request, response) => {
     const path = request.url ?? ''
-    if (request.method !== 'HEAD')
+    if (request.method !== 'HEAD') {
       asked.push({
         path,
         range: request.headers.range,
         authorization: request.headers.authorization,
       })
+    }
 
     const file = files[path]
     if (await trouble(request, response, file)) return
     if (!file) return void response.writeHead(404).end('no such file')
-    if (request.method === 'HEAD')
+    if (request.method === 'HEAD') {
       return void response.writeHead(200, { 'content-length': file.length }).end()
+    }
 
     const [, from] = /^bytes=(\d+)-$/.exec(request.headers.range ?? '') ?? []
-    if (from === undefined)
+    if (from === undefined) {
       return void response.writeHead(200, { 'content-length': file.length }).end(file)
+    }
 
     const start = Number(from)
-    if (start >= file.length)
+    if (start >= file.length) {
       return void response.writeHead(416, { 'content-range': `bytes */${file.length}` }).end()
+    }
 
     const rest = file.subarray(start)
     const range = `bytes ${start}-${file.length - 1}/${file.length}`

@@ -210,8 +210,9 @@ describe('programs from releases', () => {
     await serve(
       { '/token?service=s&scope=pull': json({ token: 'anyone' }) },
       (request, response) => {
-        if (!request.url?.startsWith(image) || request.headers.authorization === 'Bearer anyone')
+        if (!request.url?.startsWith(image) || request.headers.authorization === 'Bearer anyone') {
           return false
+        }
 
         response
           .writeHead(401, {
@@ -235,8 +236,9 @@ describe('programs from releases', () => {
         if (request.method === 'HEAD') return false
 
         // The failure happens while the other download is running.
-        while (request.url?.includes('etcd') && held.length < 1)
+        while (request.url?.includes('etcd') && held.length < 1) {
           await new Promise((done) => setTimeout(done, 5))
+        }
         if (!request.url?.includes('runc')) return false
 
         held.push(once(response, 'close'))

@@ -36,8 +36,9 @@ const directoryOf = (text: string, ...flags: string[]): string => {
 
   const input = `#include <stdio.h>\nint main(void) { puts("${text}"); return 0; }`
   execFileSync('gcc', ['-x', 'c', '-', '-o', join(directory, 'program'), ...flags], { input })
-  for (const name of unpinned.release.programs)
+  for (const name of unpinned.release.programs) {
     cpSync(join(directory, 'program'), join(directory, name))
+  }
 
   return directory
 }
@@ -191,8 +192,9 @@ it.skipIf(!base?.rootfs)(
   async () => {
     const cache = newCache()
     mkdirSync(join(cache.root, 'objects'))
-    for (const label of Object.keys(base.objects))
+    for (const label of Object.keys(base.objects)) {
       symlinkSync(openCache().place(label), cache.place(label))
+    }
 
     await writeReady(
       cache.root,

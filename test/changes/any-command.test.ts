@@ -280,8 +280,9 @@ const expectNoHarm = async ({ command, n, setting, draft }, label: string): Prom
   const isAll = command.applies === 'all files'
   const mustFail = command.applies !== undefined && (setting.isBad || (isAll && !draft.isValid))
   check(`the exit status is ${exit}`, exit !== 0).toBe(mustFail)
-  if (command.plan && exit === 0)
+  if (command.plan && exit === 0) {
     check('the command has a plan without refusals', isRefused).toBe(false)
+  }
 
   const traces = setting.trace ? await tracesOf(setting.trace) : []
   if (setting.isBad || !command.applies) check('machines with the setting', traces).toEqual([])
@@ -310,11 +311,12 @@ const expectNoHarm = async ({ command, n, setting, draft }, label: string): Prom
       isPlanned(pod.split(', ')[1]),
   }
 
-  for (const [what, isAllowed] of Object.entries(mayChange))
+  for (const [what, isAllowed] of Object.entries(mayChange)) {
     check(
       `${what} outside of the scope`,
       changesOutside(isAllowed, before[what], after[what]),
     ).toEqual([])
+  }
 
   return mayApply && exit !== 0
 }

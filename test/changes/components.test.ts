@@ -29,8 +29,9 @@ describe('one component of a running cluster', () => {
     // The standby changes first. Its installation completes although nobody waits for it.
     const changed: string[] = []
     await killedAt(command, (event) => {
-      if (event.type === 'step.started' && event.step.startsWith('update/machine/'))
+      if (event.type === 'step.started' && event.step.startsWith('update/machine/')) {
         changed.push(event.machine ?? '')
+      }
       return changed.length === 1
     })
 

@@ -58,10 +58,11 @@ it('does not go back, also not in a restore', async () => {
   const [before] = readdirSync(lab.state, { recursive: true }).filter((file) =>
     /before-etcd-3\.7.*age$/.test(file),
   )
-  for (const args of [['up'], ['restore', join(lab.state, before), '--yes', name]])
+  for (const args of [['up'], ['restore', join(lab.state, before), '--yes', name]]) {
     expect((await run([...args, withEtcd('3.6')])).err).toContain(
       problemCodes['etcd-version-not-possible'],
     )
+  }
 
   await mark('later')
   await ok(['restore', join(lab.state, before), '--yes', name])

@@ -382,8 +382,9 @@ describe('a control plane in another cluster', () => {
     expectProven(report, faults)
 
     const drilled = report.faults.filter((fault) => faults.includes(fault.id))
-    for (const one of drilled)
+    for (const one of drilled) {
       expect(one.victim.machines, one.id).toEqual([expect.stringMatching(/^m-[123]$/)])
+    }
 
     // Only the API server of the hosted cluster was killed. Those of the host cluster have run
     // since its start, except on the machine that lost power.
@@ -416,11 +417,12 @@ describe('a control plane in another cluster', () => {
   })
 
   it('recovers when the node is back', async () => {
-    for (const name of ['m-1', 'm-2', 'm-3'])
+    for (const name of ['m-1', 'm-2', 'm-3']) {
       expect(
         (await ssh(host, name, 'ip -4 route show proto 115')).trim().split('\n'),
         name,
       ).toHaveLength(2)
+    }
 
     await ok(['check', host])
     await ok(['check', guest])

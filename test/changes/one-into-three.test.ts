@@ -29,12 +29,13 @@ it('turns one control plane without an endpoint into three', async () => {
 
   const first = document.toJS().spec.machines.findIndex(({ name }) => name === 'cp-1')
   document.addIn(['spec', 'machines', first, 'roles'], 'balancer')
-  for (const { name, address } of on.hosts.filter(({ kind }) => kind === 'spare'))
+  for (const { name, address } of on.hosts.filter(({ kind }) => kind === 'spare')) {
     document.addIn(['spec', 'machines'], {
       name,
       address,
       roles: ['control-plane', 'etcd', 'balancer'],
     })
+  }
 
   writeFileSync(file, String(document))
 
@@ -48,8 +49,9 @@ it('turns one control plane without an endpoint into three', async () => {
   expect(holders.at(-1)).toMatch(/^cp-\d$/)
   expect(holders.filter((names) => names.includes('+'))).toEqual([])
   await expectUndisturbed()
-  for (const name of controlPlanes)
+  for (const name of controlPlanes) {
     expect(await on.sh(name, '/proc/$(pgrep -x etcd)/exe --version')).toContain('Version: 3.7.')
+  }
   expect(JSON.parse(await ok('apply', file, '-o', 'json'))).toMatchObject({ changed: 0 })
 })
 

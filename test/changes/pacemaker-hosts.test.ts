@@ -112,8 +112,9 @@ describe('Pacemaker on existing hosts', () => {
     const { exit, err } = await run(['apply', file])
     expect([exit === 0, err]).toEqual([false, expect.stringContaining('Q4640')])
     expect(await on('cp-3', ownersState)).toBe(state)
-    for (const host of hosts)
+    for (const host of hosts) {
       expect(await on(host, 'ls -d /var/lib/quorate/before /etc/quorate'), host).toBe('')
+    }
     expect(await on('cp-1', 'command -v corosync')).toBe('')
   })
 
@@ -141,11 +142,12 @@ describe('Pacemaker on existing hosts', () => {
     const { updates, checks } = JSON.parse((await ok([...command, '-o', 'json'])).out) as Updated
     expect(updates.map((update) => update.machine).sort()).toEqual(hosts)
     expect(checks.filter((check) => check.verdict !== 'True')).toEqual([])
-    for (const host of hosts)
+    for (const host of hosts) {
       expect(
         (await on(host, 'dpkg-query -W corosync libknet1 pacemaker')).match(/\+newer$/gm),
         host,
       ).toHaveLength(3)
+    }
     expect((await ok(command)).out).toContain('nothing to do')
   })
 

@@ -49,14 +49,16 @@ it('drills the partitions of three balancers, and the cluster recovers from each
     {
       limitMs: 900_000,
       onEvent: (event) => {
-        if (event.type === 'drill.fault.started')
+        if (event.type === 'drill.fault.started') {
           others = ['cp-1', 'cp-2', 'cp-3'].filter((one) => !event.victims.includes(one))
+        }
         if (
           event.type === 'drill.fault.phase' &&
           event.fault === spoiled &&
           event.phase === 'break'
-        )
+        ) {
           spoiling = Promise.all(others.map((machine) => ssh(file, machine, briefly)))
+        }
       },
     },
   )

@@ -87,10 +87,11 @@ const whileWriting = async (work: () => Promise<unknown>): Promise<string[]> => 
 const killUpWhen = async (host: string, condition: string): Promise<void> => {
   const { out } = await run(['up', path, '-o', 'events'], {
     onEvent: (event, { pid }) => {
-      if (started('balancer/settle')(event))
+      if (started('balancer/settle')(event)) {
         void ssh(path, host, `timeout 60 sh -c 'until ${condition}; do sleep 0.05; done'`).then(
           () => process.kill(pid, 'SIGKILL'),
         )
+      }
     },
   })
 
@@ -231,13 +232,14 @@ it('changes back to two balancers with keepalived, although it is killed', async
     await ok(['up', path])
   })
 
-  for (const host of ['cp-1', oldest(), 'lb-3'])
+  for (const host of ['cp-1', oldest(), 'lb-3']) {
     expect(
       await linesOn(
         host,
         'pidof corosync pacemakerd; systemctl is-enabled corosync pacemaker; ls /etc/corosync/authkey; true',
       ),
     ).toEqual(['disabled', 'disabled'])
+  }
 
   await down(name)
 })

@@ -76,8 +76,9 @@ describe.each([await pluginOf('cilium'), await pluginOf('flannel')])(
     const file = operator.file(name, { ...spec, ssh, machines })
 
     it('is installed by apply', async () => {
-      for (const { archive, reference } of images)
+      for (const { archive, reference } of images) {
         await ok('image', 'load', '--file', file, archive, '--name', reference)
+      }
 
       const { checks } = JSON.parse((await ok('apply', file, '-o', 'json')).out)
       await ok('check', file)

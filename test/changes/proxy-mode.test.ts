@@ -45,8 +45,9 @@ it('kube-proxy serves with iptables', async () => {
 
 it('behind a firewall, Services work, and one without pods rejects connections', async () => {
   const close = 'for program in iptables ip6tables; do $program -P FORWARD DROP; done'
-  for (const host of ['w-1', 'w-2'])
+  for (const host of ['w-1', 'w-2']) {
     await lab.ssh(file, host, `${close}; systemctl restart quorate-network.service`)
+  }
   await lab.ok(['check', file])
 
   await lab.kubectl(

@@ -51,8 +51,9 @@ describe('etcd on machines of its own', () => {
 
     await killedAt(['up', path], started('control-plane/start'))
     expect(await moveTo(path)).toEqual(['e-1', 'e-2', 'e-3'])
-    for (const { name: plane } of planes([]))
+    for (const { name: plane } of planes([])) {
       expect(await leftOn(plane)).not.toMatch(/etcd\.yaml|member|^active/m)
+    }
   })
 
   it('runs as a systemd service, and every API server uses every member', async () => {
@@ -117,8 +118,9 @@ ask alarm "{\\"action\\":\\"ACTIVATE\\",\\"memberID\\":\\"$id\\",\\"alarm\\":\\"
   it('gives its members back to the control planes, also after an interruption', async () => {
     await killedAt(['up', stacked], started('etcd/initialise'))
     expect(await moveTo(stacked)).toEqual(['c-1', 'c-2', 'c-3'])
-    for (const { name: plane } of planes([]))
+    for (const { name: plane } of planes([])) {
       expect(await leftOn(plane)).toMatch(/etcd\.yaml.*member.*^active/ms)
+    }
     expect(await ssh(stacked, 'c-2', 'systemctl is-active quorate-etcd-checks || true')).toBe(
       'inactive\n',
     )

@@ -34,8 +34,9 @@ describe.each([1, 3])('with %i control planes', (count) => {
     parent[field] = { [flag]: value }
     await lab.ok(['up', lab.file(name, spec)])
 
-    for (const args of await runOnAll(`ps -ww -o args= -p $(pidof ${component})`))
+    for (const args of await runOnAll(`ps -ww -o args= -p $(pidof ${component})`)) {
       expect(args).toContain(`--${flag}=${value}`)
+    }
 
     await lab.kubectl(file, 'create', 'configmap', `after-${component}`)
   })

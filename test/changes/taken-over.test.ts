@@ -114,8 +114,9 @@ it('adopt changes nothing on the hosts', async () => {
 
 it('apply takes it over, also if it is killed, without a restart of the application or two holders of the virtual IP', async () => {
   const stopWatching = watchHolders(on, balancers)
-  for (const step of ['takeover/files/', 'takeover/balancers', 'control-plane/start/'])
+  for (const step of ['takeover/files/', 'takeover/balancers', 'control-plane/start/']) {
     await killedAt(['apply', file], started(step))
+  }
 
   const { clients } = JSON.parse(await ok('apply', file, '-o', 'json'))
   const holders = stopWatching()

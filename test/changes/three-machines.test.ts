@@ -88,8 +88,9 @@ describe('three machines for everything', () => {
     const address = (await ssh(local, 'm-1', expose)).trim()
     const query = `curl -sS -m 1 --retry 30 --retry-delay 1 --retry-all-errors http://${address}/hostname`
 
-    for (const node of ['m-1', 'm-2', 'm-3'])
+    for (const node of ['m-1', 'm-2', 'm-3']) {
       expect(await ssh(local, node, query), node).toMatch(/^probe-/)
+    }
   }
 
   const interimProxies = (path) =>

@@ -60,8 +60,9 @@ describe('a cluster with programs from directories', () => {
   }
 
   it('comes up, and records the digest of its programs', async () => {
-    for (const [n, directory] of directories.entries())
+    for (const [n, directory] of directories.entries()) {
       await ok(['bundle', 'build', versions[n], '--from', directory, '--source', 'modules'])
+    }
     await upTwice(path)
     await expectRunning(versions[0])
     expect(recorded()).toEqual(digests(versions[0]))

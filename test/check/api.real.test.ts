@@ -31,8 +31,9 @@ describe.skipIf(!binaries.etcd || !binaries.apiServer)('the facts from a real AP
     server = await ApiServer.start(binaries.apiServer, store)
     client = server.client
     for (const object of clusterObjects(demo)) await client.apply(object)
-    for (const namespace of ['default', 'kube-system', 'quorate-system'])
+    for (const namespace of ['default', 'kube-system', 'quorate-system']) {
       await create('v1', 'ServiceAccount', 'default', namespace)
+    }
   })
 
   afterAll(async () => {
@@ -98,10 +99,11 @@ describe.skipIf(!binaries.etcd || !binaries.apiServer)('the facts from a real AP
   it('tell a policy that works from a webhook that is down', async () => {
     expect(await testPodRefusal(client, demo, {})).toBeUndefined()
 
-    for (const namespace of ['default', 'quorate-system'])
+    for (const namespace of ['default', 'quorate-system']) {
       await create('v1', 'LimitRange', 'large', namespace, {
         spec: { limits: [{ type: 'Container', min: { memory: '1Gi' } }] },
       })
+    }
 
     await expect
       .poll(() => testPodRefusal(client, demo, {}), patiently)

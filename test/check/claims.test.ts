@@ -109,8 +109,9 @@ describe('a cluster with a failure', () => {
     const live = healthyLive(demo)
 
     const severity = (notAfter: string) => {
-      for (const certificate of live.certificates ?? [])
+      for (const certificate of live.certificates ?? []) {
         certificate.notAfterMs = Date.parse(notAfter)
+      }
       return checkOf('certificates/valid').evaluate(demo, healthyObserved(), live).problem?.severity
     }
 
@@ -122,8 +123,9 @@ describe('a cluster with a failure', () => {
     const live = healthyLive(demo)
 
     const verdicts = (notAfter: string) => {
-      for (const certificate of live.certificates ?? [])
+      for (const certificate of live.certificates ?? []) {
         Object.assign(certificate, { notAfterMs: Date.parse(notAfter), endsWithAuthority: true })
+      }
       for (const file of live.certificateFiles ?? []) file.notAfterMs = Date.parse(notAfter)
 
       const names = ['valid', 'files', 'authorities']
@@ -184,11 +186,12 @@ describe('a cluster with a failure', () => {
 
 describe('a check without observations', () => {
   it('is never True if nothing was observed', () => {
-    for (const check of checks)
+    for (const check of checks) {
       expect([
         check.id,
         check.evaluate(shapeOf(check.id), emptyObserved('demo'), {}).verdict,
       ]).not.toEqual([check.id, 'True'])
+    }
   })
 
   it('is Unknown if one of its parts could not be observed', () => {
@@ -211,10 +214,11 @@ describe('a check without observations', () => {
    * and is not removed.
    */
   const removable = (value: unknown, path: (string | number)[] = []): (string | number)[][] => {
-    if (Array.isArray(value))
+    if (Array.isArray(value)) {
       return value.flatMap((one, index) =>
         typeof one === 'object' && one !== null ? removable(one, [...path, index]) : [],
       )
+    }
 
     if (typeof value !== 'object' || value === null) return []
 
@@ -234,8 +238,9 @@ describe('a check without observations', () => {
    */
   const remove = (root: unknown, path: (string | number)[]): (() => void) => {
     let at = root as Record<string | number, unknown> | undefined
-    for (const key of path.slice(0, -1))
+    for (const key of path.slice(0, -1)) {
       at = at?.[key] as Record<string | number, unknown> | undefined
+    }
 
     const last = path.at(-1) ?? ''
     const parent = at
@@ -370,8 +375,9 @@ describe('other shapes of clusters', () => {
       expect(results.filter((result) => result.verdict !== 'True')).toEqual([])
 
       // With one more endpoint down, an API server is missing.
-      for (const balancer of observed.balancers)
+      for (const balancer of observed.balancers) {
         Object.assign(balancer.backends.at(-1) ?? {}, { status: 'DOWN' })
+      }
       expect(checkOf('balancer/backends').evaluate(shape, observed, live).verdict).toBe('False')
     }
   })

@@ -163,8 +163,9 @@ describe('what an owner may do is no failure', () => {
       'a NetworkPolicy denies everything',
       /NetworkPolicy quorate-system\/deny/,
       (_, live) => {
-        for (const response of [...live.probes, live.web])
+        for (const response of [...live.probes, live.web]) {
           Object.assign(response, { ok: false, detail: 'no answer within 2000 ms' })
+        }
         live.testPolicy = 'quorate-system/deny'
       },
     ],
@@ -257,8 +258,9 @@ describe('a cluster without its dead machines', () => {
     const { failed } = evaluate(
       (o, live) => {
         powerOff(o, live, 'cp-3')
-        for (const backend of o.balancers.flatMap(({ backends }) => backends))
+        for (const backend of o.balancers.flatMap(({ backends }) => backends)) {
           if (backend.server === 'cp-3') backend.status = 'DOWN'
+        }
       },
       without(pooled, 'cp-3'),
     )

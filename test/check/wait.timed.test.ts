@@ -374,8 +374,9 @@ describe('waiting', () => {
       if (
         latest.get('control-plane/ready') === 'False cp-2' &&
         latest.get('nodes/ready')?.startsWith('True')
-      )
+      ) {
         clock.skip(neverMs)
+      }
     }
 
     const { ok, results, ms } = await watch({ onChange }, { deadlineMs: 3000 })

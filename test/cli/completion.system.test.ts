@@ -10,8 +10,9 @@ let directory = ''
 
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'quorate-completion-'))
-  for (const shell of ['bash', 'zsh', 'fish'] as const)
+  for (const shell of ['bash', 'zsh', 'fish'] as const) {
     writeFileSync(join(directory, shell), await script(shell, commands))
+  }
 })
 
 afterAll(() => rmSync(directory, { recursive: true }))

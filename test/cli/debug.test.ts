@@ -127,8 +127,9 @@ describe('the trace', () => {
       await expect(watch.chunks({ idleMs: 10 }).next()).rejects.toThrow()
     })
 
-    for (const path of ['/reset', '/cut', '/hang', '/Snapshot', '/watch'])
+    for (const path of ['/reset', '/cut', '/hang', '/Snapshot', '/watch']) {
       expect(text).toContain(`${path}: failed with Q`)
+    }
   })
 
   it('names errors without their text', async () => {
@@ -144,8 +145,9 @@ describe('the trace', () => {
       discardError(Object.assign(new Error(secret), { code: 'ENOENT', path: secret }))
     })
 
-    for (const kind of ['string', 'Error, caused by SyntaxError', 'ENOENT'])
+    for (const kind of ['string', 'Error, caused by SyntaxError', 'ENOENT']) {
       expect(text).toContain(`discarded ${kind} [`)
+    }
   })
 
   it('shows an operation while it hangs, and no longer', async () => {

@@ -109,8 +109,9 @@ describe('quorate drill', () => {
       'report      /runs/1/report.html',
       'WORST OUTAGE OF',
       'no workers: workers-cut',
-    ])
+    ]) {
       expect(out).toContain(part)
+    }
 
     expect(err).toContain('1/2  Proxy killed: lb-1 (predicted 500 ms)')
     expect(err).toContain(
@@ -245,8 +246,9 @@ describe('quorate drill', () => {
       '/var/lib/quorate/drill',
       'quorate-undo.service',
       'quorate_fault_*',
-    ])
+    ]) {
       expect(err).toContain(part)
+    }
 
     expect(err).not.toContain('Expect an outage')
   })

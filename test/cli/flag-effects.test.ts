@@ -92,10 +92,11 @@ const recording = (calls: string[]): never =>
   ) as never
 
 const valueFor = ({ choices, kind, default: usual }: FlagSpec): string => {
-  if (choices)
+  if (choices) {
     return choices.includes('json')
       ? 'json'
       : (choices.find((choice) => choice !== usual) as string)
+  }
 
   return kind === 'seconds' ? '0.02' : kind === 'count' ? '5' : 'given'
 }

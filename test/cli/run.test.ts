@@ -41,8 +41,9 @@ describe('help', () => {
   it('is printed without arguments, with status 0', async () => {
     const { status, out } = await cli([])
     expect(status).toBe(0)
-    for (const word of new Set(commands.map((command) => command.path.split(' ')[0] ?? '')))
+    for (const word of new Set(commands.map((command) => command.path.split(' ')[0] ?? ''))) {
       expect(out).toContain(`  ${word} `)
+    }
     expect((await cli(['--help'])).out).toBe(out)
     expect((await cli(['help'])).out).toBe(out)
   })

@@ -5,9 +5,11 @@ const names = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 const before = new Map(names.map((name) => [name, process.listeners(name)]))
 
 afterEach(() => {
-  for (const name of names)
-    for (const listener of process.listeners(name))
+  for (const name of names) {
+    for (const listener of process.listeners(name)) {
       if (!before.get(name)?.includes(listener)) process.off(name, listener)
+    }
+  }
 })
 
 const start = (hasTerminal = true) => {
@@ -15,8 +17,9 @@ const start = (hasTerminal = true) => {
   const stop = interrupts({ write: () => {} }, (status) => statuses.push(status), hasTerminal)
 
   const press = (name: (typeof names)[number] = 'SIGINT') => {
-    for (const listener of process.listeners(name))
+    for (const listener of process.listeners(name)) {
       if (!before.get(name)?.includes(listener)) listener(name)
+    }
   }
 
   return { stop, press, statuses }

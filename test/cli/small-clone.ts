@@ -13,8 +13,9 @@ export let clone = ''
  */
 const makeClone = (): string => {
   const made = mkdtempSync(join(tmpdir(), 'quorate-clone-'))
-  for (const directory of ['scripts', 'src/cli', 'bin', 'bundle'])
+  for (const directory of ['scripts', 'src/cli', 'bin', 'bundle']) {
     mkdirSync(join(made, directory), { recursive: true })
+  }
 
   for (const file of [
     'quorate',
@@ -22,8 +23,9 @@ const makeClone = (): string => {
     'scripts/get-node',
     'scripts/bundle-programs.mjs',
     'tsconfig.build.json',
-  ])
+  ]) {
     copyFileSync(join(root, file), join(made, file))
+  }
 
   writeFileSync(join(made, 'package.json'), '{"type":"module"}')
   writeFileSync(join(made, 'package-lock.json'), '{}')

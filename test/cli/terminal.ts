@@ -44,14 +44,21 @@ export const screenOf = (
 
   // biome-ignore lint/suspicious/noControlCharactersInRegex: an escape sequence begins with the control character ESC
   for (const part of bytes.match(/\x1b\[[0-9;?]*[A-Za-z]|[\s\S]/gu) ?? []) {
-    if (part === '\n') newline()
-    else if (part === '\r') x = 0
-    else if (!part.startsWith('\x1b[')) put(part)
-    else if (part.endsWith('A')) y = Math.max(0, y - Number(part.slice(2, -1)))
-    else if (part.endsWith('K')) screen[y] = (screen[y] ?? '').slice(0, x)
-    else if (part.endsWith('J'))
+    if (part === '\n') {
+      newline()
+    } else if (part === '\r') {
+      x = 0
+    } else if (!part.startsWith('\x1b[')) {
+      put(part)
+    } else if (part.endsWith('A')) {
+      y = Math.max(0, y - Number(part.slice(2, -1)))
+    } else if (part.endsWith('K')) {
+      screen[y] = (screen[y] ?? '').slice(0, x)
+    } else if (part.endsWith('J')) {
       screen = screen.map((line, i) => (i < y ? line : i === y ? line.slice(0, x) : ''))
-    else if (part.endsWith('H')) [x, y] = [0, 0]
+    } else if (part.endsWith('H')) {
+      ;[x, y] = [0, 0]
+    }
   }
 
   return {

@@ -25,8 +25,9 @@ describe('./quorate on a fresh clone', () => {
       mkdirSync(join(clone, '.quorate'))
       const first = prepare()
       expect(first.status, first.stderr).toBe(0)
-      for (const path of ['.quorate', '.quorate/prepare.lock', 'node_modules'])
+      for (const path of ['.quorate', '.quorate/prepare.lock', 'node_modules']) {
         expect(statSync(join(clone, path)).uid).toBe(nobody)
+      }
       expect(prepare(nobody).status).toBe(0)
     })
 

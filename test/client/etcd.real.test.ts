@@ -113,10 +113,11 @@ describe.skipIf(!binary)('three real members', () => {
       for await (const message of cluster
         .client(1)
         .watch('w/', { prefix: true, startRevision: revision, previous: true })) {
-        for (const event of message.events)
+        for (const event of message.events) {
           seen.push(
             `${event.type} ${event.kv.key} ${event.kv.value} was ${event.previous?.value ?? '-'} @${event.kv.modRevision - revision}`,
           )
+        }
 
         if (seen.length === 3) return
       }
@@ -136,8 +137,9 @@ describe.skipIf(!binary)('three real members', () => {
     await client.compact(revision + 2, { physical: true })
 
     const messages = []
-    for await (const message of client.watch('c', { startRevision: revision }))
+    for await (const message of client.watch('c', { startRevision: revision })) {
       messages.push(message)
+    }
     expect(messages.at(-1)?.compactRevision).toBe(revision + 2)
     expect(await refusal(client.range('c', { revision }))).toMatchObject({
       codeName: 'OUT_OF_RANGE',

@@ -370,7 +370,9 @@ describe('streams', () => {
           if (at >= bytes.length) {
             clearInterval(timer)
             response.end()
-          } else response.write(bytes.subarray(at, ++at))
+          } else {
+            response.write(bytes.subarray(at, ++at))
+          }
         }, 1)
       }),
     )

@@ -35,13 +35,14 @@ beforeAll(async () => {
         response.end(body)
       }
 
-      if (pathname === '/readyz')
+      if (pathname === '/readyz') {
         return reply(
           500,
           '[+]ping ok\n[-]etcd failed: reason withheld\n[-]poststarthook/rbac/bootstrap-roles failed: reason withheld\nreadyz check failed\n',
         )
+      }
 
-      if (pathname === '/apis/example.com/v1')
+      if (pathname === '/apis/example.com/v1') {
         return reply(
           200,
           JSON.stringify({
@@ -51,6 +52,7 @@ beforeAll(async () => {
             ],
           }),
         )
+      }
 
       if (pathname.includes('absent')) return reply(404, status(404, 'NotFound'))
       if (pathname.includes('overloaded')) return reply(503, 'upstream connect error')
@@ -69,15 +71,17 @@ beforeAll(async () => {
 
       if (searchParams.get('watch')) {
         response.writeHead(200)
-        for (const type of ['ADDED', 'MODIFIED', 'BOOKMARK'])
+        for (const type of ['ADDED', 'MODIFIED', 'BOOKMARK']) {
           response.write(
             `${JSON.stringify({ type, object: { metadata: { name: 'a', resourceVersion: '7' } } })}\n`,
           )
+        }
 
-        if (pathname.includes('old'))
+        if (pathname.includes('old')) {
           response.write(
             `${JSON.stringify({ type: 'ERROR', object: JSON.parse(status(410, 'Expired')) })}\n`,
           )
+        }
 
         response.end()
         return

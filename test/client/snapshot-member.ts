@@ -38,8 +38,9 @@ export const member = async (
     response.setHeader('content-type', 'application/grpc')
     response.addTrailers({ 'grpc-status': '0' })
     response.write(messageOf(Buffer.alloc(0)))
-    for (let at = 0; at < sent.length; at += chunk)
+    for (let at = 0; at < sent.length; at += chunk) {
       response.write(messageOf(sent.subarray(at, at + chunk)))
+    }
     if (ends) response.end()
   })
 

@@ -151,10 +151,11 @@ describe('predictOutages', () => {
     const holder = row(defaultCluster(), /virtual-IP holder/)
     const leader = row(defaultCluster(), /control plane with the etcd leader/)
     expect(pods({})?.highMs).toBe(Math.max(holder?.highMs ?? 0, leader?.highMs ?? 0))
-    for (const balancer of ['node-local', 'external'] as const)
+    for (const balancer of ['node-local', 'external'] as const) {
       expect(pods({ balancer })?.highMs).toBe(
         row({ ...defaultCluster(), balancer }, /control plane with the etcd leader/)?.highMs,
       )
+    }
 
     const [first] = controlPlanes(defaultCluster())
     const endpoint = { ...defaultCluster().endpoint, address: first?.address ?? '' }
@@ -172,8 +173,9 @@ describe('predictOutages', () => {
     const cluster = { ...defaultCluster(), timing: 'standard' }
     const graceOf = (more) => getTiming({ ...cluster, ...more }).node.monitorGraceMs
     expect([graceOf({}), graceOf({ balancer: 'node-local' })]).toEqual([18_000, 18_000])
-    for (const balancer of ['external', 'haproxy-pacemaker', 'nginx-keepalived'])
+    for (const balancer of ['external', 'haproxy-pacemaker', 'nginx-keepalived']) {
       expect(graceOf({ balancer })).toBe(50_000)
+    }
     expect(graceOf({ machines: cluster.machines.filter(({ name }) => name !== 'lb-2') })).toBe(
       50_000,
     )

@@ -17,8 +17,9 @@ afterAll(() => rmSync(own, { recursive: true }))
 /** Loads an example in a temporary directory, with the files that its user has to provide. */
 const load = async (name: string): Promise<{ cluster: Cluster; warnings: string[] }> => {
   cpSync(join(examples, name), join(own, name))
-  for (const file of ['etcd-ca.crt', 'etcd-client.crt'])
+  for (const file of ['etcd-ca.crt', 'etcd-client.crt']) {
     writeFileSync(join(own, file), '-----BEGIN CERTIFICATE-----\n')
+  }
   writeFileSync(join(own, 'etcd-client.key'), '-----BEGIN PRIVATE KEY-----\n')
 
   const { cluster, problems } = await loadClusterFile(join(own, name))

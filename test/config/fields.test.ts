@@ -79,9 +79,11 @@ const fields: { path: Path; value: unknown }[] = []
 
 const walk = (value: unknown, path: Path): void => {
   if (path.length > 0) fields.push({ path, value })
-  if (Array.isArray(value)) value.forEach((one, i) => void walk(one, [...path, i]))
-  else if (typeof value === 'object' && value !== null)
+  if (Array.isArray(value)) {
+    value.forEach((one, i) => void walk(one, [...path, i]))
+  } else if (typeof value === 'object' && value !== null) {
     for (const [key, one] of Object.entries(value)) walk(one, [...path, key])
+  }
 }
 
 walk(parseDocument(full).toJS(), [])
@@ -169,10 +171,14 @@ group('every field of the file', () => {
       ['apiVersion', 'kind'].includes(shown(path))
     const result = spoilt((doc) => doc.deleteIn(path))
 
-    if (shown(path) === 'spec.endpoint.address') expect(only(result).code).toBe('Q1706')
-    else if (/^spec\.(network(\.ipv6)?|machines.*ipv6Address)$/.test(shown(path)))
+    if (shown(path) === 'spec.endpoint.address') {
+      expect(only(result).code).toBe('Q1706')
+    } else if (/^spec\.(network(\.ipv6)?|machines.*ipv6Address)$/.test(shown(path))) {
       expect(only(result).code).toBe('Q1114')
-    else if (required) expect(only(result)).toMatchObject({ code: 'Q1004', path: shown(path) })
-    else expect(result.problems.filter((problem) => problem.severity === 'error')).toEqual([])
+    } else if (required) {
+      expect(only(result)).toMatchObject({ code: 'Q1004', path: shown(path) })
+    } else {
+      expect(result.problems.filter((problem) => problem.severity === 'error')).toEqual([])
+    }
   })
 })

@@ -64,8 +64,9 @@ describe('the words of another tool', () => {
 
 describe('a proposed config explain', () => {
   it('runs for the texts of all codes', async () => {
-    for (const { remedy, explain } of Object.values(codes))
+    for (const { remedy, explain } of Object.values(codes)) {
       await expectProposalsToRun(`${remedy.replace('{generic}', 'spec')}\n${explain}`)
+    }
   })
 
   it.each(fieldTable().flatMap(({ path }) => (path.startsWith('spec.') ? [path] : [])))(

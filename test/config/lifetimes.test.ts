@@ -25,6 +25,7 @@ it('renews certificates before checks warn, and warns before they expire', () =>
 })
 
 it('refuses a life in which no certificate can be renewed in time', () => {
-  for (const seconds of ['60', 'year', '99999999'])
+  for (const seconds of ['60', 'year', '99999999']) {
     expect(() => lifetimesOf(seconds)).toThrow(/between 240 and/)
+  }
 })

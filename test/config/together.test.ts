@@ -181,8 +181,9 @@ it('config validate compares the clusters of several files', async () => {
   const examples = ['stacked', 'single'].map((name) =>
     fileURLToPath(new URL(`../../examples/${name}.yaml`, import.meta.url)),
   )
-  for (const file of examples)
+  for (const file of examples) {
     expect(await cli(['config', 'validate', file])).toMatchObject({ status: 0 })
+  }
 
   const { status, err } = await cli(['config', 'validate', ...examples])
   expect(status).toBe(2)

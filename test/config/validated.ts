@@ -34,8 +34,9 @@ export const validated = async (spec: string, files: Record<string, string> = {}
   const directory = mkdtempSync(join(tmpdir(), 'quorate-first-'))
 
   try {
-    for (const [name, text] of Object.entries({ 'cluster.yaml': own, ...files }))
+    for (const [name, text] of Object.entries({ 'cluster.yaml': own, ...files })) {
       writeFileSync(join(directory, name), text)
+    }
 
     const command = ['config', 'validate', join(directory, 'cluster.yaml')]
     const { status, out, err } = await cli(command)

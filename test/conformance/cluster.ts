@@ -54,11 +54,12 @@ export const startCluster = async (
 
   try {
     await runProcess([...quorate, 'up', file], { timeoutMs: 600_000, signal })
-    if (from)
+    if (from) {
       await runProcess([...quorate, 'upgrade', file, '--to', version], {
         timeoutMs: 600_000,
         signal,
       })
+    }
 
     /** Runs `command` on each worker with the output of `source` for this path. */
     const onWorkers = (source: string, path: string, command: string): Promise<unknown> =>

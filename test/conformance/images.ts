@@ -191,8 +191,9 @@ export const testImages = async (
       await rename(tar, place)
 
       const { size } = await stat(place)
-      for (const [name, list] of tags)
+      for (const [name, list] of tags) {
         await writeImage(dir, name, list, { digest: `sha256:${digest}`, size })
+      }
     },
     { signal },
   )

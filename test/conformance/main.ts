@@ -29,8 +29,9 @@ const hour = 3_600_000
 const stop = new AbortController()
 const { signal } = stop
 
-for (const name of ['SIGINT', 'SIGTERM'])
+for (const name of ['SIGINT', 'SIGTERM']) {
   process.on(name, () => stop.abort(new Error('interrupted')))
+}
 
 let shownMs = 0
 

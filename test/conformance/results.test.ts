@@ -52,8 +52,9 @@ describe('results of the conformance tests', () => {
   it('count attempts over several runs, and the page shows them', () => {
     const old = '{"name":"old","state":"passed","seconds":1,"attempts":null}\n'
     writeFileSync(file, `${old}${line('a', 'failed', 'no')}${line('b', 'passed')}`)
-    for (const state of ['failed', 'passed'])
+    for (const state of ['failed', 'passed']) {
       writeFileSync(file, linesOf(readResults(file)) + line('a', state))
+    }
 
     const summary = summarise(
       { version: 'v1.36.3' },

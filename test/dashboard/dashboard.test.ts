@@ -55,8 +55,9 @@ const openEvents = async (url: string): Promise<IncomingMessage> => {
 }
 
 const readUntil = async (lines: AsyncIterator<string>, desired: RegExp): Promise<string> => {
-  for (let line = await lines.next(); !line.done; line = await lines.next())
+  for (let line = await lines.next(); !line.done; line = await lines.next()) {
     if (desired.test(line.value)) return line.value
+  }
   throw new Error(`the stream ended without ${desired}`)
 }
 
@@ -134,10 +135,12 @@ describe('the guards of the dashboard', () => {
     const { text, headers } = await query(`${url}reports/first`)
     expect(text).toBe('report')
     expect(headers['content-security-policy']).toMatch(/; sandbox$/)
-    for (const id of ['second', 'first%2F..%2F..', 'first%00', 'a'.repeat(300)])
+    for (const id of ['second', 'first%2F..%2F..', 'first%00', 'a'.repeat(300)]) {
       expect([id, (await query(`${url}reports/${id}`)).status]).toEqual([id, 404])
-    for (const id of ['..', '%2e%2e', '%252e%252e', '..%2F'])
+    }
+    for (const id of ['..', '%2e%2e', '%252e%252e', '..%2F']) {
       expect((await query(`${url}reports/${id}`)).text).not.toContain('outside')
+    }
   })
 
   it('let the address for the browser work once, and only for a minute', async () => {

@@ -50,8 +50,9 @@ describe.skipIf(!etcd || !binary)('a live cluster', () => {
       'authorization-mode': 'RBAC',
       'token-auth-file': join(dir, 'tokens'),
     })
-    for (const name of ['a', 'b'])
+    for (const name of ['a', 'b']) {
       await server.client.create({ apiVersion: 'v1', kind: 'Node', metadata: { name } })
+    }
 
     await server.client.create({
       apiVersion: 'v1',

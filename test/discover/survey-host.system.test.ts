@@ -67,8 +67,9 @@ describe.skipIf(!mayMount())('a host that was installed from binaries', () => {
       { cwd: dir },
     )
 
-    for (let lines = ''; lines.split('started').length <= starts.length; )
+    for (let lines = ''; lines.split('started').length <= starts.length; ) {
       lines += await once(child.stdout, 'data')
+    }
 
     const enter = [
       'nsenter',
@@ -120,8 +121,9 @@ describe.skipIf(!mayMount())('a host that was installed from binaries', () => {
   })
 
   it('shows no secret', () => {
-    for (const secret of ['a-secret-token', 'c2VjcmV0', key.split('\n')[1], 'hidden'])
+    for (const secret of ['a-secret-token', 'c2VjcmV0', key.split('\n')[1], 'hidden']) {
       expect(JSON.stringify(found)).not.toContain(secret)
+    }
     expect(textOf(found.host, at('keys.yaml'))).toMatch(/secret: "REDACTED[0-9a-f]{16}"/)
   })
 })

@@ -117,8 +117,9 @@ describe.skipIf(!binaries.etcd || !binaries.apiServer).each([
   )
 
   it('keeps them up without a certificate, and with one that is not valid', async () => {
-    for (const certificate of ['', await certificateOf(await TestCa.make())])
+    for (const certificate of ['', await certificateOf(await TestCa.make())]) {
       await (await run(followed([]), certificate))().toEqual(['UP 401'])
+    }
   })
 
   it('notices the loss of etcd after the correction', async () => {

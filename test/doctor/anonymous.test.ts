@@ -234,20 +234,23 @@ describe('keepalived', () => {
         ...closed,
       }
 
-      for (const correction of [fix(strict, closed), fix('script check.sh', inFile)])
+      for (const correction of [fix(strict, closed), fix('script check.sh', inFile)]) {
         expect(correction.join('\n')).toMatch(
           /^# First .*--anonymous-auth=false.*Replace line \d+:\nscript "\S+curl -sk /s,
         )
+      }
     })
 
     it('first asks for a test of a script that may get 401', () => {
-      for (const script of [strict, 'script /usr/local/bin/unknown'])
+      for (const script of [strict, 'script /usr/local/bin/unknown']) {
         expect(fix(script)[0]).toMatch(/^# First confirm that `timeout 1 \/usr/)
+      }
     })
 
     it('keeps a script that accepts any status or has credentials', () => {
-      for (const script of [requestScript, strict.replace('-o', '--cert /etc/check.pem -o')])
+      for (const script of [requestScript, strict.replace('-o', '--cert /etc/check.pem -o')]) {
         expect(fix(script, closed).join()).not.toContain('script "')
+      }
     })
   })
 })

@@ -102,11 +102,17 @@ describe('quorate doctor', () => {
       'b/etcd.service': `# quorate-doctor: ignore etcd/quorum, etcd/typo for a test\n${two.replaceAll('10.0.0.', '10.0.1.')}`,
     })
 
-    for (const pattern of ['etcd/quorum', 'etcd/*', 'etcd/quorum@a', 'etcd/quorum@a/etcd.service'])
+    for (const pattern of [
+      'etcd/quorum',
+      'etcd/*',
+      'etcd/quorum@a',
+      'etcd/quorum@a/etcd.service',
+    ]) {
       expect(await doctor(directory, '.', '--ignore', pattern)).toMatchObject({
         status: 0,
         out: expect.stringContaining('2 silenced'),
       })
+    }
 
     const { findings, unexamined } = await asJson(directory, '.', '--ignore', 'etcd/quorum@b')
     expect(findings.map(({ host }) => host)).toEqual(['a'])

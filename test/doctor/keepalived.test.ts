@@ -130,8 +130,9 @@ describe('the parser of keepalived.conf', () => {
           good.slice(0, at) + parts.flat().join('') + good.slice(at),
         )
         expect(unexamined.filter(({ reason }) => reason.includes('quorate failed'))).toEqual([])
-        for (const { consequence } of findings)
+        for (const { consequence } of findings) {
           expect(consequence).not.toMatch(/NaN|undefined|Infinity/)
+        }
       }),
       { seed: 7, numRuns: 500 },
     )

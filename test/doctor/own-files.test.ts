@@ -26,8 +26,9 @@ it.each(readdirSync(examples).filter((name) => name.endsWith('.yaml')))(
   'the files for %s have no unintended error',
   async (name) => {
     cpSync(join(examples, name), join(directory, name))
-    for (const file of ['etcd-ca.crt', 'etcd-client.crt'])
+    for (const file of ['etcd-ca.crt', 'etcd-client.crt']) {
       writeFileSync(join(directory, file), '-----BEGIN CERTIFICATE-----\n')
+    }
     writeFileSync(join(directory, 'etcd-client.key'), '-----BEGIN PRIVATE KEY-----\n')
 
     const { cluster } = await loadClusterFile(join(directory, name))

@@ -114,10 +114,11 @@ describe('draining a node', () => {
 
   it('is refused while nodes of another zone are drained', async () => {
     const zones = { 'w-1': 'a', 'w-2': 'a', 'w-3': 'b' }
-    for (const [name, zone] of Object.entries(zones))
+    for (const [name, zone] of Object.entries(zones)) {
       Object.assign(cluster.nodes.get(name)?.metadata ?? {}, {
         labels: { 'topology.kubernetes.io/zone': zone },
       })
+    }
 
     await requireOtherZonesInUse(cluster.access, 'w-1')
     await drainNode(cluster.access, 'w-1', options)
@@ -164,8 +165,9 @@ describe('draining a node', () => {
   })
 
   it('works beside a dead worker, also a cordoned one of another zone', async () => {
-    for (const [name, node] of cluster.nodes)
+    for (const [name, node] of cluster.nodes) {
       node.metadata.labels['topology.kubernetes.io/zone'] = name
+    }
     cluster.run('web', { replicas: 1, kind: 'ReplicaSet' }, ['w-1'])
     await cordon(cluster.access, 'w-2', 'drain')
     cluster.silence('w-2')

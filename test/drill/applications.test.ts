@@ -109,8 +109,9 @@ describe.concurrent('a drill with a probe', () => {
       expect(text).toContain('local volume db')
     }
 
-    for (const text of [reportHtml(report), reportMarkdown(report), reportJunit(report)])
+    for (const text of [reportHtml(report), reportMarkdown(report), reportJunit(report)]) {
       expect(text).not.toContain('a=<b>')
+    }
     expect((await evaluateRun(result.directory, { now: Date.now() })).report.applications).toEqual(
       report.applications,
     )

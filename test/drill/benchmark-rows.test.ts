@@ -30,6 +30,7 @@ it('a benchmark fails unless every run of a fault measured something', () => {
     { effectProof: { proven: false } },
     { reasons: [{ kind: 'too-few-samples' }] },
     { measured: [] },
-  ])
+  ]) {
     expect(() => requireRow(run.id, [run, { ...run, ...flaw }], 2)).toThrow('1 of 2 runs are valid')
+  }
 })

@@ -292,10 +292,11 @@ describe('the faults of a cluster', () => {
   })
 
   it('include those that cut the holder off, with every manager', () => {
-    for (const cluster of [keepalived, pacemaker])
+    for (const cluster of [keepalived, pacemaker]) {
       expect(planOf(cluster, true).ids).toEqual(
         expect.arrayContaining(['holder-deaf', 'holder-without-servers']),
       )
+    }
   })
 
   it('take each machine in turn if there are no zones', () => {

@@ -68,8 +68,9 @@ describe('the faults on hosts', () => {
     )
 
     const { why, ids } = planOf(own, {}, { dns: ['cp-1'] })
-    for (const id of ['coredns-one-kill', 'control-plane-isolated'])
+    for (const id of ['coredns-one-kill', 'control-plane-isolated']) {
       expect(why(id)).toContain('DNS, which runs only on cp-1')
+    }
     expect(ids).toContain('holder-isolated')
   })
 
@@ -156,8 +157,9 @@ describe('the faults of an observed cluster', () => {
     const cluster = kubeadmObserved({
       balancer: { otherTraffic: 'keepalived also holds 10.99.0.80' },
     })
-    for (const id of ['proxy-kill', 'keepalived-stop', 'holder-isolated', 'vrrp-cut'])
+    for (const id of ['proxy-kill', 'keepalived-stop', 'holder-isolated', 'vrrp-cut']) {
       expect(planOf(cluster).why(id)).toContain('10.99.0.80')
+    }
     expect(planOf(cluster).ids).toContain('apiserver-kill')
     expect(planOf(cluster, { only: ['proxy-kill'] }).risks).toEqual([
       { id: 'proxy-kill', because: expect.stringContaining('10.99.0.80') },
@@ -171,8 +173,9 @@ describe('the faults of an observed cluster', () => {
     )
 
     cluster.observed.machines['cp-2'] = { resourceManager: 'Pacemaker' }
-    for (const id of ['apiserver-kill', 'etcd-leader-kill'])
+    for (const id of ['apiserver-kill', 'etcd-leader-kill']) {
       expect(planOf(cluster).why(id)).toContain('Pacemaker runs on cp-2')
+    }
     expect(planOf(cluster).ids).toContain('proxy-kill')
   })
 
@@ -258,8 +261,9 @@ describe('a drill on hosts', () => {
       text,
       readFileSync(files.markdown, 'utf8'),
       readFileSync(files.html, 'utf8'),
-    ])
+    ]) {
       expect(page).toContain('rule/apiserver-kill (lb-1 /etc/haproxy/haproxy.cfg:7)')
+    }
 
     expect(readFileSync(files.html, 'utf8')).not.toContain('<slow>')
 

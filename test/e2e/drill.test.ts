@@ -67,8 +67,9 @@ describe('a short drill of a real cluster', () => {
   })
 
   it('writes reports, and the records give the same verdicts again', async () => {
-    for (const one of ['report.html', 'report.md', 'junit.xml', 'report.json'])
+    for (const one of ['report.html', 'report.md', 'junit.xml', 'report.json']) {
       expect(existsSync(join(records(), one)), one).toBe(true)
+    }
 
     const again = JSON.parse((await run(['judge', records(), '-o', 'json'])).out) as DrillReport
     expect(again.faults.map((one) => [one.id, one.verdict])).toEqual(

@@ -30,10 +30,11 @@ for (const pair of pairs) {
 
 await Promise.all(open.map((one) => one.inject()))
 
-for (const machine of cluster.machines)
-  (
+for (const machine of cluster.machines) {
+  ;(
     await lab.fleet.dial(machine.address, 9999, { timeoutMs: 100 }).catch(() => undefined)
   )?.destroy()
+}
 
 for (const one of open) {
   const seen = await one.awaitEffect(10_000)

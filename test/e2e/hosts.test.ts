@@ -351,12 +351,13 @@ describe('hosts over SSH', () => {
       'ca.crt': 'etcd/ca.crt',
       'etcd.crt': 'apiserver-etcd-client.crt',
       'etcd.key': 'apiserver-etcd-client.key',
-    }))
+    })) {
       writeFileSync(
         join(cwd, own),
         (await machine('cp-1').sh(`cat /etc/kubernetes/pki/${there}`)).stdout,
         { mode: 0o600 },
       )
+    }
 
     const guest = join(cwd, 'guest.yaml')
     const spec = {

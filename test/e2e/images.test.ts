@@ -66,8 +66,9 @@ const runs = async (pod: string, image: string, node: string, policy?: string) =
     ['kubectl', 'wait', '--for=condition=Ready', `pod/${pod}`, '--timeout=90s'],
     { env },
   )
-  if (exit !== 0)
+  if (exit !== 0) {
     expect.fail(`${await eventsOf(pod)}\n${readFileSync(join(paths.dir, 'registry.log'), 'utf8')}`)
+  }
 
   return (
     await ok('kubectl', 'get', 'pod', pod, '-o', 'jsonpath={.status.containerStatuses[0].imageID}')
@@ -158,8 +159,9 @@ it('loaded images reach every node, also one that was off or joins later', async
 
   await ok('kubectl', 'delete', 'pods', '--all', '--wait=false')
   await ok('image', 'remove', 'app')
-  for (const node of ['m-1', 'm-2', 'm-3'])
+  for (const node of ['m-1', 'm-2', 'm-3']) {
     expect(await ok('ssh', node, 'ctr', '-n', 'k8s.io', 'images', 'ls')).not.toContain(app.digest)
+  }
 })
 
 it('leaves nothing behind', async () => {

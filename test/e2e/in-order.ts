@@ -13,8 +13,9 @@ const hold = async (text: string): Promise<void> => {
   if (!path) return
 
   writeFileSync(path, text)
-  for (const endMs = Date.now() + longestHoldMs; existsSync(path) && Date.now() < endMs; )
+  for (const endMs = Date.now() + longestHoldMs; existsSync(path) && Date.now() < endMs; ) {
     await sleep(500)
+  }
 }
 
 /**

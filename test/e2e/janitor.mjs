@@ -8,10 +8,11 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => {
 process.stdin.resume()
 
 process.stdin.on('end', async () => {
-  for (const lab of labs)
+  for (const lab of labs) {
     await removeLab(lab, stateRoot).catch((error) =>
       console.error(`${lab} is not removed: ${error}`),
     )
+  }
 
   rmSync(stateRoot, { recursive: true, force: true })
   process.exit(0)

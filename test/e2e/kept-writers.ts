@@ -30,10 +30,11 @@ const headersOf = ({ token }: Access) => ({
 })
 
 const requireOk = (status: number | undefined, body: string): void => {
-  if (status !== 200)
+  if (status !== 200) {
     throw new Error(
       `${status ?? 'closed'} ${/"message": ?"(.*)"/.exec(body)?.[1]?.slice(0, 200) ?? body}`,
     )
+  }
 }
 
 /**
@@ -75,8 +76,9 @@ const http2 = (access: Access): Client => {
 
   const patch = async (path, body) => {
     // The streams report the errors of their session.
-    if (!session || session.closed || session.destroyed)
+    if (!session || session.closed || session.destroyed) {
       session = connectHttp2(access.server, access.tls()).on('error', () => undefined)
+    }
 
     const stream = session.request(
       { ':method': 'PATCH', ':path': path, ...headersOf(access) },

@@ -53,10 +53,11 @@ const write = (fields: object = {}) => {
 }
 
 const expectNoTrials = async () => {
-  for (const host of machines)
+  for (const host of machines) {
     expect(await sh(host.name, 'ls /usr/local; pgrep -lu 65533 || true')).not.toMatch(
       /quorate-try|^\d/m,
     )
+  }
 }
 
 beforeAll(async () => {

@@ -113,10 +113,12 @@ beforeAll(async () => {
     'till/templates/secret.yaml': { ...objects.secret('open'), metadata: { name: 'of-chart' } },
   }
 
-  for (const directory of ['till/templates', 'empty'])
+  for (const directory of ['till/templates', 'empty']) {
     mkdirSync(join(operator.cwd, directory), { recursive: true })
-  for (const [path, content] of Object.entries(files))
+  }
+  for (const [path, content] of Object.entries(files)) {
     writeFileSync(join(operator.cwd, path), stringify(content))
+  }
 
   const empty = join(operator.cwd, 'empty')
   const bare = { ...(await labImage()), layer: empty, containerd: empty, digest: 'nothing' }

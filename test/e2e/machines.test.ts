@@ -299,8 +299,9 @@ describe('a lab whose process is killed', () => {
       let output = ''
       child.stdout.on('data', (chunk: Buffer) => {
         output += chunk.toString('utf8')
-        if (output.includes(typeof after === 'string' ? after : 'begins'))
+        if (output.includes(typeof after === 'string' ? after : 'begins')) {
           setTimeout(() => child.kill('SIGKILL'), typeof after === 'number' ? after : 0)
+        }
       })
 
       child.once('exit', () => resolve(output))

@@ -59,8 +59,9 @@ describe.skipIf(!binary)('a lock that is a key of a real etcd', () => {
   beforeAll(async () => {
     etcd = await EtcdCluster.start(binary ?? '', 3)
     const { cert, key } = await etcd.authority.leaf('elector')
-    for (const [name, text] of Object.entries({ 'elector.crt': cert, 'elector.key': key }))
+    for (const [name, text] of Object.entries({ 'elector.crt': cert, 'elector.key': key })) {
       writeFileSync(join(etcd.directory, name), text)
+    }
 
     flags = (name) => [
       ...[

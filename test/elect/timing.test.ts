@@ -48,8 +48,9 @@ describe('the times within one lease', () => {
     expect(
       ['5s', '5', '1500ms', '0.5s', '1m', '1h'].map((text) => parseDurationMs(text, '--ttl')),
     ).toEqual([5000, 5000, 1500, 500, 60_000, 3_600_000])
-    for (const text of ['', 's', '5 s', '-5s', '5d', '1e3'])
+    for (const text of ['', 's', '5 s', '-5s', '5d', '1e3']) {
       expect(problemOf(() => parseDurationMs(text, '--ttl'))).toBe('Q7902')
+    }
   })
 
   it('vary by at most a quarter', () => {

@@ -14,9 +14,10 @@ it('reports data that was set aside as newer only if it has writes that the reco
   expect(await evaluated(101, '100')).toMatchObject({
     problem: { code: 'Q4357', data: { revision: 101, recovered: 100, folder: '/aside' } },
   })
-  for (const revision of [100, 2e9])
+  for (const revision of [100, 2e9]) {
     expect(await evaluated(revision, '100')).toMatchObject({
       text: expect.stringContaining('no write'),
     })
+  }
   expect(await evaluated(101, '')).toMatchObject({ text: expect.stringContaining('can be newer') })
 })

@@ -85,8 +85,9 @@ describe('a joining member', () => {
 
   it('keeps its copy if kubelet has started etcd without data meanwhile, which creates an empty store', async () => {
     const data_dir = mkdtempSync(join(tmpdir(), 'quorate-join-'))
-    for (const directory of ['member/snap', '.join/member/wal'])
+    for (const directory of ['member/snap', '.join/member/wal']) {
       mkdirSync(join(data_dir, directory), { recursive: true })
+    }
     writeFileSync(join(data_dir, 'member/snap/db'), '')
 
     const script = `systemctl() { :; }\n${guestScript('etcd/join.sh', { data_dir, join_config: 'x' })}\njoin_state; end_join; join_state`
@@ -130,7 +131,8 @@ describe('the cluster of a data directory', () => {
       checksum,
       checksum.subarray(0, 10),
       Buffer.from('not a log at all, but some text'),
-    ])
+    ]) {
       expect(clusterIdIn(log)).toBeUndefined()
+    }
   })
 })

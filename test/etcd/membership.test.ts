@@ -143,8 +143,11 @@ describe('membership', () => {
         let cluster = clusterOf(1, 2, 3)
         for (const command of commands) {
           const name = command.kind === 'file' ? '' : `m${command.on}`
-          if (command.kind === 'kill') model.stop(name)
-          else if (command.kind === 'revive') model.start(name)
+          if (command.kind === 'kill') {
+            model.stop(name)
+          } else if (command.kind === 'revive') {
+            model.start(name)
+          }
           // The steps only change machines in the file.
           else if (
             command.kind === 'file' ||

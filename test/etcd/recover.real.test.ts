@@ -175,8 +175,9 @@ it.skipIf(!binary)(
 
     try {
       const fill = async (): Promise<void> => {
-        for (let n = 0; n < 200; n++)
+        for (let n = 0; n < 200; n++) {
           await cluster.client(0).put('/registry/a', Buffer.alloc(50_000, 'x'))
+        }
       }
 
       await expect(fill()).rejects.toMatchObject({ codeName: 'RESOURCE_EXHAUSTED' })

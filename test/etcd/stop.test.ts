@@ -128,8 +128,9 @@ describe('before a member is stopped', () => {
 
     client.moveLeader = async (id) => {
       asked.push(id)
-      if (id === model.member('m2').id)
+      if (id === model.member('m2').id) {
         throw new Error('request timed out, leader transfer took too long')
+      }
       return moveLeader(id)
     }
 

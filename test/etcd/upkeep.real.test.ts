@@ -69,10 +69,11 @@ describe.skipIf(!binary)('upkeep of three real members', () => {
 
     // A member counts the pages that a compaction has freed only after the next write.
     await client.put('last', 'y')
-    for (const { client: member } of hosts.ctx.etcd)
+    for (const { client: member } of hosts.ctx.etcd) {
       await expect
         .poll(async () => isFragmented(await member.status()), { timeout: 60_000 })
         .toBe(true)
+    }
   }
 
   it('defragments the members in sequence, the leader last, and only if they are fragmented', async () => {
@@ -127,8 +128,9 @@ describe.skipIf(!binary)('upkeep of three real members', () => {
 
     await fragment()
     const done = await run()
-    for (const [i, machine] of machines.entries())
+    for (const [i, machine] of machines.entries()) {
       expect(done[i]).toContain(`Finished defragmenting etcd member[${etcdClientUrl(machine)}]`)
+    }
   })
 
   it('does not fill a disk, because a member without room for its log stops', async () => {

@@ -53,11 +53,12 @@ const setUpBalancer = async (on: Hosts, name: string): Promise<void> => {
 
 export const setUpNode = async (on: Hosts, name: string): Promise<void> => {
   const { containerd, cgroupDriver, workerKubelet } = on.habits
-  if (workerKubelet && name === 'w-1')
+  if (workerKubelet && name === 'w-1') {
     await copyFile(
       join(await kubernetesOfConda(workerKubelet), 'kubelet'),
       join(on.lab.paths.machine(name).root, 'usr/bin/kubelet'),
     )
+  }
 
   await put(on, name, {
     '/etc/containerd/config.toml': ownersFile(containerd ? 'containerd-1.toml' : 'containerd.toml')
@@ -123,8 +124,9 @@ export const waitForPods = async (on: Hosts, sinceMs = 0): Promise<void> => {
     if (
       pods.filter(([, ready, at = '']) => ready === 'true' && Date.parse(at) >= sinceMs - 1000)
         .length < expected
-    )
+    ) {
       return
+    }
 
     for (const name of balancersOf(on)) {
       last = await on.sh(

@@ -106,9 +106,11 @@ install -D -o ${user} -m 600 /root/.ssh/authorized_keys /home/${user}/.ssh/autho
   const withRestarts = async <T>(work: Promise<T>): Promise<T> => {
     const images = await machineImages(release, habits)
     const ended = work.then(Boolean, Boolean).then(() => true)
-    while (!(await Promise.race([ended, sleep(500, false)])))
-      for (const { name, kind } of hosts)
+    while (!(await Promise.race([ended, sleep(500, false)]))) {
+      for (const { name, kind } of hosts) {
         if (!(await lab.isRunning(name))) await lab.boot(name, images[kind])
+      }
+    }
 
     return work
   }

@@ -125,8 +125,9 @@ export const buildLikeKubespray = async (on: Hosts): Promise<void> => {
   })
 
   for (const host of on.hosts) {
-    if (host.name !== 'cp-1')
+    if (host.name !== 'cp-1') {
       await on.sh(host.name, `${joins.at(planes.includes(host) ? 0 : -1)} ${anyway}`)
+    }
     await on.sh(
       host.name,
       `cd /etc/kubernetes; ${toLoopback} -i *.conf; cp /var/lib/kubelet/config.yaml kubelet-config.yaml

@@ -231,8 +231,9 @@ export const machineImages = async (
             await add(archive, signal)
           }
 
-          for (const image of bundle.images)
+          for (const image of bundle.images) {
             if (image.reference.includes('/agnhost:')) await add(image.archive, signal)
+          }
         },
       )
 

@@ -28,8 +28,9 @@ export const startCluster = async (on: Hosts): Promise<void> => {
   const copy = (from: string, to: string) =>
     runProcess(['sh', '-c', copyDisks, 'sh', from, to], { timeoutMs: 120_000 })
 
-  if (existsSync(saved)) await copy(saved, on.lab.paths.dir)
-  else {
+  if (existsSync(saved)) {
+    await copy(saved, on.lab.paths.dir)
+  } else {
     await buildWithKubeadm(on)
     await Promise.all(on.hosts.map(({ name }) => on.lab.powerOff(name)))
     await copy(on.lab.paths.dir, saved)

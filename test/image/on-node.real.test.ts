@@ -22,10 +22,11 @@ const sent = async (archive: string, name: string) => {
     store,
     scratch,
     await Promise.all(entries.map(async (entry) => ({ name, image: await entry.read() }))),
-  ))
+  )) {
     await withArchive(store, image, async (path) => {
       content = await readFile(path, 'base64')
     })
+  }
 
   return content
 }

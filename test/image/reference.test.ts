@@ -32,8 +32,9 @@ it.each([
 ])('%j is not a name', (given) => expect(normalName(given)).toBeUndefined())
 
 it('replaces the tag with a digest, but not the port', () => {
-  for (const name of ['localhost:5000/web:1', `localhost:5000/web@${digest}`])
+  for (const name of ['localhost:5000/web:1', `localhost:5000/web@${digest}`]) {
     expect(nameByDigest(name, digest)).toBe(`localhost:5000/web@${digest}`)
+  }
 })
 
 it('allows the listed hosts, with any port unless the list has one', () => {

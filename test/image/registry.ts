@@ -29,10 +29,11 @@ export const serve = async (argv: [string, ...string[]], port: number) => {
   const [program, ...args] = contained(argv)
   const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'] })
   let log = ''
-  for (const stream of [child.stdout, child.stderr])
+  for (const stream of [child.stdout, child.stderr]) {
     stream.on('data', (chunk) => {
       log += chunk
     })
+  }
 
   const ended = once(child, 'exit')
   await vi.waitFor(async () => expect(await isOpen(port), log).toBe(true), { timeout: 30_000 })

@@ -28,9 +28,11 @@ afterAll(plain.stop)
 
 beforeEach(() => {
   vi.unstubAllEnvs()
-  for (const name of Object.keys(process.env))
-    if (/_proxy$|^(SUDO_UID|DOCKER_CONFIG|XDG_CONFIG_HOME)$/i.test(name))
+  for (const name of Object.keys(process.env)) {
+    if (/_proxy$|^(SUDO_UID|DOCKER_CONFIG|XDG_CONFIG_HOME)$/i.test(name)) {
       vi.stubEnv(name, undefined)
+    }
+  }
 
   vi.stubEnv('HOME', directory())
   vi.stubEnv('REGISTRY_AUTH_FILE', join(directory(), 'auth.json'))
@@ -245,8 +247,9 @@ describe('the cache', () => {
     await registry.stop()
 
     const age = () => {
-      for (const name of readdirSync(first.cache, { recursive: true }))
+      for (const name of readdirSync(first.cache, { recursive: true })) {
         utimesSync(join(first.cache, String(name)), 1, 1)
+      }
     }
 
     age()

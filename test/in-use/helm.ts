@@ -22,7 +22,7 @@ export const findHelm = async (): Promise<string> => {
   const dir = await testCache.produce(`helm-${version}-${process.arch}`, async (out) => {
     const limit = { timeoutMs: 1_200_000 }
     const prefix = join(out, 'helm')
-    if (await isOnPath('micromamba'))
+    if (await isOnPath('micromamba')) {
       await runProcess(
         [
           'micromamba',
@@ -37,7 +37,7 @@ export const findHelm = async (): Promise<string> => {
         ],
         limit,
       )
-    else if (await isOnPath('go'))
+    } else if (await isOnPath('go')) {
       await runProcess(
         [
           'env',
@@ -49,7 +49,9 @@ export const findHelm = async (): Promise<string> => {
         ],
         limit,
       )
-    else throw new Error('this test needs helm: install it, or micromamba or Go to get it with')
+    } else {
+      throw new Error('this test needs helm: install it, or micromamba or Go to get it with')
+    }
   })
 
   return join(dir, 'helm/bin/helm')

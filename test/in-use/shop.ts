@@ -143,8 +143,9 @@ export const clusterInUse = (name: string, spec: Record<string, unknown> = {}) =
     await findHelm()
     await installPackages('docker-registry', 'skopeo')
     registry = await startRegistry(lab.cwd)
-    for (const [called, archive] of Object.entries(await imageArchives()))
+    for (const [called, archive] of Object.entries(await imageArchives())) {
       await registry.push(archive, `${called}:1`)
+    }
     await lab.ok(['up', file])
     await shop('taint', 'node', database.node, 'dedicated=db:NoSchedule')
 

@@ -53,8 +53,9 @@ export const changesOutside = (
   [...new Set([...before.keys(), ...after.keys()])].flatMap((name) => {
     const [from, to] = [before.get(name), after.get(name)]
     if (from === to || isAllowed(name)) return []
-    if (from === undefined || to === undefined)
+    if (from === undefined || to === undefined) {
       return [`${name} was ${from === undefined ? 'created' : 'deleted'}`]
+    }
 
     return [`${name} has changed:\n${diffLines(from, to).slice(0, 30).join('\n')}`]
   })

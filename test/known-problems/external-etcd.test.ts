@@ -33,7 +33,7 @@ const file = lab.file(name, {
 let members: number[]
 
 beforeAll(async () => {
-  for (const version of ['1.34.0', '1.34.3'])
+  for (const version of ['1.34.0', '1.34.3']) {
     await lab.ok([
       'bundle',
       'build',
@@ -43,6 +43,7 @@ beforeAll(async () => {
       '--source',
       'modules',
     ])
+  }
 
   // This creates the network, in which the members can then start.
   expect((await lab.run(['up', file])).err).toContain('Q4024')

@@ -91,8 +91,9 @@ it('nothing tests that nodes can pull the image of a kept kube-proxy', async () 
     .poll(() => kubectl('-n kube-system get pods -l k8s-app=kube-proxy'), patience)
     .toMatch(/ErrImagePull|ImagePullBackOff/)
 
-  for (const node of ['cp-1', 'w-1'])
+  for (const node of ['cp-1', 'w-1']) {
     await sh(node, `ctr -n k8s.io images tag ${previous} ${image}`)
+  }
   await ok('apply', file)
   expect(await proxyOfWorker('ready')).toBe('true')
 })

@@ -59,8 +59,9 @@ it('the one endpoint of the Service kubernetes answers with the metrics of diffe
   ).toBe('10.99.0.10')
 
   const starts = new Set()
-  for (let n = 0; n < 9; n++)
+  for (let n = 0; n < 9; n++) {
     starts.add(/^process_start_time_seconds .*/m.exec(await kubectl('get', '--raw', '/metrics'))[0])
+  }
   expect(starts.size).toBeGreaterThan(1)
 })
 

@@ -74,13 +74,15 @@ describe('control groups of a lab', () => {
   })
 
   it('use version 1 on a hybrid system, which also has an empty version 2', async () => {
-    for (const controller of ['cpu', 'cpuset', 'freezer', 'pids'])
+    for (const controller of ['cpu', 'cpuset', 'freezer', 'pids']) {
       file(`sys/fs/cgroup/${controller}/cgroup.procs`)
+    }
     file('sys/fs/cgroup/unified/cgroup.controllers')
     file('sys/fs/cgroup/unified/cgroup.procs')
     file('run/systemd/system/x')
-    for (const controller of ['cpu', 'freezer', 'pids'])
+    for (const controller of ['cpu', 'freezer', 'pids']) {
       file(`sys/fs/cgroup/${controller}/quorate-a-b/cp-1/cgroup.procs`, '12\n')
+    }
 
     expect(groups().processesOf('cp-1')).toEqual([12])
 

@@ -36,8 +36,9 @@ describe('limits of the computer', () => {
     chmodSync(join(root, instances), 0o444)
 
     // Root can write in spite of file modes, but not to a read-only mount.
-    if (asRoot)
+    if (asRoot) {
       execFileSync('mount', ['--bind', '-o', 'ro', join(root, instances), join(root, instances)])
+    }
     try {
       await raise(3)
       expect(events).toEqual([])

@@ -39,8 +39,9 @@ describe('the memory of this computer', () => {
     expect(builtInCluster(roomyBytes)).toMatchObject(defaultCluster())
     expect(builtInCluster(roomyBytes - 1)).toMatchObject(smallCluster())
     expect(smallCluster().machines.map((machine) => machine.name)).toEqual(['cp-1', 'cp-2', 'cp-3'])
-    for (const { roles: own } of smallCluster().machines)
+    for (const { roles: own } of smallCluster().machines) {
       expect([...own].sort()).toEqual([...roles].sort())
+    }
     expect(survivesLoss(smallCluster(), 'machine').survives).toBe(true)
   })
 })

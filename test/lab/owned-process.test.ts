@@ -39,8 +39,9 @@ describe('a process that quorate started', () => {
         let i = 0;
         i < 6000 && readFileSync(`/proc/${child.pid}/comm`, 'utf8') !== 'sleep\n';
         i++
-      )
+      ) {
         await sleep(10)
+      }
 
       expect(await readOwned(note)).toEqual({
         pid: child.pid,

@@ -39,8 +39,9 @@ export const openLaptop = async (
     return join(home, path)
   }
 
-  for (const part of ['dist', 'guest', 'bundle', 'schema', 'package.json'])
+  for (const part of ['dist', 'guest', 'bundle', 'schema', 'package.json']) {
     cpSync(packageFile(part), at(`quorate/${part}`), { recursive: true })
+  }
 
   const { archive } = bundle.images.find(({ reference }) => reference.includes('kube-proxy'))
   const inImage = (path: string) =>
@@ -52,15 +53,17 @@ export const openLaptop = async (
   })
   cpSync(join(pinsDir, 'releases.sum'), at('quorate/bundle/releases.sum'))
   rmSync(at('work'), { recursive: true })
-  for (const [path, content] of Object.entries({ ...files, ...more }))
+  for (const [path, content] of Object.entries({ ...files, ...more })) {
     writeFileSync(at(`mirror${path}`), content)
+  }
 
   for (const [name, path] of Object.entries({
     node: process.execPath,
     ssh: '/usr/bin/ssh',
     tar: '/usr/bin/bsdtar',
-  }))
+  })) {
     symlinkSync(path, at(`bin/${name}`))
+  }
 
   cpSync(lab.identity, at('key'))
   cpSync(lab.knownHosts, at('known_hosts'))

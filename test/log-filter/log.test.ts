@@ -47,8 +47,9 @@ describe.each(envelopes)('after the prefix %j', (envelope) => {
   it.each(['tr0ub4dor', 'leader', '987', 'leader election', 'my-secret-value'])(
     'hides %j in the data of applications',
     (secret) => {
-      for (const entry of plantSecret(secret))
+      for (const entry of plantSecret(secret)) {
         expect.soft(filter(entry), entry).not.toContain(secret)
+      }
     },
   )
 

@@ -17,10 +17,11 @@ export const faultOf = async (work: Promise<unknown>): Promise<ProblemError> => 
     (value) => value,
     (error: unknown) => error,
   )
-  if (!(ended instanceof ProblemError))
+  if (!(ended instanceof ProblemError)) {
     throw new Error(
       `expected a ProblemError, got ${ended instanceof Error ? ended.stack : JSON.stringify(ended)}`,
     )
+  }
 
   return ended
 }

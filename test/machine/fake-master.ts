@@ -171,8 +171,9 @@ const serve = (socket: Socket, manners: Manners, closed: number[]): void => {
         session.taken = 0
         setImmediate(() => send(93, uint32(session.client), uint32(room)))
       }
-    } else if (type === 96) session.child?.stdin?.end()
-    else if (type === 93) {
+    } else if (type === 96) {
+      session.child?.stdin?.end()
+    } else if (type === 93) {
       session.room += message.readUInt32BE(6)
       flush(session)
     } else if (type === 97) {
@@ -189,8 +190,9 @@ const serve = (socket: Socket, manners: Manners, closed: number[]): void => {
     while (received.length >= 4 && received.length >= 4 + received.readUInt32BE(0)) {
       const message = received.subarray(4, 4 + received.readUInt32BE(0))
       received = received.subarray(4 + message.length)
-      if (proxied) handle(message)
-      else if (message.readUInt32BE(0) === 0x1000000f) {
+      if (proxied) {
+        handle(message)
+      } else if (message.readUInt32BE(0) === 0x1000000f) {
         proxied = true
         sendMux(manners.withoutProxy ? 0x80000003 : 0x8000000f, uint32(0))
       }

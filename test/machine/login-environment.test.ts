@@ -29,8 +29,9 @@ describe('the environment of a script on a machine', () => {
       serviceSubnet,
       machineSubnet,
       '.svc',
-    ])
+    ]) {
       expect(lower.split(',')).toContain(host)
+    }
 
     expect(await run(['https_proxy=p', 'NO_PROXY=*'], 'printenv no_proxy', direct)).toBe('*')
   })

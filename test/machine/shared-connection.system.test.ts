@@ -23,11 +23,12 @@ describe('a machine whose connection is shared', () => {
     let greeted = 0
     master.on('connection', () => greeted++)
     await chmod(controlDir, 0o755)
-    for (const other of [machine, new SshMachine(target)])
+    for (const other of [machine, new SshMachine(target)]) {
       expect((await faultOf(other.sh('true'))).problem).toMatchObject({
         code: 'Q3013',
         data: { dir: controlDir },
       })
+    }
     expect(greeted).toBe(0)
   })
 

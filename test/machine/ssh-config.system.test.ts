@@ -59,10 +59,11 @@ Host inside
 
     const { port } = server.address() as { port: number }
     const dial = dialHosts([machine])
-    for (const _ of [1, 2])
+    for (const _ of [1, 2]) {
       expect(
         String((await (await dial('127.0.0.1', port, { timeoutMs: 60_000 })).toArray()).join('')),
       ).toBe('hello')
+    }
 
     await new Promise((done) => server.close(done))
     // The server is closed.

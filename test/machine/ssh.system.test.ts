@@ -21,12 +21,13 @@ import { noSshd, type Sshd, startSshd } from './sshd.js'
 
 const why = noSshd()
 
-if (why)
+if (why) {
   console.error(
     `SKIPPED: the SSH half of the machine contract, for ${why}. The lab tests run it on machines made for it.`,
   )
+}
 
-if (!why)
+if (!why) {
   machineContract('over SSH to this computer', async () => {
     const sshd = await startSshd()
     const machine = new SshMachine(sshd.target)
@@ -38,6 +39,7 @@ if (!why)
       },
     }
   })
+}
 
 describe.skipIf(why)('the SSH connection', () => {
   let sshd: Sshd
@@ -137,12 +139,13 @@ describe.skipIf(why)('the SSH connection', () => {
   it('fails with the same clear code for all commands that wait for it', async () => {
     const machine = machineAt({ ...sshd.target, port: 1, name: 'nobody' })
     const faults = await Promise.all(Array.from({ length: 5 }, () => faultOf(machine.sh('true'))))
-    for (const { problem } of faults)
+    for (const { problem } of faults) {
       expect(problem).toMatchObject({
         code: 'Q3005',
         machine: 'nobody',
         data: { address: '127.0.0.1', port: 1 },
       })
+    }
   })
 
   it.each([

@@ -14,8 +14,9 @@ const program = '/usr/sbin/sshd'
 /** The reason why sshd cannot run here; undefined if it can. */
 export const noSshd = (): string | undefined => {
   if (!existsSync(program)) return 'there is no /usr/sbin/sshd here (Debian package openssh-server)'
-  if (!mayMount())
+  if (!mayMount()) {
     return 'it needs root that may mount: files belong to root, and a full disk is a small mount'
+  }
   return undefined
 }
 
@@ -55,8 +56,9 @@ const listens = (port: number): Promise<boolean> =>
 export const startSshd = async (settings = ''): Promise<Sshd> => {
   const dir = mkdtempSync(join(tmpdir(), 'q-sshd-'))
   const at = (name: string): string => join(dir, name)
-  for (const key of ['id', 'host', 'other'])
+  for (const key of ['id', 'host', 'other']) {
     await runProcess(['ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-f', at(key)])
+  }
 
   const port = await freePort()
 

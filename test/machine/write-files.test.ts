@@ -10,7 +10,8 @@ describe('encoded files', () => {
   })
 
   it('are rejected with an ambiguous or relative path', () => {
-    for (const path of ['/a\n600 1 /b', 'a', '/a\r', '/a/', '/', ''])
+    for (const path of ['/a\n600 1 /b', 'a', '/a\r', '/a/', '/', '']) {
       expect(() => packFiles([{ path, content: '' }])).toThrow(/absolute path/)
+    }
   })
 })

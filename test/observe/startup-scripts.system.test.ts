@@ -25,10 +25,12 @@ case "$*" in *--gone*) echo 'err="failed to parse kubelet flag: unknown flag: --
 const findings = (script, first) => {
   const dir = mkdtempSync(join(tmpdir(), 'quorate-startup-'))
   onTestFinished(() => rmSync(dir, { recursive: true, force: true }))
-  for (const directory of ['run', 'etc/default', 'lib/kubelet', 'lib/etcd'])
+  for (const directory of ['run', 'etc/default', 'lib/kubelet', 'lib/etcd']) {
     mkdirSync(join(dir, directory), { recursive: true })
-  for (const [name, text] of Object.entries({ systemctl, kubelet, script }))
+  }
+  for (const [name, text] of Object.entries({ systemctl, kubelet, script })) {
     writeFileSync(join(dir, 'run', name), text, { mode: 0o755 })
+  }
 
   const steps = `set -ea; cp -a /etc/ld.so.* ${dir}/etc; cd ${dir}; touch etc/fstab etc/resolv.conf lib/kubelet/config.yaml
 mount -n --bind etc /etc; mount -n --bind lib /var/lib; mount -n --bind run /run; cd /var/lib

@@ -57,8 +57,9 @@ const logIn = async (client_id, login) => {
       ...(form && { method: 'POST', body: new URLSearchParams(form) }),
     })
 
-    for (const [pair] of response.headers.getSetCookie().map((line) => line.split(';')))
+    for (const [pair] of response.headers.getSetCookie().map((line) => line.split(';'))) {
       cookies.set(pair.split('=')[0], pair)
+    }
 
     const [location, text] = [response.headers.get('location'), await response.text()]
     if (!location) throw new Error(`${url} answered ${response.status}: ${text}`)
@@ -79,8 +80,9 @@ const logIn = async (client_id, login) => {
   }
 
   let page = await visit(`${issuer}/auth?${new URLSearchParams(query)}`)
-  for (const form of [{ prompt: 'login', login, password: 'any' }, { prompt: 'consent' }])
+  for (const form of [{ prompt: 'login', login, password: 'any' }, { prompt: 'consent' }]) {
     page = await visit(await visit(page, form))
+  }
 
   const body = new URLSearchParams({
     ...client,
@@ -97,7 +99,8 @@ const logIn = async (client_id, login) => {
 
 console.log(`answer ${issuer}`)
 
-for await (const line of createInterface(process.stdin))
+for await (const line of createInterface(process.stdin)) {
   console.log(`answer ${await logIn(...line.split(' '))}`)
+}
 
 process.exit()

@@ -233,8 +233,9 @@ it('a lab with scheduled backups can be created, although none of its machines r
   mkdirSync(lab.dir, { recursive: true })
 
   const off = fakeFleet(cluster.machines)
-  for (const machine of off.fakes.values())
+  for (const machine of off.fakes.values()) {
     machine.write = () => Promise.reject(new Error('No route to host'))
+  }
 
   const backup = { folder: '/mnt/backups', everyHours: 6, keep: 28, recipients: ['age1'] }
   await recordIntended({ cluster: { ...cluster, backup }, fleet: off, state: lab })

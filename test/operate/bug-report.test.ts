@@ -80,8 +80,9 @@ const reportOf = async (clusterFile: string, name?: string) => {
     inValues,
     inComment,
     'c2hvcnQga2V5',
-  ])
+  ]) {
     expect(content).not.toContain(secret)
+  }
 
   return { ...report, content }
 }
@@ -118,8 +119,9 @@ it('has the file and the journal of a cluster that does not run, without the pla
     '{"text":"an ordinary note"}',
     '{"text":"denied for (hidden)"}',
     'address: 10.99.0.21',
-  ])
+  ]) {
     expect(content).toContain(kept)
+  }
 })
 
 it('has only the field names of a file that is not YAML, and the reason', async () => {

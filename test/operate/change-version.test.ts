@@ -175,10 +175,11 @@ describe('a new file for an older cluster', () => {
       recover: () => recover(file, remains, cluster.name, all),
     }
 
-    for (const [verb, command] of Object.entries(commands))
+    for (const [verb, command] of Object.entries(commands)) {
       await expect(command(), verb).rejects.toMatchObject({
         problem: { code: 'Q4158', data: { from: old, to: next, file } },
       })
+    }
     expect(readFileSync(file, 'utf8')).toBe(text)
 
     writeFileSync(file, text.replace(next, old))
@@ -216,8 +217,9 @@ describe('a new file for an older cluster', () => {
     expect(planned.version).toEqual({ from: old, to: next })
 
     const style = { glyphs: glyphsFor({}), palette: palette(false), columns: 80 }
-    for (const first of [planLines(planned, style)[0], planTable(planned, style).split('\n')[0]])
+    for (const first of [planLines(planned, style)[0], planTable(planned, style).split('\n')[0]]) {
       expect(first).toContain(`${old} becomes ${next}`)
+    }
   })
 })
 

@@ -78,8 +78,9 @@ describe.skipIf(!programs.etcd || !programs['kube-apiserver'])('flags of the use
 
     try {
       let last = ''
-      for await (last of createInterface(etcd.stderr))
+      for await (last of createInterface(etcd.stderr)) {
         if (last.includes('starting an etcd server')) break
+      }
       expect(JSON.parse(last)).toMatchObject({
         'quota-backend-bytes': 8589934592,
         'corrupt-check-time-interval': '1h30m0s',

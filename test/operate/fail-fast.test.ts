@@ -112,6 +112,7 @@ it('the checks of the baseline stand for a cluster only if it runs whole, and al
     { checks: [fails('nodes/ready', 'w-1')] },
     { absent: ['w-1'] },
     { files: [demo, demo] },
-  ])
+  ]) {
     expect(hasPassed({ ...passed, ...other }, demo), JSON.stringify(Object.keys(other))).toBe(false)
+  }
 })

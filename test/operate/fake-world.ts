@@ -63,10 +63,12 @@ const respond =
     }
 
     for (const line of script.split('\n')) {
-      if (/systemctl (start|restart|enable --now)/.test(line))
+      if (/systemctl (start|restart|enable --now)/.test(line)) {
         for (const unit of words(line)) active.add(unit)
-      if (/systemctl (stop|disable --now)/.test(line))
+      }
+      if (/systemctl (stop|disable --now)/.test(line)) {
         for (const unit of words(line)) active.delete(unit)
+      }
 
       const removed = /^rm -f (\/var\/lib\/quorate\/\S+)/.exec(line)
       if (removed?.[1]) machine.files.delete(removed[1])
@@ -74,11 +76,13 @@ const respond =
 
     // The parameters of a guest script are variables at its start.
     for (const unit of words(/^units='?([^'\n]*)/m.exec(script)?.[1] ?? '')) active.add(unit)
-    for (const path of /^manifests='?([^'\n]*)/m.exec(script)?.[1]?.split(' ') ?? [])
+    for (const path of /^manifests='?([^'\n]*)/m.exec(script)?.[1]?.split(' ') ?? []) {
       machine.files.set(path, { content: Buffer.from(path), mode: 0o600 })
+    }
     if (script.includes('kubeadm init')) active.add('kubelet.service').add('containerd.service')
-    if (script.includes('etcdutl snapshot restore'))
+    if (script.includes('etcdutl snapshot restore')) {
       machine.files.set(memberStamp, { content: Buffer.from(machine.name), mode: 0o600 })
+    }
 
     return {}
   }

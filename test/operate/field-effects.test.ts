@@ -62,11 +62,13 @@ beforeAll(async () => {
   const plugin = (name: string): string =>
     stringify({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name, namespace: 'kube-system' } })
 
-  for (const name of ['own', 'other'])
-    for (const kind of ['CERTIFICATE', 'PRIVATE KEY'])
+  for (const name of ['own', 'other']) {
+    for (const kind of ['CERTIFICATE', 'PRIVATE KEY']) {
       writeFileSync(join(dir, `${name} ${kind}`), `-----BEGIN ${kind}-----\n${name} ${kind}\n`, {
         mode: 0o600,
       })
+    }
+  }
 
   writeFileSync(
     join(dir, 'credentials'),
@@ -75,8 +77,9 @@ beforeAll(async () => {
   )
 
   writeFileSync(join(dir, 'plugin.yaml'), plugin('my-plugin'))
-  for (const [name, content] of Object.entries(flagFiles))
+  for (const [name, content] of Object.entries(flagFiles)) {
     writeFileSync(join(dir, name), `# ${name}\n${stringify(content)}`)
+  }
   writeFileSync(join(dir, 'etcd.yaml'), 'metadata: { labels: { a: my-patch } }')
   writeFileSync(join(dir, 'host.yaml'), textOf(host('10.99.0.2')))
   writeFileSync(join(dir, 'host-2.yaml'), textOf(host('10.99.0.3')))
@@ -530,8 +533,9 @@ const declared = async (ctx: StepContext): Promise<unknown[]> => {
     declarePlugin,
     declareObjects,
     ...(ctx.cluster.hosted ? [declareHosted] : []),
-  ])
+  ]) {
     await step.run(own, '')
+  }
 
   return objects
 }
@@ -550,8 +554,9 @@ const outcomeOf = async (text: string): Promise<string> => {
     machineFiles(cluster, machine, timing, { lab: false, iface: 'eth0' }),
   )
 
-  for (const machine of cluster.machines)
+  for (const machine of cluster.machines) {
     files.push(...(await partFilesFor(cluster, machine, { dir, readOnly: true })))
+  }
 
   const [first] = cluster.machines
   const secrets = cluster.etcd.external && first ? await pki.filesFor(cluster, first) : []

@@ -312,10 +312,11 @@ describe('a blocked step', () => {
     for (const checks of [
       [fails('endpoint/answers')],
       [serves, fails('control-plane/ready', 'cp-2')],
-    ])
+    ]) {
       expect(refused(baselineOf(apply, { checks }), plan)).toEqual([
         'encryption-change-unsafe cp-2',
       ])
+    }
   })
 
   it('does not prevent the repair of the cluster or of its machine', () => {

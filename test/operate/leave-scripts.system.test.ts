@@ -116,8 +116,9 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
 
     write('usr/local/share/quorate/versions', 'kubectl v1\ncontainerd v2\n')
     for (const name of ['kubectl', 'containerd']) write(`usr/local/bin/${name}`, 'of the bundle')
-    for (const name of ['containerd', 'kubelet'])
+    for (const name of ['containerd', 'kubelet']) {
       write(`etc/systemd/system/${name}.service`, `After=quorate-network.service\n${unit(name)}`)
+    }
     write('etc/containerd/quorate.toml', '# Written by quorate')
     write('run/active/containerd.service', '')
     write('var/lib/containerd/content', 'images')
@@ -134,8 +135,9 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
     write('etc/hosts', '127.0.0.1 localhost\n')
     write('run/namespaces', 'k8s.io\n')
     write('run/changed', '')
-    for (const [name, text] of Object.entries(programs))
+    for (const [name, text] of Object.entries(programs)) {
       write(`run/bin/${name}`, `#!/bin/sh\n${text}\n`, 0o755)
+    }
   })
 
   afterEach(() => rmSync(dir, { recursive: true, force: true }))
@@ -146,8 +148,9 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
     for (const name of ['member', '.recovered']) write(`var/lib/etcd/${name}/wal/0.wal`, 'x')
 
     // A later cluster with the same name would delete the backups of this one.
-    for (const name of ['backup-authorities', 'proven-backup', 'newest-backup'])
+    for (const name of ['backup-authorities', 'proven-backup', 'newest-backup']) {
       write(`var/lib/quorate/${name}`, 'x')
+    }
     expect([run(remove), run(restore)]).toEqual([0, 0])
 
     for (const path of [
@@ -158,8 +161,9 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
       'var/lib/etcd',
       'var/lib/containerd',
       'usr/local/bin/kubectl',
-    ])
+    ]) {
       expect(existsSync(at(path)), path).toBe(false)
+    }
 
     expect(read('etc/hosts')).toBe('127.0.0.1 localhost\n')
   })
@@ -200,15 +204,17 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
     for (const path of [
       ...owners,
       'var/lib/quorate/before-takeover/etc/kubernetes/manifests/etcd.yaml',
-    ])
+    ]) {
       expect(read(path), path).toBe('of the owner')
+    }
 
     for (const path of [
       ...ofCluster,
       'var/lib/quorate/before-takeover/etc/kubernetes/pki/sa.key',
       'run/active/keepalived.service',
-    ])
+    ]) {
       expect(read(path), path).toBeUndefined()
+    }
   })
 
   it('keeps the data of volumes and directories that are mounted from the same disk, also with a space in the path', () => {
@@ -228,10 +234,12 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
       ([source, target]) => `mkdir -p '${target}' && mount --bind /${source} '${target}'\n`,
     )
     expect([run(mounting.join('') + remove), run(restore)]).toEqual([0, 0])
-    for (const source of Object.keys(mounts))
+    for (const source of Object.keys(mounts)) {
       expect(readdirSync(at(source)), source).toEqual(['empty', 'rows'])
-    for (const path of ['var/lib/kubelet', 'var/lib/containerd/content', 'etc/kubernetes/pki'])
+    }
+    for (const path of ['var/lib/kubelet', 'var/lib/containerd/content', 'etc/kubernetes/pki']) {
       expect(existsSync(at(path)), path).toBe(false)
+    }
   })
 
   it('deletes the data of the cluster on another disk, and keeps links to it', () => {
@@ -239,8 +247,9 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
     write('opt/disk/kubelet/pods/1/token/mounted', '')
     mkdirSync(at('opt/disk/containerd'))
     symlinkSync('../opt/disk/kubernetes', at('etc/kubernetes'))
-    for (const name of ['kubelet', 'containerd'])
+    for (const name of ['kubelet', 'containerd']) {
       symlinkSync(`../../opt/disk/${name}`, at(`var/lib/${name}`))
+    }
     joinCluster()
 
     const mounted = '/opt/disk/kubelet/pods/1/token'
@@ -254,8 +263,9 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
       'kubernetes',
       'kubernetes/other.conf',
     ])
-    for (const link of ['etc/kubernetes', 'var/lib/kubelet', 'var/lib/containerd'])
+    for (const link of ['etc/kubernetes', 'var/lib/kubelet', 'var/lib/containerd']) {
       expect(existsSync(at(link)), link).toBe(true)
+    }
   })
 
   it('keeps the keys of all clusters and backups, if it is the computer of their operator', () => {
@@ -281,8 +291,9 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
       'var/lib/etcd/default/member/wal',
       'var/lib/etcd/member/wal',
       'usr/local/bin/etcd',
-    ])
+    ]) {
       write(path, 'x')
+    }
 
     write('run/namespaces', 'k8s.io\nmoby\n')
     expect([run(remove), run(restore)]).toEqual([0, 0])
@@ -292,8 +303,9 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
       'var/lib/etcd/default/member/wal',
       'var/lib/etcd/member/wal',
       'usr/local/bin/etcd',
-    ])
+    ]) {
       expect(read(path), path).toBe('x')
+    }
 
     expect(read('var/lib/containerd/content')).toBe('images')
     expect([read('etc/kubernetes/other.conf'), read('etc/kubernetes/pki/ca.key')]).toEqual([
@@ -340,8 +352,9 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
       runUntil(script, name, word)
 
       // As in src/operate/commands/leave.ts.
-      if (existsSync(at('var/lib/quorate/before')))
+      if (existsSync(at('var/lib/quorate/before'))) {
         expect([run(remove), run(restore)]).toEqual([0, 0])
+      }
       expect(read('usr/local/bin/kubectl')).toBe('of the owner')
       expect(read('etc/systemd/system/containerd.service')).toBe(unit('containerd'))
       expect([read('etc/containerd/config.toml'), read('etc/containerd/quorate.toml')]).toEqual([
@@ -511,8 +524,9 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
     it('loses key and CIB, and gets the idle cluster of Debian back', () => {
       write(cib, 'of one node')
       for (const path of running) write(path, '')
-      for (const name of ['corosync', 'pacemaker'])
+      for (const name of ['corosync', 'pacemaker']) {
         write(`etc/systemd/system/${name}.service`, unit(name))
+      }
       joinCluster()
 
       expect(run(guestScript('virtual-ip/pacemaker/free.sh'))).toBe(0)
@@ -530,8 +544,9 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
       write(`var/lib/quorate/written/${config}`, ours)
       for (const path of [config, key, cib, ...running]) write(path, 'of the owner')
       expect([run(remove), run(restore)]).toEqual([0, 0])
-      for (const path of [config, key, cib, ...running])
+      for (const path of [config, key, cib, ...running]) {
         expect(read(path), path).toBe('of the owner')
+      }
     })
   })
 

@@ -21,8 +21,9 @@ const targetWithFault = (): { target: Target; done: string[] } => {
   const done: string[] = []
   const fleet = fakeFleet(cluster.machines, (script, { name }) => {
     if (name !== 'cp-2') return undefined
-    if (script.startsWith('# guest/faults/undo/find.sh'))
+    if (script.startsWith('# guest/faults/undo/find.sh')) {
       return { stdout: done.includes('reverted') ? '' : 'fault f1 network cut\n' }
+    }
 
     if (script.includes('/f1/end.sh')) done.push('reverted')
     return undefined

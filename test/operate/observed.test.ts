@@ -47,10 +47,11 @@ it('refuses changes, and names the command that takes it over', async () => {
     () => prepareRemove('shop', ['w-1']),
     () => prepareMove('shop', 'w-1', '10.0.0.9'),
     () => locked('etcd defrag'),
-  ])
+  ]) {
     await expect(command()).rejects.toMatchObject({
       problem: { code: 'Q8301', data: { host: 'admin@cp-1' } },
     })
+  }
 
   expect(work).not.toHaveBeenCalled()
 

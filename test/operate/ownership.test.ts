@@ -68,8 +68,9 @@ it('tells an operator to use `adopt` again after another one replaced the certif
   // While they are replaced, machines have either of them.
   const { pki } = stateOf('prod', 'hosts', root)
   const rotation = await beginRotation(pki, ['ca'])
-  for (const phase of ['trust', 'issue'] as const)
+  for (const phase of ['trust', 'issue'] as const) {
     await enterPhase(pki, rotation, phase, Date.now())
+  }
 
   expect(await digestHere()).not.toBe(mine)
   expect(

@@ -293,8 +293,9 @@ describe('a dry run', () => {
       'phase 2 of 3',
       'phase 3 of 3',
     ])
-    for (const { steps } of roundsIn(plan))
+    for (const { steps } of roundsIn(plan)) {
       expect(steps.find(({ id }) => id === 'machines/configure/w-1').state).toBe('todo')
+    }
   })
 })
 
@@ -330,8 +331,9 @@ it.each([
   )
 
   writeFileSync(file, given)
-  for (const call of onThePath.recover ?? [])
+  for (const call of onThePath.recover ?? []) {
     expect(namesOf(await thrownBy(call(changeOptions())))).toEqual([refusal])
+  }
   expect(hosts.others()).toEqual([])
 })
 

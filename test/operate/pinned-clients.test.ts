@@ -13,8 +13,9 @@ it('looks for clients only after the endpoint has left a control plane', () => {
   expect(previousEntry(at(first.address), now)).toBe(first)
   expect(asClientsKnow(at(first.address), now)).toEqual(at(first.address))
   expect(asClientsKnow(at('10.99.0.9'), now)).toBe(now)
-  for (const before of [undefined, now, at('10.99.0.9')])
+  for (const before of [undefined, now, at('10.99.0.9')]) {
     expect(previousEntry(before, now)).toBeUndefined()
+  }
   expect(previousEntry(at(first.address), at(first.address))).toBeUndefined()
 })
 

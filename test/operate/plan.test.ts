@@ -52,8 +52,9 @@ describe('the tree of phases', () => {
       fc.property(clusters, (cluster) => {
         const slots = expand(cluster, bootstrap)
         const at = new Map(slots.map((slot, i) => [slot.id, i]))
-        for (const [i, slot] of slots.entries())
+        for (const [i, slot] of slots.entries()) {
           for (const need of slot.needs) expect(at.get(need)).toBeLessThan(i)
+        }
       }),
     )
   })

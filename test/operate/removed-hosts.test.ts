@@ -55,8 +55,9 @@ it('no command removes hosts because they are missing from the file', async () =
   const missing = async (command: Promise<unknown>) =>
     (await thrownBy(command)).find(({ code }) => code === 'Q4084')?.data.names
 
-  for (const [verb, command] of Object.entries(commands))
+  for (const [verb, command] of Object.entries(commands)) {
     expect(await missing(command()), verb).toMatch(/^w-2 \(.*\), w-3 \(.*\)$/)
+  }
   expect(await missing(applyMachineChange(await prepareRemove(file, ['w-2']), options))).toMatch(
     /^w-3 \(.*\)$/,
   )

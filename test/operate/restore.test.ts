@@ -255,10 +255,11 @@ describe('a restore is refused before any change', () => {
 
   it('if a newer or much older version of etcd or Kubernetes wrote the data', async () => {
     const code = problemCodes['backup-version-unsupported']
-    for (const versions of [{ etcd: '3.9.0' }, { etcd: '3.4.0' }, { kubernetes: 'v1.99.0' }])
+    for (const versions of [{ etcd: '3.9.0' }, { etcd: '3.4.0' }, { kubernetes: 'v1.99.0' }]) {
       expect(
         await codeOf(openBackup(await backup('new', 'former', versions), undefined, options)),
       ).toBe(code)
+    }
     expect(decrypted()).toEqual([])
   })
 

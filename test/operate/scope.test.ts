@@ -78,8 +78,9 @@ describe('a command that changes only keys', () => {
       'spec.machines.w-2',
       'spec.kubelet',
       'quorate apply',
-    ])
+    ]) {
       expect(notes.join()).toContain(words)
+    }
   })
 
   it('tells its own interruption from that of a change of the file', async () => {

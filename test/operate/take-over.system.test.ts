@@ -85,8 +85,9 @@ it('continues with its own files, replaces none of the user, and keeps secrets i
 
   const files = { ...keys(), 'tokens.csv': 'hunter2,anna,1\n' }
   const state = stateOf('kubernetes', 'hosts')
-  for (const _ of [1, 2])
+  for (const _ of [1, 2]) {
     expect(await adopt(cluster, files)).toMatchObject([{ code: expect.stringMatching(/^Q30/) }])
+  }
   expect(readdirSync(here())).toEqual(['kubernetes.yaml'])
   expect(await readCertificate(state.pki)).toBe(files['ca.crt'])
 

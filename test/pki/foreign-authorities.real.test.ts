@@ -17,8 +17,9 @@ describe.skipIf(!etcdPath || !apiPath)('CAs of other programs on a real API serv
 
   beforeAll(async () => {
     etcd = await EtcdCluster.start(etcdPath, 1)
-    for (const [name, kind] of Object.entries(kinds))
+    for (const [name, kind] of Object.entries(kinds)) {
       made.set(name, madeByOpenssl(etcd.directory, kind))
+    }
 
     const clientCa = join(etcd.directory, 'clients.crt')
     writeFileSync(clientCa, [...made.values()].map((one) => one.cert).join('') + etcd.authority.ca)

@@ -57,8 +57,9 @@ describe('CAs of other programs', () => {
       const first = await filesIn(dir)
       expect([first('ca.crt'), first('sa.pub')]).toEqual([made.cert, made.pub])
 
-      for (const name of ['apiserver', 'etcd/peer', 'front-proxy-client'])
+      for (const name of ['apiserver', 'etcd/peer', 'front-proxy-client']) {
         verify(made.cert, first(`${name}.crt`))
+      }
       verify(made.root || made.cert, first('apiserver.crt'))
       expect((await filesIn(dir))('apiserver.crt'), 'not issued again').toBe(first('apiserver.crt'))
       expect(await namesInRotation(dir)).toEqual([])

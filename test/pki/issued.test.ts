@@ -70,8 +70,9 @@ describe('files of a machine', () => {
     const pki = await openPki(dir)
     for (const machine of cluster.machines) {
       for (const file of await pki.filesFor(cluster, machine)) {
-        if (/PRIVATE KEY|client-key/.test(String(file.content)))
+        if (/PRIVATE KEY|client-key/.test(String(file.content))) {
           expect(file.mode, file.path).toBe(0o600)
+        }
       }
     }
   })
@@ -114,8 +115,9 @@ describe('files of a machine', () => {
 
   it("include the credentials for the user's own etcd, and restart API servers when its CA changes", async () => {
     const own = join(dir, '..')
-    for (const name of ['ca', 'cert', 'key'])
+    for (const name of ['ca', 'cert', 'key']) {
       await writeFile(join(own, name), `${name} of the user\n`)
+    }
 
     const paths = {
       caFile: join(own, 'ca'),
@@ -182,8 +184,9 @@ describe('certificates', () => {
       '10.99.0.21',
       '10.99.0.22',
       '10.99.0.23',
-    ])
+    ]) {
       expect(api.checkIP(ip), ip).toBe(ip)
+    }
 
     expect(api.checkHost('w-1')).toBeUndefined()
     expect(api.keyUsage).toEqual(['1.3.6.1.5.5.7.3.1'])

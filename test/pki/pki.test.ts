@@ -111,10 +111,11 @@ describe('the second run', () => {
     const secrets = await (await openPki(dir)).hostedSecrets(externalEtcd())
     const { 'apiserver.crt': served = '', 'apiserver-kubelet-client.crt': client = '' } =
       secrets['kube-apiserver']
-    for (const text of [served, client])
+    for (const text of [served, client]) {
       expect(new X509Certificate(text).validTo).toBe(
         new X509Certificate(secrets['kube-apiserver']['ca.crt'] ?? '').validTo,
       )
+    }
   })
 
   it('issues all certificates again on request, once', async () => {
@@ -222,8 +223,9 @@ describe('stored keys', () => {
       const later = await findPki(dir, { now: () => now })
       for (const { cert } of [await later?.adminTls(), await later?.etcdTls()].flatMap(
         (one) => one ?? [],
-      ))
+      )) {
         expect(Date.parse(new X509Certificate(cert).validTo)).toBeGreaterThan(now)
+      }
 
       expect(inKubeconfig(await later?.adminKubeconfig(cluster, 'https://x')).user).toBe(
         'kubernetes-admin',

@@ -21,7 +21,7 @@ const acceptsEach = async (
   presenting: Map<string, string>,
 ): Promise<boolean[]> => {
   const found: boolean[] = []
-  for (const [name, leaf] of Object.entries(leaves))
+  for (const [name, leaf] of Object.entries(leaves)) {
     found.push(
       await acceptedBy(
         root,
@@ -29,6 +29,7 @@ const acceptsEach = async (
         presenting.get(`${pkiDir}/${leaf}.crt`),
       ),
     )
+  }
 
   return found
 }
@@ -77,6 +78,7 @@ it('renews the certificates of a hosted control plane, which last as long as the
     Date.now() + 3600 * day,
   )
   // Workers with either CA accept it.
-  for (const known of [before, after])
+  for (const known of [before, after]) {
     expect(await acceptedBy(root, known['ca.crt'], after['apiserver.crt'])).toBe(true)
+  }
 })

@@ -30,10 +30,10 @@ describe('a rotation', () => {
       states.push(await filesOf())
     }
 
-    for (const [i, state] of states.entries())
-      for (const other of [states[i - 1], state, states[i + 1]])
+    for (const [i, state] of states.entries()) {
+      for (const other of [states[i - 1], state, states[i + 1]]) {
         for (const name of names) {
-          if (other)
+          if (other) {
             expect(
               await accepts(
                 state.get(`${pkiDir}/${name}.crt`),
@@ -41,7 +41,10 @@ describe('a rotation', () => {
               ),
               name,
             ).toBe(true)
+          }
         }
+      }
+    }
 
     const [before, , , after] = states
     for (const name of names) {
@@ -67,8 +70,9 @@ describe('a rotation', () => {
 
     const rotate = async (): Promise<Record<string, string>> => {
       const rotation = await beginRotation(dir, names)
-      for (const phase of ['trust', 'issue', 'forget'] as const)
+      for (const phase of ['trust', 'issue', 'forget'] as const) {
         await enterPhase(dir, rotation, phase, Date.now())
+      }
       await endRotation(dir)
 
       return exportCAs(dir)

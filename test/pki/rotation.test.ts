@@ -30,8 +30,9 @@ describe('a rotation', () => {
     expect(await enterPhase(dir, then, 'trust', Date.now()), 'has been reached').toBe(false)
 
     const successor = pemBlocks((await exportCAs(dir))['ca.crt'] ?? '')[1]
-    for (const phase of ['issue', 'forget'] as const)
+    for (const phase of ['issue', 'forget'] as const) {
       expect(await enterPhase(dir, then, phase, Date.now())).toBe(true)
+    }
     expect((await exportCAs(dir))['ca.crt']).toBe(successor)
   })
 
@@ -89,10 +90,12 @@ describe('a rotation', () => {
       await enterPhase(dir, rotation, phase, Date.now())
 
       // The key file is written first, and cleaned up last.
-      if (phase === 'trust')
+      if (phase === 'trust') {
         await cp(join(before, 'authorities/ca.crt'), join(dir, 'authorities/ca.crt'))
-      if (phase === 'forget')
+      }
+      if (phase === 'forget') {
         await cp(join(before, 'authorities/ca.key'), join(dir, 'authorities/ca.key'))
+      }
       await filesOf()
       await enterPhase(dir, (await unfinishedRotation(dir)) ?? {}, phase, Date.now())
       await filesOf()

@@ -182,8 +182,9 @@ export const changeOf = ({ command, topology, balancer, isLab, hosts }): Change 
   const earlier = new Map<string, Set<string>>()
   for (const { id, needs } of slots) {
     const found = new Set<string>()
-    for (const need of needs)
+    for (const need of needs) {
       if (!found.has(need)) for (const step of [need, ...(earlier.get(need) ?? [])]) found.add(step)
+    }
     earlier.set(id, found)
   }
 

@@ -40,8 +40,9 @@ describe('expand', () => {
   it('starts all control planes in parallel', () => {
     const starts = expand(stacked, bootstrap).filter((s) => s.phase === 'control-plane/start')
     expect(starts).toHaveLength(3)
-    for (const start of starts)
+    for (const start of starts) {
       expect(start.needs.every((need) => need.endsWith(start.machine ?? '?'))).toBe(true)
+    }
   })
 
   it("runs etcd as a service only on its own machines, and not at all if it is the user's", () => {
@@ -91,11 +92,13 @@ describe('expand', () => {
       'hosted/routes',
       'hosted/declare',
       'control-plane/answer',
-    ])
+    ]) {
       expect(phases).toContain(id)
+    }
 
-    for (const id of ['control-plane/start', 'cluster/kubeadm', 'balancer/external'])
+    for (const id of ['control-plane/start', 'cluster/kubeadm', 'balancer/external']) {
       expect(phases).not.toContain(id)
+    }
     expect(slots.find((slot) => slot.id === 'hosted/declare')?.needs).toEqual([
       'hosted/version',
       'etcd/start/e-1',
@@ -116,11 +119,12 @@ describe('expand', () => {
     for (const c of [
       stacked,
       cluster([machine('all', 21, 'control-plane', 'etcd', 'worker')], { balancer: 'external' }),
-    ])
+    ]) {
       expect(expand(c, bootstrap).slice(-2)).toMatchObject([
         { id: 'claims/hold' },
         { id: 'dns/placement', needs: ['claims/hold'] },
       ])
+    }
   })
 
   it('knows the ids of exactly the phases that these trees define in their areas, so that no dependency names a phase that never runs', () => {
@@ -153,8 +157,9 @@ describe('expand', () => {
       phaseIds.filter((id) => defined.map(areaOf).includes(areaOf(id))),
     )
 
-    for (const { id, needs } of phases)
+    for (const { id, needs } of phases) {
       for (const need of needs) expect(defined, `a dependency of ${id}`).toContain(need.phase)
+    }
   })
 
   it('reports cycles and unknown dependencies', () => {

@@ -55,8 +55,9 @@ describe('a change of a cluster in service', () => {
       'control-plane/start/cp-3',
       'etcd/promote/cp-3',
       'gate/nodes/drain/cp-1',
-    ])
+    ]) {
       expect(last).toContain(step)
+    }
 
     expect(before(ordered, 'machines/install/cp-2')).not.toContain('control-plane/start/cp-3')
   })
@@ -253,8 +254,9 @@ describe('a change of a cluster in service', () => {
       )
 
     const upgraded = first({ versionChange: 'upgrade' })
-    for (const name of ['cp-1', 'cp-2', 'cp-3'])
+    for (const name of ['cp-1', 'cp-2', 'cp-3']) {
       expect(upgraded).toContain(`control-plane/start/${name}`)
+    }
     expect(upgraded).not.toContain('worker/start/w-1')
     expect(first({})).not.toContain('control-plane/start/cp-1')
   })
@@ -371,11 +373,13 @@ describe('a change of a cluster in service', () => {
     const guest: Cluster = { ...cluster, name: 'guest', machines, balancer: 'node-local', hosted }
     const interrupts = new Set(['machines/install/e-1', 'machines/install/g-1'])
     const up = rollOut(guest, expand(guest, bootstrap), { ...nobody, interrupts }).slots
-    for (const name of ['e-1', 'g-1'])
+    for (const name of ['e-1', 'g-1']) {
       expect(before(up, `nodes/drain/${name}`)).toContain('hosted/version')
+    }
     // The images are on all machines of both clusters before the first pod is replaced.
-    for (const id of ['hosted/images', 'machines/upload/e-1', 'machines/upload/g-1'])
+    for (const id of ['hosted/images', 'machines/upload/e-1', 'machines/upload/g-1']) {
       expect(before(up, 'hosted/version')).toContain(id)
+    }
 
     const back = rollOut(guest, expand(guest, bootstrap, { isDowngrade: true }), {
       ...nobody,
@@ -383,8 +387,9 @@ describe('a change of a cluster in service', () => {
       nodesFirst: true,
     }).slots
 
-    for (const id of ['cluster/objects', 'worker/start/e-1', 'worker/start/g-1'])
+    for (const id of ['cluster/objects', 'worker/start/e-1', 'worker/start/g-1']) {
       expect(before(back, 'hosted/version')).toContain(id)
+    }
     expect(before(back, 'hosted/declare')).toContain('hosted/version')
   })
 

@@ -113,8 +113,9 @@ export const exampleInLab = async (plugin: Plugin) => {
 
   inOrder()
   beforeAll(async () => {
-    for (const { archive, reference } of plugin.images)
+    for (const { archive, reference } of plugin.images) {
       await ok('image', 'load', '--file', file, archive, '--name', reference)
+    }
   })
 
   it('comes up, passes its checks, and needs no change', async () => {
@@ -161,8 +162,9 @@ export const exampleInLab = async (plugin: Plugin) => {
       const endMs = Date.now() + 75_000;
       Date.now() < endMs;
       await new Promise((resolve) => setTimeout(resolve, 2000))
-    )
+    ) {
       await expectConnected(running)
+    }
 
     await ok('up', file)
     await expectWorking()

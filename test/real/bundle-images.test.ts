@@ -106,10 +106,11 @@ it.skipIf(!programs)(
       'kube-scheduler',
       'kube-proxy',
       'kubelet',
-    ])
+    ]) {
       expect(readFileSync(programs?.[name] ?? '').includes('golang.org/x/net/trace.'), name).toBe(
         false,
       )
+    }
   },
 )
 

@@ -10,8 +10,9 @@ import { findPrograms } from './programs.js'
 const { root, bin } = await findPrograms()
 const allowed = mayUnshare() && bin !== undefined
 
-if (!allowed)
+if (!allowed) {
   console.warn('SKIPPED: importing images needs root on Linux, and containerd in the bundle')
+}
 
 const reference = 'registry.k8s.io/kube-apiserver:v1.0.0'
 

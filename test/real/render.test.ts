@@ -433,8 +433,9 @@ BinaryName = "/usr/bin/nvidia-container-runtime"
         "BinaryName = '/usr/bin/nvidia-container-runtime'",
         "root = '/var/lib/containerd'",
         "bin_dirs = ['/opt/cni/bin']",
-      ])
+      ]) {
         expect(output).toContain(part)
+      }
 
       expect(output.match(/SystemdCgroup = \w+/g)).toEqual([
         'SystemdCgroup = true',

@@ -83,7 +83,7 @@ describe.skipIf(!allowed).each(suites)('the programs of Debian %s', (suite) => {
       const expected =
         '/^Configuration file is valid$/d; /^.NOTICE/d; /tune.lua.bool-sample-conversion/d; /^Warnings were found/d'
       const haproxy = `haproxy -c -V -f ${haproxyConfigPath} 2>&1 | sed '${expected}'`
-      for (const [cluster, name] of balancers('haproxy-keepalived'))
+      for (const [cluster, name] of balancers('haproxy-keepalived')) {
         expect(
           await runOn(
             cluster,
@@ -92,6 +92,7 @@ describe.skipIf(!allowed).each(suites)('the programs of Debian %s', (suite) => {
             timings[timing],
           ),
         ).toEqual(quiet)
+      }
       expect(
         await runOn(stacked({ balancer: 'node-local' }), 'w-1', haproxy, timings[timing]),
       ).toEqual(quiet)
@@ -99,7 +100,7 @@ describe.skipIf(!allowed).each(suites)('the programs of Debian %s', (suite) => {
   )
 
   it('nginx accepts its files without warnings', async () => {
-    for (const [cluster, name] of balancers('nginx-keepalived'))
+    for (const [cluster, name] of balancers('nginx-keepalived')) {
       expect(
         await runOn(
           cluster,
@@ -107,6 +108,7 @@ describe.skipIf(!allowed).each(suites)('the programs of Debian %s', (suite) => {
           `ip address add 10.99.0.10/32 dev lo; nginx -q -t -c ${nginxConfigPath}`,
         ),
       ).toEqual(quiet)
+    }
   })
 
   it('nft takes the table of the API gate', async () => {
@@ -159,10 +161,11 @@ describe.skipIf(!allowed).each(suites)('the programs of Debian %s', (suite) => {
       /tcp dport .*\b179\b.*5473/,
       /udp dport .*4789.*8472/,
       /meta l4proto 4 /,
-    ])
+    ]) {
       expect(output.split('\n').filter((rule) => traffic.test(rule))).toEqual([
         expect.stringMatching(/ip saddr \{ 10\.99\.0\.11, /),
       ])
+    }
   })
 
   it('preflight names the sets that crash the nft of kube-proxy', async () => {

@@ -31,8 +31,9 @@ it.skipIf(!bundle || !mayUnshare())(
     // The programs are taken over, because compiling them takes minutes.
     const objects = join(dir, 'cache/objects')
     mkdirSync(objects, { recursive: true })
-    for (const directory of new Set(Object.values(bundle?.binaries ?? {}).map(dirname)))
+    for (const directory of new Set(Object.values(bundle?.binaries ?? {}).map(dirname))) {
       cpSync(directory, join(objects, basename(directory)), { recursive: true })
+    }
     execFileSync('chown', ['-R', `${nobody}`, dir])
     chownSync(dir, nobody, nobody)
 

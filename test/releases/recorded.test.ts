@@ -164,8 +164,9 @@ describe.each(recordedReleases)('%s', (release) => {
         ['example.com/app:1', 3],
       ])
       expect((await readImage(directory, images[0].digest)).top.digest).toBe(images[0].digest)
-      for (const part of images[0].parts)
+      for (const part of images[0].parts) {
         expect(`sha256:${sha256(readFileSync(blobPath(directory, part)))}`).toBe(part)
+      }
     })
 
     it('continues the change of a killed command, whose lock is free', async () => {

@@ -15,8 +15,9 @@ let present: Set<string>
 
 beforeAll(async () => {
   present = new Set(await surfaceOf(join(import.meta.dirname, '../..')))
-  for (const [previous, code] of Object.entries(previousCodes))
+  for (const [previous, code] of Object.entries(previousCodes)) {
     if (present.has(`code ${code}`)) present.add(`code ${previous}`)
+  }
   for (const previous of previousTimings.keys()) present.add(`value .spec.timing ${previous}`)
 })
 

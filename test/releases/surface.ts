@@ -24,10 +24,12 @@ const fromTypes = (root: string): string[] => {
       known.set(type.id, [])
 
       const ofObject = (one): string[] => {
-        if (checker.isArrayType(one) || checker.isTupleType(one))
+        if (checker.isArrayType(one) || checker.isTupleType(one)) {
           return checker.getTypeArguments(one).flatMap(fieldsOf)
-        if (['Map', 'ReadonlyMap', 'Set', 'AbortSignal', 'Error'].includes(one.getSymbol()?.name))
+        }
+        if (['Map', 'ReadonlyMap', 'Set', 'AbortSignal', 'Error'].includes(one.getSymbol()?.name)) {
           return []
+        }
 
         return [
           ...checker
@@ -58,7 +60,7 @@ const fromTypes = (root: string): string[] => {
     for (const [entry, file] of Object.entries({
       quorate: 'src/index.ts',
       'quorate/history': 'src/drill/history/index.ts',
-    }))
+    })) {
       for (const symbol of exportsOf(file)) {
         const target = symbol.flags & SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol
         if (target.flags & SymbolFlags.Type) lines.push(`type ${entry} ${symbol.name}`)
@@ -68,13 +70,17 @@ const fromTypes = (root: string): string[] => {
         for (const signature of checker.getSignaturesOfType(
           checker.getTypeOfSymbol(target),
           SignatureKind.Call,
-        ))
-          for (const [i, parameter] of signature.getParameters().entries())
+        )) {
+          for (const [i, parameter] of signature.getParameters().entries()) {
             for (const path of entry === 'quorate'
               ? fieldsOf(checker.getTypeOfSymbol(parameter))
-              : [])
+              : []) {
               lines.push(`option ${symbol.name} ${i + 1} ${path}`)
+            }
+          }
+        }
       }
+    }
 
     const typeNamed = (file: string, desired: string) =>
       checker.getDeclaredTypeOfSymbol(exportsOf(file).find(({ name }) => name === desired))
@@ -84,12 +90,15 @@ const fromTypes = (root: string): string[] => {
       'elect-event': typeNamed('src/elect/event.ts', 'ElectEvent'),
     }
 
-    for (const [kind, event] of Object.entries(events))
-      for (const variant of variantsOf(event))
+    for (const [kind, event] of Object.entries(events)) {
+      for (const variant of variantsOf(event)) {
         for (const { value } of variantsOf(
           checker.getTypeOfSymbol(checker.getPropertyOfType(variant, 'type')),
-        ))
+        )) {
           lines.push(...fieldsOf(variant).map((path) => `${kind} ${value} ${path}`))
+        }
+      }
+    }
 
     lines.push(
       ...fieldsOf(typeNamed('src/elect/status-file.ts', 'ElectStatus')).map(
@@ -110,12 +119,13 @@ const fromTypes = (root: string): string[] => {
           isCallExpression(node) &&
           isIdentifier(node.expression) &&
           node.expression.text === 'printStructured'
-        )
+        ) {
           lines.push(
             ...fieldsOf(checker.getTypeAtLocation(node.arguments[0])).map(
               (path) => `json ${basename(file, '.ts')} ${path}`,
             ),
           )
+        }
 
         node.forEachChild(visit)
       }

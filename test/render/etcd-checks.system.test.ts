@@ -53,8 +53,9 @@ const start = async (...states: (number | 'silent')[]) => {
     'apiserver-etcd-client.key': tls.key,
   }
 
-  for (const [name, content] of Object.entries(files))
+  for (const [name, content] of Object.entries(files)) {
     writeFileSync(join(dir, name), content, { mode: 0o700 })
+  }
 
   const settings = {
     MEMBERS: '127.0.0.2,127.0.0.3,127.0.0.4',

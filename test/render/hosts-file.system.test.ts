@@ -36,8 +36,9 @@ PATH=/run:$PATH CLUSTER=prod ADDRESS=10.0.0.1 sh /dev/fd/3`
     dir = mkdtempSync(join(tmpdir(), 'quorate-hosts-file-'))
     for (const directory of ['run', 'etc/quorate']) mkdirSync(at(directory), { recursive: true })
     execFileSync('sh', ['-c', `cp -a /etc/alternatives /etc/ld.so.* ${dir}/etc/`])
-    for (const name of ['sysctl', 'ip', 'nft', 'modprobe'])
+    for (const name of ['sysctl', 'ip', 'nft', 'modprobe']) {
       writeFileSync(at(`run/${name}`), '#!/bin/sh\n', { mode: 0o755 })
+    }
     writeFileSync(at('network'), guestFile('services/network.sh'))
     writeFileSync(at('etc/quorate/hosts'), block)
     writeFileSync(at('etc/hosts'), '127.0.0.1 localhost\n')

@@ -163,8 +163,9 @@ describe('files of a machine', () => {
           expect(text, file.path).not.toMatch(/undefined|\[object|NaN|PRIVATE KEY/)
 
           if (text.startsWith('#!')) expect(file.mode, file.path).toBe(0o755)
-          if (/haproxy\.cfg|keepalived\.conf$/.test(file.path))
+          if (/haproxy\.cfg|keepalived\.conf$/.test(file.path)) {
             expect(file.action, file.path).toBe('reload')
+          }
           if (file.unit) expect(file.unit).toMatch(/\.(service|socket|timer)$/)
         }
       }

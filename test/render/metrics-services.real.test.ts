@@ -96,8 +96,9 @@ it('serves the metrics of haproxy to everybody, and its page only with the passw
   expect(await (await fetch(`${url}/stats`, as('stats:pä ss:$word'))).text()).toContain(
     'Statistics Report',
   )
-  for (const path of ['/stats', '/stats;csv', '/stats?x'])
+  for (const path of ['/stats', '/stats;csv', '/stats?x']) {
     expect(await statusOf(url + path)).toBe(401)
+  }
   expect(await statusOf(`${url}/stats`, as('stats:wrong'))).toBe(401)
   expect(await statusOf(`${url}/stats/`)).toBe(404)
   expect(await statusOf(`${url}/stats`, { ...as('stats:pä ss:$word'), method: 'POST' })).toBe(405)

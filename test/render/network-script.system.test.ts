@@ -20,10 +20,12 @@ const run = (
   mkdirSync(join(dir, 'run'), { recursive: true })
   mkdirSync(join(dir, 'etc/quorate'), { recursive: true })
   execFileSync('sh', ['-c', `cp -a /etc/alternatives /etc/ld.so.* ${dir}/etc/`])
-  for (const name of ['etc/hosts', 'etc/quorate/hosts', 'etc/quorate/pod-routes'])
+  for (const name of ['etc/hosts', 'etc/quorate/hosts', 'etc/quorate/pod-routes']) {
     writeFileSync(join(dir, name), '')
-  for (const name of ['sysctl', 'ip', 'nft'])
+  }
+  for (const name of ['sysctl', 'ip', 'nft']) {
     writeFileSync(join(dir, 'run', name), '#!/bin/sh\n', { mode: 0o755 })
+  }
   writeFileSync(join(dir, 'run/modprobe'), '#!/bin/sh\necho "$*" > /run/modules\n', { mode: 0o755 })
   writeFileSync(join(dir, 'size'), String(before))
 

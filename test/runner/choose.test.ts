@@ -52,8 +52,9 @@ describe('the sets of tests', () => {
   })
 
   it('every stage comes after those that it needs', () => {
-    for (const [at, { needs = [] }] of stages.entries())
+    for (const [at, { needs = [] }] of stages.entries()) {
       expect(stages.slice(0, at).map(({ name }) => name)).toEqual(expect.arrayContaining(needs))
+    }
   })
 
   it('every expected skip names a test that exists, and is outside of continuous integration', () => {

@@ -20,8 +20,9 @@ describe('the outcome of vitest', () => {
       hook: "afterAll(() => { throw new Error('cannot clean up') }); it('good', () => {})",
     }
 
-    for (const [name, text] of Object.entries(sources))
+    for (const [name, text] of Object.entries(sources)) {
       writeFileSync(join(dir, `${name}.test.js`), text)
+    }
 
     const env = Object.fromEntries(
       Object.entries(process.env).filter(([key]) => !key.startsWith('VITEST')),

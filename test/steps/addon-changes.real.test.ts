@@ -195,12 +195,13 @@ describe('deleting', () => {
   it('tells two groups with the same kind apart', async () => {
     const spec = { ...crd.spec, names: { kind: 'Job', plural: 'jobs' } }
     const groups = ['a.example.com', 'b.example.com']
-    for (const group of groups)
+    for (const group of groups) {
       await server.client.create({
         ...crd,
         metadata: { name: `jobs.${group}` },
         spec: { ...spec, group },
       })
+    }
 
     const [first, second] = groups.map((group) => ({
       apiVersion: `${group}/v1`,
@@ -377,8 +378,9 @@ describe('a component that is switched off', () => {
     for (const work of order) await run(work, withoutDns, addons, { acceptLoss: true })
     expect([await uidOf(service), await uidOf(coredns)]).toEqual([uid, undefined])
     expect((await find(service)).spec.selector).toEqual({ app: 'own' })
-    for (const work of order)
+    for (const work of order) {
       expect((await work.observe(ctx({}, within(withoutDns, addons)), '')).state).toBe('done')
+    }
 
     for (const work of order) await run(work, withoutDns, {}, { acceptLoss: true })
     expect(await uidOf(service)).toBeUndefined()
@@ -472,8 +474,9 @@ describe('a workload', () => {
     const check = () => unreadyAddons(server.client, ctx(addons).cluster, {})
     expect(await check()).toEqual([])
 
-    for (const object of [deployment, configMap('checked')])
+    for (const object of [deployment, configMap('checked')]) {
       await server.client.delete(await server.client.pathOf(object))
+    }
     expect(await check()).toEqual(['Deployment web: missing', 'ConfigMap default/checked: missing'])
   })
 

@@ -86,12 +86,13 @@ const perform = async (scope, cluster) => {
   const plan = await Promise.all(waves.flat().map((step) => step.observe(ctx, '')))
   const failures = []
 
-  for (const wave of waves)
+  for (const wave of waves) {
     await Promise.all(
       wave.map((step) =>
         step.run(ctx, '').catch((error) => failures.push(...(error.errors ?? [error]).map(String))),
       ),
     )
+  }
 
   return { differences: plan.flatMap(({ differences = [] }) => differences), failures }
 }
@@ -153,7 +154,7 @@ afterAll(async () => {
   rmSync(dir, { recursive: true })
 })
 
-for (const [index, { command, setting, draft }] of shuffled(pairs, random).entries())
+for (const [index, { command, setting, draft }] of shuffled(pairs, random).entries()) {
   it(`${index + 1}. ${command} with ${setting.about} and ${draft.about} changes only what it names`, async () => {
     const isAll = command === 'apply'
     files.write(draft)
@@ -185,3 +186,4 @@ for (const [index, { command, setting, draft }] of shuffled(pairs, random).entri
       .toEqual([])
     expect(failures.length > 0, output).toBe(isAll && (setting.isBad || !draft.isValid))
   })
+}

@@ -45,8 +45,9 @@ describe('charts, with the real helm and a real API server without controllers',
 
   beforeAll(async () => {
     vi.stubEnv('PATH', `${dirname(await findHelm())}:${process.env.PATH}`)
-    for (const kind of ['CACHE', 'CONFIG', 'DATA'])
+    for (const kind of ['CACHE', 'CONFIG', 'DATA']) {
       vi.stubEnv(`HELM_${kind}_HOME`, join(dir, 'helm'))
+    }
     mkdirSync(join(path, 'templates'), { recursive: true })
     writeFileSync(
       join(path, 'Chart.yaml'),

@@ -33,8 +33,9 @@ const restarted = async (change: Partial<Cluster> = {}): Promise<string[]> => {
 
   const sh = async (script: string): Promise<object> => {
     const [, name = ''] = /guest\/steps\/([a-z-]+)/.exec(script) ?? []
-    if (name && name !== 'render-static-pods' && !/^begins=(''|$)/m.test(script))
+    if (name && name !== 'render-static-pods' && !/^begins=(''|$)/m.test(script)) {
       model.done.push(name)
+    }
     if (name === 'await-restart') model.start('m3')
 
     return { exit: 0, stdout: '', stderr: '' }

@@ -61,8 +61,9 @@ describe('declaring', () => {
       'Secret',
       'ConfigMap',
       'IPAddressPool',
-    ])
+    ]) {
       expect(last(kind)).toBeLessThan(Math.min(first('Deployment'), first('DaemonSet')))
+    }
   })
 })
 
@@ -107,8 +108,9 @@ it('replaces pods after the CA was issued again, when they can read the new cert
       const annotations = object.spec?.template?.metadata.annotations as
         | Record<string, string>
         | undefined
-      if (object.spec?.template)
+      if (object.spec?.template) {
         templates[object.metadata.name] = annotations?.['quorate.dev/authority']
+      }
 
       return object
     },

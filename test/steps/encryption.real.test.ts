@@ -29,8 +29,9 @@ describe.skipIf(!binary)('a change of the encryption configuration', () => {
   beforeAll(async () => {
     store = await EtcdCluster.start(binary, 1)
     // More than one page, before the objects that matter.
-    for (let i = 0; i < 110; i++)
+    for (let i = 0; i < 110; i++) {
       await store.client(0).put(`/registry/secrets/a/${i}`, 'k8s:enc:aescbc:v1:a:data')
+    }
     await store.client(0).put('/registry/secrets/z/old', 'k8s:enc:aescbc:v1:o:data')
     await store.client(0).put('/registry/configmaps/z/plain', 'k8s\0data')
   })

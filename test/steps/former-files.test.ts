@@ -31,8 +31,9 @@ const set = (state: 'enabled' | 'active', ...names: string[]): void => {
 
 beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), 'quorate-former-'))
-  for (const directory of ['etc/systemd/system', 'enabled', 'active', 'bin'])
+  for (const directory of ['etc/systemd/system', 'enabled', 'active', 'bin']) {
     mkdirSync(join(dir, directory), { recursive: true })
+  }
 
   const systemctl = `#!/bin/sh
 cd ${dir}
@@ -70,8 +71,9 @@ it('an upgrade replaces previous units with their successors in the same state, 
     'quorate-etcd-door.service',
     'quorate-api-gate.service',
     'quorate-etcd-gate.service',
-  ])
+  ]) {
     writeFileSync(join(units(), name), '')
+  }
 
   set('enabled', 'quorate-api-door.service', 'quorate-etcd-door.service')
   set('active', 'quorate-api-door.service')
@@ -107,8 +109,11 @@ it('a previous unit is stopped even if its successor is not needed', () => {
 it('every machine is checked for previous files, and none of them is still in use', () => {
   expect(questionsAbout([]).exists).toEqual(expect.arrayContaining(previousFiles))
 
-  for (const cluster of [stacked(), colocated(), externalEtcd()])
-    for (const machine of cluster.machines)
-      for (const { path } of machineFiles(cluster, machine, fast, { lab: false, iface: 'host0' }))
+  for (const cluster of [stacked(), colocated(), externalEtcd()]) {
+    for (const machine of cluster.machines) {
+      for (const { path } of machineFiles(cluster, machine, fast, { lab: false, iface: 'host0' })) {
         expect(previousFiles).not.toContain(path)
+      }
+    }
+  }
 })

@@ -77,13 +77,14 @@ const hostCluster = (running: readonly string[], failed = '') => {
       return { spec: { replicas: running.length } }
     },
     list: async (path: string) => {
-      if (path === '/api/v1/nodes')
+      if (path === '/api/v1/nodes') {
         return {
           items: ['cp-1', 'cp-2', 'cp-3'].map((name) => ({
             metadata: { name },
             status: { conditions: [condition(name)] },
           })),
         }
+      }
 
       const items = pods.map(object)
 

@@ -32,8 +32,9 @@ const world = () => {
 
     const kubeconfig = 'clusters:\n- cluster:\n    server: https://10.99.0.21:6443\n  name: ""\n'
     stored.set(infoPath, { metadata: {}, data: { kubeconfig } })
-    for (const name of ['kubeadm-config', 'kubelet-config'])
+    for (const name of ['kubeadm-config', 'kubelet-config']) {
       stored.set(`/api/v1/namespaces/kube-system/configmaps/${name}`, { metadata: {} })
+    }
 
     return {}
   })

@@ -74,10 +74,13 @@ const leave = async (
   kubelet?: string,
 ): Promise<string[]> => {
   const { ctx, leaving, done, work } = leavingHosts(hosts, address, kubelet)
-  for (const phase of ['leave/obstacles', 'leave/cordon', 'leave/drain', 'leave/stop'])
-    for (const { name } of leaving.machines)
-      if ((await work[phase]?.observe(ctx, name))?.state === 'todo')
+  for (const phase of ['leave/obstacles', 'leave/cordon', 'leave/drain', 'leave/stop']) {
+    for (const { name } of leaving.machines) {
+      if ((await work[phase]?.observe(ctx, name))?.state === 'todo') {
         await work[phase]?.run(ctx, name)
+      }
+    }
+  }
 
   return done
 }
@@ -216,10 +219,11 @@ it('does not remove a machine that cannot be reached but still runs pods or has 
     problem: { code: 'Q4089', data: { sign } },
   })
 
-  for (const kubelet of [{ renewsAt: 2 }, { renewsAt: 7, seconds: 40 }])
+  for (const kubelet of [{ renewsAt: 2 }, { renewsAt: 7, seconds: 40 }]) {
     expect(await observeSilent('leave/obstacles', kubelet)).toMatchObject(
       blocked('its kubelet reports to the API'),
     )
+  }
   expect(await observeSilent('leave/obstacles', {})).toEqual({ state: 'done' })
   expect(await observeSilent('leave/end', { holder: 'lb-2' })).toMatchObject(
     blocked('it has the virtual IP'),

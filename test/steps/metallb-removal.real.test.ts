@@ -92,8 +92,9 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
 
     it('removes an unused MetalLB without a question, with its namespace and without its kinds', async () => {
       await server.client.delete(`${pools}/own`)
-      for (const name of Object.keys(services))
+      for (const name of Object.keys(services)) {
         await server.client.delete(`/api/v1/namespaces/default/services/${name}`)
+      }
       await install()
 
       expect((await assign('quorate-system', 'web', '10.99.0.200')).status).toBe(200)

@@ -105,8 +105,9 @@ describe.skipIf(!etcdPath || !serverPath)('nodes in a real API server', () => {
     await expect(declareNodes.run(contextOf(moved, dying), '')).rejects.toThrow('killed')
     expect(await server.client.find('/api/v1/nodes/w-2')).toBeUndefined()
 
-    if (registers)
+    if (registers) {
       await server.client.create({ apiVersion: 'v1', kind: 'Node', metadata: { name: 'w-2' } })
+    }
     await declare(moved)
     await expectKept(`10.244.${last}.0/24`)
     expect(await stateOf(moved)).toBe('done')

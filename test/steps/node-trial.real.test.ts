@@ -26,12 +26,13 @@ describe.skipIf(!etcdPath || !serverPath)('with a real API server', () => {
       metadata: { name: probeNamespace },
     })
 
-    for (const namespace of ['default', probeNamespace])
+    for (const namespace of ['default', probeNamespace]) {
       await server.client.apply({
         apiVersion: 'v1',
         kind: 'ServiceAccount',
         metadata: { name: 'default', namespace },
       })
+    }
   })
 
   afterAll(async () => {

@@ -52,11 +52,12 @@ const server = () => {
     find: async (path: string) => nodes.get(path.split('/').at(-1) ?? ''),
     patch: async (path: string, { metadata, spec }: Partial<Node>) => {
       const node = nodes.get(path.split('/').at(-1) ?? '')
-      if (node)
+      if (node) {
         Object.assign(node, {
           metadata: { ...node.metadata, ...metadata },
           spec: { ...node.spec, ...spec },
         })
+      }
     },
   }
 

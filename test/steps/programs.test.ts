@@ -190,8 +190,9 @@ describe('new programs on a machine', () => {
     const root = mkdtempSync(join(tmpdir(), 'quorate-programs-'))
     const [from, stamp] = [join(root, 'next'), join(root, 'bundle')]
     mkdirSync(join(from, 'root'), { recursive: true })
-    for (const path of [stamp, join(from, 'bundle'), join(from, 'root', 'kubelet')])
+    for (const path of [stamp, join(from, 'bundle'), join(from, 'root', 'kubelet')]) {
       writeFileSync(path, 'x')
+    }
 
     const script = guestScript('install/install-programs.sh', { from, stamp })
     const { exit } = await runProcess(['sh'], {

@@ -43,12 +43,15 @@ const hostsFile = '/etc/quorate/registries/r.test/hosts.toml'
 const running = () => {
   const host = { restarts: 0, warnings: [], conflicts: '' }
   const machine = new FakeMachine('m', first.address, (script) => {
-    if (script.includes(nothingPending))
+    if (script.includes(nothingPending)) {
       for (const path of nothingPending.split(' ')) machine.files.delete(path)
+    }
     if (script.includes('systemctl restart containerd')) host.restarts++
-    if (script.includes('guest/steps/remove-unused-files.sh'))
-      for (const path of /^files='?([^']*?)'?\nfolders/m.exec(script)[1].split('\n'))
+    if (script.includes('guest/steps/remove-unused-files.sh')) {
+      for (const path of /^files='?([^']*?)'?\nfolders/m.exec(script)[1].split('\n')) {
         machine.files.delete(path)
+      }
+    }
 
     return script.includes('guest/observe/registry-conflicts.sh') ? { stdout: host.conflicts } : {}
   })

@@ -34,8 +34,9 @@ beforeEach(() => {
 })
 
 const fleet = fakeFleet(cluster.machines, (script, { name }) => {
-  if (script.startsWith('cat '))
+  if (script.startsWith('cat ')) {
     return bootIds.has(name) ? { stdout: `${bootIds.get(name)}\n` } : { exit: 255 }
+  }
   if (script.startsWith('nft ')) return { exit: hasRules(name) ? 0 : 1 }
 
   if (script.includes('systemctl reboot')) {
@@ -53,11 +54,12 @@ const powerOn = async (name: string): Promise<void> => {
 
   bootIds.set(name, 'second')
   const node = model.nodes.get(name)
-  if (node)
+  if (node) {
     node.status = {
       conditions: [{ type: 'Ready', status: 'True' }],
       nodeInfo: { bootID: 'second' },
     }
+  }
 }
 
 const context = (): StepContext =>
@@ -99,10 +101,11 @@ it('evicts the pods of a machine, reboots it once, and uncordons it after its ku
 
 it('fails, also in a second run, and keeps the node cordoned if its Services do not return', async () => {
   hasRules = (name) => bootIds.get(name) === 'first'
-  for (let run = 0; run < 2; run++)
+  for (let run = 0; run < 2; run++) {
     await expect(reboot('w-1')).rejects.toMatchObject({
       problem: { code: problemCodes['services-missing-after-reboot'], machine: 'w-1' },
     })
+  }
   expect([reboots, isCordoned(node('w-1'))]).toEqual([['w-1'], true])
 })
 

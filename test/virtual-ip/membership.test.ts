@@ -21,8 +21,9 @@ const isQuorate = ({ listed, present }: Membership): boolean =>
 
 const after = ({ listed, present }: Membership, move: Move): Membership => {
   if (move.kind === 'list') return { listed: move.members, present }
-  if (move.kind === 'start')
+  if (move.kind === 'start') {
     return { listed, present: [...present, ...move.members.map(({ address }) => address)] }
+  }
 
   return {
     listed,
@@ -93,16 +94,18 @@ it('no move loses the quorum or changes two votes, also with dead machines, afte
         ).toBeLessThan(2)
 
         // The higher quorum can count before the new vote does.
-        if (b.length > a.length && a.length > 1)
+        if (b.length > a.length && a.length > 1) {
           expect(
             isQuorate({
               listed: next.listed,
               present: before.present.filter((one) => a.includes(one)),
             }),
           ).toBe(true)
+        }
 
-        for (const key of ['name', 'address'])
+        for (const key of ['name', 'address']) {
           expect(new Set(next.listed.map((one) => one[key])).size).toBe(next.listed.length)
+        }
       }
 
       now = state

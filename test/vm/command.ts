@@ -73,8 +73,9 @@ const qemu = (
   dir: string,
   machine: Machine,
 ): string[] => {
-  if (processor !== 'amd64' && processor !== 'arm64')
+  if (processor !== 'amd64' && processor !== 'arm64') {
     throw new Error(`virtual machines are amd64 or arm64, not ${processor}`)
+  }
 
   const board = boards[processor]
   installPackages(board.package, 'ipxe-qemu')

@@ -237,8 +237,9 @@ cat /etc/ssh/ssh_host_ed25519_key.pub`
     const traces = `pidof kubelet etcd haproxy keepalived; ip netns; ip -br link | grep cni; ip -4 route show proto 114
 systemctl list-units --all --plain --no-legend --failed 'quorate*'; ls -d /etc/kubernetes /var/lib/kubelet /var/lib/etcd /etc/quorate 2>/dev/null; true`
     for (const machine of machines) expect(await sh(machine, traces)).toBe('')
-    for (const [i, machine] of machines.entries())
+    for (const [i, machine] of machines.entries()) {
       expect(await sh(machine, ownersState)).toBe(before[i])
+    }
 
     await page()
     for (const machine of machines) await sh(machine, restartContainers)

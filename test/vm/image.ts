@@ -170,10 +170,11 @@ rm -rf "$1.files"
 const bundleFiles = async (processor: string): Promise<[cache: string, paths: string]> => {
   if (processor !== ownProcessor()) {
     const cache = process.env.QUORATE_VM_CACHE
-    if (!cache)
+    if (!cache) {
       throw new Error(
         `the bundle is missing: set QUORATE_VM_CACHE to a copy of ~/.cache/quorate from an ${processor} computer`,
       )
+    }
 
     return [cache, 'ready-* objects/*']
   }

@@ -42,11 +42,12 @@ export const findKernel = (): Kernel | undefined => {
 
 /** Builds a user mode kernel if there is no other. */
 export const ensureKernel = (): Kernel | undefined => {
-  if (!findKernel())
+  if (!findKernel()) {
     execFileSync(packageFile('scripts/build-vm-kernel'), {
       stdio: ['ignore', 'inherit', 'inherit'],
       timeout: 3_600_000,
     })
+  }
 
   return findKernel()
 }

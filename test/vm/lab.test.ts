@@ -5,10 +5,11 @@ import { denials } from './machine.js'
 
 const kernel = findKernel()
 
-if (!kernel)
+if (!kernel) {
   console.log(
     'skipped: no kernel for virtual machines (install QEMU on a computer with KVM, or run scripts/build-vm-kernel)',
   )
+}
 
 /**
  * What a lab must not change: the page of the owner's container, the firewall, and kernel settings

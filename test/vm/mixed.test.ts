@@ -105,8 +105,9 @@ it('machine add gives the worker its own programs and images', async () => {
       limitMs: 3_600_000,
       onEvent: (event, { pid }) => {
         if (event.type === 'step.done' && event.changed) done.push(event.step)
-        if (event.type === 'step.started' && event.step === 'claims/hold')
+        if (event.type === 'step.started' && event.step === 'claims/hold') {
           process.kill(pid, 'SIGINT')
+        }
       },
     },
   )

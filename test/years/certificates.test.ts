@@ -95,10 +95,11 @@ it(
         const first = await attempt()
         const second = first && (await attempt())
         if (first) retried++
-        if (second)
+        if (second) {
           failures.push(
             `${new Date().toISOString()} ${first}, then ${second}\n${etcdWarnings(state)}`,
           )
+        }
 
         await sleep(100)
       }
@@ -122,8 +123,9 @@ it(
 
 it('starts again after a year without power', async () => {
   await ok(['up', path])
-  for (const one of ['w-1', 'm-1', 'm-2', 'm-3'])
+  for (const one of ['w-1', 'm-1', 'm-2', 'm-3']) {
     await run(['ssh', '--file', path, one, 'systemctl poweroff -ff'])
+  }
   await sleep(yearS * 1000)
 
   expect((await run(['check', path])).exit).not.toBe(0)

@@ -59,8 +59,9 @@ const apply = async ({ kind, on, killedAfter }: Change): Promise<string> => {
   if (kind === 'replace') {
     await openLab(cluster, state).remove(target)
     await twice(['machine', 'replace', target, file], killedAfter)
-  } else if (kind === 'reboot') await twice(['machine', 'reboot', target, file], killedAfter)
-  else {
+  } else if (kind === 'reboot') {
+    await twice(['machine', 'reboot', target, file], killedAfter)
+  } else {
     if (kind === 'power') await openLab(cluster, state).powerOff(target)
     else await lab.ssh(file, target, 'kill -KILL $(pidof etcd)')
     await twice(['up', file], killedAfter)

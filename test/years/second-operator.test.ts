@@ -92,8 +92,9 @@ describe('two operators with different computers', () => {
           event.type === 'step.started' &&
           event.step.startsWith('control-plane/start/') &&
           ++started === 2
-        )
+        ) {
           process.kill(pid, 'SIGKILL')
+        }
       },
     })
 

@@ -36,11 +36,12 @@ export const anonymousOnlyFor = (allowed: readonly string[]): Test => ({
 export const authorizers = (rule: Rule): Test =>
   program('kube-apiserver', 'authorization-mode', (running) => {
     const file = documentOf<{ authorizers?: { type: string }[] }>(running, 'authorization-config')
-    if (!file)
+    if (!file) {
       return [
         rule(running.flags['authorization-mode'] ?? 'AlwaysAllow'),
         showFlag(running, 'authorization-mode'),
       ]
+    }
 
     const types = (file.authorizers ?? []).map(({ type }) => type).join()
     return [rule(types), `${running.flags['authorization-config']} has ${types}`]

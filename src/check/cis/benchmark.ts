@@ -69,17 +69,19 @@ const helpFor = (
   { test, profile }: Control,
   cluster: Cluster,
 ): Pick<CisResult, 'field' | 'remedy'> => {
-  if (profile && !isHardened(cluster) && !cluster.hosted)
+  if (profile && !isHardened(cluster) && !cluster.hosted) {
     return {
       field: 'spec.security.profile',
       remedy: 'set spec.security.profile to hardened, then run quorate up',
     }
+  }
 
-  if (test?.field)
+  if (test?.field) {
     return {
       field: test.field,
       remedy: `look at ${test.field} and at what quorate plan shows, then run quorate up`,
     }
+  }
 
   return test?.remedy ? { remedy: test.remedy } : {}
 }

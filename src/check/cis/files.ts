@@ -33,8 +33,9 @@ const testOf = (
       if (found.length === 0) return undefined
 
       const bad = found.filter((file) => !isGood(file))
-      if (bad.length === 0 && found.length > mostNamed)
+      if (bad.length === 0 && found.length > mostNamed) {
         return [true, `${found.length} files: ${[...new Set(found.map(show))].sort().join(', ')}`]
+      }
 
       return [
         bad.length === 0,

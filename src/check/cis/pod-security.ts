@@ -14,8 +14,9 @@ const configurationOf = (running: Program): Configuration => {
   const { plugins = [] } =
     documentOf<{ plugins?: Plugin[] }>(running, 'admission-control-config-file') ?? {}
   const { configuration, path } = plugins.find(({ name }) => name === 'PodSecurity') ?? {}
-  if (path && !configuration)
+  if (path && !configuration) {
     throw new Error(`the settings of Pod Security are in ${path}, which quorate does not read`)
+  }
 
   return configuration ?? {}
 }
@@ -30,8 +31,9 @@ export const podSecurity = (
 ): Test => ({
   run: ({ programs, namespaces }) =>
     evaluateEach(programs['kube-apiserver'], (running) => {
-      if (has('PodSecurity')(running.flags['disable-admission-plugins']))
+      if (has('PodSecurity')(running.flags['disable-admission-plugins'])) {
         return [false, 'the plugin PodSecurity is disabled']
+      }
 
       const { defaults: { enforce: usual = 'privileged' } = {}, exemptions = {} } =
         configurationOf(running)

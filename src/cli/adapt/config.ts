@@ -16,12 +16,13 @@ const defaults = async (file: string | undefined): Promise<string> => {
   if (file === undefined) return toYaml(builtInCluster())
 
   const { cluster, problems } = await loadClusterFile(file, findRecordedHost())
-  if (!cluster)
+  if (!cluster) {
     throw new AggregateError(
       problems
         .filter((problem) => problem.severity === 'error')
         .map((problem) => new ProblemError(problem)),
     )
+  }
 
   return toYaml(cluster)
 }

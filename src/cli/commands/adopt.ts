@@ -35,8 +35,9 @@ const observe = async (given: Given, context: Context): Promise<number> => {
   const login = flags
     .map(([flag, value]) => (value ? ` ${pasteable([flag, String(value)])}` : ''))
     .join('')
-  if (!(await printStructured(result, output, context)))
+  if (!(await printStructured(result, output, context))) {
     context.out.write(observedText(result, login))
+  }
 
   return 0
 }
@@ -45,8 +46,9 @@ const forget = async (
   { args: [name = '', more], flags }: Given,
   context: Context,
 ): Promise<number> => {
-  if (more !== undefined || flags.observe)
+  if (more !== undefined || flags.observe) {
     throw usage('--forget takes only the name of one cluster')
+  }
 
   const [{ withProgress }, operations] = await Promise.all([
     import('../progress/stream.js'),
@@ -55,10 +57,11 @@ const forget = async (
   const result = await withProgress('adopt', context, flags.output, (run) =>
     operations.forget(name, { ...run, signal: context.signal }),
   )
-  if (!(await printStructured(result, flags.output, context)))
+  if (!(await printStructured(result, flags.output, context))) {
     context.out.write(
       `This computer has forgotten ${name} and its credentials. Nothing was changed on the cluster.\n`,
     )
+  }
 
   return 0
 }
@@ -117,8 +120,9 @@ export const adopt = defineCommand({
     'Nothing on the cluster. Writes keys to the state directory and the cluster file to the current directory.',
   exits: [0, 1, 5, 130],
   run: async (given, context) => {
-    if (given.flags.keepBalancers && (given.flags.observe || given.flags.forget))
+    if (given.flags.keepBalancers && (given.flags.observe || given.flags.forget)) {
       throw usage('--keep-balancers is only for a takeover')
+    }
     if (given.flags.forget) return forget(given, context)
     if (given.flags.observe) return observe(given, context)
 

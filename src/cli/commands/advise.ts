@@ -94,8 +94,9 @@ export const advise = defineCommand({
       import('../draw/advice.js'),
     ])
     const advice = await operations.advise(args[0], given)
-    if (!(await printStructured(advice, flags.output, context)))
+    if (!(await printStructured(advice, flags.output, context))) {
       context.out.write(adviceText(advice))
+    }
 
     return 0
   },

@@ -58,10 +58,11 @@ export const backupCreate = defineCommand({
       `${place}/${name}: ${(bytes / 1024 ** 2).toFixed(1)} MiB, ${objects} objects up to revision ${revision}, in ${duration(ms)}\n`,
     )
     context.out.write(backupUse(manifest))
-    if (keyFile)
+    if (keyFile) {
       context.err.write(
         `Only the key in ${keyFile} opens it. Keep a copy of that file in another place.\n`,
       )
+    }
 
     return 0
   },

@@ -24,9 +24,11 @@ export const backupList = defineCommand({
     const rows = await operations.listBackups(given.args[0] ?? '.')
     if (await printStructured(rows, output, context)) return 0
 
-    if (output === 'name') for (const { name } of rows) context.out.write(`${name}\n`)
-    else if (rows.length === 0) context.err.write('No backups there.\n')
-    else
+    if (output === 'name') {
+      for (const { name } of rows) context.out.write(`${name}\n`)
+    } else if (rows.length === 0) {
+      context.err.write('No backups there.\n')
+    } else {
       context.out.write(
         table(
           ['NAME', 'CLUSTER', 'TIME (UTC)', 'SIZE', 'RESTORE TESTED'],
@@ -39,6 +41,7 @@ export const backupList = defineCommand({
           ]),
         ),
       )
+    }
 
     return 0
   },

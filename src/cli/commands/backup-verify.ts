@@ -68,10 +68,11 @@ export const backupVerify = defineCommand({
       `Complete: ${cluster} on ${at.slice(0, 16).replace('T', ' ')} UTC, ${etcd.objects} objects up to revision ${etcd.revision}, Kubernetes ${versions.kubernetes}\n`,
     )
     context.out.write(backupUse(manifest))
-    if (proof)
+    if (proof) {
       context.out.write(
         `Restored in a lab in ${duration(proof.ms)}: all ${proof.checks} checks passed. The lab is deleted.\n`,
       )
+    }
 
     return 0
   },

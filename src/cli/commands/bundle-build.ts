@@ -64,12 +64,13 @@ export const bundleBuild = defineCommand({
     const source = given.flags.source as 'auto' | 'modules' | 'releases'
     const version = versionGiven(given.args[0])
     const optional = [...new Set(given.flags.with as string[] | undefined)]
-    if (optional.filter((name) => name.startsWith('etcd-')).length > 1)
+    if (optional.filter((name) => name.startsWith('etcd-')).length > 1) {
       throw problemError('invalid-usage', {
         command: 'bundle build',
         what: 'a bundle has one etcd',
         remedy: 'build one bundle for each',
       })
+    }
 
     const options = {
       signal: context.signal,

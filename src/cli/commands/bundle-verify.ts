@@ -22,9 +22,11 @@ export const bundleVerify = defineCommand({
     const status = exitOf(result.problems)
     if (await printStructured(result, output, context)) return status
 
-    if (result.problems.length > 0)
+    if (result.problems.length > 0) {
       context.err.write(problemsText(result.problems, context.errPalette, () => undefined))
-    else context.out.write(`bundle verified: ${result.checked} parts\n`)
+    } else {
+      context.out.write(`bundle verified: ${result.checked} parts\n`)
+    }
 
     return status
   },

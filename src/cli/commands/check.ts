@@ -9,12 +9,13 @@ const checkCis = async (
   { args, flags: { output, watch } }: Given,
   context: Context,
 ): Promise<number> => {
-  if (watch)
+  if (watch) {
     throw problemError('invalid-usage', {
       command: 'check',
       what: '--cis does not repeat',
       remedy: 'leave out --watch',
     })
+  }
 
   const [operations, { stdoutStyle }, { cisLines, isOpen }] = await Promise.all([
     context.load.operations(),
@@ -99,8 +100,9 @@ export const check = defineCommand({
       ])
 
       rows.push(...skipped.map((one) => [one.id, one.verdict, undefined, one.evidence]))
-      if (output === 'wide')
+      if (output === 'wide') {
         return table(['NAME', 'STATUS', 'MACHINE', 'EVIDENCE'], rows).trimEnd().split('\n')
+      }
 
       return [
         ...brokenChecks(results, stdoutStyle(context)),

@@ -37,10 +37,11 @@ export const configExplain = defineCommand({
 
     const one = matches.find((row) => plainPath(row.path) === asked)
     const palette = context.outPalette
-    if (one)
+    if (one) {
       context.out.write(
         `${palette.bold(one.path)}  ${one.type}${one.default === 'required' ? ', required' : one.default ? `, default ${one.default}` : ''}\n\n${one.about}\n`,
       )
+    }
 
     const inside = matches.filter((row) => row !== one)
     if (inside.length > 0) {

@@ -77,8 +77,9 @@ With the files of several clusters on one network, it also finds addresses, rout
         given.flags.output,
         context,
       )
-    )
+    ) {
       return status
+    }
 
     const problems = loaded.flatMap((one) => one.problems)
     if (problems.length > 0) {
@@ -87,9 +88,11 @@ With the files of several clusters on one network, it also finds addresses, rout
     }
 
     const { getTopology } = await import('../../model/cluster.js')
-    for (const { cluster, result } of results)
-      if (cluster && result.valid)
+    for (const { cluster, result } of results) {
+      if (cluster && result.valid) {
         context.out.write(clusterLines(cluster, getTopology(cluster), result.survives))
+      }
+    }
 
     return status
   },

@@ -20,12 +20,13 @@ export const dashboard = defineCommand({
   exits: [1, 130],
   run: async (given, context) => {
     const port = Number(given.flags.port ?? 0)
-    if (port > 65535)
+    if (port > 65535) {
       throw problemError('invalid-usage', {
         command: 'dashboard',
         what: `--port cannot be ${port}`,
         remedy: 'use a port up to 65535',
       })
+    }
 
     const [
       { serveWatched },
@@ -66,10 +67,11 @@ export const dashboard = defineCommand({
 
         const own = new URL(server.url).port
         const byHand = `Open the address yourself. From another computer, first run: ssh -N -L ${own}:127.0.0.1:${own} USER@THIS-COMPUTER`
-        if (given.flags.open !== false)
+        if (given.flags.open !== false) {
           openBrowser(server.oneTimeUrl, context.env, (reason) =>
             say(`No browser was opened: ${reason}.\n${byHand}`),
           )
+        }
 
         return server
       },

@@ -6,12 +6,15 @@ import { outputFlag, printStructured } from '../output/format.js'
 
 const wrongUse = (given: Given): string | undefined => {
   const { args, flags } = given
-  if (args.length === 0 && (flags.ssh || !flags.kubeconfig))
+  if (args.length === 0 && (flags.ssh || !flags.kubeconfig)) {
     return `${flags.ssh ? 'host' : 'path'} is missing`
-  if (args.length > 0 && flags.kubeconfig && !flags.ssh)
+  }
+  if (args.length > 0 && flags.kubeconfig && !flags.ssh) {
     return '--kubeconfig examines a live cluster, so it takes no paths'
-  if (flags.diff && (flags.ssh || flags.kubeconfig))
+  }
+  if (flags.diff && (flags.ssh || flags.kubeconfig)) {
     return '--diff needs files, so copy those of each host into a directory'
+  }
   if (flags.diff && flags.output === 'sarif') return '--diff cannot be printed as SARIF'
   if (flags.context && !flags.kubeconfig) return '--context needs --kubeconfig'
 
@@ -82,12 +85,13 @@ Each finding has its consequence and the corrected lines. It is an error if a pr
   exits: [0, 1, 4, 5],
   run: async (given, context) => {
     const what = wrongUse(given)
-    if (what)
+    if (what) {
       throw problemError('invalid-usage', {
         command: 'doctor',
         what,
         remedy: 'quorate doctor --help',
       })
+    }
 
     // For files, it must start fast.
     const loading =
@@ -116,13 +120,13 @@ Each finding has its consequence and the corrected lines. It is an error if a pr
       signal: context.signal,
     })
 
-    if (output === 'sarif')
+    if (output === 'sarif') {
       await printStructured(
         (await import('../output/sarif.js')).sarifOf(diagnosis, context.cwd),
         'json',
         context,
       )
-    else if (!(await printStructured(diagnosis, output, context))) {
+    } else if (!(await printStructured(diagnosis, output, context))) {
       const columns = Math.min(sizeOf(context.out).columns, 120)
       context.out.write(
         diagnosis.patch?.text ??
@@ -131,8 +135,9 @@ Each finding has its consequence and the corrected lines. It is an error if a pr
       if (diagnosis.patch) context.err.write(besidePatch(diagnosis, diagnosis.patch))
     }
 
-    if (!diagnosis.isLive && diagnosis.examined.length + diagnosis.findings.length === 0)
+    if (!diagnosis.isLive && diagnosis.examined.length + diagnosis.findings.length === 0) {
       throw problemError('doctor-examined-nothing', {})
+    }
 
     return diagnosis.findings.some(({ severity }) => severity === 'error' || failOn === 'warning')
       ? 4

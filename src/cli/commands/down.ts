@@ -30,8 +30,9 @@ export const down = defineCommand({
     )
     if (await printStructured(result, output, context)) return 0
 
-    for (const name of result.removed)
+    for (const name of result.removed) {
       context.out.write(output === 'name' ? `machine/${name}\n` : `machine/${name} removed\n`)
+    }
     if (output !== 'name' && !context.quiet) {
       context.err.write(
         result.removed.length === 0 ? 'Nothing to remove.\n' : `Done in ${duration(result.ms)}.\n`,

@@ -58,8 +58,9 @@ export const electStatus = defineCommand({
           }
           if (await printStructured(value, given.flags.output, context)) return holder ? 0 : 4
 
-          if (given.flags.output === 'name') context.out.write(holder ? `${holder.identity}\n` : '')
-          else {
+          if (given.flags.output === 'name') {
+            context.out.write(holder ? `${holder.identity}\n` : '')
+          } else {
             const row = [
               place.name,
               holder?.identity,

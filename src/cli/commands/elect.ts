@@ -73,8 +73,9 @@ export const elect = defineCommand({
   exits: [0, 1],
   passThrough: true,
   run: async (given, context) => {
-    if (process.platform !== 'linux')
+    if (process.platform !== 'linux') {
       throw problemError('linux-required', { what: 'quorate elect' })
+    }
 
     const [
       { elect },
@@ -133,11 +134,13 @@ export const elect = defineCommand({
         ...(text('statusFile') ? { statusFile: text('statusFile') as string } : {}),
         signal: stop.signal,
         emit: (event) => {
-          if (flags.log === 'json')
+          if (flags.log === 'json') {
             context.err.write(
               `${JSON.stringify({ time: new Date().toISOString(), lock: place.name, ...event })}\n`,
             )
-          else if (!context.quiet) context.err.write(`elect ${place.name}: ${electLine(event)}\n`)
+          } else if (!context.quiet) {
+            context.err.write(`elect ${place.name}: ${electLine(event)}\n`)
+          }
         },
       })
 

@@ -36,13 +36,15 @@ export const etcdDefrag = defineCommand({
     )
     if (await printStructured(done, output, context)) return 0
 
-    if (done.length === 0)
+    if (done.length === 0) {
       context.out.write(
         'No member would free enough space. To defragment them anyway: quorate etcd defrag --always\n',
       )
+    }
 
-    for (const { member, fromBytes, toBytes } of done)
+    for (const { member, fromBytes, toBytes } of done) {
       context.out.write(`${member}: ${mebibytes(fromBytes)} -> ${mebibytes(toBytes)}\n`)
+    }
     return 0
   },
 })

@@ -24,8 +24,9 @@ export const etcdMembers = defineCommand({
     })
     if (await printStructured(rows, output, context)) return 0
 
-    if (output === 'name') context.out.write(rows.map((row) => `member/${row.member}\n`).join(''))
-    else {
+    if (output === 'name') {
+      context.out.write(rows.map((row) => `member/${row.member}\n`).join(''))
+    } else {
       const cells = rows.map((row) => [
         row.member,
         row.id,

@@ -9,8 +9,9 @@ const mebibytes = (bytes: number | undefined): string | undefined =>
 
 /** Reports a lost quorum after the table, which shows the members to start. */
 const requireQuorum = (rows: readonly MemberRow[]): number => {
-  if (rows.every(({ role }) => role === 'no leader' || role === 'unreachable'))
+  if (rows.every(({ role }) => role === 'no leader' || role === 'unreachable')) {
     throw problemError('etcd-quorum-missing', {})
+  }
   return 0
 }
 
@@ -40,8 +41,9 @@ export const etcdStatus = defineCommand({
     })
     if (await printStructured(rows, output, context)) return requireQuorum(rows)
 
-    if (output === 'name') context.out.write(rows.map((row) => `member/${row.member}\n`).join(''))
-    else {
+    if (output === 'name') {
+      context.out.write(rows.map((row) => `member/${row.member}\n`).join(''))
+    } else {
       const cells = rows.map((row) => [
         row.member,
         row.role,

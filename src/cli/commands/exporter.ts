@@ -5,8 +5,9 @@ import { defineCommand } from '../command.js'
 /** `ADDRESS:PORT` or `PORT`. As with other exporters, `:PORT` means all addresses. */
 const parseListen = (text: string): { host: string; port: number } => {
   const [, host = '127.0.0.1', port] = /^(?:(\[[\da-f:]+\]|[\w.-]*):)?(\d+)$/i.exec(text) ?? []
-  if (port !== undefined && Number(port) <= 65535)
+  if (port !== undefined && Number(port) <= 65535) {
     return { host: host.replace(/[[\]]/g, '') || '0.0.0.0', port: Number(port) }
+  }
 
   const remedy = 'write an address and a port, such as --listen 127.0.0.1:8407'
   throw problemError('invalid-usage', {

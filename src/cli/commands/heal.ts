@@ -39,11 +39,11 @@ export const heal = defineCommand({
       ))
     ) {
       const { palette, glyphs } = stdoutStyle(context)
-      if (found.healed.length === 0)
+      if (found.healed.length === 0) {
         context.out.write(
           `${palette.green(glyphs.good)} nothing to undo on ${found.cluster.machines.length} machines\n`,
         )
-      else {
+      } else {
         const rows = found.healed.map((one) => [
           one.machine,
           one.ok ? palette.green('undone') : palette.red('FAILED'),
@@ -51,10 +51,11 @@ export const heal = defineCommand({
         ])
 
         context.out.write(table(['MACHINE', 'RESULT', 'WHAT'], rows))
-        if (!well)
+        if (!well) {
           context.err.write(
             'Some faults may still be active: run the command again, or check the machine\n',
           )
+        }
       }
     }
 

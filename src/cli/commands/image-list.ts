@@ -22,10 +22,11 @@ export const imageList = defineCommand({
     )
     if (await printStructured(rows, flags.output, context)) return 0
 
-    if (flags.output === 'name') for (const { name } of rows) context.out.write(`${name}\n`)
-    else if (rows.length === 0)
+    if (flags.output === 'name') {
+      for (const { name } of rows) context.out.write(`${name}\n`)
+    } else if (rows.length === 0) {
       context.err.write('No image is loaded. To load one: quorate image load ARCHIVE\n')
-    else
+    } else {
       context.out.write(
         table(
           ['NAME', 'DIGEST', 'SIZE', 'NODES', 'NOT ON'],
@@ -38,6 +39,7 @@ export const imageList = defineCommand({
           ]),
         ),
       )
+    }
 
     return 0
   },

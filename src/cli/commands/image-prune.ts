@@ -21,10 +21,13 @@ export const imagePrune = defineCommand({
     const result = await operations.pruneImages({ dryRun: flags.dryRun === true })
     if (await printStructured(result, flags.output, context)) return 0
 
-    if (result.bytes === 0) context.out.write('The cache has no images.\n')
-    else if (flags.dryRun)
+    if (result.bytes === 0) {
+      context.out.write('The cache has no images.\n')
+    } else if (flags.dryRun) {
       context.out.write(`${bytes(result.bytes)} of images. To delete them: quorate image prune\n`)
-    else context.out.write(`Deleted ${bytes(result.bytes)} of images.\n`)
+    } else {
+      context.out.write(`Deleted ${bytes(result.bytes)} of images.\n`)
+    }
 
     return 0
   },

@@ -44,16 +44,17 @@ export const judge = defineCommand({
     const { exitStatusOf } = await import('../../drill/report/verdict.js')
     const status = evaluated.complete ? exitStatusOf(evaluated.report) : 4
 
-    if (output === 'junit')
+    if (output === 'junit') {
       context.out.write((await import('../../drill/report/junit.js')).reportJunit(evaluated.report))
-    else if (output === 'markdown')
+    } else if (output === 'markdown') {
       context.out.write(
         (await import('../../drill/report/markdown.js')).reportMarkdown(evaluated.report),
       )
-    else if (!(await printStructured(evaluated.report, output, context)))
+    } else if (!(await printStructured(evaluated.report, output, context))) {
       context.out.write(
         `${drillSummary(evaluated, stdoutStyle(context), { wide: output === 'wide' }).join('\n')}\n`,
       )
+    }
 
     return status
   },

@@ -9,13 +9,15 @@ const refuseMixedFlags = ({ user, group, ttl, path }: Given['flags']): void => {
     problemError('invalid-usage', { command: 'kubeconfig', what, remedy })
 
   // Otherwise somebody who forgot --user would pass on the administrator's key.
-  if (user === undefined && (group !== undefined || ttl !== undefined))
+  if (user === undefined && (group !== undefined || ttl !== undefined)) {
     throw refuse('--group and --ttl need --user', 'add --user NAME')
-  if (user !== undefined && path)
+  }
+  if (user !== undefined && path) {
     throw refuse(
       "a user's kubeconfig is not stored, so it has no path",
       'redirect the output to a file',
     )
+  }
 }
 
 export const kubeconfig = defineCommand({

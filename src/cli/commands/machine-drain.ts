@@ -55,11 +55,13 @@ export const machineDrain = defineCommand({
     if (await printStructured(drained, output, context)) return 0
     if (output === 'events') return 0
 
-    if (output === 'name') for (const pod of drained.evicted) context.out.write(`pod/${pod}\n`)
-    else
+    if (output === 'name') {
+      for (const pod of drained.evicted) context.out.write(`pod/${pod}\n`)
+    } else {
       context.out.write(
         `${machine} is drained: ${drained.evicted.length} pods moved. To use it again: quorate machine uncordon ${machine}\n`,
       )
+    }
 
     return 0
   },

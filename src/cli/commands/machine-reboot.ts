@@ -42,12 +42,13 @@ export const machineReboot = defineCommand({
   run: async (given, context) => {
     const { all, force, output } = given.flags
     const [machine, named] = all ? [undefined, ...given.args] : given.args
-    if (!all && machine === undefined)
+    if (!all && machine === undefined) {
       throw problemError('invalid-usage', {
         command: 'machine reboot',
         what: 'machine is missing',
         remedy: 'name a machine, or use --all',
       })
+    }
 
     const file = clusterFile(named, context)
     const machines = machine === undefined ? [] : [machine]

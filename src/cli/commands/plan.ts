@@ -42,10 +42,13 @@ export const plan = defineCommand({
 
     if (!(await printStructured(planned, output, context))) {
       const { stdoutStyle } = await import('../draw/pen.js')
-      if (output === 'wide') context.out.write(planTable(planned, stdoutStyle(context)))
-      else if (output === 'name')
+      if (output === 'wide') {
+        context.out.write(planTable(planned, stdoutStyle(context)))
+      } else if (output === 'name') {
         context.out.write(open.map((step) => `step/${step.id}\n`).join(''))
-      else context.out.write(`${planLines(planned, stdoutStyle(context)).join('\n')}\n`)
+      } else {
+        context.out.write(`${planLines(planned, stdoutStyle(context)).join('\n')}\n`)
+      }
     }
 
     // Scripts plan a removal before they apply it with its flag, so a refusal alone is no failure.

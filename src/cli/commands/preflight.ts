@@ -48,8 +48,9 @@ export const preflight = defineCommand({
       ])
 
       context.out.write(hostTable(result.hosts))
-      if (result.problems.length > 0)
+      if (result.problems.length > 0) {
         context.out.write(`\n${problemsText(result.problems, context.outPalette, () => undefined)}`)
+      }
 
       const warnings = result.problems.length - errors
       const verdict = errors === 0 ? 'The hosts are ready' : plural(errors, 'error')

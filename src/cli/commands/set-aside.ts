@@ -34,8 +34,9 @@ const read = async (file: string | undefined, context: Context): Promise<SetAsid
     emit: () => {},
     signal: context.signal,
   })
-  for (const { machine, reason } of list.unknown)
+  for (const { machine, reason } of list.unknown) {
     context.err.write(`${machine} is not included: ${reason}\n`)
+  }
 
   return list
 }
@@ -50,10 +51,11 @@ export const setAsideList = defineCommand({
   exits: [0, 1, 130],
   run: async ({ args, flags }, context) => {
     const list = await read(clusterFile(args[0], context), context)
-    if (!(await printStructured(list, flags.output, context)))
+    if (!(await printStructured(list, flags.output, context))) {
       context.out.write(
         list.items.length === 0 ? 'Found nothing that is set aside.\n' : await tableOf(list.items),
       )
+    }
 
     return list.unknown.length === 0 ? 0 : 1
   },
@@ -92,11 +94,12 @@ export const setAsidePrune = defineCommand({
       )
     }
 
-    if (!(await printStructured(deleted, given.flags.output, context)))
+    if (!(await printStructured(deleted, given.flags.output, context))) {
       context.out.write(
         deleted.map(({ machine, path }) => `${machine}: deleted ${path}\n`).join('') ||
           'Found nothing to delete.\n',
       )
+    }
 
     return list.unknown.length === 0 ? 0 : 1
   },

@@ -60,8 +60,9 @@ export const status = defineCommand({
     }
 
     const seen = await look()
-    if (!(await printStructured(seen, output, context)))
+    if (!(await printStructured(seen, output, context))) {
       context.out.write(`${(await print(seen, output, context)).join('\n')}\n`)
+    }
     return 0
   },
 })

@@ -50,8 +50,9 @@ export const upgrade = defineCommand({
     'spec.kubernetesVersion in the cluster file, and programs, images and services on the machines in it.',
   exits: [0, 1, 2, 4, 5, 130],
   run: async (given, context) => {
-    if (given.flags.only !== undefined)
+    if (given.flags.only !== undefined) {
       return (await import('../update-component.js')).updateComponent(given, context)
+    }
 
     const file = ownClusterFile(given.args[0], context, 'upgrade')
     const [{ withProgress }, operations, drawing] = await Promise.all([
@@ -75,14 +76,16 @@ export const upgrade = defineCommand({
       const planned = await withProgress('upgrade plan', context, output, (run) =>
         operations.planUpgrade(file, { ...run, ...request }),
       )
-      if (dryRun && (await printStructured(planned, output, context)))
+      if (dryRun && (await printStructured(planned, output, context))) {
         return dryRunStatus(planned.plan)
+      }
 
       if (!dryRun) requireNone(planned.plan.refusals ?? [])
-      if (asText)
+      if (asText) {
         context.out.write(
           `${drawing.upgradePlanLines(planned, drawing.stdoutStyle(context)).join('\n')}\n\n`,
         )
+      }
 
       if (dryRun) return dryRunStatus(planned.plan)
     }
@@ -91,10 +94,11 @@ export const upgrade = defineCommand({
       operations.upgrade(file, { ...run, ...request }),
     )
     const holds = result.checks.every((check) => check.verdict === 'True')
-    if (output !== 'events' && !(await printStructured(result, output, context)))
+    if (output !== 'events' && !(await printStructured(result, output, context))) {
       context.out.write(
         `${drawing.upgradeLines(result, file, drawing.stdoutStyle(context)).join('\n')}\n`,
       )
+    }
 
     return holds ? 0 : 4
   },

@@ -18,8 +18,9 @@ export const version = defineCommand({
       node: process.versions.node,
       platform: `${process.platform}/${process.arch}`,
     }
-    if (!(await printStructured(value, given.flags.output, context)))
+    if (!(await printStructured(value, given.flags.output, context))) {
       context.out.write(`quorate ${packageVersion}\n`)
+    }
 
     return 0
   },

@@ -7,19 +7,22 @@ const valueCases = (command: CommandWords): string[] =>
     .filter((flag) => flag.takesValue)
     .map((flag) => {
       const names = [flag.long, ...(flag.short ? [flag.short] : [])].join('|')
-      if (flag.choices.length > 0)
+      if (flag.choices.length > 0) {
         return `        ${names}) COMPREPLY=($(compgen -W ${quote(flag.choices.join(' '))} -- "$cur")); return ;;`
+      }
       return `        ${names}) ${flag.isFile ? 'COMPREPLY=($(compgen -f -- "$cur")); ' : ''}return ;;`
     })
 
 const placeCases = (command: CommandWords): string[] =>
   command.places.map((place, index) => {
     const at = index === command.places.length - 1 ? '*' : String(index)
-    if (place.from === 'machine')
+    if (place.from === 'machine') {
       return `        ${at}) COMPREPLY=($(compgen -W "$(_quorate_machines)" -- "$cur")) ;;`
+    }
     if (place.from === 'file') return `        ${at}) COMPREPLY=($(compgen -f -- "$cur")) ;;`
-    if (place.from === 'words')
+    if (place.from === 'words') {
       return `        ${at}) COMPREPLY=($(compgen -W ${quote(place.words.join(' '))} -- "$cur")) ;;`
+    }
 
     return `        ${at}) ;;`
   })

@@ -26,8 +26,9 @@ const rows = (command: CommandWords): string[] => {
 
   const places = command.places.flatMap((place) => {
     if (place.from === 'file') return [`complete -c quorate -n ${here} -F`]
-    if (place.from === 'machine')
+    if (place.from === 'machine') {
       return [`complete -c quorate -n ${here} -a '(__quorate_machines)'`]
+    }
 
     return place.words.length > 0
       ? [`complete -c quorate -n ${here} -a ${quote(place.words.join(' '))}`]

@@ -50,8 +50,9 @@ export const completionWords = (
     places: (spec.arguments ?? []).map((argument) => {
       if (argument.choices) return { words: argument.choices, from: 'words' }
       if (argument.completes === 'code') return { words: codes, from: 'words' }
-      if (argument.completes === 'file' || argument.completes === 'machine')
+      if (argument.completes === 'file' || argument.completes === 'machine') {
         return { words: [], from: argument.completes }
+      }
 
       return { words: [], from: 'none' }
     }),

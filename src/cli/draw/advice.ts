@@ -31,10 +31,12 @@ const nameOf = ({ controlPlanes, etcd }: Option): string =>
     : `${controlPlanes} control planes with ${etcd} etcd`
 
 const verdict = ({ assumptions: { allowedMs, failure, cluster }, recommended }: Advice): string => {
-  if (failure.ms === null)
+  if (failure.ms === null) {
     return `${cluster} did not fail over in its drill, so more machines do not help yet.\nquorate doctor finds the cause.`
-  if (allowedMs === undefined)
+  }
+  if (allowedMs === undefined) {
     return 'Otherwise use three, or give your limit with --allowed-downtime.'
+  }
 
   const limit = `For at most ${roughly(allowedMs)} a year`
   return recommended

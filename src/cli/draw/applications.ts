@@ -31,8 +31,9 @@ export const applicationLines = (
       if (
         result.causes.length === 0 &&
         (result.verdict === 'pass' || fault.control === 'must-hold')
-      )
+      ) {
         continue
+      }
 
       lines.push(
         `    ${signOf(result, style)} ${fault.id} on ${fault.victim.machines.join(', ')}: ${result.says}`,
@@ -41,7 +42,8 @@ export const applicationLines = (
     }
 
     const met = new Set(results.flatMap(({ result }) => result.causes.map(({ kind }) => kind)))
-    for (const { kind, says } of application.weaknesses)
+    for (const { kind, says } of application.weaknesses) {
       if (!met.has(kind)) lines.push(`    risk: ${says}`)
+    }
     return lines
   })

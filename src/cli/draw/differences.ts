@@ -24,13 +24,14 @@ const grouped = <T>(
   keyOf: (item: T) => unknown,
 ): Group<T>[] => {
   const groups = new Map<string, Group<T>>()
-  for (const step of steps)
+  for (const step of steps) {
     for (const item of itemsOf(step) ?? []) {
       const key = JSON.stringify(keyOf(item))
       const group = groups.get(key) ?? { item, machines: [] }
       if (step.machine && !group.machines.includes(step.machine)) group.machines.push(step.machine)
       groups.set(key, group)
     }
+  }
 
   return [...groups.values()]
 }
@@ -104,8 +105,9 @@ const withoutLines = (
 
   return [true, false].flatMap((areFiles) => {
     const kind = some.filter(({ item }) => item.of.startsWith('/') === areFiles)
-    if (!kind[0] || kind.length <= shownNames)
+    if (!kind[0] || kind.length <= shownNames) {
       return kind.map(({ item, machines }) => line(item, item.of, machines))
+    }
 
     const machines = [...new Set(kind.flatMap((group) => group.machines))]
     return [

@@ -69,16 +69,18 @@ export const worstByClass = (
 
   for (const fault of report.faults.filter(
     (candidate) => candidate.control === undefined && candidate.apiExpected !== 'unreachable',
-  ))
+  )) {
     for (const { probe, spanMs, longestMs } of fault.measured) {
       if (probe.endsWith(' (undo)')) continue
 
       // Combines servers and machines of one class: `API server directly: cp-1`.
       const name = probe.split(': ')[0] ?? probe
       const before = worst.get(name)
-      if (!before || spanMs > before.spanMs)
+      if (!before || spanMs > before.spanMs) {
         worst.set(name, { probe: name, spanMs, longestMs, fault: fault.id })
+      }
     }
+  }
 
   return [...worst.values()]
 }
@@ -124,14 +126,16 @@ export const drillSummary = (
   }[summary.tone]
 
   lines.push(`${tone} ${palette.bold(summary.label)}: ${summary.sentence}`, `  ${summary.basis}`)
-  if (summary.untried)
+  if (summary.untried) {
     lines.push(
       `  Not tried: ${summary.untried.what}.`,
       `  To try more, run: ${summary.untried.command}`,
     )
+  }
 
-  if (report.ended && !options.isProblemShown)
+  if (report.ended && !options.isProblemShown) {
     lines.push(`  ${palette.yellow('!')} the run is incomplete: ${report.ended}`)
+  }
   for (const note of notes) lines.push(`  ${palette.yellow('!')} ${note}`)
   if (report.applications) lines.push('', ...applicationLines(report, style))
 
@@ -140,7 +144,7 @@ export const drillSummary = (
     ({ verdict, timeline }) => verdict !== 'pass' && timeline.toMs > 0,
   )
   const shown = options.wide ? report : { ...report, faults: open }
-  if (shown.faults.length > 0)
+  if (shown.faults.length > 0) {
     lines.push(
       '',
       ...table(
@@ -150,6 +154,7 @@ export const drillSummary = (
         .trimEnd()
         .split('\n'),
     )
+  }
 
   for (const fault of open) {
     lines.push(
@@ -161,11 +166,12 @@ export const drillSummary = (
 
   const explained = report.faults.filter(({ explainedBy }) => explainedBy)
   if (explained.length > 0) lines.push('', 'What quorate doctor says about the outages:')
-  for (const fault of explained)
+  for (const fault of explained) {
     lines.push(
       `  ${palette.bold(fault.id)}, ${milliseconds(headlineOf(fault)?.spanMs ?? 0)}`,
       ...explanationsOf(fault).map((text) => `    ${text}`),
     )
+  }
 
   const worst = worstByClass(report)
   if (worst.length > 0) {

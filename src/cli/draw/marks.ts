@@ -40,17 +40,20 @@ const evaluate = (
   }
 
   const facts = seen.machines.find((candidate) => candidate.machine === machine.name)
-  if (!facts) say('unknown', ...(hasLogin(cluster, machine.name) ? [] : ['no login']))
-  else if (!facts.reachable) {
+  if (!facts) {
+    say('unknown', ...(hasLogin(cluster, machine.name) ? [] : ['no login']))
+  } else if (!facts.reachable) {
     say('bad', 'unreachable')
     return mark
   }
 
   if (machine.roles.includes('balancer')) {
     const balancer = seen.balancers.find((candidate) => candidate.machine === machine.name)
-    if (!balancer) say('unknown')
-    else if (!balancer.running) say('bad', 'proxy stopped')
-    else {
+    if (!balancer) {
+      say('unknown')
+    } else if (!balancer.running) {
+      say('bad', 'proxy stopped')
+    } else {
       // A server is in several backends.
       const down = [
         ...new Set(
@@ -60,16 +63,19 @@ const evaluate = (
         ),
       ]
 
-      if (down.length > 0)
+      if (down.length > 0) {
         say(
           'warn',
           down.length > 2 ? `sees ${down.length} servers down` : `sees ${down.join(', ')} down`,
         )
+      }
     }
 
-    if (balancer?.vote?.quorate === false) say('bad', 'not in the quorum')
-    else if (balancer?.running && (balancer.standby ?? 'ready') !== 'ready')
+    if (balancer?.vote?.quorate === false) {
+      say('bad', 'not in the quorum')
+    } else if (balancer?.running && (balancer.standby ?? 'ready') !== 'ready') {
       say('warn', 'cannot take over')
+    }
 
     if (seen.virtualIpHolders.includes(machine.name)) say('good', 'has the virtual IP')
   }
@@ -83,12 +89,12 @@ const evaluate = (
 
   if (machine.roles.includes('control-plane') || machine.roles.includes('worker')) {
     const node = seen.nodes.find((candidate) => candidate.name === machine.name)
-    if (!node)
+    if (!node) {
       say(
         seen.nodes.length > 0 ? 'bad' : 'unknown',
         ...(seen.nodes.length > 0 ? ['not a node yet'] : []),
       )
-    else {
+    } else {
       if (!node.ready) say('bad', 'node not ready')
       if (node.unschedulable) say('warn', 'cordoned')
     }
@@ -108,16 +114,18 @@ const evaluateMember = (
   if (!member.reachable) return say('bad', 'etcd not responding')
 
   if (member.isLearner) say('warn', 'etcd learner')
-  if (member.alarms && member.alarms.length > 0)
+  if (member.alarms && member.alarms.length > 0) {
     say('bad', `etcd alarm ${member.alarms[0]?.alarm ?? ''}`.trim())
+  }
   if (leader !== undefined && member.memberId === leader) say('good', 'etcd leader')
 }
 
 /** The leader that most members report. */
 const leaderOf = (seen: Observed): string | undefined => {
   const votes = new Map<string, number>()
-  for (const member of seen.etcd)
+  for (const member of seen.etcd) {
     if (member.leaderId) votes.set(member.leaderId, (votes.get(member.leaderId) ?? 0) + 1)
+  }
   return [...votes.entries()].sort((a, b) => b[1] - a[1])[0]?.[0]
 }
 

@@ -141,10 +141,11 @@ const partLines = (plan: Plan, style: Style): string[] => {
       const risk = riskOf(first) === '' ? '' : palette.yellow(`  [${riskOf(first)}]`)
       const reason = first.reason ? palette.dim(`  (${first.reason})`) : ''
       lines.push(`  ${sign} ${first.title}${where ? `: ${where}` : ''}${risk}${reason}`)
-      if (first.problem)
+      if (first.problem) {
         lines.push(
           ...problemLines(first.problem, palette, () => undefined).map((line) => `    ${line}`),
         )
+      }
     }
   }
 

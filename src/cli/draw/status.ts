@@ -68,12 +68,13 @@ export const statusLines = (look: Look, style: Style): string[] => {
   ]
 
   lines.push(`  ${legend.join('   ')}`)
-  if (checks.length > 0)
+  if (checks.length > 0) {
     lines.push(
       '',
       checksLine(checks, style),
       ...brokenChecks(checks, style).map((line) => `  ${line}`),
     )
+  }
 
   lines.push(
     ...notApplicableLines(look.notApplicable ?? [], style),

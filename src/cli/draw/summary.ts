@@ -60,9 +60,11 @@ const nextLines = (result: ApplyResult, file: string | undefined, style: Style):
     [`export KUBECONFIG=${result.kubeconfigPath}`, 'for your own kubectl, helm and k9s'],
   ]
 
-  if (result.place === 'lab') rows.push([`quorate down${name}`, 'delete it'])
-  else if (!keepsPrograms(result.cluster))
+  if (result.place === 'lab') {
+    rows.push([`quorate down${name}`, 'delete it'])
+  } else if (!keepsPrograms(result.cluster)) {
     rows.push([`quorate leave${name}`, 'remove it from its hosts'])
+  }
 
   const left = Math.max(...rows.map(([command]) => command.length))
   if (left > style.columns - 40) return rows.map(([command]) => `  ${command}`)
@@ -98,12 +100,15 @@ export const summaryLines = (
   if (result.changed > 0) facts.push(neededText(result.changed))
 
   const lines = [`${sign} ${palette.bold(what)}  ${palette.dim(facts.join(', '))}`]
-  if (result.changes.length > 0 && result.changes.length <= fewChanges)
+  if (result.changes.length > 0 && result.changes.length <= fewChanges) {
     lines.push('', palette.bold('What was missing'), ...changeLines(result, style))
-  if (!result.alreadyUp || broken > 0)
+  }
+  if (!result.alreadyUp || broken > 0) {
     lines.push('', ...drawTopology(cluster, plainMarks(cluster), style))
-  if (!result.alreadyUp && result.stages.length > 0)
+  }
+  if (!result.alreadyUp && result.stages.length > 0) {
     lines.push('', palette.bold('Where the time went'), ...stageLines(result, style))
+  }
 
   if (!result.alreadyUp && result.budget.length > 0) {
     lines.push(
@@ -114,12 +119,13 @@ export const summaryLines = (
   }
 
   if (result.clients?.length) lines.push('', ...clientLines(result.clients, style))
-  if (result.checks.length > 0)
+  if (result.checks.length > 0) {
     lines.push(
       '',
       checksLine(result.checks, style, 'necessary checks'),
       ...brokenChecks(result.checks, style).map((line) => `  ${line}`),
     )
+  }
 
   lines.push('', palette.bold('Next'), ...nextLines(result, file, style))
   return lines

@@ -68,7 +68,9 @@ const cell = (machine: MachineSpec, mark: Mark, width: number, style: Style): st
     if (line && next.length > width - 2) {
       lines.push(`  ${line}`)
       line = `+ ${roleNames[role]}`
-    } else line = next
+    } else {
+      line = next
+    }
   }
 
   lines.push(`  ${line}`)
@@ -111,8 +113,9 @@ const boxOf = (
       ),
     )
 
-    if (shown.length < all.length)
+    if (shown.length < all.length) {
       drawn.push([cutTo(style.palette.dim(countOf(all.slice(shown.length), kind, marks)), width)])
+    }
     cells.set(kind, drawn)
   }
 
@@ -173,10 +176,11 @@ const band = (
       }
     }
 
-    if (index < used.length - 1)
+    if (index < used.length - 1) {
       lines.push(
         boxes.map((_, i) => `${frames[i]?.side} ${' '.repeat(inner)} ${frames[i]?.side}`).join(' '),
       )
+    }
   }
 
   lines.push(frames.map((frame) => frame.bottom).join(' '))
@@ -185,8 +189,9 @@ const band = (
 
 const flowRows = (cells: readonly string[][], across: number, width: number): string[][] => {
   const rows: string[][] = []
-  for (let i = 0; i < cells.length; i += across)
+  for (let i = 0; i < cells.length; i += across) {
     rows.push(sideBySide(cells.slice(i, i + across), width))
+  }
   return rows
 }
 
@@ -280,7 +285,8 @@ export const drawTopology = (cluster: Cluster, marks: Marks, style: Style): stri
     style.palette.dim(fork(middle, targets.length > 0 ? targets.map(centreOf) : [middle], style)),
   ]
 
-  for (let i = 0; i < boxes.length; i += perBand)
+  for (let i = 0; i < boxes.length; i += perBand) {
     lines.push(...band(boxes.slice(i, i + perBand), boxInner, across, cellWidth, style))
+  }
   return lines.map((line) => line.trimEnd())
 }

@@ -50,8 +50,9 @@ export const doneLines = (event: Done, glyphs: Glyphs, palette: Palette): string
   const where = victims.length > 0 ? `  ${palette.dim(many(victims))}` : ''
   const lines = [`${sign} ${palette.dim(`${n}/${of}`)} ${title}${where}  ${felt}${back}  ${word}`]
 
-  if (event.safety === 'violated')
+  if (event.safety === 'violated') {
     lines.push(`    ${palette.red('acknowledged writes were lost or corrupted')}`)
+  }
   if (verdict !== 'pass') lines.push(...reasons.slice(0, 4).map((reason) => `    ${reason}`))
   for (const application of event.applications ?? []) {
     const text = `${application.url}: ${application.says}`

@@ -85,13 +85,15 @@ const laneLine = (
   // Shows the step that has run longest, because users wait for that one.
   const [current] = running
   if (current) return stepLine(name, current, running.length - 1, state, columns, look)
-  if (lane.failed > 0)
+  if (lane.failed > 0) {
     return cutTo(`  ${palette.bold(name)}  ${palette.red(glyphs.bad)} ${lane.last ?? ''}`, columns)
-  if (lane.done > 0)
+  }
+  if (lane.done > 0) {
     return cutTo(
       `  ${name}  ${palette.green(glyphs.good)} ${palette.dim(`${lane.last ?? ''}`)}`,
       columns,
     )
+  }
 
   return cutTo(`  ${palette.dim(name)}  ${palette.dim(glyphs.wait)}`, columns)
 }
@@ -157,8 +159,9 @@ export const drawFrame = (state: RunState, size: FrameSize, tick: number, look: 
     lines.push(stepLine(padTo(i === 0 ? hereName : '', width), step, more, state, columns, look))
   }
 
-  for (const lane of shown)
+  for (const lane of shown) {
     lines.push(laneLine(lane, running.get(lane.machine) ?? [], state, width, columns, look))
+  }
   if (shown.length < lanes.length) {
     const rest = lanes.filter((lane) => !shown.includes(lane))
     const busy = rest.filter((lane) => running.has(lane.machine)).length

@@ -63,8 +63,9 @@ export const plainProgress = (
       } else if (event.type === 'steps.planned') {
         // Steps can turn out to be done already.
         say(`${state.verb === 'drill' ? '' : 'checking '}${event.steps} ${stepWord(state.verb)}`)
-      } else if (event.type === 'drill.fault.started') say(startedLine(event))
-      else if (event.type === 'step.done' && event.changed) {
+      } else if (event.type === 'drill.fault.started') {
+        say(startedLine(event))
+      } else if (event.type === 'step.done' && event.changed) {
         const where = event.machine ? `${event.machine}: ` : ''
         say(`${where}${event.title} ${look.palette.dim(`(${duration(event.ms)})`)}`)
       } else if (
@@ -72,10 +73,11 @@ export const plainProgress = (
         ((event.total > 0 && event.done >= event.total) || !recently(event.step))
       ) {
         const amount = state.running.get(`${event.step}\n${event.machine ?? ''}`)
-        if (amount?.amount)
+        if (amount?.amount) {
           say(
             `${event.machine ? `${event.machine}: ` : ''}${amount.title}: ${amountText(amount.amount)}`,
           )
+        }
       } else if (event.type !== 'check.changed' || !recently(event.result.id)) {
         for (const line of lastingLines(event, look.glyphs, look.palette, title)) say(line)
       }

@@ -135,8 +135,9 @@ const drilled = (state: RunState, event: Extract<Event, { type: `drill.${string}
 
   const own = [...state.running].filter(([, step]) => step.step === event.fault)
   if (event.type === 'drill.fault.phase') {
-    for (const [, step] of own)
+    for (const [, step] of own) {
       step.title = `${step.title.split(' · ')[0]} · ${phaseWords(event.phase)}`
+    }
     return
   }
 

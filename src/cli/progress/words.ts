@@ -28,7 +28,7 @@ export const lastingLines = (
         `${palette.red(glyphs.bad)} ${where}${event.title}: ${palette.bold(event.problem.code)} ${words.message}`,
       ]
 
-      if (event.detail)
+      if (event.detail) {
         lines.push(
           ...event.detail
             .trimEnd()
@@ -36,6 +36,7 @@ export const lastingLines = (
             .slice(0, 8)
             .map((line) => palette.dim(`    ${line}`)),
         )
+      }
 
       return lines
     }

@@ -157,8 +157,9 @@ export const carrierLostMs = (timing: Timing, hosted: Hosted | undefined): Span 
 export const apiServerStoppedMs = (timing: Timing): Span => {
   // The server responds with status 500, so no check times out.
   const seenMs = backendFailedMs(timing.backendCheck).highMs
-  if (seenMs < timing.apiShutdownDelayMs)
+  if (seenMs < timing.apiShutdownDelayMs) {
     return span(0, timing.connectMs, 'balancers stop using it before it closes its port')
+  }
 
   return backendRefusedMs(timing)
 }

@@ -22,8 +22,9 @@ export const addressMoveMs = (
  * that were stopped.
  */
 export const holderCutOffMs = (cluster: Cluster): Span => {
-  if (cluster.observed)
+  if (cluster.observed) {
     return unbounded('nothing is known to take the address from a holder that is cut off')
+  }
 
   const { connectMs } = getTiming(cluster)
   const noticed = span(

@@ -5,13 +5,15 @@ import { machinePath, type Rule, type Subject } from './rule.js'
 /** Why a text is not an address, for the end of a sentence; '' if that is obvious. */
 export const addressFault = (text: string): string => {
   if (/:[0-9a-f]*:/i.test(text)) return ' (an IPv6 address belongs in ipv6Address, beside this one)'
-  if (/[:@]/.test(text))
+  if (/[:@]/.test(text)) {
     return ' (write only the address; a user and a port have fields of their own)'
+  }
   if (text.includes('/')) return ' (remove the prefix length)'
-  if (/^\d+(\.\d+){3}$/.test(text))
+  if (/^\d+(\.\d+){3}$/.test(text)) {
     return text.split('.').some((part) => Number(part) > 255)
       ? ' (a number is larger than 255)'
       : ' (a leading zero)'
+  }
 
   return ''
 }
@@ -43,7 +45,7 @@ export const machineAddresses: Rule = (subject) => {
   return cluster.machines.flatMap(({ name, address, zone = '' }, i): Finding[] => {
     const path = machinePath(i, 'address')
     const n = parseAddress(address)
-    if (n === undefined)
+    if (n === undefined) {
       return [
         wrong('invalid-address', path, {
           field: pathText(path),
@@ -51,13 +53,15 @@ export const machineAddresses: Rule = (subject) => {
           why: addressFault(address),
         }),
       ]
+    }
 
     const own =
       new Map(Object.entries(cluster.network.zoneSubnets ?? {})).get(zone) ??
       cluster.network.machineSubnet
     const why = unusable(n, own)
-    if (why)
+    if (why) {
       return [wrong('unusable-address', path, { field: pathText(path), address, why, subnet: own })]
+    }
     if (!subnet || cluster.network.zoneSubnets || within(n, subnet)) return []
 
     return [

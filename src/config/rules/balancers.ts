@@ -22,7 +22,7 @@ export const someBalancer: Rule = ({ cluster, wire }): Finding[] => {
     ]
   }
 
-  if (!only)
+  if (!only) {
     return [
       {
         ...wrong('no-balancer', ['spec', wire.spec.balancer ? 'balancer' : 'machines'], {
@@ -31,6 +31,7 @@ export const someBalancer: Rule = ({ cluster, wire }): Finding[] => {
         atKey: true,
       },
     ]
+  }
 
   const path = machinePath(cluster.machines.indexOf(only), 'roles')
   // If it is the only control plane too, redundancy() reports it.
@@ -38,8 +39,9 @@ export const someBalancer: Rule = ({ cluster, wire }): Finding[] => {
     all.length === 1 &&
     only.roles.includes('control-plane') &&
     controlPlanes(cluster).length === 1
-  )
+  ) {
     return []
+  }
 
   if (all.length === 1) return [doubtful('single-balancer', path, { machine: only.name })]
   if (all.length <= mostBalancers) return []

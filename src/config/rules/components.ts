@@ -54,8 +54,9 @@ const plainValue = /^[^\s"'`$\\\P{ASCII}\p{Cc}]*$/u
 const flagFindings = (flags: Record<string, string>, path: FieldPath): Finding[] =>
   Object.entries(flags).flatMap(([name, value]) => {
     const own = ownedByKubelet.find(({ flag }) => flag === name)
-    if (own && (own.same === undefined || String(own.same) !== value))
+    if (own && (own.same === undefined || String(own.same) !== value)) {
       return [owned([...path, name], own.instead)]
+    }
 
     return plainValue.test(value)
       ? []

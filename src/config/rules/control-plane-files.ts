@@ -170,12 +170,15 @@ const obstacleOf = (
   all: readonly UserFile[],
 ): string | undefined => {
   const { component, flag, name, path } = file
-  if (flag && cluster.extraArgs?.[component]?.[flag] !== undefined)
+  if (flag && cluster.extraArgs?.[component]?.[flag] !== undefined) {
     return `spec.controlPlane.extraArgs.${component} has this flag too; remove it there`
-  if (flag === encryptionFlag && cluster.hosted)
+  }
+  if (flag === encryptionFlag && cluster.hosted) {
     return 'quorate cannot change the keys of a hosted control plane safely; remove the field'
-  if (!/^\w[\w.-]{0,59}$/.test(name))
+  }
+  if (!/^\w[\w.-]{0,59}$/.test(name)) {
     return 'rename the file: use at most 60 letters, digits, dots, hyphens and underscores'
+  }
 
   const isTaken = all
     .slice(0, all.indexOf(file))
@@ -201,10 +204,12 @@ const jsonPatch = z.array(
 )
 
 const wrongName = (name: string): string => {
-  if (name.startsWith('kubeletconfiguration'))
+  if (name.startsWith('kubeletconfiguration')) {
     return 'it would not reach the workers; use spec.kubelet.config'
-  if (name.startsWith('corednsdeployment'))
+  }
+  if (name.startsWith('corednsdeployment')) {
     return 'kubeadm does not install CoreDNS here; use spec.dns'
+  }
 
   return 'name the file TARGET[SUFFIX][+TYPE].yaml, with the target etcd, kube-apiserver, kube-controller-manager or kube-scheduler, and the type strategic, merge or json'
 }
@@ -213,11 +218,13 @@ export const controlPlanePatches: Rule = ({ cluster }) =>
   (cluster.controlPlane?.patches ?? []).flatMap((path, i) => {
     const field = ['spec', 'controlPlane', 'patches', i]
     const name = parsePatchName(path)
-    if (cluster.hosted)
+    if (cluster.hosted) {
       return unusable(field, 'a hosted control plane has no static pods; remove the field')
+    }
     if (!name) return unusable(field, wrongName(basename(path)))
-    if (name.target === 'etcd' && !controlPlanes(cluster).some(hasEtcdPod))
+    if (name.target === 'etcd' && !controlPlanes(cluster).some(hasEtcdPod)) {
       return unusable(field, 'etcd is no static pod in this cluster; use spec.etcd.extraArgs')
+    }
 
     return invalid(field, path, name.type === 'json' ? jsonPatch : z.looseObject({}))
   })

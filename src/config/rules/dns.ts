@@ -18,8 +18,9 @@ const serverFindings = (
   servers.flatMap((server, i) => {
     const [, host = '', port = '53'] = /^([^:]*)(?::([1-9]\d*))?$/.exec(server) ?? []
     const address = parseAddress(host)
-    if (address === undefined || Number(port) > 65_535)
+    if (address === undefined || Number(port) > 65_535) {
       return [badValue([...path, i], server, 'an IPv4 address, or ADDRESS:PORT')]
+    }
 
     const isItself =
       /^(127|0)\./.test(host) || address - 10 === parseCidr(network.serviceSubnet)?.first
@@ -38,7 +39,7 @@ const stubFindings = (cluster: Cluster): Finding[] =>
   Object.entries(cluster.dns.stubDomains ?? {}).flatMap(([given, servers]) => {
     const [path, domain] = [at('stubDomains', given), given.toLowerCase().replace(/\.$/, '')]
     if (!isDomain(domain)) return [badValue(path, given, 'a domain such as corp.example', true)]
-    if (`.${domain}`.endsWith(`.${cluster.network.dnsDomain}`))
+    if (`.${domain}`.endsWith(`.${cluster.network.dnsDomain}`)) {
       return [
         badValue(
           path,
@@ -47,6 +48,7 @@ const stubFindings = (cluster: Cluster): Finding[] =>
           true,
         ),
       ]
+    }
 
     return serverFindings(cluster, servers, path)
   })
@@ -72,10 +74,11 @@ const resourceFindings = ({
 
 export const dnsSettings: Rule = ({ cluster }) => {
   const { dns } = cluster
-  if (!hasCoredns(cluster))
+  if (!hasCoredns(cluster)) {
     return (['stubDomains', 'upstreams', 'resources'] as const)
       .filter((field) => dns[field] !== undefined)
       .map((field) => withoutEffect(at(field), 'CoreDNS is not enabled'))
+  }
 
   return [
     ...stubFindings(cluster),

@@ -21,8 +21,9 @@ const findings = (
 
 /** Never repeats the text, which may contain a password. */
 const urlFault = (text: string, path: RegExp): string | undefined => {
-  if (text.includes('@'))
+  if (text.includes('@')) {
     return 'it contains a login, which would be recorded with the cluster. Use the fields username and password'
+  }
   if (!/^https?:\/\//.test(text)) return 'it must begin with https:// or http://'
 
   const rest = /^https?:\/\/[\w.-]+(?::\d+)?(.*)$/.exec(text)?.[1]
@@ -43,8 +44,9 @@ const loginFaults = ({ username, password }: Pick<Registry, 'username' | 'passwo
 
 /** rules/files.ts reports a file that cannot be read. */
 const caFault = (text: string): string | undefined => {
-  if (text.includes('PRIVATE KEY-----'))
+  if (text.includes('PRIVATE KEY-----')) {
     return 'the file contains a private key, which would be recorded with the cluster'
+  }
 
   try {
     return pemBlocks(text, 'CERTIFICATE').map((block) => new X509Certificate(block)).length > 0

@@ -16,10 +16,12 @@ const invalid = (path: FieldPath, found: string, why: string, what: string): Fin
  * Clients read a name that ends in a number as an address. People paste the URL of a kubeconfig.
  */
 const checkName = (path: FieldPath, found: string, name = found): Finding[] => {
-  if (/(^|\.)\d+$/.test(name))
+  if (/(^|\.)\d+$/.test(name)) {
     return invalid(path, found, 'it ends in a number', 'write a DNS name, such as api.example.org')
-  if (/^[0-9a-f:]*:[0-9a-f]*:[0-9a-f:]*$/i.test(name))
+  }
+  if (/^[0-9a-f:]*:[0-9a-f]*:[0-9a-f:]*$/i.test(name)) {
     return invalid(path, found, 'IPv6 is not supported', 'write a DNS name')
+  }
 
   const why = dnsNameFault(name)
   const host = name.replace(/^.*@|^\w+:\/\/|[:/].*$/g, '')
@@ -31,8 +33,9 @@ export const endpointName: Rule = ({ cluster: { endpoint } }) => {
   if (endpoint.name === undefined) return []
 
   const fields = endpoint.name.includes(':') && endpointFields(endpoint.name)
-  if (fields)
+  if (fields) {
     return invalid(path, endpoint.name, 'a name has neither a scheme nor a port', `write ${fields}`)
+  }
   if (!isIPv4(endpoint.name)) return checkName(path, endpoint.name)
 
   return invalid(
@@ -58,7 +61,7 @@ export const endpointHasAddress: Rule = ({ cluster, wire: { spec } }) => {
   ]
 
   const about = `The virtual IP, or the address of your own balancer. For one that has only a DNS name, set spec.endpoint.name. ${withoutAddress}.`
-  if (spec.endpoint.name === undefined)
+  if (spec.endpoint.name === undefined) {
     return [
       {
         ...wrong('missing-field', [...endpointPath, 'address'], {
@@ -68,9 +71,11 @@ export const endpointHasAddress: Rule = ({ cluster, wire: { spec } }) => {
         atKey: true,
       },
     ]
+  }
 
-  if (spec.controlPlane?.hosted)
+  if (spec.controlPlane?.hosted) {
     return missing('for the nodes of a hosted control plane', 'set spec.endpoint.address')
+  }
   if (!hasVirtualIp(cluster)) return []
 
   return missing(

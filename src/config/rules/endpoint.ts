@@ -50,8 +50,9 @@ export const endpointAddress: Rule = ({ cluster, wire }) =>
       : addressFault(address) ||
         (/[a-z]/i.test(address) ? ' (a DNS name belongs in spec.endpoint.name)' : '')
 
-    if (n === undefined)
+    if (n === undefined) {
       return [wrong('invalid-address', path, { field, found: address, why: fault })]
+    }
 
     const subnet = cluster.network.machineSubnet
     const why = unusable(n, subnet)
@@ -97,8 +98,9 @@ export const virtualIpInSubnet: Rule = (subject) => {
     if (
       isInside(address, cluster.network.podSubnet) ||
       isInside(address, cluster.network.serviceSubnet)
-    )
+    ) {
       return []
+    }
 
     return [
       wrong('virtual-ip-outside-subnet', path, { address, subnet, derived: derivedHint(subject) }),
@@ -119,8 +121,9 @@ export const entriesDiffer: Rule = ({ cluster }) => {
     ]
 
     const before = entries.slice(0, i)
-    if (before.some((other) => sameEntry(entry, other)))
+    if (before.some((other) => sameEntry(entry, other))) {
       return found('is listed twice', 'remove it from spec.endpoint.also')
+    }
 
     const twin = before.find(
       (other) => other.virtualRouterId === entry.virtualRouterId && other.address !== entry.address,

@@ -30,13 +30,16 @@ const obstacleOf = (flag: string, value: string): string | undefined => {
   if (
     flag === 'quota-backend-bytes' &&
     !(/^[1-9]\d{0,14}$/.test(value) && Number(value) >= leastQuotaBytes)
-  )
+  ) {
     return `use a number of bytes without a unit, at least ${leastQuotaBytes}; 8 GiB are 8589934592`
+  }
 
-  if (/^(heartbeat-interval|election-timeout)$/.test(flag) && !/^[1-9]\d*$/.test(value))
+  if (/^(heartbeat-interval|election-timeout)$/.test(flag) && !/^[1-9]\d*$/.test(value)) {
     return 'use a number of milliseconds without a unit'
-  if (flag === 'listen-metrics-urls' && !/^http:\/\/(127\.0\.0\.1|0\.0\.0\.0):2381$/.test(value))
+  }
+  if (flag === 'listen-metrics-urls' && !/^http:\/\/(127\.0\.0\.1|0\.0\.0\.0):2381$/.test(value)) {
     return 'health checks use port 2381 on loopback; use http://0.0.0.0:2381 for all addresses'
+  }
 
   return reserved.find(([flags]) => flags.test(flag))?.[1]
 }
@@ -48,7 +51,7 @@ const unusable = (path: string[], reason: string) => ({
 
 export const etcdFlags: Rule = ({ cluster }) => {
   const { external, extraArgs = {} } = cluster.etcd
-  if (external)
+  if (external) {
     return (['version', 'extraArgs', 'ownDisk'] as const).flatMap((field) =>
       cluster.etcd[field]
         ? [
@@ -59,6 +62,7 @@ export const etcdFlags: Rule = ({ cluster }) => {
           ]
         : [],
     )
+  }
 
   const at = ['spec', 'etcd', 'extraArgs']
   const found = Object.entries(extraArgs).flatMap(([flag, value]) => {

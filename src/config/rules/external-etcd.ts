@@ -6,8 +6,9 @@ const urlFault = (text: string): string | undefined => {
   if (!url?.hostname) return 'not a URL'
   if (url.protocol === 'http:') return 'http is not encrypted'
   if (url.protocol !== 'https:') return 'not an https URL'
-  if (url.username || url.password)
+  if (url.username || url.password) {
     return 'user names and passwords are not supported, only client certificates'
+  }
   if (url.pathname !== '/' || url.search || url.hash) return 'remove everything after the port'
 
   return /:\d+\/?$/.test(text) ? undefined : 'the port is missing'

@@ -78,13 +78,14 @@ export const backupCredentials: Rule = ({ cluster: { backup } }) => {
   const field: FieldPath = ['spec', 'backup', 'credentialsFile']
   const name = pathText(field)
   const { credentialsFile: path } = backup
-  if (path === undefined)
+  if (path === undefined) {
     return [
       wrong('missing-field', field, {
         field: name,
         about: 'the file with the credentials for s3://',
       }),
     ]
+  }
 
   const reason = fileFault(path) ?? secretFault(path)
   return reason
@@ -117,8 +118,9 @@ export const manifestFile = (field: FieldPath, path: string): Finding[] => {
   ]
 
   if (/\/(https?|oci):\//.test(path)) return instead('a URL', 'download it first')
-  if (existsSync(`${path}/.`))
+  if (existsSync(`${path}/.`)) {
     return instead('a directory', 'name its files, or save the output of kubectl kustomize')
+  }
   if (fileFault(path)) return named(field, path)
 
   return readFileSync(path, 'utf8').trim() === ''

@@ -8,8 +8,9 @@ import { machinePath, type Rule } from './rule.js'
  */
 export const labGateway: Rule = ({ cluster }) => {
   const subnet = parseCidr(cluster.network.machineSubnet)
-  if (!subnet || cluster.network.zoneSubnets || cluster.machines.some((machine) => machine.ssh))
+  if (!subnet || cluster.network.zoneSubnets || cluster.machines.some((machine) => machine.ssh)) {
     return []
+  }
 
   const gateway = subnet.last - 1
   const address = formatAddress(gateway)

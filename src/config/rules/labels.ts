@@ -52,8 +52,9 @@ const taintFindings = (machine: MachineSpec, path: FieldPath): Finding[] =>
   taintsInFile(machine).flatMap(({ key, value, effect }, i, all) => {
     const [at, instead] = [[...path, i], reserved(reservedTaints, key)]
     const bad = (expected: string): Finding[] => [badValue(at, machine.taints?.[i], expected)]
-    if (!taintEffects.includes(effect))
+    if (!taintEffects.includes(effect)) {
       return bad(`KEY=VALUE:EFFECT, where EFFECT is ${listed(taintEffects, 'or')}`)
+    }
     if (!isKey(key)) return bad(`a key of the form ${keys}`)
     if (value !== undefined && !word.test(value)) return bad(`a value of ${words}`)
     if (instead) return [owned(at, instead, false)]
@@ -84,8 +85,13 @@ export const labelsAndTaints: Rule = ({ cluster }) =>
 export const placeForMetallb: Rule = ({ cluster }) => {
   const places = workers(cluster).length > 0 ? workers(cluster) : nodes(cluster)
   const last = places.at(-1)
-  if (!cluster.loadBalancer || !last || places.some((place) => repellingTaints(place).length === 0))
+  if (
+    !cluster.loadBalancer ||
+    !last ||
+    places.some((place) => repellingTaints(place).length === 0)
+  ) {
     return []
+  }
 
   return [wrong('no-node-for-metallb', machinePath(cluster.machines.indexOf(last), 'taints'))]
 }

@@ -44,8 +44,9 @@ export const oddMembers: Rule = ({ cluster }): Finding[] => {
   const path = machinePath(cluster.machines.indexOf(last), 'roles')
   const quorum = quorumSize(count)
   const data = { count, quorum, survives: count - quorum, odd: count - 1, more: count + 1 }
-  if (count % 2 === 0 && !cluster.etcd.allowEvenMembers)
+  if (count % 2 === 0 && !cluster.etcd.allowEvenMembers) {
     return [wrong('even-etcd-members', path, data)]
+  }
 
   const cost =
     count === 2

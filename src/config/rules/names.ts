@@ -81,8 +81,9 @@ export const zoneNames: Rule = ({ cluster }) =>
     if (
       zone === undefined ||
       (zone.length <= 63 && /^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$/.test(zone))
-    )
+    ) {
       return []
+    }
 
     const field = pathText(machinePath(i, 'zone'))
     const why = 'a Kubernetes label has up to 63 letters, digits, hyphens, dots and underscores'

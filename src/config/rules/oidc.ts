@@ -22,12 +22,13 @@ export const oidcFlags: Rule = ({ cluster }) => {
 
   const issuer = flags['oidc-issuer-url']
   if (issuer && !issuerPattern.test(issuer)) return unusable(wrong, 'oidc-issuer-url', issuerRule)
-  if (ownApiFlags(cluster).includes('authentication-config'))
+  if (ownApiFlags(cluster).includes('authentication-config')) {
     return unusable(
       doubtful,
       first,
       'the API server will not start with both oidc flags and authentication-config: keep one of the two',
     )
+  }
 
   if (issuer && flags['oidc-client-id']) return []
 

@@ -70,8 +70,9 @@ export const addressForEachPod: Rule = ({ cluster }) => {
 
     const [path = [], value] = byPrecedence.find(([, given]) => given !== undefined) ?? []
     const [field, found] = [pathText(path), Number(value)]
-    if (found > most)
+    if (found > most) {
       findings.set(field, doubtful('invalid-node-setting', path, { field, found, expected }))
+    }
   }
 
   return [...findings.values()]

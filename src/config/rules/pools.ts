@@ -28,8 +28,9 @@ export const addressPools: Rule = ({ cluster }) => {
   const pools = poolsOf(cluster.loadBalancer?.addressPool ?? [])
   const { network } = cluster
   return pools.flatMap(({ text, path, range }, i): Finding[] => {
-    if (!range)
+    if (!range) {
       return [wrong('invalid-address-range', path, { field: pathText(path), found: text })]
+    }
 
     const holds = (address: string): boolean => {
       const n = parseAddress(address)
@@ -61,8 +62,9 @@ export const addressPools: Rule = ({ cluster }) => {
       !machines ||
       network.zoneSubnets ||
       (within(range.first, machines) && within(range.last, machines))
-    )
+    ) {
       return []
+    }
 
     return [doubtful('pool-outside-subnet', path, { pool: text, subnet: network.machineSubnet })]
   })

@@ -40,8 +40,12 @@ export const disjointSubnets: Rule = ({ cluster, wire }) => {
   ]
 
   return pairs.flatMap(([a, b]) => {
-    if (b === 'machineSubnet' && (cluster.network.zoneSubnets || cluster.keep?.overlappingSubnets))
+    if (
+      b === 'machineSubnet' &&
+      (cluster.network.zoneSubnets || cluster.keep?.overlappingSubnets)
+    ) {
       return []
+    }
 
     const [one, two] = [parseCidr(cluster.network[a]), parseCidr(cluster.network[b])]
     if (!one || !two || !overlaps(one, two)) return []
@@ -73,8 +77,9 @@ export const podBlocks: Rule = ({ cluster }) => {
     !pods ||
     !machines ||
     !isAligned(cluster.network.podSubnet)
-  )
+  ) {
     return []
+  }
 
   const first = nodes(cluster).find((node) => {
     const address = parseAddress(node.address)

@@ -46,7 +46,7 @@ export const knownVersion: Rule = ({ cluster }) => {
   ]
 
   const etcd = ['spec', 'etcd', 'version']
-  if (minor >= firstCurrentMinor)
+  if (minor >= firstCurrentMinor) {
     return cluster.etcd.version === '3.5' && minor > firstCurrentMinor
       ? needs(
           etcd,
@@ -55,6 +55,7 @@ export const knownVersion: Rule = ({ cluster }) => {
           'remove the field, so that etcd becomes 3.6',
         )
       : []
+  }
 
   const later = [`v1.${firstCurrentMinor} or later`, 'upgrade the cluster first'] as const
   return [

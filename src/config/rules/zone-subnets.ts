@@ -20,7 +20,7 @@ export const zoneSubnetTexts: Rule = ({ cluster: { network } }) => {
   return zones.flatMap(({ path, field, subnet }, i): Finding[] => {
     const block = parseCidr(subnet)
     if (!block) return [wrong('invalid-subnet', path, { field, found: subnet })]
-    if (!isAligned(subnet))
+    if (!isAligned(subnet)) {
       return [
         wrong('subnet-has-host-bits', path, {
           field,
@@ -29,6 +29,7 @@ export const zoneSubnetTexts: Rule = ({ cluster: { network } }) => {
           length: block.length,
         }),
       ]
+    }
 
     const other = [...others, ...zones.slice(0, i).filter((zone) => zone.subnet !== subnet)].find(
       (one) => {
@@ -59,20 +60,22 @@ export const machinesInZoneSubnets: Rule = ({ cluster: { network, machines } }) 
       wrong('machine-outside-zone-subnet', path, { name, why, what }),
     ]
 
-    if (zone === undefined)
+    if (zone === undefined) {
       return outside(
         machinePath(i),
         'it has no zone',
         'set its zone to one of spec.network.zoneSubnets',
       )
+    }
 
     const subnet = subnets.get(zone)
-    if (subnet === undefined)
+    if (subnet === undefined) {
       return outside(
         machinePath(i, 'zone'),
         `zone ${zone} has none`,
         `correct the zone, or add ${zone} to spec.network.zoneSubnets`,
       )
+    }
 
     const [n, block] = [parseAddress(address), parseCidr(subnet)]
     if (n === undefined || !block || within(n, block)) return []

@@ -43,8 +43,9 @@ export const severalZones: Rule = ({ cluster }) => {
     !second ||
     more.length > 0 ||
     cluster.machines.some((machine) => machine.zone === undefined)
-  )
+  ) {
     return []
+  }
 
   return [
     doubtful('single-zone', zonePath(cluster, first), { count: cluster.machines.length, zone }),
@@ -76,8 +77,9 @@ export const kindsSpread: Rule = ({ cluster }) => {
       machines.length < 2 ||
       more.length > 0 ||
       machines.some((machine) => machine.zone !== zone)
-    )
+    ) {
       return []
+    }
 
     // Stacked members and balancers are the same machines as the control planes. Reported once, for
     // the first role.

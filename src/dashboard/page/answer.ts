@@ -84,25 +84,27 @@ export const answerOf = (snapshot: Snapshot, clock: Clock): Response => {
     }
   }
 
-  if (current.length < layers.length)
+  if (current.length < layers.length) {
     return {
       ...unknown,
       word: 'Stale',
       reason: 'quorate has no current data from the cluster.',
       remedy,
     }
+  }
 
   const unseen = Object.entries(layerWords).some(
     ([layer, { role }]) =>
       machines.some((machine) => machine.roles.includes(role)) &&
       !layers.some((candidate) => candidate.layer === layer),
   )
-  if (unseen || layers.length === 0)
+  if (unseen || layers.length === 0) {
     return {
       ...unknown,
       headline: `${name} is not fully known yet`,
       reason: 'quorate has not seen every layer.',
     }
+  }
 
   const last = layers.filter((layer) => layer.survives === 0)
   if (last.length > 0) {

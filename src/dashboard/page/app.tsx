@@ -11,12 +11,13 @@ import { Drift, DueSoon, Latency, Leaders, Reports } from './side.js'
 import { timeOfDay } from './time.js'
 
 const Page = ({ view, samples, ...clock }: Received): VNode => {
-  if (view === undefined)
+  if (view === undefined) {
     return (
       <p class="waiting">
         {clock.lost ? 'quorate dashboard does not respond.' : 'Connecting to quorate…'}
       </p>
     )
+  }
 
   const { snapshot, activity, reports } = view
   const { name, version, balancer, observed, hostedBy } = snapshot.cluster

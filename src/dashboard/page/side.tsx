@@ -42,8 +42,9 @@ export const Leaders = ({ snapshot: { leases, machines }, clock }: Props): VNode
   if (
     leases === undefined ||
     leases.items.every(({ holder }) => machines.some((machine) => machine.name === holder))
-  )
+  ) {
     return null
+  }
 
   return (
     <Card title="Leaders" aside={<Age part={leases} clock={clock} />}>

@@ -78,8 +78,9 @@ const chipsOf = (
         : some,
   )
 
-  if (chips.some((chip) => chip.tone === 'plain'))
+  if (chips.some((chip) => chip.tone === 'plain')) {
     return [{ text: 'stale', tone: 'open' }, ...chips]
+  }
   if (chips.some((chip) => chip.tone === 'bad')) return chips
 
   const ofRole = { balancer: proxy, 'control-plane': apiServer, etcd, worker: node }
@@ -161,12 +162,13 @@ const endpointOf = (
 ): Drawing['endpoint'] => {
   const text = cluster.endpoint
   const down = endpoint?.ready === false && !isStale(endpoint, clock)
-  if (virtualIp === undefined)
+  if (virtualIp === undefined) {
     return {
       text,
       caption: down ? 'does not respond' : `API endpoint: ${cluster.balancer}`,
       mark: down ? 'bad' : 'good',
     }
+  }
 
   const { holders, silent, movedAtMs } = virtualIp
   const where = `virtual IP on ${listed(holders) || (silent.length > 0 ? 'no responding machine' : 'no machine')}`

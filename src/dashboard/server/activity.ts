@@ -52,8 +52,9 @@ const take = (state: Reduced, event: Event): void => {
       })
       break
     case 'note':
-      if (event.level === 'warning')
+      if (event.level === 'warning') {
         log({ level: 'warning', text: event.text, ...on(event.machine) })
+      }
       break
     case 'warned':
       log({
@@ -118,7 +119,8 @@ export const reduceActivity = (state: Reduced | undefined, event: Event): Reduce
  */
 export const activityOf = ({ steps, ...reduced }: Reduced, isLocked: boolean): Activity => {
   const { fault, ...rest } = structuredClone(reduced)
-  if (rest.state === 'running' && isLocked)
+  if (rest.state === 'running' && isLocked) {
     return { ...rest, running: [...steps.values()], ...(fault ? { fault } : {}) }
+  }
   return { ...rest, running: [], state: rest.state === 'running' ? 'killed' : rest.state }
 }

@@ -39,14 +39,16 @@ const headers = {
 export const guards: MiddlewareHandler = async (c, next) => {
   for (const [name, value] of Object.entries(headers)) c.header(name, value)
   const { host = '', origin } = c.req.header()
-  if (!localHost.test(host))
+  if (!localHost.test(host)) {
     return c.text(
       'Open the dashboard as 127.0.0.1 or localhost. From another computer, use an SSH tunnel.\n',
       403,
     )
+  }
 
-  if (origin !== undefined && origin !== `http://${host}`)
+  if (origin !== undefined && origin !== `http://${host}`) {
     return c.text('Other sites cannot read the dashboard.\n', 403)
+  }
   if (c.req.method !== 'GET') return c.text('The dashboard only reads.\n', 405, { Allow: 'GET' })
 
   return next()

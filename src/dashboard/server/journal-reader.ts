@@ -73,8 +73,9 @@ export const journalReader = (
         const bytes = Buffer.concat([rest, chunk])
         const end = bytes.lastIndexOf(newline) + 1
         rest = bytes.subarray(end)
-        for (const event of bytes.toString('utf8', 0, end).split('\n').map(eventIn))
+        for (const event of bytes.toString('utf8', 0, end).split('\n').map(eventIn)) {
           if (event) take(event)
+        }
       }
     } finally {
       await file.close()

@@ -64,8 +64,9 @@ export const serveDashboard = async ({
       !ticket ||
       performance.now() > ticket.untilMs ||
       !isSecret(c.req.param('ticket'), ticket.text)
-    )
+    ) {
       return c.notFound()
+    }
 
     ticket = undefined
     return c.redirect(`/${secret}/`)

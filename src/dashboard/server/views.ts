@@ -62,8 +62,9 @@ export const followViews = async (
       activity?.state === before?.state &&
       activity?.run === before?.run &&
       monotonicMs() < listedMs + reportsEveryMs
-    )
+    ) {
       return JSON.stringify(activity) !== JSON.stringify(before)
+    }
 
     listedMs = monotonicMs()
     listed = await listReports()
@@ -87,8 +88,13 @@ export const followViews = async (
   }
 
   const repeat = async (): Promise<void> => {
-    for (await pause(journalEveryMs, signal); !signal.aborted; await pause(journalEveryMs, signal))
+    for (
+      await pause(journalEveryMs, signal);
+      !signal.aborted;
+      await pause(journalEveryMs, signal)
+    ) {
       await round()
+    }
   }
 
   await round()

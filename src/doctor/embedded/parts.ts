@@ -69,8 +69,9 @@ const literalBlockAt = (lines: readonly string[], index: number): Found | undefi
   while (
     end < lines.length &&
     (indentOf(lines[end] ?? '') < 0 || indentOf(lines[end] ?? '') > depth)
-  )
+  ) {
     end++
+  }
 
   return {
     name: key?.includes('.') ? key : undefined,
@@ -103,9 +104,11 @@ const excerptsOf = ({ line, lines }: Part, hereDocuments: ReadonlySet<number>): 
 
   for (const [index, text] of lines.entries()) {
     const name = showsFile.exec(text)?.[1]
-    if (name || hereDocuments.has(index) || prompt.test(text) || command.test(text))
+    if (name || hereDocuments.has(index) || prompt.test(text) || command.test(text)) {
       parts.push({ name, line: line + index + 1, lines: [], isExcerpt: true })
-    else parts.at(-1)?.lines.push(text)
+    } else {
+      parts.at(-1)?.lines.push(text)
+    }
   }
 
   return parts.filter((part) => part.lines.length > 0)

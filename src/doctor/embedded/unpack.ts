@@ -65,8 +65,9 @@ const embeddedIn = (outer: SourceFile): SourceFile[] => {
     ({ part, isConfiguration }) => isConfiguration || part.name?.endsWith('.sh'),
   )
   if (!desired.some(({ isConfiguration }) => isConfiguration)) return []
-  if (desired.length > limits.embedded)
+  if (desired.length > limits.embedded) {
     throw new BeyondLimit(`it contains more than ${limits.embedded} files`)
+  }
 
   return desired.map(({ part: { line, isExcerpt }, file: { path, text }, isConfiguration }) => ({
     path,
@@ -95,10 +96,11 @@ export const unpacked = (discovery: Discovery): Discovery => {
     try {
       const parts = embeddedIn(file)
       room -= parts.reduce((sum, { text }) => sum + text.length, 0)
-      if (parts.length > 0 && room < 0)
+      if (parts.length > 0 && room < 0) {
         throw new BeyondLimit(
           `the embedded files are larger than ${limits.totalBytes / 2 ** 20} MiB in all`,
         )
+      }
 
       return [
         ...(parts.length === 0 || (/\.ya?ml$/.test(file.path) && needsValues(file)) ? [file] : []),

@@ -52,22 +52,26 @@ const faultOf = (text: string, name: string): [fault: string, right: string] | u
   const url = urlOf(text)
   const port = name.includes('client') ? 2379 : 2380
   if (text === '') return ['has an empty entry', '']
-  if (!url || !/^https?$/.test(url.scheme))
+  if (!url || !/^https?$/.test(url.scheme)) {
     return [
       `has "${text}", which is not of the form https://HOST:PORT`,
       `https://${url?.host || 'ADDRESS'}:${url?.port || port}`,
     ]
+  }
 
-  if (!url.port || url.path)
+  if (!url.port || url.path) {
     return [
       `has ${text}, which ${url.port ? 'has a path' : 'has no port'}`,
       `${url.scheme}://${url.host}:${url.port || port}`,
     ]
+  }
 
-  if (!name.startsWith('listen') || isAddress(url.host) || url.host === 'localhost')
+  if (!name.startsWith('listen') || isAddress(url.host) || url.host === 'localhost') {
     return undefined
-  if (isAddress(withoutZeros(`.${url.host}`).slice(1)))
+  }
+  if (isAddress(withoutZeros(`.${url.host}`).slice(1))) {
     return [`has the address ${url.host}, and a leading zero is invalid`, withoutZeros(text)]
+  }
   // Such names are marks for a script to replace.
   if (/:\/\/.*[A-Z_]|\b(ip\d*|your|address|host(name)?)\b/.test(text)) return undefined
 
@@ -85,37 +89,41 @@ const valueFault = (name: string, value: string): [fault: string, right: string]
     switches.test(name) ||
     /^initial-cluster(-state)?$/.test(name)
   if (!matters || value === '' || isPlaceholder(value)) return undefined
-  if (name === 'initial-cluster-state')
+  if (name === 'initial-cluster-state') {
     return /^(new|existing)$/.test(value)
       ? undefined
       : [
           `is "${value}", but must be new or existing`,
           /^(ex|old|join)/i.test(value) ? 'existing' : 'new',
         ]
+  }
 
-  if (numbers.test(name))
+  if (numbers.test(name)) {
     return /^-?(\d[\d_]*|0x[\da-f]+)$/i.test(value)
       ? undefined
       : [
           `is "${value}", but must be a number without a unit`,
           /^\d+ms$/.test(value) ? value.slice(0, -2) : 'NUMBER',
         ]
+  }
 
-  if (switches.test(name))
+  if (switches.test(name)) {
     return booleanOf(value) === undefined
       ? [
           `is "${value}", but must be true or false`,
           /^(no?|off|f|dis)/i.test(value) ? 'false' : 'true',
         ]
       : undefined
+  }
 
   if (name === 'initial-cluster') {
     const nameless = peersIn(value).find((peer) => !peer.url)
-    if (nameless)
+    if (nameless) {
       return [
         `has "${nameless.name}", which is not of the form NAME=URL`,
         'NAME=https://ADDRESS:2380,...',
       ]
+    }
 
     const faults = peersIn(value).map((peer) => ({
       ...peer,
@@ -171,12 +179,13 @@ const typographicMistakes = (member: Member): Mistake[] => {
 function* combinationMistakes(member: Member): Iterable<Mistake> {
   const { flags } = member
   const clients = flags.get('listen-client-urls')
-  if (clients && member.form !== 'yaml' && lacks(member, 'advertise-client-urls'))
+  if (clients && member.form !== 'yaml' && lacks(member, 'advertise-client-urls')) {
     yield stops(
       clients,
       'listen-client-urls needs advertise-client-urls.',
       written(member, 'advertise-client-urls', clients.value),
     )
+  }
 
   for (const [name, prefix] of [
     ['listen-client-urls', ''],
@@ -191,12 +200,13 @@ function* combinationMistakes(member: Member): Iterable<Mistake> {
       missing.length > 0 &&
       !isAutomatic &&
       urlsIn(member, name).some(({ scheme }) => scheme === 'https')
-    )
+    ) {
       yield stops(
         setting,
         `${name} uses https without ${missing.join(' and ')}.`,
         ...missing.map((one) => written(member, one, 'PATH')),
       )
+    }
   }
 
   const peers = new Set(
@@ -205,12 +215,13 @@ function* combinationMistakes(member: Member): Iterable<Mistake> {
   const shared = urlsIn(member, 'listen-client-urls').find(({ host, port }) =>
     peers.has(`${host}:${port}`),
   )
-  if (clients && shared && !flags.has('socket-reuse-port'))
+  if (clients && shared && !flags.has('socket-reuse-port')) {
     yield stops(
       clients,
       `Clients and peers both have ${shared.host}:${shared.port}.`,
       '# Use port 2379 for clients and port 2380 for peers.',
     )
+  }
 
   const msOf = (name: string, usual: number): number =>
     lacks(member, name) ? usual : Number(valueIn(member, name))
@@ -220,12 +231,13 @@ function* combinationMistakes(member: Member): Iterable<Mistake> {
     msOf('election-timeout', 1000),
   ]
   const timing = flags.get('election-timeout') ?? flags.get('heartbeat-interval')
-  if (timing && (electionMs < 5 * heartbeatMs || electionMs > 50_000))
+  if (timing && (electionMs < 5 * heartbeatMs || electionMs > 50_000)) {
     yield stops(
       timing,
       `election-timeout is ${electionMs} ms, but must be between five times heartbeat-interval and 50000 ms.`,
       ...setFlags(member, timing, repairTiming(heartbeatMs, electionMs)),
     )
+  }
 }
 
 export const broken: Rule = {
@@ -243,8 +255,9 @@ heartbeats. It also exits if a word of its command belongs to no flag.`,
       for (const [name, setting] of member.flags) {
         const [fault, right = ''] =
           (member.typographic.includes(name) ? undefined : valueFault(name, setting.value)) ?? []
-        if (fault)
+        if (fault) {
           yield stops(setting, `${name} ${fault}.`, ...setFlags(member, setting, { [name]: right }))
+        }
       }
 
       yield* combinationMistakes(member)
@@ -257,7 +270,7 @@ export const commentInValue: Rule = {
   title: 'A comment becomes a part of a value',
   explanation: `In an environment file, systemd knows comments only at the start of a line. Text after a value is added to the value.`,
   *check(site) {
-    for (const member of membersOf(site))
+    for (const member of membersOf(site)) {
       for (const [name, setting] of member.flags) {
         if (!setting.comment || member.typographic.includes(name)) continue
 
@@ -284,6 +297,7 @@ export const commentInValue: Rule = {
           ],
         }
       }
+    }
   },
 }
 

@@ -70,8 +70,9 @@ export const startInRun = (words: readonly Setting[]): Invocation | undefined =>
       return names.includes(word.value) ? (options[i + 1] ?? []) : []
     })
 
-  if (valuesOf('--entrypoint').some(({ value }) => posix.basename(value) !== 'etcd'))
+  if (valuesOf('--entrypoint').some(({ value }) => posix.basename(value) !== 'etcd')) {
     return undefined
+  }
 
   const isOnHost = valuesOf('--net', '--network').some(({ value }) => value === 'host')
   const ports = isOnHost ? undefined : valuesOf('-p', '--publish').map(({ value }) => value)

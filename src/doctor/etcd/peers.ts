@@ -47,7 +47,7 @@ const entryMistake = (member: Member): Mistake | undefined => {
 
   const list = peers.map(({ name, url }) => `${name.trim()}=${url?.text}`).join()
   const spaced = peers.find(({ name }) => name !== name.trim())
-  if (spaced)
+  if (spaced) {
     return about(
       member,
       'initial-cluster',
@@ -55,11 +55,12 @@ const entryMistake = (member: Member): Mistake | undefined => {
       `With this line, ${spaced.name.trim()} does not find itself and exits.`,
       list,
     )
+  }
 
   const owners = new Map<string | undefined, string>()
   for (const { name, url } of peers) {
     const other = owners.get(url?.text)
-    if (other)
+    if (other) {
       return about(
         member,
         'initial-cluster',
@@ -67,6 +68,7 @@ const entryMistake = (member: Member): Mistake | undefined => {
         exits,
         '# Give each member the address of its own machine.',
       )
+    }
 
     owners.set(url?.text, name)
   }
@@ -77,7 +79,7 @@ const entryMistake = (member: Member): Mistake | undefined => {
   const advertised = urlsIn(member, advertise)
   const owner = advertised.map(({ text }) => owners.get(text)).find(Boolean)
   const own = peers.flatMap((peer) => (peer.name === name && peer.url ? peer.url : []))
-  if (own.length === 0)
+  if (own.length === 0) {
     return about(
       member,
       'name',
@@ -85,11 +87,12 @@ const entryMistake = (member: Member): Mistake | undefined => {
       exits,
       owner ?? peers[0]?.name ?? '',
     )
+  }
 
   if ((member.flags.get('initial-cluster-state')?.value ?? 'new') !== 'new') return undefined
 
   const right = own.map(({ text }) => text).join()
-  if (owner && owner !== name)
+  if (owner && owner !== name) {
     return about(
       member,
       advertise,
@@ -97,12 +100,13 @@ const entryMistake = (member: Member): Mistake | undefined => {
       exits,
       `# Name this member ${owner}, or give it the address of ${name} everywhere: ${right}`,
     )
+  }
 
   if (
     lacks(member, advertise) &&
     own.every(({ host }) => isAddress(host) && !isLoopback(host)) &&
     !member.flags.has('listen-peer-urls')
-  )
+  ) {
     return about(
       member,
       advertise,
@@ -110,6 +114,7 @@ const entryMistake = (member: Member): Mistake | undefined => {
       exits,
       right,
     )
+  }
 
   const wrong = advertised.find((url) => own.every((one) => differ(url, one)))
   return (
@@ -134,8 +139,9 @@ const listenMistake = (member: Member): Mistake | undefined => {
     others.length === 0 ||
     isLoopback(url.host) ||
     (listens.length === 0 && !lacks(member, 'listen-peer-urls'))
-  )
+  ) {
     return undefined
+  }
 
   const mistake = (message: string): Mistake =>
     about(
@@ -146,8 +152,9 @@ const listenMistake = (member: Member): Mistake | undefined => {
       `${url.scheme}://${isAddress(url.host) ? url.host : '0.0.0.0'}:${url.port}`,
     )
 
-  if (listens.every(({ host }) => isLoopback(host)))
+  if (listens.every(({ host }) => isLoopback(host))) {
     return mistake(`The member advertises ${url.text}, but listens for peers only on loopback.`)
+  }
 
   const reached = listens.filter(
     ({ host, port }) =>
@@ -219,7 +226,7 @@ function* hostMistakes(members: readonly Member[]): Iterable<[Member, Mistake]> 
       !hosts.has(undefined) &&
       hosts.size === founder.urls.size &&
       founders.indexOf(twin) < founders.indexOf(founder)
-    )
+    ) {
       yield [
         member,
         about(
@@ -230,6 +237,7 @@ function* hostMistakes(members: readonly Member[]): Iterable<[Member, Mistake]> 
           "# Use this machine's name and address from initial-cluster.",
         ),
       ]
+    }
 
     const peers = related.filter(
       (other) => other.own !== founder.own && other.name !== founder.name,
@@ -272,7 +280,7 @@ shows when the machine is rebuilt.`,
       return mistake ? [[member, mistake]] : []
     })
 
-    for (const [member, mistake] of [...own, ...hostMistakes(members)])
+    for (const [member, mistake] of [...own, ...hostMistakes(members)]) {
       yield isRunning(site, member) && mistake.harm
         ? {
             ...mistake,
@@ -281,6 +289,7 @@ shows when the machine is rebuilt.`,
               'The member runs with its data. After a rebuild from this file, it does not join the others.',
           }
         : mistake
+    }
   },
 }
 
@@ -294,8 +303,9 @@ Members with data ignore the state, and installers set it after the first start,
       (member) => !member.isOfKubeadm && peersOf(member).length > 1,
     )
     const groups = new Map<string, Member[]>()
-    for (const member of members)
+    for (const member of members) {
       groups.set(listOf(member), [...(groups.get(listOf(member)) ?? []), member])
+    }
 
     for (const group of groups.values()) {
       const [first] = group

@@ -12,8 +12,9 @@ const sizeOf = (
   all: readonly Member[],
 ): { count: number; isCertain: boolean } | undefined => {
   const { etcd, hosts } = site.discovery
-  if (etcd?.length && hosts.some(({ name, live }) => live && name === member.file.host))
+  if (etcd?.length && hosts.some(({ name, live }) => live && name === member.file.host)) {
     return { count: etcd.length, isCertain: true }
+  }
 
   const urlsOf = (one: Member): (string | undefined)[] => [
     ...new Map(peersOf(one).map(({ name, url }) => [name, url?.text])).values(),
@@ -32,8 +33,9 @@ const sizeOf = (
       peers.length === 0 ||
       list.value.endsWith(',') ||
       !list.value.split(',').every((entry) => /^[^=]+=\w+:\/\/[^=]+:\d+$/.test(entry))
-    )
+    ) {
       return undefined
+    }
 
     const own = urlsOf(member)
     const grown = all.filter(
@@ -53,8 +55,9 @@ const sizeOf = (
     [...member.flags.keys()].some(
       (name) => name.startsWith('discovery') && name !== 'discovery-fallback',
     )
-  )
+  ) {
     return undefined
+  }
 
   // The unit that belongs to an environment file adds no list if the file is meant for no peers.
   const isAlone =
@@ -109,7 +112,7 @@ warning, unless doctor can ask the cluster. If one member is intended, silence t
 
       const members = count === 1 ? 'one member' : `${count} members`
       const loss = count === 1 ? 'its machine fails' : 'either machine fails'
-      if (count < 3 && isCertain)
+      if (count < 3 && isCertain) {
         yield {
           ...place,
           message: `etcd has ${members}.`,
@@ -117,7 +120,7 @@ warning, unless doctor can ask the cluster. If one member is intended, silence t
           outages,
           correction,
         }
-      else if (count < 3)
+      } else if (count < 3) {
         yield {
           ...place,
           message: `The given files show ${members} of etcd; others may have joined later.`,
@@ -126,12 +129,12 @@ warning, unless doctor can ask the cluster. If one member is intended, silence t
             '# Count them with etcdctl member list, or give doctor the files of all members.',
           ],
         }
-      else if (
+      } else if (
         isFounder(member) &&
         hosts.size === 1 &&
         peersOf(member).length === count &&
         new Set(peersOf(member).map(({ url }) => url?.port)).size === count
-      )
+      ) {
         yield {
           ...place,
           message: `All ${count} members are on one machine.`,
@@ -139,13 +142,14 @@ warning, unless doctor can ask the cluster. If one member is intended, silence t
           outages: outages.slice(0, 1),
           correction: ['# Give each member a machine of its own.'],
         }
-      else if (count % 2 === 0 && isCertain)
+      } else if (count % 2 === 0 && isCertain) {
         yield {
           ...place,
           message: `etcd has ${members}, which survive no more losses than ${count - 1}.`,
           consequence: 'If the network splits into two equal halves, neither can serve.',
           correction: [`# Use ${count - 1} or ${count + 1} members.`],
         }
+      }
     }
   },
 }

@@ -62,12 +62,14 @@ const memberOf = (start: Invocation): Member => {
     if (!variable.startsWith('ETCD_') || setting.value === '') continue
 
     const name = variable.slice(5).toLowerCase().replaceAll('_', '-')
-    if (flags.has(name)) doubled.push(name)
-    else
+    if (flags.has(name)) {
+      doubled.push(name)
+    } else {
       flags.set(
         name,
         Object.assign({ ...setting, value: joined(setting.value) }, { isVariable: true }),
       )
+    }
   }
 
   const typographic = [...flags].flatMap(([name, setting]) => {
@@ -121,22 +123,25 @@ const read = (file: SourceFile, siblings: Siblings): Member | undefined => {
     if (
       unit?.start?.program !== 'etcd' ||
       /^(gateway|grpc-proxy)$/.test(unit.start.strays[0]?.value ?? '')
-    )
+    ) {
       return undefined
+    }
 
     for (const part of unit.parts) siblings.merge(part)
     return memberOf(unit.start)
   }
 
   if (isTemplate(file)) return void siblings.skip(file, undefined, templateReason)
-  if (isVariables(file))
+  if (isVariables(file)) {
     return memberOf({ ...bare(file, 'environment'), environment: readEnvironmentFile(file) })
+  }
 
   const yaml = readYaml(file, siblings)
   if (yaml && isCompose(file)) {
     const [member, ...others] = yaml.documents.flatMap(startsInCompose).map(memberOf)
-    if (others.length === 0 && member?.flags.get('initial-cluster')?.value.includes(','))
+    if (others.length === 0 && member?.flags.get('initial-cluster')?.value.includes(',')) {
       return member
+    }
 
     return void siblings.skip(
       file,
@@ -154,8 +159,9 @@ const read = (file: SourceFile, siblings: Siblings): Member | undefined => {
       : undefined
   }
 
-  if (yaml?.error)
+  if (yaml?.error) {
     return { ...memberOf(bare(file, 'yaml')), isComplete: false, syntaxError: yaml.error }
+  }
 
   const document = yaml?.documents[0]
   if (!document) return undefined
@@ -166,12 +172,13 @@ const read = (file: SourceFile, siblings: Siblings): Member | undefined => {
   const hasList = document.entries.some(
     ([key, value]) => new RegExp(`^${mainSettings}$`).test(key) && value.items.length > 0,
   )
-  if (hasList)
+  if (hasList) {
     return void siblings.skip(
       file,
       undefined,
       'it has lists where etcd takes text, so it is for another program',
     )
+  }
 
   return memberOf({ ...bare(file, 'yaml'), flags: new Map([...settingsOf(document), ...nested]) })
 }
@@ -192,17 +199,21 @@ export const etcdReader: Reader<Member> = {
     // With a configuration file, etcd ignores all other settings. The file is examined by itself.
     const config = member.flags.get('config-file')
     if (config) {
-      if (siblings.find(config.value, file).length === 0)
+      if (siblings.find(config.value, file).length === 0) {
         siblings.skip(config.file, config.line, `${config.value} is not among the given files`)
+      }
       return undefined
     }
 
-    if (/^(on|true|readonly)$/.test(member.flags.get('proxy')?.value ?? ''))
+    if (/^(on|true|readonly)$/.test(member.flags.get('proxy')?.value ?? '')) {
       return void siblings.skip(file, undefined, 'it is a proxy of etcd, not a member')
+    }
 
-    for (const [name, { value, file: where, line }] of member.flags)
-      if (/^name$|-urls$|^initial-cluster$/.test(name) && isPlaceholder(value))
+    for (const [name, { value, file: where, line }] of member.flags) {
+      if (/^name$|-urls$|^initial-cluster$/.test(name) && isPlaceholder(value)) {
         siblings.skip(where, line, `${name} has a variable or a placeholder`)
+      }
+    }
 
     return member
   },

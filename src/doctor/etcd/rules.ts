@@ -51,7 +51,7 @@ const plainHttp: Rule = {
   explanation: `etcd holds all Secrets of the cluster, and the permissions of Kubernetes do not apply to it. Use TLS with client certificates
 for clients and for peers. Plain HTTP on loopback is not reported.`,
   *check(site) {
-    for (const member of membersOf(site))
+    for (const member of membersOf(site)) {
       for (const { name, prefix, who } of listeners) {
         const setting = member.flags.get(name)
         if (!setting || !hasPlainUrl(setting)) continue
@@ -84,6 +84,7 @@ for clients and for peers. Plain HTTP on loopback is not reported.`,
           ],
         }
       }
+    }
   },
 }
 
@@ -104,8 +105,9 @@ whether etcd's own users and passwords are switched on; the API server cannot us
         !lacks(member, 'trusted-ca-file') ||
         member.flags.has('ca-file') ||
         booleanOf(valueIn(member, 'client-cert-auth'))
-      )
+      ) {
         continue
+      }
 
       yield {
         ...placeOfSetting(setting),
@@ -137,8 +139,9 @@ const noLoopback: Rule = {
         !setting ||
         !urls[0]?.scheme ||
         urls.some(({ host }) => isLoopback(host) || isWildcard(host))
-      )
+      ) {
         continue
+      }
 
       yield {
         ...placeOfSetting(setting),
@@ -204,7 +207,7 @@ memory or in a temporary directory lose confirmed writes when the machine restar
       const [force, noSync, directory] = ['force-new-cluster', 'unsafe-no-fsync', 'data-dir'].map(
         (name) => member.flags.get(name),
       )
-      if (force && booleanOf(force.value))
+      if (force && booleanOf(force.value)) {
         yield {
           ...placeOfSetting(force),
           message: 'force-new-cluster is still set.',
@@ -213,16 +216,22 @@ memory or in a temporary directory lose confirmed writes when the machine restar
           harm: 'cuts-normal-use',
           correction: removeSwitch(force, 'force-new-cluster'),
         }
+      }
 
-      if (noSync && booleanOf(noSync.value))
+      if (noSync && booleanOf(noSync.value)) {
         yield {
           ...placeOfSetting(noSync),
           message: 'etcd does not wait for its disk.',
           consequence: 'A loss of power can lose confirmed writes.',
           correction: removeSwitch(noSync, 'unsafe-no-fsync'),
         }
+      }
 
-      if (directory && member.form !== 'pod' && /^\/(tmp|run|dev\/shm)(\/|$)/.test(directory.value))
+      if (
+        directory &&
+        member.form !== 'pod' &&
+        /^\/(tmp|run|dev\/shm)(\/|$)/.test(directory.value)
+      ) {
         yield {
           ...placeOfSetting(directory),
           message: 'The data is in a temporary directory.',
@@ -237,6 +246,7 @@ memory or in a temporary directory lose confirmed writes when the machine restar
             ...setFlags(member, directory, { 'data-dir': '/var/lib/etcd' }),
           ],
         }
+      }
     }
   },
 }

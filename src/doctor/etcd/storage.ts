@@ -26,8 +26,9 @@ may depend on. Use a local disk. doctor sees this only if the fstab of the host 
         site.discovery.hosts.find(({ name }) => name === (member.file.host ?? ''))?.files ?? []
       const fstab = files.find(({ path }) => /(^|\/)fstab$/.test(path))
       const type = fstab && directory && fileSystemOf(fstab, directory)
-      if (!setting || !type || !/^(nfs4?|cifs|smb3|ceph|(fuse\.)?(glusterfs|sshfs))$/.test(type))
+      if (!setting || !type || !/^(nfs4?|cifs|smb3|ceph|(fuse\.)?(glusterfs|sshfs))$/.test(type)) {
         continue
+      }
 
       yield {
         ...placeOfSetting(setting),

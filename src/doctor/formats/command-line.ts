@@ -70,13 +70,18 @@ export const flagsOf = (
     const [, written, value] = /^--?([A-Za-z][\w.-]*)(?:=(.*))?$/s.exec(word.value) ?? []
     const name = written?.replaceAll('_', '-')
     if (name === undefined) {
-      if (isPlaceholder(word.value) || /[<$]/.test(words[i - 1]?.value ?? ''))
+      if (isPlaceholder(word.value) || /[<$]/.test(words[i - 1]?.value ?? '')) {
         result.isComplete = false
-      else result.strays.push(word)
-    } else if (value !== undefined) result.flags.set(name, { ...word, value })
-    else if (!next || switches.test(name) || /^[-–—]/.test(next.value))
+      } else {
+        result.strays.push(word)
+      }
+    } else if (value !== undefined) {
+      result.flags.set(name, { ...word, value })
+    } else if (!next || switches.test(name) || /^[-–—]/.test(next.value)) {
       result.flags.set(name, { ...word, value: 'true' })
-    else result.flags.set(name, { ...word, value: words[++i]?.value ?? '' })
+    } else {
+      result.flags.set(name, { ...word, value: words[++i]?.value ?? '' })
+    }
   }
 
   return result
@@ -128,8 +133,9 @@ export const written = (
 ): string => {
   const variable = `ETCD_${name.toUpperCase().replaceAll('-', '_')}`
   const setting = flags.get(name)
-  if (program === 'etcd' && (form === 'environment' || (setting && 'isVariable' in setting)))
+  if (program === 'etcd' && (form === 'environment' || (setting && 'isVariable' in setting))) {
     return `${variable}="${value}"`
+  }
   if (form === 'yaml') return `${name}: ${value}`
   if (form === 'kubeadm') return `- { name: ${name}, value: "${value}" }`
 

@@ -31,15 +31,18 @@ export const readEnvironmentFile = (file: SourceFile): Map<string, Variable> => 
 
     if (quote) {
       const end = quote === '"' ? /(?<!\\)"/ : /'/
-      for (rest = rest.slice(1); !end.test(rest) && i + 1 < lines.length; rest = lines[++i] ?? '')
+      for (rest = rest.slice(1); !end.test(rest) && i + 1 < lines.length; rest = lines[++i] ?? '') {
         parts.push(`${rest}\n`)
+      }
 
       const at = end.test(rest) ? rest.search(end) : rest.length
       parts.push(rest.slice(0, at))
       rest = rest.slice(at + 1)
-    } else
-      for (; rest.endsWith('\\') && i + 1 < lines.length; rest = lines[++i] ?? '')
+    } else {
+      for (; rest.endsWith('\\') && i + 1 < lines.length; rest = lines[++i] ?? '') {
         parts.push(`${rest}\n`)
+      }
+    }
 
     const comment = rest.search(quote ? /(^|\s)#/ : /\s#/)
     const tail = (comment < 0 ? rest : rest.slice(0, comment)).trimEnd()

@@ -42,8 +42,9 @@ const anchorOf = (
   const text = setting ? textOf(setting) : ''
   if (!setting || start.form === 'kubeadm') return undefined
   if (/^ETCD_\w+=("[^"]*"|[^"\\\s]*)$/.test(text)) return { setting, end: '' }
-  if (start.form === 'unit')
+  if (start.form === 'unit') {
     return /^--\S+( \S+)? ?\\$/.test(text) ? { setting, end: ' \\' } : undefined
+  }
 
   return (start.form === 'pod' ? /^- --\S+$/ : /^[\w-]+: \S+$/).test(text)
     ? { setting, end: '' }
@@ -81,9 +82,11 @@ export const setFlags = (
         value,
       )
 
-    if (setting && line) changed.set(key, { setting, line })
-    else if (setting || !anchor) loose.push(written(start, name, value))
-    else
+    if (setting && line) {
+      changed.set(key, { setting, line })
+    } else if (setting || !anchor) {
+      loose.push(written(start, name, value))
+    } else {
       added.push(
         written(
           'isVariable' in anchor.setting ? { ...start, form: 'environment' } : start,
@@ -91,6 +94,7 @@ export const setFlags = (
           value,
         ) + anchor.end,
       )
+    }
   }
 
   return [
@@ -106,8 +110,9 @@ export const setFlags = (
 export const removeSwitch = (setting: Setting, name: string): string[] => {
   const [text, edits] = [textOf(setting), editsOf(located(setting))]
   const word = new RegExp(`(?<=\\s)--?${name}(=\\S+)?(?=\\s|$)`).exec(text)?.[0]
-  if (/^(ETCD_\w+=\S+|- \S+|[\w-]+: \w+|--\S+ \\)$/.test(text))
+  if (/^(ETCD_\w+=\S+|- \S+|[\w-]+: \w+|--\S+ \\)$/.test(text)) {
     return edits.remove(located(setting))
+  }
 
   return word
     ? edits.removeWords(located(setting), [word])

@@ -126,8 +126,9 @@ const targetsIn = (document: Document): Map<Node, Node | undefined> => {
     Node: (_, node) => {
       if (isAlias(node)) targets.set(node, anchors.get(node.source))
       else if (node.anchor) anchors.set(node.anchor, node)
-      if (targets.size > limits.aliases)
+      if (targets.size > limits.aliases) {
         throw new BeyondLimit(`it has more than ${limits.aliases} aliases`)
+      }
     },
   })
 
@@ -180,8 +181,9 @@ const faultOf = (
   if (
     near.some((line) => /^[^#]*([$<`]|%[s(A-Z]|@\w+@|__\w+__)/.test(line)) ||
     /^[ \t-]*(\.\.\.|…)/m.test(file.text)
-  )
+  ) {
     return undefined
+  }
 
   const open = all.find((error) => isOpenQuote(error) || isOpenBracket(error))
   if (!open || open.pos[0] > first.pos[1] + 1) return faults[first.code]
@@ -269,8 +271,9 @@ export const readYaml = (file: SourceFile, siblings: Siblings): YamlFile | undef
 
   const result = parsed.get(file) ?? parse(file)
   parsed.set(file, result)
-  if (result.error?.value === '')
+  if (result.error?.value === '') {
     return void siblings.skip(file, result.error.line, 'doctor cannot read this line as YAML')
+  }
 
   return result
 }

@@ -60,9 +60,11 @@ export const backendsOf = (config: HaproxyConfig): Backend[] => {
     (section) => !setting(section, 'disabled') || setting(section, 'enabled'),
   )
   const users = new Map<string, Set<Section>>()
-  for (const frontend of sections.filter(isFrontend))
-    for (const [, name = ''] of routesOf(frontend).map(({ words }) => words))
+  for (const frontend of sections.filter(isFrontend)) {
+    for (const [, name = ''] of routesOf(frontend).map(({ words }) => words)) {
       users.set(name, (users.get(name) ?? new Set()).add(frontend))
+    }
+  }
 
   const mayUseAll =
     !sections.some(isFrontend) ||
@@ -124,8 +126,9 @@ const idleOf = ({ section, frontends }: Backend): { ms: number; line: Line | und
     line: setting(owner, 'timeout', name),
   })
 
-  if (of(section, 'tunnel').ms !== Number.POSITIVE_INFINITY && modeOf(section) === 'tcp')
+  if (of(section, 'tunnel').ms !== Number.POSITIVE_INFINITY && modeOf(section) === 'tcp') {
     return of(section, 'tunnel')
+  }
 
   return [...frontends.map((frontend) => of(frontend, 'client')), of(section, 'server')].reduce(
     (least, one) => (one.ms < least.ms || Number.isNaN(least.ms) ? one : least),
@@ -138,8 +141,9 @@ const monitorOf = (config: HaproxyConfig): ApiProxy['monitor'] => {
       isFrontend(section) && modeOf(section) === 'http' && !setting(section, 'monitor', 'fail'),
   )) {
     const [path, listener] = [setting(frontend, 'monitor-uri')?.words[1], listenersOf(frontend)[0]]
-    if (path && listener?.address && listener.port)
+    if (path && listener?.address && listener.port) {
       return { address: listener.address, port: listener.port, path }
+    }
   }
 
   return undefined

@@ -15,22 +15,24 @@ const withWord = ({ raw }: Line, index: number, word: string): string =>
 
 const unknownWord = (line: Line, index: number, what: string, words: Iterable<string>): Verdict => {
   const word = line.words[index]
-  if (word === undefined)
+  if (word === undefined) {
     return {
       message: `${line.words[0]} lacks its ${what}`,
       correction: `# Complete or remove line ${line.at.line}.`,
     }
+  }
 
   const meant = word.length < 40 ? nearestWord(word, [...words]) : undefined
   // A long common start, as in http-request and http-requires, is how new keywords are named.
   const isTypo = meant !== undefined && Math.abs(meant.length - word.length) <= 2
   if (!isTypo && /^[a-z]+([-_.][a-z0-9]+)+$/.test(word)) return { unknown: word }
   // Any other word could be a password that has slipped into this place.
-  if (meant === undefined)
+  if (meant === undefined) {
     return {
       message: `Word ${index + 1} is no ${what} of haproxy`,
       correction: `# Correct or remove line ${line.at.line}.`,
     }
+  }
 
   return { message: `haproxy has no ${what} "${word}"`, correction: withWord(line, index, meant) }
 }
@@ -56,10 +58,12 @@ const checkLength = (line: Line, length: number): Verdict =>
 
 const checkServerOption = ({ name, value, line, index }: ServerOption): Verdict => {
   if (known.serverFlags.has(name.replace(/^no-/, ''))) return undefined
-  if (!known.serverValues.has(name))
+  if (!known.serverValues.has(name)) {
     return unknownWord(line, index, 'server option', [...known.serverFlags, ...known.serverValues])
-  if (value === undefined)
+  }
+  if (value === undefined) {
     return { message: `${name} lacks its value`, correction: line.raw.slice(0, index).join(' ') }
+  }
 
   const isTime = /^(inter|fastinter|downinter|slowstart)$/.test(name)
   if (isTime && timeMs(value) !== 0) return checkTime(line, index + 1)
@@ -67,8 +71,9 @@ const checkServerOption = ({ name, value, line, index }: ServerOption): Verdict 
     name === 'slowstart' ||
     !(isTime || name === 'fall' || name === 'rise') ||
     Number.parseInt(value, 10) > 0
-  )
+  ) {
     return undefined
+  }
 
   return {
     message: `${name} must be greater than 0`,
@@ -87,17 +92,19 @@ const checkServerOptions = (line: Line): Verdict => {
 
 const checkServer = (line: Line, kind: string): Verdict => {
   const [, name = '', address] = line.words
-  if (kind === 'defaults' || kind === 'frontend')
+  if (kind === 'defaults' || kind === 'frontend') {
     return {
       message: `A section ${kind} cannot have servers`,
       correction: `# Move line ${line.at.line} to a backend.`,
     }
+  }
 
-  if (address === undefined || (name.includes(':') && known.serverFlags.has(address)))
+  if (address === undefined || (name.includes(':') && known.serverFlags.has(address))) {
     return {
       message: 'server needs a name and an address',
       correction: ['server', 'NAME', ...line.raw.slice(1)].join(' '),
     }
+  }
 
   const fault = endpointFault(endpointOf(address))
   return fault
@@ -107,22 +114,24 @@ const checkServer = (line: Line, kind: string): Verdict => {
 
 const checkBind = (line: Line, kind: string): Verdict => {
   if (kind === 'backend') return undefined
-  if (kind === 'defaults')
+  if (kind === 'defaults') {
     return {
       message: 'A section defaults cannot listen',
       correction: `# Move line ${line.at.line} to a frontend.`,
     }
+  }
 
   for (const text of (line.words[1] ?? '')
     .split(',')
     .filter((one, i) => (one || i === 0) && !/^\/|@/.test(one))) {
     const endpoint = endpointOf(text)
     const fault = endpoint.portText ? endpointFault(endpoint) : 'bind needs a colon and a port'
-    if (fault)
+    if (fault) {
       return {
         message: fault,
         correction: /^\d+$/.test(text) ? withWord(line, 1, `:${text}`) : 'bind ADDRESS:PORT',
       }
+    }
   }
 
   return undefined
@@ -158,8 +167,9 @@ const checks: ReadonlyMap<string, (line: Line, kind: string) => Verdict> = new M
 export const checkLine = (line: Line, kind: string): Verdict => {
   const keyword = line.words[0] ?? ''
   if (line.words.some(hasPlaceholder)) return undefined
-  if (!known.proxyKeywords.has(keyword))
+  if (!known.proxyKeywords.has(keyword)) {
     return unknownWord(line, 0, 'keyword', [...known.proxyKeywords, ...known.proxySections])
+  }
 
   return checks.get(keyword)?.(line, kind)
 }

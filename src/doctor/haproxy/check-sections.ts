@@ -24,13 +24,15 @@ const repeated = <Item extends { name: string }>(items: readonly Item[]): Item[]
 
 function* checkServers(section: Section, config: HaproxyConfig): Generator<Refusal> {
   const servers = serversOf(section).filter(({ line }) => line.words[0] === 'server')
-  for (const { name, line, options } of repeated(servers))
-    if (!options.has('id') && !section.repeats)
+  for (const { name, line, options } of repeated(servers)) {
+    if (!options.has('id') && !section.repeats) {
       yield {
         at: line.at,
         message: `${section.name} has two servers named ${name}`,
         correction: line.raw.with(1, `${name}-2`).join(' '),
       }
+    }
+  }
 
   if (config.isFragment) return
 
@@ -45,12 +47,13 @@ function* checkServers(section: Section, config: HaproxyConfig): Generator<Refus
       options.has('ssl') ||
       options.has('check-ssl') ||
       (options.has('check') && connect?.words.includes('ssl'))
-    if (usesTls && verifies && !options.has('verify') && !options.has('ca-file'))
+    if (usesTls && verifies && !options.has('verify') && !options.has('ca-file')) {
       yield {
         at: line.at,
         message: `The server ${name} uses TLS without ca-file or verify none`,
         correction: `${line.raw.join(' ')} ${options.has('ssl') ? 'ca-file PATH' : 'verify none'}`,
       }
+    }
 
     const isAddress = /^[\d.]+$/.test(address)
     if (
@@ -60,12 +63,13 @@ function* checkServers(section: Section, config: HaproxyConfig): Generator<Refus
       !options.has('port') &&
       !options.has('addr') &&
       !connect
-    )
+    ) {
       yield {
         at: line.at,
         message: `The server ${name} has no port to check`,
         correction: line.raw.with(2, `${address}:PORT`).join(' '),
       }
+    }
   }
 }
 
@@ -82,12 +86,13 @@ export function* checkSections(
   for (const { kind, name, at } of new Set([
     ...repeated(always.filter(isBackend)),
     ...repeated(always.filter(isFrontend)),
-  ]))
+  ])) {
     yield {
       at,
       message: `Two sections are named ${name}`,
       correction: `# Remove one, or rename it and the lines that use it: ${kind} ${name}-2`,
     }
+  }
 
   const backends = new Map(
     config.sections.filter(isBackend).map((backend) => [backend.name, backend]),
@@ -95,7 +100,7 @@ export function* checkSections(
   const namesAreKnown =
     ![...backends.keys()].some(hasPlaceholder) && certain.length === config.sections.length
 
-  for (const frontend of certain.filter((one) => isFrontend(one) && !setting(one, 'disabled')))
+  for (const frontend of certain.filter((one) => isFrontend(one) && !setting(one, 'disabled'))) {
     for (const { words, at } of routesOf(frontend)) {
       const name = words[1] ?? ''
       const backend = backends.get(name)
@@ -105,12 +110,13 @@ export function* checkSections(
         !hasPlaceholder(name) &&
         !name.includes('%') &&
         !isElsewhere(name)
-      )
+      ) {
         yield {
           at,
           message: `There is no backend named ${name}`,
           correction: `# Name one of: ${[...backends.keys()].slice(0, 10).join(', ')}`,
         }
+      }
 
       if (
         backend &&
@@ -118,14 +124,17 @@ export function* checkSections(
         !config.isFragment &&
         modeOf(frontend) === 'http' &&
         modeOf(backend) === 'tcp'
-      )
+      ) {
         yield {
           at,
           message: `${frontend.name} has mode http, but its backend ${name} has mode tcp`,
           correction: `# Add "mode tcp" after line ${frontend.at.line}, or give both sections mode http.`,
         }
+      }
     }
+  }
 
-  for (const backend of certain.filter((one) => isBackend(one) && !setting(one, 'disabled')))
+  for (const backend of certain.filter((one) => isBackend(one) && !setting(one, 'disabled'))) {
     yield* checkServers(backend, config)
+  }
 }

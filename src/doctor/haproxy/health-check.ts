@@ -67,8 +67,9 @@ const getTiming = (section: Section, { options }: Server): Omit<ProxyCheck, 'kin
 const kindOf = (name: string, rules: readonly Line[], usesTls: boolean): ProxyCheck['kind'] => {
   if (name === 'httpchk') return 'http'
   if (name === 'ssl-hello-chk') return 'hello'
-  if (name !== 'tcp-check' || rules.some(({ words }) => words[1]?.startsWith('send')))
+  if (name !== 'tcp-check' || rules.some(({ words }) => words[1]?.startsWith('send'))) {
     return 'custom'
+  }
 
   return usesTls ? 'handshake' : 'connect'
 }

@@ -66,8 +66,9 @@ export const removedIn = (keyword: string): string | undefined => {
   if (
     renamed.has(keyword) ||
     /^(block|(req|rsp)i?(add|allow|del|deny|pass|rep|tarpit|setbe))$/.test(keyword)
-  )
+  ) {
     return '2.1'
+  }
 
   if (keyword === 'appsession') return '1.6'
   if (keyword === 'monitor-net') return '2.3'

@@ -40,37 +40,41 @@ class Parser {
   read(file: SourceFile): void {
     const texts = file.text.split('\n').map(withInlineStatements)
     const at = (line: number) => ({ file: file.path, line })
-    if (file.text.startsWith('\uFEFF'))
+    if (file.text.startsWith('\uFEFF')) {
       this.refuse(
         { at: at(1) },
         'The file starts with a byte order mark',
         '# Save the file as UTF-8 without it.',
       )
+    }
 
     for (const [index, text] of texts.entries()) {
       checkCount(this.config.refusals.length + this.doubts, 'unknown lines')
-      if (!/^\s*(#|$)/.test(text))
+      if (!/^\s*(#|$)/.test(text)) {
         this.readLine(text, {
           at: at(index + 1),
           ...splitWords(text.replace(/^\uFEFF/, ''), this.environment),
         })
+      }
     }
 
     const { unclosedLine } = this.conditions
-    if (unclosedLine)
+    if (unclosedLine) {
       this.refuse(
         { at: at(unclosedLine) },
         '.if has no .endif',
         '# Add .endif where the block ends.',
       )
+    }
 
-    if (texts.at(-1) !== '' && !hasPlaceholder(file.text))
+    if (texts.at(-1) !== '' && !hasPlaceholder(file.text)) {
       this.refuse(
         { at: at(texts.length) },
         'The last line has no line break',
         '# Add a line break at the end of the file.',
         '2.3',
       )
+    }
   }
 
   private refuse(
@@ -84,8 +88,9 @@ class Parser {
 
   private doubt(line: Line, reason: string): void {
     this.doubts++
-    if (typeof this.current !== 'object') this.skip(line.at.line, reason)
-    else if (!this.current.uncertain) {
+    if (typeof this.current !== 'object') {
+      this.skip(line.at.line, reason)
+    } else if (!this.current.uncertain) {
       this.current.uncertain = true
       this.skip(line.at.line, `${reason}, so the section is left out`)
     }
@@ -99,8 +104,9 @@ class Parser {
     if (statement === 'loop' && typeof this.current === 'object') this.current.repeats = true
 
     // A line with nothing but a statement decides the lines after it.
-    if (statement === 'other' && !(branches && /^\s*(\{%|\{\{|<%|%\{)[^{<]*[}>]\s*$/.test(text)))
+    if (statement === 'other' && !(branches && /^\s*(\{%|\{\{|<%|%\{)[^{<]*[}>]\s*$/.test(text))) {
       this.doubt(line, 'a template decides this line')
+    }
     if (statement || line.words.length === 0) return
 
     if (
@@ -109,24 +115,32 @@ class Parser {
       !proxySections.has(keyword) &&
       !otherSections.has(keyword)
     ) {
-      if (keyword === 'server') this.current.repeats = true
-      else if (!isUnimportant.test(line.words.join(' ')))
+      if (keyword === 'server') {
+        this.current.repeats = true
+      } else if (!isUnimportant.test(line.words.join(' '))) {
         this.doubt(line, 'a template decides this line')
+      }
     }
 
     if (/^\.[a-z]/.test(keyword)) {
-      if (!this.conditions.read(line.words, line.at.line, this.environment))
+      if (!this.conditions.read(line.words, line.at.line, this.environment)) {
         this.refuse(line, `${keyword} has no .if`, '# Remove the line.')
-    } else if (this.conditions.active === false) return
-    else if (proxySections.has(keyword) || otherSections.has(keyword)) this.open(line)
-    else if (this.conditions.active === 'unknown')
+      }
+    } else if (this.conditions.active === false) {
+      return
+    } else if (proxySections.has(keyword) || otherSections.has(keyword)) {
+      this.open(line)
+    } else if (this.conditions.active === 'unknown') {
       this.doubt(line, 'a condition depends on the build or environment of haproxy')
-    else if (line.fault && !hasPlaceholder(text))
+    } else if (line.fault && !hasPlaceholder(text)) {
       this.refuse(line, line.fault, `# Correct the quoting in line ${line.at.line}.`)
-    else if (this.current === undefined)
+    } else if (this.current === undefined) {
       this.refuse(line, 'The line is not in a section', `# Move or remove line ${line.at.line}.`)
-    else if (this.current === 'global') this.readGlobal(line)
-    else if (this.current !== 'other') this.readProxy(line, this.current, /^\s/.test(text))
+    } else if (this.current === 'global') {
+      this.readGlobal(line)
+    } else if (this.current !== 'other') {
+      this.readProxy(line, this.current, /^\s/.test(text))
+    }
   }
 
   private open(line: Line): void {
@@ -156,8 +170,9 @@ class Parser {
     checkNesting(ancestry(section).length)
     this.current = section
     if (from && !defaults) this.doubt(line, `the defaults ${from} are not in this file`)
-    if (this.conditions.active === 'unknown')
+    if (this.conditions.active === 'unknown') {
       this.doubt(line, 'a condition depends on the build or environment of haproxy')
+    }
 
     if (kind === 'defaults') {
       if (section.isOptional) this.doubt(line, 'a template decides this line')
@@ -170,8 +185,9 @@ class Parser {
     if (name === '') this.refuse(line, `${kind} needs a name`, `${kind} NAME`)
 
     // Before 1.6, an address could follow the name.
-    if (kind !== 'backend' && rest[0]?.includes(':'))
+    if (kind !== 'backend' && rest[0]?.includes(':')) {
       section.lines.push({ ...line, words: ['bind', rest[0]], raw: ['bind', rest[0]] })
+    }
   }
 
   private readGlobal(line: Line): void {
@@ -182,23 +198,26 @@ class Parser {
     if (
       value.length < 1000 &&
       (keyword === 'setenv' || (keyword === 'presetenv' && !this.environment.has(name)))
-    )
+    ) {
       this.environment.set(name, value)
+    }
 
-    if (keyword === 'nbproc')
+    if (keyword === 'nbproc') {
       this.refuse(
         line,
         'nbproc no longer exists',
         `# Remove line ${line.at.line}.`,
         removedIn(keyword),
       )
+    }
 
-    if (['mode', 'timeout', 'option', 'retries', 'bind', 'server', 'balance'].includes(keyword))
+    if (['mode', 'timeout', 'option', 'retries', 'bind', 'server', 'balance'].includes(keyword)) {
       this.refuse(
         line,
         `${keyword} cannot be in the section global`,
         `# Move line ${line.at.line} to the section of a proxy or to defaults.`,
       )
+    }
   }
 
   private readProxy(line: Line, section: Section, isIndented: boolean): void {
@@ -227,12 +246,14 @@ class Parser {
       this.skip(line.at.line, `the keyword ${verdict.unknown} is unknown`)
       // It probably starts a section of a later version.
       if (this.indents && !isIndented && verdict.unknown === keyword) this.current = 'other'
-    } else if (verdict) this.config.refusals.push({ at: line.at, ...verdict })
-    else if (
+    } else if (verdict) {
+      this.config.refusals.push({ at: line.at, ...verdict })
+    } else if (
       /^(timeout|mode|option|retries|server|default-server|bind|http-check)$/.test(keyword) &&
       line.words.some(hasPlaceholder)
-    )
+    ) {
       this.skip(line.at.line, 'the value of a variable is unknown')
+    }
   }
 }
 
@@ -255,8 +276,9 @@ const recognises = ({ path, text }: SourceFile): boolean => {
   if (
     /\.(md|rst|adoc|html|sh|ya?ml)$/.test(path) ||
     first.split('#', 1)[0]?.trimEnd().endsWith(';')
-  )
+  ) {
     return false
+  }
 
   return (
     proxySections.has(keyword) ||
@@ -293,8 +315,9 @@ const parse = (file: SourceFile, siblings: Siblings): HaproxyConfig | undefined 
   const refusals = [...config.refusals, ...checkSections(config, isElsewhere)].filter(
     ({ at }) => at.file === file.path,
   )
-  if (refusals.length > mostRefusals)
+  if (refusals.length > mostRefusals) {
     siblings.skip(file, undefined, `only the first ${mostRefusals} mistakes of syntax are reported`)
+  }
 
   const sections = config.sections.filter(
     (section) => section.at.file === file.path || !isBackend(section),

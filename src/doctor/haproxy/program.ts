@@ -29,12 +29,14 @@ export const haproxy: Program = {
     for (const { file, config } of site.read(haproxyReader)) {
       const backends = apiBackendsOf(config)
       const hidden = backends.find(({ isCertain }) => !isCertain)
-      if (hidden)
+      if (hidden) {
         yield {
           file,
           reason: `a template or a condition hides settings of ${hidden.section.name}, so they were not evaluated`,
         }
-      else if (backends.length === 0) yield { file, reason: noApi }
+      } else if (backends.length === 0) {
+        yield { file, reason: noApi }
+      }
     }
   },
 }

@@ -81,14 +81,16 @@ const read = (section: Section): Servers => {
   for (const line of section.lines) {
     const [keyword = '', name = ''] = line.words
     const address = line.words[(firstOption.get(keyword) ?? 0) - 1]
-    if (keyword === 'default-server') result.defaults = withOptions(result.defaults, line)
-    else if (address !== undefined)
+    if (keyword === 'default-server') {
+      result.defaults = withOptions(result.defaults, line)
+    } else if (address !== undefined) {
       result.servers.push({
         name,
         line,
         ...endpointOf(address),
         options: withOptions(result.defaults, line),
       })
+    }
   }
 
   known.set(section, result)

@@ -20,8 +20,9 @@ export class Branches {
     const keywords = [...text.matchAll(opens)].map(([, keyword = 'for']) => keyword)
     for (const keyword of keywords) {
       if (keyword.startsWith('e')) this.open.pop()
-      if (keyword !== 'end')
+      if (keyword !== 'end') {
         this.open.push(keyword === 'for' || keyword === 'range' ? 0 : ++this.count)
+      }
     }
 
     return keywords.length > 0

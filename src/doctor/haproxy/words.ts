@@ -85,9 +85,11 @@ export const splitWords = (line: string, environment: ReadonlyMap<string, string
 
   while (i < text.length && (quote || text[i] !== '#')) {
     const character = text[i] ?? ''
-    if (!quote && ' \t\v\f'.includes(character)) finish()
-    else if (quote ? character === quote : `"'`.includes(character)) quote = quote ? '' : character
-    else {
+    if (!quote && ' \t\v\f'.includes(character)) {
+      finish()
+    } else if (quote ? character === quote : `"'`.includes(character)) {
+      quote = quote ? '' : character
+    } else {
       const next = piece(text, i, quote, environment)
       if (!next) return { ...result, fault: '\\x needs two hexadecimal digits' }
       word += next[0]

@@ -11,8 +11,9 @@ export const findDroppingLines = ({ instance, config }: Balancer): Block[] => {
 
   const causes = [lastOf(lines, 'no_accept')]
   const accepts = lastOf(lines, 'accept') && instance.version === 3
-  if (instance.strict && instance.peers.length === 0 && !accepts)
+  if (instance.strict && instance.peers.length === 0 && !accepts) {
     causes.push(lastOf(lines, 'strict_mode'), lastOf(globals, 'vrrp_strict'))
+  }
 
   return causes.filter((line) => line !== undefined)
 }
@@ -23,8 +24,9 @@ export const keepAcceptingPackets = (balancer: Balancer, home: Located): string[
   if (balancer.instance.priority !== 255 || causes.length === 0) return []
 
   const removals = causes.flatMap(editsAt(home).remove)
-  if (!balancer.instance.strict || !lastOf(balancer.instance.block.children, 'authentication'))
+  if (!balancer.instance.strict || !lastOf(balancer.instance.block.children, 'authentication')) {
     return removals
+  }
 
   // Strict mode turns authentication off, so all balancers must leave it together.
   const outcome =

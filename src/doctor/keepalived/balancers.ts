@@ -64,8 +64,9 @@ const servesApi = (
   if (
     otherServices.test(own) ||
     config.instances.some((other) => nameOfKubernetes.test(textOf(other)))
-  )
+  ) {
     return false
+  }
 
   if (proxies.length > 0 || nameOfKubernetes.test(file.text)) return true
 
@@ -125,8 +126,9 @@ export const doubtAboutPair = (a: Balancer, b: Balancer): string | undefined => 
   const isNear =
     directoryOf(a) === directoryOf(b) ||
     posix.dirname(directoryOf(a)) === posix.dirname(directoryOf(b))
-  if (a.file === b.file || a.live || isNamedAlike || (isNear && haveOtherSettings(a, b)))
+  if (a.file === b.file || a.live || isNamedAlike || (isNear && haveOtherSettings(a, b))) {
     return undefined
+  }
 
   return 'Nothing shows that the two files belong to one cluster.'
 }

@@ -32,7 +32,7 @@ const scriptOf = (block: Block, siblings: Siblings): Definition => {
       ? undefined
       : siblings.find(program, block.file)[0]
   const { kind, stopsKeepalived, limitMs } = behaviourOf(given?.text ?? command)
-  if (line && kind === 'unknown')
+  if (line && kind === 'unknown') {
     siblings.skip(
       line.file,
       line.line,
@@ -40,6 +40,7 @@ const scriptOf = (block: Block, siblings: Siblings): Definition => {
         ? 'it is not clear what the script checks'
         : 'the check script is not among the given files',
     )
+  }
 
   const numbers = [
     ['interval', 1],

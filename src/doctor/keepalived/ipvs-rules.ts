@@ -122,8 +122,15 @@ const oneServer: Rule = {
     for (const { service, servers, partial, isTemplate } of services) {
       const [only] = servers
       const target = only?.words[1] ?? ''
-      if (!only || servers.length > 1 || partial || isTemplate || !/^(?!127\.)[\d.]+$/.test(target))
+      if (
+        !only ||
+        servers.length > 1 ||
+        partial ||
+        isTemplate ||
+        !/^(?!127\.)[\d.]+$/.test(target)
+      ) {
         continue
+      }
       // Each balancer may forward to its own machine.
       if (
         services.some(
@@ -131,8 +138,9 @@ const oneServer: Rule = {
             other.service.words[1] === service.words[1] &&
             other.servers.some(({ words }) => words[1] !== target),
         )
-      )
+      ) {
         continue
+      }
 
       yield {
         ...at(only),
@@ -201,8 +209,9 @@ const slowServerCheck: Rule = {
         !check ||
         servers.length < 2 ||
         !/^(TCP_CHECK|HTTP_GET|SSL_GET)$/.test(check.words[0] ?? '')
-      )
+      ) {
         continue
+      }
 
       const timing = readTiming(service, server)
       const retries = timing.retry

@@ -89,8 +89,9 @@ export const readLines = (
     const text = whole.slice(condition.length)
     const [, defined, value = ''] = /^\$([A-Za-z_]\w*)\s*=\s*(.*)$/s.exec(text) ?? []
     if (defined) return void definitions.set(defined, value)
-    if (/^~(SEQ|LST)/.test(text))
+    if (/^~(SEQ|LST)/.test(text)) {
       return void unknownLines(file, line, `${text.slice(0, 4)} is not expanded`)
+    }
 
     const used = [...text.matchAll(/\$\{(\w+)\}|\$(\w+)/g)].find((match) =>
       definitions.has(match[1] ?? match[2] ?? ''),
@@ -100,8 +101,9 @@ export const readLines = (
         text.slice(0, used.index) +
         definitions.get(used[1] ?? used[2] ?? '') +
         text.slice(used.index + used[0].length)
-      for (const one of expanded.split('\n'))
+      for (const one of expanded.split('\n')) {
         take(one.slice(0, longestLine).trim(), file, line, depth + 1)
+      }
 
       return
     }
@@ -114,8 +116,9 @@ export const readLines = (
       return
     }
 
-    for (const words of split(text.replace(/\$\{[^{}]{0,300}\}/g, () => placeholder)))
+    for (const words of split(text.replace(/\$\{[^{}]{0,300}\}/g, () => placeholder))) {
       result.lines.push({ words, file, line })
+    }
   }
 
   const read = (file: SourceFile, depth: number): void => {

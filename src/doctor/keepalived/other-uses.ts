@@ -41,8 +41,9 @@ export const otherUsesOf = (
 
   for (const { top, instances, partial } of configs) {
     if (partial) uses.push('a part of the configuration of keepalived was not read')
-    for (const address of instances.flatMap(({ addresses }) => addresses))
+    for (const address of instances.flatMap(({ addresses }) => addresses)) {
       if (address !== endpoint.address) uses.push(`keepalived also holds ${address}`)
+    }
 
     const inner = [...entriesOf(top, 'vrrp_instance'), ...entriesOf(top, 'vrrp_sync_group')].map(
       ({ words }) => words[0] ?? '',
@@ -57,19 +58,21 @@ export const otherUsesOf = (
       allOf(top, 'global_defs').some(
         ({ children }) => lastOf(children, 'vrrp_notify_fifo') ?? lastOf(children, 'notify_fifo'),
       )
-    )
+    ) {
       uses.push('keepalived uses notify_fifo')
+    }
   }
 
   const proxies = apiProxiesIn(site).map(({ proxy }) => proxy)
   const api = proxies.find(({ listeners }) => listeners.some(({ port }) => port === endpoint.port))
-  if (!api)
+  if (!api) {
     return [
       ...new Set([
         ...uses,
         `no haproxy or nginx forwards port ${endpoint.port} to the API servers`,
       ]),
     ]
+  }
 
   const { program } = api
 
@@ -87,9 +90,11 @@ export const otherUsesOf = (
     if (other >= 0) uses.push(`${program} also serves something else (${path}:${other + 1})`)
   }
 
-  for (const { address = '*', port } of api.listeners)
-    if (port !== endpoint.port || (address !== '*' && address !== endpoint.address))
+  for (const { address = '*', port } of api.listeners) {
+    if (port !== endpoint.port || (address !== '*' && address !== endpoint.address)) {
       uses.push(`${program} also offers the API at ${address}:${port}`)
+    }
+  }
 
   // quorate's proxy listens only on the virtual IP.
   const own = ['127.0.0.1', 'localhost', host.name, host.live?.address].map(
@@ -98,8 +103,9 @@ export const otherUsesOf = (
   const direct = host.files.find(({ text }) =>
     text.split('\n').some((line) => own.includes(line.trim())),
   )
-  if (direct && api.listeners.some(({ address }) => address === '*'))
+  if (direct && api.listeners.some(({ address }) => address === '*')) {
     uses.push(`${direct.path} uses ${program} at another address than the virtual IP`)
+  }
 
   for (const { program: name, unit, configs: paths, executable } of host.live?.processes ?? []) {
     if (name !== program && name !== 'keepalived') continue
@@ -108,10 +114,11 @@ export const otherUsesOf = (
       unit === `${name}.service` &&
       executable === `/usr/sbin/${name}` &&
       paths.join() === standardConfigs[name]
-    if (!isStandard)
+    if (!isStandard) {
       uses.push(
         `${name} is not ${name}.service with /usr/sbin/${name} and ${standardConfigs[name]}`,
       )
+    }
   }
 
   return [...new Set(uses)]

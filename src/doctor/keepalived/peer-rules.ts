@@ -36,41 +36,48 @@ function* differences(one: Balancer, other: Balancer): Iterable<Difference> {
       : [`# On ${name}, set:`, `${keyword} ${betterValue}`]),
   ]
 
-  if (a.routerId !== undefined && b.routerId !== undefined && a.routerId !== b.routerId)
+  if (a.routerId !== undefined && b.routerId !== undefined && a.routerId !== b.routerId) {
     yield {
       ...lineOf(one, 'virtual_router_id'),
       message: `The router ID is ${a.routerId} here and ${b.routerId} on ${name}.`,
       correction: set('virtual_router_id', b.routerId),
     }
+  }
 
-  if (a.version !== b.version)
+  if (a.version !== b.version) {
     yield {
       ...lineOf(one, 'version'),
       message: `The VRRP version is ${a.version} here and ${b.version} on ${name}.`,
       correction: set('version', b.version, Math.max(a.version, b.version)),
     }
-  else if (
+  } else if (
     a.authentication !== undefined &&
     b.authentication !== undefined &&
     a.authentication !== b.authentication
-  )
+  ) {
     yield {
       ...lineOf(one, 'authentication'),
       message: `The authentication differs from that on ${name}.`,
       correction: [`# Copy the block authentication from ${name}, or remove it on both.`],
     }
+  }
 
   const areNumbers = [a, b].every(({ block }) =>
     /^[\d.]+$/.test(lastOf(block.children, 'advert_int')?.words[1] ?? '1'),
   )
-  if (a.version === 2 && b.version === 2 && areNumbers && a.advertMs !== b.advertMs)
+  if (a.version === 2 && b.version === 2 && areNumbers && a.advertMs !== b.advertMs) {
     yield {
       ...lineOf(one, 'advert_int'),
       message: `Adverts are ${a.advertMs / 1000} s apart here and ${b.advertMs / 1000} s on ${name}; VRRP version 2 rejects that.`,
       correction: set('advert_int', b.advertMs / 1000, Math.min(a.advertMs, b.advertMs) / 1000),
     }
+  }
 
-  if (hasPlainAddresses(one) && hasPlainAddresses(other) && addressesOf(one) !== addressesOf(other))
+  if (
+    hasPlainAddresses(one) &&
+    hasPlainAddresses(other) &&
+    addressesOf(one) !== addressesOf(other)
+  ) {
     yield {
       ...lineOf(one, 'virtual_ipaddress'),
       message: `The addresses are ${addressesOf(one)} here and ${addressesOf(other)} on ${name}.`,
@@ -81,6 +88,7 @@ function* differences(one: Balancer, other: Balancer): Iterable<Difference> {
         '}',
       ],
     }
+  }
 }
 
 /**
@@ -116,8 +124,9 @@ const peerMismatch: Rule = {
       )
       if (!first || one.config.partial || first.config.partial) continue
 
-      for (const difference of differences(one, first))
+      for (const difference of differences(one, first)) {
         yield { ...difference, ...twoHolders, doubt: doubtAboutPair(one, first) }
+      }
     }
   },
 }
@@ -161,7 +170,7 @@ const unicastPeers: Rule = {
       const unicast = balancer.peers.find((peer) => peer.instance.peers.length > 0)
 
       // Loose files with the same source may be two copies from one machine.
-      if (twin && balancer.file.host !== undefined)
+      if (twin && balancer.file.host !== undefined) {
         yield {
           ...lineOf(balancer, 'unicast_src_ip'),
           message: `${otherName(twin)} also has the source address ${source}.`,
@@ -171,17 +180,17 @@ const unicastPeers: Rule = {
             '# Name the address of this machine in unicast_src_ip, and those of the others in unicast_peer.',
           ],
         }
-      else if (
+      } else if (
         listed.length > 0 &&
         listed.every((address) => ownAddresses(balancer).includes(address))
-      )
+      ) {
         yield {
           ...at(entriesOf(block.children, 'unicast_peer')[0] ?? block),
           message: 'The only unicast peer is this machine itself.',
           ...twoHolders,
           correction,
         }
-      else if (listed.length > 0 && missing && !twin)
+      } else if (listed.length > 0 && missing && !twin) {
         yield {
           ...place,
           message: `The unicast peers do not include ${otherName(missing)}.`,
@@ -189,7 +198,7 @@ const unicastPeers: Rule = {
           correction,
           doubt: doubtAboutPair(balancer, missing),
         }
-      else if (listed.length === 0 && unicast)
+      } else if (listed.length === 0 && unicast) {
         yield {
           ...place,
           message: `This instance uses multicast, but ${otherName(unicast)} uses unicast.`,
@@ -197,6 +206,7 @@ const unicastPeers: Rule = {
           correction,
           doubt: doubtAboutPair(balancer, unicast),
         }
+      }
     }
   },
 }

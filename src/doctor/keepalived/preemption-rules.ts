@@ -27,8 +27,9 @@ const takesBack: Rule = {
         lastOf(lines, 'preempt_delay') ||
         config.partial ||
         !isPreferred(balancer)
-      )
+      ) {
         continue
+      }
 
       const home = lineOf(balancer, lastOf(lines, 'state') ? 'state' : 'priority')
       const weighted = checksOf(balancer).find(({ weight }) => weight !== 0)

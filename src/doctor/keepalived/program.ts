@@ -29,14 +29,15 @@ export const keepalived: Program = {
     ])
 
     for (const { file, config } of site.read(keepalivedReader)) {
-      if (config.some(({ partial }) => partial))
+      if (config.some(({ partial }) => partial)) {
         yield { file, reason: 'a template or a missing file hides a part of it' }
-      else if (!serving.has(file))
+      } else if (!serving.has(file)) {
         yield {
           file,
           reason:
             'no address was recognised as that of the Kubernetes API, so its checks were not evaluated',
         }
+      }
     }
   },
 }

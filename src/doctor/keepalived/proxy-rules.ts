@@ -72,16 +72,18 @@ const notListening: Rule = {
         listeners.some(
           ({ listener }) => !isPlain(listener) || virtualIps.includes(listener.address ?? ''),
         )
-      )
+      ) {
         continue
+      }
 
       const { address = '' } = first.listener
       // IPVS forwards to the proxy. Loose files of two networks do not belong together.
       if (
         lastOf(config.top, 'virtual_server') ||
         (file.host === undefined && network(address) !== network(virtualIp))
-      )
+      ) {
         continue
+      }
 
       yield {
         host: file.host,
@@ -120,7 +122,7 @@ const nonlocalBind: Rule = {
         lastOf(instance.block.children, keyword),
       )
 
-      for (const proxy of allowed ? [] : proxies)
+      for (const proxy of allowed ? [] : proxies) {
         for (const listener of proxy.listeners.filter(
           (candidate) => isPlain(candidate) && !candidate.transparent,
         )) {
@@ -157,6 +159,7 @@ const nonlocalBind: Rule = {
                   ),
           }
         }
+      }
     }
   },
 }
@@ -167,13 +170,13 @@ const loop: Rule = {
   explanation:
     'The servers of the proxy must be the API servers. A connection to the virtual IP and the port of the proxy returns to the proxy.',
   *check(site) {
-    for (const { file, proxies, virtualIps } of machinesOf(site))
-      for (const { servers, listeners, program } of proxies)
-        for (const server of servers)
+    for (const { file, proxies, virtualIps } of machinesOf(site)) {
+      for (const { servers, listeners, program } of proxies) {
+        for (const server of servers) {
           if (
             virtualIps.includes(server.address) &&
             listeners.some(({ address, port }) => address === '*' && port === server.port)
-          )
+          ) {
             yield {
               host: file.host,
               at: server.at,
@@ -183,6 +186,10 @@ const loop: Rule = {
               harm: 'cuts-normal-use',
               correction: ['# Name the address of each control plane instead.'],
             }
+          }
+        }
+      }
+    }
   },
 }
 
@@ -227,8 +234,9 @@ const oneBalancer: Rule = {
           ({ path, isFound }) => isFound && /(^|\/)readme[^/]*$/i.test(path.replace(/\/<.*/, '')),
         ),
       )
-    )
+    ) {
       return yield* inRepository(site)
+    }
 
     const hosts = site.discovery.hosts.filter(({ name }) => name !== '')
     const { unreached = [], unexamined } = site.discovery
@@ -237,12 +245,12 @@ const oneBalancer: Rule = {
       unexamined.some(({ what }) => what === 'other load balancers')
     if (hosts.length < 2 || mayHaveMore) return
 
-    for (const { name, instance, peers } of apiBalancersOf(site))
+    for (const { name, instance, peers } of apiBalancersOf(site)) {
       if (
         peers.length === 0 &&
         instance.addresses.length > 0 &&
         instance.peers.every((peer) => peer === instance.source)
-      )
+      ) {
         yield {
           ...at(instance.block),
           message: `No other examined host has the virtual IP ${instance.addresses[0]} in its configuration.`,
@@ -251,6 +259,8 @@ const oneBalancer: Rule = {
             '# Give doctor the other balancers too, or add one with the same instance and a lower priority.',
           ],
         }
+      }
+    }
 
     if (balancersOf(site).length > 0 || virtualIpElsewhere(site)) return
 

@@ -55,8 +55,9 @@ const configOf = (
 ): Keepalived => {
   const top = readBlocks(lines)
   const unknown = unknownLines(top)
-  for (const line of unknown)
+  for (const line of unknown) {
     siblings.skip(line.file, line.line, 'the keyword is not one of keepalived at this place')
+  }
 
   const definitions = definitionsOf(top, siblings)
   const order = new Map(top.map((block, i) => [block, i]))
@@ -119,8 +120,9 @@ export const keepalivedReader: Reader<Keepalived[]> = {
 
     const host = file.host?.split('.')[0]
     const lines = readLines(file, once, host)
-    if (lines.names.size === 0 || lines.names.has(host ?? ''))
+    if (lines.names.size === 0 || lines.names.has(host ?? '')) {
       return [configOf(file, once, lines, undefined)]
+    }
 
     const named = [...lines.names]
       .slice(0, mostMachines)

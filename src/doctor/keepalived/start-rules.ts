@@ -18,7 +18,7 @@ function* flawsOf(balancer: Balancer): Iterable<Flaw> {
   const lines = instance.block.children
   const isWhole = !config.partial && !lines.some(({ words }) => isPlaceholder(words[0] ?? ''))
   const id = lastOf(lines, 'virtual_router_id')
-  if (instance.routerId === undefined && (id ? /^-?\d+[;,]?$/.test(id.words[1] ?? '') : isWhole))
+  if (instance.routerId === undefined && (id ? /^-?\d+[;,]?$/.test(id.words[1] ?? '') : isWhole)) {
     yield {
       ...lineOf(balancer, 'virtual_router_id'),
       message: `The instance ${instance.name} has no virtual_router_id from 1 to 255.`,
@@ -27,21 +27,24 @@ function* flawsOf(balancer: Balancer): Iterable<Flaw> {
         id?.words[1]?.endsWith(';') ? withoutSemicolon(id) : 'virtual_router_id 61',
       ],
     }
+  }
 
   const device = lastOf(lines, 'interface')
-  if (!device && isWhole && !lastOf(lines, 'unicast_src_ip') && !lastOf(lines, 'use_vmac'))
+  if (!device && isWhole && !lastOf(lines, 'unicast_src_ip') && !lastOf(lines, 'use_vmac')) {
     yield {
       ...at(instance.block),
       message: `The instance ${instance.name} names no interface.`,
       correction: ['interface eth0 # the one in the network of the virtual IP'],
     }
+  }
 
-  if (device?.words[1]?.endsWith(';'))
+  if (device?.words[1]?.endsWith(';')) {
     yield {
       ...at(device),
       message: 'The semicolon becomes a part of the name of the interface.',
       correction: editsAt(at(device)).replace(device, withoutSemicolon(device)),
     }
+  }
 
   const [first] = instance.addressLines
   // Templates of installation scripts have words such as 10.0.0.x, so only digits count as a failed
@@ -51,7 +54,7 @@ function* flawsOf(balancer: Balancer): Iterable<Flaw> {
     instance.addressLines.every(
       (line) => /^\d+(\.\d+){2,}[;,]?$/.test(addressIn(line)) && !isAddress(addressIn(line)),
     )
-  )
+  ) {
     yield {
       ...at(first),
       message: `${first.words[0]} is not an IP address.`,
@@ -61,13 +64,15 @@ function* flawsOf(balancer: Balancer): Iterable<Flaw> {
           : '# Write the virtual IP as four numbers from 0 to 255.',
       ],
     }
+  }
 
-  if (instance.strict && instance.peers.length > 0)
+  if (instance.strict && instance.peers.length > 0) {
     yield {
       ...lineOf(balancer, 'unicast_peer'),
       message: 'Strict mode does not allow unicast peers.',
       correction: ['# In the instance, or remove vrrp_strict from global_defs:', 'strict_mode off'],
     }
+  }
 
   const twin = config.instances.find(
     (other) =>
@@ -87,12 +92,13 @@ function* flawsOf(balancer: Balancer): Iterable<Flaw> {
     instance.routerId !== undefined &&
     !isPlaceholder(instance.interface ?? '') &&
     twin.at.line < instance.at.line
-  )
+  ) {
     yield {
       ...lineOf(balancer, 'virtual_router_id'),
       message: `The instances ${twin.name} and ${instance.name} have the same virtual_router_id on one interface.`,
       correction: [`virtual_router_id ${(instance.routerId % 255) + 1}`],
     }
+  }
 }
 
 const broken: Rule = {
@@ -107,7 +113,7 @@ const broken: Rule = {
       consequence: `keepalived on ${name} never takes the virtual IP.`,
     })
 
-    for (const { file, config: configs } of site.read(keepalivedReader))
+    for (const { file, config: configs } of site.read(keepalivedReader)) {
       for (const { top, partial, instances } of configs) {
         const name = file.host ?? 'this balancer'
         const lost = top
@@ -116,16 +122,17 @@ const broken: Rule = {
             allOf(outer.children, 'vrrp_instance').map((inner) => ({ outer, inner })),
           )
 
-        for (const { outer, inner } of partial || /\{[%{]|<%/.test(file.text) ? [] : lost)
+        for (const { outer, inner } of partial || /\{[%{]|<%/.test(file.text) ? [] : lost) {
           yield {
             ...at(inner),
             message: `The block ${outer.words[0]} of line ${outer.line} is not closed before this instance.`,
             ...effect(name),
             correction: ['}', `${inner.words.join(' ')} {`],
           }
+        }
 
         const stray = lastOf(top, 'virtual_ipaddress')
-        if (stray && !partial && instances.some(({ addressLines }) => addressLines.length === 0))
+        if (stray && !partial && instances.some(({ addressLines }) => addressLines.length === 0)) {
           yield {
             ...at(stray),
             message: 'This block is outside the instance, because an earlier brace has closed it.',
@@ -134,10 +141,13 @@ const broken: Rule = {
               '# Remove the extra closing brace, or correct the unknown keyword whose block it ends.',
             ],
           }
+        }
       }
+    }
 
-    for (const balancer of balancersOf(site))
+    for (const balancer of balancersOf(site)) {
       for (const flaw of flawsOf(balancer)) yield { ...flaw, ...effect(balancer.name) }
+    }
   },
 }
 
@@ -175,7 +185,7 @@ const wrongInterface: Rule = {
     'A new holder announces the address on the interface that has it. If the clients are in the network of another interface, they ' +
     'miss the announcement and use the previous holder until their ARP entry expires.',
   *check(site) {
-    for (const balancer of apiBalancersOf(site))
+    for (const balancer of apiBalancersOf(site)) {
       for (const line of balancer.instance.addressLines) {
         const { instance, live } = balancer
         const address = addressIn(line)
@@ -195,7 +205,7 @@ const wrongInterface: Rule = {
           fitting.length > 0 &&
           !fitting.includes(named ?? '') &&
           !lastOf(instance.block.children, 'use_vmac')
-        )
+        ) {
           yield {
             ...at(line),
             message: `${address} is in the network of ${fitting[0]}, but keepalived puts it on ${named}.`,
@@ -212,6 +222,7 @@ const wrongInterface: Rule = {
             ],
             correction: [`${line.words[0]} dev ${fitting[0]}`],
           }
+        }
 
         const { source = '' } = instance
         const subnet = parseCidr(line.words[0] ?? '')
@@ -222,7 +233,7 @@ const wrongInterface: Rule = {
           named === instance.interface &&
           parseAddress(source) &&
           !contains(line.words[0] ?? '', source)
-        )
+        ) {
           yield {
             ...at(line),
             message: `${line.words[0]} is not in the network of ${source}, the address of this machine on ${named}.`,
@@ -232,7 +243,9 @@ const wrongInterface: Rule = {
               `# Use a free address in the network of ${source}, or name the right interface with dev.`,
             ],
           }
+        }
       }
+    }
   },
 }
 

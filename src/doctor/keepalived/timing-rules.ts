@@ -69,8 +69,9 @@ const slowDetection: Rule = {
       // decides.
       if (
         Math.max(own.stopped.highMs, (own.hanging?.lowMs ?? 0) + check.intervalMs) < seriousOutageMs
-      )
+      ) {
         continue
+      }
 
       const { stopped, hanging } = outagesWith()
       const once =

@@ -42,8 +42,9 @@ const noTracking: Rule = {
         instance.tracked.length > 0 ||
         instance.addressLines.length === 0 ||
         usesIpvs
-      )
+      ) {
         continue
+      }
 
       const unused = [...config.definitions.values()].find(
         ({ block }) => block.words[0] === 'vrrp_script',
@@ -114,17 +115,19 @@ const whyIgnored = (
 ): Pick<Mistake, 'message' | 'correction'> | undefined => {
   const [name = ''] = entry.words
   const edits = editsAt(at(entry))
-  if (ignored === 'defined-later')
+  if (ignored === 'defined-later') {
     return {
       message: `The check ${name} is defined after the instance, so keepalived ignores it.`,
       correction: [`# Move the block of ${name} before the instance.`],
     }
+  }
 
-  if (ignored === 'sync-group')
+  if (ignored === 'sync-group') {
     return {
       message: `In a sync group, keepalived ignores the check ${name}, because it has a weight.`,
       correction: edits.replace(entry, `${name} weight 0`),
     }
+  }
 
   const defined = [...config.definitions.values()].map((one) => one.name)
   if (
@@ -132,8 +135,9 @@ const whyIgnored = (
     config.partial ||
     (config.fragment && defined.length === 0) ||
     [name, ...defined].some((one) => /[$<]/.test(one))
-  )
+  ) {
     return undefined
+  }
 
   return {
     message: `No check has the name ${name}, so keepalived ignores this line.`,
@@ -150,7 +154,7 @@ const ignoredCheck: Rule = {
     'keepalived logs one line and starts without a check if its name is not defined before the instance, if it has a weight in a sync ' +
     'group, or if its program is missing or not executable.',
   *check(site) {
-    for (const balancer of apiBalancersOf(site))
+    for (const balancer of apiBalancersOf(site)) {
       for (const tracked of balancer.instance.tracked) {
         const why = whyIgnored(balancer, tracked)
         const first = beforeRelyingOn(
@@ -160,13 +164,14 @@ const ignoredCheck: Rule = {
           tracked.check ?? [...balancer.config.definitions.values()][0],
         )
 
-        if (why)
+        if (why) {
           yield {
             ...at(tracked.entry),
             ...why,
             correction: [...first, ...why.correction],
             ...withoutCheck(balancer),
           }
+        }
 
         const program = tracked.check?.program ?? ''
         const found = balancer.live?.scripts[program]
@@ -175,8 +180,9 @@ const ignoredCheck: Rule = {
           !tracked.check ||
           found === undefined ||
           (found !== null && (found.mode & 0o111) !== 0)
-        )
+        ) {
           continue
+        }
 
         // A file that an interpreter reads need not be executable.
         if (!tracked.check.text.startsWith(program) || !program.startsWith('/')) continue
@@ -193,6 +199,7 @@ const ignoredCheck: Rule = {
           ],
         }
       }
+    }
   },
 }
 
@@ -211,8 +218,9 @@ const processCheck: Rule = {
     for (const balancer of apiBalancersOf(site)) {
       const checks = checksOf(balancer)
       const [first] = checks
-      if (!first || checks.some(({ kind }) => kind !== 'process') || balancer.instance.tracksMore)
+      if (!first || checks.some(({ kind }) => kind !== 'process') || balancer.instance.tracksMore) {
         continue
+      }
       if (balancer.config.partial && checks.length < balancer.instance.tracked.length) continue
 
       const home = at(lastOf(first.block.children, 'script') ?? first.block)
@@ -259,14 +267,16 @@ const deafHolder: Rule = {
         balancer.peers.length === 0 ||
         balancer.instance.tracksMore ||
         balancer.config.partial
-      )
+      ) {
         continue
+      }
 
       if (
         !checks.some(asksOnlyProxy) ||
         !checks.every((check) => check.kind === 'process' || asksOnlyProxy(check))
-      )
+      ) {
         continue
+      }
 
       yield {
         ...at(first.block),

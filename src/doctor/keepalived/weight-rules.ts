@@ -63,8 +63,9 @@ const weightTooSmall: Rule = {
         !best ||
         !onlyWeighs(balancer) ||
         !balancer.peers.every((peer) => failed >= priorityOf(peer, true))
-      )
+      ) {
         continue
+      }
 
       yield {
         ...withoutWeight(site, balancer),

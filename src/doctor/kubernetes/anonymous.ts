@@ -147,11 +147,12 @@ export const anonymousRefusalOf = (
     configurations.some(
       ({ isEnabled, paths }) => !isEnabled || (paths.length > 0 && !paths.includes(bare)),
     )
-  )
+  ) {
     return {
       reason: `The AuthenticationConfiguration does not allow anonymous requests for ${bare}`,
       isCertain,
     }
+  }
 
   const allows = ({ flags, isComplete }: Evidence['apiServers'][number]): boolean =>
     booleanOf(flags['anonymous-auth']) ?? (isComplete && !flags['authentication-config'])

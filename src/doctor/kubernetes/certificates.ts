@@ -65,12 +65,12 @@ pki/apiserver.crt with controlPlaneEndpoint, admin.conf and kubelet.conf of the 
 
       for (const name of endpointsOn(site, file).filter(
         (endpoint) => !machines.has(endpoint) && /^[\w.:-]+$/.test(endpoint),
-      ))
+      )) {
         if (
           !(isAddress(name)
             ? certificate.checkIP(name)
             : certificate.checkHost(name, { subject: 'never' }))
-        )
+        ) {
           yield {
             host: file.host,
             at: { file: file.path, line: 1 },
@@ -83,6 +83,8 @@ pki/apiserver.crt with controlPlaneEndpoint, admin.conf and kubelet.conf of the 
               'kubeadm init phase certs apiserver --config FILE',
             ],
           }
+        }
+      }
     }
   },
 }
@@ -108,8 +110,14 @@ pki of hosts that name the same endpoint.`,
     for (const { file, config } of site.read(reader)) {
       const name = file.path.slice(file.path.lastIndexOf('pki/'))
       const [endpoint] = endpointsOn(site, file)
-      if (!endpoint || !file.host || isLive(site, file) || posix.basename(name) === 'apiserver.crt')
+      if (
+        !endpoint ||
+        !file.host ||
+        isLive(site, file) ||
+        posix.basename(name) === 'apiserver.crt'
+      ) {
         continue
+      }
 
       const first = firsts.get(`${endpoint} ${name}`) ?? { file, config }
       firsts.set(`${endpoint} ${name}`, first)

@@ -18,8 +18,9 @@ const broken: Rule = {
   explanation: `The file is not valid YAML, or a word of the command belongs to no flag. Flags that were copied from a web page often begin
 with a typographic dash. A switch takes its value only after an equals sign.`,
   *check(site) {
-    for (const { config } of site.read(kubernetesReader))
+    for (const { config } of site.read(kubernetesReader)) {
       if (config.syntaxError) yield yamlMistake(config.syntaxError)
+    }
     for (const start of startsOf(site)) yield* strayMistakes(start)
   },
 }
@@ -42,8 +43,9 @@ opened, and since 1.24 the API server rejects the flag.`,
         (port
           ? !(Number(port.value) > 0)
           : !start.isComplete && start.form !== 'environment' && address.file === start.file)
-      )
+      ) {
         continue
+      }
 
       yield {
         ...placeOfSetting(address),
@@ -88,14 +90,16 @@ of them. With one, both are off unless the file switches them on.`,
       if (
         !booleanOf(usual('anonymous-auth', 'true')) ||
         usual('authorization-mode', 'AlwaysAllow') !== 'AlwaysAllow'
-      )
+      ) {
         continue
+      }
 
       if (
         isLoopback(start.flags.get('address')?.value ?? '') ||
         booleanOf(flagOf(start, 'enable-server')) === false
-      )
+      ) {
         continue
+      }
 
       const correction = [
         confirmKubeletClient,
@@ -117,7 +121,7 @@ of them. With one, both are off unless the file switches them on.`,
         mode?.value === 'AlwaysAllow' &&
         isAnonymous &&
         !isLoopback(document.get('address').text ?? '')
-      )
+      ) {
         yield {
           ...placeOfSetting(mode),
           ...common,
@@ -127,6 +131,7 @@ of them. With one, both are off unless the file switches them on.`,
             'authorization: { mode: Webhook }',
           ],
         }
+      }
     }
   },
 }
@@ -141,7 +146,7 @@ const removedFlag: Rule = {
   title: 'A flag no longer exists',
   explanation: `Components exit if they get a flag that they do not know. This is a warning because the files do not show the version.`,
   *check(site) {
-    for (const start of startsOf(site))
+    for (const start of startsOf(site)) {
       for (const name of removedFlags[start.program] ?? []) {
         const setting = start.flags.get(name)
         if (!setting) continue
@@ -163,6 +168,7 @@ const removedFlag: Rule = {
           ],
         }
       }
+    }
   },
 }
 
@@ -181,7 +187,7 @@ that entry. The reconciler master-count keeps dead servers in the list instead, 
       const first = address && firstHosts.get(address.value)
       if (address && !first) firstHosts.set(address.value, start.file.host)
 
-      if (reconciler?.value === 'master-count')
+      if (reconciler?.value === 'master-count') {
         yield {
           ...placeOfSetting(reconciler),
           message: 'The API servers use the reconciler master-count.',
@@ -189,11 +195,12 @@ that entry. The reconciler master-count keeps dead servers in the list instead, 
             'If a control plane fails, its share of the requests from pods fails until it is back.',
           correction: setFlags(start, reconciler, { 'endpoint-reconciler-type': 'lease' }),
         }
+      }
 
       if (!address || reconciler?.value === 'none' || address.value === '0.0.0.0') continue
 
       const isShared = first && start.file.host && first !== start.file.host
-      if (isLoopback(address.value) || isShared)
+      if (isLoopback(address.value) || isShared) {
         yield {
           ...placeOfSetting(address),
           message: isShared
@@ -204,6 +211,7 @@ that entry. The reconciler master-count keeps dead servers in the list instead, 
             : 'Pods cannot reach this API server through the Service kubernetes.',
           correction: [written(start, 'advertise-address', 'ADDRESS-OF-THIS-MACHINE')],
         }
+      }
     }
   },
 }
@@ -232,8 +240,9 @@ const fitIntoLease = (
   if (fittingRenew !== renew) flags['leader-elect-renew-deadline'] = `${fittingRenew}s`
 
   const assumedRetry = Number.isNaN(retry) ? 2 : retry
-  if (fittingRenew <= 1.2 * assumedRetry)
+  if (fittingRenew <= 1.2 * assumedRetry) {
     flags['leader-elect-retry-period'] = `${Math.min(2, fittingRenew / 2)}s`
+  }
   return flags
 }
 
@@ -270,7 +279,7 @@ last longer than the renew deadline, and that longer than 1.2 retry periods.`,
         secondsOf(start.flags.get(name)?.value ?? (hasDefaults ? value : undefined)),
       )
       const [setting] = Object.keys(usual).flatMap((name) => start.flags.get(name) ?? [])
-      if (setting && (lease <= renew || renew <= 1.2 * retry))
+      if (setting && (lease <= renew || renew <= 1.2 * retry)) {
         yield {
           ...placeOfSetting(setting),
           message:
@@ -281,6 +290,7 @@ last longer than the renew deadline, and that longer than 1.2 retry periods.`,
           harm: 'cannot-start',
           correction: setFlags(start, setting, fitIntoLease(lease, renew, retry) ?? usual),
         }
+      }
     }
   },
 }

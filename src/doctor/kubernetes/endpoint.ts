@@ -43,7 +43,7 @@ the first control plane and refuses to add another one. Set a name from the firs
       )
       const url = urlOf(known(endpoint.setting)?.value ?? '/')
       const isForEtcd = document.get('etcd', 'local', 'peerCertSANs').items.length > 0
-      if (!endpoint.text && (isForCluster || !isForEtcd) && !file.origin?.hiddenFrom)
+      if (!endpoint.text && (isForCluster || !isForEtcd) && !file.origin?.hiddenFrom) {
         yield {
           ...placeOf(
             file,
@@ -59,7 +59,7 @@ the first control plane and refuses to add another one. Set a name from the firs
             ? undefined
             : 'The file can be meant only for a list of images, or kubeadm can get the endpoint as a flag.',
         }
-      else if (url?.host && (machines.has(url.host) || names.includes(url.host)))
+      } else if (url?.host && (machines.has(url.host) || names.includes(url.host))) {
         yield {
           ...placeOf(file, endpoint.line),
           message: `${url.host} is one control plane, not a shared address.`,
@@ -67,6 +67,7 @@ the first control plane and refuses to add another one. Set a name from the firs
             'If that machine fails, every client of this address has no API until it is back, however many others run.',
           ...common,
         }
+      }
     }
   },
 }
@@ -109,8 +110,8 @@ certificateKey. Whoever has that key and a bootstrap token can read them. Do not
       ),
     ]
 
-    for (const { setting } of keys)
-      if (setting && /^[\da-f]{64}$/.test(setting.value))
+    for (const { setting } of keys) {
+      if (setting && /^[\da-f]{64}$/.test(setting.value)) {
         yield {
           ...placeOfSetting(setting),
           message: 'The file contains the certificate key.',
@@ -121,6 +122,8 @@ certificateKey. Whoever has that key and a bootstrap token can read them. Do not
             'kubeadm init phase upload-certs --upload-certs',
           ],
         }
+      }
+    }
   },
 }
 
@@ -147,8 +150,9 @@ of a cache on the node.`,
         address === undefined ||
         within(address, range) ||
         setting.value.startsWith('169.254.')
-      )
+      ) {
         continue
+      }
 
       yield {
         ...placeOfSetting(setting),
@@ -181,7 +185,7 @@ and kubeadm files, so give it those too. A component may use the API server on i
     const endpoint =
       endpoints.find((candidate) => !machines.has(urlOf(candidate)?.host ?? '')) ?? 'ENDPOINT:6443'
 
-    for (const { file, document } of documentsOf(site, 'Config'))
+    for (const { file, document } of documentsOf(site, 'Config')) {
       for (const cluster of isLive(site, file) ? [] : document.get('clusters').items) {
         const setting = cluster.get('cluster', 'server').setting
         const host = urlOf(setting?.value ?? '')?.host ?? ''
@@ -195,8 +199,9 @@ and kubeadm files, so give it those too. A component may use the API server on i
           /kubelet|scheduler|controller|proxy|bootstrap|super-admin/.test(
             file.path.split('/').slice(-2).join(),
           )
-        )
+        ) {
           continue
+        }
 
         yield {
           ...placeOfSetting(setting),
@@ -209,6 +214,7 @@ and kubeadm files, so give it those too. A component may use the API server on i
           ],
         }
       }
+    }
   },
 }
 
@@ -218,7 +224,7 @@ const unverified: Rule = {
   explanation: `insecure-skip-tls-verify is often a workaround for a certificate that lacks the virtual IP. Add the address to the certificate
 instead. A server with http:// has no protection at all.`,
   *check(site) {
-    for (const { document } of documentsOf(site, 'Config'))
+    for (const { document } of documentsOf(site, 'Config')) {
       for (const cluster of document.get('clusters').items) {
         const [server, skips] = ['server', 'insecure-skip-tls-verify'].map(
           (key) => cluster.get('cluster', key).setting,
@@ -226,7 +232,7 @@ instead. A server with http:// has no protection at all.`,
         const url = urlOf(known(server)?.value ?? '/')
         if (!server || !url?.host || isLoopback(url.host)) continue
 
-        if (isPlainOnNetwork(url))
+        if (isPlainOnNetwork(url)) {
           yield {
             ...placeOfSetting(server),
             message: 'The client reaches the API over the network without TLS.',
@@ -238,7 +244,7 @@ instead. A server with http:// has no protection at all.`,
               `server: https://${url.host}:6443`,
             ],
           }
-        else if (skips?.value === 'true')
+        } else if (skips?.value === 'true') {
           yield {
             ...placeOfSetting(skips),
             message: 'The client accepts any certificate.',
@@ -253,7 +259,9 @@ instead. A server with http:// has no protection at all.`,
               'certificate-authority: /etc/kubernetes/pki/ca.crt',
             ],
           }
+        }
       }
+    }
   },
 }
 

@@ -87,20 +87,20 @@ it fails when either machine does. Each URL needs the scheme and the port on whi
           urlsIn(member, 'advertise-client-urls').some(({ text }) => text === first.text),
       )
 
-      if (wrong.length === urls.length)
+      if (wrong.length === urls.length) {
         yield {
           ...place,
           message: `etcd does not listen on ${first.text}.`,
           consequence: 'The API server finds no etcd and exits.',
           harm: 'cannot-start',
         }
-      else if (wrong[0])
+      } else if (wrong[0]) {
         yield {
           ...place,
           message: `etcd does not listen on ${wrong[0].text}.`,
           consequence: 'The API server cannot use this member when the others fail.',
         }
-      else if (urls.length === 1 && !isLocal) {
+      } else if (urls.length === 1 && !isLocal) {
         const isOnly =
           isMember && given.length > 1 && given.every((value) => value === setting.value)
         yield isOnly
@@ -118,7 +118,7 @@ it fails when either machine does. Each URL needs the scheme and the port on whi
             }
       }
 
-      if (urls.some(isPlainOnNetwork))
+      if (urls.some(isPlainOnNetwork)) {
         yield {
           ...placeOfSetting(setting),
           message: 'The API server reaches etcd over the network without TLS.',
@@ -131,6 +131,7 @@ it fails when either machine does. Each URL needs the scheme and the port on whi
             '# Also give it the CA of etcd and a client certificate.',
           ],
         }
+      }
     }
   },
 }

@@ -44,16 +44,18 @@ const isNearEnd = (
 }
 
 const renewal = (ending: readonly DiscoveredCertificate[]): string[] => {
-  if (ending.some(({ isAuthority }) => isAuthority))
+  if (ending.some(({ isAuthority }) => isAuthority)) {
     return ['# Issue the CA again with the same key, and copy it to all hosts and kubeconfigs.']
+  }
   if (
     !ending.some(
       ({ path }) =>
         /^\/etc\/kubernetes\/(pki\/|[^/]+\.conf$)|^https:/.test(path) &&
         !path.includes('kubelet.conf'),
     )
-  )
+  ) {
     return ['# Issue them again, and restart their programs.']
+  }
 
   return [
     'kubeadm certs renew all',
@@ -143,7 +145,7 @@ the load balancer keeps using it.`,
             ? certificate.checkIP(name)
             : certificate.checkHost(name, { subject: 'never' })),
       )
-      if (missing.length > 0)
+      if (missing.length > 0) {
         yield {
           host: host.name,
           message: `${found.path} is not valid for ${missing.join(', ')}.`,
@@ -156,6 +158,7 @@ the load balancer keeps using it.`,
               ]
             : [`# Issue the certificate again, also for ${missing.join(', ')}.`],
         }
+      }
     }
   },
 }

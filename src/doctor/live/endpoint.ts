@@ -50,7 +50,7 @@ majority. Doctor reads the hosts within a few seconds, so run it again to rule o
       balancers.length < 2 ||
       discovery.hosts.some(({ live }) => live?.neighbours[address])
 
-    if (second)
+    if (second) {
       yield {
         message: `${holders.map(({ name }) => name).join(' and ')} have the virtual IP ${address} at the same time.`,
         consequence:
@@ -58,7 +58,7 @@ majority. Doctor reads the hosts within a few seconds, so run it again to rule o
         harm: 'cuts-normal-use',
         correction: advice.several,
       }
-    else if (first && !processOf(first, moverOn(discovery, first) ?? mover))
+    } else if (first && !processOf(first, moverOn(discovery, first) ?? mover)) {
       yield {
         host: first.name,
         message: `${first.name} has the virtual IP ${address}, but its ${mover} does not run.`,
@@ -66,13 +66,14 @@ majority. Doctor reads the hosts within a few seconds, so run it again to rule o
         outages: [{ fault: 'proxy-stop', span: 'until repaired' }],
         correction: [`systemctl restart ${mover}`],
       }
-    else if (!first && !mayBeElsewhere)
+    } else if (!first && !mayBeElsewhere) {
       yield {
         message: `None of ${balancers.map(({ name }) => name).join(', ')} has the virtual IP ${address}.`,
         consequence: 'The API is down now for every client of the endpoint.',
         harm: 'cuts-normal-use',
         correction: advice.none,
       }
+    }
   },
 }
 
@@ -94,7 +95,7 @@ control planes do not help if the one machine before them fails.`,
 
     const listens =
       host && proxyOn(discovery, host)?.listeners.some(({ port }) => port === endpoint.port)
-    if (host && listens && !moverOn(discovery, host))
+    if (host && listens && !moverOn(discovery, host)) {
       yield {
         host: host.name,
         message: `The endpoint ${endpoint.host} is the own address of ${host.name}.`,
@@ -104,6 +105,7 @@ control planes do not help if the one machine before them fails.`,
           '# Add a second load balancer, and let keepalived move the address of the endpoint between them.',
         ],
       }
+    }
   },
 }
 

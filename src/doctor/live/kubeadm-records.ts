@@ -30,7 +30,7 @@ export const outdatedEndpointRecord: Rule = {
 plane joins, and in an upgrade.`,
   *check({ discovery }) {
     const message = endpointDisagreement(discovery)
-    if (message)
+    if (message) {
       yield {
         message,
         consequence:
@@ -40,5 +40,6 @@ plane joins, and in an upgrade.`,
           'kubectl -n kube-system edit configmap kubeadm-config',
         ],
       }
+    }
   },
 }

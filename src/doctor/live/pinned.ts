@@ -76,7 +76,7 @@ function* inApi(discovery: Discovery): Iterable<Mistake> {
   const { configMaps = {}, daemonSets = [] } = discovery.api ?? {}
   const { host, port } = entryOf(discovery)
   const proxy = pinnedTo(discovery, serverIn(configMaps['kube-proxy']?.['kubeconfig.conf']))
-  if (proxy && daemonSets.some(({ metadata }) => metadata.name === 'kube-proxy'))
+  if (proxy && daemonSets.some(({ metadata }) => metadata.name === 'kube-proxy')) {
     yield {
       message: `kube-proxy reaches the API only through ${proxy.name}, on all nodes.`,
       consequence: `If ${proxy.name} fails, ${losses['kube-proxy']} until it is back.`,
@@ -88,6 +88,7 @@ function* inApi(discovery: Discovery): Iterable<Mistake> {
         'kubectl -n kube-system rollout restart daemonset kube-proxy',
       ],
     }
+  }
 
   for (const { metadata, spec } of daemonSets) {
     const variables: { name: string; value?: string }[] = (
@@ -100,7 +101,7 @@ function* inApi(discovery: Discovery): Iterable<Mistake> {
       discovery,
       hostAndPort(value('HOST'), Number(value('PORT') ?? 443)),
     )?.name
-    if (server)
+    if (server) {
       yield {
         message: `The DaemonSet ${metadata.namespace}/${metadata.name} reaches the API only through ${server}.`,
         consequence: `If ${server} fails, its pods lose the API until it is back. With a network plugin, no new pod starts.`,
@@ -110,6 +111,7 @@ function* inApi(discovery: Discovery): Iterable<Mistake> {
           `kubectl -n ${metadata.namespace} set env daemonset/${metadata.name} KUBERNETES_SERVICE_HOST=${host} KUBERNETES_SERVICE_PORT=${port}`,
         ],
       }
+    }
   }
 }
 
@@ -122,7 +124,7 @@ with one control plane, or whose workers joined with the address of the first on
 
 A component on a control plane may use the API server of its own machine.`,
   *check({ discovery }) {
-    for (const host of discovery.hosts.filter(({ live }) => live))
+    for (const host of discovery.hosts.filter(({ live }) => live)) {
       for (const program of Object.keys(losses) as (keyof typeof losses)[]) {
         const { server, ...place } = inFile(discovery, host, kubeconfigOf(host, program)) ?? {}
         if (!server) continue
@@ -139,6 +141,7 @@ A component on a control plane may use the API server of its own machine.`,
           ],
         }
       }
+    }
 
     yield* inApi(discovery)
   },
@@ -158,11 +161,12 @@ cluster-info names one control plane. The cluster survives its loss, but whoever
       correction,
     })
 
-    for (const host of discovery.hosts.filter(({ live }) => live))
+    for (const host of discovery.hosts.filter(({ live }) => live)) {
       for (const path of ['/etc/kubernetes/admin.conf', '/root/.kube/config']) {
         const { server, ...place } = inFile(discovery, host, path) ?? {}
         if (server) yield { ...place, ...about("The administrator's kubeconfig", server) }
       }
+    }
 
     const given = !hasHosts(discovery)
       ? pinnedTo(discovery, hostAndPort(discovery.api?.server))
@@ -177,7 +181,7 @@ cluster-info names one control plane. The cluster survives its loss, but whoever
       ),
     )
 
-    if (published)
+    if (published) {
       yield {
         message: `The ConfigMap cluster-info names only the API server of ${published.name}.`,
         consequence: `Every node that joins will depend on ${published.name}.`,
@@ -187,5 +191,6 @@ cluster-info names one control plane. The cluster survives its loss, but whoever
           'kubectl -n kube-public edit configmap cluster-info',
         ),
       }
+    }
   },
 }

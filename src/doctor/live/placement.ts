@@ -69,13 +69,15 @@ zones this is always so; it takes three. Doctor knows zones only from the label 
     const zoneOfMember = (name: string): string | undefined =>
       zoneOf(discovery.api?.nodes?.find(({ metadata }) => metadata.name === name))
 
-    for (const [zone, there] of groupBy(members, zoneOfMember))
-      if (zone !== undefined && members.length - there.length < quorumSize(members.length))
+    for (const [zone, there] of groupBy(members, zoneOfMember)) {
+      if (zone !== undefined && members.length - there.length < quorumSize(members.length)) {
         yield {
           message: `${there.length} of ${members.length} etcd members are in the zone ${zone}: ${there.toSorted().join(', ')}.`,
           consequence: `If the zone ${zone} fails, the API is down until it is back.`,
           correction: ['# Spread the members over three zones.'],
         }
+      }
+    }
   },
 }
 
@@ -103,7 +105,7 @@ but nothing is scheduled, repaired or changed. quorate advise helps to decide wh
     ]
     const members = !hasHosts({ hosts }) ? memberNodesOf(discovery) : []
 
-    if (only && !other && api?.nodes && Math.max(...counts) === 1)
+    if (only && !other && api?.nodes && Math.max(...counts) === 1) {
       yield {
         host: only.name,
         message: `${only.name} is the only control plane.`,
@@ -111,13 +113,15 @@ but nothing is scheduled, repaired or changed. quorate advise helps to decide wh
         outages: untilRepaired,
         correction,
       }
+    }
     // With hosts, etcd/quorum reports this at the files of the members.
-    else if (members.length === 2 && Math.max(...counts) === 2)
+    else if (members.length === 2 && Math.max(...counts) === 2) {
       yield {
         message: `etcd has two members: ${members.toSorted().join(', ')}.`,
         consequence: 'If either fails, the API is down until it is back.',
         outages: untilRepaired,
         correction,
       }
+    }
   },
 }

@@ -16,13 +16,16 @@ const serves = (
   { program }: DiscoveredProcess,
 ): boolean => {
   if (pacemakerRuns(host, program)) return false
-  if (program === 'corosync' || program === 'pacemaker')
+  if (program === 'corosync' || program === 'pacemaker') {
     return pacemakerHasEndpoint(discovery, host)
+  }
   if (program === 'keepalived') return instanceOn(discovery, host) !== undefined
-  if (program === 'etcd')
+  if (program === 'etcd') {
     return discovery.etcd?.some(({ machine }) => machine === host.name) === true
-  if (program === 'kubelet')
+  }
+  if (program === 'kubelet') {
     return discovery.api?.nodes?.some(({ metadata }) => metadata.name === host.name) === true
+  }
 
   return program.startsWith('kube-') || proxyOn(discovery, host)?.program === program
 }
@@ -39,47 +42,52 @@ enabled. The cluster then has less redundancy than its configuration shows.`,
       const naming = discovery.hosts.find((other) =>
         instanceOn(discovery, other)?.peers.some((peer) => hasAddress(host, peer)),
       )
-      if (naming && !programOf(host, 'keepalived'))
+      if (naming && !programOf(host, 'keepalived')) {
         yield {
           host: host.name,
           message: `keepalived neither runs nor is enabled, although ${naming.name} has this host as its peer.`,
           consequence: 'This host does not take over the virtual IP.',
           correction: ['systemctl enable --now keepalived'],
         }
+      }
 
       const isListed = members.some(
         ({ name, address = '' }) =>
           hasAddress(host, address) || (name ?? address) === host.live?.hostname,
       )
-      if (isListed && !programOf(host, 'pacemaker'))
+      if (isListed && !programOf(host, 'pacemaker')) {
         yield {
           host: host.name,
           message: `Pacemaker neither runs nor is enabled, although Corosync has this host in its list of nodes.`,
           consequence: 'This host does not take over the virtual IP.',
           correction: ['systemctl enable --now corosync pacemaker'],
         }
+      }
 
       for (const { program, unit, manifest } of stopped.filter((one) =>
         serves(discovery, host, one),
-      ))
+      )) {
         yield {
           host: host.name,
           message: `${program} does not run, although ${unit ?? manifest} is there.`,
           consequence: 'The cluster survives one failure less.',
           correction: [unit ? `journalctl -u ${unit} -n 50` : 'journalctl -u kubelet -n 50'],
         }
+      }
 
       // pacemaker.service starts Corosync.
       for (const { program, unit = '' } of processes.filter((process) =>
         serves(discovery, host, process),
-      ))
-        if (units[unit]?.enabled === false && program !== 'corosync')
+      )) {
+        if (units[unit]?.enabled === false && program !== 'corosync') {
           yield {
             host: host.name,
             message: `${unit} runs, but is not enabled.`,
             consequence: `After a reboot, ${program} may not start. The cluster then survives one failure less.`,
             correction: [`systemctl enable ${unit}`],
           }
+        }
+      }
     }
   },
 }

@@ -104,10 +104,11 @@ export const routesOf = (config: NginxConfig): Route[] =>
       blocksNamed(stream, 'upstream').map((one) => [one.values[0]?.toLowerCase(), one]),
     )
     const servers = blocksNamed(stream, 'server')
-    if (servers.length === 0)
+    if (servers.length === 0) {
       return [...upstreams.values()].map((upstream) =>
         routeOf(config, stream, undefined, upstream, upstream),
       )
+    }
 
     return servers.flatMap((server) => {
       const [pass] = named(server.block, 'proxy_pass')

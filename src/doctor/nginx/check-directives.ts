@@ -43,23 +43,25 @@ const checkUpstreamServer = (directive: Directive): Refusal | undefined => {
   if (wrong !== undefined && directive.endLine > at.line) return lacksSemicolon(directive)
 
   const valid = parameters.filter((parameter) => serverParameters.test(parameter))
-  if (wrong !== undefined)
+  if (wrong !== undefined) {
     return {
       at,
       message: `server has no parameter "${wrong}"`,
       correction: written('server', [address, ...valid]),
     }
+  }
 
   const failTimeout = parameter(directive, 'fail_timeout')
   if (
     failTimeout?.endsWith('ms') ||
     (failTimeout && !/[yM]/.test(failTimeout) && Number.isNaN(timeMs(failTimeout)))
-  )
+  ) {
     return {
       at,
       message: 'fail_timeout needs whole seconds',
       correction: written('server', values).replace(`timeout=${failTimeout}`, 'timeout=10s'),
     }
+  }
 
   if (address.startsWith('unix:') || parameter(directive, 'service')) return undefined
 
@@ -73,20 +75,23 @@ const checkUpstreamServer = (directive: Directive): Refusal | undefined => {
 
 const checkInStream = (directive: Directive): Refusal | undefined => {
   const { name, values, at } = directive
-  if (onlyHttp.test(name))
+  if (onlyHttp.test(name)) {
     return { at, message: `${name} is for http, not for stream`, correction: `# Remove ${name}.` }
+  }
   if (values.some(hasPlaceholder)) return undefined
   if (name === 'server' && !directive.block) return checkUpstreamServer(directive)
   if (single.includes(name) && values.length > 1) return lacksSemicolon(directive)
   if (name === 'least_conn' && values.length > 0) return lacksSemicolon(directive)
-  if (name === 'listen' && values.some((value) => common.includes(value)))
+  if (name === 'listen' && values.some((value) => common.includes(value))) {
     return lacksSemicolon(directive)
-  if (times.includes(name) && Number.isNaN(timeMs(values[0])))
+  }
+  if (times.includes(name) && Number.isNaN(timeMs(values[0]))) {
     return {
       at,
       message: `"${values[0] ?? ''}" is not a time: nginx needs a whole number with ms, s, m, h or d`,
       correction: written(name, [name === 'proxy_timeout' ? '1h' : '1s']),
     }
+  }
 
   // Modules add directives, so only a slip in one of the common names is certain.
   const meant = common.includes(name) || name.length > 40 ? undefined : nearestWord(name, common)
@@ -94,8 +99,9 @@ const checkInStream = (directive: Directive): Refusal | undefined => {
     !meant ||
     Math.abs(meant.length - name.length) > 1 ||
     [...meant].filter((letter) => !name.includes(letter)).length > 1
-  )
+  ) {
     return undefined
+  }
 
   return {
     at,
@@ -107,12 +113,13 @@ const checkInStream = (directive: Directive): Refusal | undefined => {
 function* checkServer(server: Block, stream: Block, isWhole: boolean): Generator<Refusal> {
   for (const name of single) {
     const second = named(server, name)[1]
-    if (second && !server.incomplete)
+    if (second && !server.incomplete) {
       yield {
         at: second.at,
         message: `${name} is set twice`,
         correction: `# Remove line ${second.at.line}.`,
       }
+    }
   }
 
   const [pass] = named(server, 'proxy_pass')
@@ -123,23 +130,24 @@ function* checkServer(server: Block, stream: Block, isWhole: boolean): Generator
     ({ values }) => values[0]?.toLowerCase() ?? '',
   )
 
-  if (/^https?:\/\//.test(target))
+  if (/^https?:\/\//.test(target)) {
     yield {
       at: pass.at,
       message: 'In stream, proxy_pass takes no URL',
       correction: written('proxy_pass', [target.replace(/^\w+:\/\/|\/$/g, '')]),
     }
-  else if (
+  } else if (
     isWhole &&
     !target.includes(':') &&
     !upstreams.includes(target.toLowerCase()) &&
     !upstreams.some(hasPlaceholder)
-  )
+  ) {
     yield {
       at: pass.at,
       message: `There is no upstream named ${target}`,
       correction: written('proxy_pass', [upstreams[0] ?? 'ADDRESS:PORT']),
     }
+  }
 }
 
 /**
@@ -149,40 +157,45 @@ function* checkServer(server: Block, stream: Block, isWhole: boolean): Generator
 export function* checkDirectives({ root, streams, isFragment }: NginxConfig): Generator<Refusal> {
   for (const { at } of blocksNamed(root, 'http').flatMap(({ block }) =>
     blocksNamed(block, 'stream'),
-  ))
+  )) {
     yield {
       at,
       message: 'stream cannot be inside of http',
       correction: '# Move the block stream, or its include, behind the end of http.',
     }
+  }
 
-  for (const { at } of root.incomplete ? [] : blocksNamed(root, 'stream').slice(1))
+  for (const { at } of root.incomplete ? [] : blocksNamed(root, 'stream').slice(1)) {
     yield {
       at,
       message: 'There is a second block stream',
       correction: '# Move its content into the first one.',
     }
+  }
 
   for (const stream of streams) {
     const [upstreams, servers] = [blocksNamed(stream, 'upstream'), blocksNamed(stream, 'server')]
     const inner = [...upstreams, ...servers].flatMap(({ block }) => block.directives)
     yield* [...stream.directives, ...inner].flatMap((directive) => checkInStream(directive) ?? [])
 
-    for (const { at, block, values } of upstreams)
+    for (const { at, block, values } of upstreams) {
       if (
         !block.incomplete &&
         allIn(block).every(
           ({ name, values }) =>
             name !== 'server' && !values.includes('server') && !name.includes('lua'),
         )
-      )
+      ) {
         yield {
           at,
           message: `The upstream ${values[0]} has no server`,
           correction: '# Add a line "server ADDRESS:PORT;" for each server.',
         }
+      }
+    }
 
-    for (const { block } of servers)
+    for (const { block } of servers) {
       yield* checkServer(block, stream, !isFragment && !stream.incomplete)
+    }
   }
 }

@@ -24,8 +24,9 @@ class Parser {
   /** `parents` are the blocks from the root to the one that gets the directives. */
   read(file: SourceFile, parents: readonly (Directive | undefined)[], block: Block): void {
     this.characters += file.text.length
-    if (this.characters > 4 * limits.fileBytes)
+    if (this.characters > 4 * limits.fileBytes) {
       throw new BeyondLimit('its includes are larger than 4 MiB')
+    }
 
     const open: Directive[] = []
     let words: Token[] = []
@@ -34,22 +35,28 @@ class Parser {
       this.refusal ??= { at: { file: file.path, line }, message, correction: `# ${correction}` }
     }
 
-    if (file.text.startsWith('\uFEFF'))
+    if (file.text.startsWith('\uFEFF')) {
       refuse(1, 'The file starts with a byte order mark', 'Save the file as UTF-8 without it.')
+    }
     for (const token of tokensOf(file.text)) {
       if (this.refusal) return
 
       const [current, { kind, line }, [first]] = [open.at(-1)?.block ?? block, token, words]
-      if (kind === 'word') words.push(token)
-      else if (kind === 'fault') refuse(line, token.text, `Correct the quoting in line ${line}.`)
-      else if (kind === 'loop') current.repeats = true
-      else if (kind === 'template') this.doubt(file, line, current)
-      else if (kind === '}' && first) break
-      else if (kind === '}')
+      if (kind === 'word') {
+        words.push(token)
+      } else if (kind === 'fault') {
+        refuse(line, token.text, `Correct the quoting in line ${line}.`)
+      } else if (kind === 'loop') {
+        current.repeats = true
+      } else if (kind === 'template') {
+        this.doubt(file, line, current)
+      } else if (kind === '}' && first) {
+        break
+      } else if (kind === '}') {
         open.pop() ?? refuse(line, '"}" closes no block', `Remove "}" from line ${line}.`)
-      else if (!first)
+      } else if (!first) {
         refuse(line, `"${kind}" follows no directive`, `Remove "${kind}" from line ${line}.`)
-      else {
+      } else {
         const directive: Directive = {
           name: first.text,
           values: words.slice(1).map(({ text }) => text),
@@ -65,18 +72,19 @@ class Parser {
     }
 
     const [unended, unclosed] = [words.at(-1), open.at(-1)]
-    if (unended)
+    if (unended) {
       refuse(
         unended.line,
         'A directive does not end with ";"',
         `End line ${unended.line} with ";".`,
       )
-    else if (unclosed)
+    } else if (unclosed) {
       refuse(
         unclosed.at.line,
         `The block ${unclosed.name} is not closed`,
         'Add "}" where the block ends.',
       )
+    }
   }
 
   private doubt(file: SourceFile, line: number, block: Block): void {
@@ -92,8 +100,9 @@ class Parser {
   ): void {
     if (directive.name !== 'include' || directive.block) {
       const count = block.directives.push(directive)
-      if (!/^(map|geo|types)$/.test(parents.findLast((parent) => parent)?.name ?? ''))
+      if (!/^(map|geo|types)$/.test(parents.findLast((parent) => parent)?.name ?? '')) {
         checkCount(count, 'directives in one block')
+      }
       return
     }
 
@@ -139,12 +148,13 @@ const parse = (file: SourceFile, siblings: Siblings): NginxConfig | undefined =>
   if (
     refusal &&
     siblings.files.some((candidate) => candidate.path === refusal.at.file && isTemplate(candidate))
-  )
+  ) {
     return void siblings.skip(
       file,
       undefined,
       'it is a template that is valid only after it is filled in',
     )
+  }
 
   const isFragment = !['stream', 'http', 'events'].some(
     (name) => blocksNamed(root, name).length > 0,
@@ -174,8 +184,9 @@ const recognises = ({ path, text }: SourceFile): boolean => {
     /\.(md|rst|adoc|html|sh|ya?ml|json|[cm]?[jt]s)$/.test(path) ||
     !directive.test(text) ||
     !blockStart.test(text)
-  )
+  ) {
     return false
+  }
 
   const first = text.split('\n').find((line) => !/^\s*(#|$|\{[{%#]|<%|%\{|\.\.\.)/.test(line)) ?? ''
   return /^\s*(?:(?:stream|http|events|server|upstream \S+)\s*$|[a-z][a-z_\d]*(?:[ \t][^;{|<]*)?[;{])/.test(

@@ -28,8 +28,9 @@ export const nginx: Program = {
         routes.some(
           ({ server, upstream }) => server?.block.incomplete || upstream?.block.incomplete,
         )
-      )
+      ) {
         yield { file, reason: 'a template or a missing file hides settings for the API' }
+      }
     }
   },
 }

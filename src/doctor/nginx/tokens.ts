@@ -56,10 +56,13 @@ const endOfLua = (text: string, start: number): number => {
   part.lastIndex = start
   for (let depth = 1, found = part.exec(text); found; found = part.exec(text)) {
     const [mark, level] = found
-    if (mark === '{') depth++
-    else if (mark === '}' && --depth === 0) return found.index
-    else if (mark === '--') part.lastIndex = endOfLine(text, found.index)
-    else if (mark !== '}') {
+    if (mark === '{') {
+      depth++
+    } else if (mark === '}' && --depth === 0) {
+      return found.index
+    } else if (mark === '--') {
+      part.lastIndex = endOfLine(text, found.index)
+    } else if (mark !== '}') {
       const end =
         level === undefined
           ? endOfQuoted(text, found.index)
@@ -91,17 +94,19 @@ const tokenAt = (
     if (
       statement &&
       !(character === '$' && /[;{]\s*$/.test(text.slice(start, Math.min(end, start + 200))))
-    )
+    ) {
       return [
         ({ loop: 'loop', other: 'template', neutral: undefined } as const)[statement],
         '',
         end,
       ]
+    }
   }
 
   if (character === ';' || character === '}') return [character, character, start + 1]
-  if (character === '{' && placeholderEnd(text, start) === undefined)
+  if (character === '{' && placeholderEnd(text, start) === undefined) {
     return ['{', character, first?.endsWith('_lua_block') ? endOfLua(text, start + 1) : start + 1]
+  }
   if (character !== '"' && character !== "'") {
     const end = endOfWord(text, start)
     return ['word', unescaped(text.slice(start, end)), end]
@@ -109,8 +114,9 @@ const tokenAt = (
 
   const end = endOfQuoted(text, start)
   if (end < 0) return ['fault', 'A quote is not closed', text.length]
-  if (!' \t\r\n;{)'.includes(text[end] ?? ' '))
+  if (!' \t\r\n;{)'.includes(text[end] ?? ' ')) {
     return ['fault', 'A space or ";" must follow the closing quote', text.length]
+  }
 
   return ['word', unescaped(text.slice(start + 1, end - 1)), end]
 }

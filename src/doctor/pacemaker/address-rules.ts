@@ -65,7 +65,7 @@ other agents check, or what sets an attribute of a node, and assumes that they a
       const { file, resource } = address
       const services = servicesOf(address)
       const [first] = services
-      if (!first)
+      if (!first) {
         yield {
           ...placeOf(file, resource.tag.line),
           message: `Nothing ties ${resource.address} to the program that serves it.`,
@@ -76,12 +76,12 @@ other agents check, or what sets an attribute of a node, and assumes that they a
             `<rsc_colocation id="address-with-proxy" rsc="${resource.id}" with-rsc="PROXY-CLONE" score="INFINITY"/>`,
           ],
         }
-      else if (
+      } else if (
         services.every(
           (service) =>
             isProxy(service) && service.tag.attributes.class !== 'ocf' && isMonitored(service),
         )
-      )
+      ) {
         yield {
           ...placeOf(file, first.tag.line),
           message: `Pacemaker checks only that ${first.id} runs, not that it answers.`,
@@ -91,6 +91,7 @@ other agents check, or what sets an attribute of a node, and assumes that they a
             '# Use an agent whose monitor sends a request, or a location rule on an attribute that such a check sets.',
           ],
         }
+      }
     }
   },
 }
@@ -101,7 +102,7 @@ const noMonitor: Rule = {
   explanation:
     'Without a recurring operation monitor, Pacemaker checks a resource once, and does not notice when it fails later.',
   *check(site) {
-    for (const address of addressesOf(site))
+    for (const address of addressesOf(site)) {
       for (const one of [address.resource, ...servicesOf(address).filter(isProxy)].filter(
         (one) => !isMonitored(one),
       )) {
@@ -118,6 +119,7 @@ const noMonitor: Rule = {
           correction: [`<op id="${one.id}-monitor" name="monitor" interval="5s" timeout="20s"/>`],
         }
       }
+    }
   },
 }
 
@@ -149,7 +151,7 @@ soon as it can. A move by hand leaves such a preference behind, with an id that 
         liked.length < cib.nodes.length
           ? 0
           : Math.min(...liked.map(({ attributes }) => scoreOf(attributes.score)))
-      if (best && scoreOf(best.attributes.score) - least > stickiness)
+      if (best && scoreOf(best.attributes.score) - least > stickiness) {
         yield {
           ...placeOf(file, best.line),
           message: `${resource.address} returns to ${best.attributes.node} whenever that node is back.`,
@@ -158,6 +160,7 @@ soon as it can. A move by hand leaves such a preference behind, with an id that 
             'crm_attribute --type rsc_defaults --name resource-stickiness --update INFINITY',
           ],
         }
+      }
     }
   },
 }
@@ -190,8 +193,8 @@ the address has to move.`,
         ],
       ] as const
 
-      for (const [value, isSet, command] of switches)
-        if (value && isSet(value.text))
+      for (const [value, isSet, command] of switches) {
+        if (value && isSet(value.text)) {
           yield {
             ...placeOf(file, value.line),
             message: `Pacemaker is told not to manage ${resource.address}.`,
@@ -200,6 +203,8 @@ the address has to move.`,
             outages: holderLost,
             correction: [command],
           }
+        }
+      }
 
       const bans = locationsOf(cib, resource).flatMap(
         ({ attributes: { id = '', node, rsc = resource.id }, line }) =>
@@ -236,7 +241,7 @@ the address has to move.`,
       const hasNoSpare =
         cib.nodes.length > 0 && cib.nodes.length - new Set(out.map(({ node }) => node)).size < 2
 
-      for (const { node, line, why, undo } of out)
+      for (const { node, line, why, undo } of out) {
         yield {
           ...placeOf(file, line),
           message: `${node} ${why}, so it does not take ${resource.address}.`,
@@ -246,6 +251,7 @@ the address has to move.`,
           outages: hasNoSpare ? holderLost : undefined,
           correction: [`${undo} --node ${shellQuote(node)}`],
         }
+      }
     }
   },
 }

@@ -103,8 +103,9 @@ const tagsOf = (text: string): Tag[] => {
 
 const resourcesIn = (parent: Tag, around: readonly Tag[], templates: readonly Tag[]): Resource[] =>
   parent.children.flatMap((own) => {
-    if (['group', 'clone', 'master'].includes(own.name))
+    if (['group', 'clone', 'master'].includes(own.name)) {
       return resourcesIn(own, [own, ...around], templates)
+    }
     if (own.name !== 'primitive') return []
 
     const template = templates.find(({ attributes }) => attributes.id === own.attributes.template)
@@ -126,19 +127,21 @@ export const cibReader: Reader<Cib> = {
     posix.basename(path) === 'cib.xml' || (/^\s*</.test(text) && text.includes('<crm_config')),
   parse: (file, siblings) => {
     // Pacemaker keeps up to a hundred earlier versions beside cib.xml.
-    if (/^(cib-\d+\.raw|shadow\..*)$/.test(posix.basename(file.path)))
+    if (/^(cib-\d+\.raw|shadow\..*)$/.test(posix.basename(file.path))) {
       return void siblings.skip(file, undefined, 'it is an earlier version or a draft of cib.xml')
+    }
 
     try {
       const [root] = tagsOf(file.text.replace(/^\uFEFF/, ''))
       const configuration =
         root?.name === 'configuration' ? root : root && below(root, 'configuration')[0]
-      if (!configuration)
+      if (!configuration) {
         return void siblings.skip(
           file,
           undefined,
           'it has no element configuration; use the output of cibadmin --query',
         )
+      }
 
       return {
         configuration,

@@ -132,8 +132,9 @@ export const companionsOf = (cib: Cib, resource: Resource): Resource[] => {
   for (const one of found) {
     const group = one.lineage.find(({ name }) => name === 'group')
     const inGroup = group ? cib.resources.filter(({ lineage }) => lineage.includes(group)) : []
-    for (const other of [...inGroup, ...bonds.filter((bond) => bond.includes(one)).flat()])
+    for (const other of [...inGroup, ...bonds.filter((bond) => bond.includes(one)).flat()]) {
       found.add(other)
+    }
   }
 
   return [...found]

@@ -19,8 +19,8 @@ const syntax: Rule = {
   explanation: `Each line of corosync.conf opens a section, sets one value or closes a section. A comment needs a line of its own. Doctor checks
 only this structure; corosync -t also checks the values.`,
   *check(site) {
-    for (const { file, config } of configsOf(site))
-      if (config.broken)
+    for (const { file, config } of configsOf(site)) {
+      if (config.broken) {
         yield {
           ...placeOf(file, config.broken.line),
           message: config.broken.text,
@@ -29,6 +29,8 @@ only this structure; corosync -t also checks the values.`,
           harm: 'cannot-start',
           correction: ['# Correct the line, and check the file:', 'corosync -t'],
         }
+      }
+    }
   },
 }
 
@@ -96,7 +98,7 @@ was added or removed on some hosts only.`,
         ...here.filter((one) => !there.includes(one)),
         ...there.filter((one) => !here.includes(one)),
       ]
-      if (odd.length > 0)
+      if (odd.length > 0) {
         yield {
           ...placeOf(file, config.values.get('nodelist')?.line ?? 1),
           message: `The list of nodes differs from that of ${first.file.host ?? first.file.path} in: ${odd.join('; ')}.`,
@@ -104,6 +106,7 @@ was added or removed on some hosts only.`,
             'A node may be unable to join, and the nodes can disagree about who has the majority.',
           correction: ['# Give all nodes the same file, and load it:', 'corosync-cfgtool -R'],
         }
+      }
     }
   },
 }

@@ -49,8 +49,11 @@ export const parseCorosync = (text: string): Corosync => {
       const [name, value] = [content.slice(0, colon).trim(), content.slice(colon + 1).trim()]
       if (pathOf('') === 'nodelist.node.') nodes.at(-1)?.set(name, value)
       values.set(pathOf(name), { text: value, line })
-    } else if (content !== '}') return 'The line is no section, no value and no closing brace.'
-    else if (!open.pop()) return 'The brace closes no section.'
+    } else if (content !== '}') {
+      return 'The line is no section, no value and no closing brace.'
+    } else if (!open.pop()) {
+      return 'The brace closes no section.'
+    }
 
     return undefined
   }
@@ -67,15 +70,17 @@ export const parseCorosync = (text: string): Corosync => {
   }
 
   const [unclosed] = open
-  if (unclosed)
+  if (unclosed) {
     return {
       values,
       members: [],
       broken: { text: 'The section is not closed.', line: unclosed.line },
     }
+  }
 
-  if (!values.has('totem'))
+  if (!values.has('totem')) {
     return { values, members: [], broken: { text: 'The file has no section totem.', line: 1 } }
+  }
 
   const members = nodes.map((node) => ({
     name: node.get('name'),
@@ -92,8 +97,9 @@ export const corosyncReader: Reader<Corosync> = {
   recognises: ({ path, text }) =>
     posix.basename(path) === 'corosync.conf' || /^[ \t\uFEFF]*totem[ \t]*\{/m.test(text),
   parse: (file, siblings) => {
-    if (/\{[{%]|<%|\$\{/.test(file.text.replace(/^[ \t]*#.*/gm, '')))
+    if (/\{[{%]|<%|\$\{/.test(file.text.replace(/^[ \t]*#.*/gm, ''))) {
       return void siblings.skip(file, undefined, 'it is a template')
+    }
 
     const config = parseCorosync(file.text)
     if (config.members.length !== 1 || config.members[0]?.address !== '127.0.0.1') return config

@@ -36,14 +36,14 @@ This rule needs both corosync.conf and cib.xml.`,
 
       const twoNode = config.values.get('quorum.two_node')
       const isOn = Number.parseInt(twoNode?.text ?? '0', 10) !== 0
-      if (twoNode && isOn && !fences(cluster))
+      if (twoNode && isOn && !fences(cluster)) {
         yield {
           ...placeOf(file, twoNode.line),
           message: 'Each of the two nodes may continue alone, and neither can fence the other.',
           consequence: bothHold,
           correction: [addThird],
         }
-      else if (!isOn && !ignoresQuorum(cluster))
+      } else if (!isOn && !ignoresQuorum(cluster)) {
         yield {
           ...placeOf(file, config.values.get('nodelist')?.line ?? 1),
           message: 'The cluster has two nodes, and the loss of one can end its majority.',
@@ -52,6 +52,7 @@ This rule needs both corosync.conf and cib.xml.`,
           outages: holderLost,
           correction: [addThird],
         }
+      }
     }
   },
 }
@@ -88,7 +89,7 @@ const noFenceDevice: Rule = {
   explanation: `Fencing is on by default. Pacemaker then starts no resource until it has a fence device or a watchdog.`,
   *check(site) {
     for (const { file, config } of apiClustersOf(site)) {
-      if (wantsFencing(config) && !canFence(config))
+      if (wantsFencing(config) && !canFence(config)) {
         yield {
           ...placeOf(
             file,
@@ -103,6 +104,7 @@ const noFenceDevice: Rule = {
             'crm_attribute --name stonith-enabled --update false',
           ],
         }
+      }
     }
   },
 }

@@ -46,10 +46,12 @@ const whyLeft = (
   const { line } = step.at
   const isAsWritten =
     !file.origin || linesOf(file)[line - 1]?.trim() === target.lines[line - 1]?.trim()
-  if (file.origin?.conditional?.has(line) || (!isAsWritten && !step.verb.startsWith('Add')))
+  if (file.origin?.conditional?.has(line) || (!isAsWritten && !step.verb.startsWith('Add'))) {
     return 'a template or a shell changes its line'
-  if (target.steps.some((other) => contradicts(step, other)))
+  }
+  if (target.steps.some((other) => contradicts(step, other))) {
     return 'another correction changes the same line; run doctor again afterwards'
+  }
 
   return whyHidden(
     [...target.lines.slice(Math.max(0, line - 1 - context), line + context), ...step.lines],
@@ -91,8 +93,9 @@ export const patchOf = ({ judged, fileAt, hide }: Examination, cwd: string): Pat
     const { path, text } = origin ?? file
     // patch does not follow a link. A pipe has no real path.
     const real = /^\/(dev|proc)\//.test(path) ? undefined : realpathSync(resolve(cwd, path))
-    if (real && !targets.has(real))
+    if (real && !targets.has(real)) {
       targets.set(real, { text, lines: linesOf({ path, text }), steps: [] })
+    }
 
     return real ? targets.get(real) : undefined
   }

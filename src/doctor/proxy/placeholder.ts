@@ -31,8 +31,9 @@ export const placeholderEnd = (text: string, start: number): number | undefined 
  */
 export const templateStatement = (text: string): 'loop' | 'neutral' | 'other' | undefined => {
   if (/^\s*(\{#|\{\{-? ?\/\*|<%#)/.test(text)) return 'neutral'
-  if (!/\{%|<%(?!=)|^\s*(\{\{|<%|%\{|\$[{(\w]|\.\.\.|…|<[^<>]{1,60}>|__\w|@\w|%[A-Z])/.test(text))
+  if (!/\{%|<%(?!=)|^\s*(\{\{|<%|%\{|\$[{(\w]|\.\.\.|…|<[^<>]{1,60}>|__\w|@\w|%[A-Z])/.test(text)) {
     return undefined
+  }
   if (/(\{%|\{\{|<%|%\{)[-~+]? ?(if|else|elif|unless|with|include)\b/.test(text)) return 'other'
   if (/(\{%|\{\{|%\{)[-~+]? ?(for|range)\b|\.each/.test(text)) return 'loop'
 

@@ -37,8 +37,9 @@ const isCertain = (clues: Clues): boolean => {
 
 const isLikely = (clues: Clues): boolean => {
   if (named(clues, others) || clues.serverPorts.length === 0) return false
-  if (!clues.serverPorts.every((port) => port === undefined || [443, 7443, 8443].includes(port)))
+  if (!clues.serverPorts.every((port) => port === undefined || [443, 7443, 8443].includes(port))) {
     return false
+  }
   if (named(clues, /kube.?api.?server/)) return true
   if (!clues.passesThrough) return false
   if (hasApiPort(clues.listenPorts) || named(clues, kubernetes, /api/)) return true
@@ -96,8 +97,9 @@ export const servingInsecurePort = <Backend>(
       clues.serverPorts.length === 0 ||
       clues.serverPorts.some((port) => port !== 8080) ||
       named(clues, others)
-    )
+    ) {
       return false
+    }
 
     if (named(clues, /kube|k8s/, /api|insecure/)) return true
 

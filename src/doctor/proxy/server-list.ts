@@ -116,7 +116,7 @@ const duplicateBackend = (kind: ProxyKind): Rule =>
       for (const server of proxy.servers.filter(
         ({ backup, address }) => !backup && !hasPlaceholder(address),
       )) {
-        if (seen.has(endpointOf(server)))
+        if (seen.has(endpointOf(server))) {
           return {
             at: server.at,
             message: `${proxy.backend} lists ${endpointOf(server)} twice.`,
@@ -127,6 +127,7 @@ const duplicateBackend = (kind: ProxyKind): Rule =>
               kind.serverLine(server.name, `ADDRESS:${server.port ?? 6443}`, server),
             ),
           }
+        }
 
         seen.add(endpointOf(server))
       }
@@ -195,8 +196,9 @@ const portTaken = (kind: ProxyKind): Rule =>
     },
     (proxy, file, site) => {
       const beside = apiServersOf(site).find(({ host }) => host === file.host)
-      if (!beside || !['0.0.0.0', '::', undefined].includes(flagOf(beside.text, 'bind-address')))
+      if (!beside || !['0.0.0.0', '::', undefined].includes(flagOf(beside.text, 'bind-address'))) {
         return undefined
+      }
 
       const port = Number(flagOf(beside.text, 'secure-port') ?? 6443)
       const listener = proxy.listeners.find(
@@ -265,8 +267,9 @@ const missingBackend = (kind: ProxyKind): Rule =>
         file.host === undefined ||
         !proxy.listsAllServers ||
         [...listed].some((one) => !isIP(one) || isLoopback(one))
-      )
+      ) {
         return undefined
+      }
 
       const missing = knownElsewhere(kind, proxy, site, listed).find(
         ({ address }) => isIP(address) && !isLoopback(address) && !listed.has(address),

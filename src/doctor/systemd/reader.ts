@@ -67,13 +67,17 @@ const entriesOf = (file: SourceFile): Pick<Unit, 'service' | 'lost'> => {
     const [head, key] = /^(\w+)[ \t]*=[ \t]*/.exec(text) ?? []
     if (section !== 'Service') continue
 
-    if (head && key) service.push({ key, value: text.slice(head.length), file, line })
-    else if (/^--\w/.test(text)) {
+    if (head && key) {
+      service.push({ key, value: text.slice(head.length), file, line })
+    } else if (/^--\w/.test(text)) {
       lost.push({ value: text, file, line })
       const command = service.at(-1)
-      if (command?.key === 'ExecStart' && lost.length <= limits.includes)
+      if (command?.key === 'ExecStart' && lost.length <= limits.includes) {
         command.value = `${command.value.replace(brokenEnd, '')}${' \n'.repeat(line - commandEnd)}${text}`
-    } else continue
+      }
+    } else {
+      continue
+    }
 
     commandEnd = line + text.split('\n').length - 1
   }
@@ -99,8 +103,9 @@ const expanded = (
   const use = (name: string | undefined): Variable | undefined => {
     const variable = environment.get(name ?? '')
     size += variable?.value.length ?? 0
-    if (size > limits.fileBytes)
+    if (size > limits.fileBytes) {
       throw new BeyondLimit('its variables make the command longer than a file may be')
+    }
 
     return variable
   }
@@ -139,15 +144,19 @@ const startOf = (unit: Unit, siblings: Siblings): Unit['start'] => {
   for (const { value, file, line } of matters ? listOf(unit, 'EnvironmentFile') : []) {
     const path = value.replace(/^-/, '').replace(/%[pN]/g, posix.basename(file.path, '.service'))
     const found = siblings.find(path, file).filter((one) => one !== file)
-    if (found.length === 0 && !value.startsWith('-'))
+    if (found.length === 0 && !value.startsWith('-')) {
       siblings.skip(file, line, `${path} is not among the given files`)
+    }
     if (found.length === 0 || found.some(isTemplate)) hasAll = false
-    if (unit.parts.push(...found) > limits.includes)
+    if (unit.parts.push(...found) > limits.includes) {
       throw new BeyondLimit(`it includes more than ${limits.includes} files`)
+    }
 
-    for (const one of found)
-      if (!isTemplate(one))
+    for (const one of found) {
+      if (!isTemplate(one)) {
         for (const [name, variable] of readEnvironmentFile(one)) environment.set(name, variable)
+      }
+    }
   }
 
   const all = expanded(words, environment)
@@ -178,8 +187,9 @@ export const systemdReader: Reader<Unit> = {
       /^\s*\[\w+\]/.test(linesOf(file).find((line) => !/^\s*([#;]|$)/.test(line)) ?? '')),
   parse: (file, siblings) => {
     // Doubled backslashes are from a here-document of a script.
-    if (isTemplate(file) || / \\\\\r?$/m.test(file.text))
+    if (isTemplate(file) || / \\\\\r?$/m.test(file.text)) {
       return void siblings.skip(file, undefined, templateReason)
+    }
 
     const name = posix.basename(file.path)
     const isDropIn =
@@ -197,8 +207,9 @@ export const systemdReader: Reader<Unit> = {
     const isOverridden =
       /(^|\/)lib\/systemd\/system\//.test(file.path) &&
       siblings.files.some(({ path }) => path.endsWith(`etc/systemd/system/${name}`))
-    if (isOverridden)
+    if (isOverridden) {
       return void siblings.skip(file, undefined, 'the unit of the same name in /etc replaces it')
+    }
 
     for (const one of dropIns) siblings.merge(one)
     const all = [file, ...dropIns].map(entriesOf)

@@ -13,7 +13,7 @@ const lostFlags: Rule = {
   explanation: `A command continues on the next line only if the backslash is the last character. After a missing backslash, a space behind
 it or an empty line, systemd ignores the remaining flags and only logs a warning.`,
   *check(site) {
-    for (const { config } of site.read(systemdReader))
+    for (const { config } of site.read(systemdReader)) {
       for (const lost of config.lost.slice(0, mostLost)) {
         if (!config.start || !clusterPrograms.includes(config.start.program)) continue
 
@@ -36,6 +36,7 @@ it or an empty line, systemd ignores the remaining flags and only logs a warning
           ],
         }
       }
+    }
   },
 }
 
@@ -48,8 +49,9 @@ purpose when they lose their lease. Other machines hide the loss, until the last
     for (const { config } of site.read(systemdReader)) {
       const { start, isDropIn } = config
       // systemd refuses to restart a unit of this type after a success, and older versions at all.
-      if (listOf(config, 'Type').at(-1)?.value === 'oneshot' || start?.file.origin?.hiddenFrom)
+      if (listOf(config, 'Type').at(-1)?.value === 'oneshot' || start?.file.origin?.hiddenFrom) {
         continue
+      }
 
       const restart = listOf(config, 'Restart').at(-1)
       if (
@@ -57,8 +59,9 @@ purpose when they lose their lease. Other machines hide the loss, until the last
         isDropIn ||
         !clusterPrograms.includes(start.program) ||
         (restart && !/^(no|on-success)$/.test(restart.value))
-      )
+      ) {
         continue
+      }
 
       const home = placeOf((restart ?? start).file, (restart ?? start).line)
       const policy = restart?.value === 'on-success' ? 'always' : 'on-failure'
@@ -94,8 +97,9 @@ warning, because the file on the machine can have the same name.`,
         !meant ||
         meant === program ||
         Math.abs(meant.length - program.length) > 1
-      )
+      ) {
         continue
+      }
 
       yield {
         ...placeOfSetting(config.start),

@@ -53,8 +53,9 @@ const withSecondHolder = (fault: FaultSpec, cluster: Cluster): FaultSpec => {
   const balancersOnEtcd = etcdMachines(cluster).filter(({ roles }) =>
     roles.includes('balancer'),
   ).length
-  if (fault.victim === 'etcd leader and a follower')
+  if (fault.victim === 'etcd leader and a follower') {
     return balancersOnEtcd > 1 ? expecting({ splitIsTheFault: true }) : fault
+  }
   if (fault.victim !== 'etcd leader' || balancersOnEtcd === 0) return fault
 
   const { highMs } = holderDeafMs(cluster)
@@ -71,8 +72,9 @@ export const fitToManager = (fault: FaultSpec, cluster: Cluster): FaultSpec => {
 
   const { mechanism } = fault
   const isPartition = mechanism.kind === 'script' && mechanism.script === 'drop-packets'
-  if (!manager.faults.isExclusive || cluster.observed)
+  if (!manager.faults.isExclusive || cluster.observed) {
     return isPartition ? withSecondHolder(fault, cluster) : fault
+  }
   if (!isPartition && !fault.manager && fault.category !== 'machine') return fault
   if (!candidatesOf(fault, cluster).some(({ roles }) => roles.includes('balancer'))) return fault
 

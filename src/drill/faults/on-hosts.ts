@@ -131,15 +131,17 @@ export const obstacleOf = (
 
   for (const tool of fault.tools ?? []) {
     const without = names.filter((name) => now.lacking?.[name]?.includes(tool))
-    if (without.length > 0)
+    if (without.length > 0) {
       return `it needs the program ${tool}, which is missing on ${without.join(', ')}`
+    }
   }
 
   const broken = cluster.observed?.findings.find(
     ({ cannotStart, host = '' }) => cannotStart && names.includes(host),
   )
-  if (broken && restarts(fault))
+  if (broken && restarts(fault)) {
     return `a program of ${broken.host} would not start again (the finding ${broken.rule} of quorate doctor)`
+  }
 
   return failureInTheWay(fault, cluster, now)
 }
@@ -154,8 +156,9 @@ const takesDns = (
     only === undefined ||
     other !== undefined ||
     !candidatesOf(fault, cluster).some(({ name }) => name === only)
-  )
+  ) {
     return undefined
+  }
 
   const takesMachine =
     fault.category === 'network' &&
@@ -206,8 +209,9 @@ export const harmOf = (fault: FaultSpec, cluster: Cluster, now: HostsNow): strin
   const { namedOnHosts, victim } = fault
   const declared = typeof namedOnHosts === 'function' ? namedOnHosts(cluster) : namedOnHosts
   if (declared) return declared
-  if (victim === 'virtual IP holder' && balancers(cluster).length < 2)
+  if (victim === 'virtual IP holder' && balancers(cluster).length < 2) {
     return 'the cluster does not survive it, because it has only one balancer'
+  }
 
   return (
     mayBeFenced(fault, cluster) ??

@@ -30,12 +30,13 @@ export const scopeOf = (own: ClusterAccess, host?: ClusterAccess): DrillScope =>
   const names = new Set(cluster.machines.map((machine) => machine.name))
   const hostNodes = nodes(host.cluster)
   const twin = hostNodes.find((node) => names.has(node.name))
-  if (twin)
+  if (twin) {
     throw problemError('ambiguous-machine-name', {
       cluster: cluster.name,
       host: host.cluster.name,
       machine: twin.name,
     })
+  }
 
   const lab = host.lab && own.lab
   return {

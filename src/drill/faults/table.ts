@@ -99,10 +99,11 @@ const reasonOnHosts = (
 ): string | undefined => {
   const obstacle = obstacleOf(fault, cluster, hosts)
   if (obstacle || only.includes(fault.id)) return obstacle
-  if (fault.id === 'quorum-lost')
+  if (fault.id === 'quorum-lost') {
     return loseQuorum
       ? undefined
       : 'the API would reject all writes; on hosts, it runs only with --lose-quorum'
+  }
 
   if (only.includes(fault.category) && riskyCategories.includes(fault.category)) return undefined
 

@@ -38,11 +38,13 @@ export const parseFound = (text: string): Found => {
   const found: Found = { faults: [], tables: [], timers: [] }
   for (const line of text.split('\n')) {
     const [kind, first = '', ...rest] = line.trim().split(' ')
-    if (kind === 'fault' && /^[a-z0-9-]+$/.test(first))
+    if (kind === 'fault' && /^[a-z0-9-]+$/.test(first)) {
       found.faults.push({ id: first, title: rest.join(' ') })
-    else if (kind === 'table' && rest[0] !== undefined)
+    } else if (kind === 'table' && rest[0] !== undefined) {
       found.tables.push({ family: first, name: rest[0] })
-    else if (kind === 'timer' && first !== '') found.timers.push(first)
+    } else if (kind === 'timer' && first !== '') {
+      found.timers.push(first)
+    }
   }
 
   return found
@@ -124,16 +126,18 @@ const undoRecorded = async (lab: Lab): Promise<UndoneFault[]> => {
     const { id, title, machines } = record
     try {
       await endRecord(path, lab)
-      for (const machine of machines)
+      for (const machine of machines) {
         undone.push({ machine, id, what: `${title}: undone`, ok: true })
+      }
     } catch (error) {
-      for (const machine of machines)
+      for (const machine of machines) {
         undone.push({
           machine,
           id,
           what: `${title}: still there: ${describeError(error)}`,
           ok: false,
         })
+      }
     }
   }
 

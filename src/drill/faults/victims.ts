@@ -98,12 +98,13 @@ export const findVictims = (
   random: () => number,
   where?: string,
 ): Victims => {
-  if (role === 'zone')
+  if (role === 'zone') {
     return {
       role: `zone ${where ?? ''}`.trim(),
       machines:
         where === undefined ? [] : cluster.machines.filter((machine) => machine.zone === where),
     }
+  }
 
   if (role === 'each machine in turn') return { role, machines: some(named(cluster, where)) }
 

@@ -64,8 +64,9 @@ export const committedOf = (history: History): Committed => {
       version.operation &&
       isWrite(version.operation) &&
       !(known.operation && isWrite(known.operation))
-    )
+    ) {
       known.operation = version.operation
+    }
 
     if (version.event && !known.event) known.event = version.event
   }
@@ -87,22 +88,27 @@ export const committedOf = (history: History): Committed => {
     } else if (op.revision !== undefined) {
       const value = op.kind === 'delete' ? null : op.kind === 'read' ? op.observedValue : op.value
       // A read without a result returns at most the revision of the store.
-      if (!(op.kind === 'read' && value === null))
+      if (!(op.kind === 'read' && value === null)) {
         note({ key: op.key, revision: op.revision, value, source, operation: op })
+      }
     }
   }
 
   for (const event of history.watches) {
     const { key, revision } = event
     const source = `watcher ${event.watcher}`
-    if (event.type === 'deleted') note({ key, revision, value: null, source, event })
-    else if (event.type === 'added' || event.type === 'modified')
+    if (event.type === 'deleted') {
+      note({ key, revision, value: null, source, event })
+    } else if (event.type === 'added' || event.type === 'modified') {
       note({ key, revision, value: event.value, source, event })
+    }
   }
 
-  for (const final of history.finals)
-    for (const [key, item] of Object.entries(final.items))
+  for (const final of history.finals) {
+    for (const [key, item] of Object.entries(final.items)) {
       note({ key, revision: item.revision, value: item.value, source: final.source })
+    }
+  }
 
   const all = [...byRevision.values()].sort((a, b) => a.revision - b.revision)
   const keys = new Map<string, Version[]>()

@@ -42,8 +42,12 @@ export class Findings {
       (a, b) => Math.max(a, b),
       0,
     )
-    if (this.best && (this.best.size < size || (this.best.size === size && this.best.atMs <= atMs)))
+    if (
+      this.best &&
+      (this.best.size < size || (this.best.size === size && this.best.atMs <= atMs))
+    ) {
       return
+    }
 
     const unique = [...new Set(ops)].sort((a, b) => a.startMs - b.startMs)
     this.best = {

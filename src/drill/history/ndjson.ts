@@ -42,8 +42,9 @@ export class NdjsonWriter {
   }
 
   write(record: unknown): void {
-    if (this.closed)
+    if (this.closed) {
       throw problemError('record-not-written', { file: this.path, reason: 'it was closed already' })
+    }
 
     const line = `${JSON.stringify(record)}\n`
     this.waiting.push(line)
@@ -87,12 +88,13 @@ export class NdjsonWriter {
       await this.handle.close()
     }
 
-    if (this.failure !== undefined)
+    if (this.failure !== undefined) {
       throw problemError(
         'record-not-written',
         { file: this.path, reason: describeError(this.failure) },
         { cause: this.failure },
       )
+    }
   }
 }
 

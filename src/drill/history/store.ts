@@ -136,10 +136,12 @@ export const readRun = async (
 ): Promise<{ head: RunHead; faults: RecordedFault[] }> => {
   const file = join(directory, 'run.json')
   const head = await readWhole<RunHead>(file)
-  if (head === undefined)
+  if (head === undefined) {
     throw problemError('no-recorded-run', { directory, reason: 'there is no run.json' })
-  if (head.v !== 1)
+  }
+  if (head.v !== 1) {
     throw problemError('record-version-unsupported', { file, found: String(head.v), known: 1 })
+  }
 
   const names = await readdir(join(directory, 'faults')).catch(fallBackTo([]))
   const faults = names

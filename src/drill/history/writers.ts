@@ -26,8 +26,9 @@ export const writersOf = (operations: readonly Operation[]): Writers => {
     }
 
     if (op.outcome === 'ok') of.acknowledged.push(op)
-    if (op.kind === 'delete') of.deletes.push(op)
-    else if (op.value !== undefined) {
+    if (op.kind === 'delete') {
+      of.deletes.push(op)
+    } else if (op.value !== undefined) {
       const same = of.byValue.get(op.value)
       if (same) same.push(op)
       else of.byValue.set(op.value, [op])
@@ -50,7 +51,8 @@ export const effectiveBy = (op: Operation): number =>
  */
 export const canFollow = (later: Operation, earlier: Operation): boolean => {
   if (later === earlier || !possible(later)) return false
-  if (later.revision !== undefined && earlier.revision !== undefined)
+  if (later.revision !== undefined && earlier.revision !== undefined) {
     return later.revision > earlier.revision
+  }
   return effectiveBy(later) >= earlier.startMs
 }

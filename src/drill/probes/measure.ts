@@ -53,7 +53,9 @@ export const windowsOf = (samples: readonly Sample[]): Window[] => {
         open.clean = 0
         delete open.toMs
         delete open.answeredMs
-      } else open = { fromMs: atMs, failed: 1, clean: 0 }
+      } else {
+        open = { fromMs: atMs, failed: 1, clean: 0 }
+      }
     } else if (open) {
       open.toMs ??= atMs
       open.answeredMs ??= atMs + tookMs
@@ -70,8 +72,9 @@ const longestRunMs = (samples: readonly Sample[], endMs: number): number => {
   let longest = 0
   let from: number | undefined
   for (const { atMs, ok } of usable(samples)) {
-    if (!ok) from ??= atMs
-    else if (from !== undefined) {
+    if (!ok) {
+      from ??= atMs
+    } else if (from !== undefined) {
       longest = Math.max(longest, atMs - from)
       from = undefined
     }
@@ -282,10 +285,11 @@ const measureClass = (
   { victims, budgets }: MeasureOptions,
 ): ProbeResult[] => {
   const budgetMs = budgets[probe.replace(/, IPv6$/, '')] ?? undefined
-  if (!ofMachines(series))
+  if (!ofMachines(series)) {
     return series
       .filter((one) => one.server === undefined)
       .flatMap((one) => measure(one, phases, budgetMs))
+  }
 
   const spared = series.filter((one) => !victims.includes(one.server ?? ''))
   // If all machines were affected, the fault was mostly in a program on them, and there is no other

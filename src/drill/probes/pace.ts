@@ -47,8 +47,9 @@ export const rateAt = (fullHz: number, leastHz: number, pace: number): number =>
 
 export const ratesAt = (full: Rates, pace: number): Rates => {
   const rates = { ...full }
-  for (const key of Object.keys(full) as (keyof Rates)[])
+  for (const key of Object.keys(full) as (keyof Rates)[]) {
     rates[key] = rateAt(full[key], leastRates[key], pace)
+  }
   return rates
 }
 

@@ -51,11 +51,12 @@ const count = (tally: Tally, series: Series, nowMs: number): Sample[] => {
 
   for (const { atMs, ok } of samples) {
     sinceMs = ok ? undefined : (sinceMs ?? atMs)
-    if (sinceMs !== undefined)
+    if (sinceMs !== undefined) {
       figures.longestMs = Math.max(
         figures.longestMs,
         Math.round(atMs - sinceMs + series.intervalMs),
       )
+    }
 
     if (atMs < nowMs - settledMs) {
       tally.settledLongestMs = figures.longestMs

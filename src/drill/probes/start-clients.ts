@@ -94,10 +94,11 @@ export const startClients = async (
   const cleanUp = async (): Promise<void> => {
     relay?.close()
     const [isRemoved] = await Promise.all([removeNamespace(), cgroups?.remove(group)])
-    if (!isRemoved)
+    if (!isRemoved) {
       options.onProblem?.(
         `the Kubernetes namespace ${namespaceOf(run)} was not removed; to remove it, run quorate heal`,
       )
+    }
   }
 
   try {

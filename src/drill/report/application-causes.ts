@@ -14,12 +14,14 @@ const placementOf = (replicas: readonly Replica[]): Cause[] => {
   const [zone, otherZone] = distinct(replicas.map((replica) => replica.zone))
   const spread = 'spread them with topologySpreadConstraints'
   if (replicas.length === 0) return []
-  if (replicas.length === 1)
+  if (replicas.length === 1) {
     return [{ kind: 'one-replica', says: `it has one replica, on ${machine}: run two or more` }]
-  if (otherMachine === undefined)
+  }
+  if (otherMachine === undefined) {
     return [
       { kind: 'one-machine', says: `all ${replicas.length} replicas run on ${machine}: ${spread}` },
     ]
+  }
 
   if (zone === undefined || otherZone !== undefined) return []
 
@@ -88,13 +90,14 @@ export const dependsOn = (facts: ApplicationFacts, machines: readonly string[]):
  */
 export const causesOf = (facts: ApplicationFacts, victims: readonly string[]): Cause[] => {
   if (victims.includes(facts.machine ?? '')) return addressOf(facts.machine)
-  if (facts.replicas === undefined)
+  if (facts.replicas === undefined) {
     return [
       {
         kind: 'unknown',
         says: 'no Service tells which pods serve this address; probe its Service, too',
       },
     ]
+  }
 
   const replicas = servingReplicas(facts)
   const lost = replicas.filter(({ machine = '' }) => victims.includes(machine))

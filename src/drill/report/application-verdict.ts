@@ -20,14 +20,18 @@ const evaluateOutage = (
   const failed = `${count(result.failed)} of ${plural(result.total, 'request')} failed`
   const during = `${failed} during ${milliseconds(result.spanMs)}`
   const lostMachines = fault.domains.flatMap(({ kind, name }) => (kind === 'machine' ? [name] : []))
-  if (fault.control === 'must-hold')
+  if (fault.control === 'must-hold') {
     return { verdict: 'not-evaluated', says: `${failed} without any fault` }
-  if (result.returnedMs === undefined)
+  }
+  if (result.returnedMs === undefined) {
     return { verdict: 'fail', says: `${during}, and it did not recover` }
-  if (!returnedInTime(fault, result))
+  }
+  if (!returnedInTime(fault, result)) {
     return { verdict: 'fail', says: `${during}, until the fault was reverted` }
-  if (dependsOn(facts, lostMachines))
+  }
+  if (dependsOn(facts, lostMachines)) {
     return { verdict: 'fail', says: `${during}, until ${listed(lostMachines)} returned` }
+  }
 
   return {
     verdict: result.spanMs > limitMs + result.uncertaintyMs ? 'fail' : 'pass',
@@ -58,8 +62,9 @@ export const evaluateApplication = (
   }
 
   if (!result || tooFew) return { ...common, verdict: 'not-evaluated', says: tooFew?.says ?? '' }
-  if (!fault.effectProof.proven)
+  if (!fault.effectProof.proven) {
     return { ...common, verdict: 'not-evaluated', says: 'the fault did not take effect' }
+  }
 
   const { verdict, says } =
     result.failed > 0
@@ -111,8 +116,9 @@ export const worstLossOf = (url: string, faults: readonly FaultReport[]): string
 const evaluateAll = (url: string, faults: readonly FaultReport[]): Evaluated => {
   const results = resultsOf(url, faults)
   const quiet = results.find(({ fault }) => fault.control === 'must-hold')?.result
-  if (quiet && quiet.verdict !== 'pass')
+  if (quiet && quiet.verdict !== 'pass') {
     return { verdict: 'not-evaluated', says: `was not evaluated: ${quiet.says}` }
+  }
 
   const tried = results.filter(({ fault }) => fault.control !== 'must-hold')
 
@@ -125,8 +131,9 @@ const evaluateAll = (url: string, faults: readonly FaultReport[]): Evaluated => 
 
   if (having('fail')) return { verdict: 'fail', says: `failed in ${having('fail')}` }
   if (tried.length === 0) return { verdict: 'not-evaluated', says: 'met no fault' }
-  if (having('not-evaluated'))
+  if (having('not-evaluated')) {
     return { verdict: 'not-evaluated', says: `was not evaluated in ${having('not-evaluated')}` }
+  }
 
   const faultCount = tried.filter(({ fault }) => fault.control === undefined).length
   const of = `${plural(faultCount, 'fault')}${tried.some(({ fault }) => fault.id === 'quorum-lost') ? ' and without a quorum' : ''}`

@@ -85,14 +85,15 @@ const rowOf = (
 
   // A changed verdict is more important than any figure: a limit or an invariant is violated now,
   // or no longer.
-  if (rank[now.verdict] !== rank[then.verdict])
+  if (rank[now.verdict] !== rank[then.verdict]) {
     return {
       ...measured,
       change: rank[now.verdict] > rank[then.verdict] ? 'better' : 'worse',
       because: verdicts,
     }
+  }
 
-  if (!comparable || noiseMs === undefined)
+  if (!comparable || noiseMs === undefined) {
     return {
       ...measured,
       change: 'same',
@@ -101,15 +102,17 @@ const rowOf = (
           ? 'measured on different classes of client'
           : `not measured, ${verdicts}`,
     }
+  }
 
   const change = nowSeries.medianMs - thenSeries.medianMs
   const runs = `${plural(nowSeries.spans.length, 'run')} against ${thenSeries.spans.length}`
-  if (Math.abs(change) <= noiseMs)
+  if (Math.abs(change) <= noiseMs) {
     return {
       ...measured,
       change: 'same',
       because: `${Math.abs(change) < 0.5 ? 'equal' : `${milliseconds(Math.abs(change))} apart`}, within the noise of ${milliseconds(noiseMs)}; ${runs}`,
     }
+  }
 
   return {
     ...measured,
@@ -135,8 +138,9 @@ const differencesOf = (now: DrillReport, then: DrillReport): string[] => {
     .filter(([, a, b]) => a !== b)
     .map(([what, a, b]) => `${what} ${a} now, ${b} then`)
   const timing = (one: DrillReport): string => JSON.stringify({ ...one.timing, name: '' })
-  if (now.timing.name === then.timing.name && timing(now) !== timing(then))
+  if (now.timing.name === then.timing.name && timing(now) !== timing(then)) {
     found.push(`timing profile ${now.timing.name} has other values`)
+  }
 
   return found
 }

@@ -66,17 +66,19 @@ export const evaluateDomains = (
       )
 
     if (fatal.length > 0) return { ...common, verdict: 'disproved', because: saysOf(fatal) }
-    if (own.length === 0)
+    if (own.length === 0) {
       return {
         ...common,
         verdict: 'not proven',
         because: ['its loss was not tested in this drill'],
       }
+    }
 
     const open = own.filter((one) => one.verdict !== 'pass')
     if (open.length > 0) return { ...common, verdict: 'not proven', because: saysOf(open) }
-    if (controlsOf(faults) === 'failed')
+    if (controlsOf(faults) === 'failed') {
       return { ...common, verdict: 'not proven', because: ['a control failed'] }
+    }
 
     return { ...common, verdict: 'proven', because: own.map((one) => `${label(one)}: survived`) }
   })

@@ -6,10 +6,11 @@ export const milliseconds = (ms: number): string => {
   if (ms < 59_950) return `${(ms / 1000).toFixed(1)} s`
 
   const seconds = Math.round(ms / 1000)
-  if (seconds < 3600)
+  if (seconds < 3600) {
     return seconds % 60 === 0
       ? `${seconds / 60} min`
       : `${Math.floor(seconds / 60)} min ${seconds % 60} s`
+  }
 
   return `${Math.floor(seconds / 3600)} h ${Math.floor((seconds % 3600) / 60)} min`
 }

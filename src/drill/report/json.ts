@@ -25,15 +25,17 @@ export const parseReport = (text: string, file: string): DrillReport => {
   }
 
   const { v, faults } = (value ?? {}) as { v?: unknown; faults?: unknown }
-  if (v !== reportVersion)
+  if (v !== reportVersion) {
     throw problemError('record-version-unsupported', {
       file,
       found: String(v),
       known: reportVersion,
     })
+  }
 
-  if (!Array.isArray(faults))
+  if (!Array.isArray(faults)) {
     throw problemError('record-damaged', { file, line: 1, reason: 'it lists no faults' })
+  }
 
   return value as DrillReport
 }

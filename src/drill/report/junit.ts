@@ -63,16 +63,19 @@ const caseOf = (fault: FaultReport): string[] => {
     `    <testcase classname="quorate.drill.${xml(fault.category)}" name="${xml(name)}" time="${time}">`,
   ]
   lines.push('      <properties>')
-  for (const [key, value] of propertiesOf(fault))
+  for (const [key, value] of propertiesOf(fault)) {
     lines.push(`        <property name="${xml(key)}" value="${xml(value)}"/>`)
+  }
   lines.push('      </properties>')
-  if (fault.verdict === 'fail')
+  if (fault.verdict === 'fail') {
     lines.push(
       `      <failure type="${xml(fault.reasons[0]?.kind ?? 'fail')}" message="${xml(messageOf(fault))}">${xml(detail)}</failure>`,
     )
+  }
 
-  if (fault.verdict === 'not-evaluated')
+  if (fault.verdict === 'not-evaluated') {
     lines.push(`      <skipped message="${xml(messageOf(fault))}"/>`)
+  }
   lines.push('    </testcase>')
   return lines
 }

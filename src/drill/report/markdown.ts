@@ -137,13 +137,14 @@ export const reportMarkdown = (report: DrillReport): string => {
   const explained = report.faults.flatMap((fault) =>
     explanationsOf(fault).map((text) => [md(fault.title), md(text)]),
   )
-  if (explained.length > 0)
+  if (explained.length > 0) {
     lines.push(
       '## Causes of the outages',
       '',
       ...table(['Fault', 'Finding of quorate doctor'], explained),
       '',
     )
+  }
 
   lines.push(
     '## Failure domains',

@@ -38,11 +38,12 @@ export const mergeRepeats = (runs: readonly FaultReport[]): FaultReport => {
   if (runs.length === 1) return shown
 
   const reasons = [...shown.reasons]
-  if (failed.length > 0)
+  if (failed.length > 0) {
     reasons.push({
       kind: 'repeat-failed',
       says: `${failed.length} of ${plural(runs.length, 'run')} failed; the worst is shown`,
     })
+  }
 
   return {
     ...shown,

@@ -76,8 +76,9 @@ const lackOf = (
   { verdict, says, next, evidence, drilledAt }: Finding,
   maxAgeDays: number,
 ): string => {
-  if (verdict !== 'True')
+  if (verdict !== 'True') {
     return `${says ?? (verdict === 'False' ? 'it failed' : 'its result is unknown')}${next ? `. Next: ${next}` : ''}`
+  }
 
   return drilledAt
     ? `its drill is more than ${maxAgeDays} days old. Next: drill again`
@@ -123,18 +124,20 @@ export const scoreOf = (
     because.push(`at most ${to}: ${why}`)
   }
 
-  if (lost.length > 0)
+  if (lost.length > 0) {
     limit(capOfSinglePoint, `the cluster does not survive the loss of ${named(lost)}`)
+  }
   if (domains.length === 0) limit(capOfUnproven, 'no failure domain was drilled')
 
-  if (unproven.length > 0)
+  if (unproven.length > 0) {
     limit(
       capOfUnproven,
       `redundancy not proven for ${named(unproven)}. Next: a drill with all faults`,
     )
+  }
 
   if (controls !== 'passed') limit(capOfUnproven, 'the controls were not run')
-  if (controls === 'failed')
+  if (controls === 'failed') {
     return {
       value: Math.min(cap, share),
       void: true,
@@ -143,11 +146,13 @@ export const scoreOf = (
       because: ['a control failed'],
       findings: levels,
     }
+  }
 
   for (const finding of levels) {
     const points = ((finding.weight - shareOf(finding)) / total) * 100
-    if (points > 0)
+    if (points > 0) {
       because.push(`${points.toFixed(1)} missing for ${finding.id}: ${lackOf(finding, maxAgeDays)}`)
+    }
   }
 
   if (findings.length === 0) because.push('there are no findings')

@@ -101,19 +101,21 @@ const sentenceOf = (
 
   const lost = of('disproved')
   const open = of('not proven')
-  if (unsafe > 0)
+  if (unsafe > 0) {
     return {
       tone: 'bad',
       label: 'Writes not safe',
       sentence: `${name} lost or corrupted acknowledged writes in ${plural(unsafe, 'fault')}.`,
     }
+  }
 
-  if (lost.length === 0 && controls === 'failed')
+  if (lost.length === 0 && controls === 'failed') {
     return {
       tone: 'open',
       label: 'No result',
       sentence: `Nothing is proven about ${name}: ${controlFailureOf(report.faults)}.`,
     }
+  }
 
   if (lost.length > 0) {
     const what = lost.length === 1 ? 'a single point' : `${lost.length} single points`
@@ -124,56 +126,63 @@ const sentenceOf = (
     }
   }
 
-  if (faults.failed > 0)
+  if (faults.failed > 0) {
     return {
       tone: 'bad',
       label: 'Limit exceeded',
       sentence: `${name} survived every fault, but exceeded a limit in ${plural(faults.failed, 'fault')}.`,
     }
+  }
 
-  if (report.domains.length === 0 || faults.passed === 0)
+  if (report.domains.length === 0 || faults.passed === 0) {
     return {
       tone: 'open',
       label: 'Not proven',
       sentence: `Nothing is proven about ${name}: ${faults.total === 0 ? 'no fault was injected' : 'no fault could be evaluated'}.`,
     }
+  }
 
   const [failing] = applicationsWith(report, 'fail')
-  if (failing)
+  if (failing) {
     return {
       tone: 'bad',
       label: 'Application failed',
       sentence: `${name} survived ${faultsInWords(faults.passed)}, but ${failing.url} ${failing.says}.`,
     }
+  }
 
-  if (faults.open > 0)
+  if (faults.open > 0) {
     return {
       tone: 'open',
       label: 'Not proven',
       sentence: `${name} survived every fault that could be evaluated; ${plural(faults.open, 'fault')} could not.`,
     }
+  }
 
-  if (controls !== 'passed')
+  if (controls !== 'passed') {
     return {
       tone: 'open',
       label: 'Not proven',
       sentence: `${name} survived every fault, but nothing is proven without the controls, which test the measurements.`,
     }
+  }
 
   const [unknown] = applicationsWith(report, 'not-evaluated')
-  if (unknown)
+  if (unknown) {
     return {
       tone: 'open',
       label: 'Not proven',
       sentence: `${name} survived every fault, but ${unknown.url} ${unknown.says}.`,
     }
+  }
 
-  if (open.length > 0)
+  if (open.length > 0) {
     return {
       tone: 'good',
       label: 'Passed',
       sentence: `${name} survived ${faultsInWords(faults.passed)} without losing a write.`,
     }
+  }
 
   const zones = report.domains.some((domain) => domain.kind === 'zone')
   return {

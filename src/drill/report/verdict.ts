@@ -84,16 +84,17 @@ const outageReasons = (fault: Unjudged, headline: ProbeResult): Reason[] => {
         ? 'did not recover'
         : 'recovered only after the fault was reverted'
     reasons.push({ kind: 'service-never-returned', says: `${headline.probe}: service ${how}` })
-  } else if (worstMs !== null && outageMs > worstMs + headline.uncertaintyMs)
+  } else if (worstMs !== null && outageMs > worstMs + headline.uncertaintyMs) {
     reasons.push({
       kind: 'outage-over-budget',
       says: `${headline.probe}: ${milliseconds(outageMs)} ${what}, predicted at most ${milliseconds(worstMs)}`,
     })
-  else if (seriousMs !== undefined && outageMs >= seriousMs)
+  } else if (seriousMs !== undefined && outageMs >= seriousMs) {
     reasons.push({
       kind: 'outage-serious',
       says: `${headline.probe}: ${milliseconds(outageMs)} ${what}; one fault must cause less than ${milliseconds(seriousMs)}`,
     })
+  }
 
   return reasons
 }
@@ -101,8 +102,13 @@ const outageReasons = (fault: Unjudged, headline: ProbeResult): Reason[] => {
 const budgetReasons = ({ measured }: Unjudged, headlines: readonly ProbeResult[]): Reason[] =>
   measured.flatMap((result): Reason[] => {
     const { probe, budgetMs, spanMs, uncertaintyMs } = result
-    if (headlines.includes(result) || budgetMs === undefined || spanMs <= budgetMs + uncertaintyMs)
+    if (
+      headlines.includes(result) ||
+      budgetMs === undefined ||
+      spanMs <= budgetMs + uncertaintyMs
+    ) {
       return []
+    }
 
     return [
       {
@@ -141,17 +147,19 @@ const overloadReasons = ({ measured }: Unjudged, headline: ProbeResult): Reason[
     measured.find(({ probe }) => probe === 'new connection')?.errors ?? {},
   )
   const rejected = errors.reduce((sum, [why, times]) => sum + (isRejection(why) ? times : 0), 0)
-  if (rejected > 0)
+  if (rejected > 0) {
     reasons.push({
       kind: 'connections-rejected',
       says: `${plural(rejected, 'new connection')} rejected, although the API servers were only slow`,
     })
+  }
 
-  if (headline.failed > 0 && headline.returnedMs === undefined)
+  if (headline.failed > 0 && headline.returnedMs === undefined) {
     reasons.push({
       kind: 'service-never-returned',
       says: `${headline.probe}: service did not recover after the overload`,
     })
+  }
 
   return reasons
 }
@@ -174,24 +182,27 @@ const holderReasons = ({ virtualIp, apiExpected, effectProof }: Unjudged): Reaso
     ]
   }
 
-  if (splitMs > (possibleSplitMs === undefined ? (virtualIp.splitLimitMs ?? splitLimitMs) : 0))
+  if (splitMs > (possibleSplitMs === undefined ? (virtualIp.splitLimitMs ?? splitLimitMs) : 0)) {
     return [
       {
         kind: 'virtual-ip-split',
         says: `two machines held the virtual IP for ${milliseconds(splitMs)}`,
       },
     ]
+  }
 
-  if (possibleSplitMs)
+  if (possibleSplitMs) {
     return [
       {
         kind: 'virtual-ip-unknown',
         says: `for ${milliseconds(possibleSplitMs)}, the samples of the balancers do not rule out two holders of the virtual IP`,
       },
     ]
+  }
 
-  if (apiExpected === 'unreachable' && effectProof.proven && gapMs === 0)
+  if (apiExpected === 'unreachable' && effectProof.proven && gapMs === 0) {
     return [{ kind: 'virtual-ip-kept', says: 'a balancer kept the virtual IP without a majority' }]
+  }
 
   return []
 }
@@ -218,11 +229,12 @@ const afterReasons = (fault: Unjudged): Reason[] => {
   }
 
   reasons.push(...holderReasons(fault))
-  if (!undoProof.proven)
+  if (!undoProof.proven) {
     reasons.push({
       kind: 'fault-not-undone',
       says: `the end of the fault was not confirmed: ${undoProof.says}`,
     })
+  }
 
   if (!redundancy.back) {
     const missing = redundancy.claims
@@ -240,24 +252,26 @@ const afterReasons = (fault: Unjudged): Reason[] => {
     redundancy.tookMs !== undefined &&
     redundancy.limitMs !== undefined &&
     redundancy.tookMs > redundancy.limitMs
-  )
+  ) {
     reasons.push({
       kind: 'redundancy-not-back',
       says: `redundancy was restored after ${milliseconds(redundancy.tookMs)}, limit ${milliseconds(redundancy.limitMs)}`,
     })
+  }
 
   return reasons
 }
 
 /** The reason, if a class has too few samples for a verdict. */
 export const samplesOf = (headline: ProbeResult | undefined): Reason[] => {
-  if (!headline || headline.total < leastSamples)
+  if (!headline || headline.total < leastSamples) {
     return [
       {
         kind: 'too-few-samples',
         says: `${headline ? `${headline.probe} has ${headline.total} samples` : 'no requests were measured'}`,
       },
     ]
+  }
 
   const sampled = headline.total + headline.voided
   return headline.voided > sampled * voidLimit
@@ -326,15 +340,17 @@ export const evaluateFault = (fault: Unjudged): Pick<FaultReport, 'verdict' | 'r
   const reasons: Reason[] = []
   if (fault.control === 'must-hold') {
     const failed = disturbedIn(fault.measured)
-    if (failed !== undefined)
+    if (failed !== undefined) {
       reasons.push({ kind: 'control-disturbed', says: `without any fault ${failed} failed` })
-  } else if (fault.times.effectiveMs === undefined)
+    }
+  } else if (fault.times.effectiveMs === undefined) {
     reasons.push({ kind: 'not-run', says: 'the fault never took effect' })
-  else if (!fault.effectProof.proven)
+  } else if (!fault.effectProof.proven) {
     reasons.push({
       kind: 'fault-not-effective',
       says: `the effect of the fault was not confirmed: ${fault.effectProof.says}`,
     })
+  }
 
   reasons.push(...samplesOf(headline), ...unmeasured(fault.measured, headline))
   if (headline && fault.control === undefined) reasons.push(...serviceReasons(fault, headline))
@@ -343,11 +359,12 @@ export const evaluateFault = (fault: Unjudged): Pick<FaultReport, 'verdict' | 'r
     fault.control === 'must-fail' &&
     returnedInTime(fault, headline) &&
     reasons.length === 0
-  )
+  ) {
     reasons.push({
       kind: 'control-missed',
       says: `${headline.probe} measured no lasting outage during a real one, so the measurements are not reliable`,
     })
+  }
 
   // Without a fault, there is nothing to recover from.
   if (!reasons.some((reason) => reason.kind === 'not-run')) reasons.push(...afterReasons(fault))

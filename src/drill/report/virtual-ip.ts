@@ -26,8 +26,9 @@ export const holdersInWords = ({
   possibleSplitMs = 0,
   afterThawMs,
 }: VirtualIpResult): string => {
-  if (afterThawMs !== undefined && splitMs > 0)
+  if (afterThawMs !== undefined && splitMs > 0) {
     return `on two machines for ${milliseconds(afterThawMs)} after the thaw`
+  }
   if (splitMs >= 0.5) return `on two machines for ${milliseconds(splitMs)}`
 
   return possibleSplitMs > 0
@@ -48,8 +49,9 @@ export const holderLines = (
       !effectProof.proven ||
       !virtualIp ||
       (virtualIp.possibleSplitMs ?? virtualIp.afterThawMs) === undefined
-    )
+    ) {
       continue
+    }
 
     const says = holdersInWords(virtualIp)
     ids.set(says, [...(ids.get(says) ?? []), id])

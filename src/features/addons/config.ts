@@ -37,8 +37,9 @@ export const addonManifests: Rule = ({ cluster }) => {
       addonObjects(text).flatMap(
         ({ apiVersion, kind, metadata: { name, namespace = addonDefaults.namespace } }) => {
           const key = `${apiVersion.replace(/[^/]*$/, '')}${kind} ${namespace}/${name}`
-          if (seen.has(key))
+          if (seen.has(key)) {
             return [wrong('addon-repeated', at('manifests', i), { of: `${kind} ${name}` })]
+          }
 
           seen.add(key)
           return []
@@ -50,8 +51,9 @@ export const addonManifests: Rule = ({ cluster }) => {
 
 const sourceFault = ({ chart, path, repository, version }: Chart): string | undefined => {
   if (path !== undefined) {
-    if (chart ?? repository ?? version)
+    if (chart ?? repository ?? version) {
       return 'it has path, which excludes chart, repository and version'
+    }
 
     return existsSync(path) && !path.endsWith('.tgz') && !existsSync(`${path}/Chart.yaml`)
       ? `${path} has no Chart.yaml`
@@ -59,10 +61,11 @@ const sourceFault = ({ chart, path, repository, version }: Chart): string | unde
   }
 
   if (chart === undefined) return 'it has neither chart nor path'
-  if (chart.includes('/') === (repository !== undefined))
+  if (chart.includes('/') === (repository !== undefined)) {
     return repository
       ? `with repository, chart is only a name, not ${chart}`
       : `nothing says which repository has ${chart}`
+  }
 
   return /^v?\d+\.\d+\.\d+([-+][\w.+-]+)?$/.test(version ?? '')
     ? undefined

@@ -101,11 +101,13 @@ export const unreadyReason = (object: KubernetesObject): string | undefined => {
     status.conditions?.find((found) => found.type === type)
 
   const awaited = conditions[fullKindOf(object)]
-  if (awaited && !spec.suspend && condition(awaited)?.status !== 'True')
+  if (awaited && !spec.suspend && condition(awaited)?.status !== 'True') {
     return (condition('Failed') ?? condition(awaited))?.message ?? `not ${awaited}`
+  }
   if (object.apiVersion !== 'apps/v1' || !workloads.includes(object.kind)) return undefined
-  if ((status.observedGeneration ?? 0) < Number(object.metadata.generation))
+  if ((status.observedGeneration ?? 0) < Number(object.metadata.generation)) {
     return 'its controller has not seen it yet'
+  }
 
   const [desired = 0, updated = 0, ready = 0] =
     object.kind === 'DaemonSet'
@@ -236,8 +238,9 @@ export const unreadyAddons = async (
   const charts = (addons?.charts ?? []).map(
     async ({ name, namespace = addonDefaults.namespace }) => {
       const [last] = await findRelease(client, { name, namespace }, call)
-      if (last?.status !== 'deployed')
+      if (last?.status !== 'deployed') {
         return [`release ${namespace}/${name}: ${last?.status ?? 'not installed'}`]
+      }
 
       return [
         ...(await missing(chartObjects(last.manifest, namespace))),

@@ -28,16 +28,18 @@ const subnetFault = (field: keyof Ipv6Subnets, found: string): Finding | undefin
   const path = [...sectionPath, field]
   const example = `write one such as ${defaultIpv6Subnets[field]}`
   const subnet = parseIpv6Subnet(found)
-  if (!subnet || !isRoutable(subnet.first))
+  if (!subnet || !isRoutable(subnet.first)) {
     return unusable(path, `is "${found}", which is no global or unique local IPv6 subnet`, example)
+  }
 
   const [shortest, longest] = prefixLengths[field]
-  if (subnet.length < shortest || subnet.length > longest)
+  if (subnet.length < shortest || subnet.length > longest) {
     return unusable(
       path,
       `is ${found}, but must be between a /${shortest} and a /${longest}`,
       example,
     )
+  }
 
   const hasHostBits = parseIpv6(found.replace(/\/.*/, '')) !== subnet.first
   return hasHostBits
@@ -56,24 +58,27 @@ const validSubnet = (
 export const ipv6SubnetsUsable: Rule = ({ cluster, wire }) => {
   const { ipv6, plugin } = cluster.network
   if (!ipv6) return []
-  if (wire.spec.controlPlane?.hosted)
+  if (wire.spec.controlPlane?.hosted) {
     return [
       {
         ...unusable(sectionPath, 'is not supported with a hosted control plane', 'remove it'),
         atKey: true,
       },
     ]
+  }
 
   const [pods, services] = subnetFields.map((field) => validSubnet(cluster, field))
-  if (!pods || !services)
+  if (!pods || !services) {
     return subnetFields.flatMap(
       (field) => subnetFault(field, ipv6[field] ?? defaultIpv6Subnets[field]) ?? [],
     )
+  }
 
-  if (pods.first <= services.last && services.first <= pods.last)
+  if (pods.first <= services.last && services.first <= pods.last) {
     return [
       unusable(sectionPath, 'has subnets of pods and Services that overlap', 'change one of them'),
     ]
+  }
 
   const room = 2 ** (64 - pods.length)
   const without = nodes(cluster).find(
@@ -101,16 +106,17 @@ export const ipv6AddressesUsable: Rule = ({ cluster }) => {
   ]
 
   const given = owners.flatMap(({ path, found }) => (found ? [{ path, found }] : []))
-  if (!isDualStack(cluster))
+  if (!isDualStack(cluster)) {
     return given
       .slice(0, 1)
       .map(({ path }) =>
         unusable(path, 'has no effect without spec.network.ipv6', 'add "ipv6: {}" to spec.network'),
       )
+  }
 
   return given.flatMap(({ path, found }, i): Finding[] => {
     const address = parseIpv6(found)
-    if (address === undefined || !isRoutable(address))
+    if (address === undefined || !isRoutable(address)) {
       return [
         unusable(
           path,
@@ -118,10 +124,12 @@ export const ipv6AddressesUsable: Rule = ({ cluster }) => {
           'write one such as fd00:10:99::21, without a prefix length',
         ),
       ]
+    }
 
     const twin = given.slice(0, i).find((other) => other.found === found)
-    if (twin)
+    if (twin) {
       return [unusable(path, `is ${found}, as is ${pathText(twin.path)}`, 'choose another address')]
+    }
 
     const around = subnetFields.find((field) => {
       const subnet = validSubnet(cluster, field)
@@ -144,7 +152,7 @@ export const ipv6AddressesPresent: Rule = ({ cluster, wire }) => {
   if (!isDualStack(cluster) || wire.spec.controlPlane?.hosted) return []
 
   const hasSecond = cluster.endpoint.ipv6Address !== undefined
-  if (hasSecond && !getVipManager(cluster)?.rules.movesIpv6)
+  if (hasSecond && !getVipManager(cluster)?.rules.movesIpv6) {
     return [
       unusable(
         virtualIpPath,
@@ -152,6 +160,7 @@ export const ipv6AddressesPresent: Rule = ({ cluster, wire }) => {
         'remove it, or choose another balancer',
       ),
     ]
+  }
 
   const needing = [...nodes(cluster), ...(hasSecond ? balancers(cluster) : [])]
   return cluster.machines.flatMap((machine, i) =>

@@ -48,7 +48,7 @@ const replicas = defineCheck({
       const on = [...new Set(ready.flatMap((pod) => (pod.node ? [pod.node] : [])))].sort()
       const late = pods.find((pod) => !pod.ready)
 
-      if (ready.length < desired)
+      if (ready.length < desired) {
         return wrong(
           component,
           `${ready.length} of ${desired} Ready${late ? `; ${late.name}: ${late.reason || late.phase || 'not ready'}` : ''}`,
@@ -56,9 +56,11 @@ const replicas = defineCheck({
             machine: late?.node ?? hosted.host.name,
           },
         )
+      }
 
-      if (on.length < desired)
+      if (on.length < desired) {
         return wrong(component, `on ${listed(on)} only`, { machine: on[0] ?? hosted.host.name })
+      }
 
       return fine(component, listed(on))
     })
@@ -175,8 +177,9 @@ const address = defineCheck({
   applies: (cluster) => cluster.hosted?.service.type === 'LoadBalancer',
   judge: (cluster, _observed, { hosted: facts }) => {
     const service = cluster.hosted?.service
-    if (!facts || service?.type !== 'LoadBalancer')
+    if (!facts || service?.type !== 'LoadBalancer') {
       return checkUnknown('the host cluster was not queried')
+    }
 
     const machine = cluster.hosted?.host.name ?? ''
     const given = facts.addresses.includes(service.address)

@@ -95,7 +95,7 @@ const poolHolds = (host: Cluster, address: string): boolean => {
 export const hostedService: Rule = ({ cluster: { hosted }, wire }): Finding[] => {
   const written = wire.spec.controlPlane?.hosted?.service ?? {}
   const kind = written.type ?? 'NodePort'
-  if (kind === 'NodePort' && written.address !== undefined)
+  if (kind === 'NodePort' && written.address !== undefined) {
     return [
       wrong('field-of-other-service-type', hostedPath('service', 'address'), {
         field: 'address',
@@ -103,8 +103,9 @@ export const hostedService: Rule = ({ cluster: { hosted }, wire }): Finding[] =>
         wanted: 'port',
       }),
     ]
+  }
 
-  if (kind === 'LoadBalancer' && written.port !== undefined)
+  if (kind === 'LoadBalancer' && written.port !== undefined) {
     return [
       wrong('field-of-other-service-type', hostedPath('service', 'port'), {
         field: 'port',
@@ -112,6 +113,7 @@ export const hostedService: Rule = ({ cluster: { hosted }, wire }): Finding[] =>
         wanted: 'address',
       }),
     ]
+  }
 
   if (!hosted) return []
 
@@ -255,8 +257,9 @@ export const hostIsAvailable: Rule = ({ cluster: { hosted, machines } }) => {
   if (
     machines.some((machine) => machine.zone) &&
     !hosted.host.machines.some((machine) => machine.zone)
-  )
+  ) {
     weak.push('no zones')
+  }
 
   return weak.length === 0
     ? []

@@ -55,8 +55,9 @@ export const observeHosted = async (
 export const hostedParts = {
   hosted: {
     look: async (ctx) => {
-      if (!ctx.connections.host)
+      if (!ctx.connections.host) {
         throw new Error('there are no keys of the host cluster on this computer')
+      }
       return { hosted: await observeHosted(ctx.cluster, ctx.connections.host, ctx) }
     },
     spacing: 1,

@@ -30,10 +30,11 @@ export const followHostedPods = (
         fallBackTo(undefined),
       )
       for (const { name, node } of facts?.pods ?? []) if (node !== undefined) nodes.set(name, node)
-      if (facts)
+      if (facts) {
         servers = podsOf(facts, 'kube-apiserver').flatMap(({ node, phase }) =>
           phase === 'Running' && node !== undefined ? [node] : [],
         )
+      }
 
       await pause(everyMs, signal)
     }

@@ -11,7 +11,7 @@ export const metricsPossible: Rule = ({ cluster, wire }) => {
   if (!hasMetrics(cluster)) return []
 
   const path = ['spec', 'metrics']
-  if (wire.spec.controlPlane?.hosted)
+  if (wire.spec.controlPlane?.hosted) {
     return [
       impossible(
         path,
@@ -19,9 +19,10 @@ export const metricsPossible: Rule = ({ cluster, wire }) => {
         'remove spec.metrics, and use quorate exporter',
       ),
     ]
+  }
 
   const found: Finding[] = []
-  if (cluster.metrics?.statsPage && !scrapeTargets(cluster).some(({ job }) => job === 'haproxy'))
+  if (cluster.metrics?.statsPage && !scrapeTargets(cluster).some(({ job }) => job === 'haproxy')) {
     found.push(
       impossible(
         [...path, 'statsPage'],
@@ -29,8 +30,9 @@ export const metricsPossible: Rule = ({ cluster, wire }) => {
         'remove statsPage',
       ),
     )
+  }
 
-  if (cluster.etcd.extraArgs?.['listen-metrics-urls']?.includes('127.0.0.1'))
+  if (cluster.etcd.extraArgs?.['listen-metrics-urls']?.includes('127.0.0.1')) {
     found.push(
       impossible(
         path,
@@ -38,6 +40,7 @@ export const metricsPossible: Rule = ({ cluster, wire }) => {
         'remove that flag',
       ),
     )
+  }
 
   return found
 }

@@ -69,15 +69,17 @@ const readLogin = async ({
  * that serves others.
  */
 const refuseOwnersFile = async (file: string): Promise<void> => {
-  if (existsSync(file) && !(await readFile(file, 'utf8')).startsWith(writtenBy))
+  if (existsSync(file) && !(await readFile(file, 'utf8')).startsWith(writtenBy)) {
     throw problemError('prometheus-config-exists', { file })
+  }
 }
 
 const write = async (directory: string, files: readonly MonitoringFile[]): Promise<void> => {
   try {
     await mkdir(directory, { recursive: true })
-    for (const { name, content, mode } of files)
+    for (const { name, content, mode } of files) {
       await replaceFile(join(directory, name), content, { mode })
+    }
   } catch (cause) {
     throw problemError(
       'file-access-failed',
@@ -101,16 +103,18 @@ export const metricsConfig = async (
   if (
     exporter !== undefined &&
     !(/^([\w.-]+|\[[\da-f:]+\]):\d+$/i.test(exporter) && URL.canParse(`http://${exporter}`))
-  )
+  ) {
     throw refuse(
       `--exporter ${exporter} is not HOST:PORT`,
       'give the address that quorate exporter prints, without http:// and /metrics',
     )
+  }
 
   const target = await findRunning(file, options.emit)
   const { cluster } = target
-  if (!hasMetrics(cluster) && exporter === undefined)
+  if (!hasMetrics(cluster) && exporter === undefined) {
     throw problemError('metrics-not-enabled', { cluster: cluster.name })
+  }
 
   const folder = resolve(request.out)
   await refuseOwnersFile(join(folder, 'prometheus.yml'))

@@ -68,10 +68,11 @@ export const withMetrics = (configure: StepWork): StepWork => ({
 
     const { stdout } = await ctx.fleet.machine(machine).sh(script, { timeoutMs: 120_000 })
     ctx.forget(machine)
-    for (const reason of stdout.split('\n').filter(Boolean))
+    for (const reason of stdout.split('\n').filter(Boolean)) {
       ctx.emit({
         type: 'warned',
         problem: problem('metrics-not-served', { reason }, { machine, severity: 'warning' }),
       })
+    }
   },
 })

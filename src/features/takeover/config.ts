@@ -12,8 +12,9 @@ const cutOf = (text: string, map: YAMLMap, field: string): Cut[] => {
   const [from] = pair.key.range
   const to = from + text.slice(from, pair.value.range[1]).trimEnd().length
   const lineStart = text.lastIndexOf('\n', from - 1) + 1
-  if (!map.flow && text.slice(lineStart, from).trim() === '')
+  if (!map.flow && text.slice(lineStart, from).trim() === '') {
     return [[lineStart, text.indexOf('\n', to) + 1 || text.length]]
+  }
 
   // The next field takes the place of the first one, which may follow a dash or a brace.
   const [first, next] = map.items.map(({ key }) => (isScalar(key) ? key.range?.[0] : undefined))

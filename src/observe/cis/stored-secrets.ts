@@ -21,8 +21,9 @@ const countOn = async (
   const page = { ...options, rangeEnd: `${directory}0`, limit: pageSize, serializable: true }
   for (let from = `${directory}/`; ; ) {
     const { kvs, more } = await client.range(from, page)
-    for (const provider of kvs.map(({ value }) => providerOf(value)))
+    for (const provider of kvs.map(({ value }) => providerOf(value))) {
       counts[provider] = (counts[provider] ?? 0) + 1
+    }
     if (!more) return counts
 
     from = `${kvs.at(-1)?.key}\0`

@@ -17,8 +17,9 @@ export const interfaceOf = (
     Object.entries(facts.addresses).find(([, list]) =>
       list.some((one) => one.split('/')[0] === address),
     ) ?? []
-  if (found === undefined && hasVirtualIp(cluster) && roles.includes('balancer'))
+  if (found === undefined && hasVirtualIp(cluster) && roles.includes('balancer')) {
     throw problemError('address-on-no-interface', { address }, { machine: name })
+  }
 
   return found ?? ''
 }

@@ -10,8 +10,9 @@ import { loadBuiltIn } from './built-in.js'
 
 /** Throws cluster-only-observed if the word is no file, but the name of an observed cluster. */
 export const refuseObservedName = async (file: string): Promise<void> => {
-  if (/^[a-z0-9-]+$/.test(file) && !existsSync(file))
+  if (/^[a-z0-9-]+$/.test(file) && !existsSync(file)) {
     await requireNotObserved(stateOf(file, 'hosts'))
+  }
 }
 
 /**
@@ -28,8 +29,9 @@ export const loadOrDefault = async (
   await refuseObservedName(file)
   const { cluster, problems } = await loadClusterFile(file, findRecordedHost(only))
   const errors = problems.filter((problem) => problem.severity === 'error')
-  if (errors.length > 0 || !cluster)
+  if (errors.length > 0 || !cluster) {
     throw new AggregateError(errors.map((error) => new ProblemError(error)))
+  }
 
   for (const warning of problems) emit({ type: 'warned', problem: warning })
   return cluster

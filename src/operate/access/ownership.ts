@@ -121,13 +121,14 @@ export const foreignMachines = ({ cluster, owners, authorities }: Asked): Proble
   const isWhole = members.every(
     ({ owner }) => owner.name === cluster.name && owner.authority === first.owner.authority,
   )
-  if (isWhole)
+  if (isWhole) {
     return [
       problem('cluster-not-known-here', {
         cluster: cluster.name,
         address: addressOf(cluster, first.name),
       }),
     ]
+  }
 
   return foreign.map(({ name, owner }) =>
     problem(

@@ -161,12 +161,13 @@ export const openSession = async (
 
     // Without a response, nothing may be changed. The failure is not cached, so the next step
     // requests the facts again.
-    if (!seen.reachable && !options.readOnly)
+    if (!seen.reachable && !options.readOnly) {
       throw problemError(
         'machine-unreachable',
         { address: machine.address, reason: seen.error ?? 'no answer' },
         { machine: name },
       )
+    }
 
     return seen
   })
@@ -180,11 +181,12 @@ export const openSession = async (
       !options.readOnly &&
       traits.processors === 1 &&
       controlPlanes(cluster).some((machine) => machine.name === name)
-    )
+    ) {
       options.emit({
         type: 'warned',
         problem: problem('one-processor', {}, { machine: name, severity: 'warning' }),
       })
+    }
 
     return secret ? [...plain, ...secret] : undefined
   })
@@ -285,7 +287,8 @@ export const currentAccess = async ({
 }: Pick<Session, 'cluster' | 'pki' | 'credentials' | 'connections'>): Promise<
   Credentials & { connections: Connections }
 > => {
-  if (!credentials || !connections)
+  if (!credentials || !connections) {
     throw problemError('cluster-not-built', { cluster: cluster.name })
+  }
   return { ...(pki ? await issueCredentials(pki, cluster) : credentials), connections }
 }

@@ -45,8 +45,9 @@ const find = async (
     ((await choose(stateOf(named.name, named.place))) ??
       (await readObserved(stateOf(named.name, named.place))))
   if (known) return targetOf(known.cluster, named.place)
-  if (fileOrName !== undefined && /^[a-z0-9-]+$/.test(fileOrName) && !existsSync(fileOrName))
+  if (fileOrName !== undefined && /^[a-z0-9-]+$/.test(fileOrName) && !existsSync(fileOrName)) {
     throw problemError('unknown-cluster', { name: fileOrName })
+  }
 
   const cluster = await loadOrDefault(fileOrName, emit, only)
   return targetOf(cluster, only ?? placeOf(cluster))
@@ -153,11 +154,12 @@ export const withSession = async <T>(
 /** Opens a read-only session, which the caller closes. Warns of CAs that have expired. */
 export const openReader = async (target: Target, options: ReaderOptions): Promise<Session> => {
   const session = await openSession(target, { bundleDigest: '', ...options, readOnly: true })
-  for (const expired of session.pki?.expired() ?? [])
+  for (const expired of session.pki?.expired() ?? []) {
     options.emit({
       type: 'warned',
       problem: problem('authority-expired', expired, { severity: 'warning' }),
     })
+  }
 
   return session
 }

@@ -56,23 +56,26 @@ export const readObservedFiles = async ({
 
   signal?.throwIfAborted()
   const planes = responses.filter(({ machine }) => machine.roles.includes('control-plane'))
-  if (planes.every(({ answer }) => typeof answer === 'string'))
+  if (planes.every(({ answer }) => typeof answer === 'string')) {
     throw problemError('backup-without-keys', {
       reason: planes.map(({ machine, answer }) => `${machine.name}: ${answer}`).join('; '),
     })
+  }
 
   const files: Record<string, Buffer> = {}
   for (const { machine, answer } of responses) {
-    if (typeof answer === 'string')
+    if (typeof answer === 'string') {
       emit({
         type: 'note',
         level: 'warning',
         text: `the backup lacks the files of ${machine.name}: ${answer}`,
       })
+    }
     // A name in a tar archive has at most 100 bytes.
-    else
+    else {
       files[`${machinesDir}${machine.name.length > 80 ? machine.address : machine.name}.tar.gz`] =
         answer
+    }
   }
 
   return files

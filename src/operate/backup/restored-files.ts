@@ -52,8 +52,9 @@ export const takeSecretFiles = async (
 
     const present = (await read(path)) ?? (await read(copyPath(state.pki, name)))
     if (present === undefined && saved !== undefined) await keepSecretFile(state.pki, name, saved)
-    if (flag === encryptionFlag && present !== undefined)
+    if (flag === encryptionFlag && present !== undefined) {
       refusals.push(...(await refusalsFor(path, present)))
+    }
   }
 
   return refusals

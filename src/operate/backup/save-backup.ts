@@ -165,8 +165,9 @@ const manifestOf = (
  */
 const collectObserved = async (session: Session, snapshotPath: string): Promise<Collected> => {
   const { cluster, ctx, state, credentials } = session
-  if (!credentials || ctx.etcd.length === 0)
+  if (!credentials || ctx.etcd.length === 0) {
     throw problemError('etcd-is-external', { cluster: cluster.name })
+  }
 
   const at = new Date().toISOString()
   const snapshot = await takeSnapshot(ctx, snapshotPath)
@@ -197,8 +198,9 @@ const collect = async (
 
   // Users may depend on a cluster whose first build was not completed.
   const applied = (await readApplied(state)) ?? begun
-  if (!applied || ctx.etcd.length === 0)
+  if (!applied || ctx.etcd.length === 0) {
     throw problemError('cluster-not-built', { cluster: cluster.name })
+  }
 
   if (begun && begun !== applied) {
     const text = `${describeChange(begun)} was not completed, so the backup has the cluster file from before it. Complete the change, then create another backup`
@@ -208,8 +210,9 @@ const collect = async (
   const at = new Date().toISOString()
   const secretKeys = sharedText(await readEncryption(state.pki))
   const snapshot = await takeSnapshot(ctx, snapshotPath)
-  if (secretKeys !== sharedText(await readEncryption(state.pki)))
+  if (secretKeys !== sharedText(await readEncryption(state.pki))) {
     throw problemError('keys-changed-during-backup')
+  }
 
   const [cas, leaves, flags] = await Promise.all([
     exportCAs(state.pki),
@@ -271,8 +274,9 @@ export const readFlagFiles = async (
   return Object.fromEntries(
     texts.flatMap(({ flag, text }) => {
       const path = last[flag]
-      if (text === undefined && path)
+      if (text === undefined && path) {
         throw problemError('backup-file-missing', { path, flag }, { machine })
+      }
       return text === undefined ? [] : [[flagsDir + flag, text]]
     }),
   )

@@ -23,8 +23,9 @@ export const recordRestore = async (
 ): Promise<void> => {
   await recordRestoreStage(target, stage === 'done' ? undefined : { backup, stage })
   // From now on, the cluster has data that must not be lost.
-  if (stage === 'follow' || stage === 'done')
+  if (stage === 'follow' || stage === 'done') {
     await replaceFile(target.state.served, `${new Date().toISOString()}\n`)
+  }
 }
 
 const evidenceOf: Record<UnfinishedRestore['stage'], string> = {

@@ -19,8 +19,9 @@ export const silentHosts = async (
     if (
       needed.includes(machine) ||
       (await respondsEventually(fleet.machine(machine.name), goneAfterMs, clock))
-    )
+    ) {
       return []
+    }
 
     return [machine.name]
   })

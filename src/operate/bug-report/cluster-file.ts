@@ -70,8 +70,9 @@ const filterField = (file: unknown, value: unknown, path: FieldPath): unknown =>
   if (isMapping(value)) return filterMapping(file, value, path)
 
   const schema = schemaAt(wireSchema, file, path)
-  if (Array.isArray(value) && schema instanceof z.ZodArray)
+  if (Array.isArray(value) && schema instanceof z.ZodArray) {
     return value.map((item, index) => filterField(file, item, [...path, index]))
+  }
 
   const field = formatPath(path)
   if (componentSettings.test(field)) return filterSetting(String(path.at(-1)), value)
@@ -81,8 +82,9 @@ const filterField = (file: unknown, value: unknown, path: FieldPath): unknown =>
   )
   if (schema && hasNoFreeText && z.safeParse(schema, value).success) return value
 
-  if (typeof value === 'object' || !publicFields.some((pattern) => pattern.test(field)))
+  if (typeof value === 'object' || !publicFields.some((pattern) => pattern.test(field))) {
     return hidden
+  }
 
   return nameOrAddress.test(String(value)) ? value : (filterUrl(String(value)) ?? hidden)
 }

@@ -54,8 +54,9 @@ const lastEvents = async (path: string): Promise<unknown[]> => {
 
 const archiveOf = async (files: ReadonlyMap<string, string>): Promise<Buffer> => {
   const chunks: Buffer[] = []
-  for (const [name, content] of files)
+  for (const [name, content] of files) {
     await tarText(async (chunk) => void chunks.push(chunk), `quorate-report/${name}`, content)
+  }
   return gzipSync(Buffer.concat([...chunks, tarEnd()]))
 }
 

@@ -31,8 +31,9 @@ const mapValues = (record: object, map: (key: string, value: unknown) => unknown
 /** Filters an event or a check result. The text of a field that is not listed above is hidden. */
 export const filterRecord = (value: unknown, names: PublicNames, field = ''): unknown => {
   if (Array.isArray(value)) return value.map((item) => filterRecord(item, names, field))
-  if (isMapping(value) && field === 'data')
+  if (isMapping(value) && field === 'data') {
     return mapValues(value, (key, item) => filterProblemValue(key, item, names))
+  }
   if (isMapping(value)) return mapValues(value, (key, item) => filterRecord(item, names, key))
   if (typeof value !== 'string') return value
 
@@ -43,8 +44,9 @@ export const filterRecord = (value: unknown, names: PublicNames, field = ''): un
 
 /** Says why a part of the report is missing. */
 export const filterError = (error: unknown, names: PublicNames): string => {
-  if (error instanceof AggregateError && error.errors.length > 0)
+  if (error instanceof AggregateError && error.errors.length > 0) {
     return error.errors.map((inner) => filterError(inner, names)).join('; ')
+  }
   if (!(error instanceof ProblemError)) return filterLog(errorText(error), names)
 
   // The message of a problem in the cluster file quotes the file.

@@ -19,21 +19,25 @@ export const warnOfBaseline = (
   const { kind } = baseline.intent
   if (kind !== 'apply' && kind !== 'maintenance') return
 
-  for (const machine of excused.workers)
+  for (const machine of excused.workers) {
     emit({ type: 'warned', problem: problem('worker-left-out', {}, { machine, severity }) })
+  }
 
   const failures = failuresOf(baseline).filter(
     (result) => result.verdict === 'False' && excused.claims[result.id] !== undefined,
   )
-  for (const { result } of causesOf(failures))
+  for (const { result } of causesOf(failures)) {
     if (result.problem) emit({ type: 'warned', problem: { ...result.problem, severity } })
+  }
 
-  for (const { edits = [], machine } of allSteps(plan))
-    for (const { of } of edits.filter(({ kept }) => kept))
+  for (const { edits = [], machine } of allSteps(plan)) {
+    for (const { of } of edits.filter(({ kept }) => kept)) {
       emit({
         type: 'warned',
         problem: problem('edit-kept', { of }, { ...(machine ? { machine } : {}), severity }),
       })
+    }
+  }
 }
 
 /**

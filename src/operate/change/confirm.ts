@@ -5,9 +5,10 @@ import { problemError } from '../../model/problem.js'
  * name-not-confirmed.
  */
 export const requireName = (cluster: string, typed: string | undefined): void => {
-  if (typed !== cluster)
+  if (typed !== cluster) {
     throw problemError('name-not-confirmed', {
       cluster,
       given: typed === undefined ? 'nothing' : `"${typed}"`,
     })
+  }
 }

@@ -29,8 +29,9 @@ const dnsPlacementWork = ({ excused }: Session, checks: StepWork): StepWork => (
         findDeployment(client),
         findReplicaToMove(ctx),
       ])
-      if (deployment && isRollingOut(deployment))
+      if (deployment && isRollingOut(deployment)) {
         return { state: 'todo', reason: 'its pods are being replaced' }
+      }
 
       return replica
         ? {

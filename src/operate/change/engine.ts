@@ -95,29 +95,32 @@ const prepare = async (session: Session, tree: Tree): Promise<Prepared> => {
   const steps = bind(session, tree, slots)
   const atOnce = { stages: tree.stages, slots, steps, batches: [] }
 
-  if (tree.isSettled)
+  if (tree.isSettled) {
     return {
       ...atOnce,
       steps: steps.map((step) => ({ ...step, observe: async () => ({ state: 'done' }) })),
     }
+  }
 
   if (!(await ctx.inService())) return atOnce
 
   const rolling = new Set(slots.filter((slot) => slot.rollout).map((slot) => slot.id))
   const unseen = new Set<string>()
   const stopped = new Set<string>()
-  if (tree.isRunning)
+  if (tree.isRunning) {
     for (const { name } of cluster.machines) if (!(await tree.isRunning(name))) stopped.add(name)
+  }
 
   const interrupting = await Promise.all(
     steps.map(async (step) => {
       if (!rolling.has(step.id) || stopped.has(step.machine ?? '')) return []
 
       const seen = await step.observe().catch(fallBackTo(undefined))
-      if (seen)
+      if (seen) {
         return seen.state === 'todo' && seen.interrupts?.length
           ? [{ step, parts: seen.interrupts }]
           : []
+      }
 
       // The operator has confirmed that a machine with lost data does not serve. Its change repairs
       // the cluster.
@@ -225,11 +228,12 @@ export const runTree = async (
   })
   if (outcome.ok) return outcome
   if (signal?.reason instanceof ProblemError) throw signal.reason
-  if (outcome.interrupted)
+  if (outcome.interrupted) {
     throw problemError('interrupted', {
       done: outcome.results.filter((result) => result.outcome !== 'not-run').length,
       total: outcome.results.length,
     })
+  }
 
   if (
     outcome.results.every(
@@ -238,8 +242,9 @@ export const runTree = async (
         result.outcome === 'changed' ||
         tree.mayFail?.includes(result.step),
     )
-  )
+  ) {
     return outcome
+  }
 
   const failed = outcome.results.filter((result) => result.problem)
   const notRun = outcome.results.filter((result) => result.outcome === 'not-run').length

@@ -14,8 +14,9 @@ const silenceOf = ({ cluster, files, off, unanswered }: Identified, machine: Mac
   if (
     !off.includes(name) ||
     !files.some(({ machines }) => machines.some((known) => sameMachine(known, machine)))
-  )
+  ) {
     return undefined
+  }
 
   return problemError(
     'ssh-connection-failed',

@@ -67,8 +67,9 @@ export const lostWithout = (
     // A machine that does not serve has nothing to lose.
     if (
       impairedOf(baseline, provided.idleBy?.(baseline.cluster) ?? provided.claims).includes(machine)
-    )
+    ) {
       return []
+    }
 
     // An impaired machine may be stopped before any other is back.
     const down = others.filter(

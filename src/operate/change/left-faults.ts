@@ -35,12 +35,13 @@ export const revertLeftFaults = async (
     ({ id }) => id !== '?',
   )
 
-  for (const { machine, what, ok } of found)
+  for (const { machine, what, ok } of found) {
     options.emit({
       type: 'note',
       level: 'warning',
       text: `left by a drill, ${ok ? 'reverted' : 'not reverted'}: ${machine}: ${what}`,
     })
+  }
 
   if (!found.some(({ ok }) => ok)) return
 
@@ -48,8 +49,9 @@ export const revertLeftFaults = async (
     targetOf(reachedAs(cluster, running), state.place),
     options,
     async (session) => {
-      if (session.connections)
+      if (session.connections) {
         await waitForChecks(await observing(session), { deadlineMs: repairedWithinMs })
+      }
     },
   )
 }

@@ -40,8 +40,9 @@ export const changing = async <T>(
   let outcome = { ok: false, changed: 0 }
 
   try {
-    for (const { cluster, state } of clusters)
+    for (const { cluster, state } of clusters) {
       held.unshift(await takeLock(lockOf(cluster.name, state.place), verb, () => new Date()))
+    }
 
     const [{ cluster, state }] = clusters
     if (!forObserved.test(verb)) await requireNotObserved(stateOf(cluster.name, state.place))

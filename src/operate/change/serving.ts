@@ -115,8 +115,9 @@ export const observeApi = async (
   await Promise.all([
     ...[...apiServers].map(async ([machine, client]) => {
       if (!machines.has(machine)) return
-      if (!(await eventually(async () => (await client.readyz(call)).ready || undefined)))
+      if (!(await eventually(async () => (await client.readyz(call)).ready || undefined))) {
         impaired.add(machine)
+      }
     }),
     ...etcd.map(async ({ machine, client }) => {
       if (!machines.has(machine)) return

@@ -44,12 +44,13 @@ export const withStages = (
     const stage = 'step' in body ? stageOf.get(body.step) : undefined
     if (stage === undefined) return emit(body)
 
-    if (!ended.has(stage))
+    if (!ended.has(stage)) {
       emit({
         type: 'stage.started',
         stage,
         title: stages.find(({ id }) => id === stage)?.title ?? stage,
       })
+    }
 
     const periods = ended.get(stage) ?? []
     ended.set(stage, periods)
@@ -58,8 +59,9 @@ export const withStages = (
 
     const endMs = nowMs()
     periods.push([endMs - body.ms, endMs])
-    if (periods.length === sizes.get(stage))
+    if (periods.length === sizes.get(stage)) {
       emit({ type: 'stage.done', stage, ms: coveredMs(periods) })
+    }
   }
 }
 
@@ -71,8 +73,9 @@ export const collectStages = (emit: Emit): { emit: Emit; stages: StageTime[] } =
     stages,
     emit: (body: EventBody) => {
       if (body.type === 'stage.started') titles.set(body.stage, body.title)
-      if (body.type === 'stage.done')
+      if (body.type === 'stage.done') {
         stages.push({ id: body.stage, title: titles.get(body.stage) ?? body.stage, ms: body.ms })
+      }
       emit(body)
     },
   }

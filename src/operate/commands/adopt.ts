@@ -98,12 +98,13 @@ export const adopt = async (request: AdoptRequest): Promise<Adopted> => {
     const owner = await ownerOf(machine)
     const known = (owner.intended ?? owner.applied)?.cluster.name ?? owner.name
     if (known === undefined) return await takeOver(request)
-    if ((name ?? known) !== known)
+    if ((name ?? known) !== known) {
       throw problemError('invalid-usage', {
         command: 'adopt',
         what: `quorate manages this cluster as ${known}`,
         remedy: 'leave out --name',
       })
+    }
 
     return await adoptFrom(machine, ssh, request, owner)
   } finally {
@@ -121,11 +122,12 @@ export const adoptFrom = async (
   const { address } = machine
   const { applied, intended } = owner ?? (await ownerOf(machine))
   const latest = intended ?? applied
-  if (!latest)
+  if (!latest) {
     throw problemError('adopt-not-possible', {
       address,
       reason: 'it has no record of an applied cluster',
     })
+  }
 
   if (latest.cluster.hosted) {
     const reason = `its control plane is hosted in the cluster ${latest.cluster.hosted.host.name}, so no machine has its CAs`
@@ -149,12 +151,13 @@ export const adoptFrom = async (
       }))
     ) {
       const known = (await readCertificate(state.pki)) ?? ''
-      if (!isSuccessor(files['ca.crt'] ?? '', files[crossSignedName] ?? '', known))
+      if (!isSuccessor(files['ca.crt'] ?? '', files[crossSignedName] ?? '', known)) {
         throw problemError(
           'machine-of-another-cluster',
           { other: `another cluster than the ${cluster.name} that this computer knows` },
           { machine: address },
         )
+      }
 
       await replaceCAs(state.pki, files)
       await endOutdatedRotation(state.pki)
@@ -173,12 +176,13 @@ export const adoptFrom = async (
     )
     if (applied) await keepApplied(state, { ...applied, cluster: here(applied.cluster) })
 
-    if (intended)
+    if (intended) {
       await keepIntended(state, {
         ...intended,
         cluster,
         ...(intended.earlier ? { earlier: withAccess(intended.earlier, ssh) } : {}),
       })
+    }
 
     // If the first build was interrupted before an API server answered, the etcd members still have
     // to begin together.
@@ -254,17 +258,20 @@ const copySecretKeys = async (
   files: readonly Cluster[],
 ): Promise<void> => {
   const text = await machine.read(sharedKeysPath)
-  if (text) await adoptEncryption(pki, parseEncryption(text, sharedKeysPath, machine.name))
-  else if (files.some(encryptsSecrets) || (await readEncryption(pki)))
+  if (text) {
+    await adoptEncryption(pki, parseEncryption(text, sharedKeysPath, machine.name))
+  } else if (files.some(encryptsSecrets) || (await readEncryption(pki))) {
     await adoptEncryption(pki, unencrypted)
+  }
 }
 
 const copyEtcdFiles = async (machine: Machine, state: StateDir): Promise<void> => {
   await mkdir(dirname(etcdFilePath(state, etcdFiles.caFile)), { recursive: true, mode: 0o700 })
-  for (const name of Object.values(etcdFiles))
+  for (const name of Object.values(etcdFiles)) {
     await replaceFile(etcdFilePath(state, name), (await machine.read(`${pkiDir}/${name}`)) ?? '', {
       mode: 0o600,
     })
+  }
 }
 
 /** With the user's own etcd, machines have no CA for etcd. */
@@ -282,8 +289,9 @@ const casOf = async (
       )
     })
 
-    if (text === undefined)
+    if (text === undefined) {
       throw problemError('adopt-not-possible', { address, reason: `it has no ${pkiDir}/${name}` })
+    }
 
     return [name, text]
   }

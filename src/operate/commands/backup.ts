@@ -29,8 +29,9 @@ export const createBackup = async (
   request: BackupRequest,
 ): Promise<BackupMade> => {
   const target = await findBackedUp(file, request.emit)
-  if (target.cluster.etcd.external && !target.cluster.observed)
+  if (target.cluster.etcd.external && !target.cluster.observed) {
     throw problemError('etcd-is-external', { cluster: target.cluster.name })
+  }
 
   return withSession(target, request, async (session) => {
     if (!target.lab && !target.cluster.observed) await requireCurrent(target)

@@ -12,8 +12,9 @@ import type { CommandOptions } from '../options.js'
 export const checkCis = (file: string | undefined, options: CommandOptions): Promise<CisReport> =>
   withReader(file, options, async ({ cluster, fleet, credentials, connections }, target) => {
     await requireRunning(target, 'check --cis NAME')
-    if (!credentials || !connections)
+    if (!credentials || !connections) {
       throw problemError('cluster-not-built', { cluster: cluster.name })
+    }
 
     const { ca } = credentials.api
     return evaluateCis(

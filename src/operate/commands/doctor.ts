@@ -58,10 +58,11 @@ const discoverOf = async ({
     what: 'the hosts',
     reason: 'load balancers, kubelets and keys need --ssh USER@HOST',
   }
-  if (hosts.length === 0)
+  if (hosts.length === 0) {
     return ofApi
       ? { ...ofApi, unexamined: [...ofApi.unexamined, unread] }
       : readPaths(paths, cwd, signal)
+  }
 
   return (await import('../../discover/survey-cluster.js')).discoverCluster({
     ...rest,

@@ -57,8 +57,9 @@ const nameOf = async (fileOrName: string | undefined, emit: Emit): Promise<strin
     name !== undefined &&
     !isPath(fileOrName ?? '') &&
     existsSync(labPaths(stateRoot(), name).dir)
-  )
+  ) {
     return name
+  }
 
   return (await loadOrDefault(fileOrName, emit)).name
 }

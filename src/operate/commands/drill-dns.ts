@@ -34,12 +34,13 @@ export const trackDnsPlacement = async (
       const moved = await rebalanceCoredns({ ...ctx, signal })
       if (moved > 0) await waitForPods({ ...ctx, signal }, (pods) => !pods.some(isLeaving))
     } catch (error) {
-      if (!signal.aborted)
+      if (!signal.aborted) {
         emit({
           type: 'note',
           level: 'warning',
           text: `CoreDNS was not moved back to the workers: ${describeError(error)}`,
         })
+      }
     }
   }
 

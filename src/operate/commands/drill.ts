@@ -207,12 +207,13 @@ const removeNamespaces = async (
     },
   ).catch(fallBackTo<string[]>([]))
 
-  for (const name of names)
+  for (const name of names) {
     emit({
       type: 'note',
       level: 'info',
       text: `removed the Kubernetes namespace ${name} of an interrupted command`,
     })
+  }
 }
 
 /**

@@ -110,20 +110,23 @@ export const prepareAdd = async (file: string, request: AddRequest): Promise<Mac
       if (
         known &&
         (address === undefined || address === known.address || address === known.hostName)
-      )
+      ) {
         continue
+      }
 
-      if (known)
+      if (known) {
         throw problemError('machine-exists', { name, address: known.address }, { machine: name })
+      }
 
       const roles = [...(request.roles ?? rolesFor(cluster, name))]
       const zone = request.zone ?? zoneFor(cluster, roles)
-      if (address === undefined && placeOf(before) === 'hosts')
+      if (address === undefined && placeOf(before) === 'hosts') {
         throw problemError('invalid-usage', {
           command: 'machine add',
           what: `${name} has no address`,
           remedy: `write the address of the host behind the name: quorate machine add ${name}=ADDRESS`,
         })
+      }
 
       const second =
         ipv6Address ?? (placeOf(before) === 'lab' ? freeIpv6Address(cluster) : undefined)
@@ -169,8 +172,9 @@ export const prepareRemove = async (
     if (
       workers(cluster).length > 0 &&
       workers(cluster).every((worker) => names.includes(worker.name))
-    )
+    ) {
       throw problemError('removal-of-last-machine', { names: listed, role: 'worker' })
+    }
 
     return removeMachines(text, names)
   }
@@ -204,27 +208,30 @@ export const prepareMove = async (
   const edit = (text: string, cluster: Cluster): string => {
     const known = cluster.machines.find((machine) => machine.name === name)
     const isMoved = known !== undefined && address !== known.address && address !== known.hostName
-    if (isMoved && known.ssh?.address !== undefined && placeOf(cluster) === 'hosts')
+    if (isMoved && known.ssh?.address !== undefined && placeOf(cluster) === 'hosts') {
       throw problemError('invalid-usage', {
         command: 'machine replace',
         what: `the ssh.address of ${name} would still lead to the previous host`,
         remedy:
           'change address and ssh.address in the file, then run: quorate apply --remove-machines',
       })
+    }
 
-    if (ipv6Address && known && !known.ipv6Address)
+    if (ipv6Address && known && !known.ipv6Address) {
       throw problemError('invalid-usage', {
         command: 'machine replace',
         what: `${name} has no ipv6Address`,
         remedy: `write --address ${address}`,
       })
+    }
 
-    if (isMoved && known.ipv6Address && !ipv6Address && placeOf(cluster) === 'hosts')
+    if (isMoved && known.ipv6Address && !ipv6Address && placeOf(cluster) === 'hosts') {
       throw problemError('invalid-usage', {
         command: 'machine replace',
         what: `the new host of ${name} needs an IPv6 address, too`,
         remedy: `write --address ${address},IPV6`,
       })
+    }
 
     // The new host has none of the programs that the previous one kept.
     return moveMachine(

@@ -119,12 +119,13 @@ export const etcdStatus = (
     const access = accessOf(session)
     const call = { deadlineMs: 3000 }
     const list = await agreedMembers(access)
-    if (!list)
+    if (!list) {
       return Promise.all(
         access.etcd.map(async ({ machine, client }) =>
           rowOf(machine, 'no leader', await client.status(call).catch(fallBackTo(undefined))),
         ),
       )
+    }
 
     return Promise.all(
       list.members.map(async (member) => {

@@ -24,8 +24,9 @@ export const kubeconfig = (
 ): Promise<{ path: string; text: string }> =>
   withReader(file, options, async (session, target) => {
     await requireRunning(target, 'kubectl --file NAME get nodes')
-    if (!session.credentials)
+    if (!session.credentials) {
       throw problemError('cluster-not-built', { cluster: session.cluster.name })
+    }
 
     const path = await writeKubeconfig(session, await target.lab?.relayPort())
     return { path, text: await readFile(path, 'utf8') }
@@ -87,8 +88,9 @@ export const kubectl = async (
   const program = await kubectlFor(cluster, options)
   const needsRelay =
     (await fleet.isBehindProxy?.()) || (!fleet.isLab && cluster.endpoint.name !== undefined)
-  if (!needsRelay)
+  if (!needsRelay) {
     return handOver('local kubectl', [program, ...args], options.signal, { KUBECONFIG: path })
+  }
 
   return withApiRelay({ cluster, fleet }, path, (KUBECONFIG) =>
     handOver('local kubectl', [program, ...args], options.signal, { KUBECONFIG }),

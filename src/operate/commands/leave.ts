@@ -96,11 +96,12 @@ export const planLeave = async (file: string, options: CommandOptions): Promise<
 const refuseGuests = async ({ cluster, ctx }: Session): Promise<void> => {
   const client = await ctx.api(3000)
   const guests = client ? await guestsOf(client) : []
-  if (guests.length > 0)
+  if (guests.length > 0) {
     throw problemError('hosts-have-hosted-clusters', {
       cluster: cluster.name,
       guests: guests.join(', '),
     })
+  }
 }
 
 /**
@@ -157,7 +158,7 @@ const treeOf = (
           discardError(error)
         })
         if (!owner) return { state: 'done' }
-        if (owner.authority && !cas.includes(owner.authority))
+        if (owner.authority && !cas.includes(owner.authority)) {
           return {
             state: 'blocked',
             problem: problem(
@@ -166,6 +167,7 @@ const treeOf = (
               { machine: name },
             ),
           }
+        }
 
         const { exit } = await machine.sh(records.map((path) => `[ ! -e ${path} ]`).join(' && '), {
           allowFailure: true,

@@ -95,12 +95,13 @@ const reconcileNodes = async (
       const step = `images/load/${machine}`
 
       const work = async (): Promise<boolean> => {
-        if (lab && !(await lab.isRunning(machine)))
+        if (lab && !(await lab.isRunning(machine))) {
           throw problemError(
             'machine-unreachable',
             { address, reason: 'it does not run' },
             { machine },
           )
+        }
 
         const { missing, stale } = await reconcileNode(
           nodeAccess(target, machine),
@@ -144,11 +145,12 @@ const reconcileNodes = async (
   )
 
   if (signal.reason instanceof ProblemError) throw signal.reason
-  if (signal.aborted)
+  if (signal.aborted) {
     throw problemError('interrupted', {
       done: results.filter((result) => !('problem' in result)).length,
       total: results.length,
     })
+  }
 
   return results
 }
@@ -185,7 +187,7 @@ const changeImages = async (
     ...onNodes,
   ])
 
-  if (built)
+  if (built) {
     return change(
       {
         verb,
@@ -197,6 +199,7 @@ const changeImages = async (
       built,
       options,
     )
+  }
 
   // Without a cluster, only the list on this computer changes.
   if (options.dryRun) throw new DryRun(plan)
@@ -230,8 +233,9 @@ const withoutSystemImages = async (
   const data = { names: [...new Set(names)].join(', ') }
   if (names.length === found.length) throw problemError('image-of-system', data)
 
-  if (names.length > 0)
+  if (names.length > 0) {
     emit({ type: 'warned', problem: problem('image-of-system', data, { severity: 'warning' }) })
+  }
   return found.filter(({ name }) => !system.has(name))
 }
 
@@ -270,17 +274,19 @@ export const loadImages = async (
   options: LoadOptions,
 ): Promise<ImageChange> => {
   const name = options.name === undefined ? undefined : requireName(options.name, 'image load')
-  if (name && (sources.length > 1 || name.includes('@')))
+  if (name && (sources.length > 1 || name.includes('@'))) {
     throw problemError('invalid-usage', {
       command: 'image load',
       what: '--name gives one image a tag',
       remedy: 'quorate image load --help',
     })
+  }
 
   const target = await findRunning(file, options.emit)
   // A cluster that the user names can get its images before it is built.
-  if (file === undefined || (await builtTarget(target)))
+  if (file === undefined || (await builtTarget(target))) {
     await requireRunning(target, 'image load --file NAME ARCHIVE')
+  }
 
   const directory = target.state.images
   return changeImages('image load', target, options, (_, { emit, signal }) =>
@@ -333,11 +339,12 @@ const requireUnused = (
 ): Promise<void> =>
   withSession(targetOf(built.cluster, built.state.place), options, async ({ ctx }) => {
     const api = await ctx.api(5000)
-    if (!api)
+    if (!api) {
       throw problemError('image-in-use', {
         name: images.map(({ name }) => name).join(', '),
         users: 'unknown, because no API server answers',
       })
+    }
 
     const { items } = await api.list<PodWithImages>('/api/v1/pods', {
       fieldSelector: 'status.phase!=Succeeded,status.phase!=Failed',
@@ -354,11 +361,12 @@ const requireUnused = (
       )
 
       const more = pods.length > 3 ? ` and ${pods.length - 3} more` : ''
-      if (pods.length > 0)
+      if (pods.length > 0) {
         throw problemError('image-in-use', {
           name,
           users: `${pods.slice(0, 3).map(podName).join(', ')}${more}`,
         })
+      }
     }
   })
 
@@ -373,8 +381,9 @@ export const removeImages = async (
 ): Promise<ImageChange> => {
   const names = given.map((one) => requireName(one, 'image remove'))
   const target = await findRunning(file, options.emit)
-  if (file === undefined || (await builtTarget(target)))
+  if (file === undefined || (await builtTarget(target))) {
     await requireRunning(target, 'image remove --file NAME IMAGE')
+  }
 
   const directory = target.state.images
   return changeImages('image remove', target, options, async (built, locked) => {
@@ -382,8 +391,9 @@ export const removeImages = async (
     const unknown = names.find(
       (name) => !removed.includes(name) && !images.some((image) => image.name === name),
     )
-    if (unknown)
+    if (unknown) {
       throw problemError('image-not-loaded', { name: unknown, cluster: target.cluster.name })
+    }
 
     const leaving = images.filter(({ name }) => names.includes(name))
     if (built && leaving.length > 0 && !options.force) await requireUnused(built, leaving, locked)

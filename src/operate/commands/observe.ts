@@ -61,11 +61,12 @@ const credentialsOf = async (
     discovery.unexamined.find((one) => one.what.includes(what))?.reason ?? 'unknown'
 
   const managed = hosts.find(({ live }) => live.managed)
-  if (managed)
+  if (managed) {
     throw problemError('cluster-built-by-quorate', {
       host,
       cluster: (await ownerOf(machineOf(managed))).name ?? 'a cluster',
     })
+  }
 
   const other = hosts.flatMap((one) =>
     (['k3s', 'rke2', 'k0s'] as const).filter((name) => programOf(one, name)),
@@ -74,10 +75,11 @@ const credentialsOf = async (
 
   const controlPlanes = hosts.filter((candidate) => programOf(candidate, 'kube-apiserver'))
   const [unreached] = discovery.unreached ?? []
-  if (controlPlanes.length === 0)
+  if (controlPlanes.length === 0) {
     throw refusal(
       `quorate could read no control plane${unreached ? ` (${unreached.name}: ${unreached.reason})` : ''}`,
     )
+  }
 
   const endOf = ({ live }: (typeof hosts)[number]): number =>
     live.certificates.find(({ path }) => path === adminKubeconfig)?.notAfterMs ?? 0
@@ -88,18 +90,21 @@ const credentialsOf = async (
   if (!first) throw refusal(`no control plane has ${adminKubeconfig}, so kubeadm has not built it`)
 
   const { tls } = await readApiLogin(machineOf(first), adminKubeconfig)
-  if (!tls.key || endOf(first) < Date.now())
+  if (!tls.key || endOf(first) < Date.now()) {
     throw refusal(
       `${adminKubeconfig} has no valid client certificate; kubeadm certs renew admin.conf`,
     )
+  }
 
-  if (!discovery.api?.nodes)
+  if (!discovery.api?.nodes) {
     throw refusal(`its nodes cannot be listed: ${reasonAbout(discovery.api ? 'nodes' : 'the API')}`)
+  }
   if (!discovery.etcd) throw refusal(`its etcd does not respond: ${reasonAbout('etcd')}`)
 
   const version = discovery.api.version?.replace(/[-+].*/, '') ?? ''
-  if (compareVersions(version, oldestVersion) < 0)
+  if (compareVersions(version, oldestVersion) < 0) {
     throw refusal(`it runs Kubernetes ${version}, and quorate needs 1.27 or later`)
+  }
 
   const etcd = await readEtcdLogin(machineOf(first), first)
   return { api: tls, ...(etcd ? { etcd } : {}) }
@@ -160,12 +165,13 @@ const warnOfUnreached = ({ unreached = [] }: Discovery, { emit }: CommandOptions
 }
 
 const requireName = (name: string): void => {
-  if (!/^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/.test(name))
+  if (!/^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/.test(name)) {
     throw problemError('invalid-usage', {
       command: 'adopt',
       what: `"${name}" is no name for a cluster`,
       remedy: 'use lower case letters, digits and hyphens',
     })
+  }
 }
 
 /** Only load balancers can be missed by a survey. The others are in the API or in etcd. */
@@ -196,8 +202,9 @@ export const observe = async (request: ObserveRequest): Promise<ObservedCluster>
     ({ name }) =>
       ![...discovery.hosts, ...(discovery.unreached ?? [])].some((one) => one.name === name),
   )
-  if (missed.length > 0)
-    ({ discovery, credentials } = await read({ ...request, known: missed }, request, host))
+  if (missed.length > 0) {
+    ;({ discovery, credentials } = await read({ ...request, known: missed }, request, host))
+  }
 
   const name = given ?? before?.cluster.name ?? nameOf(discovery)
   const state = stateOf(name, 'hosts')
@@ -205,12 +212,13 @@ export const observe = async (request: ObserveRequest): Promise<ObservedCluster>
 
   const store = async (): Promise<ObservedCluster> => {
     const isOwn = isManaged(state) || existsSync(state.pki) || existsSync(stateOf(name, 'lab').dir)
-    if (isOwn || (!before && here.some((one) => one.cluster.name === name)))
+    if (isOwn || (!before && here.some((one) => one.cluster.name === name))) {
       throw problemError('observed-name-taken', {
         cluster: name,
         host,
         other: isOwn ? 'a cluster that quorate manages' : 'another cluster',
       })
+    }
 
     warnOfUnreached(discovery, request)
     await keep(state, { cluster, credentials })
@@ -236,8 +244,9 @@ export const rediscover = async (target: Target, options: CommandOptions): Promi
   const { name, machines, observed } = before.cluster
   const [host = ''] = observed.named
   const { discovery, credentials } = await read({ hosts: [], known: machines }, options, host)
-  if (!isSameCluster(before.credentials, credentials))
+  if (!isSameCluster(before.credentials, credentials)) {
     throw problemError('observed-name-taken', { cluster: name, host, other: 'another cluster' })
+  }
 
   warnOfUnreached(discovery, options)
   const cluster = observedCluster(discovery, name, observed.named)

@@ -110,12 +110,13 @@ export const openFor = async (
 
     const own = await casHere(state)
     const saved = casIn(contents)
-    if (own && !succeeds(own, saved) && !succeeds(saved, own))
+    if (own && !succeeds(own, saved) && !succeeds(saved, own)) {
       throw problemError('backup-of-another-cluster', {
         name,
         backup: manifest.cluster,
         cluster: cluster.name,
       })
+    }
 
     const kubernetes = isRaw ? manifest.versions.kubernetes : versionIn(contents)
     requireVersions(name, { ...manifest.versions, kubernetes }, cluster)
@@ -232,8 +233,8 @@ const requireVersions = (name: string, versions: Manifest['versions'], cluster: 
     ['Kubernetes', versions.kubernetes, cluster.kubernetesVersion],
   ] as const
 
-  for (const [program, have, want] of pairs)
-    if (![0, 1].includes(minorNumberOf(want) - minorNumberOf(have)))
+  for (const [program, have, want] of pairs) {
+    if (![0, 1].includes(minorNumberOf(want) - minorNumberOf(have))) {
       throw problemError('backup-version-unsupported', {
         name,
         program,
@@ -241,6 +242,8 @@ const requireVersions = (name: string, versions: Manifest['versions'], cluster: 
         want,
         quorate: versions.quorate,
       })
+    }
+  }
 }
 
 const presentData = (target: Target, options: CommandOptions): Promise<OpenBackup['present']> =>

@@ -102,8 +102,9 @@ export const unpackSnapshot = async (
   const { name } = file
   const { cluster, state } = target
   const applied = (await readApplied(state)) ?? (await readIntended(state))
-  if (!applied || !(await casExist(state.pki)))
+  if (!applied || !(await casExist(state.pki))) {
     throw problemError('snapshot-needs-keys', { name, cluster: cluster.name })
+  }
 
   const cas = await exportCAs(state.pki)
   const own = cas['ca.crt'] ?? ''
@@ -113,13 +114,14 @@ export const unpackSnapshot = async (
   )
   const names = { name, cluster: cluster.name }
 
-  if (authority === undefined)
+  if (authority === undefined) {
     options.emit({
       type: 'warned',
       problem: problem('snapshot-not-identified', names, { severity: 'warning' }),
     })
-  else if (!isSuccessor(own, cas[crossSignedName] ?? '', authority))
+  } else if (!isSuccessor(own, cas[crossSignedName] ?? '', authority)) {
     throw problemError('snapshot-of-another-cluster', names)
+  }
 
   const writtenAt = (): Promise<string> =>
     stat(file.from).then(

@@ -87,18 +87,20 @@ export const proveBackup = async (
       isTrial: true,
     })
     const failed = checks.find((check) => check.verdict !== 'True')
-    if (failed)
+    if (failed) {
       throw problemError('backup-not-proven', {
         name,
         reason: `${failed.claim} (${failed.evidence})`,
       })
+    }
 
     const at = new Date().toISOString()
     await recordProof(backup, at, options.emit)
     return { manifest, checks: checks.length, ms, at }
   } finally {
     await opened.discard()
-    if (existsSync(labPaths(stateRoot(), cluster).dir))
+    if (existsSync(labPaths(stateRoot(), cluster).dir)) {
       await down(cluster, { ...options, signal: new AbortController().signal })
+    }
   }
 }

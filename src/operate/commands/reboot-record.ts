@@ -54,12 +54,13 @@ export const bootIdsBefore = async (
     const bootId = await bootIdOf(machine, 10_000)
 
     // A stopped lab machine only has to be started.
-    if (bootId === undefined && (!lab || (await lab.isRunning(name))))
+    if (bootId === undefined && (!lab || (await lab.isRunning(name)))) {
       throw problemError(
         'machine-unreachable',
         { address: machine.address, reason: 'no response' },
         { machine: name },
       )
+    }
 
     return [name, { bootId: bootId ?? 'off', at }]
   })

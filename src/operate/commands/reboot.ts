@@ -184,12 +184,13 @@ export const rebootMachines = async (
     const names = Object.keys(before)
     const now = await Promise.all(names.map((name) => bootIdOf(session.fleet.machine(name), 3000)))
     const done = names.filter((name, i) => ![undefined, before[name]].includes(now[i])).length
-    if (done > 0)
+    if (done > 0) {
       options.emit({
         type: 'note',
         level: 'info',
         text: `continues: ${done} of ${names.length} machines were rebooted`,
       })
+    }
 
     let checks: CheckResult[] = []
     const claims = checksAfterMaintenance(session, (results) => {

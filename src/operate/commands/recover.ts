@@ -96,8 +96,9 @@ export const validateRemains = async (
   { dryRun, ...options }: ChangeOptions,
 ): Promise<Remains> => {
   const target = await findTarget(file, options.emit)
-  if (target.cluster.etcd.external)
+  if (target.cluster.etcd.external) {
     throw problemError('etcd-is-external', { cluster: target.cluster.name })
+  }
 
   await requireRunning(target, 'recover NAME')
 
@@ -223,7 +224,7 @@ export const requireLoss = ({ cluster, members, copies, damaged, unexamined }: R
     .filter(({ revision }) => newest - revision < previousRevisions)
     .map((copy) => copy.machine)
   const quorum = quorumSize(members)
-  if (names.length >= quorum)
+  if (names.length >= quorum) {
     throw problemError('etcd-members-stopped', {
       cluster,
       names: names.join(', '),
@@ -231,14 +232,16 @@ export const requireLoss = ({ cluster, members, copies, damaged, unexamined }: R
       members,
       quorum,
     })
+  }
 
   const [unknown] = unexamined
-  if (unknown)
+  if (unknown) {
     throw problemError(
       'etcd-data-not-examined',
       { reason: unknown.reason },
       { machine: unknown.machine },
     )
+  }
 
   if (copies.length > 0) return
 
@@ -270,11 +273,12 @@ export const recover = async (
   const absent = target.lab ? [] : remains.silent
 
   const recovery: Preparation = () => {
-    if (!best)
+    if (!best) {
       throw problemError('etcd-data-gone', {
         cluster: remains.cluster,
         reason: 'no copy was found',
       })
+    }
 
     return recoveryOf(target.state, best.machine, remains.silent)
   }
@@ -315,8 +319,9 @@ export const beginWork = (state: StateDir): StepWork => ({
     const asked = ctx.etcd.map(({ client }) =>
       client.status({ deadlineMs: 2000 }).catch(fallBackTo(undefined)),
     )
-    if ((await Promise.all(asked)).some((one) => one && one.leaderId !== '0'))
+    if ((await Promise.all(asked)).some((one) => one && one.leaderId !== '0')) {
       throw problemError('etcd-has-quorum', { cluster: ctx.cluster.name })
+    }
 
     // From now on, the data of this member counts. An unfinished restore would begin a second
     // cluster.

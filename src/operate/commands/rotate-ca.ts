@@ -79,20 +79,23 @@ export const planRotation = async (
   options: CommandOptions,
 ): Promise<RotationPlan> => {
   const { cluster, state } = await withoutOtherEdits(await findTarget(file, options.emit), () => {})
-  if (cluster.hosted)
+  if (cluster.hosted) {
     throw problemError('authorities-not-replaceable', {
       cluster: cluster.name,
       reason: 'its API servers are pods of another cluster',
     })
+  }
 
-  if (cluster.etcd.external && only === 'etcd')
+  if (cluster.etcd.external && only === 'etcd') {
     throw problemError('etcd-is-external', { cluster: cluster.name })
+  }
 
   const open = await unfinishedRotation(state.pki)
   if (open) {
     const authorities = (Object.keys(names) as Replaceable[]).filter((name) => open[names[name]])
-    if (only && authorities.join() !== only)
+    if (only && authorities.join() !== only) {
       throw problemError('rotation-unfinished', { names: authorities.join(', ') })
+    }
     return { cluster: cluster.name, authorities, continues: true }
   }
 
@@ -231,8 +234,9 @@ export const rotateCAs = async (
   await requireRunning(target, 'certs rotate-ca NAME')
 
   const validate = async ({ baseline, session }: Context): Promise<Problem[]> => {
-    if (continues)
+    if (continues) {
       return baseline.absent.map((name) => asProblem(baseline.unanswered.get(name), name))
+    }
     if (baseline.checks.length === 0 || failuresOf(baseline).length > 0) return []
 
     const open = await session()

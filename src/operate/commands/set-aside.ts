@@ -56,10 +56,11 @@ export const pruneSetAside = async (
         (found) => found.kind !== 'original' && isChosen(found),
       )
       const paths = chosen.map(({ path }) => path)
-      if (paths.length > 0)
+      if (paths.length > 0) {
         await fleet
           .machine(name)
           .exec(['rm', '-rf', '--one-file-system', '--', ...paths], { timeoutMs: 300_000 })
+      }
 
       deleted.push(...chosen)
     }

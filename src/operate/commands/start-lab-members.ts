@@ -15,18 +15,20 @@ export const startLabMembers = async (
   if (!lab) return false
 
   const off: string[] = []
-  for (const { name } of etcdMachines(cluster))
+  for (const { name } of etcdMachines(cluster)) {
     if (existsSync(lab.paths.machine(name).written) && !(await lab.isRunning(name))) off.push(name)
+  }
   if (off.length === 0) return false
 
   await lab.prepare(emit)
-  for (const machine of off)
+  for (const machine of off) {
     emit({
       type: 'note',
       level: 'info',
       text: 'is off, and is started because it may have the newest data',
       machine,
     })
+  }
 
   await Promise.all(off.map((name) => powerOn(lab, name, signal)))
   return true

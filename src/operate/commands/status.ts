@@ -69,13 +69,14 @@ export const status = (
     const seen = { cluster, observed, checks: [...(await checkRestore(session.state)), ...results] }
 
     // quorate has set nothing aside on machines that it only observes.
-    if (cluster.observed)
+    if (cluster.observed) {
       return {
         cluster,
         observed,
         checks: withAdvice(results),
         notApplicable: notApplicableTo(cluster),
       }
+    }
 
     if (withoutSetAside) return seen
 

@@ -34,8 +34,9 @@ export const userKubeconfig = async (
 
   const { certificates } = await readCAs(state.pki)
   const issued = await issueKubeconfig(user, admin.text, certificates.ca, Date.now())
-  if (Date.parse(issued.expires) <= Date.now())
+  if (Date.parse(issued.expires) <= Date.now()) {
     throw problemError('authority-expired', { name: commonNames.ca, date: issued.expires })
+  }
   if (user.groups.includes(adminGroup)) return issued
 
   const [group] = user.groups

@@ -28,8 +28,9 @@ export const withDraft = async <T>(
     await mkdir(directory, { recursive: true, mode: 0o700 })
 
     const paths = { pki: join(directory, 'pki'), cluster: join(directory, 'cluster.json') }
-    for (const name of ['pki', 'cluster'] as const)
+    for (const name of ['pki', 'cluster'] as const) {
       if (existsSync(real[name])) await cp(real[name], paths[name], { recursive: true })
+    }
     return { ...real, ...paths }
   }
 

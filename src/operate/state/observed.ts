@@ -87,9 +87,10 @@ export const forgetObserved = (state: StateDir): Promise<void> =>
  */
 export const requireNotObserved = async (state: StateDir): Promise<void> => {
   const cluster = (await readObserved(state))?.cluster
-  if (cluster)
+  if (cluster) {
     throw problemError('cluster-only-observed', {
       cluster: cluster.name,
       host: cluster.observed.named[0] ?? 'USER@HOST',
     })
+  }
 }

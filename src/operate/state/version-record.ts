@@ -64,8 +64,9 @@ export const chooseVersion = (
   const goesOn = open !== undefined && isOlder(open.to, open.from) === back
   const runs = open?.to ?? applied
   const chosen = to ?? (goesOn ? open.to : back ? last?.from : nextVersion(runs))
-  if (chosen === undefined)
+  if (chosen === undefined) {
     throw problemError('upgrade-nothing-newer', { from: runs, next: nextMinor(runs) })
+  }
 
   const continues = isContinued(last, chosen, back)
   const running = open ? [open.to, open.from] : [applied]

@@ -78,13 +78,14 @@ export const evaluate = (
 
   const doubted = new Set<Part>()
   const checks = listChecks(cluster).map(({ id, claim, needs, evaluate }): WatchedCheck => {
-    if (!needs.every(isWatched))
+    if (!needs.every(isWatched)) {
       return {
         id,
         claim,
         verdict: 'NotApplicable',
         evidence: 'it reads all data, so only quorate check tests it',
       }
+    }
 
     const result = evaluate(cluster, observed, live)
     if (result.verdict !== 'True') for (const part of needs) doubted.add(part)

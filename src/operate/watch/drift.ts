@@ -32,8 +32,9 @@ export const driftIn = (plan: Plan): Pick<Drift, 'steps' | 'edits' | 'first'> | 
   const open = all.filter(
     ({ id, state, unobserved }) => state !== 'done' && !unobserved && id !== 'claims/hold',
   )
-  if (open.length === 0 && (plan.leftOut || all.some(({ unobserved }) => unobserved)))
+  if (open.length === 0 && (plan.leftOut || all.some(({ unobserved }) => unobserved))) {
     return undefined
+  }
 
   return {
     steps: open.length,

@@ -49,11 +49,14 @@ export class Holders {
     const [holders, silent]: [string[], string[]] = [[], []]
     for (const name of this.balancers) {
       const last = this.#reports.get(name)
-      if (!last || this.#lost.has(name) || nowMs - last.atMs >= silentAfterMs(last.holds))
+      if (!last || this.#lost.has(name) || nowMs - last.atMs >= silentAfterMs(last.holds)) {
         silent.push(name)
+      }
       // A dead holder does not report its loss. So after a takeover, an earlier holder counts only
       // when it reports again.
-      else if (last.holds && last.order >= (this.#gain?.order ?? 0)) holders.push(name)
+      else if (last.holds && last.order >= (this.#gain?.order ?? 0)) {
+        holders.push(name)
+      }
     }
 
     const atMs = Math.max(...[...this.#reports.values()].map((one) => one.atMs))

@@ -53,8 +53,9 @@ const apiLayer = (cluster: Cluster, facts: Facts): WatchedLayer[] => {
 
   const total = apiServerCount(cluster)
   const ready = last.sight.apiServers?.filter((server) => server.ready).length ?? 0
-  if (cluster.hosted?.service.type !== 'LoadBalancer' || ready === 0)
+  if (cluster.hosted?.service.type !== 'LoadBalancer' || ready === 0) {
     return [layerOf('api-server', last.seen, total, Math.min(ready, total), 1)]
+  }
 
   // All pods are behind one address.
   const { seen, sight: { hosted } = {} } = facts.hosted?.last ?? {}

@@ -133,8 +133,9 @@ class ClusterWatcher implements Watcher {
     const { troubles } = this.#knowledge
     try {
       const { cluster } = await findRunning(this.file, emit)
-      if (cluster.name !== this.#wanted.name)
+      if (cluster.name !== this.#wanted.name) {
         throw new Error(`it now describes the cluster ${cluster.name}`)
+      }
 
       this.#wanted = cluster
       troubles.delete('file')
@@ -200,8 +201,9 @@ class ClusterWatcher implements Watcher {
   /** Most reports repeat the last one, and need no new snapshot. */
   #heard(): void {
     const [now, before] = [this.#knowledge.holders?.at(Date.now()), this.#last.snapshot.virtualIp]
-    if (`${now?.holders}/${now?.silent}` !== `${before?.holders}/${before?.silent}`)
+    if (`${now?.holders}/${now?.silent}` !== `${before?.holders}/${before?.silent}`) {
       this.#update({ stirs: before !== undefined })
+    }
   }
 }
 

@@ -93,8 +93,9 @@ const listed = (values: readonly (string | number)[]): string => [...new Set(val
  */
 export const reach: CommonRule = ({ cluster, facts, failures }) => {
   const targets = new Map<string, Failure[]>()
-  for (const failure of failures)
+  for (const failure of failures) {
     targets.set(failure.to, [...(targets.get(failure.to) ?? []), failure])
+  }
 
   return [...targets].flatMap(([machine, failed]) => {
     const stalled = failed.filter((one) => one.reason === 'stalled')

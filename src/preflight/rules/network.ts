@@ -57,13 +57,14 @@ export const address: Rule = (subject) => {
  */
 export const nameServers: Rule = (subject) => {
   const { container, missingPrograms, nameServers: servers, unresolved } = subject.facts
-  if (unresolved)
+  if (unresolved) {
     return [
       error(subject, 'name-not-resolved', {
         name: unresolved,
         programs: missingPrograms.join(', '),
       }),
     ]
+  }
 
   if (container || servers.some((server) => server.answers)) return []
 

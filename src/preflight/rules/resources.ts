@@ -58,8 +58,13 @@ const slowMs = 10
 
 export const diskLatency: Rule = (subject) => {
   const ms = subject.facts.diskLatencyMs
-  if (ms === undefined || ms <= slowMs || !etcdMachines(subject.cluster).includes(subject.machine))
+  if (
+    ms === undefined ||
+    ms <= slowMs ||
+    !etcdMachines(subject.cluster).includes(subject.machine)
+  ) {
     return []
+  }
   return [warning(subject, 'host-disk-slow', { ms: Math.round(ms), slowMs })]
 }
 

@@ -35,17 +35,19 @@ const isInTheWay = (path: string): boolean =>
 export const leftovers: Rule = (subject) => {
   const { cluster, machine, facts } = subject
   // The host did not respond in time for operate/access/ownership.ts.
-  if (facts.owner?.name === cluster.name)
+  if (facts.owner?.name === cluster.name) {
     return [
       error(subject, 'cluster-not-known-here', { cluster: cluster.name, address: machine.address }),
     ]
+  }
 
-  if (facts.owner)
+  if (facts.owner) {
     return [
       error(subject, 'machine-of-another-cluster', {
         other: facts.owner.name ?? 'another Kubernetes cluster',
       }),
     ]
+  }
 
   const paths = facts.leftovers.filter(isInTheWay)
   return paths.length === 0 ? [] : [error(subject, 'cluster-leftovers', { paths: paths.join(' ') })]

@@ -77,8 +77,9 @@ export const waitForDeployment = async (
 
   const poll = async (): Promise<'reached' | 'progress' | undefined> => {
     const deployment = await queryApiServer(access, findDeployment)
-    if (!deployment || deployment.status.observedGeneration !== deployment.metadata.generation)
+    if (!deployment || deployment.status.observedGeneration !== deployment.metadata.generation) {
       return undefined
+    }
     if (isReached(deployment)) return 'reached'
 
     const { updatedReplicas = 0 } = deployment.status

@@ -83,8 +83,9 @@ export const compare = (
     },
   })
 
-  if (live === undefined || live.replaceAll('\0', '').trim() === '' || live === written)
+  if (live === undefined || live.replaceAll('\0', '').trim() === '' || live === written) {
     return write(false)
+  }
   if (written === undefined) return write(true)
 
   const kept = written === desired && !overwrite

@@ -31,13 +31,14 @@ export const differentFiles = (
   const decide = async (file: ManagedFile): Promise<DifferentFile> => {
     const { path } = file
     const exists = facts.files[path] !== undefined
-    if (!exists || !facts.reachable || isCredential(file))
+    if (!exists || !facts.reachable || isCredential(file)) {
       return {
         file,
         action: 'write',
         setAside: false,
         difference: { of: path, action: exists ? 'update' : 'create', lines: [] },
       }
+    }
 
     const versions = await readVersions(ctx.fleet.machine(facts.machine), path)
     const { edit, ...compared } = compare(

@@ -165,8 +165,9 @@ const differenceOf = async (
 ): Promise<Difference[]> => {
   const of = nameOf(applied)
   if (!live) return [{ of, action: 'create', lines: [] }]
-  if (isRecorded && edits.every(({ kept }) => kept) && firstMissing(live, applied) === undefined)
+  if (isRecorded && edits.every(({ kept }) => kept) && firstMissing(live, applied) === undefined) {
     return []
+  }
 
   try {
     const after = await client.apply(applied, { dryRun: true })
@@ -196,10 +197,11 @@ export const seenOf = async (
   const edits = reviews.flatMap((review) => review.edits)
   const reported = edits.length > 0 ? { edits } : {}
   const [first, ...more] = differences
-  if (!first)
+  if (!first) {
     return reviews.every(({ isRecorded }) => isRecorded)
       ? { state: 'done', ...reported }
       : { state: 'todo', reason: 'the objects are not recorded yet', ...reported }
+  }
 
   const reason = `${first.of} ${first.action === 'create' ? 'is missing' : 'differs'}${more.length > 0 ? `, and ${more.length} more` : ''}`
   return { state: 'todo', reason, differences, ...reported }

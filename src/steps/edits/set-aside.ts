@@ -24,8 +24,9 @@ export const requireOverwrite = (
   machine?: string,
 ): void => {
   const lost = edits.filter(({ kept }) => !kept).map(({ of }) => of)
-  if (lost.length > 0 && !ctx.overwrite)
+  if (lost.length > 0 && !ctx.overwrite) {
     throw problemError('edit-in-the-way', { of: lost.join(', ') }, machine ? { machine } : {})
+  }
 }
 
 const warn = (
@@ -35,11 +36,12 @@ const warn = (
   machine: string,
   folder: string,
 ): void => {
-  if (names.length > 0)
+  if (names.length > 0) {
     ctx.emit({
       type: 'warned',
       problem: problem(name, { of: names.join(', '), folder }, { machine, severity: 'warning' }),
     })
+  }
 }
 
 /**

@@ -101,8 +101,9 @@ export const harmedApplications = async (
       labelSelector,
     })
     const readyNow = readyByApplication(items).get(name) ?? 0
-    if (readyNow < Math.min(wantedBy(now), ready))
+    if (readyNow < Math.min(wantedBy(now), ready)) {
       lines.push(`${name} has ${readyNow} of ${wantedBy(now)} pods ready`)
+    }
   }
 
   return lines

@@ -25,8 +25,9 @@ const openTrial = async (ctx: StepContext, machine: string): Promise<NodeBaselin
 }
 
 const stopIf = (harm: readonly string[], machine: string): void => {
-  if (harm.length > 0)
+  if (harm.length > 0) {
     throw problemError('node-worse-with-programs', { reason: harm.join('; ') }, { machine })
+  }
 }
 
 /** Records what a node can do before `work` interrupts its kubelet, unless an earlier step has. */
@@ -55,8 +56,12 @@ export const beginsTrial = (work: StepWork): StepWork => ({
 export const endsTrial = (work: StepWork): StepWork => ({
   observe: untilEvaluated(work, path),
   run: async (ctx, machine) => {
-    if (!(await isOpen(ctx, machine, path)) || (await work.observe(ctx, machine)).state !== 'done')
+    if (
+      !(await isOpen(ctx, machine, path)) ||
+      (await work.observe(ctx, machine)).state !== 'done'
+    ) {
       await work.run(ctx, machine)
+    }
 
     const baseline = await openTrial(ctx, machine)
     if (!baseline) return
@@ -93,7 +98,9 @@ export const endsTrialOfWorker = (uncordon: StepWork): StepWork => ({
     if (ofPods.length > 0) {
       await markDrained(ctx, machine)
       await cordon(ctx, machine, cordonReasons.upgrade)
-    } else await uncordon.run(ctx, machine)
+    } else {
+      await uncordon.run(ctx, machine)
+    }
 
     stopIf([...ofBoot, ...ofPods], machine)
 

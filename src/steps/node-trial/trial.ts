@@ -83,8 +83,9 @@ const giveUp = async (
   }
 
   // Otherwise the files that kubeadm wrote would count as those of the new configuration.
-  if (pick(ctx.cluster.machines, machine).roles.includes('control-plane'))
+  if (pick(ctx.cluster.machines, machine).roles.includes('control-plane')) {
     await target.write([{ path: stampPath('control-plane'), content: unfinished, mode: 0o600 }])
+  }
 
   const failures = await rollBack(
     target,
@@ -95,8 +96,9 @@ const giveUp = async (
   if (await isAsBefore(ctx, machine, previous)) await close(ctx, machine, path)
 
   const left = failures.length > 0 ? failures : await harmSince(ctx, machine, baseline)
-  if (left.length > 0)
+  if (left.length > 0) {
     throw problemError('take-back-failed', { ...data, failures: left.join('; ') }, { machine })
+  }
 
   throw problemError('configuration-taken-back', data, { machine })
 }
@@ -117,8 +119,9 @@ export const onTrial = (work: StepWork, path: string): StepWork => {
       const replaced = await replacedFiles(ctx, machine, differences)
       const record = (await isOpen(ctx, machine, path)) && (await target.read(path))
       const open = record ? (JSON.parse(record) as OpenTrial) : undefined
-      if (!open && (replaced.length === 0 || !(await works(ctx, machine))))
+      if (!open && (replaced.length === 0 || !(await works(ctx, machine)))) {
         return work.run(ctx, machine)
+      }
 
       const lines = differences
         .filter(({ of }) => replaced.some((file) => file.path === of))
@@ -141,13 +144,15 @@ export const onTrial = (work: StepWork, path: string): StepWork => {
       ctx.signal?.throwIfAborted()
       await target.write([{ path, content: JSON.stringify(trial), mode: 0o600 }])
 
-      if (state !== 'done')
+      if (state !== 'done') {
         await work.run(ctx, machine).catch(async (error: unknown) => {
           // The work takes back a configuration with which a program does not start.
-          if (await isAsBefore(ctx, machine, trial.previous).catch(fallBackTo(false)))
+          if (await isAsBefore(ctx, machine, trial.previous).catch(fallBackTo(false))) {
             await close(ctx, machine, path)
+          }
           throw error
         })
+      }
 
       const harm = await harmSince(ctx, machine, trial.baseline)
       if (harm.length > 0) await giveUp(ctx, machine, path, trial, harm.join('; '))

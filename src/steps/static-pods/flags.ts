@@ -21,8 +21,9 @@ export const rejectedFlag = async (
     const flags = commandOf(desired).slice(1)
 
     // The kubelet replaces $(NAME), and the script separates flags by lines.
-    if (!program || program === 'etcd' || !field || flags.some((flag) => /\n|\$\(/.test(flag)))
+    if (!program || program === 'etcd' || !field || flags.some((flag) => /\n|\$\(/.test(flag))) {
       continue
+    }
 
     const { stdout } = await machine.sh(
       guestScript(
@@ -33,8 +34,9 @@ export const rejectedFlag = async (
     )
 
     const complaint = hideSecrets(stdout.trim()).join(' ')
-    if (complaint !== '')
+    if (complaint !== '') {
       return problem('flag-rejected', { program, complaint, field }, { machine: machine.name })
+    }
   }
 
   return undefined

@@ -52,12 +52,13 @@ const render = async (
     guestScript('steps/render-static-pods.sh', parameters),
     { allowFailure: true },
   )
-  if (exit !== 0)
+  if (exit !== 0) {
     throw problemError(
       'kubeadm-failed',
       { what: 'a dry run', output: stderr.trim().slice(-600) },
       { machine: machine.name },
     )
+  }
 
   const lines = stdout.split('\n').map((line) => line.split(' '))
   return (version, path) => {
@@ -167,8 +168,9 @@ export const inspectOutputs = async (
       evaluate(path, { written, live, desired }, ctx.overwrite),
     ]
 
-    if (live === undefined || live === desired || !isUnrecorded(path))
+    if (live === undefined || live === desired || !isUnrecorded(path)) {
       return withWritten(now('written', path))
+    }
 
     const digest = new RegExp(`^(\\w+)  ${path}$`, 'm').exec(now('live', digestsPath) ?? '')?.[1]
     const known = [live, desired].find((text) => sha256(text) === digest)

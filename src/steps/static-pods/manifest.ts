@@ -83,11 +83,13 @@ const settingsOf = (text: string): Map<string, string> => {
   const settings = new Map<string, string>()
 
   const visit = (value: unknown, path: string): void => {
-    if (Array.isArray(value))
+    if (Array.isArray(value)) {
       for (const [i, item] of value.entries()) visit(item, `${path}/${nameIn(item, i)}`)
-    else if (value !== null && typeof value === 'object')
+    } else if (value !== null && typeof value === 'object') {
       for (const [key, item] of Object.entries(value)) visit(item, `${path}/${key}`)
-    else settings.set(path, `${settings.get(path) ?? ''}${JSON.stringify(value)}`)
+    } else {
+      settings.set(path, `${settings.get(path) ?? ''}${JSON.stringify(value)}`)
+    }
   }
 
   visit(parsed(text), '')

@@ -33,8 +33,9 @@ export const staysOnce = (
   live: string,
   desired: string,
 ): 'answered' | 'ready' | undefined => {
-  if (program === 'kube-apiserver' && ![encryptionOf(live), ''].includes(encryptionOf(desired)))
+  if (program === 'kube-apiserver' && ![encryptionOf(live), ''].includes(encryptionOf(desired))) {
     return 'answered'
+  }
 
   return (program === 'etcd' || program === 'kube-apiserver') && minorOf(live) !== minorOf(desired)
     ? 'ready'
@@ -117,19 +118,21 @@ const problemIn = (output: string, machine: string): Problem | undefined => {
     .join(': ')
   const [afterwards, stays] = [said('taken-back'), said('stays')]
   if (afterwards === undefined) return problem('control-plane-not-started', { reason }, { machine })
-  if (afterwards !== 'healthy')
+  if (afterwards !== 'healthy') {
     return problem(
       'control-plane-stays-down',
       { reason, afterwards: printable(afterwards) },
       { machine },
     )
+  }
 
-  if (stays)
+  if (stays) {
     return problem(
       'manifests-partly-taken-back',
       { reason, stays: stays.replace(' ', ' and ') },
       { machine },
     )
+  }
 
   return problem('manifests-taken-back', { reason }, { machine })
 }
@@ -140,15 +143,17 @@ const waitForRestart = async (machine: Machine, begins: boolean): Promise<string
     timeoutMs: longestMs,
     allowFailure: true,
   })
-  if (exit !== 0)
+  if (exit !== 0) {
     throw problemError(
       'restart-unfinished',
       { reason: stderr.trim().slice(-600) || 'its unit was stopped' },
       { machine: machine.name },
     )
+  }
 
-  if (begins || stdout.startsWith('continued'))
+  if (begins || stdout.startsWith('continued')) {
     await machine.sh(`rm -f ${trial}/run && rm -rf ${trial}`, { timeoutMs: 30_000 })
+  }
   return stdout
 }
 

@@ -41,10 +41,11 @@ export const requireStartable = async (
   )
 
   const reasons = new Set(stdout.match(/(?<=^boot ).*/gm))
-  if (/^serves$/m.test(stdout) && reasons.size > 0)
+  if (/^serves$/m.test(stdout) && reasons.size > 0) {
     throw problemError(
       'restart-not-survived',
       { reason: [...reasons].join(', ') },
       { machine: machine.name },
     )
+  }
 }

@@ -53,11 +53,12 @@ const retire: Changes['retire'] = async (site, all, keeping) => {
   const turn = (one: Balancer): number =>
     keeping.includes(one.name) ? 2 : Number(holds(site, one))
 
-  for (const one of [...all].sort((a, b) => turn(a) - turn(b)))
+  for (const one of [...all].sort((a, b) => turn(a) - turn(b))) {
     await one.run('virtual-ip/keepalived/retire.sh', {
       config,
       keep: keeping.includes(one.name) ? 'yes' : '',
     })
+  }
 }
 
 /**

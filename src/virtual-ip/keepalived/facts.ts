@@ -17,10 +17,12 @@ export const facts: Facts = {
     const [unit] = lines('keepalived')
     const checkedS = Number(lines('checked')[0] ?? 0)
     if (!unit) return {}
-    if (unit !== 'active' && unit !== 'reloading')
+    if (unit !== 'active' && unit !== 'reloading') {
       return { standby: `keepalived is ${unit}`, vrrpState: 'STOP' }
-    if (lines('fault').length > 0)
+    }
+    if (lines('fault').length > 0) {
       return { standby: 'keepalived is in the state FAULT', vrrpState: 'FAULT' }
+    }
 
     return {
       standby: checkedS > silentS ? `keepalived hangs since ${checkedS} s` : 'ready',

@@ -85,15 +85,17 @@ const nextForMembers = async (site: Site): Promise<Task | undefined> => {
   if (change) return change
 
   const stopped = joined.filter(({ idle }) => idle.length > 0).map(({ host }) => host)
-  if (stopped.length > 0)
+  if (stopped.length > 0) {
     return {
       reason: `Pacemaker does not run on ${namesOf(stopped)}`,
       run: async () => void (await Promise.all(stopped.map((host) => tell(site, host, 'start')))),
     }
+  }
 
   // The wanted file gives votes also to a new balancer that does not respond.
-  if (referenceOf(states)?.listed.filter(({ votes }) => votes > 0).length !== desired.length)
+  if (referenceOf(states)?.listed.filter(({ votes }) => votes > 0).length !== desired.length) {
     return undefined
+  }
 
   const hosts = joined.map(({ host }) => host)
   const isOutdated = await Promise.all(hosts.map((host) => host.isOutdated()))
@@ -110,8 +112,9 @@ const nextForMembers = async (site: Site): Promise<Task | undefined> => {
 const startMembers = async (site: Site, ready = ''): Promise<Balancer[]> => {
   await runUntilNone(site, () => nextForMembers(site))
   const all = await site.balancers()
-  for (const one of all.slice(0, 1))
+  for (const one of all.slice(0, 1)) {
     await queryCib(site, one, 'await', { members: all.map(({ name }) => name).join(' '), ready })
+  }
 
   return all
 }
@@ -170,8 +173,9 @@ export const changes: Changes = {
     const holds = (one: Balancer): number => heldBy(one, entryAddresses(site.cluster)).length
 
     const run = async (): Promise<void> => {
-      for (const member of members.sort((a, b) => holds(a) - holds(b)))
+      for (const member of members.sort((a, b) => holds(a) - holds(b))) {
         await leave(site, member).then(() => end(site, member, 'end'))
+      }
     }
 
     return { reason: `${namesOf(members)} no longer a load balancer`, run }
@@ -184,9 +188,11 @@ export const changes: Changes = {
     const states = await statesOf(site, await site.balancers())
     const { listed = [], present = [] } = referenceOf(states) ?? {}
     const keyed = joinedOf(states).filter(({ key }) => key !== undefined)
-    if (present.includes(balancer.address)) await tell(site, balancer, 'start')
-    else if (keyed.length > 0 && listed.some((one) => isSame(one, balancer)))
+    if (present.includes(balancer.address)) {
+      await tell(site, balancer, 'start')
+    } else if (keyed.length > 0 && listed.some((one) => isSame(one, balancer))) {
       await join(site, balancer, await keyOf(site, keyed), listed)
+    }
   },
 
   settle: async (site) => {
@@ -211,11 +217,12 @@ export const changes: Changes = {
       all.find((one) => heldBy(one, [site.cluster.endpoint.address]).length > 0) ?? all[0]
     if (!holder) return []
 
-    for (const one of all)
+    for (const one of all) {
       await one.run('virtual-ip/pacemaker/adopt.sh', {
         agent: turnAgentPath,
         verb: one === holder ? 'start' : 'stop',
       })
+    }
 
     await queryCib(site, holder, 'apply')
     return [...new Set((await queryCib(site, holder, 'holders')).split('\n').filter(Boolean))]
@@ -235,8 +242,9 @@ export const changes: Changes = {
       all.filter(keeps),
       all.filter((one) => !keeps(one) && !holders.includes(one)),
       holders,
-    ])
+    ]) {
       await Promise.all(group.map((one) => end(site, one, 'aside', keeps(one))))
+    }
 
     await Promise.all(all.map((one) => end(site, one, 'end', keeps(one))))
   },

@@ -26,8 +26,9 @@ const statusOf = (lines: Lines, question: string): string | undefined =>
 const voteIn = (lines: Lines): VoteFacts => {
   const text = lines('quorum').join('\n')
   const quorate = /^Quorate: +(Yes|No)/m.exec(text)?.[1]
-  if (!quorate || !['0', '2'].includes(statusOf(lines, 'quorum') ?? ''))
+  if (!quorate || !['0', '2'].includes(statusOf(lines, 'quorum') ?? '')) {
     return { quorate: false, error: 'Corosync does not answer' }
+  }
 
   const seen = [...text.matchAll(/^\d+ +\d+ +(?:\S+ +)??(\S+)(?: \(local\))?$/gm)].map(
     ([, name = '']) => name,
@@ -64,8 +65,9 @@ const stoppedProgram = (lines: Lines): string | undefined => {
     const states = lines('daemon').flatMap((line) =>
       line.startsWith(`${daemon.slice(0, 15)} `) ? [line.at(-1)] : [],
     )
-    if (states.some((candidate) => candidate === 'T' || candidate === 't'))
+    if (states.some((candidate) => candidate === 'T' || candidate === 't')) {
       return `${daemon} is frozen`
+    }
     if (states.every((one) => one === 'Z')) return `${daemon} is not running`
   }
 

@@ -102,24 +102,27 @@ export const nextChange = (
       ({ address }) =>
         present.includes(address) && !joined.some(({ host }) => host.address === address),
     )
-    if (silent)
+    if (silent) {
       return refused(`${silent.name} takes part, but quorate cannot log in to ${silent.address}`)
+    }
 
     const hosts = joined.map(({ host }) => host)
     return { reason, run: () => reconfigure(site, hosts, (host) => writeList(site, host, members)) }
   }
 
   const keyless = joined.find(({ key }) => key === undefined)
-  if (keyless && joined.some(({ key }) => key !== undefined))
+  if (keyless && joined.some(({ key }) => key !== undefined)) {
     return {
       reason: `${keyless.host.name} has lost its key`,
       run: async () =>
         void (await tell(site, keyless.host, 'start', { key: await keyOf(site, joined) })),
     }
+  }
 
   const behind = joined.find((one) => one.isChanged || listText(one.listed) !== listText(listed))
-  if (behind)
+  if (behind) {
     return list(`Corosync on ${behind.host.name} has another configuration than it should`, listed)
+  }
 
   for (const { host, remembered } of joined) {
     const stale = remembered.find(
@@ -142,10 +145,11 @@ export const nextChange = (
   if (move?.kind === 'stuck') return refused(move.reason)
   if (move?.kind === 'stop') {
     const host = joined.find((one) => one.host.address === move.member.address)?.host
-    if (!host)
+    if (!host) {
       return refused(
         `${move.member.name} takes part, but quorate cannot log in to ${move.member.address}`,
       )
+    }
 
     return { reason: move.reason, run: () => retire(host) }
   }

@@ -47,22 +47,24 @@ export const nextMove = (
 
   // First, because it lowers the quorum, and its successor may need its name or address.
   const gone = listed.find((one) => !isDesired(one) && !isPresent(one))
-  if (gone)
+  if (gone) {
     return {
       kind: 'list',
       members: listed.filter((one) => one !== gone),
       reason: `${gone.name} at ${gone.address} is still a member`,
     }
+  }
 
   const idle = listed.filter(
     (one) => isDesired(one) && !isPresent(one) && startable.includes(one.address),
   )
-  if (idle.length > 0)
+  if (idle.length > 0) {
     return {
       kind: 'start',
       members: idle,
       reason: `${idle.map(({ name }) => name).join(' and ')} not joined yet`,
     }
+  }
 
   const isFree = (one: Named): boolean =>
     !listed.some(({ name, address }) => name === one.name || address === one.address)

@@ -53,11 +53,13 @@ export const restrictionsIn = (status: Status): Restriction[] => {
       : [],
   )
 
-  for (const name of ['standby', 'maintenance'])
-    if (node?.[name] === 'true')
+  for (const name of ['standby', 'maintenance']) {
+    if (node?.[name] === 'true') {
       found.push(
         blocking(`it is in ${name}`, `crm_attribute --node ${machine} --name ${name} --delete`),
       )
+    }
+  }
 
   // Both imply that no resource is managed.
   const isAnyInMaintenance =
@@ -66,10 +68,12 @@ export const restrictionsIn = (status: Status): Restriction[] => {
     const undo = (name: string): string =>
       `crm_resource --resource ${id} --meta --delete-parameter ${name}`
 
-    if (target_role?.toLowerCase() === 'stopped')
+    if (target_role?.toLowerCase() === 'stopped') {
       found.push(blocking(`${id} is disabled`, undo('target-role')))
-    if (managed === 'false' && !isAnyInMaintenance)
+    }
+    if (managed === 'false' && !isAnyInMaintenance) {
       found.push(blocking(`${id} is not managed`, undo('is-managed')))
+    }
   }
 
   const clear = (id = '', resource = ''): string =>
@@ -77,17 +81,21 @@ export const restrictionsIn = (status: Status): Restriction[] => {
       ? `crm_resource --clear --resource ${resource}`
       : `cibadmin --delete --xml-text '<rsc_location id="${constraintOf(xml, id)}"/>'`
 
-  for (const { id, resource } of bansIn(status))
-    if (!isOwn(id))
+  for (const { id, resource } of bansIn(status)) {
+    if (!isOwn(id)) {
       found.push(blocking(`the constraint ${id} keeps the address away`, clear(id, resource)))
+    }
+  }
 
-  for (const { id, rsc, node, score = '' } of elements(xml, 'rsc_location'))
-    if (!isOwn(id) && isOwn(rsc) && node === machine && !score.startsWith('-'))
+  for (const { id, rsc, node, score = '' } of elements(xml, 'rsc_location')) {
+    if (!isOwn(id) && isOwn(rsc) && node === machine && !score.startsWith('-')) {
       found.push({
         what: `the constraint ${id} moves the address back to it`,
         undo: clear(id, rsc),
         blocks: false,
       })
+    }
+  }
 
   return found
 }
@@ -101,14 +109,16 @@ export const obstacleIn = (status: Status): string | undefined => {
   if (leader.with_quorum !== 'true') return 'Pacemaker has no quorum'
   // The owner of an observed cluster has chosen the names of nodes and resources.
   if (cluster.observed && !node) return undefined
-  if (node?.online !== 'true' || node.pending === 'true' || node.unclean === 'true')
+  if (node?.online !== 'true' || node.pending === 'true' || node.unclean === 'true') {
     return 'it has not joined Pacemaker'
+  }
   if (node.shutdown === 'true') return 'Pacemaker shuts down'
   if (cluster.observed) return undefined
 
   const resources = resourcesIn(status)
-  if (!resources.some(({ id }) => id?.startsWith(addressId(''))))
+  if (!resources.some(({ id }) => id?.startsWith(addressId('')))) {
     return 'Pacemaker has no resource for the address'
+  }
 
   const blocked = resources.find((resource) => resource.blocked === 'true')
   if (blocked) return `Pacemaker could not stop ${blocked.id}`

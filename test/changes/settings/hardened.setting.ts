@@ -109,13 +109,14 @@ export const hardened: Setting = {
       await kubectl('get', '--raw', '/api/v1/nodes/cp-1/proxy/configz'),
     ).kubeletconfig
     expect(kubelet).toMatchObject({ seccompDefault: true, podPidsLimit: 16_384 })
-    for (const host of machines('control-plane'))
+    for (const host of machines('control-plane')) {
       expect(
         await ssh(
           host,
           'stat -c %a /var/lib/kubelet/config.yaml /etc/kubernetes/encryption-keys.json',
         ),
       ).toBe('600\n600\n')
+    }
   },
   expectOff: async (trial) => {
     expect(await storedForms(trial)).toEqual(['k8s'])

@@ -272,8 +272,9 @@ describe('the facts of a machine', () => {
   it('has the modes of files with any name, and of the data directory without its content', async () => {
     const root = mkdtempSync(join(tmpdir(), 'quorate-modes-'))
     onTestFinished(() => rmSync(root, { recursive: true }))
-    for (const directory of ['etc/cni/net.d', 'data/member'])
+    for (const directory of ['etc/cni/net.d', 'data/member']) {
       mkdirSync(join(root, directory), { recursive: true })
+    }
     writeFileSync(join(root, 'etc/cni/net.d/a b\nc'), '')
     chmodSync(join(root, 'etc/cni/net.d/a b\nc'), 0o640)
     chmodSync(join(root, 'data'), 0o700)

@@ -110,12 +110,13 @@ describe.skipIf(!etcdPath || !apiPath)('the evidence from a real API server and 
   })
 
   it('finds a Secret in plain text behind many that are encrypted', async () => {
-    for (let i = 0; i < 60; i++)
+    for (let i = 0; i < 60; i++) {
       await api.client.create({
         apiVersion: 'v1',
         kind: 'Secret',
         metadata: { name: `s-${i}`, namespace: 'default' },
       })
+    }
 
     expect((await check())['1.2.28']).toBe('pass: Secrets: 60 encrypted with secretbox')
 

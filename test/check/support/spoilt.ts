@@ -100,7 +100,7 @@ export const spoilt: readonly Spoilt[] = [
     },
   ),
   falseWhen('etcd/members', 'Q5101', 'an unknown member exists', 'cp-1', /10\.99\.0\.77/, (o) => {
-    for (const one of o.etcd)
+    for (const one of o.etcd) {
       one.members?.push({
         id: 'fff',
         name: 'x',
@@ -108,6 +108,7 @@ export const spoilt: readonly Spoilt[] = [
         clientUrls: [],
         isLearner: false,
       })
+    }
   }),
   falseWhen('etcd/members', 'Q5101', 'a member was removed', 'cp-1', /does not list cp-3/, (o) => {
     for (const one of o.etcd) one.members?.pop()
@@ -835,9 +836,11 @@ export const spoilt: readonly Spoilt[] = [
     ] as const
   ).flatMap(([what, check, code]) => [
     falseWhen(check, code, 'one does not', 'w-2', /w-2: .*: i\/o timeout/, (_, live) => {
-      for (const probe of live.probes ?? [])
-        if (probe.what === what && probe.node === 'w-2')
+      for (const probe of live.probes ?? []) {
+        if (probe.what === what && probe.node === 'w-2') {
           Object.assign(probe, { ok: false, detail: 'i/o timeout' })
+        }
+      }
     }),
     unknownWhen(check, 'one was not queried', (_, live) => {
       live.probes = (live.probes ?? []).filter((probe) => probe.node !== 'w-2')

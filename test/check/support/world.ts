@@ -91,8 +91,9 @@ export class World {
   /** Closes open connections, like a process that ends. */
   takeDown(...names: string[]): void {
     for (const name of names) this.down.add(name)
-    for (const socket of this.#sockets)
+    for (const socket of this.#sockets) {
       if (this.down.has(this.#hosts.get(socket.remotePort ?? 0) ?? '')) socket.destroy()
+    }
   }
 
   get fleet(): Fleet {
@@ -103,13 +104,15 @@ export class World {
       dial: (host, port) =>
         new Promise((resolve, reject) => {
           this.asked.push(`dial ${host}`)
-          if (this.down.has(host))
+          if (this.down.has(host)) {
             return reject(
               problemError('machine-port-unreachable', { reason: 'connection refused' }),
             )
+          }
 
-          if (port === 80)
+          if (port === 80) {
             return resolve(saying(`HTTP/1.0 200 OK\r\n\r\n${this.live.web?.detail}\n`))
+          }
 
           const socket = connect(this.#port, '127.0.0.1')
           socket.once('error', reject)
@@ -131,12 +134,15 @@ export class World {
         const isBalancer = script.includes('show stat')
         const isServices = script.startsWith('# guest/observe/services.pl')
         this.asked.push(`${isBalancer ? 'balancer' : isServices ? 'services' : 'machine'} ${name}`)
-        if (this.down.has(name))
+        if (this.down.has(name)) {
           throw problemError('machine-port-unreachable', { reason: 'no route to host' })
-        if (script.startsWith('# guest/observe/certificates.sh'))
+        }
+        if (script.startsWith('# guest/observe/certificates.sh')) {
           return { exit: 0, stdout: this.#certificateFiles, stderr: '', ms: 1 }
-        if (script.includes('# guest/observe/startup.sh'))
+        }
+        if (script.includes('# guest/observe/startup.sh')) {
           return { exit: 0, stdout: startupText, stderr: '', ms: 1 }
+        }
         if (isServices) {
           const seen = this.live.nodeServices?.find(({ node }) => node === name)
           return {
@@ -196,14 +202,16 @@ export class World {
           ]
     }
 
-    if (pathname === '/version')
+    if (pathname === '/version') {
       return [200, { gitVersion: server?.version ?? this.cluster.kubernetesVersion }]
-    if (server && !server.ready)
+    }
+    if (server && !server.ready) {
       return [500, { code: 500, reason: 'InternalError', message: 'not ready' }]
+    }
 
     const items = this.#objects(pathname)
     if (items) return [200, { items, metadata: { resourceVersion: '1' } }]
-    if (pathname === '/api/v1/namespaces/quorate-system/services/web')
+    if (pathname === '/api/v1/namespaces/quorate-system/services/web') {
       return [
         200,
         {
@@ -211,17 +219,20 @@ export class World {
           status: { loadBalancer: { ingress: [{ ip: this.live.web?.address }] } },
         },
       ]
+    }
 
     const [, pod] = /\/pods\/([^:]+):8080\/proxy\/dial/.exec(pathname) ?? []
     if (pod) return this.#dial(pod, searchParams)
-    if (searchParams.has('dryRun') || pathname.endsWith('/subjectaccessreviews'))
+    if (searchParams.has('dryRun') || pathname.endsWith('/subjectaccessreviews')) {
       return [201, { status: { allowed: true } }]
+    }
     if (
       clusterObjects(this.cluster).some(({ metadata }) =>
         pathname.endsWith(`/${encodeURIComponent(metadata.name)}`),
       )
-    )
+    ) {
       return [200, {}]
+    }
 
     return [404, { code: 404, reason: 'NotFound', message: pathname }]
   }
@@ -268,15 +279,17 @@ export class World {
     }
 
     if (path.endsWith('/apiservices')) return []
-    if (path.endsWith('/endpointslices'))
+    if (path.endsWith('/endpointslices')) {
       return [{ endpoints: [{ addresses: this.live.apiAddresses ?? [] }] }]
-    if (path.endsWith('/poddisruptionbudgets'))
+    }
+    if (path.endsWith('/poddisruptionbudgets')) {
       return (this.live.budgets ?? []).map((b) => ({
         metadata: { name: b.name },
         spec: { selector: { matchLabels: b.matchLabels } },
       }))
+    }
 
-    if (path.endsWith('/servicel2statuses'))
+    if (path.endsWith('/servicel2statuses')) {
       return [
         {
           metadata: {},
@@ -287,6 +300,7 @@ export class World {
           },
         },
       ]
+    }
 
     return undefined
   }
@@ -298,8 +312,9 @@ export class World {
       host === 'kubernetes.default' ? 'name' : host === 'probe.quorate-system' ? 'service' : 'pod'
     const desired = this.live.probes?.find((probe) => probe.node === node && probe.what === what)
     if (!desired?.ok) return [200, { errors: [desired?.detail ?? 'i/o timeout'] }]
-    if (what === 'name')
+    if (what === 'name') {
       return [200, { responses: ['Client sent an HTTP request to an HTTPS server.\n'] }]
+    }
 
     return [
       200,

@@ -24,8 +24,9 @@ const stopEtcd = (name: string, { etcd, apiServers, balancers }: Observed, live:
   const index = etcd.findIndex((one) => one.machine === name)
   etcd[index] = { machine: name, endpoint: '', reachable: false, error: 'connection refused' }
   apiServers[index] = { machine: name, endpoint: '', ready: false, failed: ['connection refused'] }
-  for (const one of balancers.flatMap(({ backends }) => backends))
+  for (const one of balancers.flatMap(({ backends }) => backends)) {
     if (one.server === name) one.status = 'DOWN'
+  }
   live.certificates = live.certificates?.filter((certificate) => certificate.machine !== name) ?? []
 }
 

@@ -117,8 +117,9 @@ describe('marksOf', () => {
     }
 
     const marks = marksOf(demo, blind)
-    for (const machine of demo.machines)
+    for (const machine of demo.machines) {
       expect(marks.machines.get(machine.name)?.level).toBe('unknown')
+    }
 
     const { endpoint: _, ...noEndpoint } = sampleObserved()
     expect(marksOf(demo, noEndpoint).endpoint.level).toBe('unknown')

@@ -71,7 +71,7 @@ describe('plainProgress', () => {
     take(0, { type: 'stage.started', stage: 's', title: 'Machines' })
     take(100, { type: 'step.started', step: 'x', title: 'kubelet runs', machine: 'a' })
 
-    for (let i = 1; i <= 20; i++)
+    for (let i = 1; i <= 20; i++) {
       take(100 + i * 1000, {
         type: 'step.progress',
         step: 'x',
@@ -80,6 +80,7 @@ describe('plainProgress', () => {
         total: 20,
         unit: 'images',
       })
+    }
 
     take(21_000, {
       type: 'step.done',
@@ -109,7 +110,7 @@ describe('plainProgress', () => {
       detail: 'deeper',
     })
 
-    for (let i = 1; i <= 20; i++)
+    for (let i = 1; i <= 20; i++) {
       take(21_500 + i, {
         type: 'step.progress',
         step: 'v',
@@ -118,6 +119,7 @@ describe('plainProgress', () => {
         total: 0,
         unit: 'bytes',
       })
+    }
 
     take(22_000, { type: 'stage.done', stage: 's', ms: 22_000 })
     view.close()

@@ -163,10 +163,11 @@ export class EtcdCluster {
   /** Starts a killed member again, with the same flags. */
   restart(index: number): void {
     const member = this.members[index]
-    if (member)
+    if (member) {
       member.process = spawn(member.process.spawnfile, member.process.spawnargs.slice(1), {
         stdio: 'ignore',
       })
+    }
   }
 
   async stop(): Promise<void> {

@@ -9,10 +9,11 @@ export const startBrowser = (): Promise<Browser> => {
     directories.map((directory) => join(directory, name)),
   )
   const executablePath = process.env.CHROMIUM ?? places.find((path) => existsSync(path))
-  if (executablePath === undefined)
+  if (executablePath === undefined) {
     throw new Error(
       'Chromium is missing: run apt-get install chromium, or set CHROMIUM to its path',
     )
+  }
 
   const args = [
     '--disable-gpu',

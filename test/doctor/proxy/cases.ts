@@ -30,8 +30,9 @@ const edited =
   ([name, expected, ...edits]: [string, string, ...Edit[]]) => {
     let text = sound[program]
     for (const [from, to] of edits) {
-      if (text.replace(from, () => '\0') === text)
+      if (text.replace(from, () => '\0') === text) {
         throw new Error(`${name}: the file has no ${from}`)
+      }
       text = text.replace(from, () => to)
     }
 

@@ -140,17 +140,20 @@ export class ModelCluster {
   advance(ms: number): void {
     for (const end = this.nowMs + ms; this.nowMs < end; ) {
       this.nowMs += 100
-      for (const [name, pod] of this.pods)
-        if (pod.endsAtMs !== undefined && pod.endsAtMs <= this.nowMs && this.#isAlive(pod))
+      for (const [name, pod] of this.pods) {
+        if (pod.endsAtMs !== undefined && pod.endsAtMs <= this.nowMs && this.#isAlive(pod)) {
           this.pods.delete(name)
+        }
+      }
 
       this.#watch()
     }
   }
 
   #watch(): void {
-    for (const app of this.workloads.keys())
+    for (const app of this.workloads.keys()) {
       this.fewest.set(app, Math.min(this.fewest.get(app) ?? Number.MAX_VALUE, this.readyOf(app)))
+    }
   }
 
   #budgetStatus(budget: KubernetesObject & { spec: Record<string, unknown> }): KubernetesObject {
@@ -214,8 +217,9 @@ export class ModelCluster {
         this.#isAlive({ spec: { nodeName: metadata.name } }) &&
         Object.entries(nodeSelector).every(([key, value]) => metadata.labels?.[key] === value),
     )
-    if (free && this.workloads.get(app)?.kind)
+    if (free && this.workloads.get(app)?.kind) {
       this.#start(app, free.metadata.name, this.workloads.get(app)?.startS ?? 3)
+    }
 
     this.#watch()
     return answer(201)
@@ -273,10 +277,13 @@ export class ModelCluster {
 
         node.metadata.annotations = merged(node.metadata.annotations, metadata.annotations)
         node.spec = merged(node.spec, spec)
-        if (node.spec.taints?.some(({ effect }) => effect === 'NoExecute'))
-          for (const pod of this.pods.values())
-            if (pod.spec?.nodeName === node.metadata.name && !pod.spec.tolerations)
+        if (node.spec.taints?.some(({ effect }) => effect === 'NoExecute')) {
+          for (const pod of this.pods.values()) {
+            if (pod.spec?.nodeName === node.metadata.name && !pod.spec.tolerations) {
               pod.endsAtMs ??= this.nowMs + 2000
+            }
+          }
+        }
 
         return node
       },

@@ -16,8 +16,9 @@ const pod = 'kubepods/pod1'
 beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), 'quorate-cgroups-'))
   mkdirSync(join(dir, pod), { recursive: true })
-  for (const name of ['cgroups.sh', 'functions.sh'])
+  for (const name of ['cgroups.sh', 'functions.sh']) {
     copyFileSync(packageFile(`guest/faults/${name}`), join(dir, name))
+  }
 })
 
 afterEach(() => rmSync(dir, { recursive: true }))
@@ -45,8 +46,9 @@ it.each([
 ])(
   'limits a pod and restores its previous limit with version $version',
   ({ files, file, before, limited }) => {
-    for (const [name, text] of Object.entries({ ...files, [`${pod}/${file}`]: before }))
+    for (const [name, text] of Object.entries({ ...files, [`${pod}/${file}`]: before })) {
       writeFileSync(join(dir, name), `${text}\n`)
+    }
     const value = () => readFileSync(join(dir, pod, file), 'utf8').trim()
     expect([limit(), value(), sh('limits_are_gone').status]).toEqual([0, limited, 1])
     expect([sh('remove_limits && remove_limits && limits_are_gone').status, value()]).toEqual([

@@ -86,13 +86,15 @@ describe('the table of faults', () => {
   it.each(faultTable.map((spec) => [spec.id, spec] as const))(
     '%s has a description, proofs, and a prediction',
     (_, spec) => {
-      for (const text of [spec.title, spec.description, spec.inForceWhen, spec.goneWhen])
+      for (const text of [spec.title, spec.description, spec.inForceWhen, spec.goneWhen]) {
         expect(text.length).toBeGreaterThan(10)
+      }
       expect(spec.holdMs).toBeGreaterThanOrEqual(3000)
       expect(spec.settleMs).toBeGreaterThan(0)
 
-      if (spec.expects.claimSeen)
+      if (spec.expects.claimSeen) {
         expect(checks.map((check) => check.id)).toContain(spec.expects.claimSeen)
+      }
 
       const applicable = [...examples.values(), named].filter(spec.requires.holds)
       expect(applicable.length).toBeGreaterThan(0)
@@ -266,12 +268,13 @@ describe('scripts of faults', () => {
       nft: `[ "$1" != -f ] || cat >> ${dir}/rules`,
     }
 
-    for (const name of replaced)
+    for (const name of replaced) {
       writeFileSync(
         join(dir, 'bin', name),
         `#!/bin/sh\necho "${name} $*" >> ${dir}/calls\n${responses[name] ?? ''}\n`,
         { mode: 0o755 },
       )
+    }
   })
 
   afterAll(() => rmSync(dir, { recursive: true, force: true }))
@@ -323,10 +326,11 @@ describe('scripts of faults', () => {
     '%s has every action',
     async (_, one) => {
       const fault = one.files.get('fault.sh') ?? ''
-      for (const action of ['inject', 'effect', 'undo', 'undone'])
+      for (const action of ['inject', 'effect', 'undo', 'undone']) {
         expect(one.files.has(`${action}.sh`) || fault.includes(`\n${action}() {`), action).toBe(
           true,
         )
+      }
     },
   )
 
@@ -371,11 +375,12 @@ describe('scripts of faults', () => {
         chain.split('\n').filter((line) => /accept$|drop$/.test(line) && !line.includes('policy')),
       )
 
-      for (const [first, second] of rules)
+      for (const [first, second] of rules) {
         expect([first, second]).toEqual([
           expect.stringMatching(/tcp [ds]port 22 accept$/),
           expect.stringContaining('{ 10.0.0.254 } accept'),
         ])
+      }
     }
   })
 })

@@ -49,8 +49,9 @@ const word = (script: string): string => {
   const value = (name: string): string | undefined =>
     new RegExp(`^${name}=(.*)$`, 'm').exec(script)?.[1]
 
-  if (script.includes('systemd-run'))
+  if (script.includes('systemd-run')) {
     return `arm ${value('unit')?.endsWith('-prepare') ? 'preparation' : 'fault'}`
+  }
   if (script.startsWith('systemctl stop')) return 'disarm preparation'
 
   return value('action') ?? (script.includes('rm -rf') ? 'forget' : script)
@@ -96,7 +97,7 @@ describe('a fault made by scripts', () => {
 
     await open.undo()
     expect(await open.awaitUndone(1000)).toMatchObject({ proven: true })
-    for (const { name } of victims)
+    for (const { name } of victims) {
       expect(words(fleet.fakes.get(name))).toEqual([
         'arm fault',
         'inject',
@@ -105,6 +106,7 @@ describe('a fault made by scripts', () => {
         'undone',
         'forget',
       ])
+    }
     expect(fleet.fakes.get(cluster.machines[3]?.name ?? '')?.scripts).toEqual([])
   })
 
@@ -192,10 +194,11 @@ describe('a fault made by scripts', () => {
 
   it('accepts only ids that are valid for files, units and tables', async () => {
     const fleet = fakeFleet(cluster.machines)
-    for (const id of ['', 'A', 'a b', '../x', 'x'.repeat(60)])
+    for (const id of ['', 'A', 'a b', '../x', 'x'.repeat(60)]) {
       await expect(
         openFault(spec(), victims, { cluster, fleet, id, undoAfterMs: 1 }),
       ).rejects.toThrow()
+    }
   })
 })
 

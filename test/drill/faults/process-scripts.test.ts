@@ -40,8 +40,9 @@ beforeEach(() => {
 
   // The unit is always active, because this test restarts the program.
   unitHasGroup("$(sed -n '$s/^[^:]*:[^:]*://p' /proc/self/cgroup)")
-  for (const name of ['functions.sh', 'program.sh'])
+  for (const name of ['functions.sh', 'program.sh']) {
     writeFileSync(join(dir, name), guestFile(`faults/${name}`))
+  }
 })
 
 afterEach(() => {

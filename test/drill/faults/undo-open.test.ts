@@ -38,8 +38,9 @@ describe('undoing open faults', () => {
   it('does nothing without open faults', async () => {
     const fleet = fakeFleet(cluster.machines)
     expect(await undoOpenFaults({ cluster, fleet })).toEqual([])
-    for (const fake of fleet.fakes.values())
+    for (const fake of fleet.fakes.values()) {
       expect(fake.scripts.every((script) => script === findScript)).toBe(true)
+    }
   })
 
   it('reverts open faults, removes incomplete remains, and reports a machine that does not respond', async () => {

@@ -45,8 +45,9 @@ describe('victims', () => {
       'virtual IP holder',
       'controller-manager leader',
       'one machine with CoreDNS',
-    ] as const)
+    ] as const) {
       expect(names(role, { apiServers: [], dns: [] })).toEqual([])
+    }
 
     expect(names('etcd leader', { apiServers: [], dns: [], etcdLeader: 'not-a-machine' })).toEqual(
       [],
@@ -103,7 +104,7 @@ describe('victims', () => {
     ))
 
   it('are machines of the cluster, each once, for every cluster and fault', () => {
-    for (const cluster of examples.values())
+    for (const cluster of examples.values()) {
       for (const spec of faultTable.filter((fault) => fault.requires.holds(cluster))) {
         const some = cluster.machines[0]?.name ?? ''
         const own: Roles = {
@@ -120,8 +121,10 @@ describe('victims', () => {
         expect(new Set(machines).size).toBe(machines.length)
         expect(machines.every((machine) => cluster.machines.includes(machine))).toBe(true)
 
-        if (spec.victim !== 'nothing' && spec.category !== 'control')
+        if (spec.victim !== 'nothing' && spec.category !== 'control') {
           expect(machines.length, spec.id).toBeGreaterThan(0)
+        }
       }
+    }
   })
 })

@@ -59,10 +59,11 @@ describe('the result', () => {
 
   it('does not need the values of a source with revisions, and still detects missing data', () => {
     const bare = structuredClone(history)
-    for (const final of bare.finals.filter((candidate) => candidate.source.startsWith('etcd')))
+    for (const final of bare.finals.filter((candidate) => candidate.source.startsWith('etcd'))) {
       final.items = Object.fromEntries(
         Object.entries(final.items).map(([key, { revision }]) => [key, { revision }]),
       )
+    }
 
     expect(evaluateHistory(bare).verdict).toBe('valid')
 

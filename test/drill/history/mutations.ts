@@ -112,8 +112,9 @@ export const mutations: Mutation[] = [
       history.operations = history.operations.filter(
         (operation) => operation === op || operation.key !== op.key,
       )
-      for (const operation of history.operations)
+      for (const operation of history.operations) {
         if (operation.items) delete operation.items[op.key]
+      }
 
       return true
     },
@@ -161,7 +162,9 @@ export const mutations: Mutation[] = [
       )
 
       const [a, b] = pair ?? []
-      if (a?.revision === undefined || b?.revision === undefined) return false
+      if (a?.revision === undefined || b?.revision === undefined) {
+        return false
+      }
       ;[a.revision, b.revision] = [b.revision, a.revision]
 
       // Without other records of the two writes, only their times remain.
@@ -180,7 +183,9 @@ export const mutations: Mutation[] = [
       const seen = history.watches.some(
         (watch) => watch.revision === pair?.[0].revision && change(watch),
       )
-      if (!pair || !seen) return false
+      if (!pair || !seen) {
+        return false
+      }
       ;[pair[0].value, pair[1].value] = [pair[1].value ?? '', pair[0].value ?? '']
 
       return true

@@ -68,8 +68,9 @@ class Agenda {
     heap[0] = last
     for (let i = 0; ; ) {
       let least = i
-      for (const child of [2 * i + 1, 2 * i + 2])
+      for (const child of [2 * i + 1, 2 * i + 2]) {
         if (child < heap.length && this.before(child, least)) least = child
+      }
       if (least === i) return top
 
       this.swap(i, least)
@@ -141,18 +142,21 @@ export const simulate = (config: Simulation): History => {
       }
 
       const base = seen.get(register)
-      if (dice < 0.25)
+      if (dice < 0.25) {
         Object.assign(op, { kind: 'create', key: `k/u-${++unique}`, value: `v-${id}` })
-      else if (dice < 0.55 && base) {
+      } else if (dice < 0.55 && base) {
         Object.assign(op, { kind: 'update', value: `v-${id}` })
         if (config.revisions) op.expectedRevision = base.revision
         else if (random() < 0.5) op.expectedValue = base.value
-      } else if (dice < 0.55) Object.assign(op, { kind: 'create', value: `v-${id}` })
-      else if (dice < 0.6 && known.length > 0)
+      } else if (dice < 0.55) {
+        Object.assign(op, { kind: 'create', value: `v-${id}` })
+      } else if (dice < 0.6 && known.length > 0) {
         Object.assign(op, { kind: 'delete', key: known[below(known.length)] })
-      else if (dice < 0.63 && config.revisions)
+      } else if (dice < 0.63 && config.revisions) {
         Object.assign(op, { kind: 'list', key: config.operations > 2000 ? 'k/r-' : 'k/' })
-      else if (dice < 0.75 && known.length > 0) op.key = known[below(known.length)] ?? register
+      } else if (dice < 0.75 && known.length > 0) {
+        op.key = known[below(known.length)] ?? register
+      }
 
       attempt(op, 0)
     }
@@ -193,29 +197,32 @@ export const simulate = (config: Simulation): History => {
       const effectMs = startMs + random() * (lost ? 200 : 15)
       const endMs = lost ? startMs + 60 : effectMs + random() * 10
 
-      if (!lost || random() < 0.6)
+      if (!lost || random() < 0.6) {
         agenda.add(effectMs, () => {
           const reply = effect({ ...op }, effectMs)
           if (lost) return
 
           const done = { ...reply, endMs }
           agenda.add(endMs, () => {
-            if (done.outcome === 'ok' && done.revision !== undefined && done.kind !== 'delete')
+            if (done.outcome === 'ok' && done.revision !== undefined && done.kind !== 'delete') {
               seen.set(done.key, {
                 value: done.value ?? done.observedValue ?? '',
                 revision: done.revision,
               })
-            else if (
+            } else if (
               !config.revisions &&
               done.outcome === 'ok' &&
               typeof (done.value ?? done.observedValue) === 'string'
-            )
+            ) {
               seen.set(done.key, { value: done.value ?? done.observedValue ?? '', revision: 0 })
-            else if (done.kind === 'read' && done.observedValue === null) seen.delete(done.key)
+            } else if (done.kind === 'read' && done.observedValue === null) {
+              seen.delete(done.key)
+            }
 
             finish(done, retries)
           })
         })
+      }
 
       if (lost) {
         const given: Operation = { ...op, outcome: 'unknown', endMs, error: 'timeout' }
@@ -231,8 +238,9 @@ export const simulate = (config: Simulation): History => {
         const at = commit(op.key, op.value ?? '', atMs)
         if (config.revisions) op.revision = at
       } else if (op.kind === 'update') {
-        if (op.expectedRevision !== undefined && item?.revision !== op.expectedRevision)
+        if (op.expectedRevision !== undefined && item?.revision !== op.expectedRevision) {
           return refuse()
+        }
         if (op.expectedValue !== undefined && item?.value !== op.expectedValue) return refuse()
 
         const at = commit(op.key, op.value ?? '', atMs)

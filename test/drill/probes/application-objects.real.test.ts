@@ -52,8 +52,9 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
         })
       ).spec.clusterIP
 
-      for (const app of ['db', 'new', 'empty'])
+      for (const app of ['db', 'new', 'empty']) {
         await create('Service', app, { selector: { app }, ports: [{ port: 5432 }] })
+      }
       await create('Service', 'headless', { clusterIP: 'None', ports: [{ port: 80 }] })
 
       const size = { accessModes: ['ReadWriteOnce'] }
@@ -96,8 +97,9 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
     })
 
     it('reaches a Service from pods, by each of its names and by its cluster IP', async () => {
-      for (const host of ['web.shop', 'web.shop.svc', 'web.shop.svc.cluster.local.', webIp])
+      for (const host of ['web.shop', 'web.shop.svc', 'web.shop.svc.cluster.local.', webIp]) {
         expect((await locate(`http://${host}/`)).clusterIp, host).toBe(webIp)
+      }
     })
 
     it('reaches other addresses from this computer, and finds their Service', async () => {
@@ -106,8 +108,9 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
         machine: 'w-1',
       })
       expect(await observe('http://192.0.2.7/')).toMatchObject({ service: 'shop/web' })
-      for (const url of ['http://192.0.2.7:81/', 'https://shop.example/'])
+      for (const url of ['http://192.0.2.7:81/', 'https://shop.example/']) {
         expect(await observe(url)).toEqual({ url })
+      }
       expect((await locate('http://192.0.2.7/')).clusterIp).toBeUndefined()
     })
 

@@ -234,9 +234,11 @@ describe('a load client while its target fails', () => {
     expect(verdict.counts.unknown).toBeGreaterThan(5)
     expect(verdict.counts.failed).toBeGreaterThan(5)
 
-    for (const property of verdict.properties)
-      if (property.property !== 'hashes-equal')
+    for (const property of verdict.properties) {
+      if (property.property !== 'hashes-equal') {
         expect([property.property, property.verdict]).toEqual([property.property, 'valid'])
+      }
+    }
     expect(events.filter((event) => event.type === 'ended')).toHaveLength(2)
   })
 
@@ -261,11 +263,12 @@ it('reports no failures if nothing failed', async () => {
   ]
 
   for (const probe of probes) await waitForSamples(client, probe, fromMs, (one) => one.ok, 5)
-  for (const probe of probes)
+  for (const probe of probes) {
     expect([
       probe,
       samplesOf(client, probe, fromMs).filter((sample) => !sample.ok && !sample.void),
     ]).toEqual([probe, []])
+  }
   expect(client.figures().dropped).toBe(0)
 })
 
@@ -423,6 +426,7 @@ it('loses only the endpoint while its path is cut', async () => {
   await client.cutPath(false)
 
   const mendedMs = monotonicMs()
-  for (const probe of ['new connection', 'kept connection', 'HTTP/2 with ping'])
+  for (const probe of ['new connection', 'kept connection', 'HTTP/2 with ping']) {
     await waitForSamples(client, probe, mendedMs, ({ ok }) => ok)
+  }
 })

@@ -274,10 +274,11 @@ describe('measure', () => {
 
         for (const [i, one] of windows.entries()) {
           const next = windows[i + 1]
-          if (next)
+          if (next) {
             expect(next.fromMs - (one.toMs ?? Number.POSITIVE_INFINITY)).toBeGreaterThanOrEqual(
               5 * 20,
             )
+          }
         }
       }),
     )

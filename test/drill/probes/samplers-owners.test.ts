@@ -23,8 +23,9 @@ it('ends an interval with the last report of a dead machine, and continues it af
 
   // The machine died with the address and restarted without it, so it had the address until it
   // died.
-  for (const line of ['+ 21000', '. 21050 1', 'hello 40000', '- 40001', '. 40500 0'])
+  for (const line of ['+ 21000', '. 21050 1', 'hello 40000', '- 40001', '. 40500 0']) {
     own.line(line, clock, 0)
+  }
   expect(own.held.at(-1)).toEqual({ fromMs: 21000, toMs: 21050, open: false })
 })
 

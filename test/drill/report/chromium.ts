@@ -65,8 +65,9 @@ export class Chromium {
     const { sessionId } = await browser.call('Target.attachToTarget', { targetId, flatten: true })
 
     browser.session = String(sessionId)
-    for (const domain of ['Page', 'Runtime', 'Log', 'Network'])
+    for (const domain of ['Page', 'Runtime', 'Log', 'Network']) {
       await browser.call(`${domain}.enable`)
+    }
     return browser
   }
 
@@ -109,12 +110,15 @@ export class Chromium {
 
     const listener = ({ method, params = {} }: Reply): void => {
       if (method === 'Page.loadEventFired') loaded()
-      if (method === 'Network.requestWillBeSent')
+      if (method === 'Network.requestWillBeSent') {
         requests.push((params.request as { url: string }).url)
-      if (method === 'Log.entryAdded')
+      }
+      if (method === 'Log.entryAdded') {
         complaints.push(JSON.stringify((params.entry as { text: string }).text))
-      if (method === 'Runtime.exceptionThrown' || method === 'Runtime.consoleAPICalled')
+      }
+      if (method === 'Runtime.exceptionThrown' || method === 'Runtime.consoleAPICalled') {
         complaints.push(JSON.stringify(params))
+      }
     }
 
     this.listeners.add(listener)

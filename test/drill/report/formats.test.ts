@@ -59,8 +59,9 @@ describe('HTML', () => {
   it('has unique ids, and every link has a target', () => {
     const ids = [...page.matchAll(/\sid="([^"]+)"/g)].map((one) => one[1])
     expect(new Set(ids).size).toBe(ids.length)
-    for (const [, target] of page.matchAll(/(?:href="#|aria-labelledby=")([^"]+)"/g))
+    for (const [, target] of page.matchAll(/(?:href="#|aria-labelledby=")([^"]+)"/g)) {
       expect(ids).toContain(target)
+    }
   })
 
   it('escapes names from a cluster', () => {
@@ -78,8 +79,9 @@ describe('HTML', () => {
       sampleReport(),
       sampleReport({ clean: true }),
       { ...sampleReport(), faults: [], domains: [] },
-    ])
+    ]) {
       expect(reportHtml(report)).not.toMatch(/NaN|undefined|Infinity|\[object/)
+    }
   })
 
   it('draws a fault that never started and a report without zones', () => {
@@ -110,8 +112,9 @@ describe('JUnit', () => {
     expect(all(root, 'failure').length).toBe(
       report.faults.filter((fault) => fault.verdict === 'fail').length,
     )
-    for (const suite of all(root, 'testsuite'))
+    for (const suite of all(root, 'testsuite')) {
       expect(Number(suite.attributes.tests)).toBe(all(suite, 'testcase').length)
+    }
 
     const power = cases.find((candidate) =>
       candidate.attributes.name?.startsWith('machine-power-loss-vip'),
@@ -129,8 +132,9 @@ describe('JUnit', () => {
   })
 
   it('stays well formed with hostile names and characters that XML forbids', () => {
-    for (const bad of [attack, '\u0000\u0008\uFFFE\uD800]]>&#x0;\n\t"<'])
+    for (const bad of [attack, '\u0000\u0008\uFFFE\uD800]]>&#x0;\n\t"<']) {
       expect(all(readXml(reportJunit(hostile(bad))), 'testcase').length).toBeGreaterThan(0)
+    }
   })
 })
 

@@ -14,7 +14,7 @@ const dangerous = [...few, 'machine-power-loss-etcd']
 /** Replaces every text of a report that comes from another machine. */
 export const hostile = (bad: string): DrillReport => {
   const poison = (value: unknown, key?: string): unknown => {
-    if (typeof value === 'string')
+    if (typeof value === 'string') {
       return key !== undefined &&
         [
           'name',
@@ -42,10 +42,12 @@ export const hostile = (bad: string): DrillReport => {
         ].includes(key)
         ? `${bad}${value}`
         : value
+    }
 
     if (Array.isArray(value)) return value.map((one) => poison(one, key))
-    if (value !== null && typeof value === 'object')
+    if (value !== null && typeof value === 'object') {
       return Object.fromEntries(Object.entries(value).map(([k, one]) => [k, poison(one, k)]))
+    }
 
     return value
   }

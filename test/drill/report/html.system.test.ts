@@ -8,10 +8,11 @@ import { sampleReport } from './sample.js'
 
 const path = chromiumPath()
 
-if (path === undefined)
+if (path === undefined) {
   console.warn(
     'SKIPPED: the report was not looked at in a browser, because chromium is not installed (apt-get install chromium)',
   )
+}
 
 /** Finds texts whose contrast with their background is too low, according to WCAG 2. */
 const poorContrast = `(() => {

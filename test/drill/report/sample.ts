@@ -344,7 +344,7 @@ export const sampleReport = ({
       ['c', 'Zone c loses power', ['cp-3']],
     ] as const) {
       const like = plans.find((plan) => plan.id === 'zone-power-loss')
-      if (like)
+      if (like) {
         chosen.push({
           ...like,
           id: `zone-power-loss-${id}`,
@@ -353,6 +353,7 @@ export const sampleReport = ({
           machines: [...machines],
           domains: [zone(id), ...machines.map(machine)],
         })
+      }
     }
   }
 

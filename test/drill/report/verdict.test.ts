@@ -221,10 +221,11 @@ describe('failure domains', () => {
   it('are not proven by a late recovery or an unevaluated fault', () => {
     const late = changed(vip, (fault) => Object.assign(headline(fault), { spanMs: 5000 }))
     const open = changed(vip, (fault) => Object.assign(fault.effectProof, { proven: false }))
-    for (const one of [late, open])
+    for (const one of [late, open]) {
       expect(evaluateDomains([lb1], [one, get('zone-power-loss')])).toMatchObject([
         { verdict: 'not proven' },
       ])
+    }
   })
 
   it('ignore the controls', () => {

@@ -81,12 +81,13 @@ export class FakeEnvironment implements DrillEnvironment {
     const { application } = this
 
     const requireReady = async (when: string) => {
-      if (this.notReady)
+      if (this.notReady) {
         throw problemError('probe-not-answering', {
           probe: application?.url ?? '',
           when,
           reason: this.notReady,
         })
+      }
 
       return application ? [application] : []
     }
@@ -100,7 +101,7 @@ export class FakeEnvironment implements DrillEnvironment {
         this.#set = { prefix, final, timer: setInterval(() => this.#writeDue(), 10) }
         this.#writtenMs = monotonicMs()
 
-        for (const watcher of ['w'])
+        for (const watcher of ['w']) {
           sink.watchEvent({
             watcher,
             seq: 1,
@@ -109,6 +110,7 @@ export class FakeEnvironment implements DrillEnvironment {
             revision: this.#revision,
             atMs: monotonicMs(),
           })
+        }
 
         this.#seq = 1
         return { prefix }
@@ -289,8 +291,9 @@ export class FakeEnvironment implements DrillEnvironment {
       }),
       undo: async () => {
         const atMs = monotonicMs()
-        for (const one of [...this.#outages, ...this.#applicationOutages])
+        for (const one of [...this.#outages, ...this.#applicationOutages]) {
           one.toMs = Math.min(one.toMs, atMs + 60)
+        }
         this.done.push(`undo ${spec.id}`)
 
         return { atMs }

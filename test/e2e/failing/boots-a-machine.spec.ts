@@ -16,8 +16,9 @@ it('boots a machine and does not remove it', async () => {
   await lab.prepare()
   await lab.boot('m-1', await labImage())
   writeFileSync(FOUND, JSON.stringify({ root, traces: tracesOf(cluster.name, root) }))
-  if (HOW === 'orphaned')
+  if (HOW === 'orphaned') {
     process.kill(JSON.parse(readFileSync(`${root}/janitor.json`, 'utf8')).pid, 'SIGKILL')
+  }
   if (HOW === 'killed' || HOW === 'orphaned') process.kill(process.pid, 'SIGKILL')
 
   expect(HOW).toBe('passes')

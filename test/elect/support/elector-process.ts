@@ -68,10 +68,11 @@ export class ElectorProcess {
   ): Promise<void> {
     const limit = Date.now() + limitMs
     while (!holds(this)) {
-      if (Date.now() > limit)
+      if (Date.now() > limit) {
         throw new Error(
           `waited in vain for ${what}: ${JSON.stringify(this.said.slice(-8))} ${this.#stderr}`,
         )
+      }
 
       await new Promise((done) => setTimeout(done, 5))
     }

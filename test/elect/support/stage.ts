@@ -86,15 +86,18 @@ export class Stage {
       if (!token || !at) continue
 
       const known = byToken.get(BigInt(token))
-      if (!known)
+      if (!known) {
         byToken.set(BigInt(token), {
           token: BigInt(token),
           pid: Number(pid),
           firstNs: BigInt(at),
           lastNs: BigInt(at),
         })
-      else if (known.pid !== Number(pid)) throw new Error(`two processes with token ${token}`)
-      else known.lastNs = BigInt(at)
+      } else if (known.pid !== Number(pid)) {
+        throw new Error(`two processes with token ${token}`)
+      } else {
+        known.lastNs = BigInt(at)
+      }
     }
 
     return [...byToken.values()].sort((a, b) => (a.token < b.token ? -1 : 1))

@@ -7,8 +7,9 @@ export const expectNeverTwo = (stage: Stage): string => {
   // With fencing tokens: accepted writes are in the order of their tokens, and each token belongs
   // to one process.
   const accepted = resource.writes.filter((write) => write.accepted)
-  for (const [at, write] of accepted.entries())
+  for (const [at, write] of accepted.entries()) {
     if (at > 0) expect(write.token >= (accepted[at - 1]?.token ?? 0n)).toBe(true)
+  }
 
   expect(new Set(accepted.map(({ token, pid }) => `${token} ${pid}`)).size).toBe(
     new Set(accepted.map(({ token }) => token)).size,

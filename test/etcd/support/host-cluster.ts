@@ -85,8 +85,9 @@ export class HostCluster {
     const directory = await mkdtemp(join(tmpdir(), 'quorate-hosts-'))
     const it = new HostCluster(directory, dirname(binary), await TestCa.make())
     await Promise.all(['bin', 'pki', 'units'].map((name) => mkdir(join(directory, name))))
-    for (const name of ['etcd', 'etcdctl', 'etcdutl'])
+    for (const name of ['etcd', 'etcdctl', 'etcdutl']) {
       await symlink(join(it.programs, name), join(directory, 'bin', name))
+    }
     for (const [name, text] of Object.entries({ 'systemd-run': systemdRun, systemctl })) {
       await writeFile(join(directory, 'bin', name), text)
       await chmod(join(directory, 'bin', name), 0o755)
@@ -106,8 +107,9 @@ export class HostCluster {
       'healthcheck-client.key': key,
     }
 
-    for (const [name, text] of Object.entries(files))
+    for (const [name, text] of Object.entries(files)) {
       await writeFile(join(directory, 'pki', name), text)
+    }
     await makeEmptySnapshot(join(directory, 'empty.db'), it.programs)
     await it.name(...numbers)
 
@@ -118,9 +120,11 @@ export class HostCluster {
   async name(...numbers: number[]): Promise<void> {
     this.cluster = { ...this.cluster, machines: numbers.map(hostOf) }
     const tls = await this.authority.identity('tester')
-    for (const { name, address: host } of this.cluster.machines)
-      if (!this.clients.has(name))
+    for (const { name, address: host } of this.cluster.machines) {
+      if (!this.clients.has(name)) {
         this.clients.set(name, new EtcdClient({ host, port: 2379, tls, dial: loopbackDial() }))
+      }
+    }
   }
 
   client(name: string): EtcdClient {
@@ -254,8 +258,9 @@ export class HostCluster {
       id: 'x',
     })
 
-    for (const { path, content } of files)
+    for (const { path, content } of files) {
       await writeFile(join(directory, basename(path)), this.#localised(machine, String(content)))
+    }
 
     // All hosts share the processes and ports of this computer.
     const own = `pids() { [ "$1" != etcd ] || pgrep -f '^[^ ]*etcd --config-file[= ]${join(this.directory, name)}/'; }
@@ -353,10 +358,11 @@ ${functions}
   async stop(): Promise<void> {
     for (const client of this.clients.values()) client.close()
     await Promise.all([...this.#members.keys()].map((name) => this.end(name)))
-    for (const unit of ['quorate-etcd-join', 'etcd.service'])
+    for (const unit of ['quorate-etcd-join', 'etcd.service']) {
       await runProcess(['env', ...this.#environment, 'systemctl', 'stop', unit], {
         allowFailure: true,
       })
+    }
 
     await rm(this.directory, { recursive: true, force: true })
   }

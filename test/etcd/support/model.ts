@@ -53,8 +53,9 @@ export class MemberModel {
   #ids = 0
 
   constructor(...numbers: number[]) {
-    for (const n of numbers)
+    for (const n of numbers) {
       this.members.push({ ...this.#make(machineOf(n)), name: `m${n}`, isLearner: false, up: true })
+    }
     for (const { machine, id } of this.members) this.data.set(machine, id)
     this.elect()
     this.nowMs = 60_000
@@ -89,9 +90,11 @@ export class MemberModel {
 
   elect(): void {
     const leader = this.members.find((member) => member.id === this.leaderId)
-    if (!this.hasQuorum) this.leaderId = '0'
-    else if (!leader?.up || leader.isLearner)
+    if (!this.hasQuorum) {
+      this.leaderId = '0'
+    } else if (!leader?.up || leader.isLearner) {
       this.leaderId = this.voters.find((voter) => voter.up)?.id ?? '0'
+    }
   }
   stop(machine: string): void {
     const member = this.at(machine)
@@ -130,12 +133,14 @@ export class MemberModel {
 
   add(peerUrl: string): Member {
     if (!this.hasQuorum) this.#refuse(14, 'no leader')
-    if (this.members.some((candidate) => candidate.isLearner))
+    if (this.members.some((candidate) => candidate.isLearner)) {
       this.#refuse(9, 'too many learner members in cluster')
+    }
 
     const count = this.voters.length
-    if (count > 1 && this.#connected() < quorumSize(count + 1))
+    if (count > 1 && this.#connected() < quorumSize(count + 1)) {
       this.#refuse(14, 'unhealthy cluster')
+    }
 
     const address = new URL(peerUrl).hostname
     const member = this.#make({ name: `m${address.split('.').at(-1)}`, address })
@@ -148,10 +153,12 @@ export class MemberModel {
     const member = this.#change(id)
     if (!member.isLearner) {
       const rest = this.voters.filter((voter) => voter !== member)
-      if (rest.filter((one) => one.name).length < quorumSize(rest.length))
+      if (rest.filter((one) => one.name).length < quorumSize(rest.length)) {
         this.#refuse(9, 'not enough started members')
-      if (member.up && this.#connected() - 1 < quorumSize(rest.length))
+      }
+      if (member.up && this.#connected() - 1 < quorumSize(rest.length)) {
         this.#refuse(14, 'unhealthy cluster')
+      }
     }
 
     this.members = this.members.filter((candidate) => candidate !== member)
@@ -159,8 +166,9 @@ export class MemberModel {
   }
   promote(id: string): void {
     const member = this.#change(id)
-    if (!member.up)
+    if (!member.up) {
       this.#refuse(9, 'can only promote a learner member which is in sync with leader')
+    }
     member.isLearner = false
     this.#did(`promote ${member.machine}`)
   }

@@ -75,8 +75,9 @@ it('every API server can read every Secret, wherever commands are killed', async
 
       const step = (): void => {
         for (const [writes] of servers) stored.add(writes)
-        for (const providers of servers)
+        for (const providers of servers) {
           expect(providers).toEqual(expect.arrayContaining([...stored]))
+        }
         if (left-- === 0) throw killed
       }
 
@@ -102,14 +103,16 @@ it('every API server can read every Secret, wherever commands are killed', async
           return
         }
 
-        if (does === 'rotate' && keys && cluster === hardened && !keys.next)
+        if (does === 'rotate' && keys && cluster === hardened && !keys.next) {
           await keepEncryption(state.pki, reading(keys, makeKey()))
-        if (does === 'restore')
+        }
+        if (does === 'restore') {
           await takeSavedKeys(
             { target, baseline: { files: [], owners: new Map() } },
             backup,
             state.pki,
           )
+        }
 
         const [begun, ...later] = await roundsFor(target)
         const first = await enter(begun, state)

@@ -97,11 +97,12 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
       await keepEncryption(dir, encryption)
 
       const { flags, files } = partOf(cluster, 'apiServer', cluster.machines[0])
-      for (const file of files)
+      for (const file of files) {
         writeFileSync(
           join(dir, file.name),
           file.content ?? (await file.secret({ dir, readOnly: false })),
         )
+      }
 
       const here = Object.fromEntries(
         Object.entries(flags).map(([flag, value]) => [flag, value.replace(partsDir, dir)]),
@@ -125,10 +126,11 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
     })
 
     it('rejects exactly the pods for which quorate predicts it', async () => {
-      for (const spec of specs)
+      for (const spec of specs) {
         expect(baselineViolations({ spec }).length === 0, JSON.stringify(spec)).toBe(
           await isAdmitted('default', spec),
         )
+      }
       expect(await isAdmitted('kube-system', { hostNetwork: true })).toBe(true)
     })
 
@@ -190,11 +192,12 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
     })
 
     it('stores and logs Secrets without their content, and writes all of them again with the next key', async () => {
-      for (let n = 0; n < 60; n++)
+      for (let n = 0; n < 60; n++) {
         await create('Secret', 'default', `s-${n}`, {
           stringData: { word: 'sesame' },
           immutable: n % 2 === 0,
         })
+      }
 
       expect(await secretForms(store.client(0))).toEqual([first.name])
 

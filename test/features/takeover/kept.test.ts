@@ -233,7 +233,8 @@ it.each([
     expect(parse(textOf(old, 'w-1', '/var/lib/kubelet/config.yaml')).evictionHard).toEqual(
       evictionHard,
     )
-    for (const name of ['w-1', 'cp-1'])
+    for (const name of ['w-1', 'cp-1']) {
       expect(JSON.stringify(filesOf(old, name))).not.toContain('mergeDefault')
+    }
   },
 )

@@ -238,13 +238,14 @@ describe.skipIf(!etcdPath || !serverPath)(
           },
         ]
 
-        for (const name of ['web', 'broken'])
+        for (const name of ['web', 'broken']) {
           await server.client.create({
             apiVersion: 'v1',
             kind: 'Pod',
             metadata: { name, namespace: 'default' },
             spec: { nodeName: 'w-1', containers },
           })
+        }
 
         await report('broken', 'False')
       })

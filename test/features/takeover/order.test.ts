@@ -9,8 +9,9 @@ const names = adopted.machines.map(({ name }) => name)
 const nothing = { machines: [], releasesPort: false }
 
 const before = (all: readonly Slot[], id: string, found = new Set<string>()): Set<string> => {
-  for (const need of all.find((slot) => slot.id === id).needs)
+  for (const need of all.find((slot) => slot.id === id).needs) {
     if (!found.has(need)) before(all, need, found.add(need))
+  }
   return found
 }
 

@@ -178,8 +178,9 @@ it('refuses maintenance and drills until the takeover has ended, and leave while
     expect(refused(kind, { takeover: { ...takeover, ended: true } })).toEqual([])
   }
 
-  for (const kind of ['apply', 'restore', 'operation'])
+  for (const kind of ['apply', 'restore', 'operation']) {
     expect(refused(kind, { takeover })).toEqual([])
+  }
   expect([refused('removal'), refused('removal', {}, released)]).toEqual([
     ['adopted-cluster-stays'],
     [],

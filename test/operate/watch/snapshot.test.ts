@@ -36,8 +36,9 @@ const knowing = (
 ): Knowledge => {
   const [knowledge, observed] = [knowNothing(cluster, ' prod.yaml'), healthyObserved(cluster)]
   spoil(observed)
-  for (const part of watchedParts(cluster))
+  for (const part of watchedParts(cluster)) {
     see(knowledge, part, { ...observed, ...healthyLive(cluster) })
+  }
 
   return knowledge
 }

@@ -44,11 +44,12 @@ describe('three versions of a file', () => {
     const machine = new FakeMachine('m', '')
     await machine.write(withRecords([{ path: '/f', content: 'first' }]))
     await machine.write(withRecords([{ path: '/f', content: 'second' }]).slice(0, count))
-    for (const desired of ['first', 'second', 'third'])
+    for (const desired of ['first', 'second', 'third']) {
       expect(
         compare('/f', { ...(await readVersions(machine, '/f')), desired }).edit,
         desired,
       ).toBeUndefined()
+    }
   })
 })
 

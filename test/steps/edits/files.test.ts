@@ -24,8 +24,9 @@ const configured = async () => {
   }
 
   const machine = new FakeMachine('m', '10.99.0.31', (script) => {
-    if (script.includes(nothingPending))
+    if (script.includes(nothingPending)) {
       for (const path of nothingPending.split(' ')) machine.files.delete(path)
+    }
     if (script.startsWith('# guest/edits/set-aside.sh')) setAside.set(config, text(config))
     if (/^verb='?log/m.test(script)) return { stdout: 'unknown field; token=s3cr3t\n' }
     if (!/^verb='?await/m.test(script)) return {}

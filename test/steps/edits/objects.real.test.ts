@@ -234,13 +234,14 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())(
     })
 
     it('stop kubeadm from replacing its ConfigMaps, if it has something new', async () => {
-      for (const name of ['kubeadm-config', 'kubelet-config'])
+      for (const name of ['kubeadm-config', 'kubelet-config']) {
         await server.client.create({
           apiVersion: 'v1',
           kind: 'ConfigMap',
           metadata: { name, namespace: 'kube-system' },
           data: { a: '1' },
         })
+      }
 
       await recordKubeadm.run(ctx(), '')
       await edit('/api/v1/namespaces/kube-system/configmaps/kubelet-config', { data: { a: '2' } })

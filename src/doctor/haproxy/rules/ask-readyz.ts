@@ -71,10 +71,11 @@ export const queryReadyz = (
   refusal: AnonymousRefusal | undefined,
 ): string[] => {
   const indirect = serversOf(section).find((server) => isCheckedElsewhere(section, server))
-  if (indirect)
+  if (indirect) {
     return [
       `# Give every server a check of its readiness. Keep the port and address at which ${indirect.name} is checked.`,
     ]
+  }
 
   const edits = editsOf(home)
   const all = (option: string): boolean =>
@@ -111,18 +112,20 @@ export const queryReadyz = (
     ...cleanUp,
   ]
 
-  if (token)
+  if (token) {
     return [
       `# First confirm that the token in line ${token.at.line} is valid, and make that line request GET /readyz. Otherwise these lines stop the API.`,
       ...edits.addAfter(section, tls),
       ...cleanUp,
     ]
+  }
 
-  if (all('crt'))
+  if (all('crt')) {
     return [
       '# First confirm that `curl -k --cert CRT https://SERVER:6443/readyz` prints ok for each server. With status 401, these lines stop the API.',
       ...query('status 200', tls),
     ]
+  }
 
   if (!refusal) return [confirmReadyz('haproxy/no-readiness'), ...query('status 200', tls)]
 

@@ -36,8 +36,9 @@ export const speedUpChecks = (home: Located, section: Section): string[] => {
 
     if (values.some(Number.isNaN)) continue
 
-    if (values.some((value) => value > limit))
+    if (values.some((value) => value > limit)) {
       defaults.push(formatOption(name, Math.min(limit, ...values)))
+    }
   }
 
   const names = limits.map(({ name }) => name)

@@ -157,37 +157,42 @@ const failureOf = (
     !check.isDirect ||
     acceptsErrors(check) ||
     check.expect?.words.includes('!')
-  )
+  ) {
     return undefined
+  }
 
   if (
     check.server.line.words.slice(3).some(hasPlaceholder) ||
     hasPlaceholder(`${check.method} ${check.path}`)
-  )
+  ) {
     return undefined
+  }
 
-  if (!check.usesTls)
+  if (!check.usesTls) {
     return {
       why: 'sends plain HTTP to a TLS port, which responds with status 400',
       isCertain: true,
     }
+  }
 
   if (check.authenticates) return undefined
 
   const refusal = refusalBy(site, backend, check.path)
   const sends = `sends ${check.method} ${check.path} without credentials`
-  if (check.method !== 'GET' || check.path === '/')
+  if (check.method !== 'GET' || check.path === '/') {
     return {
       why: `${sends}, which the API server refuses with status ${refusal ? 401 : 403}`,
       isCertain: true,
     }
+  }
 
   // Another pattern can match the refusal.
   if (
     !refusal ||
     !/^(|r?status \W*2\S*|r?string \W*ok\W*)$/.test(check.expect?.words.slice(2).join(' ') ?? '')
-  )
+  ) {
     return undefined
+  }
 
   return {
     why: `${sends}, and ${refusal.isCertain ? 'gets' : 'probably gets'} status 401. ${refusal.reason}`,

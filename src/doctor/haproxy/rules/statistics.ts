@@ -13,7 +13,7 @@ const openAdmin: Rule = {
   *check(site) {
     for (const { file, config } of site
       .read(haproxyReader)
-      .filter(({ config }) => apiBackendsOf(config).length > 0))
+      .filter(({ config }) => apiBackendsOf(config).length > 0)) {
       for (const page of config.sections.filter(isFrontend)) {
         const [admin] = ownLines(page, 'stats', 'admin', 'if', 'TRUE')
         const guards = [
@@ -34,6 +34,7 @@ const openAdmin: Rule = {
           correction: editsOf(admin).remove(admin),
         }
       }
+    }
   },
 }
 
@@ -49,7 +50,7 @@ const knownPassword: Rule = {
   *check(site) {
     for (const { file, config } of site
       .read(haproxyReader)
-      .filter(({ config }) => apiBackendsOf(config).length > 0))
+      .filter(({ config }) => apiBackendsOf(config).length > 0)) {
       for (const page of config.sections.filter(
         (section) => isFrontend(section) && modeOf(section) === 'http',
       )) {
@@ -73,6 +74,7 @@ const knownPassword: Rule = {
           ],
         }
       }
+    }
   },
 }
 

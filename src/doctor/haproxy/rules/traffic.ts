@@ -117,11 +117,12 @@ const insecure: Rule = {
   ...insecurePort.rule,
   id: 'haproxy/insecure-port',
   *check(site) {
-    for (const { file, config } of site.read(haproxyReader))
+    for (const { file, config } of site.read(haproxyReader)) {
       for (const backend of servingInsecurePort(backendsOf(config), cluesOf)) {
         const { section, frontends } = backend
-        if (frontends.flatMap(listenersOf).every(({ address }) => address && isLoopback(address)))
+        if (frontends.flatMap(listenersOf).every(({ address }) => address && isLoopback(address))) {
           continue
+        }
 
         const names = [...new Set([...frontends, section])].map(
           ({ kind, name }) => `${kind} ${name}`,
@@ -134,6 +135,7 @@ const insecure: Rule = {
           correction: [insecurePort.confirmUnused, `# Remove ${names.join(' and ')}.`],
         }
       }
+    }
   },
 }
 

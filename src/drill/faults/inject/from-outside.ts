@@ -54,8 +54,9 @@ export const fromOutside = (options: FromOutsideOptions): OnMachine => {
         !signal?.aborted &&
         (await lab.isRunning(name)) &&
         (await bootIdOf(fleet.machine(name), queryTimeoutMs)) === before.get(name)
-      )
+      ) {
         await sleep(100)
+      }
 
       if (!(await lab.isRunning(name))) await withRecordLock(path, () => powerOn(lab, name))
     }
@@ -83,13 +84,14 @@ export const fromOutside = (options: FromOutsideOptions): OnMachine => {
     }
 
     const greeted = await greeting(fleet, address, port, kind === 'freeze' ? 600 : 300)
-    if (kind === 'freeze')
+    if (kind === 'freeze') {
       return greeted === 'silent'
         ? { proven: true, says: `port ${port} accepts connections but sends nothing` }
         : {
             proven: false,
             says: greeted === 'none' ? `port ${port} does not respond` : 'SSH responds',
           }
+    }
 
     if (await lab.isRunning(name)) return { proven: false, says: 'some of its processes still run' }
 
@@ -103,11 +105,12 @@ export const fromOutside = (options: FromOutsideOptions): OnMachine => {
     if (now === undefined) return { proven: false, says: 'SSH does not respond' }
 
     const same = now === before.get(name)
-    if (kind === 'freeze')
+    if (kind === 'freeze') {
       return {
         proven: true,
         says: same ? 'SSH responds, same boot id' : 'SSH responds, but the machine was rebooted',
       }
+    }
 
     return same
       ? { proven: false, says: 'not rebooted' }
@@ -134,8 +137,9 @@ export const fromOutside = (options: FromOutsideOptions): OnMachine => {
         names.map(
           async (name) => [name, await bootIdOf(fleet.machine(name), queryTimeoutMs)] as const,
         ),
-      ))
+      )) {
         if (bootId !== undefined) before.set(name, bootId)
+      }
 
       const undoAt = new Date(Date.now() + undoAfterMs).toISOString()
       await writeRecord(path, {
@@ -156,8 +160,9 @@ export const fromOutside = (options: FromOutsideOptions): OnMachine => {
     },
     inject: async () => {
       signal?.throwIfAborted()
-      if (kind === 'freeze') await Promise.all(names.map((name) => lab.freeze(name)))
-      else if (kind === 'reboot') {
+      if (kind === 'freeze') {
+        await Promise.all(names.map((name) => lab.freeze(name)))
+      } else if (kind === 'reboot') {
         await Promise.all(
           names.map((name) =>
             fleet.machine(name).sh('systemctl reboot --no-block', {
@@ -168,12 +173,15 @@ export const fromOutside = (options: FromOutsideOptions): OnMachine => {
         )
 
         background = startAgain().catch(fallBackTo(undefined))
-      } else await powerCut()
+      } else {
+        await powerCut()
+      }
     },
     awaitEffect: async (deadlineMs) => {
       const seen = await onAll(deadlineMs, effectOn, signal)
-      if (kind === 'power-cycle')
+      if (kind === 'power-cycle') {
         background = withRecordLock(path, coldStart).catch(fallBackTo(undefined))
+      }
       return seen
     },
     undo: async () => {

@@ -96,8 +96,9 @@ export const onMachine = (
       }
 
       await act('fault-preparation-failed', armScript(id, undoAfterMs), queryTimeoutMs)
-      if (prepares)
+      if (prepares) {
         await act('fault-preparation-failed', disarmPreparationScript(id), queryTimeoutMs)
+      }
     },
     inject: () => act('fault-injection-failed', run('inject'), 60_000),
     awaitEffect: (deadlineMs) => waitForProof(deadlineMs, query('effect', abort), signal),

@@ -77,8 +77,9 @@ const trafficFaultsOf = (manager: VirtualIpManager): FaultSpec[] =>
       predicted,
       victim: victimsOfCut[between],
       drop: ({ machine, victims }) => {
-        if (between !== 'the holder and one other')
+        if (between !== 'the holder and one other') {
           return { incoming: [packets], outgoing: [packets] }
+        }
 
         // Each of the two drops what the other sends.
         return {

@@ -51,13 +51,14 @@ export const checkChain = (
         ?.deletes.some(
           (candidate) => candidate.outcome !== 'failed' && candidate.revision === undefined,
         )
-      if (before && typeof before.value === 'string' && !unplaced)
+      if (before && typeof before.value === 'string' && !unplaced) {
         findings.violated(
           () =>
             `Created although it existed: ${operationInWords(op)}, although ${versionInWords(before)}.`,
           [op, before.operation],
           before.operation ? [] : [before.event],
         )
+      }
 
       continue
     }
@@ -66,22 +67,23 @@ export const checkChain = (
     const between = versions[firstAbove(versions, expected)]
     const base = versions[firstAbove(versions, expected) - 1]
 
-    if (revision <= expected)
+    if (revision <= expected) {
       findings.violated(() => `Replaced a later version: ${operationInWords(op)}.`, [op])
-    else if (between && between.revision < revision)
+    } else if (between && between.revision < revision) {
       findings.violated(
         () =>
           `Succeeded although the expected version was already replaced: ${operationInWords(op)}. In between, ${versionInWords(between)}.`,
         [op, between.operation],
         between.operation ? [] : [between.event],
       )
-    else if (base?.revision === expected && base.value === null)
+    } else if (base?.revision === expected && base.value === null) {
       findings.violated(
         () =>
           `Updated a deleted version: ${operationInWords(op)}, although ${versionInWords(base)}.`,
         [op, base.operation],
         base.operation ? [] : [base.event],
       )
+    }
   }
 
   const output = `${plural(findings.checked, 'create or compare-and-swap', 'creates and compare-and-swaps')} placed in the chain of their key`

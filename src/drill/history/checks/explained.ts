@@ -41,25 +41,27 @@ export const checkRefused = (history: History, writers: Writers): PropertyVerdic
     }
 
     const first = wrote?.[0]
-    if (first)
+    if (first) {
       findings.violated(
         () => `Rejected, but applied: ${operationInWords(first)}. But ${seen()}.`,
         [first, op],
         [event],
       )
-    else
+    } else {
       findings.violated(
         () => `No request wrote ${valueInWords(value)} to ${key}, but ${seen()}.`,
         [op],
         [event],
       )
+    }
   }
 
   for (const op of history.operations) {
     if (op.outcome !== 'ok') continue
 
-    if (op.kind === 'read' && typeof op.observedValue === 'string')
+    if (op.kind === 'read' && typeof op.observedValue === 'string') {
       trace(op.key, op.observedValue, () => operationInWords(op), op)
+    }
     if (op.kind !== 'list') continue
 
     for (const key in op.items) {
@@ -79,26 +81,32 @@ export const checkRefused = (history: History, writers: Writers): PropertyVerdic
     if (event.type === 'deleted') {
       findings.checked++
       const deletes = writers.get(event.key)?.deletes ?? []
-      if (!deletes.some(possible))
+      if (!deletes.some(possible)) {
         findings.violated(
           () => `No request deleted ${event.key}, but ${eventInWords(event)}.`,
           [deletes[0]],
           [event],
         )
-    } else if ((event.type === 'added' || event.type === 'modified') && event.value !== undefined)
+      }
+    } else if ((event.type === 'added' || event.type === 'modified') && event.value !== undefined) {
       trace(event.key, event.value, () => eventInWords(event), undefined, event)
+    }
   }
 
-  for (const final of history.finals)
-    for (const [key, item] of Object.entries(final.items))
-      if (item.value === undefined) findings.checked++
-      else
+  for (const final of history.finals) {
+    for (const [key, item] of Object.entries(final.items)) {
+      if (item.value === undefined) {
+        findings.checked++
+      } else {
         trace(
           key,
           item.value,
           () =>
             `${final.source} holds ${key} = ${valueInWords(item.value)} at revision ${item.revision}`,
         )
+      }
+    }
+  }
 
   const output = `${plural(refused, 'refused write')}; ${plural(findings.checked, 'observation')} traced to their writes`
   return findings.close(output, findings.checked === 0 ? 'nothing was observed' : undefined)
@@ -114,8 +122,9 @@ export const checkOnce = (committed: Committed, writers: Writers): PropertyVerdi
     const seen = new Map<string, number[]>()
     let deletions = 0
     for (const version of versions) {
-      if (version.value === null) deletions++
-      else if (version.value !== undefined) {
+      if (version.value === null) {
+        deletions++
+      } else if (version.value !== undefined) {
         const revisions = seen.get(version.value)
         if (revisions) revisions.push(version.revision)
         else seen.set(version.value, [version.revision])

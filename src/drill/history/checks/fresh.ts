@@ -49,13 +49,16 @@ export const checkFresh = (
   const floorAtStart = new Map<Operation, number>()
   for (const op of history.operations) {
     if (op.outcome !== 'ok' || (op.kind === 'read' && op.observedValue === null)) continue
-    if (op.kind === 'list' || op.kind === 'delete' || op.revision !== undefined)
+    if (op.kind === 'list' || op.kind === 'delete' || op.revision !== undefined) {
       shown.push({ atMs: op.endMs, operation: op })
+    }
   }
 
-  for (const event of history.watches)
-    if (event.type === 'added' || event.type === 'modified' || event.type === 'deleted')
+  for (const event of history.watches) {
+    if (event.type === 'added' || event.type === 'modified' || event.type === 'deleted') {
       shown.push({ atMs: event.atMs, event })
+    }
+  }
 
   shown.sort((a, b) => a.atMs - b.atMs)
 
@@ -91,19 +94,26 @@ export const checkFresh = (
   }
 
   const hear = ({ operation: op, event }: Shown): void => {
-    if (event) raise(event.key, event.revision, event.type === 'deleted', undefined, event)
-    else if (op?.kind === 'list')
+    if (event) {
+      raise(event.key, event.revision, event.type === 'deleted', undefined, event)
+    } else if (op?.kind === 'list') {
       for (const key in op.items) raise(key, op.items[key]?.revision ?? 0, false, op)
-    else if (op)
+    } else if (op) {
       raise(op.key, op.revision ?? (floorAtStart.get(op) ?? 0) + 0.5, op.kind === 'delete', op)
+    }
   }
 
   const mayBeGone = (key: string, floor: Floor, op: Operation): boolean => {
     if (floor.deleted) return true
 
     const versions = committed.keys.get(key) ?? []
-    for (let i = versions.length - 1; i >= 0 && (versions[i]?.revision ?? 0) > floor.revision; i--)
+    for (
+      let i = versions.length - 1;
+      i >= 0 && (versions[i]?.revision ?? 0) > floor.revision;
+      i--
+    ) {
       if (versions[i]?.value === null) return true
+    }
 
     const wrote =
       floor.operation && floor.operation.kind !== 'read' && floor.operation.kind !== 'list'
@@ -129,31 +139,34 @@ export const checkFresh = (
     if (typeof value === 'string') {
       const wrote = writers.get(key)?.byValue.get(value)?.filter(possible) ?? []
       const first = wrote[0]
-      if (first && wrote.every((one) => one.startMs > op.endMs))
+      if (first && wrote.every((one) => one.startMs > op.endMs)) {
         findings.violated(
           () =>
             `Read before it was written: ${operationInWords(op)}; the write came later: ${operationInWords(first)}.`,
           [op, first],
         )
+      }
     }
 
     if (!floor || op.mayLag) return
 
     if (value === null) {
-      if (!mayBeGone(key, floor, op))
+      if (!mayBeGone(key, floor, op)) {
         findings.violated(
           () =>
             `Missing although acknowledged: first ${floorInWords(floor)}; then ${operationInWords(op)}, and no request deleted ${key}.`,
           [floor.operation, op],
           [floor.event],
         )
-    } else if (revision !== undefined && revision < floor.revision)
+      }
+    } else if (revision !== undefined && revision < floor.revision) {
       findings.violated(
         () =>
           `Stale: first ${floorInWords(floor)}; then ${operationInWords(op)}, which showed ${key} = ${valueInWords(value)} of revision ${revision}.`,
         [floor.operation, op],
         [floor.event],
       )
+    }
   }
 
   const begun = history.operations.filter(
@@ -183,8 +196,9 @@ export const checkFresh = (
       const item = Object.hasOwn(items, key) ? items[key] : undefined
 
       // Most versions are new enough and need no further check.
-      if (item === undefined ? !floor.deleted : item.revision < floor.revision)
+      if (item === undefined ? !floor.deleted : item.revision < floor.revision) {
         look(op, key, item?.value ?? null, item?.revision)
+      }
     }
   }
 

@@ -69,7 +69,9 @@ export const linearizable = (
     if (answered(op)) {
       rank[index] = must.length
       must.push(index)
-    } else optional.push(index)
+    } else {
+      optional.push(index)
+    }
 
     tally(op, 1)
   }
@@ -168,11 +170,12 @@ export const linearizable = (
 
   const configuration = (): string => {
     const beyond: number[] = []
-    for (let i = low, left = placedMust - low; i < must.length && left > 0; i++)
+    for (let i = low, left = placedMust - low; i < must.length && left > 0; i++) {
       if (placed[must[i] ?? 0]) {
         beyond.push(i)
         left--
       }
+    }
 
     return `${state}|${low}|${beyond.join(',')}|${optional.filter((index) => placed[index]).join(',')}`
   }
@@ -184,8 +187,9 @@ export const linearizable = (
 
   while (stack.length > 0) {
     if (placedMust === must.length) return 'yes'
-    if ((++steps & 255) === 0 && (expired() || seen.size > mostConfigurations))
+    if ((++steps & 255) === 0 && (expired() || seen.size > mostConfigurations)) {
       return 'out-of-budget'
+    }
 
     const frame = stack[stack.length - 1]
     if (!frame) break

@@ -26,8 +26,9 @@ export const checkMonotone = (
   let highest: Operation | undefined
 
   for (const op of begun) {
-    for (let one = ended[next]; one && one.endMs < op.startMs; one = ended[++next])
+    for (let one = ended[next]; one && one.endMs < op.startMs; one = ended[++next]) {
       if (!highest || proves(one) > proves(highest)) highest = one
+    }
 
     const write = op.kind === 'create' || op.kind === 'update' || op.kind === 'delete'
     const revision = write
@@ -79,12 +80,14 @@ export const checkContent = (committed: Committed): PropertyVerdict => {
 /** Members hashed at the same revision must have the same hash. */
 export const checkHashes = (hashes: readonly MemberHash[]): PropertyVerdict => {
   const findings = new Findings('hashes-equal')
-  if (hashes.length === 1 && hashes[0]?.isOnlyMember)
+  if (hashes.length === 1 && hashes[0]?.isOnlyMember) {
     return findings.close('the cluster has only one member')
+  }
 
   const byRevision = new Map<number, MemberHash[]>()
-  for (const hash of hashes)
+  for (const hash of hashes) {
     byRevision.set(hash.revision, [...(byRevision.get(hash.revision) ?? []), hash])
+  }
 
   let compared = 0
   for (const [revision, group] of byRevision) {
@@ -96,12 +99,13 @@ export const checkHashes = (hashes: readonly MemberHash[]): PropertyVerdict => {
 
     const first = group[0]
     const other = group.find((one) => one.hash !== first?.hash)
-    if (first && other)
+    if (first && other) {
       findings.violated(
         () =>
           `At revision ${revision} the members differ: ${group.map((one) => `${one.member} has ${one.hash}`).join(', ')}.`,
         [],
       )
+    }
   }
 
   const output = `${plural(findings.checked, 'hash', 'hashes')} at ${plural(compared, 'common revision')}`

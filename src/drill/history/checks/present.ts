@@ -37,11 +37,12 @@ const survives = (
   }
 
   if (!item) return canBeDeletedAfter(write, of.deletes)
-  if (write.revision !== undefined)
+  if (write.revision !== undefined) {
     return (
       item.revision > write.revision ||
       (item.revision === write.revision && (item.value === undefined || item.value === write.value))
     )
+  }
 
   if (item.value === undefined || item.value === write.value) return true
 
@@ -83,8 +84,9 @@ export const checkPresent = (history: History, writers: Writers): PropertyVerdic
     for (const [key, of] of writers) {
       findings.checked += of.acknowledged.length
       for (const write of decisive(of.acknowledged)) {
-        if (survives(write, Object.hasOwn(final.items, key) ? final.items[key] : undefined, of))
+        if (survives(write, Object.hasOwn(final.items, key) ? final.items[key] : undefined, of)) {
           continue
+        }
 
         findings.violated(
           () => `Lost: ${operationInWords(write)}. At the end ${whatIsThere(final, key)}.`,

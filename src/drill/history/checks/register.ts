@@ -47,15 +47,17 @@ const translate = (ops: readonly Operation[], committed: Committed): Placed[] =>
     }
 
     if (op.kind === 'read') {
-      if (op.outcome === 'ok' && op.observedValue !== undefined && !op.mayLag)
+      if (op.outcome === 'ok' && op.observedValue !== undefined && !op.mayLag) {
         placed.push({ ...span, requires: numberOf(op.observedValue) })
+      }
       continue
     }
 
     if (op.outcome === 'failed') continue
 
-    if (op.kind === 'delete') placed.push({ ...span, writes: 0 })
-    else if (op.value !== undefined) {
+    if (op.kind === 'delete') {
+      placed.push({ ...span, writes: 0 })
+    } else if (op.value !== undefined) {
       const expected =
         op.kind === 'create'
           ? null
@@ -131,11 +133,12 @@ export const checkRegister = (
   }
 
   const output = `${plural(keys.size, 'key')}: ${byRevision} ordered by revision, ${searched} by search`
-  if (unfinished)
+  if (unfinished) {
     return findings.close(
       output,
       `out of time with ${plural(unfinishedKeys, 'key')} left, first ${unfinished.key} with ${unfinished.count} operations`,
     )
+  }
 
   return findings.close(output, findings.checked === 0 ? 'no operation was answered' : undefined)
 }

@@ -59,7 +59,9 @@ export const shrink = <T extends RegisterOperation>(
       if (part.length > 0 && broken(rest)) {
         left = rest
         shrunk = true
-      } else from += size
+      } else {
+        from += size
+      }
     }
 
     if (size === 1 && !shrunk) break

@@ -35,8 +35,9 @@ export const checkOrdered = (watchers: Map<string, WatchEvent[]>): PropertyVerdi
     const delivered = new Map<number, WatchEvent>()
 
     for (const event of events) {
-      if (event.seq !== seq + 1 && seq > 0)
+      if (event.seq !== seq + 1 && seq > 0) {
         torn ??= `the record of watcher ${watcher} has a gap after number ${seq}`
+      }
       seq = event.seq
 
       if (event.type === 'started' || event.type === 'relisted') {
@@ -60,37 +61,39 @@ export const checkOrdered = (watchers: Map<string, WatchEvent[]>): PropertyVerdi
         const twin = delivered.get(event.revision)
         const before = cursor
 
-        if (twin?.key === event.key)
+        if (twin?.key === event.key) {
           findings.violated(
             () => `Delivered twice: ${eventInWords(twin)}; and again as number ${event.seq}.`,
             [],
             [twin, event],
           )
-        else if (event.revision <= before.revision)
+        } else if (event.revision <= before.revision) {
           findings.violated(
             () =>
               `Out of order: ${before.event ? eventInWords(before.event) : `watcher ${watcher} started at revision ${before.revision}`}; then ${eventInWords(event)}.`,
             [],
             [before.event, event],
           )
-        else {
+        } else {
           const living = alive.get(event.key)
           const dead = gone.get(event.key)
-          if (event.type === 'added' && living)
+          if (event.type === 'added' && living) {
             findings.violated(
               () =>
                 `Added although it was there: ${eventInWords(living)}; then ${eventInWords(event)}.`,
               [],
               [living, event],
             )
+          }
 
-          if (event.type !== 'added' && dead)
+          if (event.type !== 'added' && dead) {
             findings.violated(
               () =>
                 `Changed after its deletion: ${eventInWords(dead)}; then ${eventInWords(event)}.`,
               [],
               [dead, event],
             )
+          }
         }
 
         delivered.set(event.revision, event)
@@ -196,8 +199,9 @@ export const checkComplete = (
         !ranges.some(
           (range) => version.revision > range.fromRevision && version.revision <= range.toRevision,
         )
-      )
+      ) {
         continue
+      }
 
       findings.checked++
       if (received.has(version.revision)) continue
@@ -232,19 +236,21 @@ export const checkComplete = (
 
       const least = due.length - (deletions.get(key) ?? 0)
       findings.checked += due.length
-      if (least > 0)
+      if (least > 0) {
         findings.violated(
           () =>
             `Watcher ${watcher} never received a deletion of ${key}: ${due.map(operationInWords).join('; ')}.`,
           due,
           [],
         )
+      }
     }
   }
 
   const output = `${plural(findings.checked, 'event')} due at ${plural(watchers.size, 'watcher')}`
-  if (findings.checked === 0)
+  if (findings.checked === 0) {
     return findings.close(output, 'no watcher covers a committed revision')
+  }
 
   return findings.close(
     output,

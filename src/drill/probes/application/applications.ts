@@ -48,12 +48,13 @@ export const startApplications = async (
 ): Promise<Applications> => {
   const { cluster, fleet, connections } = access
   const client = await connections.anyServer.ready(10_000)
-  if (!client)
+  if (!client) {
     throw problemError('api-unreachable', {
       cluster: cluster.name,
       seconds: 10,
       reason: 'no API server is ready',
     })
+  }
 
   const located = await Promise.all(probes.map((probe) => locateProbe(client, cluster, probe)))
   const services = located.flatMap(({ clusterIp, ...probe }) =>

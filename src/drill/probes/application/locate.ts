@@ -58,18 +58,21 @@ const insideOf = (cluster: Cluster, probe: Probe, service: Service): Located => 
 
   const tcp = ports.filter(({ protocol = 'TCP' }) => protocol === 'TCP').map(({ port }) => port)
   if (!isIPv4(clusterIP)) refuse(`the Service ${serviceName(service)} has no cluster IP`)
-  if (!tcp.includes(probe.port))
+  if (!tcp.includes(probe.port)) {
     refuse(
       `the Service ${serviceName(service)} has no TCP port ${probe.port}, only ${tcp.join(', ') || 'others'}`,
     )
+  }
 
-  if (probe.protocol === 'https')
+  if (probe.protocol === 'https') {
     refuse(
       `requests to a Service come from pods, without TLS; use tcp://${probe.host}:${probe.port}`,
     )
+  }
 
-  if (workers(cluster).length === 0)
+  if (workers(cluster).length === 0) {
     refuse('requests to a Service come from pods, and the cluster has no worker')
+  }
   return { ...probe, service, clusterIp: clusterIP }
 }
 

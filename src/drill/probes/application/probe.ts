@@ -23,25 +23,28 @@ export const invalidProbe = (url: string, reason: string): ProblemError =>
 const parseProbe = (typed: string): Probe => {
   const text = typed.trim()
   // The message must not repeat a password.
-  if (/^([a-z]+:\/\/)?[^/?#]*@/i.test(text))
+  if (/^([a-z]+:\/\/)?[^/?#]*@/i.test(text)) {
     throw invalidProbe(
       text.replace(/[^/]*@/, '...@'),
       'it contains a login, which reports and the list of processes would show',
     )
+  }
 
-  if (!text.includes('://'))
+  if (!text.includes('://')) {
     throw invalidProbe(text, 'it begins with neither http://, https:// nor tcp://')
+  }
   if (!URL.canParse(text)) throw invalidProbe(text, 'it is not a URL')
 
   const url = new URL(text)
   url.hash = ''
 
   const protocol = protocols.find((name) => url.protocol === `${name}:`)
-  if (!protocol)
+  if (!protocol) {
     throw invalidProbe(
       text,
       `quorate does not speak ${url.protocol.slice(0, -1)}; tcp:// tests whether a port accepts connections`,
     )
+  }
 
   const host = url.hostname.toLowerCase()
   if (host.startsWith('[')) throw invalidProbe(text, 'IPv6 is not supported')

@@ -12,10 +12,11 @@ const hintFor = (
   why: string,
   isLab: boolean,
 ): string | undefined => {
-  if (service === undefined)
+  if (service === undefined) {
     return isLab
       ? 'requests start in the network of the lab, which has no route and no DNS to the outside'
       : undefined
+  }
 
   if (replicas?.length === 0) return `no pod has the labels that the Service ${service} selects`
   if (replicas?.every(({ ready }) => !ready)) return unreadyInWords(replicas)
@@ -44,8 +45,9 @@ export const whyNotReady = (
     return `${failed.length} of ${samples.length} requests failed (${why})${hint ? `; ${hint}` : ''}`
   }
 
-  if (samples.length < cleanRun)
+  if (samples.length < cleanRun) {
     return 'no request could be sent; quorate check shows whether the probe pods run'
+  }
 
   const unready = facts.replicas?.filter(({ ready }) => !ready) ?? []
   const readyIn = (some: ApplicationFacts | undefined): number =>

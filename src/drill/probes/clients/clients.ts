@@ -50,8 +50,9 @@ export const keptConnection = (server: Server, patience: RetryOptions): Client =
     if (closed) throw new Failure('connect', 'closed')
     if (monotonicMs() >= untilMs) throw new Failure('connect', 'waited for the connection')
 
-    if (!socket || socket.destroyed)
+    if (!socket || socket.destroyed) {
       socket = await openTls(server, 'http/1.1', { connectMs: patience.connectMs, untilMs })
+    }
     try {
       const response = await exchange(socket, request, untilMs)
       if (!response.keep) drop()

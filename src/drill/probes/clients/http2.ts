@@ -106,8 +106,9 @@ export class Http2Client implements Client {
 
   #sessionUntil(untilMs: number): Promise<ClientHttp2Session> {
     if (this.#closed) return Promise.reject(new Failure('connect', 'closed'))
-    if (this.#session && !this.#session.closed && !this.#session.destroyed)
+    if (this.#session && !this.#session.closed && !this.#session.destroyed) {
       return Promise.resolve(this.#session)
+    }
 
     this.#opening ??= this.#connect(untilMs).finally(() => {
       this.#opening = undefined
@@ -240,8 +241,9 @@ class Asked {
     stream.on('error', (error) => this.give(causeOf(error)))
     stream.on('close', () => {
       if (this.#done) return
-      if (this.status === 0 || stream.rstCode !== constants.NGHTTP2_NO_ERROR)
+      if (this.status === 0 || stream.rstCode !== constants.NGHTTP2_NO_ERROR) {
         return this.give('reset')
+      }
 
       this.#done = true
       this.#end()

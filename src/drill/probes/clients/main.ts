@@ -47,10 +47,13 @@ const start = (config: LoadClientConfig): Probing => {
 const obey = async (order: Order): Promise<void> => {
   if (!probing) return
 
-  if (order.do === 'set') say({ set: order.set, ...(await probing.beginSet(order.set)) })
-  else if (order.do === 'rates') probing.setRates(order.rates)
-  else if (order.do === 'end-set') say(await probing.endSet(order.openWithinMs))
-  else if (order.do === 'path') {
+  if (order.do === 'set') {
+    say({ set: order.set, ...(await probing.beginSet(order.set)) })
+  } else if (order.do === 'rates') {
+    probing.setRates(order.rates)
+  } else if (order.do === 'end-set') {
+    say(await probing.endSet(order.openWithinMs))
+  } else if (order.do === 'path') {
     await (order.cut ? probing.path.cut() : probing.path.mend())
     say({ cut: order.cut })
   }

@@ -60,8 +60,9 @@ export const queryOnce = async (
       absent,
     }
   } catch (error) {
-    if (error instanceof Failure)
+    if (error instanceof Failure) {
       return { outcome: error.definite ? 'failed' : 'unknown', status: 0, why: error.why }
+    }
     return { outcome: 'unknown', status: 0, why: `answer ${(error as Error).message}` }
   }
 }

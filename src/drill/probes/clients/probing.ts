@@ -180,8 +180,9 @@ export class Probing {
   }
 
   setRates(rates: Rates): void {
-    for (const { rate, rhythm } of this.#rhythms)
+    for (const { rate, rhythm } of this.#rhythms) {
       if (rates[rate] > 0) rhythm.intervalMs = 1000 / rates[rate]
+    }
     this.#schedule.retime()
     this.say({ classes: this.#heads })
   }

@@ -57,11 +57,12 @@ export class Samples {
   }
 
   forget(beforeMs: number): void {
-    for (const [key, samples] of this.#byKey)
+    for (const [key, samples] of this.#byKey) {
       this.#byKey.set(
         key,
         samples.filter((sample) => sample.atMs >= beforeMs),
       )
+    }
   }
 
   figures(): LoadClientFigures {

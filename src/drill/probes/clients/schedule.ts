@@ -43,8 +43,9 @@ export class Schedule {
 
   /** Keeps requests from waiting for the end of a longer interval that no longer applies. */
   retime(): void {
-    for (const [i, entry] of this.#entries.entries())
+    for (const [i, entry] of this.#entries.entries()) {
       entry.nextMs = Math.min(entry.nextMs, firstDueMs(entry.rhythm, i))
+    }
   }
 
   start(): void {

@@ -107,8 +107,9 @@ class Handle {
     child.stderr?.on('data', (chunk: Buffer) => {
       this.#stderr = (this.#stderr + chunk.toString('utf8')).slice(-2000)
     })
-    if (child.stdout)
+    if (child.stdout) {
       createInterface({ input: child.stdout }).on('line', (text) => this.#hear(text))
+    }
 
     this.ended = new Promise((resolve) => {
       const end = (why: string): void => {

@@ -34,8 +34,9 @@ export class WatchClass {
   begun(value: string): void {
     this.#begun.set(value, monotonicMs())
     // Writes that never took effect are never delivered.
-    if (this.#begun.size > 2000)
+    if (this.#begun.size > 2000) {
       for (const old of [...this.#begun.keys()].slice(0, 1000)) this.#begun.delete(old)
+    }
   }
 
   delivered(value: string): void {

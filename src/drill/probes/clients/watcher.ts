@@ -107,8 +107,9 @@ export class Watcher {
 
     while (this.revision < revision && monotonicMs() < untilMs()) await pause(20)
     const complete = this.revision >= revision
-    if (complete || this.#isUp())
+    if (complete || this.#isUp()) {
       this.#record('ended', this.#set ? `${this.#set}-` : '', Math.max(revision, this.revision))
+    }
     await this.#leave()
 
     return complete
@@ -153,7 +154,9 @@ export class Watcher {
           this.#revision = await this.#list(set)
           this.#record(began ? 'relisted' : 'started', `${set}-`, this.#revision)
           began = true
-        } else this.#record('resumed', `${set}-`, this.#revision)
+        } else {
+          this.#record('resumed', `${set}-`, this.#revision)
+        }
 
         this.#lost(await this.#watch(set, this.#revision))
       } catch (error) {
@@ -193,8 +196,9 @@ export class Watcher {
     const onData = (part: Buffer): void => {
       const lines = (rest + decoder.decode(part, { stream: true })).split('\n')
       rest = lines.pop() ?? ''
-      for (const line of lines)
+      for (const line of lines) {
         if (line !== '' && !this.#hear(JSON.parse(line) as Message)) gone = true
+      }
     }
 
     const request = {
@@ -235,8 +239,11 @@ export class Watcher {
       )
 
       if (object.data?.v !== undefined && kind !== 'deleted') this.options.onValue?.(object.data.v)
-    } else if (type === 'BOOKMARK') this.#record('bookmark', '', revision)
-    else return true
+    } else if (type === 'BOOKMARK') {
+      this.#record('bookmark', '', revision)
+    } else {
+      return true
+    }
 
     this.#revision = Math.max(this.#revision ?? 0, revision)
     return true

@@ -187,8 +187,9 @@ export class Work {
         typeof register.at === 'number' ? register.at : 0,
       )
       countUpdate(register)
-    } else if (register.at === at && !(reply.outcome === 'failed' && reply.status === 0))
+    } else if (register.at === at && !(reply.outcome === 'failed' && reply.status === 0)) {
       register.at = 'unsure'
+    }
 
     return reply
   }
@@ -274,8 +275,9 @@ export class Work {
       endpoint: reader.endpoint,
     })
 
-    if (register.at === 'unsure' && register.name === name && answered && !mayLag)
+    if (register.at === 'unsure' && register.name === name && answered && !mayLag) {
       register.at = revision ?? 'absent'
+    }
   }
 
   async #list(reader: Worker, set: string, id: string): Promise<void> {

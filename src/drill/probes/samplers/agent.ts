@@ -45,8 +45,9 @@ export const keepAgent = async ({
     let heardMs = performance.now()
     const watch = setInterval(
       () => {
-        if (performance.now() - heardMs > silentMs)
+        if (performance.now() - heardMs > silentMs) {
           silence.abort(new Error(`silent for ${silentMs} ms`))
+        }
       },
       Math.max(50, silentMs / 4),
     )

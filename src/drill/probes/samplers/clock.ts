@@ -55,11 +55,13 @@ export const machineClocks = (
   const clockOf = (name: string): MachineClock =>
     clocks.get(name) ?? new MachineClock(fleet.isLab, 0)
 
-  if (!fleet.isLab)
-    for (const machine of cluster.machines)
+  if (!fleet.isLab) {
+    for (const machine of cluster.machines) {
       void roundTrip(fleet, machine.address, machine.ssh?.port ?? 22).then((ms) => {
         clockOf(machine.name).roundTripMs = ms
       })
+    }
+  }
 
   return clockOf
 }

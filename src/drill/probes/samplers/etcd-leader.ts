@@ -58,7 +58,9 @@ export class LeaderRecord {
       // Until the name of a member is known, its id is used.
       last.label = leader
       last.toMs = sight.atMs
-    } else this.held.push({ fromMs: sight.atMs, toMs: sight.atMs, label: leader, term: sight.term })
+    } else {
+      this.held.push({ fromMs: sight.atMs, toMs: sight.atMs, label: leader, term: sight.term })
+    }
   }
 
   leader(nowMs: number): string | undefined {

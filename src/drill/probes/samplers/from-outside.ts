@@ -17,8 +17,9 @@ const networkOf = async (lab: Lab, machine: string): Promise<string> => {
   const oldestFirst = mountedCgroups(lab.paths.cgroup)
     .processesOf(machine)
     .toSorted((a, b) => a - b)
-  for (const path of oldestFirst.map((pid) => `/proc/${pid}/ns/net`))
+  for (const path of oldestFirst.map((pid) => `/proc/${pid}/ns/net`)) {
     if ((await readlink(path).catch(fallBackTo(''))) === desired) return path
+  }
 
   throw new Error(`no process of ${machine} was found on this computer`)
 }

@@ -55,21 +55,24 @@ export class LeaseRecord {
     }
 
     // After a lease has expired, it has no holder, even if nothing reports that.
-    if (last && last.endMs === undefined)
+    if (last && last.endMs === undefined) {
       last.endMs = Math.min(nowMs, last.renewedMs + last.durationMs)
-    if (holderIdentity !== '')
+    }
+    if (holderIdentity !== '') {
       this.held.push({
         holder: holderIdentity,
         fromMs: nowMs,
         renewedMs: nowMs,
         durationMs: leaseDurationSeconds * 1000,
       })
+    }
   }
 
   holder(nowMs: number): string | undefined {
     const last = this.held.at(-1)
-    if (!last || last.endMs !== undefined || nowMs > last.renewedMs + last.durationMs)
+    if (!last || last.endMs !== undefined || nowMs > last.renewedMs + last.durationMs) {
       return undefined
+    }
     return this.machineOf(computerOf(last.holder))
   }
 
@@ -124,8 +127,9 @@ export const sampleLeases = (
           resourceVersion: list.metadata.resourceVersion ?? '',
         }
 
-        for await (const event of client.watch<Lease>(leasesPath, options))
+        for await (const event of client.watch<Lease>(leasesPath, options)) {
           if (event.type !== 'BOOKMARK') see(event.object)
+        }
       } catch (error) {
         // The server is down or cut off. The other watches continue, and this one reconnects.
         discardError(error)

@@ -45,9 +45,11 @@ export class Ownership {
     const theirsMs = Number(at)
     if (Number.isNaN(theirsMs)) return
 
-    if (word === 'hello' || word === '+' || word === '-' || word === '.')
+    if (word === 'hello' || word === '+' || word === '-' || word === '.') {
       clock.heard(theirsMs, word === 'hello', nowMs)
-    else return
+    } else {
+      return
+    }
 
     const atMs = clock.toOurs(theirsMs)
     this.heardMs = atMs
@@ -56,13 +58,16 @@ export class Ownership {
     if (word === 'hello') this.#fresh = true
     else this.#known(word, atMs, clock.uncertaintyMs)
 
-    if (word === '+') this.#here(atMs, more === undefined ? undefined : clock.toOurs(Number(more)))
-    else if (word === '-' && last?.open) {
+    if (word === '+') {
+      this.#here(atMs, more === undefined ? undefined : clock.toOurs(Number(more)))
+    } else if (word === '-' && last?.open) {
       // First report of a new session: the address was lost when the previous session ended, mostly
       // because of a power loss, and not now.
       if (!this.#fresh) last.toMs = atMs
       last.open = false
-    } else if (word === '.' && more === '1' && last?.open) last.toMs = atMs
+    } else if (word === '.' && more === '1' && last?.open) {
+      last.toMs = atMs
+    }
 
     if (word === '+' || word === '-') this.#fresh = false
   }
@@ -72,10 +77,11 @@ export class Ownership {
    * time.
    */
   #known(word: string, atMs: number, uncertaintyMs: number): void {
-    if (word === '+' || this.#fresh)
+    if (word === '+' || this.#fresh) {
       this.unseen.push({ fromMs: this.knownMs - uncertaintyMs, toMs: atMs })
-    else if (word === '-' && uncertaintyMs > 0)
+    } else if (word === '-' && uncertaintyMs > 0) {
       this.unseen.push({ fromMs: atMs, toMs: atMs + uncertaintyMs })
+    }
 
     this.knownMs = atMs
   }

@@ -24,13 +24,14 @@ export class InCluster {
 
   line(line: string, clock: MachineClock): void {
     const [word, ...rest] = line.split(' ')
-    if (word === 'hello' || word === '.') clock.heard(Number(rest[0]), word === 'hello')
-    else if (word === 'v')
+    if (word === 'hello' || word === '.') {
+      clock.heard(Number(rest[0]), word === 'hello')
+    } else if (word === 'v') {
       this.#stalls.push({
         fromMs: clock.toOurs(Number(rest[0])),
         toMs: clock.toOurs(Number(rest[1])),
       })
-    else if (word === 's') {
+    } else if (word === 's') {
       const [key = '', due, took, ...why] = rest
       const atMs = clock.toOurs(Number(due))
       const tookMs = Number(took)
@@ -53,7 +54,9 @@ export class InCluster {
 
       this.samples.set(key, list)
       if (this.#stalls.length > 200) this.#stalls = this.#stalls.slice(-100)
-    } else if (!line.startsWith('+')) this.notes = [...this.notes.slice(-4), line.slice(0, 200)]
+    } else if (!line.startsWith('+')) {
+      this.notes = [...this.notes.slice(-4), line.slice(0, 200)]
+    }
   }
 }
 
@@ -110,12 +113,14 @@ export const runAgents = (
         })),
       ),
     forget: (beforeMs) => {
-      for (const { results } of agents)
-        for (const [key, samples] of results.samples)
+      for (const { results } of agents) {
+        for (const [key, samples] of results.samples) {
           results.samples.set(
             key,
             samples.filter((sample) => sample.atMs >= beforeMs),
           )
+        }
+      }
     },
     silent: () =>
       agents

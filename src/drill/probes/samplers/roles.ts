@@ -32,8 +32,9 @@ export const busiestServer = (stats: readonly string[]): string | undefined => {
       row.svname === 'BACKEND' ||
       row.svname === 'FRONTEND' ||
       !row.svname
-    )
+    ) {
       continue
+    }
 
     const machine = row.svname.endsWith(twinSuffix)
       ? row.svname.slice(0, -twinSuffix.length)

@@ -142,7 +142,8 @@ export const placeZones = (tiles: readonly Tile[], top: number, width?: number):
     }
   })
 
-  for (let i = 0, y = top; i < zones.length; i += beside)
+  for (let i = 0, y = top; i < zones.length; i += beside) {
     y = placeBand(zones.slice(i, i + beside), tiles, y) + between
+  }
   return zones
 }

@@ -60,8 +60,9 @@ const changeInWords = ({ change, ratio }: ComparisonRow): string => {
     ratio === undefined ||
     (change !== 'better' && change !== 'worse') ||
     ratio >= 1 !== (change === 'better')
-  )
+  ) {
     return change
+  }
 
   return ratio >= 1
     ? `${change}, ${ratio.toFixed(1)} times shorter`

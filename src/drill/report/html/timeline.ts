@@ -56,19 +56,22 @@ const closeUp = (fault: FaultReport, zero: number, whole: Window): Window | unde
     if (lane.group === 'redundancy') continue
 
     for (const segment of lane.segments) {
-      if (segment.kind === 'failing' || segment.kind === 'missing')
+      if (segment.kind === 'failing' || segment.kind === 'missing') {
         last = Math.max(last, segment.toMs - zero)
+      }
       // A change of owner or leader soon after the fault belongs to it. One after the revert does
       // not.
       else if (
         (segment.kind === 'owner' || segment.kind === 'holder') &&
         segment.fromMs - zero < 10_000
-      )
+      ) {
         last = Math.max(last, segment.fromMs - zero)
+      }
     }
 
-    for (const point of lane.points)
+    for (const point of lane.points) {
       if (point.kind === 'failed') last = Math.max(last, point.atMs - zero)
+    }
   }
 
   const width = Math.max(800, last * 1.25)
@@ -130,7 +133,7 @@ const describe = (fault: FaultReport, zero: number): string => {
       (segment) => segment.kind === 'holder' || segment.kind === 'owner',
     )
 
-    if (failing.length > 0)
+    if (failing.length > 0) {
       return `${lane.name}: ${failing
         .slice(0, 5)
         .map(
@@ -138,9 +141,11 @@ const describe = (fault: FaultReport, zero: number): string => {
             `${milliseconds(one.toMs - one.fromMs)} away from ${((one.fromMs - zero) / 1000).toFixed(2)} s`,
         )
         .join(', ')}${failing.length > 5 ? ` and ${failing.length - 5} more times` : ''}`
+    }
 
-    if (held.length > 0)
+    if (held.length > 0) {
       return `${lane.name}: ${held.map((one) => `${one.label ?? 'held'} from ${((one.fromMs - zero) / 1000).toFixed(2)} s`).join(', ')}`
+    }
 
     return `${lane.name}: ${lane.group === 'virtual-ip' ? 'never held' : 'undisturbed'}`
   })
@@ -155,8 +160,9 @@ const describe = (fault: FaultReport, zero: number): string => {
 export const timelines = (fault: FaultReport, names: readonly string[]): Markup => {
   const zero = zeroOf(fault)
   const whole = { fromMs: fault.timeline.fromMs - zero, toMs: fault.timeline.toMs - zero }
-  if (whole.toMs <= whole.fromMs || fault.timeline.lanes.length === 0)
+  if (whole.toMs <= whole.fromMs || fault.timeline.lanes.length === 0) {
     return html`<p class="small">No timeline was recorded.</p>`
+  }
 
   const close = closeUp(fault, zero, whole)
   const length = (window: Window): string => milliseconds(window.toMs - window.fromMs)

@@ -58,11 +58,12 @@ export const addons = async (
   // A network plugin among the add-ons may not work until `apply` gives it a new endpoint. Then
   // failed checks must not keep the change from being recorded, because `apply` refuses to leave
   // the recorded machines all at once.
-  if (scope === 'none')
+  if (scope === 'none') {
     return {
       work: keepsSwitchedOff,
       mayFail: podsMayNeedAddons(session.cluster) ? ['claims/hold', 'dns/placement'] : [],
     }
+  }
 
   // Any command can complete the first build, which may need an add-on for the pod network.
   const isWhole = scope === 'all' || !(await readApplied(session.state))
@@ -88,9 +89,11 @@ export const expectAddons = (session: Session): Promise<void> =>
 
 /** Call this before the file is recorded as applied. */
 export const noteAddons = async (session: Session, { ok, results }: RunOutcome): Promise<void> => {
-  if (ok && results.some(({ step }) => step === 'addons/manifests'))
+  if (ok && results.some(({ step }) => step === 'addons/manifests')) {
     await rm(unfinishedPath(session), { force: true })
-  else if (await hasAddons(session)) await expectAddons(session)
+  } else if (await hasAddons(session)) {
+    await expectAddons(session)
+  }
 }
 
 /**
@@ -102,9 +105,11 @@ export const reportAddons = (
   isRequired: boolean,
 ): void => {
   const problems = results.flatMap(({ problem, more = [] }) => (problem ? [problem, ...more] : []))
-  if (isRequired && problems.length > 0)
+  if (isRequired && problems.length > 0) {
     throw new AggregateError(problems.map((problem) => new ProblemError(problem)))
+  }
 
-  for (const problem of problems)
+  for (const problem of problems) {
     ctx.emit({ type: 'warned', problem: { ...problem, severity: 'warning' } })
+  }
 }

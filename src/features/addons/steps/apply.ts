@@ -61,8 +61,9 @@ const reasonFor = (
   secrets: readonly string[],
 ): string => {
   if (!(error instanceof ApiError)) return 'no API server has responded'
-  if (object.kind === 'Secret' && error.status !== 404)
+  if (object.kind === 'Secret' && error.status !== 404) {
     return `HTTP ${error.status}; the answer is not shown, because it can quote a value`
+  }
 
   // The cut in a long answer can divide a secret, whose parts would not be recognised.
   const text =
@@ -122,13 +123,14 @@ export const applyAll = async (
 
   const round = async (): Promise<true | undefined> => {
     const client = await requireApi(ctx)
-    for (const wave of inWaves(pending))
+    for (const wave of inWaves(pending)) {
       await mapFewAtOnce(wave, 8, (object) =>
         send(client, object).then(
           () => errors.delete(object),
           (error: unknown) => errors.set(object, error),
         ),
       )
+    }
 
     pending = [...errors.keys()]
     if (pending.length > 0) ctx.forgetApi()

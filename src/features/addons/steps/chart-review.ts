@@ -202,8 +202,9 @@ export const reviewRelease = async (
         error instanceof ProblemError &&
         (isPlan || (!last && error.problem.code === problemCodes['helm-failed']))
       )
-    )
+    ) {
       throw error
+    }
 
     const { said, reason: cause = said ?? 'helm is missing' } = error.problem.data
     return {

@@ -84,8 +84,9 @@ const forgetKilled = async (
 ): Promise<void> => {
   const [last] =
     recorded && recorded.revision === undefined ? await findRelease(client, release.metadata) : []
-  if (last?.status.startsWith('pending-') && !isForeign(last, recorded))
+  if (last?.status.startsWith('pending-') && !isForeign(last, recorded)) {
     await amendRelease(client, { ...last, status: 'failed' })
+  }
 }
 
 /**
@@ -182,15 +183,18 @@ const reconcileRelease = async (ctx: StepContext, subject: Subject): Promise<voi
   const stays = (object: KubernetesObject): boolean =>
     staying.some((live) => declares(object, live))
 
-  if (staying.length > 0)
-    for (const revision of revisions)
+  if (staying.length > 0) {
+    for (const revision of revisions) {
       await queryApiServer(ctx, (client) => disown(client, release, revision, stays))
+    }
+  }
 
   if (!chart || !input) {
     // The hooks would clean up after an application that goes on running.
     const args = staying.some(({ kind }) => kind !== 'Namespace') ? ['--no-hooks'] : []
-    if (revisions.length > 0)
+    if (revisions.length > 0) {
       await runHelm(ctx, { verb: 'uninstall', release: release.metadata, args })
+    }
     return save(ctx, release, { isGone: true })
   }
 
@@ -246,15 +250,16 @@ const waitForKinds = async (ctx: StepContext): Promise<void> => {
 
 const observeCharts = async (ctx: StepContext, client: KubernetesClient): Promise<StepStatus> => {
   const reviews: Review[] = []
-  for (const subject of await subjectsOf(ctx, client))
+  for (const subject of await subjectsOf(ctx, client)) {
     reviews.push(
       await reviewRelease(ctx, client, subject, true).catch((error: unknown) => {
         // A missing secret of one chart must not hide the losses of another.
         if (
           !(error instanceof ProblemError) ||
           error.problem.code !== problemCodes['secret-missing']
-        )
+        ) {
           throw error
+        }
 
         return {
           reason: `${nameOf(subject.release)} cannot be compared without ${error.problem.data.source}`,
@@ -262,6 +267,7 @@ const observeCharts = async (ctx: StepContext, client: KubernetesClient): Promis
         }
       }),
     )
+  }
 
   const edits = reviews.flatMap((found) => found.edits ?? [])
   const reason = reviews.flatMap((found) => found.reason ?? []).join('; ')
@@ -298,13 +304,15 @@ export const reconcileCharts: StepWork = {
     const errors: unknown[] = []
     for (const subject of await queryApiServer(ctx, (client) => subjectsOf(ctx, client))) {
       ctx.signal?.throwIfAborted()
-      if (!subject.chart && errors.length > 0)
+      if (!subject.chart && errors.length > 0) {
         ctx.emit({
           type: 'note',
           level: 'warning',
           text: `${nameOf(subject.release)} stays installed, because another release has failed`,
         })
-      else await reconcileRelease(ctx, subject).catch((error: unknown) => errors.push(error))
+      } else {
+        await reconcileRelease(ctx, subject).catch((error: unknown) => errors.push(error))
+      }
     }
 
     if (errors.length > 0) throw new AggregateError(errors)

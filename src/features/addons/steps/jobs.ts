@@ -37,11 +37,12 @@ export const runsOf = async (
   const runs: Runs = { ...(marker?.runs as Runs | undefined) }
 
   const isComplete = async (job: KubernetesObject): Promise<boolean> => {
-    if (!marker)
+    if (!marker) {
       return (
         isDeepStrictEqual(record.get(keyOf(job))?.spec, job.spec) &&
         !(job.spec as { suspend?: boolean } | undefined)?.suspend
       )
+    }
 
     const uid = runs[runKeyOf(job)]
     if (typeof uid !== 'string') return false
@@ -56,7 +57,8 @@ export const runsOf = async (
     )
   }
 
-  for (const job of [...record.values(), ...objects].filter(isJob).map(asStored))
+  for (const job of [...record.values(), ...objects].filter(isJob).map(asStored)) {
     if (job.spec && (await isComplete(job))) runs[runKeyOf(job)] = true
+  }
   return runs
 }

@@ -69,8 +69,9 @@ const inventoryOf = async (
         !verbs.includes('list') ||
         !verbs.includes('delete') ||
         derived.includes(name)
-      )
+      ) {
         continue
+      }
 
       const found = await client
         .list(`${group}${namespace ? `/namespaces/${namespace}` : ''}/${name}`, {
@@ -78,8 +79,9 @@ const inventoryOf = async (
         })
         .catch(ifDeleted)
 
-      for (const { metadata } of found?.items ?? [])
+      for (const { metadata } of found?.items ?? []) {
         if (!metadata.deletionTimestamp) all.set(metadata.uid, { apiVersion, kind, metadata })
+      }
     }
   }
 
@@ -112,9 +114,11 @@ const dependentsIn = (
   )
 
   const owned = new Map<unknown, Set<KubernetesObject>>()
-  for (const object of lasting)
-    for (const { uid } of ownersOf(object))
+  for (const object of lasting) {
+    for (const { uid } of ownersOf(object)) {
       owned.set(uid, (owned.get(uid) ?? new Set<KubernetesObject>()).add(object))
+    }
+  }
 
   return (object) => {
     const found = new Set([object])
@@ -135,8 +139,9 @@ const dependentsIn = (
  * certificate of the cluster.
  */
 const dataIn = (object: KubernetesObject, isKnown = false): Lost | undefined => {
-  if (object.kind === 'PersistentVolumeClaim' || object.kind === 'PersistentVolume')
+  if (object.kind === 'PersistentVolumeClaim' || object.kind === 'PersistentVolume') {
     return ['volume', 'its volume']
+  }
   if (object.kind === 'CustomResourceDefinition') return ['objects', 'all objects of this kind']
   if (!isKnown && !isReplaceable(object)) return ['objects', 'any data that this kind stands for']
 
@@ -185,16 +190,19 @@ export const removalLosses = async (
         !inEveryNamespace.includes(`${found.kind}/${found.metadata.name}`) &&
         (ownersOf(found).length === 0 || dataIn(found)),
     )
-    if (other)
+    if (other) {
       return [
         'objects',
         `everything ${object.kind === 'Namespace' ? 'in it' : 'that it owns'}, such as ${other.kind} ${other.metadata.name}`,
       ]
+    }
 
-    if (failures.length > 0)
+    if (failures.length > 0) {
       return ['objects', `any of its objects that cannot be listed (${failures[0]})`]
-    if (areKnown || cluster.network.plugin.kind !== 'none' || !usesHostNetwork(object))
+    }
+    if (areKnown || cluster.network.plugin.kind !== 'none' || !usesHostNetwork(object)) {
       return undefined
+    }
 
     return ['replica', 'the pod network, if it belongs to the network plugin']
   }
@@ -203,12 +211,13 @@ export const removalLosses = async (
   for (const object of objects) {
     const [loses, what = ''] = lossOf(object) ?? []
     const application = nameOf(object)
-    if (loses)
+    if (loses) {
       losses.push({
         loses,
         application,
         problem: problem('addon-removal-loses', { application, what, keep: keep(object) }),
       })
+    }
   }
 
   return losses
@@ -219,6 +228,7 @@ export const requireAccepted = (
   { acceptLoss }: Pick<StepContext, 'acceptLoss'>,
   losses: readonly Loss[],
 ): void => {
-  if (losses.length > 0 && !acceptLoss)
+  if (losses.length > 0 && !acceptLoss) {
     throw new AggregateError(losses.map((loss) => new ProblemError(loss.problem)))
+  }
 }

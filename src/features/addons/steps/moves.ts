@@ -32,8 +32,9 @@ const needs = (declared: KubernetesObject, live: KubernetesObject): boolean => {
   if (
     live.kind === 'CustomResourceDefinition' &&
     fullKindOf(declared) === `${names?.kind}.${group}`
-  )
+  ) {
     return true
+  }
 
   return (
     (fullKindOf(live) === 'Namespace' && declared.metadata.namespace === live.metadata.name) ||
@@ -65,8 +66,13 @@ export const arrivalsAt = (
   const known = new Map<Owner, Promise<Desired | ProblemError>>()
   return async (live) => {
     const owner = ownerOf(live)
-    if (!owner || owner === heir || (isRelease(owner) && !(await readReleases(client)).has(owner)))
+    if (
+      !owner ||
+      owner === heir ||
+      (isRelease(owner) && !(await readReleases(client)).has(owner))
+    ) {
       return false
+    }
 
     const asked = known.get(owner) ?? declarationsOf(ctx, client, owner)
     known.set(owner, asked)
@@ -98,8 +104,9 @@ export const takeOver = async (
   }
 
   await applyAll(ctx, objects, attempt, secrets)
-  for (const object of objects)
+  for (const object of objects) {
     await queryApiServer(ctx, (client) => handOver(client, object, heir))
+  }
 }
 
 /** What becomes of the live objects that their owner no longer declares. */
@@ -129,8 +136,9 @@ export const departureOf = async (
 
   const releases = (ctx.cluster.addons?.charts ?? []).map(releaseOf)
   const withKinds = previous.some(({ kind }) => kind === 'CustomResourceDefinition')
-  for (const other of ['built-in', 'manifests', ...releases.map(nameOf)])
+  for (const other of ['built-in', 'manifests', ...releases.map(nameOf)]) {
     if (other !== owner) others.set(other, await declarationsOf(ctx, client, other, withKinds))
+  }
 
   const ofOthers = [...others.values()].flatMap((desired) =>
     desired instanceof ProblemError ? [] : desired.objects,

@@ -159,8 +159,9 @@ const observeObjects = async (
   )
 
   // Only the plan asks: while the step runs, the manifests of the same change add their objects.
-  if (set.lossesThrough && added.length > 0 && (await ctx.inService()))
+  if (set.lossesThrough && added.length > 0 && (await ctx.inService())) {
     losses.push(...(await set.lossesThrough(client, added)))
+  }
 
   const [first] = [...leaving, ...previous]
   const reason =
@@ -217,13 +218,15 @@ const prune = async (ctx: StepContext, set: AddonObjects): Promise<void> => {
   await prepareDeparture(ctx, set.name, found)
 
   const remove = async (objects: readonly KubernetesObject[]): Promise<void> => {
-    for (const object of objects)
+    for (const object of objects) {
       await queryApiServer(ctx, async (client) => {
         // A chart can have taken it over meanwhile.
         const live = await findObject(client, object)
-        if (live && ownerOf(live) === set.name)
+        if (live && ownerOf(live) === set.name) {
           await client.delete(await client.pathOf(live), { deadlineMs: 15_000 })
+        }
       })
+    }
   }
 
   const [basis = [], ...others] = inWaves(leaving)
@@ -233,13 +236,15 @@ const prune = async (ctx: StepContext, set: AddonObjects): Promise<void> => {
 
   for (const object of previous.filter(
     (recorded) => !leaving.some((live) => declares(recorded, live)),
-  ))
-    if (await queryApiServer(ctx, (client) => findObject(client, object)))
+  )) {
+    if (await queryApiServer(ctx, (client) => findObject(client, object))) {
       ctx.emit({
         type: 'note',
         level: 'info',
         text: `${nameOf(object)} stays: it is in use, or has no label ${pruneLabel}`,
       })
+    }
+  }
 }
 
 /**
@@ -296,10 +301,12 @@ export const objectsWork = (set: AddonObjects): StepWork => ({
     if (previous.length > 0) await prune(ctx, set)
     await set.cleanUp?.(ctx, previous)
 
-    if (desired.length > 0) await save(desired)
-    else
+    if (desired.length > 0) {
+      await save(desired)
+    } else {
       await queryApiServer(ctx, (client) =>
         client.delete(`/api/v1/namespaces/kube-system/secrets/${placeOf(set).name}`),
       )
+    }
   },
 })

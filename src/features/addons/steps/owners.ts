@@ -48,8 +48,9 @@ export const markedFor = (owner: Owner, object: KubernetesObject): KubernetesObj
   } = object.metadata.annotations ?? {}
 
   const [, namespace, name] = owner.split(/[ /]/)
-  if (isRelease(owner))
+  if (isRelease(owner)) {
     Object.assign(annotations, { [releaseName]: name, [releaseNamespace]: namespace })
+  }
 
   Object.assign(
     labels,

@@ -81,8 +81,9 @@ export const poolLosses = async (
     !applied ||
     !rangesOf(applied) ||
     String(rangesOf(live)) === String(rangesOf(applied))
-  )
+  ) {
     return []
+  }
 
   const others = (await poolsIn(client)).filter(
     ({ metadata }) => metadata.name !== live.metadata.name,

@@ -27,8 +27,9 @@ const lastStateOf = async (
     idleMs: 15_000,
   }
 
-  for await (const { type, object } of client.watch(dirname(await client.pathOf(seen)), options))
+  for await (const { type, object } of client.watch(dirname(await client.pathOf(seen)), options)) {
     if (type === 'DELETED') return object
+  }
   return seen
 }
 
@@ -49,8 +50,9 @@ const refusalFor = async (
   if (
     !template ||
     !(hasCondition(live, 'ReplicaFailure') || (await lastEvent(client, live, 'FailedCreate')))
-  )
+  ) {
     return undefined
+  }
 
   const claims = volumeClaimTemplates.map(({ metadata: { name } }) => ({
     name,
@@ -148,8 +150,9 @@ export const waitForReady = async (
     onSeen(state)
     if (!unreadyReason(state)) return []
 
-    if (!live || hasCondition(live, 'Failed') || (await refusalFor(client, live)))
+    if (!live || hasCondition(live, 'Failed') || (await refusalFor(client, live))) {
       failed.push(state)
+    }
     return [state]
   }
 

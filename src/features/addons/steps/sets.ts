@@ -22,8 +22,9 @@ const withoutSecondDefault = async (
   if (
     defaults.length === 0 ||
     defaults.some(({ metadata }) => metadata.name === object.metadata.name)
-  )
+  ) {
     return object
+  }
 
   return {
     ...object,
@@ -59,11 +60,12 @@ export const reconcileManifests = objectsWork({
     // other.
     const own = new Set([...ownObjects(cluster), ...builtInObjects(cluster)].map(keyOf))
     const taken = objects.find((object) => own.has(keyOf(object)))
-    if (taken)
+    if (taken) {
       throw problemError('addon-not-applied', {
         of: nameOf(taken),
         reason: 'quorate declares it itself; remove it from the manifest',
       })
+    }
 
     return objects
   },

@@ -41,13 +41,14 @@ const removeServiceRules = async ({ cluster, fleet, emit }: StepContext): Promis
         describeError,
       )
 
-    if (reason !== undefined)
+    if (reason !== undefined) {
       emit({
         type: 'note',
         level: 'warning',
         text: `the rules of kube-proxy stay until a reboot: ${reason}`,
         machine,
       })
+    }
   }
 
   await Promise.all(nodes(cluster).map(({ name }) => remove(name)))
@@ -148,8 +149,9 @@ const remainsOf = async (
 ): Promise<KubernetesObject[]> => {
   const { objects, namespace, generated } = component
   const record = await readRecord(client, clusterSet(ctx).record)
-  if (record.size === 0 && namespace && !(await client.find(`/api/v1/namespaces/${namespace}`)))
+  if (record.size === 0 && namespace && !(await client.find(`/api/v1/namespaces/${namespace}`))) {
     return []
+  }
 
   const declared = async (object: KubernetesObject): Promise<KubernetesObject[]> => {
     // Earlier versions of quorate kept no record.
@@ -225,8 +227,9 @@ export const prepareRemovals = async (
   const [loss] = ctx.acceptLoss ? [] : removals.flatMap(({ losses }) => losses)
   if (loss) throw new ProblemError(loss.problem)
 
-  for (const removal of removals)
+  for (const removal of removals) {
     await prepareDeparture(ctx, owner, deletes ? removal : { ...removal, leaving: [] })
+  }
   return removals
 }
 

@@ -76,7 +76,7 @@ export const validateEncryption = async (context: Context): Promise<Problem[]> =
     .sort((a, b) => (b.encryption?.serial ?? 0) - (a.encryption?.serial ?? 0))
   const path = join(state.pki, encryptionName)
 
-  if (newest)
+  if (newest) {
     return [
       problem(
         'encryption-keys-outdated',
@@ -84,14 +84,16 @@ export const validateEncryption = async (context: Context): Promise<Problem[]> =
         { machine: newest.machine },
       ),
     ]
+  }
 
   if (!own && files.some(encryptsSecrets)) return [problem('encryption-keys-missing', { path })]
   if (hasOwnEncryption(cluster)) return hasKeys ? [problem('encryption-keys-in-use')] : []
   if (!hasKeys && !encryptsSecrets(cluster)) return []
 
   const other = machines.find(({ foreign }) => foreign)
-  if (other)
+  if (other) {
     return [problem('own-encryption-in-use', { where: `${other.foreign} on ${other.machine}` })]
+  }
 
   // Control planes that do not run cannot be asked.
   return machines.length === 0 && files.some(hasOwnEncryption)

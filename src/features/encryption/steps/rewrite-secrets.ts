@@ -34,12 +34,13 @@ export const rewriteSecrets = async (
         cause instanceof ApiError &&
         cause.status === 404 &&
         !(await queryApiServer(access, (client) => client.find(path)))
-      if (!isGone)
+      if (!isGone) {
         throw problemError(
           'secret-not-rewritten',
           { secret: `${namespace}/${name}`, reason: describeError(cause) },
           { cause },
         )
+      }
 
       discardError(cause)
     }

@@ -48,29 +48,32 @@ const evaluate = async (
 ): Promise<Problem | undefined> => {
   const dropped = gapsBetween(running, desired)
   const inUse = dropped.find(({ writes }) => writes)
-  if (inUse)
+  if (inUse) {
     return unsafe(
       `API servers could not read the ${inUse.resource} that they now write with ${inUse.cipher}`,
       `keep ${inUse.cipher} unchanged in the list, until another provider is first and all objects are written again`,
     )
+  }
 
   const early =
     controlPlanes(ctx.cluster).length > 1 &&
     gapsBetween(desired, running).find(({ writes }) => writes)
-  if (early)
+  if (early) {
     return unsafe(
       `the first API server would write ${early.resource} with ${early.cipher}, which the others cannot read yet`,
       `first apply a configuration with ${early.cipher} after the present provider, then move it to the first place`,
     )
+  }
 
   if (dropped.length === 0) return undefined
 
   const client = (await agreedWithin(ctx, 5000))?.client
-  if (!client)
+  if (!client) {
     return unsafe(
       `${dropped[0]?.cipher} is missing, and etcd cannot be asked whether objects need it`,
       'keep it in the list until etcd has a quorum',
     )
+  }
 
   const prefix =
     partOf(ctx.cluster, 'apiServer').flags['etcd-prefix'] ??
@@ -79,11 +82,12 @@ const evaluate = async (
 
   for (const gap of dropped) {
     const key = await findDependent(client, `/${prefix.replace(/^\/|\/$/g, '')}`, gap)
-    if (key)
+    if (key) {
       return unsafe(
         `API servers could not read ${key}, which is stored with ${gap.cipher}`,
         `keep ${gap.cipher} in the list, or first write all ${gap.resource} again with kubectl replace`,
       )
+    }
   }
 
   return undefined
@@ -108,8 +112,9 @@ export const unsafeEncryption = async (
   )
 
   const planes = seen.flatMap((one) => (one?.reachable ? [one] : []))
-  if (path !== usersKeysPath && !planes.some(({ files }) => files[usersKeysPath] !== undefined))
+  if (path !== usersKeysPath && !planes.some(({ files }) => files[usersKeysPath] !== undefined)) {
     return undefined
+  }
 
   const desired = await ctx.desired(machine)
   if (!desired) return undefined

@@ -82,11 +82,12 @@ const warnOfExternalIps = async (ctx: StepContext): Promise<void> => {
   const names = found
     .map(({ metadata }) => `Service ${metadata.namespace}/${metadata.name}`)
     .join(', ')
-  if (names)
+  if (names) {
     ctx.emit({
       type: 'warned',
       problem: problem('external-ips-frozen', { names }, { severity: 'warning' }),
     })
+  }
 }
 
 /** After the API servers have stopped enforcing the default. */
@@ -105,11 +106,12 @@ export const removeExemptions: StepWork = {
   run: async (ctx) => {
     for (const { name, losesLabel } of await queryApiServer(ctx, (client) =>
       markedNamespaces(ctx, client),
-    ))
+    )) {
       await patchNamespace(ctx, name, {
         annotations: { [mark]: null },
         ...(losesLabel ? { labels: { [enforceLabel]: null } } : {}),
       })
+    }
   },
 }
 
@@ -129,14 +131,16 @@ export const exemptWorkloads = (isNew: boolean): Record<'before' | 'after', Step
 
   const exempt = async (ctx: StepContext): Promise<void> => {
     const workloads = await queryApiServer(ctx, (client) => toExempt(ctx, client))
-    for (const name of namespacesOf(workloads))
+    for (const name of namespacesOf(workloads)) {
       await patchNamespace(ctx, name, {
         labels: { [enforceLabel]: 'privileged' },
         annotations: { [mark]: 'exempted' },
       })
+    }
 
-    if (workloads.length > 0)
+    if (workloads.length > 0) {
       ctx.emit({ type: 'note', level: 'warning', text: describe(workloads) })
+    }
   }
 
   return {

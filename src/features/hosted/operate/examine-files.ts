@@ -14,8 +14,9 @@ const mountedBy = (cluster: Cluster): string[] =>
  * not name what they lack then.
  */
 export const validateHostedFiles = (desired: Cluster, running: Cluster | undefined): Problem[] => {
-  if (!desired.hosted || !running || running.kubernetesVersion === desired.kubernetesVersion)
+  if (!desired.hosted || !running || running.kubernetesVersion === desired.kubernetesVersion) {
     return []
+  }
 
   const added = mountedBy(desired).filter((name) => !mountedBy(running).includes(name))
   return added.length > 0

@@ -46,8 +46,9 @@ const removeNamespace = async (client: KubernetesClient, guest: string): Promise
   const call = { deadlineMs: callMs }
   if (!(await client.find(path, call))) return
 
-  for (const kind of ['deployments', 'replicasets'])
+  for (const kind of ['deployments', 'replicasets']) {
     await client.raw('DELETE', `/apis/apps/v1/namespaces/${namespace}/${kind}`, call)
+  }
 
   const startedMs = performance.now()
 
@@ -103,8 +104,9 @@ export const removeHosted = async (
   try {
     const client = await open.access.api(5000)
     const onNodes = nodes(host).map(async ({ name }) => {
-      for (const script of [guestRoutesRemoval(guest), hostedImagesRelease(guest)])
+      for (const script of [guestRoutesRemoval(guest), hostedImagesRelease(guest)]) {
         await open.access.fleet.machine(name).sh(script, { timeoutMs: 15_000, allowFailure: true })
+      }
     })
     const pods = client
       ? removeNamespace(client, guest)

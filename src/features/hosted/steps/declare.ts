@@ -24,11 +24,12 @@ const leavingMs = 150_000
 const hostApi = async (ctx: StepContext, deadlineMs: number): Promise<KubernetesClient> => {
   const host = hostOf(ctx)
   const client = await host.api(deadlineMs)
-  if (!client)
+  if (!client) {
     throw problemError('host-cluster-unreachable', {
       host: host.cluster.name,
       seconds: Math.round(deadlineMs / 1000),
     })
+  }
 
   return client
 }
@@ -37,7 +38,7 @@ const hostApi = async (ctx: StepContext, deadlineMs: number): Promise<Kubernetes
 export const findHost: StepWork = {
   observe: async (ctx): Promise<StepStatus> => {
     const host = hostOf(ctx)
-    if (!host.known)
+    if (!host.known) {
       return {
         state: 'blocked',
         problem: problem('host-cluster-keys-missing', {
@@ -45,6 +46,7 @@ export const findHost: StepWork = {
           file: ctx.cluster.hosted?.hostFile ?? '',
         }),
       }
+    }
 
     if (await host.api(10_000)) return { state: 'done' }
 
@@ -131,8 +133,9 @@ const refusal = (ctx: StepContext, error: unknown): unknown => {
     !(error instanceof ApiError) ||
     error.status !== 422 ||
     !/port|loadBalancer/i.test(error.text)
-  )
+  ) {
     return error
+  }
 
   return problemError(
     'hosted-service-refused',

@@ -216,7 +216,8 @@ export const changeHostedVersion: StepWork = {
       pods.some((pod) => pod.component === component)
 
     const order: HostedComponent[][] = isReturn ? [clients, [apiServer]] : [[apiServer], clients]
-    for (const components of order)
+    for (const components of order) {
       await Promise.all(components.filter(isThere).map((component) => replacePods(ctx, component)))
+    }
   },
 }

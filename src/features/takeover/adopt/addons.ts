@@ -71,19 +71,22 @@ export const kubeProxySettings = (
   })
 
   const given = mappingIn(api?.configMaps['kube-proxy']?.['config.conf'])
-  if (!given)
+  if (!given) {
     draft.obstacles.push({
       what: 'the ConfigMap kube-proxy has no valid config.conf',
       next: 'kubeadm init phase addon kube-proxy writes it again',
     })
+  }
 
   const { mode, clusterCIDR, ...rest } = given ?? {}
-  if (!clusterCIDR) draft.notes.push(`kube-proxy gets clusterCIDR ${podSubnet}, instead of none.`)
-  else if (!isDeepStrictEqual(parseCidr(String(clusterCIDR)), parseCidr(podSubnet)))
+  if (!clusterCIDR) {
+    draft.notes.push(`kube-proxy gets clusterCIDR ${podSubnet}, instead of none.`)
+  } else if (!isDeepStrictEqual(parseCidr(String(clusterCIDR)), parseCidr(podSubnet))) {
     draft.obstacles.push({
       what: `kube-proxy has clusterCIDR ${clusterCIDR}, and the cluster the pod subnet ${podSubnet}. Pods outside it would lose their source address`,
       next: 'give kube-proxy and kube-controller-manager the subnet that the pods use',
     })
+  }
 
   const config = withoutDefaults(
     rest,
@@ -126,10 +129,12 @@ const reasonToLeave = (
   const { items } =
     spec.template.spec.volumes?.find(({ name }: { name: string }) => name === 'config-volume')
       ?.configMap ?? {}
-  if (!isDeepStrictEqual(items, [{ key: 'Corefile', path: 'Corefile' }]))
+  if (!isDeepStrictEqual(items, [{ key: 'Corefile', path: 'Corefile' }])) {
     return 'its pods get further files than the Corefile'
-  if (image && !/\/coredns:v?\d+\.\d+\.\d+(@|$)/.test(image))
+  }
+  if (image && !/\/coredns:v?\d+\.\d+\.\d+(@|$)/.test(image)) {
     return `its image ${image} may have further plugins`
+  }
 
   const budget = api?.disruptionBudgets?.find(
     (candidate) =>

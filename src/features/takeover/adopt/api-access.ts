@@ -71,10 +71,11 @@ const unreadPolicies = ({ discovery }: Draft): string[] =>
 export const podsBypassBalancer = (draft: Draft, { balancer, endpoint }: Entry): boolean => {
   if (hostsWith(draft, 'control-plane').length === 1) {
     const names = [...policiesInTheWay(draft, {}), ...unreadPolicies(draft)]
-    if (names.length > 0)
+    if (names.length > 0) {
       draft.notes.push(
         `Before you add control planes, allow the new endpoint in the NetworkPolicies ${names.join(', ')}.`,
       )
+    }
 
     return balancer === 'external'
   }
@@ -82,16 +83,18 @@ export const podsBypassBalancer = (draft: Draft, { balancer, endpoint }: Entry):
   if (!balancer.endsWith('-keepalived')) return true
 
   const names = policiesInTheWay(draft, endpoint)
-  if (names.length > 0)
+  if (names.length > 0) {
     draft.notes.push(
       `Pods do not use the virtual IP, because the NetworkPolicies ${names.join(', ')} allow only the API servers.`,
     )
+  }
 
   const unread = unreadPolicies(draft)
-  if (unread.length > 0)
+  if (unread.length > 0) {
     draft.notes.push(
       `Pods do not use the virtual IP, because the policies ${unread.join(', ')} may forbid it. If they allow it, remove keep.podsBypassBalancer.`,
     )
+  }
 
   return names.length + unread.length > 0
 }

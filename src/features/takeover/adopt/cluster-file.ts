@@ -89,13 +89,15 @@ export const describeCluster = (
   }
   const hasCloud = all.some((one) => one.hasCloud)
 
-  for (const [host, one] of kubelets)
-    if (one.hasCloud !== hasCloud)
+  for (const [host, one] of kubelets) {
+    if (one.hasCloud !== hasCloud) {
       draft.obstacles.push({
         machine: host.name,
         what: 'its kubelet lacks --cloud-provider=external, which others have',
         next: 'use the flag on all nodes or on none',
       })
+    }
+  }
 
   const ssh = commonOf(draft.hosts.map(({ machine }) => ({ ...machine.ssh, address: undefined })))
   const machines = draft.hosts.flatMap((host) => {
@@ -139,10 +141,11 @@ export const describeCluster = (
     ]
   })
 
-  if (!machines.some(({ roles }) => roles.includes('worker')))
+  if (!machines.some(({ roles }) => roles.includes('worker'))) {
     draft.notes.push(
       'The cluster has no worker, so the control planes lose their taint and run pods.',
     )
+  }
 
   const inFile = draft.hosts.filter((host) =>
     machines.some((machine) => machine.name === host.name),
@@ -150,10 +153,11 @@ export const describeCluster = (
   const subnets = machineSubnets(inFile, machines)
   const overlapping =
     'machineSubnet' in subnets ? overlapOf(network, subnets.machineSubnet) : undefined
-  if (overlapping)
+  if (overlapping) {
     draft.notes.push(
       `${overlapping} overlaps the subnet of the machines. A Service or pod with the address of a machine hides it.`,
     )
+  }
 
   const spec = {
     ...compact({

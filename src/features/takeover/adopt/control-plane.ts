@@ -33,14 +33,16 @@ const checkApiServers = (draft: Draft, apiServers: readonly Manifest[]): void =>
       flagOf(server, 'bind-address'),
       flagOf(server, 'tls-cipher-suites'),
     ]
-    if (!['0.0.0.0', server.host.machine.address].includes(bind))
+    if (!['0.0.0.0', server.host.machine.address].includes(bind)) {
       refuse(`listens on ${bind}`, `set --bind-address=${server.host.machine.address}`)
+    }
 
-    if (!suites.includes('ECDSA'))
+    if (!suites.includes('ECDSA')) {
       refuse(
         "has no cipher suite for ECDSA, which quorate's certificates use",
         'add TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256 to --tls-cipher-suites',
       )
+    }
 
     const [prefix = '/registry', reconciler = 'lease'] = [
       flagOf(server, 'etcd-prefix'),
@@ -51,24 +53,27 @@ const checkApiServers = (draft: Draft, apiServers: readonly Manifest[]): void =>
       (manifestOn(server.host, 'etcd')
         ? '/registry'
         : (flagOf(apiServers[0], 'etcd-prefix') ?? '/registry'))
-    )
+    ) {
       refuse(
         `keeps its objects under ${prefix} in etcd, which a cluster file cannot say for this machine`,
         'go on with kubeadm',
       )
+    }
 
-    if (reconciler !== 'lease')
+    if (reconciler !== 'lease') {
       draft.notes.push(
         `quorate maintains the Service kubernetes, so --endpoint-reconciler-type=${reconciler} is left out.`,
       )
+    }
 
     if (
       flagOf(server, 'service-node-port-range') !== flagOf(apiServers[0], 'service-node-port-range')
-    )
+    ) {
       refuse(
         `has another --service-node-port-range than on ${apiServers[0]?.host.name}`,
         'use the same on all control planes',
       )
+    }
   }
 }
 
@@ -82,22 +87,25 @@ const checkKubeadmSettings = ({ discovery, notes, obstacles }: Draft): void => {
   if (
     certificateValidityPeriod !== '8760h0m0s' ||
     !['RSA-2048', 'ECDSA-P256'].includes(encryptionAlgorithm)
-  )
+  ) {
     notes.push(
       `New certificates have ECDSA-P256 keys and last a year, instead of ${encryptionAlgorithm} and ${certificateValidityPeriod}.`,
     )
+  }
 
   const { RootlessControlPlane, ...gates } = featureGates ?? {}
-  if (RootlessControlPlane)
+  if (RootlessControlPlane) {
     obstacles.push({
       what: 'the control plane does not run as root (RootlessControlPlane), so it could not read new keys',
       next: 'turn that feature gate of kubeadm off',
     })
+  }
 
-  if (compact(gates))
+  if (compact(gates)) {
     notes.push(
       `The feature gates of kubeadm itself are left out: ${Object.keys(gates).join(', ')}.`,
     )
+  }
 }
 
 /**
@@ -139,8 +147,9 @@ export const controlPlaneOf = (draft: Draft, name: string): ControlPlane => {
         what,
         next: 'run etcd on every control plane, or on none',
       })
-    } else if (servers.length > 1)
+    } else if (servers.length > 1) {
       draft.notes.push('Each API server will use only the etcd member on its own machine.')
+    }
   }
 
   const etcd = podSettings(draft, 'etcd', members, network.dnsDomain)
@@ -158,10 +167,11 @@ export const controlPlaneOf = (draft: Draft, name: string): ControlPlane => {
   })
 
   const hasMetrics = members.some(offersOwnMetrics)
-  if (hasMetrics)
+  if (hasMetrics) {
     draft.notes.push(
       'etcd offers its metrics on the address of its machine. spec.metrics keeps that, and adds the metrics of the machines and of haproxy.',
     )
+  }
 
   const stacked = isStacked ? stackedEtcd(draft, members) : undefined
   const range = flagOf(apiServers[0], 'service-node-port-range')

@@ -100,11 +100,12 @@ export const flagsIn = (words: readonly string[]): Record<string, string[]> => {
   for (const [i, word] of words.entries()) {
     const [, name, value] = /^--?([a-z][\w.-]*)(?:=(.*))?$/s.exec(word) ?? []
     const next = words[i + 1]
-    if (name)
+    if (name) {
       flags[name] = [
         ...(flags[name] ?? []),
         value ?? (next === undefined || next.startsWith('-') ? 'true' : next),
       ]
+    }
   }
 
   return flags

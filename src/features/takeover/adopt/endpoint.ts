@@ -68,38 +68,45 @@ const ownBalancers = (
     ({ host, proxy }) =>
       proxy && [proxy.program, 'keepalived' as const].every((one) => programOf(host, one)?.unit),
   )
-  if (!first?.proxy || !areServices || balancers.some((host) => programOf(host, 'pacemaker')))
+  if (!first?.proxy || !areServices || balancers.some((host) => programOf(host, 'pacemaker'))) {
     return undefined
+  }
 
   for (const { name, address, reason } of discovery.unreached?.filter(({ roles }) =>
     roles.includes('balancer'),
-  ) ?? [])
+  ) ?? []) {
     obstacles.push({
       machine: name,
       what: `quorate cannot log in at ${address}: ${reason}`,
       next: `allow the same login there, ${keep}`,
     })
+  }
 
   // A load balancer that quorate does not know would take the virtual IP too.
   const isAlone = found.length === 1 && first.instance?.peers.length === 0
-  if (isAlone || !balancers.some((host) => hasAddress(host, discovery.endpoint?.address ?? '')))
+  if (isAlone || !balancers.some((host) => hasAddress(host, discovery.endpoint?.address ?? ''))) {
     obstacles.push({
       what: `further load balancers than ${balancers.map(({ name }) => name).join(', ')} may share the virtual IP`,
       next: `name each of them as a further USER@HOST, ${keep}`,
     })
+  }
 
-  for (const { host, proxy } of found)
-    if (proxy?.program !== first.proxy.program)
+  for (const { host, proxy } of found) {
+    if (proxy?.program !== first.proxy.program) {
       obstacles.push({
         machine: host.name,
         what: `its proxy is ${proxy?.program}, and that of ${first.host.name} is ${first.proxy.program}`,
         next: `use the same on all, ${keep}`,
       })
+    }
+  }
 
   const { address = '', port = 0 } = discovery.endpoint ?? {}
-  for (const host of balancers)
-    for (const what of otherUsesOf(host, { address, port }))
+  for (const host of balancers) {
+    for (const what of otherUsesOf(host, { address, port })) {
       obstacles.push({ machine: host.name, what, next: `move that to other machines, ${keep}` })
+    }
+  }
 
   const virtualRouterId = first.instance?.routerId
   return {
@@ -135,19 +142,22 @@ export const entryOf = (draft: Draft, network: Network, keepsBalancers: boolean)
   if (
     port === 6443 &&
     hostsWith(draft, 'control-plane').some(({ machine }) => machine.address === address)
-  )
+  ) {
     return { endpoint, balancer: 'node-local' }
+  }
 
   const own = keepsBalancers ? undefined : ownBalancers(draft, hostsWith(draft, 'balancer'))
-  if (!own)
+  if (!own) {
     draft.notes.push(
       `The load balancer at ${host} stays yours: quorate does not configure it, also when control planes change.`,
     )
+  }
 
-  if (!own && endpoint.name)
+  if (!own && endpoint.name) {
     draft.notes.push(
       `Nodes will use ${address}, instead of ${host}. If that address can change, remove endpoint.address.`,
     )
+  }
 
   return { endpoint, ...(own ?? { balancer: 'external' }) }
 }

@@ -58,12 +58,13 @@ export const stackedEtcd = (
     const next =
       'let its clients use the addresses of the members, and issue server.crt and peer.crt again without serverCertSANs and peerCertSANs'
 
-    if (further)
+    if (further) {
       obstacles.push({
         machine: host.name,
         what: `the certificates of etcd are also valid for ${further}, and quorate's would not be`,
         next,
       })
+    }
   }
 
   const versions = manifests.flatMap(({ host: { name: machine }, container: { image = '' } }) => {
@@ -75,23 +76,26 @@ export const stackedEtcd = (
       return []
     }
 
-    if (!version)
+    if (!version) {
       return refuse(
         `its etcd member does not answer${facts?.error ? `: ${facts.error}` : ''}`,
         'repair the member',
       )
+    }
 
-    if (compare(version, oldest) < 0)
+    if (compare(version, oldest) < 0) {
       return refuse(
         `it runs etcd ${version}, and quorate continues from ${oldest}`,
         `update etcd to ${oldest} or later`,
       )
+    }
 
-    if (compare(minorOf(version), newestMinor) > 0)
+    if (compare(minorOf(version), newestMinor) > 0) {
       return refuse(
         `it runs etcd ${version}, and quorate operates etcd up to ${newestMinor}`,
         'quorate adopt --observe checks it, drills it and saves backups',
       )
+    }
 
     return [{ version, image }]
   })
@@ -123,21 +127,24 @@ export const ownersEtcd = (
       posix.join(draft.folders.secret, name),
       first && textOf(first.host, fileOfFlag(first, flag)),
     ]
-    if (text) draft.files.push({ path, text })
-    else
+    if (text) {
+      draft.files.push({ path, text })
+    } else {
       draft.obstacles.push({
         what: `kube-apiserver has no readable --${flag}, and quorate uses etcd only with TLS`,
         next: 'give etcd and its clients certificates',
       })
+    }
 
     return path
   }
 
-  if (endpoints.some((endpoint) => /\/\/(127\.|localhost)/.test(endpoint)))
+  if (endpoints.some((endpoint) => /\/\/(127\.|localhost)/.test(endpoint))) {
     draft.obstacles.push({
       what: 'kube-apiserver reaches your own etcd on loopback, which leads elsewhere on every machine',
       next: 'write the addresses of all members in --etcd-servers',
     })
+  }
 
   for (const host of draft.hosts.filter(
     (candidate) => programOf(candidate, 'kubelet') && programOf(candidate, 'etcd')?.unit,
@@ -145,17 +152,19 @@ export const ownersEtcd = (
     const refuse = (what: string, next: string): void =>
       void draft.obstacles.push({ machine: host.name, what, next })
 
-    if (programOf(host, 'etcd')?.executable.startsWith('/usr/local/bin/'))
+    if (programOf(host, 'etcd')?.executable.startsWith('/usr/local/bin/')) {
       refuse(
         'your etcd is in /usr/local/bin, where quorate installs its own',
         'move it to another directory, and name that in its unit',
       )
+    }
 
-    if (host.live.digests[`${pkiDir}/etcd/peer.crt`])
+    if (host.live.digests[`${pkiDir}/etcd/peer.crt`]) {
       refuse(
         `your etcd has its certificates in ${pkiDir}/etcd, so the removal of this machine would delete them and its data`,
         'move the certificates of the member to another directory',
       )
+    }
   }
 
   const prefix = flagOf(first, 'etcd-prefix')

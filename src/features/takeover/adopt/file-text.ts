@@ -55,8 +55,9 @@ export const fileText = (
 
   visit(doc, {
     Scalar: (_, node) => {
-      if (String(node.value).startsWith(`${directories.plain}/`))
+      if (String(node.value).startsWith(`${directories.plain}/`)) {
         node.value = posix.relative(posix.dirname(directories.plain), String(node.value))
+      }
     },
     Seq: (_, node) => {
       node.flow = node.items.every((item) => isScalar(item) && String(item.value).length < 30)

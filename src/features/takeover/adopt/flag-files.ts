@@ -61,18 +61,19 @@ export const copyFlagFiles = (
 
     const name = `${flagOf(first, flag)} (--${flag} of ${staticPods[component]})`
     for (const { host, text } of found) {
-      if (text === undefined)
+      if (text === undefined) {
         draft.obstacles.push({
           machine: host.name,
           what: `${name} cannot be read`,
           next: 'restore the file, and its volume in the manifest',
         })
-      else if (first.text !== undefined && text !== first.text)
+      } else if (first.text !== undefined && text !== first.text) {
         draft.obstacles.push({
           machine: host.name,
           what: `${name} differs from that on ${first.host.name}`,
           next: 'make it the same on all control planes',
         })
+      }
     }
 
     if (first.text === undefined || namesFiles(flag, first.text)) return []

@@ -55,22 +55,24 @@ export const otherKind = (discovery: Discovery): Obstacle[] => {
       ? `build a new cluster with quorate init, and move the workloads there. ${observe}`
       : stay
 
-  if (name)
+  if (name) {
     return [
       {
         what: `the cluster was installed with ${name}, and quorate takes over only clusters of plain kubeadm`,
         next,
       },
     ]
+  }
 
   const servers = discovery.hosts.flatMap((host) => programOf(host, 'kube-apiserver') ?? [])
-  if (servers.length > 0 && servers.every(({ manifest }) => !manifest))
+  if (servers.length > 0 && servers.every(({ manifest }) => !manifest)) {
     return [
       {
         what: 'the cluster was installed from binaries: its API servers are no static pods of kubeadm',
         next: stay,
       },
     ]
+  }
 
   const { nodes, daemonSets, deployments, services, configMaps } = discovery.api ?? {}
   if (servers.length === 0 || !(nodes && daemonSets && deployments && services)) {
@@ -99,7 +101,7 @@ const runtimes: Readonly<Record<string, string>> = { 'cri-o': 'CRI-O', docker: '
 export const checkFoundation = (draft: Draft): string => {
   const { discovery, hosts, obstacles } = draft
   const version = discovery.api?.version ?? ''
-  if (!isSupported(version))
+  if (!isSupported(version)) {
     obstacles.push({
       what: `the cluster runs Kubernetes ${version}, and quorate installs ${supportedVersions}`,
       next:
@@ -107,15 +109,17 @@ export const checkFoundation = (draft: Draft): string => {
           ? `upgrade it with kubeadm to v1.${supportedMinors[0]} first. ${observe}`
           : observe,
     })
+  }
 
   for (const { name, address, reason } of discovery.unreached?.filter(
     ({ roles }) => roles.includes('worker') || roles.includes('control-plane'),
-  ) ?? [])
+  ) ?? []) {
     obstacles.push({
       machine: name,
       what: `quorate cannot log in at ${address}: ${reason}`,
       next: 'allow the same login there, or remove the machine from the cluster',
     })
+  }
 
   for (const host of hosts) {
     const refuse = (what: string, next: string): void =>
@@ -127,72 +131,80 @@ export const checkFoundation = (draft: Draft): string => {
     const { os, processor } = host.live
     const [system = '', release = ''] = os.split(' ')
     const oldest = oldestReleases[system]
-    if (!oldest)
+    if (!oldest) {
       refuse(
         `it runs ${os}, and quorate takes over Debian, Ubuntu and the RHEL family`,
         'join such a machine with kubeadm, and remove this one',
       )
-    else if (Number.parseFloat(release) < Number(oldest))
+    } else if (Number.parseFloat(release) < Number(oldest)) {
       refuse(`it runs ${os}, and quorate needs ${oldest} or later`, 'upgrade its operating system')
+    }
 
-    if (!supportedProcessors.includes(processor))
+    if (!supportedProcessors.includes(processor)) {
       refuse(
         `its CPU is ${processor}, and quorate has programs for ${supportedProcessors.join(' and ')}`,
         'remove this machine',
       )
+    }
 
-    if (runtime !== 'containerd')
+    if (runtime !== 'containerd') {
       refuse(
         `its container runtime is ${runtimes[runtime] ?? runtime}, and quorate supports only containerd`,
         'migrate the node to containerd',
       )
+    }
 
     const { kubeletVersion, lag } = kubeletVersionOf(draft, host)
-    if (lag < 0 || lag > kubeletSkew)
+    if (lag < 0 || lag > kubeletSkew) {
       refuse(
         `its kubelet has ${kubeletVersion}, which Kubernetes does not support with an API server of ${version}`,
         lag < 0
           ? 'complete the upgrade of the control plane with kubeadm'
           : 'drain the node, and upgrade its kubelet',
       )
+    }
 
     if (!node) continue
 
     const address = nodeAddressOf(node)
-    if (address && address !== host.machine.address)
+    if (address && address !== host.machine.address) {
       draft.notes.push(
         `The node ${host.name} gets the InternalIP ${host.machine.address}, instead of ${address}. Your network plugin may need a restart there.`,
       )
+    }
 
     for (const program of ['kubelet', 'containerd', 'etcd'].filter((one) =>
       pacemakerRuns(host, one),
-    ))
+    )) {
       refuse(
         `Pacemaker starts and stops its ${program}, which quorate has to restart`,
         'remove that resource from Pacemaker, and enable the service',
       )
+    }
 
-    if (programOf(host, 'pacemaker'))
+    if (programOf(host, 'pacemaker')) {
       draft.notes.push(
         'Pacemaker stays yours. quorate does not know its majority or its fencing when it reboots or removes a machine.',
       )
+    }
 
     const config = kubeletConfigOf(host)
     const socket =
       processOf(host, 'kubelet')?.flags['container-runtime-endpoint'] ??
       config?.containerRuntimeEndpoint
 
-    if (!config)
+    if (!config) {
       refuse(
         'its kubelet does not run, or has no configuration file',
         'start the kubelet, or delete the node',
       )
-    else if (
+    } else if (
       runtime === 'containerd' &&
       socket &&
       !/^(unix:\/\/)?(\/var)?\/run\/containerd\/containerd\.sock$/.test(String(socket))
-    )
+    ) {
       refuse(`containerd listens at ${socket}`, 'move it to /run/containerd/containerd.sock')
+    }
   }
 
   const planes = hostsWith(draft, 'control-plane')
@@ -202,28 +214,30 @@ export const checkFoundation = (draft: Draft): string => {
 
     for (const pod of flaggedComponents) {
       const image = manifestOn(host, pod)?.container.image
-      if (!image)
+      if (!image) {
         refuse(`it has no valid ${manifestPath(pod)}`, 'repair the control plane with kubeadm')
-      else if (!image.replace(/@.*/, '').endsWith(`:${version}`))
+      } else if (!image.replace(/@.*/, '').endsWith(`:${version}`)) {
         refuse(
           `${staticPods[pod]} has the image ${image}, and the cluster ${version}`,
           'complete the upgrade with kubeadm',
         )
-      else if (!image.startsWith('registry.k8s.io/'))
+      } else if (!image.startsWith('registry.k8s.io/')) {
         draft.notes.push(
           `The control plane runs from the images in quorate's bundle, instead of those of ${image.split('/')[0]}.`,
         )
+      }
     }
 
     const digests = ['ca.crt', 'front-proxy-ca.crt', 'sa.pub'].filter(
       (name) =>
         host.live.digests[`${pkiDir}/${name}`] !== planes[0]?.live.digests[`${pkiDir}/${name}`],
     )
-    if (digests.length > 0)
+    if (digests.length > 0) {
       refuse(
         `${digests.join(' and ')} in ${pkiDir} is not the same as on ${planes[0]?.name}`,
         'give all control planes the same CAs and keys',
       )
+    }
   }
 
   return version

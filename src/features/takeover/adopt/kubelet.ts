@@ -90,14 +90,15 @@ export const isOwned = (
   const next =
     owned.same === undefined ? 'remove the setting' : `set it to ${owned.same}, or remove it`
 
-  if (owned.instead.includes('spec.timing'))
+  if (owned.instead.includes('spec.timing')) {
     draft.notes.push(`${found}. From now on ${owned.instead}.`)
-  else
+  } else {
     draft.obstacles.push({
       ...(place.machine ? { machine: place.machine } : {}),
       what: `${found}, which quorate sets itself`,
       next,
     })
+  }
 
   return true
 }
@@ -133,12 +134,13 @@ export const kubeletSettings = (draft: Draft, host: Host, network: Network): Kub
   const isOwners = ([name, value]: [string, string]): boolean => {
     if (elsewhere.test(name) || usual[name] === value) return false
 
-    if (isSecret(name, value))
+    if (isSecret(name, value)) {
       draft.obstacles.push({
         machine: host.name,
         what: `the kubelet has a secret in --${name}`,
         next: 'remove the flag',
       })
+    }
 
     return (
       !isSecret(name, value) &&

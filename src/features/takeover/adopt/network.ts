@@ -99,8 +99,9 @@ export const machineSubnets = (
   if (
     new Set(subnets).size > 1 &&
     zones.every((zone, i) => zone && zoneSubnets[zone] === subnets[i])
-  )
+  ) {
     return { zoneSubnets }
+  }
 
   const [address, length = '24'] = (subnets[0] ?? '').split('/')
   const candidates = Array.from({ length: Number(length) + 1 }, (_, i) =>

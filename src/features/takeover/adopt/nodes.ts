@@ -51,15 +51,17 @@ export const noteRuntimeSettings = ({ hosts, notes }: Draft): void => {
       : []),
   ])
 
-  if (registries.length > 0)
+  if (registries.length > 0) {
     notes.push(
       `containerd keeps its settings for the registries ${[...new Set(registries)].join(', ')}. For new machines, write them in spec.registries.`,
     )
+  }
 
   if (
     files.some(
       ({ path, text }) => path.includes('containerd.service') && /^[^#]*https?_proxy=/im.test(text),
     )
-  )
+  ) {
     notes.push('containerd keeps its HTTP proxy. For new machines, write it in spec.proxy.')
+  }
 }

@@ -65,13 +65,15 @@ export const ownersFlags = (
 
   const changed = Object.entries(flags).flatMap(([name, values]): [string, string[]][] => {
     const [first = '', desired] = [values[0], fixed[name]]
-    if (derived.includes(name) || (name === 'listen-metrics-urls' && offersOwnMetrics(manifest)))
+    if (derived.includes(name) || (name === 'listen-metrics-urls' && offersOwnMetrics(manifest))) {
       return []
-    if (values.some((value) => value.includes(hiddenValue) || isSecret(name, value)))
+    }
+    if (values.some((value) => value.includes(hiddenValue) || isSecret(name, value))) {
       return refuse(
         `has a secret in --${name}, and a cluster file contains none`,
         'move it to a file that the program reads, or remove the flag',
       )
+    }
 
     // Further keys for tokens are the only ones that do not replace the first.
     const isOther =
@@ -79,11 +81,12 @@ export const ownersFlags = (
       (name === 'service-account-key-file' ? [first] : values).some(
         (one) => sorted(one) !== sorted(desired),
       )
-    if (isOther)
+    if (isOther) {
       return refuse(
         `has --${name}=${values.at(-1)}, and quorate needs ${desired}`,
         `change the cluster to --${name}=${desired}`,
       )
+    }
 
     return values.length === 1 && (desired !== undefined || first === free[name])
       ? []

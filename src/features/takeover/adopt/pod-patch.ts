@@ -23,23 +23,28 @@ export const ownersPatch = (
   const refuse = (what: string, next: string): void =>
     void draft.obstacles.push({ machine: host.name, what: `${path} ${what}`, next })
 
-  for (const { name, value = '' } of spec.containers.flatMap(({ env = [] }) => env))
-    if (isSecret(name, String(value)) || String(value).includes(hiddenValue))
+  for (const { name, value = '' } of spec.containers.flatMap(({ env = [] }) => env)) {
+    if (isSecret(name, String(value)) || String(value).includes(hiddenValue)) {
       refuse(
         `has a secret in the variable ${name}, and a cluster file contains none`,
         'remove it. For a proxy with a login, set spec.proxy with apiServer: true after quorate adopt',
       )
+    }
+  }
 
-  for (const probe of ['livenessProbe', 'readinessProbe', 'startupProbe'])
-    if (container[probe] && !(container[probe] as Mapping).httpGet)
+  for (const probe of ['livenessProbe', 'readinessProbe', 'startupProbe']) {
+    if (container[probe] && !(container[probe] as Mapping).httpGet) {
       refuse(`has a ${probe} without httpGet`, "restore kubeadm's probe")
+    }
+  }
 
   const data = spec.volumes?.find(({ name }) => name === 'etcd-data')?.hostPath?.path
-  if (pod === 'etcd' && data !== '/var/lib/etcd')
+  if (pod === 'etcd' && data !== '/var/lib/etcd') {
     refuse(
       `has its data in ${data ?? 'another volume'}, and quorate needs it in /var/lib/etcd`,
       'mount that directory at /var/lib/etcd, and name it in the manifest',
     )
+  }
 
   const usual = kubeadmFields(pod)
   const isDefault = (field: string, value: unknown): boolean =>

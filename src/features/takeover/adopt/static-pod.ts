@@ -85,14 +85,16 @@ export const podSettings = (
 
   const log = files['audit-policy-file'] ? flagOf(manifest, 'audit-log-path') : undefined
   const logOnHost = log && placeOnHost(manifest, log)?.hostPath
-  if (logOnHost && logOnHost !== log)
+  if (logOnHost && logOnHost !== log) {
     draft.notes.push(
       `The audit log continues in ${log} on the control planes, instead of ${logOnHost}.`,
     )
+  }
 
   // quorate would keep only ten older logs.
-  if (log?.startsWith('/') && !first.flags['audit-log-maxbackup'])
+  if (log?.startsWith('/') && !first.flags['audit-log-maxbackup']) {
     flags.push(['audit-log-maxbackup', ['0']])
+  }
 
   const replaced = replacedVolumes(manifest, files)
   const mounted = manifest.spec.volumes?.flatMap(({ name, hostPath }) =>
@@ -108,10 +110,11 @@ export const podSettings = (
   const staying = [...new Set([...(mounted ?? []), ...named])].filter(
     (path) => !/^\/etc\/kubernetes\/pki\/(ca\.crt|sa\.pub)$/.test(path),
   )
-  if (staying.length > 0)
+  if (staying.length > 0) {
     draft.notes.push(
       `${staticPods[pod]} uses ${staying.join(', ')} on its machine. Copy these to a new control plane before you add it.`,
     )
+  }
 
   // A mapping has each flag once, so a patch appends further values.
   const repeated = flags.flatMap(([name, values]) =>

@@ -52,13 +52,14 @@ const wrongOrder = (baseline: Baseline): Problem[] => {
   const version = versionsIn(baseline)
   const changesProxy =
     running.keep?.kubeProxy !== undefined && cluster.keep?.kubeProxy === undefined
-  if (isUnfinished(takeover) && (version || releases(baseline, running) || changesProxy))
+  if (isUnfinished(takeover) && (version || releases(baseline, running) || changesProxy)) {
     return [
       problem('takeover-unfinished', {
         cluster: cluster.name,
         what: 'another version, or the end of a field keep',
       }),
     ]
+  }
 
   const keeps =
     keptMachines(cluster).length > 0 ||
@@ -76,11 +77,12 @@ const unhealthy = (baseline: Baseline): Problem[] => {
   const { files, takeover, intended, checks } = baseline
   const [running] = files
   if (intended || !running) return []
-  if (isUnfinished(takeover))
+  if (isUnfinished(takeover)) {
     return failedChecks({
       ...baseline,
       checks: checks.filter(({ id }) => !/^(machines\/(clocks|disk)|nodes\/)/.test(id)),
     })
+  }
 
   return releases(baseline, running) ? failedChecks(baseline) : []
 }
@@ -96,8 +98,9 @@ const olderEtcd = async ({
   if (
     !cluster.machines.some(hasEtcdPod) ||
     !(isUnfinished(takeover) || files.some(({ keep }) => keep?.etcdImage))
-  )
+  ) {
     return []
+  }
 
   const to = etcdImageOf(cluster).version
   const asked = (await session()).ctx.etcd.map(
@@ -181,8 +184,9 @@ export const validateTakeover = async (context: Context<PlanOptions>): Promise<P
   if (
     !baseline.takeover &&
     ![baseline.cluster, ...baseline.files].some((one) => keepsPrograms(one) || one.keep)
-  )
+  ) {
     return []
+  }
 
   return [
     ...keptWithoutReason(baseline),

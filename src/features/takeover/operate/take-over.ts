@@ -219,12 +219,13 @@ export const takeOverDiscovered = async (
 ): Promise<TakenOver> => {
   const { host, name = nameOf(found), keepBalancers } = request
   const fault = labelFault(name)
-  if (fault)
+  if (fault) {
     throw problemError('invalid-usage', {
       command: 'adopt',
       what: `the cluster cannot have the name "${name}": ${fault}`,
       remedy: 'choose another with --name',
     })
+  }
 
   const refuse = (obstacles: readonly Obstacle[]): void => {
     const problems = obstacles.map(({ machine, ...data }) =>
@@ -236,10 +237,12 @@ export const takeOverDiscovered = async (
   const unusable = (reason: string): Error =>
     problemError('adopt-not-possible', { address: host, reason })
 
-  if (found.hosts.some(({ live }) => live?.managed))
+  if (found.hosts.some(({ live }) => live?.managed)) {
     throw unusable('it has no record, but quorate manages other machines of its cluster')
-  if (found.hosts.every(({ live }) => !live?.processes.length && !live?.stopped.length))
+  }
+  if (found.hosts.every(({ live }) => !live?.processes.length && !live?.stopped.length)) {
     throw unusable('it runs no part of a Kubernetes cluster')
+  }
 
   refuse(otherKind(found))
   const [discovery, cas] = await Promise.all([withFlagFiles(found, reach), casOf(found, reach)])
@@ -250,8 +253,9 @@ export const takeOverDiscovered = async (
   const take = async (): Promise<TakenOver> => {
     const known =
       (await readCertificate(state.pki)) ?? (await readObserved(state))?.credentials.api.ca
-    if (known && !sameKey(known, cas.files['ca.crt'] ?? ''))
+    if (known && !sameKey(known, cas.files['ca.crt'] ?? '')) {
       throw problemError('cluster-name-taken', { cluster: name, host })
+    }
 
     const { file, secret, ...described } = await placeFor(discovery, { name, keepBalancers }, state)
     await mkdir(state.dir, { recursive: true, mode: 0o700 })

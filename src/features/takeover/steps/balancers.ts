@@ -45,14 +45,16 @@ const balancersOf = async (ctx: StepContext): Promise<Balancer[]> => {
       const refused = (reason: string): Problem =>
         problem('balancer-not-replaceable', { reason }, { machine: name })
 
-      if (!facts?.reachable)
+      if (!facts?.reachable) {
         return hadKeepalived
           ? [{ name, holds: false, isDone: false, obstacle: refused('it does not respond') }]
           : []
+      }
 
       const holds = holdsEntry(ctx.cluster, facts)
-      if (facts.files[recordPath(keepalivedConfigPath)] !== undefined)
+      if (facts.files[recordPath(keepalivedConfigPath)] !== undefined) {
         return [{ name, holds, isDone: true, obstacle: undefined }]
+      }
       if (!hadKeepalived && !holds) return []
 
       const isBalancer = pick(ctx.cluster.machines, name).roles.includes('balancer')
@@ -86,12 +88,13 @@ const unitless = new Set([
  */
 const stage = async (ctx: StepContext, machine: string): Promise<string> => {
   const [facts, files] = await Promise.all([ctx.facts(machine), ctx.desired(machine)])
-  if (!files)
+  if (!files) {
     throw problemError(
       'unexpected-step-error',
       { reason: 'no certificates were issued' },
       { machine },
     )
+  }
 
   const ofEntry = files.filter(({ path, unit = '' }) => isOfEntry(unit) || unitless.has(path))
 

@@ -55,14 +55,16 @@ const whyPodsEnd = async (ctx: StepContext, machine: string): Promise<string | u
     files[adoptedStamp] === undefined ||
     versions.kubelet !== undefined ||
     pick(ctx.cluster.machines, machine).keep
-  )
+  ) {
     return undefined
+  }
 
   const host = ctx.fleet.machine(machine)
   const config = await host.read(kubeletConfigPath)
   if (config === undefined) return undefined
-  if (/^cgroupDriver: systemd$/m.test(config) !== (container === undefined))
+  if (/^cgroupDriver: systemd$/m.test(config) !== (container === undefined)) {
     return 'the cgroup driver changes'
+  }
 
   // Nothing is printed if it does not run. Its containers may still do so.
   const { stdout } = await host.sh(

@@ -169,8 +169,9 @@ export const readyPodsWork = (
     noting: (restart) => ({
       observe: restart.observe,
       run: async (ctx, machine) => {
-        if (nodes.includes(machine) && !noted.has(machine))
+        if (nodes.includes(machine) && !noted.has(machine)) {
           noted.set(machine, await readyPodsOn(ctx, machine))
+        }
         await restart.run(ctx, machine)
       },
     }),

@@ -48,8 +48,9 @@ export const lostFunctions = (baseline: Baseline): Problem[] => {
   return machines.flatMap((machine) => {
     const lost = lostWithout(baseline, machine, machines)
     const sole = lost.filter(({ down }) => down.length === 0).map(({ name }) => name)
-    if (sole.length > 0)
+    if (sole.length > 0) {
       return [problem('reboot-stops-service', { parts: sole.join(' and the only ') }, { machine })]
+    }
 
     return lost.map(({ name, down }) =>
       problem('replacement-is-down', { part: name, down: down.join(', ') }, { machine }),

@@ -45,8 +45,9 @@ export const keysDuringChange = (identified: Identified): Problem[] => {
 export const otherVersion = (identified: Identified): Problem[] => {
   const found = versionsIn(identified)
   const { version, file = identified.cluster.name } = identified.intent
-  if (!found || found.continues || version === 'any' || (version === 'newer' && !found.back))
+  if (!found || found.continues || version === 'any' || (version === 'newer' && !found.back)) {
     return []
+  }
 
   const { from, to, back } = found
   return [

@@ -139,8 +139,9 @@ export const bundlesOf = (
         cluster.machines.some(
           (candidate) => candidate.name === machine.name && bundlePartOf(candidate) === 'none',
         )
-      )
+      ) {
         return main()
+      }
 
       const has = await processorOf(machine)
       if (supportedProcessors.includes(has)) return ofType(has)

@@ -79,7 +79,7 @@ const labArchive = '/var/lib/quorate/install/packages.tar'
  */
 const sendPackages = async (
   machine: Machine,
-  wanted: Packages,
+  desired: Packages,
   emit: Emit,
   signal?: AbortSignal,
 ): Promise<string> => {

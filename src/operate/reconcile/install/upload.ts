@@ -114,18 +114,20 @@ const requireSpaceFor = async (
     (await Promise.all(paths.map((path) => stat(path)))).reduce((sum, { size }) => sum + size, 0)
 
   const [ofPrograms, ofArchives] = [await sizeOf(programs), await sizeOf(archives)]
-  if (ofPrograms + ofArchives > 0)
+  if (ofPrograms + ofArchives > 0) {
     await requireSpace(machine, {
       [imageDir]: { bytes: ofPrograms + ofArchives, reserveBytes: leastReserve },
       ...(ofArchives > 0
         ? { [containerdDir]: { bytes: copiesInContainerd * ofArchives, reserveBytes } }
         : {}),
     })
+  }
 
   // This can be another disk, which other programs of the host need. On the same disk, the programs
   // only move.
-  if (ofPrograms > 0)
+  if (ofPrograms > 0) {
     await requireSpace(machine, { '/usr/local': { bytes: ofPrograms, reserveBytes: leastReserve } })
+  }
 }
 
 /**
@@ -220,8 +222,9 @@ export const uploader =
     }
 
     const pinned = needed.map((one) => one.reference)
-    if (pinned.length > 0)
+    if (pinned.length > 0) {
       await importImages(machine, images, { present, pinned, owner: 'quorate', report })
+    }
 
     const installed = Object.fromEntries(
       Object.entries(bundle.versions).filter(
@@ -257,8 +260,9 @@ export const uploadPrograms = async (
   await machine.sh(`rm -rf ${uploadDir}`)
   const files = paths.map((path) => join(layer, path))
   await requireSpaceFor(machine, files, [])
-  for (const path of paths)
+  for (const path of paths) {
     await machine.upload(join(layer, path), `${uploadDir}/root/${path}`, { mode: 0o755 })
+  }
   await machine.write([
     { path: `${uploadDir}/versions`, content: textOf({ ...installed, ...chosen }) },
   ])
@@ -334,8 +338,9 @@ const importImages = async (
   for (const { reference, archive, digest } of images) {
     report?.(basename(archive))
     const same = nameOf(present, digest)
-    if (same) tags.push(`${same} ${reference}`)
-    else {
+    if (same) {
+      tags.push(`${same} ${reference}`)
+    } else {
       const to = `${imageDir}/${owner}-${basename(archive)}`
       await machine.upload(archive, to)
       archives.push(to)

@@ -135,8 +135,9 @@ export const buildCluster = async (
   // Certificates are created while the machines boot, because the CPU is idle then.
   for (const { name } of settled
     ? []
-    : withoutMachines(session.cluster, session.excused?.workers ?? []).machines)
+    : withoutMachines(session.cluster, session.excused?.workers ?? []).machines) {
     session.ctx.desired(name).catch(fallBackTo(undefined))
+  }
 
   const recorded = { ...session, kubernetesDigest, ...(goal ? { goal } : {}) }
   if (addons === 'none') await expectAddons(session)

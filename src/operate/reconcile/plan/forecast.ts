@@ -67,8 +67,9 @@ export const remaining = (
   const after = (step: PlannedStep): PlannedStep => {
     const { reason: _, problem: _none, interrupts, ...rest } = step
     if (step.state === 'done' || !done.has(step.id) || step.id === 'claims/hold') return step
-    if (step.id.startsWith('machines/configure/') && changed.has(step.machine ?? ''))
+    if (step.id.startsWith('machines/configure/') && changed.has(step.machine ?? '')) {
       return { ...step, reason: 'its files change again' }
+    }
 
     // The static pods run with the configuration of the earlier round.
     return step.id.startsWith('control-plane/start/') && interrupts?.length

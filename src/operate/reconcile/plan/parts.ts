@@ -135,8 +135,9 @@ export const partsOf = async (
 
   // API servers change before the workers, and must not verify a kubelet before it has its new
   // certificate.
-  if (!running || keptMachines(running).length === 0 || !verifiesKubelets(target.cluster))
+  if (!running || keptMachines(running).length === 0 || !verifiesKubelets(target.cluster)) {
     return [...early, { cluster: target.cluster, aim, ...last }]
+  }
 
   const unverified = (cluster: Cluster): Cluster => ({
     ...cluster,

@@ -34,10 +34,11 @@ export const planRounds = (context: Context<PlanOptions>, scope: Scope): Promise
       scope,
       async (rounds) => {
         const planned: Forecast[] = []
-        for (const round of rounds)
+        for (const round of rounds) {
           planned.push(
             await planRound(context, draft, round, planned.at(-1), round === rounds.at(-1)),
           )
+        }
 
         const plans = planned.map(({ plan }) => plan)
         const ofFile = rounds.findLastIndex(({ getsKeys }) => !getsKeys)
@@ -97,8 +98,9 @@ const planRound = async (
       planCluster(session, own.lab, round, { running: earlier?.cluster, before, prepared })
 
     if (!earlier) return observe()
-    if (getsKeys && isDeepStrictEqual(cluster, earlier.cluster))
+    if (getsKeys && isDeepStrictEqual(cluster, earlier.cluster)) {
       return withOtherKeys(earlier.phases, getsKeys)
+    }
 
     const changed = await assume(session, earlier.files)
     return remaining(await observe(), earlier.done, changed)

@@ -97,8 +97,9 @@ const prepareBundles = async (
   const prepared = await Promise.all(
     withoutMachines(cluster, excused?.workers ?? []).machines.map(prepare),
   )
-  if (cluster.hosted || prepared.includes(true))
+  if (cluster.hosted || prepared.includes(true)) {
     for (const { name } of cluster.machines) ctx.forget(name)
+  }
 }
 
 /**
@@ -120,8 +121,9 @@ export const runRound = async (
     options.emit(body)
 
     // The first API server responds, so its machine no longer needs more CPU time than the others.
-    if (body.type === 'step.done' && body.step === 'control-plane/answer')
+    if (body.type === 'step.done' && body.step === 'control-plane/answer') {
       void lab?.favour(undefined)
+    }
   })
 
   if (lab) {

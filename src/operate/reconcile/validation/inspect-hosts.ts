@@ -48,9 +48,11 @@ const acceptOwnData = async (
     clusterIdOfData(fleet.machine(name)).catch(fallBackTo(undefined))
 
   const own = await idOn(member.name)
-  for (const [name, one] of withData)
-    if (own !== undefined && (await idOn(name)) === own)
+  for (const [name, one] of withData) {
+    if (own !== undefined && (await idOn(name)) === own) {
       facts.set(name, { ...one, leftovers: one.leftovers.filter((path) => path !== etcdData) })
+    }
+  }
 }
 
 /**
@@ -149,14 +151,16 @@ export const validateNewHosts = async ({
   const { machines } = target.cluster
   const members = membersOf(baseline)
   const away = members.size > 0 ? [...baseline.unanswered.keys()] : []
-  if (target.lab || machines.every(({ name }) => members.has(name) || away.includes(name)))
+  if (target.lab || machines.every(({ name }) => members.has(name) || away.includes(name))) {
     return []
+  }
 
   const { problems } = await asStage(options.emit, 'preflight', 'Hosts', () =>
     inspectHosts(target, members, options, away),
   )
-  for (const warning of problems.filter(({ severity }) => severity === 'warning'))
+  for (const warning of problems.filter(({ severity }) => severity === 'warning')) {
     options.emit({ type: 'warned', problem: warning })
+  }
 
   const errors = problems.filter(({ severity }) => severity === 'error')
   const failed = new Set(errors.map(({ machine }) => machine)).size

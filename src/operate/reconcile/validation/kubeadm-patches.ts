@@ -66,21 +66,23 @@ const complaintWith = async (
 export const validatePatches: Validator = async (cluster, run) => {
   const patches = cluster.controlPlane?.patches ?? []
   const machine = controlPlanes(cluster).find(hasEtcdPod) ?? controlPlanes(cluster)[0]
-  if (!machine || patches.length === 0 || !(await complaintWith(cluster, machine, patches, run)))
+  if (!machine || patches.length === 0 || !(await complaintWith(cluster, machine, patches, run))) {
     return []
+  }
 
   const ordered = patches.toSorted((a, b) => (basename(a) < basename(b) ? -1 : 1))
   if (await complaintWith(cluster, machine, [], run)) return []
 
   for (const [i, path] of ordered.entries()) {
     const complaint = await complaintWith(cluster, machine, ordered.slice(0, i + 1), run)
-    if (complaint)
+    if (complaint) {
       return [
         wrong('patch-rejected', ['spec', 'controlPlane', 'patches', patches.indexOf(path)], {
           path,
           complaint,
         }),
       ]
+    }
   }
 
   return []

@@ -172,9 +172,11 @@ export const validateNodePrograms: Validator = async (cluster, run) => {
   ]
   const findings = new Map<string, Finding>()
 
-  for (const trial of trials)
-    for (const finding of await findingsOf(cluster, trial))
+  for (const trial of trials) {
+    for (const finding of await findingsOf(cluster, trial)) {
       findings.set(JSON.stringify(finding.problem), finding)
+    }
+  }
 
   return [...findings.values()]
 }

@@ -14,12 +14,13 @@ export const warnOfOtherEdits = (
   inFile: Cluster,
 ): void => {
   const fields = applied ? changedFields(applied.cluster, inFile).join(', ') : ''
-  if (fields)
+  if (fields) {
     emit({
       type: 'note',
       level: 'warning',
       text: `also applies what has changed in the file since the last completed change: ${fields}`,
     })
+  }
 }
 
 /**
@@ -38,12 +39,13 @@ export const withoutOtherEdits = async (
   const fields = changedFields(last, cluster).join(', ')
   const next = `To apply it, run quorate ${state.place === 'lab' ? 'up' : 'apply'}`
 
-  if (fields)
+  if (fields) {
     emit({
       type: 'note',
       level: 'warning',
       text: `leaves out what has changed in the file: ${fields}. ${next}`,
     })
+  }
 
   return targetOf(reachedAs(cluster, last), state.place)
 }

@@ -17,8 +17,9 @@ export const validatePullPasswords = (
   if (nodes(cluster).every((node) => staying.some((other) => sameMachine(node, other)))) return []
 
   try {
-    for (const { filled } of containerdFiles(cluster, { lab: isLab, isHost: !isLab }))
+    for (const { filled } of containerdFiles(cluster, { lab: isLab, isHost: !isLab })) {
       filled?.content()
+    }
     return []
   } catch (error) {
     if (error instanceof ProblemError) return [error.problem]

@@ -25,7 +25,7 @@ export const validateNames = ({ baseline, options }: Context<PlanOptions>): Prob
   const name = removed.find((one) => one === applied?.endpoint.name)
   if (name && !options.acceptLoss) return [problem('endpoint-name-in-use', { name })]
 
-  if (removed.length > 0)
+  if (removed.length > 0) {
     options.emit({
       type: 'warned',
       problem: problem(
@@ -34,6 +34,7 @@ export const validateNames = ({ baseline, options }: Context<PlanOptions>): Prob
         { severity: 'warning' },
       ),
     })
+  }
 
   return []
 }

@@ -52,8 +52,9 @@ export const isDowngrade = async (
     !files.some((file) => controlPlanes(file).some((other) => sameMachine(machine, other)))
 
   const names = controlPlanes(cluster).flatMap((machine) => (isNew(machine) ? [machine.name] : []))
-  if (names.length > 0 && !restore)
+  if (names.length > 0 && !restore) {
     throw problemError('downgrade-adds-control-plane', { names: names.join(', '), from, to })
+  }
 
   return true
 }

@@ -79,12 +79,13 @@ export const queryPrograms = async (context: Asking): Promise<Problem[]> => {
     : notAsked(desired, 'its bundle is not on this computer')
 
   const findings = found ?? []
-  for (const [program, reason] of unasked)
+  for (const [program, reason] of unasked) {
     options.emit({
       type: 'note',
       level: 'info',
       text: `your settings for ${program} were not checked in advance: ${reason}`,
     })
+  }
 
   const { file } = baseline.intent
   const locate =

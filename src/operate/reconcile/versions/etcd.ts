@@ -69,8 +69,9 @@ export const validateEtcdVersion = async (context: Context): Promise<Problem[]> 
 
   const refusals = etcdVersionRefusals(await versionsIn(context), etcdMinorOf(baseline.cluster))
   // A restore replaces the data, and reads a backup of the version before.
-  if (baseline.intent.kind === 'restore')
+  if (baseline.intent.kind === 'restore') {
     return refusals.filter(({ data }) => isNewer(String(data.version), String(data.to)))
+  }
 
   return [
     ...refusals,

@@ -43,15 +43,17 @@ export const validateVersionChange = async ({ baseline, session }: Context): Pro
 
   const { minor } = parseVersion(change.to)
   const oldest = oldestKubeletMinor(baseline.applied?.cluster ?? baseline.cluster)
-  if (minor - oldest > kubeletSkew)
+  if (minor - oldest > kubeletSkew) {
     return [problem('kubelets-too-old', { minor: oldest, from: change.from, to: change.to })]
+  }
   // A guard refuses the upgrade of a cluster that is not healthy.
   if (
     minor === parseVersion(change.from).minor ||
     baseline.checks.length === 0 ||
     failuresOf(baseline).length > 0
-  )
+  ) {
     return []
+  }
 
   await warnOfDeprecatedRequests(connections?.apiServers.values() ?? [], minor, ctx.emit)
   return (await objectsOfRemovedApis(ctx, change.to)).map((error) => error.problem)
@@ -85,10 +87,11 @@ export const backupBeforeVersion = ({ baseline, session }: Context): Preparation
 
 export const noteVersionChange = ({ baseline, options }: Context): void => {
   const change = versionChangeIn(baseline)
-  if (change)
+  if (change) {
     options.emit({
       type: 'note',
       level: 'info',
       text: `Kubernetes ${change.from} becomes ${change.to}`,
     })
+  }
 }

@@ -58,8 +58,9 @@ const requireUnused = (dir: string): void => {
   if (
     existsSync(path) &&
     textOf('/proc/net/unix').includes(`@quorate-lock-${sha256(path).slice(0, 40)}`)
-  )
+  ) {
     throw lockedBy(parseOwner(textOf(path)), new Date())
+  }
 }
 
 /**
@@ -70,8 +71,9 @@ const copyFromShared = (root: string, shared: string): void => {
   for (const name of namesIn(join(shared, 'clusters'))) {
     const [from, to] = [stateIn(shared, name, 'hosts').dir, stateIn(root, name, 'hosts').dir]
     const copied = join(root, 'copied', name)
-    if (existsSync(copied) || !isFirstLayout(from) || statSync(from).uid !== process.getuid?.())
+    if (existsSync(copied) || !isFirstLayout(from) || statSync(from).uid !== process.getuid?.()) {
       continue
+    }
 
     requireUnused(from)
     if (!existsSync(to)) copy(root, from, to)
@@ -99,8 +101,11 @@ const separateLab = (root: string, name: string): void => {
   if (isOnHosts) {
     if (isAwaited) copy(root, hosts.dir, lab.dir, [labMark, journal, drills, lock])
     rmSync(join(hosts.dir, labMark))
-  } else if (isAwaited) move(hosts.dir, lab.dir)
-  else move(hosts.dir, join(root, 'set-aside', name))
+  } else if (isAwaited) {
+    move(hosts.dir, lab.dir)
+  } else {
+    move(hosts.dir, join(root, 'set-aside', name))
+  }
 }
 
 /** See `withRecordedLogin`. */
@@ -112,10 +117,12 @@ const keepLogin = (root: string, name: string): void => {
 /** Journals and drills are outside of the directory of their cluster, so that they outlast it. */
 const moveHistory = (root: string, name: string, place: Place): void => {
   const { dir } = stateIn(root, name, place)
-  for (const run of namesIn(join(dir, drills)))
+  for (const run of namesIn(join(dir, drills))) {
     move(join(dir, drills, run), join(drillsIn(root, name, place), run))
-  if (existsSync(join(dir, drills)) && readdirSync(join(dir, drills)).length === 0)
+  }
+  if (existsSync(join(dir, drills)) && readdirSync(join(dir, drills)).length === 0) {
     rmdirSync(join(dir, drills))
+  }
   if (existsSync(join(dir, journal))) move(join(dir, journal), journalIn(root, name, place))
   if (existsSync(join(dir, labMark))) rmSync(join(dir, labMark))
 }
@@ -138,8 +145,11 @@ const migrate = (root: string, shared: string | undefined): void => {
     ...namesIn(join(root, 'clusters')),
     ...namesIn(join(root, 'labs')),
   ])) {
-    if (!(['hosts', 'lab'] as const).some((place) => isFirstLayout(stateIn(root, name, place).dir)))
+    if (
+      !(['hosts', 'lab'] as const).some((place) => isFirstLayout(stateIn(root, name, place).dir))
+    ) {
       continue
+    }
     for (const migration of migrations) migration(root, name)
   }
 }
@@ -156,14 +166,15 @@ export const migrateState = (root: string, shared?: string, attempts = 10): void
     if (cause instanceof ProblemError) throw cause
 
     // Another command migrates at the same time, and was first to move a file.
-    if ((cause as NodeJS.ErrnoException).code === 'ENOENT' && attempts > 1)
+    if ((cause as NodeJS.ErrnoException).code === 'ENOENT' && attempts > 1) {
       migrateState(root, shared, attempts - 1)
-    else
+    } else {
       throw problemError(
         'state-not-migrated',
         { path: root, reason: describeError(cause) },
         { cause },
       )
+    }
 
     discardError(cause)
   }

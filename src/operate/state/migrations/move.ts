@@ -57,8 +57,9 @@ export const copy = (
       filter: (path) => !except.some((name) => path === join(from, name)),
     })
 
-    for (const path of ['', ...readdirSync(part, { recursive: true, encoding: 'utf8' })])
+    for (const path of ['', ...readdirSync(part, { recursive: true, encoding: 'utf8' })]) {
       flush(join(part, path))
+    }
     if (!existsSync(to)) renameSync(part, to)
     flush(dirname(to))
   } finally {

@@ -158,8 +158,9 @@ export class TestApi {
   #answer(method: string, url: URL, body: string): [number, unknown] {
     const [, collection = '', name] =
       /\/(configmaps|replicasets|pods|namespaces)(?:\/([^/]+))?$/.exec(url.pathname) ?? []
-    if (collection === '' || name === 'default')
+    if (collection === '' || name === 'default') {
       return [200, { kind: 'Namespace', metadata: { name: 'default' } }]
+    }
 
     const at = `${collection}/${name ?? ''}`
     if (method === 'GET' && name === undefined) {
@@ -173,28 +174,36 @@ export class TestApi {
       return [200, { metadata: { resourceVersion: String(this.revision) }, items: own }]
     }
 
-    if (method === 'GET')
+    if (method === 'GET') {
       return this.#objects.has(at) ? [200, this.#objects.get(at)] : [404, { reason: 'NotFound' }]
+    }
 
     const given = (body ? JSON.parse(body) : {}) as Stored
     const key = method === 'POST' ? `${collection}/${given.metadata.name}` : at
     const known = this.#objects.get(key)
     if (method === 'POST' && known) return [409, { reason: 'AlreadyExists' }]
-    if (method !== 'POST' && !known && !(method === 'PATCH' && collection === 'namespaces'))
+    if (method !== 'POST' && !known && !(method === 'PATCH' && collection === 'namespaces')) {
       return [404, { reason: 'NotFound' }]
+    }
 
     const expected = given.metadata?.resourceVersion
-    if (method === 'PUT' && expected !== undefined && expected !== known?.metadata.resourceVersion)
+    if (
+      method === 'PUT' &&
+      expected !== undefined &&
+      expected !== known?.metadata.resourceVersion
+    ) {
       return [409, { reason: 'Conflict' }]
+    }
 
     const resourceVersion = String(++this.revision)
     if (method === 'DELETE') {
       this.#objects.delete(key)
-      if (known)
+      if (known) {
         this.#tell(collection, 'DELETED', {
           ...known,
           metadata: { ...known.metadata, resourceVersion },
         })
+      }
 
       return [200, { status: 'Success' }]
     }
@@ -219,9 +228,11 @@ export class TestApi {
     if (collection !== 'configmaps') return
 
     this.#log.push({ type, object })
-    for (const watcher of this.#watchers)
-      if (watcher.set === object.metadata.labels?.['quorate.dev/set'])
+    for (const watcher of this.#watchers) {
+      if (watcher.set === object.metadata.labels?.['quorate.dev/set']) {
         watcher.write(`${JSON.stringify({ type, object })}\n`)
+      }
+    }
   }
 
   #watch(request: Http2ServerRequest, response: Http2ServerResponse, url: URL): void {
@@ -230,12 +241,14 @@ export class TestApi {
     response.writeHead(200, { 'content-type': 'application/json' })
 
     const one = { set, write: (line: string) => void response.write(line) }
-    for (const event of this.#log)
+    for (const event of this.#log) {
       if (
         Number(event.object.metadata.resourceVersion) > from &&
         event.object.metadata.labels?.['quorate.dev/set'] === set
-      )
+      ) {
         one.write(`${JSON.stringify(event)}\n`)
+      }
+    }
 
     this.#watchers.add(one)
     const gone = (): boolean => this.#watchers.delete(one)

@@ -21,8 +21,9 @@ for (const { name, content } of monitoringFiles(cluster, {
   runbookUrl,
   exporter: '127.0.0.1:8407',
   login: { token: 't', ca: 'c' },
-}))
+})) {
   writeFileSync(join(dir, name), content)
+}
 
 const alerts = rules(runbookUrl).groups.flatMap((group) =>
   group.rules.filter((rule): rule is AlertingRule => 'alert' in rule),

@@ -119,12 +119,13 @@ export const seriesOf = (
     gauge('quorate_balancers_needed', () => 1)
 
     const haproxy = shape.haproxy ? on(one, 'haproxy') : () => {}
-    for (const server of planes)
+    for (const server of planes) {
       haproxy(
         'haproxy_server_status',
         (s) => s.ready(server) && !s.has(`${one} to ${server}`),
         `,proxy="readyz",server="${server}",state="UP"`,
       )
+    }
   }
 
   if (shape.exporter) {
@@ -133,15 +134,17 @@ export const seriesOf = (
     gauge('quorate_exporter_data_stale', (s) => s.has('stale'), ',part="checks"')
     gauge('quorate_operation_running', (s) => s.has('change'))
     gauge('quorate_drift_steps', (s) => s.has('drift'))
-    for (const one of [...planes, ...balancers, 'w-1'])
+    for (const one of [...planes, ...balancers, 'w-1']) {
       gauge('quorate_machine_reachable', (s) => !s.has(one), `,machine="${one}",zone="z"`)
+    }
 
-    for (const machine of planes)
+    for (const machine of planes) {
       gauge(
         'quorate_component_ready',
         (s) => s.ready(machine),
         `,machine="${machine}",component="api-server"`,
       )
+    }
 
     const checks: Record<string, (state: State) => boolean> = {
       'control-plane/ready': (s) => !planes.every(s.ready),
@@ -151,8 +154,9 @@ export const seriesOf = (
       'machines/clocks': (s) => s.has('clocks'),
     }
 
-    for (const [check, fails] of Object.entries(checks))
+    for (const [check, fails] of Object.entries(checks)) {
       gauge('quorate_check_status', fails, `,check="${check}",status="fail"`)
+    }
     gauge(
       'quorate_check_problem',
       (s) => s.has('clocks') || undefined,

@@ -121,13 +121,14 @@ describe('the cluster file for a cluster of kubeadm', () => {
 
   it('has what runs after years of changes, and names what disagrees', () => {
     const it = kubeadmCluster(3)
-    for (const n of [1, 2, 3])
+    for (const n of [1, 2, 3]) {
       it.replaceFlag(
         'etcd',
         'listen-metrics-urls',
         `http://127.0.0.1:2381,http://10.99.0.2${n}:2381`,
         `cp-${n}`,
       )
+    }
 
     it.node('w-1').status.nodeInfo.kubeletVersion = 'v1.34.1'
     it.node('cp-2').status.addresses = [{ type: 'InternalIP', address: '10.0.2.15' }]
@@ -309,8 +310,9 @@ describe('the cluster file for a cluster of kubeadm', () => {
       usual.replace('ready', 'ready\n log'),
       usual.replace('ttl 30', 'ttl 5'),
       `${usual}a:53 {\n whoami\n}`,
-    ])
+    ]) {
       expect(corefileSettings(other, 'cluster.local')).toBeUndefined()
+    }
 
     coredns.Corefile = usual.replace('loop', '')
     it.discovery.api.daemonSets = []
@@ -322,8 +324,9 @@ describe('the cluster file for a cluster of kubeadm', () => {
 
   it("leaves the owner's etcd and load balancer as they are", () => {
     const it = kubeadmCluster(2)
-    for (const host of it.discovery.hosts)
+    for (const host of it.discovery.hosts) {
       host.files = host.files.filter(({ path }) => !path.endsWith('/etcd.yaml'))
+    }
 
     it.replaceFlag(
       'kube-apiserver',
@@ -333,8 +336,9 @@ describe('the cluster file for a cluster of kubeadm', () => {
 
     it.addFlags('kube-apiserver', '--etcd-prefix=/shop')
     const pem = (label: string) => `-----BEGIN ${label}-----\nAAAA\n-----END ${label}-----\n`
-    for (const name of ['etcd/ca.crt', 'apiserver-etcd-client.crt'])
+    for (const name of ['etcd/ca.crt', 'apiserver-etcd-client.crt']) {
       it.addFile(`/etc/kubernetes/pki/${name}`, pem('CERTIFICATE'))
+    }
     it.addFile('/etc/kubernetes/pki/apiserver-etcd-client.key', pem('RSA PRIVATE KEY'))
     it.discovery.endpoint = { host: 'api.example.org', address: '10.99.0.10', port: 443 }
 
@@ -603,8 +607,9 @@ describe('what a cluster file cannot express', () => {
       /^cp-1: .*valid for etcd\.example,/,
       /^cp-3: .*under \/other/,
       /RootlessControlPlane/,
-    ])
+    ]) {
       expect(found).toContainEqual(expect.stringMatching(expected))
+    }
 
     expect(found.join()).not.toContain('hunter2')
   })

@@ -16,10 +16,11 @@ const adopt = ({
 }) => {
   const { discovery, editPod, node } = kubeadmCluster(3)
   discovery.api.version = version
-  for (const pod of ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler'])
+  for (const pod of ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler']) {
     editPod(pod, (container) =>
       Object.assign(container, { image: `registry.k8s.io/${pod}:${version}` }),
     )
+  }
 
   for (const member of discovery.etcd) member.version = etcd
   for (const { name, live } of discovery.hosts) {

@@ -128,8 +128,9 @@ export const kubeadmCluster = (count = 1) => {
   const edit = (path: string, change, only?: string): void => {
     for (const file of hosts
       .filter(({ name }) => name === (only ?? name))
-      .flatMap(({ files }) => files))
+      .flatMap(({ files }) => files)) {
       if (file.path === path) file.text = edited(file.text, change)
+    }
   }
 
   const editPod = (pod: string, change, only?: string) =>
