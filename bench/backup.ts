@@ -48,11 +48,11 @@ await withScratch(name, async ({ root, withCluster }) => {
   await withCluster(text, async (file) => {
     await measure(['up', file])
     const options = { emit: () => {}, signal: new AbortController().signal }
-    await withReader(file, options, async (session, { lab }) => {
+    await withReader(file, options, async (session, { provider }) => {
       await fill(session)
       for (let round = 0; round < rounds; round++) {
         const work = () => measure(['backup', 'create', file, '--to', directory])
-        const { result, felt } = await measureDuring(await measuredCluster(session, lab), work)
+        const { result, felt } = await measureDuring(await measuredCluster(session, provider), work)
         note('backup create', result.ms / 1000)
 
         note(

@@ -14,7 +14,7 @@ import { workers } from '../src/model/cluster.js'
 import { withReader } from '../src/operate/access/target.js'
 import { observing } from '../src/operate/change/claims-work.js'
 import { measuredCluster } from '../src/operate/change/measured-cluster.js'
-import { raisePriority } from '../src/operate/change/raise-priority.js'
+import { raisePriority } from '../src/operate/provider/raise-priority.js'
 import { tell } from './support/drills.js'
 import { columns, median } from './support/figures.js'
 import { type Settings, settleGuide, withSettings } from './support/guide.js'
@@ -120,15 +120,15 @@ const measureSettings = (file: string, settings: Settings): Promise<Measured> =>
   withReader(
     file,
     { emit: tell, signal: new AbortController().signal },
-    async (session, { lab }) => {
-      const access = await measuredCluster(session, lab)
+    async (session, { provider }) => {
+      const access = await measuredCluster(session, provider)
       const looking = await observing(session)
       const { cluster, fleet } = access
       const clients = await startClients(access, { rates })
 
       const once = async (spec: FaultSpec, attemptsLeft = 2): Promise<Outage> => {
         if (settings === 'guide') await settleGuide(cluster, fleet)
-        const scope = { cluster, fleet, ...(lab ? { lab } : {}), id: spec.id, undoAfterMs: 90_000 }
+        const scope = { cluster, fleet, ...provider.faultAccess, id: spec.id, undoAfterMs: 90_000 }
         const fault = await openFault(spec, await victimsOf(access, spec), scope)
         await fault.prepare()
         await clients.setRates(rates)

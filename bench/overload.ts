@@ -10,7 +10,7 @@ import { startClients } from '../src/drill/probes/start-clients.js'
 import { controlPlanes } from '../src/model/cluster.js'
 import { withReader } from '../src/operate/access/target.js'
 import { measuredCluster } from '../src/operate/change/measured-cluster.js'
-import { raisePriority } from '../src/operate/change/raise-priority.js'
+import { raisePriority } from '../src/operate/provider/raise-priority.js'
 import { tell } from './support/drills.js'
 import { columns } from './support/figures.js'
 import { type Settings, withSettings } from './support/guide.js'
@@ -171,8 +171,8 @@ const measureSettings = (file: string): Promise<string[][]> =>
   withReader(
     file,
     { emit: tell, signal: new AbortController().signal },
-    async (session, { lab }) => {
-      const access = await measuredCluster(session, lab)
+    async (session, { provider }) => {
+      const access = await measuredCluster(session, provider)
       const clients = await startClients(access, { rates })
       try {
         const series: Samples = (fromMs, toMs) => clients.series(fromMs, toMs)

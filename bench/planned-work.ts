@@ -102,8 +102,8 @@ await withScratch('planned', async ({ withCluster }) => {
       await withReader(
         file,
         { emit: tell, signal: new AbortController().signal },
-        async (session, { lab }) => {
-          const { connections } = await measuredCluster(session, lab)
+        async (session, { provider }) => {
+          const { connections } = await measuredCluster(session, provider)
           for (const name of only) await during(connections.endpoint, commands[name] ?? [], file)
         },
       )

@@ -75,13 +75,13 @@ await withScratch(name, ({ root, withCluster }) =>
       ['up that would overwrite an edit', 'edit-in-the-way', ['up', retimed]],
     ]
 
-    const { lab } = await findRunning(file, () => {})
+    const { provider, fleet } = await findRunning(file, () => {})
     for (const state of states) {
       if (state === 'one is silent') await on(['cp-3'], script('fall-silent'))
-      if (state === 'one is off') await lab?.powerOff('cp-3')
+      if (state === 'one is off') await provider.power?.powerOff('cp-3')
       if (state !== 'all machines respond') {
         // Unlike with hosts, the connections to a lab stay open between commands.
-        const machine = lab?.fleet.machine('cp-3')
+        const machine = fleet.machine('cp-3')
         if (machine instanceof SshMachine) await machine.disconnect()
 
         // The other control planes may have to elect leaders.

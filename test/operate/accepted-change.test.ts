@@ -6,6 +6,7 @@ import type { Cluster, MachineSpec } from '../../src/model/cluster.js'
 import { ProblemError } from '../../src/model/problem.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
 import { refusalsOf } from '../../src/operate/change/guards.js'
+import { createHostsProvider } from '../../src/operate/provider/hosts.js'
 import type { PreviousCluster } from '../../src/operate/reconcile/machines/previous-machines.js'
 import { buildCluster, planCluster } from '../../src/operate/reconcile/plan/build.js'
 import { ModelCluster } from '../drain/support/model.js'
@@ -39,10 +40,9 @@ const change = async (applied: Cluster): Promise<string> => {
     throw new Error('accepted')
   }
 
-  return buildCluster(session, undefined, () => false, { onAccepted }).then(
-    () => 'done',
-    describeError,
-  )
+  return buildCluster(session, { provider: createHostsProvider(session.fleet) }, () => false, {
+    onAccepted,
+  }).then(() => 'done', describeError)
 }
 
 /**
@@ -53,11 +53,15 @@ const refusalsOfRemoval = async (api: ModelCluster): Promise<string[]> => {
   const session = await world.session()
   const machines: MachineSpec[] = [{ name: 'w-9', address: '10.99.0.39', roles: ['worker'] }]
   const before = { ...cluster, machines: [...cluster.machines, ...machines] }
-  const target = { fleet: fakeFleet(machines) } as unknown as PreviousCluster['target']
+  const fleet = fakeFleet(machines)
+  const target = {
+    fleet,
+    provider: createHostsProvider(fleet),
+  } as unknown as PreviousCluster['target']
   Object.assign(session.ctx, api.access, { inService: async () => true })
   writeFileSync(session.state.cluster, JSON.stringify(changeOf(before)))
 
-  const plan = await planCluster(session, undefined, {
+  const plan = await planCluster(session, createHostsProvider(session.fleet), {
     previous: { machines, before, begun: [], target, responds: async () => true },
   })
 

@@ -23,6 +23,7 @@ import {
   recover,
   renewCertificates,
 } from '../../src/operate/index.js'
+import { createHostsProvider } from '../../src/operate/provider/hosts.js'
 import { planCluster } from '../../src/operate/reconcile/plan/build.js'
 import { validateVersionChange } from '../../src/operate/reconcile/versions/kubernetes.js'
 import { keepApplied, keepIntended } from '../../src/operate/state/applied.js'
@@ -236,7 +237,7 @@ it('a return to an older version adds no control plane, unless an unfinished cha
     const session = await world.session()
     mkdirSync(session.state.dir, { recursive: true })
     await keepApplied(session.state, changeOf({ ...cluster, kubernetesVersion: next }))
-    await expect(planCluster(session, undefined)).rejects.toMatchObject({
+    await expect(planCluster(session, createHostsProvider(session.fleet))).rejects.toMatchObject({
       problem: { code: 'Q4163', data: { names: 'cp-4' } },
     })
 
@@ -245,7 +246,9 @@ it('a return to an older version adds no control plane, unless an unfinished cha
       changeOf({ ...larger, kubernetesVersion: next }, { generation: 2 }),
     )
 
-    expect((await planCluster(session, undefined)).cluster).toBe(cluster.name)
+    expect((await planCluster(session, createHostsProvider(session.fleet))).cluster).toBe(
+      cluster.name,
+    )
   } finally {
     world.remove()
   }

@@ -13,6 +13,7 @@ import {
   recordRestore,
   withUnfinishedRestore,
 } from '../../src/operate/backup/unfinished-restore.js'
+import { createHostsProvider } from '../../src/operate/provider/hosts.js'
 import { buildCluster, planCluster } from '../../src/operate/reconcile/plan/build.js'
 import { fakeWorld } from './fake-world.js'
 import { changeOf } from './state-root.js'
@@ -47,8 +48,12 @@ describe('a field that a running cluster cannot change', () => {
         ],
       }
 
-      await expect(planCluster(session, undefined)).rejects.toMatchObject(refused)
-      await expect(buildCluster(session, undefined, () => false)).rejects.toMatchObject(refused)
+      await expect(planCluster(session, createHostsProvider(session.fleet))).rejects.toMatchObject(
+        refused,
+      )
+      await expect(
+        buildCluster(session, { provider: createHostsProvider(session.fleet) }, () => false),
+      ).rejects.toMatchObject(refused)
     } finally {
       world.remove()
     }
@@ -249,7 +254,14 @@ describe('a change that would leave the data or the clients behind', () => {
       await recordRestore(session, 'b.age', 'begin')
 
       const intent = await withUnfinishedRestore(session, {}, async () => false)
-      await expect(buildCluster(session, undefined, () => false, intent)).rejects.toMatchObject({
+      await expect(
+        buildCluster(
+          session,
+          { provider: createHostsProvider(session.fleet) },
+          () => false,
+          intent,
+        ),
+      ).rejects.toMatchObject({
         errors: [{ problem: { code: problemCodes['etcd-cannot-move'] } }],
       })
     } finally {

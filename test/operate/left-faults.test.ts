@@ -8,6 +8,7 @@ import { fakeFleet } from '../../src/machine/fake.js'
 import type { Event } from '../../src/model/event.js'
 import type { Target } from '../../src/operate/access/place.js'
 import { change } from '../../src/operate/change/path.js'
+import { createLabProvider } from '../../src/operate/provider/lab.js'
 import { keepApplied, keepIntended } from '../../src/operate/state/applied.js'
 import { stateOf } from '../../src/operate/state/state.js'
 import { startRun } from '../../src/run/journal.js'
@@ -37,7 +38,7 @@ const targetWithFault = (): { target: Target; done: string[] } => {
 
   const state = stateOf(cluster.name, 'lab')
   mkdirSync(dirname(state.cluster), { recursive: true })
-  return { target: { cluster, fleet, lab, state }, done }
+  return { target: { cluster, fleet, provider: createLabProvider(cluster, lab), state }, done }
 }
 
 it('a change first reverts what a killed drill left', async () => {

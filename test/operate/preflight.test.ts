@@ -8,6 +8,7 @@ import { fakeFleet } from '../../src/machine/fake.js'
 import type { Cluster } from '../../src/model/cluster.js'
 import type { Problem } from '../../src/model/problem.js'
 import type { Context } from '../../src/operate/change/context.js'
+import { createHostsProvider } from '../../src/operate/provider/hosts.js'
 import {
   inspectHosts,
   validateNewHosts,
@@ -69,7 +70,7 @@ const stopped = async (
   const emit = (event: { type: string; problem?: Problem }): void =>
     void (event.problem && warnings.push(event.problem))
 
-  const target = { cluster, fleet, lab: undefined, state }
+  const target = { cluster, fleet, provider: createHostsProvider(fleet), state }
   const baseline = {
     owners: new Map(members.map((name) => [name, { authority: 'own' }])),
     unanswered: new Map(silent.map((name) => [name, new Error('no route to host')])),

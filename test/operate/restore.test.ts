@@ -16,6 +16,7 @@ import { silentHosts } from '../../src/operate/backup/unreachable-hosts.js'
 import { openBackup } from '../../src/operate/commands/open-backup.js'
 import { raiseFor, restore } from '../../src/operate/commands/restore.js'
 import type { ApplyOptions } from '../../src/operate/options.js'
+import { createHostsProvider } from '../../src/operate/provider/hosts.js'
 import { keepApplied, keepIntended } from '../../src/operate/state/applied.js'
 import type { Applied } from '../../src/operate/state/change-record.js'
 import { stateOf } from '../../src/operate/state/state.js'
@@ -189,10 +190,9 @@ it('a restore leaves out workers and load balancers that do not respond, but no 
     return {}
   })
 
-  expect(await silentHosts({ cluster: demo, fleet, lab: undefined }, clock)).toEqual([
-    'lb-2',
-    'w-1',
-  ])
+  expect(
+    await silentHosts({ cluster: demo, fleet, provider: createHostsProvider(fleet) }, clock),
+  ).toEqual(['lb-2', 'w-1'])
 })
 
 it('a restored cluster begins above every revision that clients have seen', () => {

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { changedFields } from '../../src/config/changed-fields.js'
 import { defaultCluster } from '../../src/config/init.js'
 import { targetOf } from '../../src/operate/access/place.js'
+import { createHostsProvider } from '../../src/operate/provider/hosts.js'
 import { planCluster } from '../../src/operate/reconcile/plan/build.js'
 import {
   isHalfApplied,
@@ -50,7 +51,7 @@ describe('the add-ons in the plan of a command', () => {
       mkdirSync(session.state.dir, { recursive: true })
       if (isBuilt) writeFileSync(session.state.cluster, JSON.stringify(changeOf(withAddons)))
 
-      const { steps } = await planCluster(session, undefined, options)
+      const { steps } = await planCluster(session, createHostsProvider(session.fleet), options)
       expect(
         steps.flatMap(({ id, state }) => (all.includes(id) && state !== 'done' ? [id] : [])).sort(),
       ).toEqual(expected)

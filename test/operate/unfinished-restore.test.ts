@@ -13,6 +13,7 @@ import { firstRefusals } from '../../src/operate/change/guards.js'
 import { identifyMachines } from '../../src/operate/change/identify.js'
 import { preview } from '../../src/operate/change/path.js'
 import { beginWork } from '../../src/operate/commands/recover.js'
+import { createHostsProvider } from '../../src/operate/provider/hosts.js'
 import { proposalToApply } from '../../src/operate/reconcile/apply.js'
 import type { BuildOptions } from '../../src/operate/reconcile/plan/round.js'
 import { requirePossible } from '../../src/operate/reconcile/validation/supported-changes.js'
@@ -94,7 +95,7 @@ describe('an interrupted restore', () => {
     // could not run again.
     expect(seen).toEqual(['stop'])
 
-    const hosts = { cluster: demo, lab: undefined, fleet, state }
+    const hosts = { cluster: demo, provider: createHostsProvider(fleet), fleet, state }
     const refused = async (kind: 'apply' | 'maintenance' | 'restore') =>
       namesOf(firstRefusals(await identifyMachines(hosts, { kind })))
 

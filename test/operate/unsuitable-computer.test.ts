@@ -8,6 +8,7 @@ import { problemError } from '../../src/model/problem.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
 import { targetOf } from '../../src/operate/access/place.js'
 import { change } from '../../src/operate/change/path.js'
+import { createLabProvider } from '../../src/operate/provider/lab.js'
 import { applying } from '../../src/operate/reconcile/apply.js'
 
 const variables = ['PATH', 'QUORATE_CACHE', 'QUORATE_STATE'] as const
@@ -46,7 +47,8 @@ it('a computer that cannot run the lab is refused before the bundle is prepared'
   if (!cluster) throw new Error('the file of this test does not load')
 
   const target = targetOf(cluster, 'lab')
-  if (!target.lab) throw new Error('no lab')
+  const { lab } = target.provider.faultAccess
+  if (!lab) throw new Error('no lab')
 
   const requireHost = () =>
     Promise.reject(problemError('memory-too-small', { needed: 2, available: 1, machines: 1 }))
@@ -59,7 +61,11 @@ it('a computer that cannot run the lab is refused before the bundle is prepared'
   } as const
 
   await expect(
-    change(applying('up', {}), { ...target, lab: { ...target.lab, requireHost } }, options),
+    change(
+      applying('up', {}),
+      { ...target, provider: createLabProvider(cluster, { ...lab, requireHost }) },
+      options,
+    ),
   ).rejects.toMatchObject({
     problem: { code: problemCodes['memory-too-small'] },
   })

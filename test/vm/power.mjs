@@ -3,6 +3,6 @@
 import { findTarget } from '../../dist/operate/access/target.js'
 
 const [cluster, verb, machine] = process.argv.slice(2)
-const { lab, fleet } = await findTarget(cluster, () => {})
-await lab[verb](machine)
+const { provider, fleet } = await findTarget(cluster, () => {})
+await provider.faultAccess.lab[verb](machine)
 await fleet.close()

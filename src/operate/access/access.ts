@@ -34,7 +34,7 @@ export const issueCredentials = async (
  * `host`: the connections to the host cluster of a hosted control plane.
  */
 export const openAccess = async (
-  { cluster, fleet, state }: Omit<Target, 'lab'>,
+  { cluster, fleet, state }: Omit<Target, 'provider'>,
   pki: Pki | KeptPki | undefined,
   host?: Connections,
 ): Promise<Access> => {

@@ -171,7 +171,7 @@ export const requireOwnership = async ({
   cluster,
   fleet,
   state,
-}: Omit<Target, 'lab'>): Promise<ReadonlySet<string>> => {
+}: Omit<Target, 'provider'>): Promise<ReadonlySet<string>> => {
   const names = cluster.machines.map(({ name }) => name)
   const [authorities, applied, intended, { owners }] = await Promise.all([
     ownCAs({ state }),

@@ -1,23 +1,23 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { unknownVersion } from '../../config/rules/version.js'
 import { isSupported } from '../../config/versions.js'
-import { type Lab, openLab } from '../../lab/lab.js'
+import { openLab } from '../../lab/lab.js'
 import type { Fleet } from '../../machine/fleet.js'
 import { sshFleet } from '../../machine/ssh-fleet.js'
 import { type Cluster, type MachineSpec, type SshAccess, sameMachine } from '../../model/cluster.js'
 import { problemError } from '../../model/problem.js'
 import { subject } from '../../model/subject.js'
+import { createHostsProvider } from '../provider/hosts.js'
+import { createLabProvider } from '../provider/lab.js'
+import type { Provider } from '../provider/provider.js'
 import { parseChange } from '../state/change-record.js'
 import { withRecordedLogin } from '../state/recorded-login.js'
 import { type Place, placeOfName, type StateDir, stateOf, stateRoot } from '../state/state.js'
 
-/**
- * A cluster, the access to its machines, and its state on this computer. `lab` is present if its
- * machines are, or would be, on this computer.
- */
+/** A cluster, the provider of its machines, the access to them, and its local state. */
 export interface Target {
   cluster: Cluster
-  lab: Lab | undefined
+  provider: Provider
   fleet: Fleet
   state: StateDir
 }
@@ -58,9 +58,14 @@ export const targetOf = (given: Cluster, place: Place): Target => {
   subject.place = place
   const state = stateOf(given.name, place)
   const cluster = withRecordedLogin(withRunningVersion(given, state), state)
-  const lab = place === 'lab' ? openLab(cluster, stateRoot()) : undefined
 
-  return { cluster, lab, fleet: lab?.fleet ?? sshFleet(cluster), state }
+  if (place === 'lab') {
+    const lab = openLab(cluster, stateRoot())
+    return { cluster, provider: createLabProvider(cluster, lab), fleet: lab.fleet, state }
+  }
+
+  const fleet = sshFleet(cluster)
+  return { cluster, provider: createHostsProvider(fleet), fleet, state }
 }
 
 const loginFields = ['user', 'port', 'identityFile', 'knownHostsFile', 'jump'] as const

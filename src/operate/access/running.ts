@@ -38,8 +38,11 @@ const others = async (): Promise<string[]> => {
  * Throws lab-not-running if a cluster's lab does not run, or other-lab-running with the clusters
  * that do. `command` is the command line after `quorate`, with --file NAME at the right position.
  */
-export const requireRunning = async ({ cluster, lab }: Target, command: string): Promise<void> => {
-  if (!lab || (await labRuns(cluster.name))) return
+export const requireRunning = async (
+  { cluster, provider }: Target,
+  command: string,
+): Promise<void> => {
+  if (!provider.isLocal || (await labRuns(cluster.name))) return
 
   const [first, ...more] = await others()
   if (first === undefined) throw problemError('lab-not-running', { cluster: cluster.name })

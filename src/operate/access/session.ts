@@ -75,7 +75,7 @@ const labInterface = 'host0'
 
 /** Opens a session. The machines may be in any state, from absent to in service. */
 export const openSession = async (
-  { cluster, fleet, state }: Omit<Target, 'lab'>,
+  { cluster, fleet, state }: Omit<Target, 'provider'>,
   options: SessionOptions,
 ): Promise<Session> => {
   if (!options.readOnly) await mkdir(state.dir, { recursive: true, mode: 0o700 })

@@ -8,11 +8,11 @@ import type { Target } from '../access/place.js'
  * cluster can be restored without them.
  */
 export const silentHosts = async (
-  { cluster, fleet, lab }: Omit<Target, 'state'>,
+  { cluster, fleet, provider }: Omit<Target, 'state'>,
   clock?: Clock,
 ): Promise<string[]> => {
-  // The machines of a lab are started again.
-  if (lab) return []
+  // Machines that quorate provisions are started again.
+  if (provider.provisioner) return []
 
   const needed = serving(cluster)
   const asked = cluster.machines.map(async (machine) => {

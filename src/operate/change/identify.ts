@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { readTakeover, type Takeover } from '../../features/takeover/operate/record.js'
 import { pick } from '../../machine/ssh-fleet.js'
-import { type Cluster, sameMachine } from '../../model/cluster.js'
+import { type Cluster, type MachineSpec, sameMachine } from '../../model/cluster.js'
 import { type Owners, ownCAs, queryOwners } from '../access/ownership.js'
 import type { Target } from '../access/place.js'
 import { possibleFiles, readApplied, readIntended } from '../state/applied.js'
@@ -33,7 +33,7 @@ export interface Identified extends Owners {
 
 /** Asks each machine once. Later stages do not wait again for one that has not responded. */
 export const identifyMachines = async (
-  { cluster, lab, fleet, state }: Target,
+  { cluster, provider, fleet, state }: Target,
   intent: Intent,
 ): Promise<Identified> => {
   const [authorities, applied, intended, files, takeover] = await Promise.all([
@@ -49,14 +49,13 @@ export const identifyMachines = async (
   )
 
   // A lab machine with another address is a new machine with the same name.
-  const runs = await Promise.all(
-    cluster.machines.map(
-      async (machine) =>
-        !lab ||
-        (recorded.some((known) => sameMachine(known, machine)) &&
-          (await lab.isRunning(machine.name))),
-    ),
-  )
+  const mayRun = async (machine: MachineSpec): Promise<boolean> => {
+    const isRecorded = recorded.some((other) => sameMachine(other, machine))
+    if (provider.provisioner && !isRecorded) return false
+
+    return !(await provider.isPoweredOff(machine.name))
+  }
+  const runs = await Promise.all(cluster.machines.map(mayRun))
 
   const names = cluster.machines.map(({ name }) => name)
   const off = names.filter((_, i) => !runs[i])

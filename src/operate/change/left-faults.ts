@@ -15,7 +15,7 @@ import { type Identified, unreachableOf } from './identify.js'
  */
 export const revertLeftFaults = async (
   identified: Identified,
-  { cluster, fleet, lab, state }: Target,
+  { cluster, fleet, provider, state }: Target,
   options: CommandOptions,
 ): Promise<void> => {
   const [running] = identified.files
@@ -31,9 +31,9 @@ export const revertLeftFaults = async (
   if (machines.length === 0) return
 
   // The change itself reports machines that do not respond.
-  const found = (await undoOpenFaults({ cluster: { ...cluster, machines }, fleet, lab })).filter(
-    ({ id }) => id !== '?',
-  )
+  const found = (
+    await undoOpenFaults({ cluster: { ...cluster, machines }, fleet, ...provider.faultAccess })
+  ).filter(({ id }) => id !== '?')
 
   for (const { machine, what, ok } of found) {
     options.emit({

@@ -72,12 +72,12 @@ export const changing = async <T>(
  */
 export const onHosts = async <T, O extends CommandOptions>(
   verb: string,
-  { cluster, lab, fleet, state }: Target,
+  { cluster, provider, fleet, state }: Target,
   options: O,
   work: (options: O & HostsLocked) => Promise<T>,
   { mustUndo = false }: { mustUndo?: boolean } = {},
 ): Promise<T> => {
-  if (lab) return work({ ...options, requireLock: () => {} })
+  if (provider.isLocal) return work({ ...options, requireLock: () => {} })
 
   const stop = new AbortController()
   // The lock has its own connections, because it is released after the work has closed its

@@ -4,12 +4,11 @@ import { weaknessesOf } from '../../drill/report/application-causes.js'
 import type { ApplicationFacts } from '../../drill/report/application-report.js'
 import type { ProbeResult } from '../../drill/report/drill-report.js'
 import { loadInWords } from '../../drill/report/load.js'
-import type { Lab } from '../../lab/lab.js'
 import type { ClientFigures } from '../../model/event.js'
 import type { Session } from '../access/session.js'
 import type { ProbeOptions } from '../options.js'
+import type { Provider } from '../provider/provider.js'
 import { measuredCluster } from './measured-cluster.js'
-import { raisePriority } from './raise-priority.js'
 
 type MeasureOptions = Pick<MeasureDuringOptions, 'away'> & ProbeOptions
 
@@ -29,15 +28,15 @@ const figuresOf = (
  */
 export const whileMeasuring = async <T>(
   session: Session,
-  lab: Lab | undefined,
+  provider: Provider,
   work: () => Promise<T>,
   { probes, ...options }: MeasureOptions = {},
 ): Promise<{ result: T; clients: ClientFigures[] }> => {
-  if (lab) raisePriority()
+  provider.prioritiseMeasurement()
   const { emit, signal } = session.ctx
   const settled = (): Promise<PromiseSettledResult<T>[]> => Promise.allSettled([work()])
 
-  const measured = await measureDuring(await measuredCluster(session, lab, probes), settled, {
+  const measured = await measureDuring(await measuredCluster(session, provider, probes), settled, {
     ...options,
     emit,
     ...(signal ? { signal } : {}),
@@ -65,7 +64,7 @@ export const whileMeasuring = async <T>(
  */
 export const whileMeasuringIfServing = async <T>(
   session: Session,
-  lab: Lab | undefined,
+  provider: Provider,
   work: () => Promise<T>,
   options: MeasureOptions = {},
 ): Promise<{ result: T; clients: ClientFigures[] }> => {
@@ -77,7 +76,7 @@ export const whileMeasuringIfServing = async <T>(
   }
 
   try {
-    return await whileMeasuring(session, lab, begin, options)
+    return await whileMeasuring(session, provider, begin, options)
   } catch (error) {
     if (begun || options.probes?.length) throw error
     const text = `what clients feel is not measured: ${describeError(error)}`

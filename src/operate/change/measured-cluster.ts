@@ -1,9 +1,8 @@
 import { parseProbes } from '../../drill/probes/application/probe.js'
 import type { MeasuredCluster } from '../../drill/probes/measured-cluster.js'
-import type { Lab } from '../../lab/lab.js'
-import { mountedCgroups } from '../../lab/mounted-cgroups.js'
 import { withoutMachines } from '../../model/cluster.js'
 import { currentAccess, type Session } from '../access/session.js'
+import type { Provider } from '../provider/provider.js'
 
 /**
  * Converts the cluster of a session for `measureDuring`. Throws cluster-not-built if this computer
@@ -11,7 +10,7 @@ import { currentAccess, type Session } from '../access/session.js'
  */
 export const measuredCluster = async (
   session: Pick<Session, 'cluster' | 'fleet' | 'pki' | 'credentials' | 'connections' | 'excused'>,
-  lab: Lab | undefined,
+  provider: Provider,
   probes?: readonly string[],
 ): Promise<MeasuredCluster> => {
   const { cluster, fleet, excused } = session
@@ -22,6 +21,6 @@ export const measuredCluster = async (
     connections,
     probes: parseProbes(probes),
     adminTls: api,
-    ...(lab ? { network: lab.paths.namespace, cgroups: mountedCgroups(lab.paths.cgroup) } : {}),
+    ...provider.getProbeAccess(),
   }
 }

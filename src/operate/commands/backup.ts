@@ -34,7 +34,7 @@ export const createBackup = async (
   }
 
   return withSession(target, request, async (session) => {
-    if (!target.lab && !target.cluster.observed) await requireCurrent(target)
+    if (!target.provider.isLocal && !target.cluster.observed) await requireCurrent(target)
     return saveBackup(session, request.to, request)
   })
 }

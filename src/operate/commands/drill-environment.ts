@@ -26,6 +26,7 @@ import { withLogins } from '../../model/condition.js'
 import type { Session } from '../access/session.js'
 import { observing } from '../change/claims-work.js'
 import { measuredCluster } from '../change/measured-cluster.js'
+import type { Provider } from '../provider/provider.js'
 import { trackDnsPlacement } from './drill-dns.js'
 
 /** A long interval, because checks take CPU time that the cluster needs to recover. */
@@ -82,12 +83,13 @@ const registryOf = (cluster: Cluster): string => cluster.etcd.external?.prefix ?
  */
 export const drillEnvironment = async (
   session: Session,
+  provider: Provider,
   scope: DrillScope,
   probes?: readonly string[],
 ): Promise<DrillEnvironment> => {
   const { cluster, fleet, lab } = scope
   const looking = await observing(session)
-  const measured = await measuredCluster({ ...session, cluster, fleet }, lab, probes)
+  const measured = await measuredCluster({ ...session, cluster, fleet }, provider, probes)
   const { connections } = measured
   const run = newRun()
   const namespace = namespaceOf(run)

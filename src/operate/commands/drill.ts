@@ -4,7 +4,7 @@ import { join, resolve } from 'node:path'
 import { describeError } from '../../base/reason.js'
 import { fallBackTo } from '../../base/trace.js'
 import { type DrillResult, runDrill } from '../../drill/drill.js'
-import { type DrillScope, scopeOf } from '../../drill/faults/scope.js'
+import { type ClusterAccess, type DrillScope, scopeOf } from '../../drill/faults/scope.js'
 import { type UndoneFault, undoOpenFaults } from '../../drill/faults/undo-open.js'
 import { requireConfirmation } from '../../drill/guard.js'
 import { type EvaluatedRun, evaluateRun } from '../../drill/judge-run.js'
@@ -28,7 +28,6 @@ import { DryRun } from '../change/dry-run.js'
 import { planOfSteps } from '../change/listed-steps.js'
 import { changing, onHosts, withHostCluster } from '../change/locks.js'
 import { change } from '../change/path.js'
-import { raisePriority } from '../change/raise-priority.js'
 import type { ChangeOptions, CommandOptions, ProbeOptions } from '../options.js'
 import { drillsOf, stateOf } from '../state/state.js'
 import { drillEnvironment } from './drill-environment.js'
@@ -77,8 +76,8 @@ const freshDirectory = ({ cluster, state }: Target): string =>
  * The command for all faults of this cluster. A lab keeps its prefix if hosts have a cluster with
  * its name.
  */
-const commandFor = ({ cluster: { name }, lab }: Target, { probes }: ProbeOptions): string => {
-  const isAmbiguous = lab !== undefined && existsSync(stateOf(name, 'hosts').dir)
+const commandFor = ({ cluster: { name }, provider }: Target, { probes }: ProbeOptions): string => {
+  const isAmbiguous = provider.isLocal && existsSync(stateOf(name, 'hosts').dir)
   return [
     'quorate',
     'drill',
@@ -98,13 +97,13 @@ export const drill = async (file: string | undefined, options: DrillRequest): Pr
   const { emit } = options
   const now = Date.now()
   const target = await findRunning(file, emit)
-  const { cluster, lab } = target
+  const { cluster, provider } = target
   const scope = drillScope(target)
 
-  requireConfirmation(lab !== undefined, cluster.name, options.confirm)
+  requireConfirmation(provider.isLocal, cluster.name, options.confirm)
   const against = options.compare === undefined ? undefined : await earlier(options.compare, now)
   const directory = resolve(options.out ?? freshDirectory(target))
-  if (lab) raisePriority()
+  provider.prioritiseMeasurement()
 
   const run = async ({ options: { signal } }: Context): Promise<Drilled> => {
     // Faults are reverted also after a stop was requested.
@@ -117,17 +116,20 @@ export const drill = async (file: string | undefined, options: DrillRequest): Pr
 
     try {
       await requireEmpty(directory)
-      const result = await runDrill(await drillEnvironment(session, scope, options.probes), {
-        directory,
-        quorate: packageVersion,
-        select: options.select,
-        command: commandFor(target, options),
-        seed: options.seed ?? now % 1_000_000,
-        ...(options.force ? { force: true } : {}),
-        ...(against ? { against } : {}),
-        emit,
-        signal,
-      })
+      const result = await runDrill(
+        await drillEnvironment(session, provider, scope, options.probes),
+        {
+          directory,
+          quorate: packageVersion,
+          select: options.select,
+          command: commandFor(target, options),
+          seed: options.seed ?? now % 1_000_000,
+          ...(options.force ? { force: true } : {}),
+          ...(against ? { against } : {}),
+          emit,
+          signal,
+        },
+      )
 
       return { ...result, files: await writeReports(directory, result.report) }
     } finally {
@@ -148,10 +150,16 @@ export const drill = async (file: string | undefined, options: DrillRequest): Pr
   )
 }
 
+const toFaultAccess = ({ cluster, fleet, provider }: Target): ClusterAccess => ({
+  cluster,
+  fleet,
+  ...provider.faultAccess,
+})
+
 /** A cluster and, if its control plane is hosted, the nodes of the host cluster. */
 const drillScope = (own: Target): DrillScope => {
   const host = own.cluster.hosted?.host
-  return scopeOf(own, host && targetOf(host, own.state.place))
+  return scopeOf(toFaultAccess(own), host && toFaultAccess(targetOf(host, own.state.place)))
 }
 
 /** Two runs in one directory would be evaluated as one. */
@@ -174,18 +182,13 @@ export const planFaults = async (
   }: Pick<CommandOptions, 'emit'> & Partial<CommandOptions>,
 ): Promise<{ cluster: Cluster; lab: boolean; plan: DrillPlan }> => {
   const { target, now } = await discoverForDrill(await findRunning(file, emit), { emit, signal })
-  const { cluster, lab } = drillScope(target)
+  const { cluster } = drillScope(target)
+  const { isLocal } = target.provider
+
   return {
     cluster,
-    lab: lab !== undefined,
-    plan: planDrill(
-      cluster,
-      lab !== undefined,
-      select,
-      (spec) => predictFault(spec, cluster),
-      {},
-      now,
-    ),
+    lab: isLocal,
+    plan: planDrill(cluster, isLocal, select, (spec) => predictFault(spec, cluster), {}, now),
   }
 }
 

@@ -12,10 +12,10 @@ import type { ChangeOptions } from '../options.js'
  * off. Throws unknown-machine.
  */
 export const canPowerOff = async (file: string | undefined, name: string): Promise<boolean> => {
-  const { cluster, lab, fleet } = await findOperated(file, () => {}, [name])
+  const { cluster, provider, fleet } = await findOperated(file, () => {}, [name])
   await fleet.close()
   pick(cluster.machines, name)
-  return lab !== undefined
+  return provider.power !== undefined
 }
 
 /**
@@ -29,19 +29,19 @@ export const fenceMachine = async (
   options: ChangeOptions,
 ): Promise<Released> => {
   const target = await findOperated(file, options.emit, [name])
-  const { cluster, lab } = target
+  const { cluster, provider } = target
   pick(cluster.machines, name)
 
   const intent = {
     kind: 'operation',
     machines: [name],
-    ...(!lab || typed !== undefined ? { confirmation: { typed } } : {}),
+    ...(!provider.power || typed !== undefined ? { confirmation: { typed } } : {}),
   } as const
 
   const run = async ({ session }: Context): Promise<Released> =>
-    fence((await session()).ctx, name, lab)
+    fence((await session()).ctx, name, provider.power)
 
-  const title = `${lab ? 'is powered off, and ' : ''}its pods and volumes are released`
+  const title = `${provider.power ? 'is powered off, and ' : ''}its pods and volumes are released`
   const step = { id: `fence/machine/${name}`, title, machine: name, risk: 'destructive' } as const
 
   // That the machine is off is the purpose of the command, so the checks are not compared.

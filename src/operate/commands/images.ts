@@ -38,10 +38,10 @@ export const listImages = async (
   const built = loaded.images.length > 0 ? await builtTarget(target) : undefined
 
   const query = async (
-    { cluster, lab, fleet }: Target,
+    { cluster, provider, fleet }: Target,
     machine: string,
   ): Promise<string[] | undefined> => {
-    if (lab && !(await lab.isRunning(machine))) return undefined
+    if (await provider.isPoweredOff(machine)) return undefined
 
     return (
       await compareNode(nodeAccess({ cluster, fleet }, machine), loaded).catch(

@@ -28,7 +28,7 @@ export const kubeconfig = (
       throw problemError('cluster-not-built', { cluster: session.cluster.name })
     }
 
-    const path = await writeKubeconfig(session, await target.lab?.relayPort())
+    const path = await writeKubeconfig(session, await target.provider.getRelayPort())
     return { path, text: await readFile(path, 'utf8') }
   })
 

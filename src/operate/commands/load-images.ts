@@ -86,7 +86,7 @@ const reconcileNodes = async (
   { emit, signal }: ChangeOptions,
   removing: readonly string[],
 ): Promise<ImageChange['machines']> => {
-  const { cluster, lab, state } = target
+  const { cluster, provider, state } = target
   const loaded = await readLoaded(state.images)
   let lastMember: Promise<unknown> = Promise.resolve()
 
@@ -95,7 +95,7 @@ const reconcileNodes = async (
       const step = `images/load/${machine}`
 
       const work = async (): Promise<boolean> => {
-        if (lab && !(await lab.isRunning(machine))) {
+        if (await provider.isPoweredOff(machine)) {
           throw problemError(
             'machine-unreachable',
             { address, reason: 'it does not run' },
@@ -240,8 +240,8 @@ const withoutSystemImages = async (
 }
 
 /** Those of the nodes that respond. */
-const platformsOf = async ({ cluster, lab, state }: Target): Promise<string[]> => {
-  if (lab) return [ownPlatform()]
+const platformsOf = async ({ cluster, provider, state }: Target): Promise<string[]> => {
+  if (provider.isLocal) return [ownPlatform()]
 
   const { fleet } = targetOf(cluster, state.place)
   const asked = nodes(cluster).map(({ name }) =>

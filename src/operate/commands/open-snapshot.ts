@@ -36,7 +36,7 @@ export const localSnapshot = (
 ): LocalSnapshot => {
   const withWorkplace: WithWorkplace = async (work) => {
     // It has its own connections, because the command may not have opened its session yet.
-    const own = target.lab ? target : targetOf(target.cluster, target.state.place)
+    const own = target.provider.isLocal ? target : targetOf(target.cluster, target.state.place)
     try {
       return await (await bundlesOf(own, { emit, signal, source }).workplace())(work)
     } finally {

@@ -14,7 +14,7 @@ export const plan = async (
 ): Promise<{ cluster: Cluster; plan: Plan }> => {
   const target = await findTarget(file, options.emit)
   const proposal = proposalToApply(
-    { file, version: 'newer', leaving: target.lab ? 'any' : [] },
+    { file, version: 'newer', leaving: target.provider.provisioner ? 'any' : [] },
     { addons: 'all' },
   )
 

@@ -11,6 +11,7 @@ import type { Cluster } from '../../model/cluster.js'
 import { problemError } from '../../model/problem.js'
 import { type Target, targetOf } from '../access/place.js'
 import type { ApplyOptions } from '../options.js'
+import type { Provisioner } from '../provider/provider.js'
 import { clusterIn } from '../state/saved-cluster.js'
 import { stateRoot } from '../state/state.js'
 import { down } from './down.js'
@@ -59,10 +60,16 @@ const asLab = ({ registries: _registries, proxy: _proxy, keep, ...cluster }: Clu
 })
 
 /** Otherwise this computer would download and run every application of the backup. */
-const withoutPulls = ({ lab, ...target }: Target): Target => ({
-  ...target,
-  lab: lab && { ...lab, prepare: (emit) => lab.prepare(emit, { pulls: false }) },
-})
+const withoutPulls = (target: Target): Target => {
+  const { provisioner } = target.provider
+  if (!provisioner) return target
+
+  const offline: Provisioner = {
+    ...provisioner,
+    prepare: (emit) => provisioner.prepare(emit, { pulls: false }),
+  }
+  return { ...target, provider: { ...target.provider, provisioner: offline } }
+}
 
 /**
  * Restores a backup to temporary lab machines on this computer, runs all checks and deletes the

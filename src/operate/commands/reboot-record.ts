@@ -4,10 +4,10 @@ import { z } from 'zod'
 import { replaceFile } from '../../base/atomic-file.js'
 import { fallBackTo } from '../../base/trace.js'
 import { parseRecord, record } from '../../config/record.js'
-import type { Lab } from '../../lab/lab.js'
 import { bootIdOf } from '../../machine/boot-id.js'
 import { problemError } from '../../model/problem.js'
 import type { Session } from '../access/session.js'
+import type { Provider } from '../provider/provider.js'
 import type { StateDir } from '../state/state.js'
 
 /**
@@ -41,7 +41,7 @@ export const readReboots = async (state: StateDir): Promise<RequestedReboots> =>
  */
 export const bootIdsBefore = async (
   { fleet, state }: Session,
-  lab: Lab | undefined,
+  provider: Provider,
   names: readonly string[],
 ): Promise<RequestedReboots> => {
   const known = await readReboots(state)
@@ -53,8 +53,8 @@ export const bootIdsBefore = async (
     const machine = fleet.machine(name)
     const bootId = await bootIdOf(machine, 10_000)
 
-    // A stopped lab machine only has to be started.
-    if (bootId === undefined && (!lab || (await lab.isRunning(name)))) {
+    // A machine that is powered off only has to be started.
+    if (bootId === undefined && !(await provider.isPoweredOff(name))) {
       throw problemError(
         'machine-unreachable',
         { address: machine.address, reason: 'no response' },

@@ -2,8 +2,6 @@ import { monotonicMs } from '../../base/clock.js'
 import { checkCluster } from '../../check/run-checks.js'
 import { parseProbes } from '../../drill/probes/application/probe.js'
 import type { Interval } from '../../drill/probes/samples.js'
-import type { Lab } from '../../lab/lab.js'
-import { powerOn } from '../../lab/power-on.js'
 import { bootIdOf } from '../../machine/boot-id.js'
 import { pick } from '../../machine/ssh-fleet.js'
 import type { CheckResult } from '../../model/check.js'
@@ -110,7 +108,7 @@ const proposalToReboot = async (
   { emit }: CommandOptions,
 ): Promise<Reboot> => {
   const target = await findOperated(file, emit, machines)
-  const { cluster, lab, state } = target
+  const { cluster, provider, state } = target
   const all =
     machines.length === 0
       ? cluster.machines.map(({ name }) => name)
@@ -124,14 +122,15 @@ const proposalToReboot = async (
     machines.length > 0
       ? all
       : all.filter(
-          (name) => begun.includes(name) || lab || !isOnlyWorker(pick(cluster.machines, name)),
+          (name) =>
+            begun.includes(name) || provider.power || !isOnlyWorker(pick(cluster.machines, name)),
         )
 
   let requesting: Promise<RequestedReboots> | undefined
 
   const requested: Reboot['requested'] = ({ session, baseline }) => {
     const names = all.filter((name) => !baseline.absent.includes(name))
-    requesting ??= session().then((opened) => bootIdsBefore(opened, lab, names))
+    requesting ??= session().then((opened) => bootIdsBefore(opened, provider, names))
     return requesting
   }
 
@@ -176,7 +175,7 @@ export const rebootMachines = async (
   parseProbes(request.probes)
 
   const proposal = await proposalToReboot(file, request, options)
-  const { cluster, lab, state } = proposal.target
+  const { cluster, provider, state } = proposal.target
 
   const run = async (context: Context, plan: Plan | undefined): Promise<Omit<Rebooted, 'ms'>> => {
     const [session, requested] = await Promise.all([context.session(), proposal.requested(context)])
@@ -197,15 +196,15 @@ export const rebootMachines = async (
       checks = results
     })
 
-    // A machine that is still shutting down counts as running.
-    const start = async (lab: Lab, name: string): Promise<void> => {
-      if (!(await lab.isRunning(name))) await powerOn(lab, name)
+    const { power } = provider
+    const powerOn = async (name: string): Promise<void> => {
+      if (await provider.isPoweredOff(name)) await power?.powerOn(name)
     }
 
     const away: Interval[] = []
     const tree = treeOf(
       names,
-      { before, ...(lab ? { powerOn: (name) => start(lab, name) } : {}) },
+      { before, ...(power ? { powerOn } : {}) },
       claims,
       away,
       context.options,
@@ -216,7 +215,10 @@ export const rebootMachines = async (
       await runTree(session, tree, plan)
     }
 
-    const { clients } = await whileMeasuring(session, lab, reboot, { away, probes: request.probes })
+    const { clients } = await whileMeasuring(session, provider, reboot, {
+      away,
+      probes: request.probes,
+    })
     await forgetReboots(state, names)
     return { cluster: cluster.name, machines: names, clients, checks }
   }

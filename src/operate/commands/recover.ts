@@ -269,8 +269,8 @@ export const recover = async (
     name === best?.machine ? [] : [name],
   )
 
-  // The machines of a lab are started again.
-  const absent = target.lab ? [] : remains.silent
+  // Machines that quorate provisions are started again.
+  const absent = target.provider.provisioner ? [] : remains.silent
 
   const recovery: Preparation = () => {
     if (!best) {

@@ -1,5 +1,3 @@
-import { existsSync } from 'node:fs'
-import { powerOn } from '../../lab/power-on.js'
 import { etcdMachines } from '../../model/cluster.js'
 import type { Target } from '../access/place.js'
 import type { CommandOptions } from '../options.js'
@@ -9,18 +7,19 @@ import type { CommandOptions } from '../options.js'
  * newest data, or bring the quorum back. Returns whether there were any.
  */
 export const startLabMembers = async (
-  { cluster, lab }: Target,
+  { cluster, provider }: Target,
   { emit, signal }: CommandOptions,
 ): Promise<boolean> => {
-  if (!lab) return false
+  const { provisioner, power } = provider
+  if (!provisioner || !power) return false
 
   const off: string[] = []
   for (const { name } of etcdMachines(cluster)) {
-    if (existsSync(lab.paths.machine(name).written) && !(await lab.isRunning(name))) off.push(name)
+    if (provisioner.exists(name) && (await provider.isPoweredOff(name))) off.push(name)
   }
   if (off.length === 0) return false
 
-  await lab.prepare(emit)
+  await provisioner.prepare(emit)
   for (const machine of off) {
     emit({
       type: 'note',
@@ -30,6 +29,6 @@ export const startLabMembers = async (
     })
   }
 
-  await Promise.all(off.map((name) => powerOn(lab, name, signal)))
+  await Promise.all(off.map((name) => power.powerOn(name, signal)))
   return true
 }

@@ -30,7 +30,7 @@ export const warnOfOtherAddons = ({ target, options }: Context): Promise<void> =
     const differences = (await Promise.all(works.map((work) => differenceOf(ctx, work)))).flat()
     if (differences.length === 0) return
 
-    const next = `To make them as in the files, read quorate plan and run quorate ${target.lab ? 'up' : 'apply'}`
+    const next = `To make them as in the files, read quorate plan and run quorate ${target.provider.applyCommand}`
     options.emit({
       type: 'note',
       level: 'warning',

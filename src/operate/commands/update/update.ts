@@ -155,7 +155,7 @@ export const update = async (
 
     const { clients } = await whileMeasuring(
       session,
-      target.lab,
+      target.provider,
       () => runTree(session, treeOf(component, found, claims), plan),
       {
         probes: options.probes,

@@ -1,8 +1,6 @@
 import { existsSync } from 'node:fs'
-import { readFile } from 'node:fs/promises'
-import { join } from 'node:path'
 import { describeError } from '../../../base/reason.js'
-import { discardError, fallBackTo } from '../../../base/trace.js'
+import { discardError } from '../../../base/trace.js'
 import { warnOfEtcdCopies } from '../../../features/takeover/steps/etcd-copies.js'
 import type { Machine } from '../../../machine/machine.js'
 import { goneAfterMs, respondsEventually } from '../../../machine/responds.js'
@@ -74,15 +72,15 @@ export const previousMachines = async (
  * another one with its address.
  */
 const presenceOf = (
-  { lab, fleet }: Pick<Target, 'lab' | 'fleet'>,
+  { provider, fleet }: Pick<Target, 'provider' | 'fleet'>,
   declared: readonly string[],
 ): Leaving['responds'] => {
   const gone = new Set<string>()
   return async (name) => {
     if (gone.has(name)) return false
 
-    // A lab machine without processes cannot be late.
-    const withinMs = lab && !(await lab.isRunning(machineOfHost(name))) ? 0 : goneAfterMs
+    // A machine that is powered off needs no time to respond.
+    const withinMs = (await provider.isPoweredOff(machineOfHost(name))) ? 0 : goneAfterMs
     const machine = fleet.machine(name)
     const responding = respondsEventually(machine, withinMs).catch((error: unknown) => {
       if (!isRefusal(error)) throw error
@@ -108,22 +106,20 @@ const presenceOf = (
 }
 
 const leavingOf = ({ machines, target, responds }: PreviousCluster): Leaving => {
-  const { lab, fleet } = target
+  const { provider, fleet } = target
   const specOf = (name: string): MachineSpec =>
     machines.find((machine) => machine.name === name) as MachineSpec
 
-  if (lab) {
-    // A lab machine with another address is a new machine with the same name.
-    const isPart = async (name: string): Promise<boolean> => {
-      const settings = await readFile(
-        join(lab.paths.machine(machineOfHost(name)).upper, 'etc/quorate-lab'),
-        'utf8',
-      ).catch(fallBackTo(''))
-
-      return settings.includes(`ADDRESS=${specOf(name).address}/`)
+  const { provisioner } = provider
+  if (provisioner) {
+    return {
+      machines,
+      fleet,
+      responds,
+      // A machine with another address is a new machine with the same name.
+      isPart: (name) => provisioner.hasAddress(machineOfHost(name), specOf(name).address),
+      remove: (name) => provisioner.remove(machineOfHost(name)),
     }
-
-    return { machines, fleet, responds, isPart, remove: (name) => lab.remove(machineOfHost(name)) }
   }
 
   return {
@@ -212,7 +208,8 @@ export const removedMachines = (
 
   const work = leaveWork({ ...leaving, running: [previous.before, ...previous.begun] })
   return {
-    isRunning: async (name) => !previous.target.lab || !(await awaitsReplacement(name)),
+    isRunning: async (name) =>
+      !previous.target.provider.provisioner || !(await awaitsReplacement(name)),
     stages: [leaveStage(cluster, previous.machines)],
     work: {
       ...work,

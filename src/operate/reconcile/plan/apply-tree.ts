@@ -15,7 +15,7 @@ import { type Contribution, treeOf } from '../../change/contribution.js'
 import { finalChecks } from '../../change/dns-placement.js'
 import type { Tree } from '../../change/engine.js'
 import type { PlanOptions } from '../../options.js'
-import { type LabPart, labMachines } from '../../provider/lab-machines.js'
+import { bootMachines, type MachineSource } from '../machines/boot.js'
 import { deletedNodes } from '../machines/deleted-nodes.js'
 import { trialOfPrograms, trialOfSettings } from '../machines/node-trials.js'
 import {
@@ -62,7 +62,7 @@ const roundsOf = async (
  */
 export const applyTree = async (
   session: Session,
-  lab: LabPart | undefined,
+  machineSource: MachineSource,
   checks: ChecksWorkOptions,
   options: BuildOptions,
 ): Promise<Tree> => {
@@ -70,7 +70,7 @@ export const applyTree = async (
   const tree = treeOf([
     removedMachines(session, previous), // drain and remove the machines that have left the file
     await takeoverOfKubeadm(session), // set the owner's files aside, hand the load balancers over
-    labMachines(lab), // create and boot them
+    bootMachines(machineSource), // create and start them, if the provider can
     core.externalEtcd, // check that it is usable
     core.hostCluster, // for a hosted control plane: reach the host cluster, and give it the images
     core.machines, // on each: upload, drain, install programs, write configuration and certificates

@@ -4,7 +4,6 @@ import { confirmCluster } from '../../../check/run-checks.js'
 import { missingMembers } from '../../../config/fixed-fields.js'
 import { expectAddons, noteAddons, reportAddons } from '../../../features/addons/operate/scope.js'
 import { endTakeover, withAdopted } from '../../../features/takeover/operate/tree.js'
-import type { Lab } from '../../../lab/lab.js'
 import type { CheckResult } from '../../../model/check.js'
 import { type Cluster, withoutMachines } from '../../../model/cluster.js'
 import type { Plan, PlannedStep } from '../../../model/plan.js'
@@ -15,9 +14,10 @@ import type { Session } from '../../access/session.js'
 import { observing } from '../../change/claims-work.js'
 import { treeOf } from '../../change/contribution.js'
 import { planTree, runTree, type Tree } from '../../change/engine.js'
-import type { LabPart } from '../../provider/lab-machines.js'
+import type { Provider } from '../../provider/provider.js'
 import { recordApplied, recordIntended } from '../../state/applied.js'
 import type { Bundles } from '../install/bundles-by-architecture.js'
+import type { MachineSource } from '../machines/boot.js'
 import type { PreviousCluster } from '../machines/previous-machines.js'
 import { requirePossible } from '../validation/supported-changes.js'
 import { applyTree } from './apply-tree.js'
@@ -75,20 +75,20 @@ export interface Assumed {
 /** Returns the missing steps without running them. */
 export const planCluster = async (
   opened: Session,
-  lab: Lab | undefined,
+  provider: Provider,
   options: BuildOptions = {},
   { running, before = [], prepared }: Assumed = {},
 ): Promise<Plan> => {
   const session = await withAdopted(opened)
 
-  const image = (): never => {
+  const getImage = (): never => {
     throw new Error('a plan starts no machines')
   }
 
   await requirePossible(session, options.restore, running)
   const tree = await applyTree(
     session,
-    lab && { lab, image },
+    { provider, getImage },
     { changed: () => false, hold: () => {}, before },
     options,
   )
@@ -116,7 +116,7 @@ interface Accepted {
  */
 export const buildCluster = async (
   opened: Session,
-  labPart: LabPart | undefined,
+  machineSource: MachineSource,
   changed: () => boolean,
   options: BuildOptions & Accepted = {},
 ): Promise<Built> => {
@@ -129,7 +129,7 @@ export const buildCluster = async (
   }
 
   await requirePossible(session, restore)
-  const tree = await applyTree(session, labPart, { changed, hold }, options)
+  const tree = await applyTree(session, machineSource, { changed, hold }, options)
   await onAccepted?.()
 
   // Certificates are created while the machines boot, because the CPU is idle then.
@@ -154,7 +154,7 @@ export const buildCluster = async (
   await recordApplied(recorded)
   if (outcome.results.some(isVerified)) await endTakeover(session)
 
-  const kubeconfigPath = await writeKubeconfig(session, await labPart?.lab.relayPort())
+  const kubeconfigPath = await writeKubeconfig(session, await machineSource.provider.getRelayPort())
   reportAddons(session, outcome, addons === 'all')
   return { outcome, checks, kubeconfigPath }
 }

@@ -95,7 +95,7 @@ const planRound = async (
 
   const planPhases = async (session: Session, prepared: readonly PlannedStep[]): Promise<Plan> => {
     const observe = (): Promise<Plan> =>
-      planCluster(session, own.lab, round, { running: earlier?.cluster, before, prepared })
+      planCluster(session, own.provider, round, { running: earlier?.cluster, before, prepared })
 
     if (!earlier) return observe()
     if (getsKeys && isDeepStrictEqual(cluster, earlier.cluster)) {

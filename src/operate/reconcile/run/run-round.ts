@@ -1,16 +1,13 @@
 import { fallBackTo } from '../../../base/trace.js'
 import { predictOutages } from '../../../config/budget.js'
-import type { Interval } from '../../../drill/probes/samples.js'
-import { isUnfinished } from '../../../features/takeover/operate/record.js'
 import type { CheckResult } from '../../../model/check.js'
 import {
   type Cluster,
   controlPlanes,
   type MachineSpec,
-  sameMachine,
   withoutMachines,
 } from '../../../model/cluster.js'
-import type { ClientFigures } from '../../../model/event.js'
+import type { ClientFigures, Emit } from '../../../model/event.js'
 import type { Plan } from '../../../model/plan.js'
 import { mayRun } from '../../../plan/consequences.js'
 import type { StepResult } from '../../../run/runner.js'
@@ -22,19 +19,17 @@ import { hasQuorum, withUnfinishedRestore } from '../../backup/unfinished-restor
 import { hasPassed } from '../../change/baseline.js'
 import type { Context } from '../../change/context.js'
 import { runTree } from '../../change/engine.js'
-import { whileMeasuringIfServing } from '../../change/measured-change.js'
 import { collectStages, type StageTime } from '../../change/stages.js'
 import type { ApplyOptions } from '../../options.js'
-import { readApplied, recordedDigest } from '../../state/applied.js'
+import { recordedDigest } from '../../state/applied.js'
 import type { Place } from '../../state/state.js'
 import { type Bundles, bundlesOf } from '../install/bundles-by-architecture.js'
 import { labImageOf, programsOf } from '../install/prepare-bundle.js'
 import { hostedUploader, uploader } from '../install/upload.js'
-import { asClientsKnow } from '../machines/pinned-clients.js'
-import { type Built, buildCluster, preparationTree } from '../plan/build.js'
+import { buildCluster, preparationTree } from '../plan/build.js'
 import type { BuildOptions, Round } from '../plan/round.js'
-import { requireCompatibleLabs } from '../validation/compatible-labs.js'
 import { requirePossible } from '../validation/supported-changes.js'
+import { type MeasuredRound, measureRound } from './measure-round.js'
 
 export interface ApplyResult {
   cluster: Cluster
@@ -54,27 +49,6 @@ export interface ApplyResult {
   clients?: ClientFigures[]
   /** Workers that did not respond. They keep their previous configuration. */
   leftOut?: string[]
-}
-
-/**
- * Machines that join during the change. Measurements from their own pods do not count, because
- * these are still starting.
- */
-const joining = async (
-  { cluster, state }: Target,
-  { dataLost = [] }: BuildOptions,
-): Promise<Interval[]> => {
-  const before = (await readApplied(state))?.cluster.machines ?? []
-  const isNew = (machine: MachineSpec): boolean => !before.some((one) => sameMachine(one, machine))
-  const names = cluster.machines
-    .filter((machine) => isNew(machine) || dataLost.includes(machine.name))
-    .map((machine) => machine.name)
-
-  return names.map((label) => ({
-    label,
-    fromMs: Number.NEGATIVE_INFINITY,
-    toMs: Number.POSITIVE_INFINITY,
-  }))
 }
 
 /**
@@ -102,122 +76,196 @@ const prepareBundles = async (
   }
 }
 
+/** What the parts of a running round share. */
+interface RoundRun extends Pick<Context<ApplyOptions>, 'target' | 'options' | 'baseline'> {
+  /** The steps that may run. A cluster that never served has no plan. */
+  plan: Pick<Plan, 'steps'> | undefined
+  bundles: Bundles
+  progress: Progress
+}
+
+interface Progress {
+  startedMs: number
+  /** Passes an event on to the command, and records it in the other fields. */
+  emit: Emit
+  stages: StageTime[]
+  hasChanged: () => boolean
+}
+
+const trackProgress = ({ provider }: Target, emitToCommand: Emit): Progress => {
+  const startedMs = performance.now()
+  let changed = false
+
+  const { emit, stages } = collectStages((event) => {
+    if (event.type === 'step.done' && event.changed) changed = true
+    emitToCommand(event)
+
+    // The first API server responds, so its machine no longer needs more CPU time than the others.
+    if (event.type === 'step.done' && event.step === 'control-plane/answer') {
+      void provider.provisioner?.prioritise(undefined)
+    }
+  })
+
+  return { startedMs, emit, stages, hasChanged: () => changed }
+}
+
+/** Runs the steps that must come before any edit, such as a backup. */
+const runPreparations = async (
+  { target, options, plan, bundles, progress }: RoundRun,
+  round: Round,
+): Promise<StepResult[]> => {
+  if (!round.preparations?.length) return []
+
+  // The rest of the round reuses the connections of this session.
+  const fleet = { ...target.fleet, close: async () => {} }
+  const { results } = await withSession(
+    { ...target, fleet },
+    { ...options, emit: progress.emit },
+    (session) => runTree(session, preparationTree(session, round, bundles), plan),
+  )
+
+  return results
+}
+
+/** Sets up the image and the network for the machines that the provider creates. */
+const prepareProvider = async (
+  { target, bundles, progress }: RoundRun,
+  { restore }: BuildOptions,
+): Promise<void> => {
+  const { provisioner } = target.provider
+  if (!provisioner) return
+
+  await bundles.main()
+
+  // `prepare` points the relay at the endpoint in the file, so an unsupported change must be
+  // refused before it.
+  await requirePossible(target, restore)
+  await provisioner.prepare(progress.emit)
+  await provisioner.prioritise(controlPlanes(target.cluster)[0]?.name)
+}
+
+const openRoundSession = async (
+  { target, options, baseline, bundles, progress: { emit } }: RoundRun,
+  { beginsAgain, dataLost }: BuildOptions,
+): Promise<Session> => {
+  const { cluster, provider, fleet } = target
+  const { signal, overwrite, acceptLoss, excused } = options
+
+  return openSession(target, {
+    emit,
+    signal,
+    ...(await programsOf(cluster)),
+    readOnly: false,
+    beginsAgain,
+    dataLost,
+    ...(provider.provisioner ? {} : { uninspected: new Set(baseline.unanswered.keys()) }),
+    overwrite,
+    acceptLoss,
+    excused,
+    upload: async (machine) => {
+      const bundle = await bundles.for(fleet.machine(machine))
+      return uploader(cluster, fleet, bundle, emit, signal)(machine)
+    },
+    uploadToHost: async (node) => hostedUploader(cluster, await bundles.for(node))(node),
+  })
+}
+
+/** If the plan has no work and the checks have just passed, their results still count. */
+const findSettledChecks = ({
+  target,
+  baseline,
+  plan,
+}: RoundRun): readonly CheckResult[] | undefined => {
+  if (!plan || plan.steps.length === 0) return undefined
+  if (plan.steps.some(mayRun)) return undefined
+
+  return hasPassed(baseline, target.cluster) ? baseline.checks : undefined
+}
+
+const runPhases = async (
+  run: RoundRun,
+  session: Session,
+  buildOptions: BuildOptions,
+): Promise<MeasuredRound> => {
+  const { plan, bundles, progress } = run
+  const { provider } = run.target
+  const settled = findSettledChecks(run)
+
+  // This comes before the first change, because it can take minutes, or fail.
+  if (!provider.provisioner && !settled) await prepareBundles(session, bundles)
+
+  const machineSource = { provider, getImage: async () => labImageOf(await bundles.main()) }
+  const kubernetesDigest = await bundles.kubernetesDigest()
+
+  return measureRound(run, session, buildOptions, () =>
+    buildCluster(session, machineSource, progress.hasChanged, {
+      ...buildOptions,
+      kubernetesDigest,
+      plan,
+      settled,
+    }),
+  )
+}
+
+const summariseRound = (
+  { target, baseline, progress }: RoundRun,
+  preparations: readonly StepResult[],
+  { result, clients }: MeasuredRound,
+): ApplyResult => {
+  const changes = [...preparations, ...result.outcome.results]
+    .filter(({ outcome }) => outcome === 'changed')
+    .map(({ step, reason }) => ({ step, reason: reason ?? '' }))
+
+  return {
+    cluster: target.cluster,
+    place: target.state.place,
+    changed: changes.length,
+    changes,
+    ms: performance.now() - progress.startedMs,
+    stages: progress.stages,
+    checks: result.checks,
+    budget: predictOutages(target.cluster),
+    kubeconfigPath: result.kubeconfigPath,
+    alreadyUp: changes.length === 0,
+    ...(clients ? { clients } : {}),
+    ...(baseline.absent.length > 0 ? { leftOut: [...baseline.absent] } : {}),
+  }
+}
+
 /**
- * Prepares a round, edits the keys, makes the machines of a lab where they are missing, and runs
- * the phases.
+ * Runs one round of a change: its preparations, its edits of the local keys, and then the phases of
+ * apply-tree.ts. Closes the connections of the target.
  */
 export const runRound = async (
   { target, options, baseline }: Context<ApplyOptions>,
   round: Round,
   plan: Pick<Plan, 'steps'> | undefined,
 ): Promise<ApplyResult> => {
-  const { cluster, lab, fleet } = target
+  const { cluster, fleet, state } = target
+  const { provisioner } = target.provider
   fleet.guard?.(options.requireLock)
 
-  const startedMs = performance.now()
-  let changed = false
-  const { emit, stages } = collectStages((body) => {
-    if (body.type === 'step.done' && body.changed) changed = true
-    options.emit(body)
+  const progress = trackProgress(target, options.emit)
+  const { emit } = progress
+  await provisioner?.validate(emit)
 
-    // The first API server responds, so its machine no longer needs more CPU time than the others.
-    if (body.type === 'step.done' && body.step === 'control-plane/answer') {
-      void lab?.favour(undefined)
-    }
-  })
+  const recorded = await recordedDigest(state, cluster.kubernetesVersion)
+  const forLab = provisioner !== undefined
+  const bundles = bundlesOf(target, { ...options, emit }, { forLab, recorded })
+  const run: RoundRun = { target, options, baseline, plan, bundles, progress }
 
-  if (lab) {
-    await requireCompatibleLabs(cluster)
-    await lab.requireHost(emit)
-  }
+  const preparations = await runPreparations(run, round)
+  for (const editKeys of round.keyEdits ?? []) await editKeys(state.pki, emit)
 
-  const recorded = await recordedDigest(target.state, cluster.kubernetesVersion)
-  const bundles = bundlesOf(target, { ...options, emit }, { forLab: lab !== undefined, recorded })
+  const buildOptions = await withUnfinishedRestore(target, round, () => hasQuorum(target, options))
+  await prepareProvider(run, buildOptions)
 
-  const prepare = async (session: Session): Promise<StepResult[]> =>
-    (await runTree(session, preparationTree(session, round, bundles), plan)).results
-
-  const keptOpen = { ...target, fleet: { ...fleet, close: async () => {} } }
-  const prepared = round.preparations?.length
-    ? await withSession(keptOpen, { ...options, emit }, prepare)
-    : []
-  for (const edit of round.keyEdits ?? []) await edit(target.state.pki, emit)
-
-  const intent = await withUnfinishedRestore(target, round, () => hasQuorum(target, options))
-
-  if (lab) {
-    await bundles.main()
-    // Preparing the lab connects this computer to the endpoint in the file.
-    await requirePossible(target, intent.restore)
-    await lab.prepare(emit)
-    await lab.favour(controlPlanes(cluster)[0]?.name)
-  }
-
-  let close = (): Promise<void> => fleet.close()
+  let session: Session | undefined
   try {
-    const session = await openSession(target, {
-      emit,
-      signal: options.signal,
-      ...(await programsOf(cluster)),
-      readOnly: false,
-      beginsAgain: intent.beginsAgain,
-      dataLost: intent.dataLost,
-      ...(lab ? {} : { uninspected: new Set(baseline.unanswered.keys()) }),
-      overwrite: options.overwrite,
-      acceptLoss: options.acceptLoss,
-      excused: options.excused,
-      upload: async (machine) =>
-        uploader(
-          cluster,
-          fleet,
-          await bundles.for(fleet.machine(machine)),
-          emit,
-          options.signal,
-        )(machine),
-      uploadToHost: async (node) => hostedUploader(cluster, await bundles.for(node))(node),
-    })
-
-    close = session.close
-    const isEmpty = plan !== undefined && plan.steps.length > 0 && !plan.steps.some(mayRun)
-    const settled = isEmpty && hasPassed(baseline, cluster) ? baseline.checks : undefined
-
-    // Before the first change, because it can take minutes, or fail.
-    if (!lab && !settled) await prepareBundles(session, bundles)
-    const part = lab && { lab, image: async () => labImageOf(await bundles.main()) }
-    const kubernetesDigest = await bundles.kubernetesDigest()
-    const work = (): Promise<Built> =>
-      buildCluster(session, part, () => changed, { ...intent, kubernetesDigest, plan, settled })
-
-    // A cluster that was never in service has no clients.
-    const isMeasured = intent.measure === true && (await session.ctx.inService())
-    const known = asClientsKnow(baseline.files[0], session.cluster, isUnfinished(baseline.takeover))
-    const { result: built, clients } = isMeasured
-      ? await whileMeasuringIfServing({ ...session, cluster: known }, lab, work, {
-          away: await joining(target, intent),
-          probes: options.probes,
-        })
-      : { result: await work() }
-
-    const changes = [...prepared, ...built.outcome.results].flatMap((r) =>
-      r.outcome === 'changed' ? [{ step: r.step, reason: r.reason ?? '' }] : [],
-    )
-
-    return {
-      cluster,
-      place: target.state.place,
-      changed: changes.length,
-      changes,
-      ms: performance.now() - startedMs,
-      stages,
-      checks: built.checks,
-      budget: predictOutages(cluster),
-      kubeconfigPath: built.kubeconfigPath,
-      alreadyUp: changes.length === 0,
-      ...(clients ? { clients } : {}),
-      ...(baseline.absent.length > 0 ? { leftOut: [...baseline.absent] } : {}),
-    }
+    session = await openRoundSession(run, buildOptions)
+    return summariseRound(run, preparations, await runPhases(run, session, buildOptions))
   } finally {
-    await close()
-    await lab?.favour(undefined)
+    await (session ?? fleet).close()
+    await provisioner?.prioritise(undefined)
   }
 }

@@ -60,7 +60,7 @@ const acceptOwnData = async (
  * members that were too slow to be known. Changes nothing.
  */
 export const inspectHosts = async (
-  { cluster, fleet, state }: Omit<Target, 'lab'>,
+  { cluster, fleet, state }: Omit<Target, 'provider'>,
   owned: ReadonlySet<string>,
   { allowUntestedOs = false, signal }: Pick<PlanOptions, 'allowUntestedOs' | 'signal'>,
   skipped: readonly string[] = [],
@@ -151,7 +151,10 @@ export const validateNewHosts = async ({
   const { machines } = target.cluster
   const members = membersOf(baseline)
   const away = members.size > 0 ? [...baseline.unanswered.keys()] : []
-  if (target.lab || machines.every(({ name }) => members.has(name) || away.includes(name))) {
+  if (
+    target.provider.provisioner ||
+    machines.every(({ name }) => members.has(name) || away.includes(name))
+  ) {
     return []
   }
 

@@ -29,7 +29,7 @@ export const warnOfOtherEdits = (
  * Throws cluster-not-built.
  */
 export const withoutOtherEdits = async (
-  { cluster, state }: Target,
+  { cluster, provider, state }: Target,
   emit: Emit,
 ): Promise<Target> => {
   const [applied, begun] = await Promise.all([readApplied(state), readIntended(state)])
@@ -37,7 +37,7 @@ export const withoutOtherEdits = async (
 
   const last = (begun ?? applied).cluster
   const fields = changedFields(last, cluster).join(', ')
-  const next = `To apply it, run quorate ${state.place === 'lab' ? 'up' : 'apply'}`
+  const next = `To apply it, run quorate ${provider.applyCommand}`
 
   if (fields) {
     emit({

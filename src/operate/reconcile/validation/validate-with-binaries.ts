@@ -27,15 +27,16 @@ const workplaceFor = async ({
   options,
   baseline,
 }: Asking): Promise<WithWorkplace | undefined> => {
-  const { cluster, lab, state } = target
+  const { cluster, provider, state } = target
   const { source } = options
-  const isNeeded = lab !== undefined || !baseline.served || versionChangeIn(baseline) !== undefined
+  const createsMachines = provider.provisioner !== undefined
+  const isNeeded = createsMachines || !baseline.served || versionChangeIn(baseline) !== undefined
   const recorded = await recordedDigest(state, cluster.kubernetesVersion)
 
   const bundles = bundlesOf(
     target,
     { ...options, source: source ?? 'auto' },
-    { forLab: lab !== undefined, recorded },
+    { forLab: createsMachines, recorded },
   )
 
   return bundles.workplace({ onlyCached: !(source && isNeeded) })

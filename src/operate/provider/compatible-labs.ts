@@ -1,9 +1,9 @@
-import { validateTogether } from '../../../config/neighbours.js'
-import { guestsOf } from '../../../lab/lab.js'
-import type { Cluster } from '../../../model/cluster.js'
-import { ProblemError } from '../../../model/problem.js'
-import { readApplied } from '../../state/applied.js'
-import { stateOf, stateRoot } from '../../state/state.js'
+import { validateTogether } from '../../config/neighbours.js'
+import { guestsOf } from '../../lab/lab.js'
+import type { Cluster } from '../../model/cluster.js'
+import { ProblemError } from '../../model/problem.js'
+import { readApplied } from '../state/applied.js'
+import { stateOf, stateRoot } from '../state/state.js'
 
 /** Other clusters on the network of the same lab: the host cluster and its hosted clusters. */
 const otherLabs = async (cluster: Cluster): Promise<Cluster[]> => {
