@@ -5,9 +5,9 @@ import { isRunning } from './is-running.js'
 import { discardError, fallBackTo } from './trace.js'
 
 /*
- * Atomic file writes: after a killed process or a power failure, a reader finds either the complete file or none. A new file is written
- * next to its final path, flushed to the disk and renamed. Then the directory is flushed; otherwise the old name could return after a power
- * failure.
+ * Atomic file writes: after a killed process or a power failure, a reader finds either the complete
+ * file or none. A new file is written next to its final path, flushed to disk and renamed. Then the
+ * directory is flushed; otherwise a power failure could undo the rename.
  */
 
 export interface WriteOptions {
@@ -24,12 +24,15 @@ export interface WriteOptions {
 export const besideOf = (path: string): string =>
   `${path}.new-${process.pid}-${randomBytes(4).toString('hex')}`
 
-/** Deletes unfinished files beside `path` that a killed process left. They may contain secrets. */
+/**
+ * Deletes the temporary files that a killed process left next to `path`. They may contain secrets.
+ */
 export const removeAbandoned = async (path: string): Promise<void> => {
   const directory = dirname(path)
-  const start = `${basename(path)}.new-`
+  const prefix = `${basename(path)}.new-`
+
   for (const name of await readdir(directory).catch(fallBackTo([]))) {
-    const pid = name.startsWith(start) ? Number.parseInt(name.slice(start.length), 10) : 0
+    const pid = name.startsWith(prefix) ? Number.parseInt(name.slice(prefix.length), 10) : 0
     if (pid > 0 && !isRunning(pid)) {
       await rm(join(directory, name), { recursive: true, force: true })
     }
@@ -49,32 +52,34 @@ export const moveIntoPlace = async (from: string, to: string): Promise<void> => 
   await syncPath(dirname(to))
 }
 
-/** Node does not say to which file it could not write. */
+/** Adds the path to a "disk full" error, because Node.js omits it from write errors. */
 export const withPath = (error: unknown, path: string): unknown => {
-  const { code, path: known } = (error ?? {}) as NodeJS.ErrnoException
-  return (code === 'ENOSPC' || code === 'EDQUOT') && known === undefined
-    ? Object.assign(error as Error, { path })
-    : error
+  const { code, path: reportedPath } = (error ?? {}) as NodeJS.ErrnoException
+  const isDiskFull = code === 'ENOSPC' || code === 'EDQUOT'
+  if (!isDiskFull || reportedPath !== undefined) return error
+
+  return Object.assign(error as Error, { path })
 }
 
 /**
- * Writes a temporary file next to `path`, then calls `place`, which renames it. Removes the
+ * Writes a temporary file next to `path`, then calls `commit`, which renames it. Removes the
  * temporary file if either fails.
  */
-const writeBeside = async <T>(
+const writeViaTempFile = async <T>(
   path: string,
   mode: number,
   fill: (file: FileHandle) => Promise<T>,
-  place: (beside: string) => Promise<void>,
+  commit: (tempPath: string) => Promise<void>,
 ) => {
-  const beside = besideOf(path)
+  const tempPath = besideOf(path)
+
   try {
-    const file = await open(beside, 'wx', mode)
+    const file = await open(tempPath, 'wx', mode)
     const result = await fill(file).finally(() => file.close())
-    await place(beside)
+    await commit(tempPath)
     return result
   } catch (error) {
-    await rm(beside, { force: true }).catch(fallBackTo(undefined))
+    await rm(tempPath, { force: true }).catch(fallBackTo(undefined))
     throw withPath(error, path)
   }
 }
@@ -85,8 +90,8 @@ export const fillFile = <T>(
   fill: (file: FileHandle) => Promise<T>,
   options: WriteOptions = {},
 ): Promise<T> =>
-  writeBeside(path, options.mode ?? 0o600, fill, (beside) =>
-    options.durable === false ? rename(beside, path) : moveIntoPlace(beside, path),
+  writeViaTempFile(path, options.mode ?? 0o600, fill, (tempPath) =>
+    options.durable === false ? rename(tempPath, path) : moveIntoPlace(tempPath, path),
   )
 
 /** Replaces the content of a file. */
@@ -101,15 +106,15 @@ export const replaceFile = (
  * one succeeds.
  */
 export const createFile = async (path: string, content: string): Promise<boolean> => {
-  const place = async (beside: string): Promise<void> => {
-    await syncPath(beside)
-    await link(beside, path)
-    await rm(beside)
+  const commit = async (tempPath: string): Promise<void> => {
+    await syncPath(tempPath)
+    await link(tempPath, path)
+    await rm(tempPath)
     await syncPath(dirname(path))
   }
 
   try {
-    await writeBeside(path, 0o600, (file) => file.writeFile(content), place)
+    await writeViaTempFile(path, 0o600, (file) => file.writeFile(content), commit)
     return true
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'EEXIST') {

@@ -29,8 +29,8 @@ export const readClock = (): Instant => {
 }
 
 /**
- * How long this computer was suspended since its start. Only differences are exact: a container may
- * have another start.
+ * How long this computer has been suspended since boot. Only differences are exact, because a
+ * container may report a different boot time.
  */
 export const suspendedMs = (): number => {
   const { monoMs, bootMs } = readClock()

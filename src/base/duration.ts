@@ -1,4 +1,4 @@
-/** `1500ms` or `20s`: valid in Go, haproxy and systemd. */
+/** Formats a duration as `1500ms` or `20s`, which Go, haproxy and systemd all accept. */
 export const duration = (ms: number): string => (ms % 1000 === 0 ? `${ms / 1000}s` : `${ms}ms`)
 
 /** Whole seconds, rounded up, at least one, for settings without a smaller unit. */

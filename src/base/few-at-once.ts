@@ -10,14 +10,15 @@ export const mapFewAtOnce = async <T, R>(
   const results: R[] = []
   const queue = [...items.entries()]
 
-  const lane = async (): Promise<void> => {
+  const runWorker = async (): Promise<void> => {
     for (let next = queue.shift(); next; next = queue.shift()) {
-      results[next[0]] = await work(next[1])
+      const [index, item] = next
+      results[index] = await work(item)
     }
   }
 
   try {
-    await Promise.all(Array.from({ length: limit }, lane))
+    await Promise.all(Array.from({ length: limit }, runWorker))
   } finally {
     queue.length = 0
   }

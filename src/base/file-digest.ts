@@ -2,7 +2,10 @@ import { createHash } from 'node:crypto'
 import { createReadStream } from 'node:fs'
 import { readFile, stat } from 'node:fs/promises'
 
-/** Digest of a file in hex. */
+const smallFileBytes = 256 * 1024
+const chunkBytes = 1024 * 1024
+
+/** Returns the hex digest of a file. Large files are streamed. */
 export const digestOfFile = async (
   path: string,
   signal?: AbortSignal,
@@ -10,9 +13,9 @@ export const digestOfFile = async (
 ): Promise<string> => {
   const hash = createHash(algorithm)
   const { size } = await stat(path)
-  if (size < 1 << 18) return hash.update(await readFile(path)).digest('hex')
+  if (size < smallFileBytes) return hash.update(await readFile(path)).digest('hex')
 
-  for await (const chunk of createReadStream(path, { highWaterMark: 1 << 20 })) {
+  for await (const chunk of createReadStream(path, { highWaterMark: chunkBytes })) {
     signal?.throwIfAborted()
     hash.update(chunk as Buffer)
   }

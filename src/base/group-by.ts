@@ -1,9 +1,11 @@
-/** Map.groupBy, which Node.js 20 lacks. */
-export const groupBy = <T, Key>(items: readonly T[], keyOf: (item: T) => Key): Map<Key, T[]> => {
+/** Like Map.groupBy, which is not available in Node.js 20. */
+export const groupBy = <T, Key>(items: readonly T[], getKey: (item: T) => Key): Map<Key, T[]> => {
   const groups = new Map<Key, T[]>()
   for (const item of items) {
-    const key = keyOf(item)
-    if (!groups.get(key)?.push(item)) groups.set(key, [item])
+    const key = getKey(item)
+    const group = groups.get(key)
+    if (group) group.push(item)
+    else groups.set(key, [item])
   }
 
   return groups

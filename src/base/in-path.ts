@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 
-export const isInPath = (program: string): boolean =>
-  (process.env.PATH ?? '').split(':').some((directory) => existsSync(join(directory, program)))
+/** Whether a file with this name exists in a directory of $PATH. */
+export const isInPath = (binary: string): boolean =>
+  (process.env.PATH ?? '').split(':').some((directory) => existsSync(join(directory, binary)))

@@ -1,15 +1,17 @@
 /**
- * The values of one section in a file such as ~/.aws/credentials. `[profile NAME]`, as in
+ * Parses one section of an INI file such as ~/.aws/credentials. `[profile NAME]`, as in
  * ~/.aws/config, is the section NAME.
  */
 export const sectionIn = (text: string, section: string): Record<string, string> => {
   const values: Record<string, string> = {}
-  let isDesired = false
+  let isInSection = false
+
   for (const line of text.split(/\r?\n/)) {
-    const [, title] = /^\s*\[\s*(?:profile\s+)?([^\]]+?)\s*\]/.exec(line) ?? []
-    if (title !== undefined) isDesired = title === section
+    const [, header] = /^\s*\[\s*(?:profile\s+)?([^\]]+?)\s*\]/.exec(line) ?? []
+    if (header !== undefined) isInSection = header === section
+
     const [, name, value] = /^([a-z_]+)\s*=\s*(.*?)\s*$/.exec(line) ?? []
-    if (isDesired && name && value) values[name] = value
+    if (isInSection && name && value) values[name] = value
   }
 
   return values

@@ -4,38 +4,32 @@ export interface Range {
   last: number
 }
 
-/**
- * Converts a dotted quad to a number; undefined if the text is not an address. Leading zeros are
- * invalid: some programs read them as octal.
- */
-export const parseAddress = (text: string): number | undefined => {
-  const parts = text.split('.')
-  if (
-    parts.length !== 4 ||
-    !parts.every((part) => /^(0|[1-9]\d{0,2})$/.test(part) && Number(part) <= 255)
-  ) {
-    return undefined
-  }
+/** Leading zeros are invalid, because some tools read them as octal. */
+const isOctet = (text: string): boolean => /^(0|[1-9]\d{0,2})$/.test(text) && Number(text) <= 255
 
-  return parts.reduce((n, part) => n * 256 + Number(part), 0)
+/** Converts a dotted quad to a number. Returns undefined if the text is not an address. */
+export const parseAddress = (text: string): number | undefined => {
+  const octets = text.split('.')
+  if (octets.length !== 4 || !octets.every(isOctet)) return undefined
+
+  return octets.reduce((address, octet) => address * 256 + Number(octet), 0)
 }
 
-export const formatAddress = (n: number): string =>
-  [24, 16, 8, 0].map((shift) => Math.floor(n / 2 ** shift) % 256).join('.')
+export const formatAddress = (address: number): string =>
+  [24, 16, 8, 0].map((shift) => Math.floor(address / 2 ** shift) % 256).join('.')
 
 /**
  * Converts `a.b.c.d/n` to its addresses and ignores the host bits. Undefined if the text is not a
  * CIDR.
  */
 export const parseCidr = (text: string): (Range & { length: number }) | undefined => {
-  const [address = '', length = '', ...rest] = text.split('/')
-  const n = parseAddress(address)
-  if (n === undefined || rest.length > 0 || !/^(0|[1-9]\d?)$/.test(length) || Number(length) > 32) {
-    return undefined
-  }
+  const [base = '', length = '', ...rest] = text.split('/')
+  const address = parseAddress(base)
+  const isValidLength = /^(0|[1-9]\d?)$/.test(length) && Number(length) <= 32
+  if (address === undefined || rest.length > 0 || !isValidLength) return undefined
 
   const size = 2 ** (32 - Number(length))
-  const first = Math.floor(n / size) * size
+  const first = Math.floor(address / size) * size
   return { first, last: first + size - 1, length: Number(length) }
 }
 
@@ -46,9 +40,9 @@ export const parsePool = (text: string): Range | undefined => {
   const [from = '', to = from, ...rest] = text.split('-').map((part) => part.trim())
   const first = parseAddress(from)
   const last = parseAddress(to)
-  return first === undefined || last === undefined || rest.length > 0 || last < first
-    ? undefined
-    : { first, last }
+  if (first === undefined || last === undefined || rest.length > 0) return undefined
+
+  return first <= last ? { first, last } : undefined
 }
 
 export const overlaps = (a: Range, b: Range): boolean => a.first <= b.last && b.first <= a.last
@@ -56,27 +50,28 @@ export const overlaps = (a: Range, b: Range): boolean => a.first <= b.last && b.
 export const within = (address: number, range: Range): boolean =>
   address >= range.first && address <= range.last
 
-/** Converts a subnet that was validated before. */
-const subnetOf = (text: string): Range & { length: number } => {
+/** Parses a subnet that has already been validated. */
+const requireSubnet = (text: string): Range & { length: number } => {
   const subnet = parseCidr(text)
   if (!subnet) throw new TypeError(`${text} is no subnet`)
   return subnet
 }
 
 /** Prefix length of a valid subnet: 24 of "10.99.0.0/24". */
-export const prefixLength = (subnet: string): number => subnetOf(subnet).length
+export const prefixLength = (subnet: string): number => requireSubnet(subnet).length
 
 /**
- * The n-th address of a valid subnet, counted from its network address. Negative numbers count from
+ * The address at an offset from the network address of a valid subnet. Negative offsets count from
  * the end: -1 is the broadcast address.
  */
-export const addressAt = (subnet: string, n: number): string => {
-  const { first, last } = subnetOf(subnet)
-  return formatAddress(n < 0 ? last + 1 + n : first + n)
+export const addressAt = (subnet: string, offset: number): string => {
+  const { first, last } = requireSubnet(subnet)
+  return formatAddress(offset < 0 ? last + 1 + offset : first + offset)
 }
 
 /**
  * Whether two valid subnets share an address. Either may be written as a host address with a prefix
  * length.
  */
-export const subnetsOverlap = (a: string, b: string): boolean => overlaps(subnetOf(a), subnetOf(b))
+export const subnetsOverlap = (a: string, b: string): boolean =>
+  overlaps(requireSubnet(a), requireSubnet(b))

@@ -9,11 +9,11 @@ export interface Ipv6Subnet {
 
 const isAddress = (text: string): boolean => isIPv6(text) && !text.includes('%')
 
-/** An IPv6 address as `ip` prints it (RFC 5952). Other texts stay as they are. */
+/** An IPv6 address as `ip` prints it (RFC 5952). Other input is returned unchanged. */
 export const shortIpv6 = (text: string): string =>
   isAddress(text) ? new URL(`http://[${text}]`).hostname.slice(1, -1) : text
 
-/** Undefined if the text is not an IPv6 address. */
+/** Converts an address to a number. Returns undefined if the text is not an IPv6 address. */
 export const parseIpv6 = (text: string): bigint | undefined => {
   if (!isAddress(text)) return undefined
 
@@ -25,13 +25,10 @@ export const parseIpv6 = (text: string): bigint | undefined => {
   return BigInt(`0x${groups.map((group) => group.padStart(4, '0')).join('')}`)
 }
 
-export const formatIpv6 = (address: bigint): string =>
-  shortIpv6(
-    address
-      .toString(16)
-      .padStart(32, '0')
-      .replace(/.{4}(?!$)/g, '$&:'),
-  )
+export const formatIpv6 = (address: bigint): string => {
+  const hex = address.toString(16).padStart(32, '0')
+  return shortIpv6(hex.replace(/.{4}(?!$)/g, '$&:'))
+}
 
 /** Converts `ADDRESS/LENGTH` and ignores the host bits. Undefined if the text is not a CIDR. */
 export const parseIpv6Subnet = (text: string): Ipv6Subnet | undefined => {
@@ -44,7 +41,7 @@ export const parseIpv6Subnet = (text: string): Ipv6Subnet | undefined => {
   return { first, last: first + size - 1n, length: Number(length) }
 }
 
-/** A subnet without host bits, as `ip` prints it. Other texts stay as they are. */
+/** A subnet without host bits, as `ip` prints it. Other input is returned unchanged. */
 export const shortIpv6Subnet = (text: string): string => {
   const subnet = parseIpv6Subnet(text)
   return subnet ? `${formatIpv6(subnet.first)}/${subnet.length}` : text

@@ -1,6 +1,6 @@
 import { discardError } from './trace.js'
 
-/** Whether a process exists on this computer. Signal 0 only asks (kill(2)). */
+/** Whether a local process exists. Signal 0 is never delivered, only checked (kill(2)). */
 export const isRunning = (pid: number): boolean => {
   try {
     return process.kill(pid, 0)

@@ -9,24 +9,24 @@ export interface Memo<T> {
 
 /** Caches one value per key. Parallel callers share one request. Failures are not cached. */
 export const memo = <T>(query: (key: string) => Promise<T>): Memo<T> => {
-  const known = new Map<string, Promise<T>>()
+  const cache = new Map<string, Promise<T>>()
 
-  const keep = (key: string, asked: Promise<T>): Promise<T> => {
-    known.set(key, asked)
-    asked.catch((error: unknown) => {
+  const store = (key: string, promise: Promise<T>): Promise<T> => {
+    cache.set(key, promise)
+    promise.catch((error: unknown) => {
       discardError(error)
-      if (known.get(key) === asked) known.delete(key)
+      if (cache.get(key) === promise) cache.delete(key)
     })
 
-    return asked
+    return promise
   }
 
-  const get = (key: string): Promise<T> => known.get(key) ?? keep(key, query(key))
+  const get = (key: string): Promise<T> => cache.get(key) ?? store(key, query(key))
   return Object.assign(get, {
-    forget: (key: string) => void known.delete(key),
+    forget: (key: string) => void cache.delete(key),
     learn: (key: string, change: (value: T) => T) => {
-      const have = known.get(key)
-      if (have) keep(key, have.then(change))
+      const cached = cache.get(key)
+      if (cached) store(key, cached.then(change))
     },
   })
 }

@@ -1,8 +1,8 @@
 /**
- * The blocks of a PEM text, each as it stands there, without the text between them. With `label`,
- * only blocks such as `CERTIFICATE`.
+ * Splits PEM text into its blocks, verbatim, and drops the text between them. With a `label` such
+ * as `CERTIFICATE`, returns only blocks of that type.
  */
-export const pemBlocks = (text: string, label?: string): string[] =>
-  (text.match(/-----BEGIN ([^-]+)-----[^-]+-----END \1-----\n?/g) ?? []).filter(
-    (one) => !label || one.startsWith(`-----BEGIN ${label}-----`),
-  )
+export const pemBlocks = (text: string, label?: string): string[] => {
+  const blocks = text.match(/-----BEGIN ([^-]+)-----[^-]+-----END \1-----\n?/g) ?? []
+  return blocks.filter((block) => !label || block.startsWith(`-----BEGIN ${label}-----`))
+}

@@ -8,59 +8,62 @@ import { discardError } from './trace.js'
  * 2.6 GHz.
  */
 const referenceMs = 0.085
-const [rounds, checksPerRound] = [5, 60]
+const rounds = 5
+const checksPerRound = 60
 
-const textOf = (path: string): string => {
+const readCgroupFile = (path: string): string => {
   try {
     return readFileSync(path, 'utf8').trim()
   } catch (error) {
-    // Each version of control groups has only its own files.
+    // The files of cgroup v1 do not exist under v2, and vice versa.
     discardError(error)
     return ''
   }
 }
 
 /**
- * The CPUs that the quota of a container allows, from "QUOTA PERIOD". Infinity without a quota,
- * which is `max` or -1.
+ * Converts a cgroup quota, "QUOTA PERIOD", to a number of CPUs. Returns Infinity if there is no
+ * limit (`max` or -1).
  */
 export const quotaOf = (text: string): number => {
   const [quota = Number.NaN, period = Number.NaN] = text.trim().split(/\s+/).map(Number)
   return quota > 0 && period > 0 ? quota / period : Number.POSITIVE_INFINITY
 }
 
-const usableProcessors = (): number => {
-  const version1 = ['quota', 'period']
-    .map((name) => textOf(`/sys/fs/cgroup/cpu/cpu.cfs_${name}_us`))
+const countUsableCpus = (): number => {
+  const cgroupV1Quota = ['quota', 'period']
+    .map((name) => readCgroupFile(`/sys/fs/cgroup/cpu/cpu.cfs_${name}_us`))
     .join(' ')
 
   return Math.min(
     availableParallelism(),
-    quotaOf(textOf('/sys/fs/cgroup/cpu.max')),
-    quotaOf(version1),
+    quotaOf(readCgroupFile('/sys/fs/cgroup/cpu.max')),
+    quotaOf(cgroupV1Quota),
   )
 }
 
 /**
- * Uses CPU time and the best of several rounds, so that other programs hardly change the result.
+ * The speed of one core, relative to the reference. Uses CPU time and the best of several rounds,
+ * so that other processes hardly affect the result.
  */
-const speedOfOne = (): number => {
+const measureCoreSpeed = (): number => {
   const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
   const data = Buffer.alloc(64)
   const signature = sign('sha256', data, privateKey)
 
-  const roundMs = (): number => {
-    const before = process.cpuUsage()
+  const measureRoundMs = (): number => {
+    const startUsage = process.cpuUsage()
     for (let i = 0; i < checksPerRound; i++) verify('sha256', data, publicKey, signature)
-    const { user, system } = process.cpuUsage(before)
+    const { user, system } = process.cpuUsage(startUsage)
     return (user + system) / 1000
   }
 
-  return (referenceMs * checksPerRound) / Math.min(...Array.from({ length: rounds }, roundMs))
+  const fastestRoundMs = Math.min(...Array.from({ length: rounds }, measureRoundMs))
+  return (referenceMs * checksPerRound) / fastestRoundMs
 }
 
 /**
  * The power of all CPUs that this process may use, in reference cores. Takes some hundredths of a
  * second.
  */
-export const processorPower = (): number => usableProcessors() * speedOfOne()
+export const processorPower = (): number => countUsableCpus() * measureCoreSpeed()

@@ -1,37 +1,38 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 
-/** The kernel reports times in hundredths of a second on all supported CPUs (USER_HZ, proc(5)). */
+/**
+ * The kernel reports times in hundredths of a second on all supported architectures (USER_HZ,
+ * proc(5)).
+ */
 const tickMs = 10
 
-/** The CPUs on which this process may run, from a list such as `0-3,8` (cpuset(7)). */
+/** Parses a CPU list such as `0-3,8` (cpuset(7)). */
 export const parseProcessorList = (list: string): number[] =>
   list.split(',').flatMap((range) => {
     const [first = 0, last = first] = range.split('-').map(Number)
     return Array.from({ length: last - first + 1 }, (_, i) => first + i)
   })
 
-const allowedProcessors = (): number[] =>
-  parseProcessorList(
-    /^Cpus_allowed_list:\s*(\S+)/m.exec(readFileSync('/proc/self/status', 'utf8'))?.[1] ?? '0',
-  )
+/** The CPUs on which this process may run. */
+const readAllowedCpus = (): number[] => {
+  const status = readFileSync('/proc/self/status', 'utf8')
+  return parseProcessorList(/^Cpus_allowed_list:\s*(\S+)/m.exec(status)?.[1] ?? '0')
+}
 
 export interface ProcessorTimes {
-  /** Time of these CPUs together, whether they worked or not. */
+  /** Busy and idle time, summed over the CPUs. */
   totalMs: number
-  /** Without programs of low priority, which give way to all others. */
+  /** Excludes low-priority (nice) processes, which yield to all others. */
   busyMs: number
 }
 
-/** The times of some CPUs since the boot, from the text of /proc/stat. */
-export const parseProcessorTimes = (
-  stat: string,
-  processors: readonly number[],
-): ProcessorTimes => {
+/** Sums the times of the given CPUs since boot, from the content of /proc/stat. */
+export const parseProcessorTimes = (stat: string, cpus: readonly number[]): ProcessorTimes => {
   const times = { totalMs: 0, busyMs: 0 }
   for (const line of stat.split('\n')) {
     const [name, ...fields] = line.split(/\s+/)
-    if (!processors.some((number) => name === `cpu${number}`)) continue
+    if (!cpus.some((cpu) => name === `cpu${cpu}`)) continue
 
     const [user = 0, nice = 0, system = 0, idle = 0, iowait = 0, irq = 0, softirq = 0, steal = 0] =
       fields.map(Number)
@@ -46,12 +47,12 @@ export const parseProcessorTimes = (
 const hasProc = (): boolean => existsSync('/proc/stat')
 
 /**
- * The times of the CPUs on which this process may run. Without /proc, and so without a lab, their
- * work is not known.
+ * Reads the times of the CPUs on which this process may run. Without /proc (where no lab can run
+ * either), the busy time is unknown and reported as 0.
  */
 export const processorTimes = (): ProcessorTimes =>
   hasProc()
-    ? parseProcessorTimes(readFileSync('/proc/stat', 'utf8'), allowedProcessors())
+    ? parseProcessorTimes(readFileSync('/proc/stat', 'utf8'), readAllowedCpus())
     : { totalMs: performance.now() * availableParallelism(), busyMs: 0 }
 
 /**

@@ -5,13 +5,13 @@ const goNames: Readonly<Record<string, string>> = {
   aarch64: 'arm64',
 }
 
-/** Converts the output of `uname -m` or process.arch. */
+/** Converts the output of `uname -m` or process.arch to Go's name. */
 export const processorName = (name: string): string => goNames[name] ?? name
 
-/** The spelling of process.arch, which the keys of the cache use. */
-export const nodeArch = (processor: string): string => (processor === 'amd64' ? 'x64' : processor)
+/** Converts Go's name to that of process.arch, which cache keys use. */
+export const nodeArch = (arch: string): string => (arch === 'amd64' ? 'x64' : arch)
 
-/** The types for which all programs of a cluster are released. */
+/** The architectures for which all cluster binaries are released. */
 export const supportedProcessors: readonly string[] = ['amd64', 'arm64']
 
 /** Architecture of this computer: amd64, arm64. */
@@ -19,11 +19,11 @@ export const ownProcessor = (): string => processorName(process.arch)
 
 export const isLinux = (): boolean => process.platform === 'linux'
 
-/** Whether this computer can run the programs of machines with this architecture. */
-export const runsHere = (processor: string): boolean => isLinux() && processor === ownProcessor()
+/** Whether this computer can run Linux binaries of this architecture. */
+export const runsHere = (arch: string): boolean => isLinux() && arch === ownProcessor()
 
 /**
- * The type that is meant if no machine is asked: that of a lab on this computer, or else the most
- * common one of servers.
+ * The architecture to assume when no machine is queried: that of a local lab, or else the most
+ * common server architecture.
  */
 export const defaultProcessor = (): string => (isLinux() ? ownProcessor() : 'amd64')

@@ -1,15 +1,17 @@
+const wireTypes = { varint: 0, lengthDelimited: 2 }
+
 /**
- * Decodes a protobuf message with numbers and byte strings only. The keys are field numbers. Of a
+ * Decodes a protobuf message with numbers and byte strings only. The keys are field numbers. For a
  * repeated field, returns the last value.
  */
 export const fieldsOf = (message: Buffer): Map<number, bigint | Buffer> => {
   const fields = new Map<number, bigint | Buffer>()
-  let at = 0
+  let offset = 0
 
-  const varint = (): bigint => {
+  const readVarint = (): bigint => {
     let value = 0n
-    for (let shift = 0n; at < message.length; shift += 7n) {
-      const byte = message[at++] ?? 0
+    for (let shift = 0n; offset < message.length; shift += 7n) {
+      const byte = message[offset++] ?? 0
       value |= BigInt(byte & 0x7f) << shift
       if (byte < 0x80) break
     }
@@ -17,14 +19,17 @@ export const fieldsOf = (message: Buffer): Map<number, bigint | Buffer> => {
     return value
   }
 
-  while (at < message.length) {
-    const key = Number(varint())
-    if ((key & 7) === 0) {
-      fields.set(key >> 3, varint())
-    } else if ((key & 7) === 2) {
-      const length = Number(varint())
-      fields.set(key >> 3, message.subarray(at, at + length))
-      at += length
+  while (offset < message.length) {
+    const tag = Number(readVarint())
+    const fieldNumber = tag >> 3
+    const wireType = tag & 7
+
+    if (wireType === wireTypes.varint) {
+      fields.set(fieldNumber, readVarint())
+    } else if (wireType === wireTypes.lengthDelimited) {
+      const length = Number(readVarint())
+      fields.set(fieldNumber, message.subarray(offset, offset + length))
+      offset += length
     } else {
       break
     }

@@ -1,4 +1,5 @@
-const decimal: Readonly<Record<string, number>> = {
+/** The power of 1000 (or of 1024, before an `i`) that each SI prefix stands for. */
+const prefixPowers: Readonly<Record<string, number>> = {
   n: -3,
   u: -2,
   m: -1,
@@ -10,16 +11,16 @@ const decimal: Readonly<Record<string, number>> = {
   E: 6,
 }
 
-/** Whether Kubernetes reads the text as a quantity that is not negative. */
+/** Whether the text is a non-negative Kubernetes quantity. */
 export const isQuantity = (text: string): boolean =>
   /^\+?(\d+\.?\d*|\.\d+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?\d+)?$/.test(text)
 
 /**
- * A quantity of Kubernetes, such as `250m`, `1e3` or `2Gi`, in thousandths, so that sums of CPUs
- * are exact.
+ * Parses a Kubernetes quantity such as `250m`, `1e3` or `2Gi` into milli-units, so that sums of CPU
+ * quantities are exact.
  */
 export const parseMilliValue = (quantity = '0'): number => {
   const [, digits, prefix = '', binary] = /^(.*?)(?:([numkKMGTPE])(i)?)?$/.exec(quantity) ?? []
-  const power = decimal[prefix === 'K' ? 'k' : prefix] ?? 0
+  const power = prefixPowers[prefix === 'K' ? 'k' : prefix] ?? 0
   return Math.round(Number(digits) * (binary ? 1024 : 1000) ** power * 1000)
 }

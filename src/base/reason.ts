@@ -1,11 +1,11 @@
-const plainWords: readonly (readonly [RegExp, string])[] = [
+const networkErrorMessages: readonly (readonly [RegExp, string])[] = [
   [/ECONNREFUSED/, 'connection refused'],
   [/ECONNRESET|EPIPE|socket disconnected before secure TLS/, 'connection reset'],
   [/EHOSTUNREACH|ENETUNREACH/, 'no route to host'],
   [/ETIMEDOUT/, 'no answer from the host'],
 ]
 
-const rawReasonOf = (error: unknown): string => {
+const getRawMessage = (error: unknown): string => {
   if (!(error instanceof Error)) return String(error)
   if ('summary' in error && typeof error.summary === 'string') return error.summary
   return error.message || (error as NodeJS.ErrnoException).code || error.name
@@ -16,6 +16,6 @@ const rawReasonOf = (error: unknown): string => {
  * message have a `summary`.
  */
 export const describeError = (error: unknown): string => {
-  const text = rawReasonOf(error)
-  return plainWords.find(([pattern]) => pattern.test(text))?.[1] ?? text
+  const text = getRawMessage(error)
+  return networkErrorMessages.find(([pattern]) => pattern.test(text))?.[1] ?? text
 }

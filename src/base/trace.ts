@@ -5,7 +5,7 @@ export interface Span {
 }
 
 export interface SpanOptions {
-  /** The operation has the terminal, so no reminders are printed while it runs. */
+  /** The operation uses the terminal, so no reminders are printed while it runs. */
   interactive?: boolean
 }
 
@@ -29,7 +29,7 @@ export const setTracer = (next: Tracer | undefined): void => {
 export const startSpan = (describe: () => string, options?: SpanOptions): Span | undefined =>
   tracer?.start(describe(), options)
 
-/** Traces a command until it ends, with its exit status if it has one. See `startSpan`. */
+/** Traces a command until it exits, with its exit status if it has one. See `startSpan`. */
 export const traceCommand = <T extends { exit: number } | undefined>(
   describe: () => string,
   run: () => Promise<T>,

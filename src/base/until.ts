@@ -7,27 +7,27 @@ export interface RetryOptions {
   /** No attempt starts later than this. The first one always starts. */
   withinMs: number
   signal?: AbortSignal | undefined
-  /**
-   * Returns true for errors that mean "not yet". By default there are none: an error ends the wait.
-   */
+  /** Returns true for transient errors, which are retried. By default, every error is thrown. */
   passing?: (error: unknown) => boolean
   clock?: Clock | undefined
 }
 
 /**
- * Calls `attempt` until it returns something other than undefined. After `withinMs`, calls `late`
- * with the last passing error, if there was one; `late` returns the result or throws. Throws the
- * reason of the signal as soon as it aborts.
+ * Polls `attempt` until it returns something other than undefined. After `withinMs`, calls
+ * `onTimeout` with the last transient error, if any; it returns the result or throws. Throws the
+ * signal's reason as soon as it aborts.
  */
 export const until = async <T>(
   { everyMs, withinMs, signal, passing = () => false, clock = realClock }: RetryOptions,
   attempt: () => Promise<T | undefined>,
-  late: (last: unknown) => T,
+  onTimeout: (lastError: unknown) => T,
 ): Promise<T> => {
-  const endMs = clock.nowMs() + withinMs
-  let last: unknown
+  const deadlineMs = clock.nowMs() + withinMs
+  let lastError: unknown
+
   for (;;) {
     signal?.throwIfAborted()
+
     try {
       const value = await attempt()
       if (value !== undefined) return value
@@ -35,10 +35,10 @@ export const until = async <T>(
       signal?.throwIfAborted()
       if (!passing(error)) throw error
       discardError(error)
-      last = error
+      lastError = error
     }
 
-    if (clock.nowMs() + everyMs > endMs) return late(last)
+    if (clock.nowMs() + everyMs > deadlineMs) return onTimeout(lastError)
 
     await clock.sleep(everyMs, signal)
   }

@@ -1,16 +1,16 @@
 import type { Problem } from './problem.js'
 
 /**
- * True = the check passes, False = it does not, Unknown = it could not be checked. Unknown never
+ * True = the check passes, False = it fails, Unknown = it could not be evaluated. Unknown never
  * counts as True.
  */
 export type Verdict = 'True' | 'False' | 'Unknown'
 
-/** Result of one check about the live cluster. */
+/** The result of one health check of a running cluster. */
 export interface CheckResult {
   /** Id of the check, for example `etcd/one-leader`. */
   id: string
-  /** The check as text: "every etcd member agrees on one leader". */
+  /** What the check asserts: "every etcd member agrees on one leader". */
   claim: string
   verdict: Verdict
   /** Short description of the observed facts: "cp-1, cp-2, cp-3 name cp-2, term 4". */
@@ -20,7 +20,7 @@ export interface CheckResult {
    * test that a policy forbids.
    */
   notes?: string[]
-  /** Present if the verdict is not True: code, remedy. */
+  /** The problem code and hint. Present unless the verdict is True. */
   problem?: Problem
   /** The first machine to investigate. */
   machine?: string
@@ -29,8 +29,7 @@ export interface CheckResult {
 }
 
 /**
- * A check that cannot be checked in this cluster, and that no verdict counts. `evidence` is the
- * reason.
+ * A check that does not apply to this cluster and counts towards no verdict. `evidence` says why.
  */
 export interface NotApplicable extends Pick<CheckResult, 'id' | 'claim' | 'evidence'> {
   verdict: 'NotApplicable'

@@ -1,6 +1,6 @@
 /**
- * The description of a cluster that every later stage uses. It is independent of the version of the
- * file: config/ converts each version to it.
+ * The internal model of a cluster. It is independent of the cluster file's apiVersion: config/
+ * converts every version to it.
  */
 
 import type { Observation } from './observation.js'
@@ -60,15 +60,15 @@ export interface MachineSpec extends Settings<'machine'> {
   /** IPv4 address for SSH, etcd peers and the API server. */
   address: string
   /**
-   * The DNS name that the file has in place of the address. It is resolved once; then the recorded
-   * address counts.
+   * The DNS name, if the file gives one instead of an address. It is resolved once; after that, the
+   * recorded address is used.
    */
   hostName?: string
   roles: Role[]
   ssh?: SshAccess
   /**
-   * Its etcd member is a systemd service although it is a control plane, because the file also has
-   * members on separate machines.
+   * This control plane runs etcd as a systemd service instead of a static pod, because the cluster
+   * also has members on separate machines.
    */
   etcdService?: true
 }
@@ -101,7 +101,7 @@ export type HostedService =
 
 /** The control plane runs as pods of another cluster. */
 export interface Hosted {
-  /** The cluster in which the pods run, as in its own file. */
+  /** The cluster that runs the pods, loaded from its own cluster file. */
   host: Cluster
   /** Absolute path of that file. */
   hostFile: string
@@ -115,12 +115,12 @@ export type FlaggedComponent = 'apiServer' | 'controllerManager' | 'scheduler'
 export type ExtraArgs = Partial<Record<FlaggedComponent, Record<string, string>>>
 
 export interface Backups {
-  /** A path on the control planes, or `s3://BUCKET/FOLDER`. */
+  /** A path on the control planes, or `s3://BUCKET/DIR`. */
   folder: string
   everyHours: number
   keep: number
   recipients: string[]
-  /** Address and credentials for `s3://`, on the computer of the operator. */
+  /** Address and credentials for `s3://`, on the operator's computer. */
   credentialsFile?: string
 }
 
@@ -129,7 +129,7 @@ export interface ApiEntry {
   port: number
 }
 
-/** An address that leads to the API through the load balancers. */
+/** An API endpoint that the load balancers serve. */
 export interface RoutedEntry extends ApiEntry {
   /** VRRP router id, 1..255, unique on the network segment. */
   virtualRouterId: number
@@ -140,14 +140,14 @@ export interface Cluster extends Settings<'spec'> {
   /** With a leading v. */
   kubernetesVersion: string
   /**
-   * The file names no version, so `kubernetesVersion` is the default of this quorate. A running
-   * cluster keeps its own (operate/access/place.ts).
+   * The file sets no version, so `kubernetesVersion` is this release's default. A running cluster
+   * keeps its current version (see operate/access/).
    */
   versionByDefault?: true
   /**
-   * The address of the API for all clients: the virtual IP, or the address of the user's own
-   * balancer. `also` = further addresses that lead to the API while clients move from one to
-   * another. If the file has only a name, `address` is that name (`hasOnlyName`).
+   * The control plane endpoint for all clients: the virtual IP, or the user's own load balancer.
+   * `also` lists additional endpoints, served while clients migrate from one to another. If the
+   * file has only a DNS name, `address` holds that name (`isEndpointNameOnly`).
    */
   endpoint: ApiEntry & Settings<'endpoint'> & { also?: RoutedEntry[] }
   balancer: BalancerKind
@@ -174,7 +174,7 @@ export interface Cluster extends Settings<'spec'> {
     usedFrom?: Exclude<Topology, 'user-etcd'>
   }
   dns: Settings<'dns'> & { replicas: number }
-  /** Regular backups by the control planes; absent = none. */
+  /** Scheduled backups by the control planes; absent = none. */
   backup?: Backups
   /** For machines that quorate creates on this computer. Absent = Debian 12. */
   lab?: { os: LabSystem }
@@ -196,7 +196,7 @@ export interface Cluster extends Settings<'spec'> {
   observed?: Observation
 }
 
-/** The content of a file that a setting names. */
+/** The content of a file that a setting refers to. */
 export const fileText = ({ localFiles }: Pick<Cluster, 'localFiles'>, path: string): string => {
   const text = localFiles?.[path]
   if (text === undefined) throw new Error(`${path} was not read with the cluster file`)
@@ -221,8 +221,8 @@ export const nodes = (cluster: Cluster): MachineSpec[] =>
   )
 
 /**
- * Whether a machine is the same in two versions of a cluster. With another address, it is another
- * host with the same name.
+ * Whether two revisions of a cluster describe the same machine. A different address means a
+ * different host, even under the same name.
  */
 export const sameMachine = (
   a: Pick<MachineSpec, 'name' | 'address'>,
@@ -243,45 +243,39 @@ export const getTopology = (cluster: Cluster): Topology => {
   if (cluster.etcd.external) return 'user-etcd'
   if (cluster.etcd.usedFrom) return cluster.etcd.usedFrom
 
-  return etcdMachines(cluster).every((machine) => machine.roles.includes('control-plane'))
-    ? 'stacked'
-    : 'external-etcd'
+  const isStacked = etcdMachines(cluster).every(({ roles }) => roles.includes('control-plane'))
+  return isStacked ? 'stacked' : 'external-etcd'
 }
 
 /**
- * The members that the API servers use. While etcd moves between the control planes and separate
- * machines, there are others.
+ * The etcd members that the API servers use. This is a subset of all members while etcd moves
+ * between the control planes and separate machines.
  */
 export const usedMembers = (cluster: Cluster): MachineSpec[] => {
   const usesPods = getTopology(cluster) === 'stacked'
   return etcdMachines(cluster).filter((member) => hasEtcdPod(member) === usesPods)
 }
 
-/**
- * All addresses that lead to the API. The first one is the endpoint, which the cluster itself uses.
- */
+/** All API endpoints. The first is the primary one, which the cluster itself uses. */
 export const entriesOf = ({
   endpoint: { address, port, also = [] },
   virtualRouterId,
 }: Cluster): [RoutedEntry, ...RoutedEntry[]] => [{ address, port, virtualRouterId }, ...also]
 
-/**
- * The addresses of these entries, each one once: two entries can have the same address and
- * different ports.
- */
+/** The distinct addresses of the API endpoints. Two endpoints can differ only in their port. */
 export const entryAddresses = (cluster: Cluster): string[] => [
-  ...new Set(entriesOf(cluster).map((entry) => entry.address)),
+  ...new Set(entriesOf(cluster).map((endpoint) => endpoint.address)),
 ]
 
-/** The DNS names and further addresses that users may have in their kubeconfigs. */
+/** The DNS names and additional addresses that users may have in their kubeconfigs. */
 export const endpointNames = ({ endpoint: { name, extraNames = [] } }: Cluster): string[] => [
   ...(name ? [name] : []),
   ...extraNames,
 ]
 
 /**
- * Whether the endpoint has no address. Then nodes and quorate connect to the API servers
- * themselves, and only users need the name.
+ * Whether the endpoint has a DNS name but no address. Nodes and quorate then connect directly to
+ * the API servers, and only users need the name.
  */
 export const hasOnlyName = ({ endpoint }: Cluster): boolean => endpoint.address === endpoint.name
 

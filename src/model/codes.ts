@@ -15,13 +15,15 @@ export const codes: Readonly<Record<string, CodeEntry & { name: ProblemName }>> 
       }),
   )
 
-const fill = (template: string, data: Problem['data']): string =>
-  template.replace(/\{(\w+)\}/g, (whole, key: string) => (key in data ? String(data[key]) : whole))
+const fillPlaceholders = (template: string, data: Problem['data']): string =>
+  template.replace(/\{(\w+)\}/g, (placeholder, key: string) =>
+    key in data ? String(data[key]) : placeholder,
+  )
 
-/** A text for all clusters, for the pages about problems. */
-export const forAnyCluster = (text: string): string => fill(text, wordsFor({}))
+/** Fills {apply}, {remove} and {start} in a way that fits any cluster, for the reference pages. */
+export const forAnyCluster = (text: string): string => fillPlaceholders(text, wordsFor({}))
 
-/** The texts of a problem, only for cli/ and report/. */
+/** Returns the texts of a problem for display, with their placeholders filled in. */
 export const describe = (
   problem: Problem,
 ): { title: string; message: string; remedy: string; exit: number } => {
@@ -38,8 +40,8 @@ export const describe = (
 
   return {
     title: entry.title,
-    message: fill(entry.message, data),
-    remedy: fill(entry.remedy, data),
+    message: fillPlaceholders(entry.message, data),
+    remedy: fillPlaceholders(entry.remedy, data),
     exit: entry.exit,
   }
 }

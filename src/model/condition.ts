@@ -3,20 +3,20 @@ import type { Cluster } from './cluster.js'
 /** What a check or a fault requires of a cluster. */
 export interface Condition {
   holds: (cluster: Cluster) => boolean
-  /** Why it is not applicable to a cluster without it. */
+  /** Why the check or fault does not apply if the condition is not met. */
   otherwise: string
 }
 
 /**
- * Holds in the clusters that quorate manages, which have its files, units and objects. `lacks` says
- * which of them is needed.
+ * A condition that only managed clusters meet, because observed clusters do not have quorate's
+ * files, units and objects. `reason` says which of these is needed.
  */
-export const managed = (lacks: string): Condition => ({
+export const managed = (reason: string): Condition => ({
   holds: ({ observed }) => observed === undefined,
-  otherwise: lacks,
+  otherwise: reason,
 })
 
-/** The reason of the first condition that does not hold. */
+/** Returns the reason of the first condition that the cluster does not meet. */
 export const lackOf = (conditions: readonly Condition[], cluster: Cluster): string | undefined =>
   conditions.find(({ holds }) => !holds(cluster))?.otherwise
 

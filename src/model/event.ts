@@ -9,7 +9,7 @@ export interface ClientFigures {
   failed: number
   /** Longest time without a successful request. */
   longestMs: number
-  /** For an application whose requests failed: what its objects show. */
+  /** For an application whose requests failed: the causes found in its Kubernetes objects. */
   causes?: string[]
 }
 
@@ -19,14 +19,14 @@ export interface Load {
   /** Time between two new connections. Outages are accurate to this time. */
   resolutionMs: number
   /**
-   * Why there are fewer requests than at most: this computer has no more CPU time, or the cluster
-   * answered slowly.
+   * Why the request rate is below the maximum: this computer ran out of CPU time, or the cluster
+   * responded slowly.
    */
   limitedBy?: 'processor' | 'cluster'
 }
 
 /**
- * Events during the work of quorate. The terminal, JSON lines and the journal all use this stream.
+ * Progress events of a command. The terminal, JSON lines and the journal all use this stream.
  * `step` is the id of a planned step ('etcd/start/cp-1'), `machine` the lane in which it is drawn.
  */
 export type EventBody =
@@ -119,7 +119,7 @@ export type EventBody =
   | { type: 'clients.measured'; clients: ClientFigures[]; load?: Load; incomplete?: string }
   | { type: 'run.finished'; verb: string; ok: boolean; ms: number; changed: number }
 
-/** `run` is the id of the quorate call that emitted the event. */
+/** `run` is the id of the quorate invocation that emitted the event. */
 export type Event = { v: 1; run: string; seq: number; at: string } & EventBody
 
 /** Accepts events without their common fields, which the run adds (run/journal.ts). */

@@ -18,22 +18,22 @@ export interface ManagedFile extends FileSpec {
   /** Its content appears in no plan, and the machine keeps no record of it. */
   isSecret?: boolean
   /**
-   * This file is a template, and programs read that one, which can contain passwords. Its `content`
-   * throws secret-missing.
+   * Set if this file is a template: the rendered file that components read, which can contain
+   * passwords. Its `content` throws secret-missing if one cannot be read.
    */
   filled?: { path: string; content: () => string; unit?: string }
 }
 
-/** Directory for quorate's own programs and scripts on a machine. Owned by root, not in PATH. */
+/** Directory for quorate's own binaries and scripts on a machine. Owned by root, not in PATH. */
 export const libexec = '/usr/local/libexec/quorate'
 /** Directory for certificates and keys, the same as kubeadm's. */
 export const pkiDir = '/etc/kubernetes/pki'
-/** CAs that the programs of a node trust. */
+/** CAs that the components of a node trust. */
 export const caPath = `${pkiDir}/ca.crt`
 /** Credentials of the kubelet, and the address where it reaches the API. */
 export const kubeletKubeconfig = '/etc/kubernetes/kubelet.conf'
 /**
- * The CA that signs the certificates of kubelets. controller-manager accepts only one certificate
+ * The CA that signs kubelet certificates. controller-manager accepts only one certificate
  * here; ca.crt can have several.
  */
 export const signingCaPath = `${pkiDir}/signing-ca.crt`

@@ -1,2 +1,2 @@
-/** The default of kube-apiserver. */
+/** kube-apiserver's default for --service-node-port-range. */
 export const defaultNodePortRange = '30000-32767'

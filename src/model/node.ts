@@ -6,11 +6,12 @@ export interface DeclaredTaint {
   effect: string
 }
 
-/** Splits KEY=VALUE:EFFECT or KEY:EFFECT. The rules for the cluster file check the parts. */
+/** Splits KEY=VALUE:EFFECT or KEY:EFFECT. Cluster file validation checks the parts. */
 export const parseTaint = (text: string): DeclaredTaint => {
-  const [, key = '', value, given = ''] = /^([^=:]*)(?:=([^:]*))?(?::(.*))?$/s.exec(text) ?? []
+  const [, key = '', value, rawEffect = ''] = /^([^=:]*)(?:=([^:]*))?(?::(.*))?$/s.exec(text) ?? []
   const effect =
-    taintEffects.find((candidate) => candidate.toLowerCase() === given.toLowerCase()) ?? given
+    taintEffects.find((candidate) => candidate.toLowerCase() === rawEffect.toLowerCase()) ??
+    rawEffect
   return { key, ...(value ? { value } : {}), effect }
 }
 
@@ -19,11 +20,11 @@ export const taintEffects: readonly string[] = ['NoSchedule', 'PreferNoSchedule'
 export const taintText = ({ key, value, effect }: DeclaredTaint): string =>
   `${key}${value ? `=${value}` : ''}:${effect}`
 
-/** The taints that the cluster file gives to a machine. */
+/** The taints that the cluster file declares for a machine. */
 export const taintsInFile = ({ taints = [] }: MachineSpec): DeclaredTaint[] =>
   taints.map(parseTaint)
 
-/** Those that keep away every pod without a toleration. */
+/** The declared taints that block every pod without a matching toleration. */
 export const repellingTaints = (machine: MachineSpec): DeclaredTaint[] =>
   taintsInFile(machine).filter(({ effect }) => effect !== 'PreferNoSchedule')
 

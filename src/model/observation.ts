@@ -1,8 +1,8 @@
 import type { Timing } from './timing.js'
 
 /**
- * What starts a program: a systemd service by its full name, or kubelet from a manifest. Neither =
- * something else, or unknown.
+ * What starts a component: a systemd unit (full name), or the kubelet from a static pod manifest.
+ * Neither is set if it is something else, or unknown.
  */
 export interface StartedBy {
   unit?: string
@@ -21,15 +21,13 @@ export interface ObservedProxy extends StartedBy {
   config: string
   /** haproxy's stats socket, if it has one. */
   socket?: string
-  /**
-   * The backend of the API servers, and the machine of each of its servers by the server's name.
-   */
+  /** The backend of the API servers. `servers` maps each server name to its machine. */
   backend?: { name: string; servers: Record<string, string> }
-  /** The kind of its check of the API servers, as `doctor` reads it. Absent = it has none. */
+  /** How it health-checks the API servers, as `doctor` reads it. Absent if it does not. */
   check?: 'connect' | 'hello' | 'handshake' | 'http' | 'custom'
 }
 
-/** Where the programs of a machine are. A program that the machine does not have is absent. */
+/** How the components of a machine are set up. Those that it does not have are absent. */
 export interface ObservedMachine {
   /** Why quorate could not log in. Such a machine has its roles and no further facts. */
   noLogin?: string
@@ -45,7 +43,7 @@ export interface ObservedMachine {
   /** What else a fault of this machine would disturb: "keepalived also holds 192.0.2.20". */
   otherTraffic?: string
   /**
-   * A program that reacts to failures on this machine in ways that quorate cannot predict:
+   * Software that reacts to failures on this machine in ways that quorate cannot predict:
    * "Pacemaker".
    */
   resourceManager?: string
@@ -59,25 +57,25 @@ export interface ObservedFinding {
   at?: { file: string; line: number }
   message: string
   consequence: string
-  /** The program would not start again with its files. */
+  /** The component would fail to restart with its current files. */
   cannotStart?: true
-  /** The faults of a drill that show it. */
+  /** The drill faults that demonstrate the finding. */
   faults: string[]
   /** The longest outage by fault; null = until repaired. */
   outageMs?: Record<string, number | null>
 }
 
 /**
- * How a cluster that quorate did not build differs from its own. In such a `Cluster`, `balancer` is
- * `external` unless keepalived holds the endpoint in front of haproxy or nginx, the network plugin
- * is `none`, and `kubernetesVersion` may be one that quorate does not install.
+ * How a cluster that quorate did not build differs from a managed one. In such a `Cluster`,
+ * `balancer` is `external` unless keepalived holds the endpoint in front of haproxy or nginx, the
+ * network plugin is `none`, and `kubernetesVersion` may be one that quorate does not install.
  */
 export interface Observation {
-  /** When it was surveyed. */
+  /** When discovery ran. */
   at: string
   /** The hosts that the user named. */
   named: string[]
-  /** From its configuration, and the defaults of its programs. `getTiming` returns it. */
+  /** Derived from the cluster's configuration and component defaults. `getTiming` returns it. */
   timing: Timing
   /** By name, for every machine of the cluster. */
   machines: Record<string, ObservedMachine>

@@ -19,12 +19,12 @@ export interface MachineFacts {
    * (systemd-resolved).
    */
   resolvConf?: string
-  /** Absent = the packages and paths of Debian. */
+  /** The distribution family. Absent means Debian's packages and paths. */
   family?: 'rhel'
   memoryBytes: number
   /** Free bytes on the file system of /var/lib. */
   diskFreeBytes: number
-  /** The same for /var/lib/etcd, if it is a disk of its own. */
+  /** The same for /var/lib/etcd, if it is a separate disk. */
   etcdDiskFreeBytes?: number
   /**
    * The machine's clock minus this computer's, in milliseconds. Only the part that is certain,
@@ -35,18 +35,18 @@ export interface MachineFacts {
   addresses: Record<string, string[]>
   /** sha256 in hex of every managed file that exists. */
   files: Record<string, string>
-  /** Configuration files that quorate wrote. Other programs may write files at the same paths. */
+  /** Configuration files that quorate wrote. Other tools may write files at the same paths. */
   written: string[]
   /** systemd ActiveState by unit name: active, inactive, failed, activating. */
   units: Record<string, string>
-  /** systemd units whose program was replaced after they started. Undefined = none. */
+  /** systemd units whose binary was replaced after they started. Undefined = none. */
   outdated?: string[]
   /**
    * Units of kubelet, etcd and load balancers that do not start at boot, or do not exist. Undefined
    * = none.
    */
   disabled?: string[]
-  /** Versions of installed programs by name: {"kubelet": "v1.36.3"}. */
+  /** Versions of installed binaries by name: {"kubelet": "v1.36.3"}. */
   versions: Record<string, string>
 }
 
@@ -103,20 +103,20 @@ export interface BackendFacts {
   checkStatus: string
 }
 
-/** Something that a person has told the manager of the virtual IP. */
+/** A manual constraint in the virtual IP manager, such as a standby or a ban in Pacemaker. */
 export interface Restriction {
   what: string
-  /** The command that ends it. */
+  /** The command that lifts it. */
   undo: string
   /** Whether it keeps the balancer from taking over. */
   blocks: boolean
 }
 
-/** The view of one balancer, where a majority decides on the virtual IP. */
+/** One balancer's view of the quorum, in clusters where a majority assigns the virtual IP. */
 export interface VoteFacts {
   /** Whether it is part of a majority. */
   quorate: boolean
-  /** Why there are no further facts. */
+  /** Why the other fields could not be read. */
   error?: string
   /** The balancers that it is connected with, including itself. */
   seen?: string[]
@@ -143,7 +143,7 @@ export interface BalancerFacts {
    * keepalived.
    */
   vrrpState?: string
-  /** These three are absent if unknown, and unless a majority decides on the virtual IP. */
+  /** These three are set only if known, and only if a majority assigns the virtual IP. */
   vote?: VoteFacts
   restrictions?: Restriction[]
   encrypted?: boolean
@@ -169,20 +169,17 @@ export interface NodeFacts {
   ipv6PodCidr?: string
   kubeletVersion: string
   internalIp?: string
-  /** The name of its machine in a cloud. */
+  /** The cloud provider's ID of the machine. */
   providerId?: string
   unschedulable: boolean
-  /** A user's taint with the effect NoExecute leaves only pods on it that tolerate this taint. */
+  /** The user has set a NoExecute taint, so only pods that tolerate it run here. */
   reserved?: true
-  /**
-   * Keys of the taints that keep pods away, without those that Kubernetes and quorate set for a
-   * while.
-   */
+  /** Keys of the taints that block pods, except the temporary ones of Kubernetes and quorate. */
   taints?: string[]
   /** It has the taint node.kubernetes.io/out-of-service. */
   fenced?: true
   /**
-   * Conditions that report a lack of something: DiskPressure, MemoryPressure, PIDPressure,
+   * Active node conditions: DiskPressure, MemoryPressure, PIDPressure,
    * NetworkUnavailable.
    */
   pressure?: string[]
@@ -218,7 +215,7 @@ export interface Observed {
   balancers: BalancerFacts[]
   /** Machines that have the virtual IP now. */
   virtualIpHolders: string[]
-  /** The same for each further address in `endpoint.also`. */
+  /** The same for each additional address in `endpoint.also`. */
   otherHolders?: Record<string, string[]>
   /** Result of /readyz through the endpoint. */
   endpoint?: { ready: boolean; error?: string; latencyMs?: number }

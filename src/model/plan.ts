@@ -3,7 +3,7 @@ import type { Problem } from './problem.js'
 /** Except in `any`, two steps of one lane never run at the same time, to protect the quorum. */
 export type Lane = 'any' | 'etcd-membership' | 'etcd-disk'
 export type Risk = 'none' | 'restart' | 'failover' | 'destructive'
-/** Functions that a step interrupts for a moment. */
+/** What a step briefly interrupts. `entry` is the API endpoint. */
 export type Interrupted = 'entry' | 'etcd' | 'api-server' | 'kubelet' | 'pods'
 export type StepState = 'done' | 'todo' | 'blocked'
 
@@ -12,11 +12,11 @@ export interface Difference {
   /** The path of a file, or an object as `Kind namespace/name`. */
   of: string
   action: 'create' | 'update' | 'delete'
-  /** From the live version to the wanted one, as a unified diff without a header. */
+  /** From the live version to the desired one, as a unified diff without a header. */
   lines: string[]
 }
 
-/** What a person changed in a file or an object since quorate last wrote it. */
+/** A manual edit of a file or an object since quorate last wrote it. */
 export interface Edit {
   of: string
   /**
@@ -36,18 +36,18 @@ export interface Edit {
 /** What an application loses through a step. That requires --accept-loss. */
 export interface Loss {
   /**
-   * `replica`: its last ready replica, without a place for another one. `pod`: a pod that no
+   * `replica`: its last ready replica, with no node for a replacement. `pod`: a pod that no
    * controller replaces. `objects`: those of a kind or a namespace. `connections`: those that a
    * NetworkPolicy does not allow.
    */
   loses: 'replica' | 'pod' | 'volume' | 'address' | 'objects' | 'connections'
   /** `Kind namespace/name`. */
   application: string
-  /** The refusal, with the cause and the remedy. */
+  /** The refusal, with the cause and the hint. */
   problem: Problem
 }
 
-/** What a step finds before it runs. The guards judge it before the first step of a change. */
+/** The predicted effects of a step. The guards evaluate them before the change starts. */
 export interface Effects {
   differences?: Difference[]
   edits?: Edit[]
@@ -55,7 +55,8 @@ export interface Effects {
 }
 
 /**
- * One step as data: the work, the machine and the dependencies. Ids are paths: phase/verb/machine.
+ * One step as data: the work, the machine and the dependencies. Ids are paths:
+ * phase/action/machine.
  */
 export interface PlannedStep extends Effects {
   id: string
@@ -75,7 +76,7 @@ export interface PlannedStep extends Effects {
    * The step is blocked because its state could not be observed. An earlier step may repair that.
    */
   unobserved?: true
-  /** The step is done now. It runs if the steps before it make it necessary. */
+  /** The step has nothing to do yet. It runs if earlier steps make it necessary. */
   conditional?: true
 }
 
@@ -85,7 +86,7 @@ export interface PlannedStep extends Effects {
  */
 export interface Batch {
   machines: string[]
-  /** Checks that must hold before these machines are changed. Empty if they do not serve now. */
+  /** Checks that must pass before these machines are changed. Empty if they do not serve now. */
   gate: string[]
   /**
    * Predicted outage of new connections to the API, from the timing profile. highMs null = until
@@ -102,9 +103,7 @@ export interface Plan {
   steps: PlannedStep[]
   /** Order of the change if the cluster serves users. Empty if all machines may change at once. */
   batches: Batch[]
-  /**
-   * The change of the Kubernetes version, if the file contains another one than the cluster runs.
-   */
+  /** Set if the Kubernetes version in the file differs from the running one. */
   version?: { from: string; to: string }
   /**
    * The round of the change that is completed before these steps: new machines join before others
@@ -115,7 +114,7 @@ export interface Plan {
   later?: Plan[]
   /** What this round does. Absent if the change has only one. */
   aim?: string
-  /** Workers that do not respond. The steps leave them out. */
+  /** Unreachable workers, which the steps skip. */
   leftOut?: string[]
   /** Why the command would refuse this change. */
   refusals?: Problem[]

@@ -9,13 +9,11 @@ export interface Position {
   path?: string
 }
 
-/**
- * A problem that the user can fix, as data. cli/ and report/ create its text with model/codes.ts.
- */
+/** An error or warning that the user can act on, as data. model/codes.ts renders its text. */
 export interface Problem {
   code: string
   severity: 'error' | 'warning'
-  /** Values for the {placeholders} in message and remedy. */
+  /** Values for the {placeholders} in `message` and `remedy`. */
   data: Record<string, string | number>
   at?: Position
   machine?: string
@@ -29,7 +27,7 @@ export interface CodeEntry {
   title: string
   /** Sentence with {placeholders}. */
   message: string
-  /** What to do or type next, with {placeholders}. */
+  /** The hint: what to do or type next, with {placeholders}. */
   remedy: string
   explain: string
   /** Exit status of the command if this problem ends it. */
@@ -59,8 +57,8 @@ export class ProblemError extends Error {
     const { code, data } = this.problem
     if (data.timeoutMs !== undefined) return `no answer within ${data.timeoutMs} ms`
 
-    const words = data.reason ?? data.message ?? data.said ?? data.stderr
-    if (words !== undefined && words !== '') return String(words).trim().slice(-300)
+    const detail = data.reason ?? data.message ?? data.said ?? data.stderr
+    if (detail !== undefined && detail !== '') return String(detail).trim().slice(-300)
 
     return data.exit === undefined
       ? code
@@ -71,23 +69,25 @@ export class ProblemError extends Error {
 export const problem = (
   name: ProblemName,
   data: Problem['data'] = {},
-  rest: { at?: Position; machine?: string; severity?: Problem['severity'] } = {},
+  context: { at?: Position; machine?: string; severity?: Problem['severity'] } = {},
 ): Problem => ({
   code: problemCodes[name],
-  severity: rest.severity ?? 'error',
+  severity: context.severity ?? 'error',
   data,
-  ...(rest.at ? { at: rest.at } : {}),
-  ...(rest.machine ? { machine: rest.machine } : {}),
+  ...(context.at ? { at: context.at } : {}),
+  ...(context.machine ? { machine: context.machine } : {}),
 })
 
 export const problemError = (
   name: ProblemName,
   data: Problem['data'] = {},
-  rest: { at?: Position; machine?: string; cause?: unknown } = {},
-): ProblemError => new ProblemError(problem(name, data, rest), { cause: rest.cause })
+  context: { at?: Position; machine?: string; cause?: unknown } = {},
+): ProblemError => new ProblemError(problem(name, data, context), { cause: context.cause })
 
 /** Throws one problem as a ProblemError, and several as an AggregateError of them. */
 export const requireNone = (problems: readonly Problem[]): void => {
-  const [first, ...more] = problems.map((problem) => new ProblemError(problem))
-  if (first) throw more.length === 0 ? first : new AggregateError([first, ...more])
+  const [first, ...others] = problems.map((problem) => new ProblemError(problem))
+  if (!first) return
+
+  throw others.length === 0 ? first : new AggregateError([first, ...others])
 }

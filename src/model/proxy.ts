@@ -1,6 +1,6 @@
 /**
- * The program that forwards connections to the API servers. src/virtual-ip/ has the programs that
- * move the address to it.
+ * The proxy that forwards connections to the API servers. src/virtual-ip/ covers the components
+ * that move the virtual IP between proxies.
  */
 
 import type { Cluster } from './cluster.js'

@@ -2,8 +2,8 @@ import type { Verdict } from './check.js'
 import type { BalancerKind, Role } from './cluster.js'
 
 /**
- * When a part was observed, and from when on it must not count as current. Milliseconds since the
- * epoch, on this computer's clock.
+ * When a part of the snapshot was observed, and when it becomes stale. Both are milliseconds since
+ * the epoch, on the local clock.
  */
 export interface Seen {
   atMs: number
@@ -15,7 +15,7 @@ export const isCurrent = (part: Seen | undefined, nowMs: number): boolean =>
 
 export interface WatchedCluster {
   name: string
-  /** The version of Kubernetes that the cluster should run. */
+  /** The Kubernetes version that the cluster should run. */
   version: string
   /** `address:port`. */
   endpoint: string
@@ -47,7 +47,7 @@ export interface WatchedProxy extends Seen {
   running: boolean
   /**
    * `machine` is the name of the server in the proxy's configuration. Empty if the proxy does not
-   * tell.
+   * report its backends.
    */
   backends: { machine: string; up: boolean }[]
   /** `ready`, or why it cannot take over the virtual IP. */
@@ -56,12 +56,12 @@ export interface WatchedProxy extends Seen {
 
 export interface WatchedNode extends Seen {
   ready: boolean
-  /** Of its kubelet. */
+  /** The kubelet version. */
   version: string
   cordoned: boolean
 }
 
-/** A part is absent if the machine does not have it, or if it was never seen. */
+/** A part is absent if the machine does not have it, or if it was never observed. */
 export interface WatchedMachine {
   name: string
   address: string
@@ -77,11 +77,11 @@ export interface WatchedMachine {
 
 export interface WatchedVirtualIp extends Seen {
   address: string
-  /** The balancers that have it and respond. One in a healthy cluster. */
+  /** The reachable balancers that hold the address. Exactly one in a healthy cluster. */
   holders: string[]
-  /** The balancers that do not respond. They may have it or not. */
+  /** The unreachable balancers, which may or may not hold it. */
   silent: string[]
-  /** When the watcher last saw it on another balancer than before. */
+  /** When the watcher last saw the address move to another balancer. */
   movedAtMs?: number
 }
 
@@ -90,7 +90,7 @@ export type LayerName = 'etcd' | 'api-server' | 'balancer'
 export interface WatchedLayer extends Seen {
   layer: LayerName
   total: number
-  /** Those that were seen to serve. */
+  /** The number of instances that were observed serving. */
   serving: number
   needed: number
   /**
@@ -106,7 +106,7 @@ export interface WatchedCheck {
   verdict: Verdict | 'NotApplicable'
   evidence: string
   notes?: string[]
-  /** When the oldest of its facts were seen. A check whose facts are stale is Unknown. */
+  /** When the oldest of its facts was observed. A check whose facts are stale is Unknown. */
   atMs?: number
   /**
    * These four are present if the verdict is False or Unknown. `remedy` is text, with the commands
@@ -124,8 +124,8 @@ export interface Due {
   /** For example "/etc/kubernetes/pki/apiserver.crt on cp-1". */
   what: string
   /**
-   * When it last happened: the newest backup, proof or drill, the oldest thing set aside. Absent =
-   * never, or not this kind.
+   * The time of the latest backup, test restore (`proof`) or drill, or of the oldest item set
+   * aside. Absent if there is none, and for the other kinds.
    */
   lastMs?: number
   /** When it expires or is expected next. Absent = no deadline. */
@@ -137,7 +137,7 @@ export interface Due {
 
 /** What `quorate plan` would do. */
 export interface Drift extends Seen {
-  /** The number of steps. 0 = the cluster is as its file says. */
+  /** The number of steps. 0 = the cluster matches its file. */
   steps: number
   /** The number of files and objects that a person has edited. */
   edits: number
@@ -151,11 +151,11 @@ export interface Drift extends Seen {
  */
 export interface Snapshot {
   v: 1
-  /** When this value was made. */
+  /** When the snapshot was taken. */
   atMs: number
   cluster: WatchedCluster
   machines: WatchedMachine[]
-  /** Also absent if the cluster has none. */
+  /** Absent if unknown, or if the cluster has no virtual IP. */
   virtualIp?: WatchedVirtualIp
   /** /readyz through the endpoint. */
   endpoint?: Seen & { ready: boolean; latencyMs?: number; reason?: string }
@@ -164,11 +164,11 @@ export interface Snapshot {
    * absent if the lease has expired.
    */
   leases?: Seen & { items: { name: string; holder?: string; transitions: number }[] }
-  /** Without the layers that the cluster does not have, or that were not seen yet. */
+  /** Omits layers that the cluster does not have, or that have not been observed yet. */
   layers: WatchedLayer[]
   checks?: Seen & { items: WatchedCheck[] }
   due?: Seen & { items: Due[] }
   drift?: Drift
-  /** What keeps the watcher itself from looking, such as a cluster file with an error. */
+  /** Errors that keep the watcher itself from polling, such as an invalid cluster file. */
   troubles: string[]
 }

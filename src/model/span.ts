@@ -25,10 +25,10 @@ export const unbounded = (because: string): Span => ({
  * `because` is that of the slowest.
  */
 export const slowestOf = (...spans: readonly Span[]): Span =>
-  spans.reduce((worst, one) => ({
-    lowMs: Math.max(worst.lowMs, one.lowMs),
-    highMs: Math.max(worst.highMs, one.highMs),
-    because: one.highMs > worst.highMs ? one.because : worst.because,
+  spans.reduce((worst, current) => ({
+    lowMs: Math.max(worst.lowMs, current.lowMs),
+    highMs: Math.max(worst.highMs, current.highMs),
+    because: current.highMs > worst.highMs ? current.because : worst.because,
   }))
 
 /** Two phases in sequence: detection, then reaction. */

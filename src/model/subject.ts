@@ -1,6 +1,6 @@
 /**
- * The cluster that this process works on, for remedies: a lab has other commands than existing
- * hosts. `file` as the user typed it.
+ * The cluster that this process works on. Hints depend on it, because a lab needs different
+ * commands than existing hosts. `file` is the cluster file as the user typed it.
  */
 export const subject: { place?: 'lab' | 'hosts' | undefined; file?: string | undefined } = {}
 
@@ -12,18 +12,22 @@ export const wordsFor = ({
   place,
   file,
 }: typeof subject): { apply: string; remove: string; start: string } => {
-  const command = (...words: string[]): string =>
-    [
-      'quorate',
-      ...words.slice(0, 1),
-      ...(file === undefined ? [] : [file]),
-      ...words.slice(1),
-    ].join(' ')
+  const fileArgs = file === undefined ? [] : [file]
+  const formatCommand = (name: string, ...flags: string[]): string =>
+    ['quorate', name, ...fileArgs, ...flags].join(' ')
 
-  const remove = command('apply', '--remove-machines')
-  if (place === 'lab') return { apply: command('up'), remove: command('up'), start: command('up') }
+  if (place === 'lab') {
+    const up = formatCommand('up')
+    return { apply: up, remove: up, start: up }
+  }
+
+  const remove = formatCommand('apply', '--remove-machines')
   if (place === 'hosts') {
-    return { apply: command('apply'), remove, start: 'turn the machine on, or repair its network' }
+    return {
+      apply: formatCommand('apply'),
+      remove,
+      start: 'turn the machine on, or repair its network',
+    }
   }
 
   const inLab = '(in a lab: quorate up)'

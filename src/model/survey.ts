@@ -1,7 +1,8 @@
 /**
- * What was read from files, hosts and the API of any cluster, as plain data. From a live cluster it
- * contains no private key and no login of a kubeconfig: they read `hiddenValue`. A key for Secrets
- * reads `hiddenValue` and its digest. Other passwords in files are still there.
+ * The result of discovery: what was read from the files, hosts and API of any cluster, as plain
+ * data. For a live cluster, private keys and kubeconfig credentials are replaced by
+ * `redactedValue`, and Secret encryption keys by `redactedValue` plus their digest. Other passwords
+ * in files are not redacted.
  */
 
 import type { MachineSpec, Role, SshAccess } from './cluster.js'
@@ -11,14 +12,14 @@ import type { EtcdFacts } from './observed.js'
 export const hiddenValue = 'REDACTED'
 
 export interface DiscoveredFile {
-  /** On a live host: absolute. */
+  /** Absolute on a live host. */
   path: string
   text: string
   /** It was found in a directory that the user has named. */
   isFound?: true
 }
 
-/** The programs whose processes a survey lists. */
+/** The components whose processes discovery lists. */
 export const discoveredPrograms = [
   'kube-apiserver',
   'kube-controller-manager',
@@ -43,7 +44,7 @@ export const discoveredPrograms = [
 
 export type DiscoveredProgram = (typeof discoveredPrograms)[number]
 
-/** The main process of a program. */
+/** The main process of a component. */
 export interface DiscoveredProcess {
   program: DiscoveredProgram
   argv: string[]
@@ -52,7 +53,7 @@ export interface DiscoveredProcess {
    * variables and its configuration file.
    */
   flags: Record<string, string>
-  /** Path of the program, in its container if it has one. */
+  /** Path of the binary, in its container if it has one. */
   executable: string
   /**
    * Paths on the host, by the name of each flag that names a file or directory. In a container,
@@ -71,9 +72,9 @@ export interface DiscoveredProcess {
 }
 
 export interface DiscoveredCertificate {
-  /** Of the file, or of the kubeconfig that contains it. */
+  /** The certificate file, or the kubeconfig that embeds the certificate. */
   path: string
-  /** Of a file with CAs, each has an entry. Of other files, only the first certificate. */
+  /** A CA bundle yields one entry per certificate. Other files yield only their first. */
   pem: string
   /** Common name. */
   subject: string
@@ -89,7 +90,7 @@ export interface LiveHost {
    * was reached.
    */
   address: string
-  /** The login that has worked, for the cluster file. */
+  /** The SSH login that worked, for the cluster file. */
   login: Pick<MachineSpec, 'hostName' | 'ssh'>
   hostname: string
   /** ID and VERSION_ID of os-release: `debian 12`. */
@@ -100,18 +101,18 @@ export interface LiveHost {
   addresses: Record<string, string[]>
   processes: DiscoveredProcess[]
   /**
-   * Programs that do not run although they have a static pod or an enabled service, as these would
-   * start them.
+   * Components that are not running despite a static pod manifest or an enabled service, described
+   * as they would be started.
    */
   stopped: DiscoveredProcess[]
   /**
-   * The services of these programs that exist, also stopped ones, by full name. `files`: the unit
+   * The systemd units of these components, including stopped ones, by full name. `files`: the unit
    * and its drop-ins.
    */
   units: Record<string, { active: boolean; enabled: boolean; files: string[] }>
   /**
-   * Of installed programs, as they print it: `{ kubelet: 'v1.34.3', kubeadm: 'v1.34.3', containerd:
-   * '1.6.20', haproxy: '2.6.12' }`.
+   * The versions that the installed binaries report: `{ kubelet: 'v1.34.3', kubeadm: 'v1.34.3',
+   * containerd: '1.6.20', haproxy: '2.6.12' }`.
    */
   versions: Record<string, string>
   /** Listening TCP sockets. The address of a wildcard is `*`. */
@@ -130,9 +131,9 @@ export interface LiveHost {
   digests: Record<string, string>
   /** The number of keys in each file with which the API server verifies tokens. */
   publicKeys: Record<string, number>
-  /** The programs that keepalived's configuration names, by path. null = it does not exist. */
+  /** The scripts that the keepalived configuration refers to, by path. null = it does not exist. */
   scripts: Record<string, { mode: number; owner: string } | null>
-  /** What the host resolves the names of API servers in its files to. */
+  /** The API server names in the host's files, with the addresses that it resolves them to. */
   resolved: Record<string, string[]>
 }
 
@@ -162,16 +163,16 @@ export interface DiscoveredObject {
   [field: string]: any
 }
 
-/** Every list is absent if the login may not read it; `unexamined` then says so. */
+/** What was read from the API. A list is absent if access was denied; `unexamined` records that. */
 export interface DiscoveredApi {
-  /** The URL that was asked. */
+  /** The URL that was queried. */
   server: string
   /** gitVersion: v1.34.3. */
   version?: string
   /** The certificate that this server presented. */
   certificate?: DiscoveredCertificate
   nodes?: DiscoveredObject[]
-  /** In kube-system, with the mirrors of static pods. */
+  /** In kube-system, including mirror pods. */
   pods?: DiscoveredObject[]
   /** In all namespaces, so that they include the network plugin. */
   daemonSets?: DiscoveredObject[]
@@ -181,15 +182,15 @@ export interface DiscoveredApi {
   services?: DiscoveredObject[]
   /** In all namespaces. */
   networkPolicies?: DiscoveredObject[]
-  /** The network policies in the own kinds of Calico and Cilium. */
+  /** Network policies that are Calico or Cilium custom resources. */
   pluginPolicies?: DiscoveredObject[]
   /** In kube-system. */
   disruptionBudgets?: DiscoveredObject[]
   /** The addresses behind the Service default/kubernetes, as ADDRESS:PORT. */
   apiServers?: string[]
   /**
-   * `data` by name, of those that exist: kubeadm-config, kubelet-config, kube-proxy, coredns,
-   * cilium-config, cluster-info.
+   * The `data` of these ConfigMaps by name, where they exist: kubeadm-config, kubelet-config,
+   * kube-proxy, coredns, cilium-config, cluster-info.
    */
   configMaps: Record<string, Record<string, string>>
 }
@@ -207,7 +208,7 @@ export interface UnreachedHost {
 }
 
 export interface Discovery {
-  /** How many files in the given directories are no text. */
+  /** The number of non-text files in the given directories. */
   unrelated?: number
   hosts: DiscoveredHost[]
   /**
@@ -224,21 +225,21 @@ export interface Discovery {
 
 export const processOf = (
   host: DiscoveredHost,
-  program: DiscoveredProgram,
+  component: DiscoveredProgram,
 ): DiscoveredProcess | undefined =>
-  host.live?.processes.find((process) => process.program === program)
+  host.live?.processes.find((process) => process.program === component)
 
-/** Also if it is stopped. */
+/** Like `findRunningProcess`, but also finds a component that is stopped. */
 export const programOf = (
   host: DiscoveredHost,
-  program: DiscoveredProgram,
+  component: DiscoveredProgram,
 ): DiscoveredProcess | undefined =>
-  processOf(host, program) ?? host.live?.stopped.find((one) => one.program === program)
+  processOf(host, component) ?? host.live?.stopped.find((process) => process.program === component)
 
 export const textOf = (host: DiscoveredHost, path: string | undefined): string | undefined =>
   host.files.find((file) => file.path === path)?.text
 
 export const hasAddress = ({ live }: DiscoveredHost, address: string): boolean =>
-  Object.values(live?.addresses ?? {}).some((list) =>
-    list.some((one) => one.split('/')[0] === address),
+  Object.values(live?.addresses ?? {}).some((cidrs) =>
+    cidrs.some((cidr) => cidr.split('/')[0] === address),
   )

@@ -14,7 +14,7 @@ export interface View {
   snapshot: Snapshot
   /** The running change or drill, or else the last one. */
   activity?: Activity
-  /** The latest first. */
+  /** Newest first. */
   reports: ReportLink[]
 }
 
@@ -30,7 +30,7 @@ export interface Activity {
   run: string
   /** `apply`, `upgrade`, `drill`, ... */
   verb: string
-  /** `killed`: its process has ended without a result. */
+  /** `killed`: its process has exited without a result. */
   state: 'running' | 'done' | 'failed' | 'killed'
   startedAt: string
   /** Time of its last event. */
@@ -38,9 +38,9 @@ export interface Activity {
   /** Counts steps, or the faults of a drill. `total` is 0 until there is a plan, and can grow. */
   done: number
   total: number
-  /** Steps that run now. */
+  /** Steps in progress. */
   running: { title: string; machine?: string; since: string }[]
-  /** The last steps that changed something or failed, and warnings. The latest last. */
+  /** The last steps that changed something or failed, and warnings. Oldest first. */
   log: {
     at: string
     level: 'done' | 'warning' | 'failed'
@@ -48,9 +48,9 @@ export interface Activity {
     machine?: string
     code?: string
   }[]
-  /** The fault that a drill tests now. `phase` is in words. `predictedMs` null = no limit. */
+  /** The fault that a drill tests now. `phase` is display text. `predictedMs` null = no limit. */
   fault?: { title: string; victims: string[]; phase: string; predictedMs: number | null }
-  /** The faults that a drill has tested, the latest last. */
+  /** The faults that a drill has tested, oldest first. */
   faults: {
     n: number
     title: string

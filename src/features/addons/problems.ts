@@ -1,13 +1,15 @@
 import type { CodeEntries } from '../../model/problem.js'
 
+/** Problems with add-ons: Helm charts, manifests, NetworkPolicies and MetalLB. */
 export const addonCodes = {
   'Q1770 chart-source-unclear': {
     title: 'A chart has no clear source',
     message: 'the chart of {name} cannot be found: {reason}',
     remedy: 'write chart, repository and version, or only path',
-    explain: `A chart comes from a repository (chart, repository and version), from a registry (chart: oci://HOST/PATH and version), from
-a repository that you added to helm (chart: REPO/NAME and version), or from this computer (path). The version must be
-exact, so that the same file always installs the same chart.`,
+    explain: `A chart comes from a repository (chart, repository and version), from a registry
+(chart: oci://HOST/PATH and version), from a repository that you added to helm (chart: REPO/NAME and
+version), or from this computer (path). The version must be exact, so that the same file always
+installs the same chart.`,
     exit: 2,
   },
   'Q1771 addon-repeated': {
@@ -19,74 +21,78 @@ exact, so that the same file always installs the same chart.`,
     exit: 2,
   },
   'Q1772 policies-need-routed': {
-    title: 'The add-on for NetworkPolicies needs the plugin routed',
-    message: 'spec.addons.networkPolicies is only for the network plugin routed',
+    title: 'The NetworkPolicy add-on needs the routed plugin',
+    message: 'spec.addons.networkPolicies is only for the routed network plugin',
     remedy: 'remove spec.addons.networkPolicies, and let your network plugin enforce the policies',
-    explain: `Other plugins enforce NetworkPolicies themselves, or send packets on ways that kube-network-policies does not see. If it
-suits your plugin, list its manifest in spec.addons.manifests.`,
+    explain: `Other plugins enforce NetworkPolicies themselves, or send packets along paths that
+kube-network-policies does not see. If it suits your plugin, list its manifest in
+spec.addons.manifests.`,
     exit: 2,
   },
   'Q2801 addon-needs-go': {
-    title: 'An optional part has to be compiled',
+    title: 'An optional component has to be compiled',
     message: 'quorate compiles {names} from Go modules, and this computer has no Go 1.21 or newer',
     remedy:
       'install Go (https://go.dev/dl/), or import a bundle from a computer that has it; for an add-on, you can also use its chart in spec.addons.charts',
-    explain: `quorate installs only programs whose digests it knows. For some add-ons, etcd 3.5 and 3.7, it knows those of their sources, and not those
-of their official images. The other programs still come from their releases.`,
+    explain: `quorate installs only binaries whose digests it knows. For some add-ons, etcd 3.5 and
+3.7, it knows the digests of the sources, but not of the official images. The other binaries still
+come from their releases.`,
     exit: 2,
   },
   'Q4540 addon-not-applied': {
     title: 'An object of an add-on was not applied',
     message: '{of} was not applied: {reason}',
     remedy: 'correct the cause, then run {apply}',
-    explain: `quorate applies all other objects, and deletes none of these add-ons until all are applied. It tries again until
-spec.addons.timeoutSeconds if a kind or a namespace does not exist yet, or a webhook does not respond. The change of the
-machines does not depend on add-ons.`,
+    explain: `quorate applies all other objects, and deletes none of these add-ons until all are
+applied. It tries again until spec.addons.timeoutSeconds if a kind or a namespace does not exist
+yet, or a webhook does not respond. Changes to the machines do not depend on add-ons.`,
     exit: 1,
   },
   'Q4541 addon-not-ready': {
     title: 'An add-on did not become ready',
     message: 'not ready after {seconds} s: {reasons}',
     remedy: 'find the cause with quorate kubectl -- get events -A, correct it, then run {apply}',
-    explain: `The objects are applied and stay. If the add-on only needs longer, for example to pull its images, raise
-spec.addons.timeoutSeconds. The change of the machines does not depend on add-ons.`,
+    explain: `The objects are applied and stay. If the add-on only needs longer, for example to pull
+its images, raise spec.addons.timeoutSeconds. Changes to the machines do not depend on add-ons.`,
     exit: 1,
   },
   'Q4542 helm-missing': {
     title: 'helm is not installed',
-    message: 'the release {release} has to change, and this computer has no program helm',
+    message: 'the release {release} has to change, and helm is not installed on this computer',
     remedy: 'install helm (https://helm.sh/docs/intro/install/), then run {apply}',
     explain:
-      'quorate runs the helm in your PATH, with your repositories and logins. It needs helm only if a release has to change.',
+      'quorate runs the helm in your PATH, with your repositories and credentials. It needs helm only if a release has to change.',
     exit: 1,
   },
   'Q4543 helm-failed': {
     title: 'helm has failed',
     message: 'helm {verb} of {release} has failed: {said}',
     remedy: 'correct the cause, then run {apply}',
-    explain: `quorate does not roll a release back, because the new version may have migrated data. To go back, restore the previous
-version and values in the cluster file. If the release only needs longer, raise spec.addons.timeoutSeconds. The change of
-the machines does not depend on add-ons.`,
+    explain: `quorate does not roll a release back, because the new version may have migrated data.
+To go back, restore the previous version and values in the cluster file. If the release only needs
+longer, raise spec.addons.timeoutSeconds. Changes to the machines do not depend on add-ons.`,
     exit: 1,
   },
   'Q4544 addon-removal-loses': {
-    title: 'The removal of an add-on would lose something',
-    message: '{application} has left the cluster file, and deleting it would lose {what}',
+    title: 'The removal of an add-on would lose data or a function',
+    message: '{application} is no longer in the cluster file, and deleting it would lose {what}',
     remedy: 'put it back, or add --accept-loss. To keep it: {keep}',
-    explain: `quorate deletes what leaves spec.addons. It asks first, unless the object and all that is deleted with it are of
-kinds that are known to hold no data. Volumes, CustomResourceDefinitions and custom resources are not. It also asks for
-a namespace, ConfigMap or Secret in which others have stored something, and for what may be the network plugin.`,
+    explain: `quorate deletes what you remove from spec.addons. It asks first, unless the object and
+all that is deleted with it are of kinds that are known to hold no data. Volumes,
+CustomResourceDefinitions and custom resources are not. It also asks for a namespace, ConfigMap or
+Secret in which others have stored something, and for what may be the network plugin.`,
     exit: 1,
   },
   'Q4545 kernel-without-queue': {
     title: 'The kernel cannot enforce NetworkPolicies',
     message:
-      'spec.addons.networkPolicies needs the statement queue of nftables, which the kernel {kernel} of {of} lacks',
+      'spec.addons.networkPolicies needs the nftables queue statement, which the kernel {kernel} of {of} does not support',
     remedy:
       'run there: sudo modprobe nft_queue. If that fails, boot a kernel with CONFIG_NFT_QUEUE, or remove spec.addons.networkPolicies',
-    explain: `The kernel hands the first packet of a connection to kube-network-policies through a queue. Without it, no policy has an
-effect. The kernels of Debian and Ubuntu have the module nft_queue. After an upgrade of the kernel, a host may need a reboot
-to load it. The machines of a lab use the kernel of this computer.`,
+    explain: `The kernel hands the first packet of a connection to kube-network-policies through a
+queue. Without it, no policy has an effect. The kernels of Debian and Ubuntu have the module
+nft_queue. After a kernel upgrade, a host may need a reboot to load it. The machines of a lab use
+the kernel of this computer.`,
     exit: 1,
   },
   'Q4546 policy-takes-effect': {
@@ -95,8 +101,9 @@ to load it. The machines of a lab use the kernel of this computer.`,
       '{application} has had no effect so far. With spec.addons.networkPolicies, it drops the connections that it does not allow',
     remedy:
       'read it: quorate kubectl -- describe networkpolicy -n {namespace} {name}. Then correct or delete it, or add --accept-loss',
-    explain: `The plugin routed alone ignores NetworkPolicies, so nobody has noticed if one forbids a connection that an application
-needs, such as to DNS. Charts often bring policies of their own. Connections that are open stay open.`,
+    explain: `The routed plugin alone ignores NetworkPolicies, so nobody has noticed if one forbids
+a connection that an application needs, such as to DNS. Charts often bring policies of their own.
+Connections that are open stay open.`,
     exit: 1,
   },
   'Q5224 addon-down': {
@@ -104,8 +111,9 @@ needs, such as to DNS. Charts often bring policies of their own. Connections tha
     message: '{evidence}',
     remedy:
       'find the cause with quorate kubectl -- describe; {apply} restores objects that were deleted',
-    explain: `A Deployment, StatefulSet or DaemonSet of spec.addons has fewer ready pods than it should, an object is missing, or a
-release has failed. No change, upgrade or drill waits for this check.`,
+    explain: `A Deployment, StatefulSet or DaemonSet of spec.addons has fewer ready pods than it
+should, an object is missing, or a release has failed. No change, upgrade or drill waits for this
+check.`,
     exit: 4,
   },
   'Q4336 address-leaves-pool': {
@@ -114,8 +122,9 @@ release has failed. No change, upgrade or drill waits for this check.`,
       '{application} has the address {address}, which is not in the new spec.loadBalancer.addressPool',
     remedy:
       'add {address}/32 to the pool, or add --accept-loss and tell the clients the new address',
-    explain: `MetalLB takes an address from a Service as soon as no pool contains it. The Service gets another address if one is free,
-and none if it asks for this one. Clients and DNS records that use the address stop working.`,
+    explain: `MetalLB takes an address from a Service as soon as no pool contains it. The Service
+gets another address if one is free, and none if it requests this one. Clients and DNS records that
+use the address stop working.`,
     exit: 1,
   },
   'Q4337 address-loses-metallb': {
@@ -123,16 +132,17 @@ and none if it asks for this one. Clients and DNS records that use the address s
     message:
       '{application} has the address {address} from MetalLB, which would be removed because the file has no spec.loadBalancer',
     remedy: 'put spec.loadBalancer back, change the type of the Service, or add --accept-loss',
-    explain: `quorate removes MetalLB when spec.loadBalancer leaves the file. Then no node announces the addresses of its pools, including
-those of pools that you have created. Clients and DNS records that use them stop working.`,
+    explain: `quorate removes MetalLB when spec.loadBalancer is removed from the file. Then no node
+announces the addresses of its pools, including those of pools that you have created. Clients and
+DNS records that use them stop working.`,
     exit: 1,
   },
   'Q4512 component-switched-off': {
     title: 'CoreDNS or kube-proxy would be removed',
     message: '{field} is false, so {component} would be removed: {consequence}',
     remedy: 'have its replacement ready and add --accept-loss, or remove the field',
-    explain: `Every application depends on these components. quorate deletes their objects, and the rules of kube-proxy on each node. To
-get a component back, remove the field and apply the file.`,
+    explain: `Every application depends on these components. quorate deletes their objects, and the
+kube-proxy rules on each node. To get a component back, remove the field and apply the file.`,
     exit: 1,
   },
 } satisfies CodeEntries

@@ -1,40 +1,42 @@
 import type { CodeEntries } from '../../model/problem.js'
 
-/** The keys of Secrets. */
+/** Problems with the encryption of Secrets at rest. */
 export const encryptionCodes = {
   'Q4522 encryption-change-unsafe': {
     title: 'Data would become unreadable',
     message: 'with the new encryption configuration, {reason}',
     remedy: '{next}',
-    explain: `The first provider of a resource encrypts, and all of them decrypt. Without a configuration, there is only identity.
-API servers restart one after another, so change the provider or key in separate steps, and apply each:
+    explain: `The first provider of a resource encrypts, and all of them decrypt. Without a
+configuration, there is only identity. API servers restart one at a time, so change the provider or
+key in separate steps, and apply each:
 
-  1. Add the new one after the present one.
-  2. Move the new one to the first place.
+  1. Add the new one after the current one.
+  2. Move the new one to the first position.
   3. Write all objects again: quorate kubectl get secrets -A -o json | quorate kubectl replace -f -
   4. Remove the previous one. If only identity is left, you can remove the file.`,
     exit: 2,
   },
   'Q7101 encryption-keys-outdated': {
-    title: 'Outdated keys for Secrets',
-    message: 'this control plane has newer keys for Secrets than {path}; nothing was changed',
+    title: 'Outdated Secret encryption keys',
+    message: 'this control plane has newer Secret encryption keys than {path}; nothing was changed',
     remedy: 'fetch them: quorate adopt {address}',
-    explain: `Another operator has changed the keys, or the state directory is an older copy. With the keys of this computer, the API
-servers could not read the stored Secrets. For a lab, copy /etc/kubernetes/encryption-keys.json from the machine.`,
+    explain: `Another operator has changed the keys, or the state directory is an older copy. With
+the keys of this computer, the API servers could not read the stored Secrets. For a lab, copy
+/etc/kubernetes/encryption-keys.json from the machine.`,
     exit: 1,
   },
   'Q7102 encryption-keys-missing': {
-    title: 'Keys for Secrets missing',
+    title: 'Secret encryption keys missing',
     message: 'the cluster encrypts its Secrets, and {path} does not exist; nothing was changed',
     remedy: 'fetch the keys from a control plane with quorate adopt USER@HOST, or restore a backup',
-    explain: `A new key could not read the stored Secrets. Each control plane has the keys in /etc/kubernetes/encryption-keys.json, and
-so does each backup.`,
+    explain: `A new key could not read the stored Secrets. Each control plane has the keys in
+/etc/kubernetes/encryption-keys.json, and so does each backup.`,
     exit: 1,
   },
   'Q7103 encryption-keys-in-use': {
     title: "Secrets need quorate's keys",
     message:
-      'Secrets are encrypted with the keys of the hardened profile, which your encryption-provider-config lacks; nothing was changed',
+      'Secrets are encrypted with the keys of the hardened profile, which are missing from your encryption-provider-config; nothing was changed',
     remedy:
       'first use a file without the profile and without your flag, which decrypts them. Then add both',
     explain:
@@ -47,23 +49,24 @@ so does each backup.`,
       'the hardened profile would replace your encryption-provider-config ({where}); nothing was changed',
     remedy:
       'keep your flag encryption-provider-config in the cluster file; the profile then leaves the encryption to you',
-    explain: `With quorate's keys, the API servers could not read the Secrets that yours have encrypted. To change to quorate's keys, put
-the provider identity first in your configuration, write all Secrets again, and apply a file without your flag and without the
-profile. Then add the profile.`,
+    explain: `With quorate's keys, the API servers could not read the Secrets that yours have
+encrypted. To change to quorate's keys, put the provider identity first in your configuration, write
+all Secrets again, and apply a file without your flag and without the profile. Then add the
+profile.`,
     exit: 1,
   },
   'Q7105 secret-not-rewritten': {
-    title: 'A Secret cannot be written again',
-    message: 'the Secret {secret} could not be written again: {reason}',
+    title: 'A Secret cannot be rewritten',
+    message: 'the Secret {secret} could not be rewritten: {reason}',
     remedy:
       'remove the cause, often an admission webhook or policy, and run the same command again',
-    explain: `A Secret gets another key when it is written. Until all have it, the API servers keep the previous key too, so every Secret
-stays readable.`,
+    explain: `A Secret gets another key when it is written. Until all have it, the API servers keep
+the previous key too, so every Secret stays readable.`,
     exit: 1,
   },
   'Q7106 secrets-not-encrypted': {
-    title: 'No key to replace',
-    message: 'quorate has no key for the Secrets of {cluster}, because {reason}',
+    title: 'No encryption key to rotate',
+    message: 'quorate has no encryption key for the Secrets of {cluster}, because {reason}',
     remedy:
       'to encrypt them with a key of the profile, set spec.security.profile to hardened and run {apply}',
     explain:
@@ -72,8 +75,9 @@ stays readable.`,
   },
   'Q7107 keys-changed-during-backup': {
     title: 'Keys changed during a backup',
-    message: 'the keys for Secrets changed while the backup was made, so it was not saved',
-    remedy: 'create the backup again when the other command has ended',
+    message:
+      'the Secret encryption keys changed while the backup was being created, so it was not saved',
+    remedy: 'create the backup again when the other command has finished',
     explain: 'A backup must contain the keys of all Secrets in its snapshot.',
     exit: 1,
   },
@@ -84,7 +88,7 @@ stays readable.`,
     remedy:
       'restore it from a computer that operated the cluster at that time, or restore a backup',
     explain:
-      'A backup contains the keys of its Secrets. A snapshot of etcd does not, so the state directory keeps previous keys.',
+      'A backup contains the keys of its Secrets. An etcd snapshot does not, so the state directory keeps previous keys.',
     exit: 1,
   },
 } satisfies CodeEntries

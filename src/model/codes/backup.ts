@@ -1,25 +1,28 @@
 import type { CodeEntries } from '../problem.js'
 
+/** Problems when creating, verifying or restoring backups. */
 export const backupCodes = {
   'Q4111 backup-key-unusable': {
     title: 'Key for backups not usable',
     message: 'cannot use {key} for backups: {reason}',
     remedy:
       'pass a file created by age-keygen with --key, a file with the passphrase with --passphrase-file, or a public key (age1...) with --recipient',
-    explain: `Backups are encrypted in the format of the program age. Without --recipient or --passphrase-file, quorate uses
-the key of this computer: backup-key.txt in its state directory.
+    explain: `Backups are encrypted in the age format. Without --recipient or --passphrase-file,
+quorate uses the key of this computer: backup-key.txt in its state directory.
 
-The public key (age1...) encrypts backups and is not secret. The secret key (AGE-SECRET-KEY-...) decrypts them.`,
+The public key (age1...) encrypts backups and is not secret. The secret key (AGE-SECRET-KEY-...)
+decrypts them.`,
     exit: 2,
   },
   'Q4112 backup-key-wrong': {
     title: 'Wrong key for this backup',
     message: 'the key or passphrase cannot decrypt {name}',
     remedy: 'pass the key with which it was created: --key FILE, or --passphrase-file FILE',
-    explain: `Without --key, quorate tries the key of this computer. A backup from another computer needs the key of that
-computer: copy its backup-key.txt and pass it with --key.
+    explain: `Without --key, quorate tries the key of this computer. A backup from another computer
+needs the key of that computer: copy its backup-key.txt and pass it with --key.
 
-Nobody can decrypt a backup without its key. Store a copy of the key in another place than the backups and the cluster.`,
+Nobody can decrypt a backup without its key. Store a copy of the key separately from the backups and
+the cluster.`,
     exit: 1,
   },
   'Q4113 backup-damaged': {
@@ -27,24 +30,25 @@ Nobody can decrypt a backup without its key. Store a copy of the key in another 
     message: '{name} cannot be used: {reason}',
     remedy:
       'use another backup; quorate backup list shows them. Then check the disk or the copy of this one',
-    explain: `The file ends early, or its content does not match its checksums. etcd would accept incomplete data without an
-error, so quorate restores nothing from this file.`,
+    explain: `The file ends early, or its content does not match its checksums. etcd would accept
+incomplete data without an error, so quorate restores nothing from this file.`,
     exit: 1,
   },
   'Q4114 backup-too-new': {
     title: 'Backup of a newer version of quorate',
     message: '{name} has format version {version}, which this version of quorate does not support',
     remedy: 'use the version of quorate that created the backup, or a newer one',
-    explain: `docs/reference/backup-format.md describes the format. quorate can read backups of all earlier versions.`,
+    explain: `docs/reference/backup-format.md describes the format. quorate can read backups of all
+earlier versions.`,
     exit: 1,
   },
   'Q4115 backup-place-unusable': {
     title: 'Cannot use the directory for backups',
     message: '{place}: {reason}',
     remedy:
-      'check the directory, its free space and its permissions; for USER@HOST:FOLDER, that ssh USER@HOST works without a password prompt',
-    explain: `quorate writes a backup to a temporary file and renames it when it is complete, so an incomplete backup never has
-the name of a complete one.`,
+      'check the directory, its free space and its permissions; for USER@HOST:DIR, that ssh USER@HOST works without a password prompt',
+    explain: `quorate writes a backup to a temporary file and renames it when it is complete, so an
+incomplete backup never has the name of a complete one.`,
     exit: 1,
   },
   'Q4119 backup-bucket-unusable': {
@@ -52,23 +56,24 @@ the name of a complete one.`,
     message: '{place}: {reason}',
     remedy:
       'check the bucket, AWS_ENDPOINT_URL, AWS_REGION and the credentials; quorate explain Q4119 lists all settings',
-    explain: `quorate reads address and credentials for s3:// where other programs read them. The first value found is used:
+    explain: `quorate reads address and credentials for s3:// where other tools read them. The first
+value found is used:
   credentials  AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN; or the profile AWS_PROFILE in ~/.aws/credentials
   server       AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL; or endpoint_url in the profile; default: Amazon S3
   region       AWS_REGION, AWS_DEFAULT_REGION; or region in the profile; default: us-east-1
-  authorities  AWS_CA_BUNDLE; or ca_bundle in the profile; default: those of this computer
+  CAs          AWS_CA_BUNDLE; or ca_bundle in the profile; default: those of this computer
   proxy        HTTPS_PROXY, unless NO_PROXY names the server
 
 A backup appears in the bucket only when it is complete.`,
     exit: 1,
   },
   'Q4120 backup-file-missing': {
-    title: 'File of the control plane missing in the backup',
+    title: 'Control plane file missing from the backup',
     message:
-      'cannot read {path}, which the flag {flag} of the API server names; no backup was made',
+      'cannot read {path}, which the API server flag {flag} refers to; no backup was created',
     remedy: 'put the file on all control planes, or correct spec.controlPlane.extraArgs',
-    explain: `A backup contains the files that your flags of the API server name. Without the keys in encryption-provider-config, for
-example, nobody could read the Secrets in the backup.`,
+    explain: `A backup contains the files that your API server flags refer to. Without the keys in
+encryption-provider-config, for example, nobody could read the Secrets in the backup.`,
     exit: 1,
   },
   'Q4116 backup-of-another-cluster': {
@@ -77,10 +82,11 @@ example, nobody could read the Secrets in the backup.`,
       '{name} is a backup of {backup}, with other certificate authorities than the cluster {cluster}; nothing was changed',
     remedy:
       'choose a backup of this cluster. To build the cluster of the backup, use its own machines or empty ones',
-    explain: `A restore replaces all data of a cluster. With data and keys of another cluster, every node and user would lose
-access.
+    explain: `A restore replaces all data of a cluster. With data and keys of another cluster, every
+node and user would lose access.
 
-If the cluster was created again under the same name, its older backups belong to the previous one.`,
+If the cluster was created again under the same name, its older backups belong to the previous
+one.`,
     exit: 1,
   },
   'Q4121 restore-unfinished': {
@@ -88,21 +94,22 @@ If the cluster was created again under the same name, its older backups belong t
     message:
       'a restore was interrupted: some machines have stopped for the data of the backup, others may have the previous data; nothing was changed',
     remedy: 'restore again: quorate restore {backup}',
-    explain: `A restore stops all control planes before it replaces their data. If it is interrupted in between, quorate does not start
-the stopped machines: they would create a second etcd cluster.
+    explain: `A restore stops all control planes before it replaces their data. If it is interrupted
+in between, quorate does not start the stopped machines: they would create a second etcd cluster.
 
-The restore can run again, also with another backup of the cluster. The previous data of each machine stays in
-/var/lib/etcd/before-restore-TIME.`,
+The restore can run again, also with another backup of the cluster. The previous data of each
+machine stays in /var/lib/etcd/before-restore-TIME.`,
     exit: 1,
   },
   'Q4122 restore-incomplete': {
     title: 'Restore not completed',
     message: '{claim}: failed. {evidence}',
     remedy: 'quorate {next}',
-    explain: `A restore was interrupted. Some machines may still have the previous data, or run pods that are not in the backup.
+    explain: `A restore was interrupted. Some machines may still have the previous data, or run pods
+that are not in the backup.
 
-While some machines have the previous data, only another quorate restore can continue. After that, quorate apply (in a lab:
-quorate up) completes the restore.`,
+While some machines have the previous data, only another quorate restore can continue. After that,
+quorate apply (in a lab: quorate up) completes the restore.`,
     exit: 4,
   },
   'Q4117 backup-version-unsupported': {
@@ -111,7 +118,8 @@ quorate up) completes the restore.`,
       '{name} contains data of {program} {have}, which {program} {want} cannot read; nothing was changed',
     remedy:
       'restore it with the version of quorate that created it ({quorate}), then upgrade the cluster. If you gave a cluster file, first check spec.kubernetesVersion in it',
-    explain: `etcd and the API server can read data of their own minor version and of the previous one.`,
+    explain: `etcd and the API server can read data of their own minor version and of the previous
+one.`,
     exit: 1,
   },
   'Q4118 backup-not-proven': {
@@ -119,8 +127,9 @@ quorate up) completes the restore.`,
     message: '{name} was restored on this computer, but {reason}',
     remedy:
       'create a new backup and test it too. If it fails the same way, report the error with both messages',
-    explain: `quorate backup verify --restore builds the cluster of the backup in a lab on this computer and runs all health checks
-there. A backup that passes can replace the cluster after a total loss.
+    explain: `quorate backup verify --restore builds the cluster of the backup in a lab on this
+computer and runs all health checks there. A backup that passes can replace the cluster after a
+total loss.
 
 The real cluster was not touched, and the lab was deleted.`,
     exit: 4,

@@ -7,16 +7,18 @@ export const editCodes = {
     message: 'somebody changed {of}, and quorate has a new version',
     remedy:
       'quorate plan shows both changes. Undo the edit, or add --overwrite, which sets it aside',
-    explain: `quorate looks for edits before its first change. Each step looks again before it writes, because somebody can edit a
-file or an object while a command runs. The edit is still there.`,
+    explain: `quorate checks for edits before its first change. Each step checks again before it
+writes, because somebody can edit a file or an object while a command runs. The edit is still
+there.`,
     exit: 1,
   },
   'Q4332 edit-set-aside': {
     title: 'An edit was overwritten',
     message: 'replacing the edited {of}; the edited version is in {folder}',
     remedy: 'make the edit again if you still need it',
-    explain: `With --overwrite, quorate replaces files and objects that somebody changed. It first copies the edited version to the
-folder, on the machine that the warning names. Only root can read the directory.`,
+    explain: `With --overwrite, quorate replaces files and objects that somebody changed. It first
+copies the edited version to the directory, on the machine that the warning names. Only root can
+read the directory.`,
     exit: 1,
   },
   'Q4333 unrecorded-set-aside': {
@@ -24,9 +26,10 @@ folder, on the machine that the warning names. Only root can read the directory.
     message:
       'replacing {of}, last written by an earlier version of quorate; the previous content is in {folder}',
     remedy: 'if you had edited any of these, make the edit again; it is kept from now on',
-    explain: `quorate finds edits by comparing a file or an object with a record of what it last wrote. Earlier versions kept no such
-record, so their own content cannot be distinguished from an edit. quorate replaces it and keeps a copy, on the
-machine that the warning names. This happens once.`,
+    explain: `quorate finds edits by comparing a file or an object with a record of what it last
+wrote. Earlier versions kept no such record, so their own content cannot be distinguished from an
+edit. quorate replaces it and keeps a copy, on the machine that the warning names. This happens
+once.`,
     exit: 1,
   },
   'Q4334 configuration-taken-back': {
@@ -35,12 +38,13 @@ machine that the warning names. This happens once.`,
       '{unit} did not become healthy with the new files ({reason}). It runs again with the previous {files}. Its log:\n{log}',
     remedy:
       'correct the cause in the cluster file or on the machine, then run the same command again',
-    explain: `After quorate has changed the files of a machine, it waits until each unit runs with them. If one does not, the machine
-gets its previous files back, and the change stops before the next machine. Machines that were changed earlier keep the
-new files. Certificates, keys and programs are never rolled back.
+    explain: `After quorate has changed the files of a machine, it waits until each unit runs with
+them. If one does not, the machine gets its previous files back, and the change stops before the
+next machine. Machines that were changed earlier keep the new files. Certificates, keys and binaries
+are never rolled back.
 
-The kubelet and containerd are healthy only if the node would survive a reboot, a new pod works there, and its
-applications are ready again. With --accept-loss, the applications do not count.
+The kubelet and containerd are healthy only if the node would survive a reboot, a new pod works
+there, and its applications are ready again. With --accept-loss, the applications do not count.
 
 A drop-in of your own can conflict with a new file. To list all files of a unit:
   quorate ssh MACHINE -- systemctl cat UNIT`,
@@ -49,26 +53,28 @@ A drop-in of your own can conflict with a new file. To list all files of a unit:
   'Q4335 take-back-failed': {
     title: 'A unit is healthy neither with the new nor with the previous files',
     message:
-      '{unit} did not become healthy with the new files ({reason}), and going back to the previous {files} did not help ({failures}). Its log:\n{log}',
+      '{unit} did not become healthy with the new files ({reason}), and rolling back to the previous {files} did not help ({failures}). Its log:\n{log}',
     remedy:
       'find the cause with journalctl -u {unit} on the machine, correct it, then run the same command again',
-    explain: `The cause is probably not in these files. Certificates, keys and programs are never rolled back, so it can be one of
-them, or something else on the machine, such as a full disk or a port in use. The change has stopped before the next
-machine.`,
+    explain: `The cause is probably not in these files. Certificates, keys and binaries are never
+rolled back, so it can be one of them, or something else on the machine, such as a full disk or a
+port in use. The change has stopped before the next machine.`,
     exit: 1,
   },
   'Q4338 node-worse-with-programs': {
-    title: 'A node is worse off with its new programs',
-    message: 'the node is worse off than before it got new programs: {reason}',
+    title: 'A node is degraded with its new binaries',
+    message: 'the node is less healthy than before it got new binaries: {reason}',
     remedy:
-      'correct the cause and run the same command again; after an upgrade of Kubernetes, you can also run quorate upgrade --back',
-    explain: `A node with a new kubelet, containerd or runc must be able to reboot and to run a new pod, and its applications must be
-ready again. The change has stopped before the next node. Programs are never rolled back, and neither is the configuration
-that came with them. The next run tests this node again. With --accept-loss, the applications do not count.
+      'correct the cause and run the same command again; after a Kubernetes upgrade, you can also run quorate upgrade --back',
+    explain: `A node with a new kubelet, containerd or runc must be able to reboot and to run a new
+pod, and its applications must be ready again. The change has stopped before the next node. Binaries
+are never rolled back, and neither is the configuration that came with them. The next run tests this
+node again. With --accept-loss, the applications do not count.
 
-A frequent cause is a setting of the kubelet that was added together with the version. Remove it from the cluster file.
+A frequent cause is a kubelet setting that was added together with the version. Remove it from the
+cluster file.
 
-If new pods fail on a worker in an upgrade of Kubernetes, it stays cordoned until they work.`,
+If new pods fail on a worker in a Kubernetes upgrade, it stays cordoned until they work.`,
     exit: 1,
   },
 } satisfies CodeEntries

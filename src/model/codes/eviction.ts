@@ -10,12 +10,12 @@ export const evictionCodes = {
     message:
       '{application} would lose its last ready replica on {node}, because no other node fits ({why})',
     remedy: 'give it another node or another replica, or add --accept-loss: then it {consequence}',
-    explain: `The application has no ready replica on the other nodes, and the scheduler could not place one there. quorate compares
-taints and tolerations, nodeSelector, node affinity, required pod anti-affinity, the node affinity of volumes, requested
-resources and host ports.
+    explain: `The application has no ready replica on the other nodes, and the scheduler could not
+place one there. quorate compares taints and tolerations, nodeSelector, node affinity, required pod
+anti-affinity, the node affinity of volumes, requested resources and host ports.
 
-With --accept-loss, a reboot or an upgrade leaves the pod on its node, where it continues with its volumes. A drain or a
-removal evicts it, and its replacement stays Pending until a node fits.`,
+With --accept-loss, a reboot or an upgrade leaves the pod on its node, where it continues with its
+volumes. A drain or a removal evicts it, and its replacement stays Pending until a node fits.`,
     exit: 1,
   },
   'Q4302 pods-return-to-node': {
@@ -24,8 +24,9 @@ removal evicts it, and its replacement stays Pending until a node fits.`,
       'pods started on {node} again after their eviction, because they tolerate the taint node.kubernetes.io/unschedulable or set nodeName: {pods}',
     remedy:
       'narrow their tolerations or scale them down, and drain again. {node} stays cordoned until: quorate machine uncordon {node}',
-    explain: `A toleration with the operator Exists and without a key tolerates every taint, including the one of a cordon. The
-scheduler can then put the replacement of an evicted pod on the same node. quorate does not evict it again. All other pods have left.`,
+    explain: `A toleration with the operator Exists and without a key tolerates every taint,
+including the one of a cordon. The scheduler can then put the replacement of an evicted pod on the
+same node. quorate does not evict it again. All other pods have left.`,
     exit: 1,
   },
   'Q4303 pods-held-by-silent-node': {
@@ -33,8 +34,9 @@ scheduler can then put the replacement of an evicted pod on the same node. quora
     message: 'the kubelet of {node} does not report, so these pods have not moved: {pods}',
     remedy:
       'start the kubelet (quorate ssh {node} -- systemctl start kubelet). If the machine is dead: quorate machine fence {node}',
-    explain: `Only the kubelet can confirm that a pod has ended. Until it does, a StatefulSet starts no replacement and volumes stay
-attached, because the pod may still run and write. The node stays cordoned.
+    explain: `Only the kubelet can confirm that a pod has terminated. Until it does, a StatefulSet
+starts no replacement and volumes stay attached, because the pod may still run and write. The node
+stays cordoned.
 
 quorate machine fence makes sure that the machine is off, and then releases its pods and volumes.`,
     exit: 1,
@@ -44,19 +46,20 @@ quorate machine fence makes sure that the machine is off, and then releases its 
     message: 'systemctl reboot failed, so the services of the machine were started again: {reason}',
     remedy:
       'see what prevents it: quorate ssh {machine} -- systemd-inhibit --list. Then run the same command again',
-    explain: `A program can hold an inhibitor lock, for example during a package upgrade, or reboot.target can be masked. The node accepts
-pods again, and quorate reboots no other machine.`,
+    explain: `A process can hold an inhibitor lock, for example during a package upgrade, or
+reboot.target can be masked. The node accepts pods again, and quorate reboots no other machine.`,
     exit: 1,
   },
   'Q4421 pod-not-recreated': {
     title: 'Pod that its controller could not create again',
     message: 'pod {pod} runs, but {application} could not start another one: {reason}',
     remedy: 'remove this cause, or use --accept-loss',
-    explain: `Pod Security, admission policies, quotas and webhooks only judge new pods. A running pod also keeps its copy of a
-ConfigMap or Secret that was deleted. So an application can run for months although its pods cannot be created again, and
-the next eviction ends it.
+    explain: `Pod Security, admission policies, quotas and webhooks apply only to new pods. A
+running pod also keeps its copy of a ConfigMap or Secret that was deleted. So an application can run
+for months although its pods cannot be created again, and the next eviction takes it down.
 
-quorate asks the API server for such a pod in a dry run, which stores nothing. To see the limits of a namespace:
+quorate creates such a pod in a server-side dry run, which stores nothing. To see the limits of a
+namespace:
   kubectl get namespace NAMESPACE --show-labels
   kubectl -n NAMESPACE get resourcequotas,limitranges`,
     exit: 1,
@@ -64,11 +67,12 @@ quorate asks the API server for such a pod in a dry run, which stores nothing. T
   'Q4422 webhook-blocks-itself': {
     title: 'Admission webhook that must admit its own pod',
     message:
-      'pod {pod} is the only server of the webhook {webhook}, which would have to admit its successor',
+      'pod {pod} is the only server of the webhook {webhook}, which would have to admit its replacement',
     remedy:
       'add a second replica, or exclude the namespace {namespace} in the namespaceSelector of the webhook',
-    explain: `The webhook evaluates new pods, also those in its own namespace, and its failurePolicy is Fail. Without its only pod,
-the API server rejects all of these pods. That includes the next pod of the webhook, so it would never return.
+    explain: `The webhook evaluates new pods, also those in its own namespace, and its failurePolicy
+is Fail. Without its only pod, the API server rejects all of these pods. That includes the next pod
+of the webhook, so it would never return.
 
 To find the webhook:
   kubectl get mutatingwebhookconfigurations,validatingwebhookconfigurations`,

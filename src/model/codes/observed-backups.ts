@@ -1,5 +1,6 @@
 import type { CodeEntries } from '../problem.js'
 
+/** Q84: backups of observed clusters. */
 export const observedBackupCodes = {
   'Q8401 backup-of-observed-cluster': {
     title: 'Backup of an observed cluster',
@@ -7,7 +8,8 @@ export const observedBackupCodes = {
       '{name} is the backup of a cluster that quorate only observed, so it has no cluster file to build machines from',
     remedy:
       'extract it and restore it with etcdutl and kubeadm; quorate explain Q8401 has the steps',
-    explain: `The backup has the data of etcd, and the keys and the configuration of the machines. To extract it:
+    explain: `The backup has the etcd data, and the keys and the configuration of the machines. To
+extract it:
   age --decrypt -i KEY BACKUP | tar xz
 
 quorate backup create names the file with the key. Then:
@@ -23,8 +25,9 @@ If quorate has taken the cluster over since, it restores the snapshot itself:
     title: 'Keys not read',
     message: 'the keys of the cluster could not be read from any control plane: {reason}',
     remedy: 'make one control plane reachable over SSH; quorate status shows which respond',
-    explain: `This computer does not store the certificate authorities of an observed cluster, or the keys of its Secrets.
-The data of etcd alone does not bring a cluster back, so no backup was written.`,
+    explain: `This computer does not store the certificate authorities of an observed cluster, or
+the keys of its Secrets. The etcd data alone does not bring a cluster back, so no backup was
+written.`,
     exit: 1,
   },
 } satisfies CodeEntries

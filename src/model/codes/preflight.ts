@@ -6,25 +6,26 @@ export const preflightCodes = {
     title: 'Operating system not supported',
     message: '{os} is not supported: {reason}',
     remedy: 'install Debian 12 or 13. To try this system anyway: quorate apply --allow-untested-os',
-    explain: `quorate installs packages with apt or dnf, and relies on recent versions of systemd, haproxy and nftables.
-On other systems, the installation could fail in the middle.`,
+    explain: `quorate installs packages with apt or dnf, and relies on recent versions of systemd,
+haproxy and nftables. On other systems, the installation could fail in the middle.`,
     exit: 1,
   },
   'Q4230 operating-system-not-tried': {
-    title: 'Operating system not tried',
-    message: '{os} has what quorate needs, but quorate was not tried on it',
+    title: 'Operating system not tested',
+    message: '{os} has what quorate needs, but quorate was not tested on it',
     remedy:
-      'rehearse on hosts that serve nobody. If something fails, please send the archive of: quorate report',
-    explain: `quorate was tried on Debian 12 and 13. For Ubuntu 22.04 and later, and for RHEL, Rocky Linux and AlmaLinux 9 and 10,
-it follows their documentation. --allow-untested-os hides this warning.`,
+      'rehearse on non-production hosts. If something fails, please send the archive of: quorate report',
+    explain: `quorate was tested on Debian 12 and 13. For Ubuntu 22.04 and later, and for RHEL,
+Rocky Linux and AlmaLinux 9 and 10, it follows their documentation. --allow-untested-os hides this
+warning.`,
     exit: 1,
   },
   'Q4231 host-lacks-programs': {
-    title: 'Programs missing on the host',
-    message: 'the host lacks {programs}',
+    title: 'Tools missing on the host',
+    message: 'the host is missing {programs}',
     remedy: 'run on {machine}: {command}',
-    explain: `quorate needs these programs to inspect a host and to record a change, which it does before it installs anything.
-It installs all other programs itself.`,
+    explain: `quorate needs these tools to inspect a host and to record a change, which it does
+before it installs anything. It installs all other tools itself.`,
     exit: 1,
   },
   'Q4232 virtual-ip-in-several-subnets': {
@@ -39,10 +40,10 @@ It installs all other programs itself.`,
   },
   'Q4202 processor-type-differs': {
     title: 'Wrong architecture',
-    message: 'the host has a CPU of type {has}, but the programs are for {needs}',
-    remedy: 'use a host with a CPU of type {needs}',
+    message: 'the host has the {has} architecture, but the binaries are for {needs}',
+    remedy: 'use a host with the {needs} architecture',
     explain:
-      'Not all programs of a cluster are released for other types. Machines of both types can be in one cluster.',
+      'Not all cluster binaries are released for architectures other than amd64 and arm64. These two can be mixed in one cluster.',
     exit: 1,
   },
   'Q4203 kernel-too-old': {
@@ -59,74 +60,79 @@ It installs all other programs itself.`,
     message: 'the kernel has no module {modules}',
     remedy:
       'if the kernel was upgraded, restart the host, because the upgrade may have removed the modules of the running kernel. Then try: modprobe -a {modules}',
-    explain: `Containers need overlay, pods and Services need the others. Some kernels for small virtual machines do not
-include them. On Ubuntu they are in the package linux-modules-extra-$(uname -r), in the RHEL family in
-kernel-modules-extra-$(uname -r).`,
+    explain: `Containers need overlay, pods and Services need the others. Some kernels for small
+virtual machines do not include them. On Ubuntu they are in the package linux-modules-extra-$(uname
+-r), in the RHEL family in kernel-modules-extra-$(uname -r).`,
     exit: 1,
   },
   'Q4205 cgroup-version-1': {
-    title: 'Control groups version 1',
-    message: 'the host uses control groups version 1, which kubelet does not support',
+    title: 'cgroup v1',
+    message: 'the host uses cgroup v1, which kubelet does not support',
     remedy:
       'remove systemd.unified_cgroup_hierarchy=0 from GRUB_CMDLINE_LINUX in /etc/default/grub, run update-grub, restart the host',
     explain:
-      'All supported systems use version 2 unless a kernel parameter changes that. To check the version: stat -fc %T /sys/fs/cgroup',
+      'All supported systems use cgroup v2 unless a kernel parameter changes that. To check the version: stat -fc %T /sys/fs/cgroup',
     exit: 1,
   },
   'Q4206 selinux-enforcing': {
     title: 'SELinux is enforcing',
     message:
-      'SELinux is in enforcing mode, now or after the next boot, which was not tried with quorate',
+      'SELinux is in enforcing mode, now or after the next boot, which was not tested with quorate',
     remedy:
       "run on {machine}: setenforce 0 && sed -i 's/^SELINUX=enforcing/SELINUX=permissive/' /etc/selinux/config",
-    explain: `The documentation of kubeadm asks for the permissive mode, because containers need files of the host. In the RHEL family,
-the policy also confines haproxy and keepalived, so this is an error there. If you have your own policy, add --allow-untested-os,
-and look for denials with: ausearch -m avc`,
+    explain: `The kubeadm documentation requires permissive mode, because containers need files of
+the host. In the RHEL family, the policy also confines haproxy and keepalived, so this is an error
+there. If you have your own policy, add --allow-untested-os, and look for denials with: ausearch -m
+avc`,
     exit: 1,
   },
   'Q4228 host-reboots-itself': {
     title: 'Host reboots by itself',
     message: 'automatic updates reboot this host {when}, without regard to the other machines',
     remedy:
-      'set Unattended-Upgrade::Automatic-Reboot to "false" in /etc/apt/apt.conf.d/ on {machine}, or reboot to never in /etc/dnf/automatic.conf. To reboot one machine after another: quorate machine reboot --all',
-    explain: `If several machines reboot at the same time, etcd loses its quorum and the API stops, also with three control planes.
-quorate machine reboot moves pods, the etcd leader and the virtual IP first, and waits for each machine.
+      'set Unattended-Upgrade::Automatic-Reboot to "false" in /etc/apt/apt.conf.d/ on {machine}, or reboot to never in /etc/dnf/automatic.conf. To reboot one machine at a time: quorate machine reboot --all',
+    explain: `If several machines reboot at the same time, etcd loses its quorum and the API stops,
+also with three control planes. quorate machine reboot moves pods, the etcd leader and the virtual
+IP first, and waits for each machine.
 
-To see the setting: apt-config dump Unattended-Upgrade::Automatic-Reboot. Upgrades without a reboot can stay enabled.`,
+To see the setting: apt-config dump Unattended-Upgrade::Automatic-Reboot. Upgrades without a reboot
+can stay enabled.`,
     exit: 1,
   },
   'Q4229 host-memory-strict': {
     title: 'Kernel setting for memory changes',
     message: 'vm.overcommit_memory is 2 on this host, but the kubelet sets it to 1',
     remedy:
-      'if a program on {machine} needs this setting, such as a database, give the roles control-plane and worker to another host',
-    explain: `With 2, the kernel refuses memory that it does not have. With 1, it grants all requests and kills a process when the memory is used up.
-The kubelet sets 1 when it starts, because containers rely on it. quorate leave restores the previous value.`,
+      'if a process on {machine} needs this setting, such as a database, give the roles control-plane and worker to another host',
+    explain: `With 2, the kernel refuses memory that it does not have. With 1, it grants all
+requests and kills a process when the memory is used up. The kubelet sets 1 when it starts, because
+containers rely on it. quorate leave restores the previous value.`,
     exit: 1,
   },
   'Q4207 host-memory-small': {
     title: 'Little memory',
     message: 'the host has {hasMiB} MiB of memory, but its roles need {needMiB} MiB',
     remedy: 'add memory, or give {machine} fewer roles',
-    explain: `kubeadm requires 1700 MiB for a control plane. With less memory, the kernel kills programs under load, and etcd
-members lose their leader.`,
+    explain: `kubeadm requires 1700 MiB for a control plane. With less memory, the kernel kills
+processes under load, and etcd members lose their leader.`,
     exit: 1,
   },
   'Q4208 host-swap-on': {
     title: 'Swap is on',
     message: 'the host has {sizeMiB} MiB of swap; Secrets of pods may be written to it',
     remedy: 'turn it off with swapoff -a, and remove it from /etc/fstab',
-    explain: `kubelet supports swap, and pods do not use it. But kubelet stores Secrets in memory file systems, which kernels
-before 6.4 may write to swap. Swap also delays etcd when memory is short.`,
+    explain: `kubelet supports swap, and pods do not use it. But kubelet stores Secrets in memory
+file systems, which kernels before 6.4 may write to swap. Swap also delays etcd when memory is
+short.`,
     exit: 1,
   },
   'Q4209 host-disk-slow': {
     title: 'Slow disk',
     message:
-      'the disk of etcd takes {ms} ms to store a record (99th percentile); {slowMs} ms or less are recommended',
+      'the etcd disk takes {ms} ms to sync a record (99th percentile); {slowMs} ms or less are recommended',
     remedy: 'put /var/lib/etcd on a local SSD, or use the timing profile standard or wide-area',
-    explain: `An etcd member acknowledges a write only after its disk has stored it. Slow disks delay every write, and long delays cause
-elections.
+    explain: `An etcd member acknowledges a write only after its disk has stored it. Slow disks
+delay every write, and long delays cause elections.
 
 quorate measured up to 300 records in less than a second, before the cluster was running.`,
     exit: 1,
@@ -135,7 +141,7 @@ quorate measured up to 300 records in less than a second, before the cluster was
     title: 'Port in use',
     message: 'port {port}, which {program} needs, is used by {by}',
     remedy:
-      'stop that program or give it another port. To find it, run on {machine}: ss -ltunp sport = :{port}',
+      'stop that process or give it another port. To find it, run on {machine}: ss -ltunp sport = :{port}',
     explain:
       'All machines of a cluster use the same ports, and you cannot change the ports of Kubernetes and etcd.',
     exit: 1,
@@ -145,8 +151,8 @@ quorate measured up to 300 records in less than a second, before the cluster was
     message: 'packages for {programs} are missing, and the host cannot resolve {name}',
     remedy:
       'correct the name servers of {machine}; this must print an address: getent hosts {name}',
-    explain: `quorate installs missing packages with apt. In a network without access to the servers of the distribution, install
-these packages first, or configure a local package server.`,
+    explain: `quorate installs missing packages with apt. In a network without access to the servers
+of the distribution, install these packages first, or configure a local package server.`,
     exit: 1,
   },
   'Q4212 name-server-missing': {
@@ -161,8 +167,8 @@ these packages first, or configure a local package server.`,
     title: 'Name servers do not respond',
     message: 'no name server of this host responded within 1.5 s: {servers}',
     remedy: 'test the name servers on {machine} with an existing name: getent hosts NAME',
-    explain: `Pods can resolve names of the cluster, but not names outside of it, because CoreDNS forwards these to the name
-servers of the host.`,
+    explain: `Pods can resolve names of the cluster, but not names outside of it, because CoreDNS
+forwards these to the name servers of the host.`,
     exit: 1,
   },
   'Q4214 virtual-ip-in-use': {
@@ -170,8 +176,9 @@ servers of the host.`,
     message:
       'another machine in the network already has the virtual IP {address} (hardware address {holder})',
     remedy: 'choose a free address in spec.endpoint',
-    explain: `Clients would sometimes reach the other machine instead of the API. Some routers answer for all addresses of a
-network (proxy ARP); then the hardware address is that of the router, and a virtual IP cannot be used there.`,
+    explain: `Clients would sometimes reach the other machine instead of the API. Some routers
+answer for all addresses of a network (proxy ARP); then the hardware (MAC) address is that of the
+router, and a virtual IP cannot be used there.`,
     exit: 1,
   },
   'Q4215 host-port-blocked': {
@@ -181,7 +188,8 @@ network (proxy ARP); then the hardware address is that of the router, and a virt
       'allow these ports between all machines of the cluster, in the security group or the firewall between them; a number alone is TCP, and vrrp is IP protocol 112',
     explain: `quorate briefly listened on these ports and tried to connect from the other machines.
 
-Rules of nftables, iptables and ufw on the host itself are not the cause, because quorate adds its own rules before them.`,
+Rules of nftables, iptables and ufw on the host itself are not the cause, because quorate adds its
+own rules before them.`,
     exit: 5,
   },
   'Q4216 large-packets-lost': {
@@ -189,8 +197,9 @@ Rules of nftables, iptables and ufw on the host itself are not the cause, becaus
     message: 'small packets from this host reach {from}, but large ones are lost',
     remedy:
       'set the MTU of the network interface to the largest size that the network supports, for example 1400',
-    explain: `Connections are established, but stall when more data is sent. Tunnels and overlay networks support only smaller
-packets than Ethernet. To find the size: ping -M do -s 1372 ADDRESS, with 28 bytes less than the MTU.`,
+    explain: `Connections are established, but stall when more data is sent. Tunnels and overlay
+networks support only smaller packets than Ethernet. To find the size: ping -M do -s 1372 ADDRESS,
+with 28 bytes less than the MTU.`,
     exit: 1,
   },
   'Q4217 packet-size-differs': {
@@ -206,8 +215,8 @@ packets than Ethernet. To find the size: ping -M do -s 1372 ADDRESS, with 28 byt
     message: 'the clock is {off} of the other machines',
     remedy:
       'start or repair the time service of {machine}; timedatectl shows its state. If there is none: apt-get install systemd-timesyncd',
-    explain: `Certificates are not valid yet on a machine whose clock is behind, and leases expire early or late. The clocks of
-the machines must agree within half a second.`,
+    explain: `Certificates are not valid yet on a machine whose clock is behind, and leases expire
+early or late. The clocks of the machines must agree within half a second.`,
     exit: 1,
   },
   'Q4219 same-host-twice': {
@@ -223,10 +232,11 @@ the machines must agree within half a second.`,
     message: 'the host has files of another Kubernetes cluster: {paths}',
     remedy:
       'use another host; or, if that cluster is no longer needed, run on {machine}: systemctl disable --now kubelet; mkdir -p /root/former-cluster; mv {paths} /root/former-cluster',
-    explain: `Kubernetes was installed on this host before. The new cluster would use its network configuration or its data.
-quorate only deletes files that it has written.
+    explain: `Kubernetes was installed on this host before. The new cluster would use its network
+configuration or its data. quorate only deletes files that it has written.
 
-/var/lib/etcd/member is the data of an etcd member. If the other members of that cluster are lost, it can be the only copy.`,
+/var/lib/etcd/member is the data of an etcd member. If the other members of that cluster are lost,
+it can be the only copy.`,
     exit: 1,
   },
   'Q4221 containers-running': {
@@ -234,8 +244,8 @@ quorate only deletes files that it has written.
     message:
       'containers of {owner} are running on this host ({count}). They continue to run, but quorate replaces containerd',
     remedy: 'to avoid conflicts, use separate hosts for the cluster',
-    explain: `quorate installs its own version of containerd and restarts it. Running containers are not stopped. Your configuration
-in /etc/containerd/config.toml remains in use.`,
+    explain: `quorate installs its own version of containerd and restarts it. Running containers are
+not stopped. Your configuration in /etc/containerd/config.toml remains in use.`,
     exit: 1,
   },
   'Q4227 containerd-folder-differs': {
@@ -244,8 +254,9 @@ in /etc/containerd/config.toml remains in use.`,
       'containerd on this host stores its data in {folders}, but the cluster needs the default directories',
     remedy:
       'use another host; or remove your containers, delete root and state at the top of /etc/containerd/config.toml, restart containerd, and create the containers again',
-    explain: `The default directories are /var/lib/containerd and /run/containerd. With the cluster, containerd would use only these. Existing
-containers would continue to run, but containerd and Docker could not find or stop them any more.
+    explain: `The default directories are /var/lib/containerd and /run/containerd. With the cluster,
+containerd would use only these. Existing containers would continue to run, but containerd and
+Docker could not find or stop them any more.
 
 To keep the data on another disk, mount this disk at /var/lib/containerd.`,
     exit: 1,
@@ -255,15 +266,17 @@ To keep the data on another disk, mount this disk at /var/lib/containerd.`,
     message: 'firewalld runs on this host and does not trust {subnets}',
     remedy:
       'run on {machine}: firewall-cmd --permanent --zone=trusted {sources}; firewall-cmd --reload',
-    explain: `The machines of a cluster and its pods need to reach each other. quorate adds rules to nftables, iptables and ufw at
-run time, but firewalld does not allow other programs to change its rules.`,
+    explain: `The machines of a cluster and its pods need to reach each other. quorate adds rules to
+nftables, iptables and ufw at run time, but firewalld does not allow other tools to change its
+rules.`,
     exit: 1,
   },
   'Q4222 hosts-not-ready': {
     title: 'Hosts not ready',
     message: '{failed} of {total} hosts are not ready; nothing was changed',
     remedy: 'correct the errors above. To check again without a change: quorate preflight',
-    explain: `quorate inspects all new hosts before it changes any of them. It continues only if no host has an error.`,
+    explain: `quorate inspects all new hosts before it changes any of them. It continues only if no
+host has an error.`,
     exit: 1,
   },
 } satisfies CodeEntries

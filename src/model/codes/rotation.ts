@@ -1,22 +1,23 @@
 import type { CodeEntries } from '../problem.js'
 
-/** Q416: replacement of certificate authorities. */
+/** Q416: CA rotation. */
 export const rotationCodes = {
   'Q4160 authorities-not-replaceable': {
-    title: 'Certificate authorities cannot be replaced',
+    title: 'Certificate authorities cannot be rotated',
     message:
-      'quorate cannot replace the certificate authorities of {cluster}: {reason}; nothing was changed',
+      'quorate cannot rotate the certificate authorities of {cluster}: {reason}; nothing was changed',
     remedy: 'renew certificates with the same keys: quorate certs renew',
-    explain: `quorate replaces the CAs of clusters whose control planes run on their own machines. The CA of your
-own etcd (spec.etcd.external) belongs to the tools with which you operate that etcd.`,
+    explain: `quorate rotates the CAs of clusters whose control planes run on their own machines.
+The CA of your own etcd (spec.etcd.external) belongs to the tools with which you operate that
+etcd.`,
     exit: 1,
   },
   'Q4161 rotation-unfinished': {
-    title: 'Another replacement of CAs is unfinished',
-    message: 'the replacement of {names} was interrupted',
+    title: 'Another CA rotation is unfinished',
+    message: 'the rotation of {names} was interrupted',
     remedy: 'finish it first: quorate certs rotate-ca',
-    explain: `An interrupted replacement is safe: all machines trust the previous and the new CA. Without --only,
-quorate certs rotate-ca continues it.`,
+    explain: `An interrupted rotation is safe: all machines trust the previous and the new CA.
+Without --only, quorate certs rotate-ca continues it.`,
     exit: 1,
   },
   'Q4162 former-authority-in-use': {
@@ -24,8 +25,9 @@ quorate certs rotate-ca continues it.`,
     message: 'the previous certificate authority signed {files}',
     remedy:
       'renew or delete these files on {machine}, then run quorate certs rotate-ca again; it continues',
-    explain: `quorate has renewed all certificates that it manages. If the cluster no longer trusted the previous CA,
-programs that use these files would lose access. Until then, the cluster trusts both.`,
+    explain: `quorate has renewed all certificates that it manages. If the cluster no longer trusted
+the previous CA, clients that use these files would lose access. Until then, the cluster trusts
+both.`,
     exit: 1,
   },
 } satisfies CodeEntries

@@ -23,7 +23,7 @@ const files = z.strictObject({
       ),
       'egress-selector-config-file': localFile('An EgressSelectorConfiguration.'),
       'encryption-provider-config': secretFile('An EncryptionConfiguration. Secret.'),
-      'oidc-ca-file': localFile('The certificate authority of the OIDC provider.'),
+      'oidc-ca-file': localFile('The CA certificate of the OIDC provider.'),
       'token-auth-file': secretFile('Static tokens. Secret.'),
       'tracing-config-file': localFile('A TracingConfiguration.'),
       others,
@@ -45,7 +45,7 @@ export const controlPlaneSettings = {
     .partial()
     .meta({
       description:
-        'Files on this computer that quorate copies to the control plane, mounts, and names in a flag.',
+        'Files on this computer that quorate copies to the control plane, mounts, and passes in a flag.',
     })
     .optional(),
   patches: z

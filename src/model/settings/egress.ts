@@ -9,22 +9,24 @@ const registry = z.strictObject({
     .array(text('A URL, such as https://mirror.example.com.'))
     .meta({
       description:
-        'Asked in this order before the registry. Each uses the login and the CAs of its own host.',
+        'Tried in this order before the registry. Each uses the credentials and the CAs of its own host.',
     })
     .optional(),
   fallback: z
     .boolean()
     .meta({
-      description: 'Whether the registry is asked if no mirror has the image.',
+      description: 'Whether to pull from the registry itself if no mirror has the image.',
       default: true,
     })
     .optional(),
   caFile: localFile(
-    'Certificate authorities in PEM format that are trusted for this host, besides those of the machine.',
+    'CA certificates in PEM format that are trusted for this host, besides those of the machine.',
   ).optional(),
   plainHttp: z.boolean().meta({ description: 'This host has no TLS.', default: false }).optional(),
-  username: text('Login for this host. Every pod can use the images that it can read.').optional(),
-  password: password('Password or token of the login.').optional(),
+  username: text(
+    'User name for this host. Every pod can use the images that it can read.',
+  ).optional(),
+  password: password('Password or token of that user.').optional(),
 })
 
 export type Registry = z.infer<typeof registry>
@@ -62,14 +64,14 @@ export const egressSettings = {
     )
     .meta({
       description:
-        'Mirrors, logins and certificate authorities for image pulls, by HOST or HOST:PORT. "*" stands for all hosts.',
+        'Mirrors, credentials and CA certificates for image pulls, by HOST or HOST:PORT. "*" stands for all hosts.',
     })
     .optional(),
   proxy: z
     .strictObject({
       url: text('The proxy for HTTP and HTTPS, such as http://proxy.example.com:3128.'),
-      username: text('Login at the proxy.').optional(),
-      password: password('Password of the login.').optional(),
+      username: text('User name for the proxy.').optional(),
+      password: password('Password of that user.').optional(),
       noProxy: z
         .array(
           text('A host, a .domain, an address or a CIDR.').regex(
@@ -78,7 +80,8 @@ export const egressSettings = {
           ),
         )
         .meta({
-          description: 'Reached without the proxy, besides everything that belongs to the cluster.',
+          description:
+            'Destinations that bypass the proxy (NO_PROXY), besides everything that belongs to the cluster.',
         })
         .optional(),
       apiServer: z

@@ -9,7 +9,7 @@ export const etcdSettings = {
   version: z
     .enum(etcdMinors)
     .meta({
-      description: 'Minor version of etcd. A cluster cannot return to an older one.',
+      description: 'Minor version of etcd. It cannot be downgraded.',
       default: defaultEtcdMinor,
     })
     .optional(),
@@ -18,7 +18,7 @@ export const etcdSettings = {
     .boolean()
     .meta({
       description:
-        'Each member has a file system of its own at /var/lib/etcd, and does not start without it.',
+        'Each member has a dedicated file system at /var/lib/etcd, and does not start without it.',
       default: false,
     })
     .optional(),

@@ -1,7 +1,7 @@
 import { z } from 'zod'
 import { text } from './kinds.js'
 
-const flag = (description: string): z.ZodOptional<z.ZodBoolean> =>
+const optionalBoolean = (description: string): z.ZodOptional<z.ZodBoolean> =>
   z.boolean().meta({ description, default: false }).optional()
 
 export const machineKeepSettings = {
@@ -10,7 +10,7 @@ export const machineKeepSettings = {
       kubelet: z
         .string()
         .regex(/^(\/[\w.+-]+)+$/, 'an absolute path of letters, digits and ._+-')
-        .meta({ description: 'Path of the kubelet program that runs on this machine.' }),
+        .meta({ description: 'Path of the kubelet binary that runs on this machine.' }),
       kubeletVersion: z
         .string()
         .regex(/^v1\.\d+\.\d+$/, 'a version such as v1.33.4')
@@ -22,16 +22,16 @@ export const machineKeepSettings = {
       cgroupDriver: z
         .enum(['systemd', 'cgroupfs'])
         .meta({ description: 'The cgroup driver of its kubelet and its containerd.' }),
-      serverTLSBootstrap: flag(
+      serverTLSBootstrap: optionalBoolean(
         'The kubelet requests its serving certificate from the cluster, instead of signing it itself.',
       ),
-      apiOnAllAddresses: flag(
+      apiOnAllAddresses: optionalBoolean(
         'Its API server listens on all addresses of the machine, unless a load balancer there needs the same port.',
       ),
     })
     .meta({
       description:
-        'Written by quorate adopt: containerd, the network plugins, the kubelet program and its serving certificate stay as they are. quorate upgrade ends this, and drains the node.',
+        'Written by quorate adopt: containerd, the network plugins, the kubelet binary and its serving certificate stay as they are. quorate upgrade ends this, and drains the node.',
     })
     .optional(),
 }
@@ -39,40 +39,38 @@ export const machineKeepSettings = {
 export const keepSettings = {
   keep: z
     .strictObject({
-      unverifiedKubelets: flag(
-        'API servers do not verify the serving certificates of kubelets. The same holds while any machine has keep.',
+      unverifiedKubelets: optionalBoolean(
+        'API servers do not verify the serving certificates of kubelets. This also applies while any machine has keep.',
       ),
       kubeProxy: z
         .strictObject({
           mode: z
             .enum(['iptables', 'ipvs'])
             .meta({ description: 'The mode of kube-proxy, instead of nftables.' }),
-          image: text(
-            'An image of kube-proxy that has the programs for this mode. New nodes pull it.',
-          ),
+          image: text('A kube-proxy image that has the binaries for this mode. New nodes pull it.'),
         })
         .meta({
           description:
-            'kube-proxy keeps its mode and its image. quorate upgrade ends this, unless the cluster has Calico, or the subnet of Services overlaps that of the machines.',
+            'kube-proxy keeps its mode and its image. quorate upgrade ends this, unless the cluster has Calico, or the Service subnet overlaps the machine subnet.',
         })
         .optional(),
       etcdImage: z
         .string()
         .regex(/^\S+:v?3\.\d+\.\d+[\w.-]*$/, 'an image whose tag begins with the version of etcd')
         .meta({
-          description: 'The image of etcd, used while its version is newer than that of quorate.',
+          description: 'The etcd image, used while its version is newer than that of quorate.',
         })
         .optional(),
-      overlappingSubnets: flag(
-        'The subnets of pods and Services may overlap that of the machines, as they did before.',
+      overlappingSubnets: optionalBoolean(
+        'The pod and Service subnets may overlap the machine subnet, as they did before.',
       ),
-      apiOnAllAddresses: flag(
+      apiOnAllAddresses: optionalBoolean(
         'API servers listen on all addresses of their machines, such as that of kube-vip, unless a load balancer there needs the same port.',
       ),
-      podsBypassBalancer: flag(
-        'The Service kubernetes leads pods to the API servers, and not to the endpoint.',
+      podsBypassBalancer: optionalBoolean(
+        'The kubernetes Service sends pods directly to the API servers, and not to the endpoint.',
       ),
-      corefile: flag('quorate leaves the ConfigMap coredns to you.'),
+      corefile: optionalBoolean('quorate does not manage the coredns ConfigMap (the Corefile).'),
     })
     .meta({
       description:

@@ -1,3 +1,5 @@
+/** Schema builders for the field types of the cluster file. */
+
 import { z } from 'zod'
 
 export type PathKind = 'text' | 'secret' | 'password' | 'files' | 'unchecked'
@@ -11,39 +13,39 @@ export const localPaths = z.registry<{ holds: PathKind }>()
 /** Values that are a version with a leading v. The loader adds a missing one. */
 export const prefixedVersions = z.registry()
 
-export const text = (description: string, more: Record<string, unknown> = {}): z.ZodString =>
+export const text = (description: string, metadata: Record<string, unknown> = {}): z.ZodString =>
   z
     .string()
     .min(1)
-    .meta({ description, ...more })
+    .meta({ description, ...metadata })
 
 export const address = (description: string): z.ZodString => text(description, { format: 'ipv4' })
 
-export const port = (description: string, value?: number): z.ZodInt =>
+export const port = (description: string, defaultValue?: number): z.ZodInt =>
   z
     .int()
     .min(1)
     .max(65_535)
-    .meta({ description, ...(value === undefined ? {} : { default: value }) })
+    .meta({ description, ...(defaultValue === undefined ? {} : { default: defaultValue }) })
 
 /**
- * The loader passes numbers and truth values on as they are spelt, so an editor must accept them
- * too.
+ * The loader reads numbers and booleans as strings, exactly as written, so the JSON schema for
+ * editors must accept them too.
  */
 export const scalar = z.string().meta({ type: ['string', 'number', 'boolean'] })
 
-export const flags = (program: string): z.ZodRecord<z.ZodString, z.ZodString> =>
+export const flags = (component: string): z.ZodRecord<z.ZodString, z.ZodString> =>
   z.record(z.string().regex(/^[a-z][a-z0-9-]*$/, 'a flag without leading dashes'), scalar).meta({
-    description: `Flags for ${program}, name: value. They replace those that quorate sets.`,
+    description: `Flags for ${component}, name: value. They replace those that quorate sets.`,
   })
 
-/** Settings in the form of the program that reads them. */
+/** Free-form settings in a component's own format, such as KubeletConfiguration. */
 export const upstream = (description: string): z.ZodRecord<z.ZodString, z.ZodUnknown> =>
   z.record(z.string(), z.unknown()).meta({ description })
 
 /**
- * A text file. Its content becomes part of the cluster (`fileText`), and so of its records and
- * backups.
+ * A text file. Its content becomes part of the cluster (`getLocalFileText`), and so of its records
+ * and backups.
  */
 export const localFile = (description: string): z.ZodString =>
   text(description).register(localPaths, { holds: 'text' })
@@ -56,7 +58,7 @@ export const secretFile = (description: string): z.ZodString =>
 export const localFileOrDirectory = (description: string): z.ZodString =>
   text(description).register(localPaths, { holds: 'files' })
 
-/** A file that a rule of its own checks. The loader only makes its path absolute. */
+/** A file with its own validation rule. The loader only makes its path absolute. */
 export const localPath = (description: string): z.ZodString =>
   text(description).register(localPaths, { holds: 'unchecked' })
 

@@ -7,7 +7,9 @@ export const endpointNameSettings = {
   ).optional(),
   extraNames: z
     .array(text('A DNS name, which can begin with *., or an IPv4 address.'))
-    .meta({ description: 'Further names for which the certificates of the API servers are valid.' })
+    .meta({
+      description: 'Additional subject alternative names (SANs) for the API server certificates.',
+    })
     .optional(),
 }
 

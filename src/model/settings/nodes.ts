@@ -36,21 +36,21 @@ export const nodeSettings = {
 export const machineNodeSettings = {
   labels: z
     .record(z.string(), scalar)
-    .meta({ description: 'Labels of its node, name: value.' })
+    .meta({ description: 'Node labels, name: value.' })
     .optional(),
   taints: z
     .array(text('KEY=VALUE:EFFECT or KEY:EFFECT.'))
-    .meta({ description: 'Taints of its node, as kubectl writes them.' })
+    .meta({ description: 'Node taints, in the syntax of kubectl taint.' })
     .optional(),
   kubelet: kubelet
-    .meta({ description: 'Settings of its kubelet. They are merged with spec.kubelet.' })
+    .meta({ description: 'Kubelet settings for this machine. They are merged with spec.kubelet.' })
     .optional(),
 }
 
-/** The plugin forward of CoreDNS takes at most 15. */
+/** The CoreDNS forward plugin accepts at most 15 upstreams. */
 const nameServers = z.array(text('ADDRESS or ADDRESS:PORT.')).min(1).max(15)
 
-const amounts = (description: string): z.ZodOptional<z.ZodRecord<z.ZodString, z.ZodString>> =>
+const resourceList = (description: string): z.ZodOptional<z.ZodRecord<z.ZodString, z.ZodString>> =>
   z
     .record(
       z.string().regex(/^(cpu|memory|ephemeral-storage)$/, 'cpu, memory or ephemeral-storage'),
@@ -63,15 +63,15 @@ export const dnsSettings = {
   enabled: enabled('false = CoreDNS is not installed, because you run another cluster DNS.'),
   stubDomains: z
     .record(z.string(), nameServers)
-    .meta({ description: 'Name servers for single domains, domain: [addresses].' })
+    .meta({ description: 'Name servers for specific domains, domain: [addresses].' })
     .optional(),
   upstreams: nameServers
     .meta({ description: 'Name servers for all other names; absent = those of the machine.' })
     .optional(),
   resources: z
     .strictObject({
-      requests: amounts('What each pod reserves.'),
-      limits: amounts('What each pod may use at most.'),
+      requests: resourceList('Resource requests of each pod.'),
+      limits: resourceList('Resource limits of each pod.'),
     })
     .meta({
       description:

@@ -12,10 +12,10 @@ import { securitySettings } from './security.js'
 import { loadBalancerSettings, networkSettings } from './services.js'
 
 /**
- * The optional fields that are the same in the cluster file, in `Cluster` and in its record, by the
- * mapping that contains them. A field here needs no other line: its schema gives the type, the
- * validation, the record, the YAML and the reference page. Absent stays absent, so the code that
- * uses a field applies its default.
+ * The optional fields that have the same shape in the cluster file, in `Cluster` and in the stored
+ * record, grouped by their parent mapping. Adding a field here is enough: its schema provides the
+ * type, validation, record, YAML and reference page. Defaults are not filled in, so the code that
+ * reads a field must apply its default.
  */
 export const sections = {
   spec: {

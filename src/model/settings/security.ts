@@ -12,6 +12,6 @@ export const securitySettings = {
         })
         .optional(),
     })
-    .meta({ description: 'Protection of the cluster.' })
+    .meta({ description: 'Security hardening of the cluster.' })
     .optional(),
 }
