@@ -3,13 +3,13 @@ import { loadClusterFile } from './config/load.js'
 import type { Diagnosis } from './doctor/examine.js'
 import type { DrillSelection } from './drill/plan-drill.js'
 import { type CheckResult, isEvaluated } from './model/check.js'
-import type { Cluster, TimingName as PresentTimingName } from './model/cluster.js'
+import type { Cluster, TimingName as CurrentTimingName } from './model/cluster.js'
 import type { Event } from './model/event.js'
 import type { Plan } from './model/plan.js'
 import { type Problem, ProblemError } from './model/problem.js'
 import type { ApplyResult } from './operate/commands/apply.js'
 import type { BackupMade } from './operate/commands/backup.js'
-import { type DoctorRequest, doctor as examinePaths } from './operate/commands/doctor.js'
+import { type DoctorRequest, doctor as runDoctor } from './operate/commands/doctor.js'
 import type { Drilled, DrillRequest } from './operate/commands/drill.js'
 import type { ImageRow } from './operate/commands/images.js'
 import type { ImageChange } from './operate/commands/load-images.js'
@@ -33,7 +33,7 @@ export type { ImageChange } from './operate/commands/load-images.js'
 export type { BackupKeys, BackupMade, Drilled, DrillSelection, UpgradeResult }
 
 /** `guide` is a previous name, which `load` replaces by `standard`. */
-export type TimingName = PresentTimingName | 'guide'
+export type TimingName = CurrentTimingName | 'guide'
 /** @deprecated The previous name of ProblemError. */
 export const Fault = ProblemError
 /** @deprecated The previous name of ProblemError. */
@@ -46,27 +46,27 @@ export interface Options {
   signal?: AbortSignal
 }
 
-const filled = ({ emit, signal = new AbortController().signal }: Options): ChangeOptions => ({
+const toRunOptions = ({ emit, signal = new AbortController().signal }: Options): ChangeOptions => ({
   ...startRun(emit),
   signal,
 })
 
 /** Options of the functions that change a cluster. */
 export interface ChangingOptions extends Options, Partial<Pick<ApplyOptions, 'source' | 'probes'>> {
-  /** Replace files and objects that a person changed. */
+  /** Replace files and objects that were edited by hand. */
   overwrite?: boolean
-  /** Continue although an application loses its last replica, its volume or its address. */
+  /** Continue even if an application loses its last replica, its volume or its address. */
   acceptLoss?: boolean
 }
 
-const forChange = ({
+const toApplyOptions = ({
   source = 'auto',
   probes,
   overwrite = false,
   acceptLoss = false,
   ...options
 }: ChangingOptions) => ({
-  ...filled(options),
+  ...toRunOptions(options),
   source,
   probes,
   overwrite,
@@ -90,27 +90,27 @@ export const load = async (file: string): Promise<{ cluster: Cluster; warnings: 
   return { cluster, warnings: problems }
 }
 
-/** Returns the missing steps without running them. Changes nothing. */
+/** Returns the pending steps without running them. Changes nothing. */
 export const plan = async (file: string, options: Options = {}): Promise<Plan> =>
-  (await operations.plan(file, filled(options))).plan
+  (await operations.plan(file, toRunOptions(options))).plan
 
 /**
- * Runs the missing steps: `up` on machines on this computer, `apply` on existing hosts. Both return
+ * Runs the pending steps: `up` on machines on this computer, `apply` on existing hosts. Both return
  * when every check passes. Throws an AggregateError with the ProblemErrors of all failed steps.
  */
 export const up = (file: string, options: ChangingOptions = {}): Promise<ApplyResult> =>
-  operations.up(file, forChange(options))
+  operations.up(file, toApplyOptions(options))
 
 /** Like `up`, on existing hosts. */
 export const apply = (file: string, options: ChangingOptions = {}): Promise<ApplyResult> =>
-  operations.apply(file, forChange(options))
+  operations.apply(file, toApplyOptions(options))
 
 /**
  * Evaluates every applicable check about a running cluster once: verdict True, False or Unknown,
  * with evidence.
  */
 export const check = (file: string, options: Options = {}): Promise<CheckResult[]> =>
-  operations.check(file, filled(options)).then((all) => all.filter(isEvaluated))
+  operations.check(file, toRunOptions(options)).then((results) => results.filter(isEvaluated))
 
 /**
  * Finds the mistakes in files and directories with the configuration of any cluster. Changes
@@ -119,13 +119,13 @@ export const check = (file: string, options: Options = {}): Promise<CheckResult[
 export const doctor = (
   paths: readonly string[],
   options: Omit<DoctorRequest, 'paths'> = {},
-): Promise<Diagnosis> => examinePaths({ ...options, paths })
+): Promise<Diagnosis> => runDoctor({ ...options, paths })
 
 /** Removes the machines that `up` created, and everything that belongs to them. */
 export const down = (
   fileOrName: string,
   options: Options = {},
-): Promise<{ removed: string[]; ms: number }> => operations.down(fileOrName, filled(options))
+): Promise<{ removed: string[]; ms: number }> => operations.down(fileOrName, toRunOptions(options))
 
 /**
  * Puts images on all nodes: archives, or names in a local Docker, in podman or in a registry.
@@ -137,11 +137,11 @@ export const loadImages = (
   sources: readonly string[],
   options: Options & { name?: string } = {},
 ): Promise<ImageChange> =>
-  operations.loadImages(file, sources, { ...filled(options), name: options.name })
+  operations.loadImages(file, sources, { ...toRunOptions(options), name: options.name })
 
 /** The loaded images, and the nodes that have them. */
 export const listImages = (file: string, options: Options = {}): Promise<ImageRow[]> =>
-  operations.listImages(file, filled(options))
+  operations.listImages(file, toRunOptions(options))
 
 /**
  * Deletes loaded images from all nodes. Without `force`, throws a ProblemError if a pod uses one of
@@ -152,14 +152,14 @@ export const removeImages = (
   names: readonly string[],
   options: Options & { force?: boolean } = {},
 ): Promise<ImageChange> =>
-  operations.removeImages(file, names, { ...filled(options), force: options.force })
+  operations.removeImages(file, names, { ...toRunOptions(options), force: options.force })
 
 /**
  * Observes a running cluster once: its machines, etcd members, API servers and load balancers, and
  * the results of all checks.
  */
 export const status = (file: string, options: Options = {}): ReturnType<typeof operations.status> =>
-  operations.status(file, filled(options))
+  operations.status(file, toRunOptions(options))
 
 /**
  * Injects one fault after another and measures the outage. `select` chooses the faults; default:
@@ -173,17 +173,18 @@ export const drill = (
       Pick<DrillRequest, 'select' | 'probes' | 'confirm' | 'out' | 'seed' | 'compare' | 'force'>
     > = {},
 ): Promise<Drilled> =>
-  operations.drill(file, { select: { profile: 'full' }, ...options, ...filled(options) })
+  operations.drill(file, { select: { profile: 'full' }, ...options, ...toRunOptions(options) })
 
 /**
- * Saves the cluster in one encrypted file in `to`: a directory, USER@HOST:FOLDER or
- * s3://BUCKET/FOLDER. Default key: that of this computer.
+ * Saves the cluster in one encrypted file in `to`: a directory, USER@HOST:DIR or
+ * s3://BUCKET/DIR. Default key: that of this computer.
  */
 export const backup = (
   file: string,
   to: string,
   options: Options & Omit<BackupKeys, 'identityFile'> = {},
-): Promise<BackupMade> => operations.createBackup(file, { ...options, ...filled(options), to })
+): Promise<BackupMade> =>
+  operations.createBackup(file, { ...options, ...toRunOptions(options), to })
 
 export interface RestoreOptions
   extends ChangingOptions,
@@ -203,20 +204,20 @@ export const restore = async (
   from: string,
   { confirm, file, ...options }: RestoreOptions,
 ): Promise<ApplyResult> => {
-  const request = { ...options, ...forChange(options) }
-  const opened = await operations.openBackup(from, file, request)
+  const request = { ...options, ...toApplyOptions(options) }
+  const openedBackup = await operations.openBackup(from, file, request)
   try {
-    return await operations.restore(opened, confirm, request)
+    return await operations.restore(openedBackup, confirm, request)
   } finally {
-    await opened.discard()
+    await openedBackup.discard()
   }
 }
 
 /**
- * Changes the version of Kubernetes in the file and in the cluster. Default: the newest possible
+ * Changes the Kubernetes version in the file and in the cluster. Default: the newest possible
  * one; with `back`, the previous one.
  */
 export const upgrade = (
   file: string,
   options: ChangingOptions & Pick<UpgradeRequest, 'to' | 'back'> = {},
-): Promise<UpgradeResult> => operations.upgrade(file, { ...options, ...forChange(options) })
+): Promise<UpgradeResult> => operations.upgrade(file, { ...options, ...toApplyOptions(options) })

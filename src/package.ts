@@ -3,14 +3,14 @@ import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { discardError } from './base/trace.js'
 
-interface Description {
+interface PackageJson {
   name?: string
   version?: string
 }
 
-const describe = (directory: string): Description | undefined => {
+const readPackageJson = (directory: string): PackageJson | undefined => {
   try {
-    return JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8')) as Description
+    return JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8')) as PackageJson
   } catch (error) {
     discardError(error)
     return
@@ -18,28 +18,29 @@ const describe = (directory: string): Description | undefined => {
 }
 
 /** Searches upwards from this file, which may be in src, in dist, or in a chunk of the bundler. */
-const find = (directory: string): { root: string; version: string } => {
-  const found = describe(directory)
-  if (found?.name === 'quorate') return { root: directory, version: found.version ?? 'unknown' }
+const findPackage = (directory: string): { root: string; version: string } => {
+  const packageJson = readPackageJson(directory)
+  if (packageJson?.name === 'quorate')
+    return { root: directory, version: packageJson.version ?? 'unknown' }
   if (directory === dirname(directory)) {
     throw new Error(
       `quorate's package.json is missing above ${fileURLToPath(import.meta.url)}: install it again`,
     )
   }
 
-  return find(dirname(directory))
+  return findPackage(dirname(directory))
 }
 
-const own = find(dirname(fileURLToPath(import.meta.url)))
+const quoratePackage = findPackage(dirname(fileURLToPath(import.meta.url)))
 
 /** Version in quorate's package.json. */
-export const packageVersion = own.version
+export const packageVersion = quoratePackage.version
 
 /** Path of a file or directory in the package, relative to its root. */
-export const packageFile = (path: string): string => join(own.root, path)
+export const packageFile = (path: string): string => join(quoratePackage.root, path)
 
 /**
- * Path of a compiled program that runs as a separate process: `lab/relay-main` is
+ * Path of a compiled entry point that runs as a separate process: `lab/relay-main` is
  * src/lab/relay-main.ts.
  */
 export const packageProgram = (name: string): string => packageFile(`dist/${name}.js`)

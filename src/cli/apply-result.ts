@@ -34,13 +34,13 @@ export const goneOf = ({ flags: { gone } }: Given): string[] =>
   typeof gone === 'string' ? gone.split(',') : []
 
 /**
- * Common output of up and apply: progress during the work, then the result as a page, JSON or YAML,
- * or only the events.
+ * Runs a command that applies a cluster file, such as `up` or `apply`. Shows progress, then prints
+ * the result in the requested format and returns the exit status.
  */
 export const finishApply = async (
-  verb: string,
+  command: string,
   file: string | undefined,
-  given: Given,
+  input: Given,
   context: Context,
   work: (operations: Operations, options: ApplyOptions) => Promise<ApplyResult>,
 ): Promise<number> => {
@@ -48,16 +48,16 @@ export const finishApply = async (
     import('./progress/stream.js'),
     context.load.operations(),
   ])
-  const { output } = given.flags
-  const source = given.flags.source as ApplyOptions['source']
+  const { output } = input.flags
+  const source = input.flags.source as ApplyOptions['source']
 
-  const result = await withProgress(verb, context, output, (run) =>
+  const result = await withProgress(command, context, output, (run) =>
     work(operations, {
       ...run,
       signal: context.signal,
       source,
-      gone: goneOf(given),
-      ...permissionsOf(given),
+      gone: goneOf(input),
+      ...permissionsOf(input),
     }),
   )
 
@@ -71,8 +71,8 @@ export const finishApply = async (
 
   if (result.checks.some((check) => check.verdict !== 'True')) return 4
 
-  // Only these two promise that every machine matches the file.
-  return result.leftOut && (verb === 'up' || verb === 'apply') ? 5 : 0
+  // Only these two commands promise that every machine matches the file.
+  return result.leftOut && (command === 'up' || command === 'apply') ? 5 : 0
 }
 
 /** Prints a plan as text, JSON or YAML. Returns the exit status of a dry run. */
@@ -91,16 +91,16 @@ export const printPlan = async (plan: Plan, output: unknown, context: Context): 
 export const dryRunStatus = (plan: Plan): number =>
   plan.refusals?.length || plan.steps.some((step) => step.state === 'blocked') ? 1 : 0
 
-/** Common output of the commands that add, remove and replace machines. */
+/** Runs a command that adds, removes or replaces machines. */
 export const finishMachineChange = async (
-  verb: string,
+  command: string,
   file: string | undefined,
-  given: Given,
+  input: Given,
   context: Context,
   prepare: (operations: Operations) => Promise<MachineChange>,
 ): Promise<number> => {
   const change = await prepare(await context.load.operations())
-  return finishApply(verb, file, given, context, (operations, options) =>
+  return finishApply(command, file, input, context, (operations, options) =>
     operations.applyMachineChange(change, options),
   )
 }

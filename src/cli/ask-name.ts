@@ -3,10 +3,10 @@ import type { Context } from './context.js'
 
 export const yesFlag: FlagSpec = {
   flags: '--yes <name>',
-  about: 'Name of the cluster, to confirm without a question in scripts',
+  about: 'Name of the cluster, to confirm without a prompt in scripts',
 }
 
-/** Whether somebody can answer a question. */
+/** Whether there is a terminal on which the user can answer a prompt. */
 export const canAsk = ({ err }: Context): boolean =>
   process.stdin.isTTY === true && err.isTTY === true
 
@@ -26,15 +26,16 @@ export const askName = async (
   const { createInterface } = await import('node:readline/promises')
   const reader = createInterface({ input: process.stdin, output: process.stderr })
 
-  // While it reads, the terminal sends Ctrl-C as a character. Ctrl-D closes the reader without an
-  // answer.
+  // While readline is active, Ctrl-C arrives as a character, not as a signal. Ctrl-D closes the
+  // reader without an answer.
   reader.on('SIGINT', () => process.kill(process.pid, 'SIGINT'))
-  const closed = new Promise<undefined>((done) => reader.once('close', () => done(undefined)))
+  const closed = new Promise<undefined>((resolve) => reader.once('close', () => resolve(undefined)))
+
   try {
-    const response = reader.question('Type the name of the cluster to continue: ', {
+    const answer = reader.question('Type the name of the cluster to continue: ', {
       signal: context.signal,
     })
-    return (await Promise.race([response, closed]))?.trim()
+    return (await Promise.race([answer, closed]))?.trim()
   } catch (error) {
     // Newer versions of Node also throw after Ctrl-D.
     if (context.signal.aborted) throw error

@@ -13,6 +13,7 @@ export const fileArgument: ArgumentSpec = {
   completes: 'file',
 }
 
+/** For commands that do not fall back to the built-in cluster. */
 export const ownFileArgument: ArgumentSpec = {
   name: 'file',
   about: 'Cluster file; without one: $QUORATE_FILE, then ./cluster.yaml',
@@ -30,26 +31,32 @@ export const machineArgument: ArgumentSpec = {
   completes: 'machine',
 }
 
-/** The cluster file of a command. Undefined for the built-in cluster. */
-export const clusterFile = (given: string | undefined, context: Context): string | undefined => {
+/**
+ * Chooses the cluster file: the argument, then $QUORATE_FILE, then ./cluster.yaml. Returns
+ * undefined for the built-in cluster.
+ */
+export const clusterFile = (argument: string | undefined, context: Context): string | undefined => {
   const isFile =
-    given !== undefined &&
-    statSync(resolve(context.cwd, given), { throwIfNoEntry: false })?.isFile()
-  subject.file = isFile ? given : undefined
-  if (given) return given
+    argument !== undefined &&
+    statSync(resolve(context.cwd, argument), { throwIfNoEntry: false })?.isFile()
+  subject.file = isFile ? argument : undefined
+
+  if (argument) return argument
   if (context.env.QUORATE_FILE) return context.env.QUORATE_FILE
 
   return existsSync(join(context.cwd, 'cluster.yaml')) ? 'cluster.yaml' : undefined
 }
 
-/** The same for commands that do not support the built-in cluster. Throws cluster-file-missing. */
+/**
+ * Like `resolveClusterFile`, but throws cluster-file-missing instead of using the built-in cluster.
+ */
 export const ownClusterFile = (
-  given: string | undefined,
+  argument: string | undefined,
   context: Context,
   command: string,
 ): string => {
-  const file = clusterFile(given, context)
-  // The file that this command writes describes the built-in cluster of this computer.
+  const file = clusterFile(argument, context)
+  // Suggest the `init` command whose output matches this computer's built-in cluster.
   const init = `quorate init --profile none${isRoomy() ? '' : ' --balancers 0 --workers 0'}`
   if (file === undefined) throw problemError('cluster-file-missing', { command, init })
 
@@ -57,16 +64,16 @@ export const ownClusterFile = (
 }
 
 /**
- * Names of machines can have dots, and another file can have the name of a machine. So in doubt,
- * the content decides.
+ * Tells a cluster file from a machine name. Machine names can contain dots, and an unrelated file
+ * can be named like a machine, so an ambiguous argument is decided by the file's content.
  */
-const isClusterFile = (word: string, { cwd }: Context): boolean => {
-  if (/\.(ya?ml|json)$|^[^=]*\//i.test(word)) return true
+const isClusterFile = (argument: string, { cwd }: Context): boolean => {
+  if (/\.(ya?ml|json)$|^[^=]*\//i.test(argument)) return true
 
   try {
     return (
-      statSync(resolve(cwd, word)).isFile() &&
-      /apiVersion\W+quorate\.dev\//.test(readFileSync(resolve(cwd, word), 'utf8'))
+      statSync(resolve(cwd, argument)).isFile() &&
+      /apiVersion\W+quorate\.dev\//.test(readFileSync(resolve(cwd, argument), 'utf8'))
     )
   } catch {
     return false
@@ -74,22 +81,24 @@ const isClusterFile = (word: string, { cwd }: Context): boolean => {
 }
 
 /**
- * Arguments of commands for several machines. The file can be one of them, or the value of --file.
+ * Parses the arguments of a command that takes several machines. The cluster file can be among
+ * them, or the value of --file.
  */
 export const machinesAndFile = (
   { args, flags }: Given,
   context: Context,
   command: string,
 ): { machines: string[]; file: string } => {
-  const misuse = (what: string): Error =>
-    problemError('invalid-usage', { command, what, remedy: `quorate ${command} --help` })
+  const usageError = (reason: string): Error =>
+    problemError('invalid-usage', { command, what: reason, remedy: `quorate ${command} --help` })
 
-  const files = args.filter((word) => isClusterFile(word, context))
-  const machines = args.filter((word) => !files.includes(word))
-  if (machines.length === 0) throw misuse('machine is missing')
+  const files = args.filter((argument) => isClusterFile(argument, context))
+  const machines = args.filter((argument) => !files.includes(argument))
+  if (machines.length === 0) throw usageError('machine is missing')
 
-  const [file, second] = new Set(typeof flags.file === 'string' ? [...files, flags.file] : files)
-  if (second !== undefined) throw misuse(`${file} and ${second} are two cluster files; name one`)
+  const [file, otherFile] = new Set(typeof flags.file === 'string' ? [...files, flags.file] : files)
+  if (otherFile !== undefined)
+    throw usageError(`${file} and ${otherFile} are two cluster files; name one`)
 
   return { machines, file: ownClusterFile(file, context, command) }
 }

@@ -1,7 +1,7 @@
 import type { Context } from './context.js'
 
 /**
- * One flag as data. `flags` has the format of commander: '-o, --output <format>', '--no-color',
+ * Declares a flag. `flags` uses commander's syntax: '-o, --output <format>', '--no-color',
  * '--workers <count>'.
  */
 export interface FlagSpec {
@@ -37,9 +37,11 @@ export interface ArgumentSpec {
 
 export interface Example {
   run: string
+  /** The comment that is shown with the command line. */
   why: string
 }
 
+/** The parsed command line. */
 export interface Given {
   /** Positional arguments in order. A variadic argument fills the end of the list. */
   args: string[]
@@ -47,11 +49,11 @@ export interface Given {
 }
 
 /**
- * One command as data. The parser, help, completion and docs/reference/commands.md are generated
- * from it. Command files import no large module at their top; `run` imports what it needs.
+ * Declares a command. The parser, help, completion and docs/reference/commands.md are generated
+ * from it. To keep startup fast, command files import large modules only inside `run`.
  */
 export interface CommandSpec {
-  /** Words after `quorate`: 'up', 'config validate'. */
+  /** The command's name after `quorate`: 'up', 'config validate'. */
   path: string
   /** Purpose in one line. Starts with a verb, no full stop. */
   summary: string
@@ -64,14 +66,14 @@ export interface CommandSpec {
   changes: string
   /** Exit statuses of this command, in addition to 2 for wrong usage. */
   exits: readonly (keyof typeof exitStatuses)[]
-  /** Words after the first positional argument are passed unchanged to another program. */
+  /** Everything after the first positional argument is passed unchanged to another command. */
   passThrough?: boolean
-  /** With `passThrough`: also flags before that argument, if quorate does not have them. */
+  /** With `passThrough`: also passes on unknown flags before that argument. */
   passUnknownFlags?: boolean
-  run(given: Given, context: Context): Promise<number>
+  run(input: Given, context: Context): Promise<number>
 }
 
-/** A word that groups commands ('config'). */
+/** A group of subcommands, such as 'config'. */
 export interface GroupSpec {
   path: string
   summary: string

@@ -20,7 +20,7 @@ export const sizeOf = ({ columns, rows }: Sink): { columns: number; rows: number
   rows: rows || 24,
 })
 
-/** Everything outside of quorate that a command may use. */
+/** A command's access to its environment: output streams, variables, the clock and global flags. */
 export interface Context {
   out: Sink
   err: Sink
@@ -42,6 +42,6 @@ export interface Context {
   debug: boolean
   /** A command that would change a cluster shows its plan instead. */
   dryRun: boolean
-  /** The table of commands, for help and completion. */
+  /** The command table, for help and completion. */
   commands: readonly import('./command.js').CommandSpec[]
 }

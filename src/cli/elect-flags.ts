@@ -18,12 +18,12 @@ export const lockFlags: readonly FlagSpec[] = [
   { flags: '--namespace <name>', about: 'Namespace of the Lease; default: that of the context' },
 ]
 
-const text = (value: unknown): string | undefined =>
+const toNonEmptyString = (value: unknown): string | undefined =>
   typeof value === 'string' && value !== '' ? value : undefined
 
-/** The lock in the flags. Throws lock-options-invalid without --lock. */
+/** Reads the lock's name and store from the flags. Throws lock-options-invalid without --lock. */
 export const lockPlace = (flags: Given['flags']): LockPlace => {
-  const name = text(flags.lock)
+  const name = toNonEmptyString(flags.lock)
   if (!name) throw problemError('lock-options-invalid', { what: '--lock NAME is missing' })
 
   const fields = [
@@ -37,10 +37,11 @@ export const lockPlace = (flags: Given['flags']): LockPlace => {
     'namespace',
   ] as const
 
-  const given = fields.flatMap((field) => {
-    const value = text(flags[field])
-    return value === undefined ? [] : [[field, value] as const]
-  })
+  const location: LockPlace = { name }
+  for (const field of fields) {
+    const value = toNonEmptyString(flags[field])
+    if (value !== undefined) location[field] = value
+  }
 
-  return { name, ...Object.fromEntries(given) }
+  return location
 }

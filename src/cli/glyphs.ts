@@ -13,6 +13,9 @@ export interface Glyphs {
   bar: { full: string; empty: string }
   spin: readonly string[]
   ellipsis: string
+  /**
+   * Box drawing: horizontal, vertical, the corners from top left to bottom right, and junctions.
+   */
   line: {
     h: string
     v: string
@@ -81,11 +84,11 @@ const ascii: Glyphs = {
 }
 
 /**
- * ASCII if requested, if the locale is not UTF-8, and on the Linux console, whose font lacks the
- * other characters.
+ * Selects ASCII if requested, if the locale is not UTF-8, and on the Linux console, whose font
+ * lacks the other characters.
  */
 export const glyphsFor = (env: Readonly<Record<string, string | undefined>>): Glyphs => {
   const locale = env.LC_ALL || env.LC_CTYPE || env.LANG
-  const narrow = locale !== undefined && locale !== '' && !/utf-?8/i.test(locale)
-  return env.QUORATE_ASCII || narrow || env.TERM === 'linux' ? ascii : unicode
+  const isNonUtf8 = locale !== undefined && locale !== '' && !/utf-?8/i.test(locale)
+  return env.QUORATE_ASCII || isNonUtf8 || env.TERM === 'linux' ? ascii : unicode
 }

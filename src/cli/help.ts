@@ -24,12 +24,14 @@ export const environment: readonly { name: string; about: string }[] = [
 ]
 
 export const usageOf = (spec: CommandSpec): string => {
-  const places = (spec.arguments ?? []).map((argument) => {
+  const positionals = (spec.arguments ?? []).map((argument) => {
     const name = argument.variadic ? `${argument.name}...` : argument.name
     return argument.required ? `<${name}>` : `[${name}]`
   })
 
-  return ['quorate', spec.path, ...(spec.flags?.length ? ['[flags]'] : []), ...places].join(' ')
+  return ['quorate', spec.path, ...(spec.flags?.length ? ['[flags]'] : []), ...positionals].join(
+    ' ',
+  )
 }
 
 /** Breaks each line of a text into lines of this width. */
@@ -52,33 +54,37 @@ export const wrap = (text: string, width: number): string[] => {
   return lines
 }
 
-const pairs = (
+const renderDefinitions = (
   rows: readonly (readonly [string, string])[],
   palette: Palette,
   columns: number,
 ): string[] => {
-  const left = Math.min(30, Math.max(...rows.map(([name]) => widthOf(name))))
+  const nameWidth = Math.min(30, Math.max(...rows.map(([name]) => widthOf(name))))
   return rows.flatMap(([name, about]) => {
-    const [first = '', ...rest] = wrap(about, Math.max(30, columns - left - 5))
+    const [first = '', ...rest] = wrap(about, Math.max(30, columns - nameWidth - 5))
     return [
-      `  ${padTo(palette.cyan(name), left)}   ${first}`,
-      ...rest.map((line) => `  ${' '.repeat(left)}   ${line}`),
+      `  ${padTo(palette.cyan(name), nameWidth)}   ${first}`,
+      ...rest.map((line) => `  ${' '.repeat(nameWidth)}   ${line}`),
     ]
   })
 }
 
-const flagRows = (flags: readonly FlagSpec[]): [string, string][] =>
+const toFlagRows = (flags: readonly FlagSpec[]): [string, string][] =>
   flags.map((flag) => [
     flag.flags,
     flag.default === undefined ? flag.about : `${flag.about} (default ${flag.default})`,
   ])
 
-/** The help page of one command: purpose, usage, examples, changes, flags, exit statuses. */
+/**
+ * Renders the help page of one command: purpose, usage, examples, changes, flags, exit statuses.
+ */
 export const commandHelp = (spec: CommandSpec, palette: Palette, columns: number): string => {
   const width = Math.min(columns, 100)
   const title = (text: string) => palette.bold(text)
+
   const lines = [`${title(`quorate ${spec.path}`)}  ${spec.summary}`, '']
   if (spec.about) lines.push(...wrap(spec.about, width), '')
+
   lines.push(`${title('Usage')}  ${usageOf(spec)}`, '', title('Examples'))
   for (const example of spec.examples) {
     lines.push(`  ${palette.dim(`# ${example.why}`)}`, `  ${example.run}`)
@@ -95,45 +101,52 @@ export const commandHelp = (spec: CommandSpec, palette: Palette, columns: number
       argument.name,
       argument.choices ? `${argument.about}: ${argument.choices.join(', ')}` : argument.about,
     ])
-    lines.push('', title('Arguments'), ...pairs(rows, palette, width))
+    lines.push('', title('Arguments'), ...renderDefinitions(rows, palette, width))
   }
 
   if (spec.flags?.length) {
-    lines.push('', title('Flags'), ...pairs(flagRows(spec.flags), palette, width))
+    lines.push('', title('Flags'), ...renderDefinitions(toFlagRows(spec.flags), palette, width))
   }
-  lines.push('', title('Flags of every command'), ...pairs(flagRows(commonFlags), palette, width))
+  lines.push(
+    '',
+    title('Flags of every command'),
+    ...renderDefinitions(toFlagRows(commonFlags), palette, width),
+  )
 
   const exits = exitsOf(spec).map((status): [string, string] => [
     String(status),
     exitStatuses[status],
   ])
-  lines.push('', title('Exit status'), ...pairs(exits, palette, width))
+  lines.push('', title('Exit status'), ...renderDefinitions(exits, palette, width))
 
   return `${lines.join('\n')}\n`
 }
 
-/** Includes 2, because wrong usage is possible with every command. */
+/**
+ * Lists a command's exit statuses. Always includes 2, because wrong usage is possible with every
+ * command.
+ */
 export const exitsOf = (spec: CommandSpec): (keyof typeof exitStatuses)[] => {
-  const all = new Set([...spec.exits, 2 as const])
+  const statuses = new Set([...spec.exits, 2 as const])
   return (Object.keys(exitStatuses).map(Number) as (keyof typeof exitStatuses)[]).filter((status) =>
-    all.has(status),
+    statuses.has(status),
   )
 }
 
-/** The help page of a word that groups commands. */
+/** Renders the help page of a command group. */
 export const groupHelp = (
   group: GroupSpec,
   commands: readonly CommandSpec[],
   palette: Palette,
   columns: number,
 ): string => {
-  const inside = commands.filter((spec) => spec.path.startsWith(`${group.path} `))
-  const rows = inside.map((spec): [string, string] => [spec.path, spec.summary])
+  const subcommands = commands.filter((spec) => spec.path.startsWith(`${group.path} `))
+  const rows = subcommands.map((spec): [string, string] => [spec.path, spec.summary])
   const lines = [
     `${palette.bold(`quorate ${group.path}`)}  ${group.summary}`,
     '',
     palette.bold('Commands'),
-    ...pairs(rows, palette, columns),
+    ...renderDefinitions(rows, palette, columns),
   ]
 
   return `${lines.join('\n')}\n\nquorate ${group.path} <command> --help shows details.\n`
@@ -141,11 +154,11 @@ export const groupHelp = (
 
 export interface HelpSection {
   title: string
-  /** First words of the commands, in order. */
+  /** Names of the top-level commands and groups, in order. */
   words: readonly string[]
 }
 
-/** The first help page: one sentence, how to start, one line for each command. */
+/** Renders `quorate --help`: one sentence, how to start, one line for each command. */
 export const rootHelp = (
   sections: readonly HelpSection[],
   entries: ReadonlyMap<string, string>,
@@ -153,7 +166,7 @@ export const rootHelp = (
   columns: number,
 ): string => {
   const width = Math.min(columns, 100)
-  const left = Math.max(...[...entries.keys()].map(widthOf))
+  const nameWidth = Math.max(...[...entries.keys()].map(widthOf))
   const lines = [
     ...wrap(
       'quorate builds highly available Kubernetes clusters from one file, on this computer or on existing hosts, and tests that they survive failures.',
@@ -168,16 +181,16 @@ export const rootHelp = (
 
   for (const section of sections) {
     lines.push('', palette.bold(section.title))
-    for (const word of section.words) {
-      lines.push(`  ${padTo(palette.cyan(word), left)}   ${entries.get(word) ?? ''}`)
+    for (const command of section.words) {
+      lines.push(`  ${padTo(palette.cyan(command), nameWidth)}   ${entries.get(command) ?? ''}`)
     }
   }
 
   lines.push(
     '',
     palette.bold('Environment'),
-    ...pairs(
-      environment.map((one): [string, string] => [one.name, one.about]),
+    ...renderDefinitions(
+      environment.map((variable): [string, string] => [variable.name, variable.about]),
       palette,
       width,
     ),
@@ -187,7 +200,7 @@ export const rootHelp = (
     status,
     about,
   ])
-  lines.push('', palette.bold('Exit status'), ...pairs(exits, palette, width))
+  lines.push('', palette.bold('Exit status'), ...renderDefinitions(exits, palette, width))
   lines.push('', 'quorate <command> --help shows examples and what a command changes.', '')
 
   return lines.join('\n')

@@ -19,10 +19,10 @@ export const printImageChange = async (
     }
   }
 
-  const failed = [...change.machines].flatMap(({ problem }) => problem ?? [])
-  if (failed.length === 0) return 0
+  const problems = [...change.machines].flatMap(({ problem }) => problem ?? [])
+  if (problems.length === 0) return 0
 
-  const machine = failed.map((one) => one.machine).join(', ')
+  const machine = problems.map((problem) => problem.machine).join(', ')
   const summary = problemError('images-differ-on-machine', { reason: 'see above' }, { machine })
-  throw new AggregateError([...failed.map((one) => new ProblemError(one)), summary])
+  throw new AggregateError([...problems.map((problem) => new ProblemError(problem)), summary])
 }

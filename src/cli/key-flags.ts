@@ -25,7 +25,7 @@ export const decryptFlags: readonly FlagSpec[] = [
 
 export const keysOf = ({ flags: { recipient, key, passphraseFile } }: Given): BackupKeys => ({
   ...(typeof recipient === 'string'
-    ? { recipients: recipient.split(',').map((one) => one.trim()) }
+    ? { recipients: recipient.split(',').map((publicKey) => publicKey.trim()) }
     : {}),
   ...(typeof key === 'string' ? { identityFile: key } : {}),
   ...(typeof passphraseFile === 'string' ? { passphraseFile } : {}),

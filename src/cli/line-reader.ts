@@ -8,21 +8,21 @@ import type { Position } from '../model/problem.js'
  * Reads lines of the user's files for error messages, each file once. Undefined for unreadable
  * files, standard input and secrets.
  */
-export const lineReader = (cwd: string): ((at: Position) => string | undefined) => {
+export const lineReader = (cwd: string): ((position: Position) => string | undefined) => {
   const files = new Map<string, string[]>()
-  return (at) => {
-    let lines = files.get(at.file)
+  return (position) => {
+    let lines = files.get(position.file)
     if (!lines) {
       try {
-        lines = readFileSync(resolve(cwd, at.file), 'utf8').split('\n')
+        lines = readFileSync(resolve(cwd, position.file), 'utf8').split('\n')
       } catch (error) {
         discardError(error)
         lines = []
       }
 
-      files.set(at.file, lines)
+      files.set(position.file, lines)
     }
 
-    return mayHoldSecret(lines, at.line) ? undefined : lines[at.line - 1]
+    return mayHoldSecret(lines, position.line) ? undefined : lines[position.line - 1]
   }
 }

@@ -50,18 +50,18 @@ export interface VersionRow {
   released: string
   /** Whether its checksums are part of quorate. */
   pinned: boolean
-  /** Of the programs of a version that is not pinned, as clusters record it. */
+  /** For an unpinned version: the digest of its binaries, as clusters record it. */
   digest?: string
-  /** Of clusters whose file names none. */
+  /** Whether it is used when a cluster file names no version. */
   default: boolean
   present: boolean
 }
 
 export interface BundleBuild {
-  /** Of Kubernetes; the default version when absent. */
+  /** The Kubernetes version, if not the default. */
   version?: string
   processor?: string
-  /** With the programs of a version that is not pinned. */
+  /** The directory with the binaries of an unpinned version. */
   folder?: string
   /** Values of `only` in bundle.yaml. */
   optional?: readonly string[]

@@ -2,30 +2,30 @@
 import { runCli } from './run.js'
 import { interrupts } from './signals.js'
 
-const needed = [20, 19]
+const [minMajor, minMinor] = [20, 19]
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
 
-if (major < (needed[0] ?? 0) || (major === needed[0] && minor < (needed[1] ?? 0))) {
+if (major < minMajor || (major === minMajor && minor < minMinor)) {
   process.stderr.write(
-    `quorate needs Node ${needed.join('.')} or newer; this is ${process.version} (${process.execPath})\n`,
+    `quorate needs Node ${minMajor}.${minMinor} or newer; this is ${process.version} (${process.execPath})\n`,
   )
   process.exit(1)
 }
 
-// `su` keeps the PATH of the user, which lacks Debian's programs for root (ip, sysctl, modprobe).
-// `sudo` removes the directory of Go.
+// `su` keeps the user's PATH, which on Debian is missing root's tools (ip, sysctl, modprobe).
+// `sudo` drops Go's directory.
 process.env.PATH = `${process.env.PATH ?? ''}:/usr/sbin:/sbin:/usr/local/go/bin`
 
-const stop = interrupts(process.stderr, (status) => process.exit(status))
+const signals = interrupts(process.stderr, (status) => process.exit(status))
 
-// The terminal, the reader or the disk of the output may be lost. A change must not end at any
-// point because of that. After a command, a reader that ended early is not an error (quorate
+// Output can fail when the terminal or pipe closes, or the disk is full. A running change must then
+// stop at a safe point, not crash. Once the command is done, a closed pipe is not an error (quorate
 // explain | head).
 let status: number | undefined
 
 for (const stream of [process.stdout, process.stderr]) {
   stream.on('error', (error: NodeJS.ErrnoException) => {
-    if (status === undefined) stop.stop()
+    if (status === undefined) signals.stop()
     else process.exit(status || (error.code === 'EPIPE' ? 0 : 1))
   })
 }
@@ -35,14 +35,14 @@ status = await runCli(process.argv.slice(2), {
   err: process.stderr,
   env: process.env,
   cwd: process.cwd(),
-  signal: stop.signal,
+  signal: signals.signal,
   nowMs: Date.now,
-  onCommand: (spec) => stop.leaveToChild(spec.passThrough === true),
+  onCommand: (spec) => signals.leaveToChild(spec.passThrough === true),
 })
 
 // Wait until all output is written, even to a slow reader, then exit in spite of open handles.
-await new Promise<void>((done) =>
-  process.stdout.write('', () => process.stderr.write('', () => done())),
+await new Promise<void>((resolve) =>
+  process.stdout.write('', () => process.stderr.write('', () => resolve())),
 )
 
 process.exit(status)

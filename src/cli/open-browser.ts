@@ -4,10 +4,10 @@ import type { Context } from './context.js'
 
 type Env = Context['env']
 
-/** A program and its first arguments, or the reason why no browser can start. */
+/** A command and its first arguments, or the reason why no browser can start. */
 export type Opener = { program: string; args: string[]; env: Env } | { not: string }
 
-const forDesktop = [
+const desktopVariables = [
   'PATH',
   'LANG',
   'DISPLAY',
@@ -17,39 +17,41 @@ const forDesktop = [
 ]
 
 /**
- * How to open an address for the person at the keyboard. Under sudo, the browser runs as that
- * person, without the variables of root.
+ * Chooses the command that opens a URL for the user. Under sudo, the browser runs as the invoking
+ * user, without root's environment.
  */
 export const openerFor = (env: Env, uid: number | undefined): Opener => {
-  const chosen =
+  const browserCommand =
     env.BROWSER?.split(':')[0]
       ?.split(/\s+/)
-      .filter((word) => word !== '' && word !== '%s') ?? []
-  if (process.platform === 'darwin' && chosen.length === 0 && uid !== 0) {
+      .filter((argument) => argument !== '' && argument !== '%s') ?? []
+  if (process.platform === 'darwin' && browserCommand.length === 0 && uid !== 0) {
     return { program: 'open', args: [], env }
   }
 
-  const [program = env.WSL_DISTRO_NAME ? 'wslview' : 'xdg-open', ...args] = chosen
-  if (chosen.length === 0 && !env.DISPLAY && !env.WAYLAND_DISPLAY && !env.WSL_DISTRO_NAME) {
+  const [program = env.WSL_DISTRO_NAME ? 'wslview' : 'xdg-open', ...args] = browserCommand
+  if (browserCommand.length === 0 && !env.DISPLAY && !env.WAYLAND_DISPLAY && !env.WSL_DISTRO_NAME) {
     return { not: 'there is no display' }
   }
   if (uid !== 0) return { program, args, env }
 
   const { SUDO_USER: user, SUDO_UID: id } = env
   if (!user || !id || id === '0') {
-    return chosen.length > 0 ? { program, args, env } : { not: 'a browser must not run as root' }
+    return browserCommand.length > 0
+      ? { program, args, env }
+      : { not: 'a browser must not run as root' }
   }
 
   const session = {
     XDG_RUNTIME_DIR: `/run/user/${id}`,
     DBUS_SESSION_BUS_ADDRESS: `unix:path=/run/user/${id}/bus`,
   }
-  const kept = Object.fromEntries(forDesktop.map((name) => [name, env[name]]))
+  const desktopEnv = Object.fromEntries(desktopVariables.map((name) => [name, env[name]]))
 
   return {
     program: 'runuser',
     args: ['-u', user, '--', program, ...args],
-    env: { ...kept, ...session },
+    env: { ...desktopEnv, ...session },
   }
 }
 
@@ -72,6 +74,6 @@ export const openBrowser = (
     detached: true,
   })
     .on('error', (error) => onFailure(`${opener.program} does not start: ${describeError(error)}`))
-    .on('exit', (status) => status && onFailure(`${opener.program} ended with status ${status}`))
+    .on('exit', (status) => status && onFailure(`${opener.program} exited with status ${status}`))
     .unref()
 }

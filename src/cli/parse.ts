@@ -32,52 +32,56 @@ const addFlags = (command: Command, flags: readonly FlagSpec[]): void => {
 }
 
 /**
- * Commander only splits the words. usage.ts validates the values, so that an invalid one has a code
- * and a remedy like all problems.
+ * Turns off commander's own output and validation. It only splits the arguments; usage.ts validates
+ * the values, so that an invalid one gets a code and a hint like every other problem.
  */
-const quiet = (command: Command): Command =>
+const silence = (command: Command): Command =>
   command
     .exitOverride()
     .configureOutput({ writeOut: () => {}, writeErr: () => {} })
     .helpCommand(false)
     .allowExcessArguments(true)
 
-const build = (
+const buildParser = (
   argv: readonly string[],
   commands: readonly CommandSpec[],
   groups: readonly GroupSpec[],
-  done: (parsed: Parsed) => void,
+  onParsed: (parsed: Parsed) => void,
 ): Command => {
-  // Registering the flags of all commands takes a tenth of the time of `--help`, so only possible
-  // commands get theirs.
-  const isSaid = ({ path }: { path: string }): boolean => argv.includes(path.split(' ')[0] ?? path)
-  const root = quiet(new Command('quorate')).enablePositionalOptions()
+  // Registering every command's flags would take a tenth of the run time of `--help`, so only the
+  // commands that appear in the arguments are registered.
+  const isMentioned = ({ path }: { path: string }): boolean =>
+    argv.includes(path.split(' ')[0] ?? path)
+
+  const root = silence(new Command('quorate')).enablePositionalOptions()
   addFlags(root, commonFlags)
   root.option('-V, --version')
 
   root.action(() => {
-    const flags = writtenFlags(root)
+    const flags = getExplicitFlags(root)
     if (flags.version) {
-      done({
+      onParsed({
         kind: 'run',
         spec: commands.find((command) => command.path === 'version') as CommandSpec,
         args: [],
         flags,
       })
     } else {
-      done({ kind: 'help', path: '', flags })
+      onParsed({ kind: 'help', path: '', flags })
     }
   })
 
   const parents = new Map<string, Command>()
-  for (const group of groups.filter(isSaid)) {
-    const parent = quiet(root.command(group.path)).enablePositionalOptions()
+  for (const group of groups.filter(isMentioned)) {
+    const parent = silence(root.command(group.path)).enablePositionalOptions()
     addFlags(parent, commonFlags)
-    parent.action(() => done({ kind: 'help', path: group.path, flags: writtenFlags(parent) }))
+    parent.action(() =>
+      onParsed({ kind: 'help', path: group.path, flags: getExplicitFlags(parent) }),
+    )
     parents.set(group.path, parent)
   }
 
-  for (const spec of commands.filter(isSaid)) addCommand(spec, root, parents, done)
+  for (const spec of commands.filter(isMentioned)) addCommand(spec, root, parents, onParsed)
   return root
 }
 
@@ -85,46 +89,51 @@ const addCommand = (
   spec: CommandSpec,
   root: Command,
   parents: ReadonlyMap<string, Command>,
-  done: (parsed: Parsed) => void,
+  onParsed: (parsed: Parsed) => void,
 ): void => {
-  const words = spec.path.split(' ')
-  const parent = words.length > 1 ? parents.get(words[0] ?? '') : root
-  const command = quiet((parent ?? root).command(words.at(-1) ?? spec.path))
+  const segments = spec.path.split(' ')
+  const parent = segments.length > 1 ? parents.get(segments[0] ?? '') : root
+  const command = silence((parent ?? root).command(segments.at(-1) ?? spec.path))
+
   addFlags(command, [...(spec.flags ?? []), ...commonFlags])
   if (spec.passThrough) command.passThroughOptions()
   if (spec.passUnknownFlags) command.allowUnknownOption()
+
   command.argument('[words...]').action((args: string[]) => {
-    const flags = writtenFlags(command)
-    done(flags.help ? { kind: 'help', path: spec.path, flags } : { kind: 'run', spec, args, flags })
+    const flags = getExplicitFlags(command)
+    onParsed(
+      flags.help ? { kind: 'help', path: spec.path, flags } : { kind: 'run', spec, args, flags },
+    )
   })
 }
 
 /**
- * Flags on the command line, at any position. Commander's own merge would prefer defaults of an
- * outer command.
+ * Collects the flags on the command line, at any position. Commander's own merge would prefer
+ * defaults of an outer command.
  */
-const writtenFlags = (command: Command): Record<string, unknown> => {
-  const flags: Record<string, unknown> = command.parent ? writtenFlags(command.parent) : {}
+const getExplicitFlags = (command: Command): Record<string, unknown> => {
+  const flags: Record<string, unknown> = command.parent ? getExplicitFlags(command.parent) : {}
   for (const [name, value] of Object.entries(command.opts())) {
     if (command.getOptionValueSource(name) === 'cli') flags[name] = value
   }
+
   return flags
 }
 
-const unknownFlag = (
+const toFlagError = (
   error: CommanderError,
   argv: readonly string[],
   commands: readonly CommandSpec[],
 ) => {
-  const given = /'([^']+)'/.exec(error.message)?.[1] ?? ''
-  const path = argv.filter((word) => !word.startsWith('-'))
+  const flagText = /'([^']+)'/.exec(error.message)?.[1] ?? ''
+  const path = argv.filter((argument) => !argument.startsWith('-'))
   const spec = commands.find(
     (command) => command.path === path.slice(0, command.path.split(' ').length).join(' '),
   )
-  const name = given.split(/[ ,=]/)[0] ?? given
+  const name = flagText.split(/[ ,=]/)[0] ?? flagText
 
   if (error.code === 'commander.optionMissingArgument') {
-    const long = /--[a-z-]+/.exec(given)?.[0] ?? name
+    const long = /--[a-z-]+/.exec(flagText)?.[0] ?? name
     return problemError('invalid-usage', {
       command: spec?.path ?? '',
       what: `${long} needs a value`,
@@ -132,16 +141,16 @@ const unknownFlag = (
     })
   }
 
-  const known = [...(spec?.flags ?? []), ...commonFlags].map(longFlag)
-  const near = nearestWord(name, known)
-  const remedy = near
-    ? `did you mean ${near}?`
+  const knownFlags = [...(spec?.flags ?? []), ...commonFlags].map(longFlag)
+  const suggestion = nearestWord(name, knownFlags)
+  const hint = suggestion
+    ? `did you mean ${suggestion}?`
     : `quorate ${spec ? `${spec.path} ` : ''}--help lists its flags`
 
   return problemError('unknown-flag', {
     flag: name,
     command: spec ? `quorate ${spec.path}` : 'quorate',
-    remedy,
+    remedy: hint,
   })
 }
 
@@ -150,23 +159,23 @@ const unknownFlag = (
  * unknown-command, unknown-flag, invalid-usage.
  */
 export const parse = (
-  given: readonly string[],
+  rawArguments: readonly string[],
   commands: readonly CommandSpec[],
   groups: readonly GroupSpec[],
 ): Parsed => {
-  const argv = given[0] === 'help' ? [...given.slice(1), '--help'] : given
-  const unknown = unknownCommand(argv, commands, groups)
-  if (unknown) throw unknown
+  const argv = rawArguments[0] === 'help' ? [...rawArguments.slice(1), '--help'] : rawArguments
+  const commandError = unknownCommand(argv, commands, groups)
+  if (commandError) throw commandError
 
   let parsed: Parsed | undefined
-  const root = build(argv, commands, groups, (value) => {
+  const root = buildParser(argv, commands, groups, (value) => {
     parsed = value
   })
 
   try {
     root.parse(argv as string[], { from: 'user' })
   } catch (error) {
-    if (error instanceof CommanderError) throw unknownFlag(error, argv, commands)
+    if (error instanceof CommanderError) throw toFlagError(error, argv, commands)
     throw error
   }
 

@@ -8,7 +8,7 @@ export const overwriteFlag: FlagSpec = {
 
 export const acceptLossFlag: FlagSpec = {
   flags: '--accept-loss',
-  about: 'Go on although an application loses its last replica, a volume or an address',
+  about: 'Continue even if an application loses its last replica, a volume or an address',
 }
 
 export const permissionsOf = ({ flags }: Given): Permissions => ({

@@ -4,16 +4,16 @@ import { ownDiskProblem } from '../run/own-disk.js'
 import { sourceLine } from './source-line.js'
 import type { Palette } from './style.js'
 
-const excerpt = (
-  at: Position,
+const renderExcerpt = (
+  position: Position,
   palette: Palette,
-  read: (at: Position) => string | undefined,
+  readLine: (position: Position) => string | undefined,
 ): string[] => {
-  const text = read(at)
+  const text = readLine(position)
   if (text === undefined) return []
 
-  const { shown, caret, length } = sourceLine(text, at.column)
-  const number = String(at.line).padStart(6)
+  const { shown, caret, length } = sourceLine(text, position.column)
+  const number = String(position.line).padStart(6)
   return [
     `${palette.dim(`${number} |`)} ${shown}`,
     `${palette.dim(`${' '.repeat(6)} |`)} ${' '.repeat(caret)}${palette.red('^'.repeat(length))}`,
@@ -21,31 +21,31 @@ const excerpt = (
 }
 
 /**
- * One problem as text: message and place, the line of the file with a mark, and the next command.
- * `read` returns the line at a position, or undefined.
+ * Renders a problem: its message and location, the source line with a marker, and the hint.
+ * `readLine` returns the source line at a position, or undefined.
  */
 export const problemLines = (
   problem: Problem,
   palette: Palette,
-  read: (at: Position) => string | undefined,
+  readLine: (position: Position) => string | undefined,
 ): string[] => {
-  const words = describe(problem)
+  const description = describe(problem)
   const label = problem.severity === 'warning' ? palette.yellow('warning') : palette.red('error')
   const machine =
-    problem.machine && !words.message.includes(problem.machine)
+    problem.machine && !description.message.includes(problem.machine)
       ? `${palette.bold(problem.machine)}: `
       : ''
-  const lines = [`${label} ${palette.bold(problem.code)}: ${machine}${words.message}`]
+  const lines = [`${label} ${palette.bold(problem.code)}: ${machine}${description.message}`]
 
   if (problem.at) {
     const { file, line, column, path } = problem.at
     lines.push(
       `  ${palette.cyan(`${file}:${line}:${column}`)}${path ? `  ${palette.dim(path)}` : ''}`,
-      ...excerpt(problem.at, palette, read),
+      ...renderExcerpt(problem.at, palette, readLine),
     )
   }
 
-  for (const [index, part] of words.remedy.split('\n').entries()) {
+  for (const [index, part] of description.remedy.split('\n').entries()) {
     if (part) lines.push(`${index === 0 ? `  ${palette.dim('next:')}` : '       '} ${part}`)
   }
 
@@ -53,7 +53,7 @@ export const problemLines = (
 }
 
 /** Reports a problem that several machines have once, with all their names. */
-const merged = (problems: readonly Problem[]): Problem[] => {
+const mergeProblems = (problems: readonly Problem[]): Problem[] => {
   const groups = new Map<string, { problem: Problem; machines: string[] }>()
   for (const problem of problems) {
     const key = JSON.stringify([problem.code, problem.severity, problem.data, problem.at])
@@ -69,19 +69,21 @@ const merged = (problems: readonly Problem[]): Problem[] => {
   )
 }
 
-/** Several problems in order, and one hint about `quorate explain`. */
+/** Renders several problems in order, and one hint about `quorate explain`. */
 export const problemsText = (
   problems: readonly Problem[],
   palette: Palette,
-  read: (at: Position) => string | undefined,
+  readLine: (position: Position) => string | undefined,
 ): string => {
-  const blocks = merged(problems).map((problem) => problemLines(problem, palette, read).join('\n'))
-  const of = (severity: Problem['severity']): string[] =>
+  const blocks = mergeProblems(problems).map((problem) =>
+    problemLines(problem, palette, readLine).join('\n'),
+  )
+  const listCodes = (severity: Problem['severity']): string[] =>
     problems.filter((problem) => problem.severity === severity).map((problem) => problem.code)
 
-  const explained = [...new Set([...of('error'), ...of('warning')])].slice(0, 3)
-  const hint = `  ${palette.dim('more:')} ${explained.map((code) => `quorate explain ${code}`).join(', ')}`
-  return `${[...blocks].join('\n')}\n${hint}\n`
+  const codes = [...new Set([...listCodes('error'), ...listCodes('warning')])].slice(0, 3)
+  const hint = `  ${palette.dim('more:')} ${codes.map((code) => `quorate explain ${code}`).join(', ')}`
+  return `${blocks.join('\n')}\n${hint}\n`
 }
 
 /** The exit status of the first error. 0 if there are only warnings. */
@@ -101,8 +103,9 @@ export const problemErrorsOf = (thrown: unknown): ProblemError[] => {
  * The problems in a thrown value. An error without a code is a defect of quorate: unexpected-error.
  */
 export const problemsOf = (thrown: unknown): Problem[] => {
-  const faults = problemErrorsOf(thrown)
-  if (faults.length > 0) return faults.map((fault) => fault.problem)
+  const errors = problemErrorsOf(thrown)
+  if (errors.length > 0) return errors.map((error) => error.problem)
+
   const reason = thrown instanceof Error ? thrown.message : String(thrown)
   return [ownDiskProblem(thrown) ?? problem('unexpected-error', { reason })]
 }

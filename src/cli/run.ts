@@ -9,7 +9,7 @@ import { commands, entries, groups, sections } from './table.js'
 import { checkGiven } from './usage.js'
 
 /**
- * The environment of one call of the command line. main.ts passes the real one, tests pass their
+ * The environment of one CLI invocation. main.ts passes the real one, tests pass their
  * own.
  */
 export interface Host {
@@ -21,15 +21,15 @@ export interface Host {
   nowMs(): number
   load?: Loaders
   /**
-   * Called before a command runs, because programs such as ssh and kubectl handle Ctrl-C
+   * Called before a command runs, because tools such as ssh and kubectl handle Ctrl-C
    * themselves.
    */
   onCommand?(spec: CommandSpec): void
 }
 
-const contextOf = (host: Host, flags: Record<string, unknown>): Context => {
+const createContext = (host: Host, flags: Record<string, unknown>): Context => {
   const colour = flags.color === false ? false : undefined
-  const dumb = host.env.TERM === 'dumb' || Boolean(host.env.CI)
+  const isDumbTerminal = host.env.TERM === 'dumb' || Boolean(host.env.CI)
   return {
     out: host.out,
     err: host.err,
@@ -41,7 +41,8 @@ const contextOf = (host: Host, flags: Record<string, unknown>): Context => {
     nowMs: host.nowMs,
     load: host.load ?? loaders,
     quiet: flags.quiet === true,
-    live: host.err.isTTY === true && !dumb && flags.plain !== true && flags.debug !== true,
+    live:
+      host.err.isTTY === true && !isDumbTerminal && flags.plain !== true && flags.debug !== true,
     verbose: flags.verbose === true,
     debug: flags.debug === true,
     dryRun: flags.dryRun === true,
@@ -54,21 +55,22 @@ const printHelp = (path: string, context: Context): void => {
   const { columns } = sizeOf(out)
   const spec = commands.find((command) => command.path === path)
   const group = groups.find((candidate) => candidate.path === path)
+
   if (spec) out.write(commandHelp(spec, palette, columns))
   else if (group) out.write(groupHelp(group, commands, palette, columns))
   else out.write(rootHelp(sections, entries, palette, columns))
 }
 
 /** Prints an error and returns the exit status. */
-const report = async (thrown: unknown, context: Context): Promise<number> => {
+const reportError = async (thrown: unknown, context: Context): Promise<number> => {
   const [{ causesOf, exitOf, problemErrorsOf, problemsOf, problemsText }, { lineReader }] =
     await Promise.all([import('./problems.js'), import('./line-reader.js')])
-  const faults = problemErrorsOf(thrown)
+  const problemErrors = problemErrorsOf(thrown)
   const problems = problemsOf(thrown)
   context.err.write(problemsText(problems, context.errPalette, lineReader(context.cwd)))
 
-  if (context.verbose || faults.length === 0) {
-    const errors = faults.length > 0 ? faults : [thrown]
+  if (context.verbose || problemErrors.length === 0) {
+    const errors = problemErrors.length > 0 ? problemErrors : [thrown]
     for (const line of errors.flatMap(causesOf)) {
       context.err.write(`  ${context.errPalette.dim('cause:')} ${line}\n`)
     }
@@ -78,32 +80,35 @@ const report = async (thrown: unknown, context: Context): Promise<number> => {
   return exitOf(problems)
 }
 
-const runCommand = async (spec: CommandSpec, given: Given, context: Context): Promise<number> => {
+const runCommand = async (spec: CommandSpec, input: Given, context: Context): Promise<number> => {
   try {
-    return await spec.run(given, context)
+    return await spec.run(input, context)
   } catch (thrown) {
     const { DryRun } = await import('../operate/change/dry-run.js')
-    if (thrown instanceof DryRun) return printPlan(thrown.plan, given.flags.output, context)
+    if (thrown instanceof DryRun) return printPlan(thrown.plan, input.flags.output, context)
     throw thrown
   }
 }
 
-const runWithDebug = async (spec: CommandSpec, given: Given, context: Context): Promise<number> => {
+const runWithDebug = async (spec: CommandSpec, input: Given, context: Context): Promise<number> => {
   const { runTraced } = await import('./debug/run-traced.js')
-  return runTraced(spec.path, context.err, () => runCommand(spec, given, context))
+  return runTraced(spec.path, context.err, () => runCommand(spec, input, context))
 }
 
-/** Runs one command line, without the program name, and returns the exit status. Never throws. */
+/**
+ * Runs one command line, without the executable's name, and returns the exit status. Never throws.
+ */
 export const runCli = async (argv: readonly string[], host: Host): Promise<number> => {
-  const early = {
+  // These flags also apply to an error from the parser.
+  const earlyFlags = {
     color: argv.includes('--no-color') ? false : undefined,
     verbose: argv.includes('--verbose'),
   }
-  let context = contextOf(host, early)
+  let context = createContext(host, earlyFlags)
 
   try {
     const parsed = parse(argv, commands, groups)
-    context = contextOf(host, parsed.flags)
+    context = createContext(host, parsed.flags)
     if (parsed.kind === 'help') {
       printHelp(parsed.path, context)
       return 0
@@ -115,7 +120,8 @@ export const runCli = async (argv: readonly string[], host: Host): Promise<numbe
     return host.signal.aborted && !parsed.spec.passThrough ? 130 : status
   } catch (thrown) {
     if (host.signal.aborted && isAbort(thrown)) return 130
-    const status = await report(thrown, context)
+
+    const status = await reportError(thrown, context)
     return host.signal.aborted ? 130 : status
   }
 }

@@ -4,20 +4,18 @@ import { restoreTerminal } from './progress/terminal.js'
 
 export interface Interrupts {
   signal: AbortSignal
-  /**
-   * True while a user's program (ssh, kubectl) controls the terminal, so Ctrl-C is for that
-   * program.
-   */
+  /** Set while a child process (ssh, kubectl) controls the terminal and handles Ctrl-C itself. */
   leaveToChild(on: boolean): void
   /** Requests a stop at the next safe point. Does not count as Ctrl-C. */
   stop(): void
 }
 
 /**
- * The first Ctrl-C requests a stop at the next safe point, the second ends the process at once with
- * status 130. The progress view prints the message about it. A terminal that closes also requests a
- * stop, but never ends the process: the shell, the kernel and systemd can each send SIGHUP. Node
- * cancels the effect of `nohup`, so a process without a terminal ignores SIGHUP here.
+ * Installs the signal handlers. The first Ctrl-C requests a stop at the next safe point, the second
+ * exits at once with status 130. The progress view prints the message about it. A terminal that
+ * closes also requests a stop, but never forces an exit: the shell, the kernel and systemd can each
+ * send SIGHUP. Node cancels the effect of `nohup`, so a process without a terminal ignores SIGHUP
+ * here.
  */
 export const interrupts = (
   err: { write(text: string): unknown; isTTY?: boolean },
@@ -28,19 +26,19 @@ export const interrupts = (
   // Every request listens to it, and a large cluster has many at once.
   setMaxListeners(0, controller.signal)
 
-  let child = false
-  let asked = false
+  let childOwnsTerminal = false
+  let wasInterrupted = false
   const stop = () => controller.abort()
 
   const onSignal = (name: NodeJS.Signals) => {
-    if (child && name === 'SIGINT') return
-    if (asked) {
+    if (childOwnsTerminal && name === 'SIGINT') return
+    if (wasInterrupted) {
       if (err.isTTY) err.write(restoreTerminal)
       exit(130)
       return
     }
 
-    asked = true
+    wasInterrupted = true
     stop()
   }
 
@@ -52,7 +50,7 @@ export const interrupts = (
   return {
     signal: controller.signal,
     leaveToChild: (on) => {
-      child = on
+      childOwnsTerminal = on
     },
     stop,
   }

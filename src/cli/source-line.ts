@@ -1,4 +1,4 @@
-const widest = 100
+const maxWidth = 100
 
 /**
  * Prepares a line of a file for display: replaces tabs with spaces and truncates long lines around
@@ -9,18 +9,18 @@ export const sourceLine = (
   line: string,
   column: number,
 ): { shown: string; caret: number; length: number } => {
-  const flat = line.replace(/\r$/, '').replaceAll('\t', ' ')
-  const start = Math.min(Math.max(0, column - 1), flat.length)
-  const word = /^("[^"]*"|'[^']*'|[^\s,{}[\]]+)/.exec(flat.slice(start))?.[0] ?? ''
-  const length = Math.max(1, Math.min(word.replace(/:$/, '').length, widest / 2))
-  if (flat.length <= widest) return { shown: flat, caret: start, length }
+  const text = line.replace(/\r$/, '').replaceAll('\t', ' ')
+  const start = Math.min(Math.max(0, column - 1), text.length)
+  const word = /^("[^"]*"|'[^']*'|[^\s,{}[\]]+)/.exec(text.slice(start))?.[0] ?? ''
+  const length = Math.max(1, Math.min(word.replace(/:$/, '').length, maxWidth / 2))
+  if (text.length <= maxWidth) return { shown: text, caret: start, length }
 
-  const from = Math.max(0, Math.min(start - widest / 2, flat.length - widest))
+  const from = Math.max(0, Math.min(start - maxWidth / 2, text.length - maxWidth))
   const lead = from > 0 ? '…' : ''
-  const tail = from + widest < flat.length ? '…' : ''
+  const tail = from + maxWidth < text.length ? '…' : ''
 
   return {
-    shown: `${lead}${flat.slice(from, from + widest)}${tail}`,
+    shown: `${lead}${text.slice(from, from + maxWidth)}${tail}`,
     caret: start - from + lead.length,
     length,
   }

@@ -1,6 +1,6 @@
 import type { Sink } from './context.js'
 
-const codes = {
+const ansiCodes = {
   bold: [1, 22],
   dim: [2, 22],
   red: [31, 39],
@@ -9,19 +9,19 @@ const codes = {
   cyan: [36, 39],
 } as const
 
-export type Palette = Record<keyof typeof codes, (text: string) => string>
+export type Palette = Record<keyof typeof ansiCodes, (text: string) => string>
 
-const colourWith = (on: boolean, open: number, close: number) => (text: string) =>
-  on && text !== '' ? `\x1b[${open}m${text}\x1b[${close}m` : text
+const colourWith = (enabled: boolean, open: number, close: number) => (text: string) =>
+  enabled && text !== '' ? `\x1b[${open}m${text}\x1b[${close}m` : text
 
 /**
- * Functions that colour text, or return it unchanged if `on` is false. The meaning never depends on
- * colours alone: marks also have different shapes.
+ * Creates functions that colour text, or return it unchanged if `enabled` is false. The meaning
+ * never depends on colours alone: marks also have different shapes.
  */
-export const palette = (on: boolean): Palette => {
-  const entries = Object.entries(codes).map(([name, [open, close]]) => [
+export const palette = (enabled: boolean): Palette => {
+  const entries = Object.entries(ansiCodes).map(([name, [open, close]]) => [
     name,
-    colourWith(on, open, close),
+    colourWith(enabled, open, close),
   ])
 
   return Object.fromEntries(entries) as Palette
@@ -62,7 +62,7 @@ export const cutTo = (text: string, width: number): string => {
   if (widthOf(text) <= width) return text
   if (width <= 0) return ''
 
-  let left = width - 1
+  let remaining = width - 1
   let result = ''
   let coloured = false
 
@@ -75,10 +75,10 @@ export const cutTo = (text: string, width: number): string => {
     }
 
     const characters = [...part]
-    result += characters.slice(0, left).join('')
-    if (characters.length > left) break
+    result += characters.slice(0, remaining).join('')
+    if (characters.length > remaining) break
 
-    left -= characters.length
+    remaining -= characters.length
   }
 
   return `${result}…${coloured ? '\x1b[0m' : ''}`

@@ -160,7 +160,7 @@ export const groups: readonly GroupSpec[] = [
   { path: 'bundle', summary: 'Build, list, verify, export, import and prune the components' },
 ]
 
-/** Order of the commands on the first help page. */
+/** Order of the commands in `quorate --help`. */
 export const sections: readonly HelpSection[] = [
   { title: 'Describe a cluster', words: ['advise', 'init', 'config', 'bundle'] },
   {
@@ -187,14 +187,14 @@ export const sections: readonly HelpSection[] = [
   { title: 'Protect a cluster against loss', words: ['backup', 'restore', 'recover', 'set-aside'] },
   { title: 'Test failover', words: ['drill', 'heal', 'judge'] },
   { title: 'Access a cluster', words: ['kubectl', 'kubeconfig', 'image', 'ssh'] },
-  { title: 'Run a program on one machine at a time', words: ['elect', 'elect-status'] },
+  { title: 'Run a command on one machine at a time', words: ['elect', 'elect-status'] },
   { title: 'Help', words: ['explain', 'report', 'completion', 'version'] },
 ]
 
-/** Purpose of each first word, for commands and groups. */
+/** The summary of each top-level command and group. */
 export const entries: ReadonlyMap<string, string> = new Map(
-  [...commands.filter((command) => !command.path.includes(' ')), ...groups].map((one) => [
-    one.path,
-    one.summary,
+  [...commands.filter((command) => !command.path.includes(' ')), ...groups].map((spec) => [
+    spec.path,
+    spec.summary,
   ]),
 )

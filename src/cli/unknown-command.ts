@@ -4,7 +4,7 @@ import type { CommandSpec, GroupSpec } from './command.js'
 import { commonFlags } from './help.js'
 import { longFlag, shortFlag } from './usage.js'
 
-/** Words that other programs use for these commands. */
+/** Names that other tools use for these commands. */
 const synonyms: Readonly<Record<string, string>> = {
   create: 'up',
   start: 'up',
@@ -16,54 +16,51 @@ const synonyms: Readonly<Record<string, string>> = {
 /** These replace or delete data. A similar spelling is not enough to suggest them. */
 const neverGuessed: readonly string[] = ['restore', 'recover', 'leave', 'down']
 
-const isCommonFlag = (word: string): boolean =>
-  commonFlags.some((flag) => word === longFlag(flag) || word === shortFlag(flag))
+const isCommonFlag = (argument: string): boolean =>
+  commonFlags.some((flag) => argument === longFlag(flag) || argument === shortFlag(flag))
 
 /**
- * The command that the user probably meant: a synonym, the second word of a single command
- * ("drain"), or a similar word.
+ * Guesses which command the user meant: a synonym, an unambiguous subcommand ("drain"), or a
+ * similar spelling.
  */
-const meantBy = (word: string, paths: readonly string[]): string | undefined => {
-  const [only, another] = paths.filter((path) => path.endsWith(` ${word}`))
+const suggestCommand = (argument: string, paths: readonly string[]): string | undefined => {
+  const [match, secondMatch] = paths.filter((path) => path.endsWith(` ${argument}`))
 
-  const similar = (): string | undefined =>
+  const findSimilar = (): string | undefined =>
     nearestWord(
-      word,
+      argument,
       paths.filter((path) => !neverGuessed.includes(path)),
     )
 
-  return synonyms[word] ?? (another ? undefined : only) ?? similar()
+  return synonyms[argument] ?? (secondMatch ? undefined : match) ?? findSimilar()
 }
 
 /**
- * The problem of a command line that starts with no known command. Undefined if it starts with one,
- * or with a flag.
+ * Returns the error for a command line that starts with an unknown command, or undefined if it
+ * starts with a known command or a flag.
  */
 export const unknownCommand = (
   argv: readonly string[],
   commands: readonly CommandSpec[],
   groups: readonly GroupSpec[],
 ): ProblemError | undefined => {
-  const words = argv.filter((word) => !isCommonFlag(word))
-  const [first = '', second = ''] = words
+  const args = argv.filter((argument) => !isCommonFlag(argument))
+  const [first = '', second = ''] = args
   if (first === '' || first.startsWith('-')) return undefined
 
-  const paths = [...commands, ...groups].map((one) => one.path)
+  const paths = [...commands, ...groups].map((spec) => spec.path)
 
-  /** `meant` replaces the first `count` words. */
-  const refuse = (count: number, meant: string | undefined): ProblemError => {
-    const rest = words.slice(count)
-    // Other words would need their quotes again.
-    const line = [
-      'quorate',
-      meant,
-      ...(rest.every((word) => /^[\w@%+=:,./-]+$/.test(word)) ? rest : []),
-    ].join(' ')
+  /** `suggestion` replaces the first `count` arguments. */
+  const createError = (count: number, suggestion: string | undefined): ProblemError => {
+    const rest = args.slice(count)
+    // Repeat the remaining arguments only if none of them needs shell quoting.
+    const isShellSafe = rest.every((argument) => /^[\w@%+=:,./-]+$/.test(argument))
+    const line = ['quorate', suggestion, ...(isShellSafe ? rest : [])].join(' ')
 
-    const list = ['quorate', ...words.slice(0, count - 1), '--help lists all commands'].join(' ')
+    const helpHint = ['quorate', ...args.slice(0, count - 1), '--help lists all commands'].join(' ')
     return problemError('unknown-command', {
-      word: words.slice(0, count).join(' '),
-      remedy: meant ? `did you mean: ${line}` : list,
+      word: args.slice(0, count).join(' '),
+      remedy: suggestion ? `did you mean: ${line}` : helpHint,
     })
   }
 
@@ -71,15 +68,15 @@ export const unknownCommand = (
   const isInGroup = paths.includes(`${group} ${second}`)
 
   // "machines add" means "machine add".
-  if (group !== first && isInGroup) return refuse(2, `${group} ${second}`)
+  if (group !== first && isInGroup) return createError(2, `${group} ${second}`)
   if (group === first && !isInGroup && /^[^-]/.test(second)) {
-    const near = nearestWord(
-      second,
-      paths.flatMap((path) => (path.startsWith(`${group} `) ? [path.slice(group.length + 1)] : [])),
-    )
+    const subcommands = paths
+      .filter((path) => path.startsWith(`${group} `))
+      .map((path) => path.slice(group.length + 1))
+    const closest = nearestWord(second, subcommands)
 
-    return refuse(2, near && `${group} ${near}`)
+    return createError(2, closest && `${group} ${closest}`)
   }
 
-  return paths.includes(first) ? undefined : refuse(1, meantBy(first, paths))
+  return paths.includes(first) ? undefined : createError(1, suggestCommand(first, paths))
 }

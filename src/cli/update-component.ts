@@ -10,24 +10,23 @@ import { probesOf } from './probe-flag.js'
 import type { ApplyOptions } from './verbs.js'
 
 /**
- * `quorate upgrade --only COMPONENT`. Throws invalid-usage together with flags for the version of
- * Kubernetes.
+ * Runs `quorate upgrade --only COMPONENT`. Throws invalid-usage if combined with --to or --back.
  */
-export const updateComponent = async (given: Given, context: Context): Promise<number> => {
-  const { args, flags } = given
+export const updateComponent = async (input: Given, context: Context): Promise<number> => {
+  const { args, flags } = input
   const { output, dryRun } = flags
   const component = flags.only as Component
 
   if (flags.to !== undefined || flags.back) {
     throw problemError('invalid-usage', {
       command: 'upgrade',
-      what: `--only ${component} does not change the version of Kubernetes`,
+      what: `--only ${component} does not change the Kubernetes version`,
       remedy: 'leave out --to and --back, or --only',
     })
   }
 
   const file = clusterFile(args[0], context)
-  const [{ withProgress }, operations, drawing] = await Promise.all([
+  const [{ withProgress }, operations, view] = await Promise.all([
     import('./progress/stream.js'),
     context.load.operations(),
     import('./draw/update.js'),
@@ -36,27 +35,27 @@ export const updateComponent = async (given: Given, context: Context): Promise<n
   const options = {
     signal: context.signal,
     source: flags.source as ApplyOptions['source'],
-    ...probesOf(given),
-    ...permissionsOf(given),
+    ...probesOf(input),
+    ...permissionsOf(input),
   }
 
-  const style = drawing.stdoutStyle(context)
+  const style = view.stdoutStyle(context)
   if (dryRun) {
-    const planned = await withProgress('upgrade plan', context, output, (run) =>
+    const updatePlan = await withProgress('upgrade plan', context, output, (run) =>
       operations.planUpdate(file, component, { ...run, ...options }),
     )
-    if (!(await printStructured(planned, output, context))) {
-      context.out.write(`${drawing.updatePlanLines(planned, style).join('\n')}\n`)
+    if (!(await printStructured(updatePlan, output, context))) {
+      context.out.write(`${view.updatePlanLines(updatePlan, style).join('\n')}\n`)
     }
 
-    return dryRunStatus(planned.plan)
+    return dryRunStatus(updatePlan.plan)
   }
 
   const result = await withProgress('upgrade', context, output, (run) =>
     operations.update(file, component, { ...run, ...options }),
   )
   if (output !== 'events' && !(await printStructured(result, output, context))) {
-    context.out.write(`${drawing.updateLines(result, style).join('\n')}\n`)
+    context.out.write(`${view.updateLines(result, style).join('\n')}\n`)
   }
 
   return 0

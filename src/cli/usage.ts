@@ -17,71 +17,75 @@ export const flagKey = (flag: FlagSpec): string =>
 
 export const takesValue = (flag: FlagSpec): boolean => flag.flags.includes('<')
 
-const refuse = (command: string, what: string, remedy: string) =>
-  problemError('invalid-usage', { command, what, remedy })
+const usageError = (command: string, reason: string, hint: string) =>
+  problemError('invalid-usage', { command, what: reason, remedy: hint })
 
-const numberOf = (flag: FlagSpec, text: string, command: string): number => {
+const parseNumber = (flag: FlagSpec, text: string, command: string): number => {
   const value = Number(text)
-  const fits =
+  const isValid =
     flag.kind === 'count'
       ? Number.isInteger(value) && value >= 0
       : Number.isFinite(value) && value > 0
-  if (text.trim() === '' || !fits) {
-    const desired = flag.kind === 'count' ? 'a whole number' : 'a number of seconds above 0'
-    throw refuse(
+  if (text.trim() === '' || !isValid) {
+    const expected = flag.kind === 'count' ? 'a whole number' : 'a number of seconds above 0'
+    throw usageError(
       command,
-      `${longFlag(flag)} takes ${desired}, not "${text}"`,
-      `write ${longFlag(flag)} with ${desired}`,
+      `${longFlag(flag)} takes ${expected}, not "${text}"`,
+      `write ${longFlag(flag)} with ${expected}`,
     )
   }
 
   return value
 }
 
-const oneOf = (what: string, value: string, choices: readonly string[], command: string): void => {
+const validateChoice = (
+  name: string,
+  value: string,
+  choices: readonly string[],
+  command: string,
+): void => {
   if (choices.includes(value)) return
 
-  const near = nearestWord(value, choices)
-  const remedy = near
-    ? `did you mean "${near}"? All: ${choices.join(', ')}`
+  const suggestion = nearestWord(value, choices)
+  const hint = suggestion
+    ? `did you mean "${suggestion}"? All: ${choices.join(', ')}`
     : `use one of: ${choices.join(', ')}`
 
-  throw refuse(command, `${what} cannot be "${value}"`, remedy)
+  throw usageError(command, `${name} cannot be "${value}"`, hint)
 }
 
-/**
- * Validates the parsed arguments: choices, numbers, missing and extra arguments. Throws
- * invalid-usage.
- */
-export const checkGiven = (
-  spec: CommandSpec,
-  given: { args: string[]; flags: Record<string, unknown> },
-): Given => {
+const parseFlags = (spec: CommandSpec, rawFlags: Record<string, unknown>): Given['flags'] => {
   const flags: Given['flags'] = {}
+
   for (const flag of spec.flags ?? []) {
-    const value = given.flags[flagKey(flag)] ?? flag.default
+    const value = rawFlags[flagKey(flag)] ?? flag.default
     if (value === undefined) continue
 
     if (flag.choices && !flag.open) {
       for (const item of [value].flat()) {
-        oneOf(longFlag(flag), String(item), flag.choices, spec.path)
+        validateChoice(longFlag(flag), String(item), flag.choices, spec.path)
       }
     }
 
     const isNumber = flag.kind === 'count' || flag.kind === 'seconds'
     flags[flagKey(flag)] = isNumber
-      ? numberOf(flag, String(value), spec.path)
+      ? parseNumber(flag, String(value), spec.path)
       : (value as string | string[] | boolean)
   }
 
-  const places = spec.arguments ?? []
-  for (const [index, place] of places.entries()) {
-    const value = given.args[index]
+  return flags
+}
+
+const validateArguments = (spec: CommandSpec, args: readonly string[]): void => {
+  const positionals = spec.arguments ?? []
+
+  for (const [index, positional] of positionals.entries()) {
+    const value = args[index]
     if (value === undefined) {
-      if (place.required) {
-        throw refuse(
+      if (positional.required) {
+        throw usageError(
           spec.path,
-          `${place.name} is missing: ${place.about}`,
+          `${positional.name} is missing: ${positional.about}`,
           `quorate ${spec.path} --help`,
         )
       }
@@ -89,13 +93,30 @@ export const checkGiven = (
       continue
     }
 
-    if (place.choices && !place.open) oneOf(place.name, value, place.choices, spec.path)
+    if (positional.choices && !positional.open)
+      validateChoice(positional.name, value, positional.choices, spec.path)
   }
 
-  const surplus = given.args[places.length]
-  if (surplus !== undefined && !places.at(-1)?.variadic) {
-    throw refuse(spec.path, `"${surplus}" is an unexpected argument`, `quorate ${spec.path} --help`)
+  const extraArgument = args[positionals.length]
+  if (extraArgument !== undefined && !positionals.at(-1)?.variadic) {
+    throw usageError(
+      spec.path,
+      `"${extraArgument}" is an unexpected argument`,
+      `quorate ${spec.path} --help`,
+    )
   }
+}
 
-  return { args: given.args, flags }
+/**
+ * Validates a parsed command line: choices, numbers, missing and extra arguments. Fills in the
+ * flags' defaults. Throws invalid-usage.
+ */
+export const checkGiven = (
+  spec: CommandSpec,
+  input: { args: string[]; flags: Record<string, unknown> },
+): Given => {
+  const flags = parseFlags(spec, input.flags)
+  validateArguments(spec, input.args)
+
+  return { args: input.args, flags }
 }

@@ -4,12 +4,12 @@ import type { ArgumentSpec } from './command.js'
 
 export const versionArgument: ArgumentSpec = {
   name: 'version',
-  about: `Version of Kubernetes, ${supportedVersions}. Pinned`,
+  about: `Kubernetes version, ${supportedVersions}. Pinned`,
   choices: knownVersions,
   open: true,
 }
 
-/** A version from the command line, with or without its v. Throws version-not-in-bundle. */
+/** Parses a version from the command line, with or without its v. Throws version-not-in-bundle. */
 export const versionGiven = (text: unknown): string | undefined => {
   if (text === undefined) return undefined
 

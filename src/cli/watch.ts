@@ -11,35 +11,36 @@ export interface WatchOptions {
   inPlace: boolean
 }
 
-const home = '\x1b[H'
-const otherScreen = '\x1b[?1049h'
-const ownScreen = '\x1b[?1049l'
+const cursorHome = '\x1b[H'
+const enterAlternateScreen = '\x1b[?1049h'
+const leaveAlternateScreen = '\x1b[?1049l'
 
 /**
  * Draws lines repeatedly until the signal aborts, then returns 130, like every interrupted command.
- * An error of `look` ends it.
+ * An error from `render` ends the loop.
  */
 export const watch = async (
-  look: () => Promise<string[]>,
+  render: () => Promise<string[]>,
   { context, intervalMs, inPlace }: WatchOptions,
 ): Promise<number> => {
   const { out, signal } = context
-  if (inPlace) out.write(otherScreen + hideCursor)
+  if (inPlace) out.write(enterAlternateScreen + hideCursor)
+
   try {
     while (!signal.aborted) {
-      const lines = await unlessAborted(look(), signal)
+      const lines = await unlessAborted(render(), signal)
       if (lines === undefined) break
 
       if (inPlace) {
         const size = sizeOf(out)
         const rows = size.rows - 1
-        const shown =
+        const visibleLines =
           lines.length > rows
             ? [...lines.slice(0, rows - 1), `… ${lines.length - rows + 1} more lines`]
             : lines
 
         out.write(
-          `${home}${shown.map((line) => `${cutTo(line, size.columns - 1)}${clearLineEnd}\n`).join('')}${clearBelow}`,
+          `${cursorHome}${visibleLines.map((line) => `${cutTo(line, size.columns - 1)}${clearLineEnd}\n`).join('')}${clearBelow}`,
         )
       } else {
         out.write(`${lines.join('\n')}\n`)
@@ -48,7 +49,7 @@ export const watch = async (
       await pause(intervalMs, signal)
     }
   } finally {
-    if (inPlace) out.write(showCursor + ownScreen)
+    if (inPlace) out.write(showCursor + leaveAlternateScreen)
   }
 
   return 130

@@ -16,56 +16,70 @@ import { problem } from '../../model/problem.js'
 import { stateRoot } from '../../operate/state/state.js'
 import type { BundleOperations } from '../load.js'
 
+/** Implements the `quorate bundle` commands on top of the local cache. */
 const operations: BundleOperations = {
   build: async ({ version: kubernetesVersion = defaults.kubernetesVersion, ...options }) => {
     const startedMs = performance.now()
     const cache = openCache()
     const forLab = process.getuid?.() === 0 && runsHere(processorOf(options))
-    const { made } = await prepareBundle({ ...options, kubernetesVersion, cache, forLab })
+    const { made: builtCount } = await prepareBundle({
+      ...options,
+      kubernetesVersion,
+      cache,
+      forLab,
+    })
 
     return {
       path: cache.root,
       items: await listBundle(cache, kubernetesVersion, undefined, options.processor),
       ms: performance.now() - startedMs,
-      built: made,
+      built: builtCount,
     }
   },
+
   list: (version = defaults.kubernetesVersion, processor) =>
     listBundle(openCache(), version, undefined, processor),
+
   versions: async () => {
-    const present = new Map(
+    const cachedBundles = new Map(
       (await readyBundles(openCache().root)).map(({ bundle }) => [
         bundle.kubernetesVersion,
         bundle,
       ]),
     )
 
-    return [...new Set([...knownVersions, ...present.keys()])]
+    return [...new Set([...knownVersions, ...cachedBundles.keys()])]
       .sort(compareVersions)
       .map((version) => {
-        const digest = present.get(version)?.kubernetesDigest
+        const digest = cachedBundles.get(version)?.kubernetesDigest
         return {
           version,
           released: kubernetesVersions[version]?.released.slice(0, 10) ?? '',
           default: version === defaults.kubernetesVersion,
-          present: present.has(version),
+          present: cachedBundles.has(version),
           pinned: isPinned(version),
           ...(digest ? { digest } : {}),
         }
       })
   },
+
   verify: async ({ emit, signal }) => {
     const cache = openCache()
     const ready = await readyBundles(cache.root)
     if (ready.length === 0) return { checked: 0, problems: [problem('bundle-incomplete')] }
 
-    const objects: Record<string, string> = Object.assign({}, ...ready.map((r) => r.bundle.objects))
+    const objects: Record<string, string> = Object.assign(
+      {},
+      ...ready.map(({ bundle }) => bundle.objects),
+    )
     const problems = await verifyObjects({ at: `${cache.root}/objects`, objects, emit, signal })
     return { checked: Object.keys(objects).length, problems }
   },
+
   exportTo: (file, options) => exportBundle(file, { ...options, cache: openCache() }),
   importFrom: (file, options) =>
     importBundle(file, { ...options, cache: openCache(), forLab: process.getuid?.() === 0 }),
+
   prune: async ({ dryRun }) => {
     const images = await imagesInUse(stateRoot())
     const used = images.flatMap(({ rootfs, layer, containerd }) => [rootfs, layer, containerd])

@@ -9,8 +9,8 @@ import { findRecordedHost } from '../../operate/state/recorded-hosts.js'
 import type { ConfigOperations } from '../load.js'
 
 /**
- * The file with all defaults. Without a file, the built-in cluster. Throws all errors of the file
- * together.
+ * Renders a cluster file, or the built-in cluster, as YAML with all defaults filled in. Throws all
+ * of the file's errors together.
  */
 const defaults = async (file: string | undefined): Promise<string> => {
   if (file === undefined) return toYaml(builtInCluster())
@@ -27,6 +27,7 @@ const defaults = async (file: string | undefined): Promise<string> => {
   return toYaml(cluster)
 }
 
+/** Implements `quorate init` and the `quorate config` commands. */
 const operations: ConfigOperations = {
   initText: (options) => initText(options),
   readTogether: (files) => loadTogether(files, findRecordedHost()),

@@ -4,10 +4,10 @@ import type { Context } from '../context.js'
 import { loginFlags, loginIn } from '../login-flags.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
-const usage = (what: string): Error =>
-  problemError('invalid-usage', { command: 'adopt', what, remedy: 'quorate adopt --help' })
+const usageError = (reason: string): Error =>
+  problemError('invalid-usage', { command: 'adopt', what: reason, remedy: 'quorate adopt --help' })
 
-const observe = async (given: Given, context: Context): Promise<number> => {
+const observe = async (input: Given, context: Context): Promise<number> => {
   const [{ withProgress }, { observedText }, { pasteable }, operations] = await Promise.all([
     import('../progress/stream.js'),
     import('../draw/observed-cluster.js'),
@@ -15,10 +15,10 @@ const observe = async (given: Given, context: Context): Promise<number> => {
     context.load.operations(),
   ])
 
-  const { output, name, identity, knownHosts, jump } = given.flags
+  const { output, name, identity, knownHosts, jump } = input.flags
   const request = {
-    hosts: given.args,
-    ...loginIn(given),
+    hosts: input.args,
+    ...loginIn(input),
     ...(typeof name === 'string' ? { name } : {}),
   }
 
@@ -32,22 +32,22 @@ const observe = async (given: Given, context: Context): Promise<number> => {
     '--jump': jump,
   })
 
-  const login = flags
+  const loginArguments = flags
     .map(([flag, value]) => (value ? ` ${pasteable([flag, String(value)])}` : ''))
     .join('')
   if (!(await printStructured(result, output, context))) {
-    context.out.write(observedText(result, login))
+    context.out.write(observedText(result, loginArguments))
   }
 
   return 0
 }
 
 const forget = async (
-  { args: [name = '', more], flags }: Given,
+  { args: [name = '', extraArgument], flags }: Given,
   context: Context,
 ): Promise<number> => {
-  if (more !== undefined || flags.observe) {
-    throw usage('--forget takes only the name of one cluster')
+  if (extraArgument !== undefined || flags.observe) {
+    throw usageError('--forget takes only the name of one cluster')
   }
 
   const [{ withProgress }, operations] = await Promise.all([
@@ -75,7 +75,7 @@ export const adopt = defineCommand({
     {
       name: 'host',
       about:
-        'A control plane: USER@HOST, with :PORT when it is not 22. For a cluster of kubeadm, also its load balancers',
+        'A control plane: USER@HOST, with :PORT when it is not 22. For a kubeadm cluster, also its load balancers',
       required: true,
       variadic: true,
     },
@@ -97,7 +97,7 @@ export const adopt = defineCommand({
     },
     {
       flags: '--keep-balancers',
-      about: 'Take over a cluster of kubeadm without its load balancers, which stay as they are',
+      about: 'Take over a kubeadm cluster without its load balancers, which stay as they are',
     },
     ...loginFlags,
   ],
@@ -119,25 +119,25 @@ export const adopt = defineCommand({
   changes:
     'Nothing on the cluster. Writes keys to the state directory and the cluster file to the current directory.',
   exits: [0, 1, 5, 130],
-  run: async (given, context) => {
-    if (given.flags.keepBalancers && (given.flags.observe || given.flags.forget)) {
-      throw usage('--keep-balancers is only for a takeover')
+  run: async (input, context) => {
+    if (input.flags.keepBalancers && (input.flags.observe || input.flags.forget)) {
+      throw usageError('--keep-balancers is only for a takeover')
     }
-    if (given.flags.forget) return forget(given, context)
-    if (given.flags.observe) return observe(given, context)
+    if (input.flags.forget) return forget(input, context)
+    if (input.flags.observe) return observe(input, context)
 
     const [{ withProgress }, operations] = await Promise.all([
       import('../progress/stream.js'),
       context.load.operations(),
     ])
-    const { output, name, keepBalancers } = given.flags
-    const [host = '', ...furtherHosts] = given.args
+    const { output, name, keepBalancers } = input.flags
+    const [host = '', ...furtherHosts] = input.args
 
     const request = {
       host,
       furtherHosts,
       keepBalancers: keepBalancers === true,
-      ...loginIn(given),
+      ...loginIn(input),
       ...(typeof name === 'string' ? { name } : {}),
     }
 

@@ -4,7 +4,7 @@ import { outputFlag, printStructured } from '../output/format.js'
 
 const defaults = { failureInterval: '180d', repairTime: '4h', reboots: 12, rebootTime: '3m' }
 
-const unitsMs: Readonly<Record<string, number>> = {
+const msPerUnit: Readonly<Record<string, number>> = {
   s: 1000,
   m: 60_000,
   h: 3_600_000,
@@ -12,9 +12,9 @@ const unitsMs: Readonly<Record<string, number>> = {
   y: 365.25 * 86_400_000,
 }
 
-const durationMs = (flag: string, text: unknown): number => {
+const parseDurationFlag = (flag: string, text: unknown): number => {
   const [, number, unit = ''] = /^(\d{1,6}(?:\.\d{1,6})?)([smhdy])$/.exec(String(text)) ?? []
-  const ms = Number(number) * (unitsMs[unit] ?? 0)
+  const ms = Number(number) * (msPerUnit[unit] ?? 0)
   if (ms > 0) return ms
 
   throw problemError('invalid-usage', {
@@ -28,7 +28,7 @@ export const advise = defineCommand({
   path: 'advise',
   summary: 'Compare the downtime of one, three and five control planes',
   about:
-    'Calculates the expected API downtime a year from your failure and repair times. With a cluster, the length of a failover comes from ' +
+    'Calculates the expected API downtime per year from your failure and repair times. With a cluster, the length of a failover comes from ' +
     'its last drill; otherwise it is predicted. Needs no cluster and contacts no machine.',
   arguments: [
     {
@@ -61,7 +61,8 @@ export const advise = defineCommand({
     },
     {
       flags: '--allowed-downtime <duration>',
-      about: 'API downtime a year that you accept; names the smallest cluster that keeps it',
+      about:
+        'API downtime per year that you accept; names the smallest cluster that stays within it',
     },
     outputFlag(['text', 'json', 'yaml']),
   ],
@@ -76,16 +77,16 @@ export const advise = defineCommand({
   changes: 'Nothing.',
   exits: [0, 1],
   run: async ({ args, flags }, context) => {
-    const given = {
-      failureIntervalMs: durationMs(
+    const assumptions = {
+      failureIntervalMs: parseDurationFlag(
         '--failure-interval',
         flags.failureInterval ?? defaults.failureInterval,
       ),
-      repairMs: durationMs('--repair-time', flags.repairTime ?? defaults.repairTime),
+      repairMs: parseDurationFlag('--repair-time', flags.repairTime ?? defaults.repairTime),
       reboots: Number(flags.reboots ?? defaults.reboots),
-      rebootMs: durationMs('--reboot-time', flags.rebootTime ?? defaults.rebootTime),
+      rebootMs: parseDurationFlag('--reboot-time', flags.rebootTime ?? defaults.rebootTime),
       ...(flags.allowedDowntime !== undefined && {
-        allowedMs: durationMs('--allowed-downtime', flags.allowedDowntime),
+        allowedMs: parseDurationFlag('--allowed-downtime', flags.allowedDowntime),
       }),
     }
 
@@ -93,7 +94,7 @@ export const advise = defineCommand({
       context.load.operations(),
       import('../draw/advice.js'),
     ])
-    const advice = await operations.advise(args[0], given)
+    const advice = await operations.advise(args[0], assumptions)
     if (!(await printStructured(advice, flags.output, context))) {
       context.out.write(adviceText(advice))
     }

@@ -23,13 +23,14 @@ export const apply = defineCommand({
     { run: 'quorate plan prod.yaml && quorate apply prod.yaml', why: 'review the changes first' },
   ],
   changes:
-    'Programs, configuration, certificates and services on the machines in the file. On this computer, only state and journal.',
+    'Binaries, configuration, certificates and services on the machines in the file. On this computer, only state and journal.',
   exits: [0, 1, 4, 5, 130],
-  run: async (given, context) => {
-    const file = ownClusterFile(given.args[0], context, 'apply')
-    const allowUntestedOs = given.flags.allowUntestedOs === true
-    const removeMachines = given.flags.removeMachines === true
-    return finishApply('apply', file, given, context, (operations, options) =>
+  run: async (input, context) => {
+    const file = ownClusterFile(input.args[0], context, 'apply')
+    const allowUntestedOs = input.flags.allowUntestedOs === true
+    const removeMachines = input.flags.removeMachines === true
+
+    return finishApply('apply', file, input, context, (operations, options) =>
       operations.apply(file, { ...options, allowUntestedOs, removeMachines }),
     )
   },

@@ -9,13 +9,13 @@ export const backupCreate = defineCommand({
   path: 'backup create',
   summary: 'Save a cluster to one encrypted file',
   about:
-    'The file holds everything that quorate restore needs: the data of etcd, certificate authorities and keys, and the cluster file. It is encrypted in the format of the program age. The data is read from an etcd follower, so clients are not affected. Volumes are not included. For a cluster that quorate only observes, it holds the data of etcd and the keys and configuration of the machines, for a restore with etcdutl and kubeadm.',
+    'The file holds everything that quorate restore needs: the etcd data, certificate authorities and keys, and the cluster file. It is encrypted in the age format. The data is read from an etcd follower, so clients are not affected. Volumes are not included. For a cluster that quorate only observes, it holds the etcd data and the keys and configuration of the machines, for a restore with etcdutl and kubeadm.',
   arguments: [fileArgument],
   flags: [
     {
-      flags: '--to <folder>',
+      flags: '--to <directory>',
       about:
-        'Where to write it: a directory, USER@HOST:FOLDER over SSH, or s3://BUCKET/FOLDER; default: the current directory',
+        'Where to write it: a directory, USER@HOST:DIR over SSH, or s3://BUCKET/DIR; default: the current directory',
     },
     ...encryptFlags,
     outputFlag(['text', 'json', 'yaml'], 'Name, size and content'),
@@ -33,29 +33,29 @@ export const backupCreate = defineCommand({
   ],
   changes: 'Nothing on the cluster. Writes one file.',
   exits: [0, 1, 2, 5, 130],
-  run: async (given, context) => {
+  run: async (input, context) => {
     const [{ withProgress }, operations] = await Promise.all([
       import('../progress/stream.js'),
       context.load.operations(),
     ])
-    const { output, to } = given.flags
-    const file = clusterFile(given.args[0], context)
+    const { output, to } = input.flags
+    const file = clusterFile(input.args[0], context)
 
-    const made = await withProgress('backup create', context, output, ({ emit }) =>
+    const backup = await withProgress('backup create', context, output, ({ emit }) =>
       operations.createBackup(file, {
         emit,
         signal: context.signal,
         to: typeof to === 'string' ? to : '.',
-        ...keysOf(given),
+        ...keysOf(input),
       }),
     )
 
-    if (await printStructured(made, output, context)) return 0
+    if (await printStructured(backup, output, context)) return 0
 
-    const { manifest, name, place, bytes, ms, keyFile } = made
+    const { manifest, name, place: location, bytes, ms, keyFile } = backup
     const { objects, revision } = manifest.etcd
     context.out.write(
-      `${place}/${name}: ${(bytes / 1024 ** 2).toFixed(1)} MiB, ${objects} objects up to revision ${revision}, in ${duration(ms)}\n`,
+      `${location}/${name}: ${(bytes / 1024 ** 2).toFixed(1)} MiB, ${objects} objects up to revision ${revision}, in ${duration(ms)}\n`,
     )
     context.out.write(backupUse(manifest))
     if (keyFile) {

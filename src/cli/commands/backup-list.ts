@@ -6,8 +6,8 @@ export const backupList = defineCommand({
   summary: 'List the backups in a directory',
   arguments: [
     {
-      name: 'folder',
-      about: 'A directory, USER@HOST:FOLDER or s3://BUCKET/FOLDER; default: the current directory',
+      name: 'directory',
+      about: 'A directory, USER@HOST:DIR or s3://BUCKET/DIR; default: the current directory',
       completes: 'file',
     },
   ],
@@ -15,24 +15,24 @@ export const backupList = defineCommand({
   examples: [{ run: 'quorate backup list backup@nas:prod', why: 'which backups are there?' }],
   changes: 'Nothing.',
   exits: [0, 1, 130],
-  run: async (given, context) => {
+  run: async (input, context) => {
     const [operations, { table }] = await Promise.all([
       context.load.operations(),
       import('../output/table.js'),
     ])
-    const { output } = given.flags
-    const rows = await operations.listBackups(given.args[0] ?? '.')
-    if (await printStructured(rows, output, context)) return 0
+    const { output } = input.flags
+    const backups = await operations.listBackups(input.args[0] ?? '.')
+    if (await printStructured(backups, output, context)) return 0
 
     if (output === 'name') {
-      for (const { name } of rows) context.out.write(`${name}\n`)
-    } else if (rows.length === 0) {
+      for (const { name } of backups) context.out.write(`${name}\n`)
+    } else if (backups.length === 0) {
       context.err.write('No backups there.\n')
     } else {
       context.out.write(
         table(
           ['NAME', 'CLUSTER', 'TIME (UTC)', 'SIZE', 'RESTORE TESTED'],
-          rows.map(({ name, cluster, at, bytes, provenAt }) => [
+          backups.map(({ name, cluster, at, bytes, provenAt }) => [
             name,
             cluster,
             at.slice(0, 16).replace('T', ' '),

@@ -6,18 +6,18 @@ import { duration } from '../duration.js'
 import { decryptFlags, keysOf } from '../key-flags.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
-const prove = async (backup: string, given: Given, context: Context): Promise<Proof> => {
+const restoreInLab = async (backup: string, input: Given, context: Context): Promise<Proof> => {
   const [{ withProgress }, operations] = await Promise.all([
     import('../progress/stream.js'),
     context.load.operations(),
   ])
 
-  return withProgress('backup verify', context, given.flags.output, (run) =>
+  return withProgress('backup verify', context, input.flags.output, (run) =>
     operations.proveBackup(backup, {
       ...run,
       signal: context.signal,
       source: 'auto',
-      ...keysOf(given),
+      ...keysOf(input),
     }),
   )
 }
@@ -26,7 +26,7 @@ export const backupVerify = defineCommand({
   path: 'backup verify',
   summary: 'Check that a backup is complete and can be opened',
   about:
-    'Decrypts the whole file and compares everything in it with the checksums that were stored when it was made. With --restore, also builds the cluster of the backup in a lab on this computer, runs all health checks there and deletes the lab. The real cluster is not contacted.',
+    'Decrypts the whole file and compares everything in it with the checksums that were stored when it was created. With --restore, also builds the cluster of the backup in a lab on this computer, runs all health checks there and deletes the lab. The real cluster is not contacted.',
   arguments: [
     {
       name: 'backup',
@@ -55,22 +55,22 @@ export const backupVerify = defineCommand({
   ],
   changes: 'Nothing on the cluster. With --restore, creates lab machines and deletes them.',
   exits: [0, 1, 2, 4, 130],
-  run: async (given, context) => {
+  run: async (input, context) => {
     const operations = await context.load.operations()
-    const { output } = given.flags
-    const [backup = ''] = given.args
-    const proof = given.flags.restore ? await prove(backup, given, context) : undefined
-    const manifest = proof?.manifest ?? (await operations.verifyBackup(backup, keysOf(given)))
-    if (await printStructured(proof ?? manifest, output, context)) return 0
+    const { output } = input.flags
+    const [backup = ''] = input.args
+    const restoreTest = input.flags.restore ? await restoreInLab(backup, input, context) : undefined
+    const manifest = restoreTest?.manifest ?? (await operations.verifyBackup(backup, keysOf(input)))
+    if (await printStructured(restoreTest ?? manifest, output, context)) return 0
 
     const { cluster, at, etcd, versions } = manifest
     context.out.write(
       `Complete: ${cluster} on ${at.slice(0, 16).replace('T', ' ')} UTC, ${etcd.objects} objects up to revision ${etcd.revision}, Kubernetes ${versions.kubernetes}\n`,
     )
     context.out.write(backupUse(manifest))
-    if (proof) {
+    if (restoreTest) {
       context.out.write(
-        `Restored in a lab in ${duration(proof.ms)}: all ${proof.checks} checks passed. The lab is deleted.\n`,
+        `Restored in a lab in ${duration(restoreTest.ms)}: all ${restoreTest.checks} checks passed. The lab is deleted.\n`,
       )
     }
 

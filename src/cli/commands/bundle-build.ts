@@ -8,7 +8,7 @@ export const bundleBuild = defineCommand({
   path: 'bundle build',
   summary: 'Build or download all components of a cluster',
   about:
-    'Builds the pinned components from Go modules, or downloads the official releases and verifies their checksums. A version of Kubernetes that is not pinned is downloaded and compared with its published checksum, or taken from a directory. Keeps finished parts, so an interrupted build continues where it stopped.',
+    'Builds the pinned components from Go modules, or downloads the official releases and verifies their checksums. A Kubernetes version that is not pinned is downloaded and compared with its published checksum, or taken from a directory. Keeps finished parts, so an interrupted build continues where it stopped.',
   arguments: [versionArgument],
   flags: [
     {
@@ -19,14 +19,13 @@ export const bundleBuild = defineCommand({
     },
     processorFlag,
     {
-      flags: '--from <folder>',
-      about:
-        'Take the programs of Kubernetes from this directory, for a version that is not pinned',
+      flags: '--from <directory>',
+      about: 'Take the Kubernetes binaries from this directory, for a version that is not pinned',
     },
     {
       flags: '--with <add-on>',
       about:
-        'Include an add-on, another etcd, or the programs for other modes of kube-proxy: metallb, metrics-server, local-path, network-policies, etcd-3.5, etcd-3.7, iptables. Can be repeated',
+        'Include an add-on, another etcd, or the binaries for other kube-proxy modes: metallb, metrics-server, local-path, network-policies, etcd-3.5, etcd-3.7, iptables. Can be repeated',
       kind: 'list',
       choices: [
         'metallb',
@@ -49,21 +48,22 @@ export const bundleBuild = defineCommand({
     },
     {
       run: 'quorate bundle build --processor arm64',
-      why: 'for hosts of another type, before an export',
+      why: 'for hosts of another architecture, before an export',
     },
     { run: 'quorate bundle build --source releases', why: 'download instead of compiling' },
   ],
   changes: 'The cache of this computer, and Debian packages that the build needs. No machine.',
   exits: [0, 1, 5, 130],
-  run: async (given, context) => {
+  run: async (input, context) => {
     const [{ withProgress }, bundle] = await Promise.all([
       import('../progress/stream.js'),
       context.load.bundle(),
     ])
-    const { output, from } = given.flags
-    const source = given.flags.source as 'auto' | 'modules' | 'releases'
-    const version = versionGiven(given.args[0])
-    const optional = [...new Set(given.flags.with as string[] | undefined)]
+
+    const { output, from } = input.flags
+    const source = input.flags.source as 'auto' | 'modules' | 'releases'
+    const version = versionGiven(input.args[0])
+    const optional = [...new Set(input.flags.with as string[] | undefined)]
     if (optional.filter((name) => name.startsWith('etcd-')).length > 1) {
       throw problemError('invalid-usage', {
         command: 'bundle build',
@@ -76,8 +76,8 @@ export const bundleBuild = defineCommand({
       signal: context.signal,
       source,
       ...(version ? { version } : {}),
-      ...(given.flags.processor ? { processor: String(given.flags.processor) } : {}),
-      ...(given.flags.with ? { optional } : {}),
+      ...(input.flags.processor ? { processor: String(input.flags.processor) } : {}),
+      ...(input.flags.with ? { optional } : {}),
       ...(from === undefined ? {} : { folder: String(from) }),
     }
 
@@ -86,9 +86,9 @@ export const bundleBuild = defineCommand({
     )
     if (output === 'events' || (await printStructured(result, output, context))) return 0
 
-    const what = result.built === 0 ? 'nothing to do' : `${result.built} made`
+    const outcome = result.built === 0 ? 'nothing to do' : `${result.built} built`
     context.out.write(
-      `bundle ready: ${result.items.length} parts, ${what}, ${duration(result.ms)}\n`,
+      `bundle ready: ${result.items.length} parts, ${outcome}, ${duration(result.ms)}\n`,
     )
 
     return 0

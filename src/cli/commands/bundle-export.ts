@@ -12,12 +12,12 @@ export const bundleExport = defineCommand({
   ],
   changes: 'Only the archive.',
   exits: [0, 1, 130],
-  run: async (given, context) => {
+  run: async (input, context) => {
     const [{ withProgress }, bundle] = await Promise.all([
       import('../progress/stream.js'),
       context.load.bundle(),
     ])
-    const [file = ''] = given.args
+    const [file = ''] = input.args
     const options = { signal: context.signal }
     const result = await withProgress('bundle export', context, undefined, ({ emit }) =>
       bundle.exportTo(file, { ...options, emit }),

@@ -15,12 +15,12 @@ export const bundleImport = defineCommand({
   ],
   changes: 'The cache of this computer.',
   exits: [0, 1, 130],
-  run: async (given, context) => {
+  run: async (input, context) => {
     const [{ withProgress }, bundle] = await Promise.all([
       import('../progress/stream.js'),
       context.load.bundle(),
     ])
-    const [file = ''] = given.args
+    const [file = ''] = input.args
     const options = { signal: context.signal }
     const result = await withProgress('bundle import', context, undefined, ({ emit }) =>
       bundle.importFrom(file, { ...options, emit }),

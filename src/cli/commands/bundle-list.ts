@@ -2,7 +2,7 @@ import { defineCommand } from '../command.js'
 import { outputFlag, printStructured } from '../output/format.js'
 import { processorFlag, versionArgument, versionGiven } from '../version-argument.js'
 
-const megabytes = (bytes: number | undefined): string =>
+const formatMegabytes = (bytes: number | undefined): string =>
   bytes === undefined ? '<unknown>' : `${(bytes / 1e6).toFixed(1)}M`
 
 export const bundleList = defineCommand({
@@ -19,16 +19,16 @@ export const bundleList = defineCommand({
   ],
   changes: 'Nothing.',
   exits: [0, 2],
-  run: async (given, context) => {
+  run: async (input, context) => {
     const [bundle, { table }] = await Promise.all([
       context.load.bundle(),
       import('../output/table.js'),
     ])
     const rows = await bundle.list(
-      versionGiven(given.args[0]),
-      given.flags.processor as string | undefined,
+      versionGiven(input.args[0]),
+      input.flags.processor as string | undefined,
     )
-    const { output } = given.flags
+    const { output } = input.flags
     if (await printStructured(rows, output, context)) return 0
     if (output === 'name') {
       for (const row of rows) context.out.write(`${row.kind}/${row.name}\n`)
@@ -52,7 +52,7 @@ export const bundleList = defineCommand({
       row.version,
       row.kind,
       row.source,
-      row.present ? megabytes(row.sizeBytes) : '<none>',
+      row.present ? formatMegabytes(row.sizeBytes) : '<none>',
       ...(wide ? [row.digest] : []),
     ])
 

@@ -8,12 +8,12 @@ export const bundleVerify = defineCommand({
   examples: [{ run: 'quorate bundle verify', why: 'after a disk error, or before an export' }],
   changes: 'Nothing.',
   exits: [0, 1, 130],
-  run: async (given, context) => {
+  run: async (input, context) => {
     const [{ withProgress }, bundle] = await Promise.all([
       import('../progress/stream.js'),
       context.load.bundle(),
     ])
-    const { output } = given.flags
+    const { output } = input.flags
     const result = await withProgress('bundle verify', context, output, ({ emit }) =>
       bundle.verify({ emit, signal: context.signal }),
     )

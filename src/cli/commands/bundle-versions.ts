@@ -4,19 +4,19 @@ import { outputFlag, printStructured } from '../output/format.js'
 
 export const bundleVersions = defineCommand({
   path: 'bundle versions',
-  summary: 'List the versions of Kubernetes that quorate can install',
+  summary: 'List the Kubernetes versions that quorate can install',
   about: `A cluster file may name ${supportedVersions} in spec.kubernetesVersion. This lists the pinned versions, whose checksums are part of quorate, and the others that this computer has. STATUS shows whether the bundle of a version is on this computer.`,
   flags: [outputFlag(['table', 'json', 'yaml', 'name'], 'One row per version, or data')],
   examples: [{ run: 'quorate bundle versions', why: 'before an upgrade' }],
   changes: 'Nothing.',
   exits: [0],
-  run: async (given, context) => {
+  run: async (input, context) => {
     const [bundle, { table }] = await Promise.all([
       context.load.bundle(),
       import('../output/table.js'),
     ])
     const rows = await bundle.versions()
-    const { output } = given.flags
+    const { output } = input.flags
     if (await printStructured(rows, output, context)) return 0
     if (output === 'name') {
       for (const { version } of rows) context.out.write(`${version}\n`)

@@ -6,7 +6,7 @@ export const certsList = defineCommand({
   path: 'certs list',
   summary: 'List the certificates on all machines and when they expire',
   about:
-    'Reads the certificates that the programs on each machine use, and the credentials of this computer. The text shows for each machine the one that expires first; -o wide shows all.',
+    'Reads the certificates that the components on each machine use, and the credentials of this computer. The text shows for each machine the one that expires first; -o wide shows all.',
   arguments: [fileArgument],
   flags: [
     outputFlag(['text', 'wide', 'json', 'yaml'], 'First to expire on each machine, all, or data'),
@@ -20,25 +20,28 @@ export const certsList = defineCommand({
   ],
   changes: 'Nothing.',
   exits: [0, 1, 5, 130],
-  run: async (given, context) => {
+  run: async (input, context) => {
     const [{ withProgress }, operations, { table }] = await Promise.all([
       import('../progress/stream.js'),
       context.load.operations(),
       import('../output/table.js'),
     ])
 
-    const { output } = given.flags
-    const file = clusterFile(given.args[0], context)
-    const all = await withProgress('certs list', context, output, ({ emit }) =>
+    const { output } = input.flags
+    const file = clusterFile(input.args[0], context)
+    const certificates = await withProgress('certs list', context, output, ({ emit }) =>
       operations.listCertificates(file, { emit, signal: context.signal }),
     )
-    if (await printStructured(all, output, context)) return 0
+    if (await printStructured(certificates, output, context)) return 0
 
-    const key = (row: (typeof all)[number]): string => `${row.machine ?? ''} ${row.isAuthority}`
+    const groupKey = (row: (typeof certificates)[number]): string =>
+      `${row.machine ?? ''} ${row.isAuthority}`
     const rows =
       output === 'wide'
-        ? all
-        : all.filter((row, i) => all.findIndex((one) => key(one) === key(row)) === i)
+        ? certificates
+        : certificates.filter(
+            (row, i) => certificates.findIndex((other) => groupKey(other) === groupKey(row)) === i,
+          )
 
     const cells = rows.map((row) => [
       row.machine ?? '(this computer)',

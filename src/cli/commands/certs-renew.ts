@@ -6,15 +6,15 @@ export const certsRenew = defineCommand({
   path: 'certs renew',
   summary: 'Renew the certificates of all machines',
   about:
-    'Renews all certificates. Those of the certificate authorities are renewed in their last year, with the same keys. Programs that read certificates only at startup are restarted, one machine after another, with health checks in between. quorate apply also renews certificates that expire within 30 days. The previous certificates stay valid: after a key was exposed, use quorate certs rotate-ca.',
+    'Renews all certificates. CA certificates are renewed in their last year, with the same keys. Components that read certificates only at startup are restarted, one machine after another, with health checks in between. quorate apply also renews certificates that expire within 30 days. The previous certificates stay valid: after a key was exposed, use quorate certs rotate-ca.',
   arguments: [fileArgument],
   flags: applyFlags,
   examples: [{ run: 'quorate certs renew prod.yaml', why: 'before the certificates expire' }],
   changes: 'Certificates, keys and kubeconfigs on all machines, and your own kubeconfig.',
   exits: [0, 1, 2, 4, 5, 130],
-  run: async (given, context) => {
-    const file = clusterFile(given.args[0], context)
-    return finishApply('certs renew', file, given, context, (operations, options) =>
+  run: async (input, context) => {
+    const file = clusterFile(input.args[0], context)
+    return finishApply('certs renew', file, input, context, (operations, options) =>
       operations.renewCertificates(file, options),
     )
   },

@@ -18,12 +18,12 @@ export const rotationLines = ({ cluster, authorities, continues }: RotationPlan)
     : []),
 ]
 
-/** Lists what still needs the previous key of the service accounts, and what the user can do. */
+/** Lists what still needs the previous service account key, and what the user can do. */
 export const tokenLines = ({ tokensInUse }: Pick<Rotated, 'tokensInUse'>): string[] => {
   if (!tokensInUse) return []
 
   const { pods, secrets } = tokensInUse
-  const replace = `-p '[{"op": "remove", "path": "/data/token"}]'`
+  const removeTokenPatch = `-p '[{"op": "remove", "path": "/data/token"}]'`
   return [
     '',
     'The previous key is still accepted, because it signed tokens that are in use:',
@@ -32,7 +32,7 @@ export const tokenLines = ({ tokensInUse }: Pick<Rotated, 'tokensInUse'>): strin
       : []),
     ...secrets.map((secret) => {
       const [namespace, name] = secret.split('/')
-      return `  Secret ${secret}: does not expire. For a new token: kubectl -n ${namespace} patch secret ${name} --type json ${replace}`
+      return `  Secret ${secret}: does not expire. For a new token: kubectl -n ${namespace} patch secret ${name} --type json ${removeTokenPatch}`
     }),
     'Then run the same command again to remove the previous key.',
   ]
@@ -46,9 +46,8 @@ export const certsRotateCa = defineCommand({
   arguments: [fileArgument],
   flags: [
     {
-      flags: '--only <authority>',
-      about:
-        'Replace only this CA, or the key for tokens of service accounts. Default: all three CAs',
+      flags: '--only <ca>',
+      about: 'Replace only this CA, or the service account signing key. Default: all three CAs',
       choices: ['kubernetes', 'etcd', 'front-proxy', 'service-accounts'],
     },
     yesFlag,
@@ -61,35 +60,35 @@ export const certsRotateCa = defineCommand({
   changes:
     'Certificate authorities, all certificates, keys and kubeconfigs on all machines, and your own kubeconfig.',
   exits: [0, 1, 2, 4, 5, 130],
-  run: async (given, context) => {
+  run: async (input, context) => {
     const [{ withProgress }, operations, { stdoutStyle }] = await Promise.all([
       import('../progress/stream.js'),
       context.load.operations(),
       import('../draw/pen.js'),
     ])
 
-    const file = clusterFile(given.args[0], context)
-    const { output } = given.flags
-    const only = given.flags.only as Replaceable | undefined
-    const source = given.flags.source as ApplyOptions['source']
+    const file = clusterFile(input.args[0], context)
+    const { output } = input.flags
+    const only = input.flags.only as Replaceable | undefined
+    const source = input.flags.source as ApplyOptions['source']
     const plan = await operations.planRotation(file, only, {
       emit: () => {},
       signal: context.signal,
     })
 
-    // This must happen before the progress view uses the terminal.
-    const name = await askName(rotationLines(plan), given, context)
+    // Prompt before the progress view takes over the terminal.
+    const confirmation = await askName(rotationLines(plan), input, context)
     const result = await withProgress('certs rotate-ca', context, output, (run) =>
-      operations.rotateCAs(file, only, name, {
+      operations.rotateCAs(file, only, confirmation, {
         ...run,
         signal: context.signal,
         source,
-        ...permissionsOf(given),
+        ...permissionsOf(input),
       }),
     )
 
-    const exit = result.checks.every((check) => check.verdict === 'True') ? 0 : 4
-    if (output === 'events' || (await printStructured(result, output, context))) return exit
+    const exitStatus = result.checks.every((check) => check.verdict === 'True') ? 0 : 4
+    if (output === 'events' || (await printStructured(result, output, context))) return exitStatus
 
     const [{ clientLines }, { brokenChecks, checksLine }] = await Promise.all([
       import('../draw/client-figures.js'),
@@ -108,6 +107,6 @@ export const certsRotateCa = defineCommand({
     ]
 
     context.out.write(`${lines.join('\n')}\n`)
-    return exit
+    return exitStatus
   },
 })

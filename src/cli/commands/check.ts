@@ -27,17 +27,17 @@ const checkCis = async (
     emit: () => {},
     signal: context.signal,
   })
-  const open = report.controls.filter(isOpen)
+  const unmetControls = report.controls.filter(isOpen)
 
   if (!(await printStructured(report, output, context))) {
     const lines =
       output === 'name'
-        ? open.map(({ id }) => `control/${id}`)
+        ? unmetControls.map(({ id }) => `control/${id}`)
         : cisLines(report, stdoutStyle(context))
     for (const line of lines) context.out.write(`${line}\n`)
   }
 
-  return open.length > 0 ? 4 : 0
+  return unmetControls.length > 0 ? 4 : 0
 }
 
 export const check = defineCommand({
@@ -67,8 +67,8 @@ export const check = defineCommand({
   ],
   changes: 'Nothing. Some checks send objects to the API as a dry run.',
   exits: [0, 1, 4, 5, 130],
-  run: async (given, context) => {
-    if (given.flags.cis) return checkCis(given, context)
+  run: async (input, context) => {
+    if (input.flags.cis) return checkCis(input, context)
 
     const [
       operations,
@@ -82,15 +82,15 @@ export const check = defineCommand({
       import('../output/table.js'),
     ])
 
-    const file = clusterFile(given.args[0], context)
-    const { output } = given.flags
-    const ask = () => operations.check(file, { emit: () => {}, signal: context.signal })
+    const file = clusterFile(input.args[0], context)
+    const { output } = input.flags
+    const runChecks = () => operations.check(file, { emit: () => {}, signal: context.signal })
 
-    const lines = (all: Awaited<ReturnType<typeof ask>>): string[] => {
-      const results = all.filter(isEvaluated)
-      const skipped = all.flatMap((one) => (isEvaluated(one) ? [] : [one]))
-      const broken = results.filter((result) => result.verdict !== 'True')
-      if (output === 'name') return broken.map((one) => `claim/${one.id}`)
+    const renderResults = (allResults: Awaited<ReturnType<typeof runChecks>>): string[] => {
+      const results = allResults.filter(isEvaluated)
+      const skipped = allResults.flatMap((result) => (isEvaluated(result) ? [] : [result]))
+      const failed = results.filter((result) => result.verdict !== 'True')
+      if (output === 'name') return failed.map((result) => `claim/${result.id}`)
 
       const rows = results.map((result) => [
         result.id,
@@ -99,7 +99,7 @@ export const check = defineCommand({
         [result.evidence, ...(result.notes ?? [])].join('; '),
       ])
 
-      rows.push(...skipped.map((one) => [one.id, one.verdict, undefined, one.evidence]))
+      rows.push(...skipped.map((result) => [result.id, result.verdict, undefined, result.evidence]))
       if (output === 'wide') {
         return table(['NAME', 'STATUS', 'MACHINE', 'EVIDENCE'], rows).trimEnd().split('\n')
       }
@@ -111,19 +111,23 @@ export const check = defineCommand({
       ]
     }
 
-    if (given.flags.watch) {
+    if (input.flags.watch) {
       const { watch } = await import('../watch.js')
       const asJson = output === 'json' || output === 'yaml'
-      return watch(async () => (asJson ? [JSON.stringify(await ask())] : lines(await ask())), {
-        context,
-        intervalMs: Number(given.flags.interval) * 1000,
-        inPlace: context.out.isTTY === true && !asJson && !context.debug,
-      })
+      return watch(
+        async () =>
+          asJson ? [JSON.stringify(await runChecks())] : renderResults(await runChecks()),
+        {
+          context,
+          intervalMs: Number(input.flags.interval) * 1000,
+          inPlace: context.out.isTTY === true && !asJson && !context.debug,
+        },
+      )
     }
 
-    const results = await ask()
+    const results = await runChecks()
     if (!(await printStructured(results, output, context))) {
-      const text = lines(results).join('\n')
+      const text = renderResults(results).join('\n')
       if (text) context.out.write(`${text}\n`)
     }
 

@@ -14,9 +14,9 @@ export const completion = defineCommand({
   ],
   changes: 'Nothing.',
   exits: [0],
-  run: async (given, context) => {
+  run: async (input, context) => {
     const { script } = await import('../completion/script.js')
-    context.out.write(await script(given.args[0] as 'bash' | 'zsh' | 'fish', context.commands))
+    context.out.write(await script(input.args[0] as 'bash' | 'zsh' | 'fish', context.commands))
     return 0
   },
 })

@@ -18,9 +18,9 @@ export const configDefaults = defineCommand({
   ],
   changes: 'Nothing.',
   exits: [0],
-  run: async (given, context) => {
+  run: async (input, context) => {
     const config = await context.load.config()
-    context.out.write(await config.defaults(clusterFile(given.args[0], context)))
+    context.out.write(await config.defaults(clusterFile(input.args[0], context)))
     return 0
   },
 })

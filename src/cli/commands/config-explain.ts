@@ -2,6 +2,11 @@ import { nearestWord } from '../../base/nearest-word.js'
 import { problemError } from '../../model/problem.js'
 import { defineCommand } from '../command.js'
 
+const describeDefault = (value: string | undefined): string => {
+  if (value === 'required') return ', required'
+  return value ? `, default ${value}` : ''
+}
+
 export const configExplain = defineCommand({
   path: 'config explain',
   summary: 'Explain a field of the cluster file',
@@ -14,41 +19,44 @@ export const configExplain = defineCommand({
   ],
   changes: 'Nothing.',
   exits: [0],
-  run: async (given, context) => {
+  run: async (input, context) => {
     const rows = await (await context.load.config()).fields()
     const { plainPath } = await import('../../config/fields.js')
-    const asked = plainPath(given.args[0]).replace(/^\./, '')
-    const matches = asked
-      ? rows.filter((row) => `${plainPath(row.path)}.`.startsWith(`${asked}.`))
+
+    const path = plainPath(input.args[0]).replace(/^\./, '')
+    const matches = path
+      ? rows.filter((row) => `${plainPath(row.path)}.`.startsWith(`${path}.`))
       : rows
     if (matches.length === 0) {
-      const near = nearestWord(
-        asked,
+      const suggestion = nearestWord(
+        path,
         rows.map((row) => plainPath(row.path)),
       )
-      const remedy = near ? `did you mean ${near}?` : 'quorate config explain lists all fields'
+      const hint = suggestion
+        ? `did you mean ${suggestion}?`
+        : 'quorate config explain lists all fields'
 
       throw problemError('invalid-usage', {
         command: 'config explain',
-        what: `the cluster file has no field ${asked}`,
-        remedy,
+        what: `the cluster file has no field ${path}`,
+        remedy: hint,
       })
     }
 
-    const one = matches.find((row) => plainPath(row.path) === asked)
+    const field = matches.find((row) => plainPath(row.path) === path)
     const palette = context.outPalette
-    if (one) {
+    if (field) {
       context.out.write(
-        `${palette.bold(one.path)}  ${one.type}${one.default === 'required' ? ', required' : one.default ? `, default ${one.default}` : ''}\n\n${one.about}\n`,
+        `${palette.bold(field.path)}  ${field.type}${describeDefault(field.default)}\n\n${field.about}\n`,
       )
     }
 
-    const inside = matches.filter((row) => row !== one)
-    if (inside.length > 0) {
+    const nestedFields = matches.filter((row) => row !== field)
+    if (nestedFields.length > 0) {
       const { table } = await import('../output/table.js')
-      const cells = inside.map((row) => [row.path, row.type, row.default, row.about])
+      const cells = nestedFields.map((row) => [row.path, row.type, row.default, row.about])
       context.out.write(
-        `${one ? '\n' : ''}${table(['FIELD', 'TYPE', 'DEFAULT', 'MEANING'], cells)}`,
+        `${field ? '\n' : ''}${table(['FIELD', 'TYPE', 'DEFAULT', 'MEANING'], cells)}`,
       )
     }
 

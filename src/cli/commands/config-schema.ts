@@ -11,7 +11,7 @@ export const configSchema = defineCommand({
   ],
   changes: 'Nothing.',
   exits: [0],
-  run: async (_given, context) => {
+  run: async (_input, context) => {
     context.out.write(await (await context.load.config()).schema())
     return 0
   },

@@ -10,28 +10,34 @@ const etcdTexts: Record<Topology, string> = {
   'user-etcd': 'external etcd',
 }
 
-/** What a valid cluster consists of and which losses it survives. */
-const clusterLines = (
+const describeSurvival = ({ survives, loses }: Survival): string => {
+  if (survives) return 'yes'
+
+  const fatalLosses = loses.map((loss) => `${loss.name} (${loss.what})`).join(', ')
+  return fatalLosses ? `no, not of ${fatalLosses}` : 'not known'
+}
+
+/** Summarises what a valid cluster consists of and which losses it survives. */
+const describeCluster = (
   cluster: Cluster,
   topology: Topology,
   survives: readonly Survival[],
 ): string => {
-  const plane = cluster.hosted ? `control plane in ${cluster.hosted.host.name}` : cluster.balancer
+  const controlPlane = cluster.hosted
+    ? `control plane in ${cluster.hosted.host.name}`
+    : cluster.balancer
   const machines =
     cluster.machines.length === 1 ? '1 machine' : `${cluster.machines.length} machines`
   const etcd = cluster.machines.some(({ etcdService }) => etcdService)
     ? 'etcd on control planes and separate machines'
     : etcdTexts[topology]
-  const lines = [`cluster/${cluster.name} valid: ${machines}, ${etcd}, ${plane}`]
+  const lines = [`cluster/${cluster.name} valid: ${machines}, ${etcd}, ${controlPlane}`]
 
-  // Without zones in the file, the result for zones is omitted.
-  for (const { unit, survives: yes, loses } of survives.filter(
-    (survive) => survive.unit === 'machine' || cluster.machines.some((machine) => machine.zone),
-  )) {
-    const why = loses.map(({ name, what }) => `${name} (${what})`).join(', ')
-    lines.push(
-      `survives the loss of any one ${unit}: ${yes ? 'yes' : why ? `no, not of ${why}` : 'not known'}`,
-    )
+  const hasZones = cluster.machines.some((machine) => machine.zone)
+  for (const survival of survives) {
+    if (survival.unit === 'machine' || hasZones) {
+      lines.push(`survives the loss of any one ${survival.unit}: ${describeSurvival(survival)}`)
+    }
   }
 
   return `${lines.join('\n')}\n`
@@ -40,7 +46,7 @@ const clusterLines = (
 export const configValidate = defineCommand({
   path: 'config validate',
   summary: 'Validate cluster files',
-  about: `Reports all problems with line, column and remedy. Contacts no machine. Warnings do not change the exit status.
+  about: `Reports all problems with line, column and a hint. Contacts no machine. Warnings do not change the exit status.
 With the files of several clusters on one network, it also finds addresses, router IDs and names that two of them use.`,
   arguments: [{ ...ownFileArgument, variadic: true }],
   flags: [outputFlag(['text', 'json', 'yaml'], 'The problems; with several files, a list')],
@@ -51,9 +57,9 @@ With the files of several clusters on one network, it also finds addresses, rout
   ],
   changes: 'Nothing.',
   exits: [0],
-  run: async (given, context) => {
+  run: async (input, context) => {
     const files =
-      given.args.length > 0 ? given.args : [ownClusterFile(undefined, context, 'config validate')]
+      input.args.length > 0 ? input.args : [ownClusterFile(undefined, context, 'config validate')]
     const loaded = await (await context.load.config()).readTogether(files)
     const [{ exitOf, problemsText }, { survivesLoss }] = await Promise.all([
       import('../problems.js'),
@@ -70,18 +76,11 @@ With the files of several clusters on one network, it also finds addresses, rout
     })
 
     const status = results.find((result) => result.status !== 0)?.status ?? 0
-    const [first, ...others] = results.map((result) => result.result)
-    if (
-      await printStructured(
-        others.length > 0 ? [first, ...others] : first,
-        given.flags.output,
-        context,
-      )
-    ) {
-      return status
-    }
+    const reports = results.map(({ result }) => result)
+    const data = reports.length > 1 ? reports : reports[0]
+    if (await printStructured(data, input.flags.output, context)) return status
 
-    const problems = loaded.flatMap((one) => one.problems)
+    const problems = loaded.flatMap((file) => file.problems)
     if (problems.length > 0) {
       const { lineReader } = await import('../line-reader.js')
       context.err.write(problemsText(problems, context.errPalette, lineReader(context.cwd)))
@@ -90,7 +89,7 @@ With the files of several clusters on one network, it also finds addresses, rout
     const { getTopology } = await import('../../model/cluster.js')
     for (const { cluster, result } of results) {
       if (cluster && result.valid) {
-        context.out.write(clusterLines(cluster, getTopology(cluster), result.survives))
+        context.out.write(describeCluster(cluster, getTopology(cluster), result.survives))
       }
     }
 

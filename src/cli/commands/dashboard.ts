@@ -18,8 +18,8 @@ export const dashboard = defineCommand({
   ],
   changes: 'Nothing.',
   exits: [1, 130],
-  run: async (given, context) => {
-    const port = Number(given.flags.port ?? 0)
+  run: async (input, context) => {
+    const port = Number(input.flags.port ?? 0)
     if (port > 65535) {
       throw problemError('invalid-usage', {
         command: 'dashboard',
@@ -42,12 +42,12 @@ export const dashboard = defineCommand({
       import('../../operate/state/state.js'),
     ])
 
-    const say = (text: string): unknown => context.quiet || context.err.write(`${text}\n`)
+    const log = (text: string): unknown => context.quiet || context.err.write(`${text}\n`)
     return serveWatched(
-      clusterFile(given.args[0], context),
+      clusterFile(input.args[0], context),
       context,
       { drift: true },
-      async (watcher, ended) => {
+      async (watcher, stopSignal) => {
         const { name } = watcher.current().cluster
         const { place } = watcher.state
         const files = {
@@ -57,19 +57,19 @@ export const dashboard = defineCommand({
         }
 
         const server = await serveDashboard({
-          source: await followViews(watcher, files, ended),
+          source: await followViews(watcher, files, stopSignal),
           port,
           reportsDir: files.drills,
         })
 
         context.out.write(`${server.url}\n`)
-        say(`Serving the dashboard of ${name} until Ctrl-C.`)
+        log(`Serving the dashboard of ${name} until Ctrl-C.`)
 
-        const own = new URL(server.url).port
-        const byHand = `Open the address yourself. From another computer, first run: ssh -N -L ${own}:127.0.0.1:${own} USER@THIS-COMPUTER`
-        if (given.flags.open !== false) {
+        const listenPort = new URL(server.url).port
+        const manualHint = `Open the address yourself. From another computer, first run: ssh -N -L ${listenPort}:127.0.0.1:${listenPort} USER@THIS-COMPUTER`
+        if (input.flags.open !== false) {
           openBrowser(server.oneTimeUrl, context.env, (reason) =>
-            say(`No browser was opened: ${reason}.\n${byHand}`),
+            log(`No browser was opened: ${reason}.\n${manualHint}`),
           )
         }
 

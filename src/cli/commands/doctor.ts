@@ -4,30 +4,31 @@ import { sizeOf } from '../context.js'
 import { loginFlags, loginIn } from '../login-flags.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
-const wrongUse = (given: Given): string | undefined => {
-  const { args, flags } = given
+const findUsageError = (input: Given): string | undefined => {
+  const { args, flags } = input
   if (args.length === 0 && (flags.ssh || !flags.kubeconfig)) {
     return `${flags.ssh ? 'host' : 'path'} is missing`
   }
   if (args.length > 0 && flags.kubeconfig && !flags.ssh) {
-    return '--kubeconfig examines a live cluster, so it takes no paths'
+    return '--kubeconfig inspects a live cluster, so it takes no paths'
   }
   if (flags.diff && (flags.ssh || flags.kubeconfig)) {
     return '--diff needs files, so copy those of each host into a directory'
   }
   if (flags.diff && flags.output === 'sarif') return '--diff cannot be printed as SARIF'
   if (flags.context && !flags.kubeconfig) return '--context needs --kubeconfig'
+  if (!flags.ssh && Object.keys(loginIn(input)).length > 0) {
+    return '--identity, --known-hosts and --jump need --ssh'
+  }
 
-  return !flags.ssh && Object.keys(loginIn(given)).length > 0
-    ? '--identity, --known-hosts and --jump need --ssh'
-    : undefined
+  return undefined
 }
 
 export const doctor = defineCommand({
   path: 'doctor',
   summary: 'Find what makes any cluster highly available in name only',
-  about: `Reads the configuration of haproxy, nginx, keepalived, Corosync, Pacemaker, etcd and kubeadm, systemd units, static pod manifests and kubeconfigs, also in templates, scripts, ConfigMaps and Markdown. With a directory for each host, it also compares the hosts. Needs no root and no cluster file. With --ssh or --kubeconfig, examines a live cluster and changes nothing on it.
-Each finding has its consequence and the corrected lines. It is an error if a program cannot start, if one failure stops the API for 15 s or more, if normal use is cut off, or if data is open to the network. Passwords are never printed.`,
+  about: `Reads the configuration of haproxy, nginx, keepalived, Corosync, Pacemaker, etcd and kubeadm, systemd units, static pod manifests and kubeconfigs, also in templates, scripts, ConfigMaps and Markdown. With a directory for each host, it also compares the hosts. Needs no root and no cluster file. With --ssh or --kubeconfig, inspects a live cluster and changes nothing on it.
+Each finding has its consequence and the corrected lines. It is an error if a component cannot start, if one failure stops the API for 15 s or more, if normal use is cut off, or if data is open to the network. Passwords are never printed.`,
   arguments: [
     {
       name: 'path',
@@ -39,14 +40,14 @@ Each finding has its consequence and the corrected lines. It is an error if a pr
   flags: [
     {
       flags: '--ssh',
-      about: 'Examine a live cluster over SSH. One host is enough: doctor finds the others',
+      about: 'Inspect a live cluster over SSH. One host is enough: doctor finds the others',
     },
-    { flags: '--kubeconfig <file>', about: 'Examine a live cluster through its API' },
+    { flags: '--kubeconfig <file>', about: 'Inspect a live cluster through its API' },
     { flags: '--context <name>', about: 'Context of that kubeconfig; by default the current one' },
     ...loginFlags,
     {
       flags: '--ignore <rule>',
-      about: 'Silence RULE or PROGRAM/*; with @HOST or @FILE only there. Can be repeated',
+      about: 'Silence RULE or COMPONENT/*; with @HOST or @FILE only there. Can be repeated',
       kind: 'list',
     },
     {
@@ -83,49 +84,46 @@ Each finding has its consequence and the corrected lines. It is an error if a pr
   ],
   changes: 'Nothing.',
   exits: [0, 1, 4, 5],
-  run: async (given, context) => {
-    const what = wrongUse(given)
-    if (what) {
+  run: async (input, context) => {
+    const usageError = findUsageError(input)
+    if (usageError) {
       throw problemError('invalid-usage', {
         command: 'doctor',
-        what,
+        what: usageError,
         remedy: 'quorate doctor --help',
       })
     }
 
-    // For files, it must start fast.
+    // Inspecting files must start fast, so only a live cluster loads all operations.
     const loading =
-      given.flags.ssh || given.flags.kubeconfig
+      input.flags.ssh || input.flags.kubeconfig
         ? context.load.operations()
         : import('../../operate/commands/doctor.js')
-    const [verb, { diagnosisText, besidePatch }] = await Promise.all([
+    const [operations, { diagnosisText, besidePatch }] = await Promise.all([
       loading,
       import('../draw/diagnosis.js'),
     ])
-    const ignore = [given.flags.ignore ?? []].flat().flatMap((one) => String(one).split(','))
+    const ignore = [input.flags.ignore ?? []].flat().flatMap((value) => String(value).split(','))
 
-    const { kubeconfig, context: named } = given.flags as Record<string, string | undefined>
-    const sources = given.flags.ssh
-      ? { paths: [], hosts: given.args, ...loginIn(given) }
-      : { paths: given.args }
-    const { output, diff, failOn, apiBackend = [] } = given.flags
-    const wishes = { ignore, diff: diff === true, apiBackends: [apiBackend].flat().map(String) }
+    const { kubeconfig, context: kubeContext } = input.flags as Record<string, string | undefined>
+    const sources = input.flags.ssh
+      ? { paths: [], hosts: input.args, ...loginIn(input) }
+      : { paths: input.args }
+    const { output, diff, failOn, apiBackend = [] } = input.flags
+    const options = { ignore, diff: diff === true, apiBackends: [apiBackend].flat().map(String) }
 
-    const diagnosis = await verb.doctor({
+    const diagnosis = await operations.doctor({
       ...sources,
-      ...wishes,
+      ...options,
       kubeconfig,
-      context: named,
+      context: kubeContext,
       cwd: context.cwd,
       signal: context.signal,
     })
 
     if (output === 'sarif') {
-      await printStructured(
-        (await import('../output/sarif.js')).sarifOf(diagnosis, context.cwd),
-        'json',
-        context,
-      )
+      const { sarifOf } = await import('../output/sarif.js')
+      await printStructured(sarifOf(diagnosis, context.cwd), 'json', context)
     } else if (!(await printStructured(diagnosis, output, context))) {
       const columns = Math.min(sizeOf(context.out).columns, 120)
       context.out.write(
@@ -139,8 +137,9 @@ Each finding has its consequence and the corrected lines. It is an error if a pr
       throw problemError('doctor-examined-nothing', {})
     }
 
-    return diagnosis.findings.some(({ severity }) => severity === 'error' || failOn === 'warning')
-      ? 4
-      : 0
+    const hasFailed = diagnosis.findings.some(
+      ({ severity }) => severity === 'error' || failOn === 'warning',
+    )
+    return hasFailed ? 4 : 0
   },
 })

@@ -18,13 +18,13 @@ export const down = defineCommand({
   changes:
     'Deletes the machines, disks, network namespace and state of this cluster on this computer. Requires root.',
   exits: [0, 1, 130],
-  run: async (given, context) => {
+  run: async (input, context) => {
     const [{ withProgress }, operations] = await Promise.all([
       import('../progress/stream.js'),
       context.load.operations(),
     ])
-    const target = clusterFile(given.args[0], context)
-    const { output } = given.flags
+    const target = clusterFile(input.args[0], context)
+    const { output } = input.flags
     const result = await withProgress('down', context, output, (run) =>
       operations.down(target, { ...run, signal: context.signal }),
     )

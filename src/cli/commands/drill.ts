@@ -6,13 +6,13 @@ import type { Context } from '../context.js'
 import { outputFlag, printStructured } from '../output/format.js'
 import { probeFlag, probesOf } from '../probe-flag.js'
 
-const selectionOf = ({ flags }: Given): DrillSelection => ({
+const parseSelection = ({ flags }: Given): DrillSelection => ({
   profile: flags.quick ? 'quick' : 'full',
   ...(typeof flags.only === 'string'
     ? {
         only: flags.only
           .split(',')
-          .map((one) => one.trim())
+          .map((name) => name.trim())
           .filter(Boolean),
       }
     : {}),
@@ -21,7 +21,11 @@ const selectionOf = ({ flags }: Given): DrillSelection => ({
   ...(typeof flags.repeat === 'number' ? { repeat: Math.max(1, flags.repeat) } : {}),
 })
 
-const list = async (file: string | undefined, given: Given, context: Context): Promise<number> => {
+const listFaults = async (
+  file: string | undefined,
+  input: Given,
+  context: Context,
+): Promise<number> => {
   const [operations, { table }, { leftOutLines }, { milliseconds }] = await Promise.all([
     context.load.operations(),
     import('../output/table.js'),
@@ -29,17 +33,17 @@ const list = async (file: string | undefined, given: Given, context: Context): P
     import('../../drill/report/format.js'),
   ])
 
-  const { plan, cluster } = await operations.planFaults(file, selectionOf(given), {
+  const { plan, cluster } = await operations.planFaults(file, parseSelection(input), {
     emit: () => {},
     signal: context.signal,
   })
 
-  const value = {
+  const listing = {
     cluster: cluster.name,
     faults: plan.steps.map((step) => step.planned),
     leftOut: plan.leftOut,
   }
-  if (await printStructured(value, given.flags.output, context)) return 0
+  if (await printStructured(listing, input.flags.output, context)) return 0
 
   const seconds = plan.steps.reduce((sum, { spec }) => sum + spec.holdMs + spec.settleMs, 0) / 1000
   const rows = plan.steps.map(({ spec, planned: { id, category, control, role, predicted } }) => [
@@ -60,24 +64,24 @@ const list = async (file: string | undefined, given: Given, context: Context): P
 }
 
 /**
- * On hosts, shows what the drill will do and asks for the name of the cluster. Undefined if nobody
- * gave one.
+ * On hosts, shows what the drill will do and prompts for the cluster name. Returns undefined in a
+ * lab, or if the user enters none.
  */
-const confirm = async (
+const confirmOnHosts = async (
   file: string | undefined,
-  given: Given,
+  input: Given,
   context: Context,
 ): Promise<string | undefined> => {
   const [operations, { drillWarning }] = await Promise.all([
     context.load.operations(),
     import('../draw/drill-warning.js'),
   ])
-  const { cluster, lab, plan } = await operations.planFaults(file, selectionOf(given), {
+  const { cluster, lab, plan } = await operations.planFaults(file, parseSelection(input), {
     emit: () => {},
     signal: context.signal,
   })
 
-  return lab ? undefined : askName(drillWarning(cluster, plan), given, context)
+  return lab ? undefined : askName(drillWarning(cluster, plan), input, context)
 }
 
 export const drill = defineCommand({
@@ -111,7 +115,8 @@ export const drill = defineCommand({
     { ...yesFlag, alias: '--confirm' },
     {
       flags: '--lose-quorum',
-      about: 'On hosts, also run the control that stops all writes of the cluster for ten seconds',
+      about:
+        'On hosts, also run the control experiment that stops all writes of the cluster for ten seconds',
     },
     {
       flags: '--force-unhealthy',
@@ -139,9 +144,9 @@ export const drill = defineCommand({
   changes:
     'Injects one fault at a time and reverts it. Records everything in the run directory. Creates a namespace quorate-drill-... in the cluster and deletes it. On the machine of a fault, creates a directory and systemd units for the revert, and removes them.',
   exits: [0, 1, 2, 4, 5, 130],
-  run: async (given, context) => {
-    const file = clusterFile(given.args[0], context)
-    if (given.flags.list || context.dryRun) return list(file, given, context)
+  run: async (input, context) => {
+    const file = clusterFile(input.args[0], context)
+    if (input.flags.list || context.dryRun) return listFaults(file, input, context)
 
     const [{ withProgress }, operations, { stdoutStyle }, { drillSummary }, { exitStatusOf }] =
       await Promise.all([
@@ -152,18 +157,18 @@ export const drill = defineCommand({
         import('../../drill/report/verdict.js'),
       ])
 
-    const { output, out, seed, forceUnhealthy, compare } = given.flags
+    const { output, out, seed, forceUnhealthy, compare } = input.flags
     // The prompt must come before the live view uses the terminal.
-    const confirmed = await confirm(file, given, context)
+    const confirmation = await confirmOnHosts(file, input, context)
     const result = await withProgress('drill', context, output, (run) =>
       operations.drill(file, {
         ...run,
         signal: context.signal,
-        select: selectionOf(given),
-        ...probesOf(given),
+        select: parseSelection(input),
+        ...probesOf(input),
         ...(typeof out === 'string' ? { out } : {}),
         ...(typeof seed === 'number' ? { seed } : {}),
-        ...(confirmed === undefined ? {} : { confirm: confirmed }),
+        ...(confirmation === undefined ? {} : { confirm: confirmation }),
         ...(forceUnhealthy ? { force: true } : {}),
         ...(typeof compare === 'string' ? { compare } : {}),
       }),

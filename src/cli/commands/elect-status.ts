@@ -1,7 +1,29 @@
+import type { Holder } from '../../elect/lock.js'
 import { problemError } from '../../model/problem.js'
 import { defineCommand } from '../command.js'
+import type { Context } from '../context.js'
 import { lockFlags, lockPlace } from '../elect-flags.js'
 import { outputFlag, printStructured } from '../output/format.js'
+
+const printHolder = async (
+  lock: string,
+  holder: Holder | undefined,
+  output: unknown,
+  context: Context,
+): Promise<void> => {
+  const status = { lock, held: holder !== undefined, ...(holder ? { holder } : {}) }
+  if (await printStructured(status, output, context)) return
+
+  if (output === 'name') {
+    context.out.write(holder ? `${holder.identity}\n` : '')
+    return
+  }
+
+  const { table } = await import('../output/table.js')
+  const lease = holder?.ttlMs ? `${holder.ttlMs / 1000}s` : undefined
+  const row = [lock, holder?.identity, holder?.token, holder?.since, lease]
+  context.out.write(table(['LOCK', 'ACTIVE', 'TOKEN', 'SINCE', 'LEASE'], [row]))
+}
 
 export const electStatus = defineCommand({
   path: 'elect-status',
@@ -22,68 +44,42 @@ export const electStatus = defineCommand({
     },
     {
       run: 'quorate elect-status --lock mailer --kubeconfig /etc/mailer/kubeconfig -o json',
-      why: 'for a program',
+      why: 'for scripts',
     },
   ],
   changes: 'Nothing.',
   exits: [0, 4, 5],
-  run: async (given, context) => {
-    const [
-      { newClaimant, openLock },
-      { table },
-      { describeError },
-      { TransportError },
-      { EtcdError },
-    ] = await Promise.all([
-      import('../../elect/open-lock.js'),
-      import('../output/table.js'),
-      import('../../base/reason.js'),
-      import('../../client/transport.js'),
-      import('../../client/etcd-error.js'),
-    ])
+  run: async (input, context) => {
+    const [{ newClaimant, openLock }, { describeError }, { TransportError }, { EtcdError }] =
+      await Promise.all([
+        import('../../elect/open-lock.js'),
+        import('../../base/reason.js'),
+        import('../../client/transport.js'),
+        import('../../client/etcd-error.js'),
+      ])
 
-    const place = lockPlace(given.flags)
-    const lock = openLock(place, newClaimant(), 5000, context.env)
-    const tries = place.etcd?.split(',').length ?? 2
+    const location = lockPlace(input.flags)
+    const lock = openLock(location, newClaimant(), 5000, context.env)
+    const attempts = location.etcd?.split(',').length ?? 2
 
     try {
-      for (let left = tries; ; left--) {
+      for (let attemptsLeft = attempts; ; attemptsLeft--) {
         const { endpoint } = lock
         try {
           const holder = await lock.read({ deadlineMs: 3000 })
-          const value = {
-            lock: place.name,
-            held: holder !== undefined,
-            ...(holder ? { holder } : {}),
-          }
-          if (await printStructured(value, given.flags.output, context)) return holder ? 0 : 4
-
-          if (given.flags.output === 'name') {
-            context.out.write(holder ? `${holder.identity}\n` : '')
-          } else {
-            const row = [
-              place.name,
-              holder?.identity,
-              holder?.token,
-              holder?.since,
-              holder?.ttlMs ? `${holder.ttlMs / 1000}s` : undefined,
-            ]
-
-            context.out.write(table(['LOCK', 'ACTIVE', 'TOKEN', 'SINCE', 'LEASE'], [row]))
-          }
-
+          await printHolder(location.name, holder, input.flags.output, context)
           return holder ? 0 : 4
         } catch (cause) {
           // A member without a leader responds, but returns no result.
-          const silent =
+          const isUnavailable =
             cause instanceof TransportError ||
             (cause instanceof EtcdError && cause.outcome === 'unknown')
-          if (!silent) throw cause
-          if (left <= 1) {
-            const asked = place.etcd ?? endpoint
+          if (!isUnavailable) throw cause
+          if (attemptsLeft <= 1) {
+            const endpoints = location.etcd ?? endpoint
             throw problemError(
               'lock-store-unreachable',
-              { endpoint: asked, lock: place.name, reason: describeError(cause) },
+              { endpoint: endpoints, lock: location.name, reason: describeError(cause) },
               { cause },
             )
           }

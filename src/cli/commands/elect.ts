@@ -4,7 +4,7 @@ import { lockFlags, lockPlace } from '../elect-flags.js'
 
 export const elect = defineCommand({
   path: 'elect',
-  summary: 'Run a program on one machine at a time, with automatic failover',
+  summary: 'Run a command on one machine at a time, with automatic failover',
   about:
     'Start the same command on every machine. The machine that gets the lock runs COMMAND. If it fails, hangs or loses its connection, another machine takes over. quorate stops COMMAND before the lock can move. QUORATE_FENCING_TOKEN contains a number that grows with every takeover. Storage that COMMAND writes to should reject older numbers, because a machine that was suspended can continue with an old lock for a moment. Without --keep, quorate exits with the exit status of COMMAND: 128 + number after a signal.',
   arguments: [
@@ -72,7 +72,7 @@ export const elect = defineCommand({
   changes: 'One key in etcd or one Kubernetes Lease, and whatever COMMAND changes.',
   exits: [0, 1],
   passThrough: true,
-  run: async (given, context) => {
+  run: async (input, context) => {
     if (process.platform !== 'linux') {
       throw problemError('linux-required', { what: 'quorate elect' })
     }
@@ -91,18 +91,22 @@ export const elect = defineCommand({
       import('node:os'),
     ])
 
-    const { flags } = given
-    const text = (name: string) => (typeof flags[name] === 'string' ? flags[name] : undefined)
-    const claimant = newClaimant(text('identity'))
+    const { flags } = input
+    const getStringFlag = (name: string) =>
+      typeof flags[name] === 'string' ? flags[name] : undefined
+    const candidate = newClaimant(getStringFlag('identity'))
     const ttlMs = parseDurationMs(String(flags.ttl), '--ttl')
     const graceMs =
-      text('grace') === undefined ? undefined : parseDurationMs(String(flags.grace), '--grace')
+      getStringFlag('grace') === undefined
+        ? undefined
+        : parseDurationMs(String(flags.grace), '--grace')
 
+    // Validate the timing and the command before the election starts.
     electTiming(ttlMs, graceMs)
-    findProgram(given.args[0] ?? '', context.env, context.cwd)
+    findProgram(input.args[0] ?? '', context.env, context.cwd)
 
-    const place = lockPlace(flags)
-    const lock = openLock(place, claimant, ttlMs, context.env)
+    const location = lockPlace(flags)
+    const lock = openLock(location, candidate, ttlMs, context.env)
 
     // quorate handles Ctrl-C, because COMMAND runs in its own session and does not receive it.
     const stop = new AbortController()
@@ -112,44 +116,46 @@ export const elect = defineCommand({
     process.on('SIGINT', onStop)
 
     const hooks = {
-      'on-elected': text('onElected'),
-      'on-lost': text('onLost'),
-      'on-change': text('onChange'),
+      'on-elected': getStringFlag('onElected'),
+      'on-lost': getStringFlag('onLost'),
+      'on-change': getStringFlag('onChange'),
     }
 
     try {
-      const ending = await elect({
+      const exit = await elect({
         lock,
-        name: place.name,
-        claimant,
+        name: location.name,
+        claimant: candidate,
         ttlMs,
         ...(graceMs === undefined ? {} : { graceMs }),
         stopTimeoutMs: parseDurationMs(String(flags.stopTimeout), '--stop-timeout'),
-        command: given.args,
+        command: input.args,
         env: { ...context.env },
         keep: flags.keep === true,
         hooks: Object.fromEntries(
           Object.entries(hooks).filter(([, command]) => command !== undefined),
         ),
-        ...(text('statusFile') ? { statusFile: text('statusFile') as string } : {}),
+        ...(getStringFlag('statusFile')
+          ? { statusFile: getStringFlag('statusFile') as string }
+          : {}),
         signal: stop.signal,
         emit: (event) => {
           if (flags.log === 'json') {
             context.err.write(
-              `${JSON.stringify({ time: new Date().toISOString(), lock: place.name, ...event })}\n`,
+              `${JSON.stringify({ time: new Date().toISOString(), lock: location.name, ...event })}\n`,
             )
           } else if (!context.quiet) {
-            context.err.write(`elect ${place.name}: ${electLine(event)}\n`)
+            context.err.write(`elect ${location.name}: ${electLine(event)}\n`)
           }
         },
       })
 
       // The stop was requested, so this is a success, whatever exit status COMMAND has after
       // SIGTERM.
-      if (!ending || stop.signal.aborted) return 0
-      if (ending.signal) return 128 + (constants.signals[ending.signal] ?? 0)
+      if (!exit || stop.signal.aborted) return 0
+      if (exit.signal) return 128 + (constants.signals[exit.signal] ?? 0)
 
-      return ending.code ?? 1
+      return exit.code ?? 1
     } finally {
       process.off('SIGINT', onStop)
       context.signal.removeEventListener('abort', onStop)

@@ -5,15 +5,15 @@ import { outputFlag, printStructured } from '../output/format.js'
 
 export const etcdAlarms = defineCommand({
   path: 'etcd alarms',
-  summary: 'List the alarms of etcd and their causes',
+  summary: 'List the etcd alarms and their causes',
   about:
-    'While there is an alarm, etcd rejects writes (NOSPACE: a database has reached its quota) or all requests (CORRUPT: the data of a member differs). With --disarm, quorate ends the alarms whose cause is gone. To remove the cause: quorate etcd defrag for NOSPACE, quorate machine replace for CORRUPT. Both also end the alarm.',
+    'While there is an alarm, etcd rejects writes (NOSPACE: a database has reached its quota) or all requests (CORRUPT: the data of a member differs). With --disarm, quorate disarms the alarms whose cause is gone. To remove the cause: quorate etcd defrag for NOSPACE, quorate machine replace for CORRUPT. Both also disarm the alarm.',
   arguments: [fileArgument],
   flags: [
     outputFlag(['table', 'json', 'yaml'], 'One row per alarm, or data'),
     {
       flags: '--disarm',
-      about: 'End the alarms whose cause is gone; exit status 1 if others remain',
+      about: 'Disarm the alarms whose cause is gone; exit status 1 if others remain',
     },
     dryRunFlag,
   ],
@@ -23,16 +23,16 @@ export const etcdAlarms = defineCommand({
   ],
   changes: 'Nothing; with --disarm, the alarms.',
   exits: [0, 1, 5],
-  run: async (given, context) => {
+  run: async (input, context) => {
     const [{ withProgress }, operations, { table }] = await Promise.all([
       import('../progress/stream.js'),
       context.load.operations(),
       import('../output/table.js'),
     ])
 
-    const { output } = given.flags
-    const disarm = given.flags.disarm === true
-    const file = clusterFile(given.args[0], context)
+    const { output } = input.flags
+    const disarm = input.flags.disarm === true
+    const file = clusterFile(input.args[0], context)
 
     const rows = await withProgress('etcd alarms', context, output, (run) =>
       disarm

@@ -3,13 +3,13 @@ import { clusterFile, fileArgument } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
-const mebibytes = (bytes: number): string => `${Math.round(bytes / 1024 ** 2)} MiB`
+const formatMebibytes = (bytes: number): string => `${Math.round(bytes / 1024 ** 2)} MiB`
 
 export const etcdDefrag = defineCommand({
   path: 'etcd defrag',
   summary: 'Defragment the etcd databases, to free disk space',
   about:
-    'Rewrites the database of one member after another. The leader is last and transfers its leadership first. A member does not respond meanwhile, so the others must have a quorum. Skips members that would free less than 100 MiB, because etcd reuses free space itself. Clusters with several members do the same every night. If a database has reached its quota and etcd rejects writes (alarm NOSPACE), also deletes the history and ends the alarm.',
+    'Rewrites the database of one member after another. The leader is last and transfers its leadership first. A member does not respond meanwhile, so the others must have a quorum. Skips members that would free less than 100 MiB, because etcd reuses free space itself. Clusters with several members do the same every night. If a database has reached its quota and etcd rejects writes (alarm NOSPACE), also compacts the history and disarms the alarm.',
   arguments: [fileArgument],
   flags: [
     outputFlag(['text', 'json', 'yaml'], 'Freed space of each member'),
@@ -24,26 +24,26 @@ export const etcdDefrag = defineCommand({
   ],
   changes: 'The files of the etcd members, one at a time. No objects.',
   exits: [0, 1, 5, 130],
-  run: async (given, context) => {
+  run: async (input, context) => {
     const [{ withProgress }, operations] = await Promise.all([
       import('../progress/stream.js'),
       context.load.operations(),
     ])
-    const { output, always } = given.flags
-    const file = clusterFile(given.args[0], context)
-    const done = await withProgress('etcd defrag', context, output, (run) =>
+    const { output, always } = input.flags
+    const file = clusterFile(input.args[0], context)
+    const results = await withProgress('etcd defrag', context, output, (run) =>
       operations.etcdDefrag(file, { ...run, signal: context.signal, always: always === true }),
     )
-    if (await printStructured(done, output, context)) return 0
+    if (await printStructured(results, output, context)) return 0
 
-    if (done.length === 0) {
+    if (results.length === 0) {
       context.out.write(
         'No member would free enough space. To defragment them anyway: quorate etcd defrag --always\n',
       )
     }
 
-    for (const { member, fromBytes, toBytes } of done) {
-      context.out.write(`${member}: ${mebibytes(fromBytes)} -> ${mebibytes(toBytes)}\n`)
+    for (const { member, fromBytes, toBytes } of results) {
+      context.out.write(`${member}: ${formatMebibytes(fromBytes)} -> ${formatMebibytes(toBytes)}\n`)
     }
     return 0
   },

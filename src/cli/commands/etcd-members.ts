@@ -12,13 +12,13 @@ export const etcdMembers = defineCommand({
   examples: [{ run: 'quorate etcd members', why: 'which members count for the quorum?' }],
   changes: 'Nothing.',
   exits: [0, 1, 5],
-  run: async (given, context) => {
+  run: async (input, context) => {
     const [operations, { table }] = await Promise.all([
       context.load.operations(),
       import('../output/table.js'),
     ])
-    const { output } = given.flags
-    const rows = await operations.etcdMembers(clusterFile(given.args[0], context), {
+    const { output } = input.flags
+    const rows = await operations.etcdMembers(clusterFile(input.args[0], context), {
       emit: () => {},
       signal: context.signal,
     })

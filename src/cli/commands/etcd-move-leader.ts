@@ -18,15 +18,15 @@ export const etcdMoveLeader = defineCommand({
   ],
   flags: [dryRunFlag],
   examples: [{ run: 'quorate etcd move-leader cp-1', why: 'before cp-1 is switched off' }],
-  changes: 'The leader of etcd.',
+  changes: 'The etcd leader.',
   exits: [0, 1, 5, 130],
-  run: async (given, context) => {
+  run: async (input, context) => {
     const [{ withProgress }, operations] = await Promise.all([
       import('../progress/stream.js'),
       context.load.operations(),
     ])
-    const [machine = ''] = given.args
-    const file = clusterFile(given.args[1], context)
+    const [machine = ''] = input.args
+    const file = clusterFile(input.args[1], context)
 
     await withProgress('etcd move-leader', context, undefined, (run) =>
       operations.etcdMoveLeader(file, machine, { ...run, signal: context.signal }),

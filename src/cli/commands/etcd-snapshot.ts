@@ -4,7 +4,7 @@ import { outputFlag, printStructured } from '../output/format.js'
 
 export const etcdSnapshot = defineCommand({
   path: 'etcd snapshot',
-  summary: 'Save all data of etcd to a file on this computer',
+  summary: 'Save all etcd data to a file on this computer',
   about:
     'Reads from the most up-to-date follower and verifies the checksum. Works without a quorum. If it fails, no incomplete file remains. The file contains all Secrets of the cluster in clear text: keep it secret. quorate restore reads it, with the keys that this computer has.',
   arguments: [
@@ -15,22 +15,22 @@ export const etcdSnapshot = defineCommand({
   examples: [{ run: 'quorate etcd snapshot before-upgrade.db', why: 'before a risky change' }],
   changes: 'Nothing on the cluster.',
   exits: [0, 1, 5, 130],
-  run: async (given, context) => {
+  run: async (input, context) => {
     const [{ withProgress }, operations] = await Promise.all([
       import('../progress/stream.js'),
       context.load.operations(),
     ])
-    const [target = ''] = given.args
-    const { output } = given.flags
-    const file = clusterFile(given.args[1], context)
-    const saved = await withProgress('etcd snapshot', context, output, (run) =>
+    const [target = ''] = input.args
+    const { output } = input.flags
+    const file = clusterFile(input.args[1], context)
+    const snapshot = await withProgress('etcd snapshot', context, output, (run) =>
       operations.etcdSnapshot(file, target, { emit: run.emit, signal: context.signal }),
     )
-    if (await printStructured(saved, output, context)) return 0
+    if (await printStructured(snapshot, output, context)) return 0
 
-    const size = `${Math.ceil(saved.bytes / 1024 ** 2)} MiB`
+    const size = `${Math.ceil(snapshot.bytes / 1024 ** 2)} MiB`
     context.out.write(
-      `${saved.path}: ${size} from ${saved.machine}, everything up to revision ${saved.revision}\nsha256 ${saved.sha256}\n`,
+      `${snapshot.path}: ${size} from ${snapshot.machine}, everything up to revision ${snapshot.revision}\nsha256 ${snapshot.sha256}\n`,
     )
 
     return 0

@@ -4,10 +4,12 @@ import { clusterFile, fileArgument } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
-const mebibytes = (bytes: number | undefined): string | undefined =>
+const formatMebibytes = (bytes: number | undefined): string | undefined =>
   bytes === undefined ? undefined : `${Math.round(bytes / 1024 ** 2)} MiB`
 
-/** Reports a lost quorum after the table, which shows the members to start. */
+/**
+ * Throws if etcd has no quorum. Called after printing the table, which shows the members to start.
+ */
 const requireQuorum = (rows: readonly MemberRow[]): number => {
   if (rows.every(({ role }) => role === 'no leader' || role === 'unreachable')) {
     throw problemError('etcd-quorum-missing', {})
@@ -29,13 +31,13 @@ export const etcdStatus = defineCommand({
   ],
   changes: 'Nothing.',
   exits: [0, 1, 5],
-  run: async (given, context) => {
+  run: async (input, context) => {
     const [operations, { table }] = await Promise.all([
       context.load.operations(),
       import('../output/table.js'),
     ])
-    const { output } = given.flags
-    const rows = await operations.etcdStatus(clusterFile(given.args[0], context), {
+    const { output } = input.flags
+    const rows = await operations.etcdStatus(clusterFile(input.args[0], context), {
       emit: () => {},
       signal: context.signal,
     })
@@ -48,9 +50,9 @@ export const etcdStatus = defineCommand({
         row.member,
         row.role,
         row.version,
-        mebibytes(row.sizeBytes),
-        mebibytes(row.inUseBytes),
-        mebibytes(row.quotaBytes),
+        formatMebibytes(row.sizeBytes),
+        formatMebibytes(row.inUseBytes),
+        formatMebibytes(row.quotaBytes),
         row.revision === undefined ? undefined : String(row.revision),
         row.alarms.join(','),
       ])

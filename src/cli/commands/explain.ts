@@ -6,24 +6,24 @@ import { wrap } from '../help.js'
  * Breaks the paragraphs of a text into lines of this width. Indented lines, such as commands, stay
  * as they are.
  */
-const fitted = (text: string, width: number): string[] =>
+const wrapParagraphs = (text: string, width: number): string[] =>
   text
     .replace(/(?<=^\S.*)\n(?=\S)/gm, ' ')
     .split('\n')
     .flatMap((line) => (line.startsWith(' ') ? line : wrap(line, width)))
 
-const explainRules = async (asked: string, context: Context): Promise<number> => {
+const explainRules = async (query: string, context: Context): Promise<number> => {
   const [{ rules, rulesNamed }, { table }] = await Promise.all([
     import('../../doctor/programs.js'),
     import('../output/table.js'),
   ])
-  const found = asked === 'rules' ? rules : rulesNamed(asked)
-  const rule = found.find(({ id }) => id === asked)
+  const matches = query === 'rules' ? rules : rulesNamed(query)
+  const rule = matches.find(({ id }) => id === query)
   if (!rule) {
     context.out.write(
       table(
         ['RULE', 'TITLE'],
-        found.map(({ id, title }) => [id, title]),
+        matches.map(({ id, title }) => [id, title]),
       ),
     )
 
@@ -31,11 +31,11 @@ const explainRules = async (asked: string, context: Context): Promise<number> =>
   }
 
   const palette = context.outPalette
-  const text = fitted(rule.explanation.trim(), Math.min(sizeOf(context.out).columns, 100))
-  const silence = `${palette.dim('To silence it:')} --ignore ${rule.id}, or in the file: # quorate-doctor: ignore ${rule.id}`
+  const text = wrapParagraphs(rule.explanation.trim(), Math.min(sizeOf(context.out).columns, 100))
+  const ignoreHint = `${palette.dim('To silence it:')} --ignore ${rule.id}, or in the file: # quorate-doctor: ignore ${rule.id}`
 
   context.out.write(
-    [`${palette.bold(rule.id)}  ${palette.bold(rule.title)}`, '', ...text, '', silence, ''].join(
+    [`${palette.bold(rule.id)}  ${palette.bold(rule.title)}`, '', ...text, '', ignoreHint, ''].join(
       '\n',
     ),
   )
@@ -45,28 +45,28 @@ const explainRules = async (asked: string, context: Context): Promise<number> =>
 
 export const explain = defineCommand({
   path: 'explain',
-  summary: 'Explain a problem code or a rule of doctor: cause, investigation and fix',
+  summary: 'Explain a problem code or a doctor rule: cause, investigation and fix',
   arguments: [
     {
       name: 'code',
-      about: 'Problem code, for example Q4901, its name, or a rule of doctor; by default all codes',
+      about: 'Problem code, for example Q4901, its name, or a doctor rule; by default all codes',
       completes: 'code',
     },
   ],
   examples: [
     { run: 'quorate explain Q4901', why: 'explain one problem' },
-    { run: 'quorate explain etcd/quorum', why: 'explain a rule of doctor' },
-    { run: 'quorate explain rules', why: 'list the rules of doctor' },
+    { run: 'quorate explain etcd/quorum', why: 'explain a doctor rule' },
+    { run: 'quorate explain rules', why: 'list the doctor rules' },
     { run: 'quorate explain', why: 'list all problems' },
   ],
   changes: 'Nothing.',
   exits: [0],
-  run: async (given, context) => {
-    const [asked] = given.args
-    if (asked === 'rules' || asked?.includes('/')) return explainRules(asked.toLowerCase(), context)
+  run: async (input, context) => {
+    const [query] = input.args
+    if (query === 'rules' || query?.includes('/')) return explainRules(query.toLowerCase(), context)
 
     const { codes, forAnyCluster } = await import('../../model/codes.js')
-    if (!asked) {
+    if (!query) {
       const { table } = await import('../output/table.js')
       const rows = Object.entries(codes).sort(([a], [b]) => a.localeCompare(b))
       context.out.write(
@@ -80,11 +80,11 @@ export const explain = defineCommand({
     }
 
     const { previousCodes } = await import('../../model/codes/releases.js')
-    const successor = previousCodes[asked.toUpperCase()]
+    const successor = previousCodes[query.toUpperCase()]
     const code =
       successor ??
       Object.keys(codes).find(
-        (key) => key === asked.toUpperCase() || codes[key]?.name === asked.toLowerCase(),
+        (key) => key === query.toUpperCase() || codes[key]?.name === query.toLowerCase(),
       )
 
     const entry = code === undefined ? undefined : codes[code]
@@ -93,32 +93,35 @@ export const explain = defineCommand({
         import('../../model/problem.js'),
         import('../../base/nearest-word.js'),
       ])
-      const near = nearestWord(
-        asked,
-        Object.entries(codes).flatMap(([one, { name }]) => [one, name]),
+      const suggestion = nearestWord(
+        query,
+        Object.entries(codes).flatMap(([knownCode, { name }]) => [knownCode, name]),
       )
 
       throw problemError('unknown-problem-code', {
-        code: asked,
-        remedy: near
-          ? `did you mean ${near}? quorate explain lists all`
+        code: query,
+        remedy: suggestion
+          ? `did you mean ${suggestion}? quorate explain lists all`
           : 'quorate explain lists all codes',
       })
     }
 
     const palette = context.outPalette
-    const blank = (text: string) =>
+    const highlightPlaceholders = (text: string) =>
       forAnyCluster(text).replace(/\{(\w+)\}/g, (_, name: string) => palette.cyan(`<${name}>`))
 
     context.out.write(
       [
-        ...(successor ? [`${asked.toUpperCase()} is now reported as ${successor}.`, ''] : []),
+        ...(successor ? [`${query.toUpperCase()} is now reported as ${successor}.`, ''] : []),
         `${palette.bold(code)}  ${palette.bold(entry.title)}`,
         '',
-        `  ${blank(entry.message)}`,
-        `  ${palette.dim('next:')} ${blank(entry.remedy)}`,
+        `  ${highlightPlaceholders(entry.message)}`,
+        `  ${palette.dim('next:')} ${highlightPlaceholders(entry.remedy)}`,
         '',
-        ...fitted(forAnyCluster(entry.explain.trim()), Math.min(sizeOf(context.out).columns, 100)),
+        ...wrapParagraphs(
+          forAnyCluster(entry.explain.trim()),
+          Math.min(sizeOf(context.out).columns, 100),
+        ),
         '',
         `${palette.dim('Exit status:')} ${entry.exit}`,
         '',

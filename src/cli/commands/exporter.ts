@@ -2,18 +2,17 @@ import { problemError } from '../../model/problem.js'
 import { clusterFile, fileArgument } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 
-/** `ADDRESS:PORT` or `PORT`. As with other exporters, `:PORT` means all addresses. */
+/** Parses `ADDRESS:PORT` or `PORT`. As with other exporters, `:PORT` means all addresses. */
 const parseListen = (text: string): { host: string; port: number } => {
   const [, host = '127.0.0.1', port] = /^(?:(\[[\da-f:]+\]|[\w.-]*):)?(\d+)$/i.exec(text) ?? []
   if (port !== undefined && Number(port) <= 65535) {
     return { host: host.replace(/[[\]]/g, '') || '0.0.0.0', port: Number(port) }
   }
 
-  const remedy = 'write an address and a port, such as --listen 127.0.0.1:8407'
   throw problemError('invalid-usage', {
     command: 'exporter',
     what: `--listen cannot be "${text}"`,
-    remedy,
+    remedy: 'write an address and a port, such as --listen 127.0.0.1:8407',
   })
 }
 
@@ -40,8 +39,8 @@ export const exporter = defineCommand({
   ],
   changes: 'Nothing.',
   exits: [1, 130],
-  run: async (given, context) => {
-    const { host, port } = parseListen(String(given.flags.listen))
+  run: async (input, context) => {
+    const { host, port } = parseListen(String(input.flags.listen))
     const [{ serveWatched }, { serveExporter }, { lockOf }] = await Promise.all([
       import('../serving.js'),
       import('../../dashboard/exporter/exporter.js'),
@@ -49,9 +48,9 @@ export const exporter = defineCommand({
     ])
 
     return serveWatched(
-      clusterFile(given.args[0], context),
+      clusterFile(input.args[0], context),
       context,
-      { drift: given.flags.drift !== false },
+      { drift: input.flags.drift !== false },
       async (watcher) => {
         const { name } = watcher.current().cluster
         const server = await serveExporter(

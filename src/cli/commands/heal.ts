@@ -17,7 +17,7 @@ export const heal = defineCommand({
   changes:
     'Removes processes, firewall rules, mounts, timers and namespaces of a drill; starts and resumes lab machines.',
   exits: [0, 1, 5, 130],
-  run: async (given, context) => {
+  run: async (input, context) => {
     const [{ withProgress }, operations, { stdoutStyle }, { table }] = await Promise.all([
       import('../progress/stream.js'),
       context.load.operations(),
@@ -25,40 +25,35 @@ export const heal = defineCommand({
       import('../output/table.js'),
     ])
 
-    const file = clusterFile(given.args[0], context)
-    const found = await withProgress('heal', context, given.flags.output, (run) =>
+    const file = clusterFile(input.args[0], context)
+    const { output } = input.flags
+    const { cluster, healed } = await withProgress('heal', context, output, (run) =>
       operations.heal(file, { ...run, signal: context.signal }),
     )
-    const well = found.healed.every((one) => one.ok)
 
-    if (
-      !(await printStructured(
-        { cluster: found.cluster.name, healed: found.healed },
-        given.flags.output,
-        context,
-      ))
-    ) {
-      const { palette, glyphs } = stdoutStyle(context)
-      if (found.healed.length === 0) {
-        context.out.write(
-          `${palette.green(glyphs.good)} nothing to undo on ${found.cluster.machines.length} machines\n`,
-        )
-      } else {
-        const rows = found.healed.map((one) => [
-          one.machine,
-          one.ok ? palette.green('undone') : palette.red('FAILED'),
-          one.what,
-        ])
+    const exitStatus = healed.every((revert) => revert.ok) ? 0 : 1
+    if (await printStructured({ cluster: cluster.name, healed }, output, context)) return exitStatus
 
-        context.out.write(table(['MACHINE', 'RESULT', 'WHAT'], rows))
-        if (!well) {
-          context.err.write(
-            'Some faults may still be active: run the command again, or check the machine\n',
-          )
-        }
-      }
+    const { palette, glyphs } = stdoutStyle(context)
+    if (healed.length === 0) {
+      context.out.write(
+        `${palette.green(glyphs.good)} nothing to undo on ${cluster.machines.length} machines\n`,
+      )
+      return exitStatus
     }
 
-    return well ? 0 : 1
+    const rows = healed.map((revert) => [
+      revert.machine,
+      revert.ok ? palette.green('undone') : palette.red('FAILED'),
+      revert.what,
+    ])
+    context.out.write(table(['MACHINE', 'RESULT', 'WHAT'], rows))
+    if (exitStatus !== 0) {
+      context.err.write(
+        'Some faults may still be active: run the command again, or check the machine\n',
+      )
+    }
+
+    return exitStatus
   },
 })

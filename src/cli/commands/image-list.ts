@@ -17,25 +17,25 @@ export const imageList = defineCommand({
       context.load.operations(),
     ])
 
-    const rows = await withProgress('image list', context, flags.output, ({ emit }) =>
+    const images = await withProgress('image list', context, flags.output, ({ emit }) =>
       operations.listImages(clusterFile(args[0], context), { emit, signal: context.signal }),
     )
-    if (await printStructured(rows, flags.output, context)) return 0
+    if (await printStructured(images, flags.output, context)) return 0
 
     if (flags.output === 'name') {
-      for (const { name } of rows) context.out.write(`${name}\n`)
-    } else if (rows.length === 0) {
+      for (const { name } of images) context.out.write(`${name}\n`)
+    } else if (images.length === 0) {
       context.err.write('No image is loaded. To load one: quorate image load ARCHIVE\n')
     } else {
       context.out.write(
         table(
           ['NAME', 'DIGEST', 'SIZE', 'NODES', 'NOT ON'],
-          rows.map(({ name, digest, sizeBytes, present, missing, unknown }) => [
+          images.map(({ name, digest, sizeBytes, present, missing, unknown }) => [
             name,
             digest.slice(0, 19),
             `${(sizeBytes / 1024 ** 2).toFixed(1)} MiB`,
             `${present.length}/${present.length + missing.length + unknown.length}`,
-            [...missing, ...unknown.map((one) => `${one} (no answer)`)].join(', ') || undefined,
+            [...missing, ...unknown.map((node) => `${node} (no response)`)].join(', ') || undefined,
           ]),
         ),
       )

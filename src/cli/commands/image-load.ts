@@ -7,7 +7,7 @@ export const imageLoad = defineCommand({
   path: 'image load',
   summary: 'Put images on all nodes, without a registry',
   about:
-    'Reads an archive in the format of OCI or Docker, which may be compressed with gzip. A name is looked up in Docker, then in podman, then in its registry. The kubelet does not delete these images, and nodes that join later get them too. Images of the cluster itself are never replaced.',
+    'Reads an OCI or Docker archive, which may be compressed with gzip. A name is looked up in Docker, then in podman, then in its registry. The kubelet does not delete these images, and nodes that join later get them too. Images of the cluster itself are never replaced.',
   arguments: [
     {
       name: 'source',
@@ -51,8 +51,8 @@ export const imageLoad = defineCommand({
     )
 
     const { images, machines } = change
-    const have = machines.filter((machine) => !machine.problem)
-    const count = `${have.length < machines.length ? `${have.length} of ` : ''}${plural(machines.length, 'node')}`
+    const loadedNodes = machines.filter((machine) => !machine.problem)
+    const count = `${loadedNodes.length < machines.length ? `${loadedNodes.length} of ` : ''}${plural(machines.length, 'node')}`
     const already = machines.some((machine) => machine.changed || machine.problem) ? '' : 'already '
     const state =
       machines.length === 0

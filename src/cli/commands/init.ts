@@ -55,9 +55,9 @@ export const init = defineCommand({
   ],
   changes: 'Only the file that --file names.',
   exits: [0],
-  run: async (given, context) => {
+  run: async (input, context) => {
     const config = await context.load.config()
-    const { flags } = given
+    const { flags } = input
     const text = config.initText({
       name: String(flags.name),
       controlPlanes: Number(flags.controlPlanes),

@@ -29,30 +29,30 @@ export const judge = defineCommand({
   ],
   changes: 'Nothing; with --write, the reports in the run directory.',
   exits: [0, 1, 4],
-  run: async (given, context) => {
+  run: async (input, context) => {
     const [operations, { stdoutStyle }, { drillSummary }] = await Promise.all([
       context.load.operations(),
       import('../draw/pen.js'),
       import('../draw/drill-summary.js'),
     ])
 
-    const { output, write, compare } = given.flags
-    const evaluated = await operations.evaluate(given.args[0] ?? '', {
+    const { output, write, compare } = input.flags
+    const evaluation = await operations.evaluate(input.args[0] ?? '', {
       ...(write ? { write: true } : {}),
       ...(typeof compare === 'string' ? { compare } : {}),
     })
     const { exitStatusOf } = await import('../../drill/report/verdict.js')
-    const status = evaluated.complete ? exitStatusOf(evaluated.report) : 4
+    const status = evaluation.complete ? exitStatusOf(evaluation.report) : 4
 
     if (output === 'junit') {
-      context.out.write((await import('../../drill/report/junit.js')).reportJunit(evaluated.report))
+      const { reportJunit } = await import('../../drill/report/junit.js')
+      context.out.write(reportJunit(evaluation.report))
     } else if (output === 'markdown') {
+      const { reportMarkdown } = await import('../../drill/report/markdown.js')
+      context.out.write(reportMarkdown(evaluation.report))
+    } else if (!(await printStructured(evaluation.report, output, context))) {
       context.out.write(
-        (await import('../../drill/report/markdown.js')).reportMarkdown(evaluated.report),
-      )
-    } else if (!(await printStructured(evaluated.report, output, context))) {
-      context.out.write(
-        `${drillSummary(evaluated, stdoutStyle(context), { wide: output === 'wide' }).join('\n')}\n`,
+        `${drillSummary(evaluation, stdoutStyle(context), { wide: output === 'wide' }).join('\n')}\n`,
       )
     }
 

@@ -4,16 +4,16 @@ import { defineCommand, type Given } from '../command.js'
 
 const defaultTtl = '8h'
 
-const refuseMixedFlags = ({ user, group, ttl, path }: Given['flags']): void => {
-  const refuse = (what: string, remedy: string): Error =>
-    problemError('invalid-usage', { command: 'kubeconfig', what, remedy })
+const validateFlags = ({ user, group, ttl, path }: Given['flags']): void => {
+  const usageError = (reason: string, hint: string): Error =>
+    problemError('invalid-usage', { command: 'kubeconfig', what: reason, remedy: hint })
 
   // Otherwise somebody who forgot --user would pass on the administrator's key.
   if (user === undefined && (group !== undefined || ttl !== undefined)) {
-    throw refuse('--group and --ttl need --user', 'add --user NAME')
+    throw usageError('--group and --ttl need --user', 'add --user NAME')
   }
   if (user !== undefined && path) {
-    throw refuse(
+    throw usageError(
       "a user's kubeconfig is not stored, so it has no path",
       'redirect the output to a file',
     )
@@ -48,12 +48,14 @@ export const kubeconfig = defineCommand({
   ],
   changes: 'Nothing in the cluster. Starts the relay if it is not running.',
   exits: [0, 1],
-  run: async (given, context) => {
-    refuseMixedFlags(given.flags)
+  run: async (input, context) => {
+    validateFlags(input.flags)
+
     const operations = await context.load.operations()
-    const file = clusterFile(given.args[0], context)
+    const file = clusterFile(input.args[0], context)
     const options = { emit: () => {}, signal: context.signal }
-    const { user, group = [], ttl = defaultTtl, path } = given.flags
+    const { user, group = [], ttl = defaultTtl, path } = input.flags
+
     if (user === undefined) {
       const result = await operations.kubeconfig(file, options)
       context.out.write(path ? `${result.path}\n` : result.text)

@@ -17,9 +17,9 @@ export const kubectl = defineCommand({
   exits: [0, 1, 130],
   passThrough: true,
   passUnknownFlags: true,
-  run: async (given, context) => {
+  run: async (input, context) => {
     const operations = await context.load.operations()
-    const file = clusterFile(given.flags.file as string | undefined, context)
-    return operations.kubectl(file, given.args, { emit: () => {}, signal: context.signal })
+    const file = clusterFile(input.flags.file as string | undefined, context)
+    return operations.kubectl(file, input.args, { emit: () => {}, signal: context.signal })
   },
 })

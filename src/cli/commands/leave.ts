@@ -9,7 +9,7 @@ export const leave = defineCommand({
   path: 'leave',
   summary: 'Remove a cluster from existing hosts and restore them',
   about:
-    'Deletes the cluster with its data, keys and programs from the hosts in the file. Restores their previous configuration files, programs and services. Keeps your own files, packages and firewall rules. If a host does not respond, run the command again later, or name it with --gone. For lab machines, use quorate down.',
+    'Deletes the cluster with its data, keys and binaries from the hosts in the file. Restores their previous configuration files, binaries and services. Keeps your own files, packages and firewall rules. If a host does not respond, run the command again later, or name it with --gone. For lab machines, use quorate down.',
   arguments: [
     {
       name: 'file',
@@ -38,21 +38,21 @@ export const leave = defineCommand({
   ],
   changes: 'Deletes the cluster with all its data. You can restore it only from a backup.',
   exits: [0, 1, 2, 5, 130],
-  run: async (given, context) => {
-    const file = ownClusterFile(given.args[0], context, 'leave')
+  run: async (input, context) => {
+    const file = ownClusterFile(input.args[0], context, 'leave')
     const [{ withProgress }, operations, { table }] = await Promise.all([
       import('../progress/stream.js'),
       context.load.operations(),
       import('../output/table.js'),
     ])
 
-    const { output } = given.flags
-    const gone = goneOf(given)
+    const { output } = input.flags
+    const gone = goneOf(input)
     const { cluster, hosts } = await operations.planLeave(file, {
       emit: () => {},
       signal: context.signal,
     })
-    const rows = table(
+    const hostsTable = table(
       ['MACHINE', 'ADDRESS', 'STATUS'],
       hosts.map((host) => [host.machine, host.address, host.status]),
     )
@@ -62,7 +62,7 @@ export const leave = defineCommand({
       .map((host) => `${host.restarts} on ${host.machine}`)
 
     const warning = [
-      rows,
+      hostsTable,
       `This deletes the cluster ${cluster.name} with all its data from its members.`,
       ...(restarts.length > 0
         ? [
@@ -71,7 +71,7 @@ export const leave = defineCommand({
         : []),
     ]
 
-    const confirm = await askName(warning, given, context)
+    const confirm = await askName(warning, input, context)
     const result = await withProgress('leave', context, output, (run) =>
       operations.leave(file, {
         ...run,

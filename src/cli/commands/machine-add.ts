@@ -4,19 +4,18 @@ import { applyFlags, finishMachineChange } from '../apply-result.js'
 import { machinesAndFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 
-const rolesOf = async (text: unknown): Promise<Role[] | undefined> => {
+const parseRoles = async (text: unknown): Promise<Role[] | undefined> => {
   if (typeof text !== 'string') return undefined
 
   const { roles } = await import('../../model/cluster.js')
-  return text.split(',').map((word) => {
-    const role = roles.find((candidate) => candidate === word.trim())
+  return text.split(',').map((name) => {
+    const role = roles.find((candidate) => candidate === name.trim())
     if (role) return role
 
-    const remedy = `use one or more of: ${roles.join(', ')}, separated by commas`
     throw problemError('invalid-usage', {
       command: 'machine add',
-      what: `unknown role "${word}"`,
-      remedy,
+      what: `unknown role "${name}"`,
+      remedy: `use one or more of: ${roles.join(', ')}, separated by commas`,
     })
   })
 }
@@ -62,24 +61,24 @@ export const machineAdd = defineCommand({
   changes:
     'The cluster file, the new machines, and the configuration of the others, one machine at a time.',
   exits: [0, 1, 2, 4, 5, 130],
-  run: async (given, context) => {
-    const { zone } = given.flags
-    const { machines: words, file } = machinesAndFile(given, context, 'machine add')
-    const desired = await rolesOf(given.flags.roles)
+  run: async (input, context) => {
+    const { zone } = input.flags
+    const { machines: machineArguments, file } = machinesAndFile(input, context, 'machine add')
+    const roles = await parseRoles(input.flags.roles)
 
-    const machines = words.map((word) => {
-      const [name = '', addresses = ''] = word.split('=')
+    const machines = machineArguments.map((argument) => {
+      const [name = '', addresses = ''] = argument.split('=')
       const [address, ipv6Address] = addresses.split(',')
       return { name, ...(address ? { address } : {}), ...(ipv6Address ? { ipv6Address } : {}) }
     })
 
     const request = {
       machines,
-      ...(desired ? { roles: desired } : {}),
+      ...(roles ? { roles } : {}),
       ...(typeof zone === 'string' ? { zone } : {}),
     }
 
-    return finishMachineChange('machine add', file, given, context, (operations) =>
+    return finishMachineChange('machine add', file, input, context, (operations) =>
       operations.prepareAdd(file, request),
     )
   },

@@ -8,7 +8,7 @@ export const machineDrain = defineCommand({
   path: 'machine drain',
   summary: 'Move all pods of a machine to other machines',
   about:
-    'Cordons the node, then evicts its pods within their disruption budgets. If pods have several replicas and no budget, quorate moves them one after another, so that one is always ready. Waits until the pods have ended and their volumes are detached. Does not evict pods of DaemonSets. If a budget can never allow an eviction, or an application would lose its last replica, quorate reports it and changes nothing. Machines of two zones cannot be drained at the same time. After a timeout, the node accepts new pods again.',
+    'Cordons the node, then evicts its pods within their disruption budgets. If pods have several replicas and no budget, quorate moves them one after another, so that one is always ready. Waits until the pods have terminated and their volumes are detached. Does not evict DaemonSet pods. If a budget can never allow an eviction, or an application would lose its last replica, quorate reports it and changes nothing. Machines of two zones cannot be drained at the same time. After a timeout, the node accepts new pods again.',
   arguments: [machineArgument, fileArgument],
   flags: [
     {
@@ -33,33 +33,33 @@ export const machineDrain = defineCommand({
   ],
   changes: 'The pods of the machine. It accepts no new pods until quorate machine uncordon.',
   exits: [0, 1, 5, 130],
-  run: async (given, context) => {
+  run: async (input, context) => {
     const [{ withProgress }, operations] = await Promise.all([
       import('../progress/stream.js'),
       context.load.operations(),
     ])
-    const [machine = ''] = given.args
-    const { output, timeout, deleteStandalonePods } = given.flags
-    const file = clusterFile(given.args[1], context)
+    const [machine = ''] = input.args
+    const { output, timeout, deleteStandalonePods } = input.flags
+    const file = clusterFile(input.args[1], context)
 
-    const drained = await withProgress('machine drain', context, output, (run) =>
+    const result = await withProgress('machine drain', context, output, (run) =>
       operations.drainMachine(file, machine, {
         ...run,
         signal: context.signal,
-        ...permissionsOf(given),
+        ...permissionsOf(input),
         standalone: deleteStandalonePods ? 'delete' : 'refuse',
         ...(timeout === undefined ? {} : { withinMs: Number(timeout) * 1000 }),
       }),
     )
 
-    if (await printStructured(drained, output, context)) return 0
+    if (await printStructured(result, output, context)) return 0
     if (output === 'events') return 0
 
     if (output === 'name') {
-      for (const pod of drained.evicted) context.out.write(`pod/${pod}\n`)
+      for (const pod of result.evicted) context.out.write(`pod/${pod}\n`)
     } else {
       context.out.write(
-        `${machine} is drained: ${drained.evicted.length} pods moved. To use it again: quorate machine uncordon ${machine}\n`,
+        `${machine} is drained: ${result.evicted.length} pods moved. To use it again: quorate machine uncordon ${machine}\n`,
       )
     }
 

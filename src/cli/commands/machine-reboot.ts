@@ -39,9 +39,9 @@ export const machineReboot = defineCommand({
   changes:
     'Reboots the machines. Creates a namespace quorate-drill-... in the cluster for its measurement and deletes it.',
   exits: [0, 1, 4, 5, 130],
-  run: async (given, context) => {
-    const { all, force, output } = given.flags
-    const [machine, named] = all ? [undefined, ...given.args] : given.args
+  run: async (input, context) => {
+    const { all, force, output } = input.flags
+    const [machine, fileName] = all ? [undefined, ...input.args] : input.args
     if (!all && machine === undefined) {
       throw problemError('invalid-usage', {
         command: 'machine reboot',
@@ -50,7 +50,7 @@ export const machineReboot = defineCommand({
       })
     }
 
-    const file = clusterFile(named, context)
+    const file = clusterFile(fileName, context)
     const machines = machine === undefined ? [] : [machine]
     const [{ withProgress }, operations, { stdoutStyle }] = await Promise.all([
       import('../progress/stream.js'),
@@ -62,8 +62,8 @@ export const machineReboot = defineCommand({
     const result = await withProgress('machine reboot', context, output, (run) =>
       operations.rebootMachines(
         file,
-        { machines, force: force === true, ...probesOf(given) },
-        { ...run, signal: context.signal, ...permissionsOf(given) },
+        { machines, force: force === true, ...probesOf(input) },
+        { ...run, signal: context.signal, ...permissionsOf(input) },
       ),
     )
 
@@ -72,11 +72,11 @@ export const machineReboot = defineCommand({
         import('../draw/client-figures.js'),
         import('../draw/claims.js'),
       ])
-      const count =
+      const subject =
         result.machines.length === 1 ? result.machines[0] : `${result.machines.length} machines`
 
       const lines = [
-        `${style.palette.green(style.glyphs.good)} ${count} rebooted in ${duration(result.ms)}`,
+        `${style.palette.green(style.glyphs.good)} ${subject} rebooted in ${duration(result.ms)}`,
         '',
         ...clientLines(result.clients, style),
       ]

@@ -31,9 +31,9 @@ export const machineRemove = defineCommand({
   changes:
     'The cluster file, the removed machines, and the configuration of the others, one machine at a time.',
   exits: [0, 1, 2, 4, 5, 130],
-  run: async (given, context) => {
-    const { machines, file } = machinesAndFile(given, context, 'machine remove')
-    return finishMachineChange('machine remove', file, given, context, (operations) =>
+  run: async (input, context) => {
+    const { machines, file } = machinesAndFile(input, context, 'machine remove')
+    return finishMachineChange('machine remove', file, input, context, (operations) =>
       operations.prepareRemove(file, machines),
     )
   },

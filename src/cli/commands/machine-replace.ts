@@ -26,18 +26,18 @@ export const machineReplace = defineCommand({
   changes:
     'This machine and the list of etcd members. With --address, also the cluster file. Does not replace a member that is still working.',
   exits: [0, 1, 2, 4, 5, 130],
-  run: async (given, context) => {
-    const [name = ''] = given.args
-    const { address } = given.flags
+  run: async (input, context) => {
+    const [name = ''] = input.args
+    const { address } = input.flags
     if (typeof address === 'string') {
-      const own = ownClusterFile(given.args[1], context, 'machine replace')
-      return finishMachineChange('machine replace', own, given, context, (operations) =>
-        operations.prepareMove(own, name, address),
+      const file = ownClusterFile(input.args[1], context, 'machine replace')
+      return finishMachineChange('machine replace', file, input, context, (operations) =>
+        operations.prepareMove(file, name, address),
       )
     }
 
-    const file = clusterFile(given.args[1], context)
-    return finishMachineChange('machine replace', file, given, context, (operations) =>
+    const file = clusterFile(input.args[1], context)
+    return finishMachineChange('machine replace', file, input, context, (operations) =>
       operations.prepareReplace(file, name),
     )
   },

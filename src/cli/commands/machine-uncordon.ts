@@ -12,13 +12,13 @@ export const machineUncordon = defineCommand({
   examples: [{ run: 'quorate machine uncordon w-1', why: 'after the work on w-1' }],
   changes: 'Whether the scheduler uses this machine.',
   exits: [0, 1, 5, 130],
-  run: async (given, context) => {
+  run: async (input, context) => {
     const [{ withProgress }, operations] = await Promise.all([
       import('../progress/stream.js'),
       context.load.operations(),
     ])
-    const [machine = ''] = given.args
-    const file = clusterFile(given.args[1], context)
+    const [machine = ''] = input.args
+    const file = clusterFile(input.args[1], context)
     const changed = await withProgress('machine uncordon', context, undefined, (run) =>
       operations.uncordonMachine(file, machine, { ...run, signal: context.signal }),
     )

@@ -14,13 +14,13 @@ export const machines = defineCommand({
   ],
   changes: 'Nothing.',
   exits: [0, 1, 5],
-  run: async (given, context) => {
+  run: async (input, context) => {
     const [operations, { table }] = await Promise.all([
       context.load.operations(),
       import('../output/table.js'),
     ])
-    const { output } = given.flags
-    const rows = await operations.machines(clusterFile(given.args[0], context), {
+    const { output } = input.flags
+    const rows = await operations.machines(clusterFile(input.args[0], context), {
       emit: () => {},
       signal: context.signal,
     })

@@ -10,7 +10,7 @@ export const metricsConfig = defineCommand({
     'Writes files for a Prometheus outside of the cluster, and objects for kube-prometheus. The cluster needs spec.metrics, or a running quorate exporter. One file is a token that may read the metrics of the API servers: keep it secret. Run the command again after you add or remove machines, or replace the certificate authorities.',
   arguments: [fileArgument],
   flags: [
-    { flags: '--out <folder>', about: 'Directory for the files', default: 'monitoring' },
+    { flags: '--out <directory>', about: 'Directory for the files', default: 'monitoring' },
     { flags: '--exporter <host:port>', about: 'Also scrape quorate exporter at this address' },
     {
       flags: '--runbook-url <url>',
@@ -28,24 +28,24 @@ export const metricsConfig = defineCommand({
   ],
   changes: 'Nothing in the cluster. Replaces the files that it wrote before.',
   exits: [0, 1, 2, 5, 130],
-  run: async (given, context) => {
+  run: async (input, context) => {
     const [{ withProgress }, operations, { table }] = await Promise.all([
       import('../progress/stream.js'),
       context.load.operations(),
       import('../output/table.js'),
     ])
 
-    const { output, out, exporter, runbookUrl } = given.flags as Record<string, string | undefined>
-    const file = clusterFile(given.args[0], context)
+    const { output, out, exporter, runbookUrl } = input.flags as Record<string, string | undefined>
+    const file = clusterFile(input.args[0], context)
     const request = { out: resolve(context.cwd, String(out)), exporter, runbookUrl }
-    const written = await withProgress('metrics config', context, output, ({ emit }) =>
+    const result = await withProgress('metrics config', context, output, ({ emit }) =>
       operations.metricsConfig(file, request, { emit, signal: context.signal }),
     )
-    if (await printStructured(written, output, context)) return 0
+    if (await printStructured(result, output, context)) return 0
 
-    const rows = [...written.files].map(({ name, about }) => [name, about])
+    const rows = [...result.files].map(({ name, about }) => [name, about])
     context.out.write(
-      `Wrote the files for ${written.cluster} to ${written.folder}\n\n${table(['FILE', 'CONTENT'], rows)}`,
+      `Wrote the files for ${result.cluster} to ${result.folder}\n\n${table(['FILE', 'CONTENT'], rows)}`,
     )
     context.err.write(
       '\nNext: start Prometheus with prometheus.yml, or copy its scrape_configs and rule_files to your own.\n',

@@ -25,35 +25,36 @@ export const plan = defineCommand({
   ],
   changes: 'Nothing.',
   exits: [0, 1, 3, 5, 130],
-  run: async (given, context) => {
+  run: async (input, context) => {
     const [{ withProgress }, operations] = await Promise.all([
       import('../progress/stream.js'),
       context.load.operations(),
     ])
-    const file = clusterFile(given.args[0], context)
-    const { plan: planned } = await withProgress('plan', context, undefined, (run) =>
-      operations.plan(file, { ...run, signal: context.signal, ...permissionsOf(given) }),
+    const file = clusterFile(input.args[0], context)
+    const { plan: clusterPlan } = await withProgress('plan', context, undefined, (run) =>
+      operations.plan(file, { ...run, signal: context.signal, ...permissionsOf(input) }),
     )
-    const { output } = given.flags
+    const { output } = input.flags
 
     const { planLines, planTable } = await import('../draw/plan.js')
     const { allSteps } = await import('../../model/plan.js')
-    const open = allSteps(planned).filter((step) => step.state !== 'done')
+    const pendingSteps = allSteps(clusterPlan).filter((step) => step.state !== 'done')
 
-    if (!(await printStructured(planned, output, context))) {
+    if (!(await printStructured(clusterPlan, output, context))) {
       const { stdoutStyle } = await import('../draw/pen.js')
       if (output === 'wide') {
-        context.out.write(planTable(planned, stdoutStyle(context)))
+        context.out.write(planTable(clusterPlan, stdoutStyle(context)))
       } else if (output === 'name') {
-        context.out.write(open.map((step) => `step/${step.id}\n`).join(''))
+        context.out.write(pendingSteps.map((step) => `step/${step.id}\n`).join(''))
       } else {
-        context.out.write(`${planLines(planned, stdoutStyle(context)).join('\n')}\n`)
+        context.out.write(`${planLines(clusterPlan, stdoutStyle(context)).join('\n')}\n`)
       }
     }
 
-    // Scripts plan a removal before they apply it with its flag, so a refusal alone is no failure.
-    if (open.some((step) => step.state === 'blocked')) return 1
+    // A refusal alone is not a failure: scripts plan a removal first, and then apply it with the
+    // flag that allows it.
+    if (pendingSteps.some((step) => step.state === 'blocked')) return 1
 
-    return given.flags.exitCode && (open.length > 0 || planned.leftOut) ? 3 : 0
+    return input.flags.exitCode && (pendingSteps.length > 0 || clusterPlan.leftOut) ? 3 : 0
   },
 })

@@ -28,19 +28,19 @@ export const preflight = defineCommand({
   changes:
     'Nothing. For a few seconds, the hosts listen on the ports of the cluster, and hosts with etcd write to a temporary file.',
   exits: [0, 1, 4, 5, 130],
-  run: async (given, context) => {
-    const file = ownClusterFile(given.args[0], context, 'preflight')
+  run: async (input, context) => {
+    const file = ownClusterFile(input.args[0], context, 'preflight')
     const [{ withProgress }, operations] = await Promise.all([
       import('../progress/stream.js'),
       context.load.operations(),
     ])
-    const allowUntestedOs = given.flags.allowUntestedOs === true
+    const allowUntestedOs = input.flags.allowUntestedOs === true
     const result = await withProgress('preflight', context, undefined, (run) =>
       operations.preflight(file, { ...run, signal: context.signal, allowUntestedOs }),
     )
 
     const errors = result.problems.filter((problem) => problem.severity === 'error').length
-    if (!(await printStructured(result, given.flags.output, context))) {
+    if (!(await printStructured(result, input.flags.output, context))) {
       const [{ hostTable }, { problemsText }, { plural }] = await Promise.all([
         import('../draw/hosts.js'),
         import('../problems.js'),

@@ -4,7 +4,7 @@ import { askName, yesFlag } from '../ask-name.js'
 import { clusterFile, fileArgument } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 
-const when = (at: string | undefined): string =>
+const formatWriteTime = (at: string | undefined): string =>
   at === undefined ? '' : `, from ${at.slice(0, 19).replace('T', ' ')} UTC`
 
 /** Describes what would be lost, before the user confirms. */
@@ -14,23 +14,23 @@ export const lossLines = ({
   copies,
   damaged,
   empty,
-  silent,
+  silent: unreachable,
 }: Remains): string[] => {
   const [best, ...others] = copies
   if (!best) return []
 
   return [
     `etcd of ${cluster} has lost its quorum: ${copies.length} of ${members} members have usable data.`,
-    `  used            ${best.machine}: revision ${best.revision}, ${best.objects} objects${when(best.writtenAt)}`,
+    `  used            ${best.machine}: revision ${best.revision}, ${best.objects} objects${formatWriteTime(best.writtenAt)}`,
     ...others.map(
       (other) =>
-        `  not used        ${other.machine}: revision ${other.revision}, ${other.objects} objects${when(other.writtenAt)}`,
+        `  not used        ${other.machine}: revision ${other.revision}, ${other.objects} objects${formatWriteTime(other.writtenAt)}`,
     ),
-    ...damaged.map((one) => `  damaged         ${one.machine}: ${one.reason}`),
+    ...damaged.map((member) => `  damaged         ${member.machine}: ${member.reason}`),
     ...(empty.length > 0 ? [`  without data    ${empty.join(', ')}`] : []),
-    ...(silent.length > 0
+    ...(unreachable.length > 0
       ? [
-          `  no response     ${silent.join(', ')}: if you can start ${silent.length === 1 ? 'it' : 'one of them'}, do that instead`,
+          `  no response     ${unreachable.join(', ')}: if you can start ${unreachable.length === 1 ? 'it' : 'one of them'}, do that instead`,
         ]
       : []),
     'Lost: changes that only the other members had. etcd acknowledges a change when a majority of the members has it.',
@@ -51,20 +51,20 @@ export const recover = defineCommand({
   changes:
     'The data of all etcd members. Each member that responds keeps its previous data in /var/lib/etcd/before-recovery; the others keep theirs in before-join-TIME when they join again. Starts the etcd machines of a lab that are off. Clients list all objects again.',
   exits: [0, 1, 2, 4, 5, 130],
-  run: async (given, context) => {
+  run: async (input, context) => {
     const [{ withProgress }, operations] = await Promise.all([
       import('../progress/stream.js'),
       context.load.operations(),
     ])
-    const file = clusterFile(given.args[0], context)
-    const remains = await withProgress('recover', context, given.flags.output, (run) =>
+    const file = clusterFile(input.args[0], context)
+    const survivingData = await withProgress('recover', context, input.flags.output, (run) =>
       operations.validateRemains(file, { ...run, signal: context.signal }),
     )
 
-    // This must happen before the progress view uses the terminal.
-    const name = await askName(lossLines(remains), given, context)
-    return finishApply('recover', file, given, context, (operations, options) =>
-      operations.recover(file, remains, name, options),
+    // Prompt before the progress view takes over the terminal.
+    const confirmation = await askName(lossLines(survivingData), input, context)
+    return finishApply('recover', file, input, context, (operations, options) =>
+      operations.recover(file, survivingData, confirmation, options),
     )
   },
 })

@@ -2,13 +2,13 @@ import { clusterFile, fileArgument } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
-const limits =
+const redactionNotice =
   'Names and addresses stay in the archive. No filter can recognise a secret that looks like a name, an address, a number or an ordinary word.'
 
 export const report = defineCommand({
   path: 'report',
   summary: 'Write an archive for a bug report',
-  about: `Collects the versions, the cluster file, the results of all checks, the end of the journal, the trace of the last command that ran with --debug, and the last lines of the components' logs on each machine. It collects no key, no Secret and no log of an application. Each file has only the fields and words that are known to be safe. ${limits} Read the archive before you send it. What cannot be collected is listed, so the command also works with a broken file or cluster.`,
+  about: `Collects the versions, the cluster file, the results of all checks, the end of the journal, the trace of the last command that ran with --debug, and the last lines of the components' logs on each machine. It collects no key, no Secret and no log of an application. Each file has only the fields and words that are known to be safe. ${redactionNotice} Read the archive before you send it. What cannot be collected is listed, so the command also works with a broken file or cluster.`,
   arguments: [fileArgument],
   flags: [
     { flags: '--to <file>', about: 'Path of the archive. Default: quorate-report-TIME.tar.gz' },
@@ -28,17 +28,17 @@ export const report = defineCommand({
     const name =
       flags.to ?? `quorate-report-${new Date().toISOString().replace(/[-:]|\.\d+/g, '')}.tar.gz`
     const path = resolve(context.cwd, String(name))
-    const written = await operations.bugReport(clusterFile(args[0], context), path, {
+    const archive = await operations.bugReport(clusterFile(args[0], context), path, {
       emit: () => {},
       signal: context.signal,
     })
 
-    context.err.write(`${limits}\n`)
-    if (await printStructured(written, flags.output, context)) return 0
+    context.err.write(`${redactionNotice}\n`)
+    if (await printStructured(archive, flags.output, context)) return 0
 
-    for (const what of written.missing) context.err.write(`not included: ${what}\n`)
+    for (const item of archive.missing) context.err.write(`not included: ${item}\n`)
     context.out.write(
-      `${path}: ${written.files.length} files. Read them before you send it: tar -xOzf ${path} | less\n`,
+      `${path}: ${archive.files.length} files. Read them before you send it: tar -xOzf ${path} | less\n`,
     )
 
     return 0

@@ -5,14 +5,14 @@ import { defineCommand } from '../command.js'
 import { decryptFlags, keysOf } from '../key-flags.js'
 import type { ApplyOptions } from '../verbs.js'
 
-const second = (at: string): string => `${at.slice(0, 19).replace('T', ' ')} UTC`
+const formatTime = (at: string): string => `${at.slice(0, 19).replace('T', ' ')} UTC`
 
 /** Describes what would be lost, before the user confirms. */
 export const restoreLines = ({
   name,
   cluster,
   manifest,
-  present,
+  present: currentData,
   target,
 }: Pick<OpenBackup, 'name' | 'cluster' | 'manifest' | 'present'> & {
   target: Pick<OpenBackup['target'], 'cluster'>
@@ -20,10 +20,10 @@ export const restoreLines = ({
   const { at, etcd, versions } = manifest
   const { kubernetesVersion } = target.cluster
   return [
-    `${name}: ${etcd.objects} objects of ${cluster} from ${second(at)}, up to revision ${etcd.revision}.`,
-    ...(present
+    `${name}: ${etcd.objects} objects of ${cluster} from ${formatTime(at)}, up to revision ${etcd.revision}.`,
+    ...(currentData
       ? [
-          `${cluster} has ${present.objects} objects now, at revision ${present.revision}. Every change since ${second(at)} will be lost.`,
+          `${cluster} has ${currentData.objects} objects now, at revision ${currentData.revision}. Every change since ${formatTime(at)} will be lost.`,
           'The API is unavailable for about 30 seconds. Pods that are in the backup continue to run.',
         ]
       : [
@@ -46,7 +46,7 @@ export const restore = defineCommand({
     {
       name: 'backup',
       about:
-        'File made by quorate backup create, a snapshot of etcd, USER@HOST:FILE or s3://BUCKET/FILE',
+        'File written by quorate backup create, an etcd snapshot, USER@HOST:FILE or s3://BUCKET/FILE',
       required: true,
       completes: 'file',
     },
@@ -66,36 +66,36 @@ export const restore = defineCommand({
   changes:
     'All machines of the cluster. Each etcd member keeps its previous data in /var/lib/etcd/before-restore-TIME.',
   exits: [0, 1, 2, 4, 5, 130],
-  run: async (given, context) => {
+  run: async (input, context) => {
     const [{ withProgress }, operations] = await Promise.all([
       import('../progress/stream.js'),
       context.load.operations(),
     ])
-    const [backup = '', file] = given.args
+    const [backup = '', file] = input.args
     const { signal } = context
 
-    const opened = await withProgress('restore', context, given.flags.output, ({ emit }) =>
+    const openedBackup = await withProgress('restore', context, input.flags.output, ({ emit }) =>
       operations.openBackup(backup, file, {
         emit,
         signal,
-        gone: goneOf(given),
-        source: given.flags.source as ApplyOptions['source'],
-        ...keysOf(given),
+        gone: goneOf(input),
+        source: input.flags.source as ApplyOptions['source'],
+        ...keysOf(input),
       }),
     )
 
     try {
-      // This must happen before the progress view uses the terminal.
-      const name = await askName(restoreLines(opened), given, context)
+      // Prompt before the progress view takes over the terminal.
+      const confirmation = await askName(restoreLines(openedBackup), input, context)
       return await finishApply(
         'restore',
-        file ?? opened.cluster,
-        given,
+        file ?? openedBackup.cluster,
+        input,
         context,
-        (operations, options) => operations.restore(opened, name, options),
+        (operations, options) => operations.restore(openedBackup, confirmation, options),
       )
     } finally {
-      await opened.discard()
+      await openedBackup.discard()
     }
   },
 })

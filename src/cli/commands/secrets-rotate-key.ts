@@ -19,26 +19,26 @@ export const secretsRotateKey = defineCommand({
   changes:
     'The key on this computer and on the control planes, and the stored form of all Secrets. Their content stays.',
   exits: [0, 1, 2, 4, 5, 130],
-  run: async (given, context) => {
+  run: async (input, context) => {
     const [{ withProgress }, operations] = await Promise.all([
       import('../progress/stream.js'),
       context.load.operations(),
     ])
-    const file = clusterFile(given.args[0], context)
-    const { output } = given.flags
-    const source = given.flags.source as ApplyOptions['source']
+    const file = clusterFile(input.args[0], context)
+    const { output } = input.flags
+    const source = input.flags.source as ApplyOptions['source']
 
     const result = await withProgress('secrets rotate-key', context, output, (run) =>
       operations.rotateKey(file, {
         ...run,
         signal: context.signal,
         source,
-        ...permissionsOf(given),
+        ...permissionsOf(input),
       }),
     )
 
-    const exit = result.checks.every((check) => check.verdict === 'True') ? 0 : 4
-    if (output === 'events' || (await printStructured(result, output, context))) return exit
+    const exitStatus = result.checks.every((check) => check.verdict === 'True') ? 0 : 4
+    if (output === 'events' || (await printStructured(result, output, context))) return exitStatus
 
     const [{ clientLines }, { brokenChecks, checksLine }, { stdoutStyle }] = await Promise.all([
       import('../draw/client-figures.js'),
@@ -57,6 +57,6 @@ export const secretsRotateKey = defineCommand({
     ]
 
     context.out.write(`${lines.join('\n')}\n`)
-    return exit
+    return exitStatus
   },
 })

@@ -6,13 +6,13 @@ import { defineCommand } from '../command.js'
 import type { Context } from '../context.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
-const contents = {
+const kindLabels = {
   etcd: 'etcd data',
   files: 'replaced files',
   original: 'original, restored by leave',
 }
 
-const tableOf = async (items: SetAsideList['items']): Promise<string> => {
+const renderItems = async (items: SetAsideList['items']): Promise<string> => {
   const [{ table }, { bytes }] = await Promise.all([
     import('../output/table.js'),
     import('../../drill/report/format.js'),
@@ -21,7 +21,7 @@ const tableOf = async (items: SetAsideList['items']): Promise<string> => {
   const rows = items.map(({ machine, path, kind, sizeBytes, since }) => [
     machine,
     path,
-    contents[kind],
+    kindLabels[kind],
     bytes(sizeBytes),
     since.slice(0, 10),
   ])
@@ -29,7 +29,7 @@ const tableOf = async (items: SetAsideList['items']): Promise<string> => {
   return table(['MACHINE', 'PATH', 'CONTENT', 'SIZE', 'SINCE'], rows)
 }
 
-const read = async (file: string | undefined, context: Context): Promise<SetAsideList> => {
+const loadSetAside = async (file: string | undefined, context: Context): Promise<SetAsideList> => {
   const list = await (await context.load.operations()).listSetAside(file, {
     emit: () => {},
     signal: context.signal,
@@ -50,10 +50,12 @@ export const setAsideList = defineCommand({
   changes: 'Nothing.',
   exits: [0, 1, 130],
   run: async ({ args, flags }, context) => {
-    const list = await read(clusterFile(args[0], context), context)
+    const list = await loadSetAside(clusterFile(args[0], context), context)
     if (!(await printStructured(list, flags.output, context))) {
       context.out.write(
-        list.items.length === 0 ? 'Found nothing that is set aside.\n' : await tableOf(list.items),
+        list.items.length === 0
+          ? 'Found nothing that is set aside.\n'
+          : await renderItems(list.items),
       )
     }
 
@@ -73,28 +75,29 @@ export const setAsidePrune = defineCommand({
   ],
   changes: 'Deletes what is set aside on the machines. Nothing that the cluster uses.',
   exits: [0, 1, 2, 5, 130],
-  run: async (given, context) => {
+  run: async (input, context) => {
     const [{ withProgress }, operations] = await Promise.all([
       import('../progress/stream.js'),
       context.load.operations(),
     ])
-    const file = clusterFile(given.args[0], context)
-    const list = await read(file, context)
+    const file = clusterFile(input.args[0], context)
+    const list = await loadSetAside(file, context)
+
     let deleted: SetAsideList['items'] = []
     const items = list.items.filter(({ kind }) => kind !== 'original')
     if (items.length > 0) {
-      const typed = await askName(
-        [await tableOf(items), `This deletes the above from the machines of ${list.cluster}.`],
-        given,
+      const confirmation = await askName(
+        [await renderItems(items), `This deletes the above from the machines of ${list.cluster}.`],
+        input,
         context,
       )
 
-      deleted = await withProgress('set-aside prune', context, given.flags.output, (run) =>
-        operations.pruneSetAside(file, items, typed, { ...run, signal: context.signal }),
+      deleted = await withProgress('set-aside prune', context, input.flags.output, (run) =>
+        operations.pruneSetAside(file, items, confirmation, { ...run, signal: context.signal }),
       )
     }
 
-    if (!(await printStructured(deleted, given.flags.output, context))) {
+    if (!(await printStructured(deleted, input.flags.output, context))) {
       context.out.write(
         deleted.map(({ machine, path }) => `${machine}: deleted ${path}\n`).join('') ||
           'Found nothing to delete.\n',

@@ -31,13 +31,14 @@ export const ssh = defineCommand({
     'Only what your command changes. The next up or apply restores files that quorate manages.',
   exits: [0, 1, 5, 130],
   passThrough: true,
-  run: async (given, context) => {
+  run: async (input, context) => {
     const operations = await context.load.operations()
-    const [machine = '', ...rest] = given.args
+    const [machine = '', ...rest] = input.args
 
-    // Remedies and kubectl exec use `--` before the command. ssh itself would read it as an option.
+    // Our hints, like kubectl exec, put `--` before the command. ssh itself would read it as an
+    // option.
     const command = rest[0] === '--' ? rest.slice(1) : rest
-    const file = clusterFile(given.flags.file as string | undefined, context)
+    const file = clusterFile(input.flags.file as string | undefined, context)
     return operations.ssh(file, machine, command, { emit: () => {}, signal: context.signal })
   },
 })

@@ -4,13 +4,18 @@ import type { Context } from '../context.js'
 import type { Look } from '../draw/status.js'
 import { outputFlag, printStructured } from '../output/format.js'
 
-const print = async (look: Look, output: unknown, context: Context): Promise<string[]> => {
+const renderOutput = async (
+  snapshot: Look,
+  output: unknown,
+  context: Context,
+): Promise<string[]> => {
   const { statusLines, statusTable } = await import('../draw/status.js')
   const { stdoutStyle } = await import('../draw/pen.js')
-  if (output === 'name') return look.cluster.machines.map((machine) => `machine/${machine.name}`)
-  if (output === 'wide') return statusTable(look).trimEnd().split('\n')
+  if (output === 'name')
+    return snapshot.cluster.machines.map((machine) => `machine/${machine.name}`)
+  if (output === 'wide') return statusTable(snapshot).trimEnd().split('\n')
 
-  return statusLines(look, stdoutStyle(context))
+  return statusLines(snapshot, stdoutStyle(context))
 }
 
 export const status = defineCommand({
@@ -22,7 +27,7 @@ export const status = defineCommand({
   flags: [
     outputFlag(
       ['text', 'wide', 'json', 'yaml', 'name'],
-      'The drawing, one row per machine, or all facts',
+      'The diagram, one row per machine, or all facts',
     ),
     { flags: '-w, --watch', about: 'Repeat until Ctrl-C' },
     { flags: '--interval <seconds>', about: 'Interval of --watch', kind: 'seconds', default: 2 },
@@ -37,31 +42,33 @@ export const status = defineCommand({
   ],
   changes: 'Nothing.',
   exits: [0, 1, 5, 130],
-  run: async (given, context) => {
+  run: async (input, context) => {
     const operations = await context.load.operations()
-    const file = clusterFile(given.args[0], context)
-    const { output } = given.flags
-    const withoutSetAside = Boolean(given.flags.watch) || output === 'wide' || output === 'name'
-    const look = () =>
+    const file = clusterFile(input.args[0], context)
+    const { output } = input.flags
+    const withoutSetAside = Boolean(input.flags.watch) || output === 'wide' || output === 'name'
+    const readStatus = () =>
       operations.status(file, { emit: () => {}, signal: context.signal, withoutSetAside })
 
-    if (given.flags.watch) {
+    if (input.flags.watch) {
       const { watch } = await import('../watch.js')
       const asJson = output === 'json' || output === 'yaml'
       return watch(
         async () =>
-          asJson ? [JSON.stringify(await look())] : print(await look(), output, context),
+          asJson
+            ? [JSON.stringify(await readStatus())]
+            : renderOutput(await readStatus(), output, context),
         {
           context,
-          intervalMs: Number(given.flags.interval) * 1000,
+          intervalMs: Number(input.flags.interval) * 1000,
           inPlace: context.out.isTTY === true && !asJson && !context.debug,
         },
       )
     }
 
-    const seen = await look()
-    if (!(await printStructured(seen, output, context))) {
-      context.out.write(`${(await print(seen, output, context)).join('\n')}\n`)
+    const snapshot = await readStatus()
+    if (!(await printStructured(snapshot, output, context))) {
+      context.out.write(`${(await renderOutput(snapshot, output, context)).join('\n')}\n`)
     }
     return 0
   },

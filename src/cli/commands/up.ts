@@ -23,9 +23,9 @@ export const up = defineCommand({
   changes:
     'Creates machines, a network namespace and the state of the cluster on this computer. Builds the bundle and installs Debian packages if needed. Requires root.',
   exits: [0, 1, 4, 5, 130],
-  run: async (given, context) => {
-    const file = clusterFile(given.args[0], context)
-    return finishApply('up', file, given, context, (operations, options) =>
+  run: async (input, context) => {
+    const file = clusterFile(input.args[0], context)
+    return finishApply('up', file, input, context, (operations, options) =>
       operations.up(file, options),
     )
   },

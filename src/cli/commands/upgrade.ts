@@ -14,7 +14,7 @@ export const upgrade = defineCommand({
   path: 'upgrade',
   summary: 'Upgrade Kubernetes, or one other component, in a running cluster',
   about:
-    'Uploads the new programs to all machines, saves a backup on this computer, and writes the new version to the cluster file. Then upgrades the control planes one after another, followed by the workers, and measures the outage. Stops if a machine does not recover. After an interruption, run the command again to continue. With --only, updates one other component in the same way. Kubernetes and everything else stay as they are.',
+    'Uploads the new binaries to all machines, saves a backup on this computer, and writes the new version to the cluster file. Then upgrades the control planes one after another, followed by the workers, and measures the outage. Stops if a machine does not recover. After an interruption, run the command again to continue. With --only, updates one other component in the same way. Kubernetes and everything else stay as they are.',
   arguments: [ownFileArgument],
   flags: [
     {
@@ -47,59 +47,59 @@ export const upgrade = defineCommand({
     },
   ],
   changes:
-    'spec.kubernetesVersion in the cluster file, and programs, images and services on the machines in it.',
+    'spec.kubernetesVersion in the cluster file, and binaries, images and services on the machines in it.',
   exits: [0, 1, 2, 4, 5, 130],
-  run: async (given, context) => {
-    if (given.flags.only !== undefined) {
-      return (await import('../update-component.js')).updateComponent(given, context)
+  run: async (input, context) => {
+    if (input.flags.only !== undefined) {
+      return (await import('../update-component.js')).updateComponent(input, context)
     }
 
-    const file = ownClusterFile(given.args[0], context, 'upgrade')
-    const [{ withProgress }, operations, drawing] = await Promise.all([
+    const file = ownClusterFile(input.args[0], context, 'upgrade')
+    const [{ withProgress }, operations, view] = await Promise.all([
       import('../progress/stream.js'),
       context.load.operations(),
       import('../draw/upgrade.js'),
     ])
 
-    const { output, to, back, dryRun, source } = given.flags
+    const { output, to, back, dryRun, source } = input.flags
     const request = {
       signal: context.signal,
       source: source as ApplyOptions['source'],
       to: versionGiven(to),
       back: back === true,
-      ...probesOf(given),
-      ...permissionsOf(given),
+      ...probesOf(input),
+      ...permissionsOf(input),
     }
 
     const asText = output === undefined || output === 'text'
     if (dryRun || asText) {
-      const planned = await withProgress('upgrade plan', context, output, (run) =>
+      const upgradePlan = await withProgress('upgrade plan', context, output, (run) =>
         operations.planUpgrade(file, { ...run, ...request }),
       )
-      if (dryRun && (await printStructured(planned, output, context))) {
-        return dryRunStatus(planned.plan)
+      if (dryRun && (await printStructured(upgradePlan, output, context))) {
+        return dryRunStatus(upgradePlan.plan)
       }
 
-      if (!dryRun) requireNone(planned.plan.refusals ?? [])
+      if (!dryRun) requireNone(upgradePlan.plan.refusals ?? [])
       if (asText) {
         context.out.write(
-          `${drawing.upgradePlanLines(planned, drawing.stdoutStyle(context)).join('\n')}\n\n`,
+          `${view.upgradePlanLines(upgradePlan, view.stdoutStyle(context)).join('\n')}\n\n`,
         )
       }
 
-      if (dryRun) return dryRunStatus(planned.plan)
+      if (dryRun) return dryRunStatus(upgradePlan.plan)
     }
 
     const result = await withProgress('upgrade', context, output, (run) =>
       operations.upgrade(file, { ...run, ...request }),
     )
-    const holds = result.checks.every((check) => check.verdict === 'True')
+    const checksPass = result.checks.every((check) => check.verdict === 'True')
     if (output !== 'events' && !(await printStructured(result, output, context))) {
       context.out.write(
-        `${drawing.upgradeLines(result, file, drawing.stdoutStyle(context)).join('\n')}\n`,
+        `${view.upgradeLines(result, file, view.stdoutStyle(context)).join('\n')}\n`,
       )
     }
 
-    return holds ? 0 : 4
+    return checksPass ? 0 : 4
   },
 })

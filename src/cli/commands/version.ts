@@ -11,14 +11,14 @@ export const version = defineCommand({
   ],
   changes: 'Nothing.',
   exits: [0],
-  run: async (given, context) => {
+  run: async (input, context) => {
     const { packageVersion } = await import('../../package.js')
-    const value = {
+    const versions = {
       quorate: packageVersion,
       node: process.versions.node,
       platform: `${process.platform}/${process.arch}`,
     }
-    if (!(await printStructured(value, given.flags.output, context))) {
+    if (!(await printStructured(versions, input.flags.output, context))) {
       context.out.write(`quorate ${packageVersion}\n`)
     }
 

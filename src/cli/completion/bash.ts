@@ -1,65 +1,64 @@
-import type { CommandWords } from './words.js'
+import { type CommandWords, listFlagNames, listGroups } from './words.js'
 
 const quote = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`
 
-const valueCases = (command: CommandWords): string[] =>
+const renderFlagValueCases = (command: CommandWords): string[] =>
   command.flags
     .filter((flag) => flag.takesValue)
     .map((flag) => {
-      const names = [flag.long, ...(flag.short ? [flag.short] : [])].join('|')
+      const names = listFlagNames(flag).join('|')
       if (flag.choices.length > 0) {
         return `        ${names}) COMPREPLY=($(compgen -W ${quote(flag.choices.join(' '))} -- "$cur")); return ;;`
       }
       return `        ${names}) ${flag.isFile ? 'COMPREPLY=($(compgen -f -- "$cur")); ' : ''}return ;;`
     })
 
-const placeCases = (command: CommandWords): string[] =>
-  command.places.map((place, index) => {
-    const at = index === command.places.length - 1 ? '*' : String(index)
-    if (place.from === 'machine') {
-      return `        ${at}) COMPREPLY=($(compgen -W "$(_quorate_machines)" -- "$cur")) ;;`
+const renderPositionalCases = (command: CommandWords): string[] =>
+  command.positionals.map((positional, index) => {
+    const pattern = index === command.positionals.length - 1 ? '*' : String(index)
+    if (positional.from === 'machine') {
+      return `        ${pattern}) COMPREPLY=($(compgen -W "$(_quorate_machines)" -- "$cur")) ;;`
     }
-    if (place.from === 'file') return `        ${at}) COMPREPLY=($(compgen -f -- "$cur")) ;;`
-    if (place.from === 'words') {
-      return `        ${at}) COMPREPLY=($(compgen -W ${quote(place.words.join(' '))} -- "$cur")) ;;`
+    if (positional.from === 'file')
+      return `        ${pattern}) COMPREPLY=($(compgen -f -- "$cur")) ;;`
+    if (positional.from === 'words') {
+      return `        ${pattern}) COMPREPLY=($(compgen -W ${quote(positional.words.join(' '))} -- "$cur")) ;;`
     }
 
-    return `        ${at}) ;;`
+    return `        ${pattern}) ;;`
   })
 
-const commandCase = (command: CommandWords): string => {
-  const flags = command.flags.flatMap((flag) => [flag.long, ...(flag.short ? [flag.short] : [])])
-  const values = valueCases(command)
-  const withValue = command.flags
-    .filter((flag) => flag.takesValue)
-    .flatMap((flag) => [flag.long, ...(flag.short ? [flag.short] : [])])
+const renderCommandCase = (command: CommandWords): string => {
+  const flags = command.flags.flatMap(listFlagNames)
+  const values = renderFlagValueCases(command)
+  const flagsWithValue = command.flags.filter((flag) => flag.takesValue).flatMap(listFlagNames)
 
   return [
     `    ${quote(command.path)})`,
     ...(values.length > 0 ? ['      case "$prev" in', ...values, '      esac'] : []),
     `      if [[ $cur == -* ]]; then COMPREPLY=($(compgen -W ${quote(flags.join(' '))} -- "$cur")); return; fi`,
-    `      _quorate_place ${command.path.split(' ').length} ${quote(withValue.join(' '))}`,
-    ...(command.places.length > 0
-      ? ['      case "$place" in', ...placeCases(command), '      esac']
+    `      _quorate_place ${command.path.split(' ').length} ${quote(flagsWithValue.join(' '))}`,
+    ...(command.positionals.length > 0
+      ? ['      case "$place" in', ...renderPositionalCases(command), '      esac']
       : []),
     '      ;;',
   ].join('\n')
 }
 
-/** A completion script for bash 4 and later. It does not need the package bash-completion. */
+/**
+ * Renders the completion script for bash 4 and later. It does not need the package bash-completion.
+ */
 export const bashScript = (
   commands: readonly CommandWords[],
-  first: ReadonlyMap<string, string>,
+  topLevel: ReadonlyMap<string, string>,
 ): string => {
-  const groups = [...first.keys()].filter((word) =>
-    commands.some((command) => command.path.startsWith(`${word} `)),
-  )
+  const groups = listGroups(commands, topLevel)
 
-  const seconds = groups.map((group) => {
-    const words = commands
+  const subcommandCases = groups.map((group) => {
+    const subcommands = commands
       .filter((command) => command.path.startsWith(`${group} `))
       .map((command) => command.path.slice(group.length + 1))
-    return `    ${quote(group)}) COMPREPLY=($(compgen -W ${quote(words.join(' '))} -- "$cur")) ;;`
+    return `    ${quote(group)}) COMPREPLY=($(compgen -W ${quote(subcommands.join(' '))} -- "$cur")) ;;`
   })
 
   return `# bash completion for quorate; made by: quorate completion bash
@@ -83,7 +82,7 @@ _quorate() {
   cur=\${COMP_WORDS[COMP_CWORD]}
   prev=\${COMP_WORDS[COMP_CWORD - 1]}
   if ((COMP_CWORD == 1)); then
-    COMPREPLY=($(compgen -W ${quote([...first.keys(), '--help', '--version'].join(' '))} -- "$cur"))
+    COMPREPLY=($(compgen -W ${quote([...topLevel.keys(), '--help', '--version'].join(' '))} -- "$cur"))
     return
   fi
   command=\${COMP_WORDS[1]}
@@ -92,8 +91,8 @@ _quorate() {
       if ((COMP_CWORD > 2)); then command="$command \${COMP_WORDS[2]}"; fi ;;
   esac
   case "$command" in
-${seconds.join('\n')}
-${commands.map(commandCase).join('\n')}
+${subcommandCases.join('\n')}
+${commands.map(renderCommandCase).join('\n')}
   esac
 }
 complete -o filenames -F _quorate quorate ./quorate

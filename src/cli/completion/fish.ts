@@ -1,15 +1,17 @@
-import type { CommandWords } from './words.js'
+import { type CommandWords, listGroups } from './words.js'
 
 const quote = (text: string): string => `'${text.replaceAll('\\', '\\\\').replaceAll("'", "\\'")}'`
 
-const when = (path: string): string => {
-  const [first = '', second] = path.split(' ')
-  const seen = `__fish_seen_subcommand_from ${first}`
-  return quote(second ? `${seen}; and __fish_seen_subcommand_from ${second}` : seen)
+const renderCondition = (path: string): string => {
+  const [command = '', subcommand] = path.split(' ')
+  const condition = `__fish_seen_subcommand_from ${command}`
+  return quote(
+    subcommand ? `${condition}; and __fish_seen_subcommand_from ${subcommand}` : condition,
+  )
 }
 
-const rows = (command: CommandWords): string[] => {
-  const here = when(command.path)
+const renderCommand = (command: CommandWords): string[] => {
+  const condition = renderCondition(command.path)
   const flags = command.flags.map((flag) => {
     const parts = [
       `-l ${flag.long.slice(2)}`,
@@ -21,44 +23,43 @@ const rows = (command: CommandWords): string[] => {
     else if (flag.isFile) parts.push('-r -F')
     else if (flag.takesValue) parts.push('-x')
 
-    return `complete -c quorate -n ${here} ${parts.join(' ')}`
+    return `complete -c quorate -n ${condition} ${parts.join(' ')}`
   })
 
-  const places = command.places.flatMap((place) => {
-    if (place.from === 'file') return [`complete -c quorate -n ${here} -F`]
-    if (place.from === 'machine') {
-      return [`complete -c quorate -n ${here} -a '(__quorate_machines)'`]
+  const positionals = command.positionals.flatMap((positional) => {
+    if (positional.from === 'file') return [`complete -c quorate -n ${condition} -F`]
+    if (positional.from === 'machine') {
+      return [`complete -c quorate -n ${condition} -a '(__quorate_machines)'`]
     }
 
-    return place.words.length > 0
-      ? [`complete -c quorate -n ${here} -a ${quote(place.words.join(' '))}`]
+    return positional.words.length > 0
+      ? [`complete -c quorate -n ${condition} -a ${quote(positional.words.join(' '))}`]
       : []
   })
 
-  return [...flags, ...places]
+  return [...flags, ...positionals]
 }
 
-/** A completion script for fish 3 and later. */
+/** Renders the completion script for fish 3 and later. */
 export const fishScript = (
   commands: readonly CommandWords[],
-  first: ReadonlyMap<string, string>,
+  topLevel: ReadonlyMap<string, string>,
 ): string => {
-  const groups = [...first.keys()].filter((word) =>
-    commands.some((command) => command.path.startsWith(`${word} `)),
-  )
-  const firsts = [...first].map(
+  const groups = listGroups(commands, topLevel)
+  const topLevelLines = [...topLevel].map(
     ([word, about]) => `complete -c quorate -n __fish_use_subcommand -a ${word} -d ${quote(about)}`,
   )
 
-  const seconds = groups.flatMap((group) => {
-    const inside = commands.filter((command) => command.path.startsWith(`${group} `))
-    const words = inside.map((one) => one.path.slice(group.length + 1))
-    const here = quote(
-      `__fish_seen_subcommand_from ${group}; and not __fish_seen_subcommand_from ${words.join(' ')}`,
+  const subcommandLines = groups.flatMap((group) => {
+    const subcommands = commands.filter((command) => command.path.startsWith(`${group} `))
+    const names = subcommands.map((command) => command.path.slice(group.length + 1))
+    const condition = quote(
+      `__fish_seen_subcommand_from ${group}; and not __fish_seen_subcommand_from ${names.join(' ')}`,
     )
 
-    return inside.map(
-      (one, i) => `complete -c quorate -n ${here} -a ${words[i]} -d ${quote(one.summary)}`,
+    return subcommands.map(
+      (command, i) =>
+        `complete -c quorate -n ${condition} -a ${names[i]} -d ${quote(command.summary)}`,
     )
   })
 
@@ -67,6 +68,6 @@ function __quorate_machines
     quorate machines -o name --quiet 2>/dev/null | string replace 'machine/' ''
 end
 complete -c quorate -f
-${[...firsts, ...seconds, ...commands.flatMap(rows)].join('\n')}
+${[...topLevelLines, ...subcommandLines, ...commands.flatMap(renderCommand)].join('\n')}
 `
 }

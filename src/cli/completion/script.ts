@@ -6,12 +6,15 @@ import { fishScript } from './fish.js'
 import { completionWords, firstWords } from './words.js'
 import { zshScript } from './zsh.js'
 
-/** The completion script of one shell, generated from the table of commands. */
+/** Generates a shell's completion script from the command table. */
 export const script = async (
   shell: 'bash' | 'zsh' | 'fish',
   commands: readonly CommandSpec[],
 ): Promise<string> => {
-  const words = completionWords(commands, Object.keys(codes).sort())
-  const first = firstWords(words, new Map(groups.map((group) => [group.path, group.summary])))
-  return { bash: bashScript, zsh: zshScript, fish: fishScript }[shell](words, first)
+  const completions = completionWords(commands, Object.keys(codes).sort())
+  const topLevel = firstWords(
+    completions,
+    new Map(groups.map((group) => [group.path, group.summary])),
+  )
+  return { bash: bashScript, zsh: zshScript, fish: fishScript }[shell](completions, topLevel)
 }

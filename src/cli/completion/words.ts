@@ -11,19 +11,19 @@ export interface FlagWords {
   isFile: boolean
 }
 
-/** Completions after one command: flags, and words or files for its arguments. */
+/** What the shell can complete after a command: its flags and positional arguments. */
 export interface CommandWords {
   path: string
   summary: string
   flags: FlagWords[]
   /**
-   * For each position: fixed words, files, or names of machines, which are requested during
-   * completion. The last one repeats if the argument is variadic.
+   * The candidates for each positional argument: fixed words, files, or machine names, which the
+   * script queries at completion time. The last entry repeats if the argument is variadic.
    */
-  places: { words: readonly string[]; from: 'words' | 'file' | 'machine' | 'none' }[]
+  positionals: { words: readonly string[]; from: 'words' | 'file' | 'machine' | 'none' }[]
 }
 
-const flagWords = (flag: FlagSpec): FlagWords => {
+const toFlagCompletion = (flag: FlagSpec): FlagWords => {
   const short = shortFlag(flag)
   return {
     long: longFlag(flag),
@@ -46,8 +46,8 @@ export const completionWords = (
   commands.map((spec) => ({
     path: spec.path,
     summary: spec.summary,
-    flags: [...(spec.flags ?? []), ...commonFlags].map(flagWords),
-    places: (spec.arguments ?? []).map((argument) => {
+    flags: [...(spec.flags ?? []), ...commonFlags].map(toFlagCompletion),
+    positionals: (spec.arguments ?? []).map((argument) => {
       if (argument.choices) return { words: argument.choices, from: 'words' }
       if (argument.completes === 'code') return { words: codes, from: 'words' }
       if (argument.completes === 'file' || argument.completes === 'machine') {
@@ -58,16 +58,28 @@ export const completionWords = (
     }),
   }))
 
-/** Possible first words with their purpose: commands, and each word that groups commands once. */
+export const listFlagNames = ({ long, short }: FlagWords): string[] =>
+  short ? [long, short] : [long]
+
+/** Lists the top-level commands that have subcommands. */
+export const listGroups = (
+  commands: readonly CommandWords[],
+  topLevel: ReadonlyMap<string, string>,
+): string[] =>
+  [...topLevel.keys()].filter((name) =>
+    commands.some((command) => command.path.startsWith(`${name} `)),
+  )
+
+/** Maps each top-level command or group to its summary. */
 export const firstWords = (
-  all: readonly CommandWords[],
+  commands: readonly CommandWords[],
   groups: ReadonlyMap<string, string>,
 ): Map<string, string> => {
-  const first = new Map<string, string>()
-  for (const command of all) {
-    const word = command.path.split(' ')[0] ?? command.path
-    if (!first.has(word)) first.set(word, groups.get(word) ?? command.summary)
+  const summaries = new Map<string, string>()
+  for (const command of commands) {
+    const name = command.path.split(' ')[0] ?? command.path
+    if (!summaries.has(name)) summaries.set(name, groups.get(name) ?? command.summary)
   }
 
-  return first
+  return summaries
 }

@@ -1,61 +1,60 @@
-import type { CommandWords } from './words.js'
+import { type CommandWords, type FlagWords, listFlagNames, listGroups } from './words.js'
 
 const quote = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`
 /** In _arguments and _describe, a colon separates fields, and brackets contain the text. */
-const plain = (text: string): string => text.replace(/[[\]]/g, '').replaceAll(':', '\\:')
+const escapeDescription = (text: string): string =>
+  text.replace(/[[\]]/g, '').replaceAll(':', '\\:')
 
-const specs = (command: CommandWords): string[] => {
-  const flags = command.flags.flatMap((flag) => {
-    const value = !flag.takesValue
-      ? ''
-      : flag.choices.length > 0
-        ? `:value:(${flag.choices.join(' ')})`
-        : flag.isFile
-          ? ':file:_files'
-          : ':value:'
+const renderFlagValue = (flag: FlagWords): string => {
+  if (!flag.takesValue) return ''
+  if (flag.choices.length > 0) return `:value:(${flag.choices.join(' ')})`
 
-    return [flag.long, ...(flag.short ? [flag.short] : [])].map((name) =>
-      quote(`${name}[${plain(flag.about)}]${value}`),
-    )
-  })
-
-  const places = command.places.map((place, index) => {
-    const last = index === command.places.length - 1
-    const what =
-      place.from === 'file'
-        ? '_files'
-        : place.from === 'machine'
-          ? '_quorate_machines'
-          : place.words.length > 0
-            ? `(${place.words.join(' ')})`
-            : ' '
-
-    return quote(`${last ? '*' : index + 1}:argument:${what}`)
-  })
-
-  return [...flags, ...places]
+  return flag.isFile ? ':file:_files' : ':value:'
 }
 
-/** A completion script for zsh. Also works with \`source\` after compinit. */
+const renderAction = ({ from, words }: CommandWords['positionals'][number]): string => {
+  if (from === 'file') return '_files'
+  if (from === 'machine') return '_quorate_machines'
+
+  return words.length > 0 ? `(${words.join(' ')})` : ' '
+}
+
+const renderArgumentSpecs = (command: CommandWords): string[] => {
+  const flags = command.flags.flatMap((flag) =>
+    listFlagNames(flag).map((name) =>
+      quote(`${name}[${escapeDescription(flag.about)}]${renderFlagValue(flag)}`),
+    ),
+  )
+
+  const positionals = command.positionals.map((positional, index) => {
+    const isLast = index === command.positionals.length - 1
+    return quote(`${isLast ? '*' : index + 1}:argument:${renderAction(positional)}`)
+  })
+
+  return [...flags, ...positionals]
+}
+
+/** Renders the completion script for zsh. It also works with `source` after compinit. */
 export const zshScript = (
   commands: readonly CommandWords[],
-  first: ReadonlyMap<string, string>,
+  topLevel: ReadonlyMap<string, string>,
 ): string => {
-  const groups = [...first.keys()].filter((word) =>
-    commands.some((command) => command.path.startsWith(`${word} `)),
-  )
-  const list = (rows: Iterable<readonly [string, string]>) =>
-    [...rows].map(([word, about]) => `    ${quote(`${word}:${plain(about)}`)}`).join('\n')
+  const groups = listGroups(commands, topLevel)
+  const renderList = (rows: Iterable<readonly [string, string]>) =>
+    [...rows]
+      .map(([word, about]) => `    ${quote(`${word}:${escapeDescription(about)}`)}`)
+      .join('\n')
 
-  const second = groups.map((group) => {
+  const subcommandCases = groups.map((group) => {
     const rows = commands
       .filter((command) => command.path.startsWith(`${group} `))
       .map((command) => [command.path.slice(group.length + 1), command.summary] as const)
-    return `    ${group})\n      words_=(\n${list(rows)}\n      )\n      (( CURRENT == 3 )) && { _describe command words_; return }\n      command="$command \${words[3]}"; shift=2 ;;`
+    return `    ${group})\n      words_=(\n${renderList(rows)}\n      )\n      (( CURRENT == 3 )) && { _describe command words_; return }\n      command="$command \${words[3]}"; shift=2 ;;`
   })
 
   const cases = commands.map(
-    (command) => `    ${quote(command.path)}) _arguments -s ${specs(command).join(' ')} ;;`,
+    (command) =>
+      `    ${quote(command.path)}) _arguments -s ${renderArgumentSpecs(command).join(' ')} ;;`,
   )
 
   return `#compdef quorate
@@ -69,11 +68,11 @@ _quorate() {
   local -a words_
   local command=\${words[2]} shift=1
   words_=(
-${list(first.entries())}
+${renderList(topLevel.entries())}
   )
   (( CURRENT == 2 )) && { _describe command words_; return }
   case "$command" in
-${second.join('\n')}
+${subcommandCases.join('\n')}
   esac
   words=("\${words[@]:$shift}")
   (( CURRENT -= shift ))

@@ -2,7 +2,7 @@ import { forAnyCluster } from '../../model/codes.js'
 import type { CodeEntry } from '../../model/problem.js'
 import { generatedNote } from './markdown.js'
 
-const parts: Record<string, string> = {
+const sectionTitles: Record<string, string> = {
   Q1: 'Q1: the cluster file',
   Q2: 'Q2: the bundle',
   Q3: 'Q3: machines and the lab',
@@ -13,30 +13,28 @@ const parts: Record<string, string> = {
   Q8: 'Q8: clusters that quorate did not build',
 }
 
-const escaped = (text: string): string => forAnyCluster(text).replace(/\{(\w+)\}/g, '*$1*')
+const emphasisePlaceholders = (text: string): string =>
+  forAnyCluster(text).replace(/\{(\w+)\}/g, '*$1*')
 
-/** docs/reference/codes.md: every problem that quorate can print. */
+/** Renders docs/reference/codes.md: every problem that quorate can print. */
 export const codesPage = (codes: Readonly<Record<string, CodeEntry>>): string => {
-  const all = Object.entries(codes).sort(([a], [b]) => a.localeCompare(b))
+  const entries = Object.entries(codes).sort(([a], [b]) => a.localeCompare(b))
   const lines = [
     '# Problem codes',
     generatedNote,
     'Each problem that quorate prints has a code. `quorate explain CODE` prints the same page in a terminal.',
   ]
 
-  for (const [prefix, title] of Object.entries(parts)) {
-    const inside = all.filter(([code]) => code.startsWith(prefix))
-    if (inside.length === 0) continue
+  for (const [prefix, title] of Object.entries(sectionTitles)) {
+    const sectionEntries = entries.filter(([code]) => code.startsWith(prefix))
+    if (sectionEntries.length === 0) continue
 
     lines.push(`## ${title}`)
-    for (const [code, entry] of inside) {
+    for (const [code, entry] of sectionEntries) {
       lines.push(
         `### ${code}: ${entry.title}`,
-        `> ${escaped(entry.message)}`,
-        `**Next.** ${escaped(entry.remedy)}`,
-      )
-
-      lines.push(
+        `> ${emphasisePlaceholders(entry.message)}`,
+        `**Next.** ${emphasisePlaceholders(entry.remedy)}`,
         ['```text', forAnyCluster(entry.explain.trim()), '```'].join('\n'),
         `Exit status ${entry.exit}.`,
       )

@@ -2,7 +2,7 @@ import { type CommandSpec, exitStatuses } from '../command.js'
 import { commonFlags, environment, exitsOf, type HelpSection, usageOf } from '../help.js'
 import { code, generatedNote, markdownTable } from './markdown.js'
 
-const flagTable = (flags: NonNullable<CommandSpec['flags']>): string =>
+const renderFlagTable = (flags: NonNullable<CommandSpec['flags']>): string =>
   markdownTable(
     ['Flag', 'What it does', 'Default'],
     flags.map((flag) => [
@@ -12,16 +12,13 @@ const flagTable = (flags: NonNullable<CommandSpec['flags']>): string =>
     ]),
   )
 
-const section = (spec: CommandSpec): string => {
+const renderCommand = (spec: CommandSpec): string => {
   const parts = [`### quorate ${spec.path}`, `${spec.summary}.`]
   if (spec.about) parts.push(spec.about)
   parts.push(['```', usageOf(spec), '```'].join('\n'))
 
-  parts.push(
-    ['```sh', ...spec.examples.flatMap((example) => [`# ${example.why}`, example.run]), '```'].join(
-      '\n',
-    ),
-  )
+  const examples = spec.examples.flatMap((example) => [`# ${example.why}`, example.run])
+  parts.push(['```sh', ...examples, '```'].join('\n'))
 
   if (spec.arguments?.length) {
     const rows = spec.arguments.map((argument) => [
@@ -34,18 +31,15 @@ const section = (spec: CommandSpec): string => {
     parts.push(markdownTable(['Argument', 'What it is'], rows))
   }
 
-  if (spec.flags?.length) parts.push(flagTable(spec.flags))
-  parts.push(`**What it changes.** ${spec.changes}`)
-  parts.push(
-    `**Exit status.** ${exitsOf(spec)
-      .map((status) => `${status} ${exitStatuses[status]}`)
-      .join('; ')}.`,
-  )
+  if (spec.flags?.length) parts.push(renderFlagTable(spec.flags))
+
+  const exits = exitsOf(spec).map((status) => `${status} ${exitStatuses[status]}`)
+  parts.push(`**What it changes.** ${spec.changes}`, `**Exit status.** ${exits.join('; ')}.`)
 
   return parts.join('\n\n')
 }
 
-/** docs/reference/commands.md, in the order of the first help page. */
+/** Renders docs/reference/commands.md, with the commands in the order of `quorate --help`. */
 export const commandsPage = (
   commands: readonly CommandSpec[],
   sections: readonly HelpSection[],
@@ -55,11 +49,14 @@ export const commandsPage = (
     generatedNote,
     'Results go to standard output, progress and problems to standard error. Without a file argument, commands use the file named by `QUORATE_FILE`, then `./cluster.yaml`, then the built-in cluster `demo`.',
     '## Flags of every command',
-    flagTable(commonFlags),
+    renderFlagTable(commonFlags),
     '## Environment',
     markdownTable(
       ['Variable', 'What it does'],
-      environment.map((one) => [one.name.split(', ').map(code).join(', '), one.about]),
+      environment.map((variable) => [
+        variable.name.split(', ').map(code).join(', '),
+        variable.about,
+      ]),
     ),
     '## Exit status',
     markdownTable(
@@ -69,10 +66,10 @@ export const commandsPage = (
   ]
 
   for (const { title, words } of sections) {
-    const inside = words.flatMap((word) =>
-      commands.filter((command) => command.path.split(' ')[0] === word),
+    const sectionCommands = words.flatMap((name) =>
+      commands.filter((command) => command.path.split(' ')[0] === name),
     )
-    if (inside.length > 0) parts.push(`## ${title}`, ...inside.map(section))
+    if (sectionCommands.length > 0) parts.push(`## ${title}`, ...sectionCommands.map(renderCommand))
   }
 
   return `${parts.join('\n\n')}\n`

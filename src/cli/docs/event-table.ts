@@ -1,6 +1,6 @@
 import type { EventBody } from '../../model/event.js'
 
-type OfType<T extends EventBody['type']> = Extract<EventBody, { type: T }>
+type EventOfType<T extends EventBody['type']> = Extract<EventBody, { type: T }>
 
 /**
  * Meaning of each event and its fields. The types make compilation fail if an event or a field is
@@ -9,7 +9,7 @@ type OfType<T extends EventBody['type']> = Extract<EventBody, { type: T }>
 type EventTable = {
   [T in EventBody['type']]: {
     when: string
-    fields: { [F in Exclude<keyof OfType<T>, 'type'>]-?: string }
+    fields: { [F in Exclude<keyof EventOfType<T>, 'type'>]-?: string }
   }
 }
 
@@ -83,7 +83,8 @@ export const eventTable: EventTable = {
   'check.changed': {
     when: 'The result of a check changed.',
     fields: {
-      result: 'id, claim, verdict (`True` = passes, `False` = fails, `Unknown`), evidence',
+      result:
+        'id, `claim` (what is checked), verdict (`True` = passes, `False` = fails, `Unknown`), evidence',
     },
   },
   warned: {
@@ -142,11 +143,11 @@ export const eventTable: EventTable = {
     },
   },
   'clients.measured': {
-    when: 'A change of a cluster that serves users has ended; clients measured it.',
+    when: 'A change to a live cluster has ended, and the client measurements are final.',
     fields: {
       clients:
         'for each class of clients: `name`, `requests`, `failed`, and `longestMs`, the longest time without a successful request. A `--probe` has its URL as name, and `causes` if requests failed',
-      load: '`requestsPerSecond` of these clients, their `resolutionMs`, and `limitedBy` (`processor` or `cluster`) if they sent fewer than at most',
+      load: '`requestsPerSecond` of these clients, their `resolutionMs`, and `limitedBy` (`processor` or `cluster`) if they sent fewer than the maximum',
       incomplete: 'why measuring ended before the change did; absent = it did not',
     },
   },

@@ -2,7 +2,8 @@ import { eventTable } from './event-table.js'
 import { code, generatedNote, markdownTable } from './markdown.js'
 
 /**
- * docs/reference/events.md: the events that the terminal, `--output events` and the journal use.
+ * Renders docs/reference/events.md: the events that the terminal, `--output events` and the journal
+ * use.
  */
 export const eventsPage = (): string => {
   const lines = [

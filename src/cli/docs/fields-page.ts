@@ -1,7 +1,9 @@
 import type { FieldRow } from '../load.js'
 import { code, generatedNote, markdownTable } from './markdown.js'
 
-/** docs/reference/fields.md: every field of the cluster file with type, default and meaning. */
+/**
+ * Renders docs/reference/fields.md: every field of the cluster file with type, default and meaning.
+ */
 export const fieldsPage = (rows: readonly FieldRow[]): string =>
   `${[
     '# Fields of the cluster file',

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { generatedFiles } from './pages.js'
 
-const read = (file: string): string | undefined => {
+const readIfExists = (file: string): string | undefined => {
   try {
     return readFileSync(file, 'utf8')
   } catch {
@@ -11,14 +11,15 @@ const read = (file: string): string | undefined => {
 
 // Run by scripts/generate-docs in the root of a clone.
 const onlyCheck = process.argv.includes('--check')
-let stale = 0
+let staleCount = 0
 
 for (const [file, text] of Object.entries(await generatedFiles())) {
-  if (read(file) === text) continue
-  stale++
+  if (readIfExists(file) === text) continue
+
+  staleCount++
   if (onlyCheck) process.stderr.write(`${file} is out of date; run scripts/generate-docs\n`)
   else writeFileSync(file, text)
 }
 
-process.stderr.write(onlyCheck ? `${stale} stale files\n` : `${stale} files written\n`)
-process.exitCode = onlyCheck && stale > 0 ? 1 : 0
+process.stderr.write(onlyCheck ? `${staleCount} stale files\n` : `${staleCount} files written\n`)
+process.exitCode = onlyCheck && staleCount > 0 ? 1 : 0

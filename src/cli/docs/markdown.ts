@@ -2,14 +2,14 @@
 export const generatedNote =
   '<!-- Made by scripts/generate-docs from the program itself. Edit the source, not this page. -->'
 
-const cell = (text: string): string => text.replaceAll('|', '\\|').replaceAll('\n', ' ')
+const escapeCell = (text: string): string => text.replaceAll('|', '\\|').replaceAll('\n', ' ')
 
 export const markdownTable = (
   titles: readonly string[],
   rows: readonly (readonly string[])[],
 ): string => {
-  const line = (cells: readonly string[]) => `| ${cells.map(cell).join(' | ')} |`
-  return [line(titles), line(titles.map(() => '---')), ...rows.map(line)].join('\n')
+  const renderRow = (cells: readonly string[]) => `| ${cells.map(escapeCell).join(' | ')} |`
+  return [renderRow(titles), renderRow(titles.map(() => '---')), ...rows.map(renderRow)].join('\n')
 }
 
 export const code = (text: string): string => `\`${text}\``

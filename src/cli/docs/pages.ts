@@ -9,7 +9,7 @@ import { eventsPage } from './events-page.js'
 import { fieldsPage } from './fields-page.js'
 import { rulesPage } from './rules-page.js'
 
-/** Files that scripts/generate-docs writes, by their path in the repository. */
+/** Renders the files that scripts/generate-docs writes, by their path in the repository. */
 export const generatedFiles = async (): Promise<Record<string, string>> => ({
   'docs/reference/commands.md': commandsPage(commands, sections),
   'docs/reference/codes.md': codesPage(codes),

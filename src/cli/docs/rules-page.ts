@@ -9,7 +9,7 @@ const limitRows = [
   ['Nested blocks, includes or here-documents', `${limits.nesting}`, 'the file is not examined'],
   ['Included files of one configuration', `${limits.includes}`, 'the file is not examined'],
   [
-    'Sections of haproxy, lines of a section, directives of a block of nginx',
+    'haproxy sections, lines in a section, directives in an nginx block',
     `${mostParts}`,
     'the file is not examined',
   ],
@@ -20,13 +20,13 @@ const limitRows = [
   ['Size of all files', `${limits.totalBytes / 2 ** 20} MiB`, 'nothing is examined (Q8002)'],
 ]
 
-/** docs/reference/doctor-rules.md: the rules by program, and the limits. */
+/** Renders docs/reference/doctor-rules.md: the rules by component, and doctor's input limits. */
 export const rulesPage = (rules: readonly Rule[]): string => {
-  const programOf = ({ id }: Rule): string => id.split('/')[0] ?? id
-  const sections = [...new Set(rules.map(programOf))].flatMap((program) => [
-    `## ${program}`,
+  const getComponent = ({ id }: Rule): string => id.split('/')[0] ?? id
+  const sections = [...new Set(rules.map(getComponent))].flatMap((component) => [
+    `## ${component}`,
     ...rules
-      .filter((rule) => programOf(rule) === program)
+      .filter((rule) => getComponent(rule) === component)
       .flatMap(({ id, title, explanation }) => [
         `### ${id}`,
         `${title}.`,

@@ -1,6 +1,7 @@
 import type { Advice, Assumptions, KnownOutage, Option } from '../../advise/advice.js'
 import { table } from '../output/table.js'
 
+/** Each unit with its length in milliseconds, and the smallest amount that is shown in it. */
 const units = [
   ['years', 365.25 * 86_400_000, 2],
   ['days', 86_400_000, 2],
@@ -8,29 +9,32 @@ const units = [
   ['min', 60_000, 1],
 ] as const
 
-/** Two or three digits, because the assumptions are no more exact. */
-const roughly = (ms: number): string => {
-  const [name, size] = units.find(([, unit, least]) => ms >= unit * least) ?? ['s', 1000]
+/** Formats a duration with two or three digits, because the assumptions are no more precise. */
+const formatRoughly = (ms: number): string => {
+  const [name, size] = units.find(([, unit, minimum]) => ms >= unit * minimum) ?? ['s', 1000]
   const count = ms / size
   return `${count < 10 ? Math.round(count * 10) / 10 : Math.round(count)} ${name}`
 }
 
 /** Rounded down, so that it never shows 100 %. */
-const percent = (share: number): string =>
+const formatPercent = (share: number): string =>
   `${(Math.min(Math.floor(share * 1e6), 999_999) / 1e4).toFixed(4)} %`
 
-const outageText = ({ ms, source, fault, at }: KnownOutage, { timing }: Assumptions): string =>
-  `${ms === null ? 'until the machine is back' : roughly(ms)} ` +
+const describeOutage = ({ ms, source, fault, at }: KnownOutage, { timing }: Assumptions): string =>
+  `${ms === null ? 'until the machine is back' : formatRoughly(ms)} ` +
   (source === 'drill'
     ? `(${fault}, drill of ${at?.slice(0, 10)})`
     : `(predicted for the timing ${timing})`)
 
-const nameOf = ({ controlPlanes, etcd }: Option): string =>
+const describeOption = ({ controlPlanes, etcd }: Option): string =>
   controlPlanes === 1 && etcd === 'stacked'
-    ? 'one control plane with a proven backup'
+    ? 'one control plane with a verified backup'
     : `${controlPlanes} control planes with ${etcd} etcd`
 
-const verdict = ({ assumptions: { allowedMs, failure, cluster }, recommended }: Advice): string => {
+const describeRecommendation = ({
+  assumptions: { allowedMs, failure, cluster },
+  recommended,
+}: Advice): string => {
   if (failure.ms === null) {
     return `${cluster} did not fail over in its drill, so more machines do not help yet.\nquorate doctor finds the cause.`
   }
@@ -38,37 +42,37 @@ const verdict = ({ assumptions: { allowedMs, failure, cluster }, recommended }: 
     return 'Otherwise use three, or give your limit with --allowed-downtime.'
   }
 
-  const limit = `For at most ${roughly(allowedMs)} a year`
+  const limit = `For at most ${formatRoughly(allowedMs)} a year`
   return recommended
-    ? `${limit}, use ${nameOf(recommended)}.`
+    ? `${limit}, use ${describeOption(recommended)}.`
     : `${limit}, none of these is enough.`
 }
 
-/** The advice on one screen of 80 columns and 24 lines. */
+/** Renders the output of `quorate advise`, which fits on one screen of 80 columns and 24 lines. */
 export const adviceText = (advice: Advice): string => {
-  const { assumptions: given, options } = advice
+  const { assumptions, options } = advice
   const rows = options.map((option) => [
     String(option.controlPlanes),
     option.etcd,
     String(option.machines),
     String(option.tolerates),
-    roughly(option.downtime.totalMs),
-    percent(option.availability),
+    formatRoughly(option.downtime.totalMs),
+    formatPercent(option.availability),
   ])
 
-  const undrilled = given.cluster !== undefined && given.failure.source !== 'drill'
+  const isUnmeasured = assumptions.cluster !== undefined && assumptions.failure.source !== 'drill'
   return `${table(['CONTROL PLANES', 'ETCD', 'MACHINES', 'MAY FAIL', 'API DOWN/YEAR', 'AVAILABLE'], rows)}
-Assumptions${undrilled ? ` (no drill of ${given.cluster} has measured the loss of a machine)` : ''}:
-  A machine fails every ${roughly(given.failureIntervalMs)} and is back after ${roughly(given.repairMs)}.
-  It has ${given.reboots} planned reboots a year, of ${roughly(given.rebootMs)} each.
-  Outage of a failover: ${outageText(given.failure, given)}.
-  Outage of a reboot: ${outageText(given.reboot, given)}.
+Assumptions${isUnmeasured ? ` (no drill of ${assumptions.cluster} has measured the loss of a machine)` : ''}:
+  A machine fails every ${formatRoughly(assumptions.failureIntervalMs)} and is back after ${formatRoughly(assumptions.repairMs)}.
+  It has ${assumptions.reboots} planned reboots a year, of ${formatRoughly(assumptions.rebootMs)} each.
+  Outage of a failover: ${describeOutage(assumptions.failure, assumptions)}.
+  Outage of a reboot: ${describeOutage(assumptions.reboot, assumptions)}.
   Machines fail independently: shared power, networks and mistakes add to this.
   The balancers run on the control planes. Workers are not counted.
 
 Pods keep running without a control plane, but nothing is deployed, scaled or
-rescheduled. One control plane is enough if you can accept that for ${roughly(given.repairMs)}
-and have a proven backup (quorate backup verify --restore).
-${verdict(advice)}
+rescheduled. One control plane is enough if you can accept that for ${formatRoughly(assumptions.repairMs)}
+and have a verified backup (quorate backup verify --restore).
+${describeRecommendation(advice)}
 `
 }

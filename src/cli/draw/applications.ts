@@ -1,21 +1,11 @@
-import type { ApplicationResult } from '../../drill/report/application-report.js'
 import { resultsOf } from '../../drill/report/application-verdict.js'
 import type { DrillReport } from '../../drill/report/drill-report.js'
+import { renderVerdictSign } from './fault-verdict.js'
 import type { Style } from './topology.js'
 
-const signOf = (
-  { verdict }: Pick<ApplicationResult, 'verdict'>,
-  { palette, glyphs }: Style,
-): string =>
-  verdict === 'pass'
-    ? palette.green(glyphs.good)
-    : verdict === 'fail'
-      ? palette.red(glyphs.bad)
-      : palette.yellow(glyphs.unknown)
-
 /**
- * Each application with the faults in which requests failed and their causes, then the risks that
- * no fault has met.
+ * Renders each probed application of a drill: the faults during which its requests failed and why,
+ * then the risks that no fault exposed.
  */
 export const applicationLines = (
   { applications = [], faults }: DrillReport,
@@ -23,7 +13,7 @@ export const applicationLines = (
 ): string[] =>
   applications.flatMap((application) => {
     const lines = [
-      `${signOf(application, style)} ${style.palette.bold(application.url)} ${application.says}`,
+      `${renderVerdictSign(application.verdict, style)} ${style.palette.bold(application.url)} ${application.says}`,
     ]
     const results = resultsOf(application.url, faults)
 
@@ -36,14 +26,17 @@ export const applicationLines = (
       }
 
       lines.push(
-        `    ${signOf(result, style)} ${fault.id} on ${fault.victim.machines.join(', ')}: ${result.says}`,
+        `    ${renderVerdictSign(result.verdict, style)} ${fault.id} on ${fault.victim.machines.join(', ')}: ${result.says}`,
       )
-      for (const { says } of result.causes) lines.push(`        cause: ${says}`)
+      for (const { says: description } of result.causes) lines.push(`        cause: ${description}`)
     }
 
-    const met = new Set(results.flatMap(({ result }) => result.causes.map(({ kind }) => kind)))
-    for (const { kind, says } of application.weaknesses) {
-      if (!met.has(kind)) lines.push(`    risk: ${says}`)
+    const exposedKinds = new Set(
+      results.flatMap(({ result }) => result.causes.map(({ kind }) => kind)),
+    )
+    for (const { kind, says: description } of application.weaknesses) {
+      if (!exposedKinds.has(kind)) lines.push(`    risk: ${description}`)
     }
+
     return lines
   })

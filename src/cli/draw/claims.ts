@@ -3,35 +3,38 @@ import type { CheckResult, NotApplicable } from '../../model/check.js'
 import { describe } from '../../model/codes.js'
 import type { Style } from './topology.js'
 
-const areaOf = (result: CheckResult): string => result.id.split('/')[0] ?? result.id
+const getArea = (result: CheckResult): string => result.id.split('/')[0] ?? result.id
+
+const renderOverallSign = (failed: number, unknown: number, { palette, glyphs }: Style): string => {
+  if (failed > 0) return palette.red(glyphs.bad)
+  if (unknown > 0) return palette.yellow(glyphs.unknown)
+
+  return palette.green(glyphs.good)
+}
 
 /**
- * One line with the number of checks that hold in each area. Changes wait only for the necessary
- * checks, so there are fewer than in `check`.
+ * Renders one line that counts the passing checks and, if all pass, names their areas. A change
+ * waits only for the necessary checks, which are fewer than `quorate check` runs.
  */
 export const checksLine = (
   checks: readonly CheckResult[],
   style: Style,
-  what: 'checks' | 'necessary checks' = 'checks',
+  label: 'checks' | 'necessary checks' = 'checks',
 ): string => {
   const { palette } = style
-  const held = checks.filter((check) => check.verdict === 'True').length
-  const wrong = checks.filter((check) => check.verdict === 'False').length
-  const unseen = checks.length - held - wrong
-  const parts = [`${held} of ${checks.length} ${what} pass`]
+  const passed = checks.filter((check) => check.verdict === 'True').length
+  const failed = checks.filter((check) => check.verdict === 'False').length
+  const unknown = checks.length - passed - failed
+  const parts = [`${passed} of ${checks.length} ${label} pass`]
 
-  if (wrong > 0) parts.push(palette.red(`${wrong} failed`))
-  if (unseen > 0) parts.push(palette.yellow(`${unseen} unknown`))
+  if (failed > 0) parts.push(palette.red(`${failed} failed`))
+  if (unknown > 0) parts.push(palette.yellow(`${unknown} unknown`))
 
-  const sign =
-    wrong > 0
-      ? palette.red(style.glyphs.bad)
-      : unseen > 0
-        ? palette.yellow(style.glyphs.unknown)
-        : palette.green(style.glyphs.good)
+  const areas = [...new Set(checks.map(getArea))]
+  const showAreas = failed + unknown === 0 && areas.length > 0
+  const areaList = showAreas ? palette.dim(`  ${areas.join(' · ')}`) : ''
 
-  const areas = [...new Set(checks.map(areaOf))]
-  return `${sign} ${parts.join(', ')}${wrong + unseen === 0 && areas.length > 0 ? palette.dim(`  ${areas.join(' · ')}`) : ''}`
+  return `${renderOverallSign(failed, unknown, style)} ${parts.join(', ')}${areaList}`
 }
 
 /** Empty if all checks apply. */
@@ -48,27 +51,29 @@ export const notApplicableLines = (
       ]
 
 /** What is wrong, in one sentence. */
-export const brokenText = ({ problem, claim, evidence }: CheckResult): string =>
-  problem ? describe(problem).message : `${claim}: ${evidence}`
+export const brokenText = ({ problem, claim: description, evidence }: CheckResult): string =>
+  problem ? describe(problem).message : `${description}: ${evidence}`
 
-const named = 4
+const maxNamedChecks = 4
 
 /** "also failed: a, b; 9 checks could not run" */
-const explainedText = (results: readonly CheckResult[]): string => {
+const describeConsequences = (results: readonly CheckResult[]): string => {
   const failed = results.filter((result) => result.verdict === 'False').map((result) => result.id)
-  const unseen = results.length - failed.length
+  const unknown = results.length - failed.length
   const names =
-    failed.length > named ? [...failed.slice(0, named), `${failed.length - named} more`] : failed
+    failed.length > maxNamedChecks
+      ? [...failed.slice(0, maxNamedChecks), `${failed.length - maxNamedChecks} more`]
+      : failed
 
   return [
     ...(failed.length > 0 ? [`also failed: ${names.join(', ')}`] : []),
-    ...(unseen > 0 ? [`${unseen} ${unseen === 1 ? 'check' : 'checks'} could not run`] : []),
+    ...(unknown > 0 ? [`${unknown} ${unknown === 1 ? 'check' : 'checks'} could not run`] : []),
   ].join('; ')
 }
 
 /**
- * Causes of the checks that do not hold, each with the next command and what else it explains. Then
- * the notes of the others.
+ * Renders the root causes among the checks that do not pass, each with a hint and the other
+ * failures that it explains. The checks' notes follow.
  */
 export const brokenChecks = (
   checks: readonly CheckResult[],
@@ -81,7 +86,7 @@ export const brokenChecks = (
     return [
       `${sign} ${brokenText(result)}${problem ? palette.dim(`  ${problem.code}`) : ''}`,
       ...(problem ? [`    ${palette.dim('next:')} ${describe(problem).remedy}`] : []),
-      ...(explains.length > 0 ? [`    ${palette.dim(explainedText(explains))}`] : []),
+      ...(explains.length > 0 ? [`    ${palette.dim(describeConsequences(explains))}`] : []),
     ]
   })
 

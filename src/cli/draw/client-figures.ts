@@ -3,7 +3,7 @@ import type { ClientFigures } from '../../model/event.js'
 import { table } from '../output/table.js'
 import type { Style } from './topology.js'
 
-/** What clients measured while a cluster was changed, one class a line. */
+/** Renders what clients measured during a change, one row for each client class. */
 export const clientLines = (clients: readonly ClientFigures[], { palette }: Style): string[] => {
   if (clients.length === 0) return []
 

@@ -1,32 +1,32 @@
 import type { Difference, Edit, Loss, PlannedStep } from '../../model/plan.js'
 import type { Style } from './topology.js'
 
-/** Machines that are named in one line. The default cluster has seven. */
-const named = 8
+/** How many machines one line names. The default cluster has seven. */
+const maxMachineNames = 8
 /** Limits that keep the plan for a large cluster readable. JSON has everything. */
-const shownLines = 60
-const shownVariants = 3
-const shownNames = 10
+const maxDiffLines = 60
+const maxVariants = 3
+const maxItemNames = 10
 
 export const namesText = (machines: readonly string[]): string =>
-  machines.slice(0, named).join(', ') +
-  (machines.length > named ? ` and ${machines.length - named} more` : '')
+  machines.slice(0, maxMachineNames).join(', ') +
+  (machines.length > maxMachineNames ? ` and ${machines.length - maxMachineNames} more` : '')
 
 interface Group<T> {
   item: T
   machines: string[]
 }
 
-/** Each item once, with the machines that have it. */
-const grouped = <T>(
+/** Collects the distinct items of all steps, each with the machines that it applies to. */
+const groupItems = <T>(
   steps: readonly PlannedStep[],
-  itemsOf: (step: PlannedStep) => T[] | undefined,
-  keyOf: (item: T) => unknown,
+  getItems: (step: PlannedStep) => T[] | undefined,
+  getKey: (item: T) => unknown,
 ): Group<T>[] => {
   const groups = new Map<string, Group<T>>()
   for (const step of steps) {
-    for (const item of itemsOf(step) ?? []) {
-      const key = JSON.stringify(keyOf(item))
+    for (const item of getItems(step) ?? []) {
+      const key = JSON.stringify(getKey(item))
       const group = groups.get(key) ?? { item, machines: [] }
       if (step.machine && !group.machines.includes(step.machine)) group.machines.push(step.machine)
       groups.set(key, group)
@@ -36,134 +36,145 @@ const grouped = <T>(
   return [...groups.values()]
 }
 
-/** The same change is drawn once, even if the lines around it differ between machines. */
-const changedOf = (lines: readonly string[]): string[] => lines.filter((line) => /^[-+]/.test(line))
+/**
+ * Drops the context lines, so that the same change is shown once even if its context differs
+ * between machines.
+ */
+const getChangedLines = (lines: readonly string[]): string[] =>
+  lines.filter((line) => /^[-+]/.test(line))
 
-const whereText = (machines: readonly string[]): string =>
+const formatOnMachines = (machines: readonly string[]): string =>
   machines.length > 0 ? ` on ${namesText(machines)}` : ''
 
-const diffText = (lines: readonly string[], { palette }: Style): string[] => {
-  const drawn = lines.slice(0, shownLines).map((line) => {
+const renderDiff = (lines: readonly string[], { palette }: Style): string[] => {
+  const diffLines = lines.slice(0, maxDiffLines).map((line) => {
     if (line.startsWith('@@')) return palette.dim(line.replace(/^@@ -(\d+).*/, '@ line $1'))
 
     const text = `${line.slice(0, 1)} ${line.slice(1)}`.trimEnd()
-    return line.startsWith('+')
-      ? palette.green(text)
-      : line.startsWith('-')
-        ? palette.red(text)
-        : palette.dim(text)
+    if (line.startsWith('+')) return palette.green(text)
+    if (line.startsWith('-')) return palette.red(text)
+
+    return palette.dim(text)
   })
 
   const rest =
-    lines.length > shownLines
-      ? [palette.dim(`${lines.length - shownLines} more lines; -o json shows all`)]
+    lines.length > maxDiffLines
+      ? [palette.dim(`${lines.length - maxDiffLines} more lines; -o json shows all`)]
       : []
 
-  return [...drawn, ...rest].map((line) => `      ${line}`)
+  return [...diffLines, ...rest].map((line) => `      ${line}`)
 }
 
-const section = (title: string, lines: readonly string[], { palette }: Style): string[] =>
+const renderSection = (title: string, lines: readonly string[], { palette }: Style): string[] =>
   lines.length > 0 ? ['', palette.bold(title), ...lines] : []
 
-const signOf = ({ action }: Difference, { palette }: Style): string =>
+const renderActionSign = ({ action }: Difference, { palette }: Style): string =>
   ({ create: palette.green('+'), update: palette.yellow('~'), delete: palette.red('-') })[action]
 
-const withLines = (groups: readonly Group<Difference>[], style: Style): string[] =>
-  [...new Set(groups.map(({ item }) => item.of))].flatMap((of) => {
-    const variants = groups.filter(({ item }) => item.of === of)
-    const others = variants.slice(shownVariants).flatMap(({ machines }) => machines)
-    return [
-      ...variants
-        .slice(0, shownVariants)
-        .flatMap(({ item, machines }) => [
-          `  ${signOf(item, style)} ${of}${whereText(machines)}`,
-          ...diffText(item.lines, style),
-        ]),
-      ...(others.length > 0
-        ? [
-            `  ${style.palette.yellow('~')} ${of}${whereText(others)}${style.palette.dim('  (other lines; -o json shows them)')}`,
-          ]
-        : []),
-    ]
-  })
+/** Renders the diff of each file or object, in several variants if it differs between machines. */
+const renderWithDiffs = (groups: readonly Group<Difference>[], style: Style): string[] => {
+  const lines: string[] = []
 
-const operations = { create: 'created', update: 'replaced', delete: 'deleted' } as const
+  for (const name of new Set(groups.map(({ item }) => item.of))) {
+    const variants = groups.filter(({ item }) => item.of === name)
+    for (const { item, machines } of variants.slice(0, maxVariants)) {
+      lines.push(
+        `  ${renderActionSign(item, style)} ${name}${formatOnMachines(machines)}`,
+        ...renderDiff(item.lines, style),
+      )
+    }
+
+    const otherMachines = variants.slice(maxVariants).flatMap(({ machines }) => machines)
+    if (otherMachines.length > 0) {
+      const note = style.palette.dim('  (other lines; -o json shows them)')
+      lines.push(`  ${style.palette.yellow('~')} ${name}${formatOnMachines(otherMachines)}${note}`)
+    }
+  }
+
+  return lines
+}
+
+const actionLabels = { create: 'created', update: 'replaced', delete: 'deleted' } as const
 
 /**
- * New files and objects, and those whose content is secret. A new machine has dozens, so many are
- * only counted.
+ * Lists the files and objects that have no diff, because they are new or secret. A new machine has
+ * dozens, so long lists are only counted.
  */
-const withoutLines = (
+const renderWithoutDiffs = (
   groups: readonly Group<Difference>[],
   action: Difference['action'],
   style: Style,
 ): string[] => {
-  const some = groups.filter(({ item }) => item.action === action)
+  const actionGroups = groups.filter(({ item }) => item.action === action)
   const note = action === 'update' ? style.palette.dim('  (content not shown)') : ''
-  const line = (item: Difference, text: string, machines: readonly string[]) =>
-    `  ${signOf(item, style)} ${text}${whereText(machines)}${note}`
+  const renderLine = (item: Difference, text: string, machines: readonly string[]) =>
+    `  ${renderActionSign(item, style)} ${text}${formatOnMachines(machines)}${note}`
 
   return [true, false].flatMap((areFiles) => {
-    const kind = some.filter(({ item }) => item.of.startsWith('/') === areFiles)
-    if (!kind[0] || kind.length <= shownNames) {
-      return kind.map(({ item, machines }) => line(item, item.of, machines))
+    const matches = actionGroups.filter(({ item }) => item.of.startsWith('/') === areFiles)
+    if (!matches[0] || matches.length <= maxItemNames) {
+      return matches.map(({ item, machines }) => renderLine(item, item.of, machines))
     }
 
-    const machines = [...new Set(kind.flatMap((group) => group.machines))]
+    const machines = [...new Set(matches.flatMap((group) => group.machines))]
     return [
-      line(
-        kind[0].item,
-        `${kind.length} ${areFiles ? 'files' : 'objects'} are ${operations[action]}`,
+      renderLine(
+        matches[0].item,
+        `${matches.length} ${areFiles ? 'files' : 'objects'} are ${actionLabels[action]}`,
         machines,
       ),
     ]
   })
 }
 
-/** The changed lines of each file and object. */
+/** Renders the changed lines of each file and object. */
 export const differenceLines = (steps: readonly PlannedStep[], style: Style): string[] => {
-  const groups = grouped(
+  const groups = groupItems(
     steps.filter(({ state }) => state !== 'done'),
     (step) => step.differences,
-    ({ of, action, lines }) => [of, action, changedOf(lines)],
+    ({ of, action, lines }) => [of, action, getChangedLines(lines)],
   )
 
-  const [lined, bare] = [
-    groups.filter(({ item }) => item.lines.length > 0),
-    groups.filter(({ item }) => item.lines.length === 0),
-  ]
+  const withDiff = groups.filter(({ item }) => item.lines.length > 0)
+  const withoutDiff = groups.filter(({ item }) => item.lines.length === 0)
   const rest = (['update', 'create', 'delete'] as const).flatMap((action) =>
-    withoutLines(bare, action, style),
+    renderWithoutDiffs(withoutDiff, action, style),
   )
 
-  return section('Files and objects', [...withLines(lined, style), ...rest], style)
+  return renderSection('Files and objects', [...renderWithDiffs(withDiff, style), ...rest], style)
 }
 
-const editText = (
-  { item: { of, lines, field, kept }, machines }: Group<Edit>,
+const renderEdit = (
+  { item: { of: name, lines, field, kept }, machines }: Group<Edit>,
   style: Style,
-): string[] => [
-  `  ${kept ? style.palette.cyan('=') : style.palette.red('!')} ${of}${whereText(machines)}  ${kept ? style.palette.dim('[kept]') : style.palette.red('[lost; requires --overwrite]')}`,
-  ...diffText(lines, style),
-  ...(field ? [style.palette.dim(`      In the cluster file, this is ${field}.`)] : []),
-]
+): string[] => {
+  const { palette } = style
+  const sign = kept ? palette.cyan('=') : palette.red('!')
+  const outcome = kept ? palette.dim('[kept]') : palette.red('[lost; requires --overwrite]')
 
-/** What a person has changed since quorate last wrote it. */
+  return [
+    `  ${sign} ${name}${formatOnMachines(machines)}  ${outcome}`,
+    ...renderDiff(lines, style),
+    ...(field ? [palette.dim(`      In the cluster file, this is ${field}.`)] : []),
+  ]
+}
+
+/** Renders the manual edits to files and objects since quorate last wrote them. */
 export const editLines = (steps: readonly PlannedStep[], style: Style): string[] => {
-  const groups = grouped(
+  const groups = groupItems(
     steps,
     (step) => step.edits,
-    ({ of, kept, lines }) => [of, kept, changedOf(lines)],
+    ({ of, kept, lines }) => [of, kept, getChangedLines(lines)],
   )
 
-  return section(
+  return renderSection(
     'Changed outside of quorate',
-    groups.flatMap((group) => editText(group, style)),
+    groups.flatMap((group) => renderEdit(group, style)),
     style,
   )
 }
 
-const lossText = ({ loses, problem: { data } }: Loss): string =>
+const describeLoss = ({ loses, problem: { data } }: Loss): string =>
   ({
     replica: 'loses its last replica',
     pod: 'loses a pod that nothing replaces',
@@ -173,18 +184,18 @@ const lossText = ({ loses, problem: { data } }: Loss): string =>
     address: `loses its address ${data.address ?? ''}`.trimEnd(),
   })[loses]
 
-/** What applications lose. */
+/** Renders what applications would lose in the change. */
 export const lossLines = (steps: readonly PlannedStep[], style: Style): string[] => {
-  const groups = grouped(
+  const groups = groupItems(
     steps,
     (step) => step.losses,
-    (loss) => [loss.application, lossText(loss)],
+    (loss) => [loss.application, describeLoss(loss)],
   )
 
   const lines = groups.map(
     ({ item, machines }) =>
-      `  ${style.palette.red('!')} ${item.application} ${lossText(item)}${whereText(machines)}`,
+      `  ${style.palette.red('!')} ${item.application} ${describeLoss(item)}${formatOnMachines(machines)}`,
   )
 
-  return section('Losses, which require --accept-loss', lines, style)
+  return renderSection('Losses, which require --accept-loss', lines, style)
 }

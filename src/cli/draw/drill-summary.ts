@@ -9,12 +9,11 @@ import { headlineOf } from '../../drill/report/verdict.js'
 import { holderLines } from '../../drill/report/virtual-ip.js'
 import { table } from '../output/table.js'
 import { applicationLines } from './applications.js'
+import { renderVerdictLabel, renderVerdictSign } from './fault-verdict.js'
 import type { Style } from './topology.js'
 
-/**
- * Faults that exceeded a limit or were not evaluated are always listed. `wide` lists all faults.
- */
 export interface DrillSummaryOptions {
+  /** Lists all faults, not only those that exceeded a limit or were not evaluated. */
   wide?: boolean
   /** The caller prints why the drill ended early. */
   isProblemShown?: boolean
@@ -23,60 +22,49 @@ export interface DrillSummaryOptions {
   leftOut?: readonly { id: string; because: string }[]
 }
 
-const word: Record<FaultReport['verdict'], string> = {
-  pass: 'pass',
-  fail: 'FAIL',
-  'not-evaluated': 'not evaluated',
+interface WorstOutage {
+  probe: string
+  spanMs: number
+  longestMs: number
+  fault: string
 }
 
-const verdictCell = (verdict: FaultReport['verdict'], { palette }: Style): string =>
-  verdict === 'pass'
-    ? palette.green(word.pass)
-    : verdict === 'fail'
-      ? palette.red(word.fail)
-      : palette.yellow(word['not-evaluated'])
+const formatLimit = (ms: number | null): string => (ms === null ? 'no bound' : milliseconds(ms))
 
-const limit = (ms: number | null): string => (ms === null ? 'no bound' : milliseconds(ms))
-
-const faultRows = (report: DrillReport, style: Style): string[][] =>
-  report.faults.map((fault) => {
+const buildFaultRows = (faults: readonly FaultReport[], style: Style): string[][] =>
+  faults.map((fault) => {
     const probe = headlineOf(fault)
     return [
       fault.id,
       fault.victim.machines.length > 4
         ? plural(fault.victim.machines.length, 'machine')
         : fault.victim.machines.join(','),
-      limit(fault.predicted.worstMs),
+      formatLimit(fault.predicted.worstMs),
       probe ? milliseconds(probe.spanMs) : '-',
       probe ? milliseconds(probe.longestMs) : '-',
       fault.redundancy.tookMs === undefined ? '-' : milliseconds(fault.redundancy.tookMs),
       fault.safety.verdict === 'valid' ? 'safe' : fault.safety.verdict,
-      verdictCell(fault.verdict, style),
+      renderVerdictLabel(fault.verdict, style.palette),
     ]
   })
 
 /**
- * The longest outage of each class of clients in any fault except the controls and those that take
- * the endpoint away.
+ * Finds the longest outage of each client class. Ignores control experiments, and faults that are
+ * expected to make the API unreachable.
  */
-export const worstByClass = (
-  report: DrillReport,
-): { probe: string; spanMs: number; longestMs: number; fault: string }[] => {
-  const worst = new Map<
-    string,
-    { probe: string; spanMs: number; longestMs: number; fault: string }
-  >()
+export const worstByClass = (report: DrillReport): WorstOutage[] => {
+  const worst = new Map<string, WorstOutage>()
 
-  for (const fault of report.faults.filter(
-    (candidate) => candidate.control === undefined && candidate.apiExpected !== 'unreachable',
-  )) {
+  for (const fault of report.faults) {
+    if (fault.control !== undefined || fault.apiExpected === 'unreachable') continue
+
     for (const { probe, spanMs, longestMs } of fault.measured) {
       if (probe.endsWith(' (undo)')) continue
 
       // Combines servers and machines of one class: `API server directly: cp-1`.
       const name = probe.split(': ')[0] ?? probe
-      const before = worst.get(name)
-      if (!before || spanMs > before.spanMs) {
+      const previous = worst.get(name)
+      if (!previous || spanMs > previous.spanMs) {
         worst.set(name, { probe: name, spanMs, longestMs, fault: fault.id })
       }
     }
@@ -85,30 +73,85 @@ export const worstByClass = (
   return [...worst.values()]
 }
 
-const domainLine = (
+const describeDomains = (
   domains: readonly DomainReport[],
   verdict: DomainReport['verdict'],
 ): string | undefined => {
-  const own = domains.filter((domain) => domain.verdict === verdict)
-  if (own.length === 0) return undefined
+  const matches = domains.filter((domain) => domain.verdict === verdict)
+  if (matches.length === 0) return undefined
 
-  const by = (kind: DomainReport['kind']): string[] =>
-    own.filter((one) => one.kind === kind).map((one) => one.domain)
+  const listNames = (kind: DomainReport['kind']): string[] =>
+    matches.filter((entry) => entry.kind === kind).map((entry) => entry.domain)
 
   const parts = [
-    ['machines', by('machine')],
-    ['zones', by('zone')],
-    ['components', by('component')],
+    ['machines', listNames('machine')],
+    ['zones', listNames('zone')],
+    ['components', listNames('component')],
   ] as const
 
   return parts
-    .flatMap(([name, list]) => (list.length > 0 ? [`${name} ${listed(list)}`] : []))
+    .filter(([, names]) => names.length > 0)
+    .map(([label, names]) => `${label} ${listed(names)}`)
     .join('; ')
 }
 
+/** Renders the fault table, followed by the reasons for each fault that did not pass. */
+const renderFaults = (
+  report: DrillReport,
+  style: Style,
+  { wide }: DrillSummaryOptions,
+): string[] => {
+  // Faults that the drill never reached are left out, because the notes count them.
+  const notPassed = report.faults.filter(
+    ({ verdict, timeline }) => verdict !== 'pass' && timeline.toMs > 0,
+  )
+  const rows = buildFaultRows(wide ? report.faults : notPassed, style)
+  const lines: string[] = []
+
+  if (rows.length > 0) {
+    const text = table(
+      ['FAULT', 'VICTIM', 'PREDICTED', 'MEASURED', 'LONGEST', 'REDUNDANT', 'WRITES', 'VERDICT'],
+      rows,
+    )
+    lines.push('', ...text.trimEnd().split('\n'))
+  }
+
+  for (const fault of notPassed) {
+    const sign = renderVerdictSign(fault.verdict, style)
+    lines.push('', `${sign} ${style.palette.bold(fault.id)}: ${fault.title}`)
+    for (const reason of fault.reasons) lines.push(`    ${reason.says}`)
+  }
+
+  return lines
+}
+
+const renderExplanations = (report: DrillReport, { palette }: Style): string[] => {
+  const explainedFaults = report.faults.filter(({ explainedBy }) => explainedBy)
+  if (explainedFaults.length === 0) return []
+
+  const lines = explainedFaults.flatMap((fault) => [
+    `  ${palette.bold(fault.id)}, ${milliseconds(headlineOf(fault)?.spanMs ?? 0)}`,
+    ...explanationsOf(fault).map((text) => `    ${text}`),
+  ])
+
+  return ['', 'What quorate doctor says about the outages:', ...lines]
+}
+
+const renderWorstOutages = (report: DrillReport): string[] => {
+  const rows = worstByClass(report).map(({ probe, spanMs, longestMs, fault }) => [
+    probe,
+    milliseconds(spanMs),
+    milliseconds(longestMs),
+    spanMs < 0.5 ? '-' : fault,
+  ])
+  if (rows.length === 0) return []
+
+  return ['', ...table(['WORST OUTAGE OF', 'SPAN', 'LONGEST', 'FAULT'], rows).trimEnd().split('\n')]
+}
+
 /**
- * The summary at the end of a drill: verdict in one sentence, problems, longest outage of each
- * class, failure domains, score, path of the report.
+ * Renders the summary at the end of a drill: the verdict, the problems, the longest outage of each
+ * client class, the failure domains, the score and the report's path.
  */
 export const drillSummary = (
   { report, notes }: Pick<EvaluatedRun, 'report' | 'notes'>,
@@ -119,13 +162,13 @@ export const drillSummary = (
   const summary = summaryOf(report)
   const lines: string[] = []
 
-  const tone = {
+  const sign = {
     good: palette.green(glyphs.good),
     bad: palette.red(glyphs.bad),
     open: palette.yellow(glyphs.warn),
   }[summary.tone]
 
-  lines.push(`${tone} ${palette.bold(summary.label)}: ${summary.sentence}`, `  ${summary.basis}`)
+  lines.push(`${sign} ${palette.bold(summary.label)}: ${summary.sentence}`, `  ${summary.basis}`)
   if (summary.untried) {
     lines.push(
       `  Not tried: ${summary.untried.what}.`,
@@ -139,73 +182,31 @@ export const drillSummary = (
   for (const note of notes) lines.push(`  ${palette.yellow('!')} ${note}`)
   if (report.applications) lines.push('', ...applicationLines(report, style))
 
-  // The notes count the faults that the drill did not reach.
-  const open = report.faults.filter(
-    ({ verdict, timeline }) => verdict !== 'pass' && timeline.toMs > 0,
+  lines.push(
+    ...renderFaults(report, style, options),
+    ...renderExplanations(report, style),
+    ...renderWorstOutages(report),
+    '',
   )
-  const shown = options.wide ? report : { ...report, faults: open }
-  if (shown.faults.length > 0) {
-    lines.push(
-      '',
-      ...table(
-        ['FAULT', 'VICTIM', 'PREDICTED', 'MEASURED', 'LONGEST', 'REDUNDANT', 'WRITES', 'VERDICT'],
-        faultRows(shown, style),
-      )
-        .trimEnd()
-        .split('\n'),
-    )
-  }
 
-  for (const fault of open) {
-    lines.push(
-      '',
-      `${fault.verdict === 'fail' ? palette.red(glyphs.bad) : palette.yellow(glyphs.unknown)} ${palette.bold(fault.id)}: ${fault.title}`,
-    )
-    for (const { says } of fault.reasons) lines.push(`    ${says}`)
-  }
-
-  const explained = report.faults.filter(({ explainedBy }) => explainedBy)
-  if (explained.length > 0) lines.push('', 'What quorate doctor says about the outages:')
-  for (const fault of explained) {
-    lines.push(
-      `  ${palette.bold(fault.id)}, ${milliseconds(headlineOf(fault)?.spanMs ?? 0)}`,
-      ...explanationsOf(fault).map((text) => `    ${text}`),
-    )
-  }
-
-  const worst = worstByClass(report)
-  if (worst.length > 0) {
-    const rows = worst.map((one) => [
-      one.probe,
-      milliseconds(one.spanMs),
-      milliseconds(one.longestMs),
-      one.spanMs < 0.5 ? '-' : one.fault,
-    ])
-
-    lines.push(
-      '',
-      ...table(['WORST OUTAGE OF', 'SPAN', 'LONGEST', 'FAULT'], rows).trimEnd().split('\n'),
-    )
-  }
-
-  lines.push('')
   for (const verdict of ['proven', 'disproved', 'not proven'] as const) {
-    const line = domainLine(report.domains, verdict)
+    const line = describeDomains(report.domains, verdict)
     if (line) lines.push(`${verdict.padEnd(11)} ${line}`)
   }
 
   for (const line of holderLines(report.faults)) lines.push(`virtual IP  ${line}`)
+
   const { score } = report
   lines.push(
     `score       ${palette.bold(score.void ? 'none' : `${score.value} of 100`)}`,
-    ...score.because.map((why) => `            ${palette.dim(why)}`),
+    ...score.because.map((reason) => `            ${palette.dim(reason)}`),
   )
 
   if (report.comparison) {
     const rows = report.comparison.rows
-    const having = (change: string): number => rows.filter((row) => row.change === change).length
+    const countRows = (change: string): number => rows.filter((row) => row.change === change).length
     lines.push(
-      `compared    ${having('better')} better, ${having('worse')} worse, ${having('same')} the same against ${report.comparison.against}`,
+      `compared    ${countRows('better')} better, ${countRows('worse')} worse, ${countRows('same')} the same against ${report.comparison.against}`,
     )
   }
 

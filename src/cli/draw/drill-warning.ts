@@ -9,64 +9,73 @@ import { table } from '../output/table.js'
 
 type Step = DrillPlan['steps'][number]
 
-const outageOf = ({ spec, planned: { predicted } }: Step): string => {
+const describeOutage = ({ spec, planned: { predicted } }: Step): string => {
   if (spec.victim === 'nothing' || predicted.worstMs === 0) return 'none'
   return predicted.worstMs === null
     ? 'until the revert'
     : `up to ${milliseconds(predicted.worstMs)}`
 }
 
-/** Everything that a drill creates for its duration. */
-const temporaryOf = (steps: readonly Step[]): string[] => [
-  'in Kubernetes: a namespace quorate-drill-*, with ConfigMaps, a ReplicaSet without replicas, and pods that no node accepts',
-  'on control planes: a lock in /run/quorate',
-  ...(steps.some(({ spec }) => spec.mechanism.kind === 'script')
-    ? [
-        `on the host of a fault: ${faultsDir}, and the units ${unitPrefix}*.timer and quorate-undo.service, which revert it without quorate`,
-      ]
-    : []),
-  ...(steps.some(({ spec }) => spec.tools?.includes('nft'))
-    ? [`on the host of a network fault: nftables tables ${tablePrefix}*`]
-    : []),
-  ...(steps.some(({ spec }) => spec.id === 'overload-lists')
-    ? ['on control planes: units quorate-lists-*']
-    : []),
-  ...(steps.some(({ spec }) => spec.id.startsWith('etcd-disk-'))
-    ? ['on the host of a disk fault: a loop device and its image']
-    : []),
-]
+/** Lists everything that a drill creates for its duration. */
+const listTemporaryResources = (steps: readonly Step[]): string[] => {
+  const resources = [
+    'in Kubernetes: a namespace quorate-drill-*, with ConfigMaps, a ReplicaSet without replicas, and pods that no node accepts',
+    'on control planes: a lock in /run/quorate',
+  ]
 
-/** What a drill does to existing hosts and their users, before it is confirmed. */
+  if (steps.some(({ spec }) => spec.mechanism.kind === 'script')) {
+    resources.push(
+      `on the host of a fault: ${faultsDir}, and the units ${unitPrefix}*.timer and quorate-undo.service, which revert it without quorate`,
+    )
+  }
+  if (steps.some(({ spec }) => spec.tools?.includes('nft'))) {
+    resources.push(`on the host of a network fault: nftables tables ${tablePrefix}*`)
+  }
+  if (steps.some(({ spec }) => spec.id === 'overload-lists')) {
+    resources.push('on control planes: units quorate-lists-*')
+  }
+  if (steps.some(({ spec }) => spec.id.startsWith('etcd-disk-'))) {
+    resources.push('on the host of a disk fault: a loop device and its image')
+  }
+
+  return resources
+}
+
+/** Describes what a drill will do to existing hosts and their users, before the user confirms. */
 export const drillWarning = (cluster: Cluster, { steps, leftOut, risks }: DrillPlan): string[] => {
-  const once = [...new Map(steps.map((step) => [step.spec.id, step])).values()]
-  const met = new Set(
-    once.flatMap(({ spec }) => candidatesOf(spec, cluster).map(({ name }) => name)),
+  const distinctSteps = [...new Map(steps.map((step) => [step.spec.id, step])).values()]
+  const possibleVictims = new Set(
+    distinctSteps.flatMap(({ spec }) => candidatesOf(spec, cluster).map(({ name }) => name)),
   )
-  const machines = cluster.machines.flatMap(({ name, address }) =>
-    met.has(name) ? [`${name} ${address}`] : [],
-  )
+  const machines = cluster.machines
+    .filter(({ name }) => possibleVictims.has(name))
+    .map(({ name, address }) => `${name} ${address}`)
 
-  const rows = once.map((step) => {
+  const rows = distinctSteps.map((step) => {
     const { spec, planned } = step
     return [
       spec.id,
       spec.victim,
       milliseconds(longestHoldMs(spec.holdMs, planned.predicted)),
-      outageOf(step),
+      describeOutage(step),
     ]
   })
 
-  const lasting = once.filter(
+  const unboundedSteps = distinctSteps.filter(
     ({ spec, planned }) => spec.victim !== 'nothing' && planned.predicted.worstMs === null,
   )
-  const named = lasting.map(({ spec }) => `${spec.id} (${Math.round(spec.holdMs / 1000)} s)`)
+  const unboundedFaults = unboundedSteps.map(
+    ({ spec }) => `${spec.id} (${Math.round(spec.holdMs / 1000)} s)`,
+  )
 
   return [
     machines.length > 0
       ? `This drill injects faults on these hosts: ${machines.join(', ')}`
       : 'This drill injects no fault on any host.',
-    ...(named.length > 0
-      ? [`Expect an outage for users until these faults are reverted: ${named.join(', ')}`]
+    ...(unboundedFaults.length > 0
+      ? [
+          `Expect an outage for users until these faults are reverted: ${unboundedFaults.join(', ')}`,
+        ]
       : []),
     '',
     ...table(['FAULT', 'TARGET', 'ACTIVE FOR UP TO', 'OUTAGE OF THE API'], rows)
@@ -80,7 +89,7 @@ export const drillWarning = (cluster: Cluster, { steps, leftOut, risks }: DrillP
       ? ['Left out:', ...leftOutLines(leftOut).map((line) => `  ${line}`), '']
       : []),
     'It creates the following, and removes it afterwards. If it is killed, quorate heal removes it.',
-    ...temporaryOf(once).map((line) => `  ${line}`),
+    ...listTemporaryResources(distinctSteps).map((line) => `  ${line}`),
     '',
   ]
 }

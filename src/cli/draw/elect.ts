@@ -1,13 +1,13 @@
 import type { ElectEvent } from '../../elect/event.js'
 
-const why: Record<Extract<ElectEvent, { type: 'ending' }>['why'], string> = {
+const stopReasons: Record<Extract<ElectEvent, { type: 'ending' }>['why'], string> = {
   asked: 'stopping',
   deadline: 'the lease was not renewed in time',
   alone: 'quorate elect has stopped',
   leftover: 'its main process has exited',
 }
 
-/** One event of an election as a line of text without a newline. */
+/** Formats an election event as a line of text without a newline. */
 export const electLine = (event: ElectEvent): string => {
   switch (event.type) {
     case 'standing-by':
@@ -15,7 +15,7 @@ export const electLine = (event: ElectEvent): string => {
         ? `standing by: ${event.holder.identity} is active${event.holder.token ? ` (token ${event.holder.token})` : ''}`
         : 'no machine is active'
     case 'unreachable':
-      return `no answer from ${event.endpoint}: ${event.reason}`
+      return `no response from ${event.endpoint}: ${event.reason}`
     case 'elected':
       return `elected, token ${event.token}, lease ${event.ttlMs / 1000} s`
     case 'started':
@@ -25,11 +25,11 @@ export const electLine = (event: ElectEvent): string => {
         ? `could not renew at ${event.endpoint}: ${event.reason}; ${(event.leftMs / 1000).toFixed(1)} s left`
         : `could not renew at ${event.endpoint}: ${event.reason}`
     case 'ending':
-      return `${event.signal} to COMMAND: ${why[event.why]}`
+      return `${event.signal} to COMMAND: ${stopReasons[event.why]}`
     case 'ended':
       return event.signal
-        ? `COMMAND ended by ${event.signal}`
-        : `COMMAND ended with status ${event.code ?? 'unknown'}`
+        ? `COMMAND terminated by ${event.signal}`
+        : `COMMAND exited with status ${event.code ?? 'unknown'}`
     case 'lost':
       return event.reason === 'taken'
         ? 'another machine has taken the lock'

@@ -8,9 +8,9 @@ const statusNames: Readonly<Record<HostResult['status'], string>> = {
   member: 'InCluster',
 }
 
-const gib = (bytes: number): string => `${(bytes / 1024 ** 3).toFixed(1)}Gi`
+const formatGibibytes = (bytes: number): string => `${(bytes / 1024 ** 3).toFixed(1)}Gi`
 
-/** A table with one row for each host. */
+/** Renders the table of `quorate preflight`, with one row for each host. */
 export const hostTable = (hosts: readonly HostResult[]): string =>
   table(
     ['MACHINE', 'ADDRESS', 'STATUS', 'SYSTEM', 'KERNEL', 'CPUS', 'MEMORY', 'DISK', 'LATENCY'],
@@ -21,8 +21,8 @@ export const hostTable = (hosts: readonly HostResult[]): string =>
       facts && `${facts.os.id} ${facts.os.version}`,
       facts?.kernel,
       facts && String(facts.cpus),
-      facts && gib(facts.memoryBytes),
-      facts && gib(facts.diskFreeBytes),
+      facts && formatGibibytes(facts.memoryBytes),
+      facts && formatGibibytes(facts.diskFreeBytes),
       facts?.diskLatencyMs === undefined ? undefined : `${facts.diskLatencyMs.toFixed(1)}ms`,
     ]),
   )

@@ -4,6 +4,7 @@ import type { Observed } from '../../model/observed.js'
 
 export type Level = 'plain' | 'good' | 'warn' | 'bad' | 'unknown'
 
+/** The health of a machine or of the API endpoint, as the topology diagram shows it. */
 export interface Mark {
   level: Level
   /** Short texts, at most about 22 characters each. */
@@ -15,8 +16,9 @@ export interface Marks {
   endpoint: Mark
 }
 
-const order: readonly Level[] = ['plain', 'good', 'unknown', 'warn', 'bad']
-const worse = (a: Level, b: Level): Level => (order.indexOf(a) >= order.indexOf(b) ? a : b)
+const severityOrder: readonly Level[] = ['plain', 'good', 'unknown', 'warn', 'bad']
+const pickWorse = (a: Level, b: Level): Level =>
+  severityOrder.indexOf(a) >= severityOrder.indexOf(b) ? a : b
 
 /** Marks for a cluster without observations. */
 export const plainMarks = (cluster: Cluster): Marks => ({
@@ -26,106 +28,111 @@ export const plainMarks = (cluster: Cluster): Marks => ({
   endpoint: { level: 'plain', notes: [] },
 })
 
-const evaluate = (
+/** Adds notes to a machine's mark, and raises its level if the new one is worse. */
+type Report = (level: Level, ...notes: string[]) => void
+
+const evaluateBalancer = (name: string, observed: Observed, report: Report): void => {
+  const balancer = observed.balancers.find(({ machine }) => machine === name)
+  if (!balancer) {
+    report('unknown')
+  } else if (!balancer.running) {
+    report('bad', 'proxy stopped')
+  } else {
+    // The same server appears in several backends.
+    const downBackends = balancer.backends.filter(({ status }) => status.startsWith('DOWN'))
+    const downServers = [...new Set(downBackends.map(({ server }) => server))]
+
+    if (downServers.length > 2) report('warn', `sees ${downServers.length} servers down`)
+    else if (downServers.length > 0) report('warn', `sees ${downServers.join(', ')} down`)
+  }
+
+  if (balancer?.vote?.quorate === false) {
+    report('bad', 'not in the quorum')
+  } else if (balancer?.running && (balancer.standby ?? 'ready') !== 'ready') {
+    report('warn', 'cannot take over')
+  }
+
+  if (observed.virtualIpHolders.includes(name)) report('good', 'has the virtual IP')
+}
+
+const evaluateEtcdMember = (
+  name: string,
+  observed: Observed,
+  leader: string | undefined,
+  report: Report,
+) => {
+  const member = observed.etcd.find(({ machine }) => machine === name)
+  if (!member) return report('unknown')
+  if (!member.reachable) return report('bad', 'etcd not responding')
+
+  if (member.isLearner) report('warn', 'etcd learner')
+  if (member.alarms && member.alarms.length > 0) {
+    report('bad', `etcd alarm ${member.alarms[0]?.alarm ?? ''}`.trim())
+  }
+  if (leader !== undefined && member.memberId === leader) report('good', 'etcd leader')
+}
+
+const evaluateApiServer = (name: string, observed: Observed, report: Report): void => {
+  const server = observed.apiServers.find(({ machine }) => machine === name)
+  if (!server) report('unknown')
+  else if (!server.ready) report('bad', 'API server not ready')
+}
+
+const evaluateNode = (name: string, observed: Observed, report: Report) => {
+  if (observed.nodes.length === 0) return report('unknown')
+
+  const node = observed.nodes.find((candidate) => candidate.name === name)
+  if (!node) return report('bad', 'not a node yet')
+
+  if (!node.ready) report('bad', 'node not ready')
+  if (node.unschedulable) report('warn', 'cordoned')
+}
+
+const evaluateMachine = (
   cluster: Cluster,
-  machine: MachineSpec,
-  seen: Observed,
+  { name, roles }: MachineSpec,
+  observed: Observed,
   leader: string | undefined,
 ): Mark => {
   const mark: Mark = { level: 'good', notes: [] }
-
-  const say = (level: Level, ...notes: string[]) => {
-    mark.level = worse(mark.level, level)
+  const report: Report = (level, ...notes) => {
+    mark.level = pickWorse(mark.level, level)
     mark.notes.push(...notes)
   }
 
-  const facts = seen.machines.find((candidate) => candidate.machine === machine.name)
+  const facts = observed.machines.find(({ machine }) => machine === name)
   if (!facts) {
-    say('unknown', ...(hasLogin(cluster, machine.name) ? [] : ['no login']))
+    report('unknown', ...(hasLogin(cluster, name) ? [] : ['no login']))
   } else if (!facts.reachable) {
-    say('bad', 'unreachable')
+    report('bad', 'unreachable')
     return mark
   }
 
-  if (machine.roles.includes('balancer')) {
-    const balancer = seen.balancers.find((candidate) => candidate.machine === machine.name)
-    if (!balancer) {
-      say('unknown')
-    } else if (!balancer.running) {
-      say('bad', 'proxy stopped')
-    } else {
-      // A server is in several backends.
-      const down = [
-        ...new Set(
-          balancer.backends
-            .filter((backend) => backend.status.startsWith('DOWN'))
-            .map((backend) => backend.server),
-        ),
-      ]
-
-      if (down.length > 0) {
-        say(
-          'warn',
-          down.length > 2 ? `sees ${down.length} servers down` : `sees ${down.join(', ')} down`,
-        )
-      }
-    }
-
-    if (balancer?.vote?.quorate === false) {
-      say('bad', 'not in the quorum')
-    } else if (balancer?.running && (balancer.standby ?? 'ready') !== 'ready') {
-      say('warn', 'cannot take over')
-    }
-
-    if (seen.virtualIpHolders.includes(machine.name)) say('good', 'has the virtual IP')
-  }
-
-  if (machine.roles.includes('etcd')) evaluateMember(machine, seen, leader, say)
-  if (machine.roles.includes('control-plane')) {
-    const server = seen.apiServers.find((candidate) => candidate.machine === machine.name)
-    if (!server) say('unknown')
-    else if (!server.ready) say('bad', 'API server not ready')
-  }
-
-  if (machine.roles.includes('control-plane') || machine.roles.includes('worker')) {
-    const node = seen.nodes.find((candidate) => candidate.name === machine.name)
-    if (!node) {
-      say(
-        seen.nodes.length > 0 ? 'bad' : 'unknown',
-        ...(seen.nodes.length > 0 ? ['not a node yet'] : []),
-      )
-    } else {
-      if (!node.ready) say('bad', 'node not ready')
-      if (node.unschedulable) say('warn', 'cordoned')
-    }
+  if (roles.includes('balancer')) evaluateBalancer(name, observed, report)
+  if (roles.includes('etcd')) evaluateEtcdMember(name, observed, leader, report)
+  if (roles.includes('control-plane')) evaluateApiServer(name, observed, report)
+  if (roles.includes('control-plane') || roles.includes('worker')) {
+    evaluateNode(name, observed, report)
   }
 
   return mark
 }
 
-const evaluateMember = (
-  machine: MachineSpec,
-  seen: Observed,
-  leader: string | undefined,
-  say: (level: Level, ...notes: string[]) => void,
-) => {
-  const member = seen.etcd.find((one) => one.machine === machine.name)
-  if (!member) return say('unknown')
-  if (!member.reachable) return say('bad', 'etcd not responding')
+const evaluateEndpoint = ({ endpoint }: Observed): Mark => {
+  if (!endpoint) return { level: 'unknown', notes: ['not checked'] }
+  if (!endpoint.ready) return { level: 'bad', notes: ['does not respond'] }
 
-  if (member.isLearner) say('warn', 'etcd learner')
-  if (member.alarms && member.alarms.length > 0) {
-    say('bad', `etcd alarm ${member.alarms[0]?.alarm ?? ''}`.trim())
-  }
-  if (leader !== undefined && member.memberId === leader) say('good', 'etcd leader')
+  const latency = endpoint.latencyMs === undefined ? '' : ` in ${Math.round(endpoint.latencyMs)} ms`
+  return { level: 'good', notes: [`responds${latency}`] }
 }
 
-/** The leader that most members report. */
-const leaderOf = (seen: Observed): string | undefined => {
+/** Returns the ID of the etcd leader that most members report. */
+const findEtcdLeader = (observed: Observed): string | undefined => {
   const votes = new Map<string, number>()
-  for (const member of seen.etcd) {
+  for (const member of observed.etcd) {
     if (member.leaderId) votes.set(member.leaderId, (votes.get(member.leaderId) ?? 0) + 1)
   }
+
   return [...votes.entries()].sort((a, b) => b[1] - a[1])[0]?.[0]
 }
 
@@ -133,23 +140,16 @@ const leaderOf = (seen: Observed): string | undefined => {
  * Converts observations to marks for each machine and the endpoint. What could not be observed is
  * `unknown`, never `good`.
  */
-export const marksOf = (cluster: Cluster, seen: Observed): Marks => {
-  const leader = leaderOf(seen)
-  const endpoint: Mark = !seen.endpoint
-    ? { level: 'unknown', notes: ['not checked'] }
-    : seen.endpoint.ready
-      ? {
-          level: 'good',
-          notes:
-            seen.endpoint.latencyMs === undefined
-              ? ['answers']
-              : [`answers in ${Math.round(seen.endpoint.latencyMs)} ms`],
-        }
-      : { level: 'bad', notes: ['does not answer'] }
+export const marksOf = (cluster: Cluster, observed: Observed): Marks => {
+  const leader = findEtcdLeader(observed)
+  const endpoint = evaluateEndpoint(observed)
 
   return {
     machines: new Map(
-      cluster.machines.map((machine) => [machine.name, evaluate(cluster, machine, seen, leader)]),
+      cluster.machines.map((machine) => [
+        machine.name,
+        evaluateMachine(cluster, machine, observed, leader),
+      ]),
     ),
     endpoint,
   }

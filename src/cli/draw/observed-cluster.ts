@@ -5,9 +5,13 @@ import type { ObservedCluster } from '../../operate/commands/observe.js'
 import { userEndpointUrl } from '../../render/endpoint.js'
 
 /**
- * The result of `quorate adopt --observe`. `login`: the flags with which the hosts were reached.
+ * Renders the result of `quorate adopt --observe`. `loginFlags` are the flags with which the hosts
+ * were reached.
  */
-export const observedText = ({ cluster, unexamined }: ObservedCluster, login: string): string => {
+export const observedText = (
+  { cluster, unexamined }: ObservedCluster,
+  loginFlags: string,
+): string => {
   const { name, machines, kubernetesVersion, observed } = cluster
   const rows = [
     ['MACHINE', 'ADDRESS', 'ROLES'],
@@ -18,28 +22,28 @@ export const observedText = ({ cluster, unexamined }: ObservedCluster, login: st
     ]),
   ]
 
-  const width = (column: number): number =>
+  const columnWidth = (column: number): number =>
     Math.max(...rows.map((row) => row[column]?.length ?? 0)) + 2
 
   const errors = observed.findings.filter(({ severity }) => severity === 'error').length
-  const found = `doctor finds ${plural(errors, 'error')} and ${plural(observed.findings.length - errors, 'warning')}.`
-  const behind = hasVirtualIp(cluster) ? ` (${cluster.balancer.replace('-', ' and ')})` : ''
+  const doctorSummary = `doctor finds ${plural(errors, 'error')} and ${plural(observed.findings.length - errors, 'warning')}.`
+  const balancerNote = hasVirtualIp(cluster) ? ` (${cluster.balancer.replace('-', ' and ')})` : ''
 
   return [
     ...rows.map(
       ([machine = '', address = '', roles]) =>
-        `${machine.padEnd(width(0))}${address.padEnd(width(1))}${roles}`,
+        `${machine.padEnd(columnWidth(0))}${address.padEnd(columnWidth(1))}${roles}`,
     ),
     '',
     ...(unexamined.length > 0
       ? ['Not examined', ...unexamined.map(({ what, reason }) => `  ${what}: ${reason}`), '']
       : []),
-    `This computer observes ${name} now: Kubernetes ${kubernetesVersion} at ${userEndpointUrl(cluster)}${behind}.`,
-    `Nothing was changed on the cluster. ${found}`,
+    `This computer observes ${name} now: Kubernetes ${kubernetesVersion} at ${userEndpointUrl(cluster)}${balancerNote}.`,
+    `Nothing was changed on the cluster. ${doctorSummary}`,
     '',
     'Next',
     ...(observed.findings.length > 0
-      ? [`  quorate doctor --ssh ${observed.named.join(' ')}${login}`]
+      ? [`  quorate doctor --ssh ${observed.named.join(' ')}${loginFlags}`]
       : []),
     ...['check', 'backup create', 'drill'].map((command) => `  quorate ${command} ${name}`),
   ]

@@ -6,7 +6,7 @@ import { problemLines } from '../problems.js'
 import { differenceLines, editLines, lossLines, namesText } from './differences.js'
 import type { Style } from './topology.js'
 
-const partNames = {
+const componentNames = {
   entry: 'balancer',
   etcd: 'etcd',
   'api-server': 'API server',
@@ -14,82 +14,79 @@ const partNames = {
   pods: 'pods',
 } as const
 
-/** The interrupted functions of a machine that serves users now; otherwise the risk of the step. */
-const riskOf = ({ risk, interrupts = [] }: PlannedStep): string =>
-  interrupts.length > 0
-    ? `restarts ${interrupts.map((part) => partNames[part]).join(' and ')}`
-    : risk === 'none'
-      ? ''
-      : risk
+/** Names the live components that a step restarts, or else its risk level. Empty without a risk. */
+const describeRisk = ({ risk, interrupts = [] }: PlannedStep): string => {
+  if (interrupts.length > 0) {
+    return `restarts ${interrupts.map((component) => componentNames[component]).join(' and ')}`
+  }
 
-const costOf = ({ lowMs, highMs, because }: Batch['outage']): string => {
-  if (highMs === 0) return 'no interruption expected'
-  if (highMs === null) return `the API is interrupted: ${because}`
-  return `new connections may wait or fail for ${lowMs > 0 ? `${duration(lowMs)} to ` : 'up to '}${duration(highMs)}`
+  return risk === 'none' ? '' : risk
 }
 
-/**
- * Order in which machines that serve users are changed, with the predicted outage of each batch.
- */
+const describeOutage = ({ lowMs, highMs, because }: Batch['outage']): string => {
+  if (highMs === 0) return 'no interruption expected'
+  if (highMs === null) return `the API is interrupted: ${because}`
+
+  const from = lowMs > 0 ? `${duration(lowMs)} to` : 'up to'
+  return `new connections may wait or fail for ${from} ${duration(highMs)}`
+}
+
+/** Renders the order in which live machines are changed, with each batch's predicted outage. */
 export const batchLines = (batches: readonly Batch[], { palette }: Style): string[] => {
   if (batches.length === 0) return []
 
   const names = batches.map(({ machines }) => namesText(machines))
-  const wide = Math.max(...names.map((name) => name.length))
+  const width = Math.max(...names.map((name) => name.length))
   return [
     '',
     palette.bold('Order of the change, each when the cluster serves again'),
     ...batches.map(
       (batch, i) =>
-        `  ${i + 1}. ${(names[i] ?? '').padEnd(wide)}  ${palette.dim(costOf(batch.outage))}`,
+        `  ${i + 1}. ${(names[i] ?? '').padEnd(width)}  ${palette.dim(describeOutage(batch.outage))}`,
     ),
   ]
 }
 
-/** Steps that were not done before. Progress also counts those that were. */
+/**
+ * Counts the steps that had work to do. The progress view also counts those that were already done.
+ */
 export const neededText = (changed: number): string =>
   changed === 1 ? '1 step was needed' : `${changed} steps were needed`
 
 /**
- * Nobody should upgrade a cluster by accident, for example with a new file for an older cluster.
+ * Warns about a version change, so that nobody upgrades by accident, for example by applying a new
+ * file to an older cluster.
  */
-const versionLines = ({ cluster, version }: Plan, { palette }: Style): string[] =>
-  version
-    ? [
-        palette.yellow(
-          palette.bold(
-            `This changes the version of Kubernetes on all machines: ${version.from} becomes ${version.to}`,
-          ),
-        ),
-        palette.dim(
-          `To keep the version of ${cluster}, write kubernetesVersion: ${version.from} into the file.`,
-        ),
-        '',
-      ]
-    : []
+const renderVersionWarning = ({ cluster, version }: Plan, { palette }: Style): string[] => {
+  if (!version) return []
+
+  const warning = `This changes the Kubernetes version on all machines: ${version.from} becomes ${version.to}`
+  const hint = `To keep the version of ${cluster}, write kubernetesVersion: ${version.from} into the file.`
+  return [palette.yellow(palette.bold(warning)), palette.dim(hint), '']
+}
 
 /**
- * A plan as text, stage by stage. The same step on several machines is one line, so that 500
+ * Renders a plan stage by stage. The same step on several machines takes one line, so that 500
  * machines fit on a page.
  */
 export const planLines = (plan: Plan, style: Style): string[] => {
-  const top = versionLines(plan, style)
-  const end = consequenceLines(plan, style)
+  const header = renderVersionWarning(plan, style)
+  const footer = consequenceLines(plan, style)
   const rounds = roundsIn(plan)
-  if (rounds.length === 1) return [...top, ...partLines(plan, style), ...end]
+  if (rounds.length === 1) return [...header, ...renderRound(plan, style), ...footer]
 
-  const title = ({ aim = 'the file is applied' }: Plan, i: number): string[] =>
+  const renderTitle = ({ aim = 'the file is applied' }: Plan, i: number): string[] =>
     i === 0 ? [style.palette.bold(`First, ${aim}`)] : ['', style.palette.bold(`Then, ${aim}`)]
 
   return [
-    ...top,
-    ...rounds.flatMap((round, i) => [...title(round, i), ...partLines(round, style)]),
-    ...end,
+    ...header,
+    ...rounds.flatMap((round, i) => [...renderTitle(round, i), ...renderRound(round, style)]),
+    ...footer,
   ]
 }
 
 /**
- * What a person changed, what applications lose, which workers are left out, and why the change
+ * Renders manual edits, what applications lose, which workers are left out, and why the change
  * would be refused.
  */
 export const consequenceLines = (plan: Plan, style: Style): string[] => {
@@ -108,7 +105,34 @@ export const consequenceLines = (plan: Plan, style: Style): string[] => {
   ]
 }
 
-const partLines = (plan: Plan, style: Style): string[] => {
+/** Groups the steps that would look the same but for their machine. */
+const groupSteps = (steps: readonly PlannedStep[]): PlannedStep[][] => {
+  const groups = new Map<string, PlannedStep[]>()
+  for (const step of steps) {
+    const key = [step.title, step.state, step.reason ?? '', describeRisk(step)].join('\n')
+    groups.set(key, [...(groups.get(key) ?? []), step])
+  }
+
+  return [...groups.values()]
+}
+
+const renderStepGroup = (steps: readonly PlannedStep[], { palette, glyphs }: Style): string[] => {
+  const [first] = steps
+  if (!first) return []
+
+  const machines = namesText(steps.flatMap((step) => step.machine ?? []))
+  const sign = first.state === 'blocked' ? palette.red(glyphs.bad) : palette.cyan('+')
+  const risk = describeRisk(first) === '' ? '' : palette.yellow(`  [${describeRisk(first)}]`)
+  const reason = first.reason ? palette.dim(`  (${first.reason})`) : ''
+  const problem = first.problem ? problemLines(first.problem, palette, () => undefined) : []
+
+  return [
+    `  ${sign} ${first.title}${machines ? `: ${machines}` : ''}${risk}${reason}`,
+    ...problem.map((line) => `    ${line}`),
+  ]
+}
+
+const renderRound = (plan: Plan, style: Style): string[] => {
   const { palette, glyphs } = style
   const steps = plan.steps.filter((step) => !step.id.startsWith('gate/'))
   const count = (state: PlannedStep['state']) => steps.filter((step) => step.state === state).length
@@ -122,37 +146,17 @@ const partLines = (plan: Plan, style: Style): string[] => {
   ]
 
   for (const stage of plan.stages) {
-    const open = steps.filter((step) => step.stage === stage.id && step.state !== 'done')
-    if (open.length === 0) continue
-
-    const groups = new Map<string, PlannedStep[]>()
-    for (const step of open) {
-      const key = [step.title, step.state, step.reason ?? '', riskOf(step)].join('\n')
-      groups.set(key, [...(groups.get(key) ?? []), step])
-    }
+    const pendingSteps = steps.filter((step) => step.stage === stage.id && step.state !== 'done')
+    if (pendingSteps.length === 0) continue
 
     lines.push('', palette.bold(stage.title))
-    for (const steps of groups.values()) {
-      const first = steps[0]
-      if (!first) continue
-
-      const where = namesText(steps.flatMap((step) => step.machine ?? []))
-      const sign = first.state === 'blocked' ? palette.red(glyphs.bad) : palette.cyan('+')
-      const risk = riskOf(first) === '' ? '' : palette.yellow(`  [${riskOf(first)}]`)
-      const reason = first.reason ? palette.dim(`  (${first.reason})`) : ''
-      lines.push(`  ${sign} ${first.title}${where ? `: ${where}` : ''}${risk}${reason}`)
-      if (first.problem) {
-        lines.push(
-          ...problemLines(first.problem, palette, () => undefined).map((line) => `    ${line}`),
-        )
-      }
-    }
+    for (const group of groupSteps(pendingSteps)) lines.push(...renderStepGroup(group, style))
   }
 
   return [...lines, ...differenceLines(steps, style), ...batchLines(plan.batches, style)]
 }
 
-/** Every step in a row of its own. */
+/** Renders `plan -o wide`: one row for each step. */
 export const planTable = (plan: Plan, style: Style): string => {
   const rows = allSteps(plan).map((step) => [
     step.id,
@@ -163,7 +167,7 @@ export const planTable = (plan: Plan, style: Style): string => {
   ])
 
   return [
-    ...versionLines(plan, style),
+    ...renderVersionWarning(plan, style),
     table(['STEP', 'STATE', 'MACHINE', 'RISK', 'REASON'], rows),
   ].join('\n')
 }

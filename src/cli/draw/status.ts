@@ -16,8 +16,11 @@ export interface Look {
   setAside?: Omit<SetAsideList, 'cluster'>
 }
 
-/** Kubernetes does not replace the pods of a StatefulSet on a node that does not report. */
-const fenceLines = ({ cluster, observed }: Look): string[] =>
+/**
+ * Suggests fencing, because Kubernetes does not replace StatefulSet pods on a node that has stopped
+ * reporting.
+ */
+const renderFenceHints = ({ cluster, observed }: Look): string[] =>
   observed.nodes
     .filter(
       ({ name, ready, reason, fenced }) =>
@@ -31,33 +34,36 @@ const fenceLines = ({ cluster, observed }: Look): string[] =>
         `  ${name} does not report. If stateful pods wait for it and it is dead, release them: quorate machine fence ${name}`,
     )
 
-/** The originals of a host do not count, because they stay until `leave`. */
-const setAsideLines = ({ setAside }: Look): string[] => {
+/** A host's original files do not count, because they stay until `leave`. */
+const renderSetAside = ({ setAside }: Look): string[] => {
   const items = setAside?.items.filter(({ kind }) => kind !== 'original') ?? []
   const unknown = setAside?.unknown.map(({ machine }) => machine) ?? []
   const machines = listed([...new Set(items.map(({ machine }) => machine))])
   const sizeBytes = items.reduce((sum, item) => sum + item.sizeBytes, 0)
   const size = sizeBytes < 2 ** 20 ? 'less than 1 MiB' : bytes(sizeBytes)
 
-  return [
-    ...(items.length > 0
-      ? [
-          `  Set aside on ${machines}: ${plural(items.length, 'item')}, ${size}. To see them: quorate set-aside list`,
-        ]
-      : []),
-    ...(unknown.length > 0
-      ? [
-          `  Could not see what is set aside on ${listed(unknown)}. To ask again: quorate set-aside list`,
-        ]
-      : []),
-  ]
+  const lines: string[] = []
+  if (items.length > 0) {
+    lines.push(
+      `  Set aside on ${machines}: ${plural(items.length, 'item')}, ${size}. To see them: quorate set-aside list`,
+    )
+  }
+  if (unknown.length > 0) {
+    lines.push(
+      `  Could not see what is set aside on ${listed(unknown)}. To try again: quorate set-aside list`,
+    )
+  }
+
+  return lines
 }
 
-/** Overview of a cluster: topology and current state, then the checks, then the problems. */
-export const statusLines = (look: Look, style: Style): string[] => {
-  const { cluster, observed, checks } = look
+/** Renders `quorate status`: topology and current state, then the checks, then the problems. */
+export const statusLines = (status: Look, style: Style): string[] => {
+  const { cluster, observed, checks } = status
   const { palette } = style
-  const title = `${palette.bold(cluster.name)}  ${palette.dim(`Kubernetes ${cluster.kubernetesVersion}, ${cluster.observed ? 'only observed' : `timing ${cluster.timing}`}, seen ${observed.at}`)}`
+  const mode = cluster.observed ? 'only observed' : `timing ${cluster.timing}`
+  const details = `Kubernetes ${cluster.kubernetesVersion}, ${mode}, seen ${observed.at}`
+  const title = `${palette.bold(cluster.name)}  ${palette.dim(details)}`
   const lines = [title, '', ...drawTopology(cluster, marksOf(cluster, observed), style)]
 
   const legend = [
@@ -77,55 +83,52 @@ export const statusLines = (look: Look, style: Style): string[] => {
   }
 
   lines.push(
-    ...notApplicableLines(look.notApplicable ?? [], style),
-    ...(cluster.observed ? [] : fenceLines(look)),
+    ...notApplicableLines(status.notApplicable ?? [], style),
+    ...(cluster.observed ? [] : renderFenceHints(status)),
   )
 
   const backup = checks.find((check) => check.id === 'backup/recent' && check.verdict === 'True')
   if (backup) lines.push(`  scheduled backups: ${backup.evidence}`)
-  return [...lines, ...setAsideLines(look)]
+  return [...lines, ...renderSetAside(status)]
 }
 
-const statusWord = (mark: Mark | undefined): string =>
+const formatStatus = (mark: Mark | undefined): string =>
   ({ good: 'Ready', warn: 'Degraded', bad: 'NotReady', unknown: 'Unknown', plain: 'Unknown' })[
     mark?.level ?? 'unknown'
   ]
 
-/** One machine per row, like `kubectl get nodes`. */
+const describeEtcdRole = (observed: Observed, name: string): string => {
+  const member = observed.etcd.find(({ machine }) => machine === name)
+  if (!member?.reachable) return '<unknown>'
+  if (member.memberId !== undefined && member.memberId === member.leaderId) return 'leader'
+
+  return member.isLearner ? 'learner' : 'follower'
+}
+
+const describeApiServer = (observed: Observed, name: string): string => {
+  const server = observed.apiServers.find(({ machine }) => machine === name)
+  if (!server) return '<unknown>'
+
+  return server.ready ? 'ready' : 'not-ready'
+}
+
+/** Renders one row for each machine, like `kubectl get nodes`. */
 export const statusTable = ({ cluster, observed }: Look): string => {
   const marks = marksOf(cluster, observed)
   const rows = cluster.machines.map((machine) => {
-    const member = observed.etcd.find((one) => one.machine === machine.name)
-    const server = observed.apiServers.find((candidate) => candidate.machine === machine.name)
     const node = observed.nodes.find((candidate) => candidate.name === machine.name)
     const mark = marks.machines.get(machine.name)
 
-    const etcd = !machine.roles.includes('etcd')
-      ? undefined
-      : !member?.reachable
-        ? '<unknown>'
-        : member.memberId !== undefined && member.memberId === member.leaderId
-          ? 'leader'
-          : member.isLearner
-            ? 'learner'
-            : 'follower'
-
-    const api = machine.roles.includes('control-plane')
-      ? server
-        ? server.ready
-          ? 'ready'
-          : 'not-ready'
-        : '<unknown>'
-      : undefined
-
     return [
       machine.name,
-      statusWord(mark),
+      formatStatus(mark),
       machine.roles.join(','),
       machine.zone,
       machine.address,
-      etcd,
-      api,
+      machine.roles.includes('etcd') ? describeEtcdRole(observed, machine.name) : undefined,
+      machine.roles.includes('control-plane')
+        ? describeApiServer(observed, machine.name)
+        : undefined,
       node?.kubeletVersion,
       mark?.notes.join(', '),
     ]

@@ -8,7 +8,7 @@ import { plainMarks } from './marks.js'
 import { neededText } from './plan.js'
 import { drawTopology, type Style } from './topology.js'
 
-const gap = (row: BudgetRow): string => {
+const describeOutage = (row: BudgetRow): string => {
   if (row.highMs <= 0) return 'nothing'
   if (!Number.isFinite(row.highMs)) return 'until repaired'
   if (row.lowMs === row.highMs) return duration(row.highMs)
@@ -17,64 +17,80 @@ const gap = (row: BudgetRow): string => {
   return durationRange(row.lowMs, row.highMs)
 }
 
-/** Predicted outages from the timing profile, one failure per line. */
+/** Renders the predicted outages from the timing profile, one failure per line. */
 export const budgetLines = (rows: readonly BudgetRow[], style: Style): string[] => {
-  const left = Math.max(...rows.map((row) => widthOf(row.failure)))
-  const middle = Math.max(...rows.map((row) => widthOf(gap(row))))
-  const room = style.columns - left - middle - 8
+  const labelWidth = Math.max(...rows.map((row) => widthOf(row.failure)))
+  const timeWidth = Math.max(...rows.map((row) => widthOf(describeOutage(row))))
+  const spaceLeft = style.columns - labelWidth - timeWidth - 8
   return rows.map((row) => {
-    const because = row.because.length <= room ? `   ${style.palette.dim(row.because)}` : ''
-    return `  ${padTo(row.failure, left)}   ${padTo(gap(row), middle)}${because}`.trimEnd()
+    const reason = row.because.length <= spaceLeft ? `   ${style.palette.dim(row.because)}` : ''
+    return `  ${padTo(row.failure, labelWidth)}   ${padTo(describeOutage(row), timeWidth)}${reason}`.trimEnd()
   })
 }
 
-const stageLines = (result: ApplyResult, style: Style): string[] => {
+const renderStageTimes = (result: ApplyResult, style: Style): string[] => {
   const { palette, glyphs } = style
-  const left = Math.max(...result.stages.map((stage) => widthOf(stage.title)))
+  const labelWidth = Math.max(...result.stages.map((stage) => widthOf(stage.title)))
   const longest = Math.max(1, ...result.stages.map((stage) => stage.ms))
-  const middle = Math.max(8, ...result.stages.map((stage) => duration(stage.ms).length))
-  const wide = Math.max(8, Math.min(30, style.columns - left - middle - 8))
+  const timeWidth = Math.max(8, ...result.stages.map((stage) => duration(stage.ms).length))
+  const barWidth = Math.max(8, Math.min(30, style.columns - labelWidth - timeWidth - 8))
 
   return result.stages.map((stage) => {
-    const length = Math.max(stage.ms > 0 ? 1 : 0, Math.round((stage.ms / longest) * wide))
-    return `  ${padTo(stage.title, left)}   ${duration(stage.ms).padStart(middle)}  ${palette.cyan(glyphs.bar.full.repeat(length))}`
+    const length = Math.max(stage.ms > 0 ? 1 : 0, Math.round((stage.ms / longest) * barWidth))
+    return `  ${padTo(stage.title, labelWidth)}   ${duration(stage.ms).padStart(timeWidth)}  ${palette.cyan(glyphs.bar.full.repeat(length))}`
   })
 }
 
-/** With more changes, everything was new. */
-const fewChanges = 8
+/** More changes than this indicate a new installation, not a repair, and are not listed. */
+const maxListedChanges = 8
 
-/** After a repair: the differences from the file. */
-const changeLines = ({ changes }: ApplyResult, { palette, columns }: Style): string[] => {
-  const left = Math.max(...changes.map(({ step }) => widthOf(step)))
+/** Renders what a repair found to differ from the cluster file. */
+const renderChanges = ({ changes }: ApplyResult, { palette, columns }: Style): string[] => {
+  const labelWidth = Math.max(...changes.map(({ step }) => widthOf(step)))
   return changes.map(({ step, reason }) =>
-    cutTo(`  ${padTo(step, left)}   ${palette.dim(reason)}`, columns),
+    cutTo(`  ${padTo(step, labelWidth)}   ${palette.dim(reason)}`, columns),
   )
 }
 
-const nextLines = (result: ApplyResult, file: string | undefined, style: Style): string[] => {
-  const name = file === undefined || file === 'cluster.yaml' ? '' : ` ${file}`
+const renderNextCommands = (
+  result: ApplyResult,
+  file: string | undefined,
+  style: Style,
+): string[] => {
+  const fileArgument = file === undefined || file === 'cluster.yaml' ? '' : ` ${file}`
   const rows: [string, string][] = [
-    [`quorate kubectl${name ? ` --file${name}` : ''} get nodes`, 'use the cluster'],
-    [`quorate status -w${name}`, 'watch its state'],
+    [`quorate kubectl${fileArgument ? ` --file${fileArgument}` : ''} get nodes`, 'use the cluster'],
+    [`quorate status -w${fileArgument}`, 'watch its state'],
     [`export KUBECONFIG=${result.kubeconfigPath}`, 'for your own kubectl, helm and k9s'],
   ]
 
   if (result.place === 'lab') {
-    rows.push([`quorate down${name}`, 'delete it'])
+    rows.push([`quorate down${fileArgument}`, 'delete it'])
   } else if (!keepsPrograms(result.cluster)) {
-    rows.push([`quorate leave${name}`, 'remove it from its hosts'])
+    rows.push([`quorate leave${fileArgument}`, 'remove it from its hosts'])
   }
 
-  const left = Math.max(...rows.map(([command]) => command.length))
-  if (left > style.columns - 40) return rows.map(([command]) => `  ${command}`)
+  const labelWidth = Math.max(...rows.map(([command]) => command.length))
+  if (labelWidth > style.columns - 40) return rows.map(([command]) => `  ${command}`)
 
-  return rows.map(([command, why]) => `  ${padTo(command, left)}   ${style.palette.dim(why)}`)
+  return rows.map(
+    ([command, purpose]) => `  ${padTo(command, labelWidth)}   ${style.palette.dim(purpose)}`,
+  )
+}
+
+const describeOutcome = (result: ApplyResult, failedChecks: number): string => {
+  const { name } = result.cluster
+  const without = result.leftOut ? ` without ${result.leftOut.join(', ')}` : ''
+
+  if (result.alreadyUp) return `${name}${without} matches its file; nothing to do`
+  if (failedChecks > 0) return `${name} was built, but some checks fail`
+
+  return `${name} is up${without} in ${duration(result.ms)}`
 }
 
 /**
- * The page at the end of up and apply: topology, durations, predicted outages, checks, next
- * commands.
+ * Renders the summary at the end of `up` and `apply`: topology, durations, predicted outages,
+ * checks and next commands.
  */
 export const summaryLines = (
   result: ApplyResult,
@@ -83,31 +99,25 @@ export const summaryLines = (
 ): string[] => {
   const { palette, glyphs } = style
   const { cluster } = result
-  const broken = result.checks.filter((check) => check.verdict !== 'True').length
-  const sign = broken > 0 ? palette.red(glyphs.bad) : palette.green(glyphs.good)
-  const without = result.leftOut ? ` without ${result.leftOut.join(', ')}` : ''
+  const failedChecks = result.checks.filter((check) => check.verdict !== 'True').length
+  const sign = failedChecks > 0 ? palette.red(glyphs.bad) : palette.green(glyphs.good)
+  const headline = describeOutcome(result, failedChecks)
 
-  const what = result.alreadyUp
-    ? `${cluster.name}${without} matches its file; nothing to do`
-    : broken > 0
-      ? `${cluster.name} was built, but some checks fail`
-      : `${cluster.name} is up${without} in ${duration(result.ms)}`
-
-  const facts = [
-    ...(result.alreadyUp || broken > 0 ? [duration(result.ms)] : []),
+  const details = [
+    ...(result.alreadyUp || failedChecks > 0 ? [duration(result.ms)] : []),
     `Kubernetes ${cluster.kubernetesVersion}`,
   ]
-  if (result.changed > 0) facts.push(neededText(result.changed))
+  if (result.changed > 0) details.push(neededText(result.changed))
 
-  const lines = [`${sign} ${palette.bold(what)}  ${palette.dim(facts.join(', '))}`]
-  if (result.changes.length > 0 && result.changes.length <= fewChanges) {
-    lines.push('', palette.bold('What was missing'), ...changeLines(result, style))
+  const lines = [`${sign} ${palette.bold(headline)}  ${palette.dim(details.join(', '))}`]
+  if (result.changes.length > 0 && result.changes.length <= maxListedChanges) {
+    lines.push('', palette.bold('What was missing'), ...renderChanges(result, style))
   }
-  if (!result.alreadyUp || broken > 0) {
+  if (!result.alreadyUp || failedChecks > 0) {
     lines.push('', ...drawTopology(cluster, plainMarks(cluster), style))
   }
   if (!result.alreadyUp && result.stages.length > 0) {
-    lines.push('', palette.bold('Where the time went'), ...stageLines(result, style))
+    lines.push('', palette.bold('Where the time went'), ...renderStageTimes(result, style))
   }
 
   if (!result.alreadyUp && result.budget.length > 0) {
@@ -127,6 +137,6 @@ export const summaryLines = (
     )
   }
 
-  lines.push('', palette.bold('Next'), ...nextLines(result, file, style))
+  lines.push('', palette.bold('Next'), ...renderNextCommands(result, file, style))
   return lines
 }

@@ -1,19 +1,21 @@
 import { pasteable } from '../../machine/process.js'
 import { type Cluster, controlPlanes } from '../../model/cluster.js'
 
-/** The result of `quorate adopt` on a cluster of kubeadm. */
+/** Renders the result of `quorate adopt` on a kubeadm cluster. */
 export const takeoverText = (cluster: Cluster, file: string, notes: readonly string[]): string => {
   const { name, kubernetesVersion, machines } = cluster
-  const single =
+  const singleControlPlaneNote =
     'It has one control plane. To get three, add machines and a virtual IP to the file; the comment at its endpoint says how.'
-  const more = [
+  const allNotes = [
     ...notes,
-    ...(controlPlanes(cluster).length === 1 && cluster.balancer === 'node-local' ? [single] : []),
+    ...(controlPlanes(cluster).length === 1 && cluster.balancer === 'node-local'
+      ? [singleControlPlaneNote]
+      : []),
   ]
 
   return [
     `Wrote ${file} for ${name}: Kubernetes ${kubernetesVersion} on ${machines.map((machine) => machine.name).join(', ')}. Nothing was changed on the cluster.`,
-    ...(more.length > 0 ? ['', ...more] : []),
+    ...(allNotes.length > 0 ? ['', ...allNotes] : []),
     '',
     'Next',
     `  quorate plan ${pasteable([file])}`,

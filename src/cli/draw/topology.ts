@@ -14,23 +14,23 @@ export interface Style {
   most?: number
 }
 
-type Kind = 'balancer' | 'control-plane' | 'etcd' | 'worker'
-const kinds: readonly Kind[] = ['balancer', 'control-plane', 'etcd', 'worker']
+type MachineKind = 'balancer' | 'control-plane' | 'etcd' | 'worker'
+const kinds: readonly MachineKind[] = ['balancer', 'control-plane', 'etcd', 'worker']
 
-const kindNames: Record<Kind, string> = {
+const kindNames: Record<MachineKind, string> = {
   balancer: 'balancers',
   'control-plane': 'control planes',
   etcd: 'etcd machines',
   worker: 'workers',
 }
 
-const kindOf = (machine: MachineSpec): Kind => {
+const getKind = (machine: MachineSpec): MachineKind => {
   if (machine.roles.includes('control-plane')) return 'control-plane'
   if (machine.roles.includes('etcd')) return 'etcd'
   return machine.roles.includes('balancer') ? 'balancer' : 'worker'
 }
 
-const roleNames: Record<Kind, string> = {
+const roleNames: Record<MachineKind, string> = {
   balancer: 'balancer',
   'control-plane': 'control plane',
   etcd: 'etcd',
@@ -49,15 +49,15 @@ export const markSign = (
     unknown: palette.dim(glyphs.unknown),
   })[level]
 
-const noteColour = (level: Level, palette: Palette) =>
-  level === 'bad' ? palette.red : level === 'warn' ? palette.yellow : palette.cyan
+const getNoteColour = (level: Level, palette: Palette) => {
+  if (level === 'bad') return palette.red
+  return level === 'warn' ? palette.yellow : palette.cyan
+}
 
-/** One machine: name and address, roles, notes. */
-const cell = (machine: MachineSpec, mark: Mark, width: number, style: Style): string[] => {
+/** Renders the cell of one machine: name and address, roles, notes. */
+const renderCell = (machine: MachineSpec, mark: Mark, width: number, style: Style): string[] => {
   const { palette } = style
-  const roles = (['balancer', 'control-plane', 'etcd', 'worker'] as const).filter((role) =>
-    machine.roles.includes(role),
-  )
+  const roles = kinds.filter((role) => machine.roles.includes(role))
   const lines = [
     `${markSign(mark.level, style)} ${palette.bold(machine.name)}  ${palette.dim(machine.address)}`,
   ]
@@ -74,38 +74,46 @@ const cell = (machine: MachineSpec, mark: Mark, width: number, style: Style): st
   }
 
   lines.push(`  ${line}`)
-  for (const note of mark.notes) lines.push(`  ${noteColour(mark.level, palette)(note)}`)
+  for (const note of mark.notes) lines.push(`  ${getNoteColour(mark.level, palette)(note)}`)
   return lines.map((text) => cutTo(text, width))
 }
 
-const countOf = (machines: readonly MachineSpec[], kind: Kind, marks: Marks): string => {
+const describeHiddenMachines = (
+  machines: readonly MachineSpec[],
+  kind: MachineKind,
+  marks: Marks,
+): string => {
   const good = machines.filter(
     (machine) => marks.machines.get(machine.name)?.level === 'good',
   ).length
-  const looked = machines.some((machine) => marks.machines.get(machine.name)?.level !== 'plain')
+  const wasObserved = machines.some(
+    (machine) => marks.machines.get(machine.name)?.level !== 'plain',
+  )
 
-  return `and ${machines.length} more ${kindNames[kind]}${looked ? `, ${good} good` : ''}`
+  return `and ${machines.length} more ${kindNames[kind]}${wasObserved ? `, ${good} good` : ''}`
 }
 
+/** One zone, with the lines of each machine's cell. */
 interface Box {
   title: string
-  cells: Map<Kind, string[][]>
+  cells: Map<MachineKind, string[][]>
 }
 
-const boxOf = (
+const buildBox = (
   title: string,
   machines: readonly MachineSpec[],
   marks: Marks,
   width: number,
   style: Style,
 ): Box => {
-  const most = style.most ?? 4
-  const cells = new Map<Kind, string[][]>()
+  const limit = style.most ?? 4
+  const cells = new Map<MachineKind, string[][]>()
   for (const kind of kinds) {
-    const all = machines.filter((machine) => kindOf(machine) === kind)
-    const shown = all.length > most + 1 ? all.slice(0, most) : all
-    const drawn = shown.map((machine) =>
-      cell(
+    const machinesOfKind = machines.filter((machine) => getKind(machine) === kind)
+    const visibleMachines =
+      machinesOfKind.length > limit + 1 ? machinesOfKind.slice(0, limit) : machinesOfKind
+    const kindCells = visibleMachines.map((machine) =>
+      renderCell(
         machine,
         marks.machines.get(machine.name) ?? { level: 'unknown', notes: [] },
         width,
@@ -113,112 +121,121 @@ const boxOf = (
       ),
     )
 
-    if (shown.length < all.length) {
-      drawn.push([cutTo(style.palette.dim(countOf(all.slice(shown.length), kind, marks)), width)])
+    if (visibleMachines.length < machinesOfKind.length) {
+      kindCells.push([
+        cutTo(
+          style.palette.dim(
+            describeHiddenMachines(machinesOfKind.slice(visibleMachines.length), kind, marks),
+          ),
+          width,
+        ),
+      ])
     }
-    cells.set(kind, drawn)
+    cells.set(kind, kindCells)
   }
 
   return { title, cells }
 }
 
 /** Draws the cells of one row side by side, all with the same height. */
-const sideBySide = (row: readonly string[][], width: number): string[] => {
-  const height = Math.max(...row.map((one) => one.length))
+const joinCells = (row: readonly string[][], width: number): string[] => {
+  const height = Math.max(...row.map((lines) => lines.length))
   return Array.from({ length: height }, (_, y) =>
-    row.map((one) => padTo(one[y] ?? '', width)).join('  '),
+    row.map((lines) => padTo(lines[y] ?? '', width)).join('  '),
   )
 }
 
-const frame = (
+const buildFrame = (
   title: string,
-  inner: number,
+  innerWidth: number,
   style: Style,
 ): { top: string; bottom: string; side: string } => {
   const { line } = style.glyphs
   const { dim } = style.palette
-  const name = title ? ` ${cutTo(title, inner - 2)} ` : ''
+  const name = title ? ` ${cutTo(title, innerWidth - 2)} ` : ''
 
   return {
-    top: `${dim(`${line.tl}${line.h}`)}${style.palette.bold(name)}${dim(`${line.h.repeat(Math.max(0, inner + 1 - widthOf(name)))}${line.tr}`)}`,
-    bottom: dim(`${line.bl}${line.h.repeat(inner + 2)}${line.br}`),
+    top: `${dim(`${line.tl}${line.h}`)}${style.palette.bold(name)}${dim(`${line.h.repeat(Math.max(0, innerWidth + 1 - widthOf(name)))}${line.tr}`)}`,
+    bottom: dim(`${line.bl}${line.h.repeat(innerWidth + 2)}${line.br}`),
     side: dim(line.v),
   }
 }
 
 /** Draws boxes side by side, with each kind of machine at the same height in every box. */
-const band = (
+const renderBoxRow = (
   boxes: readonly Box[],
-  inner: number,
-  across: number,
+  innerWidth: number,
+  cellsPerRow: number,
   cellWidth: number,
   style: Style,
 ): string[] => {
-  const frames = boxes.map((box) => frame(box.title, inner, style))
+  const frames = boxes.map((box) => buildFrame(box.title, innerWidth, style))
   const lines = [frames.map((frame) => frame.top).join(' ')]
-  const used = kinds.filter((kind) => boxes.some((box) => (box.cells.get(kind)?.length ?? 0) > 0))
+  const usedKinds = kinds.filter((kind) =>
+    boxes.some((box) => (box.cells.get(kind)?.length ?? 0) > 0),
+  )
 
-  for (const [index, kind] of used.entries()) {
+  const renderLine = (contents: readonly string[]): string =>
+    frames.map(({ side }, i) => `${side} ${padTo(contents[i] ?? '', innerWidth)} ${side}`).join(' ')
+
+  for (const [index, kind] of usedKinds.entries()) {
     // Row by row, so that the second worker of each zone is next to the others.
-    const columns = boxes.map((box) => flowRows(box.cells.get(kind) ?? [], across, cellWidth))
+    const columns = boxes.map((box) => flowRows(box.cells.get(kind) ?? [], cellsPerRow, cellWidth))
     const rows = Math.max(...columns.map((column) => column.length))
     for (let row = 0; row < rows; row++) {
       const height = Math.max(...columns.map((column) => column[row]?.length ?? 0))
       for (let y = 0; y < height; y++) {
-        lines.push(
-          columns
-            .map(
-              (column, i) =>
-                `${frames[i]?.side} ${padTo(column[row]?.[y] ?? '', inner)} ${frames[i]?.side}`,
-            )
-            .join(' '),
-        )
+        lines.push(renderLine(columns.map((column) => column[row]?.[y] ?? '')))
       }
     }
 
-    if (index < used.length - 1) {
-      lines.push(
-        boxes.map((_, i) => `${frames[i]?.side} ${' '.repeat(inner)} ${frames[i]?.side}`).join(' '),
-      )
-    }
+    if (index < usedKinds.length - 1) lines.push(renderLine([]))
   }
 
   lines.push(frames.map((frame) => frame.bottom).join(' '))
   return lines
 }
 
-const flowRows = (cells: readonly string[][], across: number, width: number): string[][] => {
+const flowRows = (cells: readonly string[][], cellsPerRow: number, width: number): string[][] => {
   const rows: string[][] = []
-  for (let i = 0; i < cells.length; i += across) {
-    rows.push(sideBySide(cells.slice(i, i + across), width))
+  for (let i = 0; i < cells.length; i += cellsPerRow) {
+    rows.push(joinCells(cells.slice(i, i + cellsPerRow), width))
   }
   return rows
 }
 
-const centred = (text: string, middle: number): string =>
+const centre = (text: string, middle: number): string =>
   `${' '.repeat(Math.max(0, middle - Math.floor(widthOf(text) / 2)))}${text}`
 
-/** Lines from one point above to several points below, to connect the endpoint with the zones. */
-const fork = (from: number, to: readonly number[], style: Style): string => {
+/**
+ * Draws lines from one point above to several points below, to connect the endpoint with the zones.
+ */
+const renderConnector = (from: number, to: readonly number[], style: Style): string => {
   const { line } = style.glyphs
   const left = Math.min(from, ...to)
   const right = Math.max(from, ...to)
-  let text = ' '.repeat(left)
 
-  for (let x = left; x <= right; x++) {
-    const down = to.includes(x)
-    const up = x === from
-    if (left === right) text += line.v
-    else if (x === left) text += up ? (down ? line.left : line.bl) : line.tl
-    else if (x === right) text += up ? (down ? line.right : line.br) : line.tr
-    else if (down && up) text += line.cross
-    else text += down ? line.down : up ? line.up : line.h
+  const chooseGlyph = (x: number): string => {
+    if (left === right) return line.v
+
+    const goesDown = to.includes(x)
+    if (x === from) {
+      if (x === left) return goesDown ? line.left : line.bl
+      if (x === right) return goesDown ? line.right : line.br
+      return goesDown ? line.cross : line.up
+    }
+
+    if (x === left) return line.tl
+    if (x === right) return line.tr
+    return goesDown ? line.down : line.h
   }
 
+  let text = ' '.repeat(left)
+  for (let x = left; x <= right; x++) text += chooseGlyph(x)
   return text
 }
 
-const entryText = (cluster: Cluster): string => {
+const describeEndpoint = (cluster: Cluster): string => {
   const manager = getVipManager(cluster)
   if (manager) return `virtual IP, ${proxyIn(cluster)} + ${manager.title}`
   if (cluster.balancer === 'external') return 'a balancer of yours'
@@ -228,65 +245,77 @@ const entryText = (cluster: Cluster): string => {
     : 'a proxy of its own on every node'
 }
 
+/** Renders the API endpoint: its address, then what serves it and how it responds. */
+const renderEndpoint = (
+  cluster: Cluster,
+  { level, notes }: Mark,
+  columns: number,
+  style: Style,
+): string[] => {
+  const { palette } = style
+  const { endpoint } = cluster
+  const sign = level === 'plain' ? '' : `${markSign(level, style)} `
+  const note = notes.length > 0 ? `, ${getNoteColour(level, palette)(notes.join(', '))}` : ''
+  const address = hasOnlyName(cluster) ? 'any API server' : `${endpoint.address}:${endpoint.port}`
+
+  return [
+    `${sign}${palette.bold(address)}`,
+    cutTo(`${palette.dim(describeEndpoint(cluster))}${note}`, columns),
+  ]
+}
+
 /**
  * Draws the cluster: the endpoint on top, zones as columns, and in each zone balancers, control
  * planes, etcd and workers at the same height. Zones that do not fit side by side go below.
- * Machines beyond `most` of a kind are counted.
+ * Machines beyond the limit for their kind are counted.
  */
 export const drawTopology = (cluster: Cluster, marks: Marks, style: Style): string[] => {
   const zones = [...new Set(cluster.machines.map((machine) => machine.zone ?? ''))].sort()
   const columns = Math.max(28, Math.min(style.columns, 120))
-  const perBand = Math.max(1, Math.min(zones.length, Math.floor((columns + 1) / 26)))
-  const inner = Math.min(40, Math.floor((columns - (perBand - 1)) / perBand) - 4)
-  const single = zones.length === 1
-  const cellWidth = single ? 26 : inner
+  const boxesPerRow = Math.max(1, Math.min(zones.length, Math.floor((columns + 1) / 26)))
+  const innerWidth = Math.min(40, Math.floor((columns - (boxesPerRow - 1)) / boxesPerRow) - 4)
+  const isSingleZone = zones.length === 1
+  const cellWidth = isSingleZone ? 26 : innerWidth
 
-  const across = single
-    ? Math.max(
-        1,
-        Math.min(3, Math.floor((columns - 4 + 2) / (cellWidth + 2)), cluster.machines.length),
-      )
+  // A single zone has the whole width, so up to three of its machines share a row.
+  const fittingCells = Math.floor((columns - 4 + 2) / (cellWidth + 2))
+  const cellsPerRow = isSingleZone
+    ? Math.max(1, Math.min(3, fittingCells, cluster.machines.length))
     : 1
+  const boxWidth = isSingleZone ? cellsPerRow * (cellWidth + 2) - 2 : innerWidth
 
-  const boxInner = single ? across * (cellWidth + 2) - 2 : inner
-  const named = zones.map((zone) => ({
-    zone,
-    machines: cluster.machines.filter((machine) => (machine.zone ?? '') === zone),
-  }))
-  const boxes = named.map(({ zone, machines }) =>
-    boxOf(zone ? `zone ${zone}` : single ? '' : 'no zone', machines, marks, cellWidth, style),
-  )
+  const defaultTitle = isSingleZone ? '' : 'no zone'
+  const boxes = zones.map((zone) => {
+    const machines = cluster.machines.filter((machine) => (machine.zone ?? '') === zone)
+    return buildBox(zone ? `zone ${zone}` : defaultTitle, machines, marks, cellWidth, style)
+  })
 
-  const step = boxInner + 5
-  const first = boxes.slice(0, perBand)
-  const centreOf = (index: number) => index * step + Math.floor((boxInner + 4) / 2)
-  const middle = Math.floor((first.length * step - 1) / 2)
-  const entries =
+  const boxSpacing = boxWidth + 5
+  const topRow = boxes.slice(0, boxesPerRow)
+  const getBoxCentre = (index: number) => index * boxSpacing + Math.floor((boxWidth + 4) / 2)
+  const middle = Math.floor((topRow.length * boxSpacing - 1) / 2)
+
+  // Connect the endpoint to the zones of the top row in which a machine serves it.
+  const endpointMachines =
     balancers(cluster).length > 0
       ? balancers(cluster)
       : cluster.machines.filter((machine) => machine.roles.includes('control-plane'))
-  const targets = first
+  const targets = topRow
     .map((_, i) => i)
-    .filter((i) => entries.some((entry) => (entry.zone ?? '') === zones[i]))
-
-  const { endpoint } = cluster
-  const sign = marks.endpoint.level === 'plain' ? '' : `${markSign(marks.endpoint.level, style)} `
-  const note =
-    marks.endpoint.notes.length > 0
-      ? `, ${noteColour(marks.endpoint.level, style.palette)(marks.endpoint.notes.join(', '))}`
-      : ''
+    .filter((i) => endpointMachines.some((machine) => (machine.zone ?? '') === zones[i]))
 
   const lines = [
-    centred(
-      `${sign}${style.palette.bold(hasOnlyName(cluster) ? 'any API server' : `${endpoint.address}:${endpoint.port}`)}`,
-      middle,
+    ...renderEndpoint(cluster, marks.endpoint, columns, style).map((line) => centre(line, middle)),
+    style.palette.dim(
+      renderConnector(middle, targets.length > 0 ? targets.map(getBoxCentre) : [middle], style),
     ),
-    centred(cutTo(`${style.palette.dim(entryText(cluster))}${note}`, columns), middle),
-    style.palette.dim(fork(middle, targets.length > 0 ? targets.map(centreOf) : [middle], style)),
   ]
 
-  for (let i = 0; i < boxes.length; i += perBand) {
-    lines.push(...band(boxes.slice(i, i + perBand), boxInner, across, cellWidth, style))
+  for (let i = 0; i < boxes.length; i += boxesPerRow) {
+    lines.push(
+      ...renderBoxRow(boxes.slice(i, i + boxesPerRow), boxWidth, cellsPerRow, cellWidth, style),
+    )
   }
+
   return lines.map((line) => line.trimEnd())
 }

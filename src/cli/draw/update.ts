@@ -8,35 +8,36 @@ import type { Style } from './topology.js'
 
 export { stdoutStyle } from './pen.js'
 
-const nothing = ({ cluster, component }: Pick<Updated, 'cluster' | 'component'>): string =>
+const describeUpToDate = ({ cluster, component }: Pick<Updated, 'cluster' | 'component'>): string =>
   `${cluster}: nothing to do, there is no newer version for ${component}`
 
 /** One line for each machine: `lb-1  haproxy 2.6.12-1 becomes 2.6.12-2`. */
-const versionLines = ({ updates }: Pick<Updated, 'updates'>): string[] => {
-  const wide = Math.max(...updates.map(({ machine = '' }) => machine.length))
-  return updates.map(({ machine = '', reason }) => `  ${machine.padEnd(wide)}  ${reason}`)
+const renderVersions = ({ updates }: Pick<Updated, 'updates'>): string[] => {
+  const width = Math.max(...updates.map(({ machine = '' }) => machine.length))
+  return updates.map(({ machine = '', reason }) => `  ${machine.padEnd(width)}  ${reason}`)
 }
 
-/** The new versions, and the order in which the machines change. */
-export const updatePlanLines = (planned: UpdatePlan, style: Style): string[] =>
-  planned.updates.length === 0
-    ? [nothing(planned)]
+/** Renders the new versions, and the order in which the machines change. */
+export const updatePlanLines = (updatePlan: UpdatePlan, style: Style): string[] =>
+  updatePlan.updates.length === 0
+    ? [describeUpToDate(updatePlan)]
     : [
-        style.palette.bold(planned.cluster),
-        ...versionLines(planned),
-        ...batchLines(planned.plan.batches, style),
-        ...consequenceLines(planned.plan, style),
+        style.palette.bold(updatePlan.cluster),
+        ...renderVersions(updatePlan),
+        ...batchLines(updatePlan.plan.batches, style),
+        ...consequenceLines(updatePlan.plan, style),
       ]
 
-/** The output after an update: the previous and the new versions, and the measured outage. */
+/** Renders the result of an update: the previous and the new versions, and the measured outage. */
 export const updateLines = (result: Updated, style: Style): string[] => {
   const { palette, glyphs } = style
-  if (result.updates.length === 0) return [`${palette.green(glyphs.good)} ${nothing(result)}`]
+  if (result.updates.length === 0)
+    return [`${palette.green(glyphs.good)} ${describeUpToDate(result)}`]
 
-  const what = `${result.cluster}: ${result.component} updated on ${plural(result.updates.length, 'machine')}`
+  const headline = `${result.cluster}: ${result.component} updated on ${plural(result.updates.length, 'machine')}`
   return [
-    `${palette.green(glyphs.good)} ${palette.bold(what)}  ${palette.dim(duration(result.ms))}`,
-    ...versionLines(result),
+    `${palette.green(glyphs.good)} ${palette.bold(headline)}  ${palette.dim(duration(result.ms))}`,
+    ...renderVersions(result),
     '',
     ...clientLines(result.clients, style),
     '',

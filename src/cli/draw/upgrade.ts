@@ -9,19 +9,19 @@ import type { Style } from './topology.js'
 
 export { stdoutStyle } from './pen.js'
 
-/** The versions, and the order in which the machines change. */
+/** Renders the versions, and the order in which the machines change. */
 export const upgradePlanLines = (
   { from, to, continues, plan }: UpgradePlan,
   style: Style,
 ): string[] => {
   const change = from === to ? `Kubernetes stays at ${to}` : `Kubernetes ${from} becomes ${to}`
-  const what = continues ? `continues with the change to ${to}` : change
-  const todo = allSteps(plan).filter(
+  const headline = continues ? `continues with the change to ${to}` : change
+  const stepCount = allSteps(plan).filter(
     (step) => step.state === 'todo' && !step.id.startsWith('gate/'),
   ).length
 
   return [
-    `${style.palette.bold(plan.cluster)}: ${what}, ${plural(todo, 'step')}`,
+    `${style.palette.bold(plan.cluster)}: ${headline}, ${plural(stepCount, 'step')}`,
     ...batchLines(
       roundsIn(plan).flatMap(({ batches }) => batches),
       style,
@@ -31,27 +31,26 @@ export const upgradePlanLines = (
 }
 
 /**
- * The output after an upgrade: the measured outage, the path of the snapshot, and how to revert the
- * upgrade.
+ * Renders the result of an upgrade: the measured outage, the snapshot path, and how to roll back.
  */
 export const upgradeLines = (result: UpgradeResult, file: string, style: Style): string[] => {
   const { palette, glyphs } = style
   const { cluster, checks, from, to, snapshot, clients, changed, ms } = result
-  const broken = checks.some((check) => check.verdict !== 'True')
-  const name = file === 'cluster.yaml' ? '' : ` ${file}`
-  const sign = broken ? palette.red(glyphs.bad) : palette.green(glyphs.good)
-  const what =
+  const hasFailedChecks = checks.some((check) => check.verdict !== 'True')
+  const fileArgument = file === 'cluster.yaml' ? '' : ` ${file}`
+  const sign = hasFailedChecks ? palette.red(glyphs.bad) : palette.green(glyphs.good)
+  const headline =
     changed === 0
       ? `${cluster.name} runs Kubernetes ${to} already`
       : `${cluster.name} runs Kubernetes ${to}`
 
   return [
-    `${sign} ${palette.bold(what)}  ${palette.dim(`${duration(ms)}, ${neededText(changed)}`)}`,
+    `${sign} ${palette.bold(headline)}  ${palette.dim(`${duration(ms)}, ${neededText(changed)}`)}`,
     ...(clients.length > 0 ? ['', ...clientLines(clients, style)] : []),
     '',
     checksLine(checks, style, 'necessary checks'),
     ...brokenChecks(checks, style).map((line) => `  ${line}`),
     ...(snapshot ? ['', `Backup from before the upgrade: ${snapshot}`] : []),
-    ...(from === to ? [] : [`To return to ${from}: quorate upgrade --back${name}`]),
+    ...(from === to ? [] : [`To return to ${from}: quorate upgrade --back${fileArgument}`]),
   ]
 }

@@ -5,17 +5,17 @@ import type { Finding } from '../../doctor/finding.js'
 import { rules } from '../../doctor/programs.js'
 import { packageVersion } from '../../package.js'
 
-/** In a message of SARIF, braces are placeholders and brackets can be links. */
-const plain = (text: string): { text: string } => ({
+/** In a SARIF message, braces are placeholders and brackets can be links. */
+const toMessage = (text: string): { text: string } => ({
   text: text.replace(/[{}]/g, '$&$&').replace(/[[\]]/g, '\\$&'),
 })
 
-const artifactOf = (file: string): object =>
+const toArtifactLocation = (file: string): object =>
   isAbsolute(file)
     ? { uri: pathToFileURL(file).href }
     : { uri: file.split('/').map(encodeURIComponent).join('/'), uriBaseId: 'CWD' }
 
-const resultOf = ({
+const toResult = ({
   rule,
   severity,
   host,
@@ -27,7 +27,10 @@ const resultOf = ({
 }: Finding): object => {
   const location = {
     ...(at && {
-      physicalLocation: { artifactLocation: artifactOf(at.file), region: { startLine: at.line } },
+      physicalLocation: {
+        artifactLocation: toArtifactLocation(at.file),
+        region: { startLine: at.line },
+      },
     }),
     ...(host && { logicalLocations: [{ name: host }] }),
   }
@@ -36,7 +39,7 @@ const resultOf = ({
     ruleId: rule,
     ruleIndex: rules.findIndex(({ id }) => id === rule),
     level: severity,
-    message: plain(
+    message: toMessage(
       [[message, consequence, doubt ?? []].flat().join(' '), '', ...correction].join('\n'),
     ),
     ...((at || host) && { locations: [location] }),
@@ -44,7 +47,7 @@ const resultOf = ({
 }
 
 /**
- * A diagnosis as a log of SARIF 2.1.0. What was not examined is a notification, and a silenced
+ * Converts a diagnosis to a SARIF 2.1.0 log. A skipped input becomes a notification, and a silenced
  * finding has a suppression.
  */
 export const sarifOf = (
@@ -56,8 +59,8 @@ export const sarifOf = (
     version: packageVersion,
     rules: rules.map(({ id, title, explanation }) => ({
       id,
-      shortDescription: plain(title),
-      fullDescription: plain(explanation),
+      shortDescription: toMessage(title),
+      fullDescription: toMessage(explanation),
     })),
   }
 
@@ -65,13 +68,13 @@ export const sarifOf = (
     executionSuccessful: isLive === true || examined.length + findings.length > 0,
     toolExecutionNotifications: unexamined.map(({ what, reason, isPartial }) => ({
       level: isPartial ? 'warning' : 'note',
-      message: plain(`${what}: ${reason}`),
+      message: toMessage(`${what}: ${reason}`),
     })),
   }
 
   const results = [
-    ...findings.map(resultOf),
-    ...silenced.map((one) => ({ ...resultOf(one), suppressions: [{ kind: 'external' }] })),
+    ...findings.map(toResult),
+    ...silenced.map((finding) => ({ ...toResult(finding), suppressions: [{ kind: 'external' }] })),
   ]
   const originalUriBaseIds = { CWD: { uri: pathToFileURL(`${cwd}/`).href } }
 

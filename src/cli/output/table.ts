@@ -10,10 +10,10 @@ export const table = (
 ): string => {
   const cells = [titles, ...rows.map((row) => titles.map((_, i) => row[i] || '<none>'))]
   const widths = titles.map((_, column) =>
-    cells.reduce((most, row) => Math.max(most, widthOf(row[column] ?? '')), 0),
+    cells.reduce((width, row) => Math.max(width, widthOf(row[column] ?? '')), 0),
   )
-  const line = (row: readonly string[]) =>
+  const formatRow = (row: readonly string[]) =>
     row.map((cell, i) => padTo(cell, widths[i] ?? 0)).join('   ')
 
-  return `${cells.map((row) => line(row).trimEnd()).join('\n')}\n`
+  return `${cells.map((row) => formatRow(row).trimEnd()).join('\n')}\n`
 }

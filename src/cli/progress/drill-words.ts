@@ -1,54 +1,55 @@
 import type { Event } from '../../model/event.js'
+import { renderVerdictLabel, renderVerdictSign } from '../draw/fault-verdict.js'
 import { duration } from '../duration.js'
 import type { Glyphs } from '../glyphs.js'
 import type { Palette } from '../style.js'
 
-type Started = Extract<Event, { type: 'drill.fault.started' }>
-type Done = Extract<Event, { type: 'drill.fault.done' }>
+type FaultStarted = Extract<Event, { type: 'drill.fault.started' }>
+type FaultDone = Extract<Event, { type: 'drill.fault.done' }>
 
-const many = (victims: readonly string[]): string =>
+const formatVictims = (victims: readonly string[]): string =>
   victims.length > 4 ? `${victims.length} machines` : victims.join(', ')
 
-const limit = (ms: number | null): string =>
-  ms === null ? '' : ms === 0 ? ', predicted none' : `, predicted ${duration(ms)}`
+const formatPrediction = (ms: number | null): string => {
+  if (ms === null) return ''
+  return `, predicted ${ms === 0 ? 'none' : duration(ms)}`
+}
 
-/** "3/40  etcd leader killed: cp-2 (predicted 600 ms)". */
-export const startedLine = ({ n, of, title, role, victims, predictedMs }: Started): string => {
-  const where =
-    victims.length > 0 ? `: ${many(victims)}` : role === 'nothing' ? '' : `: no machine is ${role}`
-  return `${n}/${of}  ${title}${where}${predictedMs === null || predictedMs === 0 ? '' : ` (predicted ${duration(predictedMs)})`}`
+const describeTarget = ({ role, victims }: FaultStarted): string => {
+  if (victims.length > 0) return `: ${formatVictims(victims)}`
+  return role === 'nothing' ? '' : `: no machine is ${role}`
+}
+
+/** Renders the start of a fault: "3/40  etcd leader killed: cp-2 (predicted 600 ms)". */
+export const startedLine = (event: FaultStarted): string => {
+  const { predictedMs } = event
+  const prediction =
+    predictedMs === null || predictedMs === 0 ? '' : ` (predicted ${duration(predictedMs)})`
+
+  return `${event.n}/${event.of}  ${event.title}${describeTarget(event)}${prediction}`
 }
 
 /**
- * One line for each fault: verdict, fault and machine, outage, time until redundancy was restored;
- * and the reason if it did not pass.
+ * Renders the result of a fault: verdict, fault and machine, outage, time until redundancy was
+ * restored; and the reason if it did not pass.
  */
-export const doneLines = (event: Done, glyphs: Glyphs, palette: Palette): string[] => {
+export const doneLines = (event: FaultDone, glyphs: Glyphs, palette: Palette): string[] => {
   const { n, of, title, victims, verdict, spanMs, longestMs, predictedMs, redundancyMs, reasons } =
     event
-  const sign =
-    verdict === 'pass'
-      ? palette.green(glyphs.good)
-      : verdict === 'fail'
-        ? palette.red(glyphs.bad)
-        : palette.yellow(glyphs.unknown)
-
-  const word =
-    verdict === 'pass'
-      ? palette.green('pass')
-      : verdict === 'fail'
-        ? palette.red('FAIL')
-        : palette.yellow('not evaluated')
+  const sign = renderVerdictSign(verdict, { glyphs, palette })
+  const label = renderVerdictLabel(verdict, palette)
 
   // A fault can fail because of other clients, or of requests after its revert.
-  const none = verdict === 'pass' ? 'no request failed' : 'no outage'
-  const felt =
+  const noOutage = verdict === 'pass' ? 'no request failed' : 'no outage'
+  const outage =
     spanMs < 0.5
-      ? none
-      : `${duration(spanMs)} (longest run ${duration(longestMs)}${limit(predictedMs)})`
-  const back = redundancyMs === null ? '' : `  redundant after ${duration(redundancyMs)}`
-  const where = victims.length > 0 ? `  ${palette.dim(many(victims))}` : ''
-  const lines = [`${sign} ${palette.dim(`${n}/${of}`)} ${title}${where}  ${felt}${back}  ${word}`]
+      ? noOutage
+      : `${duration(spanMs)} (longest run ${duration(longestMs)}${formatPrediction(predictedMs)})`
+  const recovery = redundancyMs === null ? '' : `  redundant after ${duration(redundancyMs)}`
+  const machines = victims.length > 0 ? `  ${palette.dim(formatVictims(victims))}` : ''
+  const lines = [
+    `${sign} ${palette.dim(`${n}/${of}`)} ${title}${machines}  ${outage}${recovery}  ${label}`,
+  ]
 
   if (event.safety === 'violated') {
     lines.push(`    ${palette.red('acknowledged writes were lost or corrupted')}`)

@@ -15,8 +15,8 @@ export interface FrameSize {
   rows: number
 }
 
-const bar = (part: number, width: number, glyphs: Glyphs, palette: Palette): string => {
-  const full = Math.round(Math.min(1, Math.max(0, part)) * width)
+const renderBar = (fraction: number, width: number, glyphs: Glyphs, palette: Palette): string => {
+  const full = Math.round(Math.min(1, Math.max(0, fraction)) * width)
   return (
     palette.cyan(glyphs.bar.full.repeat(full)) + palette.dim(glyphs.bar.empty.repeat(width - full))
   )
@@ -25,66 +25,68 @@ const bar = (part: number, width: number, glyphs: Glyphs, palette: Palette): str
 /** "812 of 3,021 packages  27 %  about 4 min left". A total of 0 is unknown. */
 export const amountText = (amount: Amount): string => {
   const [unit, size] = amount.unit === 'bytes' ? ['MB', 1e6] : [amount.unit, 1]
-  const number = (value: number) => Math.round(value / size).toLocaleString('en')
+  const formatNumber = (value: number) => Math.round(value / size).toLocaleString('en')
   const parts = [
-    `${number(amount.done)} ${amount.total > 0 ? `of ${number(amount.total)} ` : ''}${unit}`,
+    `${formatNumber(amount.done)} ${amount.total > 0 ? `of ${formatNumber(amount.total)} ` : ''}${unit}`,
   ]
 
   if (amount.total > 0) parts.push(`${Math.floor((100 * amount.done) / amount.total)} %`)
-  const left = remainingMs(amount)
-  if (left !== undefined && amount.done < amount.total) parts.push(`${timeLeft(left)} left`)
+
+  const msLeft = remainingMs(amount)
+  if (msLeft !== undefined && amount.done < amount.total)
+    parts.push(`${formatEstimate(msLeft)} left`)
   return parts.join('  ')
 }
 
 /** Longer estimates are rounded more, so that they do not change constantly. */
-const timeLeft = (ms: number): string => {
+const formatEstimate = (ms: number): string => {
   if (ms >= 90_000) return `about ${Math.round(ms / 60_000)} min`
   if (ms > 20_000) return `about ${Math.round(ms / 10_000) * 10} s`
   return `about ${Math.max(1, Math.round(ms / 1000))} s`
 }
 
-/** A running time. Empty in the first second, because most steps end within it. */
-const ticking = (ms: number): string => (ms < 1000 ? '' : duration(ms))
+/** Formats a running timer. Empty in the first second, because most steps end within it. */
+const formatTimer = (ms: number): string => (ms < 1000 ? '' : duration(ms))
 
-const edge = (left: string, right: string, columns: number): string => {
-  const room = columns - widthOf(right) - 2
-  return `${padTo(cutTo(left, room), room)}  ${right}`
+const justify = (left: string, right: string, columns: number): string => {
+  const leftWidth = columns - widthOf(right) - 2
+  return `${padTo(cutTo(left, leftWidth), leftWidth)}  ${right}`
 }
 
-const stepLine = (
+const renderStep = (
   name: string,
   step: RunningStep,
-  more: number,
+  hiddenSteps: number,
   state: RunState,
   columns: number,
   { glyphs, palette }: Look,
 ): string => {
-  const others = more > 0 ? palette.dim(` +${more}`) : ''
+  const others = hiddenSteps > 0 ? palette.dim(` +${hiddenSteps}`) : ''
   const amount = step.amount ? `  ${palette.dim(amountText(step.amount))}` : ''
   const note = step.amount?.note ? `  ${palette.dim(step.amount.note)}` : ''
-  const time = palette.dim(ticking(state.nowMs - step.startedMs))
+  const time = palette.dim(formatTimer(state.nowMs - step.startedMs))
 
-  return edge(
+  return justify(
     `  ${palette.bold(name)}  ${palette.cyan(glyphs.run)} ${step.title}${others}${amount}${note}`,
     time,
     columns,
   )
 }
 
-const laneLine = (
+const renderLane = (
   lane: Lane,
   running: readonly RunningStep[],
   state: RunState,
   width: number,
   columns: number,
-  look: Look,
+  style: Look,
 ): string => {
-  const { glyphs, palette } = look
+  const { glyphs, palette } = style
   const name = padTo(lane.machine, width)
 
   // Shows the step that has run longest, because users wait for that one.
   const [current] = running
-  if (current) return stepLine(name, current, running.length - 1, state, columns, look)
+  if (current) return renderStep(name, current, running.length - 1, state, columns, style)
   if (lane.failed > 0) {
     return cutTo(`  ${palette.bold(name)}  ${palette.red(glyphs.bad)} ${lane.last ?? ''}`, columns)
   }
@@ -103,22 +105,67 @@ export interface Look {
   palette: Palette
 }
 
-const hereName = 'this computer'
-const hereMost = 6
+const localLabel = 'this computer'
+const maxLocalSteps = 6
 
 /**
  * Rank of a lane if there is not enough room for all: failed and running first, then finished, then
  * waiting.
  */
-const rank = (lane: Lane, busy: boolean): number =>
-  lane.failed > 0 ? 0 : busy ? 1 : lane.done > 0 ? 2 : 3
+const rank = (lane: Lane, isBusy: boolean): number => {
+  if (lane.failed > 0) return 0
+  if (isBusy) return 1
+
+  return lane.done > 0 ? 2 : 3
+}
+
+/** Renders the command with its active stages and, once steps are known, a progress bar. */
+const renderHeader = (
+  state: RunState,
+  columns: number,
+  tick: number,
+  { glyphs, palette }: Look,
+): string[] => {
+  const spinner = palette.cyan(glyphs.spin[tick % glyphs.spin.length] ?? '')
+  const command = palette.bold(`${state.verb} ${state.cluster}`.trim())
+  const activeStages = state.stages.filter(({ ms }) => ms === undefined).map(({ title }) => title)
+  const stages = activeStages.length > 0 ? palette.dim(`  ${activeStages.join(' · ')}`) : ''
+  const timer = formatTimer(state.nowMs - state.startedMs)
+  const headline = justify(`${spinner} ${command}${stages}`, timer, columns)
+
+  const total = Math.max(state.total, state.done)
+  if (!total) return [headline]
+
+  const checks = [...state.checks.values()]
+  const passed = checks.filter((check) => check.verdict === 'True').length
+  const checkCount = checks.length > 0 ? `, ${passed} of ${checks.length} checks pass` : ''
+  const text = `${state.done} of ${total} ${stepWord(state.verb)}${checkCount}`
+  const barWidth = Math.max(10, Math.min(40, columns - widthOf(text) - 4))
+
+  return [headline, `  ${renderBar(state.done / total, barWidth, glyphs, palette)}  ${text}`]
+}
+
+const describeHiddenLanes = (
+  lanes: readonly Lane[],
+  running: ReadonlyMap<string, unknown>,
+): string => {
+  const working = lanes.filter((lane) => running.has(lane.machine)).length
+  const idle = lanes.filter((lane) => !running.has(lane.machine) && lane.done > 0).length
+  const waiting = lanes.length - working - idle
+
+  return `  and ${lanes.length} more: ${working} working, ${idle} idle, ${waiting} waiting`
+}
 
 /**
  * Draws the current state of a run with at most `rows` - 1 lines and `columns` columns. Lanes keep
  * their order. If there are too many, inactive ones are only counted.
  */
-export const drawFrame = (state: RunState, size: FrameSize, tick: number, look: Look): string[] => {
-  const { glyphs, palette } = look
+export const drawFrame = (
+  state: RunState,
+  size: FrameSize,
+  tick: number,
+  style: Look,
+): string[] => {
   const columns = Math.max(20, size.columns - 1)
   const running = new Map<string, RunningStep[]>()
   for (const step of [...state.running.values()].sort((a, b) => a.startedMs - b.startedMs)) {
@@ -127,70 +174,52 @@ export const drawFrame = (state: RunState, size: FrameSize, tick: number, look: 
 
   // Work on this computer (building the bundle) has no machine. Each of its steps has its own line,
   // because each has its own progress.
-  const here = running.get('') ?? []
+  const localSteps = running.get('') ?? []
   const lanes = [...state.lanes.values()].filter((lane) => lane.machine !== '')
 
-  const open = state.stages.filter((stage) => stage.ms === undefined).map((stage) => stage.title)
-  const spin = glyphs.spin[tick % glyphs.spin.length] ?? ''
-  const head = `${palette.cyan(spin)} ${palette.bold(`${state.verb} ${state.cluster}`.trim())}${open.length > 0 ? palette.dim(`  ${open.join(' · ')}`) : ''}`
-  const lines = [edge(head, ticking(state.nowMs - state.startedMs), columns)]
-  const total = Math.max(state.total, state.done)
-  if (total > 0) {
-    const checks = [...state.checks.values()]
-    const held = checks.filter((check) => check.verdict === 'True').length
-    const claims = checks.length > 0 ? `, ${held} of ${checks.length} checks pass` : ''
-    const text = `${state.done} of ${total} ${stepWord(state.verb)}${claims}`
-    const wide = Math.max(10, Math.min(40, columns - widthOf(text) - 4))
-
-    lines.push(`  ${bar(state.done / total, wide, glyphs, palette)}  ${text}`)
-  }
-
-  const room = size.rows - 1 - lines.length - 1
-  const own = here.slice(0, Math.max(1, Math.min(hereMost, room - Math.min(lanes.length, 4))))
-  const shown = fit(lanes, running, Math.max(1, room - own.length))
+  const lines = renderHeader(state, columns, tick, style)
+  const freeRows = size.rows - 1 - lines.length - 1
+  const visibleSteps = localSteps.slice(
+    0,
+    Math.max(1, Math.min(maxLocalSteps, freeRows - Math.min(lanes.length, 4))),
+  )
+  const visibleLanes = selectLanes(lanes, running, Math.max(1, freeRows - visibleSteps.length))
   const width = Math.max(
-    own.length > 0 ? hereName.length : 0,
-    ...shown.map((lane) => widthOf(lane.machine)),
+    visibleSteps.length > 0 ? localLabel.length : 0,
+    ...visibleLanes.map((lane) => widthOf(lane.machine)),
   )
 
-  if (shown.length + own.length > 0) lines.push('')
-  for (const [i, step] of own.entries()) {
-    const more = i === own.length - 1 ? here.length - own.length : 0
-    lines.push(stepLine(padTo(i === 0 ? hereName : '', width), step, more, state, columns, look))
-  }
-
-  for (const lane of shown) {
-    lines.push(laneLine(lane, running.get(lane.machine) ?? [], state, width, columns, look))
-  }
-  if (shown.length < lanes.length) {
-    const rest = lanes.filter((lane) => !shown.includes(lane))
-    const busy = rest.filter((lane) => running.has(lane.machine)).length
-    const resting = rest.filter((lane) => !running.has(lane.machine) && lane.done > 0).length
-
+  if (visibleLanes.length + visibleSteps.length > 0) lines.push('')
+  for (const [i, step] of visibleSteps.entries()) {
+    const hiddenSteps = i === visibleSteps.length - 1 ? localSteps.length - visibleSteps.length : 0
     lines.push(
-      palette.dim(
-        cutTo(
-          `  and ${rest.length} more: ${busy} working, ${resting} idle, ${rest.length - busy - resting} waiting`,
-          columns,
-        ),
-      ),
+      renderStep(padTo(i === 0 ? localLabel : '', width), step, hiddenSteps, state, columns, style),
     )
+  }
+
+  for (const lane of visibleLanes) {
+    lines.push(renderLane(lane, running.get(lane.machine) ?? [], state, width, columns, style))
+  }
+
+  if (visibleLanes.length < lanes.length) {
+    const hiddenLanes = lanes.filter((lane) => !visibleLanes.includes(lane))
+    lines.push(style.palette.dim(cutTo(describeHiddenLanes(hiddenLanes, running), columns)))
   }
 
   return lines.slice(0, Math.max(1, size.rows - 1)).map((line) => cutTo(line, columns))
 }
 
-const fit = (
+const selectLanes = (
   lanes: readonly Lane[],
   running: ReadonlyMap<string, unknown>,
-  room: number,
+  maxRows: number,
 ): Lane[] => {
-  if (lanes.length <= room) return [...lanes]
+  if (lanes.length <= maxRows) return [...lanes]
 
-  const best = [...lanes]
+  const topLanes = [...lanes]
     .sort((a, b) => rank(a, running.has(a.machine)) - rank(b, running.has(b.machine)))
-    .slice(0, room - 1)
-  const keep = new Set(best)
+    .slice(0, maxRows - 1)
+  const selection = new Set(topLanes)
 
-  return lanes.filter((lane) => keep.has(lane))
+  return lanes.filter((lane) => selection.has(lane))
 }

@@ -19,76 +19,81 @@ const refreshMs = 100
  * write, and unchanged progress is not written, to avoid flickering and load on slow connections.
  */
 export const liveProgress = (
-  verb: string,
+  command: string,
   err: Sink,
-  look: Look,
+  style: Look,
   nowMs: () => number,
 ): Progress => {
-  const state = emptyRun(verb, nowMs())
-  let drawn: string[] = []
-  let lasting: string[] = []
-  let told = new Set<string>()
+  const state = emptyRun(command, nowMs())
+  let lastFrame: string[] = []
+  let pendingLines: string[] = []
+  const reportedChecks = new Set<string>()
   let tick = 0
 
-  const size = () => sizeOf(err)
+  const getSize = () => sizeOf(err)
   /**
    * Number of rows that the last output covers now. After the window became narrower, its lines may
    * be wrapped.
    */
-  const covered = (columns: number) =>
-    drawn.reduce((rows, line) => rows + Math.max(1, Math.ceil(widthOf(line) / columns)), 0)
+  const countFrameRows = (columns: number) =>
+    lastFrame.reduce((rows, line) => rows + Math.max(1, Math.ceil(widthOf(line) / columns)), 0)
 
-  const palette = () => {
+  const redraw = () => {
     state.nowMs = Math.max(state.nowMs, nowMs())
-    const { columns } = size()
-    const frame = drawFrame(state, size(), tick, look)
-    if (lasting.length === 0 && frame.join('\n') === drawn.join('\n')) return
+    const { columns } = getSize()
+    const frame = drawFrame(state, getSize(), tick, style)
+    if (pendingLines.length === 0 && frame.join('\n') === lastFrame.join('\n')) return
 
-    const kept = lasting.map((line) => `${cutTo(line, columns - 1)}${clearLineEnd}\n`).join('')
+    const permanentText = pendingLines
+      .map((line) => `${cutTo(line, columns - 1)}${clearLineEnd}\n`)
+      .join('')
     const body = frame.map((line) => `${line}${clearLineEnd}\n`).join('')
-    err.write(`${upLines(covered(columns))}\r${kept}${body}${clearBelow}`)
-    drawn = frame
-    lasting = []
+    err.write(`${upLines(countFrameRows(columns))}\r${permanentText}${body}${clearBelow}`)
+    lastFrame = frame
+    pendingLines = []
   }
 
-  const beat = () => {
+  const onTick = () => {
     tick++
-    palette()
+    redraw()
   }
 
   err.write(hideCursor)
-  const timer = setInterval(beat, refreshMs)
+  const timer = setInterval(onTick, refreshMs)
   timer.unref()
-  err.on?.('resize', palette)
+  err.on?.('resize', redraw)
 
   return {
     take: (event) => {
       takeEvent(state, event)
-      const title = (id: string) => state.stages.find((stage) => stage.id === id)?.title ?? id
-      for (const line of lastingLines(event, look.glyphs, look.palette, title)) {
-        // A check is reported once while it is awaited, not after each check.
+      const getStageTitle = (id: string) =>
+        state.stages.find((stage) => stage.id === id)?.title ?? id
+      for (const line of lastingLines(event, style.glyphs, style.palette, getStageTitle)) {
+        // A check that is being waited for is reported once, not after every poll.
         const key = event.type === 'check.changed' ? event.result.id : undefined
-        if (key && told.has(key)) continue
+        if (key && reportedChecks.has(key)) continue
 
-        if (key) told = new Set([...told, key])
-        lasting.push(line)
+        if (key) reportedChecks.add(key)
+        pendingLines.push(line)
       }
     },
     close: () => {
       clearInterval(timer)
-      err.off?.('resize', palette)
+      err.off?.('resize', redraw)
 
-      const { columns } = size()
-      const kept = lasting.map((line) => `${cutTo(line, columns - 1)}${clearLineEnd}\n`).join('')
+      const { columns } = getSize()
+      const permanentText = pendingLines
+        .map((line) => `${cutTo(line, columns - 1)}${clearLineEnd}\n`)
+        .join('')
 
       // Clears line by line: if a terminal is told to clear the whole screen, it may store the old
       // text in its history (tmux: scroll-on-clear).
-      const rows = covered(columns)
+      const rows = countFrameRows(columns)
       err.write(
-        `${upLines(rows)}\r${`${clearLineEnd}\n`.repeat(rows)}${upLines(rows)}${kept}${showCursor}`,
+        `${upLines(rows)}\r${`${clearLineEnd}\n`.repeat(rows)}${upLines(rows)}${permanentText}${showCursor}`,
       )
-      drawn = []
-      lasting = []
+      lastFrame = []
+      pendingLines = []
     },
   }
 }

@@ -7,79 +7,85 @@ import type { Progress } from './live.js'
 import { emptyRun, stepWord, takeEvent } from './state.js'
 import { lastingLines } from './words.js'
 
-const quietMs = 10_000
+/** The minimum interval between two lines about the same step or check. */
+const throttleMs = 10_000
 /** After this time without a line, the log says what is still running. */
-const silenceMs = 60_000
+const reminderMs = 60_000
 
 /**
- * One line for each important event, with the time since the start: for logs, pipes and continuous
- * integration.
+ * Prints one line for each important event, with the time since the start: for logs, pipes and
+ * continuous integration.
  */
 export const plainProgress = (
-  verb: string,
+  command: string,
   err: Sink,
-  look: Look,
+  style: Look,
   nowMs: () => number,
 ): Progress => {
-  const state = emptyRun(verb, nowMs())
+  const state = emptyRun(command, nowMs())
   const reportedMs = new Map<string, number>()
-  let saidMs = state.nowMs
+  let lastPrintedMs = state.nowMs
 
-  const say = (text: string) => {
-    saidMs = state.nowMs
+  const print = (text: string) => {
+    lastPrintedMs = state.nowMs
     const stamp = `${(Math.max(0, state.nowMs - state.startedMs) / 1000).toFixed(1)}s`.padStart(7)
-    err.write(`${look.palette.dim(stamp)}  ${text}\n`)
+    err.write(`${style.palette.dim(stamp)}  ${text}\n`)
   }
 
-  const recently = (key: string): boolean => {
-    const before = reportedMs.get(key)
-    if (before !== undefined && state.nowMs - before < quietMs) return true
+  const isThrottled = (key: string): boolean => {
+    const previousMs = reportedMs.get(key)
+    if (previousMs !== undefined && state.nowMs - previousMs < throttleMs) return true
+
     reportedMs.set(key, state.nowMs)
     return false
   }
 
   const remind = (): void => {
-    if (nowMs() - saidMs < silenceMs) return
+    if (nowMs() - lastPrintedMs < reminderMs) return
 
     state.nowMs = nowMs()
-    // Work outside of the steps has no event for its end.
-    const open = [...state.running.values()].filter(({ step, title }) => title !== step)
-    for (const { machine, title, startedMs, amount } of open.slice(0, 5)) {
+    // Skips work outside of steps, which has no title and no event for its end.
+    const runningSteps = [...state.running.values()].filter(({ step, title }) => title !== step)
+    for (const { machine, title, startedMs, amount } of runningSteps.slice(0, 5)) {
       const note = amount?.note ? ` (${amount.note})` : ''
-      say(
+      print(
         `${machine ? `${machine}: ` : ''}not done after ${duration(state.nowMs - startedMs)}: ${title}${note}`,
       )
     }
   }
 
-  const timer = setInterval(remind, quietMs).unref()
+  const timer = setInterval(remind, throttleMs).unref()
+
   return {
     take: (event: Event) => {
       takeEvent(state, event)
-      const title = (id: string) => state.stages.find((stage) => stage.id === id)?.title ?? id
+      const getStageTitle = (id: string) =>
+        state.stages.find((stage) => stage.id === id)?.title ?? id
+
       if (event.type === 'run.started') {
         const machines = event.machines.length > 0 ? `: ${event.machines.length} machines` : ''
-        say(`${event.verb} ${state.cluster}${machines}`)
+        print(`${event.verb} ${state.cluster}${machines}`)
       } else if (event.type === 'steps.planned') {
         // Steps can turn out to be done already.
-        say(`${state.verb === 'drill' ? '' : 'checking '}${event.steps} ${stepWord(state.verb)}`)
+        print(`${state.verb === 'drill' ? '' : 'checking '}${event.steps} ${stepWord(state.verb)}`)
       } else if (event.type === 'drill.fault.started') {
-        say(startedLine(event))
+        print(startedLine(event))
       } else if (event.type === 'step.done' && event.changed) {
-        const where = event.machine ? `${event.machine}: ` : ''
-        say(`${where}${event.title} ${look.palette.dim(`(${duration(event.ms)})`)}`)
+        const prefix = event.machine ? `${event.machine}: ` : ''
+        print(`${prefix}${event.title} ${style.palette.dim(`(${duration(event.ms)})`)}`)
       } else if (
         event.type === 'step.progress' &&
-        ((event.total > 0 && event.done >= event.total) || !recently(event.step))
+        ((event.total > 0 && event.done >= event.total) || !isThrottled(event.step))
       ) {
-        const amount = state.running.get(`${event.step}\n${event.machine ?? ''}`)
-        if (amount?.amount) {
-          say(
-            `${event.machine ? `${event.machine}: ` : ''}${amount.title}: ${amountText(amount.amount)}`,
+        const step = state.running.get(`${event.step}\n${event.machine ?? ''}`)
+        if (step?.amount) {
+          print(
+            `${event.machine ? `${event.machine}: ` : ''}${step.title}: ${amountText(step.amount)}`,
           )
         }
-      } else if (event.type !== 'check.changed' || !recently(event.result.id)) {
-        for (const line of lastingLines(event, look.glyphs, look.palette, title)) say(line)
+      } else if (event.type !== 'check.changed' || !isThrottled(event.result.id)) {
+        for (const line of lastingLines(event, style.glyphs, style.palette, getStageTitle))
+          print(line)
       }
     },
     close: () => clearInterval(timer),

@@ -3,6 +3,7 @@ import type { CheckResult } from '../../model/check.js'
 import type { Event } from '../../model/event.js'
 import type { Problem } from '../../model/problem.js'
 
+/** The progress of a long step, such as a download. */
 export interface Amount {
   done: number
   total: number
@@ -21,6 +22,7 @@ export interface RunningStep {
   amount?: Amount
 }
 
+/** One machine's row in the live view. */
 export interface Lane {
   machine: string
   done: number
@@ -56,8 +58,8 @@ export interface RunState {
   finished?: { ok: boolean; ms: number }
 }
 
-export const emptyRun = (verb: string, nowMs: number): RunState => ({
-  verb,
+export const emptyRun = (command: string, nowMs: number): RunState => ({
+  verb: command,
   cluster: '',
   startedMs: nowMs,
   nowMs,
@@ -72,21 +74,24 @@ export const emptyRun = (verb: string, nowMs: number): RunState => ({
 })
 
 /** Name of the counted units for this command. */
-export const stepWord = (verb: string): string => (verb === 'drill' ? 'faults' : 'steps')
+export const stepWord = (command: string): string => (command === 'drill' ? 'faults' : 'steps')
 
-/** The speed of a compilation differs by a factor of five from one minute to another. */
+/** How long samples are kept. Compilation speed varies fivefold from one minute to the next. */
 const windowMs = 300_000
 
-const laneOf = (state: RunState, machine: string): Lane => {
-  const known = state.lanes.get(machine)
-  if (known) return known
+const ensureLane = (state: RunState, machine: string): Lane => {
+  const existing = state.lanes.get(machine)
+  if (existing) return existing
 
   const lane: Lane = { machine, done: 0, failed: 0 }
   state.lanes.set(machine, lane)
   return lane
 }
 
-const progressed = (state: RunState, event: Extract<Event, { type: 'step.progress' }>): void => {
+const applyProgressEvent = (
+  state: RunState,
+  event: Extract<Event, { type: 'step.progress' }>,
+): void => {
   const machine = event.machine ?? ''
   const key = `${event.step}\n${machine}`
   const step = state.running.get(key) ?? {
@@ -96,10 +101,10 @@ const progressed = (state: RunState, event: Extract<Event, { type: 'step.progres
     startedMs: state.nowMs,
   }
 
-  const before =
+  const previousSamples =
     step.amount?.unit === event.unit && step.amount.total === event.total ? step.amount.samples : []
   const samples = [
-    ...before.filter((one) => one.atMs > state.nowMs - windowMs),
+    ...previousSamples.filter((sample) => sample.atMs > state.nowMs - windowMs),
     { atMs: state.nowMs, done: event.done },
   ]
 
@@ -118,10 +123,13 @@ const progressed = (state: RunState, event: Extract<Event, { type: 'step.progres
  * A fault appears in the lane of each affected machine. Without machines, it appears in the lane of
  * this computer.
  */
-const drilled = (state: RunState, event: Extract<Event, { type: `drill.${string}` }>): void => {
+const applyDrillEvent = (
+  state: RunState,
+  event: Extract<Event, { type: `drill.${string}` }>,
+): void => {
   if (event.type === 'drill.fault.started') {
     for (const machine of event.victims.length > 0 ? event.victims : ['']) {
-      laneOf(state, machine)
+      ensureLane(state, machine)
       state.running.set(`${event.fault}\n${machine}`, {
         step: event.fault,
         title: event.title,
@@ -133,18 +141,18 @@ const drilled = (state: RunState, event: Extract<Event, { type: `drill.${string}
     return
   }
 
-  const own = [...state.running].filter(([, step]) => step.step === event.fault)
+  const faultSteps = [...state.running].filter(([, step]) => step.step === event.fault)
   if (event.type === 'drill.fault.phase') {
-    for (const [, step] of own) {
+    for (const [, step] of faultSteps) {
       step.title = `${step.title.split(' · ')[0]} · ${phaseWords(event.phase)}`
     }
     return
   }
 
   state.done++
-  for (const [key, step] of own) {
+  for (const [key, step] of faultSteps) {
     state.running.delete(key)
-    const lane = laneOf(state, step.machine)
+    const lane = ensureLane(state, step.machine)
     lane.done++
     lane.last = `${event.title}: ${event.verdict}`
   }
@@ -160,7 +168,7 @@ export const takeEvent = (state: RunState, event: Event): void => {
     case 'run.started':
       state.verb = event.verb
       state.cluster = `${event.cluster} (${event.place})`
-      for (const machine of event.machines) laneOf(state, machine)
+      for (const machine of event.machines) ensureLane(state, machine)
       break
     case 'steps.planned':
       state.total += event.steps
@@ -175,7 +183,7 @@ export const takeEvent = (state: RunState, event: Event): void => {
       break
     case 'step.started': {
       const machine = event.machine ?? ''
-      laneOf(state, machine)
+      ensureLane(state, machine)
       state.running.set(`${event.step}\n${machine}`, {
         step: event.step,
         title: event.title,
@@ -186,11 +194,11 @@ export const takeEvent = (state: RunState, event: Event): void => {
       break
     }
     case 'step.progress':
-      progressed(state, event)
+      applyProgressEvent(state, event)
       break
     case 'step.done':
     case 'step.failed': {
-      const lane = laneOf(state, event.machine ?? '')
+      const lane = ensureLane(state, event.machine ?? '')
       state.running.delete(`${event.step}\n${event.machine ?? ''}`)
       lane.last = event.title
 
@@ -209,7 +217,7 @@ export const takeEvent = (state: RunState, event: Event): void => {
     case 'drill.fault.started':
     case 'drill.fault.phase':
     case 'drill.fault.done':
-      drilled(state, event)
+      applyDrillEvent(state, event)
       break
     case 'check.changed':
       state.checks.set(`${event.result.id}\n${event.result.machine ?? ''}`, event.result)

@@ -4,23 +4,27 @@ import { glyphsFor } from '../glyphs.js'
 import { liveProgress, type Progress } from './live.js'
 import { plainProgress } from './plain.js'
 
-const silent: Progress = { take: () => {}, close: () => {} }
+const noProgress: Progress = { take: () => {}, close: () => {} }
+
+const startView = (command: string, context: Context): Progress => {
+  if (context.quiet) return noProgress
+
+  const style = { glyphs: glyphsFor(context.env), palette: context.errPalette }
+  const start = context.live ? liveProgress : plainProgress
+  return start(context.dryRun ? 'plan' : command, context.err, style, context.nowMs)
+}
 
 /**
  * Shows the progress of one run: live on a terminal, otherwise as lines, as JSON lines on stdout
  * with `--output events`, and not at all with --quiet. Call `close` before printing anything else.
  */
 export const openProgress = (
-  verb: string,
+  command: string,
   context: Context,
   output?: unknown,
 ): { run: Run; close(): void } => {
-  const look = { glyphs: glyphsFor(context.env), palette: context.errPalette }
-  const open = context.quiet ? undefined : context.live ? liveProgress : plainProgress
   const asEvents = output === 'events' && !context.dryRun
-  const view = asEvents
-    ? silent
-    : (open?.(context.dryRun ? 'plan' : verb, context.err, look, context.nowMs) ?? silent)
+  const view = asEvents ? noProgress : startView(command, context)
 
   const run = startRun(
     (event) => {
@@ -50,12 +54,12 @@ export const openProgress = (
  * commands share.
  */
 export const withProgress = async <T>(
-  verb: string,
+  command: string,
   context: Context,
   output: unknown,
   work: (run: Run & { dryRun: boolean }) => Promise<T>,
 ): Promise<T> => {
-  const progress = openProgress(verb, context, output)
+  const progress = openProgress(command, context, output)
   try {
     return await work({ ...progress.run, dryRun: context.dryRun })
   } finally {
