@@ -1,27 +1,32 @@
 /**
- * Path of the first field of `want` that differs in `have`, such as `spec.replicas`. Undefined if
- * all fields match. Additional fields in `have` are ignored, because API servers add defaults and
- * other clients add fields. null declares nothing.
+ * Checks that a live object contains everything that was declared. Returns the path of the first
+ * field of `expected` that differs in `actual`, such as `spec.replicas`, or undefined if all fields
+ * match. Additional fields in `actual` are ignored, because API servers add defaults and other
+ * clients add fields. An expected null matches anything.
  */
-export const firstMissing = (have: unknown, want: unknown, path = ''): string | undefined => {
-  if (want === null || want === undefined) return undefined
-  // Servers omit empty values.
-  if (typeof want !== 'object') {
-    return have === want || (have === undefined && !want) ? undefined : path
+export const firstMissing = (actual: unknown, expected: unknown, path = ''): string | undefined => {
+  if (expected === null || expected === undefined) return undefined
+
+  if (typeof expected !== 'object') {
+    // API servers omit empty values.
+    const isOmitted = actual === undefined && !expected
+    return actual === expected || isOmitted ? undefined : path
   }
-  if (Array.isArray(want)) {
-    const found = Array.isArray(have) ? have : []
-    const missing = want.findIndex((one) =>
-      found.every((other) => firstMissing(other, one) !== undefined),
+
+  if (Array.isArray(expected)) {
+    const actualItems = Array.isArray(actual) ? actual : []
+    const missingIndex = expected.findIndex((expectedItem) =>
+      actualItems.every((actualItem) => firstMissing(actualItem, expectedItem) !== undefined),
     )
 
-    return missing === -1 ? undefined : `${path}[${missing}]`
+    return missingIndex === -1 ? undefined : `${path}[${missingIndex}]`
   }
 
-  const found = (have ?? {}) as Record<string, unknown>
-  for (const [field, value] of Object.entries(want)) {
-    const missing = firstMissing(found[field], value, path ? `${path}.${field}` : field)
-    if (missing) return missing
+  const actualFields = (actual ?? {}) as Record<string, unknown>
+  for (const [field, value] of Object.entries(expected)) {
+    const fieldPath = path ? `${path}.${field}` : field
+    const mismatch = firstMissing(actualFields[field], value, fieldPath)
+    if (mismatch) return mismatch
   }
 
   return undefined

@@ -5,16 +5,21 @@ import type { StepContext } from './context.js'
 import type { StepStatus } from './step.js'
 
 /**
- * Observes the state of a step through the API. If no server responds, the step is to be done,
- * because the previous phase waits for a server.
+ * Observes the status of a step through the Kubernetes API. If no API server responds, the step is
+ * `todo` rather than `blocked`, because an earlier phase waits for one.
  */
 export const queryApi = async (
   ctx: StepContext,
-  look: (client: KubernetesClient) => Promise<StepStatus>,
-): Promise<StepStatus> =>
-  (await ctx.api(1500))
-    ? queryApiServer(ctx, look, () => ({ state: 'todo', reason: 'the API responds too slowly' }))
-    : { state: 'todo', reason: 'no API server answers' }
+  observe: (client: KubernetesClient) => Promise<StepStatus>,
+): Promise<StepStatus> => {
+  const client = await ctx.api(1500)
+  if (!client) return { state: 'todo', reason: 'no API server responds' }
+
+  return queryApiServer(ctx, observe, () => ({
+    state: 'todo',
+    reason: 'the API responds too slowly',
+  }))
+}
 
 /**
  * Returns a client for the first API server that is ready. Throws api-server-timed-out after 30 s.

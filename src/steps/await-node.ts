@@ -20,28 +20,31 @@ interface NodeStatus {
 export const waitForNode = async (ctx: StepContext, machine: string): Promise<void> => {
   if (!(await ctx.inService())) return
 
-  const desired = ctx.cluster.kubernetesVersion
+  const desiredVersion = ctx.cluster.kubernetesVersion
   let reason = 'it has not reported yet'
 
-  const isBack = async (): Promise<true | undefined> => {
+  const isUpdatedAndReady = async (): Promise<true | undefined> => {
     const node = await queryApiServer(ctx, (client) => client.find(nodePath(machine)))
     const { nodeInfo, conditions = [] } = (node?.status ?? {}) as NodeStatus
-    const ready = conditions.find((condition) => condition.type === 'Ready')
-    if (nodeInfo?.kubeletVersion !== desired) {
+    const readyCondition = conditions.find((condition) => condition.type === 'Ready')
+
+    if (nodeInfo?.kubeletVersion !== desiredVersion) {
       reason = `it still reports version ${nodeInfo?.kubeletVersion ?? 'unknown'}`
-    } else if (ready?.status !== 'True') {
-      reason = ready?.message ?? ready?.reason ?? 'it is not Ready'
-    } else {
-      return true
+      return undefined
     }
 
-    return undefined
+    if (readyCondition?.status !== 'True') {
+      reason = readyCondition?.message ?? readyCondition?.reason ?? 'it is not Ready'
+      return undefined
+    }
+
+    return true
   }
 
-  await until({ everyMs, withinMs: timeoutMs, signal: ctx.signal }, isBack, () => {
+  await until({ everyMs, withinMs: timeoutMs, signal: ctx.signal }, isUpdatedAndReady, () => {
     throw problemError(
       'node-not-back',
-      { node: machine, version: desired, reason, seconds: timeoutMs / 1000 },
+      { node: machine, version: desiredVersion, reason, seconds: timeoutMs / 1000 },
       { machine },
     )
   })

@@ -10,22 +10,20 @@ import { type NewerVersion, updateText } from './newer-version.js'
 import { managerOn } from './packaged-programs.js'
 import type { StepWork } from './step.js'
 
-const packagesOf = {
+const proxyPackages = {
   haproxy: 'haproxy',
   nginx: 'nginx nginx-common nginx-light libnginx-mod-stream',
 }
 
-/** Installs the packages. A second command waits for it. */
-const unit = 'quorate-update-packages'
-const lookMs = 300_000
-const updateMs = 900_000
+/** The systemd unit that installs the packages. A later quorate command waits for it to finish. */
+const updateUnit = 'quorate-update-packages'
+const queryTimeoutMs = 300_000
+const updateTimeoutMs = 900_000
 
-/** What an update of the packages of one machine changes. */
+/** What a package update would change on one machine. */
 export interface PackageUpdate {
   packages: NewerVersion[]
-  /**
-   * Packages whose installation was interrupted, and services that still run the previous program.
-   */
+  /** Packages whose installation was interrupted, and services that still run the old binary. */
   unfinished: string[]
   /** A package list could not be read, so newer versions may be missing. */
   stale: boolean
@@ -33,85 +31,92 @@ export interface PackageUpdate {
 
 /** Parses the output of guest/install/newer-packages.sh. */
 export const parsePackageUpdate = (text: string): PackageUpdate => {
-  const found: PackageUpdate = { packages: [], unfinished: [], stale: false }
+  const update: PackageUpdate = { packages: [], unfinished: [], stale: false }
+
   for (const line of text.split('\n')) {
     const [, name = '', from = '', to = ''] = /^Inst (\S+) (?:\[(\S+)\] )?\((\S+)/.exec(line) ?? []
-    const [word, subject = ''] = line.split(' ')
+    const [keyword, subject = ''] = line.split(' ')
+
     if (name) {
-      found.packages.push({ name, from, to })
-    } else if (word === 'Conf' && !found.packages.some((candidate) => candidate.name === subject)) {
-      found.unfinished.push(subject)
-    } else if (word === 'Restart') {
-      found.unfinished.push(subject)
-    } else if (word === 'Stale') {
-      found.stale = true
+      update.packages.push({ name, from, to })
+    } else if (keyword === 'Conf') {
+      const hasNewerVersion = update.packages.some((candidate) => candidate.name === subject)
+      if (!hasNewerVersion) update.unfinished.push(subject)
+    } else if (keyword === 'Restart') {
+      update.unfinished.push(subject)
+    } else if (keyword === 'Stale') {
+      update.stale = true
     }
   }
 
-  return found
+  return update
 }
 
-const managerAt = ({ cluster }: StepContext, machine: string) =>
+const findManager = ({ cluster }: StepContext, machine: string) =>
   managerOn(cluster, pick(cluster.machines, machine))
 
-const parametersFor = (ctx: StepContext, machine: string) => {
-  const [proxy, manager] = [proxyIn(ctx.cluster), managerAt(ctx, machine)]
-  const services = Object.entries(manager?.files.programs ?? {}).map(
+const buildScriptParameters = (ctx: StepContext, machine: string) => {
+  const proxy = proxyIn(ctx.cluster)
+  const manager = findManager(ctx, machine)
+
+  const managerServices = Object.entries(manager?.files.programs ?? {}).map(
     ([unit, path]) => `${unit.replace('.service', '')}:${path}`,
   )
+  const managerPackages = manager?.packages.names ?? []
 
   return {
-    services: [`${proxy}:/usr/sbin/${proxy}`, ...services].join(' '),
-    packages: [packagesOf[proxy], ...(manager?.packages.names ?? [])]
-      .join(' ')
-      .replaceAll('|', ' '),
+    services: [`${proxy}:/usr/sbin/${proxy}`, ...managerServices].join(' '),
+    packages: [proxyPackages[proxy], ...managerPackages].join(' ').replaceAll('|', ' '),
     sources: manager?.packages.sources.join(' ') ?? '',
   }
 }
 
-const failed = (machine: string, stderr: string): ProblemError =>
+const createUpdateError = (machine: string, stderr: string): ProblemError =>
   problemError('packages-not-updated', { output: stderr.trim().slice(-600) }, { machine })
 
-const queryHost = async (ctx: StepContext, machine: string, refresh: boolean): Promise<string> => {
+const queryPackages = async (
+  ctx: StepContext,
+  machine: string,
+  refresh: boolean,
+): Promise<string> => {
   const script = packageScript('install/newer-packages.sh', {
-    ...parametersFor(ctx, machine),
+    ...buildScriptParameters(ctx, machine),
     refresh: refresh ? 'yes' : '',
-    unit,
+    unit: updateUnit,
   })
 
   const { exit, stdout, stderr } = await ctx.fleet
     .machine(machine)
-    .sh(script, { timeoutMs: lookMs, allowFailure: true })
-  if (exit !== 0) throw failed(machine, stderr)
+    .sh(script, { timeoutMs: queryTimeoutMs, allowFailure: true })
+  if (exit !== 0) throw createUpdateError(machine, stderr)
 
   return stdout
 }
 
 /**
- * Asks for newer versions of the packages of a load balancer. `refresh` reads the package lists
- * first. Throws packages-not-updated.
+ * Looks for newer versions of the load balancer packages on a machine. With `refresh`, it updates
+ * the package lists first. Throws packages-not-updated.
  */
 export const findPackageUpdate = async (
   ctx: StepContext,
   machine: string,
   refresh: boolean,
-): Promise<PackageUpdate> => parsePackageUpdate(await queryHost(ctx, machine, refresh))
+): Promise<PackageUpdate> => parsePackageUpdate(await queryPackages(ctx, machine, refresh))
 
 /**
- * The units that stop during the update. A manager that can hold the address alone continues if no
- * other balancer runs. One that needs a majority would lose it.
+ * Decides which units to stop during the update, so that the virtual IP moves to another load
+ * balancer. If too few others are running, a virtual IP manager that can hold the address alone
+ * keeps running. A manager that needs a majority would lose it, so the update is refused.
  */
-const handOver = async (
+const planHandover = async (
   ctx: StepContext,
   machine: string,
 ): Promise<{ units: readonly string[]; problem?: Problem }> => {
-  const manager = managerAt(ctx, machine)
+  const manager = findManager(ctx, machine)
   if (!manager) return { units: [] }
 
-  const [needed, others] = [
-    manager.needed(balancers(ctx.cluster).length),
-    await othersWithManager(ctx, machine),
-  ]
+  const needed = manager.needed(balancers(ctx.cluster).length)
+  const others = await othersWithManager(ctx, machine)
   if (others.length >= needed) return { units: manager.units }
   if (needed === 1) return { units: [] }
 
@@ -125,40 +130,45 @@ const handOver = async (
   }
 }
 
-/** Installs newer packages of a load balancer, after another one has taken the virtual IP. */
+/** Updates the packages of a load balancer, after handing the virtual IP over to another one. */
 export const updateBalancerPackages: StepWork = {
   observe: async (ctx, machine) => {
     const { packages, unfinished } = await findPackageUpdate(ctx, machine, false)
     const reason = updateText(packages, unfinished)
     if (reason === '') return { state: 'done' }
 
-    const refusal = (await handOver(ctx, machine)).problem
-    return refusal
-      ? { state: 'blocked', problem: refusal }
-      : { state: 'todo', reason, interrupts: ['entry'] }
+    const { problem: refusal } = await planHandover(ctx, machine)
+    if (refusal) return { state: 'blocked', problem: refusal }
+
+    return { state: 'todo', reason, interrupts: ['entry'] }
   },
   run: async (ctx, machine) => {
-    const { services, packages } = parametersFor(ctx, machine)
-    const output = await queryHost(ctx, machine, false)
-    const newer = parsePackageUpdate(output).packages.map(({ name }) => name)
-    const own = new Set([...packages.split(' '), ...(output.match(/(?<=^Part )\S+/gm) ?? [])])
-    const { units, problem: refusal } = await handOver(ctx, machine)
+    const { services, packages } = buildScriptParameters(ctx, machine)
+    const output = await queryPackages(ctx, machine, false)
+    const upgradablePackages = parsePackageUpdate(output).packages.map(({ name }) => name)
+    const relatedPackages = output.match(/(?<=^Part )\S+/gm) ?? []
+    const balancerPackages = new Set([...packages.split(' '), ...relatedPackages])
+
+    const { units, problem: refusal } = await planHandover(ctx, machine)
     if (refusal) throw new ProblemError(refusal)
 
     const script = packageScript('install/update-balancer.sh', {
       services,
-      // apt would mark other packages, which these depend on, as installed by hand.
-      packages: [...own].filter((name) => newer.includes(name)).join(' '),
+      // Dependencies are not listed, because apt would mark them as manually installed.
+      packages: [...balancerPackages].filter((name) => upgradablePackages.includes(name)).join(' '),
       hand_over: units.join(' '),
     })
 
     const target = ctx.fleet.machine(machine)
-    const { exit, stderr } = await target.sh(guestScript('install/run-unit.sh', { unit, script }), {
-      timeoutMs: updateMs,
-      allowFailure: true,
-    })
+    const { exit, stderr } = await target.sh(
+      guestScript('install/run-unit.sh', { unit: updateUnit, script }),
+      {
+        timeoutMs: updateTimeoutMs,
+        allowFailure: true,
+      },
+    )
 
     ctx.forget(machine)
-    if (exit !== 0) throw failed(machine, stderr)
+    if (exit !== 0) throw createUpdateError(machine, stderr)
   },
 }

@@ -13,9 +13,13 @@ import { type DifferentFile, differentFiles, lacksRecords } from './edits/manage
 import { setAsideFiles } from './edits/set-aside.js'
 import { keepCopies, ownersFiles } from './replaced-files.js'
 
-/** Longer than the scripts of the managers wait. */
+/** Longer than any wait in the scripts of the virtual IP managers. */
 const timeoutMs = 180_000
 
+/**
+ * Adapts a machine to the interface through which a virtual IP manager runs scripts and edits
+ * files.
+ */
 export const hostOf = (machine: Machine, name = machine.name): Host => ({
   name,
   address: machine.address,
@@ -24,90 +28,110 @@ export const hostOf = (machine: Machine, name = machine.name): Host => ({
   sh: async (command) => void (await machine.sh(command, { timeoutMs })),
   amend: async (path, change) => {
     const { live = '', written } = await readVersions(machine, path)
-    const fileOf = (text: string): FileSpec => ({ path, content: change(text) })
-    const record = written === undefined ? [] : [recordOf(fileOf(written))]
-    await machine.write(live === written ? withRecords([fileOf(live)]) : [fileOf(live), ...record])
+    const toAmendedFile = (text: string): FileSpec => ({ path, content: change(text) })
+
+    // The file and its record are amended separately, so that a manual edit remains detectable.
+    const records = written === undefined ? [] : [recordOf(toAmendedFile(written))]
+    const file = toAmendedFile(live)
+    await machine.write(live === written ? withRecords([file]) : [file, ...records])
   },
 })
 
 /**
- * Whether the manager of the virtual IP writes this file, instead of the step that configures the
+ * Whether the virtual IP manager writes this file, rather than the step that configures the
  * machine.
  */
 export const isManagersFile = ({ cluster }: StepContext, { path }: FileSpec): boolean =>
   getVipManager(cluster)?.changes.ownFiles.includes(path) === true
 
-const managersFiles = async (ctx: StepContext, name: string): Promise<FileSpec[]> =>
-  ((await ctx.desired(name)) ?? []).filter((file) => isManagersFile(ctx, file))
+const listManagerFiles = async (ctx: StepContext, name: string): Promise<FileSpec[]> => {
+  const desiredFiles = (await ctx.desired(name)) ?? []
+  return desiredFiles.filter((file) => isManagersFile(ctx, file))
+}
 
-/** Those of them that are not as wanted. */
+/** Finds the files of the virtual IP manager that differ from their desired content. */
 export const differentManagersFiles = async (
   ctx: StepContext,
   facts: MachineFacts,
-): Promise<DifferentFile[]> => differentFiles(ctx, facts, await managersFiles(ctx, facts.machine))
+): Promise<DifferentFile[]> =>
+  differentFiles(ctx, facts, await listManagerFiles(ctx, facts.machine))
 
-const configure = async (ctx: StepContext, name: string): Promise<void> => {
+const writeManagerFiles = async (ctx: StepContext, name: string): Promise<void> => {
   ctx.forget(name)
   const facts = await ctx.facts(name)
-  const found = await differentManagersFiles(ctx, facts)
-  const replaced = found.filter(({ action }) => action === 'write')
-  const files = (await managersFiles(ctx, name)).filter(
-    ({ path }) => !found.some((one) => one.file.path === path && one.action === 'keep'),
-  )
-  const owners = ownersFiles(files, facts)
+  const comparisons = await differentManagersFiles(ctx, facts)
 
-  // The file of the package is kept next to the new one.
-  const edited = replaced.filter(({ file }) => !owners.includes(file.path))
-  await setAsideFiles(ctx, name, edited)
+  const isKept = ({ path }: FileSpec): boolean =>
+    comparisons.some(({ file, action }) => file.path === path && action === 'keep')
+
+  const desiredFiles = await listManagerFiles(ctx, name)
+  const files = desiredFiles.filter((file) => !isKept(file))
+
+  // A file that came with the package is not set aside: a copy stays next to the new file.
+  const preexistingPaths = ownersFiles(files, facts)
+  const replacedFiles = comparisons.filter(
+    ({ file, action }) => action === 'write' && !preexistingPaths.includes(file.path),
+  )
+  await setAsideFiles(ctx, name, replacedFiles)
 
   const machine = ctx.fleet.machine(name)
-  if (owners.length > 0) await machine.sh(keepCopies(owners), { timeoutMs })
+  if (preexistingPaths.length > 0) await machine.sh(keepCopies(preexistingPaths), { timeoutMs })
   await machine.write(withRecords(files))
   ctx.forget(name)
 }
 
-/** Those of the machines that respond. */
+const findReachableBalancer = async (
+  ctx: StepContext,
+  name: string,
+): Promise<Balancer | undefined> => {
+  const facts = await ctx.facts(name).catch(fallBackTo(undefined))
+  if (!facts?.reachable) return undefined
+
+  const isOutdated = async (): Promise<boolean> => {
+    if (lacksRecords(facts, await listManagerFiles(ctx, name))) return true
+
+    const comparisons = await differentManagersFiles(ctx, facts)
+    return comparisons.some(({ action }) => action === 'write')
+  }
+
+  return {
+    ...hostOf(ctx.fleet.machine(name), name),
+    facts,
+    isOutdated,
+    configure: () => writeManagerFiles(ctx, name),
+  }
+}
+
+/** Returns a `Balancer` for each of the named machines that is reachable. */
 export const responding = async (
   ctx: StepContext,
   names: readonly string[],
 ): Promise<Balancer[]> => {
-  const found = names.map(async (name): Promise<Balancer[]> => {
-    const facts = await ctx.facts(name).catch(fallBackTo(undefined))
-    if (!facts?.reachable) return []
-
-    const isOutdated = async (): Promise<boolean> =>
-      lacksRecords(facts, await managersFiles(ctx, name)) ||
-      (await differentManagersFiles(ctx, facts)).some(({ action }) => action === 'write')
-
-    return [
-      {
-        ...hostOf(ctx.fleet.machine(name), name),
-        facts,
-        isOutdated,
-        configure: () => configure(ctx, name),
-      },
-    ]
-  })
-
-  return (await Promise.all(found)).flat()
+  const results = await Promise.all(names.map((name) => findReachableBalancer(ctx, name)))
+  return results.filter((balancer) => balancer !== undefined)
 }
 
 export const balancerNames = ({ cluster }: StepContext): string[] =>
   balancers(cluster).map(({ name }) => name)
 
-/** What a manager gets to change this cluster. */
+/**
+ * Creates the `Site` through which a virtual IP manager, such as keepalived, reaches and changes
+ * the load balancers of this cluster.
+ */
 export const siteOf = (ctx: StepContext, { units }: VirtualIpManager): Site => {
-  // A machine that does not respond costs its timeout only once.
-  const silent = new Set<string>()
+  // Remembered so that an unreachable machine costs its timeout only once.
+  const unreachableNames = new Set<string>()
 
-  const among = async (names: readonly string[]): Promise<Balancer[]> => {
-    const found = await responding(
-      ctx,
-      names.filter((name) => !silent.has(name)),
-    )
-    for (const name of names) if (!found.some((one) => one.name === name)) silent.add(name)
+  const listReachable = async (names: readonly string[]): Promise<Balancer[]> => {
+    const candidates = names.filter((name) => !unreachableNames.has(name))
+    const reachableBalancers = await responding(ctx, candidates)
 
-    return found
+    for (const name of names) {
+      const isReachable = reachableBalancers.some((balancer) => balancer.name === name)
+      if (!isReachable) unreachableNames.add(name)
+    }
+
+    return reachableBalancers
   }
 
   return {
@@ -115,14 +139,11 @@ export const siteOf = (ctx: StepContext, { units }: VirtualIpManager): Site => {
     timing: ctx.timing,
     signal: ctx.signal,
     units,
-    balancers: () => among(balancerNames(ctx)),
-    hostAt: async (address) =>
-      (
-        await among(
-          ctx.cluster.machines.flatMap((machine) =>
-            machine.address === address ? [machine.name] : [],
-          ),
-        )
-      )[0],
+    balancers: () => listReachable(balancerNames(ctx)),
+    hostAt: async (address) => {
+      const machines = ctx.cluster.machines.filter((machine) => machine.address === address)
+      const [host] = await listReachable(machines.map(({ name }) => name))
+      return host
+    },
   }
 }

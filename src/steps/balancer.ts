@@ -17,131 +17,168 @@ import type { StepWork } from './step.js'
 import { activeUnits, entryConfigs, entryUnitsOf, leftoverUnits, runsForCluster } from './units.js'
 import { previousManagers } from './virtual-ip.js'
 
-/** Only one of the two proxies can use the port. */
-const proxies = ['haproxy.service', 'nginx.service']
+/** These proxies listen on the same port, so only one of them can run. */
+const proxyUnits = ['haproxy.service', 'nginx.service']
 
-const rivalsOf = ({ cluster }: StepContext, spec: MachineSpec, facts: MachineFacts): string[] =>
-  leftoverUnits(cluster, spec, facts).filter((unit) => proxies.includes(unit))
+const findConflictingProxies = (
+  { cluster }: StepContext,
+  spec: MachineSpec,
+  facts: MachineFacts,
+): string[] => leftoverUnits(cluster, spec, facts).filter((unit) => proxyUnits.includes(unit))
 
 /**
- * Also closes the listening socket of haproxy, because the next load balancer needs its port. The
- * configuration is no longer quorate's.
+ * Renders the commands that stop a unit. For a proxy, they also delete the record of its
+ * configuration file, which quorate no longer manages. The listening socket of haproxy is closed
+ * too, because the next load balancer needs its port.
  */
-const stopScript = (unit: string): string =>
-  balancerWatchUnits.includes(unit)
-    ? `systemctl stop ${unit}\n`
-    : `systemctl disable --now --quiet ${unit} || exit 1\nrm -f ${recordPath(entryConfigs[unit] ?? '')}\n${unit === 'haproxy.service' ? `systemctl stop ${apiSocket} ${apiSocketHolder} 2>/dev/null\n` : ''}`
+const renderStopScript = (unit: string): string => {
+  if (balancerWatchUnits.includes(unit)) return `systemctl stop ${unit}\n`
 
-/** The other load balancers, which can take the virtual IP of this one. */
-export const othersWithManager = async (ctx: StepContext, machine: string): Promise<string[]> => {
-  const units = getVipManager(ctx.cluster)?.units ?? []
-  const others = await responding(
-    ctx,
-    balancerNames(ctx).filter((name) => name !== machine),
-  )
+  const commands = [
+    `systemctl disable --now --quiet ${unit} || exit 1`,
+    `rm -f ${recordPath(entryConfigs[unit] ?? '')}`,
+  ]
+  if (unit === 'haproxy.service') {
+    commands.push(`systemctl stop ${apiSocket} ${apiSocketHolder} 2>/dev/null`)
+  }
 
-  return others.flatMap(({ name, facts }) =>
-    units.every((unit) => runsForCluster(unit, facts)) ? [name] : [],
-  )
+  return `${commands.join('\n')}\n`
 }
 
 /**
- * Starts the load balancer of a machine. If another kind of proxy uses the port, it is stopped
- * here, one machine at a time. A manager of the virtual IP that needs the other balancers for its
- * start waits for `settleVirtualIp`.
+ * Lists the other load balancers that run the virtual IP manager, and so can take the address over
+ * from this machine.
+ */
+export const othersWithManager = async (ctx: StepContext, machine: string): Promise<string[]> => {
+  const units = getVipManager(ctx.cluster)?.units ?? []
+  const peerNames = balancerNames(ctx).filter((name) => name !== machine)
+  const peers = await responding(ctx, peerNames)
+
+  return peers
+    .filter(({ facts }) => units.every((unit) => runsForCluster(unit, facts)))
+    .map(({ name }) => name)
+}
+
+/** Stops the conflicting proxies, then enables and starts `units`. Throws balancer-start-failed. */
+const startUnits = async (
+  ctx: StepContext,
+  machine: string,
+  units: readonly string[],
+  conflictingProxies: readonly string[],
+): Promise<void> => {
+  const unitList = units.join(' ')
+  const script = [
+    ...conflictingProxies.map(renderStopScript),
+    `systemctl enable --no-reload --quiet ${unitList} 2>/dev/null\n`,
+    `systemctl start ${unitList}`,
+  ].join('')
+
+  const target = ctx.fleet.machine(machine)
+  const { exit, stderr } = await target.sh(script, { timeoutMs: 60_000, allowFailure: true })
+  if (exit !== 0) {
+    ctx.forget(machine)
+    throw problemError(
+      'balancer-start-failed',
+      { units: unitList, stderr: stderr.trim().slice(-400) },
+      { machine },
+    )
+  }
+
+  if (conflictingProxies.length > 0) ctx.forget(machine)
+  else ctx.learn(machine, { units: activeUnits(units) })
+}
+
+/**
+ * Starts the load balancer on a machine. If another kind of proxy uses the port, this step stops
+ * it, one machine at a time. A virtual IP manager that cannot start without the other load
+ * balancers is left to `settleVirtualIp`.
  */
 export const startBalancer: StepWork = {
   observe: async (ctx, machine) => {
     const facts = await ctx.facts(machine)
     const spec = pick(ctx.cluster.machines, machine)
-    const idle = entryUnitsOf(ctx.cluster, spec).filter((unit) => facts.units[unit] !== 'active')
-    if (idle.length === 0) return { state: 'done' }
+    const inactiveUnits = entryUnitsOf(ctx.cluster, spec).filter(
+      (unit) => facts.units[unit] !== 'active',
+    )
+    if (inactiveUnits.length === 0) return { state: 'done' }
 
-    const interrupts: Interrupted[] = rivalsOf(ctx, spec, facts).length > 0 ? ['entry'] : []
-    return { state: 'todo', reason: `${idle.join(' and ')} not running`, interrupts }
+    const interrupts: Interrupted[] =
+      findConflictingProxies(ctx, spec, facts).length > 0 ? ['entry'] : []
+    return { state: 'todo', reason: `${inactiveUnits.join(' and ')} not running`, interrupts }
   },
   run: async (ctx, machine) => {
     const facts = await ctx.facts(machine)
     const spec = pick(ctx.cluster.machines, machine)
     const manager = getVipManager(ctx.cluster)
     const inService = manager !== undefined && (await ctx.inService())
-    const isSwitch = inService && (await previousManagers(ctx)).length > 0
-    const later = isSwitch || manager?.changes.start ? (manager?.units ?? []) : []
-    const units = entryUnitsOf(ctx.cluster, spec).filter((unit) => !later.includes(unit))
-    const rivals = rivalsOf(ctx, spec, facts)
-    const stop = rivals.map(stopScript).join('')
+    const isSwitchingManager = inService && (await previousManagers(ctx)).length > 0
 
-    const script = `${stop}systemctl enable --no-reload --quiet ${units.join(' ')} 2>/dev/null\nsystemctl start ${units.join(' ')}`
-    const result = await ctx.fleet
-      .machine(machine)
-      .sh(script, { timeoutMs: 60_000, allowFailure: true })
-    if (result.exit !== 0 || rivals.length > 0) ctx.forget(machine)
-    else ctx.learn(machine, { units: activeUnits(units) })
+    const managerUnits = manager?.units ?? []
+    const deferredUnits = isSwitchingManager || manager?.changes.start ? managerUnits : []
+    const units = entryUnitsOf(ctx.cluster, spec).filter((unit) => !deferredUnits.includes(unit))
+    await startUnits(ctx, machine, units, findConflictingProxies(ctx, spec, facts))
 
-    if (result.exit !== 0) {
-      throw problemError(
-        'balancer-start-failed',
-        { units: units.join(' '), stderr: result.stderr.trim().slice(-400) },
-        { machine },
-      )
-    }
+    if (!inService || isSwitchingManager || !manager.changes.start) return
 
-    if (!inService || isSwitch || !manager.changes.start) return
-
-    for (const one of await responding(ctx, [machine])) {
-      await manager.changes.start(siteOf(ctx, manager), one).finally(() => ctx.forget(machine))
+    for (const balancer of await responding(ctx, [machine])) {
+      await manager.changes.start(siteOf(ctx, manager), balancer).finally(() => ctx.forget(machine))
     }
   },
 }
 
 /**
- * What runs on a machine although it is no longer part of its load balancer. Between two managers,
- * `settleVirtualIp` changes.
+ * Finds what still runs on a machine but is no longer part of its load balancer. A switch from one
+ * virtual IP manager to another is left to `settleVirtualIp`.
  */
-const remainsOf = (
+const findLeftovers = (
   ctx: StepContext,
   facts: MachineFacts,
-): { stopped: string[]; retired: VirtualIpManager[] } => {
+): { unitsToStop: string[]; managersToRetire: VirtualIpManager[] } => {
   const spec = pick(ctx.cluster.machines, facts.machine)
   const hasManager = hasVirtualIp(ctx.cluster) && spec.roles.includes('balancer')
-  const watch = balancerWatchUnits.filter(
+  const unusedWatchUnits = balancerWatchUnits.filter(
     (unit) =>
       facts.units[unit] === 'active' && !balancerWatchUnitsOn(ctx.cluster, spec).includes(unit),
   )
 
   return {
-    stopped: [...rivalsOf(ctx, spec, facts), ...watch],
-    retired: hasManager ? [] : managers.filter(({ changes }) => changes.isOn(facts)),
+    unitsToStop: [...findConflictingProxies(ctx, spec, facts), ...unusedWatchUnits],
+    managersToRetire: hasManager ? [] : managers.filter(({ changes }) => changes.isOn(facts)),
   }
 }
 
-/** Stops the remains of another kind of balancer, after clients have moved to the new endpoint. */
+/** Stops what is left of a previous load balancer, after clients have moved to the new endpoint. */
 export const retireBalancer: StepWork = {
   observe: async (ctx, machine) => {
     const facts = await ctx.facts(machine)
-    const { stopped, retired } = remainsOf(ctx, facts)
-    const interim = facts.units[interimProxyUnit] === 'active' ? [interimProxyUnit] : []
-    const left = [...stopped, ...retired.flatMap(({ units }) => units), ...interim]
+    const { unitsToStop, managersToRetire } = findLeftovers(ctx, facts)
 
-    return left.length === 0
-      ? { state: 'done' }
-      : {
-          state: 'todo',
-          reason: `${left.join(' and ')} of an earlier balancer still running`,
-          interrupts: ['entry'],
-        }
+    const runningUnits = [...unitsToStop, ...managersToRetire.flatMap(({ units }) => units)]
+    if (facts.units[interimProxyUnit] === 'active') runningUnits.push(interimProxyUnit)
+    if (runningUnits.length === 0) return { state: 'done' }
+
+    return {
+      state: 'todo',
+      reason: `${runningUnits.join(' and ')} of an earlier balancer still running`,
+      interrupts: ['entry'],
+    }
   },
   run: async (ctx, machine) => {
     const facts = await ctx.facts(machine)
-    const { stopped, retired } = remainsOf(ctx, facts)
+    const { unitsToStop, managersToRetire } = findLeftovers(ctx, facts)
+
     await stopInterimProxy(ctx, facts)
     await notifyPending(ctx, machine)
-    for (const manager of retired) {
+
+    for (const manager of managersToRetire) {
       await manager.changes.retire(siteOf(ctx, manager), await responding(ctx, [machine]), [])
     }
-    if (stopped.length > 0) {
-      await ctx.fleet.machine(machine).sh(stopped.map(stopScript).join(''), { timeoutMs: 60_000 })
+
+    if (unitsToStop.length > 0) {
+      const script = unitsToStop.map(renderStopScript).join('')
+      await ctx.fleet.machine(machine).sh(script, { timeoutMs: 60_000 })
     }
+
     ctx.forget(machine)
   },
 }

@@ -25,8 +25,8 @@ import {
 import { waitForKubeProxy } from './kube-proxy-first.js'
 import type { StepWork } from './step.js'
 
-/** Objects in the manifest of the user's network plugin. */
-const pluginSet = ({ cluster: { network } }: StepContext): ObjectSet => ({
+/** Returns the objects in the manifest of the user's network plugin. */
+const buildPluginObjectSet = ({ cluster: { network } }: StepContext): ObjectSet => ({
   record: { namespace: 'kube-system', name: 'quorate-written-plugin' },
   objects: network.plugin.kind === 'manifest' ? manifestObjects(network.plugin.text) : [],
   fieldOf: () => 'spec.network.plugin.manifest',
@@ -38,25 +38,29 @@ const pluginSet = ({ cluster: { network } }: StepContext): ObjectSet => ({
  */
 export const declarePlugin: StepWork = {
   observe: (ctx) =>
-    queryApi(ctx, async (client) =>
-      seenOf(client, await reviewObjects(ctx, client, pluginSet(ctx))),
-    ),
+    queryApi(ctx, async (client) => {
+      const reviews = await reviewObjects(ctx, client, buildPluginObjectSet(ctx))
+      return seenOf(client, reviews)
+    }),
   run: async (ctx) => {
-    const set = pluginSet(ctx)
-    const reviews = await queryApiServer(ctx, (client) => reviewObjects(ctx, client, set))
-    await declareReviewed(ctx, await requireApi(ctx), set.record, reviews)
+    const objectSet = buildPluginObjectSet(ctx)
+    const reviews = await queryApiServer(ctx, (client) => reviewObjects(ctx, client, objectSet))
+    await declareReviewed(ctx, await requireApi(ctx), objectSet.record, reviews)
   },
 }
 
-/**
- * All objects. If the certificate of the CA was issued again, pods that use the API are replaced
- * one after another, because some read it only at start.
- */
-const objectsOf = ({ cluster, issuedAgain = [] }: StepContext): KubernetesObject[] =>
-  clusterObjects(cluster).map((object) =>
-    issuedAgain.length > 0 ? withCa(object, issuedAgain) : object,
-  )
+const listDesiredObjects = ({ cluster, issuedAgain = [] }: StepContext): KubernetesObject[] => {
+  const objects = clusterObjects(cluster)
+  if (issuedAgain.length === 0) return objects
 
+  return objects.map((object) => withCa(object, issuedAgain))
+}
+
+/**
+ * Annotates the pod template of a workload that uses the API, so that reissued CA certificates
+ * cause a rolling update. Some pods read the CA only at startup. Other objects are returned
+ * unchanged.
+ */
 export const withCa = (
   object: KubernetesObject,
   certificates: readonly string[],
@@ -75,8 +79,8 @@ export const withCa = (
 }
 
 /**
- * controller-manager gives the CA to each namespace. A pod that starts earlier would know only the
- * previous certificate.
+ * Waits until kube-controller-manager has published the reissued CA certificates in the namespaces
+ * of the objects. A pod that started earlier would trust only the previous certificate.
  */
 const waitForCa = async (
   client: KubernetesClient,
@@ -84,44 +88,53 @@ const waitForCa = async (
   ctx: StepContext,
 ): Promise<void> => {
   const { issuedAgain = [], signal } = ctx
-  const namespaces =
-    issuedAgain.length > 0
-      ? new Set(objects.flatMap(({ metadata }) => metadata.namespace ?? []))
-      : []
+  if (issuedAgain.length === 0) return
 
+  const isPublished = async (namespace: string): Promise<true | undefined> => {
+    const configMap = await client.find<{ data?: Record<string, string> }>(
+      `/api/v1/namespaces/${namespace}/configmaps/kube-root-ca.crt`,
+    )
+    // A new namespace gets the current certificates from the start.
+    if (!configMap) return true
+
+    const caBundle = configMap.data?.['ca.crt']
+    return issuedAgain.every((certificate) => caBundle?.includes(certificate)) || undefined
+  }
+
+  const namespaces = new Set(objects.flatMap(({ metadata }) => metadata.namespace ?? []))
   for (const namespace of namespaces) {
     await until(
       { everyMs: 500, withinMs: 120_000, signal, passing: isTransient },
-      async () => {
-        const found = await client.find<{ data?: Record<string, string> }>(
-          `/api/v1/namespaces/${namespace}/configmaps/kube-root-ca.crt`,
-        )
-
-        // A new namespace gets it at once.
-        return (
-          !found || issuedAgain.every((one) => found.data?.['ca.crt']?.includes(one)) || undefined
-        )
-      },
+      () => isPublished(namespace),
       () => {
         throw problemError('unexpected-step-error', {
-          reason: `the namespace ${namespace} has not got the new certificate authority`,
+          reason: `the namespace ${namespace} has not received the new CA certificate`,
         })
       },
     )
   }
 }
 
-const fields: Readonly<Record<string, string>> = {
+/** Maps an object and one of its fields to the cluster file field that sets it. */
+const clusterFileFields: Readonly<Record<string, string>> = {
   'Deployment kube-system/coredns spec.replicas': 'spec.dns.replicas',
   'ConfigMap kube-system/coredns data.Corefile': 'spec.dns.stubDomains or spec.dns.upstreams',
   'ConfigMap kube-system/kube-proxy data.config.conf': 'spec.kubeProxy.config',
   'IPAddressPool metallb-system/quorate spec.addresses': 'spec.loadBalancer.addressPool',
 }
 
-/** All objects that quorate itself declares in the cluster. */
+const findClusterFileField = (objectName: string, path: string): string | undefined => {
+  if (objectName === 'Deployment kube-system/coredns' && path.includes('.resources.')) {
+    return 'spec.dns.resources'
+  }
+
+  return clusterFileFields[`${objectName} ${path}`]
+}
+
+/** Returns all objects that quorate itself declares in the cluster. */
 export const clusterSet = (ctx: StepContext): ObjectSet => ({
   record: { namespace: 'kube-system', name: 'quorate-written' },
-  objects: objectsOf(ctx),
+  objects: listDesiredObjects(ctx),
   // The Corefile of earlier versions depended only on the DNS domain, which cannot change.
   assumed: [
     ...(ctx.adopted?.objects ?? []),
@@ -129,23 +142,20 @@ export const clusterSet = (ctx: StepContext): ObjectSet => ({
       ({ kind }) => kind === 'ConfigMap',
     ),
   ],
-  fieldOf: (name, path) =>
-    fields[`${name} ${path}`] ??
-    (name === 'Deployment kube-system/coredns' && path.includes('.resources.')
-      ? 'spec.dns.resources'
-      : undefined),
+  fieldOf: findClusterFileField,
 })
 
-/**
- * Declares objects of `clusterSet`. The pods of Deployments are replaced after those of kube-proxy.
- */
+/** Applies reviewed cluster objects. Deployments roll out only after kube-proxy has. */
 export const declareClusterObjects = async (
   ctx: StepContext,
   reviews: readonly ObjectReview[],
-): Promise<void> =>
-  declareReviewed(ctx, await requireApi(ctx), clusterSet(ctx).record, reviews, async () => {
+): Promise<void> => {
+  const client = await requireApi(ctx)
+
+  await declareReviewed(ctx, client, clusterSet(ctx).record, reviews, async () => {
     if (hasKubeProxy(ctx.cluster)) await waitForKubeProxy(ctx, reviews)
   })
+}
 
 const findLosses = async (
   ctx: StepContext,
@@ -161,31 +171,31 @@ const findLosses = async (
 }
 
 /**
- * kube-proxy, CoreDNS, the probe, and the roles that kubeadm would create. Server-side apply can be
- * repeated.
+ * Applies kube-proxy, CoreDNS, the probe, and the roles that kubeadm would create. The step uses
+ * server-side apply, so it is safe to repeat.
  */
 export const declareObjects: StepWork = {
   observe: (ctx) =>
     queryApi(ctx, async (client) => {
       const reviews = await reviewObjects(ctx, client, clusterSet(ctx))
-      const [seen, losses] = await Promise.all([
+      const [status, losses] = await Promise.all([
         seenOf(client, reviews),
         findLosses(ctx, client, reviews),
       ])
 
-      return losses.length > 0 ? { ...seen, losses } : seen
+      return losses.length > 0 ? { ...status, losses } : status
     }),
   run: async (ctx) => {
     const client = await requireApi(ctx)
-    const set = clusterSet(ctx)
-    if (ctx.cluster.loadBalancer) await makeMemberlistKey(client, set.objects, ctx.signal)
-    await waitForCa(client, set.objects, ctx)
+    const objectSet = clusterSet(ctx)
+    if (ctx.cluster.loadBalancer) await makeMemberlistKey(client, objectSet.objects, ctx.signal)
+    await waitForCa(client, objectSet.objects, ctx)
 
-    const reviews = await queryApiServer(ctx, (client) => reviewObjects(ctx, client, set))
-    const [loss] = ctx.acceptLoss
-      ? []
-      : await queryApiServer(ctx, (client) => findLosses(ctx, client, reviews))
-    if (loss) throw new ProblemError(loss.problem)
+    const reviews = await queryApiServer(ctx, (client) => reviewObjects(ctx, client, objectSet))
+    if (!ctx.acceptLoss) {
+      const [loss] = await queryApiServer(ctx, (client) => findLosses(ctx, client, reviews))
+      if (loss) throw new ProblemError(loss.problem)
+    }
 
     await declareClusterObjects(ctx, reviews)
   },

@@ -10,11 +10,11 @@ import type { MachineFacts } from '../model/observed.js'
 import type { Timing } from '../model/timing.js'
 import type { ManagedFile } from '../render/machine-files.js'
 
-/** The host cluster of a hosted control plane. */
+/** Access to the host cluster, which runs the pods of a hosted control plane. */
 export interface HostAccess {
   cluster: Cluster
   fleet: Fleet
-  /** Whether it was created from this computer, so that its keys are available. */
+  /** Whether the host cluster was created from this computer, so that its keys are available. */
   known: boolean
   /**
    * Returns a client for the first of its API servers that is ready. Undefined if there is none
@@ -23,13 +23,11 @@ export interface HostAccess {
   api(deadlineMs: number): Promise<KubernetesClient | undefined>
 }
 
+/** The original state of a kubeadm cluster, as `quorate adopt` found it. */
 export interface Adopted {
-  /**
-   * By machine, the digests of its owner's files, by path. Undefined for a machine that did not
-   * respond.
-   */
+  /** Digests of the user's files, by machine and path. Undefined for an unreachable machine. */
   machines: ReadonlyMap<string, Readonly<Record<string, string>> | undefined>
-  /** The objects that quorate declares, as the owner had them. */
+  /** The user's versions of the objects that quorate declares. */
   objects: readonly KubernetesObject[]
 }
 
@@ -43,88 +41,102 @@ export interface StepContext {
   fleet: Fleet
   emit: Emit
   signal?: AbortSignal
+
   /** Facts of one machine, collected in one round trip on first use and cached until `forget`. */
   facts(machine: string): Promise<MachineFacts>
+  /** Drops the cached facts of a machine. A step calls this after changing the machine. */
   forget(machine: string): void
   /**
-   * Updates cached facts with the result of a step: digests of files, states of units. If a step
-   * does not know the result, it calls `forget`.
+   * Updates the cached facts with the result of a step: file digests and unit states. A step that
+   * does not know its result calls `forget` instead.
    */
   learn(
     machine: string,
-    news: { files?: Record<string, string>; units?: Record<string, string> },
+    changes: { files?: Record<string, string>; units?: Record<string, string> },
   ): void
+
   /**
-   * Digests of the identity file that machines of this cluster can have: one for each CA, of which
-   * there are several while it is replaced. Undefined in a plan for a cluster without keys.
+   * The valid digests of a machine's identity file, one per CA. There are several during a CA
+   * rotation. Undefined in a plan for a cluster without keys.
    */
   identities?: readonly string[]
   /**
-   * Certificates of the cluster's CA that were issued again. Pods that started earlier may know
-   * only the previous ones.
+   * Reissued certificates of the cluster CA. Pods that started earlier may trust only the previous
+   * ones.
    */
   issuedAgain?: readonly string[]
+
   /**
    * All files that quorate manages on this machine. Undefined in a plan if some keys were never
    * issued.
    */
   desired(machine: string): Promise<ManagedFile[] | undefined>
+
   /**
    * Returns a client for the first API server that is ready at its own address. Undefined if there
    * is none within the deadline.
    */
   api(deadlineMs: number): Promise<KubernetesClient | undefined>
-  /** Selects an API server again for the next request, because the current one is late. */
+  /** Makes the next request select an API server again. Used when the current one is too slow. */
   forgetApi(): void
+
   /**
-   * Clients for every etcd member in the file, or of the user's own etcd. Empty in a plan for a
-   * cluster without keys.
+   * Clients for every etcd member in the cluster file, or for the user's own etcd. Empty in a plan
+   * for a cluster without keys.
    */
   etcd: readonly { machine: string; client: EtcdClient }[]
-  /** The running cluster already uses the endpoints of the user's own etcd in the file. */
-  usesSameEtcd: boolean
   /**
-   * A client that uses the endpoint, like clients outside the cluster. Undefined in a plan for a
-   * cluster without keys.
+   * Whether the running cluster already uses the user-managed etcd endpoints in the cluster file.
+   */
+  usesSameEtcd: boolean
+
+  /**
+   * A client that connects through the control plane endpoint, as external clients do. Undefined in
+   * a plan for a cluster without keys.
    */
   endpoint: KubernetesClient | undefined
   /**
-   * Whether an API server had answered before this session. Then users may depend on the cluster,
-   * and new etcd members join it.
+   * Whether an API server had responded before this session. If so, users may depend on the
+   * cluster, and new etcd members join the existing etcd cluster.
    */
   inService(): Promise<boolean>
+
   /**
-   * Machines whose etcd data is permanently lost, confirmed by the operator. Only there, a voter is
-   * removed and added again, because lost data cannot be distinguished from an unmounted disk.
+   * Machines whose etcd data the operator has confirmed as permanently lost. A voting member is
+   * removed and added again only on these, because lost data looks the same as an unmounted disk.
    */
   dataLost?: ReadonlySet<string>
   /**
-   * Addresses of all machines that a file of this cluster names: the current one, the last applied
+   * Addresses of all machines in any version of the cluster file: the current one, the last applied
    * one, and those of unfinished changes.
    */
   knownAddresses: ReadonlySet<string>
-  /** The operator allows to replace what a person changed (--overwrite). */
+
+  /** The operator allows quorate to replace manual edits (--overwrite). */
   overwrite?: boolean
   /**
    * The operator accepts that applications lose a replica, a volume or an address (--accept-loss).
    */
   acceptLoss?: boolean
-  /** Machines that were load balancers of the running cluster and stay without this role. */
+
+  /** Machines that stay in the cluster but lose their load balancer role. */
   previousBalancers: readonly string[]
-  /** What `quorate adopt` found in a cluster of kubeadm, as far as it is not taken over yet. */
+  /** The parts of an adopted kubeadm cluster that quorate has not taken over yet. */
   adopted?: Adopted
   /**
-   * Hosts that did not respond when new hosts were inspected. Only members of the cluster may be
-   * changed among them.
+   * Hosts that were unreachable when new hosts were inspected. Such a host may be changed only if
+   * it already belongs to the cluster.
    */
   uninspected?: ReadonlySet<string>
-  /** Uploads packages, programs and images to a machine. Undefined for a plan. */
+
+  /** Uploads packages, binaries and images to a machine. Undefined for a plan. */
   upload?: (machine: string) => Promise<void>
   /**
    * Uploads the images of a hosted control plane to a node of the host cluster. Undefined for a
    * plan.
    */
   uploadToHost?: (node: Machine) => Promise<void>
+
   /** Absent if the control plane runs on machines of the cluster itself. */
   host?: HostAccess
   /**
@@ -132,8 +144,12 @@ export interface StepContext {
    * never issued.
    */
   hostedSecrets?: () => Promise<HostedSecrets | undefined>
-  /** Digest of programs and images in the stamp of a machine that has them. */
+
+  /**
+   * Digest of the bundle's binaries and images, as recorded in the stamp of a machine that has
+   * them.
+   */
   bundleDigest: string
-  /** Version of each program in the bundle. Empty for a session that installs nothing. */
+  /** Version of each component in the bundle. Empty for a session that installs nothing. */
   bundleVersions: Readonly<Record<string, string>>
 }

@@ -50,8 +50,8 @@ import { previousPatches, removeUnusedParts } from './static-pods/unused.js'
 import type { StepStatus, StepWork } from './step.js'
 
 /**
- * Files that control plane components read only at start: the input for kubeadm's manifests, and
- * kubeconfigs with a certificate. The stamp of a started control plane depends on them.
+ * Whether the control plane components read a file only at startup. This applies to kubeadm's input
+ * for the manifests, and to kubeconfigs with a certificate.
  */
 const isReadAtStart = (path: string): boolean =>
   isKubeadmInput(path) ||
@@ -60,47 +60,44 @@ const isReadAtStart = (path: string): boolean =>
 
 export { isRestartUnfinished }
 
-/** Records with which configuration the static pods of a control plane run. */
+/**
+ * Builds the stamp that records which configuration the static pods of a control plane were started
+ * with. Undefined if there is no desired configuration yet.
+ */
 export const kubeadmStamp = async (
   ctx: StepContext,
   machine: string,
 ): Promise<Stamp | undefined> => {
   const files = await ctx.desired(machine)
-  const read = files?.filter(({ path }) => isReadAtStart(path)) ?? []
-  return read.length > 0
-    ? stampOf(
-        'control-plane',
-        ...read.map((f) => withoutImageTags(withoutEndpoint(String(f.content)))),
-        ctx.cluster.kubernetesVersion,
-      )
-    : undefined
+  const startupFiles = files?.filter(({ path }) => isReadAtStart(path)) ?? []
+  if (startupFiles.length === 0) return undefined
+
+  const contents = startupFiles.map(({ content }) =>
+    withoutImageTags(withoutEndpoint(String(content))),
+  )
+  return stampOf('control-plane', ...contents, ctx.cluster.kubernetesVersion)
 }
 
 export const etcdManifest = manifestOf('etcd')
 export const controlPlaneFiles = [...staticPods.map(manifestOf), ...kubeletFiles, digestsPath]
 
-/** Whether the API server uses a member without a vote, which answers none of its requests. */
+/** Whether the API server's local etcd member is a learner, which serves none of its requests. */
 const usesLearner = async (ctx: StepContext, machine: string): Promise<boolean> => {
-  if (
-    !hasMember(ctx, machine) ||
-    getTopology(ctx.cluster) !== 'stacked' ||
-    !(await ctx.inService())
-  ) {
-    return false
-  }
+  const usesLocalMember = hasMember(ctx, machine) && getTopology(ctx.cluster) === 'stacked'
+  if (!usesLocalMember) return false
+  if (!(await ctx.inService())) return false
 
-  const agreed = await agreedMembers(ctx)
-  return memberAt(agreed?.members ?? [], pick(ctx.cluster.machines, machine))?.isLearner === true
+  const membership = await agreedMembers(ctx)
+  const member = memberAt(membership?.members ?? [], pick(ctx.cluster.machines, machine))
+  return member?.isLearner === true
 }
 
 const reloadKubeconfigs = async (machine: Machine): Promise<void> => {
-  const { exit, stdout, stderr } = await machine.sh(
-    guestScript('steps/reload-kubeconfigs.sh', {}, 'faults/functions.sh'),
-    {
-      timeoutMs: 250_000,
-      allowFailure: true,
-    },
-  )
+  const script = guestScript('steps/reload-kubeconfigs.sh', {}, 'faults/functions.sh')
+  const { exit, stdout, stderr } = await machine.sh(script, {
+    timeoutMs: 250_000,
+    allowFailure: true,
+  })
 
   if (exit !== 0) {
     throw problemError(
@@ -111,8 +108,11 @@ const reloadKubeconfigs = async (machine: Machine): Promise<void> => {
   }
 }
 
-/** Manifests that the machine lacks. One that is only switched off may have them all. */
-const missingManifests = (
+/**
+ * Lists the static pod manifests that are missing on a machine. Returns none for a known machine
+ * that is unreachable, because it may only be powered off.
+ */
+const listMissingManifests = (
   ctx: StepContext,
   machine: string,
   { reachable, files }: MachineFacts,
@@ -120,17 +120,17 @@ const missingManifests = (
   const { knownAddresses }: EtcdAccess = ctx
   const isKnown =
     knownAddresses?.has(pick(ctx.cluster.machines, machine).address) && !ctx.dataLost?.has(machine)
-  return !reachable && isKnown
-    ? []
-    : manifestsOf(ctx, machine).filter((path) => files[path] === undefined)
+  if (!reachable && isKnown) return []
+
+  return manifestsOf(ctx, machine).filter((path) => files[path] === undefined)
 }
 
 const isFirstStart = ({ files }: MachineFacts): boolean =>
   files[stampPath('control-plane')] === undefined &&
-  staticPods.every((program) => files[manifestOf(program)] === undefined)
+  staticPods.every((component) => files[manifestOf(component)] === undefined)
 
-/** What the machine needs, as far as its facts show. */
-const seeFacts = (
+/** Derives the status of the step from the machine's facts alone, without running kubeadm. */
+const evaluateFacts = (
   ctx: StepContext,
   machine: string,
   facts: MachineFacts,
@@ -138,8 +138,8 @@ const seeFacts = (
 ): StepStatus => {
   if (!stamp) return { state: 'todo', reason: 'not configured yet' }
 
-  const written = facts.files[stamp.file.path]
-  const interrupts = written ? interruptedOn(ctx, machine) : []
+  const stampDigest = facts.files[stamp.file.path]
+  const interrupts = stampDigest ? listInterruptions(ctx, machine) : []
   if (isRestartUnfinished(facts)) {
     return {
       state: 'todo',
@@ -148,7 +148,7 @@ const seeFacts = (
     }
   }
 
-  if (written !== stamp.digest) {
+  if (stampDigest !== stamp.digest) {
     return {
       state: 'todo',
       reason: 'static pods still run with another configuration or other certificates',
@@ -156,20 +156,26 @@ const seeFacts = (
     }
   }
 
-  const missing = manifestsOf(ctx, machine).filter((path) => facts.files[path] === undefined)
-  if (missing.length > 0) {
-    return { state: 'todo', reason: `missing: ${missing.join(', ')}`, interrupts }
+  const missingPaths = manifestsOf(ctx, machine).filter((path) => facts.files[path] === undefined)
+  if (missingPaths.length > 0) {
+    return { state: 'todo', reason: `missing: ${missingPaths.join(', ')}`, interrupts }
   }
 
-  const lost = kubeletFiles.filter(
+  const missingKubeletFiles = kubeletFiles.filter(
     (path) => facts.files[path] === undefined && facts.files[recordPath(path)] !== undefined,
   )
-  if (lost.length > 0) {
-    return { state: 'todo', reason: `missing: ${lost.join(', ')}`, interrupts: ['kubelet'] }
+  if (missingKubeletFiles.length > 0) {
+    return {
+      state: 'todo',
+      reason: `missing: ${missingKubeletFiles.join(', ')}`,
+      interrupts: ['kubelet'],
+    }
   }
+
   if (facts.units['kubelet.service'] !== 'active') {
     return { state: 'todo', reason: 'kubelet is not running' }
   }
+
   if (facts.outdated?.includes('kubelet.service')) {
     return {
       state: 'todo',
@@ -178,73 +184,81 @@ const seeFacts = (
     }
   }
 
-  const idle = idleGateOf(ctx, facts)
-  return idle ? { state: 'todo', reason: `${idle} is not running` } : { state: 'done' }
+  const inactiveGate = idleGateOf(ctx, facts)
+  return inactiveGate
+    ? { state: 'todo', reason: `${inactiveGate} is not running` }
+    : { state: 'done' }
 }
 
-const interruptedOn = (ctx: StepContext, machine: string): Interrupted[] =>
+const listInterruptions = (ctx: StepContext, machine: string): Interrupted[] =>
   hasMember(ctx, machine) ? ['etcd', 'api-server'] : ['api-server']
 
-const see = async (ctx: StepContext, machine: string, facts: MachineFacts): Promise<StepStatus> => {
-  const stamp = await kubeadmStamp(ctx, machine)
-  const seen = seeFacts(ctx, machine, facts, stamp)
-  if (seen.state === 'done' && looksUnedited(kubeadmOutputs(ctx, machine), facts)) return seen
-
-  const unsafe = await unsafeEncryption(ctx, machine)
-  if (unsafe) return { state: 'blocked', problem: unsafe }
-
-  const lacking = (await editsOfOthers(ctx, machine, missingManifests(ctx, machine, facts))).map(
-    (edit) => ({ edit }),
-  )
-  if (!stamp || isFirstStart(facts)) return { ...seen, ...effectsOf(lacking) }
-
-  // Earlier steps may install or replace kubeadm. If it fails then, the step reports it before it
-  // changes anything.
-  const outputs = await inspectOutputs(
-    ctx,
-    machine,
-    facts.files[stamp.file.path] === stamp.digest,
-  ).catch((error: unknown) => {
+/**
+ * Compares the files on a machine with a kubeadm dry run. A kubeadm failure is returned, not
+ * thrown, because earlier steps may still install or replace kubeadm. If it fails after those, the
+ * step reports it before changing anything.
+ */
+const tryInspectOutputs = (ctx: StepContext, machine: string, isStampCurrent: boolean) =>
+  inspectOutputs(ctx, machine, isStampCurrent).catch((error: unknown) => {
     if (error instanceof ProblemError && error.problem.code === problemCodes['kubeadm-failed']) {
       return error
     }
     throw error
   })
 
-  if (
-    outputs instanceof ProblemError &&
-    ctx.cluster.controlPlane?.patches &&
-    /patch|runtime\.Object/.test(String(outputs.problem.data.output))
-  ) {
-    return { state: 'blocked', problem: outputs.problem }
-  }
+/** Whether kubeadm failed on the user's `controlPlane.patches`. */
+const isPatchFailure = ({ cluster }: StepContext, { problem }: ProblemError): boolean =>
+  Boolean(cluster.controlPlane?.patches) &&
+  /patch|runtime\.Object/.test(String(problem.data.output))
 
+/** Determines the status from the facts and, where those are not enough, from a kubeadm dry run. */
+const observeControlPlane = async (
+  ctx: StepContext,
+  machine: string,
+  facts: MachineFacts,
+): Promise<StepStatus> => {
+  const stamp = await kubeadmStamp(ctx, machine)
+  const status = evaluateFacts(ctx, machine, facts, stamp)
+  if (status.state === 'done' && looksUnedited(kubeadmOutputs(ctx, machine), facts)) return status
+
+  const encryptionProblem = await unsafeEncryption(ctx, machine)
+  if (encryptionProblem) return { state: 'blocked', problem: encryptionProblem }
+
+  // A newly created manifest would not have the manual edits of the other control planes.
+  const peerEdits = await editsOfOthers(ctx, machine, listMissingManifests(ctx, machine, facts))
+  const peerComparisons = peerEdits.map((edit) => ({ edit }))
+  if (!stamp || isFirstStart(facts)) return { ...status, ...effectsOf(peerComparisons) }
+
+  const isStampCurrent = facts.files[stamp.file.path] === stamp.digest
+  const outputs = await tryInspectOutputs(ctx, machine, isStampCurrent)
   if (outputs instanceof ProblemError) {
+    if (isPatchFailure(ctx, outputs)) return { state: 'blocked', problem: outputs.problem }
+
     return {
       state: 'todo',
       reason: 'kubeadm cannot write its manifests',
-      interrupts: interruptedOn(ctx, machine),
-      ...effectsOf(lacking),
+      interrupts: listInterruptions(ctx, machine),
+      ...effectsOf(peerComparisons),
     }
   }
 
-  const effects = effectsOf([...outputs, ...lacking])
-  const rejected = await rejectedFlag(ctx.fleet.machine(machine), outputs)
-  if (rejected) return { state: 'blocked', problem: rejected, ...effects }
+  const effects = effectsOf([...outputs, ...peerComparisons])
+  const flagProblem = await rejectedFlag(ctx.fleet.machine(machine), outputs)
+  if (flagProblem) return { state: 'blocked', problem: flagProblem, ...effects }
 
-  const replaced = outputs
+  const replacedPaths = outputs
     .filter(({ action, live }) => action === 'write' && live !== undefined)
     .map(({ path }) => path)
-  if (replaced.length === 0 || seen.state === 'blocked') return { ...seen, ...effects }
+  if (replacedPaths.length === 0 || status.state === 'blocked') return { ...status, ...effects }
 
-  const reason = seen.state === 'todo' ? seen.reason : `different: ${replaced.join(', ')}`
-  return { state: 'todo', reason, interrupts: interruptedOn(ctx, machine), ...effects }
+  const reason = status.state === 'todo' ? status.reason : `different: ${replacedPaths.join(', ')}`
+  return { state: 'todo', reason, interrupts: listInterruptions(ctx, machine), ...effects }
 }
 
-/** A dry run of kubeadm takes a moment, and a session observes a step several times. */
-const seenWith = new WeakMap<MachineFacts, StepStatus>()
+/** A kubeadm dry run takes a moment, and a session observes a step several times. */
+const statusCache = new WeakMap<MachineFacts, StepStatus>()
 
-const startFirst = async (ctx: StepContext, machine: string): Promise<void> => {
+const startFirstTime = async (ctx: StepContext, machine: string): Promise<void> => {
   const parameters = {
     config: kubeadmConfigPath,
     skip: skippedPhases,
@@ -267,6 +281,43 @@ const startFirst = async (ctx: StepContext, machine: string): Promise<void> => {
   }
 }
 
+/** Completes a restart that an earlier command began, and warns if that restart failed. */
+const finishEarlierRestart = async (
+  ctx: StepContext,
+  machine: string,
+  target: Machine,
+): Promise<void> => {
+  const result = await completeRestart(target)
+  if (!result?.failure) return
+
+  const { code, data } = result.failure
+  ctx.emit({
+    type: 'note',
+    level: 'warning',
+    text: `the restart by an earlier command failed (${code}): ${data.reason}`,
+    machine,
+  })
+}
+
+const waitForLocalApiServer = async (machine: string, target: Machine): Promise<void> => {
+  const script = guestScript(
+    'steps/await-api-server.sh',
+    { ready: `${apiServerUrl(target)}/readyz` },
+    'faults/functions.sh',
+    'steps/patience.sh',
+  )
+
+  const { exit } = await target.sh(script, { timeoutMs: 400_000, allowFailure: true })
+  if (exit !== 0) {
+    throw problemError(
+      'control-plane-not-started',
+      { reason: 'its API server is not ready' },
+      { machine },
+    )
+  }
+}
+
+/** Restarts the static pods of an existing control plane with the desired configuration. */
 const restart = async (
   ctx: StepContext,
   machine: string,
@@ -274,79 +325,56 @@ const restart = async (
   stamp: Stamp,
 ): Promise<void> => {
   const target = ctx.fleet.machine(machine)
-  const earlier = await completeRestart(target)
-  if (earlier?.failure) {
-    const { code, data } = earlier.failure
-    ctx.emit({
-      type: 'note',
-      level: 'warning',
-      text: `the restart by an earlier command failed (${code}): ${data.reason}`,
-      machine,
-    })
-  }
+  await finishEarlierRestart(ctx, machine, target)
 
-  const outputs = await inspectOutputs(ctx, machine, facts.files[stamp.file.path] === stamp.digest)
+  const isStampCurrent = facts.files[stamp.file.path] === stamp.digest
+  const outputs = await inspectOutputs(ctx, machine, isStampCurrent)
   await requireStartable(target, outputs)
-  await setAsideFiles(
-    ctx,
-    machine,
-    outputs.filter(({ isExpressed }) => !isExpressed),
-  )
 
-  // Nothing is lost with these but comments, so there is nothing to warn of.
-  await setAsideFiles(
-    { ...ctx, emit: () => {} },
-    machine,
-    outputs.filter(({ isExpressed }) => isExpressed),
-  )
+  // A file whose edits are now in the cluster file loses only comments, so it gets no warning.
+  const outputsWithWarning = outputs.filter(({ isExpressed }) => !isExpressed)
+  const outputsWithoutWarning = outputs.filter(({ isExpressed }) => isExpressed)
+  await setAsideFiles(ctx, machine, outputsWithWarning)
+  await setAsideFiles({ ...ctx, emit: () => {} }, machine, outputsWithoutWarning)
 
-  // Without its manifest, the member does not run, and the others may need it for a quorum.
-  const member = outputs.find(({ path, live }) => path === etcdManifest && live !== undefined)
-  const restartsApi = outputs.some(
-    ({ path, action }) => path === manifestOf('kube-apiserver') && action === 'write',
-  )
-  if (member?.action === 'write') {
-    await (restartsApi ? prepareToStopAfterApiServer : prepareToStop)(ctx, machine)
+  // An etcd member without a manifest is already down. It is started without these checks, because
+  // the other members may need it for quorum.
+  const etcdOutput = outputs.find(({ path, live }) => path === etcdManifest && live !== undefined)
+  if (etcdOutput?.action === 'write') {
+    const restartsApiServer = outputs.some(
+      ({ path, action }) => path === manifestOf('kube-apiserver') && action === 'write',
+    )
+    if (restartsApiServer) await prepareToStopAfterApiServer(ctx, machine)
+    else await prepareToStop(ctx, machine)
   }
 
   // After a failed or killed restart, the previous configuration must not count as applied.
   await target.write([{ ...stamp.file, content: unfinished }])
-  const promotes = await usesLearner(ctx, machine)
+
+  const needsPromotion = await usesLearner(ctx, machine)
   const failure = await restartStaticPods(target, outputs, {
     units: healthGatesOf(ctx, machine),
-    awaitsApi: !promotes,
+    awaitsApi: !needsPromotion,
     restartsApiWithEtcd: hangsWithoutEtcd(ctx, machine),
   })
   if (failure) throw new ProblemError(failure)
 
-  if (promotes) {
+  if (needsPromotion) {
     await promote(ctx, pick(ctx.cluster.machines, machine))
-    const ready = `${apiServerUrl(target)}/readyz`
-    const script = guestScript(
-      'steps/await-api-server.sh',
-      { ready },
-      'faults/functions.sh',
-      'steps/patience.sh',
-    )
-
-    const { exit } = await target.sh(script, { timeoutMs: 400_000, allowFailure: true })
-    if (exit !== 0) {
-      throw problemError(
-        'control-plane-not-started',
-        { reason: 'its API server is not ready' },
-        { machine },
-      )
-    }
+    await waitForLocalApiServer(machine, target)
   }
 
   await reloadKubeconfigs(target)
 }
 
-/** `desired`: all files of the machine, if those of previous settings are to be removed. */
-const start = async (
+/**
+ * Starts or restarts the static pods, then writes the stamp. Pass all files of the machine as
+ * `desiredFiles` to also remove the files that previous settings left behind.
+ */
+const startOrRestart = async (
   ctx: StepContext,
   machine: string,
-  desired?: readonly ManagedFile[],
+  desiredFiles?: readonly ManagedFile[],
 ): Promise<void> => {
   const [facts, stamp] = await Promise.all([ctx.facts(machine), kubeadmStamp(ctx, machine)])
   if (!stamp) {
@@ -355,20 +383,23 @@ const start = async (
 
   const target = ctx.fleet.machine(machine)
   if (!ctx.overwrite) {
-    requireOverwrite(
-      ctx,
-      await editsOfOthers(ctx, machine, missingManifests(ctx, machine, facts)),
-      machine,
-    )
+    const peerEdits = await editsOfOthers(ctx, machine, listMissingManifests(ctx, machine, facts))
+    requireOverwrite(ctx, peerEdits, machine)
   }
 
   try {
-    // kubeadm would apply the patches that an earlier attempt has left.
-    if (desired && isFirstStart(facts)) await removeUnusedParts(target, desired)
-    await (isFirstStart(facts) ? startFirst(ctx, machine) : restart(ctx, machine, facts, stamp))
+    if (isFirstStart(facts)) {
+      // kubeadm would otherwise apply patches left by an earlier attempt.
+      if (desiredFiles) await removeUnusedParts(target, desiredFiles)
+      await startFirstTime(ctx, machine)
+    } else {
+      await restart(ctx, machine, facts, stamp)
+    }
+
     await removePreviousGates(ctx, facts)
     if (facts.outdated?.includes('kubelet.service')) await waitForNode(ctx, machine)
-    if (desired && !isFirstStart(facts)) await removeUnusedParts(target, desired)
+    if (desiredFiles && !isFirstStart(facts)) await removeUnusedParts(target, desiredFiles)
+
     await target.write([stamp.file])
   } finally {
     ctx.forget(machine)
@@ -376,71 +407,76 @@ const start = async (
 }
 
 /**
- * kubeadm writes the static pods with its own configuration. A new control plane serves nobody yet,
- * so nothing waits for it here.
+ * Starts the control plane on a machine, or restarts it when its configuration has changed. kubeadm
+ * writes the static pod manifests. A new control plane has no clients yet, so this step does not
+ * wait for it to become ready.
  */
 export const startControlPlane: StepWork = {
   observe: async (ctx, machine) => {
     const facts = await ctx.facts(machine)
-    const seen = seenWith.get(facts) ?? (await see(ctx, machine, facts))
-    seenWith.set(facts, seen)
-    return seen
+    const status = statusCache.get(facts) ?? (await observeControlPlane(ctx, machine, facts))
+    statusCache.set(facts, status)
+    return status
   },
-  run: async (ctx, machine) => start(ctx, machine, await ctx.desired(machine)),
+  run: async (ctx, machine) => startOrRestart(ctx, machine, await ctx.desired(machine)),
 }
 
 /**
- * Restarts the etcd member of a control plane with the etcd part of its new configuration. All
- * other files stay as they are on the machine, also in the stamp. So the next change of the whole
- * configuration finds out what else differs.
+ * Restarts the etcd member of a control plane with only the etcd part of its new configuration. All
+ * other files keep their current content, and the stamp is computed from that content, so the next
+ * full apply still detects what else differs.
  */
 export const restartEtcdPod = async (ctx: StepContext, machine: string): Promise<void> => {
   const [facts, files = []] = await Promise.all([ctx.facts(machine), ctx.desired(machine)])
   const target = ctx.fleet.machine(machine)
-  const own = files.filter(({ path }) => path === etcdPatchPath)
-  await target.write(withRecords(own))
+  const etcdPatches = files.filter(({ path }) => path === etcdPatchPath)
+  await target.write(withRecords(etcdPatches))
 
-  const asOnMachine = async (file: ManagedFile): Promise<ManagedFile[]> => {
-    if (own.includes(file) || facts.files[file.path] === sha256(file.content)) return [file]
+  const withLiveContent = async (file: ManagedFile): Promise<ManagedFile | undefined> => {
+    const isUpToDate = etcdPatches.includes(file) || facts.files[file.path] === sha256(file.content)
+    if (isUpToDate) return file
+
     const content = await target.read(file.path)
-    return content === undefined ? [] : [{ ...file, content }]
+    return content === undefined ? undefined : { ...file, content }
   }
 
-  const read = (
-    await Promise.all(files.filter(({ path }) => isReadAtStart(path)).map(asOnMachine))
-  ).flat()
-  const previous = await previousPatches(target, read)
-  await start({ ...ctx, desired: async () => [...read, ...previous] }, machine)
+  const startupFiles = files.filter(({ path }) => isReadAtStart(path))
+  const results = await Promise.all(startupFiles.map(withLiveContent))
+  const liveFiles = results.filter((file) => file !== undefined)
+  const oldPatches = await previousPatches(target, liveFiles)
+
+  await startOrRestart({ ...ctx, desired: async () => [...liveFiles, ...oldPatches] }, machine)
 }
 
 /** A slow host needs minutes for the first start of etcd and the API server. */
-const firstStartMs = 600_000
+const firstStartTimeoutMs = 600_000
+
 /**
- * Usually enough. Then the operator is told where to look, because a wrong flag would take the
- * whole time.
+ * Most API servers are ready by this time. After it, the operator is pointed to the log, because a
+ * wrong flag would otherwise go unnoticed until the timeout.
  */
 const usualStartMs = 90_000
 
-/** Waits only for the first API server. The final checks check all of them. */
+/** Waits until any one API server is ready. The final checks cover all of them. */
 export const waitForApi: StepWork = {
   observe: async (ctx) =>
-    (await ctx.api(1500)) ? { state: 'done' } : { state: 'todo', reason: 'no API server answers' },
+    (await ctx.api(1500)) ? { state: 'done' } : { state: 'todo', reason: 'no API server responds' },
   run: async (ctx) => {
     if (await ctx.api(usualStartMs)) return
 
     const machine = controlPlanes(ctx.cluster)[0]?.name
-    const log = machine
+    const logHint = machine
       ? `; its log: quorate ssh ${machine} -- "tail -n 5 /var/log/pods/kube-system_kube-apiserver-*/*/*.log"`
       : ''
 
     ctx.emit({
       type: 'note',
       level: 'warning',
-      text: `no API server is ready after ${usualStartMs / 1000} s. A slow host may need several minutes${log}`,
+      text: `no API server is ready after ${usualStartMs / 1000} s. A slow host may need several minutes${logHint}`,
     })
 
-    if (!(await ctx.api(firstStartMs - usualStartMs))) {
-      throw problemError('api-server-timed-out', { seconds: firstStartMs / 1000 })
+    if (!(await ctx.api(firstStartTimeoutMs - usualStartMs))) {
+      throw problemError('api-server-timed-out', { seconds: firstStartTimeoutMs / 1000 })
     }
   },
 }

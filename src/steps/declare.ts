@@ -8,18 +8,18 @@ import { isAccountToken, type KubernetesObject } from '../client/kubernetes-obje
  * A new API server is slow while it fills its caches, and etcd may have an election. A late
  * response is better than a failed run.
  */
-const callMs = 15_000
+const requestTimeoutMs = 15_000
 const timeoutMs = 60_000
-const pauseMs = 300
+const retryIntervalMs = 300
 
 /**
  * The namespace or the kind may not exist yet (404), and another writer may cause a conflict (409).
  */
-const passing = (error: unknown): boolean => isTransient(error, 404, 409)
+const isRetryable = (error: unknown): boolean => isTransient(error, 404, 409)
 
 /**
- * Declares one object with server-side apply. It can be repeated, so temporary errors are retried
- * for a minute. Throws the last error.
+ * Applies one object with server-side apply. This is idempotent, so transient errors are retried
+ * for a minute. After that, it throws the last error.
  */
 export const declare = async (
   client: Pick<KubernetesClient, 'apply'>,
@@ -27,19 +27,35 @@ export const declare = async (
   signal?: AbortSignal,
 ): Promise<void> => {
   const apply = async (): Promise<true> => {
-    await client.apply(object, { deadlineMs: callMs, ...(signal ? { signal } : {}) })
+    await client.apply(object, { deadlineMs: requestTimeoutMs, ...(signal ? { signal } : {}) })
     return true
   }
 
-  await until({ everyMs: pauseMs, withinMs: timeoutMs, signal, passing }, apply, (last) => {
-    throw last
+  const retryOptions = {
+    everyMs: retryIntervalMs,
+    withinMs: timeoutMs,
+    signal,
+    passing: isRetryable,
+  }
+  await until(retryOptions, apply, (lastError) => {
+    throw lastError
   })
 }
 
 /**
- * Declares namespaces and kinds first, because other objects need them, and programs last, when
- * their permissions exist. Objects of each group are declared in parallel. `beforeDeployments` runs
- * when all else is declared.
+ * The order in which objects are applied. Namespaces and CRDs come first, because other objects
+ * need them. Workloads come last, when their permissions exist.
+ */
+const waves = ['Namespace', 'CustomResourceDefinition', 'other', 'token', 'DaemonSet', 'Deployment']
+
+const getWave = (object: KubernetesObject): string => {
+  if (isAccountToken(object)) return 'token'
+  return waves.includes(object.kind) ? object.kind : 'other'
+}
+
+/**
+ * Applies objects wave by wave, and in parallel within a wave. `beforeDeployments` runs when
+ * everything except the Deployments has been applied.
  */
 export const declareAll = async (
   client: Pick<KubernetesClient, 'apply'>,
@@ -47,28 +63,14 @@ export const declareAll = async (
   signal?: AbortSignal,
   beforeDeployments?: () => Promise<void>,
 ): Promise<void> => {
-  // One signal ends many calls at once, so Node's warning about a listener leak does not apply.
-  const own = signal && AbortSignal.any([signal])
-  if (own) setMaxListeners(0, own)
+  // One signal aborts many calls at once, so Node's warning about a listener leak does not apply.
+  const sharedSignal = signal && AbortSignal.any([signal])
+  if (sharedSignal) setMaxListeners(0, sharedSignal)
 
-  const waves = [
-    ['Namespace'],
-    ['CustomResourceDefinition'],
-    undefined,
-    ['token'],
-    ['DaemonSet'],
-    ['Deployment'],
-  ]
+  for (const wave of waves) {
+    if (wave === 'Deployment') await beforeDeployments?.()
 
-  const kindOf = (object: KubernetesObject): string =>
-    isAccountToken(object) ? 'token' : object.kind
-
-  const named = waves.flatMap((kinds) => kinds ?? [])
-  for (const kinds of waves) {
-    if (kinds?.includes('Deployment')) await beforeDeployments?.()
-    const wave = objects.filter((o) =>
-      kinds ? kinds.includes(kindOf(o)) : !named.includes(kindOf(o)),
-    )
-    await Promise.all(wave.map((o) => declare(client, o, own)))
+    const waveObjects = objects.filter((object) => getWave(object) === wave)
+    await Promise.all(waveObjects.map((object) => declare(client, object, sharedSignal)))
   }
 }

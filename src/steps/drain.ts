@@ -15,8 +15,8 @@ import { adoptedStamp, stampPath } from './stamp.js'
 import type { StepWork } from './step.js'
 
 /**
- * Exists from the start of a drain until the node takes pods again, so that a killed run uncordons
- * it later.
+ * A marker file that exists from the start of a drain until the node is uncordoned. If a run is
+ * killed in between, the next one knows that it must uncordon the node.
  */
 export const drainedStamp = stampPath('drained')
 const stampContent = 'upgrade\n'
@@ -29,29 +29,34 @@ export const markDrained = async (ctx: StepContext, machine: string): Promise<vo
 }
 
 /**
- * Kubernetes does not support another minor version of kubelet under running pods. A patch release
- * leaves them alone. An adopted node is also drained before it gets quorate's containerd and
- * kubelet.
+ * Drains a node before a minor version upgrade of its kubelet, which Kubernetes does not support
+ * under running pods. A patch release needs no drain. An adopted node is also drained before it
+ * gets quorate's containerd and kubelet.
  */
 export const drainForUpgrade: StepWork = {
   observe: async (ctx, machine) => {
     const { versions, units, files } = await ctx.facts(machine)
-    const [was, will] = [versions.kubelet, ctx.bundleVersions.kubelet]
-    const isOwners =
-      !was && files[adoptedStamp] !== undefined && !pick(ctx.cluster.machines, machine).keep
-    if (
-      !(was || isOwners) ||
-      !will ||
-      units['kubelet.service'] !== 'active' ||
-      !(await ctx.inService())
-    ) {
-      return { state: 'done' }
-    }
+    const currentVersion = versions.kubelet
+    const desiredVersion = ctx.bundleVersions.kubelet
+    const replacesUserKubelet =
+      !currentVersion &&
+      files[adoptedStamp] !== undefined &&
+      !pick(ctx.cluster.machines, machine).keep
 
-    if (was && parseVersion(was).minor === parseVersion(will).minor) return { state: 'done' }
+    if (!currentVersion && !replacesUserKubelet) return { state: 'done' }
+    if (!desiredVersion || units['kubelet.service'] !== 'active') return { state: 'done' }
+    if (!(await ctx.inService())) return { state: 'done' }
 
-    const begun = files[drainedStamp] === undefined ? '' : '; begun before'
-    const reason = `${was ? `kubelet ${was} becomes ${will}` : 'containerd and kubelet are replaced'}${begun}`
+    const isSameMinor =
+      currentVersion && parseVersion(currentVersion).minor === parseVersion(desiredVersion).minor
+    if (isSameMinor) return { state: 'done' }
+
+    const change = currentVersion
+      ? `kubelet ${currentVersion} becomes ${desiredVersion}`
+      : 'containerd and kubelet are replaced'
+    const isResumed = files[drainedStamp] !== undefined
+    const reason = isResumed ? `${change}; begun before` : change
+
     return withLosses(
       ctx,
       machine,
@@ -65,23 +70,25 @@ export const drainForUpgrade: StepWork = {
   },
 }
 
-/** Without an API server, the step that starts one comes first. */
-const findsFenced = async (ctx: StepContext, machine: string): Promise<boolean> => {
-  if (!(await ctx.inService()) || !(await ctx.api(2000))) return false
+/** Returns false while no API server responds, because the step that starts one comes first. */
+const isNodeFenced = async (ctx: StepContext, machine: string): Promise<boolean> => {
+  if (!(await ctx.inService())) return false
+  if (!(await ctx.api(2000))) return false
+
   const node = await queryApiServer(ctx, (client) => client.find<Node>(nodePath(machine)))
   return node !== undefined && isFenced(node)
 }
 
-/** Opens a node again after an upgrade, and after a fence. */
+/** Makes a node schedulable again after an upgrade or a fence. */
 export const uncordonAfterUpgrade: StepWork = {
   observe: async (ctx, machine) => {
-    if ((await ctx.facts(machine)).files[drainedStamp] !== undefined) {
+    const { files } = await ctx.facts(machine)
+    if (files[drainedStamp] !== undefined) {
       return { state: 'todo', reason: 'cordoned for an upgrade' }
     }
+    if (await isNodeFenced(ctx, machine)) return { state: 'todo', reason: 'fenced' }
 
-    return (await findsFenced(ctx, machine))
-      ? { state: 'todo', reason: 'fenced' }
-      : { state: 'done' }
+    return { state: 'done' }
   },
   run: async (ctx, machine) => {
     await unfence(ctx, machine)
@@ -92,8 +99,8 @@ export const uncordonAfterUpgrade: StepWork = {
 }
 
 /**
- * The work of `quorate machine drain`. `onDrained` receives the result. Throws other-zone-drained
- * and the errors of `drainNode`.
+ * Creates the step behind `quorate machine drain`. `onDrained` receives the result. Throws
+ * other-zone-drained and the errors of `drainNode`.
  */
 export const drainOnRequest = (
   request: Pick<DrainOptions, 'standalone' | 'withinMs'>,
@@ -115,7 +122,9 @@ export const drainOnRequest = (
         interrupts: ['pods'],
       })
     },
-    run: async (ctx, machine) =>
-      onDrained(await movePods(ctx, machine, `drain/machine/${machine}`, options)),
+    run: async (ctx, machine) => {
+      const result = await movePods(ctx, machine, `drain/machine/${machine}`, options)
+      return onDrained(result)
+    },
   }
 }

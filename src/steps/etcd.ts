@@ -13,6 +13,7 @@ import {
 import { promote, removeMember } from '../etcd/membership.js'
 import { initialiseDeadlineMs } from '../etcd/whole-store.js'
 import { guestScript } from '../machine/guest-script.js'
+import type { Machine } from '../machine/machine.js'
 import { etcdMachines, hasEtcdPod, type MachineSpec } from '../model/cluster.js'
 import { pkiDir } from '../model/managed-file.js'
 import type { MachineFacts } from '../model/observed.js'
@@ -36,20 +37,21 @@ import { unfinished } from './static-pods/files.js'
 import type { StepStatus, StepWork } from './step.js'
 
 /**
- * Written when a member's data belongs to this cluster. If this file exists without data, the data
- * was lost.
+ * A marker file, written once a member's data belongs to this cluster. If the marker exists without
+ * data, the data was lost.
  */
 export const memberStamp = stampPath('etcd-member')
-const stampContent = (ctx: StepContext): string => `${etcdClusterToken(ctx.cluster)}\n`
+const renderStampContent = (ctx: StepContext): string => `${etcdClusterToken(ctx.cluster)}\n`
+
 /**
- * Exists if the member has data. The database file does not prove this, because etcd creates an
- * empty one when it starts on an empty disk, and then exits.
+ * The write-ahead log, which exists if the member has data. The database file is no evidence of
+ * that, because etcd creates an empty one when it starts on an empty disk, and then exits.
  */
 export const etcdLog = `${etcdDataDir}/member/wal`
 
-const memberSpec = (ctx: StepContext, machine: string): MachineSpec => {
-  const self = etcdMachines(ctx.cluster).find((candidate) => candidate.name === machine)
-  if (!self) {
+const getMemberSpec = (ctx: StepContext, machine: string): MachineSpec => {
+  const spec = etcdMachines(ctx.cluster).find((candidate) => candidate.name === machine)
+  if (!spec) {
     throw problemError(
       'unexpected-step-error',
       { reason: `${machine} has no etcd role` },
@@ -57,173 +59,195 @@ const memberSpec = (ctx: StepContext, machine: string): MachineSpec => {
     )
   }
 
-  return self
+  return spec
 }
 
 /**
- * Data of unknown origin is used only if its cluster id matches that of the other members, or that
- * of the new cluster.
+ * Computes the ID of a new etcd cluster. A cluster that starts from a backup has its own ID;
+ * guest/etcd/initialise.sh derives the token in the same way.
  */
-const foreignData = async (ctx: StepContext, machine: string): Promise<Problem | undefined> => {
-  const others = ctx.etcd.filter((one) => one.machine !== machine)
-  // If there is only one member, its own response would prove nothing.
-  // But an adopted one has served the cluster, and the others may be new machines.
-  const isAlone =
-    others.length === 0 ||
-    (ctx.adopted?.machines.has(machine) &&
-      !others.some((other) => ctx.adopted?.machines.has(other.machine)))
-  const served =
-    (await ctx.inService()) && (await agreedMembers(isAlone ? ctx : { ...ctx, etcd: others }))
-  const expected = served
-    ? (await served.client.status()).clusterId
-    : await firstClusterId(ctx, machine)
+const getNewClusterId = async (
+  { cluster, fleet }: StepContext,
+  machine: string,
+): Promise<string> => {
+  const restoreId = (await fleet.machine(machine).read(`${restoreStaging}/id`))?.trim()
+  const token = etcdClusterToken(cluster)
+  return initialClusterId(cluster, restoreId ? `${token}-${restoreId}` : token)
+}
 
-  const found = await clusterIdOfData(ctx.fleet.machine(machine))
-  if (found === expected) return undefined
+/** Returns the cluster ID that the running members report, or else that of a new cluster. */
+const getExpectedClusterId = async (ctx: StepContext, machine: string): Promise<string> => {
+  // A member cannot vouch for its own data, so only its peers are queried. The exceptions are a
+  // sole member, and an adopted member that has served the cluster while all its peers are new.
+  const peers = ctx.etcd.filter((member) => member.machine !== machine)
+  const isAdopted = (name: string): boolean => ctx.adopted?.machines.has(name) === true
+  const isOnlyAdoptedMember = isAdopted(machine) && !peers.some((peer) => isAdopted(peer.machine))
+  const isAlone = peers.length === 0 || isOnlyAdoptedMember
+
+  if (await ctx.inService()) {
+    const membership = await agreedMembers(isAlone ? ctx : { ...ctx, etcd: peers })
+    if (membership) return (await membership.client.status()).clusterId
+  }
+
+  return getNewClusterId(ctx, machine)
+}
+
+/** Data of unknown origin is used only if it has the expected cluster ID. */
+const checkDataOrigin = async (ctx: StepContext, machine: string): Promise<Problem | undefined> => {
+  const expectedId = await getExpectedClusterId(ctx, machine)
+  const actualId = await clusterIdOfData(ctx.fleet.machine(machine))
+  if (actualId === expectedId) return undefined
 
   return problem(
     'etcd-data-foreign',
-    { dataDir: etcdDataDir, found: found ?? 'unreadable', expected },
+    { dataDir: etcdDataDir, found: actualId ?? 'unreadable', expected: expectedId },
     { machine },
   )
 }
 
-/**
- * A cluster that starts from a backup has its own ID. guest/etcd/initialise.sh creates its token in
- * the same way.
- */
-const firstClusterId = async (
-  { cluster, fleet }: StepContext,
-  machine: string,
-): Promise<string> => {
-  const restore = (await fleet.machine(machine).read(`${restoreStaging}/id`))?.trim()
-  return initialClusterId(
-    cluster,
-    restore ? `${etcdClusterToken(cluster)}-${restore}` : etcdClusterToken(cluster),
-  )
+const blockOnLostData = (machine: string): StepStatus => ({
+  state: 'blocked',
+  problem: problem('etcd-data-lost', { dataDir: etcdDataDir }, { machine }),
+})
+
+/** Determines the status of an etcd machine that is not in the member list. */
+const observeNonMember = async (
+  ctx: StepContext,
+  spec: MachineSpec,
+  hasData: boolean,
+): Promise<StepStatus> => {
+  if (!hasData) return { state: 'todo', reason: 'not a member yet; joins as a learner' }
+
+  const spaceProblem = await lackOfRoom(ctx, spec)
+  if (spaceProblem) return { state: 'blocked', problem: spaceProblem }
+
+  return { state: 'todo', reason: 'removed from the members; joins again' }
 }
 
-/** State of a member of a cluster in service that has no data, or whose data is unusable. */
-const seeMember = async (
+/** Determines whether a machine has to join, or rejoin, an etcd cluster that is in service. */
+const observeMembership = async (
   ctx: StepContext,
   machine: string,
   files: MachineFacts['files'],
 ): Promise<StepStatus> => {
   const hasData = files[etcdLog] !== undefined
-  // An election may be in progress.
-  const agreed = await agreedWithin(ctx, 5000)
-  if (!agreed) {
-    return hasData
-      ? { state: 'done' }
-      : { state: 'blocked', problem: problem('etcd-quorum-missing', {}, { machine }) }
+
+  // Allow time for a leader election.
+  const membership = await agreedWithin(ctx, 5000)
+  if (!membership) {
+    if (hasData) return { state: 'done' }
+    return { state: 'blocked', problem: problem('etcd-quorum-missing', {}, { machine }) }
   }
 
-  const known = memberAt(agreed.members, memberSpec(ctx, machine))
-  const lack = !known && hasData && (await lackOfRoom(ctx, memberSpec(ctx, machine)))
-  if (lack) return { state: 'blocked', problem: lack }
-  if (!known) {
-    return {
-      state: 'todo',
-      reason: hasData
-        ? 'removed from the members; joins again'
-        : 'not a member yet; joins as a learner',
+  const spec = getMemberSpec(ctx, machine)
+  const member = memberAt(membership.members, spec)
+  if (!member) return observeNonMember(ctx, spec, hasData)
+
+  const isDeclaredLost = ctx.dataLost?.has(machine) === true && !member.isLearner
+  if (hasData) {
+    if (!isDeclaredLost) return { state: 'done' }
+
+    // Without its manifest, a member does not run. That says nothing about its data, and
+    // control-plane/start restores the manifest.
+    const isStopped = hasEtcdPod(spec) && files[etcdManifest] === undefined
+    if (isStopped || (await serves(ctx, machine))) return { state: 'done' }
+  }
+
+  // Such a member was added, but has not completed its first start.
+  if (!hasStarted(member) || member.isLearner) return { state: 'todo', reason: 'is joining' }
+
+  // A voting member that has started once had data. Only the operator can declare it lost.
+  if (!isDeclaredLost) return blockOnLostData(machine)
+
+  const reason = hasData
+    ? 'does not serve; joins again without its data if it does not start'
+    : 'data lost; is removed and joins again as a learner'
+  return { state: 'todo', reason }
+}
+
+const joinRunningCluster = async (
+  ctx: StepContext,
+  spec: MachineSpec,
+  target: Machine,
+): Promise<void> => {
+  const dataLost = ctx.dataLost?.has(spec.name) === true
+  await joinMember(ctx, spec, { dataLost })
+
+  // The API server next to a replaced member takes minutes to reconnect. Invalidate the control
+  // plane stamp, so that control-plane/start restarts it.
+  if (hasEtcdPod(spec) && dataLost) {
+    const controlPlaneStamp = stampPath('control-plane')
+    const { files } = await ctx.facts(spec.name)
+    if (files[controlPlaneStamp] !== undefined) {
+      await target.write([{ path: controlPlaneStamp, content: unfinished, mode: 0o600 }])
     }
   }
 
-  // Without its manifest, a member does not run. That says nothing about its data, and
-  // control-plane/start restores the manifest.
-  const isStopped = hasEtcdPod(memberSpec(ctx, machine)) && files[etcdManifest] === undefined
-  const lost =
-    ctx.dataLost?.has(machine) === true &&
-    !known.isLearner &&
-    !(hasData && (isStopped || (await serves(ctx, machine))))
-  if (hasData && !lost) return { state: 'done' }
-  // A voter that has started has taken part, so its data is lost. The others were added, but their
-  // first start was not completed.
-  if (!hasStarted(known) || known.isLearner) return { state: 'todo', reason: 'is joining' }
-  if (lost && hasData) {
-    return {
-      state: 'todo',
-      reason: 'does not serve; joins again without its data if it does not start',
-    }
-  }
+  // The cached facts are stale: a removed member has exited, and its unit does not restart it.
+  ctx.forget(spec.name)
+}
 
-  if (lost) return { state: 'todo', reason: 'data lost; is removed and joins again as a learner' }
+const bootstrapMember = async (
+  { cluster }: StepContext,
+  spec: MachineSpec,
+  target: Machine,
+): Promise<void> => {
+  const script = guestScript('etcd/initialise.sh', {
+    data_dir: etcdDataDir,
+    name: spec.name,
+    peer_url: etcdPeerUrl(spec),
+    members: initialCluster(cluster),
+    token: etcdClusterToken(cluster),
+    staging: restoreStaging,
+  })
 
-  return {
-    state: 'blocked',
-    problem: problem('etcd-data-lost', { dataDir: etcdDataDir }, { machine }),
-  }
+  await target.sh(script, { timeoutMs: await initialiseDeadlineMs(target) })
 }
 
 /**
- * Creates the data directory before the first start of etcd: with the member list of a new cluster,
- * or by joining a cluster in service. So every member can use initial-cluster-state `existing` from
- * the start. A member with a wiped disk then does not start, instead of creating an empty cluster
- * that is "ready" (etcd reads the members from the data directory and ignores the flags).
+ * Creates the etcd data directory before the first start, either with the member list of a new
+ * cluster or by joining a cluster in service.
+ *
+ * etcd reads its members from the data directory and ignores the flags, so every member can use
+ * initial-cluster-state `existing` from the start. A member with a wiped disk then fails to start,
+ * instead of creating an empty cluster that reports as ready.
  */
 export const initialiseEtcd: StepWork = {
   observe: async (ctx, machine) => {
-    const facts = await ctx.facts(machine)
-    const hasData = facts.files[etcdLog] !== undefined
-    const stamp = facts.files[memberStamp]
-    if (hasData && stamp !== sha256(stampContent(ctx))) {
-      const foreign = await foreignData(ctx, machine)
-      return foreign
-        ? { state: 'blocked', problem: foreign }
-        : { state: 'todo', reason: 'the data directory exists, but its marker is missing' }
+    const { files } = await ctx.facts(machine)
+    const hasData = files[etcdLog] !== undefined
+    const hasStamp = files[memberStamp] === sha256(renderStampContent(ctx))
+
+    if (hasData && !hasStamp) {
+      const originProblem = await checkDataOrigin(ctx, machine)
+      if (originProblem) return { state: 'blocked', problem: originProblem }
+
+      return { state: 'todo', reason: 'the data directory exists, but its marker is missing' }
     }
 
-    if (await ctx.inService()) return seeMember(ctx, machine, facts.files)
+    if (await ctx.inService()) return observeMembership(ctx, machine, files)
     if (hasData) return { state: 'done' }
+    if (hasStamp) return blockOnLostData(machine)
 
-    return stamp === sha256(stampContent(ctx))
-      ? {
-          state: 'blocked',
-          problem: problem('etcd-data-lost', { dataDir: etcdDataDir }, { machine }),
-        }
-      : { state: 'todo', reason: 'no data directory yet' }
+    return { state: 'todo', reason: 'no data directory yet' }
   },
   run: async (ctx, machine) => {
-    const self = memberSpec(ctx, machine)
+    const spec = getMemberSpec(ctx, machine)
     const target = ctx.fleet.machine(machine)
-    if (await ctx.inService()) {
-      await joinMember(ctx, self, { dataLost: ctx.dataLost?.has(machine) === true })
-      // The API server beside a replaced member waits minutes before it connects again, unless
-      // control-plane/start restarts it.
-      const started = stampPath('control-plane')
-      if (
-        hasEtcdPod(self) &&
-        ctx.dataLost?.has(machine) &&
-        (await ctx.facts(machine)).files[started] !== undefined
-      ) {
-        await target.write([{ path: started, content: unfinished, mode: 0o600 }])
-      }
 
-      // A member that was removed from the list has ended, and its unit does not restart it.
-      ctx.forget(machine)
-    } else {
-      await target.sh(guestScript('etcd/initialise.sh', beginning(ctx, self)), {
-        timeoutMs: await initialiseDeadlineMs(target),
-      })
-    }
+    if (await ctx.inService()) await joinRunningCluster(ctx, spec, target)
+    else await bootstrapMember(ctx, spec, target)
 
-    const content = stampContent(ctx)
+    const content = renderStampContent(ctx)
     await target.write([{ path: memberStamp, content, mode: 0o600 }])
     ctx.learn(machine, { files: { [etcdLog]: 'present', [memberStamp]: sha256(content) } })
   },
 }
 
-const beginning = ({ cluster }: StepContext, self: MachineSpec): Record<string, string> => ({
-  data_dir: etcdDataDir,
-  name: self.name,
-  peer_url: etcdPeerUrl(self),
-  members: initialCluster(cluster),
-  token: etcdClusterToken(cluster),
-  staging: restoreStaging,
-})
-
-/** Only for machines that are not control planes. There, kubelet runs etcd as a static pod. */
+/**
+ * Starts etcd.service on an etcd machine that is not a control plane. On control planes, the
+ * kubelet runs etcd as a static pod instead.
+ */
 export const startEtcd: StepWork = {
   observe: async (ctx, machine) => {
     const facts = await ctx.facts(machine)
@@ -233,13 +257,9 @@ export const startEtcd: StepWork = {
   },
   run: async (ctx, machine) => {
     // Does not wait, because a member is ready only when a majority runs.
-    await ctx.fleet
-      .machine(machine)
-      .sh(
-        'systemctl enable --no-reload --quiet etcd.service; systemctl start --no-block etcd.service',
-        { timeoutMs: 30_000 },
-      )
-
+    const script =
+      'systemctl enable --no-reload --quiet etcd.service; systemctl start --no-block etcd.service'
+    await ctx.fleet.machine(machine).sh(script, { timeoutMs: 30_000 })
     ctx.forget(machine)
   },
 }
@@ -249,46 +269,47 @@ export const promoteEtcd: StepWork = {
   observe: async (ctx, machine) => {
     if (!(await ctx.inService())) return { state: 'done' }
 
-    const agreed = await agreedMembers(ctx)
-    if (!agreed) return { state: 'todo', reason: 'no majority of the members answers' }
+    const membership = await agreedMembers(ctx)
+    if (!membership) return { state: 'todo', reason: 'no majority of the members responds' }
 
-    const member = memberAt(agreed.members, memberSpec(ctx, machine))
-    return member && !member.isLearner
-      ? { state: 'done' }
-      : { state: 'todo', reason: member ? 'is a learner' : 'not a member yet' }
+    const member = memberAt(membership.members, getMemberSpec(ctx, machine))
+    if (!member) return { state: 'todo', reason: 'not a member yet' }
+    if (member.isLearner) return { state: 'todo', reason: 'is a learner' }
+
+    return { state: 'done' }
   },
   run: async (ctx, machine) => {
-    await promote(ctx, memberSpec(ctx, machine))
+    await promote(ctx, getMemberSpec(ctx, machine))
   },
 }
 
 /**
- * Removes members that are no longer in the file from the list, one at a time, when all members in
- * the file are voters. Does not change their machines. Members that no recorded file named stay.
+ * Removes the etcd members that are no longer in the cluster file, one at a time, once all desired
+ * members are voting. Their machines are not changed. A member that no recorded cluster file has
+ * named is kept, and reported as a manual edit.
  */
 export const retireEtcd: StepWork = {
   observe: async (ctx) => {
     if (!(await ctx.inService())) return { state: 'done' }
 
-    const agreed = await agreedMembers(ctx)
-    if (!agreed) return { state: 'todo', reason: 'no majority of the members answers' }
+    const membership = await agreedMembers(ctx)
+    if (!membership) return { state: 'todo', reason: 'no majority of the members responds' }
 
-    const left = previousMembers(ctx, agreed.members)
-    const unknown = staleMembers(ctx, agreed.members).filter((member) => !left.includes(member))
-    const edits = unknown.map(({ name, id, peerUrls }) => ({
+    const membersToRemove = previousMembers(ctx, membership.members)
+    const unknownMembers = staleMembers(ctx, membership.members).filter(
+      (member) => !membersToRemove.includes(member),
+    )
+    const edits = unknownMembers.map(({ name, id, peerUrls }) => ({
       of: `etcd member ${name || id}`,
       lines: [`+${peerUrls.join()}`],
       kept: true,
     }))
 
     const effects = edits.length > 0 ? { edits } : {}
-    if (left.length === 0) return { state: 'done', ...effects }
+    if (membersToRemove.length === 0) return { state: 'done', ...effects }
 
-    return {
-      state: 'todo',
-      reason: `${left.map((one) => one.name || one.id).join(', ')} no longer in the file`,
-      ...effects,
-    }
+    const names = membersToRemove.map(({ name, id }) => name || id).join(', ')
+    return { state: 'todo', reason: `${names} no longer in the file`, ...effects }
   },
   run: async (ctx) => {
     for (;;) {
@@ -300,15 +321,15 @@ export const retireEtcd: StepWork = {
         30_000,
       )
 
-      const [next] = previousMembers(ctx, members)
-      if (!next) return
+      const [member] = previousMembers(ctx, members)
+      if (!member) return
 
-      await removeMember(ctx, next)
+      await removeMember(ctx, member)
     }
   },
 }
 
-/** On control planes that had a member: etcd has moved to separate machines. */
+/** Cleans up the etcd member of a control plane after etcd has moved to separate machines. */
 export const removePreviousMember: StepWork = {
   observe: async (ctx, machine) => {
     const { files } = await ctx.facts(machine)
@@ -317,11 +338,11 @@ export const removePreviousMember: StepWork = {
       : { state: 'todo', reason: 'etcd has moved to other machines' }
   },
   run: async (ctx, machine) => {
-    const self = ctx.cluster.machines.find((candidate) => candidate.name === machine) ?? {
+    const spec = ctx.cluster.machines.find((candidate) => candidate.name === machine) ?? {
       name: machine,
       address: '',
     }
-    const certificates = Object.keys(etcdSubjects({ ...self, roles: [] })).flatMap((name) => [
+    const certificates = Object.keys(etcdSubjects({ ...spec, roles: [] })).flatMap((name) => [
       `${name}.crt`,
       `${name}.key`,
     ])

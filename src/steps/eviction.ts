@@ -4,44 +4,55 @@ import { shellQuote } from '../machine/process.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
 import { defaultEviction, kubeletPartOf } from '../render/kubelet-parts.js'
 
-const signals = ['nodefs.available', 'imagefs.available']
+const diskSignals = ['nodefs.available', 'imagefs.available']
 
-const bytesOf = (threshold: unknown, diskBytes: number): number => {
-  const [, number = '0', unit = '', binary] =
+/** Converts an eviction threshold, such as `10%` or `500Mi`, to bytes. */
+const parseThreshold = (threshold: unknown, diskBytes: number): number => {
+  const [, amount = '0', unit = '', binarySuffix] =
     /^([\d.]+)(%|[kKMGT])?(i)?$/.exec(String(threshold)) ?? []
 
   // For the kubelet, 100% means no threshold.
-  if (unit === '%') return ((Number(number) % 100) / 100) * diskBytes
+  if (unit === '%') return ((Number(amount) % 100) / 100) * diskBytes
 
-  return (
-    Number(number) * (binary ? 1024 : 1000) ** (unit ? 'KMGT'.indexOf(unit.toUpperCase()) + 1 : 0)
-  )
+  const base = binarySuffix ? 1024 : 1000
+  const exponent = unit ? 'KMGT'.indexOf(unit.toUpperCase()) + 1 : 0
+  return Number(amount) * base ** exponent
 }
 
-/** A directory that does not exist yet will be on the disk of its parent. */
-const sizeScript = (directory: string): string =>
+const toMapping = (value: unknown): Mapping => (isMapping(value) ? value : {})
+
+/**
+ * Renders a script that prints the block count and block size of a directory's file system. For a
+ * directory that does not exist yet, it uses the nearest existing parent.
+ */
+const renderDiskSizeScript = (directory: string): string =>
   `at=${shellQuote(directory)}; while [ ! -e "$at" ]; do at=$(dirname "$at"); done; stat --file-system --format='%b %S' "$at"`
 
-/** The free space on the disk with this directory below which the kubelet evicts pods. */
+/**
+ * Returns the free space, in bytes, below which the kubelet evicts pods, for the disk that holds
+ * `directory`.
+ */
 export const evictionBytes = async (
   cluster: Cluster,
   spec: MachineSpec,
   machine: Machine,
   directory: string,
 ): Promise<number> => {
-  const { stdout } = await machine.sh(sizeScript(directory), { timeoutMs: 30_000 })
-  const [blocks = 0, size = 0] = stdout.split(' ').map(Number)
-  const { evictionHard, evictionSoft, mergeDefaultEvictionSettings } = kubeletPartOf(
-    cluster,
-    spec,
-  ).config
+  const { stdout } = await machine.sh(renderDiskSizeScript(directory), { timeoutMs: 30_000 })
+  const [blockCount = 0, blockSize = 0] = stdout.split(' ').map(Number)
+  const diskBytes = blockCount * blockSize
 
-  const given = (thresholds: unknown): Mapping => (isMapping(thresholds) ? thresholds : {})
-  const hard: Mapping = {
-    ...(evictionHard && !mergeDefaultEvictionSettings ? {} : defaultEviction),
-    ...given(evictionHard),
+  const { config } = kubeletPartOf(cluster, spec)
+  const usesDefaults = !config.evictionHard || config.mergeDefaultEvictionSettings
+  const hardThresholds: Mapping = {
+    ...(usesDefaults ? defaultEviction : {}),
+    ...toMapping(config.evictionHard),
   }
-  const all = signals.flatMap((signal) => [hard[signal], given(evictionSoft)[signal]])
+  const softThresholds = toMapping(config.evictionSoft)
 
-  return Math.max(...all.map((threshold) => bytesOf(threshold, blocks * size)))
+  const thresholds = diskSignals.flatMap((signal) => [
+    hardThresholds[signal],
+    softThresholds[signal],
+  ])
+  return Math.max(...thresholds.map((threshold) => parseThreshold(threshold, diskBytes)))
 }

@@ -9,20 +9,20 @@ import type { StepWork } from './step.js'
 
 /** The user may have to configure the load balancer first. Later checks do not wait this long. */
 const timeoutMs = 120_000
-const lookMs = 3000
+const requestTimeoutMs = 3000
 
-/** Requirements for the user's load balancer, so that the predictions apply. */
+/** Lists what the user's load balancer must do for quorate's predictions to apply. */
 export const externalBalancerDuties = ({
   cluster,
   timing,
 }: Pick<StepContext, 'cluster' | 'timing'>): string[] => {
   const check = timing.backendCheck
+  const backends = controlPlanes(cluster)
+    .map((machine) => `${machine.name} (${machine.address})`)
+    .join(', ')
+
   return [
-    `forward TCP connections to ${cluster.endpoint.address}:${cluster.endpoint.port} to port ${apiServerPort} of ${controlPlanes(
-      cluster,
-    )
-      .map((machine) => `${machine.name} (${machine.address})`)
-      .join(', ')}, without TLS termination`,
+    `forward TCP connections to ${cluster.endpoint.address}:${cluster.endpoint.port} to port ${apiServerPort} of ${backends}, without TLS termination`,
     `check GET /readyz on each of them over TLS, every ${duration(check.intervalMs)}, and stop using one that fails ${check.fall} times; /healthz and /livez succeed while an API server shuts down`,
     `send no new connections to a server whose /readyz fails; it closes open ones ${duration(timing.apiShutdownDelayMs)} later`,
     `keep connections open that are idle for less than ${duration(timing.idleMs)}, such as watches, logs and exec`,
@@ -30,11 +30,12 @@ export const externalBalancerDuties = ({
   ]
 }
 
-const query = async (ctx: StepContext): Promise<string | undefined> => {
+/** Queries /readyz through the load balancer. Returns the reason for a failure, or undefined. */
+const checkEndpoint = async (ctx: StepContext): Promise<string | undefined> => {
   try {
-    const seen = await ctx.endpoint?.readyz({ deadlineMs: lookMs, fresh: true })
-    if (!seen) return 'nothing is built yet'
-    return seen.ready ? undefined : seen.failed.join(', ')
+    const readiness = await ctx.endpoint?.readyz({ deadlineMs: requestTimeoutMs, fresh: true })
+    if (!readiness) return 'nothing is built yet'
+    return readiness.ready ? undefined : readiness.failed.join(', ')
   } catch (error) {
     return describeError(error)
   }
@@ -42,35 +43,35 @@ const query = async (ctx: StepContext): Promise<string | undefined> => {
 
 /**
  * Prints the requirements for the user's load balancer, and waits until it reaches an API server.
- * Does not change it.
+ * quorate never configures that load balancer.
  */
 export const waitForExternalBalancer: StepWork = {
   observe: async (ctx) => {
-    const why = await query(ctx)
-    return why === undefined
+    const failure = await checkEndpoint(ctx)
+    return failure === undefined
       ? { state: 'done' }
-      : { state: 'todo', reason: `your load balancer does not reach an API server yet: ${why}` }
+      : { state: 'todo', reason: `your load balancer does not reach an API server yet: ${failure}` }
   },
   run: async (ctx) => {
     const { address, port } = ctx.cluster.endpoint
-    const duties = externalBalancerDuties(ctx)
+    const requirements = externalBalancerDuties(ctx).map((requirement) => `  - ${requirement}`)
     ctx.emit({
       type: 'note',
       level: 'info',
-      text: `your load balancer at ${address}:${port} must:\n${duties.map((d) => `  - ${d}`).join('\n')}`,
+      text: `your load balancer at ${address}:${port} must:\n${requirements.join('\n')}`,
     })
 
-    let why: string | undefined
+    let failure: string | undefined
 
-    const leads = async (): Promise<true | undefined> => {
-      why = await query(ctx)
-      return why === undefined ? true : undefined
+    const reachesApiServer = async (): Promise<true | undefined> => {
+      failure = await checkEndpoint(ctx)
+      return failure === undefined ? true : undefined
     }
 
-    await until({ everyMs: 500, withinMs: timeoutMs, signal: ctx.signal }, leads, () => {
+    await until({ everyMs: 500, withinMs: timeoutMs, signal: ctx.signal }, reachesApiServer, () => {
       throw problemError('external-balancer-unreachable', {
         endpoint: `${address}:${port}`,
-        reason: why ?? '',
+        reason: failure ?? '',
         seconds: timeoutMs / 1000,
       })
     })

@@ -14,57 +14,61 @@ import { type Problem, ProblemError, problem, problemError } from '../model/prob
 import type { StepContext } from './context.js'
 import { renewsLease } from './still-runs.js'
 
-type Context = StepContext & Pick<ApiAccess, 'clock'>
+type FenceContext = StepContext & Pick<ApiAccess, 'clock'>
 
-/** The power of lab machines. Hosts have none that quorate could use. */
+/** Power control for lab machines. quorate cannot control the power of hosts. */
 export interface Power {
   isRunning(machine: string): Promise<boolean>
   powerOff(machine: string): Promise<void>
 }
 
-const responseMs = 10_000
-const cleanUpMs = 180_000
+const sshTimeoutMs = 10_000
+const cleanupTimeoutMs = 180_000
 
 /**
- * Why the machine must not be fenced: its kubelet reports, or it is a host that answers. Changes
- * nothing. Throws node-not-registered.
+ * Looks for signs that a machine is still running and so must not be fenced: its kubelet renews its
+ * Lease, or it is a host that responds over SSH. Changes nothing. Throws node-not-registered.
  */
 export const reasonsAgainstFence = async (
-  ctx: Context,
+  ctx: FenceContext,
   machine: string,
   power?: Power,
 ): Promise<Problem[]> => {
   await readNode(ctx, machine)
   if (power && !(await power.isRunning(machine))) return []
 
-  // A host that refuses the login runs, too.
-  const responses = power
+  // A host that refuses the login is running too.
+  const sshCheck = power
     ? false
-    : respondsEventually(ctx.fleet.machine(machine), responseMs, ctx.clock).catch(fallBackTo(true))
-  const [reports, responds] = await Promise.all([renewsLease(ctx, machine), responses])
+    : respondsEventually(ctx.fleet.machine(machine), sshTimeoutMs, ctx.clock).catch(
+        fallBackTo(true),
+      )
+  const [isKubeletAlive, isSshAlive] = await Promise.all([renewsLease(ctx, machine), sshCheck])
 
-  const sign = reports
-    ? 'its kubelet reports to the API'
-    : responds
-      ? 'it answers over SSH'
-      : undefined
+  if (!isKubeletAlive && !isSshAlive) return []
 
-  return sign ? [problem('fenced-machine-runs', { sign }, { machine })] : []
+  const sign = isKubeletAlive ? 'its kubelet reports to the API' : 'it responds over SSH'
+  return [problem('fenced-machine-runs', { sign }, { machine })]
 }
 
 /**
- * Turns a lab machine off, and releases the pods and volumes of its node. Throws
- * fenced-machine-runs and fence-not-released.
+ * Fences a failed machine: releases the pods and volumes of its node. A lab machine is powered off
+ * first. Throws fenced-machine-runs and fence-not-released.
  */
-export const fence = async (ctx: Context, machine: string, power?: Power): Promise<Released> => {
-  const [reason] = await reasonsAgainstFence(ctx, machine, power)
-  if (reason) throw new ProblemError(reason)
+export const fence = async (
+  ctx: FenceContext,
+  machine: string,
+  power?: Power,
+): Promise<Released> => {
+  const [blocker] = await reasonsAgainstFence(ctx, machine, power)
+  if (blocker) throw new ProblemError(blocker)
 
   if (power && (await power.isRunning(machine))) {
     // Its etcd member may still vote.
     if (pick(ctx.cluster.machines, machine).roles.includes('etcd')) {
       await requireOthers(ctx, machine, { returns: false })
     }
+
     await power.powerOff(machine)
     ctx.forget(machine)
     ctx.forgetApi()
@@ -81,44 +85,55 @@ export const fence = async (ctx: Context, machine: string, power?: Power): Promi
 }
 
 /**
- * Removes the taint of a fenced machine that has returned, after its kubelet has ended the
- * containers of the released pods. False if the machine is not fenced. Throws
+ * Lists the UIDs of pods that still have containers on a machine, but no longer exist in the API.
+ */
+const listOrphanedPodUids = async (ctx: FenceContext, machine: string): Promise<string[]> => {
+  const { stdout } = await ctx.fleet
+    .machine(machine)
+    .sh(guestScript('steps/running-pods.sh', {}), { timeoutMs: sshTimeoutMs })
+    .catch((cause: unknown) => {
+      throw problemError(
+        'fenced-machine-not-back',
+        { reason: 'quorate cannot log in' },
+        { machine, cause },
+      )
+    })
+
+  const pods = await queryApiServer(ctx, (client) => podsOn(client, machine))
+  const knownUids = pods.map(({ metadata }) => metadata.uid)
+  return stdout.split('\n').filter((uid) => uid !== '' && !knownUids.includes(uid))
+}
+
+/**
+ * Removes the taint from a fenced machine that has come back, once its kubelet has stopped the
+ * containers of the released pods. Returns false if the machine is not fenced. Throws
  * fenced-machine-not-back.
  */
-export const unfence = async (ctx: Context, machine: string): Promise<boolean> => {
+export const unfence = async (ctx: FenceContext, machine: string): Promise<boolean> => {
   if (!isFenced(await readNode(ctx, machine))) return false
 
   let reason = ''
 
-  const isClean = async (): Promise<true | undefined> => {
-    const processes = await ctx.fleet
-      .machine(machine)
-      .sh(guestScript('steps/running-pods.sh', {}), { timeoutMs: responseMs })
-      .catch((cause: unknown) => {
-        throw problemError(
-          'fenced-machine-not-back',
-          { reason: 'quorate cannot log in' },
-          { machine, cause },
-        )
-      })
+  const hasRecovered = async (): Promise<true | undefined> => {
+    const orphanedUids = await listOrphanedPodUids(ctx, machine)
+    const node = await readNode(ctx, machine)
 
-    const known = (await queryApiServer(ctx, (client) => podsOn(client, machine))).map(
-      ({ metadata }) => metadata.uid,
-    )
-    const old = processes.stdout.split('\n').filter((uid) => uid !== '' && !known.includes(uid))
-    const ready = isReady(await readNode(ctx, machine))
+    if (orphanedUids.length > 0) {
+      reason = `containers of released pods still run (pod UID ${orphanedUids.join(', ')})`
+      return undefined
+    }
 
-    reason =
-      old.length > 0
-        ? `containers of released pods still run (pod UID ${old.join(', ')})`
-        : 'its node is not Ready'
+    if (!isReady(node)) {
+      reason = 'its node is not Ready'
+      return undefined
+    }
 
-    return (ready && old.length === 0) || undefined
+    return true
   }
 
   await until(
-    { everyMs: 1000, withinMs: cleanUpMs, signal: ctx.signal, clock: ctx.clock },
-    isClean,
+    { everyMs: 1000, withinMs: cleanupTimeoutMs, signal: ctx.signal, clock: ctx.clock },
+    hasRecovered,
     () => {
       throw problemError('fenced-machine-not-back', { reason }, { machine })
     },

@@ -9,42 +9,47 @@ import {
 } from '../model/cluster.js'
 import { declaredAnnotations } from './node-settings.js'
 
-const chosen = 'flannel.alpha.coreos.com/node-public-ip'
-const inUse = 'flannel.alpha.coreos.com/public-ip'
+const pinnedIpAnnotation = 'flannel.alpha.coreos.com/node-public-ip'
+const currentIpAnnotation = 'flannel.alpha.coreos.com/public-ip'
 
-/** Flags with which the owner tells flannel its address. */
-const ownChoice = /--(iface|public-ip)\b|FLANNELD_(IFACE|PUBLIC_IP)/
+/** Flags and environment variables with which the user sets flannel's address. */
+const userAddressSetting = /--(iface|public-ip)\b|FLANNELD_(IFACE|PUBLIC_IP)/
 
 /**
- * The annotations of each node that tell flannel its address. From 0.28, flannel prefers a
- * permanent address to one from DHCP, and would take the virtual IP. All nodes get them, because
- * all must use the same network. There are none if no node can hold the virtual IP, or if flannel
- * uses another network than that of the cluster file.
+ * Returns a function that gives the node annotations that pin flannel to a machine's own address.
+ * Since 0.28, flannel prefers a permanent address to one from DHCP, and so would pick the virtual
+ * IP.
+ *
+ * Every node is annotated, because all must use the same network. No node is annotated if none can
+ * hold the virtual IP, or if flannel uses a different network from the one in the cluster file.
  */
 export const flannelAnnotations = (
   cluster: Cluster,
-  seen: ReadonlyMap<string, Node>,
+  liveNodes: ReadonlyMap<string, Node>,
 ): ((machine: MachineSpec) => Record<string, string>) => {
   const { plugin } = cluster.network
   const mayBeFlannel =
     plugin.kind === 'manifest'
-      ? plugin.text.includes('flannel') && !ownChoice.test(plugin.text)
+      ? plugin.text.includes('flannel') && !userAddressSetting.test(plugin.text)
       : plugin.kind !== 'routed'
-  const isAtRisk =
+  const canNodeHoldVirtualIp =
     hasVirtualIp(cluster) && nodes(cluster).some((machine) => balancers(cluster).includes(machine))
 
   const usesOtherNetwork = ({ name, address }: MachineSpec): boolean => {
-    const node = seen.get(name)
-    const known = [address, ...entryAddresses(cluster)]
-    const used = node?.metadata.annotations?.[chosen] ?? node?.metadata.annotations?.[inUse]
+    const node = liveNodes.get(name)
+    const knownAddresses = [address, ...entryAddresses(cluster)]
+    const flannelAddress =
+      node?.metadata.annotations?.[pinnedIpAnnotation] ??
+      node?.metadata.annotations?.[currentIpAnnotation]
 
-    return (
-      used !== undefined &&
-      !known.includes(used) &&
-      !(node && declaredAnnotations(node).includes(chosen))
-    )
+    if (!node || flannelAddress === undefined || knownAddresses.includes(flannelAddress)) {
+      return false
+    }
+
+    const isSetByQuorate = declaredAnnotations(node).includes(pinnedIpAnnotation)
+    return !isSetByQuorate
   }
 
-  const isNeeded = mayBeFlannel && isAtRisk && !nodes(cluster).some(usesOtherNetwork)
-  return ({ address }) => (isNeeded ? { [chosen]: address } : {})
+  const isNeeded = mayBeFlannel && canNodeHoldVirtualIp && !nodes(cluster).some(usesOtherNetwork)
+  return ({ address }) => (isNeeded ? { [pinnedIpAnnotation]: address } : {})
 }

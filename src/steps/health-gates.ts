@@ -5,24 +5,26 @@ import { etcdChecksUnit, needsEtcdChecks } from '../render/etcd-checks.js'
 import { etcdGateUnit, needsEtcdGate } from '../render/etcd-health-gate.js'
 import type { StepContext } from './context.js'
 
-/** They run all the time. The gate of etcd ends itself when etcd serves. */
-const lastingGates = [
+/** The gates that run all the time. The etcd gate is not one of them: it exits once etcd serves. */
+const permanentGates = [
   { unit: apiGateUnit, name: 'the API health gate', isNeeded: needsApiGate },
   { unit: etcdChecksUnit, name: 'the check of the etcd members', isNeeded: needsEtcdChecks },
 ]
 
 /**
- * Units of a control plane that reject connections to etcd and the API server while these cannot
- * serve.
+ * Lists the health gates of a control plane: systemd units that reject connections to etcd and the
+ * API server while these cannot serve.
  */
 export const healthGatesOf = ({ cluster }: StepContext, machine: string): string[] => {
-  const self = controlPlanes(cluster).find(({ name }) => name === machine)
-  if (!self) return []
+  const spec = controlPlanes(cluster).find(({ name }) => name === machine)
+  if (!spec) return []
 
-  return [
-    ...(hasEtcdPod(self) && needsEtcdGate(cluster) ? [etcdGateUnit] : []),
-    ...lastingGates.flatMap(({ unit, isNeeded }) => (isNeeded(cluster, self) ? [unit] : [])),
-  ]
+  const units = permanentGates
+    .filter(({ isNeeded }) => isNeeded(cluster, spec))
+    .map(({ unit }) => unit)
+  const hasEtcdGate = hasEtcdPod(spec) && needsEtcdGate(cluster)
+
+  return hasEtcdGate ? [etcdGateUnit, ...units] : units
 }
 
 /**
@@ -33,22 +35,26 @@ export const healthGatesOf = ({ cluster }: StepContext, machine: string): string
 export const hangsWithoutEtcd = (ctx: StepContext, machine: string): boolean =>
   getTopology(ctx.cluster) === 'stacked' && !healthGatesOf(ctx, machine).includes(apiGateUnit)
 
-/** The name of a gate that should run, and does not. */
+/** Returns the name of a gate that should be running but is not. */
 export const idleGateOf = (
   ctx: StepContext,
   { machine, units }: MachineFacts,
 ): string | undefined =>
-  lastingGates.find(
+  permanentGates.find(
     ({ unit }) => healthGatesOf(ctx, machine).includes(unit) && units[unit] !== 'active',
   )?.name
 
-/** An API server must not depend on etcd members that it no longer uses. */
+/**
+ * Removes the gates that are no longer needed, so that an API server does not depend on etcd
+ * members that it no longer uses.
+ */
 export const removePreviousGates = async (
   ctx: StepContext,
   { machine, units }: MachineFacts,
 ): Promise<void> => {
-  for (const { unit } of lastingGates) {
+  for (const { unit } of permanentGates) {
     if (units[unit] !== 'active' || healthGatesOf(ctx, machine).includes(unit)) continue
+
     const script = `systemctl disable --now --quiet ${unit} && rm -f /etc/systemd/system/${unit} && systemctl daemon-reload`
     await ctx.fleet.machine(machine).sh(script, { timeoutMs: 30_000 })
   }

@@ -9,10 +9,12 @@ import type { PreviousFile } from './edits/previous-files.js'
 const configPath = '/run/haproxy/interim.cfg'
 
 /**
+ * Starts a temporary second haproxy that serves the local node until `retireBalancer` stops it.
+ *
  * haproxy has one listening socket: on the virtual IP, or on loopback for its node. While a cluster
- * changes between the two, a balancer that is also a node has clients at both. A second haproxy
- * then serves the node, until `retireBalancer` stops it. Otherwise, kube-proxy would keep outdated
- * rules there, and a worker's kubelet would lose the API.
+ * switches between the two, a load balancer that is also a node has clients on both. Without the
+ * second haproxy, kube-proxy would keep outdated rules there, and a worker's kubelet would lose the
+ * API.
  */
 export const startInterimProxy = async (ctx: StepContext, machine: string): Promise<void> => {
   if (!nodes(ctx.cluster).some(({ name }) => name === machine)) return
@@ -21,17 +23,17 @@ export const startInterimProxy = async (ctx: StepContext, machine: string): Prom
   await target.write([{ path: configPath, content: renderInterimProxy(ctx.cluster, ctx.timing) }])
 
   const properties = ['Type=notify', 'Restart=on-failure', `PartOf=${apiSocket}`]
-    .map((one) => `-p ${one}`)
+    .map((property) => `-p ${property}`)
     .join(' ')
-  const start = `systemd-run --quiet --collect --unit=${interimProxyUnit} ${properties} /usr/sbin/haproxy -Ws -f ${configPath}`
+  const startCommand = `systemd-run --quiet --collect --unit=${interimProxyUnit} ${properties} /usr/sbin/haproxy -Ws -f ${configPath}`
 
-  // After an interrupted run or a reboot, one of the two may already listen.
-  await target.sh(`ss -Hltn src 127.0.0.1:${nodeLocalPort} | grep -q . || ${start}`, {
+  // After an interrupted run or a reboot, one of the two proxies may already listen.
+  await target.sh(`ss -Hltn src 127.0.0.1:${nodeLocalPort} | grep -q . || ${startCommand}`, {
     timeoutMs: 60_000,
   })
 }
 
-/** Frees the port on loopback, which the listening socket may need next. */
+/** Stops the temporary haproxy to free the loopback port, which the main one may need next. */
 export const stopInterimProxy = async (
   ctx: StepContext,
   { machine, units }: MachineFacts,
@@ -46,8 +48,8 @@ export const hasProxyOnLoopback = ({ cluster }: StepContext, machine: string): b
     (candidate) => candidate.name === machine && proxyPlace(cluster, candidate) === 'loopback',
   )
 
-export const hadProxyOnLoopback = (previous: readonly PreviousFile[]): boolean =>
-  previous.some(
+export const hadProxyOnLoopback = (previousFiles: readonly PreviousFile[]): boolean =>
+  previousFiles.some(
     ({ unit, live }) =>
       unit === apiSocket && live?.includes(`ListenStream=127.0.0.1:${nodeLocalPort}\n`),
   )

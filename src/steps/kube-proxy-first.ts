@@ -13,22 +13,28 @@ interface Workload extends KubernetesObject {
   status?: { readyReplicas?: number; updatedNumberScheduled?: number; numberUnavailable?: number }
 }
 
-const path = '/apis/apps/v1/namespaces/kube-system/daemonsets/kube-proxy'
-/** The time for one node, which may have to pull the image. */
-const stallMs = 120_000
+const daemonSetPath = '/apis/apps/v1/namespaces/kube-system/daemonsets/kube-proxy'
+/** How long the rollout may take on one node, which may have to pull the image. */
+const stallTimeoutMs = 120_000
 
-const templateOf = (object: Workload | undefined): unknown => object?.spec?.template
+const getPodTemplate = (object: Workload | undefined): unknown => object?.spec?.template
 
-/** The template of a Deployment that serves gets a value, or loses one. */
-export const replacesServingPods = ({ live, applied, desired, written }: ObjectReview): boolean =>
-  Boolean((live as Workload | undefined)?.status?.readyReplicas) &&
-  (firstMissing(templateOf(live), templateOf(applied)) ??
-    firstMissing(templateOf(desired), templateOf(written))) !== undefined
+/** Whether applying a workload replaces ready pods, because its pod template changes. */
+export const replacesServingPods = ({ live, applied, desired, written }: ObjectReview): boolean => {
+  const readyReplicas = (live as Workload | undefined)?.status?.readyReplicas
+  if (!readyReplicas) return false
+
+  const changedField = firstMissing(getPodTemplate(live), getPodTemplate(applied))
+  if (changedField !== undefined) return true
+
+  const removedField = firstMissing(getPodTemplate(desired), getPodTemplate(written))
+  return removedField !== undefined
+}
 
 /**
- * Waits for the rollout of kube-proxy, if a Deployment is about to replace pods that serve. A node
- * without a running kube-proxy keeps the addresses of the previous pods in its rules. A rollout
- * that only waits for nodes that are down is no obstacle. Throws kube-proxy-not-running.
+ * Waits for the kube-proxy rollout if a Deployment is about to replace ready pods. A node without a
+ * running kube-proxy would keep the addresses of the old pods in its rules. A rollout that is only
+ * held up by nodes that are down is tolerated. Throws kube-proxy-not-running.
  */
 export const waitForKubeProxy = async (
   access: ApiAccess<KubernetesClient>,
@@ -36,28 +42,34 @@ export const waitForKubeProxy = async (
 ): Promise<void> => {
   if (!reviews.some(replacesServingPods)) return
 
-  const patience = { everyMs: 500, withinMs: stallMs, signal: access.signal, clock: access.clock }
-  let seen: Workload | undefined
-  let updated = -1
+  const retryOptions = {
+    everyMs: 500,
+    withinMs: stallTimeoutMs,
+    signal: access.signal,
+    clock: access.clock,
+  }
+  let daemonSet: Workload | undefined
+  let updatedCount = -1
 
-  const look = async (): Promise<'complete' | 'progress' | undefined> => {
-    seen = await queryApiServer(access, (client) => client.find<Workload>(path))
-    if (!seen || unreadyReason(seen) === undefined) return 'complete'
+  const poll = async (): Promise<'complete' | 'progress' | undefined> => {
+    daemonSet = await queryApiServer(access, (client) => client.find<Workload>(daemonSetPath))
+    if (!daemonSet || unreadyReason(daemonSet) === undefined) return 'complete'
 
-    const before = updated
-    updated = seen.status?.updatedNumberScheduled ?? 0
-    return updated === before ? undefined : 'progress'
+    const previousCount = updatedCount
+    updatedCount = daemonSet.status?.updatedNumberScheduled ?? 0
+    return updatedCount === previousCount ? undefined : 'progress'
   }
 
-  let state: string
-  do state = await until<string>(patience, look, () => 'stalled')
-  while (state === 'progress')
+  let state = 'progress'
+  while (state === 'progress') {
+    state = await until<string>(retryOptions, poll, () => 'stalled')
+  }
   if (state === 'complete') return
 
-  const { items } = await queryApiServer(access, (client) => client.list('/api/v1/nodes'))
-  if (
-    (seen?.status?.numberUnavailable ?? 0) > items.filter((node) => !nodeFactsOf(node).ready).length
-  ) {
-    throw problemError('kube-proxy-not-running', { seconds: stallMs / 1000 })
+  const { items: nodes } = await queryApiServer(access, (client) => client.list('/api/v1/nodes'))
+  const unreadyNodeCount = nodes.filter((node) => !nodeFactsOf(node).ready).length
+  const unavailablePodCount = daemonSet?.status?.numberUnavailable ?? 0
+  if (unavailablePodCount > unreadyNodeCount) {
+    throw problemError('kube-proxy-not-running', { seconds: stallTimeoutMs / 1000 })
   }
 }

@@ -18,148 +18,155 @@ import { nameOf, objectLines, readRecord, recordObject } from './edits/object-re
 import { setAsideObjects } from './edits/set-aside.js'
 import type { StepWork } from './step.js'
 
-const kubeadmRecord = 'quorate.dev/kubeadm-digest'
+const digestAnnotation = 'quorate.dev/kubeadm-digest'
 const clusterInfoPath = '/api/v1/namespaces/kube-public/configmaps/cluster-info'
 
-/** Measured: more than a minute on a control plane with one slow CPU. */
-const recordMs = 180_000
+/** The upload was measured at more than a minute on a control plane with one slow CPU. */
+const uploadTimeoutMs = 180_000
 
 /**
- * The kubeconfig in the ConfigMap cluster-info, with the endpoint as its server. Undefined if it is
- * already correct or does not exist.
+ * Returns the kubeconfig of the cluster-info ConfigMap with the control plane endpoint as its
+ * server. Undefined if it is already correct or does not exist.
  */
-const correctedInfo = async (
+const findClusterInfoCorrection = async (
   { cluster }: StepContext,
   client: Pick<KubernetesClient, 'find'>,
 ): Promise<string | undefined> => {
-  const { kubeconfig = '' } = ((await client.find(clusterInfoPath))?.data ?? {}) as {
-    kubeconfig?: string
-  }
-  const corrected = kubeconfig.replace(/^( *server: ).*$/m, `$1${endpointUrl(cluster)}`)
+  const clusterInfo = await client.find(clusterInfoPath)
+  const { kubeconfig = '' } = (clusterInfo?.data ?? {}) as { kubeconfig?: string }
+  const correctedKubeconfig = kubeconfig.replace(/^( *server: ).*$/m, `$1${endpointUrl(cluster)}`)
 
-  return corrected === kubeconfig ? undefined : corrected
+  return correctedKubeconfig === kubeconfig ? undefined : correctedKubeconfig
 }
 
-const recordPlace = { namespace: 'kube-system', name: 'quorate-written-kubeadm' }
+const recordLocation = { namespace: 'kube-system', name: 'quorate-written-kubeadm' }
 
+/** Reads the kubeadm-config and kubelet-config ConfigMaps, omitting any that does not exist. */
 export const storedConfigs = async (
   client: Pick<KubernetesClient, 'find'>,
 ): Promise<KubernetesObject[]> => {
-  const found = ['kubeadm-config', 'kubelet-config'].map((name) =>
+  const requests = ['kubeadm-config', 'kubelet-config'].map((name) =>
     client.find(`/api/v1/namespaces/kube-system/configmaps/${name}`),
   )
-  return (await Promise.all(found)).flatMap((one) => one ?? [])
+  return (await Promise.all(requests)).flatMap((configMap) => configMap ?? [])
 }
 
 /**
- * Edits in kubeadm's ConfigMaps. kubeadm replaces their whole data, so an edit is kept only while
- * the step has nothing to do.
+ * Finds manual edits in kubeadm's ConfigMaps. kubeadm replaces all their data, so an edit is kept
+ * only as long as the step has nothing to do.
  */
-const reviewConfigs = async (
+const reviewConfigMaps = async (
   { adopted }: StepContext,
   client: KubernetesClient,
   kept: boolean,
 ): Promise<{ live: KubernetesObject; edits: Edit[] }[]> => {
-  const [configs, record] = await Promise.all([
+  const [configMaps, record] = await Promise.all([
     storedConfigs(client),
-    readRecord(client, recordPlace),
+    readRecord(client, recordLocation),
   ])
 
-  return configs.map((live) => {
+  return configMaps.map((live) => {
     const written =
       record.get(nameOf(live)) ?? adopted?.objects.find((object) => nameOf(object) === nameOf(live))
-    const isEdited =
-      foreignFields(live, ['kubeadm', 'quorate']).some(([top]) => top === 'f:data') &&
-      !isDeepStrictEqual(written?.data, live.data)
+
+    const hasForeignData = foreignFields(live, ['kubeadm', 'quorate']).some(
+      ([root]) => root === 'f:data',
+    )
+    const isEdited = hasForeignData && !isDeepStrictEqual(written?.data, live.data)
     const lines = written ? objectLines({ ...live, data: written.data }, live) : []
 
     return { live, edits: isEdited ? [{ of: nameOf(live), lines, kept }] : [] }
   })
 }
 
-/** Why kubeadm must write its records. */
-const outdatedRecords = async (
-  ctx: StepContext,
-  client: KubernetesClient,
-): Promise<string | undefined> => {
-  const [first, second] = await storedConfigs(client)
-  if (!first || !second) return 'kubeadm has no records in this cluster'
-  if (first.metadata.annotations?.[kubeadmRecord] !== (await kubeadmDigest(ctx))) {
-    return 'recorded with another configuration'
-  }
+/** Computes a digest of the files whose content kubeadm uploads. */
+const computeConfigDigest = async (ctx: StepContext): Promise<string> => {
+  const [controlPlane] = controlPlanes(ctx.cluster)
+  const files = controlPlane ? await ctx.desired(controlPlane.name) : undefined
 
-  return (await correctedInfo(ctx, client)) === undefined
-    ? undefined
-    : 'cluster-info does not name the endpoint'
+  // kubeadm also publishes the CA certificate, in the cluster-info ConfigMap.
+  const inputs = files?.filter(({ path }) => path === kubeadmConfigPath || path === caPath) ?? []
+  return sha256(inputs.map(({ content }) => String(content)).join('')).slice(0, 32)
 }
 
 /**
- * `kubeadm upgrade plan` and `kubeadm token create` need these ConfigMaps and roles, so kubeadm
- * writes them itself.
+ * Returns the reason why kubeadm must upload its configuration, or undefined if it is up to date.
+ */
+const findUploadReason = async (
+  ctx: StepContext,
+  client: KubernetesClient,
+): Promise<string | undefined> => {
+  const [kubeadmConfig, kubeletConfig] = await storedConfigs(client)
+  if (!kubeadmConfig || !kubeletConfig) return 'kubeadm has no records in this cluster'
+
+  const uploadedDigest = kubeadmConfig.metadata.annotations?.[digestAnnotation]
+  if (uploadedDigest !== (await computeConfigDigest(ctx)))
+    return 'recorded with another configuration'
+
+  const correction = await findClusterInfoCorrection(ctx, client)
+  return correction === undefined ? undefined : 'cluster-info does not name the endpoint'
+}
+
+const uploadConfig = async (ctx: StepContext, machine: string): Promise<void> => {
+  const script = guestScript('steps/record-kubeadm.sh', { config: kubeadmConfigPath })
+  const { exit, stdout } = await ctx.fleet
+    .machine(machine)
+    .sh(script, { timeoutMs: uploadTimeoutMs, allowFailure: true })
+
+  if (exit !== 0) {
+    throw problemError(
+      'kubeadm-failed',
+      { what: 'kubeadm init phase upload-config', output: stdout.trim().slice(-600) },
+      { machine },
+    )
+  }
+}
+
+/**
+ * Has kubeadm write its own ConfigMaps and roles to the cluster. `kubeadm upgrade plan` and
+ * `kubeadm token create` need them.
  */
 export const recordKubeadm: StepWork = {
   observe: (ctx) =>
     queryApi(ctx, async (client) => {
-      const outdated = await outdatedRecords(ctx, client)
-      const edits = (await reviewConfigs(ctx, client, !outdated && !ctx.overwrite)).flatMap(
-        (config) => config.edits,
-      )
-      const reason =
-        outdated ?? (edits.some(({ kept }) => !kept) ? 'its ConfigMaps were edited' : undefined)
+      const reason = await findUploadReason(ctx, client)
+      const keepsEdits = !reason && !ctx.overwrite
+      const reviews = await reviewConfigMaps(ctx, client, keepsEdits)
+      const edits = reviews.flatMap((review) => review.edits)
+      const effects = edits.length > 0 ? { edits } : {}
 
-      return {
-        ...(reason ? { state: 'todo', reason } : { state: 'done' }),
-        ...(edits.length > 0 ? { edits } : {}),
+      if (reason) return { state: 'todo', reason, ...effects }
+      if (edits.some(({ kept }) => !kept)) {
+        return { state: 'todo', reason: 'its ConfigMaps were edited', ...effects }
       }
+
+      return { state: 'done', ...effects }
     }),
   run: async (ctx) => {
     const client = await requireApi(ctx)
-    const machine =
-      controlPlanes(ctx.cluster).find((candidate) => candidate.address === client.host) ??
-      controlPlanes(ctx.cluster)[0]
+    const candidates = controlPlanes(ctx.cluster)
+    const machine = candidates.find(({ address }) => address === client.host) ?? candidates[0]
     if (!machine) throw problemError('unexpected-step-error', { reason: 'no control plane' })
 
-    await setAsideObjects(
-      ctx,
-      await queryApiServer(ctx, (client) => reviewConfigs(ctx, client, false)),
-    )
+    const reviews = await queryApiServer(ctx, (client) => reviewConfigMaps(ctx, client, false))
+    await setAsideObjects(ctx, reviews)
+    await uploadConfig(ctx, machine.name)
 
-    const script = guestScript('steps/record-kubeadm.sh', { config: kubeadmConfigPath })
-    const result = await ctx.fleet
-      .machine(machine.name)
-      .sh(script, { timeoutMs: recordMs, allowFailure: true })
-    if (result.exit !== 0) {
-      throw problemError(
-        'kubeadm-failed',
-        { what: 'kubeadm init phase upload-config', output: result.stdout.trim().slice(-600) },
-        { machine: machine.name },
-      )
-    }
-
-    // kubeadm copies the server from admin.conf, which is this control plane. New nodes would
-    // depend on it.
-    const kubeconfig = await correctedInfo(ctx, client)
+    // kubeadm copies the server address from admin.conf, which points to this control plane. New
+    // nodes would then depend on this one machine.
+    const kubeconfig = await findClusterInfoCorrection(ctx, client)
     if (kubeconfig !== undefined) {
       await client.patch(clusterInfoPath, { data: { kubeconfig } }, { deadlineMs: 15_000 })
     }
-    await declare(client, recordObject(recordPlace, await storedConfigs(client)), ctx.signal)
 
+    const configMaps = await storedConfigs(client)
+    await declare(client, recordObject(recordLocation, configMaps), ctx.signal)
+
+    const annotations = { [digestAnnotation]: await computeConfigDigest(ctx) }
     await client.patch(
       '/api/v1/namespaces/kube-system/configmaps/kubeadm-config',
-      {
-        metadata: { annotations: { [kubeadmRecord]: await kubeadmDigest(ctx) } },
-      },
+      { metadata: { annotations } },
       { deadlineMs: 15_000 },
     )
   },
-}
-
-const kubeadmDigest = async (ctx: StepContext): Promise<string> => {
-  const first = controlPlanes(ctx.cluster)[0]
-  const files = first ? await ctx.desired(first.name) : undefined
-
-  // kubeadm also publishes the certificate authority, in the ConfigMap cluster-info.
-  const read =
-    files?.filter((file) => file.path === kubeadmConfigPath || file.path === caPath) ?? []
-  return sha256(read.map((f) => String(f.content)).join('')).slice(0, 32)
 }

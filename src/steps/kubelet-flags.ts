@@ -4,36 +4,41 @@ import type { StepContext } from './context.js'
 import { installPrograms, uploadDir, uploadStamp } from './programs.js'
 import type { StepWork } from './step.js'
 
-const question = (): string =>
+const renderCheckScript = (): string =>
   `${guestFile('observe/kubelet-flags.sh')}unknown_flag ${uploadDir}/root/usr/local/bin/kubelet\n`
 
-const unknownFlag = async (
+const checkKubeletFlags = async (
   { fleet }: StepContext,
   machine: string,
 ): Promise<Problem | undefined> => {
-  const flag = (await fleet.machine(machine).sh(question(), { timeoutMs: 30_000 })).stdout.trim()
+  const { stdout } = await fleet.machine(machine).sh(renderCheckScript(), { timeoutMs: 30_000 })
+  const flag = stdout.trim()
   return flag ? problem('kubelet-flag-unknown', { flag }, { machine }) : undefined
 }
 
 /**
- * Installed programs never go back. So an upload fails if its kubelet would not start with the
- * flags of the host's owner.
+ * Wraps the upload step so that it fails if the new kubelet would not start with the flags that the
+ * user has set on the host. The check comes before the installation, because installed binaries are
+ * never rolled back.
  */
 export const withKubeletFlags = (upload: StepWork): StepWork => ({
   observe: async (ctx, machine) => {
-    const seen = await upload.observe(ctx, machine)
-    const isUploaded =
-      seen.state === 'done' && (await ctx.facts(machine)).files[uploadStamp] !== undefined
-    const found =
-      isUploaded &&
-      (await installPrograms.observe(ctx, machine)).state === 'todo' &&
-      (await unknownFlag(ctx, machine))
+    const uploadStatus = await upload.observe(ctx, machine)
+    if (uploadStatus.state !== 'done') return uploadStatus
 
-    return found ? { state: 'blocked', problem: found } : seen
+    const { files } = await ctx.facts(machine)
+    if (files[uploadStamp] === undefined) return uploadStatus
+
+    const installStatus = await installPrograms.observe(ctx, machine)
+    if (installStatus.state !== 'todo') return uploadStatus
+
+    const flagProblem = await checkKubeletFlags(ctx, machine)
+    return flagProblem ? { state: 'blocked', problem: flagProblem } : uploadStatus
   },
   run: async (ctx, machine) => {
     await upload.run(ctx, machine)
-    const found = await unknownFlag(ctx, machine)
-    if (found) throw new ProblemError(found)
+
+    const flagProblem = await checkKubeletFlags(ctx, machine)
+    if (flagProblem) throw new ProblemError(flagProblem)
   },
 })

@@ -33,7 +33,7 @@ export const findDeployment = (client: NodeClient): Promise<Deployment | undefin
 export const isCorednsPod = (pod: Pod): boolean =>
   applicationOf(pod) === corednsName && !isFinished(pod)
 
-/** Includes pods that are terminating. */
+/** Lists the CoreDNS pods, including those that are terminating. */
 export const listCorednsPods = async (client: NodeClient): Promise<Pod[]> => {
   const { items } = await client.list<Pod>('/api/v1/namespaces/kube-system/pods', {
     labelSelector: 'k8s-app=kube-dns',
@@ -51,7 +51,10 @@ export const hasOutdatedPods = ({ metadata, spec, status }: Deployment): boolean
   )
 }
 
-/** Also true while the last new pod starts, but not if a replica fails long after a rollout. */
+/**
+ * Whether a rollout is in progress. This includes the startup of the last new pod, but not a
+ * replica that fails long after a rollout.
+ */
 export const isRollingOut = (deployment: Deployment): boolean => {
   const { readyReplicas = 0, conditions = [] } = deployment.status
   const isProgressing = conditions.some(({ reason }) => reason === 'ReplicaSetUpdated')
@@ -60,39 +63,39 @@ export const isRollingOut = (deployment: Deployment): boolean => {
 }
 
 /**
- * Waits for a state of the Deployment for as long as it replaces pods. Throws coredns-not-updated.
+ * Waits until the CoreDNS Deployment satisfies `isReached`. The timeout starts again with every
+ * updated replica. Throws coredns-not-updated.
  */
 export const waitForDeployment = async (
   access: ApiAccess,
   isReached: (deployment: Deployment) => boolean,
 ): Promise<void> => {
-  const retry = {
+  const retryOptions = {
     everyMs: 500,
     withinMs: replicaTimeoutMs,
     signal: access.signal,
     clock: access.clock,
   }
 
-  let mostUpdated = 0
+  let maxUpdatedReplicas = 0
 
   const poll = async (): Promise<'reached' | 'progress' | undefined> => {
     const deployment = await queryApiServer(access, findDeployment)
-    if (!deployment || deployment.status.observedGeneration !== deployment.metadata.generation) {
-      return undefined
-    }
+    if (!deployment) return undefined
+    if (deployment.status.observedGeneration !== deployment.metadata.generation) return undefined
     if (isReached(deployment)) return 'reached'
 
     const { updatedReplicas = 0 } = deployment.status
-    if (updatedReplicas <= mostUpdated) return undefined
+    if (updatedReplicas <= maxUpdatedReplicas) return undefined
 
-    mostUpdated = updatedReplicas
+    maxUpdatedReplicas = updatedReplicas
     return 'progress'
   }
 
-  const timeOut = (): never => {
+  const throwTimeout = (): never => {
     throw problemError('coredns-not-updated', { seconds: replicaTimeoutMs / 1000 })
   }
 
   let state = 'progress'
-  while (state === 'progress') state = await until(retry, poll, timeOut)
+  while (state === 'progress') state = await until(retryOptions, poll, throwTimeout)
 }

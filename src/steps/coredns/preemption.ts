@@ -18,7 +18,7 @@ export interface Rollout {
   /** A pod of the desired template. */
   pod: Pod
   replicas: number
-  /** False if the present replicas stay, and only further ones start. */
+  /** False for a scale-up, in which the current replicas keep running. */
   replacesPods: boolean
   maxPerNode: number | undefined
 }
@@ -31,35 +31,37 @@ export const findPreemptedNode = (
   workloads: Workloads,
   { pod, replicas, replacesPods, maxPerNode = replicas }: Rollout,
 ): string | undefined => {
-  const otherPods = workloads.pods.filter((other) => !isCorednsPod(other))
-  const present = workloads.pods.filter((other) => isCorednsPod(other) && !isLeaving(other))
-  const outdated = replacesPods ? present : []
-  const updated = replacesPods ? [] : present
+  const otherPods = workloads.pods.filter((candidate) => !isCorednsPod(candidate))
+  const currentPods = workloads.pods.filter(
+    (candidate) => isCorednsPod(candidate) && !isLeaving(candidate),
+  )
+  const outdatedPods = replacesPods ? currentPods : []
+  const updatedPods = replacesPods ? [] : currentPods
 
   const isAtLimit = (node: string): boolean =>
-    updated.filter(({ spec }) => spec?.nodeName === node).length >= maxPerNode
+    updatedPods.filter(({ spec }) => spec?.nodeName === node).length >= maxPerNode
 
-  while (updated.length < replicas) {
-    const excluded = workloads.nodes.map(({ metadata }) => metadata.name).filter(isAtLimit)
+  while (updatedPods.length < replicas) {
+    const excludedNodes = workloads.nodes.map(({ metadata }) => metadata.name).filter(isAtLimit)
     const placement = new Placement(
-      { ...workloads, pods: [...otherPods, ...outdated, ...updated] },
-      excluded,
+      { ...workloads, pods: [...otherPods, ...outdatedPods, ...updatedPods] },
+      excludedNodes,
     )
     const spec = { ...pod.spec, priority: criticalPriority }
 
     const nodeName = placement.findNodeWithRoom(pod)
     if (nodeName === undefined) return placement.findNode({ ...pod, spec })
 
-    updated.push({ ...pod, spec: { ...spec, nodeName } })
-    outdated.shift()
+    updatedPods.push({ ...pod, spec: { ...spec, nodeName } })
+    outdatedPods.shift()
   }
 
   return undefined
 }
 
 /**
- * The applications that could lose a pod, because a new replica of CoreDNS fits nowhere without
- * preemption. None while DNS is down: its repair goes first.
+ * Finds the application that could lose a pod because a new CoreDNS replica fits on no node without
+ * preemption. Reports nothing while DNS is down, because repairing it takes priority.
  */
 export const findPreemptionLosses = async (
   ctx: ApiAccess & { cluster: Cluster },
@@ -69,7 +71,7 @@ export const findPreemptionLosses = async (
   const live = review?.live as Deployment | undefined
   if (!review || !live?.status?.readyReplicas) return []
 
-  // If the owner has scaled the Deployment, quorate does not declare its replicas.
+  // If the user has scaled the Deployment, quorate does not declare its replicas.
   const { replicas = live.spec.replicas } = (review.applied as Deployment).spec
   const replacesPods = replacesServingPods(review)
   if (!replacesPods && replicas <= live.spec.replicas) return []
@@ -92,7 +94,10 @@ export const findPreemptionLosses = async (
   if (node === undefined) return []
 
   const [victim] = workloads.pods
-    .filter((other) => other.spec?.nodeName === node && isMovable(other) && !isCorednsPod(other))
+    .filter(
+      (candidate) =>
+        candidate.spec?.nodeName === node && isMovable(candidate) && !isCorednsPod(candidate),
+    )
     .sort((a, b) => (a.spec?.priority ?? 0) - (b.spec?.priority ?? 0))
   const application = victim ? applicationOf(victim) : 'a DaemonSet'
 

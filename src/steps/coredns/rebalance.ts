@@ -26,42 +26,44 @@ export interface RebalanceContext extends ApiAccess {
   emit: Emit
 }
 
-/** For the PodDisruptionBudget to count a new replica, and for pods to terminate. */
+/** Time for the PodDisruptionBudget to count a new replica, and for pods to terminate. */
 const evictionTimeoutMs = 45_000
 
-const nodeNameOf = (pod: Pod): string | undefined => pod.spec?.nodeName
+const getNodeName = (pod: Pod): string | undefined => pod.spec?.nodeName
 
-/** Replicas on control planes, or all of them if they share a node. None unless all are ready. */
-const findMisplaced = (cluster: Cluster, pods: readonly Pod[]): Pod[] => {
+/**
+ * Finds the replicas that should move: those on control planes, or all of them if they share one
+ * node. Returns none unless every replica is ready.
+ */
+const findMisplacedReplicas = (cluster: Cluster, pods: readonly Pod[]): Pod[] => {
   const replicas = pods.filter((pod) => isCorednsPod(pod) && !isLeaving(pod))
-  if (!prefersDnsOnWorkers(cluster) || replicas.length < 2 || !replicas.every(isReady)) return []
+  if (!prefersDnsOnWorkers(cluster)) return []
+  if (replicas.length < 2 || !replicas.every(isReady)) return []
 
-  const shareNode = new Set(replicas.map(nodeNameOf)).size === 1
+  const shareNode = new Set(replicas.map(getNodeName)).size === 1
   const isOnControlPlane = (pod: Pod): boolean =>
-    controlPlanes(cluster).some(({ name }) => name === nodeNameOf(pod))
+    controlPlanes(cluster).some(({ name }) => name === getNodeName(pod))
 
-  // The owner may have given CoreDNS another affinity.
+  // The user may have given CoreDNS another affinity.
   const prefersWorkers = (pod: Pod): boolean =>
     isDeepStrictEqual(pod.spec?.affinity?.nodeAffinity, workerAffinity.nodeAffinity)
 
   return replicas.filter((pod) => prefersWorkers(pod) && (shareNode || isOnControlPlane(pod)))
 }
 
-/**
- * A misplaced replica whose replacement the scheduler would put on a worker, without preemption.
- */
+/** Chooses a misplaced replica whose replacement would fit on a worker without preemption. */
 export const chooseReplicaToMove = (cluster: Cluster, workloads: Workloads): Pod | undefined => {
-  const [replica] = findMisplaced(cluster, workloads.pods)
+  const [replica] = findMisplacedReplicas(cluster, workloads.pods)
   if (!replica) return undefined
 
   const workers = dnsWorkers(cluster).map(({ name }) => name)
-  const occupied = workloads.pods
+  const replicaNodes = workloads.pods
     .filter((pod) => isCorednsPod(pod) && !isLeaving(pod))
-    .map(nodeNameOf)
+    .map(getNodeName)
   const maxPerNode = maxDnsReplicasPerNode(cluster) ?? 1
 
   const isCandidate = ({ metadata: { name }, spec }: Node): boolean => {
-    const isBelowLimit = occupied.filter((node) => node === name).length < maxPerNode
+    const isBelowLimit = replicaNodes.filter((node) => node === name).length < maxPerNode
     // Even with PreferNoSchedule, the scheduler may choose a control plane again.
     const isTolerated = (spec?.taints ?? []).every((taint) => tolerates(replica, taint))
     return workers.includes(name) && isBelowLimit && isTolerated
@@ -71,10 +73,13 @@ export const chooseReplicaToMove = (cluster: Cluster, workloads: Workloads): Pod
   return placement.findNodeWithRoom(replica) === undefined ? undefined : replica
 }
 
-/** Reads all pods of the cluster only if a replica is misplaced. Changes nothing. */
+/**
+ * Finds a replica that can be evicted and would be recreated on a worker. It changes nothing, and
+ * lists all pods of the cluster only if a replica is misplaced.
+ */
 export const findReplicaToMove = async (ctx: RebalanceContext): Promise<Pod | undefined> => {
   const pods = await queryApiServer(ctx, listCorednsPods)
-  if (findMisplaced(ctx.cluster, pods).length === 0) return undefined
+  if (findMisplacedReplicas(ctx.cluster, pods).length === 0) return undefined
 
   const replica = chooseReplicaToMove(ctx.cluster, await readWorkloads(ctx))
   if (!replica) return undefined
@@ -83,37 +88,43 @@ export const findReplicaToMove = async (ctx: RebalanceContext): Promise<Pod | un
   return refusal === undefined ? replica : undefined
 }
 
-/** For the scheduler, a pod occupies its requests until it has terminated. */
-const countingTerminating = (workloads: Workloads): Workloads => ({
+/**
+ * Makes terminating pods count as running, because the scheduler reserves a pod's requests until it
+ * is gone.
+ */
+const withTerminatingAsRunning = (workloads: Workloads): Workloads => ({
   ...workloads,
   pods: workloads.pods.map((pod) =>
     isLeaving(pod) ? { ...pod, metadata: { name: pod.metadata.name } } : pod,
   ),
 })
 
-/** Evicts one replica as soon as a worker has room. Returns the reason if it stays. */
+/** Evicts one replica as soon as a worker has room. Returns the reason if it could not. */
 const evictReplica = async (ctx: RebalanceContext): Promise<string | undefined> => {
   let obstacle: string | undefined
 
-  const attempt = async (): Promise<true | undefined> => {
-    const replica = chooseReplicaToMove(ctx.cluster, countingTerminating(await readWorkloads(ctx)))
-    obstacle = replica
-      ? await queryApiServer(ctx, (client) => evict(client, replica))
-      : 'no worker has room for it'
+  const tryEvict = async (): Promise<true | undefined> => {
+    const workloads = withTerminatingAsRunning(await readWorkloads(ctx))
+    const replica = chooseReplicaToMove(ctx.cluster, workloads)
+    if (!replica) {
+      obstacle = 'no worker has room for it'
+      return undefined
+    }
 
-    return obstacle === undefined || undefined
+    obstacle = await queryApiServer(ctx, (client) => evict(client, replica))
+    return obstacle === undefined ? true : undefined
   }
 
   await until(
     { everyMs: 500, withinMs: evictionTimeoutMs, signal: ctx.signal, clock: ctx.clock },
-    attempt,
+    tryEvict,
     () => true,
   )
 
   return obstacle
 }
 
-/** Waits for a state of the pods of CoreDNS. Throws coredns-not-updated. */
+/** Waits until the CoreDNS pods satisfy `isReached`. Throws coredns-not-updated. */
 export const waitForPods = async (
   ctx: ApiAccess,
   isReached: (pods: readonly Pod[]) => boolean,
@@ -131,44 +142,49 @@ const countServing = (pods: readonly Pod[]): number =>
   pods.filter((pod) => isReady(pod) && !isLeaving(pod)).length
 
 /**
- * Moves replicas to the workers, one at a time, and returns their number. Warns of one that stays
- * although a worker has room. Throws coredns-not-updated if a replacement does not become ready.
+ * Moves CoreDNS replicas to the workers, one at a time, and returns how many moved. Warns if a
+ * replica stays although a worker has room. Throws coredns-not-updated if a replacement does not
+ * become ready.
  */
 export const rebalanceCoredns = async (ctx: RebalanceContext): Promise<number> => {
-  const before = await queryApiServer(ctx, listCorednsPods)
-  const maxMoves = findMisplaced(ctx.cluster, before).length
+  const initialPods = await queryApiServer(ctx, listCorednsPods)
+  const maxMoves = findMisplacedReplicas(ctx.cluster, initialPods).length
   if (maxMoves === 0) return 0
 
-  for (let moved = 0; ; moved++) {
+  for (let moveCount = 0; ; moveCount++) {
     const replica = await findReplicaToMove(ctx)
-    if (!replica) return moved
+    if (!replica) return moveCount
 
     const obstacle =
-      moved < maxMoves
+      moveCount < maxMoves
         ? await evictReplica(ctx)
         : 'the scheduler has chosen that node instead of a free worker'
     if (obstacle) {
       ctx.emit({
         type: 'note',
         level: 'warning',
-        text: `a replica of CoreDNS stays on ${nodeNameOf(replica)}: ${obstacle}`,
+        text: `a replica of CoreDNS stays on ${getNodeName(replica)}: ${obstacle}`,
       })
 
-      return moved
+      return moveCount
     }
 
-    await waitForPods(ctx, (pods) => countServing(pods) >= countServing(before))
+    await waitForPods(ctx, (pods) => countServing(pods) >= countServing(initialPods))
   }
 }
 
-/** Kubernetes removes the taint of a cordon a moment after the cordon itself. */
+/**
+ * Rebalances CoreDNS once an uncordoned node is schedulable. Kubernetes removes the unschedulable
+ * taint a moment after the uncordon.
+ */
 export const rebalanceAfterUncordon = async (
   ctx: RebalanceContext,
   nodeName: string,
 ): Promise<void> => {
   const isSchedulable = async (): Promise<true | undefined> => {
     const { spec } = await readNode(ctx, nodeName)
-    return !spec?.taints?.some(({ key }) => key === cordonTaint.key) || undefined
+    const hasCordonTaint = spec?.taints?.some(({ key }) => key === cordonTaint.key)
+    return hasCordonTaint ? undefined : true
   }
 
   await until(

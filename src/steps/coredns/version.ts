@@ -9,37 +9,35 @@ import { nameOf } from '../edits/object-record.js'
 import { type Deployment, findDeployment, waitForDeployment } from './deployment.js'
 import { findPreemptionLosses } from './preemption.js'
 
-const isComplete = ({
-  metadata: { generation },
-  spec: { replicas },
-  status,
-}: Deployment): boolean =>
-  status.observedGeneration === generation &&
-  [status.replicas, status.updatedReplicas, status.readyReplicas].every(
-    (count) => count === replicas,
-  )
+const isRolloutComplete = ({ metadata, spec, status }: Deployment): boolean => {
+  if (status.observedGeneration !== metadata.generation) return false
 
-/** The version with which the pods of CoreDNS were declared, and whether all of them run it. */
+  const counts = [status.replicas, status.updatedReplicas, status.readyReplicas]
+  return counts.every((count) => count === spec.replicas)
+}
+
+/** Reads the CoreDNS version in the Deployment, and whether all pods run that version. */
 export const observeCoredns = async (
   ctx: StepContext,
 ): Promise<{ version: string; complete: boolean }> => {
-  const found = await queryApiServer(ctx, findDeployment)
+  const deployment = await queryApiServer(ctx, findDeployment)
   return {
-    version: found?.spec.template.metadata.annotations?.['quorate.dev/version'] ?? '',
-    complete: found !== undefined && isComplete(found),
+    version: deployment?.spec.template.metadata.annotations?.['quorate.dev/version'] ?? '',
+    complete: deployment !== undefined && isRolloutComplete(deployment),
   }
 }
 
 const reviewCoredns = (ctx: StepContext, client: KubernetesClient): Promise<ObjectReview[]> => {
-  const set = clusterSet(ctx)
+  const objectSet = clusterSet(ctx)
   const names = corednsObjects(ctx.cluster).map(nameOf)
+
   return reviewObjects(ctx, client, {
-    ...set,
-    objects: set.objects.filter((object) => names.includes(nameOf(object))),
+    ...objectSet,
+    objects: objectSet.objects.filter((object) => names.includes(nameOf(object))),
   })
 }
 
-/** The differences, edits and losses of an update of CoreDNS alone. */
+/** Previews the differences, edits and losses of updating only CoreDNS. */
 export const corednsEffects = (ctx: StepContext): Promise<Effects> =>
   queryApiServer(ctx, async (client) => {
     const reviews = await reviewCoredns(ctx, client)
@@ -48,11 +46,11 @@ export const corednsEffects = (ctx: StepContext): Promise<Effects> =>
   })
 
 /**
- * Declares only CoreDNS, and waits until its Deployment has replaced one pod after another. Throws
+ * Applies only the CoreDNS objects, and waits for the rolling update to complete. Throws
  * coredns-not-updated.
  */
 export const replaceCoredns = async (ctx: StepContext): Promise<void> => {
   const reviews = await queryApiServer(ctx, (client) => reviewCoredns(ctx, client))
   await declareClusterObjects(ctx, reviews)
-  await waitForDeployment(ctx, isComplete)
+  await waitForDeployment(ctx, isRolloutComplete)
 }

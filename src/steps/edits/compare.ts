@@ -3,17 +3,17 @@ import type { Difference, Edit, Effects } from '../../model/plan.js'
 import { hidden, hideSecrets } from './hide-secrets.js'
 
 /**
- * Two texts that differ in more lines have little in common, and the search for it takes quadratic
+ * Texts that differ in more lines than this have little in common, and diffing them takes quadratic
  * time.
  */
 const maxEditLength = 2000
 
-/** A terminal would obey control characters in a file. */
-const printable = (line: string): string => line.replace(/[^\P{Cc}\t]/gu, '?')
+/** Replaces control characters, which a terminal would interpret. */
+const toPrintable = (line: string): string => line.replace(/[^\P{Cc}\t]/gu, '?')
 
 /**
- * A unified diff without a header and without secrets. A secret that changes appears as a removed
- * and an added line.
+ * Returns a unified diff without a header and without secrets. A secret that changes appears as a
+ * removed and an added line.
  */
 export const diffLines = (from: string, to: string): string[] => {
   const patch = structuredPatch('', '', from, to, undefined, undefined, {
@@ -22,83 +22,101 @@ export const diffLines = (from: string, to: string): string[] => {
   })
   if (!patch) return [`@@ more than ${maxEditLength} lines differ @@`]
 
-  const [before, after] = [hideSecrets(from), hideSecrets(to)]
-  const lines = patch.hunks.flatMap(({ oldStart, oldLines, newStart, newLines, lines }) => {
-    let [left, right] = [oldStart - 1, newStart - 1]
-    const shown = lines.map((line) => {
-      if (line.startsWith('-')) return `-${before[left++]}`
-      if (line.startsWith('+')) return `+${after[right++]}`
+  const oldRedacted = hideSecrets(from)
+  const newRedacted = hideSecrets(to)
+
+  const lines = patch.hunks.flatMap((hunk) => {
+    let oldIndex = hunk.oldStart - 1
+    let newIndex = hunk.newStart - 1
+
+    const body = hunk.lines.map((line) => {
+      if (line.startsWith('-')) return `-${oldRedacted[oldIndex++]}`
+      if (line.startsWith('+')) return `+${newRedacted[newIndex++]}`
       if (!line.startsWith(' ')) return line
 
-      // The lines above decide whether a line is secret, and they can differ between the versions.
-      const [one = '', other = ''] = [before[left++], after[right++]]
-      return ` ${one.includes(hidden) ? one : other}`
+      // An unchanged line can be secret in only one version, because that depends on the lines
+      // above it.
+      const oldLine = oldRedacted[oldIndex++] ?? ''
+      const newLine = newRedacted[newIndex++] ?? ''
+      return ` ${oldLine.includes(hidden) ? oldLine : newLine}`
     })
 
-    return [`@@ -${oldStart},${oldLines} +${newStart},${newLines} @@`, ...shown]
+    return [`@@ -${hunk.oldStart},${hunk.oldLines} +${hunk.newStart},${hunk.newLines} @@`, ...body]
   })
 
-  return lines.filter((line, i) => !line.endsWith(hidden) || line !== lines[i - 1]).map(printable)
+  const repeatsHiddenLine = (line: string, i: number): boolean =>
+    line.endsWith(hidden) && line === lines[i - 1]
+
+  return lines.filter((line, i) => !repeatsHiddenLine(line, i)).map(toPrintable)
 }
 
 /** The versions of a managed file or object as text. */
 export interface Versions {
   /** As quorate last wrote it. Undefined if there is no record. */
   written?: string | undefined
-  /** Undefined if it does not exist. */
+  /** As it is now. Undefined if the file or object does not exist. */
   live?: string | undefined
   desired: string
 }
 
 export interface Comparison {
   /**
-   * `keep`: the live version stays, because a person changed it and quorate has nothing new for it.
+   * With `keep`, a manual edit stays because the desired version has not changed since the last
+   * write.
    */
   action: 'none' | 'keep' | 'write'
-  /** The live version may be a person's, so it is set aside before it is replaced. */
+  /**
+   * Whether to save a copy of the live version before replacing it, since it may contain manual
+   * edits.
+   */
   setAside: boolean
   difference?: Difference
   edit?: Edit
 }
 
 /**
- * Decides what happens to one file or object. A missing or empty one is damage, and is written
- * again. Without a record, an older version of quorate and a person cannot be distinguished: the
- * live version is replaced, but set aside. `field` expresses the edit in the cluster file.
+ * Decides what happens to one file or object, by a three-way comparison of its last written, live
+ * and desired versions.
+ *
+ * A missing or empty live version counts as damage and is written again. Without a record, a manual
+ * edit cannot be told from the output of an older quorate, so the live version is set aside and
+ * replaced. `field` is the cluster file field with which the user could make the same edit.
  */
 export const compare = (
-  of: string,
+  subject: string,
   { written, live, desired }: Versions,
   { overwrite, field }: { overwrite?: boolean | undefined; field?: string | undefined } = {},
 ): Comparison => {
   if (live === desired) return { action: 'none', setAside: false }
 
-  const write = (setAside: boolean): Comparison => ({
+  const planWrite = ({ setAside }: { setAside: boolean }): Comparison => ({
     action: 'write',
     setAside,
     difference: {
-      of,
+      of: subject,
       action: live === undefined ? 'create' : 'update',
       lines: live === undefined ? [] : diffLines(live, desired),
     },
   })
 
-  if (live === undefined || live.replaceAll('\0', '').trim() === '' || live === written) {
-    return write(false)
-  }
-  if (written === undefined) return write(true)
+  const isDamaged = live === undefined || live.replaceAll('\0', '').trim() === ''
+  if (isDamaged || live === written) return planWrite({ setAside: false })
+  if (written === undefined) return planWrite({ setAside: true })
 
   const kept = written === desired && !overwrite
-  const edit = { of, lines: diffLines(written, live), ...(field ? { field } : {}), kept }
-  return kept ? { action: 'keep', setAside: false, edit } : { ...write(true), edit }
+  const edit = { of: subject, lines: diffLines(written, live), ...(field ? { field } : {}), kept }
+  if (kept) return { action: 'keep', setAside: false, edit }
+
+  return { ...planWrite({ setAside: true }), edit }
 }
 
-/** What a step reports about its files or objects. */
+/** Collects the differences and edits that a step reports for its files or objects. */
 export const effectsOf = (
   comparisons: readonly Pick<Comparison, 'difference' | 'edit'>[],
 ): Effects => {
   const differences = comparisons.flatMap(({ difference }) => difference ?? [])
   const edits = comparisons.flatMap(({ edit }) => edit ?? [])
+
   return {
     ...(differences.length > 0 ? { differences } : {}),
     ...(edits.length > 0 ? { edits } : {}),

@@ -5,15 +5,18 @@ import { stampPath } from '../stamp.js'
 import type { Versions } from './compare.js'
 
 /**
- * The copy of a file as quorate last wrote it, on the same machine. guest/observe/machine-facts.sh
- * knows this directory too.
+ * Returns the path of a file's record: a copy of the file as quorate last wrote it, kept on the
+ * same machine to detect manual edits. guest/observe/machine-facts.sh uses this directory too.
  */
 export const recordPath = (path: string): string => `/var/lib/quorate/written${path}`
 
-/** Digests of the files of the last write. A write can end between a file and its record. */
-const writingPath = stampPath('writing')
+/**
+ * A journal with the file digests of the last write. It identifies quorate's own content if the
+ * write was interrupted between a file and its record.
+ */
+const journalPath = stampPath('writing')
 
-const writingLine = (path: string, content: FileSpec['content']): string =>
+const formatJournalLine = (path: string, content: FileSpec['content']): string =>
   `${sha256(content)} ${path}\n`
 
 export const recordOf = ({ path, content }: FileSpec): FileSpec => ({
@@ -23,13 +26,13 @@ export const recordOf = ({ path, content }: FileSpec): FileSpec => ({
 })
 
 /**
- * The files with their records, for one call of `Machine.write`. In this order, no interruption
- * makes a file look edited.
+ * Adds the journal and the records to the files of one `Machine.write` call. They are ordered so
+ * that an interruption never makes a file look edited.
  */
 export const withRecords = (files: readonly FileSpec[]): FileSpec[] => [
   {
-    path: writingPath,
-    content: files.map(({ path, content }) => writingLine(path, content)).join(''),
+    path: journalPath,
+    content: files.map(({ path, content }) => formatJournalLine(path, content)).join(''),
     mode: 0o600,
   },
   ...files,
@@ -43,6 +46,8 @@ export const readVersions = async (
 ): Promise<Omit<Versions, 'desired'>> => {
   const [live, written] = await Promise.all([machine.read(path), machine.read(recordPath(path))])
   if (live === undefined || live === written) return { live, written }
-  const isOwn = (await machine.read(writingPath))?.includes(writingLine(path, live))
-  return { live, written: isOwn ? live : written }
+
+  const journal = await machine.read(journalPath)
+  const isWrittenByQuorate = journal?.includes(formatJournalLine(path, live))
+  return { live, written: isWrittenByQuorate ? live : written }
 }

@@ -10,73 +10,83 @@ import { type Comparison, compare, type Versions } from './compare.js'
 import { readVersions, recordPath } from './last-written.js'
 
 /**
- * Machines renew their certificates themselves, so another content is no edit. quorate keeps no
- * second copy of a key.
+ * Whether a file is a credential. Credentials have no record: machines renew their certificates
+ * themselves, so changed content is not an edit, and quorate keeps no second copy of a key.
  */
 export const isCredential = ({ path, content, isSecret = false }: ManagedFile): boolean =>
   isSecret || path === identityPath || /^-----BEGIN |^ *client-key-data: /m.test(String(content))
 
-/** A file that is not as wanted. `live` and `written` are absent for credentials. */
+/**
+ * A file that differs from its desired content. `live` and `written` are absent for credentials.
+ */
 export type DifferentFile = Comparison & Omit<Versions, 'desired'> & { file: ManagedFile }
 
-/** Decides about each file of a machine that is not as wanted. Reads only those. */
+const compareFile = async (
+  ctx: StepContext,
+  facts: MachineFacts,
+  file: ManagedFile,
+  isUserFile: boolean,
+): Promise<DifferentFile> => {
+  const { path } = file
+  const exists = facts.files[path] !== undefined
+  if (!exists || !facts.reachable || isCredential(file)) {
+    return {
+      file,
+      action: 'write',
+      setAside: false,
+      difference: { of: path, action: exists ? 'update' : 'create', lines: [] },
+    }
+  }
+
+  const versions = await readVersions(ctx.fleet.machine(facts.machine), path)
+  const desired = String(file.content)
+  const { edit, ...comparison } = compare(
+    path,
+    { ...versions, desired },
+    { overwrite: ctx.overwrite, field: kubeletFields[path] },
+  )
+
+  // An edit is not lost if the cluster file now has the same settings.
+  const isEditInClusterFile =
+    path === kubeletConfigPath &&
+    edit?.kept === false &&
+    lostSettings(versions.written ?? '', versions.live ?? '', desired).length === 0
+
+  // A file that predates quorate need not be set aside. It is preserved next to the new file, or in
+  // the host record (guest/install/remember-host.sh).
+  const predatesQuorate =
+    versions.written === undefined && (isUserFile || facts.files[identityPath] === undefined)
+
+  return {
+    file,
+    ...versions,
+    ...comparison,
+    ...(edit && !isEditInClusterFile ? { edit } : {}),
+    // Never `none`, even if the live file matches. When a later part of a change is planned, the
+    // facts describe the machine as it will be after the earlier part.
+    action: comparison.action === 'keep' ? 'keep' : 'write',
+    setAside: comparison.setAside && !predatesQuorate,
+  }
+}
+
+/**
+ * Finds the files on a machine whose digest is not the desired one, and decides whether to write or
+ * keep each. Only these files are read.
+ */
 export const differentFiles = (
   ctx: StepContext,
   facts: MachineFacts,
   files: readonly ManagedFile[],
 ): Promise<DifferentFile[]> => {
-  const differs = files.filter(({ path, content }) => facts.files[path] !== sha256(content))
-  const owners = ownersFiles(differs, facts)
+  const changedFiles = files.filter(({ path, content }) => facts.files[path] !== sha256(content))
+  const userPaths = ownersFiles(changedFiles, facts)
 
-  const decide = async (file: ManagedFile): Promise<DifferentFile> => {
-    const { path } = file
-    const exists = facts.files[path] !== undefined
-    if (!exists || !facts.reachable || isCredential(file)) {
-      return {
-        file,
-        action: 'write',
-        setAside: false,
-        difference: { of: path, action: exists ? 'update' : 'create', lines: [] },
-      }
-    }
-
-    const versions = await readVersions(ctx.fleet.machine(facts.machine), path)
-    const { edit, ...compared } = compare(
-      path,
-      { ...versions, desired: String(file.content) },
-      { overwrite: ctx.overwrite, field: kubeletFields[path] },
-    )
-
-    // An edit is not lost if the cluster file now has the same settings.
-    const isExpressed =
-      path === kubeletConfigPath &&
-      edit?.kept === false &&
-      lostSettings(versions.written ?? '', versions.live ?? '', String(file.content)).length === 0
-    const found = edit && !isExpressed ? { ...compared, edit } : compared
-
-    // What a machine had before quorate stays next to the new file, or in the record of the host
-    // (guest/install/remember-host.sh).
-    const predates =
-      versions.written === undefined &&
-      (owners.includes(path) || facts.files[identityPath] === undefined)
-
-    // In the plan for a later part of a change, the facts describe the machine after the earlier
-    // part.
-    return {
-      file,
-      ...versions,
-      ...found,
-      action: found.action === 'keep' ? 'keep' : 'write',
-      setAside: found.setAside && !predates,
-    }
-  }
-
-  return Promise.all(differs.map(decide))
+  return Promise.all(
+    changedFiles.map((file) => compareFile(ctx, facts, file, userPaths.includes(file.path))),
+  )
 }
 
-/**
- * Whether an earlier version of quorate or an interrupted run has left a file without its record.
- */
+/** Whether an earlier quorate version or an interrupted run has left a file without its record. */
 export const lacksRecords = (
   { files: digests }: MachineFacts,
   files: readonly ManagedFile[],

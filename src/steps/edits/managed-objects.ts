@@ -23,94 +23,117 @@ import { setAsideObjects } from './set-aside.js'
 
 type Client = Pick<KubernetesClient, 'find' | 'pathOf' | 'apply'>
 
-/** The objects of one step. */
+/** The Kubernetes objects that one step manages. */
 export interface ObjectSet {
+  /** Where quorate records the versions that it last applied. */
   record: RecordPlace
   objects: readonly KubernetesObject[]
   /** What earlier versions of quorate, which kept no record, are known to have declared. */
   assumed?: readonly KubernetesObject[]
-  /** A live object as it will be when the step has taken it over from another add-on. */
+  /** Returns a live object as it will be once the step has taken it over from another add-on. */
   asTakenOver?: (live: KubernetesObject) => Promise<KubernetesObject>
-  /** The field of the cluster file that expresses an edit. */
+  /** Returns the cluster file field with which the user could make the same edit. */
   fieldOf?: (name: string, path: string) => string | undefined
 }
 
-/** The three versions of one object. */
+/** The result of comparing the desired, live and last applied versions of one object. */
 export interface ObjectReview {
   desired: KubernetesObject
   live: KubernetesObject | undefined
-  /** The version that quorate declared last. */
+  /** The version that quorate last applied. */
   written: KubernetesObject | undefined
-  /** The record has the wanted version. */
+  /** Whether the record already contains the desired version. */
   isRecorded: boolean
   /**
-   * The wanted version without the fields whose edits are kept. Server-side apply leaves those to
-   * their manager.
+   * The version to apply: the desired one without the fields whose edits are kept. Server-side
+   * apply leaves those to their field manager.
    */
   applied: KubernetesObject
   edits: Edit[]
 }
 
 /**
- * Managers whose changes are no edits. An API server manages the endpoints of its Service until
- * quorate declares them.
+ * Field managers whose changes do not count as manual edits. The API server manages the endpoints
+ * of its Service until quorate declares them.
  */
-const programs = ['quorate', 'kubeadm', 'kube-apiserver', 'clusterrole-aggregation-controller']
+const systemManagers = [
+  'quorate',
+  'kubeadm',
+  'kube-apiserver',
+  'clusterrole-aggregation-controller',
+]
 
 /**
- * Whether somebody has only removed something: items of a list, the text of a value, or all
- * replicas.
+ * Whether a change only removed something: list items, the text of a value, or all replicas. Such a
+ * change is repaired rather than kept as an edit.
  */
 const isDamage = (path: FieldPath, live: unknown, desired: unknown): boolean => {
   if (typeof live === 'object') return firstMissing(desired, live) === undefined
-  return (
-    live === undefined || String(live).trim() === '' || (path.at(-1) === 'f:replicas' && live === 0)
-  )
+
+  const isEmpty = live === undefined || String(live).trim() === ''
+  const isScaledToZero = path.at(-1) === 'f:replicas' && live === 0
+  return isEmpty || isScaledToZero
+}
+
+interface ObjectVersions {
+  desired: KubernetesObject
+  live: KubernetesObject
+  written: KubernetesObject | undefined
+}
+
+const isFieldEqual = (path: FieldPath, first: unknown, second: unknown): boolean =>
+  isDeepStrictEqual(valueAt(first, path), valueAt(second, path))
+
+/** Turns `['f:spec', 'f:replicas']` into `spec.replicas`. */
+const formatFieldPath = (path: FieldPath): string =>
+  path.map((segment) => segment.slice(2)).join('.')
+
+const findEditedFields = ({ desired, live, written }: ObjectVersions): FieldPath[] => {
+  const liveRecord = asRecorded(live)
+  const desiredRecord = asRecorded(desired)
+
+  return foreignFields(live, systemManagers).filter((path) => {
+    const desiredValue = valueAt(desired, path)
+    if (desiredValue === undefined) return false
+    if (path.at(-1)?.startsWith('f:quorate.dev/')) return false
+    if (isFieldEqual(path, liveRecord, desiredRecord)) return false
+    if (isFieldEqual(path, liveRecord, written)) return false
+
+    return !isDamage(path, valueAt(live, path), desiredValue)
+  })
 }
 
 const reviewObject = (
-  {
-    desired,
-    live,
-    written,
-  }: { desired: KubernetesObject; live: KubernetesObject; written: KubernetesObject | undefined },
+  versions: ObjectVersions,
   { fieldOf }: ObjectSet,
   overwrite: boolean,
 ): Pick<ObjectReview, 'applied' | 'edits'> => {
-  const [now, next] = [asRecorded(live), asRecorded(desired)]
-  const isSame = (path: FieldPath, one: unknown, other: unknown): boolean =>
-    isDeepStrictEqual(valueAt(one, path), valueAt(other, path))
+  const { desired, live, written } = versions
+  const desiredRecord = asRecorded(desired)
 
-  const edited = foreignFields(live, programs).filter(
-    (path) =>
-      valueAt(desired, path) !== undefined &&
-      !path.at(-1)?.startsWith('f:quorate.dev/') &&
-      !isSame(path, now, next) &&
-      !isSame(path, now, written) &&
-      !isDamage(path, valueAt(live, path), valueAt(desired, path)),
-  )
+  // An edit is kept as long as quorate has no new value for that field.
+  const editedPaths = findEditedFields(versions)
+  const keptPaths = overwrite
+    ? []
+    : editedPaths.filter((path) => isFieldEqual(path, written, desiredRecord))
+  const lostPaths = editedPaths.filter((path) => !keptPaths.includes(path))
 
-  const keep = overwrite ? [] : edited.filter((path) => isSame(path, written, next))
+  const describeEdit = (paths: readonly FieldPath[]): Omit<Edit, 'kept'> => {
+    const name = nameOf(desired)
+    const original = withValues(live, paths, (path) => valueAt(written ?? desired, path))
+    const [field] = paths.flatMap((path) => fieldOf?.(name, formatFieldPath(path)) ?? [])
 
-  const editOf = (paths: readonly FieldPath[], kept: boolean): Edit[] => {
-    if (paths.length === 0) return []
-
-    const of = nameOf(desired)
-    const before = withValues(live, paths, (path) => valueAt(written ?? desired, path))
-    const [field] = paths.flatMap(
-      (path) => fieldOf?.(of, path.map((segment) => segment.slice(2)).join('.')) ?? [],
-    )
-
-    return [{ of, lines: objectLines(before, live), ...(field ? { field } : {}), kept }]
+    return { of: name, lines: objectLines(original, live), ...(field ? { field } : {}) }
   }
 
-  const lost = edited.filter((path) => !keep.includes(path))
-  return {
-    applied: withValues(desired, keep, () => undefined),
-    edits: [...editOf(keep, true), ...editOf(lost, false)],
-  }
+  const edits: Edit[] = []
+  if (keptPaths.length > 0) edits.push({ ...describeEdit(keptPaths), kept: true })
+  if (lostPaths.length > 0) edits.push({ ...describeEdit(lostPaths), kept: false })
+
+  return { applied: withValues(desired, keptPaths, () => undefined), edits }
 }
 
+/** Reads the live version of an object. Undefined if it does not exist. */
 export const findObject = async (
   client: Client,
   object: KubernetesObject,
@@ -118,16 +141,16 @@ export const findObject = async (
   try {
     return await client.find(await client.pathOf(object))
   } catch (error) {
-    // Its kind does not exist yet.
+    // The object's kind does not exist yet.
     if (error instanceof ApiError && error.status === 404) return discardError(error)
     throw error
   }
 }
 
 /**
- * Finds the edits in each object, field by field. A field is edited if another manager has given it
- * another value, so quorate's own writes never are. Fields that quorate does not declare are not
- * its concern. Throws the errors of the client.
+ * Finds the manual edits in each object, field by field. A field counts as edited if another field
+ * manager has changed its value, so quorate's own writes never do. Fields that quorate does not
+ * declare are ignored. Throws the client's errors.
  */
 export const reviewObjects = async (
   ctx: Pick<StepContext, 'overwrite'>,
@@ -135,99 +158,95 @@ export const reviewObjects = async (
   set: ObjectSet,
 ): Promise<ObjectReview[]> => {
   const record = await readRecord(client, set.record)
-  return Promise.all(
-    set.objects.map(asStored).map(async (desired) => {
-      const stored = await findObject(client, desired)
-      const live = stored && set.asTakenOver ? await set.asTakenOver(stored) : stored
-      const recorded = record.get(keyOf(desired))
-      const written = recorded ?? set.assumed?.find((one) => nameOf(one) === nameOf(desired))
-      const found = live
-        ? reviewObject({ desired, live, written }, set, ctx.overwrite === true)
-        : { applied: desired, edits: [] }
 
-      return {
-        desired,
-        live,
-        written,
-        isRecorded: isDeepStrictEqual(recorded, asRecorded(desired)),
-        ...found,
-      }
-    }),
-  )
+  const review = async (desired: KubernetesObject): Promise<ObjectReview> => {
+    const storedObject = await findObject(client, desired)
+    const live =
+      storedObject && set.asTakenOver ? await set.asTakenOver(storedObject) : storedObject
+
+    const recordedObject = record.get(keyOf(desired))
+    const written =
+      recordedObject ?? set.assumed?.find((object) => nameOf(object) === nameOf(desired))
+    const isRecorded = isDeepStrictEqual(recordedObject, asRecorded(desired))
+    if (!live) return { desired, live, written, isRecorded, applied: desired, edits: [] }
+
+    const { applied, edits } = reviewObject({ desired, live, written }, set, ctx.overwrite === true)
+    return { desired, live, written, isRecorded, applied, edits }
+  }
+
+  return Promise.all(set.objects.map(asStored).map(review))
 }
 
 /**
- * Asks the server in a dry run, because it adds defaults and stores some values in another format.
+ * Finds what applying an object would change. It uses a server-side dry run, because the API server
+ * adds defaults and normalises some values.
  */
-const differenceOf = async (
+const findDifference = async (
   client: Client,
   { live, applied, isRecorded, edits }: ObjectReview,
-): Promise<Difference[]> => {
-  const of = nameOf(applied)
-  if (!live) return [{ of, action: 'create', lines: [] }]
-  if (isRecorded && edits.every(({ kept }) => kept) && firstMissing(live, applied) === undefined) {
-    return []
-  }
+): Promise<Difference | undefined> => {
+  const name = nameOf(applied)
+  if (!live) return { of: name, action: 'create', lines: [] }
+
+  const isUpToDate =
+    isRecorded && edits.every(({ kept }) => kept) && firstMissing(live, applied) === undefined
+  if (isUpToDate) return undefined
 
   try {
-    const after = await client.apply(applied, { dryRun: true })
-    return objectText(live) === objectText(after)
-      ? []
-      : [{ of, action: 'update', lines: objectLines(live, after) }]
-  } catch (error) {
-    // An earlier step may repair what rejects the request, such as a webhook. If not, the
-    // declaration reports it.
-    if (error instanceof ApiError) {
-      discardError(error)
-      return [{ of, action: 'update', lines: [] }]
-    }
+    const preview = await client.apply(applied, { dryRun: true })
+    if (objectText(live) === objectText(preview)) return undefined
 
-    throw error
+    return { of: name, action: 'update', lines: objectLines(live, preview) }
+  } catch (error) {
+    if (!(error instanceof ApiError)) throw error
+
+    // An earlier step may repair whatever rejects the request, such as a webhook. If not, the real
+    // apply reports the error.
+    discardError(error)
+    return { of: name, action: 'update', lines: [] }
   }
 }
 
-/** The state of a step that declares these objects. */
+/** Determines the status of a step that applies the reviewed objects. */
 export const seenOf = async (
   client: Client,
   reviews: readonly ObjectReview[],
 ): Promise<StepStatus> => {
-  const differences = (
-    await Promise.all(reviews.map((review) => differenceOf(client, review)))
-  ).flat()
+  const results = await Promise.all(reviews.map((review) => findDifference(client, review)))
+  const differences = results.filter((difference) => difference !== undefined)
   const edits = reviews.flatMap((review) => review.edits)
-  const reported = edits.length > 0 ? { edits } : {}
-  const [first, ...more] = differences
-  if (!first) {
-    return reviews.every(({ isRecorded }) => isRecorded)
-      ? { state: 'done', ...reported }
-      : { state: 'todo', reason: 'the objects are not recorded yet', ...reported }
+  const effects = edits.length > 0 ? { edits } : {}
+
+  const [first, ...rest] = differences
+  if (first) {
+    const summary = `${first.of} ${first.action === 'create' ? 'is missing' : 'differs'}`
+    const reason = rest.length > 0 ? `${summary}, and ${rest.length} more` : summary
+    return { state: 'todo', reason, differences, ...effects }
   }
 
-  const reason = `${first.of} ${first.action === 'create' ? 'is missing' : 'differs'}${more.length > 0 ? `, and ${more.length} more` : ''}`
-  return { state: 'todo', reason, differences, ...reported }
+  if (reviews.every(({ isRecorded }) => isRecorded)) return { state: 'done', ...effects }
+
+  return { state: 'todo', reason: 'the objects are not recorded yet', ...effects }
 }
 
 /**
- * Sets overwritten edits aside, declares the objects and records them. Throws edit-in-the-way
- * before the first change.
+ * Sets aside the edits that will be overwritten, then applies the objects and records them. If it
+ * throws edit-in-the-way, nothing has been changed.
  */
 export const declareReviewed = async (
   ctx: StepContext,
   client: Client,
-  place: RecordPlace,
+  recordLocation: RecordPlace,
   reviews: readonly ObjectReview[],
   beforeDeployments?: () => Promise<void>,
 ): Promise<void> => {
   await setAsideObjects(ctx, reviews)
-  await declareAll(
-    client,
-    reviews.map(({ applied }) => applied),
-    ctx.signal,
-    beforeDeployments,
-  )
 
-  // The step may declare only a part of the recorded objects.
-  const record = await readRecord(client, place)
+  const objects = reviews.map(({ applied }) => applied)
+  await declareAll(client, objects, ctx.signal, beforeDeployments)
+
+  // Merge into the existing record, because the step may apply only some of its objects.
+  const record = await readRecord(client, recordLocation)
   for (const { desired } of reviews) record.set(keyOf(desired), asRecorded(desired))
-  await declare(client, recordObject(place, [...record.values()]), ctx.signal)
+  await declare(client, recordObject(recordLocation, [...record.values()]), ctx.signal)
 }

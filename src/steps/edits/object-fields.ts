@@ -2,9 +2,9 @@ import { isDeepStrictEqual } from 'node:util'
 import type { KubernetesObject } from '../../client/kubernetes-object.js'
 
 /**
- * A field as in `managedFields`: `f:NAME` selects a field, `k:JSON` the item of a list with these
- * keys, and `v:JSON` the item with this value. It ends at a value that is managed as a whole, which
- * can be a list.
+ * The path of a field, in the notation of `managedFields`: `f:NAME` selects a field, `k:JSON` the
+ * item of a list with these keys, and `v:JSON` the item with this value. It ends at a value that is
+ * managed as a whole, which can be a list.
  */
 export type FieldPath = readonly string[]
 
@@ -17,45 +17,53 @@ type Fields = Record<string | number, unknown>
 const isFields = (value: unknown): value is Fields => typeof value === 'object' && value !== null
 
 /**
- * The name or index that a segment selects. A declaration may omit a key that has a default, such
- * as the protocol of a port.
+ * Returns the field name or list index that a path segment selects, or -1 if no item matches. A
+ * manifest may omit a list key that has a default, such as the protocol of a port.
  */
-const keyIn = (parent: Fields, segment: string): string | number => {
+const resolveSegment = (parent: Fields, segment: string): string | number => {
   if (segment.startsWith('f:')) return segment.slice(2)
 
-  const desired = JSON.parse(segment.slice(2))
+  const selector = JSON.parse(segment.slice(2))
 
-  const matches = (item: unknown): boolean =>
-    segment.startsWith('k:')
-      ? isFields(item) &&
-        Object.entries(desired).every(
-          ([key, value]) => item[key] === undefined || item[key] === value,
-        )
-      : isDeepStrictEqual(item, desired)
+  const matches = (item: unknown): boolean => {
+    if (!segment.startsWith('k:')) return isDeepStrictEqual(item, selector)
+    if (!isFields(item)) return false
+
+    return Object.entries(selector).every(
+      ([key, value]) => item[key] === undefined || item[key] === value,
+    )
+  }
 
   return Array.isArray(parent) ? parent.findIndex(matches) : -1
 }
 
-export const valueAt = (object: unknown, path: FieldPath): unknown =>
-  path.reduce(
-    (parent, segment) => (isFields(parent) ? parent[keyIn(parent, segment)] : undefined),
-    object,
-  )
+export const valueAt = (object: unknown, path: FieldPath): unknown => {
+  let value = object
+  for (const segment of path) {
+    if (!isFields(value)) return undefined
+    value = value[resolveSegment(value, segment)]
+  }
 
-/** A copy of the object with other values in these fields. Undefined removes a field. */
+  return value
+}
+
+/**
+ * Returns a copy of the object with new values at `paths`. An undefined value removes the field.
+ */
 export const withValues = (
   object: KubernetesObject,
   paths: readonly FieldPath[],
-  valueFor: (path: FieldPath) => unknown,
+  getValue: (path: FieldPath) => unknown,
 ): KubernetesObject => {
-  // Through JSON, because the fields of a declaration can share one object.
+  // Copy through JSON, because several fields of a manifest can refer to the same object.
   const copy = JSON.parse(JSON.stringify(object))
+
   for (const path of paths) {
     const parent = valueAt(copy, path.slice(0, -1))
     if (!isFields(parent)) continue
 
-    const key = keyIn(parent, path.at(-1) ?? '')
-    const value = valueFor(path)
+    const key = resolveSegment(parent, path.at(-1) ?? '')
+    const value = getValue(path)
     if (key === -1) continue
 
     if (value !== undefined) parent[key] = value
@@ -66,16 +74,17 @@ export const withValues = (
   return copy
 }
 
-const leavesOf = (set: FieldSet, path: FieldPath = []): FieldPath[] =>
-  Object.entries(set).flatMap(([segment, below]) => {
+const listLeafPaths = (set: FieldSet, path: FieldPath = []): FieldPath[] =>
+  Object.entries(set).flatMap(([segment, children]) => {
     if (segment === '.') return []
-    return Object.keys(below).length === 0
-      ? [[...path, segment]]
-      : leavesOf(below, [...path, segment])
+
+    const childPath = [...path, segment]
+    const isLeaf = Object.keys(children).length === 0
+    return isLeaf ? [childPath] : listLeafPaths(children, childPath)
   })
 
 const contains = (set: FieldSet, path: FieldPath): boolean =>
-  path.reduce<FieldSet | undefined>((below, segment) => below?.[segment], set) !== undefined
+  path.reduce<FieldSet | undefined>((children, segment) => children?.[segment], set) !== undefined
 
 interface ManagedFields {
   manager?: string
@@ -87,7 +96,7 @@ interface ManagedFields {
 export const managedFieldsOf = ({ metadata }: KubernetesObject): ManagedFields[] =>
   (metadata.managedFields ?? []) as ManagedFields[]
 
-/** The entry for what a manager has declared with server-side apply. */
+/** Finds the `managedFields` entry for what a field manager has set with server-side apply. */
 export const appliedBy = (object: KubernetesObject, name: string): ManagedFields | undefined =>
   managedFieldsOf(object).find(
     ({ manager, operation, subresource }) =>
@@ -95,20 +104,24 @@ export const appliedBy = (object: KubernetesObject, name: string): ManagedFields
   )
 
 /**
- * The fields that were last changed by none of the `own` managers. The API server removes a field
- * from a manager when another one changes it.
+ * Lists the fields that belong only to field managers other than `ownManagers`. The API server
+ * takes a field away from its manager when another manager changes it.
  */
-export const foreignFields = (object: KubernetesObject, own: readonly string[]): FieldPath[] => {
-  const setsOf = (isOwn: boolean): FieldSet[] =>
-    managedFieldsOf(object)
-      .filter(
-        ({ manager = '', subresource }) =>
-          own.includes(manager) === isOwn && subresource !== 'status',
-      )
-      .map((field) => field.fieldsV1 ?? {})
+export const foreignFields = (
+  object: KubernetesObject,
+  ownManagers: readonly string[],
+): FieldPath[] => {
+  const ownSets: FieldSet[] = []
+  const foreignSets: FieldSet[] = []
 
-  const paths = setsOf(false).flatMap((set) => leavesOf(set))
-  return [...new Map(paths.map((path) => [path.join('\n'), path])).values()].filter(
-    (path) => !setsOf(true).some((set) => contains(set, path)),
-  )
+  for (const { manager = '', subresource, fieldsV1 } of managedFieldsOf(object)) {
+    if (subresource === 'status') continue
+
+    if (ownManagers.includes(manager)) ownSets.push(fieldsV1 ?? {})
+    else foreignSets.push(fieldsV1 ?? {})
+  }
+
+  const paths = foreignSets.flatMap((set) => listLeafPaths(set))
+  const uniquePaths = new Map(paths.map((path) => [path.join('\n'), path])).values()
+  return [...uniquePaths].filter((path) => !ownSets.some((set) => contains(set, path)))
 }

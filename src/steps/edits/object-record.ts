@@ -6,13 +6,14 @@ import { diffLines } from './compare.js'
 export { keyOf, nameOf } from '../../client/kubernetes-object.js'
 export { type RecordPlace, readRecord, recordObject } from '../../client/kubernetes-record.js'
 
-const mapValues = (values: unknown, change: (value: string) => string): Record<string, string> =>
+const mapValues = (values: unknown, transform: (value: string) => string): Record<string, string> =>
   Object.fromEntries(
-    Object.entries(values ?? {}).map(([key, value]) => [key, change(String(value))]),
+    Object.entries(values ?? {}).map(([key, value]) => [key, transform(String(value))]),
   )
 
 /**
- * A declaration as a server stores it: without undefined values, and a Secret without `stringData`.
+ * Converts an object to the form that the API server stores: undefined values are dropped, and the
+ * `stringData` of a Secret moves to `data`.
  */
 export const asStored = (object: KubernetesObject): KubernetesObject => {
   const { stringData, ...rest } = object
@@ -21,23 +22,28 @@ export const asStored = (object: KubernetesObject): KubernetesObject => {
     ...mapValues(stringData, (value) => Buffer.from(value).toString('base64')),
   }
 
-  return JSON.parse(
-    JSON.stringify(object.kind === 'Secret' && stringData ? { ...rest, data } : object),
-  )
+  const storedObject = object.kind === 'Secret' && stringData ? { ...rest, data } : object
+  return JSON.parse(JSON.stringify(storedObject))
 }
 
-/** The record has only digests of the values of a Secret. */
+/** Converts an object to the form that quorate records, in which Secret values are only digests. */
 export const asRecorded = (object: KubernetesObject): KubernetesObject =>
   object.kind === 'Secret' ? { ...object, data: mapValues(object.data, sha256) } : object
 
-const ofServer = ['managedFields', 'resourceVersion', 'uid', 'generation', 'creationTimestamp']
+const serverMetadataFields = [
+  'managedFields',
+  'resourceVersion',
+  'uid',
+  'generation',
+  'creationTimestamp',
+]
 
-/** An object as YAML, without what the API server and kubectl maintain. */
+/** Formats an object as YAML, without the fields that the API server and kubectl maintain. */
 export const objectText = ({ status: _, ...object }: KubernetesObject): string => {
-  const { 'kubectl.kubernetes.io/last-applied-configuration': _copy, ...annotations } =
+  const { 'kubectl.kubernetes.io/last-applied-configuration': _lastApplied, ...annotations } =
     object.metadata.annotations ?? {}
   const metadata = Object.fromEntries(
-    Object.entries(object.metadata).filter(([field]) => !ofServer.includes(field)),
+    Object.entries(object.metadata).filter(([field]) => !serverMetadataFields.includes(field)),
   )
 
   return stringify(
@@ -52,6 +58,6 @@ export const objectText = ({ status: _, ...object }: KubernetesObject): string =
   )
 }
 
-/** Nothing of a Secret is shown. */
+/** Returns the diff between two versions of an object. It is always empty for a Secret. */
 export const objectLines = (from: KubernetesObject, to: KubernetesObject): string[] =>
   from.kind === 'Secret' ? [] : diffLines(objectText(from), objectText(to))

@@ -7,39 +7,43 @@ import { recordOf, recordPath, withRecords } from './last-written.js'
 import { type DifferentFile, isCredential } from './managed-files.js'
 
 /**
- * The files of a machine before a change, until its units are healthy with the new ones. So a run
- * can take back what a killed one wrote.
+ * The rollback file. It holds a machine's files as they were before a change, until its units are
+ * healthy with the new ones. This lets a later run roll back what a killed run wrote.
  */
 export const previousPath = stampPath('previous-files')
 
 export interface PreviousFile extends Omit<ManagedFile, 'content'> {
-  /** Undefined if the file did not exist. */
+  /** The content before the change. Undefined if the file did not exist. */
   live?: string | undefined
+  /** The content of the file's record before the change. */
   written?: string | undefined
 }
 
-/** Of the files that did not exist, only these have an effect by themselves. */
+/** Among newly created files, only systemd drop-ins take effect by themselves. */
 const isDropIn = ({ path }: ManagedFile): boolean => path.includes('.service.d/')
 
 /**
- * Without certificates and keys, because other machines may already depend on the new ones.
- * `earlier` comes from an interrupted run.
+ * Collects the files to restore if a change fails. Certificates and keys are left out, because
+ * other machines may already depend on the new ones. `savedFiles` come from an interrupted run and
+ * take precedence.
  */
 export const previousOf = (
-  changed: readonly DifferentFile[],
-  earlier: readonly PreviousFile[],
-): PreviousFile[] => [
-  ...earlier,
-  ...changed
-    .filter(
-      ({ file }) =>
-        !isCredential(file) &&
-        file.path !== kubeletKubeconfig &&
-        !earlier.some(({ path }) => path === file.path),
-    )
-    .filter(({ file, live }) => live !== undefined || isDropIn(file))
-    .map(({ file: { content: _, ...file }, live, written }) => ({ ...file, live, written })),
-]
+  changedFiles: readonly DifferentFile[],
+  savedFiles: readonly PreviousFile[],
+): PreviousFile[] => {
+  const files = [...savedFiles]
+
+  for (const { file, live, written } of changedFiles) {
+    if (isCredential(file) || file.path === kubeletKubeconfig) continue
+    if (savedFiles.some(({ path }) => path === file.path)) continue
+    if (live === undefined && !isDropIn(file)) continue
+
+    const { content: _, ...attributes } = file
+    files.push({ ...attributes, live, written })
+  }
+
+  return files
+}
 
 export const previousFile = (files: readonly PreviousFile[]): FileSpec => ({
   path: previousPath,
@@ -51,24 +55,30 @@ export const readPrevious = async (machine: Machine): Promise<PreviousFile[]> =>
   JSON.parse((await machine.read(previousPath)) || '[]')
 
 /**
- * Writes the previous files with their records, so that an edit is an edit again. Removes those
- * that did not exist.
+ * Restores the previous files together with their records, so that a manual edit is still detected
+ * as one. Removes the files that did not exist before.
  */
 export const restorePrevious = async (
   machine: Machine,
   files: readonly PreviousFile[],
 ): Promise<void> => {
-  const existed = files.flatMap(({ live, written = live, ...file }) =>
-    live === undefined ? [] : [{ ...file, content: live, written }],
-  )
-  const edited = existed.filter(({ content, written }) => content !== written)
-  await machine.write([
-    ...withRecords(existed.filter((file) => !edited.includes(file))),
-    ...edited.flatMap((file) => [file, recordOf({ path: file.path, content: file.written ?? '' })]),
-  ])
+  const uneditedFiles: FileSpec[] = []
+  const editedFilesAndRecords: FileSpec[] = []
 
-  const added = files
+  for (const { live, written = live, ...attributes } of files) {
+    if (live === undefined) continue
+
+    const file = { ...attributes, content: live, written }
+    if (live === written) uneditedFiles.push(file)
+    else editedFilesAndRecords.push(file, recordOf({ path: file.path, content: written ?? '' }))
+  }
+
+  await machine.write([...withRecords(uneditedFiles), ...editedFilesAndRecords])
+
+  const addedPaths = files
     .filter(({ live }) => live === undefined)
     .flatMap(({ path }) => [path, recordPath(path)])
-  if (added.length > 0) await machine.sh(`rm -f ${added.map(shellQuote).join(' ')}`)
+  if (addedPaths.length > 0) {
+    await machine.sh(`rm -f ${addedPaths.map(shellQuote).join(' ')}`)
+  }
 }

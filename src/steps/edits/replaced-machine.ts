@@ -7,55 +7,61 @@ import { compare } from './compare.js'
 import { readVersions, recordPath } from './last-written.js'
 import { requireOverwrite, setAsideInCluster } from './set-aside.js'
 
-const editedFiles = async (machine: Machine): Promise<{ edit: Edit; file: FileSpec }[]> => {
-  const { stdout } = await machine.sh(
-    guestScript('edits/edited-files.sh', { records: recordPath('') }),
-    { timeoutMs: 30_000 },
-  )
+interface EditedFile {
+  edit: Edit
+  /** The copy to set aside. */
+  file: FileSpec
+}
 
-  const found = stdout
-    .split('\n')
-    .filter(Boolean)
-    .map(async (path) => {
-      const { live = '', written = '' } = await readVersions(machine, path)
-      const { edit } = compare(path, { live, written, desired: written }, { overwrite: true })
-      return edit
-        ? [{ edit, file: { path: `/machines/${machine.name}${path}`, content: live } }]
-        : []
-    })
+const readEditedFile = async (machine: Machine, path: string): Promise<EditedFile | undefined> => {
+  const { live = '', written = '' } = await readVersions(machine, path)
+  const { edit } = compare(path, { live, written, desired: written }, { overwrite: true })
+  if (!edit) return undefined
 
-  return (await Promise.all(found)).flat()
+  return { edit, file: { path: `/machines/${machine.name}${path}`, content: live } }
+}
+
+const listEditedFiles = async (machine: Machine): Promise<EditedFile[]> => {
+  const script = guestScript('edits/edited-files.sh', { records: recordPath('') })
+  const { stdout } = await machine.sh(script, { timeoutMs: 30_000 })
+
+  const paths = stdout.split('\n').filter(Boolean)
+  const files = await Promise.all(paths.map((path) => readEditedFile(machine, path)))
+  return files.filter((file) => file !== undefined)
 }
 
 /**
- * A machine that replaces another one does not get its edits. So the `work` that removes a machine
- * reports them, and first sets them aside on a machine that stays. `replaced` returns the machine
- * if it is replaced and responds.
+ * Wraps a step that removes a machine. A replacement does not inherit the machine's manual edits,
+ * so the step reports them and first sets them aside on a remaining machine. `findReplacedMachine`
+ * returns the machine if it is being replaced and is reachable.
  */
 export const guardingEdits = (
   work: StepWork,
-  replaced: (name: string) => Promise<Machine | undefined>,
+  findReplacedMachine: (name: string) => Promise<Machine | undefined>,
 ): StepWork => {
-  const editsOn = async (name: string): ReturnType<typeof editedFiles> => {
-    const machine = await replaced(name)
-    return machine ? editedFiles(machine) : []
+  const findEditedFiles = async (name: string): Promise<EditedFile[]> => {
+    const machine = await findReplacedMachine(name)
+    return machine ? listEditedFiles(machine) : []
   }
 
   return {
     observe: async (ctx, name) => {
-      const seen = await work.observe(ctx, name)
-      const edits = seen.state === 'todo' ? (await editsOn(name)).map(({ edit }) => edit) : []
-      return edits.length > 0 ? { ...seen, edits } : seen
+      const status = await work.observe(ctx, name)
+      if (status.state !== 'todo') return status
+
+      const editedFiles = await findEditedFiles(name)
+      const edits = editedFiles.map(({ edit }) => edit)
+      return edits.length > 0 ? { ...status, edits } : status
     },
     run: async (ctx, name) => {
-      const found = await editsOn(name)
-      const edits = found.map(({ edit }) => edit)
+      const editedFiles = await findEditedFiles(name)
+      const edits = editedFiles.map(({ edit }) => edit)
       requireOverwrite(ctx, edits, name)
 
       await setAsideInCluster(
         ctx,
         edits.map(({ of }) => `${of} of ${name}`),
-        found.map(({ file }) => file),
+        editedFiles.map(({ file }) => file),
         name,
       )
 

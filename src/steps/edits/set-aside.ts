@@ -10,81 +10,94 @@ import type { StepContext } from '../context.js'
 import type { Comparison } from './compare.js'
 import { keyOf, nameOf, objectText } from './object-record.js'
 
-/** A new directory for what is set aside on a machine. */
+/** How many machines are tried when any machine can store the copies. */
+const maxMachinesToTry = 5
+
+const isOverwritten = ({ kept }: Edit): boolean => !kept
+
+/** Returns a new, timestamped directory path for the copies that are set aside on a machine. */
 export const setAsideDirectory = (): string =>
   `/var/lib/quorate/set-aside/${new Date().toISOString().replace(/[-:]|\.\d+/g, '')}`
 
 /**
- * A person can edit something after the guards have evaluated the plan. Throws edit-in-the-way if
- * that edit would be lost.
+ * Throws edit-in-the-way if an edit would be lost without --overwrite. Steps check this themselves,
+ * because someone can make an edit after the guards have evaluated the plan.
  */
 export const requireOverwrite = (
   ctx: Pick<StepContext, 'overwrite'>,
   edits: readonly Edit[],
   machine?: string,
 ): void => {
-  const lost = edits.filter(({ kept }) => !kept).map(({ of }) => of)
-  if (lost.length > 0 && !ctx.overwrite) {
-    throw problemError('edit-in-the-way', { of: lost.join(', ') }, machine ? { machine } : {})
+  const lostNames = edits.filter(isOverwritten).map(({ of }) => of)
+  if (lostNames.length > 0 && !ctx.overwrite) {
+    throw problemError('edit-in-the-way', { of: lostNames.join(', ') }, machine ? { machine } : {})
   }
 }
 
-const warn = (
+const warnSetAside = (
   ctx: StepContext,
-  name: ProblemName,
+  problemName: ProblemName,
   names: readonly string[],
   machine: string,
-  folder: string,
+  directory: string,
 ): void => {
-  if (names.length > 0) {
-    ctx.emit({
-      type: 'warned',
-      problem: problem(name, { of: names.join(', '), folder }, { machine, severity: 'warning' }),
-    })
-  }
+  if (names.length === 0) return
+
+  ctx.emit({
+    type: 'warned',
+    problem: problem(
+      problemName,
+      { of: names.join(', '), folder: directory },
+      { machine, severity: 'warning' },
+    ),
+  })
 }
 
+const listPaths = (comparisons: readonly Comparison[]): string[] =>
+  comparisons.flatMap(({ difference }) => difference?.of ?? [])
+
 /**
- * Call this before the files are written. Copies those that may be a person's, and says so. Throws
- * edit-in-the-way without --overwrite.
+ * Saves a copy of each file that may contain manual edits, and emits a warning. Call this before
+ * the files are overwritten. Throws edit-in-the-way without --overwrite.
  */
 export const setAsideFiles = async (
   ctx: StepContext,
   machine: string,
   comparisons: readonly Comparison[],
 ): Promise<void> => {
-  const replaced = comparisons.filter(({ setAside }) => setAside)
-  if (replaced.length === 0) return
+  const replacedFiles = comparisons.filter(({ setAside }) => setAside)
+  if (replacedFiles.length === 0) return
 
-  requireOverwrite(
-    ctx,
-    replaced.flatMap(({ edit }) => edit ?? []),
-    machine,
-  )
+  const edits = replacedFiles.flatMap(({ edit }) => edit ?? [])
+  requireOverwrite(ctx, edits, machine)
 
-  const folder = setAsideDirectory()
-  const pathsOf = (some: readonly Comparison[]): string[] =>
-    some.flatMap(({ difference }) => difference?.of ?? [])
-
-  const script = guestScript('edits/set-aside.sh', { folder, paths: pathsOf(replaced).join('\n') })
+  const directory = setAsideDirectory()
+  const script = guestScript('edits/set-aside.sh', {
+    folder: directory,
+    paths: listPaths(replacedFiles).join('\n'),
+  })
   await ctx.fleet.machine(machine).sh(script, { timeoutMs: 30_000 })
-  warn(ctx, 'edit-set-aside', pathsOf(replaced.filter(({ edit }) => edit)), machine, folder)
-  warn(ctx, 'unrecorded-set-aside', pathsOf(replaced.filter(({ edit }) => !edit)), machine, folder)
+
+  const editedPaths = listPaths(replacedFiles.filter(({ edit }) => edit))
+  const unrecordedPaths = listPaths(replacedFiles.filter(({ edit }) => !edit))
+  warnSetAside(ctx, 'edit-set-aside', editedPaths, machine, directory)
+  warnSetAside(ctx, 'unrecorded-set-aside', unrecordedPaths, machine, directory)
 }
 
-/** The same for objects. They are saved as YAML. */
+/** Like `setAsideFiles`, for Kubernetes objects. They are saved as YAML. */
 export const setAsideObjects = async (
   ctx: StepContext,
   reviews: readonly { live: KubernetesObject | undefined; edits: readonly Edit[] }[],
 ): Promise<void> => {
   const edits = reviews.flatMap((review) => review.edits)
-  // The edits in a backup appear only after the data was replaced, when a refusal would leave the
-  // cluster half restored.
-  if (edits.some(({ kept }) => !kept) && (await ctx.inService())) requireOverwrite(ctx, edits)
 
-  const objects = reviews.flatMap(({ live, edits }) =>
-    live && edits.some(({ kept }) => !kept) ? [live] : [],
-  )
+  // Refuse only for a cluster in service. The edits in a backup appear after the data has been
+  // replaced, when a refusal would leave the cluster half restored.
+  if (edits.some(isOverwritten) && (await ctx.inService())) requireOverwrite(ctx, edits)
+
+  const objects = reviews
+    .filter((review) => review.edits.some(isOverwritten))
+    .flatMap(({ live }) => live ?? [])
   const files = objects.map((object) => ({
     path: `/objects/${keyOf(object).replace(' ', '/')}.yaml`,
     content: objectText(object),
@@ -94,28 +107,28 @@ export const setAsideObjects = async (
 }
 
 /**
- * Saves edited versions on the first machine that responds, by preference a control plane, and
- * never on the one that is `leaving`.
+ * Saves edited versions on the first reachable machine, preferably a control plane, and never on
+ * `leavingMachine`.
  */
 export const setAsideInCluster = async (
   ctx: StepContext,
   names: readonly string[],
   files: readonly FileSpec[],
-  leaving = '',
+  leavingMachine = '',
 ): Promise<void> => {
   if (files.length === 0) return
 
   const directory = setAsideDirectory()
-  const machines = new Set(
+  const candidates = new Set(
     [...controlPlanes(ctx.cluster), ...ctx.cluster.machines].map(({ name }) => name),
   )
-  machines.delete(machineOfHost(leaving))
+  candidates.delete(machineOfHost(leavingMachine))
 
-  let failure: unknown = problemError('unexpected-step-error', {
+  let lastError: unknown = problemError('unexpected-step-error', {
     reason: 'no machine can take the edited files',
   })
 
-  for (const name of [...machines].slice(0, 5)) {
+  for (const name of [...candidates].slice(0, maxMachinesToTry)) {
     try {
       const machine = ctx.fleet.machine(name)
       await machine.sh(`umask 077; mkdir -p ${directory}`, { timeoutMs: 30_000 })
@@ -123,11 +136,11 @@ export const setAsideInCluster = async (
         files.map(({ path, content }) => ({ path: directory + path, content, mode: 0o600 })),
       )
 
-      return warn(ctx, 'edit-set-aside', names, name, directory)
+      return warnSetAside(ctx, 'edit-set-aside', names, name, directory)
     } catch (error) {
-      failure = error
+      lastError = error
     }
   }
 
-  throw failure
+  throw lastError
 }
