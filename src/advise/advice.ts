@@ -8,17 +8,17 @@ import {
   yearMs,
 } from './availability.js'
 
-/** An outage and its origin. `ms` is null if only a repair ends it. */
+/** A measured or predicted API outage. `ms` is null if only a repair ends it. */
 export interface KnownOutage {
   ms: number | null
   source: 'drill' | 'prediction'
-  /** Of a drill: the fault, and when the drill started (RFC 3339). */
+  /** If a drill measured it: the fault id, and the drill's start time (RFC 3339). */
   fault?: string
   at?: string
 }
 
 export interface Assumptions extends Machines {
-  /** The downtime a year that the user accepts. */
+  /** The yearly downtime that the user accepts. */
   allowedMs?: number
   cluster?: string
   /** The timing profile of the predictions. */
@@ -30,7 +30,7 @@ export interface Assumptions extends Machines {
 export interface Option {
   controlPlanes: number
   etcd: 'stacked' | 'separate'
-  /** Without workers. The balancers run on the control planes. */
+  /** Machine count without workers. The balancers run on the control planes. */
   machines: number
   /** How many machines may be down at once. */
   tolerates: number
@@ -43,11 +43,11 @@ export interface Advice {
   v: 1
   assumptions: Assumptions
   options: Option[]
-  /** With `allowedMs`: the option with the fewest machines that keeps it, or null if none does. */
+  /** Set with `allowedMs`: the smallest option that stays within it, or null if none does. */
   recommended?: Option | null
 }
 
-const shapes: readonly Shape[] = [
+const commonTopologies: readonly Shape[] = [
   ...[1, 3, 5].map((controlPlanes) => ({ controlPlanes, etcdMachines: 0 })),
   ...[1, 3, 5].map((controlPlanes) => ({
     controlPlanes,
@@ -55,7 +55,10 @@ const shapes: readonly Shape[] = [
   })),
 ]
 
-/** Compares the usual shapes of a control plane. */
+/**
+ * Compares the expected yearly API downtime of 1, 3 and 5 control planes, each with stacked and
+ * with separate etcd.
+ */
 export const adviceFor = (assumptions: Assumptions): Advice => {
   const { failure, reboot, allowedMs } = assumptions
   const failover: Failover = {
@@ -63,13 +66,13 @@ export const adviceFor = (assumptions: Assumptions): Advice => {
     rebootMs: reboot.ms ?? assumptions.rebootMs,
   }
 
-  const options = shapes.map((shape): Option => {
-    const downtime = downtimeOf(shape, assumptions, failover)
+  const options = commonTopologies.map((topology): Option => {
+    const downtime = downtimeOf(topology, assumptions, failover)
     return {
-      controlPlanes: shape.controlPlanes,
-      etcd: shape.etcdMachines === 0 ? 'stacked' : 'separate',
-      machines: shape.controlPlanes + shape.etcdMachines,
-      tolerates: toleratedBy(shape),
+      controlPlanes: topology.controlPlanes,
+      etcd: topology.etcdMachines === 0 ? 'stacked' : 'separate',
+      machines: topology.controlPlanes + topology.etcdMachines,
+      tolerates: toleratedBy(topology),
       downtime,
       availability: 1 - downtime.totalMs / yearMs,
     }
@@ -77,8 +80,8 @@ export const adviceFor = (assumptions: Assumptions): Advice => {
 
   if (allowedMs === undefined) return { v: 1, assumptions, options }
 
-  const enough = options
+  const acceptableOptions = options
     .filter(({ downtime }) => downtime.totalMs <= allowedMs)
     .sort((a, b) => a.machines - b.machines)
-  return { v: 1, assumptions, options, recommended: enough[0] ?? null }
+  return { v: 1, assumptions, options, recommended: acceptableOptions[0] ?? null }
 }

@@ -12,7 +12,7 @@ export interface Machines {
   rebootMs: number
 }
 
-/** The outage of the API when a machine that has a replacement fails, or is rebooted. */
+/** The API outage when a redundant machine fails or is rebooted. */
 export interface Failover {
   failureMs: number
   rebootMs: number
@@ -24,7 +24,7 @@ export interface Shape {
   etcdMachines: number
 }
 
-/** Expected time without the API in a year. */
+/** Expected API downtime per year, by cause. */
 export interface Downtime {
   /** Too many machines are down at once. */
   repairsMs: number
@@ -33,60 +33,93 @@ export interface Downtime {
   totalMs: number
 }
 
-/** Machines of which `needed` must work. */
+/** A group of `size` machines that is available while at least `needed` of them are up. */
 interface Group {
   size: number
   needed: number
 }
 
-const majority = (size: number): Group => ({ size, needed: Math.floor(size / 2) + 1 })
+const buildQuorumGroup = (size: number): Group => ({ size, needed: Math.floor(size / 2) + 1 })
 
-const groupsOf = ({ controlPlanes, etcdMachines }: Shape): Group[] =>
+const listGroups = ({ controlPlanes, etcdMachines }: Shape): Group[] =>
   etcdMachines === 0
-    ? [majority(controlPlanes)]
-    : [{ size: controlPlanes, needed: 1 }, majority(etcdMachines)]
+    ? [buildQuorumGroup(controlPlanes)]
+    : [{ size: controlPlanes, needed: 1 }, buildQuorumGroup(etcdMachines)]
 
 /** How many machines may be down, whichever they are. */
-export const toleratedBy = (shape: Shape): number =>
-  Math.min(...groupsOf(shape).map(({ size, needed }) => size - needed))
+export const toleratedBy = (topology: Shape): number =>
+  Math.min(...listGroups(topology).map(({ size, needed }) => size - needed))
 
-const choose = (n: number, k: number): number => (k === 0 ? 1 : (choose(n - 1, k - 1) * n) / k)
+const countCombinations = (total: number, chosen: number): number =>
+  chosen === 0 ? 1 : (countCombinations(total - 1, chosen - 1) * total) / chosen
 
-/** The binomial probabilities that 0, 1, ... machines are down, as far as the group still works. */
-const workingStates = ({ size, needed }: Group, down: number): number[] =>
+/**
+ * The binomial probabilities that 0, 1, ... machines are down, up to the number that the group
+ * tolerates.
+ */
+const listStateProbabilities = ({ size, needed }: Group, downProbability: number): number[] =>
   Array.from(
     { length: size - needed + 1 },
-    (_, k) => choose(size, k) * down ** k * (1 - down) ** (size - k),
+    (_, downCount) =>
+      countCombinations(size, downCount) *
+      downProbability ** downCount *
+      (1 - downProbability) ** (size - downCount),
   )
 
 const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0)
 
+interface GroupEstimate extends Group {
+  availability: number
+  failoversPerYear: number
+}
+
+const estimateGroup = (group: Group, { failureIntervalMs, repairMs }: Machines): GroupEstimate => {
+  const downProbability = repairMs / (failureIntervalMs + repairMs)
+  const states = listStateProbabilities(group, downProbability)
+
+  // In the last state, one more failure is not a failover but stops the group.
+  const redundantStates = states.slice(0, -1)
+  const machinesThatCanFailOver = sum(
+    redundantStates.map((probability, downCount) => probability * (group.size - downCount)),
+  )
+
+  return {
+    ...group,
+    availability: sum(states),
+    failoversPerYear: (machinesThatCanFailOver * yearMs) / failureIntervalMs,
+  }
+}
+
+/** The probability that all these groups are available at once. */
+const combineAvailability = (groups: readonly GroupEstimate[]): number =>
+  groups.reduce((product, group) => product * group.availability, 1)
+
 /**
- * The long-run average, which holds for any distribution of the times. Outages of failovers and
- * reboots are added as if they never overlapped with others, which is exact while they are short.
+ * Estimates the yearly API downtime as a long-run average, which is valid for any distribution of
+ * failure and repair times. Failover and reboot outages are added as if they never overlapped with
+ * other outages, which is accurate while they are short.
  */
-export const downtimeOf = (shape: Shape, machines: Machines, failover: Failover): Downtime => {
-  const { failureIntervalMs, repairMs } = machines
-  const down = repairMs / (failureIntervalMs + repairMs)
-  const groups = groupsOf(shape).map((group) => {
-    const states = workingStates(group, down)
-    // In the last state, one more failure is not a failover but stops the group.
-    const failing = sum(states.slice(0, -1).map((probability, k) => probability * (group.size - k)))
-    return { ...group, works: sum(states), failoversInYear: (failing * yearMs) / failureIntervalMs }
+export const downtimeOf = (topology: Shape, machines: Machines, failover: Failover): Downtime => {
+  const groups = listGroups(topology).map((group) => estimateGroup(group, machines))
+  const availability = combineAvailability(groups)
+  const repairsMs = Math.max(0, 1 - availability) * yearMs
+
+  // A failover adds downtime only while the other groups are available.
+  const failoverCounts = groups.map((group) => {
+    const otherGroups = groups.filter((other) => other !== group)
+    return group.failoversPerYear * combineAvailability(otherGroups)
   })
+  const failoversMs = sum(failoverCounts) * Math.min(failover.failureMs, machines.repairMs)
 
-  const othersWork = (own?: Group): number =>
-    groups.reduce((all, group) => (group === own ? all : all * group.works), 1)
+  const rollingRebootOutagesMs = groups.map(({ size, needed }) => {
+    const isRedundant = size > needed
+    const outageMs = isRedundant
+      ? Math.min(failover.rebootMs, machines.rebootMs)
+      : machines.rebootMs
+    return size * outageMs
+  })
+  const rebootsMs = availability * machines.reboots * sum(rollingRebootOutagesMs)
 
-  const repairsMs = Math.max(0, 1 - othersWork()) * yearMs
-  const failoversMs =
-    sum(groups.map((group) => group.failoversInYear * othersWork(group))) *
-    Math.min(failover.failureMs, repairMs)
-  const eachRebootMs = ({ size, needed }: Group): number =>
-    size > needed ? Math.min(failover.rebootMs, machines.rebootMs) : machines.rebootMs
-
-  const rebootsMs =
-    othersWork() * machines.reboots * sum(groups.map((group) => group.size * eachRebootMs(group)))
   return {
     repairsMs,
     failoversMs,

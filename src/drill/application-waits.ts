@@ -5,48 +5,59 @@ import type { Timing } from '../model/timing.js'
 import type { Measurement } from './probes/measurement.js'
 
 /**
- * From a node that is not ready to the rules of all other nodes: its pods, the EndpointSlices and
- * kube-proxy follow in turn.
+ * Time from a node becoming NotReady until the Service rules of all other nodes exclude it: pod
+ * status, EndpointSlices and kube-proxy are updated in turn.
  */
-const endpointsMs = 5000
-/** With one replica of three lost, fifteen requests in a row rarely succeed. */
-const recentMs = 3500
-const everyMs = 500
+const endpointPropagationMs = 5000
+/** Covers about fifteen requests, which rarely all succeed while one replica of three is lost. */
+const recentWindowMs = 3500
+const pollIntervalMs = 500
 
 /**
- * The longest outage of an application that a fault may cause: that of the API, which it may need.
- * If the fault meets a worker, the time until Services exclude its pods. A controller-manager that
- * takes over meanwhile begins the grace period again.
+ * The longest application outage that a fault may cause. It is at least the API outage, because the
+ * application may need the API. If a worker is affected, it also covers the time until Services
+ * exclude its pods. A controller-manager failover restarts the node grace period.
  */
 export const applicationLimitMs = (
   timing: Timing,
   victims: readonly MachineSpec[],
   predictedMs: number | null,
 ): number => {
-  const meets = (role: Role): boolean => victims.some(({ roles }) => roles.includes(role))
-  const takeoverMs = meets('control-plane') ? controllersTakeoverMs(timing).highMs : 0
-  return Math.max(
-    predictedMs ?? 0,
-    meets('worker') ? takeoverMs + nodeNotReadyMs(timing).highMs + endpointsMs : 0,
-  )
+  const affectsRole = (role: Role): boolean => victims.some(({ roles }) => roles.includes(role))
+  const takeoverMs = affectsRole('control-plane') ? controllersTakeoverMs(timing).highMs : 0
+  const podExclusionMs = affectsRole('worker')
+    ? takeoverMs + nodeNotReadyMs(timing).highMs + endpointPropagationMs
+    : 0
+
+  return Math.max(predictedMs ?? 0, podExclusionMs)
 }
 
 /**
- * The latest results of each application with a failure among them, from machines that the fault
- * spares.
+ * Lists one outage for each application with a recently failed request. An outage is partial if
+ * other requests succeeded. Requests sent from the victims do not count.
  */
-const failing = (measurement: Measurement, victims: readonly string[]): { isPartly: boolean }[] => {
+const listOutages = (
+  measurement: Measurement,
+  victims: readonly string[],
+): { isPartial: boolean }[] => {
   const nowMs = monotonicMs()
-  const spared = measurement
-    .series(nowMs - recentMs, nowMs)
+  const recentSeries = measurement
+    .series(nowMs - recentWindowMs, nowMs)
     .filter(({ application, server = '' }) => application && !victims.includes(server))
+  const urls = new Set(recentSeries.map(({ probe }) => probe))
 
-  return [...new Set(spared.map(({ probe }) => probe))].flatMap((url) => {
-    const samples = spared.flatMap((series) =>
-      series.probe === url ? series.samples.filter((sample) => !sample.void) : [],
-    )
-    return samples.every(({ ok }) => ok) ? [] : [{ isPartly: samples.some(({ ok }) => ok) }]
-  })
+  const outages: { isPartial: boolean }[] = []
+  for (const url of urls) {
+    const samples = recentSeries
+      .filter((series) => series.probe === url)
+      .flatMap((series) => series.samples)
+      .filter((sample) => !sample.void)
+    if (samples.every(({ ok }) => ok)) continue
+
+    outages.push({ isPartial: samples.some(({ ok }) => ok) })
+  }
+
+  return outages
 }
 
 const waitWhile = async (
@@ -54,13 +65,14 @@ const waitWhile = async (
   untilMs: number,
   signal: AbortSignal,
 ): Promise<void> => {
-  while (!signal.aborted && monotonicMs() < untilMs && condition()) await pause(everyMs, signal)
+  while (!signal.aborted && monotonicMs() < untilMs && condition())
+    await pause(pollIntervalMs, signal)
 }
 
 /**
  * Keeps a fault active while only some requests of an application fail, because Kubernetes takes
  * longer to exclude a lost replica than most faults last. An application that fails completely has
- * no replica to turn to, and is not kept down.
+ * no replica to fail over to, so the fault is not prolonged for it.
  */
 export const waitForFailover = (
   measurement: Measurement,
@@ -69,14 +81,14 @@ export const waitForFailover = (
   signal: AbortSignal,
 ): Promise<void> =>
   waitWhile(
-    () => failing(measurement, victims).some(({ isPartly }) => isPartly),
-    limitEndMs + recentMs,
+    () => listOutages(measurement, victims).some(({ isPartial }) => isPartial),
+    limitEndMs + recentWindowMs,
     signal,
   )
 
-/** Continues to measure after the revert until all applications answer. */
+/** Continues to measure after the revert until all applications respond. */
 export const waitForAnswers = (
   measurement: Measurement,
   untilMs: number,
   signal: AbortSignal,
-): Promise<void> => waitWhile(() => failing(measurement, []).length > 0, untilMs, signal)
+): Promise<void> => waitWhile(() => listOutages(measurement, []).length > 0, untilMs, signal)

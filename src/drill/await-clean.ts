@@ -2,9 +2,8 @@ import { monotonicMs, pause } from '../base/clock.js'
 import { windowsOf } from './probes/measure.js'
 import type { Measurement } from './probes/measurement.js'
 
-const probe = 'new connection'
-const cleanWithinMs = 60_000
-const leastPauseMs = 100
+const maxWaitMs = 60_000
+const minPauseMs = 100
 
 /**
  * Continues to measure until new connections have succeeded for `forMs` without a failure, at most
@@ -16,13 +15,19 @@ export const waitForClean = async (
   signal: AbortSignal,
 ): Promise<void> => {
   const startMs = monotonicMs()
-  while (!signal.aborted && monotonicMs() < Math.min(untilMs, startMs + cleanWithinMs)) {
-    const nowMs = monotonicMs()
-    const series = measurement.series(brokenMs, nowMs).filter((one) => one.probe === probe)
-    const last = series.flatMap((one) => windowsOf(one.samples).at(-1) ?? [])
-    const cleanMs = nowMs - Math.max(startMs, ...last.map((one) => one.toMs ?? nowMs))
-    if (cleanMs >= forMs) return
+  const deadlineMs = Math.min(untilMs, startMs + maxWaitMs)
 
-    await pause(Math.max(leastPauseMs, forMs - cleanMs), signal)
+  while (!signal.aborted && monotonicMs() < deadlineMs) {
+    const nowMs = monotonicMs()
+    const latestOutages = measurement
+      .series(brokenMs, nowMs)
+      .filter((series) => series.probe === 'new connection')
+      .flatMap((series) => windowsOf(series.samples).slice(-1))
+
+    const stableSinceMs = Math.max(startMs, ...latestOutages.map((outage) => outage.toMs ?? nowMs))
+    const stableForMs = nowMs - stableSinceMs
+    if (stableForMs >= forMs) return
+
+    await pause(Math.max(minPauseMs, forMs - stableForMs), signal)
   }
 }

@@ -3,35 +3,34 @@ import type { Measurement } from './probes/measurement.js'
 import type { Prediction } from './report/drill-report.js'
 
 /** A request that hangs is reported as failed only two seconds after its start. */
-const recentMs = 4000
-const everyMs = 250
-const mostHoldMs = 120_000
+const recentWindowMs = 4000
+const pollIntervalMs = 250
+const holdLimitMs = 120_000
 
 /**
- * How long a fault may stay while clients fail: a quarter longer than predicted, so that the end of
- * a slow failover is seen.
+ * How long a fault may stay active while requests fail: 25% longer than the predicted outage, so
+ * that the drill sees the end of a slow failover.
  */
 export const longestHoldMs = (holdMs: number, { worstMs }: Prediction): number =>
-  Math.max(holdMs, Math.min(mostHoldMs, 1.25 * (worstMs ?? 0)))
+  Math.max(holdMs, Math.min(holdLimitMs, 1.25 * (worstMs ?? 0)))
 
 /**
- * Waits while requests of this class fail, at most until `untilMs`. Requests of the affected
- * machines do not count.
+ * Waits while this probe's requests fail, at most until `untilMs`. Ignores the victims' requests.
  */
 export const waitForOutageEnd = async (
   measurement: Measurement,
   { probe, victims, untilMs }: { probe: string; victims: readonly string[]; untilMs: number },
   signal: AbortSignal,
 ): Promise<void> => {
-  const fails = (): boolean =>
+  const probeNames = [probe, `${probe}, IPv6`]
+  const hasRecentFailure = (): boolean =>
     measurement
-      .series(monotonicMs() - recentMs, monotonicMs())
-      .some(
-        (one) =>
-          [probe, `${probe}, IPv6`].includes(one.probe) &&
-          !victims.includes(one.server ?? '') &&
-          one.samples.some(({ ok }) => !ok),
-      )
+      .series(monotonicMs() - recentWindowMs, monotonicMs())
+      .filter((series) => probeNames.includes(series.probe))
+      .filter((series) => !victims.includes(series.server ?? ''))
+      .some((series) => series.samples.some(({ ok }) => !ok))
 
-  while (!signal.aborted && monotonicMs() < untilMs && fails()) await pause(everyMs, signal)
+  while (!signal.aborted && monotonicMs() < untilMs && hasRecentFailure()) {
+    await pause(pollIntervalMs, signal)
+  }
 }

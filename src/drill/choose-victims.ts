@@ -5,7 +5,7 @@ import { findVictims } from './faults/victims.js'
 import type { Measurement } from './probes/measurement.js'
 import type { PlannedFault } from './record.js'
 
-const roleWithinMs = 15_000
+const roleTimeoutMs = 15_000
 
 /**
  * Finds the machines that a fault affects. A role may just be moving to another machine, and
@@ -20,17 +20,14 @@ export const chooseVictims = async (
   random: () => number,
   signal: AbortSignal,
 ): Promise<MachineSpec[]> => {
-  const find = async (): Promise<MachineSpec[] | undefined> => {
-    const { machines } = findVictims(
-      spec.victim,
-      cluster,
-      await measurement.roles(),
-      random,
-      planned.zone ?? planned.machine,
-    )
+  const poll = async (): Promise<MachineSpec[] | undefined> => {
+    const roles = await measurement.roles()
+    const zoneOrMachine = planned.zone ?? planned.machine
+    const { machines } = findVictims(spec.victim, cluster, roles, random, zoneOrMachine)
 
-    return machines.length > 0 || spec.victim === 'nothing' || signal.aborted ? machines : undefined
+    const isDone = machines.length > 0 || spec.victim === 'nothing' || signal.aborted
+    return isDone ? machines : undefined
   }
 
-  return until({ everyMs: 200, withinMs: roleWithinMs }, find, () => [])
+  return until({ everyMs: 200, withinMs: roleTimeoutMs }, poll, () => [])
 }

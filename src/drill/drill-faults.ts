@@ -18,27 +18,36 @@ import type { FaultReport, Redundancy } from './report/drill-report.js'
 import { headlineOf } from './report/verdict.js'
 import { FaultRun } from './run-fault.js'
 
-/** Time for checks to become true after a fault. */
+/** How long the checks may take to pass again after a fault. */
 export const repairedWithinMs = 120_000
 const defaultBaselineMs = 2000
 
 interface FaultsOptions extends DrillOptions {
-  /** Checks that did not hold when the drill started, with `force`. */
+  /** Ids of the checks that already failed when the drill was started with `force`. */
   accepted: ReadonlySet<string>
 }
 
+interface FaultInput {
+  /** Identifies this injection in file and unit names on the machines. */
+  id: string
+  /** The number of faults in the drill. */
+  total: number
+  random: () => number
+  applications: ApplicationFacts[]
+}
+
 /**
- * On hosts, no fault runs that depends on a failed check. So the drill need not wait for such a
- * check after each fault.
+ * The checks that the drill does not wait for after a fault. On hosts, these are the ones that
+ * failed from the start, because no fault that depends on them is run there.
  */
-const excusedOf = (
+const getToleratedChecks = (
   { computer }: DrillEnvironment,
   { accepted }: Pick<FaultsOptions, 'accepted'>,
 ): ReadonlySet<string> => (computer.lab ? new Set() : accepted)
 
 /**
- * Drills the planned faults in sequence, each in a healthy cluster. If it ends early, returns the
- * reason.
+ * Runs the planned faults in sequence and waits for the cluster to recover between them. Returns
+ * the problem that stopped the drill early, if any.
  */
 export const drillFaults = async (
   environment: DrillEnvironment,
@@ -47,69 +56,77 @@ export const drillFaults = async (
   options: FaultsOptions,
 ): Promise<Problem | undefined> => {
   const random = randomOf(options.seed)
-  const run = `d${Math.floor(Date.now() / 1000).toString(36)}`
-  let ended: string | undefined
-  void recording.measurement.ended.then((why) => {
-    ended = why
+  const runId = `d${Math.floor(Date.now() / 1000).toString(36)}`
+
+  let clientExitReason: string | undefined
+  void recording.measurement.ended.then((reason) => {
+    clientExitReason = reason
   })
 
-  let last: PlannedFault | undefined
+  let previousFault: PlannedFault | undefined
   for (const { spec, planned } of plan.steps) {
     // Something else may have failed since the last check. Then this fault could cost the quorum.
-    const failure = last && (await requireRecovered(environment, last, options))
+    const failure = previousFault && (await waitForRecovery(environment, previousFault, options))
     if (options.signal.aborted) return undefined
     if (failure) return failure.problem
 
-    const applications = await readyApplications(recording, last, options)
+    const applications = await waitForReadyApplications(recording, previousFault, options)
     if (options.signal.aborted) return undefined
     if (applications instanceof ProblemError) return applications.problem
+    if (clientExitReason !== undefined) break
 
-    last = planned
-    if (ended !== undefined) return problemError('load-client-ended', { reason: ended }).problem
+    const pacedSpec = { ...spec, ...options.pace }
+    const input = { id: `${runId}-${planned.n}`, total: plan.steps.length, random, applications }
+    const record = await drillFault(environment, recording, pacedSpec, planned, input, options)
+    previousFault = planned
 
-    const order = { id: `${run}-${planned.n}`, of: plan.steps.length, random, applications }
-    const record = await drillFault(
-      environment,
-      recording,
-      { ...spec, ...options.pace },
-      planned,
-      order,
-      options,
-    )
-
-    // Without a revert, nothing was changed.
-    if (options.signal.aborted || record.moments.healedMs === undefined) continue
-
-    // Another wait would only prolong the overload.
-    const overload =
-      planned.control === 'must-hold' &&
-      failureOf(environment, planned, record.redundancy.claims, options)
-    if (overload) return overload.problem
-
-    const isReverted = record.undoProof.proven && (record.redundancy.back || options.force)
-    const lasting = isReverted ? undefined : await repair(environment, planned, options)
-    if (lasting) return lasting.problem
-
-    if (options.accepted.size === 0) await environment.restoreDns?.(options.signal)
+    const recoveryFailure = await recoverFromFault(environment, planned, record, options)
+    if (recoveryFailure) return recoveryFailure.problem
   }
 
-  return ended === undefined
-    ? undefined
-    : problemError('load-client-ended', { reason: ended }).problem
+  if (clientExitReason === undefined) return undefined
+  return problemError('load-client-ended', { reason: clientExitReason }).problem
+}
+
+/** Prepares the cluster for the next fault. Returns an error if the drill must stop. */
+const recoverFromFault = async (
+  environment: DrillEnvironment,
+  planned: PlannedFault,
+  record: FaultRecord,
+  options: FaultsOptions,
+): Promise<ProblemError | undefined> => {
+  // A fault without a revert time has not changed anything.
+  if (options.signal.aborted || record.moments.healedMs === undefined) return undefined
+
+  if (planned.control === 'must-hold') {
+    // If checks fail without a fault, the drill itself overloads the cluster. Waiting would only
+    // prolong that.
+    const overload = findRecoveryFailure(environment, planned, record.redundancy.claims, options)
+    if (overload) return overload
+  }
+
+  const isReverted = record.undoProof.proven && (record.redundancy.back || options.force)
+  if (!isReverted) {
+    const failure = await repair(environment, planned, options)
+    if (failure) return failure
+  }
+
+  if (options.accepted.size === 0) await environment.restoreDns?.(options.signal)
+  return undefined
 }
 
 /**
- * An application that has not recovered ends the drill, because the next fault could take its last
- * replica. Empty after an abort.
+ * Waits until the probed applications are ready. An application that has not recovered stops the
+ * drill, because the next fault could take down its last replica. Returns none after an abort.
  */
-const readyApplications = async (
+const waitForReadyApplications = async (
   { measurement }: Recording,
-  after: PlannedFault | undefined,
+  lastFault: PlannedFault | undefined,
   { signal }: DrillOptions,
 ): Promise<ApplicationFacts[] | ProblemError> => {
   try {
-    const when = after ? `after "${after.title}"` : 'before the first fault'
-    return (await measurement.applications?.requireReady(when, repairedWithinMs, signal)) ?? []
+    const occasion = lastFault ? `after "${lastFault.title}"` : 'before the first fault'
+    return (await measurement.applications?.requireReady(occasion, repairedWithinMs, signal)) ?? []
   } catch (error) {
     if (signal.aborted) return []
     if (error instanceof ProblemError) return error
@@ -117,17 +134,13 @@ const readyApplications = async (
   }
 }
 
+/** Chooses the victims of one fault, runs it, and emits its progress and verdict. */
 const drillFault = async (
   environment: DrillEnvironment,
   recording: Recording,
   spec: FaultSpec,
   planned: PlannedFault,
-  {
-    id,
-    of,
-    random,
-    applications,
-  }: { id: string; of: number; random: () => number; applications: ApplicationFacts[] },
+  { id, total, random, applications }: FaultInput,
   { directory, emit, signal, baselineMs = defaultBaselineMs, accepted }: FaultsOptions,
 ): Promise<FaultRecord> => {
   const startedMs = monotonicMs()
@@ -146,7 +159,7 @@ const drillFault = async (
   emit({
     type: 'drill.fault.started',
     n,
-    of,
+    of: total,
     fault: planned.id,
     title,
     role,
@@ -157,10 +170,10 @@ const drillFault = async (
   const recorder = await recordFault(directory, n, planned.id)
   Object.assign(recording, { recorder, acknowledged: 0 })
 
-  const one = new FaultRun(environment, measurement, spec, planned, machines, recorder, {
+  const faultRun = new FaultRun(environment, measurement, spec, planned, machines, recorder, {
     applications,
     baselineMs,
-    excused: excusedOf(environment, { accepted }),
+    toleratedChecks: getToleratedChecks(environment, { accepted }),
     signal,
     random,
     onPhase: (phase) => emit({ type: 'drill.fault.phase', n, fault: planned.id, phase }),
@@ -169,107 +182,115 @@ const drillFault = async (
 
   let record: FaultRecord
   try {
-    record =
-      spec.victim !== 'nothing' && machines.length === 0
-        ? await one.skip(`it could not be seen who is ${role}`)
-        : await one.run(id, String(n).padStart(3, '0'))
+    const hasNoVictim = spec.victim !== 'nothing' && machines.length === 0
+    if (hasNoVictim) {
+      record = await faultRun.skip(`could not determine which machine has the role "${role}"`)
+    } else {
+      record = await faultRun.run(id, String(n).padStart(3, '0'))
+    }
   } finally {
     delete recording.recorder
     await recorder.close()
     measurement.forget(monotonicMs() - 1000)
   }
 
-  const evaluated = await evaluateRecorded(recorder)
-  if (evaluated) emit(doneEvent(evaluated, planned, of, monotonicMs() - startedMs))
+  const report = await evaluateRecorded(recorder)
+  if (report) emit(buildDoneEvent(report, planned, total, monotonicMs() - startedMs))
   return record
 }
 
-const doneEvent = (
-  evaluated: FaultReport,
+const buildDoneEvent = (
+  report: FaultReport,
   { n }: PlannedFault,
-  of: number,
-  ms: number,
+  total: number,
+  durationMs: number,
 ): Parameters<Emit>[0] => {
-  const probe = headlineOf(evaluated)
+  const probe = headlineOf(report)
+  const applications = report.applications?.map(({ url, verdict, says }) => ({
+    url,
+    verdict,
+    says,
+  }))
+
   return {
     type: 'drill.fault.done',
     n,
-    of,
-    fault: evaluated.id,
-    title: evaluated.title,
-    victims: evaluated.victim.machines,
-    verdict: evaluated.verdict,
-    probe: probe?.probe ?? evaluated.predicted.probe,
+    of: total,
+    fault: report.id,
+    title: report.title,
+    victims: report.victim.machines,
+    verdict: report.verdict,
+    probe: probe?.probe ?? report.predicted.probe,
     spanMs: probe?.spanMs ?? 0,
     longestMs: probe?.longestMs ?? 0,
-    predictedMs: evaluated.predicted.worstMs,
-    redundancyMs: evaluated.redundancy.tookMs ?? null,
-    safety: evaluated.safety.verdict,
-    reasons: evaluated.reasons.map((reason) => reason.says),
-    ...(evaluated.applications
-      ? {
-          applications: evaluated.applications.map(({ url, verdict, says }) => ({
-            url,
-            verdict,
-            says,
-          })),
-        }
-      : {}),
-    ms,
+    predictedMs: report.predicted.worstMs,
+    redundancyMs: report.redundancy.tookMs ?? null,
+    safety: report.safety.verdict,
+    reasons: report.reasons.map((reason) => reason.says),
+    ...(applications ? { applications } : {}),
+    ms: durationMs,
   }
 }
 
-/**
- * Reverts everything that may remain of the fault. If the cluster does not recover, the drill ends.
- */
+/** Reverts whatever remains of the fault. Returns an error if the cluster does not recover. */
 const repair = async (
   environment: DrillEnvironment,
   planned: PlannedFault,
   options: FaultsOptions,
 ): Promise<ProblemError | undefined> => {
-  const before = await revertOpen(environment, planned.id, options.emit)
-  const failure = await requireRecovered(environment, planned, options)
-  if (failure || before.failed.length === 0 || options.signal.aborted) return failure
+  const firstAttempt = await revertOpen(environment, planned.id, options.emit)
+  const failure = await waitForRecovery(environment, planned, options)
+  if (failure || firstAttempt.failed.length === 0 || options.signal.aborted) return failure
 
-  // A machine may respond only now.
+  // Try again: a machine that was unreachable may be back by now.
   const { failed } = await revertOpen(environment, planned.id, options.emit)
-  const [first] = failed
-  return first === undefined ? undefined : recoveryError(environment, planned, failed.length, first)
+  const [firstFailure] = failed
+  if (firstFailure === undefined) return undefined
+
+  return buildRecoveryError(environment, planned, failed.length, firstFailure)
 }
 
-/** Waits until all checks pass, except those that did not hold before the drill. */
-const requireRecovered = async (
+/** Waits until all checks pass, except those that already failed before the drill. */
+const waitForRecovery = async (
   environment: DrillEnvironment,
-  after: PlannedFault,
+  lastFault: PlannedFault,
   options: FaultsOptions,
 ): Promise<ProblemError | undefined> => {
   // Throws only after an abort.
-  const waited = await environment
-    .waitForChecks(repairedWithinMs, options.signal, excusedOf(environment, options))
+  const outcome = await environment
+    .waitForChecks(repairedWithinMs, options.signal, getToleratedChecks(environment, options))
     .catch(fallBackTo(undefined))
-  return failureOf(environment, after, waited?.results ?? [], options)
+  return findRecoveryFailure(environment, lastFault, outcome?.results ?? [], options)
 }
 
-/** Undefined if all checks pass that held before the drill. */
-const failureOf = (
+/** Returns an error if a check that passed before the drill no longer passes. */
+const findRecoveryFailure = (
   environment: DrillEnvironment,
-  after: PlannedFault,
+  lastFault: PlannedFault,
   checks: Redundancy['claims'],
   { accepted }: FaultsOptions,
 ): ProblemError | undefined => {
-  const open = checks.filter((check) => check.verdict !== 'True' && !accepted.has(check.id))
-  const [first] = open
-  return (
-    first && recoveryError(environment, after, open.length, `${first.claim} (${first.evidence})`)
+  const failing = checks.filter((check) => check.verdict !== 'True' && !accepted.has(check.id))
+  const [firstFailure] = failing
+  if (!firstFailure) return undefined
+
+  return buildRecoveryError(
+    environment,
+    lastFault,
+    failing.length,
+    `${firstFailure.claim} (${firstFailure.evidence})`,
   )
 }
 
-const recoveryError = (
+const buildRecoveryError = (
   { cluster }: DrillEnvironment,
   { title, control }: PlannedFault,
-  open: number,
-  first: string,
-): ProblemError =>
-  control === 'must-hold'
-    ? problemError('drill-overloads-cluster', { cluster: cluster.name, open, first })
-    : problemError('drill-redundancy-lost', { fault: title, cluster: cluster.name, open, first })
+  failureCount: number,
+  firstFailure: string,
+): ProblemError => {
+  const details = { cluster: cluster.name, open: failureCount, first: firstFailure }
+
+  return control === 'must-hold'
+    ? problemError('drill-overloads-cluster', details)
+    : problemError('drill-redundancy-lost', { fault: title, ...details })
+}

@@ -16,21 +16,21 @@ import { type EvaluatedRun, evaluateRun } from './judge-run.js'
 import { type DrillPlan, type DrillSelection, planDrill } from './plan-drill.js'
 import { responseWithinMs } from './probes/application/applications.js'
 import { reportSamples } from './probes/report-samples.js'
-import { aboutOf, type DrillHead } from './record.js'
+import { aboutOf, type DrillHead, type PlannedFault } from './record.js'
 import { startRecording } from './recording.js'
 import type { DrillReport } from './report/drill-report.js'
 import { leftOutLines } from './report/left-out.js'
 
 export interface DrillOptions {
-  /** Directory of the records. */
+  /** The directory that the drill records to. */
   directory: string
-  /** Version of quorate. */
+  /** The quorate version. */
   quorate: string
   select: DrillSelection
   seed: number
   /** The command that runs all faults of this cluster, for the report. */
   command?: string
-  /** Start even if checks do not hold. */
+  /** Start even if checks fail. */
   force?: boolean
   /** Time to measure before each fault; default 2,000. */
   baselineMs?: number
@@ -49,32 +49,33 @@ export interface DrillResult extends EvaluatedRun {
   problem?: Problem
 }
 
-/**
- * Time for checks to become true before a drill. Longer if faults of an earlier drill were
- * reverted.
- */
-const healthyWithinMs = 15_000
+/** How long the checks may take to pass before a drill, if no leftover fault had to be reverted. */
+const healthyTimeoutMs = 15_000
 
-const headOf = (
+/** Ids of the faults that a full drill of this cluster would run, but this one does not. */
+const listUntriedFaults = (
+  { cluster, computer, predict, kernels }: DrillEnvironment,
+  plannedFaults: readonly PlannedFault[],
+  hostsState: HostsNow,
+): string[] => {
+  const isPlanned = ({ id, zone }: PlannedFault): boolean =>
+    plannedFaults.some((fault) => fault.id === id && fault.zone === zone)
+
+  const fullPlan = planDrill(cluster, computer.lab, {}, predict, kernels, hostsState)
+  const untriedSteps = fullPlan.steps.filter((step) => !isPlanned(step.planned))
+  return [...new Set(untriedSteps.map((step) => step.planned.id))]
+}
+
+/** Builds the initial content of run.json. */
+const buildHead = (
   environment: DrillEnvironment,
   plan: DrillPlan,
-  now: HostsNow,
+  hostsState: HostsNow,
   { quorate, seed, command }: DrillOptions,
 ): DrillHead => {
   const { cluster, computer, timing } = environment
   const planned = plan.steps.map((step) => step.planned)
-  const all = planDrill(
-    cluster,
-    computer.lab,
-    {},
-    environment.predict,
-    environment.kernels,
-    now,
-  ).steps.map((step) => step.planned)
-
-  const others = all.filter(
-    ({ id, zone }) => !planned.some((one) => one.id === id && one.zone === zone),
-  )
+  const untriedFaults = listUntriedFaults(environment, planned, hostsState)
 
   return {
     v: 1,
@@ -92,11 +93,26 @@ const headOf = (
     planned,
     leftOut: plan.leftOut,
     untried: {
-      faults: [...new Set(others.map(({ id }) => id))],
+      faults: untriedFaults,
       command: command ?? `quorate drill ${cluster.name}`,
     },
     components: componentsOf(cluster),
   }
+}
+
+/** Warns about the faults that were left out only after the machines had been inspected. */
+const warnAboutLeftOutFaults = (plan: DrillPlan, initialPlan: DrillPlan, emit: Emit): void => {
+  const knownIds = new Set(initialPlan.leftOut.map(({ id }) => id))
+  const newlyLeftOut = plan.leftOut.filter(({ id }) => !knownIds.has(id))
+
+  for (const line of leftOutLines(newlyLeftOut)) {
+    emit({ type: 'note', level: 'warning', text: `left out: ${line}` })
+  }
+}
+
+const getFinalState = (problem: Problem | undefined, signal: AbortSignal): DrillHead['state'] => {
+  if (problem) return 'failed'
+  return signal.aborted ? 'interrupted' : 'done'
 }
 
 /**
@@ -111,29 +127,20 @@ export const runDrill = async (
   options: DrillOptions,
 ): Promise<DrillResult> => {
   const { directory, emit, signal } = options
-  const { cluster } = environment
+  const { cluster, predict } = environment
   const { lab } = environment.computer
-  const announced = planDrill(cluster, lab, options.select, environment.predict)
+
+  // Planning first rejects an invalid selection before the cluster is touched.
+  const initialPlan = planDrill(cluster, lab, options.select, predict)
+
   const startedMs = monotonicMs()
-  const failing = await makeReady(environment, options)
-  const accepted = new Set(failing.map(({ id }) => id))
-  const now = { ...(await environment.hostsNow?.()), failing }
+  const failingChecks = await prepareCluster(environment, options)
+  const accepted = new Set(failingChecks.map(({ id }) => id))
+  const hostsState = { ...(await environment.hostsNow?.()), failing: failingChecks }
 
-  const plan = planDrill(
-    cluster,
-    lab,
-    options.select,
-    environment.predict,
-    environment.kernels,
-    now,
-  )
-
+  const plan = planDrill(cluster, lab, options.select, predict, environment.kernels, hostsState)
   emit({ type: 'steps.planned', steps: plan.steps.length })
-  for (const text of leftOutLines(
-    plan.leftOut.filter(({ id }) => !announced.leftOut.some((known) => known.id === id)),
-  )) {
-    emit({ type: 'note', level: 'warning', text: `left out: ${text}` })
-  }
+  warnAboutLeftOutFaults(plan, initialPlan, emit)
 
   const recording = await startRecording(environment, emit, signal)
   let head: DrillHead
@@ -142,16 +149,16 @@ export const runDrill = async (
 
   try {
     const { load, applications } = recording.measurement
-    const probed = await applications?.requireReady(
+    const readyApplications = await applications?.requireReady(
       'before the first fault',
       responseWithinMs,
       signal,
     )
 
     head = {
-      ...headOf(environment, plan, now, options),
+      ...buildHead(environment, plan, hostsState, options),
       load,
-      ...(probed ? { applications: probed } : {}),
+      ...(readyApplications ? { applications: readyApplications } : {}),
     }
 
     await createRun(directory, head)
@@ -161,43 +168,43 @@ export const runDrill = async (
     await recording.measurement.stop()
   }
 
-  const claims = signal.aborted ? undefined : await environment.check().catch(fallBackTo(undefined))
-  const ended: DrillHead = {
+  const finalChecks = signal.aborted
+    ? undefined
+    : await environment.check().catch(fallBackTo(undefined))
+  const finalHead: DrillHead = {
     ...head,
-    state: problem ? 'failed' : signal.aborted ? 'interrupted' : 'done',
+    state: getFinalState(problem, signal),
     ...(problem ? { ended: describe(problem).message } : {}),
     tookMs: monotonicMs() - startedMs,
-    ...(claims ? { claims } : {}),
+    ...(finalChecks ? { claims: finalChecks } : {}),
   }
+  await createRun(directory, finalHead)
 
-  await createRun(directory, ended)
-  const against = options.against ? { against: options.against } : {}
-  const evaluated = await evaluateRun(directory, { now: (options.now ?? Date.now)(), ...against })
-  return { ...evaluated, directory, ...(problem ? { problem } : {}) }
+  const { now = Date.now, against } = options
+  const evaluation = await evaluateRun(directory, { now: now(), ...(against ? { against } : {}) })
+  return { ...evaluation, directory, ...(problem ? { problem } : {}) }
 }
 
 /**
- * Reverts and reports faults that an earlier drill left open, then checks every check. Returns the
- * checks that do not hold and that `force` accepted.
+ * Reverts and reports faults that an earlier drill left open, then runs all checks. Returns the
+ * failing checks that `force` accepted.
  */
-const makeReady = async (
+const prepareCluster = async (
   environment: DrillEnvironment,
   { emit, force = false, signal }: DrillOptions,
 ): Promise<CheckResult[]> => {
-  const { found } = await revertOpen(environment, 'an earlier drill', emit)
-  const { results } = await environment.waitForChecks(
-    found > 0 ? repairedWithinMs : healthyWithinMs,
-    signal,
-  )
-  const open = requireHealthy(results, environment.cluster.name, force)
+  const leftovers = await revertOpen(environment, 'an earlier drill', emit)
+  const timeoutMs = leftovers.found > 0 ? repairedWithinMs : healthyTimeoutMs
+  const { results } = await environment.waitForChecks(timeoutMs, signal)
+  const failingChecks = requireHealthy(results, environment.cluster.name, force)
 
-  for (const one of open) {
+  for (const check of failingChecks) {
     emit({
       type: 'note',
       level: 'warning',
-      text: `drill started although this check fails: ${one.claim} (${one.evidence})`,
+      text: `drill started although this check fails: ${check.claim} (${check.evidence})`,
     })
   }
 
-  return open
+  return failingChecks
 }

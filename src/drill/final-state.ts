@@ -6,7 +6,7 @@ import type { KubernetesClient } from '../client/kubernetes.js'
 import type { FinalState } from './history/types.js'
 import { listPath, type Seen } from './probes/clients/objects.js'
 
-/** A server or member with a complete copy of the data. */
+/** An API server or etcd member from which the drill reads back its test data after a fault. */
 export interface FinalSource {
   name: string
   read(): Promise<FinalState>
@@ -15,8 +15,8 @@ export interface FinalSource {
 const everyMs = 300
 
 /**
- * Reads everything under a prefix from an API server. A list request without a version is a quorum
- * read, so the result is up to date.
+ * Reads everything under a prefix from an API server. A list request without a resourceVersion is a
+ * quorum read, so the result is up to date.
  */
 export const apiServerSource = (
   machine: string,
@@ -80,31 +80,39 @@ export const memberSource = (
 })
 
 /**
- * Reads the final data from every source. Each source is queried until it responds and has reached
- * the highest revision of all, because a member that just recovered may still be catching up. At
- * the deadline, the last response counts. Sources without any response are in `missing`.
+ * Reads the final data from every source. Each source is polled until it has reached the revision
+ * `atLeast`, because a member that just recovered may still be catching up. At the deadline, the
+ * last response counts. Sources that never responded are listed in `missing`.
  */
 export const readFinals = async (
   sources: readonly FinalSource[],
-  { untilMs, atLeast, signal }: { untilMs: number; atLeast: number; signal: AbortSignal },
+  {
+    untilMs,
+    atLeast: minRevision,
+    signal,
+  }: { untilMs: number; atLeast: number; signal: AbortSignal },
 ): Promise<{ finals: FinalState[]; missing: string[] }> => {
-  const query = async (one: FinalSource): Promise<FinalState | undefined> => {
-    let last: FinalState | undefined
+  const readWhenCaughtUp = async (source: FinalSource): Promise<FinalState | undefined> => {
+    let lastState: FinalState | undefined
 
-    const read = async (): Promise<FinalState | undefined> => {
-      last = (await one.read().catch(fallBackTo(undefined))) ?? last
-      return last && last.revision >= atLeast ? last : undefined
+    const poll = async (): Promise<FinalState | undefined> => {
+      lastState = (await source.read().catch(fallBackTo(undefined))) ?? lastState
+      return lastState && lastState.revision >= minRevision ? lastState : undefined
     }
 
-    return until({ everyMs, withinMs: untilMs - monotonicMs(), signal }, read, () => last).catch(
-      (error: unknown) => {
-        discardError(error)
-        return last
-      },
-    )
+    try {
+      return await until(
+        { everyMs, withinMs: untilMs - monotonicMs(), signal },
+        poll,
+        () => lastState,
+      )
+    } catch (error) {
+      discardError(error)
+      return lastState
+    }
   }
 
-  const responses = await Promise.all(sources.map(query))
+  const responses = await Promise.all(sources.map(readWhenCaughtUp))
   return {
     finals: responses.filter((response) => response !== undefined),
     missing: sources.filter((_, i) => responses[i] === undefined).map((source) => source.name),

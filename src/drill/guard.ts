@@ -4,16 +4,16 @@ import { problemError } from '../model/problem.js'
 import type { DrillEnvironment } from './environment.js'
 
 /**
- * A drill on real hosts affects their users, so it requires the typed name of the cluster. Labs
+ * A drill on real hosts affects their users, so the user must type the cluster name. Labs
  * need no confirmation. Throws drill-not-confirmed.
  */
 export const requireConfirmation = (
-  lab: boolean,
+  isLab: boolean,
   cluster: string,
-  confirmed: string | undefined,
+  confirmation: string | undefined,
 ): void => {
-  if (!lab && confirmed !== cluster) {
-    throw problemError('drill-not-confirmed', { cluster, given: confirmed ?? 'nothing' })
+  if (!isLab && confirmation !== cluster) {
+    throw problemError('drill-not-confirmed', { cluster, given: confirmation ?? 'nothing' })
   }
 }
 
@@ -26,37 +26,40 @@ export const revertOpen = async (
   leftBy: string,
   emit: Emit,
 ): Promise<{ found: number; failed: string[] }> => {
-  const found = await environment.undoOpenFaults()
-  for (const { what, ok } of found) {
+  const results = await environment.undoOpenFaults()
+  for (const { what: description, ok } of results) {
     emit({
       type: 'note',
       level: 'warning',
-      text: ok ? `left by ${leftBy}, reverted: ${what}` : `faults may be left on ${what}`,
+      text: ok
+        ? `left by ${leftBy}, reverted: ${description}`
+        : `faults may be left on ${description}`,
     })
   }
 
-  return { found: found.length, failed: found.flatMap((one) => (one.ok ? [] : [one.what])) }
+  const failures = results.filter((result) => !result.ok)
+  return { found: results.length, failed: failures.map((failure) => failure.what) }
 }
 
 /**
- * Results from an unhealthy cluster mean nothing, and further faults could destroy it. Returns the
- * checks that do not hold; only `force` accepts them. Throws drill-cluster-unhealthy.
+ * Throws drill-cluster-unhealthy if a check fails, because results from an unhealthy cluster mean
+ * nothing and further faults could destroy it. With `force`, returns the failing checks instead.
  */
 export const requireHealthy = (
   results: readonly CheckResult[],
   cluster: string,
   force: boolean,
 ): CheckResult[] => {
-  const open = results.filter((result) => result.verdict !== 'True')
-  const first = open[0]
-  if (first && !force) {
+  const failingChecks = results.filter((result) => result.verdict !== 'True')
+  const firstFailure = failingChecks[0]
+  if (firstFailure && !force) {
     throw problemError('drill-cluster-unhealthy', {
       cluster,
-      open: open.length,
+      open: failingChecks.length,
       total: results.length,
-      first: `${first.claim} (${first.evidence})`,
+      first: `${firstFailure.claim} (${firstFailure.evidence})`,
     })
   }
 
-  return open
+  return failingChecks
 }

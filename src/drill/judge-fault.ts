@@ -12,33 +12,18 @@ import {
 } from './probes/timeline.js'
 import { type FaultRecord, notDrilled, readFaultRecord, readSamples } from './record.js'
 import { evaluateApplication } from './report/application-verdict.js'
-import type {
-  FaultReport,
-  FaultTimes,
-  ProbeResult,
-  Reason,
-  Timeline,
-} from './report/drill-report.js'
+import type { FaultReport, FaultTimes, Reason, Timeline } from './report/drill-report.js'
 import { evaluateFault, headlineOf, type Unjudged } from './report/verdict.js'
 
-const phasesOf = ({
-  plannedMs,
-  armedMs,
-  brokenMs,
-  healedMs,
-  toMs,
-}: FaultRecord['moments']): Phases | undefined =>
-  brokenMs === undefined || toMs === undefined
-    ? undefined
-    : { fromMs: armedMs ?? plannedMs, brokenMs, healedMs: healedMs ?? toMs, toMs }
+/** Undefined if the fault was never injected, or if its measurement did not finish. */
+const toPhases = (moments: FaultRecord['moments']): Phases | undefined => {
+  const { plannedMs, armedMs, brokenMs, healedMs, toMs } = moments
+  if (brokenMs === undefined || toMs === undefined) return undefined
 
-const measuredOf = (
-  record: FaultRecord,
-  series: readonly Series[],
-  phases: Phases,
-): ProbeResult[] => measureAll(series, phases, { victims: record.victims, budgets: record.budgets })
+  return { fromMs: armedMs ?? plannedMs, brokenMs, healedMs: healedMs ?? toMs, toMs }
+}
 
-const timelineOfRecord = (
+const buildFaultTimeline = (
   record: FaultRecord,
   series: readonly Series[],
   fromMs: number,
@@ -46,28 +31,30 @@ const timelineOfRecord = (
 ): Timeline => {
   const { owners, mayHold, leaders, moments, redundancy } = record
   const lanes = [
-    ...series.map((one) => probeLane(one, fromMs, toMs)),
+    ...series.map((probeSeries) => probeLane(probeSeries, fromMs, toMs)),
     ...(mayHold.length > 0 ? ownerLanes(owners, mayHold, fromMs, toMs) : []),
     ...leaders.map(({ name, intervals }) =>
       intervalLane('leader', name, intervals, 'holder', fromMs, toMs),
     ),
   ]
 
-  const lost = moments.effectiveMs ?? moments.brokenMs
-  if (lost !== undefined) {
-    const missing = {
-      fromMs: lost,
+  const redundancyLostMs = moments.effectiveMs ?? moments.brokenMs
+  if (redundancyLostMs !== undefined) {
+    const degradedInterval = {
+      fromMs: redundancyLostMs,
       toMs: moments.redundancyBackMs ?? toMs,
       label: redundancy.back ? 'redundancy' : 'not back',
     }
 
-    lanes.push(intervalLane('redundancy', 'redundancy', [missing], 'missing', fromMs, toMs))
+    lanes.push(
+      intervalLane('redundancy', 'redundancy', [degradedInterval], 'missing', fromMs, toMs),
+    )
   }
 
   return timelineOf(fromMs, toMs, lanes)
 }
 
-const timesOf = ({ moments, effectProof }: FaultRecord): FaultTimes => {
+const getFaultTimes = ({ moments, effectProof }: FaultRecord): FaultTimes => {
   const { plannedMs, armedMs, brokenMs, healedMs, redundancyBackMs } = moments
   // If the fault had no visible effect, everything is evaluated from the time of the injection.
   const effectiveMs = moments.effectiveMs ?? (effectProof.proven ? undefined : brokenMs)
@@ -80,7 +67,7 @@ const timesOf = ({ moments, effectProof }: FaultRecord): FaultTimes => {
   }
 }
 
-const stoppedReason = (record: FaultRecord): Reason | undefined => {
+const getStopReason = (record: FaultRecord): Reason | undefined => {
   if (record.state === 'open') {
     return {
       kind: 'not-run',
@@ -104,25 +91,31 @@ export const evaluateRecorded = async ({
   const record = await readFaultRecord(directory)
   if (!record) return undefined
 
-  const [{ history }, all] = await Promise.all([readHistory(directory), readSamples(directory)])
-  const series = all.filter(({ application }) => !application)
+  const [{ history }, allSeries] = await Promise.all([
+    readHistory(directory),
+    readSamples(directory),
+  ])
+  const series = allSeries.filter(({ application }) => !application)
   const safety = evaluateHistory(history)
-  const phases = phasesOf(record.moments)
-  const { planned, moments } = record
-  const toMs = Math.max(phases?.toMs ?? moments.plannedMs, moments.redundancyBackMs ?? 0)
-  const fromMs = phases?.fromMs ?? moments.plannedMs
-  const held = holdersOf(record)
-  const measured = phases ? measuredOf(record, series, phases) : []
 
-  const hasOutage = (headlineOf({ predicted: planned.predicted, measured })?.failed ?? 0) > 0
-  const unjudged: Omit<FaultReport, 'verdict' | 'reasons'> = {
+  const { planned, moments, victims, budgets } = record
+  const phases = toPhases(moments)
+  const fromMs = phases?.fromMs ?? moments.plannedMs
+  const toMs = Math.max(phases?.toMs ?? moments.plannedMs, moments.redundancyBackMs ?? 0)
+
+  const virtualIp = holdersOf(record)
+  const measured = phases ? measureAll(series, phases, { victims, budgets }) : []
+  const mainProbe = headlineOf({ predicted: planned.predicted, measured })
+  const hasOutage = (mainProbe?.failed ?? 0) > 0
+
+  const draft: Omit<FaultReport, 'verdict' | 'reasons'> = {
     ...notDrilled(planned, 'not reached'),
-    victim: { role: planned.role, machines: record.victims },
+    victim: { role: planned.role, machines: victims },
     domains: record.domains,
     ...(record.apiExpected ? { apiExpected: record.apiExpected } : {}),
     measured,
     ...(hasOutage && planned.findings ? { explainedBy: planned.findings } : {}),
-    times: timesOf(record),
+    times: getFaultTimes(record),
     effectProof: record.effectProof,
     undoProof: record.undoProof,
     safety: {
@@ -130,82 +123,73 @@ export const evaluateRecorded = async ({
       properties: safety.properties,
       acknowledgedWrites: safety.counts.acknowledgedWrites,
     },
-    ...(held ? { virtualIp: held } : {}),
+    ...(virtualIp ? { virtualIp } : {}),
     redundancy: record.redundancy,
-    timeline: timelineOfRecord(record, series, fromMs, toMs),
+    timeline: buildFaultTimeline(record, series, fromMs, toMs),
   }
 
-  return withOwnReasons(
-    record,
-    phases ? withApplications(unjudged, record, all, phases) : unjudged,
-    evaluateFault(unjudged),
-  )
+  const fullDraft = phases ? withApplications(draft, record, allSeries, phases) : draft
+  return withFinalVerdict(record, fullDraft, evaluateFault(draft))
 }
 
-/** Adds the verdict and the lane of each probed application. */
+/** Adds the verdict and the timeline lane of each probed application. */
 const withApplications = (
   fault: Unjudged,
   { applications, victims }: FaultRecord,
-  all: readonly Series[],
+  allSeries: readonly Series[],
   phases: Phases,
 ): Unjudged => {
   if (!applications) return fault
 
   const { timeline } = fault
-  const evaluated = applications.facts.map((facts) => {
-    const own = all.filter(({ probe, application }) => application && probe === facts.url)
-    const worst = worstSeries(own, phases, victims)
-    return {
-      worst,
-      result: evaluateApplication(
-        facts,
-        fault,
-        worst ? measure(worst, phases) : [],
-        applications.limitMs,
-      ),
-    }
+  const evaluations = applications.facts.map((facts) => {
+    const series = allSeries.filter(({ probe, application }) => application && probe === facts.url)
+    const worst = worstSeries(series, phases, victims)
+    const probeResults = worst ? measure(worst, phases) : []
+    return { worst, result: evaluateApplication(facts, fault, probeResults, applications.limitMs) }
   })
 
-  const lanes = evaluated.flatMap(({ worst }) =>
-    worst ? [applicationLane(worst, timeline.fromMs, timeline.toMs)] : [],
-  )
+  const lanes = evaluations
+    .map(({ worst }) => worst)
+    .filter((series) => series !== undefined)
+    .map((series) => applicationLane(series, timeline.fromMs, timeline.toMs))
 
   return {
     ...fault,
-    applications: evaluated.map(({ result }) => result),
+    applications: evaluations.map(({ result }) => result),
     timeline: { ...timeline, lanes: [...lanes, ...timeline.lanes] },
   }
 }
 
 /**
- * Reasons that only the record contains: the fault ended early, or the checks could not be
- * observed.
+ * Adds the verdict, overriding it for two reasons that only the record shows: the fault ended
+ * early, or a check that should have detected the fault did not fail.
  */
-const withOwnReasons = (
+const withFinalVerdict = (
   record: FaultRecord,
-  unjudged: Omit<FaultReport, 'verdict' | 'reasons'>,
-  evaluated: Pick<FaultReport, 'verdict' | 'reasons'>,
+  draft: Omit<FaultReport, 'verdict' | 'reasons'>,
+  evaluation: Pick<FaultReport, 'verdict' | 'reasons'>,
 ): FaultReport => {
-  const stopped = stoppedReason(record)
-  if (stopped) {
+  const stopReason = getStopReason(record)
+  if (stopReason) {
     // If the fault ended early, missing results mean nothing, but violated invariants still count.
-    const broken = evaluated.reasons.filter((reason) => reason.kind === 'safety-violated')
+    const violations = evaluation.reasons.filter((reason) => reason.kind === 'safety-violated')
     return {
-      ...unjudged,
-      verdict: broken.length > 0 ? 'fail' : 'not-evaluated',
-      reasons: [stopped, ...broken],
+      ...draft,
+      verdict: violations.length > 0 ? 'fail' : 'not-evaluated',
+      reasons: [stopReason, ...violations],
     }
   }
 
-  const { claimSeen } = record
-  if (!claimSeen || claimSeen.seen || !record.effectProof.proven) {
-    return { ...unjudged, ...evaluated }
+  const { claimSeen: expectedFailure } = record
+  if (!expectedFailure || expectedFailure.seen || !record.effectProof.proven) {
+    return { ...draft, ...evaluation }
   }
 
-  const blind: Reason = {
+  const undetectedReason: Reason = {
     kind: 'claim-not-seen',
-    says: `the check ${claimSeen.id} did not fail during the fault, so it does not detect this fault`,
+    says: `the check ${expectedFailure.id} did not fail during the fault, so it does not detect this fault`,
   }
 
-  return { ...unjudged, verdict: 'fail', reasons: [...evaluated.reasons, blind] }
+  return { ...draft, verdict: 'fail', reasons: [...evaluation.reasons, undetectedReason] }
 }

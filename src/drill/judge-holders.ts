@@ -3,21 +3,24 @@ import { ownership } from './probes/timeline.js'
 import type { FaultRecord } from './record.js'
 import type { VirtualIpResult } from './report/virtual-ip.js'
 
-/** Joins the intervals of each machine that overlap, so that no machine counts twice. */
-const joined = (intervals: readonly Interval[]): Interval[] => {
-  const all: Interval[] = []
+/** Merges each machine's overlapping intervals, so that no machine counts twice. */
+const mergeOverlaps = (intervals: readonly Interval[]): Interval[] => {
+  const mergedIntervals: Interval[] = []
   for (const interval of intervals.toSorted((a, b) => a.fromMs - b.fromMs)) {
-    const last = all.findLast(({ label }) => label === interval.label)
-    if (last && interval.fromMs <= last.toMs) last.toMs = Math.max(last.toMs, interval.toMs)
-    else all.push({ ...interval })
+    const previous = mergedIntervals.findLast(({ label }) => label === interval.label)
+    if (previous && interval.fromMs <= previous.toMs) {
+      previous.toMs = Math.max(previous.toMs, interval.toMs)
+    } else {
+      mergedIntervals.push({ ...interval })
+    }
   }
 
-  return all
+  return mergedIntervals
 }
 
 /**
- * What the samples of the machines say about the holders of the virtual IP. Undefined without one,
- * or without a fault.
+ * Evaluates which machines held the virtual IP during a fault, and for how long two held it at
+ * once. Undefined if the cluster has no virtual IP or the fault was not injected.
  */
 export const holdersOf = (
   record: Pick<
@@ -36,20 +39,23 @@ export const holdersOf = (
   const { brokenMs, healedMs, toMs, redundancyBackMs = 0 } = record.moments
   if (mayHold.length === 0 || brokenMs === undefined || toMs === undefined) return undefined
 
-  // The parts of a partition meet again after the revert, which may take longer than clients need
+  // The sides of a partition reconnect after the revert, which may take longer than clients need
   // to recover.
   const endMs = oneHolder || thawSeen ? Math.max(toMs, redundancyBackMs) : toMs
-  const held = ownership(owners, brokenMs, endMs)
-  const possibleMs = (unseen: readonly Interval[]): number =>
-    ownership(joined([...owners, ...unseen]), brokenMs, endMs).splitMs
+  const ownershipSummary = ownership(owners, brokenMs, endMs)
+  const getPossibleSplitMs = (samplingGaps: readonly Interval[]): number =>
+    ownership(mergeOverlaps([...owners, ...samplingGaps]), brokenMs, endMs).splitMs
 
-  const holders = joined(owners).filter((one) => one.toMs > brokenMs && one.fromMs < endMs)
+  const holders = mergeOverlaps(owners).filter(
+    (interval) => interval.toMs > brokenMs && interval.fromMs < endMs,
+  )
+
   return {
-    ...held,
+    ...ownershipSummary,
     ...(record.holderStays ? { needlessMoves: Math.max(0, holders.length - 1) } : {}),
     ...(splitExpected ? { splitExpected } : {}),
     ...(splitLimitMs !== undefined ? { splitLimitMs } : {}),
-    ...(oneHolder ? { possibleSplitMs: possibleMs(oneHolder.unseen) } : {}),
+    ...(oneHolder ? { possibleSplitMs: getPossibleSplitMs(oneHolder.unseen) } : {}),
     ...(thawSeen && healedMs !== undefined
       ? { afterThawMs: ownership(owners, healedMs, endMs).splitMs }
       : {}),

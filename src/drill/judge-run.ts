@@ -26,33 +26,60 @@ export interface EvaluateRunOptions {
   onFault?: (report: FaultReport) => void
 }
 
-const unrecorded = (planned: PlannedFault, why: string): FaultReport => {
-  const unjudged = notDrilled(planned, why)
+const buildNotRunReport = (planned: PlannedFault, reason: string): FaultReport => {
+  const draft = notDrilled(planned, reason)
   return {
-    ...unjudged,
-    ...evaluateFault(unjudged),
+    ...draft,
+    ...evaluateFault(draft),
     verdict: 'not-evaluated',
-    reasons: [{ kind: 'not-run', says: why }],
+    reasons: [{ kind: 'not-run', says: reason }],
   }
 }
 
-const whyMissing = (head: DrillHead): string => {
+const explainMissingRecord = (head: DrillHead): string => {
   if (head.state === 'interrupted') return 'the drill was interrupted before it'
   if (head.state === 'failed') return 'the drill ended before it'
   return 'the drill ended before this fault, for an unknown reason'
 }
 
-const notesOf = (head: DrillHead, missing: number): string[] => {
+const buildNotes = (head: DrillHead, incompleteCount: number): string[] => {
   const notes: string[] = []
   if (head.state === 'open') {
-    notes.push('the run is incomplete: the drill that recorded it was killed, or is still at work')
+    notes.push('the run is incomplete: the drill that recorded it was killed, or is still running')
   }
   if (head.state === 'interrupted') notes.push('the run is incomplete: it was interrupted')
-  if (missing > 0) {
-    notes.push(`${missing} of ${head.planned.length} planned faults were not drilled to their end`)
+  if (incompleteCount > 0) {
+    notes.push(
+      `${incompleteCount} of ${head.planned.length} planned faults were not drilled to their end`,
+    )
   }
 
   return notes
+}
+
+/** Evaluates every planned fault, and merges the repetitions of a fault into one report. */
+const evaluatePlannedFaults = async (
+  head: DrillHead,
+  records: readonly RecordedFault[],
+  options: EvaluateRunOptions,
+): Promise<{ faults: FaultReport[]; incompleteCount: number }> => {
+  const recordsByNumber = new Map(records.map((record) => [record.n, record]))
+  const repetitionsByFault = new Map<string, FaultReport[]>()
+  let incompleteCount = 0
+
+  for (const planned of head.planned) {
+    const record = recordsByNumber.get(planned.n)
+    const recordedReport = record ? await evaluateRecorded(record) : undefined
+    const report = recordedReport ?? buildNotRunReport(planned, explainMissingRecord(head))
+    if (report.reasons.some((reason) => reason.kind === 'not-run')) incompleteCount++
+    options.onFault?.(report)
+
+    const key = `${planned.id} ${planned.zone ?? planned.machine ?? ''}`
+    const repetitions = repetitionsByFault.get(key) ?? []
+    repetitionsByFault.set(key, [...repetitions, report])
+  }
+
+  return { faults: [...repetitionsByFault.values()].map(mergeRepeats), incompleteCount }
 }
 
 /**
@@ -65,28 +92,13 @@ export const evaluateRun = async (
   directory: string,
   options: EvaluateRunOptions,
 ): Promise<EvaluatedRun> => {
-  const { head: plain, faults: recorded } = await readRun(directory)
-  const head = plain as DrillHead
+  const run = await readRun(directory)
+  const head = run.head as DrillHead
   if (!Array.isArray(head.planned)) {
     throw problemError('no-recorded-run', { directory, reason: 'it records no drill' })
   }
 
-  const byNumber = new Map<number, RecordedFault>(recorded.map((one) => [one.n, one]))
-  const runs = new Map<string, FaultReport[]>()
-  let missing = 0
-
-  for (const planned of head.planned) {
-    const found = byNumber.get(planned.n)
-    const evaluated = found ? await evaluateRecorded(found) : undefined
-    const report = evaluated ?? unrecorded(planned, whyMissing(head))
-    if (report.reasons.some((reason) => reason.kind === 'not-run')) missing++
-    options.onFault?.(report)
-
-    const key = `${planned.id} ${planned.zone ?? planned.machine ?? ''}`
-    runs.set(key, [...(runs.get(key) ?? []), report])
-  }
-
-  const faults = [...runs.values()].map(mergeRepeats)
+  const { faults, incompleteCount } = await evaluatePlannedFaults(head, run.faults, options)
   const report = assembleReport(
     {
       quorate: head.quorate,
@@ -112,7 +124,7 @@ export const evaluateRun = async (
   return {
     report,
     head,
-    complete: head.state === 'done' && missing === 0,
-    notes: notesOf(head, missing),
+    complete: head.state === 'done' && incompleteCount === 0,
+    notes: buildNotes(head, incompleteCount),
   }
 }

@@ -6,19 +6,40 @@ import type { FaultRecord, PlannedFault } from './record.js'
 
 const defaultRedundancyMs = 120_000
 
-/** The record of a fault before it starts. */
+/** The record fields that say what the cluster is expected, or allowed, to do during the fault. */
+const buildExpectations = (
+  { expects, category }: FaultSpec,
+  victims: readonly MachineSpec[],
+): Partial<FaultRecord> => {
+  const affectsBalancer = victims.some(({ roles }) => roles.includes('balancer'))
+  const takesBalancerDown = category === 'machine' && affectsBalancer
+  const fields: Partial<FaultRecord> = {}
+
+  if (expects.holderStays && !takesBalancerDown) fields.holderStays = true
+  if (expects.splitIsTheFault) fields.splitExpected = true
+  if (expects.splitLimitMs !== undefined && affectsBalancer) {
+    fields.splitLimitMs = expects.splitLimitMs
+  }
+
+  if (expects.noHolder) fields.apiExpected = 'unreachable'
+  else if (expects.apiLost) fields.apiExpected = 'lost'
+  else if (expects.slow) fields.apiExpected = 'slow'
+
+  if (expects.oneHolder) fields.oneHolder = { unseen: [] }
+  if (expects.claimSeen) fields.claimSeen = { id: expects.claimSeen, seen: false }
+
+  return fields
+}
+
+/** Creates the initial record of a fault, which `FaultRun` fills in as it proceeds. */
 export const newRecord = (
   environment: DrillEnvironment,
   spec: FaultSpec,
   planned: PlannedFault,
   victims: readonly MachineSpec[],
 ): FaultRecord => {
-  const none = { proven: false, says: 'not reached' }
-  const { splitIsTheFault, splitLimitMs, oneHolder, noHolder, apiLost, slow, claimSeen } =
-    spec.expects
+  const pendingProof = { proven: false, says: 'not reached' }
   const limitMs = spec.expects.redundancyMs ?? defaultRedundancyMs
-  const meetsBalancer = victims.some(({ roles }) => roles.includes('balancer'))
-  const holderStays = spec.expects.holderStays && !(spec.category === 'machine' && meetsBalancer)
 
   return {
     v: 1,
@@ -29,15 +50,9 @@ export const newRecord = (
     domains: spec.lost(victims, environment.cluster),
     budgets: environment.predict(spec).budgets,
     moments: { plannedMs: monotonicMs() },
-    effectProof: none,
-    undoProof: none,
-    ...(holderStays ? { holderStays } : {}),
-    ...(splitIsTheFault ? { splitExpected: true as const } : {}),
-    ...(splitLimitMs !== undefined && meetsBalancer ? { splitLimitMs } : {}),
-    ...(apiLost || slow ? { apiExpected: apiLost ? ('lost' as const) : ('slow' as const) } : {}),
-    ...(noHolder ? { apiExpected: 'unreachable' as const } : {}),
-    ...(oneHolder ? { oneHolder: { unseen: [] } } : {}),
-    ...(claimSeen ? { claimSeen: { id: claimSeen, seen: false } } : {}),
+    effectProof: pendingProof,
+    undoProof: pendingProof,
+    ...buildExpectations(spec, victims),
     redundancy: { back: false, limitMs, claims: [] },
     owners: [],
     mayHold: [...environment.mayHold],

@@ -12,61 +12,139 @@ import type { Prediction } from './report/drill-report.js'
 export interface DrillSelection extends Selection {
   /** How often each fault is drilled; controls once. Default 1. */
   repeat?: number
-  /** Restricts faults of whole zones to this zone. */
+  /** Restricts zone faults to this zone. */
   zone?: string
 }
 
 export interface DrillPlan {
   steps: { spec: FaultSpec; planned: PlannedFault }[]
   leftOut: { id: string; title: string; because: string }[]
-  /**
-   * On hosts: the faults that run only because they were named, each with what speaks against it.
-   */
+  /** On hosts: the faults that run only because they were named, each with its risk. */
   risks: { id: string; because: string }[]
 }
 
-/** kubelet's default delays the restart of a container by up to five minutes. */
-const backOffMs = 360_000
+/** By default, the kubelet delays a container restart by up to five minutes. */
+const restartBackOffMs = 360_000
 /**
  * A request that hangs counts as failed only after two seconds, and a balancer sends only some
  * requests to the victim.
  */
-const beyondSeriousMs = 10_000
+const seriousOutageMarginMs = 10_000
 
 /**
- * Times for a cluster with default settings. An outage without an end is kept long enough to show
- * that it is serious.
+ * Extends a fault's durations for an observed cluster, which may have default settings. If the
+ * predicted outage is unbounded, the fault stays active long enough to show that it is serious.
  */
-const withPatience = (spec: FaultSpec, { worstMs, seriousMs = 0 }: Prediction): FaultSpec => {
+const withObservedTimeouts = (
+  spec: FaultSpec,
+  { worstMs, seriousMs = 0 }: Prediction,
+): FaultSpec => {
   if (spec.control === 'must-hold') return spec
 
-  const holdMs =
-    worstMs === null && !spec.control
-      ? Math.max(spec.holdMs, seriousMs + beyondSeriousMs)
-      : spec.holdMs
+  const isUnbounded = worstMs === null && !spec.control
+  const holdMs = isUnbounded
+    ? Math.max(spec.holdMs, seriousMs + seriousOutageMarginMs)
+    : spec.holdMs
 
-  return { ...spec, holdMs, expects: { ...spec.expects, redundancyMs: backOffMs } }
+  return { ...spec, holdMs, expects: { ...spec.expects, redundancyMs: restartBackOffMs } }
 }
 
-const explanationsOf = (spec: FaultSpec, cluster: Cluster): Pick<PlannedFault, 'findings'> => {
+const findExplanations = (spec: FaultSpec, cluster: Cluster): Pick<PlannedFault, 'findings'> => {
   const findings = findingsFor(spec, cluster).map(
     ({ faults: _, outageMs: __, ...finding }) => finding,
   )
   return findings.length > 0 ? { findings } : {}
 }
 
+/** Why the predicted outage is too long for a cluster with users. Undefined if it is not. */
+const describeLongOutage = (
+  spec: FaultSpec,
+  cluster: Cluster,
+  { worstMs, formula }: Prediction,
+): string | undefined => {
+  if (worstMs === null) return `the outage would last until the revert (${formula})`
+
+  // When an API server exits, kubelets connect to another one immediately.
+  const resetsConnections =
+    spec.predicted === 'api-server-killed' || spec.predicted === 'api-server-stopped'
+  if (resetsConnections || worstMs < nodesOutlastMs(cluster)) return undefined
+
+  return `the API can fail for so long that ${nodesNotReady}`
+}
+
+/** Empty unless the fault runs once per zone or machine. */
+type FaultLocation = Pick<PlannedFault, 'zone' | 'machine'>
+
+interface ScheduledFault {
+  spec: FaultSpec
+  location: FaultLocation
+  round: number
+}
+
+const listLocations = (
+  { victim }: FaultSpec,
+  cluster: Cluster,
+  zones: readonly string[],
+): FaultLocation[] => {
+  if (victim === 'zone') return zones.map((zone) => ({ zone }))
+  if (victim === 'each machine in turn')
+    return cluster.machines.map(({ name }) => ({ machine: name }))
+  return [{}]
+}
+
+const scheduleFaults = (
+  faults: readonly FaultSpec[],
+  cluster: Cluster,
+  zones: readonly string[],
+  roundCount: number,
+): ScheduledFault[] => {
+  const scheduleRound = (specs: readonly FaultSpec[], round: number): ScheduledFault[] =>
+    specs.flatMap((spec) =>
+      listLocations(spec, cluster, zones).map((location) => ({ spec, location, round })),
+    )
+
+  const openingControls = faults.filter((fault) => fault.control === 'must-hold')
+  const regularFaults = faults.filter((fault) => fault.control === undefined)
+  const closingControls = faults.filter((fault) => fault.control === 'must-fail')
+  const rounds = Array.from({ length: roundCount }, (_, i) => scheduleRound(regularFaults, i + 1))
+
+  return [
+    ...scheduleRound(openingControls, 1),
+    ...rounds.flat(),
+    ...scheduleRound(closingControls, 1),
+  ]
+}
+
+const toPlannedFault = (
+  { spec, location, round }: ScheduledFault,
+  position: number,
+  cluster: Cluster,
+  prediction: Prediction,
+): PlannedFault => ({
+  n: position,
+  id: spec.id,
+  title: [spec.title, ...Object.values(location)].join(': '),
+  category: spec.category,
+  ...(spec.control ? { control: spec.control } : {}),
+  role: location.zone === undefined ? (location.machine ?? spec.victim) : `zone ${location.zone}`,
+  ...location,
+  predicted: prediction,
+  ...findExplanations(spec, cluster),
+  repeat: round,
+})
+
 /**
- * Lists the faults in their order: first the quiet control, then the table, with zone faults once
+ * Plans a drill: first the no-fault control, then the selected faults, with zone faults once
  * for each zone, and at the end the control that must fail. Repetitions run in rounds, so an
  * interrupted drill has covered all faults equally often. Throws unknown-fault or unknown-zone.
  */
 export const planDrill = (
   cluster: Cluster,
-  lab: boolean,
+  isLab: boolean,
   selection: DrillSelection,
   predict: DrillEnvironment['predict'],
   kernels: Kernels = {},
-  now: HostsNow = {},
+  hostsState: HostsNow = {},
 ): DrillPlan => {
   const { repeat = 1, zone } = selection
   const zones = zonesOf(cluster)
@@ -78,65 +156,26 @@ export const planDrill = (
     })
   }
 
-  const lasting = (spec: FaultSpec): string | undefined => {
-    const { worstMs, formula } = predict(spec).headline
-    if (worstMs === null) return `the outage would last until the revert (${formula})`
-
-    // When an API server ends, kubelets connect to another one at once.
-    const isReset =
-      spec.predicted === 'api-server-killed' || spec.predicted === 'api-server-stopped'
-    return !isReset && worstMs >= nodesOutlastMs(cluster)
-      ? `the API can fail for so long that ${nodesNotReady}`
-      : undefined
-  }
-
-  const { faults, leftOut, risks, problems } = chooseFaults(cluster, lab, selection, kernels, {
-    ...now,
-    lasting,
+  const { faults, leftOut, risks, problems } = chooseFaults(cluster, isLab, selection, kernels, {
+    ...hostsState,
+    lasting: (spec) => describeLongOutage(spec, cluster, predict(spec).headline),
   })
   if (problems.length > 0) {
     throw new AggregateError(problems.map((problem) => new ProblemError(problem)))
   }
 
-  const placesOf = ({ victim }: FaultSpec): Pick<PlannedFault, 'zone' | 'machine'>[] => {
-    if (victim === 'zone') {
-      return (zone === undefined ? zones : [zone]).map((one) => ({ zone: one }))
+  const selectedZones = zone === undefined ? zones : [zone]
+  const schedule = scheduleFaults(faults, cluster, selectedZones, Math.max(1, repeat))
+  const steps = schedule.map((entry, i) => {
+    const { spec } = entry
+    return {
+      spec: cluster.observed ? withObservedTimeouts(spec, predict(spec).headline) : spec,
+      planned: toPlannedFault(entry, i + 1, cluster, predict(spec).headline),
     }
-
-    return victim === 'each machine in turn'
-      ? cluster.machines.map(({ name }) => ({ machine: name }))
-      : [{}]
-  }
-
-  const round = (of: readonly FaultSpec[], n: number) =>
-    of.flatMap((spec) => placesOf(spec).map((where) => ({ spec, where, repeat: n })))
-
-  const own = faults.filter((fault) => fault.control === undefined)
-  const controls = (which: FaultSpec['control']): FaultSpec[] =>
-    faults.filter((fault) => fault.control === which)
-
-  const order = [
-    ...round(controls('must-hold'), 1),
-    ...Array.from({ length: Math.max(1, repeat) }, (_, i) => round(own, i + 1)).flat(),
-    ...round(controls('must-fail'), 1),
-  ]
+  })
 
   return {
-    steps: order.map(({ spec, where, repeat: n }, i) => ({
-      spec: cluster.observed ? withPatience(spec, predict(spec).headline) : spec,
-      planned: {
-        n: i + 1,
-        id: spec.id,
-        title: [spec.title, ...Object.values(where)].join(': '),
-        category: spec.category,
-        ...(spec.control ? { control: spec.control } : {}),
-        role: where.zone === undefined ? (where.machine ?? spec.victim) : `zone ${where.zone}`,
-        ...where,
-        predicted: predict(spec).headline,
-        ...explanationsOf(spec, cluster),
-        repeat: n,
-      },
-    })),
+    steps,
     risks,
     leftOut: leftOut.map(({ fault: { id, title }, because }) => ({ id, title, because })),
   }

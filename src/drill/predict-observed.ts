@@ -7,55 +7,57 @@ import { getVipManager } from '../virtual-ip/managers.js'
 import type { FaultSpec, PredictionKey } from './faults/fault.js'
 import { faultTable } from './faults/table.js'
 
-/** With stacked etcd and no health gate, these leave an API server running without its store. */
-const ofMember: readonly PredictionKey[] = [
+/** With stacked etcd and no health gate, these losses leave an API server running without etcd. */
+const etcdMemberLosses: readonly PredictionKey[] = [
   'etcd-leader-lost',
   'etcd-leader-stuck',
   'etcd-leader-stopped',
   'etcd-follower-lost',
 ]
 
-const losesStore = (key: PredictionKey, cluster: Cluster): boolean =>
+const cutsApiServerFromEtcd = (key: PredictionKey, cluster: Cluster): boolean =>
   key === 'api-server-without-store' ||
-  (ofMember.includes(key) && getTopology(cluster) === 'stacked')
+  (etcdMemberLosses.includes(key) && getTopology(cluster) === 'stacked')
 
 /**
- * A rule of `doctor` names one fault. Others with the same kind of loss show the mistake too, for
- * example a cut in place of a power loss.
+ * Whether `spec` exposes the same misconfiguration as the fault that a `doctor` rule names. That is
+ * true of faults with the same kind of loss, such as a partition instead of a power loss.
  */
-const shows = (spec: FaultSpec, named: string, cluster: Cluster): boolean => {
-  const key = faultTable.find(({ id }) => id === named)?.predicted
-  if (named === spec.id) return true
+const isEquivalentFault = (spec: FaultSpec, faultId: string, cluster: Cluster): boolean => {
+  if (faultId === spec.id) return true
+
+  const key = faultTable.find(({ id }) => id === faultId)?.predicted
   if (key === undefined || key === 'nothing' || key === 'vrrp-killed' || key === 'vrrp-split') {
     return false
   }
+  if (key === spec.predicted) return true
 
-  // To a proxy, a server without its store is one that does not respond.
-  return (
-    key === spec.predicted || (key === 'api-server-frozen' && losesStore(spec.predicted, cluster))
+  // To a proxy, an API server without etcd looks like a frozen one.
+  return key === 'api-server-frozen' && cutsApiServerFromEtcd(spec.predicted, cluster)
+}
+
+/** The `doctor` findings that describe how this fault affects the API. */
+export const findingsFor = (spec: FaultSpec, cluster: Cluster): ObservedFinding[] => {
+  if (spec.control) return []
+
+  const findings = cluster.observed?.findings ?? []
+  return findings.filter(({ faults }) =>
+    faults.some((faultId) => isEquivalentFault(spec, faultId, cluster)),
   )
 }
 
-/** The findings of `doctor` that say what this fault does to the API. */
-export const findingsFor = (spec: FaultSpec, cluster: Cluster): ObservedFinding[] =>
-  spec.control
-    ? []
-    : (cluster.observed?.findings ?? []).filter(({ faults }) =>
-        faults.some((named) => shows(spec, named, cluster)),
-      )
-
-const spansOf = (spec: FaultSpec, cluster: Cluster): Span[] =>
+const listFindingOutages = (spec: FaultSpec, cluster: Cluster): Span[] =>
   findingsFor(spec, cluster).flatMap(({ rule, outageMs = {} }) =>
-    Object.entries(outageMs).flatMap(([named, ms]) =>
-      shows(spec, named, cluster)
-        ? [span(0, ms ?? Number.POSITIVE_INFINITY, `the finding ${rule} of quorate doctor`)]
-        : [],
-    ),
+    Object.entries(outageMs)
+      .filter(([faultId]) => isEquivalentFault(spec, faultId, cluster))
+      .map(([, ms]) =>
+        span(0, ms ?? Number.POSITIVE_INFINITY, `the finding ${rule} of quorate doctor`),
+      ),
   )
 
 /**
- * After a second end within ten minutes, kubelet waits 10 s, then 20 s. The API server beside a
- * member then needs some seconds, too.
+ * If a container exits a second time within ten minutes, the kubelet backs off for 10 s, then 20 s.
+ * The API server on the member's machine then needs a few more seconds.
  */
 const podRestart = span(0, 45_000, 'kubelet restarts the pod')
 /**
@@ -69,26 +71,30 @@ const unknownBalancer = span(0, 60_000, 'the health checks of the balancer are n
  * What the proxies add to the outage, because they lack quorate's health gate, retries or check of
  * /readyz.
  */
-const proxyDelay = (
+const listProxyDelays = (
   { id, predicted: key }: FaultSpec,
   cluster: Cluster,
   { timing, machines }: Observation,
 ): Span[] => {
-  const checks = Object.values(machines).flatMap(({ proxy }) => (proxy ? [proxy.check] : []))
-  const isEnded = key === 'api-server-killed' || key === 'api-server-stopped'
-  const isGone = key === 'control-plane-lost' || key === 'control-plane-stopped'
-  if (!isEnded && !isGone && key !== 'api-server-frozen' && !losesStore(key, cluster)) return []
+  const serverExits = key === 'api-server-killed' || key === 'api-server-stopped'
+  const losesMachine = key === 'control-plane-lost' || key === 'control-plane-stopped'
+  const losesEtcd = cutsApiServerFromEtcd(key, cluster)
+  const affectsApiServer = serverExits || losesMachine || losesEtcd || key === 'api-server-frozen'
+  if (!affectsApiServer) return []
   if (!hasVirtualIp(cluster)) return [unknownBalancer]
 
-  const asksServer = checks.every((check) => check === 'http' || check === 'custom')
-  if (id === 'large-packets-lost' && !asksServer) {
-    return [unbounded('the check of the proxy needs only small packets')]
+  const checksReadiness = Object.values(machines).every(
+    ({ proxy }) => !proxy || proxy.check === 'http' || proxy.check === 'custom',
+  )
+  if (id === 'large-packets-lost' && !checksReadiness) {
+    return [unbounded("the proxy's health check needs only small packets")]
   }
-  if (isEnded) return [backendDetectMs(timing), ...(asksServer ? [] : [usedTooEarlyMs()])]
-  if (!losesStore(key, cluster)) return [backendDetectMs(timing)]
-  if (!asksServer) {
+  if (serverExits && !checksReadiness) return [backendDetectMs(timing), usedTooEarlyMs()]
+  if (!losesEtcd) return [backendDetectMs(timing)]
+
+  if (!checksReadiness) {
     return [
-      unbounded('the proxy does not ask /readyz, so it keeps using an API server without etcd'),
+      unbounded('the proxy does not query /readyz, so it keeps using an API server without etcd'),
     ]
   }
 
@@ -96,34 +102,38 @@ const proxyDelay = (
 }
 
 /**
- * Corrects the prediction for a cluster of quorate's design with the same timing, by what an
- * observed cluster lacks and by its findings.
+ * Predicts the outage of an observed cluster. Starts from `managedOutage`, the prediction for a
+ * cluster that quorate built with the same timing, and accounts for missing safeguards and for the
+ * `doctor` findings.
  */
 export const observedSpan = (
-  usual: Span,
+  managedOutage: Span,
   spec: FaultSpec,
   cluster: Cluster,
   observed: Observation,
 ): Span => {
   const key = spec.predicted
-  if (spec.control) return usual
+  if (spec.control) return managedOutage
+
+  const outages = [
+    ...listFindingOutages(spec, cluster),
+    managedOutage,
+    ...listProxyDelays(spec, cluster, observed),
+  ]
+  if (key === 'proxy-killed') outages.push(serviceRestart)
 
   const manager = getVipManager(cluster)
-  const found = slowestOf(
-    ...spansOf(spec, cluster),
-    usual,
-    ...proxyDelay(spec, cluster, observed),
-    ...(key === 'proxy-killed' ? [serviceRestart] : []),
-    // A program that starts again removes the address before a standby has missed it.
-    ...(manager && (key === 'vrrp-killed' || key === 'vrrp-split')
-      ? [manager.outages.holderLost(observed.timing, 2)]
-      : []),
-  )
+  if (manager && (key === 'vrrp-killed' || key === 'vrrp-split')) {
+    // A restarting manager removes the address before a standby has noticed that it was gone.
+    outages.push(manager.outages.holderLost(observed.timing, 2))
+  }
+
+  const worstOutage = slowestOf(...outages)
 
   const isRestarted =
     spec.mechanism.kind === 'script' &&
     spec.mechanism.script === 'kill-process' &&
-    ofMember.includes(key)
+    etcdMemberLosses.includes(key)
 
-  return isRestarted && !Number.isFinite(found.highMs) ? podRestart : found
+  return isRestarted && !Number.isFinite(worstOutage.highMs) ? podRestart : worstOutage
 }

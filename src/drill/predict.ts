@@ -58,71 +58,83 @@ import type { Prediction } from './report/drill-report.js'
  */
 const coldStart = span(10_000, 120_000, 'all machines boot and connect to each other, in any order')
 
+const noOtherServer = unbounded('there is no other API server')
+const podsUnaffected = nothing(
+  'the API is gone until the revert; running pods and the rules for Services do not need it',
+)
+
 /**
- * A machine that shuts down cleanly stops its programs in sequence, and its kernel responds to the
+ * A machine that shuts down cleanly stops its services in sequence, and its kernel responds to the
  * end. So connections are rejected and do not time out.
  */
-const stoppedServer = (t: Timing): Span => slowestOf(apiServerStoppedMs(t), backendRefusedMs(t))
+const predictStoppedServer = (timing: Timing): Span =>
+  slowestOf(apiServerStoppedMs(timing), backendRefusedMs(timing))
 
-/** A server ends and restarts. A proxy with health checks uses it only when it is ready. */
-const returning = (cluster: Cluster, gone: Span): Span =>
-  lacksChecks(cluster) ? slowestOf(gone, usedTooEarlyMs()) : gone
+/** An API server exits and restarts. A proxy without health checks uses it before it is ready. */
+const withServerRestart = (cluster: Cluster, outage: Span): Span =>
+  lacksChecks(cluster) ? slowestOf(outage, usedTooEarlyMs()) : outage
 
 /** A frozen API server: the kernel accepts connections, but nothing responds. */
-const frozenServer = (t: Timing, cluster: Cluster): Span =>
-  unansweredMs(cluster, backendDetectMs(t))
+const predictFrozenServer = (timing: Timing, cluster: Cluster): Span =>
+  unansweredMs(cluster, backendDetectMs(timing))
 
 /**
  * An API server that cannot reach its member, or whose member accepts connections without serving,
  * accepts requests until /readyz fails.
  */
-const serverWithoutStore = (t: Timing, cluster: Cluster): Span =>
-  unansweredMs(cluster, withoutStoreMs(t))
+const predictServerWithoutEtcd = (timing: Timing, cluster: Cluster): Span =>
+  unansweredMs(cluster, withoutStoreMs(timing))
 
 /**
- * Stacked etcd: the member beside the API server ended or is frozen. The machine rejects
+ * Stacked etcd: the API server's local member has exited or is frozen. The machine rejects
  * connections, which every proxy detects.
  */
-const serverWithoutMember = (t: Timing, cluster: Cluster): Span =>
-  t.etcd.silentMs > 0 ? apiGateMs(t) : serverWithoutStore(t, cluster)
+const predictLocalMemberLoss = (timing: Timing, cluster: Cluster): Span =>
+  timing.etcd.silentMs > 0 ? apiGateMs(timing) : predictServerWithoutEtcd(timing, cluster)
 
 /** The longest outage of new connections to the endpoint, by the kind of loss. */
-const spanOf = (key: PredictionKey, cluster: Cluster): Span => {
-  const t = getTiming(cluster)
+const predictOutage = (key: PredictionKey, cluster: Cluster): Span => {
+  const timing = getTiming(cluster)
   const proxy = proxyOf(cluster)
-  const silent = withChecksMs(cluster, backendDetectMs(t))
-  const several = apiServerCount(cluster) > 1
-  const stacked = getTopology(cluster) === 'stacked'
-  const moved = addressMoveMs(cluster, 'holderLost')
-  const handedOver = addressMoveMs(cluster, 'handOver')
-  const separateLeader = hasEtcdChecks(cluster) ? silentLeaderMs(t) : etcdElectionMs(t)
-  const separateFollower = hasEtcdChecks(cluster)
-    ? silentMemberMs(t)
+  const unreachableServer = withChecksMs(cluster, backendDetectMs(timing))
+  const hasSpareServer = apiServerCount(cluster) > 1
+  const isStacked = getTopology(cluster) === 'stacked'
+  const vipFailover = addressMoveMs(cluster, 'holderLost')
+  const vipHandover = addressMoveMs(cluster, 'handOver')
+  const externalLeaderLoss = hasEtcdChecks(cluster)
+    ? silentLeaderMs(timing)
+    : etcdElectionMs(timing)
+  const externalFollowerLoss = hasEtcdChecks(cluster)
+    ? silentMemberMs(timing)
     : nothing('API servers use the other members')
 
   /**
    * With stacked etcd, an API server without its member is taken out of service. With external
    * etcd, it continues with the other members.
    */
-  const withElection = (server: Span): Span =>
-    stacked ? slowestOf(etcdElectionMs(t), server) : separateLeader
+  const withElection = (serverOutage: Span): Span =>
+    isStacked ? slowestOf(etcdElectionMs(timing), serverOutage) : externalLeaderLoss
 
   switch (key) {
     case 'nothing':
       return nothing('new connections are not affected')
     case 'leases':
-      return several ? leaseTakeoverMs(t) : apiServerRestartMs()
+      return hasSpareServer ? leaseTakeoverMs(timing) : apiServerRestartMs()
     case 'controllers':
-      return several ? controllersTakeoverMs(t) : apiServerRestartMs()
+      return hasSpareServer ? controllersTakeoverMs(timing) : apiServerRestartMs()
     case 'api-server-killed':
-      return several ? returning(cluster, backendRefusedMs(t)) : apiServerRestartMs()
+      return hasSpareServer
+        ? withServerRestart(cluster, backendRefusedMs(timing))
+        : apiServerRestartMs()
     case 'api-server-stopped':
-      return several ? returning(cluster, apiServerStoppedMs(t)) : apiServerRestartMs()
+      return hasSpareServer
+        ? withServerRestart(cluster, apiServerStoppedMs(timing))
+        : apiServerRestartMs()
     case 'api-server-frozen':
-      return several ? frozenServer(t, cluster) : unbounded('there is no other API server')
+      return hasSpareServer ? predictFrozenServer(timing, cluster) : noOtherServer
     case 'api-server-without-store':
       // The server accepts connections; only /readyz reveals the failure.
-      return several ? serverWithoutStore(t, cluster) : unbounded('there is no other API server')
+      return hasSpareServer ? predictServerWithoutEtcd(timing, cluster) : noOtherServer
     case 'proxy-killed':
       return proxyKilledMs(proxy === 'haproxy')
     case 'proxy-frozen':
@@ -130,58 +142,62 @@ const spanOf = (key: PredictionKey, cluster: Cluster): Span => {
     case 'proxy-stopped':
       return addressMoveMs(cluster, 'proxyStopped')
     case 'etcd-leader-lost':
-      return withElection(
-        several ? serverWithoutMember(t, cluster) : unbounded('there is no other API server'),
-      )
+      return withElection(hasSpareServer ? predictLocalMemberLoss(timing, cluster) : noOtherServer)
     case 'etcd-leader-stuck':
       return withElection(
-        several ? serverWithoutStore(t, cluster) : unbounded('there is no other API server'),
+        hasSpareServer ? predictServerWithoutEtcd(timing, cluster) : noOtherServer,
       )
     case 'etcd-leader-moved':
-      return stacked ? slowestOf(etcdHandOverMs(t), stoppedServer(t)) : etcdHandOverMs(t)
+      return isStacked
+        ? slowestOf(etcdHandOverMs(timing), predictStoppedServer(timing))
+        : etcdHandOverMs(timing)
     case 'etcd-leader-stopped':
-      // The API server beside it has lost its member in any case.
-      return stacked
-        ? slowestOf(etcdHandOverMs(t), serverWithoutMember(t, cluster))
-        : etcdHandOverMs(t)
+      // Even with a leadership transfer, the API server on that machine loses its member.
+      return isStacked
+        ? slowestOf(etcdHandOverMs(timing), predictLocalMemberLoss(timing, cluster))
+        : etcdHandOverMs(timing)
     case 'etcd-follower-lost':
-      return stacked ? serverWithoutMember(t, cluster) : separateFollower
+      return isStacked ? predictLocalMemberLoss(timing, cluster) : externalFollowerLoss
     case 'holder-lost':
-      return colocated(cluster) ? slowestOf(moved, withElection(silent)) : moved
+      return hasColocatedBalancer(cluster)
+        ? slowestOf(vipFailover, withElection(unreachableServer))
+        : vipFailover
     case 'holder-deaf':
-      return slowestOf(holderDeafMs(cluster), spanOf('holder-lost', cluster))
+      return slowestOf(holderDeafMs(cluster), predictOutage('holder-lost', cluster))
     case 'holder-cut-off':
       return holderCutOffMs(cluster)
     case 'servers-cut':
-      return nothing(
-        'the API is gone until the revert; running pods and the rules for Services do not need it',
-      )
+      return podsUnaffected
     case 'address-claimed':
       return addressClaimedMs(cluster)
     case 'holder-stopped':
-      return colocated(cluster)
-        ? slowestOf(handedOver, stoppedServer(t), etcdHandOverMs(t))
-        : inTurn(handedOver, backendRefusedMs(t))
+      return hasColocatedBalancer(cluster)
+        ? slowestOf(vipHandover, predictStoppedServer(timing), etcdHandOverMs(timing))
+        : inTurn(vipHandover, backendRefusedMs(timing))
     case 'control-plane-lost':
-      return colocated(cluster) ? slowestOf(moved, withElection(silent)) : withElection(silent)
+      return hasColocatedBalancer(cluster)
+        ? slowestOf(vipFailover, withElection(unreachableServer))
+        : withElection(unreachableServer)
     case 'control-plane-stopped':
       return slowestOf(
-        stoppedServer(t),
-        stacked ? serverWithoutMember(t, cluster) : nothing(''),
-        etcdElectionMs(t),
-        ...(colocated(cluster) && Number.isFinite(handedOver.highMs) ? [handedOver] : []),
+        predictStoppedServer(timing),
+        isStacked ? predictLocalMemberLoss(timing, cluster) : nothing(''),
+        etcdElectionMs(timing),
+        ...(hasColocatedBalancer(cluster) && Number.isFinite(vipHandover.highMs)
+          ? [vipHandover]
+          : []),
       )
     case 'carrier-lost':
-      return several ? carrierLostMs(t, cluster.hosted) : unbounded('there is no other API server')
+      return hasSpareServer ? carrierLostMs(timing, cluster.hosted) : noOtherServer
     case 'zone-lost':
       return slowestOf(
-        ...(hasVirtualIp(cluster) ? [moved] : []),
-        ...(cluster.hosted ? [carrierLostMs(t, cluster.hosted)] : []),
-        withElection(silent),
+        ...(hasVirtualIp(cluster) ? [vipFailover] : []),
+        ...(cluster.hosted ? [carrierLostMs(timing, cluster.hosted)] : []),
+        withElection(unreachableServer),
       )
     case 'pods-entry':
       return podsUseBalancer(cluster)
-        ? spanOf('control-plane-lost', cluster)
+        ? predictOutage('control-plane-lost', cluster)
         : kubernetesServiceMs()
     case 'dns-pod-lost':
       return dnsPodLostMs()
@@ -192,17 +208,17 @@ const spanOf = (key: PredictionKey, cluster: Cluster): Span => {
         ? unbounded(
             'pods on the control planes are lost too, and without the API they stay in their Services',
           )
-        : nothing(
-            'the API is gone until the revert; running pods and the rules for Services do not need it',
-          )
+        : podsUnaffected
     case 'dns-without-api':
       return prefersDnsOnWorkers(cluster)
         ? nothing('CoreDNS runs on workers')
         : unbounded('CoreDNS may run on a control plane')
     case 'overload':
-      return unbounded('answers may be late until the revert, but connections must be accepted')
+      return unbounded('responses may be slow until the revert, but connections must be accepted')
     case 'probe-path-cut':
-      return unbounded('the clients of the drill have no other way; other clients are not affected')
+      return unbounded(
+        'the clients of the drill have no other route; other clients are not affected',
+      )
     case 'unbounded':
       return unbounded('there is no replacement')
     default:
@@ -210,44 +226,47 @@ const spanOf = (key: PredictionKey, cluster: Cluster): Span => {
   }
 }
 
-const colocated = (cluster: Cluster): boolean =>
+const hasColocatedBalancer = (cluster: Cluster): boolean =>
   hasVirtualIp(cluster) &&
   cluster.machines.some(
     (machine) => machine.roles.includes('balancer') && machine.roles.includes('control-plane'),
   )
 
-const formulaOf = ({ lowMs, highMs, because }: Span): string =>
-  highMs === 0
-    ? because
-    : Number.isFinite(highMs)
-      ? `${lowMs} to ${highMs} ms: ${because}`
-      : because
+const formatFormula = ({ lowMs, highMs, because }: Span): string => {
+  const hasRange = highMs !== 0 && Number.isFinite(highMs)
+  return hasRange ? `${lowMs} to ${highMs} ms: ${because}` : because
+}
 
-/** JSON has no Infinity: null = no limit. */
-const boundOf = ({ highMs }: Span): number | null => (Number.isFinite(highMs) ? highMs : null)
+/** Returns null for an unbounded outage, because JSON has no Infinity. */
+const getUpperBoundMs = ({ highMs }: Span): number | null =>
+  Number.isFinite(highMs) ? highMs : null
 
-const predictionOf = (found: Span, probe = 'new connection'): Prediction => ({
+const toPrediction = (outage: Span, probe = 'new connection'): Prediction => ({
   probe,
-  worstMs: boundOf(found),
-  formula: formulaOf(found),
+  worstMs: getUpperBoundMs(outage),
+  formula: formatFormula(outage),
 })
 
 /**
- * The longest outage for one class of clients after one kind of loss, calculated from the cluster
- * file alone.
+ * Predicts the longest outage that a probe sees after one kind of loss, from the cluster file
+ * alone.
  */
 export const predict = (key: PredictionKey, cluster: Cluster, probe?: string): Prediction =>
-  predictionOf(spanOf(key, cluster), probe)
+  toPrediction(predictOutage(key, cluster), probe)
 
 /**
- * An etcd leader that loses only large packets keeps each follower until it sends it a large entry.
- * The API server of each lost follower fails, until a majority of them elects another leader.
+ * When only large packets are dropped, an etcd leader loses each follower at the first large entry
+ * that it sends there. That follower's API server then fails, until a majority elects a new leader.
  */
-const inStages = (prediction: Prediction, { id }: FaultSpec, cluster: Cluster): Prediction => {
-  const members = etcdMachines(cluster).filter(hasEtcdPod).length
-  if (id !== 'large-packets-lost' || members < 3) return prediction
+const withRepeatedOutages = (
+  prediction: Prediction,
+  { id }: FaultSpec,
+  cluster: Cluster,
+): Prediction => {
+  const memberCount = etcdMachines(cluster).filter(hasEtcdPod).length
+  if (id !== 'large-packets-lost' || memberCount < 3) return prediction
 
-  const outages = Math.floor(members / 2) + 1
+  const outages = Math.floor(memberCount / 2) + 1
   return {
     ...prediction,
     outages,
@@ -256,50 +275,53 @@ const inStages = (prediction: Prediction, { id }: FaultSpec, cluster: Cluster): 
 }
 
 /**
- * The prediction for an observed cluster includes its mistakes, so an outage within it can still be
- * too long.
+ * The prediction for an observed cluster includes its misconfigurations, so an outage within the
+ * prediction can still be too long. `seriousMs` is the threshold for that.
  */
-const headlineOf = (spec: FaultSpec, cluster: Cluster): Prediction => {
+const predictMainProbe = (spec: FaultSpec, cluster: Cluster): Prediction => {
   const { predicted, expects } = spec
-  // A cut between two members of etcd also cuts the balancers on their machines.
+  // A partition between two etcd members also separates the balancers on their machines.
   const cutsBalancers =
     spec.victim === 'etcd leader and a follower' &&
     etcdMachines(cluster).filter(({ roles }) => roles.includes('balancer')).length > 1
 
-  // A balancer that hears no other one takes the address, too.
-  const deafensBalancer = spec.id === 'control-plane-deaf' && colocated(cluster)
-  const usual = slowestOf(
-    spanOf(predicted, cluster),
+  // A balancer that receives nothing from its peers also takes the virtual IP.
+  const deafensBalancer = spec.id === 'control-plane-deaf' && hasColocatedBalancer(cluster)
+  const managedOutage = slowestOf(
+    predictOutage(predicted, cluster),
     ...(cutsBalancers ? [managerLostMs(cluster, 'pair-cut')] : []),
     ...(deafensBalancer ? [holderDeafMs(cluster)] : []),
   )
 
-  const repeats = predicted === 'vrrp-split' ? { repeats: true as const } : {}
-  if (!cluster.observed) {
-    return { ...inStages(predictionOf(usual, expects.headline), spec, cluster), ...repeats }
-  }
+  const { observed } = cluster
+  const outage = observed ? observedSpan(managedOutage, spec, cluster, observed) : managedOutage
+  const prediction = toPrediction(outage, expects.headline)
 
-  const found = observedSpan(usual, spec, cluster, cluster.observed)
   return {
-    ...inStages(predictionOf(found, expects.headline), spec, cluster),
-    ...repeats,
-    seriousMs: seriousOutageMs,
+    ...withRepeatedOutages(prediction, spec, cluster),
+    ...(predicted === 'vrrp-split' ? { repeats: true as const } : {}),
+    ...(observed ? { seriousMs: seriousOutageMs } : {}),
   }
 }
 
-/** The prediction for the main class of clients of a fault, and the limits of the other classes. */
+/**
+ * Predicts the outage of a fault's main probe (`headline`) and the outage limits of its other
+ * probes (`budgets`). The drill compares its measurements with them.
+ */
 export const predictFault = (
   spec: FaultSpec,
   cluster: Cluster,
   { dnsOnControlPlane = false } = {},
 ): { headline: Prediction; budgets: Record<string, number | null> } => {
-  const limitFor = (key: PredictionKey): number | null =>
-    key === 'dns-without-api' && dnsOnControlPlane ? null : boundOf(spanOf(key, cluster))
+  const getLimitMs = (key: PredictionKey): number | null =>
+    key === 'dns-without-api' && dnsOnControlPlane
+      ? null
+      : getUpperBoundMs(predictOutage(key, cluster))
 
   const limits = Object.entries(spec.expects.also ?? {}).map(([probe, key]) => [
     probe,
-    limitFor(key),
+    getLimitMs(key),
   ])
 
-  return { headline: headlineOf(spec, cluster), budgets: Object.fromEntries(limits) }
+  return { headline: predictMainProbe(spec, cluster), budgets: Object.fromEntries(limits) }
 }

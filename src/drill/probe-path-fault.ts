@@ -4,26 +4,31 @@ import type { FaultSpec } from './faults/fault.js'
 import type { Measurement } from './probes/measurement.js'
 
 /**
- * The control that cuts only the clients of the drill from the endpoint. It lives in their process,
- * so it ends with them.
+ * Creates the control that cuts off only the drill's own clients from the endpoint. The fault
+ * exists only inside their process, so it cannot outlive them.
  */
 export const probePathFault = (
   { inForceWhen, goneWhen }: FaultSpec,
   measurement: Measurement,
 ): ActiveFault => {
-  const set = async (isCut: boolean): Promise<{ atMs: number }> => {
+  const setPathCut = async (isCut: boolean): Promise<{ atMs: number }> => {
     const atMs = monotonicMs()
     await measurement.cutPath(isCut)
     return { atMs }
   }
 
   // The clients have confirmed each change before `cutPath` resolves.
-  const confirmed = async (says: string) => ({ proven: true, says, atMs: monotonicMs() })
+  const buildProof = async (message: string) => ({
+    proven: true,
+    says: message,
+    atMs: monotonicMs(),
+  })
+
   return {
     prepare: async () => undefined,
-    inject: () => set(true),
-    awaitEffect: () => confirmed(inForceWhen),
-    undo: () => set(false),
-    awaitUndone: () => confirmed(goneWhen),
+    inject: () => setPathCut(true),
+    awaitEffect: () => buildProof(inForceWhen),
+    undo: () => setPathCut(false),
+    awaitUndone: () => buildProof(goneWhen),
   }
 }

@@ -4,53 +4,57 @@ import type { Measurement } from './probes/measurement.js'
 import type { Interval } from './probes/samples.js'
 import type { FaultRecord } from './record.js'
 
-/** A machine that has sent no report after this time is silent. */
-const reportWithinMs = 2500
+/** A machine that sends no report within this time counts as unreachable. */
+const reportTimeoutMs = 2500
 
-/** The last reports are still on their way when the observation ends. */
+/** Waits for the address reports that are still in flight when the measurement ends. */
 const waitForReports = async (
   measurement: Measurement,
   untilMs: number,
   signal: AbortSignal,
 ): Promise<void> => {
   const startMs = monotonicMs()
-  const isBehind = (): boolean =>
+  const hasPendingReports = (): boolean =>
     measurement.intervals().unseen.some(({ fromMs, toMs }) => fromMs < untilMs && toMs >= startMs)
 
-  while (!signal.aborted && monotonicMs() < startMs + reportWithinMs && isBehind()) {
+  while (!signal.aborted && monotonicMs() < startMs + reportTimeoutMs && hasPendingReports()) {
     await pause(50, signal)
   }
 }
 
 /**
- * Puts into the record who had the virtual IP in a period. `endWatch` supplies that for a victim
- * that was frozen.
+ * Records which machines held the virtual IP during a period. A frozen victim cannot report, so
+ * `stopWatch` returns its intervals as observed from outside.
  */
 export const recordHolders = async (
   record: FaultRecord,
   measurement: Measurement,
   { fromMs, untilMs }: { fromMs: number; untilMs: number },
-  endWatch: (() => Promise<Interval[]>) | undefined,
+  stopWatch: (() => Promise<Interval[]>) | undefined,
   signal: AbortSignal,
 ): Promise<void> => {
   if (record.oneHolder) await waitForReports(measurement, untilMs, signal)
-  const fromOutside = await endWatch?.().catch((error: unknown) => {
+
+  const frozenVictimIntervals = await stopWatch?.().catch((error: unknown) => {
     record.notes.push(`not seen: the address after the thaw (${describeError(error)})`)
     return undefined
   })
 
-  const within = (one: Interval): boolean => one.toMs >= fromMs && one.fromMs <= untilMs
+  const overlapsPeriod = (interval: Interval): boolean =>
+    interval.toMs >= fromMs && interval.fromMs <= untilMs
   const { owners, unseen } = measurement.intervals()
-  record.owners = (
-    fromOutside
-      ? [...owners.filter(({ label }) => label !== record.victims[0]), ...fromOutside]
-      : owners
-  ).filter(within)
 
-  if (fromOutside) record.thawSeen = true
+  if (frozenVictimIntervals) {
+    const otherOwners = owners.filter(({ label }) => label !== record.victims[0])
+    record.owners = [...otherOwners, ...frozenVictimIntervals].filter(overlapsPeriod)
+    record.thawSeen = true
+  } else {
+    record.owners = owners.filter(overlapsPeriod)
+  }
+
   if (record.oneHolder) {
     record.oneHolder.unseen = unseen.filter(
-      (one) => within(one) && record.mayHold.includes(one.label),
+      (interval) => overlapsPeriod(interval) && record.mayHold.includes(interval.label),
     )
   }
 }

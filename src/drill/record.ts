@@ -41,16 +41,13 @@ export interface PlannedFault {
   /** Set if the fault is drilled once for each machine. */
   machine?: string
   predicted: Prediction
-  /** What `quorate doctor` has found that would explain an outage. */
+  /** The `quorate doctor` findings that would explain an outage. */
   findings?: Explanation[]
   /** Number of the repetition, from 1. */
   repeat: number
 }
 
-/**
- * Content of run.json, in addition to the head of every run. `state` is `open` until the drill has
- * ended normally.
- */
+/** The content of a drill's run.json. `state` stays `open` if the drill is killed. */
 export interface DrillHead extends RunHead {
   state: 'open' | 'done' | 'interrupted' | 'failed'
   /** The reason, if it did not end normally. */
@@ -68,24 +65,29 @@ export interface DrillHead extends RunHead {
   leftOut: { id: string; title: string; because: string }[]
   /** Components whose loss is drilled separately from whole machines. */
   components: string[]
-  /** Checks after the last fault. Absent = they were not checked. */
+  /** The check results after the last fault. Absent if the checks were not run. */
   claims?: CheckResult[]
 }
 
 /**
- * Times on the monotonic clock of the computer that runs the drill. Absent = the drill did not
- * reach this point.
+ * Times on the monotonic clock of the computer that runs the drill. A time is absent if the drill
+ * did not reach this point.
  */
 export interface Moments {
   plannedMs: number
   /** The timer that reverts the fault is active on the machine. */
   armedMs?: number
-  /** Start of the injection and of the revert. */
+  /** The injection started. */
   brokenMs?: number
+  /** The revert started. */
   healedMs?: number
+  /** The fault was verified to be active. */
   effectiveMs?: number
+  /** The fault was verified to be gone. */
   goneMs?: number
+  /** The checks passed again. */
   redundancyBackMs?: number
+  /** The measurement ended. */
   toMs?: number
 }
 
@@ -103,7 +105,7 @@ export interface FaultRecord {
   at: string
   victims: string[]
   domains: Domain[]
-  /** Limits of the other classes in milliseconds; null = no limit. */
+  /** Outage limits of the secondary probes in milliseconds. Null means no limit. */
   budgets: Record<string, number | null>
   /**
    * The probed applications just before this fault, and the longest outage that it may cause them.
@@ -122,19 +124,17 @@ export interface FaultRecord {
    * The virtual IP must never have two holders. `unseen`: when a machine may have had it unnoticed.
    */
   oneHolder?: { unseen: Interval[] }
-  /**
-   * `owners` has the addresses of the victim also for the time in which it was frozen, and for the
-   * first moments after that.
-   */
+  /** `owners` also covers the victim while it was frozen and just after it was thawed. */
   thawSeen?: true
   /**
    * What the fault itself does to the API: it takes all API servers away, or makes them slow or
    * unreachable.
    */
   apiExpected?: FaultReport['apiExpected']
-  /** A check that must be false while the fault is active. */
+  /** A check that must fail while the fault is active, and whether it did. */
   claimSeen?: { id: string; seen: boolean }
   redundancy: Redundancy
+  /** Which machine held the virtual IP, and when. */
   owners: Interval[]
   /** Machines that may hold the virtual IP. Empty without a virtual IP. */
   mayHold: string[]
@@ -147,22 +147,20 @@ interface SeriesLine extends Omit<Series, 'samples'> {
   rows: SampleFields[]
 }
 
-const samplesFile = (directory: string): string => join(directory, 'samples.ndjson')
+const getSamplesPath = (directory: string): string => join(directory, 'samples.ndjson')
 
-/** Writes samples.ndjson, one line for each class. Throws record-not-written. */
+/** Writes samples.ndjson, one line for each series. Throws record-not-written. */
 export const writeSamples = async (directory: string, series: readonly Series[]): Promise<void> => {
-  const writer = await NdjsonWriter.open(samplesFile(directory))
+  const writer = await NdjsonWriter.open(getSamplesPath(directory))
   for (const { samples, ...head } of series) {
     writer.write({ ...head, rows: samples.map(fieldsOf) } satisfies SeriesLine)
   }
   await writer.close()
 }
 
-/**
- * Reads the file of writeSamples. Empty if there is none. Throws no-recorded-run or record-damaged.
- */
+/** Reads samples.ndjson. Empty if it is missing. Throws no-recorded-run or record-damaged. */
 export const readSamples = async (directory: string): Promise<Series[]> => {
-  const { records } = await readNdjson<SeriesLine>(samplesFile(directory))
+  const { records } = await readNdjson<SeriesLine>(getSamplesPath(directory))
   return records.map(({ rows, ...head }) => ({ ...head, samples: rows.map(sampleOf) }))
 }
 
@@ -209,10 +207,10 @@ export const aboutOf = (
   })),
 })
 
-/** A planned fault that was not drilled. */
+/** A report without measurements or a verdict, for a planned fault that did not run. */
 export const notDrilled = (
   planned: PlannedFault,
-  why: string,
+  reason: string,
 ): Omit<FaultReport, 'verdict' | 'reasons'> => ({
   id: planned.id,
   title: planned.title,
@@ -223,8 +221,8 @@ export const notDrilled = (
   predicted: planned.predicted,
   measured: [],
   times: { plannedMs: 0 },
-  effectProof: { proven: false, says: why },
-  undoProof: { proven: false, says: why },
+  effectProof: { proven: false, says: reason },
+  undoProof: { proven: false, says: reason },
   safety: { verdict: 'unknown', properties: [], acknowledgedWrites: 0 },
   redundancy: { back: false, claims: [] },
   timeline: { fromMs: 0, toMs: 0, lanes: [] },

@@ -19,19 +19,21 @@ export const startRecording = async (
   emit: Emit,
   signal: AbortSignal,
 ): Promise<Recording> => {
-  const reported = new Set<string>()
+  const reportedProblems = new Set<string>()
   const recording: Omit<Recording, 'measurement'> = { acknowledged: 0 }
+
   const sink: Sink = {
-    operation: (one) => {
-      recording.recorder?.operation(one)
-      if (one.outcome === 'ok') {
-        recording.acknowledged = Math.max(recording.acknowledged, one.revision ?? 0)
+    operation: (operation) => {
+      recording.recorder?.operation(operation)
+      if (operation.outcome === 'ok') {
+        recording.acknowledged = Math.max(recording.acknowledged, operation.revision ?? 0)
       }
     },
-    watchEvent: (one) => recording.recorder?.watchEvent(one),
+    watchEvent: (event) => recording.recorder?.watchEvent(event),
     problem: (text) => {
-      if (reported.has(text)) return
-      reported.add(text)
+      if (reportedProblems.has(text)) return
+
+      reportedProblems.add(text)
       emit({ type: 'note', level: 'warning', text })
     },
   }

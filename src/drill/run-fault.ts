@@ -21,7 +21,7 @@ import { recordHolders } from './record-holders.js'
 import type { ApplicationFacts } from './report/application-report.js'
 import type { Redundancy } from './report/drill-report.js'
 
-/** The phases of a fault. */
+/** The phases of a fault, in order. */
 export type FaultPhase =
   | 'prepare'
   | 'baseline'
@@ -35,8 +35,8 @@ export interface RunFaultOptions {
   /** The probed applications, as they are now. */
   applications: ApplicationFacts[]
   baselineMs: number
-  /** Checks that need not hold again. */
-  excused: ReadonlySet<string>
+  /** Ids of the checks that need not pass after the fault. */
+  toleratedChecks: ReadonlySet<string>
   signal: AbortSignal
   random: () => number
   onPhase: (phase: FaultPhase) => void
@@ -45,27 +45,28 @@ export interface RunFaultOptions {
 }
 
 const defaultRedundancyMs = 120_000
-const defaultEffectMs = 20_000
-const undoneMs = 120_000
+const defaultEffectTimeoutMs = 20_000
+const minUndoTimeoutMs = 120_000
 /**
  * Added to the planned duration of a fault. If it is not reverted by then, a timer on the machine
  * reverts it.
  */
 const undoMarginMs = 90_000
-const checkEveryMs = 300
-const mostSuspendedMs = 500
+const checkIntervalMs = 300
+const maxSuspendedMs = 500
 
-const listChecks = (results: readonly CheckResult[]): Redundancy['claims'] =>
+const summarizeChecks = (results: readonly CheckResult[]): Redundancy['claims'] =>
   results.map(({ id, claim, verdict, evidence }) => ({ id, claim, verdict, evidence }))
 
 /**
- * Drills one fault, from a healthy cluster to a healthy cluster. Create one object for each fault.
- * `record` can be written at any time.
+ * Runs one fault: prepares it, measures a baseline, injects it, keeps it active, reverts it, and
+ * waits for the cluster to recover. Create one instance per fault. `record` can be saved at any
+ * time.
  */
 export class FaultRun {
   readonly record: FaultRecord
   readonly #moments: Moments
-  #endWatch: (() => Promise<Interval[]>) | undefined
+  #stopVipWatch: (() => Promise<Interval[]>) | undefined
 
   constructor(
     private readonly environment: DrillEnvironment,
@@ -85,85 +86,89 @@ export class FaultRun {
     }
   }
 
-  get #limitMs(): number {
+  get #recoveryTimeoutMs(): number {
     return this.record.redundancy.limitMs ?? defaultRedundancyMs
   }
 
-  get #longestHoldMs(): number {
+  get #maxHoldMs(): number {
     return longestHoldMs(this.spec.holdMs, this.record.planned.predicted)
   }
 
-  /**
-   * `id` is part of file names on the machines. Throws only if the drill cannot continue: the
-   * records cannot be written, or the load clients ended.
-   */
-  async run(id: string, set: string): Promise<FaultRecord> {
-    const { spec, record, options } = this
-    const forceMs = spec.effectWithinMs ?? defaultEffectMs
-    const undoAfterMs =
-      options.baselineMs +
-      forceMs +
-      Math.max(this.#longestHoldMs, record.applications?.limitMs ?? 0) +
-      undoMarginMs
+  get #effectTimeoutMs(): number {
+    return this.spec.effectWithinMs ?? defaultEffectTimeoutMs
+  }
 
+  /**
+   * `id` is part of file names on the machines, and `keySet` names the objects that the load
+   * clients write. Throws only if the drill cannot continue: the records cannot be written, or the
+   * load clients exited.
+   */
+  async run(id: string, keySet: string): Promise<FaultRecord> {
+    const { spec, record, options } = this
     await this.recorder.timeline(record)
-    const suspendedMs = this.environment.suspendedMs()
+
+    const suspendedBeforeMs = this.environment.suspendedMs()
     let fault: ActiveFault | undefined
-    let prefix: string | undefined
+    let keyPrefix: string | undefined
 
     try {
       options.onPhase('prepare')
       this.measurement.avoid?.(record.victims)
-      fault =
-        spec.mechanism.kind === 'probe-path'
-          ? probePathFault(spec, this.measurement)
-          : await this.environment.open(spec, this.victims, {
-              id,
-              undoAfterMs,
-              signal: options.signal,
-              random: options.random,
-            })
+      fault = await this.#open(id)
 
-      const [begun] = await Promise.all([this.measurement.beginSet(set), fault.prepare()])
-      prefix = begun.prefix
+      const [keys] = await Promise.all([this.measurement.beginSet(keySet), fault.prepare()])
+      keyPrefix = keys.prefix
       if (spec.expects.thaws) {
-        this.#endWatch = await this.environment.watchFromOutside?.(record.victims[0] ?? '')
+        this.#stopVipWatch = await this.environment.watchFromOutside?.(record.victims[0] ?? '')
       }
       this.#moments.armedMs = monotonicMs()
+
       options.onPhase('baseline')
       await pause(options.baselineMs, options.signal)
-      if (!options.signal.aborted) await this.#break(fault, forceMs)
+
+      if (!options.signal.aborted) await this.#injectAndHold(fault)
     } catch (error) {
-      this.#stop(describeError(error))
+      this.#markStopped(describeError(error))
     }
 
     if (fault) await this.#undo(fault)
-    await this.#after(prefix)
+    await this.#observeRecovery(keyPrefix)
 
-    const sleptMs = this.environment.suspendedMs() - suspendedMs
-    // Requests that failed because of that look like an outage of the cluster.
-    if (sleptMs > mostSuspendedMs) {
-      this.#stop(`this computer was suspended for ${Math.round(sleptMs / 1000)} s`)
+    // Requests that failed because this computer was suspended would look like a cluster outage.
+    const suspendedMs = this.environment.suspendedMs() - suspendedBeforeMs
+    if (suspendedMs > maxSuspendedMs) {
+      this.#markStopped(`this computer was suspended for ${Math.round(suspendedMs / 1000)} s`)
     }
-    await this.#write()
 
+    await this.#saveRecord()
     return record
   }
 
   /** Records why the fault is not drilled. */
-  async skip(why: string): Promise<FaultRecord> {
-    this.#stop(why)
+  async skip(reason: string): Promise<FaultRecord> {
+    this.#markStopped(reason)
     this.record.state = 'done'
     await this.recorder.timeline(this.record)
     return this.record
   }
 
-  #stop(why: string): void {
-    this.record.stopped ??= this.options.signal.aborted ? 'interrupted' : why
+  #markStopped(reason: string): void {
+    this.record.stopped ??= this.options.signal.aborted ? 'interrupted' : reason
   }
 
-  async #break(fault: ActiveFault, forceMs: number): Promise<void> {
-    const { options, spec, record } = this
+  async #open(id: string): Promise<ActiveFault> {
+    const { spec, record } = this
+    if (spec.mechanism.kind === 'probe-path') return probePathFault(spec, this.measurement)
+
+    const { baselineMs, signal, random } = this.options
+    const holdMs = Math.max(this.#maxHoldMs, record.applications?.limitMs ?? 0)
+    const undoAfterMs = baselineMs + this.#effectTimeoutMs + holdMs + undoMarginMs
+
+    return this.environment.open(spec, this.victims, { id, undoAfterMs, signal, random })
+  }
+
+  async #injectAndHold(fault: ActiveFault): Promise<void> {
+    const { options, record } = this
     options.onPhase('break')
 
     // Set before the call, so that the time counts even if the injection hangs or fails.
@@ -171,21 +176,27 @@ export class FaultRun {
     const { atMs } = await fault.inject()
     this.#moments.brokenMs = Math.min(atMs, monotonicMs())
 
-    const { proven, says, atMs: seenMs } = await fault.awaitEffect(forceMs)
-    record.effectProof = { proven, says }
-    if (!proven) return
+    const proof = await fault.awaitEffect(this.#effectTimeoutMs)
+    record.effectProof = { proven: proof.proven, says: proof.says }
+    if (!proof.proven) return
 
-    this.#moments.effectiveMs = seenMs
+    this.#moments.effectiveMs = proof.atMs
+    await this.#hold(proof.atMs)
+  }
+
+  /** Keeps the fault active for its planned duration, and longer while a failover is under way. */
+  async #hold(effectiveMs: number): Promise<void> {
+    const { options, spec, record } = this
     options.onPhase('hold')
 
-    const untilMs = seenMs + spec.holdMs
-    await this.#watchClaim(untilMs)
+    const untilMs = effectiveMs + spec.holdMs
+    await this.#waitForDetection(untilMs)
     await pause(untilMs - monotonicMs(), options.signal)
 
     const { probe } = record.planned.predicted
     await waitForOutageEnd(
       this.measurement,
-      { probe, victims: record.victims, untilMs: seenMs + this.#longestHoldMs },
+      { probe, victims: record.victims, untilMs: effectiveMs + this.#maxHoldMs },
       options.signal,
     )
 
@@ -193,43 +204,39 @@ export class FaultRun {
       await waitForFailover(
         this.measurement,
         record.victims,
-        seenMs + record.applications.limitMs,
+        effectiveMs + record.applications.limitMs,
         options.signal,
       )
     }
   }
 
-  /** Verifies that a health check detects the fault: this check must become false. */
-  async #watchClaim(untilMs: number): Promise<void> {
-    const desired = this.record.claimSeen
-    while (desired && !desired.seen && monotonicMs() < untilMs && !this.options.signal.aborted) {
-      const results = await this.environment.check([desired.id]).catch(fallBackTo([]))
-      desired.seen = results.some(
-        (result) => result.id === desired.id && result.verdict === 'False',
-      )
-      if (!desired.seen) await pause(checkEveryMs, this.options.signal)
+  /** Polls the check that should detect the fault, if there is one, until it fails. */
+  async #waitForDetection(untilMs: number): Promise<void> {
+    const { signal } = this.options
+    const detection = this.record.claimSeen
+    if (!detection) return
+
+    while (!detection.seen && monotonicMs() < untilMs && !signal.aborted) {
+      const results = await this.environment.check([detection.id]).catch(fallBackTo([]))
+      detection.seen = results.some(({ id, verdict }) => id === detection.id && verdict === 'False')
+      if (!detection.seen) await pause(checkIntervalMs, signal)
     }
   }
 
-  /** Always runs completely, whatever happened before. */
+  /** Reverts the fault. Runs to completion even after an error or an abort. */
   async #undo(fault: ActiveFault): Promise<void> {
     this.options.onPhase('undo')
     this.#moments.healedMs = monotonicMs()
-    if (this.options.signal.aborted) this.#stop('interrupted')
+    if (this.options.signal.aborted) this.#markStopped('interrupted')
 
     try {
       const { atMs } = await fault.undo()
       // The revert cannot have happened before its call, whatever the clock of the machine shows.
       this.#moments.healedMs = Math.max(this.#moments.healedMs, Math.min(atMs, monotonicMs()))
 
-      const {
-        proven,
-        says,
-        atMs: goneMs,
-      } = await fault.awaitUndone(Math.max(undoneMs, this.#limitMs))
-
-      this.record.undoProof = { proven, says }
-      if (proven) this.#moments.goneMs = goneMs
+      const proof = await fault.awaitUndone(Math.max(minUndoTimeoutMs, this.#recoveryTimeoutMs))
+      this.record.undoProof = { proven: proof.proven, says: proof.says }
+      if (proof.proven) this.#moments.goneMs = proof.atMs
     } catch (error) {
       this.record.undoProof = { proven: false, says: describeError(error) }
       this.record.notes.push(`undo: ${describeError(error)}`)
@@ -237,12 +244,12 @@ export class FaultRun {
   }
 
   /** Waits for redundancy and reads the stored data in parallel. */
-  async #after(prefix: string | undefined): Promise<void> {
+  async #observeRecovery(prefix: string | undefined): Promise<void> {
     const { options } = this
     // After Ctrl-C, the drill does not wait for the recovery. `quorate check` shows whether the
     // cluster has recovered.
-    const untilMs = monotonicMs() + (options.signal.aborted ? 0 : this.#limitMs)
-    const redundancy = options.signal.aborted ? Promise.resolve() : this.#redundancy(untilMs)
+    const untilMs = monotonicMs() + (options.signal.aborted ? 0 : this.#recoveryTimeoutMs)
+    const redundancy = options.signal.aborted ? Promise.resolve() : this.#waitForRedundancy(untilMs)
     options.onPhase('settle')
 
     const { brokenMs = monotonicMs() } = this.#moments
@@ -254,57 +261,62 @@ export class FaultRun {
 
     await waitForAnswers(this.measurement, untilMs, options.signal)
     this.#moments.toMs = monotonicMs()
-    if ((await this.#endSet(untilMs)) && prefix !== undefined) await this.#finals(prefix, untilMs)
+
+    const isFinished = await this.#finishWrites(untilMs)
+    if (isFinished && prefix !== undefined) await this.#recordFinalStates(prefix, untilMs)
+
     options.onPhase('redundancy')
     await redundancy
   }
 
   /**
-   * Ends the writes, and completes the watches, also that of a server that is still starting. False
-   * if Ctrl-C ended the wait.
+   * Stops the writes and lets the watches catch up, including those on an API server that is still
+   * starting. Returns false if Ctrl-C interrupted the wait.
    */
-  async #endSet(untilMs: number): Promise<boolean> {
+  async #finishWrites(untilMs: number): Promise<boolean> {
     const { signal } = this.options
-    const ending = this.measurement
-      .endSet(signal.aborted ? 0 : Math.max(0, untilMs - monotonicMs()))
-      .catch((error) => {
-        this.#stop(describeError(error))
-        return ['all']
-      })
+    const timeoutMs = signal.aborted ? 0 : Math.max(0, untilMs - monotonicMs())
+    const completion = this.measurement.endSet(timeoutMs).catch((error) => {
+      this.#markStopped(describeError(error))
+      return ['all']
+    })
 
-    const unended = await unlessAborted(ending, signal)
-    if (!unended) {
-      this.#stop('interrupted')
-    } else if (unended.length > 0) {
-      this.record.notes.push(`watches not brought to their end: ${unended.join(', ')}`)
+    const incompleteWatches = await unlessAborted(completion, signal)
+    if (!incompleteWatches) {
+      this.#markStopped('interrupted')
+      return false
     }
 
-    return unended !== undefined
+    if (incompleteWatches.length > 0) {
+      this.record.notes.push(`watches that did not catch up: ${incompleteWatches.join(', ')}`)
+    }
+
+    return true
   }
 
-  async #redundancy(untilMs: number): Promise<void> {
+  async #waitForRedundancy(untilMs: number): Promise<void> {
     const { redundancy } = this.record
     try {
       const { ok, results } = await this.environment.waitForChecks(
         untilMs - monotonicMs(),
         this.options.signal,
-        this.options.excused,
+        this.options.toleratedChecks,
       )
 
-      redundancy.claims = listChecks(results)
+      redundancy.claims = summarizeChecks(results)
       redundancy.back = ok
       if (!ok) return
 
-      this.#moments.redundancyBackMs = monotonicMs()
-      redundancy.tookMs =
-        this.#moments.redundancyBackMs - (this.#moments.healedMs ?? this.#moments.redundancyBackMs)
+      const recoveredMs = monotonicMs()
+      this.#moments.redundancyBackMs = recoveredMs
+      redundancy.tookMs = recoveredMs - (this.#moments.healedMs ?? recoveredMs)
     } catch (error) {
-      if (this.options.signal.aborted) this.#stop('interrupted')
-      else this.record.notes.push(`claims: ${describeError(error)}`)
+      if (this.options.signal.aborted) this.#markStopped('interrupted')
+      else this.record.notes.push(`checks: ${describeError(error)}`)
     }
   }
 
-  async #finals(prefix: string, untilMs: number): Promise<void> {
+  async #recordFinalStates(prefix: string, untilMs: number): Promise<void> {
     const { signal, acknowledged } = this.options
     // Allow enough time to read the sources that respond.
     const deadlineMs = Math.max(untilMs, monotonicMs() + 10_000)
@@ -316,14 +328,15 @@ export class FaultRun {
       signal,
     })
 
-    for (const final of finals) await this.recorder.final(final)
+    for (const finalState of finals) await this.recorder.final(finalState)
     if (missing.length > 0) {
       this.record.notes.push(`could not be read at the end: ${missing.join(', ')}`)
     }
+
     await this.recorder.hashes(await this.environment.hashes(signal))
   }
 
-  async #write(): Promise<void> {
+  async #saveRecord(): Promise<void> {
     const { record, measurement } = this
     const toMs = this.#moments.toMs ?? monotonicMs()
     const fromMs = this.#moments.armedMs ?? this.#moments.plannedMs
@@ -333,20 +346,22 @@ export class FaultRun {
       record,
       measurement,
       { fromMs, untilMs },
-      this.#endWatch,
+      this.#stopVipWatch,
       this.options.signal,
     )
 
     await writeSamples(this.recorder.directory, measurement.series(fromMs, toMs))
+
     const { leaders } = measurement.intervals()
-    const within = <T extends { fromMs: number; toMs: number }>(one: T): boolean =>
-      one.toMs >= fromMs && one.fromMs <= untilMs
 
     record.leaders = leaders.map(({ name, intervals }) => ({
       name,
-      intervals: intervals.filter(within),
+      intervals: intervals.filter(
+        (interval) => interval.toMs >= fromMs && interval.fromMs <= untilMs,
+      ),
     }))
-    for (const what of measurement.blind()) record.notes.push(`not seen: ${what}`)
+    for (const blindSpot of measurement.blind()) record.notes.push(`not seen: ${blindSpot}`)
+
     record.state = 'done'
     await this.recorder.timeline(record)
   }

@@ -1,19 +1,19 @@
 import type { Proof } from '../report/drill-report.js'
 
 /**
- * A proof with its time on the monotonic clock. Not proven = the last observation before the
- * deadline.
+ * Evidence that a fault is active or gone, with its time on the monotonic clock. If `proven` is
+ * false, it is the last observation before the deadline.
  */
 export interface TimedProof extends Proof {
   atMs: number
 }
 
 /**
- * One fault on its machines, from the preparation to the proof that it is gone. Times are on the
- * monotonic clock.
+ * The lifecycle of one fault on its machines, from preparation to the verified revert. Times are on
+ * the monotonic clock.
  */
 export interface ActiveFault {
-  /** Stores the files of the fault and starts the timer that reverts it automatically. */
+  /** Stores the fault's files and starts the timer that reverts it automatically. */
   prepare(): Promise<void>
   inject(): Promise<{ atMs: number }>
   awaitEffect(deadlineMs: number): Promise<TimedProof>

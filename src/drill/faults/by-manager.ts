@@ -6,7 +6,7 @@ import { getVipManager, managers } from '../../virtual-ip/managers.js'
 import type { Expectations, FaultSpec } from './fault.js'
 import { candidatesOf } from './on-hosts.js'
 
-const byHolders: Record<'two' | 'none', Expectations> = {
+const expectationsByHolderCount: Record<'two' | 'none', Expectations> = {
   two: { splitIsTheFault: true, claimSeen: 'virtual-ip/one-holder' },
   none: {
     noHolder: true,
@@ -15,7 +15,7 @@ const byHolders: Record<'two' | 'none', Expectations> = {
   },
 }
 
-/** What the faults of a manager's own programs and traffic have in common. */
+/** The fields shared by all faults that target a virtual IP manager's processes or traffic. */
 export const ofManager = (
   manager: VirtualIpManager,
   { holders }: ProgramFault | TrafficFault,
@@ -25,41 +25,44 @@ export const ofManager = (
     holds: (cluster) => getVipManager(cluster) === manager,
     otherwise: `the cluster has no virtual IP that ${manager.title} moves`,
   },
-  expects: holders ? byHolders[holders] : {},
+  expects: holders ? expectationsByHolderCount[holders] : {},
 })
 
 /**
- * The fault is about a manager that the cluster does not use. Without a virtual IP, the default one
- * stands for all.
+ * Whether the fault targets a virtual IP manager that the cluster does not use. A cluster without a
+ * virtual IP is treated as using the default manager.
  */
 export const isOfOtherManager = ({ manager }: FaultSpec, cluster: Cluster): boolean =>
   manager !== undefined && manager !== (getVipManager(cluster) ?? managers[0])?.id
 
 /**
- * A fault stays this long after the address should have moved, so that a second holder would show.
+ * How long a fault stays active after the virtual IP should have moved, to expose a second holder.
  */
 const afterMoveMs = 2000
 
 /**
- * A balancer that hears no holder takes the address. If it is cut off from all machines, it notices
- * that and gives the address up. If it is only cut off from the holder, it keeps it.
+ * Allows for a second virtual IP holder during a partition. A balancer that receives nothing from
+ * the holder takes the address. If it is cut off from all machines, it detects that and releases
+ * the address. If it is cut off only from the holder, it keeps the address.
  */
 const withSecondHolder = (fault: FaultSpec, cluster: Cluster): FaultSpec => {
-  const expecting = (more: Expectations): FaultSpec => ({
+  const withExpectations = (extra: Expectations): FaultSpec => ({
     ...fault,
-    expects: { ...fault.expects, ...more },
+    expects: { ...fault.expects, ...extra },
   })
 
   const balancersOnEtcd = etcdMachines(cluster).filter(({ roles }) =>
     roles.includes('balancer'),
   ).length
   if (fault.victim === 'etcd leader and a follower') {
-    return balancersOnEtcd > 1 ? expecting({ splitIsTheFault: true }) : fault
+    return balancersOnEtcd > 1 ? withExpectations({ splitIsTheFault: true }) : fault
   }
   if (fault.victim !== 'etcd leader' || balancersOnEtcd === 0) return fault
 
   const { highMs } = holderDeafMs(cluster)
-  return expecting(Number.isFinite(highMs) ? { splitLimitMs: highMs } : { splitIsTheFault: true })
+  return withExpectations(
+    Number.isFinite(highMs) ? { splitLimitMs: highMs } : { splitIsTheFault: true },
+  )
 }
 
 /**
@@ -75,8 +78,14 @@ export const fitToManager = (fault: FaultSpec, cluster: Cluster): FaultSpec => {
   if (!manager.faults.isExclusive || cluster.observed) {
     return isPartition ? withSecondHolder(fault, cluster) : fault
   }
-  if (!isPartition && !fault.manager && fault.category !== 'machine') return fault
-  if (!candidatesOf(fault, cluster).some(({ roles }) => roles.includes('balancer'))) return fault
+
+  const canMoveAddress = isPartition || Boolean(fault.manager) || fault.category === 'machine'
+  if (!canMoveAddress) return fault
+
+  const canAffectBalancer = candidatesOf(fault, cluster).some(({ roles }) =>
+    roles.includes('balancer'),
+  )
+  if (!canAffectBalancer) return fault
 
   const { highMs } = addressMoveMs(cluster, 'holderLost')
   const holdMs = Number.isFinite(highMs)

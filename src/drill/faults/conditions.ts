@@ -10,6 +10,9 @@ import {
 import { type Condition, managed } from '../../model/condition.js'
 import type { ObservedManager } from '../../virtual-ip/faults.js'
 
+// Preconditions of faults. If a cluster does not meet one, the drill leaves the fault out and
+// reports `otherwise` as the reason.
+
 export const always: Condition = { holds: () => true, otherwise: '' }
 
 export const withVirtualIp: Condition = {
@@ -76,10 +79,10 @@ export const withZones: Condition = {
 
 export const withoutZones: Condition = {
   holds: (cluster) => !withZones.holds(cluster) && cluster.machines.length > 1,
-  otherwise: 'the faults of zones take every machine in turn, or the cluster has only one',
+  otherwise: 'the zone faults already cover every machine, or the cluster has only one machine',
 }
 
-/** A DNS name that the file has in place of an address. */
+/** Finds a DNS name that the cluster file uses instead of an IP address. */
 export const dnsNameOf = ({ endpoint, machines }: Cluster): string | undefined =>
   endpoint.name ?? machines.find(({ hostName }) => hostName !== undefined)?.hostName
 
@@ -89,7 +92,7 @@ export const withName: Condition = {
 }
 
 export const withEtcdTools = managed(
-  'it needs etcdctl and the files of etcd where quorate installs them',
+  'it needs etcdctl and the etcd files where quorate installs them',
 )
 
 /** Routers and other machines keep the last announcement of an address for minutes or hours. */
@@ -98,22 +101,25 @@ export const withAnnouncements = managed(
 )
 
 /**
- * A systemd service runs this program on every machine that has it. A static pod cannot be stopped
- * like one.
+ * The component is a systemd service on every machine that runs it. A static pod cannot be stopped
+ * with systemctl.
  */
-export const withService = (program: 'proxy' | ObservedManager): Condition => ({
+export const withService = (component: 'proxy' | ObservedManager): Condition => ({
   holds: ({ observed }) =>
     Object.values(observed?.machines ?? {}).every(
-      (machine) => !machine[program] || machine[program].unit,
+      (machine) => !machine[component] || machine[component].unit,
     ),
-  otherwise: `the ${program === 'proxy' ? 'proxy' : `program ${program}`} is no systemd service`,
+  otherwise: `${component === 'proxy' ? 'the proxy' : component} is not a systemd service`,
 })
 
-/** systemd or kubelet can start this program again on every machine that has it. */
-export const withRestart = (program: 'proxy' | ObservedManager | 'etcd'): Condition => ({
+/** systemd or kubelet can restart the component on every machine that runs it. */
+export const withRestart = (component: 'proxy' | ObservedManager | 'etcd'): Condition => ({
   holds: ({ observed }) =>
-    Object.values(observed?.machines ?? {}).every(
-      ({ [program]: found }) => !found || found.unit !== undefined || found.manifest !== undefined,
-    ),
-  otherwise: `neither systemd nor kubelet runs ${program === 'proxy' ? 'the proxy' : program}, so it would have to be started by hand`,
+    Object.values(observed?.machines ?? {}).every((machine) => {
+      const instance = machine[component]
+      if (!instance) return true
+
+      return instance.unit !== undefined || instance.manifest !== undefined
+    }),
+  otherwise: `neither systemd nor kubelet runs ${component === 'proxy' ? 'the proxy' : component}, so it would have to be started by hand`,
 })

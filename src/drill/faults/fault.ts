@@ -33,7 +33,7 @@ export type VictimRole =
   | 'each machine in turn'
   | 'every machine'
 
-/** Input for the parameters of a script. */
+/** The input from which a fault script's parameters are built. */
 export interface FaultContext {
   cluster: Cluster
   /** The machine on which the script runs. */
@@ -55,7 +55,7 @@ export type ScriptParameters = Readonly<Record<string, string | number>>
 /** How a fault is injected. All mechanisms except scripts act on a lab machine from outside. */
 export type Mechanism =
   | { kind: 'nothing' }
-  /** The clients of the drill lose their way to the endpoint. Nothing changes on any machine. */
+  /** The drill's clients lose their route to the endpoint. Nothing changes on any machine. */
   | { kind: 'probe-path' }
   /**
    * guest/faults/SCRIPT.sh, run as root on each affected machine. Each of these actions can be
@@ -117,10 +117,11 @@ export type PredictionKey =
   | 'probe-path-cut'
   | 'unbounded'
 
+/** What the cluster is expected, or allowed, to do during a fault. */
 export interface Expectations {
-  /** The class of clients that the prediction applies to. Default `new connection`. */
+  /** The probe that the prediction applies to. Default `new connection`. */
   headline?: ProbeClass
-  /** Predictions that limit other classes of clients. */
+  /** Predictions that limit the outages of other probes. */
   also?: Partial<Record<ProbeClass, PredictionKey>>
   /**
    * The fault itself creates two holders of the virtual IP, so they do not count as a failure of
@@ -128,8 +129,8 @@ export interface Expectations {
    */
   splitIsTheFault?: true
   /**
-   * If the victim is a balancer, it may have the virtual IP beside another one for so long. Then it
-   * must have noticed that it is cut off.
+   * If the victim is a balancer, it may be a second holder of the virtual IP for this long. By then
+   * it must have detected that it is cut off.
    */
   splitLimitMs?: number
   /**
@@ -147,27 +148,27 @@ export interface Expectations {
    */
   holderStays?: true
   /**
-   * The holder is frozen with the address. The drill measures how long it keeps it after the
-   * revert.
+   * The holder is frozen while it has the virtual IP. The drill measures how long it keeps the
+   * address after it is thawed.
    */
   thaws?: true
   /**
-   * No API server runs during the fault, so failures of clients of the API are expected. `headline`
-   * names a class that needs no API.
+   * No API server runs during the fault, so API requests are expected to fail. `headline` names a
+   * probe that does not need the API.
    */
   apiLost?: true
   /**
-   * The fault slows the cluster down and removes nothing. Late answers are expected. Lost writes, a
-   * time in which no API server accepts connections, and a service that does not return after the
+   * The fault slows the cluster down and removes nothing. Slow responses are expected. Lost writes,
+   * a time in which no API server accepts connections, and a service that does not return after the
    * revert are failures.
    */
   slow?: true
   /**
-   * A check of `quorate check` that must be false while the fault is active. This proves that the
-   * check detects the fault.
+   * The id of a check that must fail while the fault is active. This verifies that `quorate check`
+   * detects the fault.
    */
   claimSeen?: string
-  /** Time limit for all checks to hold again after the revert. Default 120,000. */
+  /** Time limit for all checks to pass again after the revert. Default 120,000. */
   redundancyMs?: number
 }
 
@@ -179,6 +180,10 @@ export interface FaultSpec {
   id: string
   title: string
   category: FaultCategory
+  /**
+   * Marks an experimental control, which tests the drill itself: it must detect an outage
+   * (`must-fail`) or none (`must-hold`).
+   */
   control?: 'must-fail' | 'must-hold'
   description: string
   victim: VictimRole
@@ -196,20 +201,20 @@ export interface FaultSpec {
   holdMs: number
   /** After the revert, new connections must succeed for this long without a failure. */
   settleMs: number
-  /** The id of the only manager of the virtual IP that the fault is about. */
+  /** Set if the fault applies to only one virtual IP manager: that manager's id. */
   manager?: string
   /** Set if the fault requires lab machines. */
   labOnly?: true
   /**
-   * Why users would notice the fault even in a sound cluster, or why it may need a repair by hand.
-   * On hosts, it then runs only on request. Undefined = it is harmless in this cluster.
+   * Why users would notice the fault even in a healthy cluster, or why it may need manual repair.
+   * On hosts, such a fault runs only on request. Undefined if it is harmless in this cluster.
    */
   namedOnHosts?: string | ((cluster: Cluster) => string | undefined)
-  /** Programs that it needs on the machines, and that hosts may lack. */
+  /** Commands that the fault needs on the machines and that may be missing on hosts. */
   tools?: readonly string[]
   /**
-   * The oldest Linux that can inject the fault into this cluster. Absent or undefined = any that
-   * quorate supports.
+   * The minimum kernel version for injecting the fault into this cluster. Absent or undefined if
+   * every supported kernel will do.
    */
   leastKernel?: (cluster: Cluster) => KernelVersion | undefined
   requires: Condition

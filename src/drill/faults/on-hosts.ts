@@ -13,10 +13,11 @@ import { hasLogin } from '../../model/condition.js'
 import type { FaultSpec, VictimRole } from './fault.js'
 
 /**
- * The state of hosts right before a drill. What is absent was not observed, and excludes no fault.
+ * The state of the hosts right before a drill. An absent field was not observed and excludes no
+ * fault.
  */
 export interface HostsNow {
-  /** By machine: the tools of faults that it does not have. */
+  /** By machine name: the tools that faults need and that are missing there. */
   lacking?: Readonly<Record<string, readonly string[]>>
   /** The checks that do not pass. */
   failing?: readonly { id: string; evidence: string }[]
@@ -24,7 +25,7 @@ export interface HostsNow {
   dns?: readonly string[]
 }
 
-const roleOfVictim: Readonly<Record<VictimRole, Role | 'any' | 'none'>> = {
+const machineRoleByVictim: Readonly<Record<VictimRole, Role | 'any' | 'none'>> = {
   nothing: 'none',
   'etcd leader': 'etcd',
   'etcd follower': 'etcd',
@@ -53,23 +54,24 @@ const roleOfVictim: Readonly<Record<VictimRole, Role | 'any' | 'none'>> = {
 export const candidatesOf = ({ victim }: FaultSpec, cluster: Cluster): MachineSpec[] => {
   if (victim.endsWith('CoreDNS')) return nodes(cluster)
 
-  const planes = cluster.hosted ? nodes(cluster.hosted.host) : controlPlanes(cluster)
-  const machines = {
+  const machinesByRole = {
     etcd: etcdMachines(cluster),
-    'control-plane': planes,
+    'control-plane': cluster.hosted ? nodes(cluster.hosted.host) : controlPlanes(cluster),
     balancer: balancers(cluster),
     worker: workers(cluster),
+    any: cluster.machines,
+    none: [],
   }
 
-  return { ...machines, any: cluster.machines, none: [] }[roleOfVictim[victim]]
+  return machinesByRole[machineRoleByVictim[victim]]
 }
 
 /**
- * Beginnings of the ids of the checks that prove that the loss of a machine with this role can be
- * borne.
+ * Id prefixes of the checks that must pass for the cluster to tolerate losing a machine with this
+ * role.
  */
-const checksOfSpare: Readonly<Record<Role, readonly string[]>> = {
-  // The API server beside a member is lost with it.
+const redundancyChecksByRole: Readonly<Record<Role, readonly string[]>> = {
+  // Losing an etcd member also takes down the API server on the same machine.
   etcd: ['etcd/', 'control-plane/ready', 'balancer/backends'],
   'control-plane': [
     'etcd/members',
@@ -83,37 +85,36 @@ const checksOfSpare: Readonly<Record<Role, readonly string[]>> = {
   worker: ['nodes/ready', 'nodes/services', 'dns/replicas'],
 }
 
-const failureInTheWay = (
+/** A process fault affects one role. Any other fault affects every role of its machine. */
+const listAffectedRoles = (fault: FaultSpec, cluster: Cluster, role: Role | 'any'): Role[] => {
+  if (fault.category === 'process') return [role === 'any' ? 'worker' : role]
+
+  const machineRoles = candidatesOf(fault, cluster).flatMap(({ roles }) => roles)
+  return role === 'any' ? machineRoles : [role, ...machineRoles]
+}
+
+const describeBlockingCheck = (
   fault: FaultSpec,
   cluster: Cluster,
   { failing = [] }: HostsNow,
 ): string | undefined => {
-  const role = roleOfVictim[fault.victim]
+  const role = machineRoleByVictim[fault.victim]
   if (role === 'none') return undefined
 
-  const isProgram = fault.category === 'process'
-  const ofMachines = candidatesOf(fault, cluster).flatMap(({ roles }) => roles)
-  const roles =
-    role === 'any'
-      ? isProgram
-        ? ['worker' as const]
-        : ofMachines
-      : [role, ...(isProgram ? [] : ofMachines)]
-
-  const desired = [
+  const affectedRoles = listAffectedRoles(fault, cluster, role)
+  const requiredPrefixes = [
     'machines/reachable',
     'endpoint/answers',
-    ...roles.flatMap((one) => checksOfSpare[one]),
+    ...affectedRoles.flatMap((affectedRole) => redundancyChecksByRole[affectedRole]),
   ]
 
-  const failure = failing.find(({ id }) => desired.some((start) => id.startsWith(start)))
-  return (
-    failure &&
-    `the cluster may not survive it while the check ${failure.id} fails (${failure.evidence})`
-  )
+  const failure = failing.find(({ id }) => requiredPrefixes.some((prefix) => id.startsWith(prefix)))
+  if (!failure) return undefined
+
+  return `the cluster may not survive it while the check ${failure.id} fails (${failure.evidence})`
 }
 
-const restarts = ({ mechanism }: FaultSpec): boolean =>
+const causesRestart = ({ mechanism }: FaultSpec): boolean =>
   mechanism.kind === 'reboot' ||
   (mechanism.kind === 'script' && ['kill-process', 'stop-unit'].includes(mechanism.script))
 
@@ -121,77 +122,74 @@ const restarts = ({ mechanism }: FaultSpec): boolean =>
 export const obstacleOf = (
   fault: FaultSpec,
   cluster: Cluster,
-  now: HostsNow,
+  hostsState: HostsNow,
 ): string | undefined => {
-  if (fault.labOnly) return 'only machines made by quorate can be acted on from outside'
+  if (fault.labOnly) return 'only machines created by quorate can be acted on from outside'
 
   const names = candidatesOf(fault, cluster).map(({ name }) => name)
-  const closed = names.find((name) => !hasLogin(cluster, name))
-  if (closed) return `quorate cannot log in to ${closed}`
+  const hostWithoutLogin = names.find((name) => !hasLogin(cluster, name))
+  if (hostWithoutLogin) return `quorate cannot log in to ${hostWithoutLogin}`
 
   for (const tool of fault.tools ?? []) {
-    const without = names.filter((name) => now.lacking?.[name]?.includes(tool))
-    if (without.length > 0) {
-      return `it needs the program ${tool}, which is missing on ${without.join(', ')}`
+    const hostsWithoutTool = names.filter((name) => hostsState.lacking?.[name]?.includes(tool))
+    if (hostsWithoutTool.length > 0) {
+      return `it needs the command ${tool}, which is missing on ${hostsWithoutTool.join(', ')}`
     }
   }
 
-  const broken = cluster.observed?.findings.find(
+  const startupFinding = cluster.observed?.findings.find(
     ({ cannotStart, host = '' }) => cannotStart && names.includes(host),
   )
-  if (broken && restarts(fault)) {
-    return `a program of ${broken.host} would not start again (the finding ${broken.rule} of quorate doctor)`
+  if (startupFinding && causesRestart(fault)) {
+    return `a component on ${startupFinding.host} would not start again (the finding ${startupFinding.rule} of quorate doctor)`
   }
 
-  return failureInTheWay(fault, cluster, now)
+  return describeBlockingCheck(fault, cluster, hostsState)
 }
 
-const takesDns = (
+const describeDnsRisk = (
   fault: FaultSpec,
   cluster: Cluster,
   { dns = [] }: HostsNow,
 ): string | undefined => {
-  const [only, other] = dns
-  if (
-    only === undefined ||
-    other !== undefined ||
-    !candidatesOf(fault, cluster).some(({ name }) => name === only)
-  ) {
-    return undefined
-  }
+  if (dns.length !== 1) return undefined
 
-  const takesMachine =
+  const [dnsNode] = dns
+  const canAffectDnsNode = candidatesOf(fault, cluster).some(({ name }) => name === dnsNode)
+  if (!canAffectDnsNode) return undefined
+
+  const isolatesMachine =
     fault.category === 'network' &&
     ['holder-lost', 'holder-deaf', 'control-plane-lost'].includes(fault.predicted)
-  return takesMachine || fault.victim.endsWith('CoreDNS')
-    ? `applications would lose DNS, which runs only on ${only}`
-    : undefined
+  if (!isolatesMachine && !fault.victim.endsWith('CoreDNS')) return undefined
+
+  return `applications would lose DNS, which runs only on ${dnsNode}`
 }
 
-const takesOtherTraffic = (fault: FaultSpec, cluster: Cluster): string | undefined => {
-  if (fault.category === 'process' && roleOfVictim[fault.victim] !== 'balancer') return undefined
+const describeOtherTrafficRisk = (fault: FaultSpec, cluster: Cluster): string | undefined => {
+  if (fault.category === 'process' && machineRoleByVictim[fault.victim] !== 'balancer')
+    return undefined
 
-  const [use] = candidatesOf(fault, cluster).flatMap(
+  const [otherTraffic] = candidatesOf(fault, cluster).flatMap(
     ({ name }) => cluster.observed?.machines[name]?.otherTraffic ?? [],
   )
-  return use && `it also interrupts other traffic, because ${use}`
+  return otherTraffic && `it also interrupts other traffic, because ${otherTraffic}`
 }
 
-/** Any program of such a host can be one of its resources. */
-const mayBeFenced = (fault: FaultSpec, cluster: Cluster): string | undefined => {
-  const [reason] = candidatesOf(fault, cluster).flatMap(({ name }) => {
+/** On a host with a cluster resource manager, any process may be one of the managed resources. */
+const describeFencingRisk = (fault: FaultSpec, cluster: Cluster): string | undefined => {
+  for (const { name } of candidatesOf(fault, cluster)) {
     const manager = cluster.observed?.machines[name]?.resourceManager
-    return manager
-      ? `${manager} runs on ${name}, and may move its resources or fence the machine`
-      : []
-  })
+    if (manager)
+      return `${manager} runs on ${name}, and may move its resources or fence the machine`
+  }
 
-  return reason
+  return undefined
 }
 
 /**
- * A node renews its lease after a quarter of its duration, so that much of the grace period may be
- * over when the API fails.
+ * The longest API outage during which nodes stay Ready. A node renews its lease after a quarter of
+ * the lease duration, so that much of the grace period may have passed when the API fails.
  */
 export const nodesOutlastMs = (cluster: Cluster): number => {
   const { monitorGraceMs, leaseDurationMs } = getTiming(cluster).node
@@ -202,20 +200,24 @@ export const nodesNotReady =
   'nodes could become NotReady, and their pods would leave their Services'
 
 /**
- * Why users would suffer from a fault on these hosts, or why it may need a repair by hand. Then it
+ * Why a fault would disrupt users of these hosts, or why it may need manual repair. Such a fault
  * runs only on request.
  */
-export const harmOf = (fault: FaultSpec, cluster: Cluster, now: HostsNow): string | undefined => {
+export const harmOf = (
+  fault: FaultSpec,
+  cluster: Cluster,
+  hostsState: HostsNow,
+): string | undefined => {
   const { namedOnHosts, victim } = fault
-  const declared = typeof namedOnHosts === 'function' ? namedOnHosts(cluster) : namedOnHosts
-  if (declared) return declared
+  const declaredRisk = typeof namedOnHosts === 'function' ? namedOnHosts(cluster) : namedOnHosts
+  if (declaredRisk) return declaredRisk
   if (victim === 'virtual IP holder' && balancers(cluster).length < 2) {
     return 'the cluster does not survive it, because it has only one balancer'
   }
 
   return (
-    mayBeFenced(fault, cluster) ??
-    takesOtherTraffic(fault, cluster) ??
-    takesDns(fault, cluster, now)
+    describeFencingRisk(fault, cluster) ??
+    describeOtherTrafficRisk(fault, cluster) ??
+    describeDnsRisk(fault, cluster, hostsState)
   )
 }

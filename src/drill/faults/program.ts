@@ -3,9 +3,9 @@ import { type Cluster, getTopology, type MachineSpec } from '../../model/cluster
 import type { StartedBy } from '../../model/observation.js'
 import { proxyOf } from './what-is-lost.js'
 
-/** The program that a fault affects, as parameters of guest/faults/program.sh. */
+/** The process that a fault targets, as parameters of guest/faults/program.sh. */
 export type Program = {
-  /** File name of the program. */
+  /** The file name of its binary. */
   program: string
   /** The systemd unit that restarts it: its own, or kubelet for pods. */
   unit: string
@@ -13,40 +13,40 @@ export type Program = {
   namespace: string
 }
 
-const service = (program: string): Program => ({
-  program,
-  unit: `${program}.service`,
+const toServiceProcess = (binary: string): Program => ({
+  program: binary,
+  unit: `${binary}.service`,
   namespace: '',
 })
 
-const pod = (program: string): Program => ({
-  program,
+const toPodProcess = (binary: string): Program => ({
+  program: binary,
   unit: 'kubelet.service',
   namespace: 'kube-system',
 })
 
 export const programs = {
-  haproxy: service('haproxy'),
-  nginx: service('nginx'),
-  kubelet: service('kubelet'),
-  containerd: service('containerd'),
-  apiServer: pod('kube-apiserver'),
-  controllerManager: pod('kube-controller-manager'),
-  scheduler: pod('kube-scheduler'),
-  kubeProxy: pod('kube-proxy'),
-  coreDns: pod('coredns'),
+  haproxy: toServiceProcess('haproxy'),
+  nginx: toServiceProcess('nginx'),
+  kubelet: toServiceProcess('kubelet'),
+  containerd: toServiceProcess('containerd'),
+  apiServer: toPodProcess('kube-apiserver'),
+  controllerManager: toPodProcess('kube-controller-manager'),
+  scheduler: toPodProcess('kube-scheduler'),
+  kubeProxy: toPodProcess('kube-proxy'),
+  coreDns: toPodProcess('coredns'),
 } as const satisfies Record<string, Program>
 
-/** The program as it runs on a machine of an observed cluster, otherwise `usual`. */
-export const asFound = (usual: Program, { unit, manifest }: StartedBy = {}): Program => {
-  if (unit) return { program: usual.program, unit, namespace: '' }
-  return manifest ? pod(usual.program) : usual
+/** Applies how an observed cluster runs the process: as a systemd unit or as a static pod. */
+export const asFound = (defaults: Program, { unit, manifest }: StartedBy = {}): Program => {
+  if (unit) return { program: defaults.program, unit, namespace: '' }
+  return manifest ? toPodProcess(defaults.program) : defaults
 }
 
 /** Stacked etcd runs as a pod, external etcd as a systemd unit. */
 export const etcdProgram = (cluster: Cluster, { name }: MachineSpec): Program =>
   asFound(
-    getTopology(cluster) === 'stacked' ? pod('etcd') : service('etcd'),
+    getTopology(cluster) === 'stacked' ? toPodProcess('etcd') : toServiceProcess('etcd'),
     cluster.observed?.machines[name]?.etcd,
   )
 
@@ -54,10 +54,10 @@ export const proxyProgram = (cluster: Cluster, { name }: MachineSpec): Program =
   asFound(programs[proxyOf(cluster) ?? 'haproxy'], cluster.observed?.machines[name]?.proxy)
 
 /**
- * A program of the control plane. If the control plane is hosted, it runs in a namespace of the
- * host cluster.
+ * Locates a control plane component. In a hosted control plane, it runs in a namespace of the host
+ * cluster.
  */
 export const controlPlaneProgram =
-  (program: Program) =>
+  (target: Program) =>
   (cluster: Cluster): Program =>
-    cluster.hosted ? { ...program, namespace: hostedNamespace(cluster.name) } : program
+    cluster.hosted ? { ...target, namespace: hostedNamespace(cluster.name) } : target

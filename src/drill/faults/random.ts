@@ -14,6 +14,6 @@ export const randomOf = (seed: number): (() => number) => {
 
 /** The same elements in random order. */
 export const shuffled = <T>(list: readonly T[], random: () => number): T[] => {
-  const keyed = list.map((one) => ({ one, key: random() }))
-  return keyed.sort((a, b) => a.key - b.key).map(({ one }) => one)
+  const entries = list.map((item) => ({ item, key: random() }))
+  return entries.sort((a, b) => a.key - b.key).map(({ item }) => item)
 }

@@ -7,7 +7,7 @@ import { problemError } from '../../model/problem.js'
 export interface ClusterAccess {
   cluster: Cluster
   fleet: Fleet
-  /** Absent = existing hosts. */
+  /** Absent if the cluster runs on hosts. */
   lab?: Lab | undefined
 }
 
@@ -23,22 +23,22 @@ export interface DrillScope extends ClusterAccess {
  * only the hosted components on them are observed. Throws ambiguous-machine-name if two machines
  * have the same name.
  */
-export const scopeOf = (own: ClusterAccess, host?: ClusterAccess): DrillScope => {
-  if (!host) return own
+export const scopeOf = (target: ClusterAccess, host?: ClusterAccess): DrillScope => {
+  if (!host) return target
 
-  const { cluster, fleet } = own
+  const { cluster, fleet } = target
   const names = new Set(cluster.machines.map((machine) => machine.name))
   const hostNodes = nodes(host.cluster)
-  const twin = hostNodes.find((node) => names.has(node.name))
-  if (twin) {
+  const duplicate = hostNodes.find((node) => names.has(node.name))
+  if (duplicate) {
     throw problemError('ambiguous-machine-name', {
       cluster: cluster.name,
       host: host.cluster.name,
-      machine: twin.name,
+      machine: duplicate.name,
     })
   }
 
-  const lab = host.lab && own.lab
+  const lab = host.lab && target.lab
   return {
     cluster: {
       ...cluster,
@@ -53,7 +53,7 @@ export const scopeOf = (own: ClusterAccess, host?: ClusterAccess): DrillScope =>
       },
     },
     ...(lab ? { lab } : {}),
-    clusters: [own, host],
+    clusters: [target, host],
   }
 }
 
@@ -62,9 +62,10 @@ export const clustersOf = (scope: DrillScope): readonly ClusterAccess[] => scope
 
 /** The cluster that owns a machine. */
 export const clusterOf = (scope: DrillScope, machine: string): ClusterAccess =>
-  clustersOf(scope).find((cluster) =>
-    cluster.cluster.machines.some((candidate) => candidate.name === machine),
-  ) ?? scope
+  clustersOf(scope).find(({ cluster }) => cluster.machines.some(({ name }) => name === machine)) ??
+  scope
 
 export const labsOf = (scope: DrillScope): Lab[] =>
-  clustersOf(scope).flatMap(({ lab }) => (lab ? [lab] : []))
+  clustersOf(scope)
+    .map(({ lab }) => lab)
+    .filter((lab) => lab !== undefined)

@@ -17,8 +17,8 @@ import { overloadFaults } from './table/overload.js'
 import { storageFaults } from './table/storage.js'
 
 /**
- * All faults of a drill, between controls. The first control proves that nothing fails without a
- * fault, the last ones that an outage is detected.
+ * All faults in drill order. The first and last entries are experimental controls: the first
+ * verifies that nothing fails without a fault, the last ones that the drill detects an outage.
  */
 export const faultTable: readonly FaultSpec[] = [
   ...controls.filter((control) => control.control === 'must-hold'),
@@ -33,7 +33,7 @@ export const faultTable: readonly FaultSpec[] = [
   ...controls.filter((control) => control.control === 'must-fail'),
 ]
 
-/** At least one fault of each kind except overload, in a few minutes. */
+/** The quick profile: at least one fault of each category except overload, in a few minutes. */
 export const quickFaults: readonly string[] = [
   'no-fault',
   'etcd-leader-kill',
@@ -49,11 +49,11 @@ export const quickFaults: readonly string[] = [
 export interface Selection {
   profile?: 'quick' | 'full'
   /**
-   * Ids or categories. The controls are always included, because they prove that the drill detects
+   * Ids or categories. The controls are always included, because they verify that the drill detects
    * outages.
    */
   only?: readonly string[]
-  /** On hosts, also run the control that takes the quorum of etcd away. */
+  /** On hosts, also run the control that breaks the etcd quorum. */
   loseQuorum?: boolean
 }
 
@@ -66,39 +66,52 @@ export interface Chosen {
   problems: Problem[]
 }
 
-/** The version of Linux on each machine, as far as it is known. */
+/** The kernel release by machine name, where known. */
 export type Kernels = Readonly<Record<string, string>>
 
 /** The reason why the kernel of a machine cannot inject a fault. Undefined if all can. */
-const lackOfKernel = (fault: FaultSpec, cluster: Cluster, kernels: Kernels): string | undefined => {
-  const least = fault.leastKernel?.(cluster)
-  const old = least && Object.entries(kernels).find(([, release]) => isOlderKernel(release, least))
-  return old && `it needs Linux ${least.join('.')} on all machines, and ${old[0]} has ${old[1]}`
+const describeOutdatedKernel = (
+  fault: FaultSpec,
+  cluster: Cluster,
+  kernels: Kernels,
+): string | undefined => {
+  const minimum = fault.leastKernel?.(cluster)
+  if (!minimum) return undefined
+
+  const outdatedEntry = Object.entries(kernels).find(([, release]) =>
+    isOlderKernel(release, minimum),
+  )
+  if (!outdatedEntry) return undefined
+
+  const [machine, release] = outdatedEntry
+  return `it needs Linux ${minimum.join('.')} on all machines, and ${machine} has ${release}`
 }
 
 /**
- * On hosts, none of their faults runs unasked, so the name of the category is a request for all of
- * them.
+ * On hosts, no fault in these categories runs by default, so naming the category counts as
+ * requesting all its faults.
  */
 const riskyCategories: readonly string[] = ['storage', 'overload', 'machine']
 
-/** What decides on hosts, beside the cluster itself. */
+/** What limits the choice of faults on hosts, in addition to the cluster's configuration. */
 export interface OnHosts extends HostsNow {
   /** Why the predicted outage is too long for a cluster with users. Undefined if it is not. */
   lasting?: (fault: FaultSpec) => string | undefined
 }
 
-const riskOf = (fault: FaultSpec, cluster: Cluster, hosts: OnHosts): string | undefined =>
+const findRisk = (fault: FaultSpec, cluster: Cluster, hosts: OnHosts): string | undefined =>
   fault.control ? undefined : (harmOf(fault, cluster, hosts) ?? hosts.lasting?.(fault))
 
-const reasonOnHosts = (
+const findExclusionOnHosts = (
   fault: FaultSpec,
   cluster: Cluster,
   { only = [], loseQuorum }: Selection,
   hosts: OnHosts,
 ): string | undefined => {
-  const obstacle = obstacleOf(fault, cluster, hosts)
-  if (obstacle || only.includes(fault.id)) return obstacle
+  const blocker = obstacleOf(fault, cluster, hosts)
+  if (blocker) return blocker
+  if (only.includes(fault.id)) return undefined
+
   if (fault.id === 'quorum-lost') {
     return loseQuorum
       ? undefined
@@ -107,17 +120,20 @@ const reasonOnHosts = (
 
   if (only.includes(fault.category) && riskyCategories.includes(fault.category)) return undefined
 
-  const harm = riskOf(fault, cluster, hosts)
-  return harm && `${harm}; on hosts, it runs only if --only names it`
+  const risk = findRisk(fault, cluster, hosts)
+  return risk && `${risk}; on hosts, it runs only if --only names it`
 }
 
+const findUnmetRequirement = (fault: FaultSpec, cluster: Cluster): string | undefined =>
+  lackOf([fault.requires, ...(fault.alsoRequires ?? [])], cluster)
+
 /**
- * Selects the faults of a drill. `lab` = the machines can be accessed from outside, and have no
- * users. An unknown name is a problem.
+ * Selects the faults of a drill. A lab allows more of them, because its machines can be controlled
+ * from outside and have no users. Unknown names in the selection are returned as problems.
  */
 export const chooseFaults = (
   cluster: Cluster,
-  lab: boolean,
+  isLab: boolean,
   selection: Selection,
   kernels: Kernels = {},
   hosts: OnHosts = {},
@@ -126,35 +142,41 @@ export const chooseFaults = (
   const problems = only
     .filter((name) => !faultTable.some((fault) => fault.id === name || fault.category === name))
     .map((name) => problem('unknown-fault', { name }))
-  const lackFor = (fault: FaultSpec): string | undefined =>
-    lackOf([fault.requires, ...(fault.alsoRequires ?? [])], cluster)
 
   // A lab can afford a real outage as its control, if it has a quorum to lose.
   const losesQuorum =
-    lab && controls.some((control) => control.id === 'quorum-lost' && !lackFor(control))
+    isLab &&
+    controls.some(
+      (control) => control.id === 'quorum-lost' && !findUnmetRequirement(control, cluster),
+    )
 
   const isSelected = ({ id, category, control }: FaultSpec): boolean => {
-    if (control) return !losesQuorum || id !== 'probe-path-cut' || only.includes(id)
-    return only.length > 0
-      ? only.includes(id) || only.includes(category)
-      : profile === 'full' || quickFaults.includes(id)
+    if (only.includes(id)) return true
+    if (id === 'probe-path-cut') return !losesQuorum
+    if (control) return true
+    if (only.length > 0) return only.includes(category)
+    return profile === 'full' || quickFaults.includes(id)
   }
 
-  const chosen: Chosen = { faults: [], leftOut: [], risks: [], problems }
+  const result: Chosen = { faults: [], leftOut: [], risks: [], problems }
   for (const fault of faultTable.filter(isSelected)) {
     const isNamed = only.includes(fault.id)
     if (!isNamed && isOfOtherManager(fault, cluster)) continue
 
-    const because =
-      lackFor(fault) ??
-      (lab ? undefined : reasonOnHosts(fault, cluster, selection, hosts)) ??
-      lackOfKernel(fault, cluster, kernels)
-    if (because) chosen.leftOut.push({ fault, because })
-    else chosen.faults.push(fitToManager(fault, cluster))
+    const exclusion =
+      findUnmetRequirement(fault, cluster) ??
+      (isLab ? undefined : findExclusionOnHosts(fault, cluster, selection, hosts)) ??
+      describeOutdatedKernel(fault, cluster, kernels)
+    if (exclusion) {
+      result.leftOut.push({ fault, because: exclusion })
+      continue
+    }
 
-    const risk = lab || because ? undefined : riskOf(fault, cluster, hosts)
-    if (risk) chosen.risks.push({ id: fault.id, because: risk })
+    result.faults.push(fitToManager(fault, cluster))
+
+    const risk = isLab ? undefined : findRisk(fault, cluster, hosts)
+    if (risk) result.risks.push({ id: fault.id, because: risk })
   }
 
-  return chosen
+  return result
 }

@@ -10,7 +10,7 @@ import { listRecords, readRecord, removeRecord } from './inject/record.js'
 import { forgetScript } from './inject/undo-timer.js'
 import { type DrillScope, labsOf } from './scope.js'
 
-/** An open fault that was found, and its result. */
+/** The result of reverting an open fault on one machine. */
 export interface UndoneFault {
   machine: string
   /** Id of the fault. `?` if a machine did not respond. */
@@ -20,7 +20,7 @@ export interface UndoneFault {
   ok: boolean
 }
 
-/** Prints the remains of faults on a machine, for `parseFound`. */
+/** Prints the directories, nftables tables and timers that faults have left on a machine. */
 export const findScript = guestScript('faults/undo/find.sh', {
   root: faultsDir,
   table_prefix: tablePrefix,
@@ -33,89 +33,96 @@ export interface Found {
   timers: string[]
 }
 
-/** Parses the output of `findScript`. Ignores invalid lines. */
+/** Parses the output of the script above. Ignores invalid lines. */
 export const parseFound = (text: string): Found => {
-  const found: Found = { faults: [], tables: [], timers: [] }
+  const leftovers: Found = { faults: [], tables: [], timers: [] }
   for (const line of text.split('\n')) {
     const [kind, first = '', ...rest] = line.trim().split(' ')
     if (kind === 'fault' && /^[a-z0-9-]+$/.test(first)) {
-      found.faults.push({ id: first, title: rest.join(' ') })
+      leftovers.faults.push({ id: first, title: rest.join(' ') })
     } else if (kind === 'table' && rest[0] !== undefined) {
-      found.tables.push({ family: first, name: rest[0] })
+      leftovers.tables.push({ family: first, name: rest[0] })
     } else if (kind === 'timer' && first !== '') {
-      found.timers.push(first)
+      leftovers.timers.push(first)
     }
   }
 
-  return found
+  return leftovers
 }
 
-const findMs = 10_000
+const commandTimeoutMs = 10_000
 /** Time limit for a revert. An etcd member that is replaced has to copy the store. */
-const endMs = 240_000
+const undoTimeoutMs = 240_000
 
 /** Reverts one fault whose directory is on a machine. */
 const undoFault = async (machine: Machine, id: string, title: string): Promise<UndoneFault> => {
   // Without this file, the directory was still being written, and the fault was not injected.
-  const end = `[ ! -e ${faultDir(id)}/end.sh ] || exec sh ${faultDir(id)}/end.sh`
-  const { ok, proof } = await machine.sh(end, { allowFailure: true, timeoutMs: endMs }).then(
-    ({ exit, stdout, stderr }) => ({ ok: exit === 0, proof: lastLine(stdout) || lastLine(stderr) }),
-    (error: unknown) => ({ ok: false, proof: describeError(error) }),
-  )
-  if (ok) await machine.sh(forgetScript(id), { timeoutMs: findMs })
+  const undoScript = `[ ! -e ${faultDir(id)}/end.sh ] || exec sh ${faultDir(id)}/end.sh`
+  const { ok, proof } = await machine
+    .sh(undoScript, { allowFailure: true, timeoutMs: undoTimeoutMs })
+    .then(
+      ({ exit, stdout, stderr }) => ({
+        ok: exit === 0,
+        proof: lastLine(stdout) || lastLine(stderr),
+      }),
+      (error: unknown) => ({ ok: false, proof: describeError(error) }),
+    )
+  if (ok) await machine.sh(forgetScript(id), { timeoutMs: commandTimeoutMs })
 
-  const name = title || id
-  return {
-    machine: machine.name,
-    id,
-    what: ok ? `${name}: undone${proof ? ` (${proof})` : ''}` : `${name}: still there: ${proof}`,
-    ok,
-  }
+  const evidence = proof ? ` (${proof})` : ''
+  const outcome = ok ? `undone${evidence}` : `still there: ${proof}`
+  return { machine: machine.name, id, what: `${title || id}: ${outcome}`, ok }
+}
+
+const findLeftovers = async (machine: Machine): Promise<Found> => {
+  const { stdout } = await machine.sh(findScript, { timeoutMs: commandTimeoutMs })
+  return parseFound(stdout)
+}
+
+const deleteTable = async (
+  machine: Machine,
+  family: string,
+  name: string,
+): Promise<UndoneFault> => {
+  const { exit } = await machine.exec(['nft', 'delete', 'table', family, name], {
+    allowFailure: true,
+    timeoutMs: commandTimeoutMs,
+  })
+
+  const id = name.slice(tablePrefix.length).replaceAll('_', '-')
+  return { machine: machine.name, id, what: `rules ${family} ${name} removed`, ok: exit === 0 }
+}
+
+const stopTimer = async (machine: Machine, id: string, unit: string): Promise<UndoneFault> => {
+  const { exit } = await machine.exec(['systemctl', 'stop', `${unit}.timer`], {
+    allowFailure: true,
+    timeoutMs: commandTimeoutMs,
+  })
+
+  return { machine: machine.name, id, what: `timer ${unit} stopped`, ok: exit === 0 }
 }
 
 const undoOnMachine = async (machine: Machine): Promise<UndoneFault[]> => {
-  const find = async (): Promise<Found> =>
-    parseFound((await machine.sh(findScript, { timeoutMs: findMs })).stdout)
+  const results: UndoneFault[] = []
+  const leftovers = await findLeftovers(machine)
+  for (const { id, title } of leftovers.faults) results.push(await undoFault(machine, id, title))
 
-  const undone: UndoneFault[] = []
-  const found = await find()
-  for (const { id, title } of found.faults) undone.push(await undoFault(machine, id, title))
+  // Tables and timers can outlive the directory of their fault.
+  const { tables, timers, faults } = results.length > 0 ? await findLeftovers(machine) : leftovers
+  for (const { family, name } of tables) results.push(await deleteTable(machine, family, name))
 
-  // Remains of faults whose directory no longer exists.
-  const left = undone.length > 0 ? await find() : found
-  for (const { family, name } of left.tables) {
-    const result = await machine.exec(['nft', 'delete', 'table', family, name], {
-      allowFailure: true,
-      timeoutMs: findMs,
-    })
-
-    undone.push({
-      machine: machine.name,
-      id: idOfTable(name),
-      what: `rules ${family} ${name} removed`,
-      ok: result.exit === 0,
-    })
-  }
-
-  const open = new Set(left.faults.map((fault) => fault.id))
-  for (const unit of left.timers) {
+  const openFaultIds = new Set(faults.map((fault) => fault.id))
+  for (const unit of timers) {
     const id = unit.slice(unitPrefix.length)
-    if (open.has(id.replace(/-prepare$/, ''))) continue
-
-    const result = await machine.exec(['systemctl', 'stop', `${unit}.timer`], {
-      allowFailure: true,
-      timeoutMs: findMs,
-    })
-    undone.push({ machine: machine.name, id, what: `timer ${unit} stopped`, ok: result.exit === 0 })
+    const isStillNeeded = openFaultIds.has(id.replace(/-prepare$/, ''))
+    if (!isStillNeeded) results.push(await stopTimer(machine, id, unit))
   }
 
-  return undone
+  return results
 }
 
-const idOfTable = (name: string): string => name.slice(tablePrefix.length).replaceAll('_', '-')
-
-const undoRecorded = async (lab: Lab): Promise<UndoneFault[]> => {
-  const undone: UndoneFault[] = []
+const undoLabFaults = async (lab: Lab): Promise<UndoneFault[]> => {
+  const results: UndoneFault[] = []
   for (const path of await listRecords(lab.paths)) {
     const record = await readRecord(path)
     if (!record) {
@@ -124,44 +131,35 @@ const undoRecorded = async (lab: Lab): Promise<UndoneFault[]> => {
     }
 
     const { id, title, machines } = record
-    try {
-      await endRecord(path, lab)
-      for (const machine of machines) {
-        undone.push({ machine, id, what: `${title}: undone`, ok: true })
-      }
-    } catch (error) {
-      for (const machine of machines) {
-        undone.push({
-          machine,
-          id,
-          what: `${title}: still there: ${describeError(error)}`,
-          ok: false,
-        })
-      }
-    }
+    const outcome = await endRecord(path, lab).then(
+      () => ({ what: `${title}: undone`, ok: true }),
+      (error: unknown) => ({ what: `${title}: still there: ${describeError(error)}`, ok: false }),
+    )
+
+    for (const machine of machines) results.push({ machine, id, ...outcome })
   }
 
-  return undone
+  return results
 }
 
 /**
- * Reverts every open fault, on this computer and on all machines, and removes the remains of
+ * Reverts every open fault, on this computer and on all machines, and removes the leftovers of
  * incomplete ones. Safe at any time, even while a timer does the same. Returns the faults that were
  * found. A machine that does not respond is an entry with `ok: false`.
  */
 export const undoOpenFaults = async (scope: DrillScope): Promise<UndoneFault[]> => {
-  // Faults from outside come first: a machine without power, or a frozen one, does not respond.
-  const recorded: UndoneFault[] = []
-  for (const lab of labsOf(scope)) recorded.push(...(await undoRecorded(lab)))
+  // Revert lab faults first: a powered-off or frozen machine is unreachable.
+  const labResults: UndoneFault[] = []
+  for (const lab of labsOf(scope)) labResults.push(...(await undoLabFaults(lab)))
 
   const { cluster, fleet } = scope
-  const onMachines = await Promise.all(
+  const machineResults = await Promise.all(
     withLogins(cluster).machines.map(({ name }) =>
       undoOnMachine(fleet.machine(name)).catch((error: unknown): UndoneFault[] => [
-        { machine: name, id: '?', what: `no answer: ${describeError(error)}`, ok: false },
+        { machine: name, id: '?', what: `no response: ${describeError(error)}`, ok: false },
       ]),
     ),
   )
 
-  return [...recorded, ...onMachines.flat()]
+  return [...labResults, ...machineResults.flat()]
 }

@@ -16,19 +16,27 @@ export interface Victims {
   machines: MachineSpec[]
 }
 
-type Pick = (from: readonly MachineSpec[]) => MachineSpec | undefined
+type MachinePicker = (candidates: readonly MachineSpec[]) => MachineSpec | undefined
 
-const named = (cluster: Cluster, name: string | undefined): MachineSpec | undefined =>
+const findByName = (cluster: Cluster, name: string | undefined): MachineSpec | undefined =>
   name === undefined ? undefined : cluster.machines.find((machine) => machine.name === name)
 
-const some = (machine: MachineSpec | undefined): MachineSpec[] => (machine ? [machine] : [])
+const toList = (machine: MachineSpec | undefined): MachineSpec[] => (machine ? [machine] : [])
 
-const find = (role: VictimRole, cluster: Cluster, roles: Roles, pick: Pick): MachineSpec[] => {
+const findAllByName = (cluster: Cluster, names: readonly string[]): MachineSpec[] =>
+  names.map((name) => findByName(cluster, name)).filter((machine) => machine !== undefined)
+
+const findByRole = (
+  role: VictimRole,
+  cluster: Cluster,
+  roles: Roles,
+  pick: MachinePicker,
+): MachineSpec[] => {
   const members = etcdMachines(cluster)
-  const leader = named(cluster, roles.etcdLeader)
+  const leader = findByName(cluster, roles.etcdLeader)
   const followers = members.filter((member) => member.name !== roles.etcdLeader)
-  const servers = roles.apiServers.flatMap((name) => some(named(cluster, name)))
-  const served = named(cluster, roles.apiServer)
+  const servers = findAllByName(cluster, roles.apiServers)
+  const activeServer = findByName(cluster, roles.apiServer)
 
   switch (role) {
     case 'nothing':
@@ -36,29 +44,30 @@ const find = (role: VictimRole, cluster: Cluster, roles: Roles, pick: Pick): Mac
     case 'each machine in turn':
       return []
     case 'etcd leader':
-      return some(leader)
+      return toList(leader)
     case 'etcd follower':
-      return leader ? some(pick(followers)) : []
+      return leader ? toList(pick(followers)) : []
     case 'etcd leader and a follower':
-      return leader && followers.length > 0 ? [leader, ...some(pick(followers))] : []
+      return leader && followers.length > 0 ? [leader, ...toList(pick(followers))] : []
     case 'as many etcd members as quorum cannot spare': {
-      const enough = members.length - quorumSize(members.length) + 1
-      return leader ? [leader, ...followers].slice(0, enough) : []
+      const victimCount = members.length - quorumSize(members.length) + 1
+      return leader ? [leader, ...followers].slice(0, victimCount) : []
     }
     case 'API server behind the endpoint':
-      return some(served ?? pick(servers))
-    case 'another API server':
-      return some(pick(servers.filter((server) => server.name !== (served ?? servers[0])?.name)))
     case 'API server with an etcd of its own':
-      return some(served ?? pick(servers))
+      return toList(activeServer ?? pick(servers))
+    case 'another API server': {
+      const excludedServer = activeServer ?? servers[0]
+      return toList(pick(servers.filter((server) => server.name !== excludedServer?.name)))
+    }
     case 'controller-manager leader':
-      return some(named(cluster, roles.controllerManager))
+      return toList(findByName(cluster, roles.controllerManager))
     case 'scheduler leader':
-      return some(named(cluster, roles.scheduler))
+      return toList(findByName(cluster, roles.scheduler))
     case 'virtual IP holder':
-      return some(named(cluster, roles.virtualIpHolder))
+      return toList(findByName(cluster, roles.virtualIpHolder))
     case 'virtual IP holder and another balancer': {
-      const holder = named(cluster, roles.virtualIpHolder)
+      const holder = findByName(cluster, roles.virtualIpHolder)
       const other = pick(balancers(cluster).filter((balancer) => balancer !== holder))
       return holder && other ? [holder, other] : []
     }
@@ -67,20 +76,22 @@ const find = (role: VictimRole, cluster: Cluster, roles: Roles, pick: Pick): Mac
     case 'every control plane':
       return controlPlanes(cluster)
     case 'machine without the role balancer': {
-      const others = cluster.machines.filter((machine) => !machine.roles.includes('balancer'))
+      const nonBalancers = cluster.machines.filter((machine) => !machine.roles.includes('balancer'))
       // A machine without an API server causes the most damage, because nothing listens on its port
       // 6443.
-      const idle = others.filter((other) => !other.roles.includes('control-plane'))
-      return some(pick(idle.length > 0 ? idle : others))
+      const withoutApiServer = nonBalancers.filter(
+        (machine) => !machine.roles.includes('control-plane'),
+      )
+      return toList(pick(withoutApiServer.length > 0 ? withoutApiServer : nonBalancers))
     }
     case 'worker':
-      return some(pick(workers(cluster)))
+      return toList(pick(workers(cluster)))
     case 'every worker':
       return workers(cluster)
     case 'one machine with CoreDNS':
-      return some(pick(roles.dns.flatMap((name) => some(named(cluster, name)))))
+      return toList(pick(findAllByName(cluster, roles.dns)))
     case 'every machine with CoreDNS':
-      return [...new Set(roles.dns)].flatMap((name) => some(named(cluster, name)))
+      return findAllByName(cluster, [...new Set(roles.dns)])
     case 'every machine':
       return cluster.machines
   }
@@ -88,7 +99,7 @@ const find = (role: VictimRole, cluster: Cluster, roles: Roles, pick: Pick): Mac
 
 /**
  * Finds the machines with a role from current observations. `random` returns numbers from 0 to 1.
- * `where` names the zone or the machine, for faults that are drilled once for each. Empty if no
+ * `zoneOrMachine` is set for faults that run once per zone or machine. Empty if no
  * machine has the role or if it could not be observed.
  */
 export const findVictims = (
@@ -96,20 +107,24 @@ export const findVictims = (
   cluster: Cluster,
   roles: Roles,
   random: () => number,
-  where?: string,
+  zoneOrMachine?: string,
 ): Victims => {
   if (role === 'zone') {
-    return {
-      role: `zone ${where ?? ''}`.trim(),
-      machines:
-        where === undefined ? [] : cluster.machines.filter((machine) => machine.zone === where),
-    }
+    if (zoneOrMachine === undefined) return { role, machines: [] }
+
+    const machines = cluster.machines.filter((machine) => machine.zone === zoneOrMachine)
+    return { role: `zone ${zoneOrMachine}`.trim(), machines }
   }
 
-  if (role === 'each machine in turn') return { role, machines: some(named(cluster, where)) }
+  if (role === 'each machine in turn')
+    return { role, machines: toList(findByName(cluster, zoneOrMachine)) }
 
-  const pick: Pick = (from) => from[Math.min(from.length - 1, Math.floor(random() * from.length))]
-  return { role, machines: [...find(role, cluster, roles, pick)] }
+  const pick: MachinePicker = (candidates) => {
+    const index = Math.floor(random() * candidates.length)
+    return candidates[Math.min(candidates.length - 1, index)]
+  }
+
+  return { role, machines: [...findByRole(role, cluster, roles, pick)] }
 }
 
 /** Each zone is a failure domain, so zone faults are drilled once for each zone. */

@@ -23,21 +23,24 @@ export const proxyOf = (cluster: Cluster): 'haproxy' | 'nginx' | undefined =>
 
 /** The components of this cluster that quorate manages. */
 export const componentsOf = (cluster: Cluster): string[] => {
+  const components: string[] = []
+  if (!cluster.etcd.external) components.push('etcd member')
+  components.push('API server', 'controller-manager', 'scheduler')
+
   const manager = getVipManager(cluster)
-  return [
-    ...(cluster.etcd.external ? [] : (['etcd member'] as const)),
-    'API server',
-    'controller-manager',
-    'scheduler',
-    ...(manager
-      ? [proxyIn(cluster), ...new Set(manager.faults.programs.map((program) => program.component))]
-      : []),
-    'kubelet',
-    'containerd',
-    ...(hasKubeProxy(cluster) ? (['kube-proxy'] as const) : []),
-    ...(hasCoredns(cluster) ? (['CoreDNS'] as const) : []),
-  ]
+  if (manager) {
+    const managerComponents = new Set(manager.faults.programs.map((fault) => fault.component))
+    components.push(proxyIn(cluster), ...managerComponents)
+  }
+
+  components.push('kubelet', 'containerd')
+  if (hasKubeProxy(cluster)) components.push('kube-proxy')
+  if (hasCoredns(cluster)) components.push('CoreDNS')
+
+  return components
 }
+
+// The functions below are values for `FaultSpec.lost`: the failure domains that a fault takes down.
 
 export const nothing = (): Domain[] => []
 
@@ -52,17 +55,17 @@ export const proxyComponent = (_: readonly MachineSpec[], cluster: Cluster): Dom
 export const wholeMachines = (victims: readonly MachineSpec[]): Domain[] =>
   victims.map(({ name }) => ({ kind: 'machine', name }))
 
-/** Zones whose machines are all affected. */
+/** The victims, and every zone in which all machines are victims. */
 export const wholeZones = (victims: readonly MachineSpec[], cluster: Cluster): Domain[] => {
   const zones = [...new Set(victims.flatMap((victim) => (victim.zone ? [victim.zone] : [])))]
 
-  const lost = (zone: string): boolean =>
+  const isLost = (zone: string): boolean =>
     cluster.machines.every(
-      (machine) => machine.zone !== zone || victims.some((v) => v.name === machine.name),
+      (machine) => machine.zone !== zone || victims.some((victim) => victim.name === machine.name),
     )
 
   return [
-    ...zones.filter(lost).map((name): Domain => ({ kind: 'zone', name })),
+    ...zones.filter(isLost).map((name): Domain => ({ kind: 'zone', name })),
     ...wholeMachines(victims),
   ]
 }

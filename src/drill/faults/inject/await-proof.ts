@@ -7,48 +7,48 @@ import type { TimedProof } from '../active-fault.js'
 const everyMs = 100
 
 /**
- * Repeats a check until it returns a proof or `deadlineMs` have passed; then the last result
- * counts. No response counts as "not yet". Throws the signal's reason on abort.
+ * Polls until `query` returns a proof. After the timeout, returns the last result instead. A failed
+ * query counts as "not yet". Throws the signal's reason on abort.
  */
 export const waitForProof = async (
-  deadlineMs: number,
-  query: (leftMs: number) => Promise<Proof>,
+  timeoutMs: number,
+  query: (remainingMs: number) => Promise<Proof>,
   signal?: AbortSignal,
 ): Promise<TimedProof> => {
-  const endMs = monotonicMs() + deadlineMs
-  let last: TimedProof = { proven: false, says: 'nothing was observed', atMs: monotonicMs() }
+  const endMs = monotonicMs() + timeoutMs
+  let lastProof: TimedProof = { proven: false, says: 'nothing was observed', atMs: monotonicMs() }
 
-  const look = async (): Promise<TimedProof | undefined> => {
-    const response = await query(Math.max(500, endMs - monotonicMs())).catch((error: unknown) => {
+  const poll = async (): Promise<TimedProof | undefined> => {
+    const remainingMs = Math.max(500, endMs - monotonicMs())
+    const response = await query(remainingMs).catch((error: unknown) => {
       signal?.throwIfAborted()
-      return { proven: false, says: `no answer: ${describeError(error)}`.slice(0, 300) }
+      return { proven: false, says: `no response: ${describeError(error)}`.slice(0, 300) }
     })
-    last = { ...response, atMs: monotonicMs() }
+    lastProof = { ...response, atMs: monotonicMs() }
 
-    return last.proven ? last : undefined
+    return lastProof.proven ? lastProof : undefined
   }
 
-  return await until({ everyMs, withinMs: deadlineMs, signal }, look, () => last)
+  return await until({ everyMs, withinMs: timeoutMs, signal }, poll, () => lastProof)
 }
 
-/**
- * Combines the proofs of several machines: proven if all are, at the time of the last one.
- * Otherwise, names only the machines without a proof.
- */
-export const allProofs = (seen: readonly (TimedProof & { name: string })[]): TimedProof => {
-  const open = seen.filter((one) => !one.proven)
-  const named = open.length > 0 ? open : seen
-  const texts = new Set(seen.map((one) => one.says))
-  const [text = ''] = texts
+type MachineProof = TimedProof & { name: string }
 
-  return {
-    proven: open.length === 0,
-    says:
-      seen.length <= 1
-        ? text
-        : texts.size === 1
-          ? `${seen.map((one) => one.name).join(', ')}: ${text}`
-          : named.map((one) => `${one.name}: ${one.says}`).join('; '),
-    atMs: Math.max(0, ...seen.map((one) => one.atMs)),
-  }
+/** If the machines disagree and some have no proof, describes only those. */
+const describeProofs = (proofs: readonly MachineProof[]): string => {
+  const messages = new Set(proofs.map((proof) => proof.says))
+  const [firstMessage = ''] = messages
+  if (proofs.length <= 1) return firstMessage
+  if (messages.size === 1) return `${proofs.map((proof) => proof.name).join(', ')}: ${firstMessage}`
+
+  const failures = proofs.filter((proof) => !proof.proven)
+  const relevantProofs = failures.length > 0 ? failures : proofs
+  return relevantProofs.map((proof) => `${proof.name}: ${proof.says}`).join('; ')
 }
+
+/** Combines the proofs of several machines: proven if all are, at the time of the last one. */
+export const allProofs = (proofs: readonly MachineProof[]): TimedProof => ({
+  proven: proofs.every((proof) => proof.proven),
+  says: describeProofs(proofs),
+  atMs: Math.max(0, ...proofs.map((proof) => proof.atMs)),
+})

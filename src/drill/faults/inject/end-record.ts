@@ -5,7 +5,7 @@ import { tryProcessLock } from '../../../machine/process-lock.js'
 import { problemError } from '../../../model/problem.js'
 import { type FaultRecord, type OutsideKind, readRecord, removeRecord } from './record.js'
 
-/** Reverts a fault of each kind. Does nothing if the machine is in its normal state. */
+/** Thaws or powers on lab machines. Does nothing to a machine that is running normally. */
 export const revert = async (
   lab: Lab,
   kind: OutsideKind,
@@ -14,24 +14,24 @@ export const revert = async (
   const results = await Promise.allSettled(
     machines.map((name) => (kind === 'freeze' ? lab.thaw(name) : powerOn(lab, name))),
   )
-  const failed = results.find((result) => result.status === 'rejected')
-  if (failed) throw failed.reason
+  const failure = results.find((result) => result.status === 'rejected')
+  if (failure) throw failure.reason
 }
 
-const waitMs = 150_000
+const lockTimeoutMs = 150_000
 
 /**
- * Only one process at a time reverts a fault. Otherwise two of them could start the same machine
- * twice.
+ * Runs `work` under the fault's lock, so that two processes that revert the fault cannot both start
+ * the same machine.
  */
 export const withRecordLock = async <T>(path: string, work: () => Promise<T>): Promise<T> => {
   const lock = await until(
-    { everyMs: 50, withinMs: waitMs },
+    { everyMs: 50, withinMs: lockTimeoutMs },
     () => tryProcessLock(`fault ${path}`),
     () => {
       throw problemError('fault-not-reverted', {
         fault: path,
-        said: 'another process has been ending it for too long',
+        said: 'another process has been reverting it for too long',
       })
     },
   )
@@ -39,7 +39,7 @@ export const withRecordLock = async <T>(path: string, work: () => Promise<T>): P
   return await work().finally(() => lock.release())
 }
 
-/** Ends the fault of a record and removes the record. Undefined if it was already removed. */
+/** Reverts a recorded fault and removes its record. Undefined if the record was already gone. */
 export const endRecord = (path: string, lab: Lab): Promise<FaultRecord | undefined> =>
   withRecordLock(path, async () => {
     const record = await readRecord(path)

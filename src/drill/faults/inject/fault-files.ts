@@ -10,55 +10,62 @@ import type { FaultContext, Mechanism } from '../fault.js'
 import { faultDir } from './names.js'
 
 /** Functions for the fault scripts, which source them from their own directory. */
-const shared = ['functions.sh', 'program.sh', 'etcd-disk.sh', 'loop-devices.sh', 'cgroups.sh']
+const libraryScripts = [
+  'functions.sh',
+  'program.sh',
+  'etcd-disk.sh',
+  'loop-devices.sh',
+  'cgroups.sh',
+]
 
-const etcdParameters = ({ cluster, machine }: FaultContext): Record<string, string> => ({
-  member: machine.name,
-  PEER: etcdPeerUrl(machine),
-  OTHERS:
-    etcdMachines(cluster)
-      .filter((candidate) => candidate.name !== machine.name)
-      .map(etcdClientUrl)
-      .join(',') || 'none',
-  server_ready: `${apiServerUrl(machine)}/readyz`,
-})
+const buildEtcdParameters = ({ cluster, machine }: FaultContext): Record<string, string> => {
+  const otherMembers = etcdMachines(cluster).filter((member) => member.name !== machine.name)
 
-const scriptFiles = (mechanism: Mechanism, context: FaultContext): Record<string, string> => {
+  return {
+    member: machine.name,
+    PEER: etcdPeerUrl(machine),
+    OTHERS: otherMembers.map(etcdClientUrl).join(',') || 'none',
+    server_ready: `${apiServerUrl(machine)}/readyz`,
+  }
+}
+
+const renderScripts = (mechanism: Mechanism, context: FaultContext): Record<string, string> => {
   if (mechanism.kind !== 'script') return {}
 
   const { cluster, machine } = context
   return {
     'fault.sh': guestScript(`faults/${mechanism.script}.sh`, mechanism.parameters(context)),
-    'etcd.sh': guestScript('faults/etcd.sh', etcdParameters(context)),
+    'etcd.sh': guestScript('faults/etcd.sh', buildEtcdParameters(context)),
     'join.sh': guestScript('etcd/join.sh', joinParameters(cluster, machine, getTiming(cluster))),
-    ...Object.fromEntries(shared.map((name) => [name, guestFile(`faults/${name}`)])),
+    ...Object.fromEntries(libraryScripts.map((name) => [name, guestFile(`faults/${name}`)])),
   }
 }
 
-/** All files on a machine while a fault is open. */
+/** The files that a fault keeps on a machine while it is open. */
 export interface FaultFiles {
   files: FileSpec[]
   /** Whether the fault has a `prepare` action. */
   prepares: boolean
 }
 
+/** Renders everything that a machine needs to inject a fault and to revert it on its own. */
 export const faultFiles = (
   title: string,
   mechanism: Mechanism,
   context: FaultContext,
 ): FaultFiles => {
-  const texts: Record<string, string> = {
+  const contentByName: Record<string, string> = {
     title: `${title}\n`,
     'end.sh': guestFile('faults/undo/end.sh'),
-    ...scriptFiles(mechanism, context),
+    ...renderScripts(mechanism, context),
   }
 
   return {
-    files: Object.entries(texts).map(([name, content]) => ({
+    files: Object.entries(contentByName).map(([name, content]) => ({
       path: `${faultDir(context.id)}/${name}`,
       content,
       mode: 0o600,
     })),
-    prepares: /^prepare\(\)/m.test(texts['fault.sh'] ?? ''),
+    prepares: /^prepare\(\)/m.test(contentByName['fault.sh'] ?? ''),
   }
 }

@@ -12,6 +12,7 @@ import { allProofs, waitForProof } from './await-proof.js'
 import { endRecord, withRecordLock } from './end-record.js'
 import type { OnMachine } from './on-machine.js'
 import { greeting } from './reach.js'
+import { verifyRebootFinished, verifyRebootStarted } from './reboot-host.js'
 import { type OutsideKind, recordPath, removeRecord, stateRootOf, writeRecord } from './record.js'
 import { startWatchdog } from './watchdog.js'
 
@@ -32,39 +33,104 @@ export interface FromOutsideOptions {
 const coldStartSpreadMs = 3000
 const queryTimeoutMs = 2000
 
+const verifyFrozen = async (fleet: Fleet, { address, ssh }: MachineSpec): Promise<Proof> => {
+  const port = ssh?.port ?? 22
+  const portState = await greeting(fleet, address, port, 600)
+
+  if (portState === 'none') return { proven: false, says: `port ${port} does not respond` }
+  if (portState === 'greets') return { proven: false, says: 'SSH responds' }
+  return { proven: true, says: `port ${port} accepts connections but sends nothing` }
+}
+
+const verifyThawed = (bootId: string | undefined, initialBootId: string | undefined): Proof => {
+  if (bootId === undefined) return { proven: false, says: 'SSH does not respond' }
+  if (bootId === initialBootId) return { proven: true, says: 'SSH responds, same boot id' }
+  return { proven: true, says: 'SSH responds, but the machine was rebooted' }
+}
+
+const verifyPoweredOff = async (
+  fleet: Fleet,
+  lab: Lab,
+  { name, address, ssh }: MachineSpec,
+): Promise<Proof> => {
+  const port = ssh?.port ?? 22
+  const portState = await greeting(fleet, address, port, 300)
+
+  if (await lab.isRunning(name)) return { proven: false, says: 'some of its processes still run' }
+  if (portState !== 'none') return { proven: false, says: `port ${port} responds` }
+  return { proven: true, says: `no process left, port ${port} does not respond` }
+}
+
+const waitForAllMachines = async (
+  machines: readonly MachineSpec[],
+  timeoutMs: number,
+  verify: (machine: MachineSpec) => Promise<Proof>,
+  signal?: AbortSignal,
+): Promise<TimedProof> => {
+  const proofs = await Promise.all(
+    machines.map(async (machine) => {
+      const proof = await waitForProof(timeoutMs, () => verify(machine), signal)
+      return { name: machine.name, ...proof }
+    }),
+  )
+
+  return allProofs(proofs)
+}
+
+/** Records the fault at `path` and starts the watchdog that reverts it at its deadline. */
+const scheduleRevert = async (path: string, options: FromOutsideOptions): Promise<void> => {
+  const { id, title, kind, machines, cluster, lab, undoAfterMs } = options
+
+  await writeRecord(path, {
+    v: 1,
+    id,
+    title,
+    kind,
+    machines: machines.map((machine) => machine.name),
+    cluster,
+    stateRoot: stateRootOf(lab.paths),
+    undoAt: new Date(Date.now() + undoAfterMs).toISOString(),
+  })
+
+  try {
+    await startWatchdog(path, title)
+  } catch (error) {
+    await removeRecord(path)
+    throw error
+  }
+}
+
 /**
- * A fault that acts on lab machines from outside. Before the injection, it is recorded, and a
- * watchdog process is started that reverts it after the deadline. Unwritten file data of a machine
- * is in the page cache of this computer and survives a power loss here: only processes, connections
- * and mounts are lost.
+ * Creates the injector that powers off, freezes or reboots lab machines. Before the injection, it
+ * records the fault and starts a watchdog process that reverts it after the deadline.
+ *
+ * A machine's unflushed file data is in this computer's page cache and survives the simulated power
+ * loss. Only processes, connections and mounts are lost.
  */
 export const fromOutside = (options: FromOutsideOptions): OnMachine => {
-  const { id, title, kind, machines, cluster, fleet, lab, undoAfterMs, random, signal } = options
+  const { id, kind, machines, fleet, lab, random, signal } = options
   const path = recordPath(lab.paths, id)
   const names = machines.map((machine) => machine.name)
-  const before = new Map<string, string>()
-  let background: Promise<void> = Promise.resolve()
+  const initialBootIds = new Map<string, string | undefined>()
+  let pendingBoot: Promise<void> = Promise.resolve()
 
-  const powerCut = (): Promise<unknown> => Promise.all(names.map((name) => lab.powerOff(name)))
+  const queryBootId = (name: string): Promise<string | undefined> =>
+    bootIdOf(fleet.machine(name), queryTimeoutMs)
 
-  /** Boots the machine again after a reboot has ended its last process. */
-  const startAgain = async (): Promise<void> => {
+  const isInInitialBoot = async (name: string): Promise<boolean> =>
+    (await lab.isRunning(name)) && (await queryBootId(name)) === initialBootIds.get(name)
+
+  /** Boots each machine again after the reboot has terminated its last process. */
+  const bootAfterShutdown = async (): Promise<void> => {
     for (const name of names) {
-      while (
-        !signal?.aborted &&
-        (await lab.isRunning(name)) &&
-        (await bootIdOf(fleet.machine(name), queryTimeoutMs)) === before.get(name)
-      ) {
-        await sleep(100)
-      }
+      while (!signal?.aborted && (await isInInitialBoot(name))) await sleep(100)
 
       if (!(await lab.isRunning(name))) await withRecordLock(path, () => powerOn(lab, name))
     }
   }
 
-  const coldStart = async (): Promise<void> => {
-    const order = shuffled(names, random)
-    const boots = order.map(async (name) => {
+  const bootInRandomOrder = async (): Promise<void> => {
+    const boots = shuffled(names, random).map(async (name) => {
       await sleep(random() * coldStartSpreadMs)
       await powerOn(lab, name)
     })
@@ -72,122 +138,57 @@ export const fromOutside = (options: FromOutsideOptions): OnMachine => {
     await Promise.allSettled(boots)
   }
 
-  const effectOn = async ({ name, address, ssh }: MachineSpec): Promise<Proof> => {
-    const port = ssh?.port ?? 22
+  const requestReboot = (name: string): Promise<unknown> =>
+    fleet.machine(name).sh('systemctl reboot --no-block', {
+      timeoutMs: 5000,
+      ...(signal ? { signal } : {}),
+    })
+
+  const verifyActive = async (machine: MachineSpec): Promise<Proof> => {
+    if (kind === 'freeze') return verifyFrozen(fleet, machine)
     if (kind === 'reboot') {
-      const now = await bootIdOf(fleet.machine(name), queryTimeoutMs)
-      if (now === undefined) return { proven: true, says: 'SSH no longer responds' }
-
-      return now === before.get(name)
-        ? { proven: false, says: 'still running, not restarted' }
-        : { proven: true, says: 'the boot id changed' }
+      return verifyRebootStarted(await queryBootId(machine.name), initialBootIds.get(machine.name))
     }
 
-    const greeted = await greeting(fleet, address, port, kind === 'freeze' ? 600 : 300)
-    if (kind === 'freeze') {
-      return greeted === 'silent'
-        ? { proven: true, says: `port ${port} accepts connections but sends nothing` }
-        : {
-            proven: false,
-            says: greeted === 'none' ? `port ${port} does not respond` : 'SSH responds',
-          }
-    }
-
-    if (await lab.isRunning(name)) return { proven: false, says: 'some of its processes still run' }
-
-    return greeted === 'none'
-      ? { proven: true, says: `no process left, port ${port} does not respond` }
-      : { proven: false, says: `port ${port} answers` }
+    return verifyPoweredOff(fleet, lab, machine)
   }
 
-  const undoneOn = async ({ name }: MachineSpec): Promise<Proof> => {
-    const now = await bootIdOf(fleet.machine(name), queryTimeoutMs)
-    if (now === undefined) return { proven: false, says: 'SSH does not respond' }
-
-    const same = now === before.get(name)
-    if (kind === 'freeze') {
-      return {
-        proven: true,
-        says: same ? 'SSH responds, same boot id' : 'SSH responds, but the machine was rebooted',
-      }
-    }
-
-    return same
-      ? { proven: false, says: 'not rebooted' }
-      : { proven: true, says: 'rebooted, SSH responds' }
+  const verifyReverted = async ({ name }: MachineSpec): Promise<Proof> => {
+    const verify = kind === 'freeze' ? verifyThawed : verifyRebootFinished
+    return verify(await queryBootId(name), initialBootIds.get(name))
   }
-
-  const onAll = async (
-    deadlineMs: number,
-    query: (machine: MachineSpec) => Promise<Proof>,
-    stop?: AbortSignal,
-  ): Promise<TimedProof> =>
-    allProofs(
-      await Promise.all(
-        machines.map(async (machine) => ({
-          name: machine.name,
-          ...(await waitForProof(deadlineMs, () => query(machine), stop)),
-        })),
-      ),
-    )
 
   return {
     prepare: async () => {
-      for (const [name, bootId] of await Promise.all(
-        names.map(
-          async (name) => [name, await bootIdOf(fleet.machine(name), queryTimeoutMs)] as const,
-        ),
-      )) {
-        if (bootId !== undefined) before.set(name, bootId)
-      }
+      const bootIds = await Promise.all(names.map(queryBootId))
+      for (const [i, name] of names.entries()) initialBootIds.set(name, bootIds[i])
 
-      const undoAt = new Date(Date.now() + undoAfterMs).toISOString()
-      await writeRecord(path, {
-        v: 1,
-        id,
-        title,
-        kind,
-        machines: names,
-        cluster,
-        stateRoot: stateRootOf(lab.paths),
-        undoAt,
-      })
-
-      await startWatchdog(path, title).catch(async (error: unknown) => {
-        await removeRecord(path)
-        throw error
-      })
+      await scheduleRevert(path, options)
     },
     inject: async () => {
       signal?.throwIfAborted()
+
       if (kind === 'freeze') {
         await Promise.all(names.map((name) => lab.freeze(name)))
       } else if (kind === 'reboot') {
-        await Promise.all(
-          names.map((name) =>
-            fleet.machine(name).sh('systemctl reboot --no-block', {
-              timeoutMs: 5000,
-              ...(signal ? { signal } : {}),
-            }),
-          ),
-        )
-
-        background = startAgain().catch(fallBackTo(undefined))
+        await Promise.all(names.map(requestReboot))
+        pendingBoot = bootAfterShutdown().catch(fallBackTo(undefined))
       } else {
-        await powerCut()
+        await Promise.all(names.map((name) => lab.powerOff(name)))
       }
     },
-    awaitEffect: async (deadlineMs) => {
-      const seen = await onAll(deadlineMs, effectOn, signal)
+    awaitEffect: async (timeoutMs) => {
+      const proof = await waitForAllMachines(machines, timeoutMs, verifyActive, signal)
       if (kind === 'power-cycle') {
-        background = withRecordLock(path, coldStart).catch(fallBackTo(undefined))
+        pendingBoot = withRecordLock(path, bootInRandomOrder).catch(fallBackTo(undefined))
       }
-      return seen
+
+      return proof
     },
     undo: async () => {
-      await background
+      await pendingBoot
       await endRecord(path, lab)
     },
-    awaitUndone: (deadlineMs) => onAll(deadlineMs, undoneOn),
+    awaitUndone: (timeoutMs) => waitForAllMachines(machines, timeoutMs, verifyReverted),
   }
 }

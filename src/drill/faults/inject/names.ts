@@ -1,9 +1,9 @@
 /**
- * Names of everything that a fault leaves on a machine. `quorate heal` finds the remains by these
+ * Names of everything that a fault leaves on a machine. `quorate heal` finds leftovers by these
  * names.
  */
 
-/** Unique among faults that are open at the same time. */
+/** The format of the id that distinguishes faults that are open at the same time. */
 export const faultId = /^[a-z0-9][a-z0-9-]{0,40}$/
 
 /** Each fault has a directory here. It is on disk, so that it survives a power loss. */

@@ -15,12 +15,12 @@ import {
 } from './undo-timer.js'
 
 /** Time limit for the preparation, which may restart etcd. It has its own timer. */
-const prepareMs = 180_000
+const prepareTimeoutMs = 180_000
 /** Time limit for the revert. An etcd member that is replaced has to copy the store. */
-const undoMs = 200_000
+const undoTimeoutMs = 200_000
 const queryTimeoutMs = 15_000
 
-/** One fault on one machine. */
+/** Injects and reverts a fault with one mechanism. `OpenFault` documents the methods. */
 export interface OnMachine {
   prepare(): Promise<void>
   inject(): Promise<void>
@@ -37,26 +37,26 @@ export interface OnMachineOptions {
 }
 
 /**
- * A fault that a script on the machine injects (guest/faults/), over a separate SSH connection that
- * no fault interrupts. Before any change, the files are stored on the machine and the timer that
- * reverts the fault is started. Aborting stops the injection, but never a revert.
+ * Creates the injector that runs a script from guest/faults/ on one machine, over a separate SSH
+ * connection that no fault interrupts. Before any change, it uploads the files and starts the timer
+ * that reverts the fault. Aborting stops the injection, but never a revert.
  */
 export const onMachine = (
   machine: Machine,
   { files, prepares }: FaultFiles,
   { id, title, undoAfterMs, signal }: OnMachineOptions,
 ): OnMachine => {
-  const abort = signal ? { signal } : {}
-  const run = (action: string): string =>
+  const abortOptions = signal ? { signal } : {}
+  const renderAction = (action: string): string =>
     guestScript('faults/undo/run.sh', { dir: faultDir(id), action })
 
-  const act = async (
+  const runScript = async (
     code: 'fault-preparation-failed' | 'fault-injection-failed',
     script: string,
     timeoutMs: number,
   ): Promise<void> => {
     try {
-      await machine.sh(script, { timeoutMs, ...abort })
+      await machine.sh(script, { timeoutMs, ...abortOptions })
     } catch (cause) {
       signal?.throwIfAborted()
       throw problemError(
@@ -67,13 +67,16 @@ export const onMachine = (
     }
   }
 
-  const query =
-    (action: string, own: { signal?: AbortSignal }) =>
-    async (leftMs: number): Promise<{ proven: boolean; says: string }> => {
-      const result = await machine.sh(run(action), {
+  const runPreparation = (script: string, timeoutMs = queryTimeoutMs): Promise<void> =>
+    runScript('fault-preparation-failed', script, timeoutMs)
+
+  const createQuery =
+    (action: string, execOptions: { signal?: AbortSignal }) =>
+    async (remainingMs: number): Promise<{ proven: boolean; says: string }> => {
+      const result = await machine.sh(renderAction(action), {
         allowFailure: true,
-        timeoutMs: Math.min(queryTimeoutMs, leftMs),
-        ...own,
+        timeoutMs: Math.min(queryTimeoutMs, remainingMs),
+        ...execOptions,
       })
 
       return {
@@ -85,26 +88,21 @@ export const onMachine = (
   return {
     prepare: async () => {
       await machine.write(files)
-      if (prepares) {
-        await act(
-          'fault-preparation-failed',
-          armPreparationScript(id, prepareMs + undoAfterMs),
-          queryTimeoutMs,
-        )
 
-        await act('fault-preparation-failed', run('prepare'), prepareMs)
+      if (prepares) {
+        await runPreparation(armPreparationScript(id, prepareTimeoutMs + undoAfterMs))
+        await runPreparation(renderAction('prepare'), prepareTimeoutMs)
       }
 
-      await act('fault-preparation-failed', armScript(id, undoAfterMs), queryTimeoutMs)
-      if (prepares) {
-        await act('fault-preparation-failed', disarmPreparationScript(id), queryTimeoutMs)
-      }
+      await runPreparation(armScript(id, undoAfterMs))
+      if (prepares) await runPreparation(disarmPreparationScript(id))
     },
-    inject: () => act('fault-injection-failed', run('inject'), 60_000),
-    awaitEffect: (deadlineMs) => waitForProof(deadlineMs, query('effect', abort), signal),
+    inject: () => runScript('fault-injection-failed', renderAction('inject'), 60_000),
+    awaitEffect: (deadlineMs) =>
+      waitForProof(deadlineMs, createQuery('effect', abortOptions), signal),
     undo: async () => {
       try {
-        await machine.sh(run('undo'), { timeoutMs: undoMs })
+        await machine.sh(renderAction('undo'), { timeoutMs: undoTimeoutMs })
       } catch (cause) {
         throw problemError(
           'fault-not-reverted',
@@ -114,9 +112,9 @@ export const onMachine = (
       }
     },
     awaitUndone: async (deadlineMs) => {
-      const seen = await waitForProof(deadlineMs, query('undone', {}))
-      if (seen.proven) await machine.sh(forgetScript(id), { timeoutMs: queryTimeoutMs })
-      return seen
+      const proof = await waitForProof(deadlineMs, createQuery('undone', {}))
+      if (proof.proven) await machine.sh(forgetScript(id), { timeoutMs: queryTimeoutMs })
+      return proof
     },
   }
 }

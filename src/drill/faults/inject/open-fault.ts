@@ -1,4 +1,5 @@
 import { monotonicMs } from '../../../base/clock.js'
+import type { Lab } from '../../../lab/lab.js'
 import type { MachineSpec } from '../../../model/cluster.js'
 import { problemError } from '../../../model/problem.js'
 import type { ActiveFault, TimedProof } from '../active-fault.js'
@@ -9,8 +10,9 @@ import { allProofs } from './await-proof.js'
 import { faultFiles } from './fault-files.js'
 import { fromOutside } from './from-outside.js'
 import { faultId } from './names.js'
-import { type OnMachine, onMachine } from './on-machine.js'
+import { type OnMachine, type OnMachineOptions, onMachine } from './on-machine.js'
 import { onHostReboot } from './reboot-host.js'
+import type { OutsideKind } from './record.js'
 
 /**
  * One fault on its machines. Call the methods in this order. `undo` can be called at any time and
@@ -54,69 +56,64 @@ export interface OpenFaultOptions extends DrillScope {
   random?: () => number
 }
 
-/** A part of a fault that is injected in one step, and its machines. */
-interface Part extends OnMachine {
+interface NamedInjector extends OnMachine {
+  /** The names of the machines that it acts on, for messages. */
   name: string
 }
 
-const named = (victims: readonly MachineSpec[]): string =>
-  victims.map((victim) => victim.name).join(', ')
+/** One injector per lab: with a hosted control plane, the victims can belong to two labs. */
+const createLabInjectors = (
+  kind: OutsideKind,
+  victims: readonly MachineSpec[],
+  defaultLab: Lab,
+  options: OpenFaultOptions,
+  injectorOptions: OnMachineOptions,
+): NamedInjector[] => {
+  const random = options.random ?? randomOf(Date.now())
+  const clusters = [...new Set(victims.map((victim) => clusterOf(options, victim.name)))]
 
-const partsOf = (
+  return clusters.map(({ cluster, fleet, lab = defaultLab }) => {
+    const machines = victims.filter((victim) =>
+      cluster.machines.some(({ name }) => name === victim.name),
+    )
+
+    return {
+      name: machines.map((machine) => machine.name).join(', '),
+      ...fromOutside({ ...injectorOptions, kind, machines, cluster, fleet, lab, random }),
+    }
+  })
+}
+
+const createInjectors = (
   spec: FaultSpec,
   victims: readonly MachineSpec[],
   options: OpenFaultOptions,
-): Part[] => {
+): NamedInjector[] => {
   const { cluster, fleet, lab, id, undoAfterMs, signal } = options
-  const common = { id, title: spec.title, undoAfterMs, ...(signal ? { signal } : {}) }
-  const { mechanism } = spec
+  const { title, mechanism } = spec
+  const injectorOptions = { id, title, undoAfterMs, ...(signal ? { signal } : {}) }
 
-  switch (mechanism.kind) {
-    case 'nothing':
-    case 'probe-path':
-      return []
-    case 'script':
-      return victims.map((machine) => ({
-        name: machine.name,
-        ...onMachine(
-          fleet.machine(machine.name),
-          faultFiles(spec.title, mechanism, { cluster, machine, victims, id }),
-          common,
-        ),
-      }))
-    default:
-      if (lab) {
-        const random = options.random ?? randomOf(Date.now())
-        const clusters = [...new Set(victims.map((victim) => clusterOf(options, victim.name)))]
-        return clusters.map(({ cluster, fleet, lab: own = lab }) => {
-          const machines = victims.filter((victim) =>
-            cluster.machines.some(({ name }) => name === victim.name),
-          )
+  if (mechanism.kind === 'nothing' || mechanism.kind === 'probe-path') return []
 
-          return {
-            name: named(machines),
-            ...fromOutside({
-              ...common,
-              kind: mechanism.kind,
-              machines,
-              cluster,
-              fleet,
-              lab: own,
-              random,
-            }),
-          }
-        })
-      }
-      if (mechanism.kind !== 'reboot') throw problemError('fault-needs-lab', { fault: spec.title })
-      return victims.map((machine) => ({
-        name: machine.name,
-        ...onHostReboot(fleet.machine(machine.name), common),
-      }))
+  if (mechanism.kind === 'script') {
+    return victims.map((machine) => {
+      const connection = fleet.machine(machine.name)
+      const files = faultFiles(title, mechanism, { cluster, machine, victims, id })
+      return { name: machine.name, ...onMachine(connection, files, injectorOptions) }
+    })
   }
+
+  if (lab) return createLabInjectors(mechanism.kind, victims, lab, options, injectorOptions)
+  if (mechanism.kind !== 'reboot') throw problemError('fault-needs-lab', { fault: title })
+
+  return victims.map((machine) => ({
+    name: machine.name,
+    ...onHostReboot(fleet.machine(machine.name), injectorOptions),
+  }))
 }
 
 /**
- * Opens a fault of the table for these machines, without changing anything yet. Throws
+ * Creates the handle for a fault on these machines, without changing anything yet. Throws
  * fault-needs-lab if it requires lab machines. Its methods throw fault-preparation-failed,
  * fault-injection-failed and fault-not-reverted.
  */
@@ -125,42 +122,47 @@ export const openFault = async (
   victims: readonly MachineSpec[],
   options: OpenFaultOptions,
 ): Promise<OpenFault> => {
-  if (!faultId.test(options.id)) throw new Error(`not an id of a fault: ${options.id}`)
+  if (!faultId.test(options.id)) throw new Error(`invalid fault id: ${options.id}`)
 
-  const parts = partsOf(spec, victims, options)
+  const injectors = createInjectors(spec, victims, options)
 
-  const proofOf = (seen: readonly TimedProof[], otherwise: string): TimedProof =>
-    seen.length === 0
-      ? { proven: true, says: otherwise, atMs: monotonicMs() }
-      : allProofs(seen.map((one, i) => ({ name: parts[i]?.name ?? '', ...one })))
+  const summarize = (proofs: readonly TimedProof[], defaultMessage: string): TimedProof => {
+    if (proofs.length === 0) return { proven: true, says: defaultMessage, atMs: monotonicMs() }
+
+    return allProofs(proofs.map((proof, i) => ({ name: injectors[i]?.name ?? '', ...proof })))
+  }
 
   return {
     id: options.id,
     victims,
     prepare: async () => {
       // In sequence: the preparation restarts etcd members, and two at once would cause an outage.
-      for (const part of parts) await part.prepare()
+      for (const injector of injectors) await injector.prepare()
     },
     inject: async () => {
       const atMs = monotonicMs()
-      await every(parts.map((part) => part.inject()))
+      await settleAll(injectors.map((injector) => injector.inject()))
       return { atMs }
     },
-    awaitEffect: async (deadlineMs) =>
-      proofOf(await every(parts.map((part) => part.awaitEffect(deadlineMs))), spec.inForceWhen),
+    awaitEffect: async (deadlineMs) => {
+      const proofs = await settleAll(injectors.map((injector) => injector.awaitEffect(deadlineMs)))
+      return summarize(proofs, spec.inForceWhen)
+    },
     undo: async () => {
       const atMs = monotonicMs()
-      await every(parts.map((part) => part.undo()))
+      await settleAll(injectors.map((injector) => injector.undo()))
       return { atMs }
     },
-    awaitUndone: async (deadlineMs) =>
-      proofOf(await every(parts.map((part) => part.awaitUndone(deadlineMs))), spec.goneWhen),
+    awaitUndone: async (deadlineMs) => {
+      const proofs = await settleAll(injectors.map((injector) => injector.awaitUndone(deadlineMs)))
+      return summarize(proofs, spec.goneWhen)
+    },
   }
 }
 
 /** Waits for all promises, even after a failure. Then throws the first error. */
-const every = async <T>(work: readonly Promise<T>[]): Promise<T[]> => {
-  const results = await Promise.allSettled(work)
+const settleAll = async <T>(promises: readonly Promise<T>[]): Promise<T[]> => {
+  const results = await Promise.allSettled(promises)
   return results.map((result) => {
     if (result.status === 'rejected') throw result.reason
     return result.value

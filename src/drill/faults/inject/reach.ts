@@ -17,12 +17,12 @@ export const greeting = async (
   const socket = await fleet.dial(address, port, { timeoutMs }).catch(fallBackTo(undefined))
   if (!socket) return 'none'
 
-  return await new Promise((done) => {
-    const finish = (what: Greeting): void => {
+  return await new Promise((resolve) => {
+    const finish = (state: Greeting): void => {
       clearTimeout(timer)
       socket.on('error', fallBackTo(undefined))
       socket.destroy()
-      done(what)
+      resolve(state)
     }
 
     const timer = setTimeout(() => finish('silent'), timeoutMs)

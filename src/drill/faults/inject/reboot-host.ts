@@ -1,19 +1,40 @@
 import { bootIdOf } from '../../../machine/boot-id.js'
 import type { Machine } from '../../../machine/machine.js'
+import type { Proof } from '../../report/drill-report.js'
 import { waitForProof } from './await-proof.js'
 import type { OnMachine, OnMachineOptions } from './on-machine.js'
 
 const queryTimeoutMs = 5000
 
+/** Undefined if the machine was unreachable. */
+type BootId = string | undefined
+
+export const verifyRebootStarted = (bootId: BootId, initialBootId: BootId): Proof => {
+  if (bootId === undefined) return { proven: true, says: 'SSH no longer responds' }
+  if (bootId === initialBootId) return { proven: false, says: 'still running, not restarted' }
+  return { proven: true, says: 'the boot id changed' }
+}
+
+export const verifyRebootFinished = (bootId: BootId, initialBootId: BootId): Proof => {
+  if (bootId === undefined) return { proven: false, says: 'SSH does not respond' }
+  if (bootId === initialBootId) return { proven: false, says: 'not rebooted' }
+  return { proven: true, says: 'rebooted, SSH responds' }
+}
+
 /**
- * A clean reboot of a real host. It starts again by itself, so there is nothing to revert or to
- * remove.
+ * Creates the injector that cleanly reboots a real host. The host starts again by itself, so there
+ * is nothing to revert or clean up.
  */
 export const onHostReboot = (machine: Machine, { signal }: OnMachineOptions): OnMachine => {
-  let before: string | undefined
+  let initialBootId: BootId
+
+  const queryBootId = (): Promise<BootId> => bootIdOf(machine, queryTimeoutMs)
+  const verifyStarted = async () => verifyRebootStarted(await queryBootId(), initialBootId)
+  const verifyFinished = async () => verifyRebootFinished(await queryBootId(), initialBootId)
+
   return {
     prepare: async () => {
-      before = await bootIdOf(machine, queryTimeoutMs)
+      initialBootId = await queryBootId()
     },
     inject: async () => {
       await machine.sh('systemctl reboot --no-block', {
@@ -21,28 +42,8 @@ export const onHostReboot = (machine: Machine, { signal }: OnMachineOptions): On
         ...(signal ? { signal } : {}),
       })
     },
-    awaitEffect: (deadlineMs) =>
-      waitForProof(
-        deadlineMs,
-        async () => {
-          const now = await bootIdOf(machine, queryTimeoutMs)
-          if (now === undefined) return { proven: true, says: 'SSH no longer responds' }
-
-          return now === before
-            ? { proven: false, says: 'still running, not restarted' }
-            : { proven: true, says: 'the boot id changed' }
-        },
-        signal,
-      ),
+    awaitEffect: (timeoutMs) => waitForProof(timeoutMs, verifyStarted, signal),
     undo: async () => undefined,
-    awaitUndone: (deadlineMs) =>
-      waitForProof(deadlineMs, async () => {
-        const now = await bootIdOf(machine, queryTimeoutMs)
-        if (now === undefined) return { proven: false, says: 'SSH does not respond' }
-
-        return now === before
-          ? { proven: false, says: 'not rebooted' }
-          : { proven: true, says: 'rebooted, SSH responds' }
-      }),
+    awaitUndone: (timeoutMs) => waitForProof(timeoutMs, verifyFinished),
   }
 }

@@ -52,7 +52,7 @@ export const readRecord = async (path: string): Promise<FaultRecord | undefined>
   }
 }
 
-/** Records of all open faults of a lab. */
+/** Lists the record files of a lab's open faults. */
 export const listRecords = async (paths: LabPaths): Promise<string[]> => {
   const names = await readdir(recordsDir(paths)).catch(fallBackTo([]))
   return names

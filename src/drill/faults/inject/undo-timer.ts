@@ -1,21 +1,21 @@
 import { guestScript } from '../../../machine/guest-script.js'
 import { faultDir, prepareUnitOf, unitOf } from './names.js'
 
-const startTimer = (id: string, unit: string, afterMs: number): string =>
+const renderTimerScript = (id: string, unit: string, afterMs: number): string =>
   guestScript('faults/undo/arm.sh', { dir: faultDir(id), unit, after_ms: Math.ceil(afterMs) })
 
-/** Shell text that starts the timer of a fault. The timer reverts the fault after `afterMs`. */
+/** A script that starts the systemd timer that reverts a fault after `afterMs`. */
 export const armScript = (id: string, afterMs: number): string =>
-  startTimer(id, unitOf(id), afterMs)
+  renderTimerScript(id, unitOf(id), afterMs)
 
-/** The same for the preparation of a fault. */
+/** A script that starts the timer that reverts a fault's preparation after `afterMs`. */
 export const armPreparationScript = (id: string, afterMs: number): string =>
-  startTimer(id, prepareUnitOf(id), afterMs)
+  renderTimerScript(id, prepareUnitOf(id), afterMs)
 
-/** Stops the timer of the preparation. If it has already fired, the revert continues. */
+/** A script that stops the preparation timer. If it has already fired, the revert continues. */
 export const disarmPreparationScript = (id: string): string =>
   `systemctl stop ${prepareUnitOf(id)}.timer 2>/dev/null; true\n`
 
-/** Removes the timers and the directory of a fault that is gone. */
+/** A script that removes the timers and the directory of a reverted fault. */
 export const forgetScript = (id: string): string =>
   guestScript('faults/undo/forget.sh', { dir: faultDir(id), unit: unitOf(id) })

@@ -5,12 +5,12 @@ import { readRecord } from './record.js'
 
 /**
  * The watchdog of one fault that acts from outside the machine. It reverts the fault at its
- * deadline, even if quorate was killed, and ends when the record of the fault is removed. Argument:
+ * deadline, even if quorate was killed, and exits when the fault's record is removed. Argument:
  * path of the record. Prints `ready` when it is active.
  */
 const [path = ''] = process.argv.slice(2)
-const lookMs = 250
-const tries = 20
+const pollIntervalMs = 250
+const maxAttempts = 20
 
 const main = async (): Promise<void> => {
   const record = await readRecord(path)
@@ -21,13 +21,14 @@ const main = async (): Promise<void> => {
   const endMs = performance.now() + Date.parse(record.undoAt) - Date.now()
   process.stdout.on('error', () => undefined)
   process.stdout.write('ready\n')
+
   while (performance.now() < endMs) {
-    await sleep(Math.max(1, Math.min(lookMs, endMs - performance.now())))
+    await sleep(Math.max(1, Math.min(pollIntervalMs, endMs - performance.now())))
     if (!(await readRecord(path))) return
   }
 
   const lab = openLab(record.cluster, record.stateRoot)
-  for (let n = 0; n < tries; n++) {
+  for (let attempt = 0; attempt < maxAttempts; attempt++) {
     try {
       await endRecord(path, lab)
       break

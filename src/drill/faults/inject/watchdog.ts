@@ -2,11 +2,11 @@ import { spawn } from 'node:child_process'
 import { problemError } from '../../../model/problem.js'
 import { packageProgram } from '../../../package.js'
 
-const readyMs = 10_000
+const readyTimeoutMs = 10_000
 
 /**
  * Starts the watchdog of a recorded fault as a detached process, which continues after this process
- * ends. Returns its pid when it is active. Throws fault-preparation-failed if it does not start.
+ * exits. Returns its pid when it is active. Throws fault-preparation-failed if it does not start.
  */
 export const startWatchdog = async (path: string, title: string): Promise<number> => {
   const child = spawn(
@@ -32,10 +32,13 @@ export const startWatchdog = async (path: string, title: string): Promise<number
           ),
         )
 
-      timer = setTimeout(() => fail(`did not begin within ${readyMs / 1000} s`), readyMs)
+      timer = setTimeout(
+        () => fail(`did not start within ${readyTimeoutMs / 1000} s`),
+        readyTimeoutMs,
+      )
       stdout.once('data', () => resolve())
       child.once('error', (error) => fail(`cannot be started: ${error.message}`, error))
-      child.once('exit', (code) => fail(`ended with status ${code}`))
+      child.once('exit', (code) => fail(`exited with status ${code}`))
     })
   } catch (error) {
     child.kill('SIGKILL')

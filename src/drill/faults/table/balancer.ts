@@ -7,46 +7,50 @@ import { asFound, proxyProgram } from '../program.js'
 import { proxyComponent } from '../what-is-lost.js'
 import { programFault } from './program-fault.js'
 
-const holder = { victim: 'virtual IP holder' as const, requires: withVirtualIp }
+const holderDefaults = { victim: 'virtual IP holder' as const, requires: withVirtualIp }
 
-const proxy = {
-  ...holder,
+const proxyDefaults = {
+  ...holderDefaults,
   program: proxyProgram,
   lost: proxyComponent,
   alsoRequires: [withRestart('proxy')],
 }
 
-const scripts = { kill: 'kill-process', freeze: 'freeze-process', stop: 'stop-unit' } as const
+const scriptByAction = {
+  kill: 'kill-process',
+  freeze: 'freeze-process',
+  stop: 'stop-unit',
+} as const
 
-const programFaultsOf = (manager: VirtualIpManager): FaultSpec[] =>
+const buildManagerProcessFaults = (manager: VirtualIpManager): FaultSpec[] =>
   manager.faults.programs.map((fault) => {
-    const { id, title, description, predicted, how, component, program, unit } = fault
+    const { id, title, description, predicted, how: action, component, program, unit } = fault
     const { observedAs } = manager.faults
+    const buildCondition = action === 'stop' ? withService : withRestart
+
     return programFault({
       id,
       title,
       description,
       predicted,
-      victim: holder.victim,
-      script: scripts[how],
+      victim: holderDefaults.victim,
+      script: scriptByAction[action],
       program: ({ observed }, { name }) =>
         asFound(
           { program, unit, namespace: '' },
           observedAs && observed?.machines[name]?.[observedAs],
         ),
-      // A unit that stops takes those with it that need it.
+      // Stopping a unit also stops the units that depend on it.
       parameters: () => ({
         later_units: manager.units.slice(manager.units.indexOf(unit) + 1).join(' '),
       }),
       lost: () => [{ kind: 'component', name: component }],
       ...ofManager(manager, fault),
-      alsoRequires: observedAs
-        ? [how === 'stop' ? withService(observedAs) : withRestart(observedAs)]
-        : [],
+      alsoRequires: observedAs ? [buildCondition(observedAs)] : [],
     })
   })
 
-/** Programs of the balancer that holds the virtual IP. */
+/** Faults that kill, freeze or stop a process on the balancer that holds the virtual IP. */
 export const balancerFaults: readonly FaultSpec[] = [
   programFault({
     id: 'proxy-kill',
@@ -54,7 +58,7 @@ export const balancerFaults: readonly FaultSpec[] = [
     description: 'All connections through it are reset.',
     script: 'kill-process',
     predicted: 'proxy-killed',
-    ...proxy,
+    ...proxyDefaults,
   }),
   programFault({
     id: 'proxy-freeze',
@@ -62,7 +66,7 @@ export const balancerFaults: readonly FaultSpec[] = [
     description: 'The process still exists, so only a check that sends a request detects it.',
     script: 'freeze-process',
     predicted: 'proxy-frozen',
-    ...proxy,
+    ...proxyDefaults,
   }),
   programFault({
     id: 'proxy-stop',
@@ -70,8 +74,8 @@ export const balancerFaults: readonly FaultSpec[] = [
     description: 'It is not restarted, so the virtual IP has to move.',
     script: 'stop-unit',
     predicted: 'proxy-stopped',
-    ...proxy,
+    ...proxyDefaults,
     alsoRequires: [withService('proxy')],
   }),
-  ...managers.flatMap(programFaultsOf),
+  ...managers.flatMap(buildManagerProcessFaults),
 ]

@@ -4,13 +4,15 @@ import { controlPlaneProgram, programs } from '../program.js'
 import { component } from '../what-is-lost.js'
 import { programFault } from './program-fault.js'
 
-const server = {
+const apiServerDefaults = {
   program: controlPlaneProgram(programs.apiServer),
   lost: component('API server'),
   requires: withServers,
 }
 
-/** API servers and leading controllers. */
+/**
+ * Faults that kill, freeze or stop an API server, or the leading controller-manager or scheduler.
+ */
 export const controlPlaneFaults: readonly FaultSpec[] = [
   programFault({
     id: 'apiserver-kill',
@@ -20,7 +22,7 @@ export const controlPlaneFaults: readonly FaultSpec[] = [
     victim: 'API server behind the endpoint',
     script: 'kill-process',
     predicted: 'api-server-killed',
-    ...server,
+    ...apiServerDefaults,
   }),
   programFault({
     id: 'apiserver-freeze',
@@ -31,7 +33,7 @@ export const controlPlaneFaults: readonly FaultSpec[] = [
     script: 'freeze-process',
     predicted: 'api-server-frozen',
     expects: { also: { 'HTTP/2 with ping': 'unbounded' } },
-    ...server,
+    ...apiServerDefaults,
   }),
   programFault({
     id: 'apiserver-stop',
@@ -41,7 +43,7 @@ export const controlPlaneFaults: readonly FaultSpec[] = [
     script: 'kill-process',
     signal: 'TERM',
     predicted: 'api-server-stopped',
-    ...server,
+    ...apiServerDefaults,
     holdMs: 12_000,
   }),
   programFault({
@@ -51,7 +53,7 @@ export const controlPlaneFaults: readonly FaultSpec[] = [
     victim: 'another API server',
     script: 'kill-process',
     predicted: 'api-server-killed',
-    ...server,
+    ...apiServerDefaults,
   }),
   programFault({
     id: 'controller-manager-kill',

@@ -4,8 +4,8 @@ import { etcdProgram } from '../program.js'
 import { nothing } from '../what-is-lost.js'
 
 /**
- * Tests of the detection itself: a drill that misses a real outage, or reports one that does not
- * exist, proves nothing.
+ * Experimental controls, which test the drill itself. Its results are worthless if it misses a real
+ * outage or reports one that did not happen.
  */
 export const controls: readonly FaultSpec[] = [
   {
@@ -21,8 +21,8 @@ export const controls: readonly FaultSpec[] = [
     goneWhen: 'there is nothing to revert',
     lost: nothing,
     predicted: 'nothing',
-    // Nothing has to recover. If checks fail, the requests of the drill overload the cluster, and
-    // they must end soon.
+    // Nothing has to recover. Failing checks mean that the drill's requests overload the cluster,
+    // so the drill must stop soon.
     expects: { redundancyMs: 20_000 },
     holdMs: 8000,
     settleMs: 1000,

@@ -6,7 +6,7 @@ import { etcdProgram } from '../program.js'
 import { component } from '../what-is-lost.js'
 import { programFault } from './program-fault.js'
 
-const etcd = {
+const etcdDefaults = {
   program: etcdProgram,
   lost: component('etcd member'),
   requires: withEtcdMajority,
@@ -14,22 +14,22 @@ const etcd = {
 }
 
 /** Maximum time until a balancer detects that an API server shuts down. */
-const balancersSeeSeconds = (cluster: Cluster): number => {
+const getBalancerDetectionSeconds = (cluster: Cluster): number => {
   const { backendCheck: check } = getTiming(cluster)
   return (check.intervalMs + (check.fall - 1) * check.fastIntervalMs + check.timeoutMs) / 1000
 }
 
-/** The etcd process of one member. */
+/** Faults that kill, freeze or stop the etcd process of one member. */
 export const etcdFaults: readonly FaultSpec[] = [
   programFault({
     id: 'etcd-leader-kill',
     title: 'etcd leader killed',
     description:
-      'The process ends at once. Followers miss its heartbeats and elect another leader.',
+      'The process exits immediately. Followers miss its heartbeats and elect another leader.',
     victim: 'etcd leader',
     script: 'kill-process',
     predicted: 'etcd-leader-lost',
-    ...etcd,
+    ...etcdDefaults,
   }),
   programFault({
     id: 'etcd-leader-freeze',
@@ -38,7 +38,7 @@ export const etcdFaults: readonly FaultSpec[] = [
     victim: 'etcd leader',
     script: 'freeze-process',
     predicted: 'etcd-leader-lost',
-    ...etcd,
+    ...etcdDefaults,
   }),
   programFault({
     id: 'etcd-leader-stop',
@@ -48,7 +48,7 @@ export const etcdFaults: readonly FaultSpec[] = [
     script: 'kill-process',
     signal: 'TERM',
     predicted: 'etcd-leader-stopped',
-    ...etcd,
+    ...etcdDefaults,
   }),
   programFault({
     id: 'etcd-leader-handover',
@@ -57,9 +57,9 @@ export const etcdFaults: readonly FaultSpec[] = [
       'Like a planned restart: the balancers stop using the API server on the same machine, the leadership is moved, then the member stops.',
     victim: 'etcd leader',
     script: 'hand-over-etcd-leader',
-    parameters: (cluster) => ({ balancers_see_seconds: balancersSeeSeconds(cluster) }),
+    parameters: (cluster) => ({ balancers_see_seconds: getBalancerDetectionSeconds(cluster) }),
     predicted: 'etcd-leader-moved',
-    ...etcd,
+    ...etcdDefaults,
     alsoRequires: [withEtcdTools],
   }),
   programFault({
@@ -69,7 +69,7 @@ export const etcdFaults: readonly FaultSpec[] = [
     victim: 'etcd follower',
     script: 'kill-process',
     predicted: 'etcd-follower-lost',
-    ...etcd,
+    ...etcdDefaults,
   }),
   programFault({
     id: 'etcd-follower-freeze',
@@ -79,7 +79,7 @@ export const etcdFaults: readonly FaultSpec[] = [
     victim: 'etcd follower',
     script: 'freeze-process',
     predicted: 'etcd-follower-lost',
-    ...etcd,
+    ...etcdDefaults,
   }),
   programFault({
     id: 'etcd-follower-stop',
@@ -89,6 +89,6 @@ export const etcdFaults: readonly FaultSpec[] = [
     script: 'kill-process',
     signal: 'TERM',
     predicted: 'etcd-follower-lost',
-    ...etcd,
+    ...etcdDefaults,
   }),
 ]

@@ -11,33 +11,36 @@ import {
 import type { FaultSpec, Mechanism } from '../fault.js'
 import { wholeMachines, wholeZones } from '../what-is-lost.js'
 
-const proofs: Record<
-  'power' | 'freeze' | 'reboot' | 'power-cycle',
-  [inForceWhen: string, goneWhen: string]
-> = {
-  power: [
-    'the machine has no process left, and its SSH port does not respond',
-    'it was rebooted: new boot id, SSH responds',
-  ],
-  freeze: ['its SSH port accepts connections but sends nothing', 'SSH responds, same boot id'],
-  reboot: ['SSH no longer responds, or the boot id changed', 'SSH responds, the boot id changed'],
-  'power-cycle': [
-    'no machine had a process left',
-    'every machine was rebooted: new boot id, SSH responds',
-  ],
+type MachineFaultKind = 'power' | 'freeze' | 'reboot' | 'power-cycle'
+
+const proofs: Record<MachineFaultKind, Pick<FaultSpec, 'inForceWhen' | 'goneWhen'>> = {
+  power: {
+    inForceWhen: 'the machine has no process left, and its SSH port does not respond',
+    goneWhen: 'it was rebooted: new boot id, SSH responds',
+  },
+  freeze: {
+    inForceWhen: 'its SSH port accepts connections but sends nothing',
+    goneWhen: 'SSH responds, same boot id',
+  },
+  reboot: {
+    inForceWhen: 'SSH no longer responds, or the boot id changed',
+    goneWhen: 'SSH responds, the boot id changed',
+  },
+  'power-cycle': {
+    inForceWhen: 'no machine had a process left',
+    goneWhen: 'every machine was rebooted: new boot id, SSH responds',
+  },
 }
 
-type Kind = keyof typeof proofs
-
 /** Time limits until the effect is visible. A clean reboot waits for services to stop. */
-const effectWithinMs: Record<Kind, number> = {
+const effectWithinMs: Record<MachineFaultKind, number> = {
   power: 20_000,
   freeze: 20_000,
   reboot: 45_000,
   'power-cycle': 30_000,
 }
 
-type Entry = Omit<
+type MachineFaultDefinition = Omit<
   FaultSpec,
   | 'category'
   | 'mechanism'
@@ -48,16 +51,15 @@ type Entry = Omit<
   | 'expects'
   | 'labOnly'
 > & {
-  kind: Kind
+  kind: MachineFaultKind
   holdMs?: number
   expects?: FaultSpec['expects']
 }
 
-const fault = ({ kind, expects, ...rest }: Entry): FaultSpec => ({
+const defineMachineFault = ({ kind, expects, ...rest }: MachineFaultDefinition): FaultSpec => ({
   category: 'machine',
   mechanism: { kind } as Mechanism,
-  inForceWhen: proofs[kind][0],
-  goneWhen: proofs[kind][1],
+  ...proofs[kind],
   expects: { redundancyMs: 180_000, ...expects },
   holdMs: kind === 'freeze' ? 10_000 : 12_000,
   settleMs: 2000,
@@ -66,46 +68,51 @@ const fault = ({ kind, expects, ...rest }: Entry): FaultSpec => ({
   ...(kind === 'reboot'
     ? {
         namedOnHosts:
-          'a reboot ends the pods of the host without a drain, and a host that does not start needs a repair by hand',
+          "a reboot terminates the host's pods without a drain, and a host that does not start needs manual repair",
       }
     : { labOnly: true as const }),
   ...rest,
 })
 
-const holder = {
+const holderDefaults = {
   victim: 'virtual IP holder' as const,
   lost: wholeMachines,
   requires: withVirtualIp,
 }
 
-const leader = { victim: 'etcd leader' as const, lost: wholeMachines, requires: withEtcdMajority }
+const leaderDefaults = {
+  victim: 'etcd leader' as const,
+  lost: wholeMachines,
+  requires: withEtcdMajority,
+}
 
-const carrier = {
+/** A "carrier" is a node of the host cluster that runs an API server of a hosted control plane. */
+const hostNodeDefaults = {
   victim: 'API server behind the endpoint' as const,
   lost: wholeMachines,
   requires: withHost,
   predicted: 'carrier-lost' as const,
 }
 
-const worker = {
+const workerDefaults = {
   victim: 'worker' as const,
   lost: wholeMachines,
   requires: withWorkers,
   predicted: 'nothing' as const,
 }
 
-/** Machines as a whole: without power, frozen, rebooted. */
+/** Faults that power off, freeze or reboot whole machines. */
 export const machineFaults: readonly FaultSpec[] = [
-  fault({
+  defineMachineFault({
     id: 'holder-power',
     title: 'Power loss of the virtual IP holder',
     description:
       'No FIN, RST or other notice is sent, so clients and the other balancers have to detect the loss.',
     kind: 'power',
     predicted: 'holder-lost',
-    ...holder,
+    ...holderDefaults,
   }),
-  fault({
+  defineMachineFault({
     id: 'control-plane-power',
     title: 'Power loss of the control plane with the etcd leader',
     description:
@@ -113,80 +120,80 @@ export const machineFaults: readonly FaultSpec[] = [
     kind: 'power',
     predicted: 'control-plane-lost',
     expects: { also: { 'Service from a pod': 'pods-entry' } },
-    ...leader,
+    ...leaderDefaults,
   }),
-  fault({
+  defineMachineFault({
     id: 'worker-power',
     title: 'Power loss of a worker',
     description: 'Its pods are lost. Services must stop using them.',
     kind: 'power',
-    ...worker,
+    ...workerDefaults,
   }),
-  fault({
+  defineMachineFault({
     id: 'holder-reboot',
     title: 'Clean reboot of the virtual IP holder',
     description: 'The machine hands the address over while it shuts down.',
     kind: 'reboot',
     predicted: 'holder-stopped',
-    ...holder,
+    ...holderDefaults,
   }),
-  fault({
+  defineMachineFault({
     id: 'control-plane-reboot',
     title: 'Clean reboot of the control plane with the etcd leader',
-    description: 'What an update of the kernel does.',
+    description: 'As after a kernel update.',
     kind: 'reboot',
     predicted: 'control-plane-stopped',
-    ...leader,
+    ...leaderDefaults,
   }),
-  fault({
+  defineMachineFault({
     id: 'worker-reboot',
     title: 'Clean reboot of a worker',
-    description: 'Its pods end and start again.',
+    description: 'Its pods terminate and restart.',
     kind: 'reboot',
-    ...worker,
+    ...workerDefaults,
   }),
-  fault({
+  defineMachineFault({
     id: 'holder-freeze',
     title: 'Virtual IP holder frozen and thawed',
     description: 'As if a hypervisor paused it. When it continues, it still has the address.',
     kind: 'freeze',
     predicted: 'holder-lost',
     expects: { splitIsTheFault: true, thaws: true },
-    ...holder,
+    ...holderDefaults,
   }),
-  fault({
+  defineMachineFault({
     id: 'control-plane-freeze',
     title: 'Control plane with the etcd leader frozen and thawed',
     description:
       'When it continues, it still acts as the leader and has old requests in its queues.',
     kind: 'freeze',
     predicted: 'control-plane-lost',
-    ...leader,
+    ...leaderDefaults,
   }),
-  fault({
+  defineMachineFault({
     id: 'worker-freeze',
     title: 'Worker frozen and thawed',
     description: 'Its kernel accepts connections, but its pods do not respond.',
     kind: 'freeze',
-    ...worker,
+    ...workerDefaults,
   }),
-  fault({
+  defineMachineFault({
     id: 'carrier-power',
     title: 'Power loss of a node of the host',
     description:
       'The node whose API server has the most connections. The proxies must stop using it long before the host cluster marks it NotReady.',
     kind: 'power',
-    ...carrier,
+    ...hostNodeDefaults,
   }),
-  fault({
+  defineMachineFault({
     id: 'carrier-freeze',
     title: 'Node of the host frozen and thawed',
     description:
       'The node whose API server has the most connections. Its kernel still accepts connections.',
     kind: 'freeze',
-    ...carrier,
+    ...hostNodeDefaults,
   }),
-  fault({
+  defineMachineFault({
     id: 'zone-power',
     title: 'Power loss of a whole zone',
     description: 'All machines of one zone at the same time.',
@@ -196,7 +203,7 @@ export const machineFaults: readonly FaultSpec[] = [
     predicted: 'zone-lost',
     requires: withZones,
   }),
-  fault({
+  defineMachineFault({
     id: 'machine-power',
     title: 'Power loss of a machine',
     description: 'Once for each machine, because the loss of one proves nothing about another.',
@@ -206,7 +213,7 @@ export const machineFaults: readonly FaultSpec[] = [
     predicted: 'zone-lost',
     requires: withoutZones,
   }),
-  fault({
+  defineMachineFault({
     id: 'control-planes-lost',
     title: 'Power loss of all control planes',
     description:
@@ -216,7 +223,7 @@ export const machineFaults: readonly FaultSpec[] = [
     // The API does not survive this, so it proves nothing about the loss of a single machine.
     lost: () => [],
     predicted: 'pods-without-api',
-    // Longer than the 50 s after which the controller-manager takes a silent node for lost
+    // Longer than the 50 s after which the controller-manager considers an unreachable node lost
     // (--node-monitor-grace-period).
     holdMs: 60_000,
     expects: {
@@ -228,7 +235,7 @@ export const machineFaults: readonly FaultSpec[] = [
     },
     requires: withSeparateWorkers,
   }),
-  fault({
+  defineMachineFault({
     id: 'everything-power',
     title: 'Power loss of everything, cold start in random order',
     description:

@@ -25,18 +25,21 @@ import {
 import type { FaultSpec } from '../fault.js'
 import { nodesNotReady, nodesOutlastMs } from '../on-hosts.js'
 import { nothing, wholeMachines } from '../what-is-lost.js'
-import { packetFault as fault } from './packet-fault.js'
+import { packetFault } from './packet-fault.js'
 
-const everything = { incoming: ['all'], outgoing: ['all'] }
+const allPackets = { incoming: ['all'], outgoing: ['all'] }
 
-/** Packets to all API servers, or to the one on this machine. */
-const toServers = (cluster: Cluster, on?: MachineSpec): string[] =>
-  apiEndpoints(cluster).flatMap(({ name, address, port }) =>
-    on && name !== on.name ? [] : [`ip daddr ${address} tcp dport ${port}`],
-  )
+/** nftables matches for packets to all API servers, or only to the one on `machine`. */
+const matchApiServers = (cluster: Cluster, machine?: MachineSpec): string[] =>
+  apiEndpoints(cluster)
+    .filter(({ name }) => !machine || name === machine.name)
+    .map(({ address, port }) => `ip daddr ${address} tcp dport ${port}`)
 
-/** For faults that affect all packets of a machine with this role, including those of its pods. */
-const unlessPods =
+/**
+ * Dropping a machine's packets also affects its pods. That is a risk if a machine with this role is
+ * also a worker.
+ */
+const warnIfRunsWorkloads =
   (role: Role) =>
   (cluster: Cluster): string | undefined => {
     const machines =
@@ -45,37 +48,37 @@ const unlessPods =
         : withRole(cluster, role)
 
     return machines.some(({ roles }) => roles.includes('worker'))
-      ? 'it also cuts off the pods of applications on that machine'
+      ? 'it also cuts off the application pods on that machine'
       : undefined
   }
 
-const holder = {
+const holderDefaults = {
   victim: 'virtual IP holder' as const,
   requires: withVirtualIp,
-  namedOnHosts: unlessPods('balancer'),
+  namedOnHosts: warnIfRunsWorkloads('balancer'),
 }
 
-const leader = {
+const leaderDefaults = {
   victim: 'etcd leader' as const,
   requires: withEtcdMajority,
-  namedOnHosts: unlessPods('etcd'),
+  namedOnHosts: warnIfRunsWorkloads('etcd'),
 }
 
-const victimsOfCut = {
+const victimByPartition = {
   'the holder and the others': 'virtual IP holder',
   'the holder and one other': 'virtual IP holder and another balancer',
   all: 'every balancer',
 } as const
 
-const trafficFaultsOf = (manager: VirtualIpManager): FaultSpec[] =>
-  manager.faults.traffic.map((cut) => {
-    const { id, title, description, predicted, between, packets } = cut
-    return fault({
+const buildManagerTrafficFaults = (manager: VirtualIpManager): FaultSpec[] =>
+  manager.faults.traffic.map((partition) => {
+    const { id, title, description, predicted, between, packets } = partition
+    return packetFault({
       id,
       title,
       description,
       predicted,
-      victim: victimsOfCut[between],
+      victim: victimByPartition[between],
       drop: ({ machine, victims }) => {
         if (between !== 'the holder and one other') {
           return { incoming: [packets], outgoing: [packets] }
@@ -89,7 +92,7 @@ const trafficFaultsOf = (manager: VirtualIpManager): FaultSpec[] =>
         }
       },
       lost: nothing,
-      ...ofManager(manager, cut),
+      ...ofManager(manager, partition),
       alsoRequires: [withTwoBalancers],
     })
   })
@@ -99,27 +102,27 @@ const trafficFaultsOf = (manager: VirtualIpManager): FaultSpec[] =>
  * can be reverted.
  */
 export const networkFaults: readonly FaultSpec[] = [
-  fault({
+  packetFault({
     id: 'holder-isolated',
     title: 'Virtual IP holder cut off',
     description: 'In both directions. To it, all other machines seem to be down.',
-    drop: () => everything,
+    drop: () => allPackets,
     lost: wholeMachines,
     predicted: 'holder-lost',
     expects: { splitIsTheFault: true },
-    ...holder,
+    ...holderDefaults,
   }),
-  fault({
+  packetFault({
     id: 'control-plane-isolated',
     title: 'Control plane with the etcd leader cut off',
     description:
       'In both directions. The leader in the minority must step down, and the majority must continue.',
-    drop: () => everything,
+    drop: () => allPackets,
     lost: wholeMachines,
     predicted: 'control-plane-lost',
-    ...leader,
+    ...leaderDefaults,
   }),
-  fault({
+  packetFault({
     id: 'control-plane-deaf',
     title: 'Control plane with the etcd leader receives no packets',
     description:
@@ -127,18 +130,18 @@ export const networkFaults: readonly FaultSpec[] = [
     drop: () => ({ incoming: ['all'] }),
     lost: nothing,
     predicted: 'control-plane-lost',
-    ...leader,
+    ...leaderDefaults,
   }),
-  fault({
+  packetFault({
     id: 'control-plane-mute',
     title: 'Control plane with the etcd leader sends no packets',
     description: 'Outgoing packets are lost. It still receives packets from all machines.',
     drop: () => ({ outgoing: ['all'] }),
     lost: nothing,
     predicted: 'control-plane-lost',
-    ...leader,
+    ...leaderDefaults,
   }),
-  fault({
+  packetFault({
     id: 'holder-mute',
     title: 'Virtual IP holder sends no packets',
     description: 'Outgoing packets are lost, including those to the other balancers.',
@@ -146,43 +149,43 @@ export const networkFaults: readonly FaultSpec[] = [
     lost: nothing,
     predicted: 'holder-lost',
     expects: { splitIsTheFault: true },
-    ...holder,
+    ...holderDefaults,
   }),
-  fault({
+  packetFault({
     id: 'holder-deaf',
     title: 'Virtual IP holder receives no packets',
     description: 'Incoming packets are lost. The other balancers still hear it.',
     drop: () => ({ incoming: ['all'] }),
     lost: nothing,
     predicted: 'holder-deaf',
-    ...holder,
+    ...holderDefaults,
   }),
-  fault({
+  packetFault({
     id: 'holder-without-servers',
     title: 'Virtual IP holder reaches no API server',
     description:
       'Only the port of the API servers. The other balancers still hear it, and reach all servers.',
     drop: ({ cluster, machine }) => ({
-      outgoing: toServers(cluster),
-      loopback: toServers(cluster, machine),
+      outgoing: matchApiServers(cluster),
+      loopback: matchApiServers(cluster, machine),
     }),
     lost: nothing,
     predicted: 'holder-cut-off',
-    ...holder,
+    ...holderDefaults,
     namedOnHosts: (cluster) =>
-      withRole(cluster, 'balancer').some((one) => nodes(cluster).includes(one))
+      withRole(cluster, 'balancer').some((balancer) => nodes(cluster).includes(balancer))
         ? nodesNotReady
         : undefined,
   }),
-  fault({
+  packetFault({
     id: 'apiservers-cut',
     title: 'No API server accepts connections',
     description:
       'No balancer does better than the holder, so the virtual IP must neither move nor vanish.',
     victim: 'every control plane',
     drop: ({ cluster, machine }) => ({
-      incoming: toServers(cluster, machine),
-      loopback: toServers(cluster, machine),
+      incoming: matchApiServers(cluster, machine),
+      loopback: matchApiServers(cluster, machine),
     }),
     lost: nothing,
     predicted: 'servers-cut',
@@ -191,22 +194,22 @@ export const networkFaults: readonly FaultSpec[] = [
     requires: withTwoBalancers,
     alsoRequires: [withWorkers, managed("it needs quorate's test pods")],
   }),
-  fault({
+  packetFault({
     id: 'etcd-pair-cut',
     title: 'etcd leader and one follower cut from each other',
     description: 'The third member reaches both. Without pre-vote, this causes repeated elections.',
     victim: 'etcd leader and a follower',
     drop: ({ machine, victims }) => {
-      const other =
+      const peerAddress =
         victims.find((victim) => victim.name !== machine.name)?.address ?? machine.address
-      return { incoming: [`ip saddr ${other}`], outgoing: [`ip daddr ${other}`] }
+      return { incoming: [`ip saddr ${peerAddress}`], outgoing: [`ip daddr ${peerAddress}`] }
     },
     lost: nothing,
     predicted: 'etcd-leader-stuck',
     requires: withEtcdMajority,
   }),
-  ...managers.flatMap(trafficFaultsOf),
-  fault({
+  ...managers.flatMap(buildManagerTrafficFaults),
+  packetFault({
     id: 'apiserver-etcd-cut',
     title: 'API server cut off from its etcd member',
     description:
@@ -216,7 +219,7 @@ export const networkFaults: readonly FaultSpec[] = [
       if (getTopology(cluster) === 'stacked') return { loopback: ['tcp dport 2379'] }
 
       const member = withRole(cluster, 'etcd').find(
-        (m) => m.name !== machine.name && !victims.includes(m),
+        (candidate) => candidate.name !== machine.name && !victims.includes(candidate),
       )
       return { outgoing: [`ip daddr ${member?.address ?? machine.address} tcp dport 2379`] }
     },
@@ -224,9 +227,9 @@ export const networkFaults: readonly FaultSpec[] = [
     predicted: 'api-server-without-store',
     requires: withServers,
   }),
-  fault({
+  packetFault({
     id: 'workers-cut',
-    // The cut, and the time until TCP repeats what was lost.
+    // 20 s covers the partition and the time until TCP retransmits the lost packets.
     namedOnHosts: (cluster) => (nodesOutlastMs(cluster) < 20_000 ? nodesNotReady : undefined),
     title: 'Workers cut off from the endpoint',
     description:
@@ -247,7 +250,7 @@ export const networkFaults: readonly FaultSpec[] = [
     requires: withWorkers,
   }),
   {
-    ...fault({
+    ...packetFault({
       id: 'rogue-virtual-ip',
       title: 'An unknown machine takes the virtual IP',
       description:
@@ -276,7 +279,7 @@ export const networkFaults: readonly FaultSpec[] = [
     inForceWhen: 'the machine has the address, and the check for a single holder fails',
     goneWhen: 'the machine does not have the address',
   },
-  fault({
+  packetFault({
     id: 'dns-lost',
     title: 'No machine reaches a name server',
     description:
@@ -284,14 +287,13 @@ export const networkFaults: readonly FaultSpec[] = [
     victim: 'every machine',
     drop: ({ cluster, id }) => {
       // The drill of a hosted control plane includes the machines of its host cluster.
-      const inside = [cluster, cluster.hosted?.host].flatMap((one) =>
-        one ? [one.network.podSubnet, one.network.serviceSubnet] : [],
-      )
-      const outside = inside.map((subnet) => `ip daddr != ${subnet}`).join(' ')
+      const clusters = cluster.hosted ? [cluster, cluster.hosted.host] : [cluster]
+      const subnets = clusters.flatMap(({ network }) => [network.podSubnet, network.serviceSubnet])
+      const externalMatch = subnets.map((subnet) => `ip daddr != ${subnet}`).join(' ')
 
-      // No cache and no hosts file has this name.
+      // The lookup uses a unique name, so that no cache or hosts file can resolve it.
       return {
-        outgoing: ['udp', 'tcp'].map((protocol) => `${outside} ${protocol} dport 53`),
+        outgoing: ['udp', 'tcp'].map((protocol) => `${externalMatch} ${protocol} dport 53`),
         lookup: `${id}.${dnsNameOf(cluster)}.`,
       }
     },
@@ -301,9 +303,9 @@ export const networkFaults: readonly FaultSpec[] = [
     namedOnHosts: 'applications cannot resolve names outside the cluster meanwhile',
     requires: withName,
   }),
-  fault({
+  packetFault({
     id: 'large-packets-lost',
-    namedOnHosts: unlessPods('control-plane'),
+    namedOnHosts: warnIfRunsWorkloads('control-plane'),
     title: 'Packets above 1400 bytes lost at a control plane',
     description: 'A wrong MTU on the path: handshakes succeed, but large responses never arrive.',
     victim: 'another API server',

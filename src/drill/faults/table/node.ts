@@ -15,29 +15,32 @@ const withKubeProxy: Condition = {
   otherwise: 'the cluster has no workers, or kube-proxy is not enabled',
 }
 
-const ownUnit = ({ observed, machines }: Cluster): string | undefined =>
-  observed || machines.some(({ keep }) => keep)
-    ? 'with some systemd units, all containers of the node end with containerd'
+const hasUserInstalledNodes = ({ observed, machines }: Cluster): boolean =>
+  Boolean(observed) || machines.some(({ keep }) => keep)
+
+const describeContainerdRisk = (cluster: Cluster): string | undefined =>
+  hasUserInstalledNodes(cluster)
+    ? 'with some systemd units, all containers on the node stop with containerd'
     : undefined
 
 /**
- * Before 1.35, a kubelet that starts marks running containers as not ready. The owner's kubelets
- * can be older than the cluster.
+ * Before 1.35, a starting kubelet marks running containers as not ready. Kubelets that the user
+ * installed can be older than the cluster.
  */
-const forgetsReadiness = ({
-  observed,
-  machines,
-  kubernetesVersion,
-}: Cluster): string | undefined =>
-  observed || machines.some(({ keep }) => keep) || compareVersions(kubernetesVersion, 'v1.35.0') < 0
+const describeKubeletRestartRisk = (cluster: Cluster): string | undefined => {
+  const mayHaveOldKubelet =
+    hasUserInstalledNodes(cluster) || compareVersions(cluster.kubernetesVersion, 'v1.35.0') < 0
+
+  return mayHaveOldKubelet
     ? 'pods can leave their Services until their next readiness probe'
     : undefined
+}
 
-/** Programs of nodes, and DNS. */
+/** Faults that kill or stop a node component or CoreDNS. */
 export const nodeFaults: readonly FaultSpec[] = [
   programFault({
     id: 'kubelet-stop',
-    namedOnHosts: forgetsReadiness,
+    namedOnHosts: describeKubeletRestartRisk,
     title: 'kubelet of a worker stopped',
     description: 'Its node becomes NotReady, but its pods keep serving.',
     victim: 'worker',
@@ -50,7 +53,7 @@ export const nodeFaults: readonly FaultSpec[] = [
   }),
   programFault({
     id: 'containerd-kill',
-    namedOnHosts: ownUnit,
+    namedOnHosts: describeContainerdRisk,
     title: 'containerd of a worker killed',
     description: 'Containers keep running, because their shims do.',
     victim: 'worker',
@@ -63,7 +66,7 @@ export const nodeFaults: readonly FaultSpec[] = [
   }),
   programFault({
     id: 'containerd-stop',
-    namedOnHosts: ownUnit,
+    namedOnHosts: describeContainerdRisk,
     title: 'containerd of a worker stopped',
     description: 'No container can start on that node. Running containers continue.',
     victim: 'worker',

@@ -5,36 +5,44 @@ import { withControlPlaneMachines, withEtcdTools, withStackedEtcd } from '../con
 import type { FaultContext, FaultSpec, ScriptParameters } from '../fault.js'
 import { nothing } from '../what-is-lost.js'
 
-const common = {
+const overloadDefaults = {
   category: 'overload',
   victim: 'every control plane',
   lost: nothing,
   predicted: 'overload',
-  // Longer than the leases of the controllers in every profile.
+  // Longer than the leader election leases in every timing profile.
   holdMs: 20_000,
   settleMs: 3000,
   expects: { slow: true, holderStays: true, redundancyMs: 180_000 },
   namedOnHosts: 'it slows down every client of the API',
 } as const
 
-const stormParameters = ({ id, cluster, machine, victims }: FaultContext): ScriptParameters => ({
-  unit: `quorate-lists-${id}`,
-  server: `https://${machine.address}:${cluster.observed?.machines[machine.name]?.apiServer?.port ?? apiServerPort}`,
-  parallel: 50,
-  most_requests: 100_000,
-  most_seconds: 60,
-  // The machines of a lab share their CPUs. Half of them stays for the other machines and for the
-  // measurement.
-  percent_of_computer: machine.ssh ? 0 : Math.ceil(50 / victims.length),
-})
+const buildListStormParameters = ({
+  id,
+  cluster,
+  machine,
+  victims,
+}: FaultContext): ScriptParameters => {
+  const port = cluster.observed?.machines[machine.name]?.apiServer?.port ?? apiServerPort
+
+  return {
+    unit: `quorate-lists-${id}`,
+    server: `https://${machine.address}:${port}`,
+    parallel: 50,
+    most_requests: 100_000,
+    most_seconds: 60,
+    // Lab machines share this computer's CPUs. Leave half for the other machines and the probes.
+    percent_of_computer: machine.ssh ? 0 : Math.ceil(50 / victims.length),
+  }
+}
 
 /**
- * All control planes are slow at once, so no failover can help. The cluster must stay reachable,
- * lose nothing, and recover.
+ * Faults that slow down all control planes at once, so no failover can help. The cluster must stay
+ * reachable, lose nothing, and recover.
  */
 export const overloadFaults: readonly FaultSpec[] = [
   {
-    ...common,
+    ...overloadDefaults,
     id: 'overload-processor',
     title: 'All control planes short of CPU time',
     description:
@@ -47,12 +55,12 @@ export const overloadFaults: readonly FaultSpec[] = [
         percent: 50,
       }),
     },
-    inForceWhen: 'the kernel has throttled each of these programs',
-    goneWhen: 'their control groups have the previous limits',
+    inForceWhen: 'the kernel has throttled each of these processes',
+    goneWhen: 'their cgroups have the previous limits',
     requires: withControlPlaneMachines,
   },
   {
-    ...common,
+    ...overloadDefaults,
     id: 'overload-disk',
     title: 'Disks of all control planes slow',
     description:
@@ -63,19 +71,20 @@ export const overloadFaults: readonly FaultSpec[] = [
       parameters: () => ({ data_dir: etcdDataDir, writes_per_second: 10 }),
     },
     inForceWhen: 'each member reports that a write to its log takes 50 ms or more',
-    goneWhen: 'their control groups have no limit for the disk',
+    goneWhen: 'their cgroups have no limit for the disk',
     requires: withStackedEtcd,
     alsoRequires: [withEtcdTools],
   },
   {
-    ...common,
+    ...overloadDefaults,
     id: 'overload-lists',
     title: 'Storm of lists on all API servers',
     description: 'A client without a cache keeps 50 expensive lists open on each API server.',
-    mechanism: { kind: 'script', script: 'storm-of-lists', parameters: stormParameters },
+    mechanism: { kind: 'script', script: 'storm-of-lists', parameters: buildListStormParameters },
     tools: ['curl'],
-    inForceWhen: 'each API server has answered lists of the storm, and further ones are sent',
-    goneWhen: 'the client has ended',
+    inForceWhen:
+      "each API server has served some of the client's list requests, and more are being sent",
+    goneWhen: 'the client has exited',
     requires: withControlPlaneMachines,
   },
 ]

@@ -3,37 +3,41 @@ import type { Cluster } from '../../../model/cluster.js'
 import type { FaultContext, FaultSpec } from '../fault.js'
 import { tableOf } from '../inject/names.js'
 
-/** Packets to drop, as matches of nftables; `all` matches every packet. */
-interface Dropped {
+/** Packets to drop, as nftables matches; `all` matches every packet. */
+interface DropRules {
   incoming?: readonly string[]
   outgoing?: readonly string[]
   /** Packets that the machine sends to itself. */
   loopback?: readonly string[]
   /**
-   * A name that the machine resolves for the proof, because it may send no such packet by itself.
+   * A DNS name that the machine looks up to trigger the rules, because it might not send a matching
+   * packet otherwise.
    */
   lookup?: string
 }
 
-type Entry = Omit<
+type PacketFaultDefinition = Omit<
   FaultSpec,
   'category' | 'mechanism' | 'inForceWhen' | 'goneWhen' | 'holdMs' | 'settleMs' | 'expects'
 > & {
-  drop: (context: FaultContext) => Dropped
+  drop: (context: FaultContext) => DropRules
   holdMs?: number
   expects?: FaultSpec['expects']
 }
 
 /** From this version, nftables can drop outgoing packets at the network card. */
-const withEgress: KernelVersion = [5, 16]
+const minEgressKernel: KernelVersion = [5, 16]
 
-const dropsOutgoing = (drop: Entry['drop'], cluster: Cluster): boolean =>
-  cluster.machines
-    .slice(0, 1)
-    .some((machine) => drop({ cluster, machine, victims: [machine], id: '' }).outgoing?.length)
+const dropsOutgoing = (drop: PacketFaultDefinition['drop'], cluster: Cluster): boolean => {
+  const [machine] = cluster.machines
+  if (!machine) return false
+
+  const { outgoing = [] } = drop({ cluster, machine, victims: [machine], id: '' })
+  return outgoing.length > 0
+}
 
 /** Creates a fault that drops packets. */
-export const packetFault = ({ drop, ...rest }: Entry): FaultSpec => ({
+export const packetFault = ({ drop, ...rest }: PacketFaultDefinition): FaultSpec => ({
   category: 'network',
   mechanism: {
     kind: 'script',
@@ -41,10 +45,14 @@ export const packetFault = ({ drop, ...rest }: Entry): FaultSpec => ({
     parameters: (context) => {
       const { incoming = [], outgoing = [], loopback = [], lookup = '' } = drop(context)
       const { id, machine } = context
+
+      // If SSH uses a separate address, a router may forward the configured port to a different
+      // one.
+      const sshPort = machine.ssh?.address === undefined ? machine.ssh?.port : undefined
+
       return {
         address: machine.address,
-        // At another address, a router may forward the port of the file to another one.
-        ssh_port: (machine.ssh?.address === undefined ? machine.ssh?.port : undefined) ?? '',
+        ssh_port: sshPort ?? '',
         table: tableOf(id),
         incoming: incoming.join('\n'),
         outgoing: outgoing.join('\n'),
@@ -59,6 +67,6 @@ export const packetFault = ({ drop, ...rest }: Entry): FaultSpec => ({
   holdMs: 10_000,
   settleMs: 2000,
   tools: ['nft'],
-  leastKernel: (cluster) => (dropsOutgoing(drop, cluster) ? withEgress : undefined),
+  leastKernel: (cluster) => (dropsOutgoing(drop, cluster) ? minEgressKernel : undefined),
   ...rest,
 })

@@ -3,62 +3,63 @@ import type { FaultSpec, ScriptParameters } from '../fault.js'
 import type { Program } from '../program.js'
 
 /**
- * Scripts in guest/faults/ that affect one program, with the proofs of their `effect` and `undone`.
+ * The scripts in guest/faults/ that target one component, and what their `effect` and `undone`
+ * actions verify.
  */
-const scripts = {
+const defaultsByScript = {
   'kill-process': {
-    inForceWhen: 'the process with its start time has ended',
-    goneWhen: 'a new process of the program runs',
+    inForceWhen: 'the original process has exited',
+    goneWhen: 'a new process of the component runs',
     holdMs: 8000,
   },
   'freeze-process': {
-    inForceWhen: 'every process of the program is in state T',
+    inForceWhen: 'every process of the component is in state T',
     goneWhen: 'none of them is in state T',
     holdMs: 10_000,
   },
   'stop-unit': {
-    inForceWhen: 'the unit is not active and its process has ended',
+    inForceWhen: 'the unit is not active and its process has exited',
     goneWhen: 'the unit is active and a new process runs',
     holdMs: 8000,
   },
   'hand-over-etcd-leader': {
-    inForceWhen: 'another member leads, and the process with its start time has ended',
-    goneWhen: 'a new process of the program runs',
+    inForceWhen: 'another member leads, and the original process has exited',
+    goneWhen: 'a new process of the component runs',
     holdMs: 8000,
   },
 } as const
 
-type Entry = Omit<
+type ProcessFaultDefinition = Omit<
   FaultSpec,
   'category' | 'mechanism' | 'inForceWhen' | 'goneWhen' | 'holdMs' | 'settleMs' | 'expects'
 > & {
   /** The script in guest/faults/. */
-  script: keyof typeof scripts
+  script: keyof typeof defaultsByScript
   program: Program | ((cluster: Cluster, machine: MachineSpec) => Program)
-  /** The signal of kill-process. Default KILL. */
+  /** The signal that kill-process sends. Default KILL. */
   signal?: 'KILL' | 'TERM'
   parameters?: (cluster: Cluster) => ScriptParameters
 } & Partial<Pick<FaultSpec, 'holdMs' | 'settleMs' | 'expects'>>
 
-/** Creates a fault that affects one program. */
+/** Creates a fault that kills, freezes or stops the processes of one component. */
 export const programFault = ({
   script,
-  program,
+  program: target,
   signal = 'KILL',
   parameters,
   ...rest
-}: Entry): FaultSpec => ({
+}: ProcessFaultDefinition): FaultSpec => ({
   category: 'process',
   mechanism: {
     kind: 'script',
     script,
     parameters: ({ cluster, machine }) => ({
-      ...(typeof program === 'function' ? program(cluster, machine) : program),
+      ...(typeof target === 'function' ? target(cluster, machine) : target),
       ...(script === 'kill-process' ? { signal } : {}),
       ...parameters?.(cluster),
     }),
   },
-  ...scripts[script],
+  ...defaultsByScript[script],
   expects: {},
   settleMs: 2000,
   ...rest,

@@ -4,17 +4,17 @@ import type { FaultContext, FaultSpec, ScriptParameters } from '../fault.js'
 import { component, nothing } from '../what-is-lost.js'
 
 /** The store can grow by this much before it reaches its quota. */
-const roomBytes = 2 * 1024 * 1024
+const quotaHeadroomBytes = 2 * 1024 * 1024
 
 /**
- * By default, kubelet removes pods from a host when less than 15 % of the disk with its images is
- * free. In a lab, it does not.
+ * By default, the kubelet evicts pods when less than 15% of its image filesystem is free. In a lab,
+ * it does not.
  */
-const diskParameters = ({ machine }: FaultContext): ScriptParameters => ({
+const buildDiskParameters = ({ machine }: FaultContext): ScriptParameters => ({
   keep_free_percent: machine.ssh ? 16 : 1,
 })
 
-const common = {
+const storageDefaults = {
   category: 'storage',
   settleMs: 2000,
   holdMs: 10_000,
@@ -22,41 +22,41 @@ const common = {
   requires: withEtcdMajority,
   alsoRequires: [withEtcdTools],
   namedOnHosts:
-    'it changes the data or the disk of an etcd member, and a failed revert needs a repair by hand',
+    'it changes the data or the disk of an etcd member, and a failed revert needs manual repair',
 } as const
 
 /**
- * Faults of the disks of etcd members. For a full or hanging disk, the member gets its own loop
- * device, so that other programs are not affected.
+ * Faults in an etcd member's disk or data. For a full or hanging disk, the member gets its own loop
+ * device, so that other processes are not affected.
  */
 export const storageFaults: readonly FaultSpec[] = [
   {
-    ...common,
+    ...storageDefaults,
     id: 'etcd-disk-full',
     title: 'Disk of the etcd leader full',
     description: 'Its file system is full. A member that cannot write must not block the others.',
     victim: 'etcd leader',
-    mechanism: { kind: 'script', script: 'fill-etcd-disk', parameters: diskParameters },
+    mechanism: { kind: 'script', script: 'fill-etcd-disk', parameters: buildDiskParameters },
     inForceWhen: 'a write of 4 KiB to its file system is refused',
     goneWhen: 'it serves and votes, from its own disk again',
     lost: nothing,
     predicted: 'etcd-leader-stuck',
   },
   {
-    ...common,
+    ...storageDefaults,
     id: 'etcd-disk-hang',
     title: 'Disk of the etcd leader hangs',
     description:
       'Writes never finish, but the network still works, so the member seems to be alive.',
     victim: 'etcd leader',
-    mechanism: { kind: 'script', script: 'hang-etcd-disk', parameters: diskParameters },
+    mechanism: { kind: 'script', script: 'hang-etcd-disk', parameters: buildDiskParameters },
     inForceWhen: 'a write to its file system does not return',
     goneWhen: 'it serves and votes, from its own disk again',
     lost: nothing,
     predicted: 'etcd-leader-stuck',
   },
   {
-    ...common,
+    ...storageDefaults,
     id: 'etcd-quota',
     title: 'etcd at its space quota',
     description:
@@ -65,17 +65,17 @@ export const storageFaults: readonly FaultSpec[] = [
     mechanism: {
       kind: 'script',
       script: 'exceed-etcd-quota',
-      parameters: ({ id }) => ({ id, config: etcdConfigPath, room_bytes: roomBytes }),
+      parameters: ({ id }) => ({ id, config: etcdConfigPath, room_bytes: quotaHeadroomBytes }),
     },
     inForceWhen: 'the alarm NOSPACE is active, and a write was rejected because of it',
     goneWhen: 'the alarm is cleared, and the member serves and votes',
     lost: nothing,
     predicted: 'nothing',
-    expects: { ...common.expects, claimSeen: 'etcd/no-alarm' },
+    expects: { ...storageDefaults.expects, claimSeen: 'etcd/no-alarm' },
     holdMs: 4000,
   },
   {
-    ...common,
+    ...storageDefaults,
     id: 'etcd-wiped',
     title: 'Data of an etcd member wiped',
     description:
@@ -88,7 +88,7 @@ export const storageFaults: readonly FaultSpec[] = [
     predicted: 'etcd-follower-lost',
   },
   {
-    ...common,
+    ...storageDefaults,
     id: 'etcd-bit-flip',
     title: 'One bit flipped in the store of an etcd member',
     description:
