@@ -11,7 +11,7 @@ import { type Condition, managed } from '../../model/condition.js'
 import type { ObservedManager } from '../../virtual-ip/faults.js'
 
 // Preconditions of faults. If a cluster does not meet one, the drill leaves the fault out and
-// reports `otherwise` as the reason.
+// reports the reason.
 
 export const always: Condition = { holds: () => true, otherwise: '' }
 
