@@ -10,14 +10,14 @@ export type NodeClient = Pick<
   'get' | 'find' | 'list' | 'patch' | 'delete' | 'pathOf' | 'raw' | 'endpoint'
 >
 
-/** Access to the API. The context of a step implements it. */
+/** Access to the Kubernetes API. The step context implements it. */
 export interface ApiAccess<Client extends NodeClient = NodeClient> {
   /**
    * Returns a client for the first API server that is ready. Undefined if there is none within the
    * deadline.
    */
   api(deadlineMs: number): Promise<Client | undefined>
-  /** Selects an API server again, because the current one does not respond. */
+  /** Discards the current client, so that the next `api` call selects an API server again. */
   forgetApi(): void
   signal?: AbortSignal
   /** For tests, so that they do not wait. */
@@ -26,37 +26,36 @@ export interface ApiAccess<Client extends NodeClient = NodeClient> {
 
 const timeoutMs = 30_000
 
-const timedOut = (last: unknown): never => {
-  throw last ?? problemError('api-server-timed-out', { seconds: timeoutMs / 1000 })
+const throwTimeout = (lastError: unknown): never => {
+  throw lastError ?? problemError('api-server-timed-out', { seconds: timeoutMs / 1000 })
 }
 
 /**
- * Sends a request that can be repeated, and retries for 30 s if the API server fails meanwhile.
- * Then `late` returns the result or throws; by default it throws the last error, or
+ * Sends an idempotent request, and retries conflicts and transient errors for 30 s. After that,
+ * `onTimeout` returns the result or throws. By default it throws the last error, or
  * api-server-timed-out.
  */
 export const queryApiServer = async <T, Client extends NodeClient>(
   access: ApiAccess<Client>,
   query: (client: Client) => Promise<T>,
-  late: (last: unknown) => T = timedOut,
+  onTimeout: (lastError: unknown) => T = throwTimeout,
 ): Promise<T> => {
-  const attempt = async (): Promise<{ answer: T } | undefined> => {
+  // The result is wrapped, because `until` would retry a query that returns undefined.
+  const attempt = async (): Promise<{ result: T } | undefined> => {
     const client = await access.api(2000)
-    return client && { answer: await query(client) }
+    return client && { result: await query(client) }
   }
 
-  const passing = (error: unknown): boolean => {
+  const shouldRetry = (error: unknown): boolean => {
     access.forgetApi()
     return isTransient(error, 409)
   }
 
-  const patience = {
-    everyMs: 300,
-    withinMs: timeoutMs,
-    signal: access.signal,
-    clock: access.clock,
-    passing,
-  }
-
-  return (await until(patience, attempt, (last) => ({ answer: late(last) }))).answer
+  const { signal, clock } = access
+  const { result } = await until(
+    { everyMs: 300, withinMs: timeoutMs, signal, clock, passing: shouldRetry },
+    attempt,
+    (lastError) => ({ result: onTimeout(lastError) }),
+  )
+  return result
 }

@@ -5,14 +5,14 @@ import { type ApiAccess, queryApiServer } from './access.js'
 import { permanentObstacle } from './budgets.js'
 import { cordonedFor, isSilent, type Node } from './cordon.js'
 import { type How, lossesIn, strandedIn } from './losses.js'
-import { isLeaving, isMovable, isStandalone, type Pod, podName } from './pods.js'
+import { corednsName, isLeaving, isMovable, isStandalone, type Pod, podName } from './pods.js'
 import { recreationLosses } from './recreation.js'
 import { recentWorkloads, type Workloads } from './workloads.js'
 
-/** Why a node is drained, and what the operator allows. */
+/** Why a node is drained, and what the user allows. */
 export interface Departure {
   how: How
-  /** All nodes that go at the same time. Default: only this one. */
+  /** All nodes that are drained at the same time. Default: only this node. */
   leaving?: readonly string[]
   /** Nodes that the cluster will have, including those that join first. */
   staying?: readonly string[]
@@ -26,15 +26,15 @@ export interface Departure {
 
 export interface Assessment {
   losses: Loss[]
-  /** What prevents the drain for good. */
+  /** Problems that block the drain permanently. */
   obstacles: Problem[]
   /** Pods that are not evicted, as namespace/name. */
   kept: Set<string>
-  /** Applications without another place. No replacement of their pods can be awaited. */
+  /** Applications that fit on no other node, so the drain cannot wait for replacement pods. */
   stranded: Set<string>
 }
 
-/** The reason of the cordon (see `cordon`). */
+/** The reason that `cordon` records for each kind of drain. */
 export const cordonReasons: Readonly<Record<How, string>> = {
   drain: 'drain',
   reboot: 'reboot',
@@ -42,110 +42,111 @@ export const cordonReasons: Readonly<Record<How, string>> = {
   remove: 'removal',
 }
 
-/** Whether the node takes pods again in the same command. */
+/** Whether the same command makes the node schedulable again. */
 export const comesBack = (how: How): boolean => how === 'reboot' || how === 'upgrade'
 
 /**
- * They tolerate a restart by a new kubelet. Otherwise a cluster with one worker could not be
- * upgraded without a loss.
+ * Add-ons that tolerate a restart by a new kubelet. Without this exception, a cluster with one
+ * worker could not be upgraded without a loss.
  */
-const addOns: readonly string[] = [
-  'Deployment kube-system/coredns',
+const restartableAddOns: readonly string[] = [
+  corednsName,
   'Deployment metallb-system/controller',
   'Deployment kube-system/metrics-server',
   'Deployment local-path-storage/local-path-provisioner',
 ]
 
 /**
- * What a drain of this node would do. On a node that comes back, pods without another place stay,
- * because an eviction would only lengthen their outage. If the operator accepts losses, so do pods
- * whose budgets never allow an eviction.
+ * Predicts what a drain of this node would do. If the node returns to service, pods that fit on no
+ * other node stay, because an eviction would only lengthen their outage. If the user accepts
+ * losses, so do pods whose disruption budgets never allow an eviction.
  */
-export const assess = (workloads: Workloads, node: string, departure: Departure): Assessment => {
-  const { how, leaving = [node], staying, standalone = 'refuse', acceptLoss } = departure
-
-  const counts = ({ loses, application, problem }: Loss): boolean =>
-    problem.machine === node &&
-    (loses !== 'pod' || standalone === 'refuse') &&
-    !(how === 'upgrade' && addOns.includes(application))
-
+export const assess = (workloads: Workloads, node: string, request: Departure): Assessment => {
+  const { how, leaving = [node], staying, standalone = 'refuse', acceptLoss } = request
+  const isTemporary = comesBack(how)
   const stranded = strandedIn(workloads, leaving, staying)
+
+  const staysOnNode = (pod: Pod): boolean => {
+    if (isStandalone(pod)) return standalone === 'leave' || isTemporary
+    return isTemporary && stranded.some((application) => application.pods.includes(pod))
+  }
+
   const pods = workloads.pods.filter(
     (pod) => pod.spec?.nodeName === node && isMovable(pod) && !isLeaving(pod),
   )
+  const kept = new Set(pods.filter(staysOnNode).map(podName))
 
-  const stays = (pod: Pod): boolean =>
-    isStandalone(pod)
-      ? standalone === 'leave' || comesBack(how)
-      : comesBack(how) && stranded.some((each) => each.pods.includes(pod))
-
-  const kept = new Set(pods.filter(stays).map(podName))
-  const obstacles: Problem[] = []
-
-  // Kubernetes deletes the pods of a silent node, whatever their budgets say.
-  const isAlive = !workloads.nodes.some(
+  // Kubernetes deletes the pods of an unreachable node regardless of their disruption budgets.
+  const ignoresBudgets = workloads.nodes.some(
     (candidate) => candidate.metadata.name === node && isSilent(candidate),
   )
 
-  for (const pod of pods.filter((candidate) => isAlive && !stays(candidate))) {
+  const obstacles: Problem[] = []
+  for (const pod of pods) {
+    if (ignoresBudgets || staysOnNode(pod)) continue
+
     const obstacle = permanentObstacle(pod, workloads.budgets)
-    if (obstacle && acceptLoss && comesBack(how)) kept.add(podName(pod))
-    else if (obstacle) obstacles.push({ ...obstacle.problem, machine: node })
+    if (!obstacle) continue
+
+    if (acceptLoss && isTemporary) kept.add(podName(pod))
+    else obstacles.push({ ...obstacle.problem, machine: node })
   }
 
-  const losses = lossesIn(workloads, leaving, how, staying).filter(counts)
+  const isRelevant = ({ loses, application, problem }: Loss): boolean => {
+    if (problem.machine !== node) return false
+    if (loses === 'pod' && standalone !== 'refuse') return false
+
+    const isAddOnRestart = how === 'upgrade' && restartableAddOns.includes(application)
+    return !isAddOnRestart
+  }
+
   return {
-    losses,
+    losses: lossesIn(workloads, leaving, how, staying).filter(isRelevant),
     obstacles,
     kept,
     stranded: new Set(stranded.map(({ application }) => application)),
   }
 }
 
-const reopened = (node: Node): Node => ({
-  ...node,
-  spec: {
-    taints: (node.spec?.taints ?? []).filter(
-      ({ key }) => !/^(node\.kubernetes\.io|quorate\.dev)\//.test(key),
-    ),
-  },
-  ...(isReady(node)
-    ? {}
-    : { status: { ...node.status, conditions: [{ type: 'Ready', status: 'True' }] } }),
-})
+/**
+ * A copy of the node that is Ready, uncordoned, and free of Kubernetes' and quorate's own taints.
+ */
+const toSchedulable = (node: Node): Node => {
+  const taints = (node.spec?.taints ?? []).filter(
+    ({ key }) => !/^(node\.kubernetes\.io|quorate\.dev)\//.test(key),
+  )
+  const uncordonedNode = { ...node, spec: { taints } }
+  if (isReady(node)) return uncordonedNode
+
+  const conditions = [{ type: 'Ready', status: 'True' }]
+  return { ...uncordonedNode, status: { ...node.status, conditions } }
+}
 
 /**
- * `assess` for a plan. Other nodes that an interrupted run of the same command has cordoned count
- * as open, because it opens them first.
+ * Assesses a drain for a plan. Other nodes that an interrupted run of the same command left
+ * cordoned count as schedulable, because the command uncordons them first.
  */
 export const assessDrain = async (
   access: ApiAccess,
   node: string,
-  departure: Departure,
+  request: Departure,
 ): Promise<Assessment> => {
   const workloads = await recentWorkloads(access)
-  const { how } = departure
-  const opens = (other: Node): boolean =>
+  const { how } = request
+
+  const willBeUncordoned = (other: Node): boolean =>
     comesBack(how) && other.metadata.name !== node && cordonedFor(other) === cordonReasons[how]
+  const nodes = workloads.nodes.map((other) =>
+    willBeUncordoned(other) ? toSchedulable(other) : other,
+  )
+  const assessment = assess({ ...workloads, nodes }, node, request)
 
-  const found = assess(
-    {
-      ...workloads,
-      nodes: workloads.nodes.map((other) => (opens(other) ? reopened(other) : other)),
-    },
-    node,
-    departure,
+  const podsToEvict = workloads.pods.filter(
+    (pod) => pod.spec?.nodeName === node && isMovable(pod) && !assessment.kept.has(podName(pod)),
+  )
+  const furtherLosses = await queryApiServer(access, (client) =>
+    recreationLosses(client, podsToEvict),
   )
 
-  const evicted = workloads.pods.filter(
-    (pod) => pod.spec?.nodeName === node && isMovable(pod) && !found.kept.has(podName(pod)),
-  )
-
-  return {
-    ...found,
-    losses: [
-      ...found.losses,
-      ...(await queryApiServer(access, (client) => recreationLosses(client, evicted))),
-    ],
-  }
+  return { ...assessment, losses: [...assessment.losses, ...furtherLosses] }
 }

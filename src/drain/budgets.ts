@@ -4,6 +4,7 @@ import type { NodeClient } from './access.js'
 import { controllerOf, isIdle, type Pod, podName } from './pods.js'
 import { type LabelSelector, selects } from './selectors.js'
 
+/** A PodDisruptionBudget. */
 export interface Budget extends KubernetesObject {
   spec: {
     selector?: LabelSelector | null
@@ -31,7 +32,7 @@ export const budgetsOf = ({ metadata }: Pod, budgets: readonly Budget[]): Budget
   )
 
 /** Whether the budget never allows an eviction, even if all its pods are healthy. */
-const neverAllows = ({ metadata, status }: Budget): boolean =>
+const neverAllowsEviction = ({ metadata, status }: Budget): boolean =>
   status?.observedGeneration === metadata.generation &&
   (status?.expectedPods ?? 0) > 0 &&
   (status?.desiredHealthy ?? 0) >= (status?.expectedPods ?? 0)
@@ -43,36 +44,34 @@ const hasOwner = ({ metadata }: KubernetesObject): boolean =>
  * Operators such as Longhorn and CloudNativePG protect a pod with a budget that allows nothing, and
  * release the pod when they see that its node is cordoned. They own the budget or the pod.
  */
-const isOperated = (pod: Pod, budget: Budget): boolean =>
+const isOperatorManaged = (pod: Pod, budget: Budget): boolean =>
   hasOwner(budget) ||
   (hasOwner(pod) && !['apps/v1', 'batch/v1', 'v1'].includes(controllerOf(pod)?.apiVersion ?? ''))
 
 /**
- * The reason why a pod can never be evicted: a budget that cannot be met (pod-budget-never-met), or
- * several budgets, for which Kubernetes rejects each eviction (pod-with-several-budgets). Waiting
- * does not help, so this is checked before any change.
+ * Finds the reason why a pod can never be evicted: a budget that cannot be met
+ * (pod-budget-never-met), or several budgets, for which Kubernetes rejects each eviction
+ * (pod-with-several-budgets). Waiting does not help, so this is checked before any change.
  */
-export const permanentObstacle = (pod: Pod, all: readonly Budget[]): ProblemError | undefined => {
-  const budgets = budgetsOf(pod, all)
-  const [budget, second] = budgets
-  if (!budget || isIdle(pod) || budgets.some((candidate) => isOperated(pod, candidate))) {
-    return undefined
-  }
+export const permanentObstacle = (
+  pod: Pod,
+  clusterBudgets: readonly Budget[],
+): ProblemError | undefined => {
+  const budgets = budgetsOf(pod, clusterBudgets)
+  const [budget, secondBudget] = budgets
+  if (!budget || isIdle(pod)) return undefined
+  if (budgets.some((candidate) => isOperatorManaged(pod, candidate))) return undefined
 
   const names = { pod: podName(pod), namespace: pod.metadata.namespace ?? '' }
-  if (second) {
+  if (secondBudget) {
     return problemError('pod-with-several-budgets', {
       ...names,
-      budgets: budgets.map((one) => one.metadata.name).join(', '),
+      budgets: budgets.map(({ metadata }) => metadata.name).join(', '),
     })
   }
 
-  if (
-    !neverAllows(budget) ||
-    (!isReady(pod) && budget.spec.unhealthyPodEvictionPolicy === 'AlwaysAllow')
-  ) {
-    return undefined
-  }
+  if (!neverAllowsEviction(budget)) return undefined
+  if (!isReady(pod) && budget.spec.unhealthyPodEvictionPolicy === 'AlwaysAllow') return undefined
 
   const { minAvailable, maxUnavailable } = budget.spec
   const rule =

@@ -3,7 +3,7 @@ import { problemError } from '../model/problem.js'
 import { type ApiAccess, queryApiServer } from './access.js'
 
 /** Annotation with the reason why quorate cordoned a node. Absent if another user cordoned it. */
-const mark = 'quorate.dev/cordoned-for'
+const reasonAnnotation = 'quorate.dev/cordoned-for'
 
 export interface Taint {
   key: string
@@ -33,12 +33,13 @@ export const readNode = async (access: ApiAccess, name: string): Promise<Node> =
 /** Kubernetes treats a cordon as this taint, so a pod can tolerate it. */
 export const cordonTaint: Taint = { key: 'node.kubernetes.io/unschedulable', effect: 'NoSchedule' }
 
-/** The kubelet of this node stopped reporting, so it cannot confirm the end of a pod. */
+/** Whether the kubelet stopped reporting, so that it cannot confirm that a pod has terminated. */
 export const isSilent = ({ status }: Node): boolean =>
   status?.conditions?.find(({ type }) => type === 'Ready')?.status === 'Unknown'
 
 export const isCordoned = ({ spec }: Node): boolean => spec?.unschedulable === true
-export const cordonedFor = ({ metadata }: Node): string | undefined => metadata.annotations?.[mark]
+export const cordonedFor = ({ metadata }: Node): string | undefined =>
+  metadata.annotations?.[reasonAnnotation]
 
 /**
  * Cordons a node, so that it gets no new pods. `reason` is one word, such as `reboot`. Only
@@ -49,8 +50,11 @@ export const cordon = async (access: ApiAccess, name: string, reason: string): P
   const node = await readNode(access, name)
   if (isCordoned(node)) return cordonedFor(node) === reason
 
-  const change = { metadata: { annotations: { [mark]: reason } }, spec: { unschedulable: true } }
-  await queryApiServer(access, (client) => client.patch(nodePath(name), change))
+  const patch = {
+    metadata: { annotations: { [reasonAnnotation]: reason } },
+    spec: { unschedulable: true },
+  }
+  await queryApiServer(access, (client) => client.patch(nodePath(name), patch))
   return true
 }
 
@@ -69,7 +73,10 @@ export const uncordon = async (
   if (!wasCordoned && cordonedFor(node) === undefined) return false
   if (reason !== undefined && cordonedFor(node) !== reason) return false
 
-  const change = { metadata: { annotations: { [mark]: null } }, spec: { unschedulable: null } }
-  await queryApiServer(access, (client) => client.patch(nodePath(name), change))
+  const patch = {
+    metadata: { annotations: { [reasonAnnotation]: null } },
+    spec: { unschedulable: null },
+  }
+  await queryApiServer(access, (client) => client.patch(nodePath(name), patch))
   return wasCordoned
 }

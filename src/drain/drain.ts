@@ -2,14 +2,15 @@ import { realClock } from '../base/clock.js'
 import { describeError } from '../base/reason.js'
 import { until } from '../base/until.js'
 import { ProblemError, problemError } from '../model/problem.js'
-import { type ApiAccess, queryApiServer } from './access.js'
+import { type ApiAccess, type NodeClient, queryApiServer } from './access.js'
 import { type Assessment, cordonReasons, type Departure } from './assess.js'
-import { allBudgets } from './budgets.js'
+import { allBudgets, type Budget } from './budgets.js'
 import { cordon, cordonTaint, isSilent, readNode, uncordon } from './cordon.js'
 import { pacedEvictions, pauseMs } from './evictions.js'
 import {
   applicationOf,
   controllerOf,
+  getGracePeriodMs,
   isLeaving,
   isMovable,
   listVolumeClaims,
@@ -29,32 +30,32 @@ export interface DrainOptions extends Departure {
   withinMs?: number
   onProgress?: (done: number, total: number) => void
   /** Called if the drain has to wait before it begins. */
-  onWait?: (what: string) => void
+  onWait?: (waitingFor: string) => void
 }
 
 /** All pods are given as namespace/name. */
 export interface Drained {
   /** Pods that were evicted, and that their controller can replace. */
   evicted: string[]
-  /** Pods that stay on the node on purpose: see `assess`. */
+  /** Pods that stay on the node on purpose: see `assessWorkloads`. */
   left: string[]
-  /** Pods that started on the node in the place of an evicted one, although it is cordoned. */
+  /** Replacement pods that were scheduled on the same node, although it is cordoned. */
   returned: string[]
-  /** Pods that cannot start elsewhere, because the kubelet does not confirm their end. */
+  /** Pods that cannot start elsewhere, because the kubelet does not confirm their termination. */
   held: string[]
 }
 
-const stalledMs = 600_000
+const stallTimeoutMs = 600_000
 
 /** Whether the node has no more pods that could run on another node. */
 export const isDrained = async (access: ApiAccess, node: string): Promise<boolean> =>
   !(await queryApiServer(access, (client) => podsOn(client, node))).some(isMovable)
 
-/** For a webhook that an earlier drain has moved. */
-const admissionMs = 60_000
+/** Time for an admission webhook to start again after an earlier drain evicted it. */
+const admissionTimeoutMs = 60_000
 
-/** Throws the problems of `recreationLosses`, if they last. */
-const requireRecreation = async (
+/** Waits until the pods to evict could be recreated. Throws the problems that persist. */
+const requireRecreatablePods = async (
   access: ApiAccess,
   node: string,
   { kept }: Assessment,
@@ -63,17 +64,17 @@ const requireRecreation = async (
 
   const isAdmitted = async (): Promise<true | undefined> => {
     losses = await queryApiServer(access, async (client) => {
-      const evicted = (await podsOn(client, node)).filter(
+      const podsToEvict = (await podsOn(client, node)).filter(
         (pod) => isMovable(pod) && !kept.has(podName(pod)),
       )
-      return recreationLosses(client, evicted)
+      return recreationLosses(client, podsToEvict)
     })
 
     return losses.length === 0 || undefined
   }
 
   await until(
-    { everyMs: 5000, withinMs: admissionMs, signal: access.signal, clock: access.clock },
+    { everyMs: 5000, withinMs: admissionTimeoutMs, signal: access.signal, clock: access.clock },
     isAdmitted,
     () => {
       throw new AggregateError(losses.map(({ problem }) => new ProblemError(problem)))
@@ -82,17 +83,57 @@ const requireRecreation = async (
 }
 
 /**
- * A ReplicaSet replaces a pod as soon as it is evicted. Other controllers wait for its end, and so
- * do its volumes.
+ * A ReplicaSet replaces a pod as soon as it is evicted. Other controllers wait until the pod has
+ * terminated, and its volumes are not released before that.
  */
 const isReplacedAtOnce = (pod: Pod): boolean =>
   isLeaving(pod) && controllerOf(pod)?.kind === 'ReplicaSet' && listVolumeClaims(pod).length === 0
 
-const graceMsOf = (pod: Pod): number =>
-  isLeaving(pod) ? (pod.spec?.terminationGracePeriodSeconds ?? 0) * 1000 : 0
+/** Evicted pods by UID, because a StatefulSet reuses pod names. */
+type EvictedPods = Map<string | undefined, Pod>
+
+interface PodGroups {
+  kept: Pod[]
+  /** Replacement pods that were scheduled on the cordoned node. */
+  returned: Pod[]
+  /** Pods that still have to be evicted, or are terminating. */
+  moving: Pod[]
+}
 
 /**
- * Evicts the pods of a cordoned node, and waits until they have ended and their volumes are
+ * Whether a pod is a replacement that evicting would not move. The scheduler may place one pod
+ * before it sees the cordon. A second one, or one that tolerates the cordon, would return forever.
+ */
+const hasReturned = (
+  pod: Pod,
+  initialUids: ReadonlySet<string | undefined>,
+  evictedPods: EvictedPods,
+): boolean => {
+  if (initialUids.has(pod.metadata.uid) || isLeaving(pod)) return false
+
+  const predecessors = [...evictedPods.values()].filter(
+    (other) => applicationOf(other) === applicationOf(pod),
+  )
+  if (predecessors.length === 0) return false
+
+  const isSecondReplacement = predecessors.some(({ metadata }) => !initialUids.has(metadata.uid))
+  return isSecondReplacement || tolerates(pod, cordonTaint)
+}
+
+const buildResult = (evictedPods: EvictedPods, groups: PodGroups, heldPods: Pod[]): Drained => {
+  const evictedNames = new Set([...evictedPods.values()].map(podName))
+  const held = heldPods.map(podName)
+
+  return {
+    evicted: [...evictedNames].filter((name) => !held.includes(name)),
+    left: groups.kept.map(podName),
+    returned: groups.returned.map(podName),
+    held,
+  }
+}
+
+/**
+ * Evicts the pods of a cordoned node, and waits until they have terminated and their volumes are
  * detached.
  */
 const emptyNode = async (
@@ -103,120 +144,156 @@ const emptyNode = async (
 ): Promise<Drained> => {
   const { withinMs = Number.POSITIVE_INFINITY, onProgress = () => {} } = options
   const clock = access.clock ?? realClock
-  const evict = pacedEvictions(access, stranded)
+  const tryEvict = pacedEvictions(access, stranded)
 
-  const atStart = new Set(
-    (await queryApiServer(access, (client) => podsOn(client, node))).map(
-      ({ metadata }) => metadata.uid,
-    ),
-  )
+  const initialPods = await queryApiServer(access, (client) => podsOn(client, node))
+  const initialUids = new Set(initialPods.map(({ metadata }) => metadata.uid))
 
-  /** By UID, because a StatefulSet uses the name again. */
-  const evicted = new Map<string | undefined, Pod>()
+  const evictedPods: EvictedPods = new Map()
   let waitingFor = 'its pods to end'
   let total = 0
-  let progress = { mark: '', atMs: 0 }
+  let lastProgress = { state: '', atMs: 0 }
 
-  /**
-   * The scheduler may place one pod before it sees the cordon. A second one, or one that tolerates
-   * the cordon, would return for ever.
-   */
-  const hasReturned = (pod: Pod): boolean => {
-    if (atStart.has(pod.metadata.uid) || isLeaving(pod)) return false
+  const groupPods = (pods: readonly Pod[]): PodGroups => {
+    const groups: PodGroups = { kept: [], returned: [], moving: [] }
+    for (const pod of pods.filter(isMovable)) {
+      if (kept.has(podName(pod))) groups.kept.push(pod)
+      else if (hasReturned(pod, initialUids, evictedPods)) groups.returned.push(pod)
+      else groups.moving.push(pod)
+    }
 
-    const earlier = [...evicted.values()].filter(
-      (other) => applicationOf(other) === applicationOf(pod),
-    )
-    return earlier.some(({ metadata }) => tolerates(pod, cordonTaint) || !atStart.has(metadata.uid))
+    return groups
   }
 
-  const timedOut = (afterMs: number): never => {
-    throw problemError(
-      'drain-timed-out',
-      { node, seconds: Math.round(afterMs / 1000), reason: waitingFor },
-      { machine: node },
-    )
+  /** Evicts the pods in parallel. Returns the first refusal, if any. */
+  const evictAll = async (
+    client: NodeClient,
+    pods: Pod[],
+    budgets: Budget[],
+  ): Promise<string | undefined> => {
+    const evictions = pods.map(async (pod) => {
+      const refusal = await tryEvict(client, pod, budgets)
+      if (refusal !== undefined) return `${podName(pod)}: ${refusal}`
+
+      evictedPods.set(pod.metadata.uid, pod)
+      return undefined
+    })
+
+    const refusals = await Promise.all(evictions)
+    return refusals.find((refusal) => refusal !== undefined)
   }
 
-  const requireProgress = (open: number, limitMs: number): undefined => {
-    const mark = `${evicted.size} ${open}`
-    if (mark !== progress.mark) progress = { mark, atMs: clock.nowMs() }
-    return options.withinMs === undefined && clock.nowMs() - progress.atMs > limitMs
-      ? timedOut(limitMs)
-      : undefined
+  const throwTimeout = (afterMs: number): never => {
+    const seconds = Math.round(afterMs / 1000)
+    throw problemError('drain-timed-out', { node, seconds, reason: waitingFor }, { machine: node })
+  }
+
+  const throwIfStalled = (remainingWork: string, limitMs: number): void => {
+    const state = `${evictedPods.size} evicted, ${remainingWork} remaining`
+    if (state !== lastProgress.state) lastProgress = { state, atMs: clock.nowMs() }
+
+    const hasTimeLimit = options.withinMs !== undefined
+    if (!hasTimeLimit && clock.nowMs() - lastProgress.atMs > limitMs) throwTimeout(limitMs)
+  }
+
+  /** One pass over the pods of the node. Undefined if the drain has to continue. */
+  const drainOnce = async (
+    client: NodeClient,
+    isUnreachable: boolean,
+  ): Promise<Drained | undefined> => {
+    const [pods, budgets] = await Promise.all([podsOn(client, node), allBudgets(client)])
+    const groups = groupPods(pods)
+    const { moving } = groups
+
+    const previousEvictionCount = evictedPods.size
+    const podsToEvict = moving.filter((pod) => !isLeaving(pod))
+    const refusal = await evictAll(client, podsToEvict, budgets)
+
+    // An unreachable kubelet confirms no termination, so there is nothing to wait for.
+    if (isUnreachable && evictedPods.size === previousEvictionCount) {
+      const heldPods = moving.filter((pod) => !isReplacedAtOnce(pod))
+      return buildResult(evictedPods, groups, heldPods)
+    }
+
+    total = Math.max(total, moving.length)
+    onProgress(total - moving.length, total)
+
+    if (moving.length > 0) {
+      const gracePeriodsMs = moving.map((pod) => (isLeaving(pod) ? getGracePeriodMs(pod) : 0))
+      waitingFor = refusal ?? `${moving.map(podName).join(', ')} to end`
+      throwIfStalled(`${moving.length} pods`, stallTimeoutMs + Math.max(...gracePeriodsMs))
+      return undefined
+    }
+
+    const volumes = await attachedVolumes(client, node, pods)
+    if (volumes.length === 0) return buildResult(evictedPods, groups, [])
+
+    waitingFor = `volume ${volumes.join(', ')} to be detached`
+    throwIfStalled(`${volumes.length} volumes`, stallTimeoutMs)
+    return undefined
   }
 
   const attempt = async (): Promise<Drained | undefined> => {
-    const silent = isSilent(await readNode(access, node))
-    return queryApiServer(access, async (client) => {
-      const [pods, budgets] = await Promise.all([podsOn(client, node), allBudgets(client)])
-      const left = pods.filter((pod) => isMovable(pod) && kept.has(podName(pod)))
-      const returned = pods.filter(
-        (pod) => isMovable(pod) && !left.includes(pod) && hasReturned(pod),
-      )
-      const moving = pods.filter(
-        (pod) => isMovable(pod) && !left.includes(pod) && !returned.includes(pod),
-      )
-      const evictedBefore = evicted.size
-
-      const refusals = await Promise.all(
-        moving
-          .filter((pod) => !isLeaving(pod))
-          .map(async (pod) => {
-            const refused = await evict(client, pod, budgets)
-            if (refused === undefined) evicted.set(pod.metadata.uid, pod)
-            return refused === undefined ? [] : [`${podName(pod)}: ${refused}`]
-          }),
-      )
-
-      const result = (held: string[]): Drained => ({
-        evicted: [...new Set([...evicted.values()].map(podName))].filter(
-          (name) => !held.includes(name),
-        ),
-        left: left.map(podName),
-        returned: returned.map(podName),
-        held,
-      })
-
-      if (silent && evicted.size === evictedBefore) {
-        return result(moving.filter((pod) => !isReplacedAtOnce(pod)).map(podName))
-      }
-
-      total = Math.max(total, moving.length)
-      onProgress(total - moving.length, total)
-      if (moving.length > 0) {
-        waitingFor = refusals.flat()[0] ?? `${moving.map(podName).join(', ')} to end`
-        return requireProgress(moving.length, stalledMs + Math.max(...moving.map(graceMsOf)))
-      }
-
-      const volumes = await attachedVolumes(client, node, pods)
-      waitingFor = `volume ${volumes.join(', ')} to be detached`
-      return volumes.length === 0 ? result([]) : requireProgress(-volumes.length, stalledMs)
-    })
+    const isUnreachable = isSilent(await readNode(access, node))
+    return queryApiServer(access, (client) => drainOnce(client, isUnreachable))
   }
 
-  return until({ everyMs: pauseMs, withinMs, signal: access.signal, clock }, attempt, () =>
-    timedOut(withinMs),
-  )
+  const retryOptions = { everyMs: pauseMs, withinMs, signal: access.signal, clock }
+  return until(retryOptions, attempt, () => throwTimeout(withinMs))
 }
 
-/** Throws the obstacles, and the losses unless the operator accepts them. */
+/** Throws the obstacles, and also the losses unless the user accepts them. */
 export const requireDrainable = (
   { obstacles, losses }: Pick<Assessment, 'obstacles' | 'losses'>,
   acceptLoss = false,
 ): void => {
-  const errors = [...obstacles, ...(acceptLoss ? [] : losses.map(({ problem }) => problem))].map(
-    (problem) => new ProblemError(problem),
-  )
-  if (errors.length > 0) throw errors.length === 1 ? errors[0] : new AggregateError(errors)
+  const lossProblems = acceptLoss ? [] : losses.map(({ problem }) => problem)
+  const errors = [...obstacles, ...lossProblems].map((problem) => new ProblemError(problem))
+
+  if (errors.length === 1) throw errors[0]
+  if (errors.length > 1) throw new AggregateError(errors)
 }
 
 /**
- * Evicts the pods of a node within their disruption budgets, and prevents new ones until
- * `uncordon`. After an interruption, another call continues. Throws the problems of `assess` before
- * any change, and drain-timed-out, after which the node accepts pods again. For a node that comes
- * back, call `endTurn` when it has. A plain drain that leaves pods behind throws
- * pods-held-by-silent-node or pods-return-to-node, and the node stays cordoned.
+ * Uncordons the node after a failed drain, because a half-drained, cordoned node would be worse
+ * than before. Runs even if the caller's signal has aborted.
+ */
+const rollBackCordon = async (
+  access: ApiAccess,
+  node: string,
+  reason: string,
+  drainError: unknown,
+): Promise<void> => {
+  const { signal: _, ...accessWithoutSignal } = access
+
+  await uncordon(accessWithoutSignal, node, reason).catch((error: unknown) => {
+    throw problemError(
+      'node-still-cordoned',
+      { node, reason: describeError(error) },
+      { machine: node, cause: drainError },
+    )
+  })
+}
+
+const requirePodsMoved = (node: string, { held, returned }: Drained): void => {
+  if (held.length > 0) {
+    const pods = held.join(', ')
+    throw problemError('pods-held-by-silent-node', { node, pods }, { machine: node })
+  }
+
+  if (returned.length > 0) {
+    const pods = returned.join(', ')
+    throw problemError('pods-return-to-node', { node, pods }, { machine: node })
+  }
+}
+
+/**
+ * Cordons a node and evicts its pods within their disruption budgets. Another call resumes an
+ * interrupted drain. After a reboot or an upgrade, call `endTurn` once the node is back.
+ *
+ * Throws the problems of the assessment before any change. Throws drain-timed-out after rolling
+ * back its cordon. A plain drain that leaves pods behind throws pods-held-by-silent-node or
+ * pods-return-to-node, and the node stays cordoned.
  */
 export const drainNode = async (
   access: ApiAccess,
@@ -225,50 +302,21 @@ export const drainNode = async (
 ): Promise<Drained> => {
   const reason = cordonReasons[options.how]
   let isOwnCordon = false
-  let drained: Drained
+  let result: Drained
 
   try {
     const assessment = await waitForTurn(access, node, options, options.onWait ?? (() => {}))
     requireDrainable(assessment, options.acceptLoss)
-    if (!options.acceptLoss) await requireRecreation(access, node, assessment)
+    if (!options.acceptLoss) await requireRecreatablePods(access, node, assessment)
+
     isOwnCordon = await cordon(access, node, reason)
-    drained = await emptyNode(access, node, assessment, options)
+    result = await emptyNode(access, node, assessment, options)
   } catch (error) {
     endTurn(access, node)
-    // A half-drained, cordoned node would be worse than before. This must run even after the
-    // caller's signal has aborted.
-    if (isOwnCordon) {
-      const { signal: _, ...anyway } = access
-      await uncordon(anyway, node, reason).catch((second: unknown) => {
-        throw problemError(
-          'node-still-cordoned',
-          { node, reason: describeError(second) },
-          { machine: node, cause: error },
-        )
-      })
-    }
-
+    if (isOwnCordon) await rollBackCordon(access, node, reason, error)
     throw error
   }
 
-  if (options.how !== 'drain') return drained
-
-  const { held, returned } = drained
-  if (held.length > 0) {
-    throw problemError(
-      'pods-held-by-silent-node',
-      { node, pods: held.join(', ') },
-      { machine: node },
-    )
-  }
-
-  if (returned.length > 0) {
-    throw problemError(
-      'pods-return-to-node',
-      { node, pods: returned.join(', ') },
-      { machine: node },
-    )
-  }
-
-  return drained
+  if (options.how === 'drain') requirePodsMoved(node, result)
+  return result
 }

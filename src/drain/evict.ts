@@ -3,8 +3,8 @@ import { apiErrorOf } from '../client/kubernetes-error.js'
 import type { NodeClient } from './access.js'
 import { type Pod, podName } from './pods.js'
 
-/** Other refusals than those of budgets that end by themselves. */
-const passing: readonly [status: number, text: string][] = [
+/** Refusals that resolve by themselves, besides those of disruption budgets (status 429). */
+const transientRefusals: readonly [status: number, text: string][] = [
   // An admission webhook ran on the same node and starts again on another one.
   [500, 'failed calling webhook'],
   // The pods of a namespace are deleted soon after it.
@@ -12,12 +12,13 @@ const passing: readonly [status: number, text: string][] = [
 ]
 
 /**
- * The cause in the answer, for example the budget. An overloaded API server answers in plain text.
+ * Extracts the cause, such as a disruption budget, from an error response. An overloaded API server
+ * responds in plain text instead of JSON.
  */
-const causeIn = (body: string): string | undefined => {
+const parseCause = (body: string): string | undefined => {
   try {
-    return (JSON.parse(body) as { details?: { causes?: { message?: string }[] } }).details
-      ?.causes?.[0]?.message
+    const { details } = JSON.parse(body) as { details?: { causes?: { message?: string }[] } }
+    return details?.causes?.[0]?.message
   } catch (error) {
     discardError(error)
     return undefined
@@ -26,8 +27,8 @@ const causeIn = (body: string): string | undefined => {
 
 /**
  * Evicts one pod with the eviction API, which respects disruption budgets. Returns the reason if
- * this is not possible now. Undefined if the pod is ending or gone. Throws ApiError for a permanent
- * rejection.
+ * this is not possible now. Undefined if the pod is terminating or gone. Throws ApiError for a
+ * permanent rejection.
  */
 export const evict = async (client: NodeClient, pod: Pod): Promise<string | undefined> => {
   const { namespace = 'default', name, uid } = pod.metadata
@@ -48,12 +49,10 @@ export const evict = async (client: NodeClient, pod: Pod): Promise<string | unde
 
   const text = body.toString('utf8')
   const error = apiErrorOf(status, text, client.endpoint, `evict ${podName(pod)}`)
-  if (
-    status !== 429 &&
-    !passing.some(([code, part]) => status === code && error.text.includes(part))
-  ) {
-    throw error
-  }
+  const isRetryable =
+    status === 429 ||
+    transientRefusals.some(([code, part]) => status === code && error.text.includes(part))
+  if (!isRetryable) throw error
 
-  return causeIn(text) ?? error.text
+  return parseCause(text) ?? error.text
 }

@@ -8,8 +8,9 @@ import { missingReplicas, replicaOwner } from './replicas.js'
 export const pauseMs = 500
 
 /**
- * Time of the last eviction for each controller, by all drains with the same access. Several nodes
- * are drained at once, and a controller reports a missing replica only a moment after the eviction.
+ * Time of the last eviction for each controller, shared by all drains with the same access. Several
+ * nodes are drained at once, and a controller reports a missing replica only a moment after the
+ * eviction.
  */
 const lastEvictions = new WeakMap<ApiAccess, Map<string, number>>()
 
@@ -21,46 +22,50 @@ export type Evict = (
 ) => Promise<string | undefined>
 
 /**
- * Without a budget, a replica is evicted only after the previous one was replaced. `stranded`
- * applications get no replacement.
+ * Creates a function that evicts pods, and protects applications without a disruption budget: a
+ * replica is evicted only after the previous one was replaced. `stranded` applications are exempt,
+ * because their pods cannot be replaced.
  */
 export const pacedEvictions = (access: ApiAccess, stranded: ReadonlySet<string>): Evict => {
   const clock = access.clock ?? realClock
-  const evictions = lastEvictions.get(access) ?? new Map<string, number>()
-  lastEvictions.set(access, evictions)
+  const evictionTimes = lastEvictions.get(access) ?? new Map<string, number>()
+  lastEvictions.set(access, evictionTimes)
 
-  /** Time at which a pod was first kept because replicas are missing. */
-  const sinceMs = new Map<string, number>()
+  /** When each pod began to wait for missing replicas. */
+  const firstAttemptTimes = new Map<string, number>()
 
   return async (client, pod, budgets) => {
     const name = podName(pod)
-    const owner =
-      budgetsOf(pod, budgets).length === 0 && !stranded.has(applicationOf(pod))
-        ? replicaOwner(pod)
-        : undefined
+    const needsPacing = budgetsOf(pod, budgets).length === 0 && !stranded.has(applicationOf(pod))
+    const owner = needsPacing ? replicaOwner(pod) : undefined
     if (!owner) return evict(client, pod)
 
     const namespace = pod.metadata.namespace ?? 'default'
-    const key = `${namespace}/${owner.kind}/${owner.name}`
-    const lastMs = evictions.get(key)
-    if (lastMs !== undefined && clock.nowMs() - lastMs < pauseMs) {
+    const controllerKey = `${namespace}/${owner.kind}/${owner.name}`
+    const lastEvictionMs = evictionTimes.get(controllerKey)
+    if (lastEvictionMs !== undefined && clock.nowMs() - lastEvictionMs < pauseMs) {
       return `another pod of ${owner.kind} ${owner.name} goes first`
     }
 
     // Until this attempt ends, no other pod of the controller is evicted.
-    evictions.set(key, Number.POSITIVE_INFINITY)
-    const firstMs = sinceMs.get(name) ?? clock.nowMs()
-    sinceMs.set(name, firstMs)
+    evictionTimes.set(controllerKey, Number.POSITIVE_INFINITY)
+    const firstAttemptMs = firstAttemptTimes.get(name) ?? clock.nowMs()
+    firstAttemptTimes.set(name, firstAttemptMs)
 
-    let isTried = false
+    let hasSentEviction = false
     try {
-      const missing = await missingReplicas(client, owner, namespace, clock.nowMs() - firstMs)
-      if (missing) return missing
-      isTried = true
+      const waitReason = await missingReplicas(
+        client,
+        owner,
+        namespace,
+        clock.nowMs() - firstAttemptMs,
+      )
+      if (waitReason) return waitReason
+      hasSentEviction = true
       return await evict(client, pod)
     } finally {
-      if (isTried) evictions.set(key, clock.nowMs())
-      else evictions.delete(key)
+      if (hasSentEviction) evictionTimes.set(controllerKey, clock.nowMs())
+      else evictionTimes.delete(controllerKey)
     }
   }
 }

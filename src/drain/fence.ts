@@ -4,7 +4,7 @@ import { problemError } from '../model/problem.js'
 import { type ApiAccess, queryApiServer } from './access.js'
 import { type Node, readNode, type Taint } from './cordon.js'
 import {
-  isLeaving,
+  deletePodsInSequence,
   isMovable,
   isStandalone,
   listVolumeClaims,
@@ -17,8 +17,8 @@ import { changeTaint } from './taints.js'
 import { attachedVolumes, pinnedVolumes } from './volumes.js'
 
 /**
- * On a node that is not Ready, Kubernetes then deletes the pods and detaches their volumes without
- * the kubelet. The value tells quorate's taint from one that a person set.
+ * With this taint on a node that is not Ready, Kubernetes deletes its pods and detaches their
+ * volumes without the kubelet. The value distinguishes quorate's taint from one that a person set.
  */
 export const fenceTaint: Taint = {
   key: 'node.kubernetes.io/out-of-service',
@@ -27,10 +27,11 @@ export const fenceTaint: Taint = {
 }
 
 export const isFenced = ({ spec }: Node): boolean =>
-  spec?.taints?.some(({ key, value }) => key === fenceTaint.key && value === fenceTaint.value) ===
-  true
+  (spec?.taints ?? []).some(
+    ({ key, value }) => key === fenceTaint.key && value === fenceTaint.value,
+  )
 
-/** What was seen to leave a fenced node. Pods are given as namespace/name. */
+/** The pods and volumes that left a fenced node. Pods are given as namespace/name. */
 export interface Released {
   pods: string[]
   volumes: string[]
@@ -43,58 +44,48 @@ export interface Released {
   returning?: string[]
 }
 
-/** The garbage collector of pods runs every 20 s, and a storage driver may need minutes. */
-const stalledMs = 300_000
+/** The pod garbage collector runs every 20 s, and a storage driver may need minutes. */
+const stallTimeoutMs = 300_000
 
-/**
- * Only for a machine that is off. Returns when its pods and volume attachments are gone. Throws
- * fence-not-released.
- */
-export const releaseNode = async (access: ApiAccess, node: string): Promise<Released> => {
+/** The movable pods of a node, and the attached volumes that none of its other pods uses. */
+const readMovableWorkloads = (
+  access: ApiAccess,
+  node: string,
+): Promise<{ pods: Pod[]; volumes: string[] }> =>
+  queryApiServer(access, async (client) => {
+    const pods = await podsOn(client, node)
+    const stayingPods = pods.filter((pod) => !isMovable(pod))
+    const volumes = await attachedVolumes(client, node, stayingPods)
+
+    return { pods: pods.filter(isMovable), volumes }
+  })
+
+const waitForRelease = async (
+  access: ApiAccess,
+  node: string,
+  initialPods: readonly Pod[],
+): Promise<void> => {
   const clock = access.clock ?? realClock
-
-  const look = (): Promise<{ pods: Pod[]; volumes: string[] }> =>
-    queryApiServer(access, async (client) => {
-      const all = await podsOn(client, node)
-      const staying = all.filter((pod) => !isMovable(pod))
-      return { pods: all.filter(isMovable), volumes: await attachedVolumes(client, node, staying) }
-    })
-
-  const before = await look()
-  const local = (await queryApiServer(access, pinnedVolumes))
-    .filter(({ isLocal }) => isLocal)
-    .map(({ claim }) => claim)
-  await queryApiServer(access, (client) => changeTaint(client, node, fenceTaint, true))
-
-  // The taint does not delete pods that tolerate it.
-  for (const { metadata } of before.pods.filter(
-    (pod) => tolerates(pod, fenceTaint) && !isLeaving(pod),
-  )) {
-    await queryApiServer(access, (client) =>
-      client.delete(`/api/v1/namespaces/${metadata.namespace}/pods/${metadata.name}`),
-    )
-  }
-
-  let progress = { open: '', atMs: 0 }
+  const initialUids = new Set(initialPods.map(({ metadata }) => metadata.uid))
+  let lastProgress = { remaining: '', atMs: 0 }
 
   const isReleased = async (): Promise<true | undefined> => {
-    const { pods, volumes } = await look()
-    // A pod that tolerates every taint can be placed on the node again. It has never run there.
-    const old = pods.filter((pod) =>
-      before.pods.some(({ metadata }) => metadata.uid === pod.metadata.uid),
-    )
-    const open = [
-      ...old.map((pod) => `pod ${podName(pod)}`),
+    const { pods, volumes } = await readMovableWorkloads(access, node)
+
+    // A new pod that tolerates every taint can be scheduled on the node. It has never run there.
+    const oldPods = pods.filter((pod) => initialUids.has(pod.metadata.uid))
+    const remaining = [
+      ...oldPods.map((pod) => `pod ${podName(pod)}`),
       ...volumes.map((name) => `volume ${name}`),
     ].join(', ')
-    if (open === '') return true
+    if (remaining === '') return true
 
-    if (open !== progress.open) progress = { open, atMs: clock.nowMs() }
-    if (clock.nowMs() - progress.atMs < stalledMs) return undefined
+    if (remaining !== lastProgress.remaining) lastProgress = { remaining, atMs: clock.nowMs() }
+    if (clock.nowMs() - lastProgress.atMs < stallTimeoutMs) return undefined
 
     throw problemError(
       'fence-not-released',
-      { node, open, minutes: stalledMs / 60_000 },
+      { node, open: remaining, minutes: stallTimeoutMs / 60_000 },
       { machine: node },
     )
   }
@@ -104,22 +95,40 @@ export const releaseNode = async (access: ApiAccess, node: string): Promise<Rele
     isReleased,
     () => true,
   )
+}
 
-  const waiting = before.pods.filter((pod) =>
-    listVolumeClaims(pod).some((claim) => local.includes(claim)),
+/** Pods whose replacements tolerate all taints of the node. */
+const findReturningPods = (pods: readonly Pod[], { spec }: Node): Pod[] => {
+  const taints = (spec?.taints ?? []).filter(({ effect }) => effect !== 'PreferNoSchedule')
+  return pods.filter((pod) => !isStandalone(pod) && taints.every((taint) => tolerates(pod, taint)))
+}
+
+/**
+ * Marks a node as out of service, and waits until its pods and volume attachments are gone. The
+ * machine must be powered off. Throws fence-not-released.
+ */
+export const releaseNode = async (access: ApiAccess, node: string): Promise<Released> => {
+  const { pods, volumes } = await readMovableWorkloads(access, node)
+  const localClaims = (await queryApiServer(access, pinnedVolumes))
+    .filter(({ isLocal }) => isLocal)
+    .map(({ claim }) => claim)
+
+  await queryApiServer(access, (client) => changeTaint(client, node, fenceTaint, true))
+
+  // The taint does not delete pods that tolerate it.
+  const toleratingPods = pods.filter((pod) => tolerates(pod, fenceTaint))
+  await deletePodsInSequence(access, toleratingPods)
+  await waitForRelease(access, node, pods)
+
+  const waitingPods = pods.filter((pod) =>
+    listVolumeClaims(pod).some((claim) => localClaims.includes(claim)),
   )
-  const taints =
-    (await readNode(access, node)).spec?.taints?.filter(
-      ({ effect }) => effect !== 'PreferNoSchedule',
-    ) ?? []
-  const returning = before.pods
-    .filter((pod) => !isStandalone(pod) && taints.every((taint) => tolerates(pod, taint)))
-    .map(podName)
+  const returning = findReturningPods(pods, await readNode(access, node)).map(podName)
 
   return {
-    pods: before.pods.map(podName),
-    volumes: before.volumes,
-    waiting: waiting.map(podName),
+    pods: pods.map(podName),
+    volumes,
+    waiting: waitingPods.map(podName),
     ...(returning.length > 0 ? { returning } : {}),
   }
 }

@@ -18,14 +18,12 @@ import { requestsOf } from './requests.js'
 import { selectsNode } from './selectors.js'
 import { recentWorkloads, type Workloads } from './workloads.js'
 
-/**
- * Why pods leave a node. After a reboot or an upgrade of its kubelet, the node takes pods again.
- */
+/** Why a node is drained. After a reboot or a kubelet upgrade, it accepts pods again. */
 export type How = 'drain' | 'reboot' | 'upgrade' | 'remove'
 
-type Objects = Omit<Workloads, 'budgets'>
+type SchedulingState = Omit<Workloads, 'budgets'>
 
-/** An application that has no ready replica on the nodes that stay, and no place there. */
+/** An application that has no ready replica on the remaining nodes, and fits on none of them. */
 export interface Stranded {
   application: string
   /** Its pods on the nodes that leave, the ready ones first. */
@@ -46,151 +44,186 @@ const consequences: Readonly<Record<How, { replica: string; pod: string }>> = {
   },
 }
 
-const nodeOf = ({ spec }: Pod): string => spec?.nodeName ?? ''
+const getNodeName = ({ spec }: Pod): string => spec?.nodeName ?? ''
 
 const hasRegistered = ({ status }: Node): boolean =>
   status?.conditions?.some(
     ({ type, reason }) => type === 'Ready' && reason !== 'NodeStatusNeverUpdated',
   ) === true
 
-const bySize = (a: Pod, b: Pod): number =>
-  ['memory', 'cpu']
-    .map((name) => (requestsOf(b).get(name) ?? 0) - (requestsOf(a).get(name) ?? 0))
-    .find(Boolean) ?? 0
+/** Sorts ready pods first, and then the largest requests for memory and CPU. */
+const comparePods = (a: Pod, b: Pod): number => {
+  const compareRequests = (resource: string): number =>
+    (requestsOf(b).get(resource) ?? 0) - (requestsOf(a).get(resource) ?? 0)
+
+  return (
+    Number(isReady(b)) - Number(isReady(a)) || compareRequests('memory') || compareRequests('cpu')
+  )
+}
 
 /**
- * Applications compete for the room on other nodes. The largest pods get it first, which leaves the
- * fewest without a place.
+ * Groups the pods on leaving nodes by application. Omits applications with a ready replica on a
+ * remaining node.
  */
-export const strandedIn = (
-  objects: Objects,
+const groupLastReplicas = (
+  state: SchedulingState,
   leaving: readonly string[],
-  staying: readonly string[] = [],
-): Stranded[] => {
-  const { nodes, volumes } = objects
-  const pods = objects.pods.filter((pod) => isMovable(pod) && !isLeaving(pod) && !isStandalone(pod))
-  const moving = new Map<string, [Pod, ...Pod[]]>()
+): Map<string, Stranded['pods']> => {
+  const pods = state.pods.filter((pod) => isMovable(pod) && !isLeaving(pod) && !isStandalone(pod))
+  const movingPods = pods.filter((pod) => leaving.includes(getNodeName(pod))).sort(comparePods)
 
-  for (const pod of pods
-    .filter((candidate) => leaving.includes(nodeOf(candidate)))
-    .sort((a, b) => Number(isReady(b)) - Number(isReady(a)) || bySize(a, b))) {
-    moving.set(applicationOf(pod), [...(moving.get(applicationOf(pod)) ?? []), pod] as [
-      Pod,
-      ...Pod[],
-    ])
+  const podsByApplication = new Map<string, Stranded['pods']>()
+  for (const pod of movingPods) {
+    const replicas = podsByApplication.get(applicationOf(pod))
+    if (replicas) replicas.push(pod)
+    else podsByApplication.set(applicationOf(pod), [pod])
   }
 
-  const serving = new Set(
-    nodes
+  const servingNodes = new Set(
+    state.nodes
       .filter((node) => isReady(node) && !leaving.includes(node.metadata.name))
       .map(({ metadata }) => metadata.name),
   )
-
   for (const pod of pods) {
-    if (serving.has(nodeOf(pod)) && isReady(pod)) moving.delete(applicationOf(pod))
+    if (servingNodes.has(getNodeName(pod)) && isReady(pod))
+      podsByApplication.delete(applicationOf(pod))
   }
+
+  return podsByApplication
+}
+
+/**
+ * Finds the applications that cannot run without the `leaving` nodes. Applications compete for the
+ * capacity of the other nodes. The largest pods are placed first, which leaves the fewest
+ * unschedulable.
+ */
+export const strandedIn = (
+  state: SchedulingState,
+  leaving: readonly string[],
+  staying: readonly string[] = [],
+): Stranded[] => {
+  const { nodes, volumes } = state
 
   // Nothing is known about a node that has yet to join, except that it has none of the local
   // volumes.
-  const isJoining = staying.some(
+  const hasJoiningNode = staying.some(
     (name) => !nodes.some((node) => node.metadata.name === name && hasRegistered(node)),
   )
   const hasLocalVolume = (pod: Pod): boolean =>
     volumes.some(({ claim, isLocal }) => isLocal && listVolumeClaims(pod).includes(claim))
+  const fitsJoiningNode = (pod: Pod): boolean => hasJoiningNode && !hasLocalVolume(pod)
 
-  const placement = new Placement(objects, leaving)
-  return [...moving].flatMap(([application, own]) => {
-    if (own.some((pod) => placement.place(pod) || (isJoining && !hasLocalVolume(pod)))) return []
+  const placement = new Placement(state, leaving)
+  const stranded: Stranded[] = []
+  for (const [application, pods] of groupLastReplicas(state, leaving)) {
+    if (pods.some((pod) => placement.place(pod) || fitsJoiningNode(pod))) continue
 
-    const returns = tolerates(own[0], cordonTaint)
-      ? `; it tolerates the taint ${cordonTaint.key}, so it would return to ${nodeOf(own[0])}`
+    const [firstPod] = pods
+    const cordonNote = tolerates(firstPod, cordonTaint)
+      ? `; it tolerates the taint ${cordonTaint.key}, so it would return to ${getNodeName(firstPod)}`
       : ''
-    return [{ application, pods: own, why: placement.explain(own[0]) + returns }]
-  })
+    stranded.push({ application, pods, why: placement.explain(firstPod) + cordonNote })
+  }
+
+  return stranded
 }
-
-/** A new host of the same machine has the name of its node, but not its disk. */
-const lostVolumes = ({ nodes, pods, volumes }: Objects, leaving: readonly string[]): Loss[] =>
-  volumes.flatMap((volume): Loss[] => {
-    const holders = volume.isLocal
-      ? nodes.filter((node) => selectsNode(volume.nodes, node)).map(({ metadata }) => metadata.name)
-      : []
-    const [node] = holders
-    if (node === undefined || !holders.every((name) => leaving.includes(name))) return []
-
-    const user = pods.find((pod) => listVolumeClaims(pod).includes(volume.claim))
-    const application = user ? applicationOf(user) : `PersistentVolumeClaim ${volume.claim}`
-    const [namespace = '', claim = ''] = volume.claim.split('/')
-    const data = { application, node, namespace, claim, ...(user ? { pod: podName(user) } : {}) }
-
-    return [
-      {
-        loses: 'volume',
-        application,
-        problem: problem('volume-leaves-with-node', data, { machine: node }),
-      },
-    ]
-  })
 
 /**
- * What applications lose if the nodes `leaving` go at the same time. `staying` may name nodes that
- * join before that. The machine of each problem is the node with the pod or the volume. A pod that
- * does not serve now loses nothing. Where the scheduler might find a place, there is no loss.
+ * Finds the local volumes that only leaving nodes have. A replacement host reuses the node name,
+ * but does not have the disk.
  */
-export const lossesIn = (
-  objects: Objects,
+const findVolumeLosses = (
+  { nodes, pods, volumes }: SchedulingState,
   leaving: readonly string[],
-  how: How,
-  staying: readonly string[] = [],
 ): Loss[] => {
-  const alive = objects.nodes
-    .filter((node) => !isSilent(node) && leaving.includes(node.metadata.name))
-    .map(({ metadata }) => metadata.name)
-  const volumes = how === 'remove' ? lostVolumes(objects, leaving) : []
+  const losses: Loss[] = []
+  for (const volume of volumes.filter(({ isLocal }) => isLocal)) {
+    const nodeNames = nodes
+      .filter((node) => selectsNode(volume.nodes, node))
+      .map(({ metadata }) => metadata.name)
+    const [node] = nodeNames
+    if (node === undefined || !nodeNames.every((name) => leaving.includes(name))) continue
 
-  const replicas = strandedIn(objects, leaving, staying).flatMap(
-    ({ application, pods, why }): Loss[] => {
-      const pod = pods.find((candidate) => isReady(candidate) && alive.includes(nodeOf(candidate)))
-      if (!pod || volumes.some((loss) => loss.application === application)) return []
+    const pod = pods.find((candidate) => listVolumeClaims(candidate).includes(volume.claim))
+    const application = pod ? applicationOf(pod) : `PersistentVolumeClaim ${volume.claim}`
+    const [namespace = '', claim = ''] = volume.claim.split('/')
+    const data = { application, node, namespace, claim, ...(pod ? { pod: podName(pod) } : {}) }
 
-      const data = { application, node: nodeOf(pod), why, consequence: consequences[how].replica }
-      return [
-        {
-          loses: 'replica',
-          application,
-          problem: problem('last-replica-without-place', data, { machine: nodeOf(pod) }),
-        },
-      ]
-    },
-  )
-
-  const standalone = objects.pods
-    .filter(
-      (pod) =>
-        alive.includes(nodeOf(pod)) && isMovable(pod) && isStandalone(pod) && !isLeaving(pod),
-    )
-    .map((pod): Loss => {
-      const data = {
-        pods: podName(pod),
-        namespace: pod.metadata.namespace ?? '',
-        pod: pod.metadata.name,
-        consequence: consequences[how].pod,
-      }
-
-      return {
-        loses: 'pod',
-        application: applicationOf(pod),
-        problem: problem('pods-without-controller', data, { machine: nodeOf(pod) }),
-      }
+    losses.push({
+      loses: 'volume',
+      application,
+      problem: problem('volume-leaves-with-node', data, { machine: node }),
     })
+  }
 
-  return [...volumes, ...replicas, ...standalone]
+  return losses
 }
 
-/** `lossesIn` for the cluster as it is now. Changes nothing. */
+const buildReplicaLoss = (stranded: Stranded, node: string, kind: How): Loss => {
+  const { application } = stranded
+  const data = { application, node, why: stranded.why, consequence: consequences[kind].replica }
+
+  return {
+    loses: 'replica',
+    application,
+    problem: problem('last-replica-without-place', data, { machine: node }),
+  }
+}
+
+const buildStandalonePodLoss = (pod: Pod, kind: How): Loss => {
+  const data = {
+    pods: podName(pod),
+    namespace: pod.metadata.namespace ?? '',
+    pod: pod.metadata.name,
+    consequence: consequences[kind].pod,
+  }
+
+  return {
+    loses: 'pod',
+    application: applicationOf(pod),
+    problem: problem('pods-without-controller', data, { machine: getNodeName(pod) }),
+  }
+}
+
+/**
+ * Predicts what applications lose if the `leaving` nodes are drained at the same time. `staying`
+ * may name nodes that join before that. The machine of each problem is the node with the pod or the
+ * volume. A replica is not a loss if it does not serve now, or if the scheduler might find a node
+ * for it.
+ */
+export const lossesIn = (
+  state: SchedulingState,
+  leaving: readonly string[],
+  kind: How,
+  staying: readonly string[] = [],
+): Loss[] => {
+  const reachableLeavingNodes = state.nodes
+    .filter((node) => !isSilent(node) && leaving.includes(node.metadata.name))
+    .map(({ metadata }) => metadata.name)
+  const isAffected = (pod: Pod): boolean => reachableLeavingNodes.includes(getNodeName(pod))
+
+  const volumeLosses = kind === 'remove' ? findVolumeLosses(state, leaving) : []
+
+  const replicaLosses: Loss[] = []
+  for (const stranded of strandedIn(state, leaving, staying)) {
+    const servingPod = stranded.pods.find((pod) => isReady(pod) && isAffected(pod))
+    if (!servingPod) continue
+
+    const isReported = volumeLosses.some((loss) => loss.application === stranded.application)
+    if (!isReported) replicaLosses.push(buildReplicaLoss(stranded, getNodeName(servingPod), kind))
+  }
+
+  const podLosses = state.pods
+    .filter((pod) => isAffected(pod) && isMovable(pod) && isStandalone(pod) && !isLeaving(pod))
+    .map((pod) => buildStandalonePodLoss(pod, kind))
+
+  return [...volumeLosses, ...replicaLosses, ...podLosses]
+}
+
+/** Runs `predictLosses` on the current state of the cluster. Changes nothing. */
 export const lossesOf = async (
   access: ApiAccess,
   leaving: readonly string[],
-  how: How,
+  kind: How,
   staying: readonly string[] = [],
-): Promise<Loss[]> => lossesIn(await recentWorkloads(access), leaving, how, staying)
+): Promise<Loss[]> => lossesIn(await recentWorkloads(access), leaving, kind, staying)

@@ -22,32 +22,33 @@ export interface PodTemplate {
   spec: { containers?: Container[]; initContainers?: Container[]; volumes?: Volume[] }
 }
 
-const required = (references: readonly (Reference | undefined)[]): string[] => [
-  ...new Set(
-    references.flatMap((reference) =>
-      reference?.name && !reference.optional ? [reference.name] : [],
-    ),
-  ),
-]
+const listRequiredNames = (references: readonly (Reference | undefined)[]): string[] => {
+  const names = new Set<string>()
+  for (const reference of references) {
+    if (reference?.name && !reference.optional) names.add(reference.name)
+  }
+
+  return [...names]
+}
 
 /** The names of the objects without which the kubelet does not start a pod. */
-const referencesOf = ({ spec }: PodTemplate): Record<'ConfigMap' | 'Secret', string[]> => {
+const listReferences = ({ spec }: PodTemplate): Record<'ConfigMap' | 'Secret', string[]> => {
   const containers = [...(spec.containers ?? []), ...(spec.initContainers ?? [])]
-  const values = containers.flatMap(({ env = [] }) => env.map(({ valueFrom }) => valueFrom))
-  const lists = containers.flatMap(({ envFrom = [] }) => envFrom)
+  const envValues = containers.flatMap(({ env = [] }) => env.map(({ valueFrom }) => valueFrom))
+  const envSources = containers.flatMap(({ envFrom = [] }) => envFrom)
   const volumes = spec.volumes ?? []
-  const projected = volumes.flatMap((volume) => volume.projected?.sources ?? [])
+  const projectedSources = volumes.flatMap((volume) => volume.projected?.sources ?? [])
 
   return {
-    ConfigMap: required([
-      ...values.map((value) => value?.configMapKeyRef),
-      ...lists.map((list) => list.configMapRef),
-      ...[...volumes, ...projected].map((source) => source.configMap),
+    ConfigMap: listRequiredNames([
+      ...envValues.map((value) => value?.configMapKeyRef),
+      ...envSources.map((source) => source.configMapRef),
+      ...[...volumes, ...projectedSources].map((source) => source.configMap),
     ]),
-    Secret: required([
-      ...values.map((value) => value?.secretKeyRef),
-      ...lists.map((list) => list.secretRef),
-      ...projected.map((source) => source.secret),
+    Secret: listRequiredNames([
+      ...envValues.map((value) => value?.secretKeyRef),
+      ...envSources.map((source) => source.secretRef),
+      ...projectedSources.map((source) => source.secret),
       ...volumes.map(({ secret }) =>
         secret?.secretName ? { ...secret, name: secret.secretName } : undefined,
       ),
@@ -55,7 +56,7 @@ const referencesOf = ({ spec }: PodTemplate): Record<'ConfigMap' | 'Secret', str
   }
 }
 
-/** The content of a Secret stays in the cluster. */
+/** Requests only metadata, so that the content of a Secret never leaves the cluster. */
 const metadataOnly = { accept: 'application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1' }
 
 /**
@@ -67,12 +68,11 @@ export const missingReference = async (
   namespace: string,
   template: PodTemplate,
 ): Promise<string | undefined> => {
-  for (const [kind, names] of Object.entries(referencesOf(template))) {
+  for (const [kind, names] of Object.entries(listReferences(template))) {
     for (const name of names) {
       const path = await client.pathOf({ apiVersion: 'v1', kind, metadata: { name, namespace } })
-      if ((await client.raw('GET', path, { headers: metadataOnly })).status === 404) {
-        return `the ${kind} ${name} does not exist`
-      }
+      const { status } = await client.raw('GET', path, { headers: metadataOnly })
+      if (status === 404) return `the ${kind} ${name} does not exist`
     }
   }
 

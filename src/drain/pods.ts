@@ -1,5 +1,5 @@
 import type { KubernetesObject } from '../client/kubernetes-object.js'
-import type { NodeClient } from './access.js'
+import { type ApiAccess, type NodeClient, queryApiServer } from './access.js'
 import type { Taint } from './cordon.js'
 import type { LabelSelector, NodeSelector } from './selectors.js'
 
@@ -47,7 +47,7 @@ export interface Pod extends KubernetesObject {
 export const podName = ({ metadata }: Pod): string => `${metadata.namespace}/${metadata.name}`
 
 export const controllerOf = ({ metadata }: Pod): OwnerReference | undefined =>
-  ((metadata.ownerReferences ?? []) as OwnerReference[]).find((one) => one.controller)
+  ((metadata.ownerReferences ?? []) as OwnerReference[]).find((owner) => owner.controller)
 
 export const isStandalone = (pod: Pod): boolean => controllerOf(pod) === undefined
 
@@ -66,39 +66,43 @@ export const applicationOf = (pod: Pod): string => {
   return `${kind} ${namespace}/${name}`
 }
 
-/** The claims of a pod, as namespace/name. */
+/** The application name of the CoreDNS pods. */
+export const corednsName = 'Deployment kube-system/coredns'
+
+/** The PersistentVolumeClaims of a pod, as namespace/name. */
 export const listVolumeClaims = ({ metadata, spec }: Pod): string[] =>
-  (spec?.volumes ?? []).flatMap(({ persistentVolumeClaim: claim }) =>
-    claim ? [`${metadata.namespace}/${claim.claimName}`] : [],
-  )
+  (spec?.volumes ?? [])
+    .flatMap((volume) => volume.persistentVolumeClaim ?? [])
+    .map(({ claimName }) => `${metadata.namespace}/${claimName}`)
+
+export const getGracePeriodMs = ({ spec }: Pod): number =>
+  (spec?.terminationGracePeriodSeconds ?? 0) * 1000
 
 /**
- * An empty key or effect of a toleration matches every one. Operators that compare numbers count as
- * a match.
+ * Whether a pod tolerates a taint. An empty key or effect in a toleration is a wildcard. Operators
+ * that compare numbers count as a match.
  */
 export const tolerates = ({ spec }: Pod, taint: Taint): boolean =>
-  (spec?.tolerations ?? []).some(
-    ({ key, operator, value = '', effect }) =>
-      (!key || key === taint.key) &&
-      (!effect || effect === taint.effect) &&
-      ((operator || 'Equal') !== 'Equal' || value === (taint.value ?? '')),
-  )
+  (spec?.tolerations ?? []).some(({ key, operator, value = '', effect }) => {
+    if (key && key !== taint.key) return false
+    if (effect && effect !== taint.effect) return false
+
+    const comparesValue = !operator || operator === 'Equal'
+    return !comparesValue || value === (taint.value ?? '')
+  })
 
 export const isFinished = ({ status }: Pod): boolean =>
   ['Succeeded', 'Failed'].includes(status?.phase ?? '')
 
 export const isLeaving = ({ metadata }: Pod): boolean => metadata.deletionTimestamp !== undefined
 
-/**
- * Whether an eviction ends the pod at once, independent of its budget (Kubernetes: canIgnorePDB).
- */
+/** Whether the pod can be evicted regardless of its budget (Kubernetes: canIgnorePDB). */
 export const isIdle = ({ status }: Pod): boolean =>
   ['Pending', 'Succeeded', 'Failed'].includes(status?.phase ?? '')
 
 /**
- * Pods that continue on another node after an eviction. A DaemonSet would start its pod again on
- * the same node, a mirror pod only represents a static pod of kubelet, and a finished pod serves no
- * one.
+ * Whether a drain has to move the pod. A DaemonSet would recreate its pod on the same node, a
+ * mirror pod only represents a static pod, and a finished pod no longer runs.
  */
 export const isMovable = (pod: Pod): boolean =>
   pod.metadata.annotations?.['kubernetes.io/config.mirror'] === undefined &&
@@ -107,3 +111,16 @@ export const isMovable = (pod: Pod): boolean =>
 
 export const podsOn = async (client: NodeClient, node: string): Promise<Pod[]> =>
   (await client.list<Pod>('/api/v1/pods', { fieldSelector: `spec.nodeName=${node}` })).items
+
+/** Deletes pods without the eviction API. Skips those that are already terminating. */
+export const deletePodsInSequence = async (
+  access: ApiAccess,
+  pods: readonly Pod[],
+): Promise<void> => {
+  for (const pod of pods) {
+    if (isLeaving(pod)) continue
+
+    const path = `/api/v1/namespaces/${pod.metadata.namespace}/pods/${pod.metadata.name}`
+    await queryApiServer(access, (client) => client.delete(path))
+  }
+}

@@ -2,7 +2,7 @@ import { parseMilliValue } from '../base/quantity.js'
 import { apiErrorOf } from '../client/kubernetes-error.js'
 import { isReady, type KubernetesObject } from '../client/kubernetes-object.js'
 import type { Loss } from '../model/plan.js'
-import { problem } from '../model/problem.js'
+import { type Problem, problem } from '../model/problem.js'
 import type { NodeClient } from './access.js'
 import { missingReference, type PodTemplate } from './pod-references.js'
 import { applicationOf, controllerOf, isLeaving, type Pod, podName } from './pods.js'
@@ -16,7 +16,7 @@ interface Controller extends KubernetesObject {
  * The service accounts with which kube-controller-manager creates pods. Policies often depend on
  * the user.
  */
-const creators: Readonly<Record<string, string>> = {
+const controllerServiceAccounts: Readonly<Record<string, string>> = {
   'apps/v1 ReplicaSet': 'replicaset-controller',
   'apps/v1 StatefulSet': 'statefulset-controller',
   'apps/v1 DaemonSet': 'daemon-set-controller',
@@ -25,26 +25,27 @@ const creators: Readonly<Record<string, string>> = {
 }
 
 /** An API server gives the webhooks of a request 34 s. */
-const admissionMs = 40_000
+const admissionTimeoutMs = 40_000
 const parallelControllers = 16
 
 /**
- * The evicted pod frees its share of a quota. So a quota only rejects the next pod if it was
- * lowered below what is in use.
+ * Whether a quota refused the pod although its usage is within the limits. An evicted pod frees its
+ * share, so a quota rejects the replacement only if it was lowered below the current usage.
  */
 const isQuotaOnlyFull = (refusal: string): boolean => {
   const [, used, limited] = /exceeded quota: .*, used: (\S+), limited: (\S+)/.exec(refusal) ?? []
   if (!used || !limited) return false
 
-  const amounts = (list: string): number[] =>
+  const parseAmounts = (list: string): number[] =>
     list.split(',').map((entry) => parseMilliValue(entry.split('=')[1]))
 
-  const limits = amounts(limited)
-  return amounts(used).every((amount, i) => !(amount > (limits[i] ?? amount)))
+  const limits = parseAmounts(limited)
+  const isOverLimit = parseAmounts(used).some((amount, i) => amount > (limits[i] ?? amount))
+  return !isOverLimit
 }
 
 /** The pod that a controller would create next. */
-const nextPod = (
+const buildNextPod = (
   { apiVersion, kind, metadata, spec }: Controller,
   template: PodTemplate,
 ): object => {
@@ -52,7 +53,7 @@ const nextPod = (
     name,
     persistentVolumeClaim: { claimName: `${name}-${metadata.name}-0` },
   }))
-  const others = (template.spec.volumes ?? []).filter(
+  const otherVolumes = (template.spec.volumes ?? []).filter(
     ({ name }) => !claims.some((claim) => claim.name === name),
   )
   const ownerReferences = [
@@ -64,26 +65,26 @@ const nextPod = (
     apiVersion: 'v1',
     kind: 'Pod',
     metadata: { generateName: `${metadata.name}-`, labels, annotations, ownerReferences },
-    spec: { ...template.spec, volumes: [...claims, ...others] },
+    spec: { ...template.spec, volumes: [...claims, ...otherVolumes] },
   }
 }
 
 /**
- * What the admission of the API server says against a pod. A dry run stores nothing. Throws
- * ApiError if there is no verdict now.
+ * Creates the pod in a dry run, and returns the reason if admission control rejects it. Throws
+ * ApiError if the API server cannot decide now.
  */
-const refusalOf = async (
+const findAdmissionRefusal = async (
   client: NodeClient,
   namespace: string,
-  creator: string,
+  serviceAccount: string,
   pod: object,
 ): Promise<string | undefined> => {
   const { status, body } = await client.raw(
     'POST',
     `/api/v1/namespaces/${namespace}/pods?dryRun=All`,
     {
-      deadlineMs: admissionMs,
-      headers: { 'impersonate-user': `system:serviceaccount:kube-system:${creator}` },
+      deadlineMs: admissionTimeoutMs,
+      headers: { 'impersonate-user': `system:serviceaccount:kube-system:${serviceAccount}` },
       body: pod,
     },
   )
@@ -97,89 +98,78 @@ const refusalOf = async (
     `try to create a pod in ${namespace}`,
   )
   if (/failed calling webhook|denied (the )?request/.test(error.text)) return error.text
-  // The controller completes the template in ways that the trial lacks.
+  // The pod may be invalid only because it is missing fields that the real controller adds.
   if (status === 400 || status === 422) return undefined
   if (status !== 403) throw error
 
-  const isNoVerdict =
+  const isInconclusive =
     /cannot (impersonate|create) resource|being terminated/.test(error.text) ||
     isQuotaOnlyFull(error.text)
-  return isNoVerdict ? undefined : error.text.replace(/^pods "[^"]*" is forbidden: /, '')
+  return isInconclusive ? undefined : error.text.replace(/^pods "[^"]*" is forbidden: /, '')
 }
 
 /**
  * Why the controller of a running pod could not start another one now: Pod Security, a policy, a
  * quota or a webhook rejects it, or an object that it needs is gone. None of them affects a pod
- * that already runs. Undefined if it could, or if the controller is not one of Kubernetes.
+ * that already runs. Undefined if it could, or if the controller is not built into Kubernetes.
  */
 export const whyNotRecreated = async (
   client: NodeClient,
   pod: Pod,
 ): Promise<string | undefined> => {
   const owner = controllerOf(pod)
-  const creator = owner && creators[`${owner.apiVersion} ${owner.kind}`]
-  if (!owner || !creator) return undefined
+  const serviceAccount = owner && controllerServiceAccounts[`${owner.apiVersion} ${owner.kind}`]
+  if (!owner || !serviceAccount) return undefined
 
   const namespace = pod.metadata.namespace ?? 'default'
-  const controller = await client.find<Controller>(
-    await client.pathOf({ ...owner, metadata: { name: owner.name, namespace } }),
-  )
+  const path = await client.pathOf({ ...owner, metadata: { name: owner.name, namespace } })
+  const controller = await client.find<Controller>(path)
   const template = controller?.spec?.template
   if (!controller || !template) return undefined
 
-  return (
-    (await refusalOf(client, namespace, creator, nextPod(controller, template))) ??
-    missingReference(client, namespace, template)
-  )
+  const replacement = buildNextPod(controller, template)
+  const refusal = await findAdmissionRefusal(client, namespace, serviceAccount, replacement)
+  return refusal ?? missingReference(client, namespace, template)
 }
 
 /**
- * The applications that would not get back the ready pods among these after an eviction. Changes
- * nothing.
+ * Finds the applications whose ready pods would not be recreated after an eviction. Tests one pod
+ * of each application, and changes nothing.
  */
 export const recreationLosses = async (
   client: NodeClient,
   pods: readonly Pod[],
 ): Promise<Loss[]> => {
-  const examples = new Map<string, Pod>()
+  const podByApplication = new Map<string, Pod>()
   for (const pod of pods) {
-    if (isReady(pod) && !isLeaving(pod) && controllerOf(pod)) examples.set(applicationOf(pod), pod)
+    if (isReady(pod) && !isLeaving(pod) && controllerOf(pod))
+      podByApplication.set(applicationOf(pod), pod)
   }
 
-  if (examples.size === 0) return []
+  if (podByApplication.size === 0) return []
 
-  const webhookOf = await blockingWebhooks(client)
+  const findBlockingWebhook = await blockingWebhooks(client)
 
-  const lossOf = async ([application, pod]: [string, Pod]): Promise<Loss[]> => {
+  const findLoss = async ([application, pod]: [string, Pod]): Promise<Loss | undefined> => {
     const data = { application, pod: podName(pod), namespace: pod.metadata.namespace ?? 'default' }
-    const where = pod.spec?.nodeName ? { machine: pod.spec.nodeName } : {}
-    const reason = await whyNotRecreated(client, pod)
-    if (reason) {
-      return [
-        {
-          loses: 'replica',
-          application,
-          problem: problem('pod-not-recreated', { ...data, reason }, where),
-        },
-      ]
-    }
+    const location = pod.spec?.nodeName ? { machine: pod.spec.nodeName } : {}
+    const toLoss = (cause: Problem): Loss => ({ loses: 'replica', application, problem: cause })
 
-    const webhook = await webhookOf(pod)
-    return webhook
-      ? [
-          {
-            loses: 'replica',
-            application,
-            problem: problem('webhook-blocks-itself', { ...data, webhook }, where),
-          },
-        ]
-      : []
+    const reason = await whyNotRecreated(client, pod)
+    if (reason) return toLoss(problem('pod-not-recreated', { ...data, reason }, location))
+
+    const webhook = await findBlockingWebhook(pod)
+    if (webhook) return toLoss(problem('webhook-blocks-itself', { ...data, webhook }, location))
+
+    return undefined
   }
 
-  const open = [...examples]
+  const queue = [...podByApplication]
   const losses: Loss[] = []
-  while (open.length > 0) {
-    losses.push(...(await Promise.all(open.splice(0, parallelControllers).map(lossOf))).flat())
+  while (queue.length > 0) {
+    const batch = queue.splice(0, parallelControllers)
+    const results = await Promise.all(batch.map(findLoss))
+    losses.push(...results.filter((loss) => loss !== undefined))
   }
 
   return losses

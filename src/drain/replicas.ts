@@ -34,12 +34,13 @@ export const missingReplicas = async (
   namespace: string,
   waitedMs: number,
 ): Promise<string | undefined> => {
-  const found = await client.find<ReplicaController>(
-    await client.pathOf({ apiVersion, kind, metadata: { name, namespace } }),
-  )
-  const desired = found?.spec?.replicas ?? 0
-  const ready = found?.status?.readyReplicas ?? 0
-  if (desired < 2 || ready >= desired || (ready > 1 && waitedMs > timeoutMs)) return undefined
+  const path = await client.pathOf({ apiVersion, kind, metadata: { name, namespace } })
+  const controller = await client.find<ReplicaController>(path)
+  const desired = controller?.spec?.replicas ?? 0
+  const ready = controller?.status?.readyReplicas ?? 0
+
+  if (desired < 2 || ready >= desired) return undefined
+  if (ready > 1 && waitedMs > timeoutMs) return undefined
 
   return `only ${ready} of ${desired} pods of ${kind} ${name} are ready`
 }

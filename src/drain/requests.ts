@@ -7,31 +7,30 @@ export const lastingContainers = ({ spec }: Pod): Container[] => [
   ...(spec?.initContainers ?? []).filter(({ restartPolicy }) => restartPolicy === 'Always'),
 ]
 
-const known = new WeakMap<Pod, ReadonlyMap<string, number>>()
+const cache = new WeakMap<Pod, ReadonlyMap<string, number>>()
 
 /**
- * What the scheduler reserves for a pod, in thousandths. Init containers run one after another, so
- * only the largest counts.
+ * The resources that the scheduler reserves for a pod, in milli-units. Init containers run one
+ * after another, so only the largest counts.
  */
 export const requestsOf = (pod: Pod): ReadonlyMap<string, number> => {
-  const cached = known.get(pod)
+  const cached = cache.get(pod)
   if (cached) return cached
 
   const requests = new Map([['pods', 1000]])
 
-  const count = (
+  const addRequests = (
     parts: readonly Pick<Container, 'resources'>[],
     combine: (a: number, b: number) => number,
   ): void => {
-    for (const [name, quantity] of parts.flatMap(({ resources }) =>
-      Object.entries(resources?.requests ?? {}),
-    )) {
+    const quantities = parts.flatMap(({ resources }) => Object.entries(resources?.requests ?? {}))
+    for (const [name, quantity] of quantities) {
       requests.set(name, combine(requests.get(name) ?? 0, parseMilliValue(quantity)))
     }
   }
 
-  count(lastingContainers(pod), (a, b) => a + b)
-  count([...(pod.spec?.initContainers ?? []), pod.spec ?? {}], Math.max)
-  known.set(pod, requests)
+  addRequests(lastingContainers(pod), (a, b) => a + b)
+  addRequests([...(pod.spec?.initContainers ?? []), pod.spec ?? {}], Math.max)
+  cache.set(pod, requests)
   return requests
 }

@@ -19,9 +19,8 @@ const isMet = ({ operator, values = [] }: Requirement, value: string | undefined
   if (value === undefined) return operator === 'DoesNotExist' || operator === 'NotIn'
   if (operator === 'Gt') return Number(value) > Number(values[0])
   if (operator === 'Lt') return Number(value) < Number(values[0])
-  if (operator === 'In' || operator === 'NotIn') {
-    return values.includes(value) === (operator === 'In')
-  }
+  if (operator === 'In') return values.includes(value)
+  if (operator === 'NotIn') return !values.includes(value)
 
   return operator === 'Exists'
 }
@@ -36,7 +35,7 @@ export const selects = (
   Object.entries(matchLabels).every(([key, value]) => labels[key] === value) &&
   matchExpressions.every((requirement) => isMet(requirement, labels[requirement.key]))
 
-/** Whether one term of the selector matches the node. Without a selector, every node matches. */
+/** Whether any term of the selector matches the node. Without a selector, every node matches. */
 export const selectsNode = (
   selector: NodeSelector | undefined,
   { metadata: { name, labels } }: KubernetesObject,

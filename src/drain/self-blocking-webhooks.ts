@@ -17,10 +17,10 @@ const hasAny = (list: readonly string[] | undefined, ...values: string[]): boole
   values.some((value) => list?.includes(value))
 
 /**
- * Conditions are expressions that only the API server evaluates. They usually exclude the pods of
- * the webhook.
+ * Whether creating a pod fails while this webhook is down. Webhooks with match conditions are
+ * skipped: only the API server can evaluate those, and they usually exclude the webhook's own pods.
  */
-const guardsNewPods = ({ failurePolicy, rules = [], matchConditions = [] }: Webhook): boolean =>
+const mustAdmitNewPods = ({ failurePolicy, rules = [], matchConditions = [] }: Webhook): boolean =>
   failurePolicy !== 'Ignore' &&
   matchConditions.length === 0 &&
   rules.some(
@@ -30,10 +30,39 @@ const guardsNewPods = ({ failurePolicy, rules = [], matchConditions = [] }: Webh
       hasAny(rule.resources, 'pods', '*', '*/*'),
   )
 
+/** Whether the pod is the only ready backend of a webhook that must also admit its replacement. */
+const blocksReplacement = async (
+  client: NodeClient,
+  webhook: Webhook,
+  pod: Pod,
+): Promise<boolean> => {
+  const { clientConfig, namespaceSelector = {}, objectSelector = {} } = webhook
+  const { namespace, labels = {} } = pod.metadata
+  if (!clientConfig.service || clientConfig.service.namespace !== namespace) return false
+  if (!selects(objectSelector, labels)) return false
+
+  const namespacePath = `/api/v1/namespaces/${namespace}`
+  const service = await client.find<{ spec?: { selector?: Record<string, string> } }>(
+    `${namespacePath}/services/${clientConfig.service.name}`,
+  )
+  const matchLabels = service?.spec?.selector
+  if (!matchLabels || !selects({ matchLabels }, labels)) return false
+
+  const namespaceObject = await client.get<KubernetesObject>(namespacePath)
+  if (!selects(namespaceSelector, namespaceObject.metadata.labels ?? {})) return false
+
+  const labelSelector = Object.entries(matchLabels)
+    .map(([key, value]) => `${key}=${value}`)
+    .join(',')
+  const backends = await client.list<Pod>(`${namespacePath}/pods`, { labelSelector })
+  const readyBackends = backends.items.filter((backend) => isReady(backend) && !isLeaving(backend))
+  return readyBackends.length < 2
+}
+
 /**
- * Returns a function that names the admission webhook for which a pod is the only server, if that
- * webhook must also admit the successor of the pod. After the eviction, the API server would create
- * none of the pods that the webhook guards, until somebody deletes the webhook.
+ * Returns a function that names the admission webhook that evicting a pod would deadlock. After
+ * such an eviction, the API server would create none of the pods that the webhook guards, until
+ * somebody deletes the webhook.
  */
 export const blockingWebhooks = async (
   client: NodeClient,
@@ -48,38 +77,11 @@ export const blockingWebhooks = async (
 
   const webhooks = lists
     .flatMap(({ items }) => items.flatMap((item) => item.webhooks ?? []))
-    .filter(guardsNewPods)
+    .filter(mustAdmitNewPods)
 
-  return async ({ metadata: { namespace, labels = {} } }) => {
-    const base = `/api/v1/namespaces/${namespace}`
-    for (const { name, clientConfig, namespaceSelector = {}, objectSelector = {} } of webhooks) {
-      if (
-        !clientConfig.service ||
-        clientConfig.service.namespace !== namespace ||
-        !selects(objectSelector, labels)
-      ) {
-        continue
-      }
-
-      const service = await client.find<{ spec?: { selector?: Record<string, string> } }>(
-        `${base}/services/${clientConfig.service.name}`,
-      )
-      const matchLabels = service?.spec?.selector
-      if (!matchLabels || !selects({ matchLabels }, labels)) continue
-      if (
-        !selects(
-          namespaceSelector,
-          (await client.get<KubernetesObject>(base)).metadata.labels ?? {},
-        )
-      ) {
-        continue
-      }
-
-      const labelSelector = Object.entries(matchLabels).map(([key, value]) => `${key}=${value}`)
-      const { items } = await client.list<Pod>(`${base}/pods`, {
-        labelSelector: labelSelector.join(','),
-      })
-      if (items.filter((server) => isReady(server) && !isLeaving(server)).length < 2) return name
+  return async (pod) => {
+    for (const webhook of webhooks) {
+      if (await blocksReplacement(client, webhook, pod)) return webhook.name
     }
 
     return undefined

@@ -8,33 +8,34 @@ import { Placement } from './placement.js'
 import { applicationOf, isLeaving, type Pod } from './pods.js'
 import { readWorkloads, type Workloads } from './workloads.js'
 
-/** Longer than a reboot may take. */
-const otherNodeMs = 1_200_000
+/** How long to wait for another node. Longer than a reboot may take. */
+const otherNodeTimeoutMs = 1_200_000
+/** How long to wait for a starting replica. */
+const replicaTimeoutMs = 600_000
+/** Shorter, because a user who accepts the loss may know that the replica never becomes ready. */
+const acceptedLossTimeoutMs = 120_000
+
 /**
- * For a replica that starts. An operator who accepts its loss may know that it never becomes ready.
+ * The nodes that are down for a reboot or an upgrade, shared by all drains with the same access.
  */
-const replicaMs = { refused: 600_000, accepted: 120_000 }
+const absentNodesByAccess = new WeakMap<ApiAccess, Set<string>>()
 
-/** The nodes that are away for a reboot or an upgrade, by all drains with the same access. */
-const absences = new WeakMap<ApiAccess, Set<string>>()
-
-/** Lets the nodes go on that wait for this one. */
+/** Marks the node as back in service, so that drains that wait for it can continue. */
 export const endTurn = (access: ApiAccess, node: string): void =>
-  void absences.get(access)?.delete(node)
+  void absentNodesByAccess.get(access)?.delete(node)
 
 /** An application with a loss on this node, of which another replica is about to become ready. */
-const startingApplication = (
+const findStartingApplication = (
   workloads: Workloads,
   node: string,
   { losses }: Assessment,
 ): string | undefined => {
   const isStarting = (pod: Pod): boolean => {
-    const place = pod.spec?.nodeName
-    if (isReady(pod) || isLeaving(pod) || place === node) return false
+    const assignedNode = pod.spec?.nodeName
+    if (isReady(pod) || isLeaving(pod) || assignedNode === node) return false
+    if (!assignedNode) return new Placement(workloads, [node]).place(pod)
 
-    return place
-      ? workloads.nodes.some((candidate) => candidate.metadata.name === place && isReady(candidate))
-      : new Placement(workloads, [node]).place(pod)
+    return workloads.nodes.some((other) => other.metadata.name === assignedNode && isReady(other))
   }
 
   return losses.find(({ application }) =>
@@ -43,61 +44,66 @@ const startingApplication = (
 }
 
 /**
- * Assesses the drain of a node just before it. Workers reboot and upgrade in batches, so a loss can
- * exist only because another node is away or has just returned. Then this waits for that node and
- * its replicas, without a change. Call `endTurn` when the node is back.
+ * Waits until a node may be drained, and returns a fresh assessment. Workers reboot and upgrade in
+ * batches, so a loss may exist only because another node is down or has just returned. In that case
+ * this waits for that node and its replicas, and changes nothing. Call `endTurn` when the node is
+ * back.
  */
 export const waitForTurn = (
   access: ApiAccess,
   node: string,
-  departure: Departure,
-  onWait: (what: string) => void,
+  request: Departure,
+  onWait: (waitingFor: string) => void,
 ): Promise<Assessment> => {
-  const { how, acceptLoss } = departure
+  const { how, acceptLoss } = request
   const clock = access.clock ?? realClock
-  const away = absences.get(access) ?? new Set<string>()
-  absences.set(access, away)
+  const absentNodes = absentNodesByAccess.get(access) ?? new Set<string>()
+  absentNodesByAccess.set(access, absentNodes)
 
-  let waiting = { what: '', sinceMs: 0 }
+  let currentWait = { subject: '', sinceMs: 0 }
 
-  const waits = (what: string, limitMs: number): boolean => {
-    if (waiting.what !== what) {
-      waiting = { what, sinceMs: clock.nowMs() }
-      onWait(what)
+  /** Reports a new wait once. Returns false when its time limit has passed. */
+  const keepWaitingFor = (subject: string, limitMs: number): boolean => {
+    if (currentWait.subject !== subject) {
+      currentWait = { subject, sinceMs: clock.nowMs() }
+      onWait(subject)
     }
 
-    return clock.nowMs() - waiting.sinceMs < limitMs
+    return clock.nowMs() - currentWait.sinceMs < limitMs
+  }
+
+  const mustWait = (workloads: Workloads, assessment: Assessment): boolean => {
+    const otherNodes = [...absentNodes].filter((name) => name !== node)
+    const application = findStartingApplication(workloads, node, assessment)
+
+    const combinedLosses =
+      otherNodes.length > 0 ? lossesIn(workloads, [node, ...otherNodes], how) : []
+    if (combinedLosses.some(({ loses }) => loses === 'replica')) {
+      return keepWaitingFor(`${otherNodes.join(', ')} to return`, otherNodeTimeoutMs)
+    }
+
+    if (!application) return false
+
+    const limitMs = acceptLoss ? acceptedLossTimeoutMs : replicaTimeoutMs
+    return keepWaitingFor(`another replica of ${application}`, limitMs)
   }
 
   const attempt = async (): Promise<Assessment | undefined> => {
     const workloads = await readWorkloads(access)
     // Nothing is awaited from here on, so two nodes cannot take their turn at once.
-    const assessment = assess(workloads, node, departure)
+    const assessment = assess(workloads, node, request)
     if (!comesBack(how)) return assessment
+    if (mustWait(workloads, assessment)) return undefined
 
-    const others = [...away].filter((name) => name !== node)
-    const starting = startingApplication(workloads, node, assessment)
-    if (
-      others.length > 0 &&
-      lossesIn(workloads, [node, ...others], how).some(({ loses }) => loses === 'replica')
-    ) {
-      if (waits(`${others.join(', ')} to return`, otherNodeMs)) return undefined
-    } else if (
-      starting &&
-      waits(`another replica of ${starting}`, replicaMs[acceptLoss ? 'accepted' : 'refused'])
-    ) {
-      return undefined
-    }
-
-    away.add(node)
+    absentNodes.add(node)
     return assessment
   }
 
   return until(
     { everyMs: 2000, withinMs: Number.POSITIVE_INFINITY, signal: access.signal, clock },
     attempt,
-    (last) => {
-      throw last
+    (lastError) => {
+      throw lastError
     },
   )
 }

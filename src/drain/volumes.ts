@@ -15,14 +15,14 @@ interface Volume extends KubernetesObject {
   spec?: { local?: object; hostPath?: object; nodeAffinity?: { required?: NodeSelector } }
 }
 
-/** A claim whose volume can be used only on some nodes. */
+/** A PersistentVolumeClaim whose volume can be used only on some nodes. */
 export interface PinnedVolume {
   /** namespace/name */
   claim: string
   nodes: NodeSelector
   /**
-   * The data is on the disk of a machine. Otherwise it is on a disk of a zone, which outlives the
-   * machines there.
+   * The data is on a machine's own disk. Otherwise it is on a zonal disk, which outlives the
+   * machines of its zone.
    */
   isLocal: boolean
 }
@@ -37,32 +37,29 @@ const claimPath = (claim: string): string =>
 export const attachedVolumes = async (
   client: NodeClient,
   node: string,
-  staying: readonly Pod[],
+  stayingPods: readonly Pod[],
 ): Promise<string[]> => {
   const { items } = await client.list<VolumeAttachment>('/apis/storage.k8s.io/v1/volumeattachments')
-  const attached = items
+  const volumeNames = items
     .filter((item) => item.spec.nodeName === node)
     .map((item) => item.spec.source.persistentVolumeName ?? item.metadata.name)
-  if (attached.length === 0) return []
+  if (volumeNames.length === 0) return []
 
-  const kept = await Promise.all(
-    staying
-      .flatMap(listVolumeClaims)
-      .map(async (claim) => (await client.find<VolumeClaim>(claimPath(claim)))?.spec?.volumeName),
-  )
+  const claimPaths = stayingPods.flatMap(listVolumeClaims).map(claimPath)
+  const claims = await Promise.all(claimPaths.map((path) => client.find<VolumeClaim>(path)))
+  const volumesInUse = claims.map((claim) => claim?.spec?.volumeName)
 
-  return attached.filter((name) => !kept.includes(name))
+  return volumeNames.filter((name) => !volumesInUse.includes(name))
 }
 
-/**
- * Nobody needs the data of a claim that a user has deleted, or of one that ends with its pod (an
- * ephemeral volume).
- */
-const isNeeded = ({ metadata }: VolumeClaim): boolean =>
-  metadata.deletionTimestamp === undefined &&
-  !((metadata.ownerReferences ?? []) as OwnerReference[]).some(({ kind }) => kind === 'Pod')
+/** Whether the data still matters: the claim is neither deleted nor an ephemeral volume. */
+const isNeeded = ({ metadata }: VolumeClaim): boolean => {
+  const owners = (metadata.ownerReferences ?? []) as OwnerReference[]
+  const isEphemeral = owners.some(({ kind }) => kind === 'Pod')
+  return metadata.deletionTimestamp === undefined && !isEphemeral
+}
 
-const isOfZone = ({ nodeSelectorTerms }: NodeSelector): boolean =>
+const isZonal = ({ nodeSelectorTerms }: NodeSelector): boolean =>
   nodeSelectorTerms.every(({ matchExpressions = [], matchFields = [] }) =>
     [...matchExpressions, ...matchFields].every(({ key }) => /(zone|region|location)$/.test(key)),
   )
@@ -70,27 +67,23 @@ const isOfZone = ({ nodeSelectorTerms }: NodeSelector): boolean =>
 /** All claims with data that only some nodes can use, whether or not a pod uses them now. */
 export const pinnedVolumes = async (client: NodeClient): Promise<PinnedVolume[]> => {
   const { items } = await client.list<Volume>('/api/v1/persistentvolumes')
-  const pinned = new Map(
+  const specsByVolume = new Map(
     items
       .filter(({ spec }) => spec?.nodeAffinity?.required)
       .map(({ metadata, spec }) => [metadata.name, spec]),
   )
-  if (pinned.size === 0) return []
+  if (specsByVolume.size === 0) return []
 
-  const claims = (await client.list<VolumeClaim>('/api/v1/persistentvolumeclaims')).items.filter(
-    isNeeded,
-  )
-  return claims.flatMap(({ metadata: { namespace, name }, spec }) => {
-    const volume = pinned.get(spec?.volumeName ?? '')
+  const claims = await client.list<VolumeClaim>('/api/v1/persistentvolumeclaims')
+  const volumes: PinnedVolume[] = []
+  for (const { metadata, spec } of claims.items.filter(isNeeded)) {
+    const volume = specsByVolume.get(spec?.volumeName ?? '')
     const nodes = volume?.nodeAffinity?.required
-    return nodes
-      ? [
-          {
-            claim: `${namespace}/${name}`,
-            nodes,
-            isLocal: Boolean(volume.local ?? volume.hostPath) || !isOfZone(nodes),
-          },
-        ]
-      : []
-  })
+    if (!nodes) continue
+
+    const isLocal = Boolean(volume.local ?? volume.hostPath) || !isZonal(nodes)
+    volumes.push({ claim: `${metadata.namespace}/${metadata.name}`, nodes, isLocal })
+  }
+
+  return volumes
 }

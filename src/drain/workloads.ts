@@ -5,7 +5,7 @@ import type { Node } from './cordon.js'
 import { isFinished, type Pod } from './pods.js'
 import { type PinnedVolume, pinnedVolumes } from './volumes.js'
 
-/** The objects that decide where pods can go. Finished pods are left out. */
+/** The objects that decide where pods can be scheduled. Finished pods are left out. */
 export interface Workloads {
   nodes: readonly Node[]
   pods: readonly Pod[]
@@ -32,27 +32,29 @@ export const readWorkloads = (access: ApiAccess): Promise<Workloads> =>
     }
   })
 
-const readings = new WeakMap<ApiAccess, { workloads: Promise<Workloads>; untilMs: number }>()
+const cache = new WeakMap<ApiAccess, { workloads: Promise<Workloads>; untilMs: number }>()
 
 /**
- * Like `readWorkloads`, for a plan that asks about every node at once. Callers share a reading
- * while it lasts, and for as long again, so that a large cluster does not send all its pods once
- * for each node.
+ * Like `readWorkloads`, for a plan that assesses every node at once. Callers share a request in
+ * flight, and its result is cached for as long as the request took. This keeps a large cluster from
+ * sending all its pods once for each node.
  */
 export const recentWorkloads = async (access: ApiAccess): Promise<Workloads> => {
   const clock = access.clock ?? realClock
   const startedMs = clock.nowMs()
-  const known = readings.get(access)
-  if (known && startedMs < known.untilMs) return known.workloads
+  const cachedEntry = cache.get(access)
+  if (cachedEntry && startedMs < cachedEntry.untilMs) return cachedEntry.workloads
 
-  const reading = { workloads: readWorkloads(access), untilMs: Number.POSITIVE_INFINITY }
-  readings.set(access, reading)
+  const entry = { workloads: readWorkloads(access), untilMs: Number.POSITIVE_INFINITY }
+  cache.set(access, entry)
   try {
-    const workloads = await reading.workloads
-    reading.untilMs = 2 * clock.nowMs() - startedMs
+    const workloads = await entry.workloads
+    const finishedMs = clock.nowMs()
+    const durationMs = finishedMs - startedMs
+    entry.untilMs = finishedMs + durationMs
     return workloads
   } catch (error) {
-    readings.delete(access)
+    cache.delete(access)
     throw error
   }
 }

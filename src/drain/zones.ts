@@ -2,32 +2,33 @@ import { problemError } from '../model/problem.js'
 import { type ApiAccess, queryApiServer } from './access.js'
 import { isCordoned, isSilent, type Node } from './cordon.js'
 
-const zoneOf = ({ metadata }: Node): string | undefined =>
+const getZone = ({ metadata }: Node): string | undefined =>
   metadata.labels?.['topology.kubernetes.io/zone']
 
 /**
- * Throws other-zone-drained if nodes of another zone are cordoned. Applications with a replica in
- * each zone would have two of them moved away at the same time. A node without a zone has no such
- * rule. Neither has a dead one, which may never return.
+ * Throws other-zone-drained if nodes of another zone are cordoned, because applications with a
+ * replica in each zone would have two of them evicted at the same time. Nodes without a zone are
+ * exempt. So are unreachable nodes, which may never return.
  */
 export const requireOtherZonesInUse = async (access: ApiAccess, name: string): Promise<void> => {
   const { items } = await queryApiServer(access, (client) => client.list<Node>('/api/v1/nodes'))
-  const zone = items.filter((item) => item.metadata.name === name && !isSilent(item)).map(zoneOf)[0]
-  const others = items.filter(
-    (item) =>
-      isCordoned(item) &&
-      !isSilent(item) &&
-      zone !== undefined &&
-      ![undefined, zone].includes(zoneOf(item)),
-  )
+  const reachableNodes = items.filter((node) => !isSilent(node))
 
-  const [first] = others
+  const target = reachableNodes.find((node) => node.metadata.name === name)
+  const zone = target && getZone(target)
+  if (zone === undefined) return
+
+  const isInOtherZone = (node: Node): boolean =>
+    getZone(node) !== undefined && getZone(node) !== zone
+  const drainedNodes = reachableNodes.filter(isCordoned).filter(isInOtherZone)
+
+  const [first] = drainedNodes
   if (!first) return
 
-  const nodes = others.map((other) => other.metadata.name)
+  const nodes = drainedNodes.map((node) => node.metadata.name)
   throw problemError(
     'other-zone-drained',
-    { zone: zoneOf(first) ?? '', nodes: nodes.join(', '), node: nodes[0] ?? '' },
+    { zone: getZone(first) ?? '', nodes: nodes.join(', '), node: nodes[0] ?? '' },
     { machine: name },
   )
 }

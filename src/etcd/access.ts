@@ -27,7 +27,7 @@ export type MemberClient = Pick<
   | 'close'
 >
 
-/** Access to the etcd members of a cluster. The context of a step implements it. */
+/** Access to the etcd members of a cluster. The step context implements it. */
 export interface EtcdAccess {
   cluster: Cluster
   /** A client for each member in the cluster file. */
@@ -35,8 +35,8 @@ export interface EtcdAccess {
   /** Absent if the machines of the members are not accessible. */
   fleet?: Pick<Fleet, 'machine'>
   /**
-   * Addresses of the machines that a recorded file of this cluster named. Only their members may be
-   * removed.
+   * Machine addresses from the recorded cluster files of this cluster. Only members at these
+   * addresses may be removed.
    */
   knownAddresses?: ReadonlySet<string>
   signal?: AbortSignal
@@ -44,29 +44,29 @@ export interface EtcdAccess {
   clock?: Clock
 }
 
-const pauseMs = 500
+const retryIntervalMs = 500
 
 /**
  * Repeats an attempt until it returns a value. A new member copies the whole store, and etcd
  * rejects a change while another one is in progress ("unhealthy cluster", "too many learner
- * members"), so errors count only at the end. Throws etcd-membership-unchanged after `patienceMs`.
+ * members"), so errors count only at the end. Throws etcd-membership-unchanged after `timeoutMs`.
  */
 export const retry = <T>(
   { signal, clock }: EtcdAccess,
   machine: string,
-  what: string,
+  action: string,
   attempt: () => Promise<T | undefined>,
   timeoutMs = 300_000,
 ): Promise<T> =>
   until(
-    { everyMs: pauseMs, withinMs: timeoutMs, signal, passing: () => true, clock },
+    { everyMs: retryIntervalMs, withinMs: timeoutMs, signal, passing: () => true, clock },
     attempt,
-    (last) => {
-      const reason = last === undefined ? 'it took too long' : describeError(last)
+    (lastError) => {
+      const reason = lastError === undefined ? 'it took too long' : describeError(lastError)
       throw problemError(
         'etcd-membership-unchanged',
-        { what, reason, seconds: Math.round(timeoutMs / 1000) },
-        { machine, cause: last },
+        { what: action, reason, seconds: Math.round(timeoutMs / 1000) },
+        { machine, cause: lastError },
       )
     },
   )

@@ -1,8 +1,7 @@
 import type { EtcdAlarm } from '../client/etcd-status.js'
-import { problemError } from '../model/problem.js'
 import type { EtcdAccess } from './access.js'
 import { compareStores } from './hashes.js'
-import { agreedMembers, type MemberList, queryMember } from './members.js'
+import { type MemberList, queryMember, requireMemberList } from './members.js'
 import { fullShare } from './reclaim.js'
 
 export interface AlarmState {
@@ -11,13 +10,13 @@ export interface AlarmState {
   alarm: string
   /** Why the alarm is still justified. Absent if its cause is gone. */
   cause?: string
-  /** The alarm was ended. */
+  /** The alarm was disarmed. */
   ended: boolean
 }
 
-const mebibytes = (bytes: number): number => Math.round(bytes / 1024 ** 2)
+const toMebibytes = (bytes: number): number => Math.round(bytes / 1024 ** 2)
 
-const causeOf = async (
+const findAlarmCause = async (
   access: EtcdAccess,
   list: MemberList,
   { memberId, alarm }: EtcdAlarm,
@@ -30,40 +29,44 @@ const causeOf = async (
     client.status({ deadlineMs: 4000 }),
   )
   if (!status) return 'the member does not respond'
+
   if (alarm === 'NOSPACE') {
     const { dbSizeBytes, dbQuotaBytes } = status
     if (dbQuotaBytes > 0 && dbSizeBytes <= fullShare * dbQuotaBytes) return undefined
-    return `its database has ${mebibytes(dbSizeBytes)} MiB, and the quota is ${mebibytes(dbQuotaBytes)} MiB`
+    return `its database has ${toMebibytes(dbSizeBytes)} MiB, and the quota is ${toMebibytes(dbQuotaBytes)} MiB`
   }
 
   const hashes = await compareStores(access.etcd, { withinMs: 10_000, deadlineMs: 5000 })
   if (hashes.length === 0) return 'the data of the members could not be compared'
 
-  return new Set(hashes.map(({ hash }) => hash)).size === 1
-    ? undefined
-    : 'its data differs from that of other members'
+  const isConsistent = new Set(hashes.map(({ hash }) => hash)).size === 1
+  return isConsistent ? undefined : 'its data differs from that of other members'
 }
 
 /**
- * Lists the alarms of etcd with their causes. With `disarm`, ends those whose cause is gone. An
- * alarm that ends too early would hide damaged data, or return a moment later. Throws
- * etcd-quorum-missing.
+ * Lists the etcd alarms with their causes. With `disarm`, disarms those whose cause is gone. An
+ * alarm that is disarmed too early would hide corrupt data, or be raised again a moment later.
+ * Throws etcd-quorum-missing.
  */
 export const examineAlarms = async (
   access: EtcdAccess,
   { disarm = false } = {},
 ): Promise<AlarmState[]> => {
-  const list = await agreedMembers(access)
-  if (!list) throw problemError('etcd-quorum-missing', {})
+  const list = await requireMemberList(access)
 
   const states: AlarmState[] = []
   for (const alarm of await list.client.alarms({ deadlineMs: 10_000 })) {
-    const cause = await causeOf(access, list, alarm)
-    const ended = disarm && cause === undefined
-    if (ended) await list.client.alarmDisarm(alarm)
+    const cause = await findAlarmCause(access, list, alarm)
+    const shouldDisarm = disarm && cause === undefined
+    if (shouldDisarm) await list.client.alarmDisarm(alarm)
 
     const member = list.members.find(({ id }) => id === alarm.memberId)?.name || alarm.memberId
-    states.push({ member, alarm: alarm.alarm, ...(cause === undefined ? {} : { cause }), ended })
+    states.push({
+      member,
+      alarm: alarm.alarm,
+      ...(cause === undefined ? {} : { cause }),
+      ended: shouldDisarm,
+    })
   }
 
   return states

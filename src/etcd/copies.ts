@@ -23,13 +23,11 @@ export interface DataCopy {
 export interface DamagedCopy {
   machine: string
   reason: string
-  /**
-   * It was not possible to find out whether etcd can use the data. It may be newer than all others.
-   */
+  /** The data could not be inspected. It may be intact, and newer than all other copies. */
   unexamined?: true
 }
 
-const numberIn = (value: unknown): number => Number(value ?? 0)
+const toNumber = (value: unknown): number => Number(value ?? 0)
 
 /**
  * Parses the output of `examine` in guest/etcd/recover.sh. Undefined if there is no data, or no
@@ -38,35 +36,35 @@ const numberIn = (value: unknown): number => Number(value ?? 0)
 export const parseCopy = (machine: string, text: string): DataCopy | DamagedCopy | undefined => {
   const responses = new Map(
     text.split('\n').map((line): [string, string] => {
-      const space = line.indexOf(' ')
-      return [line.slice(0, space), line.slice(space + 1)]
+      const spaceIndex = line.indexOf(' ')
+      return [line.slice(0, spaceIndex), line.slice(spaceIndex + 1)]
     }),
   )
 
-  const damaged = responses.get('damaged')
-  if (damaged !== undefined) return { machine, reason: damaged }
+  const damageReason = responses.get('damaged')
+  if (damageReason !== undefined) return { machine, reason: damageReason }
 
-  const unexamined = responses.get('unexamined')
-  if (unexamined !== undefined) return { machine, reason: unexamined, unexamined: true }
+  const inspectionError = responses.get('unexamined')
+  if (inspectionError !== undefined) return { machine, reason: inspectionError, unexamined: true }
 
   const status = responses.get('status')
   if (status === undefined) return undefined
 
   try {
-    const read = (name: string): Record<string, unknown> =>
+    const parseResponse = (name: string): Record<string, unknown> =>
       JSON.parse(responses.get(name) ?? '') as Record<string, unknown>
 
     const { header } = JSON.parse(status) as { header: { revision?: string } }
-    const objects = numberIn(read('objects').count)
+    const objects = toNumber(parseResponse('objects').count)
     if (objects === 0) return undefined
 
-    const [lease] = (read('lease').kvs ?? []) as { value?: string }[]
+    const [lease] = (parseResponse('lease').kvs ?? []) as { value?: string }[]
     const writtenAt = lease?.value && renewedAt(Buffer.from(lease.value, 'base64'))
     return {
       machine,
-      revision: numberIn(header.revision),
-      hash: numberIn(read('hash').hash).toString(16),
-      compactRevision: numberIn(read('hash').compact_revision),
+      revision: toNumber(header.revision),
+      hash: toNumber(parseResponse('hash').hash).toString(16),
+      compactRevision: toNumber(parseResponse('hash').compact_revision),
       objects,
       ...(writtenAt ? { writtenAt } : {}),
     }
@@ -83,9 +81,9 @@ export const parseCopy = (machine: string, text: string): DataCopy | DamagedCopy
 export const renewedAt = (value: Buffer): string | undefined => {
   let message = value.subarray(4)
   for (const field of [2, 2, 4]) {
-    const inner = fieldsOf(message).get(field)
-    if (!Buffer.isBuffer(inner)) return undefined
-    message = inner
+    const nestedMessage = fieldsOf(message).get(field)
+    if (!Buffer.isBuffer(nestedMessage)) return undefined
+    message = nestedMessage
   }
 
   const seconds = fieldsOf(message).get(1)
@@ -95,13 +93,16 @@ export const renewedAt = (value: Buffer): string | undefined => {
 export const isUsable = (copy: DataCopy | DamagedCopy): copy is DataCopy => 'revision' in copy
 
 /**
- * Usable copies, the best one first. The newest revision is best. If a disk silently corrupted the
- * data of a member, its hash differs from others with the same revision. So of these, the hash that
- * most members have is best.
+ * Sorts the usable copies, best first. The newest revision wins. Among copies with the same
+ * revision, the most common hash wins, because silent disk corruption changes a member's hash.
  */
 export const rankCopies = (copies: readonly (DataCopy | DamagedCopy)[]): DataCopy[] => {
-  const usable = copies.filter(isUsable)
-  const same = (one: DataCopy): number =>
-    usable.filter((other) => other.revision === one.revision && other.hash === one.hash).length
-  return usable.toSorted((a, b) => b.revision - a.revision || same(b) - same(a))
+  const usableCopies = copies.filter(isUsable)
+  const countIdentical = (copy: DataCopy): number =>
+    usableCopies.filter((other) => other.revision === copy.revision && other.hash === copy.hash)
+      .length
+
+  return usableCopies.toSorted(
+    (a, b) => b.revision - a.revision || countIdentical(b) - countIdentical(a),
+  )
 }

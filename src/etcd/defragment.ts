@@ -5,10 +5,9 @@ import type { EtcdMemberFacts } from '../model/observed.js'
 import { problemError } from '../model/problem.js'
 import { leastFree, reserveBytes } from '../render/defragment.js'
 import { etcdDataDir } from '../render/etcd.js'
-import { type EtcdAccess, retry } from './access.js'
+import type { EtcdAccess } from './access.js'
 import { handOverLeader } from './leader.js'
 import {
-  agreedMembers,
   isHealthy,
   isHealthyPair,
   type MemberList,
@@ -16,6 +15,7 @@ import {
   observeVoters,
   queryMember,
   type Voter,
+  waitForMemberList,
 } from './members.js'
 import { storeDeadlineMs } from './whole-store.js'
 
@@ -24,8 +24,8 @@ export const isFragmented = ({
   dbSizeBytes,
   dbSizeInUseBytes,
 }: Pick<EtcdStatus, 'dbSizeBytes' | 'dbSizeInUseBytes'>): boolean => {
-  const free = dbSizeBytes - dbSizeInUseBytes
-  return free >= leastFree.bytes && free * 100 >= leastFree.percent * dbSizeBytes
+  const freeBytes = dbSizeBytes - dbSizeInUseBytes
+  return freeBytes >= leastFree.bytes && freeBytes * 100 >= leastFree.percent * dbSizeBytes
 }
 
 export interface Defragmented {
@@ -45,59 +45,56 @@ export const defragment = async (
   access: EtcdAccess,
   { always = false } = {},
 ): Promise<Defragmented[]> => {
-  const done: Defragmented[] = []
+  const results: Defragmented[] = []
+
+  const isDue = ({ member, status }: Voter): boolean => {
+    if (!status) return false
+    if (results.some((result) => result.member === member.name)) return false
+    return always || isFragmented(status)
+  }
+
   for (;;) {
     access.signal?.throwIfAborted()
-    const list = await retry(
-      access,
-      access.cluster.name,
-      'reading the member list',
-      () => agreedMembers(access),
-      10_000,
-    )
-
+    const list = await waitForMemberList(access, access.cluster.name, 10_000)
     const voters = await observeVoters(access, list)
-    const [next] = voters
-      .filter(
-        ({ member, status }) =>
-          status &&
-          (always || isFragmented(status)) &&
-          !done.some((one) => one.member === member.name),
-      )
-      .sort((a, b) => Number(leads(a)) - Number(leads(b)))
 
-    if (!next?.status) return done
+    const [nextVoter] = voters
+      .filter(isDue)
+      .sort((a, b) => Number(isLeader(a)) - Number(isLeader(b)))
+    if (!nextVoter?.status) return results
 
-    const { member, status } = next
-    const healthy = voters.filter((voter) => voter !== next && isHealthy(voter)).length
-    const quorum = quorumSize(voters.length)
-    if (
-      voters.length > 1 &&
-      healthy < quorum &&
-      !isHealthyPair(access.cluster, voters.length, healthy)
-    ) {
-      throw problemError(
-        'etcd-quorum-at-risk',
-        { machine: member.name, healthy, members: voters.length, quorum },
-        { machine: member.name },
-      )
-    }
-
-    await requireRoom(access, member, status)
+    const { member, status } = nextVoter
+    requireQuorumAmongOthers(access, voters, nextVoter)
+    await requireDiskSpace(access, member, status)
     await handOverLeader(access, member)
 
-    const toBytes = await rewrite(access, list, member, status)
-    done.push({ member: member.name, fromBytes: status.dbSizeBytes, toBytes })
+    const toBytes = await defragmentMember(access, list, member, status)
+    results.push({ member: member.name, fromBytes: status.dbSizeBytes, toBytes })
   }
 }
 
-const leads = ({ member, status }: Voter): boolean => status?.leaderId === member.id
+const isLeader = ({ member, status }: Voter): boolean => status?.leaderId === member.id
+
+const requireQuorumAmongOthers = (
+  { cluster }: EtcdAccess,
+  voters: readonly Voter[],
+  target: Voter,
+): void => {
+  const members = voters.length
+  const healthy = voters.filter((voter) => voter !== target && isHealthy(voter)).length
+  const quorum = quorumSize(members)
+  if (members <= 1 || healthy >= quorum) return
+  if (isHealthyPair(cluster, members, healthy)) return
+
+  const machine = target.member.name
+  throw problemError('etcd-quorum-at-risk', { machine, healthy, members, quorum }, { machine })
+}
 
 /**
  * Defragmentation writes a second file. A member that cannot write its log because the disk is full
  * stops.
  */
-const requireRoom = async (
+const requireDiskSpace = async (
   access: EtcdAccess,
   member: EtcdMemberFacts,
   { dbSizeInUseBytes }: EtcdStatus,
@@ -111,19 +108,19 @@ const requireRoom = async (
 }
 
 /** Returns the new size of the store. If the member is interrupted, it keeps its old file. */
-const rewrite = async (
+const defragmentMember = async (
   access: EtcdAccess,
   list: MemberList,
   member: EtcdMemberFacts,
   { dbSizeBytes }: EtcdStatus,
 ): Promise<number> => {
-  const after = await queryMember(access, list, member, async (client) => {
+  const newStatus = await queryMember(access, list, member, async (client) => {
     await client.defragment({ deadlineMs: storeDeadlineMs(dbSizeBytes) })
     return client.status({ deadlineMs: 5000 })
   })
-  if (!after) {
+  if (!newStatus) {
     throw problemError('etcd-not-defragmented', { member: member.name }, { machine: member.name })
   }
 
-  return after.dbSizeBytes
+  return newStatus.dbSizeBytes
 }

@@ -13,25 +13,30 @@ import { isUsable, parseCopy } from './copies.js'
  */
 const recoveryKey = 'quorate/recovery'
 /**
- * A recovery raises the revision by at least twice as much, so data with a larger lead was written
- * after it.
+ * A recovery raises the revision by at least twice this number. Data that is further ahead of the
+ * recovered revision was therefore written after the recovery.
  */
-const largestLead = 500_000_000
+const maxRevisionLead = 500_000_000
 
-/** Starts etcd with a copy of the data, because its database file may lack the last writes. */
-const revisionOf = async (machine: Machine, directory: string): Promise<number> => {
-  const programs = {
+/**
+ * Reads the revision by starting etcd on a copy of the data, because the database file alone may be
+ * missing the last writes.
+ */
+const readRevision = async (machine: Machine, directory: string): Promise<number> => {
+  const helperScripts = {
     commit_log: guestFile('etcd/commit-log.pl'),
     raise_revision: guestFile('etcd/raise-revision.pl'),
   }
-  const parameters = { data_dir: directory, port: 23790, revision: 0, aside: 'unused', ...programs }
+  const parameters = {
+    data_dir: directory,
+    port: 23790,
+    revision: 0,
+    aside: 'unused',
+    ...helperScripts,
+  }
 
-  const { stdout } = await machine.sh(
-    `${guestScript('etcd/recover.sh', parameters, 'faults/functions.sh')}\nexamine`,
-    {
-      timeoutMs: 900_000,
-    },
-  )
+  const script = guestScript('etcd/recover.sh', parameters, 'faults/functions.sh')
+  const { stdout } = await machine.sh(`${script}\nexamine`, { timeoutMs: 900_000 })
 
   const copy = parseCopy(machine.name, stdout)
   if (copy && !isUsable(copy)) throw new Error(copy.reason)
@@ -40,46 +45,51 @@ const revisionOf = async (machine: Machine, directory: string): Promise<number> 
 }
 
 /**
- * Returns the warning for data of a previous member that is now in `folder`: whether it has writes
- * that the last recovery has lost.
+ * Inspects the data of a previous member that was set aside in `directory`. Returns a warning event
+ * that says whether it has writes that the last recovery lost.
  */
 export const evaluatePreviousData = async (
   machine: Machine,
-  folder: string,
+  directory: string,
   client: Pick<MemberClient, 'range'> | undefined,
 ): Promise<Parameters<Emit>[0]> => {
-  const note = (more: string): Parameters<Emit>[0] => ({
+  const buildWarning = (detail: string): Parameters<Emit>[0] => ({
     type: 'note',
     level: 'warning',
-    text: `its previous etcd data is now in ${folder}. ${more}`,
+    text: `its previous etcd data is now in ${directory}. ${detail}`,
     machine: machine.name,
   })
 
-  const prune = 'To delete it: quorate set-aside prune'
-  const unknown =
+  const pruneHint = 'To delete it: quorate set-aside prune'
+  const mayBeNewerHint =
     'If the cluster was recovered without this machine, that data can be newer than the recovered one'
 
   try {
-    if (!client) return note(unknown)
+    if (!client) return buildWarning(mayBeNewerHint)
 
     const [record] = (await client.range(recoveryKey)).kvs
-    if (!record) return note(prune)
+    if (!record) return buildWarning(pruneHint)
 
-    const recovered = Number(record.value.toString())
-    if (!recovered) return note(unknown)
+    const recoveredRevision = Number(record.value.toString())
+    if (!recoveredRevision) return buildWarning(mayBeNewerHint)
 
-    const revision = await revisionOf(machine, folder)
-    if (revision <= recovered || revision - recovered > largestLead) {
-      return note(`It has no write that the recovery lost. ${prune}`)
+    const revision = await readRevision(machine, directory)
+    const isWrittenAfterRecovery = revision - recoveredRevision > maxRevisionLead
+    if (revision <= recoveredRevision || isWrittenAfterRecovery) {
+      return buildWarning(`It has no write that the recovery lost. ${pruneHint}`)
     }
 
-    const where = { machine: machine.name, severity: 'warning' } as const
+    const options = { machine: machine.name, severity: 'warning' } as const
     return {
       type: 'warned',
-      problem: problem('etcd-data-newer', { revision, recovered, folder }, where),
+      problem: problem(
+        'etcd-data-newer',
+        { revision, recovered: recoveredRevision, folder: directory },
+        options,
+      ),
     }
   } catch (error) {
     // The member must join in any case, and its data is safe.
-    return note(`${unknown}. It could not be examined: ${describeError(error)}`)
+    return buildWarning(`${mayBeNewerHint}. It could not be inspected: ${describeError(error)}`)
   }
 }

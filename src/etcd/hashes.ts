@@ -3,7 +3,7 @@ import type { MemberClient } from './access.js'
 import { readWholeStore } from './whole-store.js'
 
 /** A member that hashes a large store responds slowly. */
-const leastSilentMs = 10_000
+const minResponseTimeoutMs = 10_000
 
 type Member = { machine: string; client: Pick<MemberClient, 'status' | 'memberList' | 'hashKv'> }
 
@@ -19,22 +19,22 @@ export interface StoreHash {
 export const areComparable = (hashes: readonly Omit<StoreHash, 'machine'>[]): boolean =>
   new Set(hashes.map((hash) => `${hash.revision}/${hash.compactRevision}`)).size <= 1
 
-interface Asked {
+interface HashOptions {
   deadlineMs: number
   signal?: AbortSignal | undefined
 }
 
 /**
- * Hashes the stores of members in parallel, at a revision that all of them have. A member without a
- * hash is missing: it did not respond, or a compaction happened in between.
+ * Hashes the stores of members in parallel, at a revision that all of them have. A member is
+ * omitted if it did not respond, or if a compaction happened in between.
  */
 export const hashStores = async (
   members: readonly Member[],
   revision: number,
-  { deadlineMs, signal }: Asked,
+  { deadlineMs, signal }: HashOptions,
 ): Promise<StoreHash[]> => {
-  const limits = { silentMs: Math.max(deadlineMs, leastSilentMs), signal }
-  const asked = members.map(async ({ machine, client }) => {
+  const limits = { silentMs: Math.max(deadlineMs, minResponseTimeoutMs), signal }
+  const requests = members.map(async ({ machine, client }) => {
     const { hash, hashRevision, compactRevision } = await readWholeStore(
       client,
       (options) => client.hashKv(revision, options),
@@ -44,30 +44,25 @@ export const hashStores = async (
     return { machine, hash, revision: hashRevision, compactRevision }
   })
 
-  const responses = await Promise.allSettled(asked)
+  const responses = await Promise.allSettled(requests)
   signal?.throwIfAborted()
-  return responses.flatMap((response) => (response.status === 'fulfilled' ? [response.value] : []))
+  return responses.filter((response) => response.status === 'fulfilled').map(({ value }) => value)
 }
 
-/**
- * Returns comparable hashes of all members. Retries until they are available; empty if they are not
- * within the time.
- */
+/** Returns comparable hashes of all members. Retries for `withinMs`, then returns an empty list. */
 export const compareStores = (
   members: readonly Member[],
-  { withinMs, deadlineMs, signal }: Asked & { withinMs: number },
-): Promise<StoreHash[]> =>
-  until(
-    { everyMs: 300, withinMs, signal, passing: () => true },
-    async () => {
-      const options = { deadlineMs, ...(signal ? { signal } : {}) }
-      const seen = await Promise.all(members.map(({ client }) => client.status(options)))
-      const hashes = await hashStores(members, Math.min(...seen.map((one) => one.revision)), {
-        deadlineMs,
-        signal,
-      })
+  { withinMs, deadlineMs, signal }: HashOptions & { withinMs: number },
+): Promise<StoreHash[]> => {
+  const attempt = async (): Promise<StoreHash[] | undefined> => {
+    const options = { deadlineMs, ...(signal ? { signal } : {}) }
+    const statuses = await Promise.all(members.map(({ client }) => client.status(options)))
+    const commonRevision = Math.min(...statuses.map(({ revision }) => revision))
 
-      return hashes.length === members.length && areComparable(hashes) ? hashes : undefined
-    },
-    () => [],
-  )
+    const hashes = await hashStores(members, commonRevision, { deadlineMs, signal })
+    const isComplete = hashes.length === members.length
+    return isComplete && areComparable(hashes) ? hashes : undefined
+  }
+
+  return until({ everyMs: 300, withinMs, signal, passing: () => true }, attempt, () => [])
+}

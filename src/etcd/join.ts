@@ -11,15 +11,15 @@ import type { Timing } from '../model/timing.js'
 import { etcdDataDir, renderEtcdConfig } from '../render/etcd.js'
 import { type EtcdAccess, retry } from './access.js'
 import { evaluatePreviousData } from './former-data.js'
-import { agreedMembers, hasStarted, isCorrupt, memberAt } from './members.js'
+import { agreedMembers, hasStarted, isCorrupt, memberAt, waitForMemberList } from './members.js'
 import { addLearner, disarmPreviousMembers, removeMember } from './membership.js'
 import { copyDeadlineMs } from './whole-store.js'
 
 /**
- * Number of Raft entries that the copy may lag behind when it becomes the data directory of the
- * member. The member copies the rest.
+ * Number of revisions that the copy may lag behind when it becomes the member's data directory. The
+ * member catches up on the rest.
  */
-const largestLag = 1000
+const maxRevisionLag = 1000
 
 export interface MachineAccess extends EtcdAccess {
   fleet: Pick<Fleet, 'machine'>
@@ -40,8 +40,8 @@ export const joinParameters = (
   join_config: renderEtcdConfig(cluster, machine, timing, { joining: true }),
 })
 
-/** A machine that was off needs this time until its member serves. */
-const startMs = 60_000
+/** Time for a member to start serving after its machine was powered on. */
+const startTimeoutMs = 60_000
 
 /**
  * Whether the member on this machine takes part in the cluster, with intact data. Waits for a
@@ -52,17 +52,18 @@ export const serves = (
   machine: string,
   withinMs = 0,
 ): Promise<boolean> => {
-  const client = etcd.find((one) => one.machine === machine)?.client
+  const client = etcd.find((member) => member.machine === machine)?.client
 
-  const look = async (): Promise<boolean | undefined> => {
+  const poll = async (): Promise<boolean | undefined> => {
     const status = await client?.status({ deadlineMs: 4000 }).catch(fallBackTo(undefined))
-    return status && status.leaderId !== '0' ? !isCorrupt(status) : undefined
+    if (!status || status.leaderId === '0') return undefined
+    return !isCorrupt(status)
   }
 
-  return until({ everyMs: 1000, withinMs, signal, clock }, look, () => false)
+  return until({ everyMs: 1000, withinMs, signal, clock }, poll, () => false)
 }
 
-/** Why the machine cannot keep the data of its previous member beside a new copy. */
+/** Returns a problem if the disk cannot hold the previous member's data beside a new copy. */
 export const lackOfRoom = async (
   { cluster, timing, fleet }: MachineAccess,
   machine: MachineSpec,
@@ -81,27 +82,63 @@ export const lackOfRoom = async (
   )
 }
 
-const keepPreviousData = async (
+const setPreviousDataAside = async (
   access: MachineAccess,
   machine: Machine,
   script: string,
 ): Promise<void> => {
-  const directory = (
-    await machine.sh(`${script}\nkeep_former_data`, { timeoutMs: 30_000 })
-  ).stdout.trim()
-  if (directory !== '') {
-    access.emit?.(
-      await evaluatePreviousData(machine, directory, (await agreedMembers(access))?.client),
-    )
+  const { stdout } = await machine.sh(`${script}\nkeep_former_data`, { timeoutMs: 30_000 })
+  const directory = stdout.trim()
+  if (directory === '' || !access.emit) return
+
+  const list = await agreedMembers(access)
+  access.emit(await evaluatePreviousData(machine, directory, list?.client))
+}
+
+/** `begun` after an interrupted join, and `joined` if the member has its data directory. */
+const readJoinState = async (machine: Machine, script: string): Promise<string> => {
+  const { stdout } = await machine.sh(`${script}\njoin_state`, { timeoutMs: 20_000 })
+  return stdout.trim()
+}
+
+/** Waits until the learner on this machine has copied the store. */
+const waitForCopy = async (access: EtcdAccess, machine: MachineSpec): Promise<void> => {
+  const learnerClient = access.etcd.find((member) => member.machine === machine.name)?.client
+
+  const readClusterStatus = async () => {
+    const list = await agreedMembers(access)
+    return list?.client.status({ deadlineMs: 2000 })
   }
+
+  const hasCaughtUp = async (): Promise<true | undefined> => {
+    const list = await agreedMembers(access)
+    const [learnerStatus, clusterStatus] = await Promise.all([
+      learnerClient?.status({ deadlineMs: 2000 }),
+      list?.client.status({ deadlineMs: 2000 }),
+    ])
+    const learner = list && memberAt(list.members, machine)
+    if (!learnerStatus || !clusterStatus || !learner?.name) return undefined
+
+    const lag = clusterStatus.revision - learnerStatus.revision
+    return lag <= maxRevisionLag ? true : undefined
+  }
+
+  const { dbSizeBytes } = await retry(
+    access,
+    machine.name,
+    'reading the size of the data',
+    readClusterStatus,
+  )
+  await retry(access, machine.name, 'copying the data', hasCaughtUp, copyDeadlineMs(dbSizeBytes))
 }
 
 /**
- * Creates the data directory of a new member of a cluster in service. The machine joins as a
- * learner, without a vote, and copies the store. After a kill, it resumes. If the data exists, it
- * does nothing. A voter without data has lost it (etcd-data-lost): a new member replaces it only
- * with `dataLost`, the confirmation of an operator, because an unmounted disk looks the same. Data
- * of a previous member is moved to another directory.
+ * Creates the data directory of a new member of a running cluster. The machine joins as a learner,
+ * without a vote, and copies the store. Resumes an interrupted join, and does nothing after a
+ * complete one. The data of a previous member is set aside.
+ *
+ * Throws etcd-data-lost for a voter without data. Such a member is replaced only if the user
+ * confirms the loss with `dataLost`, because an unmounted disk looks the same.
  */
 export const joinMember = async (
   access: MachineAccess,
@@ -110,80 +147,45 @@ export const joinMember = async (
 ): Promise<void> => {
   const target = access.fleet.machine(machine.name)
   const script = guestScript('etcd/join.sh', joinParameters(access.cluster, machine, access.timing))
-  const { members } = await retry(
-    access,
-    machine.name,
-    'reading the member list',
-    () => agreedMembers(access),
-    30_000,
-  )
 
-  const own = memberAt(members, machine)
-  const state =
-    own && (await target.sh(`${script}\njoin_state`, { timeoutMs: 20_000 })).stdout.trim()
-  const isVoter = own !== undefined && hasStarted(own) && !own.isLearner
-  if (
-    state === 'joined' &&
-    (!isVoter || !dataLost || (await serves(access, machine.name, startMs)))
-  ) {
-    return
+  const { members } = await waitForMemberList(access, machine.name, 30_000)
+  const member = memberAt(members, machine)
+  const state = member && (await readJoinState(target, script))
+  const isVoter = member !== undefined && hasStarted(member) && !member.isLearner
+
+  if (state === 'joined') {
+    const mayReplace = isVoter && dataLost
+    if (!mayReplace) return
+    if (await serves(access, machine.name, startTimeoutMs)) return
   }
 
   if (isVoter && !dataLost) {
     throw problemError('etcd-data-lost', { dataDir: etcdDataDir }, { machine: machine.name })
   }
 
+  const spaceProblem = await lackOfRoom(access, machine)
+  if (spaceProblem) throw new ProblemError(spaceProblem)
+
   // The other members expect the data that a member had before, so a member without its data is
   // removed and added again. It is removed first, because etcd rejects a learner while one of three
   // members is down.
-  const goesOn = own !== undefined && !isVoter && state === 'begun'
-  const lack = await lackOfRoom(access, machine)
-  if (lack) throw new ProblemError(lack)
-
-  if (own && !goesOn) await removeMember(access, own)
+  const isResuming = !isVoter && state === 'begun'
+  if (member && !isResuming) await removeMember(access, member)
   else await disarmPreviousMembers(access)
 
   const learner = await addLearner(access, machine)
-  await keepPreviousData(access, target, script)
+  await setPreviousDataAside(access, target, script)
 
-  const started = await target.sh(
-    `${script}\nbegin_join ${shellQuote(learner.list)} ${goesOn ? 'again' : ''}`,
-    {
-      timeoutMs: 60_000,
-      allowFailure: true,
-    },
-  )
-
-  if (started.exit !== 0) {
+  const command = `${script}\nbegin_join ${shellQuote(learner.list)} ${isResuming ? 'again' : ''}`
+  const { exit, stderr } = await target.sh(command, { timeoutMs: 60_000, allowFailure: true })
+  if (exit !== 0) {
     throw problemError(
       'etcd-membership-unchanged',
-      { what: 'starting it', reason: started.stderr.trim().slice(-400), seconds: 60 },
+      { what: 'starting it', reason: stderr.trim().slice(-400), seconds: 60 },
       { machine: machine.name },
     )
   }
 
-  const client = access.etcd.find((one) => one.machine === machine.name)?.client
-
-  const hasCopy = async (): Promise<true | undefined> => {
-    const agreed = await agreedMembers(access)
-    const [mine, theirs] = await Promise.all([
-      client?.status({ deadlineMs: 2000 }),
-      agreed?.client.status({ deadlineMs: 2000 }),
-    ])
-    const known = agreed && memberAt(agreed.members, machine)
-
-    return mine && theirs && known?.name && mine.revision >= theirs.revision - largestLag
-      ? true
-      : undefined
-  }
-
-  const { dbSizeBytes } = await retry(
-    access,
-    machine.name,
-    'reading the size of the data',
-    async () => (await agreedMembers(access))?.client.status({ deadlineMs: 2000 }),
-  )
-
-  await retry(access, machine.name, 'copying the data', hasCopy, copyDeadlineMs(dbSizeBytes))
+  await waitForCopy(access, machine)
   await target.sh(`${script}\nend_join`, { timeoutMs: 60_000 })
 }

@@ -5,24 +5,38 @@ import { problemError } from '../model/problem.js'
 import type { EtcdAccess, MemberClient } from './access.js'
 import { agreedMembers, isHealthy, observeVoters, queryMember, type Voter } from './members.js'
 
-/** etcd transfers the leadership within about 50 ms. The rest is for followers that reject it. */
+/** A transfer takes about 50 ms. The rest of the timeout allows for followers that reject it. */
 const timeoutMs = 15_000
-const pauseMs = 50
+const retryIntervalMs = 50
 
 /**
  * Ids of the followers that can become leader, best first: without an alarm, then by the length of
  * their log.
  */
-const successors = (voters: readonly Voter[], leaderId: string): string[] => {
+const rankSuccessors = (voters: readonly Voter[], leaderId: string): string[] => {
   // Every member reports the alarms of all members.
-  const alarms = ({ member, status }: Voter): number =>
+  const countAlarms = ({ member, status }: Voter): number =>
     status?.alarms.filter((alarm) => alarm.memberId === member.id).length ?? 0
 
-  const index = ({ status }: Voter): number => status?.raftIndex ?? 0
+  const getRaftIndex = ({ status }: Voter): number => status?.raftIndex ?? 0
   return voters
     .filter((voter) => voter.member.id !== leaderId && isHealthy(voter))
-    .sort((a, b) => alarms(a) - alarms(b) || index(b) - index(a))
+    .sort((a, b) => countAlarms(a) - countAlarms(b) || getRaftIndex(b) - getRaftIndex(a))
     .map((voter) => voter.member.id)
+}
+
+/** Whether the member is the leader, or could be about to become it. */
+const mayBeLeader = (member: EtcdMemberFacts, voters: readonly Voter[]): boolean => {
+  const voter = voters.find((candidate) => candidate.member.id === member.id)
+  if (!voter) return false
+
+  // A busy leader may miss a status request, so another member's status is used instead. If the
+  // leader has really failed, the others soon report a new one.
+  const status = voter.status ?? voters.find((other) => other.status)?.status
+
+  // Without a leader, an election is in progress, and this member may win it.
+  const isElectionRunning = status?.leaderId === '0'
+  return isElectionRunning || status?.leaderId === member.id
 }
 
 /**
@@ -37,39 +51,29 @@ export const handOverLeader = async (
   let attempts = 0
   let reason = 'no healthy follower'
 
-  const isElsewhere = async (): Promise<true | undefined> => {
+  const tryTransfer = async (): Promise<true | undefined> => {
     const list = await agreedMembers(access)
     if (!list) return undefined
 
     const voters = await observeVoters(access, list)
-    // The leader may miss one question because it is busy. The others report a new leader soon
-    // after it has failed.
-    const own = voters.find((voter) => voter.member.id === member.id)
-    const leaderId = own && (own.status ?? voters.find((voter) => voter.status)?.status)?.leaderId
+    if (voters.length === 1 || !mayBeLeader(member, voters)) return true
 
-    // Without a leader, an election is in progress, and this member may win it.
-    if (
-      leaderId === undefined ||
-      voters.length === 1 ||
-      (leaderId !== '0' && leaderId !== member.id)
-    ) {
-      return true
-    }
+    const candidates = rankSuccessors(voters, member.id)
+    const successorId = candidates[attempts % candidates.length]
+    attempts++
+    if (successorId === undefined) return undefined
 
-    const candidates = successors(voters, member.id)
-    const next = candidates[attempts++ % candidates.length]
-    if (next === undefined) return undefined
+    const moveLeader = (client: MemberClient): Promise<string> =>
+      client.moveLeader(successorId, { deadlineMs: 3000 }).then(() => '', describeError)
 
-    const move = (client: MemberClient): Promise<string> =>
-      client.moveLeader(next, { deadlineMs: 3000 }).then(() => '', describeError)
-
-    reason = (await queryMember(access, list, member, move)) || reason
+    const errorMessage = await queryMember(access, list, member, moveLeader)
+    if (errorMessage) reason = errorMessage
     return undefined
   }
 
   await until(
-    { everyMs: pauseMs, withinMs: timeoutMs, signal: access.signal, clock: access.clock },
-    isElsewhere,
+    { everyMs: retryIntervalMs, withinMs: timeoutMs, signal: access.signal, clock: access.clock },
+    tryTransfer,
     () => {
       throw problemError(
         'etcd-leader-not-moved',

@@ -2,6 +2,7 @@ import { fallBackTo } from '../base/trace.js'
 import type { EtcdStatus } from '../client/etcd.js'
 import { etcdMachines, type MachineSpec } from '../model/cluster.js'
 import type { EtcdMemberFacts } from '../model/observed.js'
+import { problemError } from '../model/problem.js'
 import { etcdPeerUrl } from '../render/etcd.js'
 import { type EtcdAccess, type MemberClient, retry } from './access.js'
 
@@ -11,28 +12,43 @@ export interface MemberList {
   client: MemberClient
 }
 
-/** The member list of a majority. Undefined if no majority responds. */
+/**
+ * Reads the member list that a quorum agrees on, from whichever member responds first. Undefined if
+ * there is no quorum.
+ */
 export const agreedMembers = async ({ etcd }: EtcdAccess): Promise<MemberList | undefined> => {
-  const asked = etcd.map(async ({ client }) => ({
+  const requests = etcd.map(async ({ client }) => ({
     client,
     members: await client.memberList({ deadlineMs: 4000 }),
   }))
 
-  return Promise.any(asked).catch(fallBackTo(undefined))
+  return Promise.any(requests).catch(fallBackTo(undefined))
 }
 
-/** The same, with time for an election, or for members that have just started. */
+/** Reads the member list, or throws etcd-quorum-missing. */
+export const requireMemberList = async (access: EtcdAccess): Promise<MemberList> => {
+  const list = await agreedMembers(access)
+  if (!list) throw problemError('etcd-quorum-missing', {})
+  return list
+}
+
+/**
+ * Reads the member list, with time for an election or for members that have just started. Throws
+ * etcd-membership-unchanged for `machine` after the timeout.
+ */
+export const waitForMemberList = (
+  access: EtcdAccess,
+  machine: string,
+  timeoutMs: number,
+): Promise<MemberList> =>
+  retry(access, machine, 'reading the member list', () => agreedMembers(access), timeoutMs)
+
+/** Like `waitForMemberList`, but returns undefined instead of throwing. */
 export const agreedWithin = (
   access: EtcdAccess,
   timeoutMs: number,
 ): Promise<MemberList | undefined> =>
-  retry(
-    access,
-    access.cluster.name,
-    'reading the member list',
-    () => agreedMembers(access),
-    timeoutMs,
-  ).catch(fallBackTo(undefined))
+  waitForMemberList(access, access.cluster.name, timeoutMs).catch(fallBackTo(undefined))
 
 export const memberAt = (
   members: readonly EtcdMemberFacts[],
@@ -41,37 +57,38 @@ export const memberAt = (
   members.find((member) => member.peerUrls.includes(etcdPeerUrl(machine)))
 
 /**
- * A member publishes its addresses for clients when it starts for the first time. Its name may be
- * known before: the members of a new cluster are on the list with their names.
+ * A member publishes its client URLs when it first starts. Its name is no evidence of that, because
+ * the members of a new cluster are listed by name before they start.
  */
 export const hasStarted = ({ clientUrls }: EtcdMemberFacts): boolean => clientUrls.length > 0
 
-/** The machine of a member. Undefined if it is not in the cluster file, or no longer. */
+/** The machine of a member. Undefined if it is not in the cluster file. */
 export const machineOf = (
   { cluster }: EtcdAccess,
   member: EtcdMemberFacts,
 ): MachineSpec | undefined =>
   etcdMachines(cluster).find((machine) => member.peerUrls.includes(etcdPeerUrl(machine)))
 
-/** Members that are not in the cluster file, or no longer. */
+/** Members whose machine is not in the cluster file. */
 export const staleMembers = (
   access: EtcdAccess,
   members: readonly EtcdMemberFacts[],
 ): EtcdMemberFacts[] => members.filter((member) => !machineOf(access, member))
 
 /**
- * Stale members that quorate has added. Somebody else added the others, for example with `kubeadm
- * join`, so they stay.
+ * Stale members that quorate added, and may therefore remove. Members that somebody else added, for
+ * example with `kubeadm join`, must stay.
  */
 export const previousMembers = (
   access: EtcdAccess,
   members: readonly EtcdMemberFacts[],
-): EtcdMemberFacts[] =>
-  staleMembers(access, members).filter(({ peerUrls }) =>
-    [...(access.knownAddresses ?? [])].some((address) =>
-      peerUrls.includes(etcdPeerUrl({ address })),
-    ),
+): EtcdMemberFacts[] => {
+  const knownUrls = [...(access.knownAddresses ?? [])].map((address) => etcdPeerUrl({ address }))
+
+  return staleMembers(access, members).filter(({ peerUrls }) =>
+    peerUrls.some((url) => knownUrls.includes(url)),
   )
+}
 
 /**
  * Queries one member of the list, even if it is not in the cluster file. Undefined if it does not
@@ -81,48 +98,48 @@ export const queryMember = async <T>(
   { etcd }: EtcdAccess,
   list: MemberList,
   { clientUrls: [url] }: EtcdMemberFacts,
-  question: (client: MemberClient) => Promise<T>,
+  query: (client: MemberClient) => Promise<T>,
 ): Promise<T | undefined> => {
   if (url === undefined) return undefined
 
-  const known = etcd.find(({ client }) => client.endpoint === new URL(url).host)?.client
-  const client = known ?? list.client.otherMember(url)
-  const response = await question(client).catch(fallBackTo(undefined))
-  if (!known) client.close()
+  const existingClient = etcd.find(({ client }) => client.endpoint === new URL(url).host)?.client
+  const client = existingClient ?? list.client.otherMember(url)
+  const response = await query(client).catch(fallBackTo(undefined))
+  if (!existingClient) client.close()
 
   return response
 }
 
-/** A member with a vote. Without a status, it does not respond. */
+/** A voting member. `status` is absent if it does not respond. */
 export interface Voter {
   member: EtcdMemberFacts
   status?: EtcdStatus
 }
 
-/** Every member with a vote. Stale members are included, because they count for the quorum. */
-export const observeVoters = (access: EtcdAccess, list: MemberList): Promise<Voter[]> =>
-  Promise.all(
-    list.members
-      .filter((member) => !member.isLearner)
-      .map(async (member) => {
-        const status = await queryMember(access, list, member, (client) =>
-          client.status({ deadlineMs: 2000 }),
-        )
-        return { member, ...(status ? { status } : {}) }
-      }),
-  )
+/** Reads the status of every voting member. Stale members count toward the quorum too. */
+export const observeVoters = (access: EtcdAccess, list: MemberList): Promise<Voter[]> => {
+  const observe = async (member: EtcdMemberFacts): Promise<Voter> => {
+    const status = await queryMember(access, list, member, (client) =>
+      client.status({ deadlineMs: 2000 }),
+    )
+    return status ? { member, status } : { member }
+  }
 
-/** The member is the leader, or has one. */
+  const votingMembers = list.members.filter((member) => !member.isLearner)
+  return Promise.all(votingMembers.map(observe))
+}
+
+/** Whether the member responds and knows a leader. etcd reports leader id 0 if there is none. */
 export const isHealthy = ({ status }: Voter): boolean =>
   status !== undefined && status.leaderId !== '0'
 
-/** etcd has found that this member holds other data than the majority. */
+/** Whether etcd has found that this member's data differs from the majority's. */
 export const isCorrupt = ({ alarms, memberId }: Pick<EtcdStatus, 'alarms' | 'memberId'>): boolean =>
   alarms.some((alarm) => alarm.alarm === 'CORRUPT' && alarm.memberId === memberId)
 
 /**
- * Two members cannot restart without a pause. The owner has accepted that, but the other member
- * must be healthy, so that the pause ends.
+ * A two-member cluster loses its quorum while either member restarts. The user accepts that with
+ * `allowEvenMembers`, but the other member must be healthy, so that the quorum returns.
  */
 export const isHealthyPair = (
   cluster: EtcdAccess['cluster'],

@@ -16,11 +16,11 @@ import {
  * Number of Raft entries that a learner may lag behind when it is promoted. etcd itself allows a
  * tenth of the log, which can be millions of entries.
  */
-const largestLag = 1000
+const maxLearnerLag = 1000
 
 export interface Learner {
   member: EtcdMemberFacts
-  /** All members, in the format that a joining member needs: `a=https://...,b=...`. */
+  /** All members, in the format of etcd's initial-cluster setting: `a=https://...,b=...`. */
   list: string
 }
 
@@ -28,11 +28,32 @@ export interface Learner {
  * This many attempts take longer than the 5 s after which etcd considers a restarted peer
  * connected.
  */
-const patientRefusals = 12
+const toleratedRefusals = 12
 
 /** etcd rejects a learner while another one is copying, or while too many voters are down. */
-const isRefused = (error: unknown): boolean =>
+const isLearnerRefusal = (error: unknown): boolean =>
   error instanceof EtcdError && /unhealthy cluster|too many learner/.test(error.text)
+
+/**
+ * Formats etcd's initial-cluster setting for a joining member. The names of the other members only
+ * have to be distinct. A machine with a new address may be listed twice, so its old member is named
+ * by id.
+ */
+const formatInitialCluster = (
+  members: readonly EtcdMemberFacts[],
+  learnerId: string,
+  learnerName: string,
+): string => {
+  const getName = ({ id, name }: EtcdMemberFacts): string => {
+    if (id === learnerId) return learnerName
+    if (!name || name === learnerName) return id
+    return name
+  }
+
+  return members
+    .flatMap((member) => member.peerUrls.map((url) => `${getName(member)}=${url}`))
+    .join(',')
+}
 
 /**
  * Adds the machine to the member list as a learner, unless it is on the list. etcd rejects a
@@ -41,39 +62,36 @@ const isRefused = (error: unknown): boolean =>
  */
 export const addLearner = (access: EtcdAccess, machine: MachineSpec): Promise<Learner> => {
   let refusals = 0
-  return retry(access, machine.name, 'adding the learner', async () => {
-    const agreed = await agreedMembers(access)
-    if (!agreed) return undefined
 
-    const known = memberAt(agreed.members, machine)
-
-    const add = async (): Promise<EtcdMemberFacts[]> => {
-      // An interrupted join of a machine that is no longer in the file left this learner. etcd
-      // accepts only one at a time.
-      for (const stray of previousMembers(access, agreed.members)) {
-        if (stray.isLearner) await agreed.client.memberRemove(stray.id)
-      }
-      try {
-        return (await agreed.client.memberAdd([etcdPeerUrl(machine)])).members
-      } catch (error) {
-        if (isRefused(error) && ++refusals > patientRefusals) await removeDeadStale(access, agreed)
-        throw error
-      }
+  const addToList = async (list: MemberList): Promise<EtcdMemberFacts[]> => {
+    // etcd accepts only one learner at a time. An interrupted join may have left one behind, for a
+    // machine that is no longer in the cluster file.
+    for (const member of previousMembers(access, list.members)) {
+      if (member.isLearner) await list.client.memberRemove(member.id)
     }
 
-    const members = known ? agreed.members : await add()
+    try {
+      const { members } = await list.client.memberAdd([etcdPeerUrl(machine)])
+      return members
+    } catch (error) {
+      if (isLearnerRefusal(error)) {
+        refusals++
+        if (refusals > toleratedRefusals) await removeDeadPreviousMembers(access, list)
+      }
+      throw error
+    }
+  }
+
+  return retry(access, machine.name, 'adding the learner', async () => {
+    const list = await agreedMembers(access)
+    if (!list) return undefined
+
+    const isListed = memberAt(list.members, machine) !== undefined
+    const members = isListed ? list.members : await addToList(list)
     const member = memberAt(members, machine)
     if (!member) return undefined
 
-    // Names in this list only have to be different. A machine with a new address may be on it
-    // twice, once with its old address.
-    const labelOf = (one: EtcdMemberFacts): string =>
-      one.id === member.id ? machine.name : one.name === machine.name ? one.id : one.name || one.id
-
-    return {
-      member,
-      list: members.flatMap((one) => one.peerUrls.map((url) => `${labelOf(one)}=${url}`)).join(','),
-    }
+    return { member, list: formatInitialCluster(members, member.id, machine.name) }
   })
 }
 
@@ -81,7 +99,7 @@ export const addLearner = (access: EtcdAccess, machine: MachineSpec): Promise<Le
  * Removing a dead voter never increases the number of required votes, so it cannot endanger the
  * quorum.
  */
-const removeDeadStale = async (access: EtcdAccess, list: MemberList): Promise<void> => {
+const removeDeadPreviousMembers = async (access: EtcdAccess, list: MemberList): Promise<void> => {
   for (const member of previousMembers(access, list.members)) {
     const status = await queryMember(access, list, member, (client) =>
       client.status({ deadlineMs: 5000 }),
@@ -93,19 +111,22 @@ const removeDeadStale = async (access: EtcdAccess, list: MemberList): Promise<vo
 /** Promotes a learner to a voter as soon as its copy is up to date. */
 export const promote = (access: EtcdAccess, machine: MachineSpec): Promise<true> =>
   retry(access, machine.name, 'promoting the learner', async () => {
-    const agreed = await agreedMembers(access)
-    const member = agreed && memberAt(agreed.members, machine)
-    if (!agreed || !member) return undefined
+    const list = await agreedMembers(access)
+    const member = list && memberAt(list.members, machine)
+    if (!list || !member) return undefined
     if (!member.isLearner) return true
 
-    const own = access.etcd.find((one) => one.machine === machine.name)?.client
-    const [mine, theirs] = await Promise.all([
-      own?.status({ deadlineMs: 2000 }),
-      agreed.client.status({ deadlineMs: 2000 }),
+    const learnerClient = access.etcd.find((entry) => entry.machine === machine.name)?.client
+    const [learnerStatus, clusterStatus] = await Promise.all([
+      learnerClient?.status({ deadlineMs: 2000 }),
+      list.client.status({ deadlineMs: 2000 }),
     ])
-    if (!mine || theirs.raftIndex - mine.raftIndex > largestLag) return undefined
+    if (!learnerStatus) return undefined
 
-    await agreed.client.memberPromote(member.id)
+    const lag = clusterStatus.raftIndex - learnerStatus.raftIndex
+    if (lag > maxLearnerLag) return undefined
+
+    await list.client.memberPromote(member.id)
     return true
   })
 
@@ -116,12 +137,11 @@ export const promote = (access: EtcdAccess, machine: MachineSpec): Promise<true>
 export const removeMember = async (access: EtcdAccess, member: EtcdMemberFacts): Promise<void> => {
   await handOverLeader(access, member)
   await retry(access, member.name || member.id, 'removing the member', async () => {
-    const agreed = await agreedMembers(access)
-    if (!agreed) return undefined
+    const list = await agreedMembers(access)
+    if (!list) return undefined
 
-    if (agreed.members.some((candidate) => candidate.id === member.id)) {
-      await agreed.client.memberRemove(member.id)
-    }
+    const isListed = list.members.some(({ id }) => id === member.id)
+    if (isListed) await list.client.memberRemove(member.id)
     return true
   })
 
@@ -129,15 +149,16 @@ export const removeMember = async (access: EtcdAccess, member: EtcdMemberFacts):
 }
 
 /**
- * Ends the alarms of members that are no longer on the list. If etcd has found that a member has
+ * Disarms the alarms of members that are no longer on the list. If etcd has found that a member has
  * corrupt data, it rejects the requests of all clients, even after the member was removed.
  */
 export const disarmPreviousMembers = async (access: EtcdAccess): Promise<void> => {
-  const agreed = await agreedMembers(access)
-  const { alarms = [] } = (await agreed?.client.status()) ?? {}
+  const list = await agreedMembers(access)
+  if (!list) return
+
+  const { alarms = [] } = await list.client.status()
   for (const alarm of alarms) {
-    if (!agreed?.members.some((member) => member.id === alarm.memberId)) {
-      await agreed?.client.alarmDisarm(alarm)
-    }
+    const isListed = list.members.some(({ id }) => id === alarm.memberId)
+    if (!isListed) await list.client.alarmDisarm(alarm)
   }
 }

@@ -1,11 +1,12 @@
 import { discardError } from '../base/trace.js'
+import type { EtcdAlarm } from '../client/etcd-status.js'
 import { problemError } from '../model/problem.js'
-import type { EtcdAccess } from './access.js'
+import type { EtcdAccess, MemberClient } from './access.js'
 import { type Defragmented, defragment } from './defragment.js'
-import { agreedMembers, type MemberList, observeVoters, type Voter } from './members.js'
+import { observeVoters, requireMemberList, type Voter } from './members.js'
 import { storeDeadlineMs } from './whole-store.js'
 
-const mebibytes = (bytes: number): number => Math.round(bytes / 1024 ** 2)
+const toMebibytes = (bytes: number): number => Math.round(bytes / 1024 ** 2)
 
 /** etcd pauses after each thousand revisions that it deletes. */
 export const compactDeadlineMs = (bytes: number): number => 240_000 + storeDeadlineMs(bytes)
@@ -18,52 +19,56 @@ const isNearlyFull = ({ status }: Voter): boolean =>
   status.dbQuotaBytes > 0 &&
   status.dbSizeBytes > status.dbQuotaBytes * fullShare
 
+const listNoSpaceAlarms = async (client: MemberClient): Promise<EtcdAlarm[]> => {
+  const alarms = await client.alarms({ deadlineMs: 10_000 })
+  return alarms.filter(({ alarm }) => alarm === 'NOSPACE')
+}
+
+const compactHistory = async (client: MemberClient): Promise<void> => {
+  const { revision, dbSizeBytes } = await client.status()
+  const options = { physical: true, deadlineMs: compactDeadlineMs(dbSizeBytes) }
+
+  await client.compact(revision, options).catch((error: unknown) => {
+    // An interrupted run may already have compacted up to this revision.
+    if (!/compacted/.test(String(error))) throw error
+    discardError(error)
+  })
+}
+
 /**
- * Returns free space of the stores to the disk. If a store is nearly full, this also deletes the
- * history and defragments all members. When a store has reached its quota, etcd rejects writes with
- * the alarm NOSPACE, and API servers can no longer delete the history. This ends the alarm. Throws
- * etcd-still-full if the objects themselves need the space, and the errors of `defragment`.
+ * Returns unused space in the etcd databases to the disk.
+ *
+ * A database at its quota raises the NOSPACE alarm: etcd rejects writes, and API servers can no
+ * longer compact the history. So if a database is full or nearly full, this compacts the history,
+ * defragments all members and disarms the alarm. Throws etcd-still-full if the objects themselves
+ * need the space, and the errors of `defragment`.
  */
 export const reclaimSpace = async (
   access: EtcdAccess,
   { always = false } = {},
 ): Promise<Defragmented[]> => {
-  const list = await listOf(access)
-  const alarms = async () =>
-    (await list.client.alarms({ deadlineMs: 10_000 })).filter((alarm) => alarm.alarm === 'NOSPACE')
-
-  if ((await alarms()).length === 0 && !(await observeVoters(access, list)).some(isNearlyFull)) {
-    return defragment(access, { always })
-  }
-
+  const list = await requireMemberList(access)
   const { client } = list
-  const before = await client.status()
-  await client
-    .compact(before.revision, { physical: true, deadlineMs: compactDeadlineMs(before.dbSizeBytes) })
-    .catch((error: unknown) => {
-      // An interrupted run has already deleted this history.
-      if (!/compacted/.test(String(error))) throw error
-      discardError(error)
-    })
 
-  const done = await defragment(access, { always: true })
-  // Each member raises its own alarm when a client writes to it, also in the meantime.
-  for (const alarm of await alarms()) await client.alarmDisarm(alarm)
+  const hasAlarm = (await listNoSpaceAlarms(client)).length > 0
+  const needsCompaction = hasAlarm || (await observeVoters(access, list)).some(isNearlyFull)
+  if (!needsCompaction) return defragment(access, { always })
 
-  const full = (await observeVoters(access, await listOf(access))).find(isNearlyFull)
-  if (!full?.status) return done
+  await compactHistory(client)
+  const results = await defragment(access, { always: true })
 
-  const { dbSizeBytes, dbQuotaBytes } = full.status
-  const { name } = full.member
+  // There may be more alarms by now: each member raises its own when a client writes to it.
+  for (const alarm of await listNoSpaceAlarms(client)) await client.alarmDisarm(alarm)
+
+  const voters = await observeVoters(access, await requireMemberList(access))
+  const fullVoter = voters.find(isNearlyFull)
+  if (!fullVoter?.status) return results
+
+  const { dbSizeBytes, dbQuotaBytes } = fullVoter.status
+  const { name } = fullVoter.member
   throw problemError(
     'etcd-still-full',
-    { member: name, size: mebibytes(dbSizeBytes), quota: mebibytes(dbQuotaBytes) },
+    { member: name, size: toMebibytes(dbSizeBytes), quota: toMebibytes(dbQuotaBytes) },
     { machine: name },
   )
-}
-
-const listOf = async (access: EtcdAccess): Promise<MemberList> => {
-  const list = await agreedMembers(access)
-  if (!list) throw problemError('etcd-quorum-missing', {})
-  return list
 }

@@ -12,11 +12,15 @@ export interface SavedSnapshot extends SnapshotResult {
   revision: number
 }
 
-const leads = ({ leaderId, memberId }: EtcdStatus): boolean => leaderId === memberId
+const isLeader = ({ leaderId, memberId }: EtcdStatus): boolean => leaderId === memberId
+
+/** Sorts followers before the leader, and then the newest revision first. */
+const compareSources = (a: EtcdStatus, b: EtcdStatus): number =>
+  Number(isLeader(a)) - Number(isLeader(b)) || b.revision - a.revision
 
 /**
  * Saves the store to a file, atomically and with a verified checksum. The most up-to-date follower
- * is used, so that the disk of the leader stays free for writes. Works without a quorum, from any
+ * is used, so that the leader's disk stays free for writes. Works without a quorum, from any
  * remaining member. Throws etcd-snapshot-failed if no member can be saved.
  */
 export const saveSnapshot = async (
@@ -27,8 +31,8 @@ export const saveSnapshot = async (
   (await saveAndDescribe(access, path, options, async () => undefined)).saved
 
 /**
- * The same, while `describe` asks the member about the revision of the snapshot. After a long
- * transfer, this revision may be compacted.
+ * Like `saveSnapshot`, and calls `describe` to query the member at the snapshot's revision. Both
+ * run in parallel, because that revision may have been compacted after a long transfer.
  */
 export const saveAndDescribe = async <Client extends MemberClient, T>(
   { etcd, signal }: { etcd: readonly { machine: string; client: Client }[]; signal?: AbortSignal },
@@ -36,39 +40,36 @@ export const saveAndDescribe = async <Client extends MemberClient, T>(
   options: SnapshotOptions,
   describe: (client: Client, status: EtcdStatus, signal: AbortSignal) => Promise<T>,
 ): Promise<{ saved: SavedSnapshot; description: T }> => {
-  const asked = etcd.map(async (one) => ({
-    ...one,
-    status: await one.client.status({ deadlineMs: 4000 }),
+  const statusRequests = etcd.map(async (member) => ({
+    ...member,
+    status: await member.client.status({ deadlineMs: 4000 }),
   }))
 
-  const sources = (await Promise.allSettled(asked))
-    .flatMap((one) =>
-      one.status === 'fulfilled' && !isCorrupt(one.value.status) ? [one.value] : [],
-    )
-    .sort(
-      (a, b) =>
-        Number(leads(a.status)) - Number(leads(b.status)) || b.status.revision - a.status.revision,
-    )
+  const sources = (await Promise.allSettled(statusRequests))
+    .filter((result) => result.status === 'fulfilled')
+    .map((result) => result.value)
+    .filter((member) => !isCorrupt(member.status))
+    .sort((a, b) => compareSources(a.status, b.status))
 
-  let reason = 'no member answers'
+  let reason = 'no member responds'
   for (const { machine, client, status } of sources) {
     signal?.throwIfAborted()
-    const stop = new AbortController()
-    const onAbort = (): void => stop.abort(signal?.reason)
+    const controller = new AbortController()
+    const onAbort = (): void => controller.abort(signal?.reason)
     signal?.addEventListener('abort', onAbort)
 
-    const both = [
-      client.snapshot(path, { ...options, signal: stop.signal }),
-      describe(client, status, stop.signal),
+    const tasks = [
+      client.snapshot(path, { ...options, signal: controller.signal }),
+      describe(client, status, controller.signal),
     ] as const
 
     try {
-      const [saved, description] = await Promise.all(both)
-      return { saved: { ...saved, machine, revision: status.revision }, description }
+      const [snapshot, description] = await Promise.all(tasks)
+      return { saved: { ...snapshot, machine, revision: status.revision }, description }
     } catch (error) {
       reason = `${machine}: ${describeError(error)}`
-      stop.abort()
-      await Promise.allSettled(both)
+      controller.abort()
+      await Promise.allSettled(tasks)
     } finally {
       signal?.removeEventListener('abort', onAbort)
     }

@@ -8,7 +8,7 @@ import { agreedMembers, isHealthy, isHealthyPair, memberAt, observeVoters } from
 
 /** A restarted member needs up to this long to catch up. */
 const timeoutMs = 30_000
-const pauseMs = 250
+const pollIntervalMs = 250
 
 export interface ServingAccess extends EtcdAccess {
   /** Whether this cluster was in service before. If not, there is no quorum to protect. */
@@ -26,10 +26,10 @@ export const prepareToStop = async (access: ServingAccess, machine: string): Pro
 }
 
 /**
- * The same if the API server on the machine ends first, and then the member gets SIGTERM. While
- * etcd moves its leadership, the leader rejects the writes of its own clients, and their immediate
- * retries too. So if that API server is the only one that uses the member, the move is left to
- * etcd, which makes it on SIGTERM. It does not look at the health of the successor, so all members
+ * Like `prepareToStopMember`, for a machine whose API server stops before the member gets SIGTERM.
+ * During a leadership transfer, the leader rejects the writes of its own clients, and their
+ * immediate retries too. So if that API server is the member's only client, the transfer is left to
+ * etcd, which performs it on SIGTERM. etcd does not check the successor's health, so all members
  * must be fit to lead.
  */
 export const prepareToStopAfterApiServer = async (
@@ -37,26 +37,36 @@ export const prepareToStopAfterApiServer = async (
   machine: string,
 ): Promise<void> => {
   const member = await requireOthers(access, machine)
-  if (member && !(getTopology(access.cluster) === 'stacked' && (await canAllLead(access)))) {
-    await handOverLeader(access, member)
-  }
+  if (!member) return
+
+  const isStacked = getTopology(access.cluster) === 'stacked'
+  const canLeaveTransferToEtcd = isStacked && (await canAllLead(access))
+  if (!canLeaveTransferToEtcd) await handOverLeader(access, member)
 }
 
 const canAllLead = async (access: EtcdAccess): Promise<boolean> => {
   const list = await agreedMembers(access)
-  return (
-    list !== undefined &&
-    (await observeVoters(access, list)).every(
-      (voter) => isHealthy(voter) && voter.status?.alarms.length === 0,
-    )
-  )
+  if (!list) return false
+
+  const voters = await observeVoters(access, list)
+  return voters.every((voter) => isHealthy(voter) && voter.status?.alarms.length === 0)
 }
 
+/** Waits until every etcd machine in the cluster file has a voting member. */
+const waitForJoiningMembers = (access: EtcdAccess, machine: string): Promise<true> =>
+  retry(access, machine, 'waiting for the members that join', async () => {
+    const list = await agreedMembers(access)
+    if (!list) return undefined
+
+    const voters = list.members.filter((member) => !member.isLearner)
+    const haveAllJoined = etcdMachines(access.cluster).every((spec) => memberAt(voters, spec))
+    return haveAllJoined ? true : undefined
+  })
+
 /**
- * Waits for machines that are joining, then requires that the other members have a quorum without
- * the one of this machine (else etcd-quorum-at-risk). Returns that member. Undefined if it may stop
- * at any time: it has no vote, or the cluster was never in service. `returns`: the member starts
- * again by itself.
+ * Waits for joining members, then requires a quorum without this machine's member (else
+ * etcd-quorum-at-risk). Returns that member, or undefined if it may stop at any time: it has no
+ * vote, or the cluster was never in service. `returns` says that the member restarts by itself.
  */
 export const requireOthers = async (
   access: ServingAccess,
@@ -64,47 +74,42 @@ export const requireOthers = async (
   { returns = true } = {},
 ): Promise<EtcdMemberFacts | undefined> => {
   const machines = etcdMachines(access.cluster)
-  const self = machines.find((candidate) => candidate.name === machine)
-  if (!self || !(await access.inService())) return undefined
+  const spec = machines.find(({ name }) => name === machine)
+  if (!spec) return undefined
+  if (!(await access.inService())) return undefined
 
-  const agreed = await agreedMembers(access)
-  const own = agreed && memberAt(agreed.members, self)
-  if (agreed && (!own || own.isLearner)) return undefined
-
-  if (agreed) {
-    await retry(access, machine, 'waiting for the members that join', async () => {
-      const voters = (await agreedMembers(access))?.members.filter((member) => !member.isLearner)
-      return voters && machines.every((one) => memberAt(voters, one)) ? true : undefined
-    })
+  const initialList = await agreedMembers(access)
+  const member = initialList && memberAt(initialList.members, spec)
+  if (initialList) {
+    if (!member || member.isLearner) return undefined
+    await waitForJoiningMembers(access, machine)
   }
 
-  let left: Record<string, number> = {}
+  let lastCounts: Record<string, number> = {}
 
-  const othersServe = async (): Promise<true | undefined> => {
+  const isSafeToStop = async (): Promise<true | undefined> => {
     const list = await agreedMembers(access)
     const voters = list && (await observeVoters(access, list))
+    const otherVoters = (voters ?? []).filter((voter) => voter.member.id !== member?.id)
+
+    const healthy = otherVoters.filter(isHealthy).length
     const members = (voters ?? machines).length
+    const quorum = quorumSize(members)
+    lastCounts = { healthy, members, quorum }
 
-    left = {
-      healthy:
-        voters?.filter((voter) => voter.member.id !== own?.id && isHealthy(voter)).length ?? 0,
-      members,
-      quorum: quorumSize(members),
-    }
-
-    if (returns && isHealthyPair(access.cluster, members, left.healthy ?? 0)) return true
-
-    // A single member has no quorum to protect and may stop.
-    return members === 1 || (left.healthy ?? 0) >= quorumSize(members) ? true : undefined
+    // A single member has no quorum to protect.
+    if (members === 1) return true
+    if (returns && isHealthyPair(access.cluster, members, healthy)) return true
+    return healthy >= quorum ? true : undefined
   }
 
   await until(
-    { everyMs: pauseMs, withinMs: timeoutMs, signal: access.signal, clock: access.clock },
-    othersServe,
+    { everyMs: pollIntervalMs, withinMs: timeoutMs, signal: access.signal, clock: access.clock },
+    isSafeToStop,
     () => {
-      throw problemError('etcd-quorum-at-risk', { machine, ...left }, { machine })
+      throw problemError('etcd-quorum-at-risk', { machine, ...lastCounts }, { machine })
     },
   )
 
-  return own
+  return member
 }

@@ -4,12 +4,12 @@ import type { Machine } from '../machine/machine.js'
 import { restoreStaging } from '../render/etcd.js'
 import type { MemberClient } from './access.js'
 
-/** A busy network disk is still faster. */
-const leastBytesPerSecond = 4 * 1024 ** 2
+/** The disk throughput that deadlines assume. Even a busy network disk is faster. */
+const minBytesPerSecond = 4 * 1024 ** 2
 
 /** Deadline for work that reads or writes a whole store and shows no progress. */
 export const storeDeadlineMs = (bytes: number): number =>
-  60_000 + Math.ceil((bytes / leastBytesPerSecond) * 1000)
+  60_000 + Math.ceil((bytes / minBytesPerSecond) * 1000)
 
 /**
  * While a member calculates a hash, it applies no writes (etcd: hashByRev holds the lock of the
@@ -22,7 +22,7 @@ export const mostHashedBytes = 128 * 1024 ** 2
 export const isTooLargeToHash = ({ dbSizeBytes = 0 }: { dbSizeBytes?: number }): boolean =>
   dbSizeBytes > mostHashedBytes
 
-/** Deadline until a new member has written a copy of a store, and has read it. */
+/** Deadline for a new member to write its copy of the store and read it back. */
 export const copyDeadlineMs = (bytes: number): number => 240_000 + storeDeadlineMs(2 * bytes)
 
 /**
@@ -47,27 +47,27 @@ export const readWholeStore = async <T>(
   { silentMs = 10_000, signal }: { silentMs?: number; signal?: AbortSignal | undefined } = {},
 ): Promise<T> => {
   signal?.throwIfAborted()
-  const stop = new AbortController()
-  const onAbort = (): void => stop.abort(signal?.reason)
-  const call = { deadlineMs: silentMs, signal: stop.signal }
+  const controller = new AbortController()
+  const onAbort = (): void => controller.abort(signal?.reason)
+  const callOptions = { deadlineMs: silentMs, signal: controller.signal }
 
-  const watch = async (): Promise<never> => {
+  const failWhenUnresponsive = async (): Promise<never> => {
     for (;;) {
-      await sleep(1000, undefined, { signal: stop.signal })
-      // This list is in memory. A request for the status would wait for the hash.
-      await client.memberList({ ...call, linearizable: false })
+      await sleep(1000, undefined, { signal: controller.signal })
+      // The member list is served from memory. A status request would wait for the hash.
+      await client.memberList({ ...callOptions, linearizable: false })
     }
   }
 
   signal?.addEventListener('abort', onAbort)
   try {
-    const { dbSizeBytes } = await client.status(call)
+    const { dbSizeBytes } = await client.status(callOptions)
     return await Promise.race([
-      read({ deadlineMs: storeDeadlineMs(dbSizeBytes), signal: stop.signal }),
-      watch(),
+      read({ deadlineMs: storeDeadlineMs(dbSizeBytes), signal: controller.signal }),
+      failWhenUnresponsive(),
     ])
   } finally {
     signal?.removeEventListener('abort', onAbort)
-    stop.abort()
+    controller.abort()
   }
 }

@@ -1,8 +1,8 @@
 import { all, phase, type Stage } from './phases.js'
 
 /**
- * Phases that remove a whole cluster from existing hosts. The keys are deleted last: they prove to
- * hosts that respond only to a later run that they belong to this cluster.
+ * Phases that remove a whole cluster from existing hosts. The keys are deleted last: if a host is
+ * unreachable, a later run needs them to verify that it belongs to this cluster.
  */
 export const removalStages: readonly Stage[] = [
   {

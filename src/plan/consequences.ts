@@ -2,47 +2,59 @@ import type { PlannedStep } from '../model/plan.js'
 import type { Slot } from './expand.js'
 import type { Need } from './phases.js'
 
-const isCause = ({ phase, of }: Need, step: PlannedStep, { id, state }: PlannedStep): boolean =>
-  state === 'todo' &&
-  (of === 'same' ? id === `${phase}/${step.machine}` : id === phase || id.startsWith(`${phase}/`))
+/** Whether a dependency of `step` refers to the step with this id. */
+const refersTo = (need: Need, step: PlannedStep, id: string): boolean => {
+  if (need.of === 'same') return id === `${need.phase}/${step.machine}`
+  return id === need.phase || id.startsWith(`${need.phase}/`)
+}
 
 /**
- * Adds to observed steps, which are in the order of their dependencies, what the open ones lead to.
- * A step that `follows` an open one is open too. Another one behind an open one is conditional.
- * `earlier`: steps that come before all of them.
+ * Propagates pending work through a plan. A step that `follows` a pending step becomes pending too.
+ * A step that only depends on one becomes conditional: it may have to run. `steps` must be in
+ * dependency order, and `earlierSteps` run before all of them.
  */
 export const withConsequences = (
   steps: readonly PlannedStep[],
   slots: readonly Pick<Slot, 'id' | 'follows'>[],
-  earlier: readonly PlannedStep[] = [],
+  earlierSteps: readonly PlannedStep[] = [],
 ): PlannedStep[] => {
-  const followed = new Map(slots.map(({ id, follows = [] }) => [id, follows]))
-  const named = new Map(earlier.map((step) => [step.id, step]))
+  const followsByStep = new Map(slots.map(({ id, follows = [] }) => [id, follows]))
+  const runnableSteps = new Map(earlierSteps.map((step) => [step.id, step]))
 
-  const evaluate = (step: PlannedStep): PlannedStep => {
-    const { problem, ...rest } = step
-    // The data of a member is no obstacle if an earlier step sets it aside.
-    if (step.state === 'todo' || (problem && step.stage !== 'etcd')) return step
+  const findCause = (step: PlannedStep): PlannedStep | undefined => {
+    for (const need of followsByStep.get(step.id) ?? []) {
+      for (const other of runnableSteps.values()) {
+        if (other.state === 'todo' && refersTo(need, step, other.id)) return other
+      }
+    }
 
-    const [cause] =
-      followed
-        .get(step.id)
-        ?.flatMap((need) => [...named.values()].filter((other) => isCause(need, step, other))) ?? []
-    if (cause) return { ...rest, state: 'todo', reason: `after: ${cause.title}` }
-
-    return !problem && (earlier.length > 0 || step.needs.some((id) => named.has(id)))
-      ? { ...step, conditional: true }
-      : step
+    return undefined
   }
 
-  return steps.map((observed) => {
-    const step = evaluate(observed)
-    if (mayRun(step)) named.set(step.id, step)
+  const evaluate = (step: PlannedStep): PlannedStep => {
+    if (step.state === 'todo') return step
+
+    // Only etcd steps can be unblocked: an earlier step may set the member's data aside.
+    const { problem, ...unblockedStep } = step
+    if (problem && step.stage !== 'etcd') return step
+
+    const cause = findCause(step)
+    if (cause) return { ...unblockedStep, state: 'todo', reason: `after: ${cause.title}` }
+    if (problem) return step
+
+    const comesAfterChange =
+      earlierSteps.length > 0 || step.needs.some((id) => runnableSteps.has(id))
+    return comesAfterChange ? { ...step, conditional: true } : step
+  }
+
+  return steps.map((observedStep) => {
+    const step = evaluate(observedStep)
+    if (mayRun(step)) runnableSteps.set(step.id, step)
     return step
   })
 }
 
-/** For steps that come after all work of another plan. */
+/** Marks completed steps as conditional, for steps that run after all the work of another plan. */
 export const asConditional = (steps: readonly PlannedStep[]): PlannedStep[] =>
   steps.map((step) => (step.state === 'done' ? { ...step, conditional: true } : step))
 

@@ -2,7 +2,7 @@ import { type Cluster, type MachineSpec, sameMachine } from '../model/cluster.js
 import type { Lane, Risk } from '../model/plan.js'
 import type { Need, Phase, Rollout, Stage } from './phases.js'
 
-/** A phase on one machine, or on the whole cluster. Whether it is already done is not known yet. */
+/** A step before it is observed: a phase on one machine, or on the whole cluster. */
 export interface Slot {
   /** `phase` or `phase/machine`. */
   id: string
@@ -13,7 +13,7 @@ export interface Slot {
   needs: string[]
   /** Additional dependencies if a rollout changes the machines in batches. */
   needsIfChanging?: string[]
-  /** Additional dependencies on the nodes that run in a cluster in service. */
+  /** Additional dependencies on the running nodes of a cluster in service. */
   needsIfRunning?: string[]
   /** See `Phase`. */
   follows?: Need[]
@@ -25,7 +25,7 @@ export interface Slot {
    * together.
    */
   rollout?: Rollout & { from: string }
-  /** Checks of a gate, which must hold. */
+  /** For a gate, the checks that must pass. */
   gate?: readonly string[]
 }
 
@@ -33,43 +33,107 @@ export interface Slot {
 export interface Circumstances {
   /** Machines that get no steps. */
   leftOut?: readonly MachineSpec[]
-  /** The cluster returns to an older minor version. */
+  /** The cluster is downgraded to an older minor version. */
   isDowngrade?: boolean
 }
 
-const machinesOf = (
-  { on }: Phase,
-  cluster: Cluster,
-  { leftOut = [] }: Circumstances,
-): (string | undefined)[] =>
-  on === 'cluster'
-    ? [undefined]
-    : on(cluster).flatMap((machine) =>
-        leftOut.some((other) => sameMachine(machine, other)) ? [] : [machine.name],
-      )
+/** Where a phase has steps: machine names, or a single undefined for the whole cluster. */
+type Targets = (string | undefined)[]
 
-const needsOf = (
+/** The phases that apply to a cluster, and their targets, by phase id. */
+interface PhaseIndex {
+  phases: ReadonlyMap<string, Phase>
+  targets: ReadonlyMap<string, Targets>
+}
+
+const listTargets = (phase: Phase, cluster: Cluster, { leftOut = [] }: Circumstances): Targets => {
+  if (phase.on === 'cluster') return [undefined]
+
+  return phase
+    .on(cluster)
+    .filter((machine) => !leftOut.some((other) => sameMachine(machine, other)))
+    .map((machine) => machine.name)
+}
+
+const collectNeeds = (
   { id, needs, needsInDowngrade = needs }: Phase,
   stages: readonly Stage[],
   { isDowngrade }: Circumstances,
-): Need[] => [
-  ...(isDowngrade ? needsInDowngrade : needs),
-  ...stages.flatMap(({ delays }) => delays?.[id] ?? []),
-]
-
-/**
- * Phases that depend on each other on the same machine are rolled out together: a machine completes
- * all of them before the next one starts.
- */
-const firstOf = (phase: Phase, phases: ReadonlyMap<string, Phase>): string => {
-  const before = phase.needs
-    .map((need) => (need.of === 'same' ? phases.get(need.phase) : undefined))
-    .find((one) => one?.rollout)
-  return before ? firstOf(before, phases) : phase.id
+): Need[] => {
+  const phaseNeeds = isDowngrade ? needsInDowngrade : needs
+  const needsFromStages = stages.flatMap(({ delays }) => delays?.[id] ?? [])
+  return [...phaseNeeds, ...needsFromStages]
 }
 
-const slotId = (phase: string, machine: string | undefined): string =>
+/**
+ * Finds the first phase of a rollout group. Phases that depend on each other on the same machine
+ * are rolled out together: a machine completes all of them before the next machine starts.
+ */
+const findRolloutStart = (phase: Phase, index: PhaseIndex): string => {
+  const predecessor = phase.needs
+    .filter((need) => need.of === 'same')
+    .map((need) => index.phases.get(need.phase))
+    .find((candidate) => candidate?.rollout)
+
+  return predecessor ? findRolloutStart(predecessor, index) : phase.id
+}
+
+const formatSlotId = (phase: string, machine: string | undefined): string =>
   machine === undefined ? phase : `${phase}/${machine}`
+
+/** Resolves a dependency of `phase` on `machine` to step ids. */
+const resolveNeed = (
+  need: Need,
+  phase: Phase,
+  machine: string | undefined,
+  index: PhaseIndex,
+): string[] => {
+  // rollout.ts resolves these, because they depend on the observed cluster.
+  if (need.of === 'changing' || need.of === 'running') return []
+
+  if (need.of === 'previous') {
+    const phaseTargets = index.targets.get(phase.id) ?? []
+    const position = phaseTargets.indexOf(machine)
+    return position > 0 ? [formatSlotId(need.phase, phaseTargets[position - 1])] : []
+  }
+
+  const targets = index.targets.get(need.phase) ?? []
+  if (need.of === 'same')
+    return targets.includes(machine) ? [formatSlotId(need.phase, machine)] : []
+
+  return targets.map((target) => formatSlotId(need.phase, target))
+}
+
+const buildSlot = (
+  stage: Stage,
+  phase: Phase,
+  machine: string | undefined,
+  index: PhaseIndex,
+): Slot => {
+  const listNeededPhases = (scope: Need['of']): string[] =>
+    phase.needs.filter((need) => need.of === scope).map((need) => need.phase)
+  const needsIfChanging = listNeededPhases('changing')
+  const needsIfRunning = listNeededPhases('running')
+
+  const slot: Slot = {
+    id: formatSlotId(phase.id, machine),
+    phase: phase.id,
+    stage: stage.id,
+    title: phase.title,
+    needs: phase.needs.flatMap((need) => resolveNeed(need, phase, machine, index)),
+    lane: phase.lane,
+    risk: phase.risk,
+    awaits: phase.awaits,
+  }
+
+  if (needsIfChanging.length > 0) slot.needsIfChanging = needsIfChanging
+  if (needsIfRunning.length > 0) slot.needsIfRunning = needsIfRunning
+  if (phase.follows) slot.follows = phase.follows
+  if (phase.rollout) slot.rollout = { ...phase.rollout, from: findRolloutStart(phase, index) }
+  if (machine !== undefined) slot.machine = machine
+
+  return slot
+}
 
 /**
  * Creates the steps for all phases and machines of one cluster, ordered by their dependencies.
@@ -79,105 +143,64 @@ const slotId = (phase: string, machine: string | undefined): string =>
 export const expand = (
   cluster: Cluster,
   stages: readonly Stage[],
-  circumstances: Circumstances = {},
+  options: Circumstances = {},
 ): Slot[] => {
-  const applied = stages.flatMap((stage) =>
+  const entries = stages.flatMap((stage) =>
     stage.phases
       .filter((phase) => phase.applies?.(cluster) ?? true)
       .map((phase) => ({
         stage,
-        phase: { ...phase, needs: needsOf(phase, stages, circumstances) },
+        phase: { ...phase, needs: collectNeeds(phase, stages, options) },
       })),
   )
 
-  const phases = new Map(applied.map(({ phase }) => [phase.id, phase]))
-  const placed = new Map(
-    applied.map(({ phase }) => [phase.id, machinesOf(phase, cluster, circumstances)]),
-  )
+  const index: PhaseIndex = {
+    phases: new Map(entries.map(({ phase }) => [phase.id, phase])),
+    targets: new Map(entries.map(({ phase }) => [phase.id, listTargets(phase, cluster, options)])),
+  }
 
-  const slots = applied.flatMap(({ stage, phase }) =>
-    (placed.get(phase.id) ?? []).map((machine): Slot => {
-      const slotsOf = (need: Need): string[] => {
-        const on = placed.get(need.phase) ?? []
-        const own = placed.get(phase.id) ?? []
-        if (need.of === 'previous') {
-          return own
-            .slice(0, own.indexOf(machine))
-            .slice(-1)
-            .map((m) => slotId(need.phase, m))
-        }
-
-        if (need.of === 'same') return on.includes(machine) ? [slotId(need.phase, machine)] : []
-
-        return on.map((m) => slotId(need.phase, m))
-      }
-
-      const needs = phase.needs
-        .filter((need) => need.of !== 'changing' && need.of !== 'running')
-        .flatMap(slotsOf)
-      const needsIfChanging = phase.needs
-        .filter((need) => need.of === 'changing')
-        .map((need) => need.phase)
-      const needsIfRunning = phase.needs
-        .filter((need) => need.of === 'running')
-        .map((need) => need.phase)
-
-      const base = {
-        id: slotId(phase.id, machine),
-        phase: phase.id,
-        stage: stage.id,
-        title: phase.title,
-        needs,
-        lane: phase.lane,
-        risk: phase.risk,
-        awaits: phase.awaits,
-        ...(needsIfChanging.length > 0 ? { needsIfChanging } : {}),
-        ...(needsIfRunning.length > 0 ? { needsIfRunning } : {}),
-        ...(phase.follows ? { follows: phase.follows } : {}),
-        ...(phase.rollout ? { rollout: { ...phase.rollout, from: firstOf(phase, phases) } } : {}),
-      }
-
-      return machine === undefined ? base : { ...base, machine }
-    }),
-  )
+  const slots = entries.flatMap(({ stage, phase }) => {
+    const targets = index.targets.get(phase.id) ?? []
+    return targets.map((machine) => buildSlot(stage, phase, machine, index))
+  })
 
   return inOrder(slots)
 }
 
 /**
- * Kahn's algorithm. Independent steps keep their order, so the result is stable. O(steps +
- * dependencies).
+ * Sorts steps topologically with Kahn's algorithm. Independent steps keep their order, so the
+ * result is stable. O(steps + dependencies).
  */
 export const inOrder = <T extends { id: string; needs: readonly string[] }>(
   slots: readonly T[],
 ): T[] => {
-  const open = new Map(slots.map((slot) => [slot.id, slot.needs.length]))
-  const waiting = new Map<string, T[]>()
+  const unmetNeeds = new Map(slots.map((slot) => [slot.id, slot.needs.length]))
+  const dependentsById = new Map<string, T[]>()
   for (const slot of slots) {
     for (const need of slot.needs) {
-      if (!open.has(need)) throw new Error(`step ${slot.id} needs ${need}, which does not exist`)
-      const list = waiting.get(need)
-      if (list) list.push(slot)
-      else waiting.set(need, [slot])
+      if (!unmetNeeds.has(need))
+        throw new Error(`step ${slot.id} needs ${need}, which does not exist`)
+
+      const dependents = dependentsById.get(need)
+      if (dependents) dependents.push(slot)
+      else dependentsById.set(need, [slot])
     }
   }
 
-  const ready = slots.filter((slot) => slot.needs.length === 0)
-  const ordered: T[] = []
-  for (let at = 0; at < ready.length; at++) {
-    const slot = ready[at] as T
-    ordered.push(slot)
-    for (const next of waiting.get(slot.id) ?? []) {
-      const left = (open.get(next.id) ?? 0) - 1
-      open.set(next.id, left)
-      if (left === 0) ready.push(next)
+  // The result is also the queue: the loop visits the steps that it appends.
+  const sortedSlots = slots.filter((slot) => slot.needs.length === 0)
+  for (const slot of sortedSlots) {
+    for (const dependent of dependentsById.get(slot.id) ?? []) {
+      const unmetCount = (unmetNeeds.get(dependent.id) ?? 0) - 1
+      unmetNeeds.set(dependent.id, unmetCount)
+      if (unmetCount === 0) sortedSlots.push(dependent)
     }
   }
 
-  if (ordered.length < slots.length) {
-    const stuck = slots.filter((slot) => !ordered.includes(slot)).map((slot) => slot.id)
-    throw new Error(`steps wait for each other: ${stuck.join(', ')}`)
+  if (sortedSlots.length < slots.length) {
+    const stuckIds = slots.filter((slot) => !sortedSlots.includes(slot)).map((slot) => slot.id)
+    throw new Error(`steps wait for each other: ${stuckIds.join(', ')}`)
   }
 
-  return ordered
+  return sortedSlots
 }

@@ -2,8 +2,8 @@ import { type Cluster, type MachineSpec, nodes } from '../model/cluster.js'
 import { all, phase, previous, type Stage, same } from './phases.js'
 
 /**
- * Checks for the remaining machines before each machine that leaves. Does not include
- * `etcd/members`, because the members that leave are still on the list.
+ * Checks that the remaining machines must pass before each removal. Does not include
+ * `etcd/members`, because the leaving members are still on the member list.
  */
 export const stayingChecks: readonly string[] = [
   'etcd/one-leader',
@@ -17,14 +17,15 @@ export const stayingChecks: readonly string[] = [
 
 /**
  * Phases that remove machines from the cluster. They run before the phases of the remaining
- * machines, because these delete the routes, API servers and votes of removed machines. If the pods
- * of one node cannot move, nothing changes. All removed nodes are cordoned first, so that no pod
- * moves to a node that leaves next. Then one machine after another leaves completely, and before
- * each of them the remaining machines must serve.
+ * machines, which delete the routes, API servers and etcd votes of removed machines.
+ *
+ * If the pods of any node cannot move, nothing changes. All leaving nodes are cordoned first, so
+ * that no pod moves to a node that leaves next. The machines are then removed one at a time, each
+ * after a health check of the remaining ones.
  */
 export const leaveStage = (cluster: Cluster, machines: readonly MachineSpec[]): Stage => {
   const leavingNodes = nodes({ ...cluster, machines: [...machines] })
-  const members = machines.filter((machine) => machine.roles.includes('etcd'))
+  const leavingMembers = machines.filter((machine) => machine.roles.includes('etcd'))
   const lane = 'etcd-membership'
 
   return {
@@ -48,27 +49,25 @@ export const leaveStage = (cluster: Cluster, machines: readonly MachineSpec[]): 
         'the other machines still serve',
         () => [...machines],
         [all('leave/drain'), all('leave/gate'), previous('leave/stop')],
-        {
-          awaits: true,
-        },
+        { awaits: true },
       ),
       phase('leave/end', 'serves no clients', () => [...machines], [same('leave/turn')], {
         lane,
         risk: 'failover',
       }),
-      phase('leave/retire', 'its etcd member is removed', () => members, [same('leave/end')], {
-        lane,
-        risk: 'destructive',
-      }),
+      phase(
+        'leave/retire',
+        'its etcd member is removed',
+        () => leavingMembers,
+        [same('leave/end')],
+        { lane, risk: 'destructive' },
+      ),
       phase(
         'leave/stop',
         'is not part of the cluster',
         () => [...machines],
         [same('leave/end'), same('leave/retire')],
-        {
-          lane,
-          risk: 'destructive',
-        },
+        { lane, risk: 'destructive' },
       ),
     ],
   }

@@ -19,11 +19,20 @@ const rollout: Rollout = {
 }
 
 /**
- * Phases that do one thing on machines of a running cluster: `ID/machine`. A machine is back in
- * service before the next one starts. Up to a third of the workers change together.
+ * Phases that run one maintenance task, `ID/machine`, on machines of a running cluster. A machine
+ * is back in service before the next one starts. Up to a third of the workers change together.
  */
-export const maintenanceStages = (id: string, title: string, does: string, on: On): Stage[] => [
-  { id, title, phases: [phase(`${id}/machine`, does, on, [], { risk: 'restart', rollout })] },
+export const maintenanceStages = (
+  id: string,
+  stageTitle: string,
+  stepTitle: string,
+  scope: On,
+): Stage[] => [
+  {
+    id,
+    title: stageTitle,
+    phases: [phase(`${id}/machine`, stepTitle, scope, [], { risk: 'restart', rollout })],
+  },
   {
     id: 'claims',
     title: 'Health checks',

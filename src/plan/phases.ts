@@ -33,13 +33,13 @@ export interface Need {
 export interface Rollout {
   /** Whether a machine changes alone, or together with others of its zone. */
   by: (machine: MachineSpec) => 'machine' | 'zone'
-  /** Checks that must hold before the next batch. */
+  /** Checks that must pass before the next batch. */
   gate: readonly string[]
-  /** Additional checks, unless the change replaces the endpoint itself. */
+  /** Additional checks, unless the change replaces the API endpoint itself. */
   entryGate: readonly string[]
   /**
-   * Additional checks, if they hold before the change. If they do not, the change may be the
-   * repair.
+   * Additional checks that are required only if they passed before the change. If they failed, the
+   * change may be the repair.
    */
   podGate: readonly string[]
 }
@@ -52,12 +52,16 @@ export const apiMachinesAlone: Rollout['by'] = (machine) =>
   machine.roles.some((role) => role !== 'worker') ? 'machine' : 'zone'
 
 /**
- * The checks of a gate for this cluster. A change interrupts no member of the user's own etcd, and
- * API servers are ready while it has a quorum. So a member that is down must not prevent a repair.
+ * Selects the gate checks that apply to this cluster. A change interrupts no member of an external
+ * etcd, and API servers are ready while it has a quorum. So an external member that is down must
+ * not prevent a repair.
  */
 export const gateOf = (cluster: Cluster, checks: readonly string[]): string[] =>
   checks.filter((check) => !cluster.etcd.external || !check.startsWith('etcd/'))
 
+/**
+ * The standard rollout: API machines one at a time, then workers, with a gate before each batch.
+ */
 export const oneByOne: Rollout = {
   by: apiMachinesAlone,
   gate: ['etcd/members', 'etcd/one-leader', 'etcd/voting', 'control-plane/ready'],
@@ -71,8 +75,9 @@ export const oneByOne: Rollout = {
 }
 
 /**
- * One phase of building a cluster, as data. Plan, progress, documentation and the runner use this
- * tree. The work for each id, and the check whether it is done, are in steps/.
+ * One phase of building a cluster, as data. The plan, the progress display, the documentation and
+ * the runner are all derived from the phases. steps/ implements each phase id: the work, and the
+ * check whether it is already done.
  */
 export interface Phase {
   id: PhaseId
@@ -80,13 +85,14 @@ export interface Phase {
   on: On
   needs: Need[]
   /**
-   * Replaces `needs` in a return to an older minor version. No kube-proxy and no kubelet may be
+   * Replaces `needs` in a downgrade to an older minor version. No kube-proxy and no kubelet may be
    * newer than an API server, so they change first instead of last (see also `nodesFirst` in
    * rollout.ts).
    */
   needsInDowngrade?: Need[]
   /**
-   * Earlier phases after whose work this one is usually necessary, so that a plan shows it as open.
+   * Earlier phases that usually make this one necessary. If one is pending, the plan shows this
+   * phase as pending too.
    */
   follows?: Need[]
   lane: Lane
@@ -95,19 +101,21 @@ export interface Phase {
   awaits: boolean
   /** False if this cluster does not need the phase. */
   applies?: (cluster: Cluster) => boolean
-  /** Absent = runs on all machines at once, even in a cluster in service. */
+  /** Without a rollout, the phase runs on all machines at once, even in a cluster in service. */
   rollout?: Rollout
 }
 
+/** A titled group of phases. */
 export interface Stage {
   id: string
   title: string
   phases: Phase[]
-  /** What phases of other stages also wait for, if this stage is part of the run. */
+  /** Dependencies that this stage adds to phases of other stages, if it is part of the run. */
   delays?: Partial<Record<PhaseId, Need[]>>
 }
 
-const every = (cluster: Cluster): MachineSpec[] => cluster.machines
+const allMachines = (cluster: Cluster): MachineSpec[] => cluster.machines
+
 export const same = (phase: PhaseId): Need => ({ phase, of: 'same' })
 export const all = (phase: PhaseId): Need => ({ phase, of: 'all' })
 export const previous = (phase: PhaseId): Need => ({ phase, of: 'previous' })
@@ -119,7 +127,7 @@ export const phase = (
   title: string,
   on: On,
   needs: Need[] = [],
-  rest: Partial<Phase> = {},
+  overrides: Partial<Phase> = {},
 ): Phase => ({
   id,
   title,
@@ -128,57 +136,59 @@ export const phase = (
   lane: 'any',
   risk: 'none',
   awaits: false,
-  ...rest,
+  ...overrides,
 })
 
-const ownEtcd = (cluster: Cluster): boolean => getTopology(cluster) !== 'user-etcd'
+const hasManagedEtcd = (cluster: Cluster): boolean => getTopology(cluster) !== 'user-etcd'
 
 /** Control planes without an etcd member. They may have had one before. */
-const planesWithoutEtcd = (cluster: Cluster): MachineSpec[] =>
+const controlPlanesWithoutEtcd = (cluster: Cluster): MachineSpec[] =>
   controlPlanes(cluster).filter((machine) => !hasEtcdPod(machine))
 
-const standaloneEtcd = (cluster: Cluster): MachineSpec[] =>
+const standaloneEtcdMachines = (cluster: Cluster): MachineSpec[] =>
   etcdMachines(cluster).filter((machine) => !hasEtcdPod(machine))
 
+const dedicatedWorkers = (cluster: Cluster): MachineSpec[] =>
+  workers(cluster).filter((worker) => !worker.roles.includes('control-plane'))
+
 /** Machines that run a proxy: the balancers, or every node. */
-const entryMachines = (cluster: Cluster): MachineSpec[] => {
+const proxyMachines = (cluster: Cluster): MachineSpec[] => {
   if (hasVirtualIp(cluster)) return balancers(cluster)
   return cluster.balancer === 'node-local' ? nodes(cluster) : []
 }
 
-const beforeInstall = [
+const installNeeds = [
   same('machines/upload'),
   same('images/load'),
   same('nodes/drain'),
   changing('machines/upload'),
 ]
 
-/** These stop the control plane of a machine, and set its data aside. */
-const afterOtherData = [same('restore/stop'), same('recovery/begin'), same('recovery/leave')]
+/** These phases stop the control plane of a machine, and set its data aside. */
+const afterDataSetAside = [same('restore/stop'), same('recovery/begin'), same('recovery/leave')]
 /** The objects in a backup cannot be observed before it is restored. */
 const afterRestore = [all('restore/stop')]
+
 const nodesTitle = 'nodes have their pod subnet, zone and taints'
 const isHosted = (cluster: Cluster): boolean => cluster.hosted !== undefined
 
-/** After the checks, because a replica may move only to a worker that works. */
+/** Runs after the health checks, because a replica may move only to a healthy worker. */
 export const dnsPlacementPhase = phase(
   'dns/placement',
   'CoreDNS runs on its preferred nodes',
   'cluster',
   [all('claims/hold')],
-  {
-    applies: hasCoredns,
-  },
+  { applies: hasCoredns },
 )
 
 /** The first stage for lab machines. */
 export const labStage: Stage = {
   id: 'lab',
   title: 'Machines on this computer',
-  phases: [phase('lab/boot', 'is created and boots', every, [all('leave/stop')])],
+  phases: [phase('lab/boot', 'is created and boots', allMachines, [all('leave/stop')])],
 }
 
-/** Only for clusters with images of `quorate image load`. */
+/** Only for clusters with images from `quorate image load`. */
 export const imagesStage: Stage = {
   id: 'images',
   title: 'Loaded images',
@@ -186,9 +196,9 @@ export const imagesStage: Stage = {
 }
 
 /**
- * The stages of every cluster. Only `needs` decides what waits for what: every control plane starts
- * at once, and the wall time does not grow with their number. A need of a phase that is not part of
- * the run counts as met.
+ * The stages of every cluster. Only `needs` determines the order of execution: all control planes
+ * start at once, so the total time does not grow with their number. A dependency on a phase that is
+ * not part of the run counts as met.
  */
 export const coreStages = {
   externalEtcd: {
@@ -200,10 +210,7 @@ export const coreStages = {
         'the external etcd is reachable, new enough, has a quorum and no alarm',
         'cluster',
         [all('lab/boot')],
-        {
-          awaits: true,
-          applies: (c) => !ownEtcd(c),
-        },
+        { awaits: true, applies: (cluster) => !hasManagedEtcd(cluster) },
       ),
     ],
   },
@@ -246,12 +253,14 @@ export const coreStages = {
       phase(
         'machines/reach',
         'is reachable over SSH',
-        every,
+        allMachines,
         [same('lab/boot'), all('leave/stop')],
         { awaits: true },
       ),
-      phase('machines/renew', 'certificates have not expired', every, [same('machines/reach')]),
-      phase('machines/upload', 'programs and images are on the machine', every, [
+      phase('machines/renew', 'certificates have not expired', allMachines, [
+        same('machines/reach'),
+      ]),
+      phase('machines/upload', 'binaries and images are on the machine', allMachines, [
         same('machines/renew'),
         all('etcd/usable'),
         all('hosted/host'),
@@ -269,19 +278,16 @@ export const coreStages = {
           needsInDowngrade: [same('machines/upload'), changing('machines/upload')],
         },
       ),
-      phase('machines/install', 'programs are installed', every, beforeInstall, {
-        needsInDowngrade: [...beforeInstall, all('cluster/objects')],
+      phase('machines/install', 'binaries are installed', allMachines, installNeeds, {
+        needsInDowngrade: [...installNeeds, all('cluster/objects')],
         rollout: oneByOne,
       }),
       phase(
         'machines/configure',
         'configuration and certificates are in place',
-        every,
+        allMachines,
         [same('machines/install'), all('balancer/release')],
-        {
-          follows: [same('machines/install')],
-          rollout: oneByOne,
-        },
+        { follows: [same('machines/install')], rollout: oneByOne },
       ),
     ],
   },
@@ -297,45 +303,33 @@ export const coreStages = {
         'machines that lose this role release the virtual IP',
         'cluster',
         [all('balancer/peers'), all('leave/stop')],
-        {
-          applies: hasVirtualIp,
-          risk: 'failover',
-        },
+        { applies: hasVirtualIp, risk: 'failover' },
       ),
       phase(
         'balancer/start',
         'load balancer is running',
-        entryMachines,
+        proxyMachines,
         [same('machines/configure')],
-        {
-          risk: 'failover',
-          rollout: oneByOne,
-        },
+        { risk: 'failover', rollout: oneByOne },
       ),
       phase(
         'balancer/settle',
         'load balancers agree on the virtual IP',
         'cluster',
         [all('balancer/start')],
-        {
-          applies: hasVirtualIp,
-          risk: 'failover',
-        },
+        { applies: hasVirtualIp, risk: 'failover' },
       ),
       phase(
         'balancer/external',
         'your load balancer reaches an API server',
         'cluster',
         [all('control-plane/answer')],
-        {
-          awaits: true,
-          applies: (c) => c.balancer === 'external',
-        },
+        { awaits: true, applies: (cluster) => cluster.balancer === 'external' },
       ),
       phase(
         'balancer/retire',
         'previous load balancer is removed',
-        every,
+        allMachines,
         [
           all('worker/start'),
           // Pods must use the new endpoint before the old one is removed.
@@ -354,22 +348,14 @@ export const coreStages = {
         'data directory holds the member list',
         etcdMachines,
         [same('machines/configure'), all('restore/stop')],
-        {
-          follows: afterOtherData,
-          applies: ownEtcd,
-          rollout: oneByOne,
-        },
+        { follows: afterDataSetAside, applies: hasManagedEtcd, rollout: oneByOne },
       ),
       phase(
         'etcd/start',
         'member runs as a system service',
-        standaloneEtcd,
+        standaloneEtcdMachines,
         [same('etcd/initialise')],
-        {
-          follows: afterOtherData,
-          applies: ownEtcd,
-          rollout: oneByOne,
-        },
+        { follows: afterDataSetAside, applies: hasManagedEtcd, rollout: oneByOne },
       ),
     ],
   },
@@ -383,7 +369,8 @@ export const coreStages = {
         'cluster',
         [all('hosted/host')],
         {
-          applies: (c) => c.hosted !== undefined && needsGuestRoutes(c, c.hosted),
+          applies: (cluster) =>
+            cluster.hosted !== undefined && needsGuestRoutes(cluster, cluster.hosted),
         },
       ),
       phase(
@@ -391,9 +378,7 @@ export const coreStages = {
         'the control plane is declared in the host cluster',
         'cluster',
         [all('hosted/version'), all('etcd/start')],
-        {
-          applies: isHosted,
-        },
+        { applies: isHosted },
       ),
     ],
   },
@@ -406,11 +391,11 @@ export const coreStages = {
         'kubelet runs the static pods',
         controlPlanes,
         [same('machines/configure'), same('etcd/initialise'), all('restore/stop')],
-        { rollout: oneByOne, follows: afterOtherData },
+        { rollout: oneByOne, follows: afterDataSetAside },
       ),
       phase(
         'control-plane/answer',
-        'an API server answers',
+        'an API server responds',
         'cluster',
         [all('control-plane/start'), all('hosted/declare'), all('etcd/start')],
         { awaits: true },
@@ -421,22 +406,15 @@ export const coreStages = {
     id: 'workers',
     title: 'Workers',
     phases: [
-      phase(
-        'worker/start',
-        'kubelet runs',
-        (c) => workers(c).filter((worker) => !worker.roles.includes('control-plane')),
-        [same('machines/configure')],
-        { rollout: oneByOne },
-      ),
+      phase('worker/start', 'kubelet runs', dedicatedWorkers, [same('machines/configure')], {
+        rollout: oneByOne,
+      }),
       phase(
         'nodes/uncordon',
         'node accepts new pods',
         workers,
         [same('worker/start'), same('control-plane/start')],
-        {
-          rollout: oneByOne,
-          follows: [same('nodes/drain')],
-        },
+        { rollout: oneByOne, follows: [same('nodes/drain')] },
       ),
     ],
   },
@@ -449,10 +427,7 @@ export const coreStages = {
         'member votes',
         etcdMachines,
         [same('etcd/start'), same('control-plane/start')],
-        {
-          applies: ownEtcd,
-          rollout: oneByOne,
-        },
+        { applies: hasManagedEtcd, rollout: oneByOne },
       ),
       // API servers may still use these members until they have restarted.
       phase(
@@ -460,21 +435,14 @@ export const coreStages = {
         'stale members are removed',
         'cluster',
         [all('etcd/promote'), all('control-plane/start')],
-        {
-          applies: ownEtcd,
-          lane: 'etcd-membership',
-          risk: 'destructive',
-        },
+        { applies: hasManagedEtcd, lane: 'etcd-membership', risk: 'destructive' },
       ),
       phase(
         'etcd/remove',
         'has no data of a previous member',
-        planesWithoutEtcd,
+        controlPlanesWithoutEtcd,
         [all('etcd/retire')],
-        {
-          applies: ownEtcd,
-          risk: 'destructive',
-        },
+        { applies: hasManagedEtcd, risk: 'destructive' },
       ),
     ],
   },
@@ -483,7 +451,7 @@ export const coreStages = {
     title: 'Cluster services',
     phases: [
       phase('cluster/nodes', nodesTitle, 'cluster', [all('control-plane/answer')], {
-        applies: (c) => !isHosted(c),
+        applies: (cluster) => !isHosted(cluster),
         follows: afterRestore,
       }),
       // A hosted scheduler is already running and would place pods at once. Without this phase, all
@@ -496,9 +464,7 @@ export const coreStages = {
         'the network plugin is installed as in your manifest',
         'cluster',
         [all('control-plane/answer')],
-        {
-          applies: (c) => c.network.plugin.kind === 'manifest',
-        },
+        { applies: (cluster) => cluster.network.plugin.kind === 'manifest' },
       ),
       phase(
         'cluster/objects',
@@ -526,10 +492,7 @@ export const coreStages = {
         'the configuration for kubeadm is stored',
         'cluster',
         [all('cluster/objects')],
-        {
-          follows: afterRestore,
-          applies: (c) => !isHosted(c),
-        },
+        { follows: afterRestore, applies: (cluster) => !isHosted(cluster) },
       ),
     ],
   },

@@ -5,7 +5,7 @@ import type { Stage } from './phases.js'
  * Phases that reboot machines of a running cluster, one after another. Each hands over its services
  * first.
  */
-export const rebootStages = (machines: ReadonlySet<string>): Stage[] =>
+export const rebootStages = (machineNames: ReadonlySet<string>): Stage[] =>
   maintenanceStages('reboot', 'Reboot', 'reboots', (cluster) =>
-    cluster.machines.filter((machine) => machines.has(machine.name)),
+    cluster.machines.filter((machine) => machineNames.has(machine.name)),
   )

@@ -1,11 +1,11 @@
 import { type Cluster, controlPlanes, etcdMachines } from '../model/cluster.js'
-import { all, phase, type Stage } from './phases.js'
+import { all, phase, type Stage, same } from './phases.js'
 
 /** Machines with an etcd member or an API server. */
-export const serving = (cluster: Cluster) =>
-  cluster.machines.filter((machine) =>
-    [...controlPlanes(cluster), ...etcdMachines(cluster)].includes(machine),
-  )
+export const serving = (cluster: Cluster) => {
+  const machines = new Set([...controlPlanes(cluster), ...etcdMachines(cluster)])
+  return cluster.machines.filter((machine) => machines.has(machine))
+}
 
 /**
  * Additional phases of a restore. Phases in plan/phases.ts depend on them. The control plane stops
@@ -17,23 +17,22 @@ export const restoreStages: readonly Stage[] = [
     id: 'restore',
     title: 'Restore',
     phases: [
-      phase('restore/upload', 'data is uploaded', etcdMachines, [
-        { phase: 'machines/reach', of: 'same' },
-      ]),
+      phase('restore/upload', 'data is uploaded', etcdMachines, [same('machines/reach')]),
       phase(
         'restore/stop',
         'control plane stops, previous data is kept',
         serving,
         [all('restore/upload'), all('machines/configure')],
-        {
-          risk: 'destructive',
-        },
+        { risk: 'destructive' },
       ),
     ],
   },
 ]
 
-/** After the new start of the cluster. `apply` runs them too, if the restore was interrupted. */
+/**
+ * Phases that run once the restored cluster has started. `apply` runs them too, if the restore was
+ * interrupted.
+ */
 export const followStages: readonly Stage[] = [
   {
     id: 'restored',

@@ -1,3 +1,4 @@
+import { groupBy } from '../base/group-by.js'
 import { keptMachines } from '../features/takeover/model.js'
 import { type Cluster, etcdMachines, type MachineSpec, workers } from '../model/cluster.js'
 import { inOrder, type Slot } from './expand.js'
@@ -5,7 +6,7 @@ import { gateOf, type Rollout } from './phases.js'
 
 /** State of a cluster in service before a change. */
 export interface Serving {
-  /** Steps that interrupt a function which their machine provides now. */
+  /** Steps that interrupt a service that their machine provides now. */
   interrupts: ReadonlySet<string>
   /**
    * Machines that do not serve now. They change first and without a gate, because the change may
@@ -29,24 +30,22 @@ export interface Serving {
    */
   nodesFirst?: boolean
   /**
-   * Absent if the version of Kubernetes stays the same. Otherwise the order of the machines ensures
+   * Absent if the Kubernetes version stays the same. Otherwise the order of the machines ensures
    * that no kubelet is newer than an API server.
    */
   versionChange?: 'upgrade' | 'downgrade'
-  /** Checks about pods that hold now. They must hold before each batch. */
+  /** Pod checks that pass now. They must still pass before each batch. */
   holds?: readonly string[]
-  /**
-   * The change replaces the endpoint, so checks about the endpoint cannot hold during the change.
-   */
+  /** The change replaces the API endpoint, so endpoint checks cannot pass while it runs. */
   newEntry: boolean
   /**
-   * Machines that get or lose their etcd member. Meanwhile, the list of members differs from the
-   * file.
+   * Machines that gain or lose their etcd member. Meanwhile, the member list differs from the
+   * cluster file.
    */
   movedMembers: readonly string[]
 }
 
-/** Machines that change together, and the checks that must hold before. Empty = no gate. */
+/** Machines that change together, and the checks that must pass first (empty for no gate). */
 export interface RolloutBatch {
   machines: string[]
   gate: string[]
@@ -58,88 +57,119 @@ export interface RolloutBatch {
  * all be cordoned together. The kubelet of an adopted node restarts without a drain, and its pods
  * can be not ready for a moment.
  */
-const largestBatch = (cluster: Cluster): number =>
+const getMaxBatchSize = (cluster: Cluster): number =>
   keptMachines(cluster).length > 0 ? 1 : Math.max(1, Math.floor(workers(cluster).length / 3))
 
 const hasApiServer = ({ roles }: MachineSpec): boolean => roles.includes('control-plane')
 
-/** Phases that start the kubelet of a new worker, and follow it. */
-const startsKubelet = ['worker/start', 'nodes/uncordon']
+/** The phase that starts the kubelet of a new worker, and the phase after it. */
+const kubeletStartPhases = ['worker/start', 'nodes/uncordon']
 
-const inParts = <T>(all: readonly T[], size: number): T[][] =>
-  Array.from({ length: Math.ceil(all.length / size) }, (_, i) =>
-    all.slice(i * size, (i + 1) * size),
+const chunk = <T>(items: readonly T[], size: number): T[][] =>
+  Array.from({ length: Math.ceil(items.length / size) }, (_, i) =>
+    items.slice(i * size, (i + 1) * size),
   )
 
-const batchesOf = (
-  cluster: Cluster,
-  rollout: Rollout,
-  interrupted: ReadonlySet<string>,
-  serving: Serving,
-): RolloutBatch[] => {
-  const ofPods = rollout.podGate.filter((check) => serving.holds?.includes(check))
-  const ofMembers = serving.movedMembers?.length
+const isUnobserved = (machine: string, state: Serving): boolean =>
+  state.unseen?.includes(machine) === true
+
+const listGateChecks = (cluster: Cluster, rollout: Rollout, state: Serving): string[] => {
+  const baseChecks = state.movedMembers?.length
     ? rollout.gate.filter((check) => check !== 'etcd/members')
     : rollout.gate
+  const endpointChecks = state.newEntry ? [] : rollout.entryGate
+  const podChecks = rollout.podGate.filter((check) => state.holds?.includes(check))
 
-  const gate = [
-    ...gateOf(cluster, ofMembers),
-    ...(serving.newEntry ? [] : rollout.entryGate),
-    ...ofPods,
-  ]
+  return [...gateOf(cluster, baseChecks), ...endpointChecks, ...podChecks]
+}
 
-  const machines = cluster.machines.filter((machine) => interrupted.has(machine.name))
-  const isUnseen = (machine: MachineSpec): boolean =>
-    serving.unseen?.includes(machine.name) === true
-
-  const healthy = machines.filter((machine) => !serving.impaired.includes(machine.name))
-  const place = (machine: MachineSpec): number =>
-    isUnseen(machine) ? 2 : serving.leads.includes(machine.name) ? 1 : 0
-
-  const turn = (machine: MachineSpec): number =>
-    hasApiServer(machine) === (serving.versionChange === 'upgrade') ? 0 : 1
-
-  const alone = healthy
-    .filter((m) => rollout.by(m) === 'machine')
-    .sort((a, b) => (serving.versionChange ? turn(a) - turn(b) : 0) || place(a) - place(b))
-  const withApi = alone.map((m) => ({ machines: [m.name], gate }))
-
-  const inZones = (some: readonly MachineSpec[]): RolloutBatch[] => {
-    const zones = new Map<string | undefined, string[]>()
-    for (const { name, zone } of some) zones.set(zone, [...(zones.get(zone) ?? []), name])
-    const parts = [...zones.values()].flatMap((names) => inParts(names, largestBatch(cluster)))
-    return parts.map((names) => ({ machines: names, gate }))
+/** Orders the machines that change one at a time. */
+const sortApiMachines = (machines: readonly MachineSpec[], state: Serving): MachineSpec[] => {
+  // API servers are upgraded first and downgraded last.
+  const rankByVersionSkew = (machine: MachineSpec): number => {
+    if (!hasApiServer(machine) || !state.versionChange) return 0
+    return state.versionChange === 'upgrade' ? -1 : 1
   }
 
-  const others = healthy.filter((m) => rollout.by(m) === 'zone')
-  // The first worker changes alone, so that a harmful change reaches only one.
-  const seen = others.filter((other) => !isUnseen(other))
-  const nodes = [...inZones(seen.slice(0, 1)), ...inZones(seen.slice(1))]
-  const repairs = machines
-    .filter((machine) => serving.impaired.includes(machine.name))
-    .map((machine) => ({ machines: [machine.name], gate: [] }))
+  const rankByState = ({ name }: MachineSpec): number => {
+    if (isUnobserved(name, state)) return 2
+    return state.leads.includes(name) ? 1 : 0
+  }
 
-  return [
-    ...repairs,
-    ...(serving.nodesFirst ? [...nodes, ...withApi] : [...withApi, ...nodes]),
-    ...inZones(others.filter(isUnseen)),
-  ]
+  return machines.toSorted(
+    (a, b) => rankByVersionSkew(a) - rankByVersionSkew(b) || rankByState(a) - rankByState(b),
+  )
 }
 
 /**
- * Adds the dependencies on the nodes that run. They can get pods at any time, also if the change
- * does not interrupt them.
+ * Divides the machines that a change interrupts into batches, in the order in which they change.
  */
-export const withRunningNodes = (slots: readonly Slot[], running: readonly string[]): Slot[] => {
-  const idsOf = (phase: string): string[] =>
-    slots
-      .filter((slot) => slot.phase === phase && running.includes(slot.machine ?? ''))
+const buildBatches = (
+  cluster: Cluster,
+  rollout: Rollout,
+  interruptedNames: ReadonlySet<string>,
+  state: Serving,
+): RolloutBatch[] => {
+  const gate = listGateChecks(cluster, rollout, state)
+
+  const batchByZone = (machines: readonly MachineSpec[]): RolloutBatch[] => {
+    const zones = groupBy(machines, ({ zone }) => zone)
+    return [...zones.values()]
+      .flatMap((zoneMachines) => chunk(zoneMachines, getMaxBatchSize(cluster)))
+      .map((batch) => ({ machines: batch.map(({ name }) => name), gate }))
+  }
+
+  const machines = cluster.machines.filter(({ name }) => interruptedNames.has(name))
+  const impairedMachines = machines.filter(({ name }) => state.impaired.includes(name))
+  const healthyMachines = machines.filter(({ name }) => !state.impaired.includes(name))
+  const repairBatches = impairedMachines.map(({ name }) => ({ machines: [name], gate: [] }))
+
+  const apiMachines = healthyMachines.filter((machine) => rollout.by(machine) === 'machine')
+  const apiBatches = sortApiMachines(apiMachines, state).map(({ name }) => ({
+    machines: [name],
+    gate,
+  }))
+
+  const workerMachines = healthyMachines.filter((machine) => rollout.by(machine) === 'zone')
+  const observedWorkers = workerMachines.filter(({ name }) => !isUnobserved(name, state))
+  const unobservedWorkers = workerMachines.filter(({ name }) => isUnobserved(name, state))
+
+  // The first worker changes alone, so that a harmful change reaches only one.
+  const workerBatches = [
+    ...batchByZone(observedWorkers.slice(0, 1)),
+    ...batchByZone(observedWorkers.slice(1)),
+  ]
+
+  return [
+    ...repairBatches,
+    ...(state.nodesFirst ? [...workerBatches, ...apiBatches] : [...apiBatches, ...workerBatches]),
+    ...batchByZone(unobservedWorkers),
+  ]
+}
+
+const filterByMachines = (slots: readonly Slot[], machines: readonly string[]): Slot[] =>
+  slots.filter((slot) => machines.includes(slot.machine ?? ''))
+
+const listStepIds = (slots: readonly Slot[], machines: readonly string[]): string[] =>
+  filterByMachines(slots, machines).map(({ id }) => id)
+
+/**
+ * Resolves `needsIfRunning` to steps on the running nodes. Those can get pods at any time, even if
+ * the change does not interrupt them.
+ */
+export const withRunningNodes = (
+  slots: readonly Slot[],
+  runningNodes: readonly string[],
+): Slot[] => {
+  const listRunningStepIds = (phase: string): string[] =>
+    filterByMachines(slots, runningNodes)
+      .filter((slot) => slot.phase === phase)
       .map(({ id }) => id)
 
   return inOrder(
     slots.map((slot) => ({
       ...slot,
-      needs: [...slot.needs, ...(slot.needsIfRunning ?? []).flatMap(idsOf)],
+      needs: [...slot.needs, ...(slot.needsIfRunning ?? []).flatMap(listRunningStepIds)],
     })),
   )
 }
@@ -147,8 +177,8 @@ export const withRunningNodes = (slots: readonly Slot[], running: readonly strin
 const unpackingPhases = ['machines/upload', 'images/load']
 
 /**
- * Unpacking images keeps a disk busy, and a quorum must write in time. So machines with an etcd
- * member take turns.
+ * Makes etcd machines unpack images one at a time. Unpacking keeps a disk busy, and a quorum of
+ * members must still be able to write promptly.
  */
 export const sparingQuorum = (cluster: Cluster, slots: readonly Slot[]): Slot[] => {
   const members = etcdMachines(cluster).map(({ name }) => name)
@@ -159,11 +189,123 @@ export const sparingQuorum = (cluster: Cluster, slots: readonly Slot[]): Slot[] 
   )
 }
 
-const named = (machines: readonly string[]): string =>
+const describeMachines = (machines: readonly string[]): string =>
   machines.length > 3 ? `${machines.length} machines` : machines.join(', ')
 
+/** The steps of phases that a machine completes together, and how they are rolled out. */
+interface RolloutGroup {
+  /** The id of the first phase. */
+  id: string
+  slots: Slot[]
+  batches: RolloutBatch[]
+  /** What the first gate waits for, in addition to the dependencies of its batch. */
+  firstGateNeeds: string[]
+  /** In an upgrade, the steps that start new kubelets. They wait for `apiServerSteps`. */
+  deferredSteps: string[]
+  /** The steps on the control planes that the change interrupts. */
+  apiServerSteps: string[]
+}
+
 /**
- * Adds the order of a change to the steps of a cluster in service. A batch starts when the previous
+ * The dependencies of each machine's first steps in a group. These need not belong to the group's
+ * first phase, in which a machine without the `worker` role has no step.
+ */
+const listInitialNeeds = (groupSlots: readonly Slot[], machines: readonly string[]): string[] => {
+  const groupIds = new Set(groupSlots.map(({ id }) => id))
+
+  return filterByMachines(groupSlots, machines)
+    .filter((slot) => !slot.needs.some((need) => groupIds.has(need)))
+    .flatMap((slot) => slot.needs)
+}
+
+const planGroup = (
+  cluster: Cluster,
+  slots: Slot[],
+  rollout: NonNullable<Slot['rollout']>,
+  state: Serving,
+): RolloutGroup => {
+  const listNames = (predicate: (machine: MachineSpec) => boolean): string[] =>
+    cluster.machines.filter(predicate).map(({ name }) => name)
+
+  const interruptingSlots = slots.filter((slot) => state.interrupts.has(slot.id))
+  const interruptedNames = new Set(interruptingSlots.flatMap((slot) => slot.machine ?? []))
+  const isInterrupted = ({ name }: MachineSpec): boolean => interruptedNames.has(name)
+
+  // A new kubelet must not be newer than an API server.
+  const changingApiServers = listNames((machine) => hasApiServer(machine) && isInterrupted(machine))
+  const joiningNodes = listNames((machine) => !hasApiServer(machine) && !isInterrupted(machine))
+  const kubeletSlots = slots.filter((slot) => kubeletStartPhases.includes(slot.phase))
+  const deferredSteps =
+    state.versionChange === 'upgrade' ? listStepIds(kubeletSlots, joiningNodes) : []
+
+  // Before the first interruption, all machines that provide the API must have joined and respond.
+  const apiMachines = listNames((machine) => rollout.by(machine) === 'machine')
+  const joiningApiMachines = apiMachines.filter((name) => !interruptedNames.has(name))
+  const unobservedApiMachines = apiMachines.filter((name) => isUnobserved(name, state))
+  const firstGateNeeds = [
+    ...listStepIds(slots, joiningApiMachines).filter((id) => !deferredSteps.includes(id)),
+    ...listInitialNeeds(slots, unobservedApiMachines),
+  ]
+
+  return {
+    id: rollout.from,
+    slots,
+    batches: buildBatches(cluster, rollout, interruptedNames, state),
+    firstGateNeeds,
+    deferredSteps,
+    apiServerSteps: listStepIds(slots, changingApiServers),
+  }
+}
+
+/**
+ * Builds the gate step of a batch. It must run immediately before the batch, so it also depends on
+ * everything that the batch depends on.
+ */
+const buildGate = (
+  group: RolloutGroup,
+  batch: RolloutBatch,
+  previousSteps: readonly string[],
+): Slot => {
+  const { machines } = batch
+  const isFirstGate = batch === group.batches.find(({ gate }) => gate.length > 0)
+
+  const needs = [
+    ...previousSteps,
+    ...listInitialNeeds(group.slots, machines),
+    ...(isFirstGate ? group.firstGateNeeds : []),
+  ]
+  const needsIfChanging = filterByMachines(group.slots, machines).flatMap(
+    (slot) => slot.needsIfChanging ?? [],
+  )
+
+  return {
+    id: `gate/${group.id}/${machines[0]}`,
+    phase: 'gate',
+    stage: 'rollout',
+    title: `the cluster serves before ${describeMachines(machines)} ${machines.length === 1 ? 'is' : 'are'} changed`,
+    needs: [...new Set(needs)],
+    needsIfChanging: [...new Set(needsIfChanging)],
+    lane: 'any',
+    risk: 'none',
+    awaits: true,
+    gate: batch.gate,
+  }
+}
+
+/** Resolves `needsIfChanging` to steps on the machines that change. */
+const withChangingMachines = (slots: readonly Slot[], machines: readonly string[]): Slot[] => {
+  const slotsByPhase = groupBy(filterByMachines(slots, machines), ({ phase }) => phase)
+
+  return slots.map((slot) => {
+    const neededSlots = (slot.needsIfChanging ?? []).flatMap(
+      (phase) => slotsByPhase.get(phase) ?? [],
+    )
+    return { ...slot, needs: [...slot.needs, ...neededSlots.map(({ id }) => id)] }
+  })
+}
+
+/**
+ * Orders the steps for a cluster in service into a rolling change. A batch starts when the previous
  * one is done and its gate, a separate step, has verified that users are served. After a failed
  * step or gate, nothing else is changed. Machines that the change does not interrupt do not wait.
  * If such a machine provides the API, like a new control plane, the others wait for it.
@@ -171,126 +313,44 @@ const named = (machines: readonly string[]): string =>
 export const rollOut = (
   cluster: Cluster,
   slots: readonly Slot[],
-  serving: Serving,
+  state: Serving,
 ): { slots: Slot[]; batches: RolloutBatch[] } => {
-  const needs = new Map(slots.map((slot) => [slot.id, [...slot.needs]]))
-  const gates: Slot[] = []
-  const all: RolloutBatch[] = []
+  const needsById = new Map(slots.map((slot) => [slot.id, [...slot.needs]]))
+  const addNeeds = (stepIds: readonly string[], needs: readonly string[]): void => {
+    for (const id of stepIds) needsById.get(id)?.push(...needs)
+  }
 
-  /** Steps of the previous batch, including phases that were rolled out earlier. */
-  let before: string[] = []
-  for (const group of new Set(slots.flatMap((slot) => slot.rollout?.from ?? []))) {
-    const members = slots.filter((slot) => slot.rollout?.from === group)
-    const rollout = members[0]?.rollout
+  const gates: Slot[] = []
+  const batches: RolloutBatch[] = []
+  // Carries over between groups, so that a group starts after the last batch of the previous one.
+  let previousSteps: string[] = []
+
+  for (const groupSlots of groupBy(slots, (slot) => slot.rollout?.from).values()) {
+    const rollout = groupSlots[0]?.rollout
     if (!rollout) continue
 
-    const interrupted = new Set(
-      members
-        .filter((slot) => serving.interrupts.has(slot.id))
-        .flatMap((slot) => slot.machine ?? []),
-    )
-
-    const batches = batchesOf(cluster, rollout, interrupted, serving)
-    const stepsOn = (machines: readonly string[]): string[] =>
-      members.filter((slot) => machines.includes(slot.machine ?? '')).map((slot) => slot.id)
-
-    const withApi = cluster.machines
-      .filter((machine) => rollout.by(machine) === 'machine')
-      .map((machine) => machine.name)
-
-    const joinsLater = (slot: Slot): boolean =>
-      serving.versionChange === 'upgrade' &&
-      startsKubelet.includes(slot.phase) &&
-      cluster.machines.some(
-        (machine) =>
-          machine.name === slot.machine && !hasApiServer(machine) && !interrupted.has(machine.name),
-      )
-
-    const late = members.filter(joinsLater).map((slot) => slot.id)
-    const joining = stepsOn(withApi.filter((name) => !interrupted.has(name))).filter(
-      (id) => !late.includes(id),
-    )
-    const ids = new Set(members.map((slot) => slot.id))
-
-    /**
-     * Dependencies of the first steps on these machines. Without the role `worker`, a machine has
-     * no step of the first phase.
-     */
-    const neededOn = (machines: readonly string[]): string[] =>
-      members
-        .filter(
-          (slot) =>
-            machines.includes(slot.machine ?? '') && !slot.needs.some((need) => ids.has(need)),
-        )
-        .flatMap((slot) => slot.needs)
-
-    // Before the first interruption, all machines that provide the API must respond.
-    const reached = neededOn(withApi.filter((name) => serving.unseen?.includes(name)))
-    for (const { machines, gate } of batches) {
-      if (gate.length > 0) {
-        const first = !gates.some((candidate) => candidate.id.startsWith(`gate/${group}/`))
-        const id = `gate/${group}/${machines[0]}`
-        const title = `the cluster serves before ${named(machines)} ${machines.length === 1 ? 'is' : 'are'} changed`
-
-        const awaited = [
-          ...before,
-          ...neededOn(machines),
-          ...(first ? [...joining, ...reached] : []),
-        ]
-
-        // The gate must run immediately before its batch, so it also depends on everything that the
-        // batch depends on.
-        const own = members.filter((slot) => machines.includes(slot.machine ?? ''))
-        const needsIfChanging = [...new Set(own.flatMap((slot) => slot.needsIfChanging ?? []))]
-        gates.push({
-          id,
-          phase: 'gate',
-          stage: 'rollout',
-          title,
-          needs: [...new Set(awaited)],
-          needsIfChanging,
-          lane: 'any',
-          risk: 'none',
-          awaits: true,
-          gate,
-        })
-
-        before = [id]
+    const group = planGroup(cluster, groupSlots, rollout, state)
+    for (const batch of group.batches) {
+      if (batch.gate.length > 0) {
+        const gate = buildGate(group, batch, previousSteps)
+        gates.push(gate)
+        previousSteps = [gate.id]
       }
 
-      const own = stepsOn(machines)
-      for (const step of own) needs.get(step)?.push(...before)
-      before = own
+      const batchSteps = listStepIds(groupSlots, batch.machines)
+      addNeeds(batchSteps, previousSteps)
+      previousSteps = batchSteps
     }
 
-    const changed = stepsOn(
-      cluster.machines
-        .filter((machine) => hasApiServer(machine) && interrupted.has(machine.name))
-        .map((machine) => machine.name),
-    )
-
-    for (const step of late) needs.get(step)?.push(...changed)
-    all.push(...batches)
+    addNeeds(group.deferredSteps, group.apiServerSteps)
+    batches.push(...group.batches)
   }
 
-  const rolled = new Set(
-    all.flatMap((batch) => batch.machines).filter((name) => !serving.unseen?.includes(name)),
-  )
-  const idsOf = new Map<string, string[]>()
-  for (const { id, phase, machine = '' } of slots) {
-    if (rolled.has(machine)) idsOf.set(phase, [...(idsOf.get(phase) ?? []), id])
-  }
+  const chainedSlots = slots.map((slot) => ({ ...slot, needs: needsById.get(slot.id) ?? [] }))
+  const changingMachines = batches
+    .flatMap((batch) => batch.machines)
+    .filter((name) => !isUnobserved(name, state))
+  const allSlots = withChangingMachines([...chainedSlots, ...gates], changingMachines)
 
-  const ordered = [
-    ...slots.map((slot) => ({ ...slot, needs: needs.get(slot.id) ?? [] })),
-    ...gates,
-  ].map((slot) => ({
-    ...slot,
-    needs: [
-      ...slot.needs,
-      ...(slot.needsIfChanging ?? []).flatMap((phase) => idsOf.get(phase) ?? []),
-    ],
-  }))
-
-  return { slots: inOrder(ordered), batches: all }
+  return { slots: inOrder(allSlots), batches }
 }

@@ -10,21 +10,22 @@ export interface HostLock {
   /** Throws host-lock-lost if another operator has the lock, or may have it. */
   check(): void
   /**
-   * Runs work that reboots a host. If no other host has the lock, its silence meanwhile is no loss:
-   * nobody else can take the lock there either.
+   * Runs work that reboots a host. If it is the only host with the lock, the lock is not lost while
+   * it is unreachable, because nobody else can take the lock there either.
    */
   whileRebooting<T>(host: string, work: () => Promise<T>): Promise<T>
   release(): Promise<void>
 }
 
 export interface HostLockOptions {
+  /** The quorate command that takes the lock. */
   verb: string
   /** Path on every host. It is in /run, so it does not survive a reboot. */
   path?: string
   /** After this time without a refresh, the owner of the lock counts as dead. Default 90,000. */
   staleMs?: number
   /**
-   * Identifies the lock that this process holds on its own computer. An owner with the same one is
+   * Identifies the local lock that this process holds. A previous owner with the same value must be
    * dead, and is replaced at once.
    */
   computer?: string
@@ -36,7 +37,46 @@ export interface HostLockOptions {
 }
 
 /** Exit status of guest/machine/operator-lock.sh when another operator holds the lock. */
-const held = 73
+const lockedExitCode = 73
+
+type LockResponse = PromiseSettledResult<CommandResult>
+
+interface LockRefresher {
+  check(): void
+  /** Runs work during which no host can confirm the lock. */
+  tolerateOutage<T>(work: () => Promise<T>): Promise<T>
+  stop(): Promise<void>
+}
+
+/**
+ * The first command on a host logs in, which takes many seconds if the host waits for its name
+ * server or directory service. ssh itself gives up earlier if nothing responds at the address.
+ */
+const findReachableHosts = async (hosts: readonly Machine[]): Promise<Machine[]> => {
+  const logins = await Promise.allSettled(
+    hosts.map((host) => host.sh('true', { timeoutMs: 30_000 })),
+  )
+  return hosts.filter((_, i) => logins[i]?.status === 'fulfilled')
+}
+
+/**
+ * Tries one host after another until one grants or refuses the lock. That host decides between
+ * operators who start at the same time. The winner locks the remaining hosts in parallel.
+ */
+const acquireOnHosts = async (
+  hosts: readonly Machine[],
+  take: (targets: readonly Machine[]) => Promise<LockResponse[]>,
+): Promise<LockResponse[]> => {
+  const responses: LockResponse[] = []
+  for (const host of hosts) {
+    responses.push(...(await take([host])))
+    if (findOtherOwner(responses) !== undefined) return responses
+    if (responses.some(isAcquired)) break
+  }
+
+  const remainingHosts = hosts.slice(responses.length)
+  return [...responses, ...(await take(remainingHosts))]
+}
 
 /**
  * Takes the lock of a cluster on its hosts, so that two operators on different computers do not
@@ -49,19 +89,22 @@ export const takeHostLock = async (
   options: HostLockOptions,
 ): Promise<HostLock> => {
   const {
-    verb,
+    verb: command,
     path = '/run/quorate/operator',
     staleMs = 90_000,
     computer = randomBytes(8).toString('hex'),
   } = options
 
   const owner = JSON.stringify({
-    ...thisProcess(verb, new Date()),
+    ...thisProcess(command, new Date()),
     id: randomBytes(8).toString('hex'),
     computer,
   })
 
-  const query = (action: 'take' | 'refresh' | 'release', some = hosts): Promise<Response[]> => {
+  const runAction = (
+    action: 'take' | 'refresh' | 'release',
+    targets = hosts,
+  ): Promise<LockResponse[]> => {
     const script = guestScript('machine/operator-lock.sh', {
       action,
       path,
@@ -70,144 +113,132 @@ export const takeHostLock = async (
     })
 
     return Promise.allSettled(
-      some.map((host) =>
+      targets.map((host) =>
         host.sh(script, { stdin: `${owner}\n`, timeoutMs: 15_000, allowFailure: true }),
       ),
     )
   }
 
-  // A host that does not respond cannot be changed either; the steps report the reason. The first
-  // command logs in, which takes many seconds if the host waits for its name server or directory.
-  // ssh itself gives up earlier if nothing answers at the address.
-  const awake = await Promise.allSettled(
-    hosts.map((host) => host.sh('true', { timeoutMs: 30_000 })),
-  )
-  const responding = hosts.filter((_, i) => awake[i]?.status === 'fulfilled')
+  // An unreachable host needs no lock, because it cannot be changed either. The steps report why.
+  const reachableHosts = await findReachableHosts(hosts)
+  const responses = await acquireOnHosts(reachableHosts, (targets) => runAction('take', targets))
 
-  // Tries one host after another until one responds. That host decides between operators who start
-  // at the same time.
-  const responses: Response[] = []
-  for (const host of responding) {
-    responses.push(...(await query('take', [host])))
-    if (responses.some(isMine) || otherIn(responses) !== undefined) break
+  const otherOwner = findOtherOwner(responses)
+  if (otherOwner !== undefined) {
+    await runAction('release')
+    throw lockedBy(parseOwner(otherOwner), new Date())
   }
 
-  if (otherIn(responses) === undefined) {
-    responses.push(...(await query('take', responding.slice(responses.length))))
+  const hasLock = responses.some(isAcquired)
+  if (reachableHosts.length > 0 && !hasLock) {
+    await runAction('release')
+    throw problemError('host-lock-failed', { reason: describeFailure(responses) })
   }
 
-  const other = otherIn(responses)
-  if (other !== undefined) {
-    await query('release')
-    throw lockedBy(parseOwner(other), new Date())
-  }
-
-  if (responding.length > 0 && !responses.some(isMine)) {
-    await query('release')
-    throw problemError('host-lock-failed', { reason: failureIn(responses) })
-  }
-
-  const kept = responses.some(isMine)
-    ? keepFresh(() => query('refresh'), staleMs, options.onLost)
+  const refresher = hasLock
+    ? startRefreshing(() => runAction('refresh'), staleMs, options.onLost)
     : undefined
 
   return {
-    check: () => kept?.check(),
-    whileRebooting: (host, work) =>
-      kept && responding.every(({ name }) => name === host) ? kept.unconfirmed(work) : work(),
+    check: () => refresher?.check(),
+    whileRebooting: (host, work) => {
+      const isOnlyHost = reachableHosts.every(({ name }) => name === host)
+      return refresher && isOnlyHost ? refresher.tolerateOutage(work) : work()
+    },
     release: async () => {
-      await kept?.stop()
-      await query('release')
+      await refresher?.stop()
+      await runAction('release')
     },
   }
 }
 
-type Response = PromiseSettledResult<CommandResult>
-
-const isMine = (response: Response): boolean =>
+const isAcquired = (response: LockResponse): boolean =>
   response.status === 'fulfilled' && response.value.exit === 0
 
 /** The operator who has the lock, if a host reports one. */
-const otherIn = (responses: readonly Response[]): string | undefined =>
-  responses.flatMap((a) =>
-    a.status === 'fulfilled' && a.value.exit === held ? [a.value.stdout] : [],
-  )[0]
+const findOtherOwner = (responses: readonly LockResponse[]): string | undefined =>
+  responses
+    .filter((response) => response.status === 'fulfilled')
+    .find(({ value }) => value.exit === lockedExitCode)?.value.stdout
 
 /** Why the first host did not take the lock. */
-const failureIn = ([response]: readonly Response[]): string => {
+const describeFailure = ([response]: readonly LockResponse[]): string => {
   if (response?.status === 'rejected') return describeError(response.reason)
-  return lastLine(response?.value.stderr ?? '') || `its script ended with ${response?.value.exit}`
+  return lastLine(response?.value.stderr ?? '') || `its script exited with ${response?.value.exit}`
 }
 
 /**
  * Refreshes the lock until `stop`. The lock is lost if a host reports another owner, or if no host
  * has confirmed it for `staleMs`, because others may take it then. Checked every second with the
- * time of day, because other clocks stop while a computer is suspended.
+ * wall clock, because other clocks stop while a computer is suspended.
  */
-const keepFresh = (
-  refresh: () => Promise<Response[]>,
+const startRefreshing = (
+  refresh: () => Promise<LockResponse[]>,
   staleMs: number,
   onLost: (reason: ProblemError) => void = () => {},
-): { check(): void; unconfirmed<T>(work: () => Promise<T>): Promise<T>; stop(): Promise<void> } => {
+): LockRefresher => {
   let confirmedMs = Date.now()
-  let excusedUntilMs = 0
-  let asking: Promise<Response[]> | undefined
-  let lost: ProblemError | undefined
+  let toleratedUntilMs = 0
+  let pendingRefresh: Promise<LockResponse[]> | undefined
+  let lostError: ProblemError | undefined
 
-  const lose = (reason: string): void => {
-    if (lost) return
+  const markLost = (reason: string): void => {
+    if (lostError) return
+
     clearInterval(timer)
-    lost = problemError('host-lock-lost', { reason })
-    onLost(lost)
+    lostError = problemError('host-lock-lost', { reason })
+    onLost(lostError)
   }
 
   const checkAge = (): void => {
     const ageMs = Date.now() - confirmedMs
-    if (ageMs >= staleMs && Date.now() >= excusedUntilMs) {
-      lose(`no host confirmed it for ${Math.round(ageMs / 1000)} s`)
+    if (ageMs >= staleMs && Date.now() >= toleratedUntilMs) {
+      markLost(`no host confirmed it for ${Math.round(ageMs / 1000)} s`)
     }
   }
 
-  const look = async (): Promise<void> => {
+  const refreshIfDue = async (): Promise<void> => {
     checkAge()
     const startedMs = Date.now()
-    if (lost || asking || startedMs - confirmedMs < staleMs / 4) return
+    const isDue = startedMs - confirmedMs >= staleMs / 4
+    if (lostError || pendingRefresh || !isDue) return
 
-    asking = refresh()
-    const responses = await asking
-    asking = undefined
+    pendingRefresh = refresh()
+    const responses = await pendingRefresh
+    pendingRefresh = undefined
 
-    const other = otherIn(responses)
-    if (other !== undefined) {
-      const owner = parseOwner(other)
-      return lose(
+    const otherOwner = findOtherOwner(responses)
+    if (otherOwner !== undefined) {
+      const owner = parseOwner(otherOwner)
+      return markLost(
         owner
           ? `${owner.user}@${owner.host} runs "quorate ${owner.verb}" now`
           : 'another operator has it',
       )
     }
 
-    if (responses.some(isMine)) confirmedMs = startedMs
+    if (responses.some(isAcquired)) confirmedMs = startedMs
   }
 
-  const timer = setInterval(() => void look(), Math.min(1000, staleMs / 8))
+  const timer = setInterval(() => void refreshIfDue(), Math.min(1000, staleMs / 8))
   timer.unref()
+
   return {
     check: () => {
       checkAge()
-      if (lost) throw lost
+      if (lostError) throw lostError
     },
-    unconfirmed: (work) => {
-      excusedUntilMs = Number.POSITIVE_INFINITY
+    tolerateOutage: (work) => {
+      toleratedUntilMs = Number.POSITIVE_INFINITY
       return work().finally(() => {
-        // Time for the next refresh.
-        excusedUntilMs = Date.now() + staleMs / 4
+        // Allow time for the next refresh.
+        toleratedUntilMs = Date.now() + staleMs / 4
       })
     },
-    // A refresh that ends after the release would lock the hosts again.
+    // A refresh that completes after the release would lock the hosts again.
     stop: async () => {
       clearInterval(timer)
-      await asking
+      await pendingRefresh
     },
   }
 }

@@ -10,8 +10,8 @@ import { ownDiskProblem } from './own-disk.js'
 type Listener = (event: Event) => void
 
 /**
- * One call of quorate. It adds the common fields to each event, and all listeners get the same
- * event.
+ * One invocation of quorate. It adds the common fields to each event, and all listeners get the
+ * same event.
  */
 export interface Run {
   id: string
@@ -24,26 +24,31 @@ export interface Run {
 }
 
 /** `20261217-101502-3f9a`: sorts by time and is short enough to type. */
-const makeRunId = (now: Date): string =>
-  `${now.toISOString().slice(0, 19).replace(/[-:]/g, '').replace('T', '-')}-${randomBytes(2).toString('hex')}`
+const generateRunId = (now: Date): string => {
+  const timestamp = now.toISOString().slice(0, 19).replace(/[-:]/g, '').replace('T', '-')
+  return `${timestamp}-${randomBytes(2).toString('hex')}`
+}
 
 /**
- * Version 1 has `steps` in `run.started`. A run starts before it has a plan, so `steps.planned`
- * reports them later.
+ * Version 1 of the event format has `steps` in `run.started`. A run starts before it has a plan, so
+ * `steps.planned` reports them later.
  */
-const withPreviousFields = (body: EventBody): EventBody =>
+const withCompatibilityFields = (body: EventBody): EventBody =>
   body.type === 'run.started' ? { ...body, steps: body.steps ?? 0 } : body
+
+const maxReplayedEvents = 1000
 
 export const startRun = (
   listener: Listener = () => {},
   now: () => Date = () => new Date(),
 ): Run => {
-  const id = makeRunId(now())
+  const id = generateRunId(now())
   const listeners = new Set([listener])
 
-  /** For a journal that is opened later, when the cluster of the run is known. */
-  const before: Event[] = []
+  // The journal is opened only once the cluster is known, and needs the events before that.
+  const replayBuffer: Event[] = []
   let seq = 0
+
   return {
     id,
     emit: (body: EventBody) => {
@@ -52,16 +57,17 @@ export const startRun = (
         run: id,
         seq: seq++,
         at: now().toISOString(),
-        ...withPreviousFields(body),
+        ...withCompatibilityFields(body),
       }
 
-      if (before.length < 1000 && event.type !== 'step.progress') before.push(event)
-      for (const one of listeners) one(event)
+      if (replayBuffer.length < maxReplayedEvents && event.type !== 'step.progress')
+        replayBuffer.push(event)
+      for (const subscriber of listeners) subscriber(event)
     },
-    listen: (one) => {
-      for (const event of before) one(event)
-      listeners.add(one)
-      return () => void listeners.delete(one)
+    listen: (subscriber) => {
+      for (const event of replayBuffer) subscriber(event)
+      listeners.add(subscriber)
+      return () => void listeners.delete(subscriber)
     },
   }
 }
@@ -73,17 +79,18 @@ export interface Journal {
 }
 
 /** Whether the file ends within a line, after a power failure or on a full disk. */
-const endsWithinLine = async (file: FileHandle): Promise<boolean> => {
+const hasPartialLastLine = async (file: FileHandle): Promise<boolean> => {
   const { size } = await file.stat()
-  const last = Buffer.alloc(1)
-  return (
-    size > 0 && (await file.read(last, 0, 1, size - 1)).bytesRead === 1 && last.toString() !== '\n'
-  )
+  if (size === 0) return false
+
+  const lastByte = Buffer.alloc(1)
+  const { bytesRead } = await file.read(lastByte, 0, 1, size - 1)
+  return bytesRead === 1 && lastByte.toString() !== '\n'
 }
 
 /**
- * Omits progress events. A line that cannot be written does not stop the work, but the first one is
- * a warning.
+ * Appends the events of a run to the journal file, except progress events. A failed write does not
+ * stop the run, and only the first failure is reported as a warning.
  */
 export const openJournal = async (
   path: string,
@@ -91,31 +98,31 @@ export const openJournal = async (
 ): Promise<Journal> => {
   await mkdir(dirname(path), { recursive: true, mode: 0o700 })
   const file = await open(path, 'a+', 0o600)
-  if (await endsWithinLine(file)) await file.appendFile('\n')
+  if (await hasPartialLastLine(file)) await file.appendFile('\n')
 
-  let tail: Promise<unknown> = Promise.resolve()
+  let pendingWrites: Promise<unknown> = Promise.resolve()
   let hasWarned = false
 
   const warn = (error: unknown): void => {
     if (hasWarned) return
 
     hasWarned = true
-    const found =
+    const writeProblem =
       ownDiskProblem(withPath(error, path)) ??
       problem('file-access-failed', { file: path, reason: describeError(error) })
-    run.emit({ type: 'warned', problem: { ...found, severity: 'warning' } })
+    run.emit({ type: 'warned', problem: { ...writeProblem, severity: 'warning' } })
   }
 
-  const stop = run.listen((event) => {
+  const stopListening = run.listen((event) => {
     if (event.type === 'step.progress') return
     const line = `${JSON.stringify(event)}\n`
-    tail = tail.then(() => file.appendFile(line)).catch(warn)
+    pendingWrites = pendingWrites.then(() => file.appendFile(line)).catch(warn)
   })
 
   return {
     close: async () => {
-      stop()
-      await tail
+      stopListening()
+      await pendingWrites
       await file.sync().catch(warn)
       await file.close()
     },

@@ -7,15 +7,16 @@ export interface LockOwner {
   user: string
   host: string
   pid: number
+  /** The quorate command that the process runs. */
   verb: string
   since: string
 }
 
-export const thisProcess = (verb: string, now: Date): LockOwner => ({
+export const thisProcess = (command: string, now: Date): LockOwner => ({
   user: userInfo().username,
   host: hostname(),
   pid: process.pid,
-  verb,
+  verb: command,
   since: now.toISOString(),
 })
 
@@ -26,9 +27,8 @@ export const thisProcess = (verb: string, now: Date): LockOwner => ({
 export const parseOwner = (text: string): LockOwner | undefined => {
   try {
     const owner = JSON.parse(text) as Partial<LockOwner>
-    return owner.pid && owner.user && owner.host && owner.verb && owner.since
-      ? (owner as LockOwner)
-      : undefined
+    const isComplete = owner.pid && owner.user && owner.host && owner.verb && owner.since
+    return isComplete ? (owner as LockOwner) : undefined
   } catch (error) {
     discardError(error)
     return undefined
@@ -39,11 +39,8 @@ export const lockedBy = (owner: LockOwner | undefined, now: Date): ProblemError 
   if (!owner) return problemError('cluster-locked-by-unknown')
 
   const { user, host, pid, verb, since } = owner
-  return problemError('cluster-locked', {
-    user,
-    host,
-    pid,
-    verb,
-    ageS: Math.max(0, Math.round((now.getTime() - Date.parse(since)) / 1000)),
-  })
+  const ageMs = now.getTime() - Date.parse(since)
+  const ageS = Math.max(0, Math.round(ageMs / 1000))
+
+  return problemError('cluster-locked', { user, host, pid, verb, ageS })
 }

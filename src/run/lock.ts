@@ -11,30 +11,31 @@ export interface Lock {
 }
 
 /**
- * Takes the lock of a cluster on this computer. It is released when its process ends for any
- * reason. The file next to it only contains the owner. Throws cluster-locked with owner and age if
- * another process holds it.
+ * Takes the local lock of a cluster, which is released when the process exits for any reason. The
+ * file at `path` only records the owner. Throws cluster-locked with owner and age if another
+ * process holds the lock.
  */
-export const takeLock = async (path: string, verb: string, now: () => Date): Promise<Lock> => {
+export const takeLock = async (path: string, command: string, now: () => Date): Promise<Lock> => {
   await mkdir(dirname(path), { recursive: true, mode: 0o700 })
-  const held = await tryProcessLock(resolve(path))
-  if (!held) {
-    throw lockedBy(await readFile(path, 'utf8').then(parseOwner, fallBackTo(undefined)), now())
+  const processLock = await tryProcessLock(resolve(path))
+  if (!processLock) {
+    const currentOwner = await readFile(path, 'utf8').then(parseOwner, fallBackTo(undefined))
+    throw lockedBy(currentOwner, now())
   }
 
-  const owner = thisProcess(verb, now())
-  await replaceFile(path, JSON.stringify(owner), { durable: false }).catch(
-    async (error: unknown) => {
-      await held.release()
-      throw error
-    },
-  )
+  const owner = thisProcess(command, now())
+  try {
+    await replaceFile(path, JSON.stringify(owner), { durable: false })
+  } catch (error) {
+    await processLock.release()
+    throw error
+  }
 
   return {
     owner,
     release: async () => {
       await unlink(path).catch(fallBackTo(undefined))
-      await held.release()
+      await processLock.release()
     },
   }
 }

@@ -2,32 +2,40 @@ import { statSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { type Problem, problem } from '../model/problem.js'
 
-const deviceOf = (path: string): number | undefined =>
+const getDeviceId = (path: string): number | undefined =>
   statSync(path, { throwIfNoEntry: false })?.dev
 
 /** Where the file system of a path is mounted. The path need not exist. */
-const mountOf = (path: string): string => {
-  const [parent, device] = [dirname(path), deviceOf(path)]
-  return parent !== path && (device === undefined || device === deviceOf(parent))
-    ? mountOf(parent)
-    : path
+const findMountPoint = (path: string): string => {
+  const parent = dirname(path)
+  const device = getDeviceId(path)
+  if (parent === path) return path
+
+  const isMountPoint = device !== undefined && device !== getDeviceId(parent)
+  return isMountPoint ? path : findMountPoint(parent)
 }
 
 /**
- * A full disk or missing permissions on this computer are not defects. Undefined for other errors.
+ * Converts a local full-disk or permission error to a problem, so that it is not reported as a bug
+ * in quorate. Undefined for other errors.
  */
-export const ownDiskProblem = (thrown: unknown): Problem | undefined => {
-  if (!(thrown instanceof Error)) return undefined
+export const ownDiskProblem = (error: unknown): Problem | undefined => {
+  if (!(error instanceof Error)) return undefined
 
-  const { code = '', path, syscall = 'write', message } = thrown as NodeJS.ErrnoException
+  const { code = '', path, syscall = 'write', message } = error as NodeJS.ErrnoException
   if (['ENOSPC', 'EDQUOT'].includes(code)) {
     const data = path
-      ? { command: `${syscall} ${path}`, said: `the disk at ${mountOf(resolve(path))} is full` }
+      ? {
+          command: `${syscall} ${path}`,
+          said: `the disk at ${findMountPoint(resolve(path))} is full`,
+        }
       : { command: syscall, said: message }
     return problem('disk-full', data, { machine: 'this computer' })
   }
 
-  return path && ['EACCES', 'EPERM', 'EROFS'].includes(code)
-    ? problem('file-access-failed', { file: path, reason: message })
-    : undefined
+  if (path && ['EACCES', 'EPERM', 'EROFS'].includes(code)) {
+    return problem('file-access-failed', { file: path, reason: message })
+  }
+
+  return undefined
 }

@@ -27,7 +27,7 @@ export interface RunOutcome {
 
 export interface RunOptions {
   emit: Emit
-  /** Aborted = start no further steps and finish the running ones (the next safe point). */
+  /** On abort, no further steps start, and the running ones finish (the next safe point). */
   signal?: AbortSignal
   nowMs: () => number
   /**
@@ -37,14 +37,14 @@ export interface RunOptions {
   limit?: number
 }
 
-/** Splits several problems that were thrown together. The first is the step's own. */
-const partsOf = (error: unknown): unknown[] =>
+/** Unpacks nested AggregateErrors. The first error is the main cause of the step's failure. */
+const flattenErrors = (error: unknown): unknown[] =>
   error instanceof AggregateError && error.errors.length > 0
-    ? error.errors.flatMap(partsOf)
+    ? error.errors.flatMap(flattenErrors)
     : [error]
 
 /**
- * Returns the problem of an error. Unexpected errors become unexpected-step-error with their text.
+ * Converts an error to a problem. Unexpected errors become unexpected-step-error with their text.
  */
 export const asProblem = (error: unknown, machine?: string): Problem => {
   if (error instanceof ProblemError) {
@@ -57,6 +57,83 @@ export const asProblem = (error: unknown, machine?: string): Problem => {
   )
 }
 
+const describeCauses = (error: Error): string => {
+  const messages: string[] = []
+  let cause = error.cause
+  while (cause instanceof Error && messages.length < 5) {
+    messages.push(cause.message)
+    cause = cause.cause
+  }
+
+  return messages.join(': ')
+}
+
+const hasSucceeded = (result: StepResult | undefined): boolean =>
+  result?.outcome === 'done' || result?.outcome === 'changed'
+
+/** Observes a step, runs it if necessary, emits its events, and stores its result in `results`. */
+const runStep = async (
+  step: Step,
+  results: Map<string, StepResult>,
+  options: RunOptions,
+): Promise<void> => {
+  const { emit, nowMs } = options
+  const startedMs = nowMs()
+  const location = step.machine === undefined ? {} : { machine: step.machine }
+  const label = { step: step.id, title: step.title, ...location }
+
+  const record = (outcome: StepResult['outcome'], fields: Partial<StepResult> = {}): StepResult => {
+    const result = { step: step.id, outcome, ms: nowMs() - startedMs, ...fields }
+    results.set(step.id, result)
+    return result
+  }
+
+  const succeed = (outcome: 'done' | 'changed', fields?: Pick<StepResult, 'reason'>): void => {
+    const { ms } = record(outcome, fields)
+    emit({ type: 'step.done', ...label, ms, changed: outcome === 'changed' })
+  }
+
+  const fail = (
+    outcome: 'failed' | 'blocked',
+    cause: Problem,
+    detail?: string,
+    more: Problem[] = [],
+  ): void => {
+    const { ms } = record(outcome, { problem: cause, ...(more.length > 0 ? { more } : {}) })
+    emit({ type: 'step.failed', ...label, ms, problem: cause, ...(detail ? { detail } : {}) })
+  }
+
+  try {
+    const status = await step.observe()
+    if (status.state === 'blocked') return fail('blocked', status.problem)
+    if (status.state === 'done') return succeed('done')
+
+    options.signal?.throwIfAborted()
+    emit({ type: 'step.started', ...label, reason: status.reason })
+    await step.run()
+
+    succeed(step.awaits ? 'done' : 'changed', { reason: status.reason })
+  } catch (error) {
+    // A step that the user interrupted has not failed.
+    if (options.signal?.aborted) {
+      record('not-run')
+      return
+    }
+
+    const problems = flattenErrors(error).map((part) => asProblem(part, step.machine))
+    const [mainProblem = asProblem(error, step.machine), ...otherProblems] = problems
+    const detail = error instanceof Error ? describeCauses(error) : undefined
+    fail('failed', mainProblem, detail, otherProblems)
+  }
+}
+
+const summarize = (results: StepResult[], isAborted: boolean): RunOutcome => ({
+  results,
+  changed: results.filter(({ outcome }) => outcome === 'changed').length,
+  ok: results.every(hasSucceeded),
+  interrupted: isAborted && results.some(({ outcome }) => outcome === 'not-run'),
+})
+
 /**
  * Runs each step when its dependencies are done: in parallel, but one at a time within a lane. A
  * failed step blocks only its dependents, and all causes are reported. Does not throw for a failed
@@ -66,132 +143,51 @@ export const runSteps = async (
   steps: readonly Step[],
   options: RunOptions,
 ): Promise<RunOutcome> => {
-  const { emit, nowMs } = options
   const limit = options.limit ?? 64
   const results = new Map<string, StepResult>()
-
-  const finished = (id: string): boolean => {
-    const outcome = results.get(id)?.outcome
-    return outcome === 'done' || outcome === 'changed'
-  }
-
   const busyLanes = new Set<Lane>()
-  const pending = new Set(steps)
-  const running = new Set<Promise<void>>()
+  const pendingSteps = new Set(steps)
+  const runningTasks = new Set<Promise<void>>()
 
-  const runOne = async (step: Step): Promise<void> => {
-    const startedMs = nowMs()
-    const where = step.machine === undefined ? {} : { machine: step.machine }
-    const label = { step: step.id, title: step.title, ...where }
+  const findStartableStep = (): Step | undefined => {
+    if (options.signal?.aborted || runningTasks.size >= limit) return undefined
 
-    const fail = (
-      reason: Problem,
-      outcome: 'failed' | 'blocked',
-      detail?: string,
-      more: Problem[] = [],
-    ): void => {
-      const ms = nowMs() - startedMs
-      results.set(step.id, {
-        step: step.id,
-        outcome,
-        ms,
-        problem: reason,
-        ...(more.length > 0 ? { more } : {}),
-      })
-
-      emit({ type: 'step.failed', ...label, ms, problem: reason, ...(detail ? { detail } : {}) })
-    }
-
-    try {
-      const seen = await step.observe()
-      if (seen.state === 'blocked') return fail(seen.problem, 'blocked')
-      if (seen.state === 'done') {
-        const ms = nowMs() - startedMs
-        results.set(step.id, { step: step.id, outcome: 'done', ms })
-        return emit({ type: 'step.done', ...label, ms, changed: false })
-      }
-
-      options.signal?.throwIfAborted()
-      emit({ type: 'step.started', ...label, reason: seen.reason })
-      await step.run()
-
-      const ms = nowMs() - startedMs
-      const changed = !step.awaits
-      results.set(step.id, {
-        step: step.id,
-        outcome: changed ? 'changed' : 'done',
-        ms,
-        reason: seen.reason,
-      })
-
-      emit({ type: 'step.done', ...label, ms, changed })
-    } catch (error) {
-      // A step that ended because of the user's abort has not failed.
-      if (options.signal?.aborted) {
-        return void results.set(step.id, {
-          step: step.id,
-          outcome: 'not-run',
-          ms: nowMs() - startedMs,
-        })
-      }
-
-      const [first = asProblem(error, step.machine), ...more] = partsOf(error).map((part) =>
-        asProblem(part, step.machine),
-      )
-      fail(first, 'failed', error instanceof Error ? causeChain(error) : undefined, more)
-    }
-  }
-
-  const startable = (): Step | undefined => {
-    if (options.signal?.aborted || running.size >= limit) return undefined
-
-    for (const step of pending) {
-      if (step.lane !== 'any' && busyLanes.has(step.lane)) continue
-      if (step.needs.every(finished)) return step
+    for (const step of pendingSteps) {
+      if (busyLanes.has(step.lane)) continue
+      if (step.needs.every((id) => hasSucceeded(results.get(id)))) return step
     }
 
     return undefined
   }
 
+  const start = (step: Step): void => {
+    pendingSteps.delete(step)
+    if (step.lane !== 'any') busyLanes.add(step.lane)
+
+    const task: Promise<void> = runStep(step, results, options).finally(() => {
+      runningTasks.delete(task)
+      busyLanes.delete(step.lane)
+    })
+    runningTasks.add(task)
+  }
+
   for (;;) {
-    for (let step = startable(); step; step = startable()) {
-      const current = step
-      pending.delete(current)
-      if (current.lane !== 'any') busyLanes.add(current.lane)
-
-      const work: Promise<void> = runOne(current).finally(() => {
-        running.delete(work)
-        if (current.lane !== 'any') busyLanes.delete(current.lane)
-      })
-      running.add(work)
-    }
-
-    if (running.size === 0) break
-
-    await Promise.race(running)
+    const step = findStartableStep()
+    if (step) start(step)
+    else if (runningTasks.size > 0) await Promise.race(runningTasks)
+    else break
   }
 
-  for (const step of pending) results.set(step.id, { step: step.id, outcome: 'not-run', ms: 0 })
-  const all = steps.map((step) => results.get(step.id) as StepResult)
-  return {
-    results: all,
-    changed: all.filter((r) => r.outcome === 'changed').length,
-    ok: all.every((r) => r.outcome === 'done' || r.outcome === 'changed'),
-    interrupted: options.signal?.aborted === true && all.some((r) => r.outcome === 'not-run'),
-  }
+  for (const { id } of pendingSteps) results.set(id, { step: id, outcome: 'not-run', ms: 0 })
+
+  const orderedResults = steps.map((step) => results.get(step.id) as StepResult)
+  return summarize(orderedResults, options.signal?.aborted === true)
 }
 
-const causeChain = (error: Error): string => {
-  const parts: string[] = []
-  for (let at: unknown = error.cause; at instanceof Error && parts.length < 5; at = at.cause) {
-    parts.push(at.message)
-  }
-  return parts.join(': ')
-}
-
+/** Combines a step and its observed status into an entry of the plan. */
 export const plannedStep = (
   step: Omit<Step, 'awaits' | 'observe' | 'run'>,
-  seen: StepStatus,
+  status: StepStatus,
 ): PlannedStep => ({
   id: step.id,
   stage: step.stage,
@@ -200,30 +196,26 @@ export const plannedStep = (
   needs: [...step.needs],
   lane: step.lane,
   risk: step.risk,
-  state: seen.state,
-  ...(seen.state === 'todo' ? { reason: seen.reason } : {}),
-  ...(seen.state === 'todo' && seen.interrupts?.length
-    ? { interrupts: [...new Set(seen.interrupts)] }
+  state: status.state,
+  ...(status.state === 'todo' ? { reason: status.reason } : {}),
+  ...(status.state === 'todo' && status.interrupts?.length
+    ? { interrupts: [...new Set(status.interrupts)] }
     : {}),
-  ...(seen.state === 'blocked' ? { problem: seen.problem } : {}),
-  ...(seen.differences?.length ? { differences: seen.differences } : {}),
-  ...(seen.edits?.length ? { edits: seen.edits } : {}),
-  ...(seen.losses?.length ? { losses: seen.losses } : {}),
+  ...(status.state === 'blocked' ? { problem: status.problem } : {}),
+  ...(status.differences?.length ? { differences: status.differences } : {}),
+  ...(status.edits?.length ? { edits: status.edits } : {}),
+  ...(status.losses?.length ? { losses: status.losses } : {}),
 })
 
-/**
- * The plan that `plan` prints and `apply` follows: the result of each step's check, without running
- * any.
- */
-export const planSteps = (steps: readonly Step[]): Promise<PlannedStep[]> =>
-  Promise.all(
-    steps.map((step) =>
-      step.observe().then(
-        (seen) => plannedStep(step, seen),
-        (error): PlannedStep => ({
-          ...plannedStep(step, { state: 'blocked', problem: asProblem(error, step.machine) }),
-          unobserved: true,
-        }),
-      ),
-    ),
+const planStep = (step: Step): Promise<PlannedStep> =>
+  step.observe().then(
+    (status) => plannedStep(step, status),
+    (error): PlannedStep => ({
+      ...plannedStep(step, { state: 'blocked', problem: asProblem(error, step.machine) }),
+      unobserved: true,
+    }),
   )
+
+/** Observes all steps without running any. `plan` prints the result, and `apply` follows it. */
+export const planSteps = (steps: readonly Step[]): Promise<PlannedStep[]> =>
+  Promise.all(steps.map(planStep))
