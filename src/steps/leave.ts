@@ -31,6 +31,7 @@ import { stopServing, stopServingMs } from './stop-serving.js'
 /** Reason for the cordon. If the file contains the machine again, `cluster/nodes` uncordons it. */
 export const removalReason = cordonReasons.remove
 
+/** The machines that were removed from the cluster file, and the means to act on them. */
 export interface Leaving {
   machines: readonly MachineSpec[]
   /** Access to these machines. The fleet of the new cluster file does not include them. */
@@ -38,8 +39,8 @@ export interface Leaving {
   /** Stops and removes all parts of the cluster on a machine. */
   remove: (machine: string, ctx: StepContext) => Promise<void>
   /**
-   * False if a machine is gone for good. It is asked several times, because one late answer does
-   * not mean that.
+   * False if a machine is gone for good. It is queried several times, because a single timeout does
+   * not show that.
    */
   responds: (machine: string) => Promise<boolean>
   /** Whether a machine still has parts of the cluster. False if it does not respond. */
@@ -48,15 +49,103 @@ export interface Leaving {
   running?: readonly Cluster[]
 }
 
+const done: StepStatus = { state: 'done' }
+const removedFromFile: StepStatus = { state: 'todo', reason: 'no longer in the file' }
+
+const getAddress = ({ machines }: Leaving, name: string): string =>
+  machines.find((machine) => machine.name === name)?.address ?? ''
+
 /**
- * A finalizer keeps a deleted node until its controller has cleaned up. The next host of the
- * machine needs the name, so it waits only 30 s.
+ * Whether a replacement host already runs a kubelet under the machine's name. While two kubelets
+ * share a name, both write their address to the Node, so the address alone does not show whose Node
+ * it is.
+ */
+const isReplaced = async (
+  { cluster, facts, fleet }: StepContext,
+  name: string,
+): Promise<boolean> => {
+  const successor = cluster.machines.find((machine) => machine.name === machineOfHost(name))
+  // A lab has one machine of each name.
+  if (!successor || fleet.isLab) return false
+
+  const successorFacts = await facts(successor.name).catch(fallBackTo(undefined))
+  return successorFacts?.units['kubelet.service'] === 'active'
+}
+
+/** The Node of a leaving machine. Undefined if it belongs to another host with the same name. */
+const findNode = async (
+  ctx: StepContext,
+  leaving: Leaving,
+  name: string,
+): Promise<Node | undefined> => {
+  if (!(await ctx.inService())) return undefined
+  if (await isReplaced(ctx, name)) return undefined
+
+  const node = await queryApiServer(ctx, (client) =>
+    client.find<Node>(nodePath(machineOfHost(name))),
+  )
+  const address = node?.status?.addresses?.find(({ type }) => type === 'InternalIP')?.address
+  const belongsToOtherHost = address !== undefined && address !== getAddress(leaving, name)
+
+  return belongsToOtherHost ? undefined : node
+}
+
+/**
+ * The etcd member of a leaving machine. Throws if no quorum responds, because a member that is
+ * stopped but stays on the member list would cost the others a vote.
+ */
+const findEtcdMember = async (ctx: StepContext, leaving: Leaving, name: string) => {
+  if (!(await ctx.inService())) return undefined
+
+  const readMembers = () => agreedMembers(ctx)
+  const { members } = await retry(ctx, name, 'reading the member list', readMembers, 30_000)
+
+  return memberAt(members, { address: getAddress(leaving, name) })
+}
+
+/** Tells the drain which nodes leave, and which workers stay to take their pods. */
+const readDeparture = async (ctx: StepContext, leaving: Leaving): Promise<Departure> => {
+  const nodeMachines = nodes({ ...ctx.cluster, machines: [...leaving.machines] })
+  const leavingNodes = await Promise.all(
+    nodeMachines.map(({ name }) => findNode(ctx, leaving, name)),
+  )
+
+  // A tainted worker counts only once it has joined, because each pod's tolerations are then
+  // compared with its taints.
+  const untaintedWorkers = workers(ctx.cluster).filter(
+    (worker) => repellingTaints(worker).length === 0,
+  )
+
+  return {
+    how: 'remove',
+    leaving: leavingNodes.flatMap((node) => node?.metadata.name ?? []),
+    staying: untaintedWorkers.map(({ name }) => name),
+  }
+}
+
+/**
+ * Narrows a drain assessment to what the removal can still cost. The pods of an unreachable machine
+ * have stopped already, but its volumes are lost only when its Node is deleted.
+ */
+const findRemainingRisks = async (
+  { responds }: Leaving,
+  name: string,
+  { losses, obstacles }: Assessment,
+): Promise<Pick<Assessment, 'losses' | 'obstacles'>> => {
+  if (await responds(name)) return { losses, obstacles }
+
+  return { losses: losses.filter(({ loses }) => loses === 'volume'), obstacles: [] }
+}
+
+/**
+ * Waits up to 30 s for a deleted Node's finalizers. After that, removes them if a replacement host
+ * needs the name.
  */
 const waitForDeletion = async (
   ctx: StepContext & Pick<ApiAccess, 'clock'>,
   client: NodeClient,
   name: string,
-  isNeeded: boolean,
+  isNameNeeded: boolean,
 ): Promise<void> => {
   let finalizers: string[] = []
 
@@ -66,273 +155,193 @@ const waitForDeletion = async (
     return node?.metadata.deletionTimestamp === undefined || undefined
   }
 
-  if (
-    await until<boolean>(
-      { everyMs: 500, withinMs: 30_000, signal: ctx.signal, clock: ctx.clock },
-      isGone,
-      () => false,
-    )
-  ) {
-    return
-  }
+  const retryOptions = { everyMs: 500, withinMs: 30_000, signal: ctx.signal, clock: ctx.clock }
+  const isDeleted = await until<boolean>(retryOptions, isGone, () => false)
+  if (isDeleted) return
 
-  if (isNeeded) await client.patch(nodePath(name), { metadata: { finalizers: null } })
-  const what = isNeeded
-    ? 'removed these finalizers from the previous node'
-    : 'the node stays until these finalizers are removed'
-  warnAbout(ctx, name, finalizers, what)
+  if (isNameNeeded) {
+    await client.patch(nodePath(name), { metadata: { finalizers: null } })
+    warnAbout(ctx, name, finalizers, 'removed these finalizers from the previous node')
+  } else {
+    warnAbout(ctx, name, finalizers, 'the node stays until these finalizers are removed')
+  }
 }
 
-/**
- * The steps for the phases in plan/machine-removal-phases.ts. For a machine that does not respond,
- * only its etcd member and its node are removed. If the cluster was never in service, only the
- * parts on the machine are removed.
- */
-export const leaveWork = (leaving: Leaving): Record<string, StepWork> => {
-  const { machines, fleet, remove, responds, isPart } = leaving
-  const addressOf = (name: string): string =>
-    machines.find((machine) => machine.name === name)?.address ?? ''
+/** Deletes a Node and its pods. A replacement host inherits the settings that users gave it. */
+const deleteNode = async (ctx: StepContext, nodeName: string, node: Node): Promise<void> => {
+  const successor = nodes(ctx.cluster).find((machine) => machine.name === nodeName)
+  const successorNode = successor && nodeOfNextHost(ctx.cluster, successor, node)
 
+  await queryApiServer(ctx, async (client) => {
+    await client.delete(nodePath(nodeName))
+    if (node.metadata.finalizers) {
+      await waitForDeletion(ctx, client, nodeName, successorNode !== undefined)
+    }
+    if (successorNode) await client.create(successorNode)
+
+    // Kubernetes would wait a minute before it deletes the pods of a missing node.
+    const pods = await podsOn(client, nodeName)
+    await Promise.all(
+      pods.map(({ metadata: { namespace, name } }) =>
+        client.delete(`/api/v1/namespaces/${namespace}/pods/${name}`, { graceMs: 0 }),
+      ),
+    )
+  })
+}
+
+/** Slow queries whose results the steps of one removal share. */
+interface CachedQueries {
   /**
-   * While two kubelets use one name, each of them writes its address to the node. So the address
-   * alone does not show whose node it is.
+   * Blocks the removal of a machine that is unreachable but still running, because it would keep
+   * running its pods and its load balancer beside the others.
    */
-  const isReplaced = async (
-    { cluster, facts, fleet }: StepContext,
-    name: string,
-  ): Promise<boolean> => {
-    const successor = cluster.machines.find((machine) => machine.name === machineOfHost(name))
-    // A lab has one machine of each name.
-    if (!successor || fleet.isLab) return false
+  blockIfRunning: (ctx: StepContext, name: string) => Promise<StepStatus | undefined>
+  /** Every leaving node needs the result, which takes one request for each of them. */
+  getDeparture: (ctx: StepContext) => Promise<Departure>
+}
 
-    return (
-      (await facts(successor.name).catch(fallBackTo(undefined)))?.units['kubelet.service'] ===
-      'active'
-    )
-  }
-
-  /** Undefined if the node belongs to another host with the same name. */
-  const findNode = async (ctx: StepContext, name: string): Promise<Node | undefined> => {
-    if (!(await ctx.inService()) || (await isReplaced(ctx, name))) return undefined
-
-    const node = await queryApiServer(ctx, (client) =>
-      client.find<Node>(nodePath(machineOfHost(name))),
-    )
-    const address = node?.status?.addresses?.find(
-      (candidate) => candidate.type === 'InternalIP',
-    )?.address
-
-    return address === undefined || address === addressOf(name) ? node : undefined
-  }
-
-  /**
-   * Throws if no majority responds. A member that is stopped but stays on the list would cost the
-   * others a vote.
-   */
-  const member = async (ctx: StepContext, name: string) => {
-    if (!(await ctx.inService())) return undefined
-
-    const { members } = await retry(
-      ctx,
-      name,
-      'reading the member list',
-      () => agreedMembers(ctx),
-      30_000,
-    )
-
-    return memberAt(members, { address: addressOf(name) })
-  }
-
-  const done: StepStatus = { state: 'done' }
-  const signs = new Map<string, Promise<string | undefined>>()
-
-  /**
-   * A machine that still runs, although it cannot be reached, would continue its pods and its load
-   * balancer beside the others.
-   */
-  const blockIfRunning = async (
-    ctx: StepContext,
-    name: string,
-  ): Promise<StepStatus | undefined> => {
-    // The processes of a lab machine are known.
-    if (ctx.fleet.isLab || !(await ctx.inService()) || (await responds(name))) return undefined
-
-    const machine = machines.find((candidate) => candidate.name === name) as MachineSpec
-    const sign =
-      signs.get(name) ?? signOfLife(ctx, machine, (await findNode(ctx, name)) !== undefined)
-    signs.set(name, sign)
-
-    const found = await sign
-    return found === undefined
-      ? undefined
-      : {
-          state: 'blocked',
-          problem: problem(
-            'left-machine-runs',
-            { address: machine.address, sign: found },
-            { machine: name },
-          ),
-        }
-  }
-
-  const departureOf = async (ctx: StepContext): Promise<Departure> => {
-    const found = await Promise.all(
-      nodes({ ...ctx.cluster, machines: [...machines] }).map(({ name }) => findNode(ctx, name)),
-    )
-    const leaving = found.flatMap((node) => node?.metadata.name ?? [])
-
-    // A tainted worker counts only when it has joined, because then the tolerations of each pod are
-    // compared with it.
-    const open = workers(ctx.cluster).filter((worker) => repellingTaints(worker).length === 0)
-    return { how: 'remove', leaving, staying: open.map(({ name }) => name) }
-  }
-
-  /** Every node asks, and the answer takes a request for each of them. */
+const createCachedQueries = (leaving: Leaving): CachedQueries => {
+  const signsOfLife = new Map<string, Promise<string | undefined>>()
   const departures = new WeakMap<StepContext, Promise<Departure>>()
 
-  const departure = (ctx: StepContext): Promise<Departure> => {
-    const known = departures.get(ctx) ?? departureOf(ctx)
-    departures.set(ctx, known)
-    return known
-  }
+  return {
+    blockIfRunning: async (ctx, name) => {
+      // In a lab, quorate knows which machines are running.
+      if (ctx.fleet.isLab) return undefined
+      if (!(await ctx.inService())) return undefined
+      if (await leaving.responds(name)) return undefined
 
-  /**
-   * The pods of a machine that does not respond have stopped already. Its volumes are lost only
-   * with its node.
-   */
-  const atStake = async (
-    name: string,
-    { losses, obstacles }: Assessment,
-  ): Promise<Pick<Assessment, 'losses' | 'obstacles'>> =>
-    (await responds(name))
-      ? { losses, obstacles }
-      : { losses: losses.filter(({ loses }) => loses === 'volume'), obstacles: [] }
+      const machine = leaving.machines.find((candidate) => candidate.name === name) as MachineSpec
+      if (!signsOfLife.has(name)) {
+        const node = await findNode(ctx, leaving, name)
+        signsOfLife.set(name, signOfLife(ctx, machine, node !== undefined))
+      }
+
+      const sign = await signsOfLife.get(name)
+      if (sign === undefined) return undefined
+
+      const data = { address: machine.address, sign }
+      return { state: 'blocked', problem: problem('left-machine-runs', data, { machine: name }) }
+    },
+    getDeparture: (ctx) => {
+      const departure = departures.get(ctx) ?? readDeparture(ctx, leaving)
+      departures.set(ctx, departure)
+      return departure
+    },
+  }
+}
+
+const buildObstaclesWork = (leaving: Leaving, queries: CachedQueries): StepWork => ({
+  observe: async (ctx, name) => {
+    if (!(await findNode(ctx, leaving, name))) return done
+
+    const blockedStatus = await queries.blockIfRunning(ctx, name)
+    if (blockedStatus) return blockedStatus
+
+    const assessment = await assessDrain(ctx, machineOfHost(name), await queries.getDeparture(ctx))
+    const { losses, obstacles } = await findRemainingRisks(leaving, name, assessment)
+    if (obstacles[0]) return { state: 'blocked', problem: obstacles[0], losses }
+    if (losses.length === 0) return done
+
+    return { state: 'todo', reason: 'applications depend on it', losses }
+  },
+  run: async (ctx, name) => {
+    const workloads = await readWorkloads(ctx)
+    const assessment = assess(workloads, machineOfHost(name), await queries.getDeparture(ctx))
+
+    requireDrainable(await findRemainingRisks(leaving, name, assessment), ctx.acceptLoss)
+  },
+})
+
+const buildCordonWork = (leaving: Leaving): StepWork => ({
+  observe: async (ctx, name) => {
+    const node = await findNode(ctx, leaving, name)
+    return !node || isCordoned(node) ? done : removedFromFile
+  },
+  run: async (ctx, name) => {
+    await cordon(ctx, machineOfHost(name), removalReason)
+  },
+})
+
+const buildDrainWork = (leaving: Leaving, queries: CachedQueries): StepWork => ({
+  observe: async (ctx, name) => {
+    if (!(await findNode(ctx, leaving, name))) return done
+    // The pods of an unreachable machine are deleted together with its Node.
+    if (!(await leaving.responds(name))) return done
+    if (await isDrained(ctx, machineOfHost(name))) return done
+
+    return { ...removedFromFile, interrupts: ['pods'] }
+  },
+  run: async (ctx, name) => {
+    await movePods(ctx, machineOfHost(name), `leave/drain/${name}`, await queries.getDeparture(ctx))
+  },
+})
+
+const buildStopServicesWork = (leaving: Leaving, queries: CachedQueries): StepWork => ({
+  observe: async (ctx, name) => {
+    const canBeStopped = (await leaving.isPart(name)) && (await leaving.responds(name))
+    if (!canBeStopped) return (await queries.blockIfRunning(ctx, name)) ?? done
+
+    const refusal = await whyBalancerStays(ctx, leaving, name)
+    return refusal ? { state: 'blocked', problem: refusal } : removedFromFile
+  },
+  run: async (ctx, name) => {
+    if (await findNode(ctx, leaving, name)) await stopDaemonPods(ctx, machineOfHost(name))
+    await leaveManager(ctx, leaving, name)
+
+    // The etcd member runs until it is removed, because the others may need its vote for the
+    // removal.
+    await leaving.fleet.machine(name).sh(stopServing({ etcd: false }), { timeoutMs: stopServingMs })
+  },
+})
+
+const buildRemoveMemberWork = (leaving: Leaving): StepWork => ({
+  observe: async (ctx, name) => {
+    const member = await findEtcdMember(ctx, leaving, name)
+    return member ? removedFromFile : done
+  },
+  run: async (ctx, name) => {
+    const member = await findEtcdMember(ctx, leaving, name)
+    if (member) await removeMember(ctx, member)
+  },
+})
+
+const buildCleanUpWork = (leaving: Leaving): StepWork => ({
+  observe: async (ctx, name) => {
+    const hasLeftovers = (await findNode(ctx, leaving, name)) || (await leaving.isPart(name))
+    return hasLeftovers ? removedFromFile : done
+  },
+  run: async (ctx, name) => {
+    if (await leaving.isPart(name)) {
+      await leaving.remove(name, ctx)
+    } else if (!(await leaving.responds(name))) {
+      const warning = problem(
+        'left-machine-unreachable',
+        { address: getAddress(leaving, name) },
+        { machine: name, severity: 'warning' },
+      )
+      ctx.emit({ type: 'warned', problem: warning })
+    }
+
+    const node = await findNode(ctx, leaving, name)
+    if (node) await deleteNode(ctx, machineOfHost(name), node)
+  },
+})
+
+/**
+ * The steps that remove machines from the cluster, for the phases in
+ * plan/machine-removal-phases.ts. For an unreachable machine, only its etcd member and its Node are
+ * removed. If the cluster was never in service, only the machine itself is cleaned up.
+ */
+export const leaveWork = (leaving: Leaving): Record<string, StepWork> => {
+  const queries = createCachedQueries(leaving)
 
   return {
-    'leave/obstacles': {
-      observe: async (ctx, name) => {
-        if (!(await findNode(ctx, name))) return done
-
-        const running = await blockIfRunning(ctx, name)
-        if (running) return running
-
-        const { losses, obstacles } = await atStake(
-          name,
-          await assessDrain(ctx, machineOfHost(name), await departure(ctx)),
-        )
-        if (obstacles[0]) return { state: 'blocked', problem: obstacles[0], losses }
-
-        return losses.length === 0
-          ? done
-          : { state: 'todo', reason: 'applications depend on it', losses }
-      },
-      run: async (ctx, name) => {
-        const assessment = assess(
-          await readWorkloads(ctx),
-          machineOfHost(name),
-          await departure(ctx),
-        )
-
-        requireDrainable(await atStake(name, assessment), ctx.acceptLoss)
-      },
-    },
-    'leave/cordon': {
-      observe: async (ctx, name) => {
-        const node = await findNode(ctx, name)
-        return !node || isCordoned(node) ? done : { state: 'todo', reason: 'no longer in the file' }
-      },
-      run: async (ctx, name) => void (await cordon(ctx, machineOfHost(name), removalReason)),
-    },
-    'leave/drain': {
-      observe: async (ctx, name) => {
-        // The pods of a machine that does not respond are deleted together with its node.
-        if (
-          !(await findNode(ctx, name)) ||
-          !(await responds(name)) ||
-          (await isDrained(ctx, machineOfHost(name)))
-        ) {
-          return done
-        }
-
-        return { state: 'todo', reason: 'no longer in the file', interrupts: ['pods'] }
-      },
-      run: async (ctx, name) => {
-        await movePods(ctx, machineOfHost(name), `leave/drain/${name}`, await departure(ctx))
-      },
-    },
-    'leave/end': {
-      observe: async (ctx, name) => {
-        if (!(await isPart(name)) || !(await responds(name))) {
-          return (await blockIfRunning(ctx, name)) ?? done
-        }
-
-        const refusal = await whyBalancerStays(ctx, leaving, name)
-        return refusal
-          ? { state: 'blocked', problem: refusal }
-          : { state: 'todo', reason: 'no longer in the file' }
-      },
-      run: async (ctx, name) => {
-        if (await findNode(ctx, name)) await stopDaemonPods(ctx, machineOfHost(name))
-        await leaveManager(ctx, leaving, name)
-
-        // The etcd member runs until it is removed, because the others may need its vote for the
-        // removal.
-        await fleet.machine(name).sh(stopServing({ etcd: false }), { timeoutMs: stopServingMs })
-      },
-    },
-    'leave/retire': {
-      observe: async (ctx, name) =>
-        (await member(ctx, name)) ? { state: 'todo', reason: 'no longer in the file' } : done,
-      run: async (ctx, name) => {
-        const found = await member(ctx, name)
-        if (found) await removeMember(ctx, found)
-      },
-    },
-    'leave/stop': {
-      observe: async (ctx, name) => {
-        if ((await findNode(ctx, name)) || (await isPart(name))) {
-          return { state: 'todo', reason: 'no longer in the file' }
-        }
-        return done
-      },
-      run: async (ctx, name) => {
-        if (await isPart(name)) {
-          await remove(name, ctx)
-        } else if (!(await responds(name))) {
-          ctx.emit({
-            type: 'warned',
-            problem: problem(
-              'left-machine-unreachable',
-              { address: addressOf(name) },
-              { machine: name, severity: 'warning' },
-            ),
-          })
-        }
-
-        const node = await findNode(ctx, name)
-        if (!node) return
-
-        const successor = nodes(ctx.cluster).find(
-          (candidate) => candidate.name === machineOfHost(name),
-        )
-        const next = successor && nodeOfNextHost(ctx.cluster, successor, node)
-
-        await queryApiServer(ctx, async (client) => {
-          await client.delete(nodePath(machineOfHost(name)))
-          if (node.metadata.finalizers) {
-            await waitForDeletion(ctx, client, machineOfHost(name), next !== undefined)
-          }
-          if (next) await client.create(next)
-
-          // Kubernetes would wait a minute before it deletes the pods of a missing node.
-          const pods = await podsOn(client, machineOfHost(name))
-          await Promise.all(
-            pods.map(({ metadata: { namespace, name: pod } }) =>
-              client.delete(`/api/v1/namespaces/${namespace}/pods/${pod}`, { graceMs: 0 }),
-            ),
-          )
-        })
-      },
-    },
+    'leave/obstacles': buildObstaclesWork(leaving, queries),
+    'leave/cordon': buildCordonWork(leaving),
+    'leave/drain': buildDrainWork(leaving, queries),
+    'leave/end': buildStopServicesWork(leaving, queries),
+    'leave/retire': buildRemoveMemberWork(leaving),
+    'leave/stop': buildCleanUpWork(leaving),
   }
 }

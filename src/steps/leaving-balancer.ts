@@ -14,7 +14,7 @@ import { hostOf, siteOf } from './balancer-site.js'
 import type { StepContext } from './context.js'
 import { tooFewStay } from './virtual-ip.js'
 
-interface Departure {
+interface MachineRemoval {
   machines: readonly MachineSpec[]
   fleet: Fleet
   responds: (machine: string) => Promise<boolean>
@@ -22,12 +22,12 @@ interface Departure {
 }
 
 /**
- * The managers in which a machine that leaves may take part, if the cluster still needs a virtual
- * IP.
+ * The virtual IP managers that a leaving machine may have joined. Empty if the cluster no longer
+ * needs a virtual IP.
  */
-const managersOn = async (
+const listJoinedManagers = async (
   ctx: StepContext,
-  { machines, running = [] }: Departure,
+  { machines, running = [] }: MachineRemoval,
   name: string,
 ): Promise<VirtualIpManager[]> => {
   const isBalancer = machines.some(
@@ -39,38 +39,44 @@ const managersOn = async (
 }
 
 /**
- * The reason why a running balancer may not leave. Only balancers that have joined by then count as
- * staying.
+ * The problem that keeps a running balancer from leaving, if any. Only balancers that have already
+ * joined count as staying.
  */
 export const whyBalancerStays = async (
   ctx: StepContext,
-  departure: Departure,
+  removal: MachineRemoval,
   name: string,
 ): Promise<Problem | undefined> => {
-  const [before] = departure.running ?? []
-  const manager = before && getVipManager(before)
-  if (!manager || !(await managersOn(ctx, departure, name)).includes(manager)) return undefined
+  const [runningCluster] = removal.running ?? []
+  const manager = runningCluster && getVipManager(runningCluster)
+  if (!manager) return undefined
+
+  const joinedManagers = await listJoinedManagers(ctx, removal, name)
+  if (!joinedManagers.includes(manager)) return undefined
 
   const stays = (machine: MachineSpec): boolean =>
     ctx.cluster.machines.some((other) => sameMachine(machine, other))
 
-  return tooFewStay(manager, balancers(before).filter(stays).length)
+  return tooFewStay(manager, balancers(runningCluster).filter(stays).length)
 }
 
-/** Takes a balancer out of the decision about the virtual IP, so that the others do not miss it. */
+/** Removes a balancer from the virtual IP election, so that the others no longer expect it. */
 export const leaveManager = async (
   ctx: StepContext,
-  departure: Departure,
+  removal: MachineRemoval,
   name: string,
 ): Promise<void> => {
-  const { machines, fleet, responds } = departure
-  for (const manager of await managersOn(ctx, departure, name)) {
+  const { machines, fleet, responds } = removal
+
+  for (const manager of await listJoinedManagers(ctx, removal, name)) {
     const site = siteOf(ctx, manager)
 
     const hostAt = async (address: string): Promise<Host | undefined> => {
-      const leaves = machines.find((machine) => machine.address === address)
-      if (!leaves) return site.hostAt(address)
-      return (await responds(leaves.name)) ? hostOf(fleet.machine(leaves.name)) : undefined
+      const leavingMachine = machines.find((machine) => machine.address === address)
+      if (!leavingMachine) return site.hostAt(address)
+      return (await responds(leavingMachine.name))
+        ? hostOf(fleet.machine(leavingMachine.name))
+        : undefined
     }
 
     await manager.changes.leave?.({ ...site, hostAt }, hostOf(fleet.machine(name)))

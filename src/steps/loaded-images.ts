@@ -10,6 +10,7 @@ import { evictionBytes } from './eviction.js'
 import { uploadDir } from './programs.js'
 import type { StepWork } from './step.js'
 
+/** What is needed to inspect and fill the containerd image store of a node. */
 export const nodeAccess = (
   { cluster, fleet }: { cluster: Cluster; fleet: Fleet },
   machine: string,
@@ -24,11 +25,11 @@ export const nodeAccess = (
 })
 
 /** On a machine that has just booted, containerd is about to lock its store. */
-const waitForContainerd = '! systemctl is-enabled -q containerd || systemctl start containerd'
+const waitForContainerdScript = '! systemctl is-enabled -q containerd || systemctl start containerd'
 
 /**
- * Gives a node the images of `quorate image load` in `folder`, before its kubelet starts. A failure
- * is only a warning, because it must not prevent the repair of the cluster.
+ * Gives a node the images that `quorate image load` stored in `directory`, before its kubelet
+ * starts. A failure is only a warning, because it must not prevent a cluster repair.
  */
 export const loadedImagesWork = (directory: string): StepWork => ({
   observe: async (ctx, machine) => {
@@ -45,26 +46,25 @@ export const loadedImagesWork = (directory: string): StepWork => ({
     return reasons.length === 0 ? { state: 'done' } : { state: 'todo', reason: reasons.join(', ') }
   },
   run: async ({ cluster, fleet, emit, signal }, machine) => {
+    const onProgress = (image: { name: string; sizeBytes: number }, sentBytes: number): void =>
+      emit({
+        type: 'step.progress',
+        step: `images/load/${machine}`,
+        machine,
+        done: Math.min(sentBytes, image.sizeBytes),
+        total: image.sizeBytes,
+        unit: 'bytes',
+        note: image.name,
+      })
+
     try {
-      await fleet.machine(machine).sh(waitForContainerd, { timeoutMs: 120_000, allowFailure: true })
-      await reconcileNode(
-        nodeAccess({ cluster, fleet }, machine),
-        directory,
-        await readLoaded(directory),
-        {
-          signal,
-          onProgress: ({ name, sizeBytes: total }, bytes) =>
-            emit({
-              type: 'step.progress',
-              step: `images/load/${machine}`,
-              machine,
-              done: Math.min(bytes, total),
-              total,
-              unit: 'bytes',
-              note: name,
-            }),
-        },
-      )
+      await fleet
+        .machine(machine)
+        .sh(waitForContainerdScript, { timeoutMs: 120_000, allowFailure: true })
+
+      const access = nodeAccess({ cluster, fleet }, machine)
+      const images = await readLoaded(directory)
+      await reconcileNode(access, directory, images, { signal, onProgress })
     } catch (error) {
       signal?.throwIfAborted()
       emit({

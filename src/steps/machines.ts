@@ -1,7 +1,7 @@
 import { sha256 } from '../base/sha256.js'
 import { lifetimes } from '../config/lifetimes.js'
 import { controlPlanes } from '../model/cluster.js'
-import { caPath, type ManagedFile } from '../model/managed-file.js'
+import { caPath, type FileSpec, type ManagedFile } from '../model/managed-file.js'
 import type { MachineFacts } from '../model/observed.js'
 import type { Interrupted } from '../model/plan.js'
 import { type Problem, ProblemError, problem, problemError } from '../model/problem.js'
@@ -14,8 +14,18 @@ import { isManagersFile } from './balancer-site.js'
 import type { StepContext } from './context.js'
 import { effectsOf } from './edits/compare.js'
 import { withRecords } from './edits/last-written.js'
-import { differentFiles, isCredential, lacksRecords } from './edits/managed-files.js'
-import { previousFile, previousOf, readPrevious } from './edits/previous-files.js'
+import {
+  type DifferentFile,
+  differentFiles,
+  isCredential,
+  lacksRecords,
+} from './edits/managed-files.js'
+import {
+  type PreviousFile,
+  previousFile,
+  previousOf,
+  readPrevious,
+} from './edits/previous-files.js'
 import { setAsideFiles } from './edits/set-aside.js'
 import { disabledUnits, enableUnits } from './enable-units.js'
 import { hasPreviousFiles, removePreviousFiles } from './former-files.js'
@@ -52,33 +62,35 @@ import {
 } from './units.js'
 
 /**
- * Space for images and containers on a new lab machine. Hosts are inspected before
- * (preflight/rules/resources.ts).
+ * Free space for images and containers on a new lab machine. Hosts are validated earlier, in
+ * preflight/rules/resources.ts.
  */
-const newMachineMiB = 4096
+const minLabDiskMiB = 4096
 
 /**
- * With a larger lead, a certificate that this computer does not renew yet could expire there before
- * the machine renews its own.
+ * How far a machine's clock may run ahead. Beyond that, a certificate that this computer does not
+ * renew yet could expire there before the machine renews its own.
  */
-const largestLeadMs = lifetimes.renewMs - lifetimes.selfRenewMs
+const maxClockLeadMs = lifetimes.renewMs - lifetimes.selfRenewMs
 
 /**
- * How far a clock is off, if certificates of this computer would not be valid there yet, or not
- * long enough.
+ * Describes a clock skew with which locally issued certificates would not be valid on the machine
+ * yet, or not for long enough. Undefined if the skew is harmless.
  */
-const wrongClock = (skewMs: number): string | undefined => {
+const describeClockSkew = (skewMs: number): string | undefined => {
   if (-skewMs > backdateMs) return `${Math.round(-skewMs / 60_000)} minutes behind`
-  return skewMs > largestLeadMs ? `${Math.round(skewMs / 86_400_000)} days ahead of` : undefined
+  if (skewMs > maxClockLeadMs) return `${Math.round(skewMs / 86_400_000)} days ahead of`
+
+  return undefined
 }
 
-/** The reason why quorate may not change a machine. */
-const obstacle = (
+/** The problem that keeps quorate from changing a machine, if any. */
+const findBlocker = (
   ctx: StepContext,
   { machine, files, diskFreeBytes, clockSkewMs }: MachineFacts,
 ): Problem | undefined => {
-  const off = wrongClock(clockSkewMs)
-  if (off) return problem('clock-far-off', { off }, { machine })
+  const skew = describeClockSkew(clockSkewMs)
+  if (skew) return problem('clock-far-off', { off: skew }, { machine })
 
   const identity = files[identityPath]
   if (identity !== undefined) {
@@ -91,13 +103,12 @@ const obstacle = (
   if (ctx.uninspected?.has(machine)) return problem('host-not-inspected', {}, { machine })
 
   const freeMiB = Math.round(diskFreeBytes / 1024 ** 2)
-  return ctx.fleet.isLab && freeMiB < newMachineMiB
-    ? problem(
-        'machine-disk-too-small',
-        { folder: '/var/lib', freeMiB, needMiB: newMachineMiB },
-        { machine },
-      )
-    : undefined
+  if (ctx.fleet.isLab && freeMiB < minLabDiskMiB) {
+    const data = { folder: '/var/lib', freeMiB, needMiB: minLabDiskMiB }
+    return problem('machine-disk-too-small', data, { machine })
+  }
+
+  return undefined
 }
 
 /** Done when the machine reports its facts. All later steps of the machine depend on it. */
@@ -107,40 +118,38 @@ export const reachMachine: StepWork = {
     if (facts instanceof ProblemError) {
       return { state: 'todo', reason: String(facts.problem.data.reason) }
     }
-    if (!facts.reachable) return { state: 'todo', reason: facts.error ?? 'does not answer' }
+    if (!facts.reachable) return { state: 'todo', reason: facts.error ?? 'does not respond' }
 
-    const found = obstacle(ctx, facts)
-    return found ? { state: 'blocked', problem: found } : { state: 'done' }
+    const blocker = findBlocker(ctx, facts)
+    return blocker ? { state: 'blocked', problem: blocker } : { state: 'done' }
   },
   run: async (ctx, machine) => {
     ctx.forget(machine)
     // Throws an error with the cause: connection rejected, unknown host key, unknown user.
     await ctx.fleet.machine(machine).exec(['true'], { timeoutMs: 30_000 })
 
-    const found = obstacle(ctx, await ctx.facts(machine))
-    if (found) throw new ProblemError(found)
+    const blocker = findBlocker(ctx, await ctx.facts(machine))
+    if (blocker) throw new ProblemError(blocker)
   },
 }
 
 /**
- * Units that still run a replaced program. Excludes the kubelet on control planes, because the step
- * for static pods restarts it.
+ * Units that still run a replaced binary. Excludes the kubelet on control planes, because the
+ * static pod step restarts it.
  */
-const outdatedUnits = (
+const listOutdatedUnits = (
   { cluster }: StepContext,
   { machine, outdated = [] }: MachineFacts,
-): string[] =>
-  outdated.filter(
-    (unit) =>
-      unit !== 'kubelet.service' ||
-      !controlPlanes(cluster).some((candidate) => candidate.name === machine),
-  )
+): string[] => {
+  const isControlPlane = controlPlanes(cluster).some(({ name }) => name === machine)
+  return isControlPlane ? outdated.filter((unit) => unit !== 'kubelet.service') : [...outdated]
+}
 
 /**
- * The other units of a manager restart together with its first one. A second restart would reach
- * them while they start, and can hang.
+ * Drops the units of a virtual IP manager that restart together with its first unit. A second
+ * restart would reach them while they start, and can hang.
  */
-const dropFollowers = (actions: Map<string, UnitAction>): void => {
+const dropDependentUnits = (actions: Map<string, UnitAction>): void => {
   for (const { units, files } of managers) {
     if (actions.get(units[0] ?? '') === 'restart') {
       for (const unit of [...units.slice(1), ...files.helpers]) actions.delete(unit)
@@ -148,69 +157,81 @@ const dropFollowers = (actions: Map<string, UnitAction>): void => {
   }
 }
 
-/** Running units that must reload a changed file or restart with a new program. */
-const toNotify = (
+/** Running units that must reload a changed file or restart with a new binary. */
+const planUnitActions = (
   ctx: StepContext,
-  differs: readonly ManagedFile[],
+  changedFiles: readonly ManagedFile[],
   facts: MachineFacts,
 ): Map<string, UnitAction> => {
-  const restarts = outdatedUnits(ctx, facts).map((unit): [string, UnitAction] => [unit, 'restart'])
-  const actions = new Map([
-    ...restarts,
-    ...[...unitActions(differs)].filter(([unit]) => !restarts.some(([one]) => one === unit)),
-  ])
+  const actions = new Map<string, UnitAction>()
+  for (const unit of listOutdatedUnits(ctx, facts)) actions.set(unit, 'restart')
+  for (const [unit, action] of unitActions(changedFiles)) {
+    if (!actions.has(unit)) actions.set(unit, action)
+  }
 
-  for (const unit of actions.keys()) if (facts.units[unit] !== 'active') actions.delete(unit)
+  for (const unit of actions.keys()) {
+    if (facts.units[unit] !== 'active') actions.delete(unit)
+  }
+
   // haproxy restarts together with its listening socket. A reload before that would still use the
   // socket of the previous address.
   if (actions.has(apiSocket)) actions.delete('haproxy.service')
-  dropFollowers(actions)
+  dropDependentUnits(actions)
+
   return actions
 }
 
 /**
- * What the machine interrupts. A kubelet or containerd with a wrong configuration or the wrong CA
- * loses its node, so these never change on all nodes at once. Only the kubelet's own certificates
- * do.
+ * The services that configuring the machine interrupts. A kubelet or containerd with a wrong
+ * configuration or CA takes its node down, so these never change on all nodes at once. Only the
+ * kubelet's own certificates do.
  */
-const interruptsOf = (
+const listInterruptions = (
   ctx: StepContext,
-  differs: readonly ManagedFile[],
+  changedFiles: readonly ManagedFile[],
   facts: MachineFacts,
 ): Interrupted[] => {
-  const risky = differs
+  const riskyUnits = changedFiles
     .filter((file) => file.isSecret || !isCredential(file))
     .flatMap(({ unit }) => unit ?? [])
-  if (differs.some(({ path }) => path === caPath)) risky.push('kubelet.service')
-  risky.push(...outdatedUnits(ctx, facts))
+  if (changedFiles.some(({ path }) => path === caPath)) riskyUnits.push('kubelet.service')
+  riskyUnits.push(...listOutdatedUnits(ctx, facts))
 
-  return [...toNotify(ctx, differs, facts).keys()].flatMap((unit) =>
-    (risky.includes(unit) ? interruptedByProgram : interruptedBy)(unit),
+  const units = [...planUnitActions(ctx, changedFiles, facts).keys()]
+  return units.flatMap((unit) =>
+    riskyUnits.includes(unit) ? interruptedByProgram(unit) : interruptedBy(unit),
   )
 }
 
 const isUnitFile = (path: string): boolean => path.startsWith('/etc/systemd/system/')
 const isSysctlFile = (path: string): boolean => path.startsWith('/etc/sysctl.d/')
 
-const filesReason = (differs: readonly ManagedFile[], facts: MachineFacts): string => {
-  const missing = differs.filter(({ path }) => facts.files[path] === undefined).length
-  const names = differs.slice(0, 3).map(({ path }) => path)
-  const more = differs.length > 3 ? ` and ${differs.length - 3} more` : ''
-  return `${missing} missing, ${differs.length - missing} different: ${names.join(', ')}${more}`
+const describeChangedFiles = (
+  changedFiles: readonly ManagedFile[],
+  facts: MachineFacts,
+): string => {
+  const missingCount = changedFiles.filter(({ path }) => facts.files[path] === undefined).length
+  const names = changedFiles.slice(0, 3).map(({ path }) => path)
+  const more = changedFiles.length > 3 ? ` and ${changedFiles.length - 3} more` : ''
+  return `${missingCount} missing, ${changedFiles.length - missingCount} different: ${names.join(', ')}${more}`
 }
 
-const filesOf = async (ctx: StepContext, machine: string): Promise<ManagedFile[] | undefined> =>
+const listDesiredFiles = async (
+  ctx: StepContext,
+  machine: string,
+): Promise<ManagedFile[] | undefined> =>
   (await ctx.desired(machine))?.filter((file) => !isManagersFile(ctx, file))
 
 /** What is left to do if no file has to be written. */
-const remainingWork = async (
+const observeRemainingWork = async (
   ctx: StepContext,
   facts: MachineFacts,
   files: readonly ManagedFile[],
 ): Promise<StepStatus> => {
-  const outdated = outdatedUnits(ctx, facts)
+  const outdated = listOutdatedUnits(ctx, facts)
   if (outdated.length > 0) {
-    const reason = `${outdated.join(' and ')} still ${outdated.length === 1 ? 'runs' : 'run'} the previous version`
+    const verbForm = outdated.length === 1 ? 'runs' : 'run'
+    const reason = `${outdated.join(' and ')} still ${verbForm} the previous version`
     return { state: 'todo', reason, interrupts: outdated.flatMap(interruptedByProgram) }
   }
 
@@ -234,168 +255,232 @@ const remainingWork = async (
     : { state: 'done' }
 }
 
-/**
- * Writes all files of the machine in one round trip, except for edits that are kept. Then restarts
- * or reloads the running units that read a changed file, in sequence if users would be affected.
- */
-export const configureMachine: StepWork = {
-  observe: async (ctx, machine) => {
-    const [facts, files] = await Promise.all([ctx.facts(machine), filesOf(ctx, machine)])
-    const conflict = await registryConflict(ctx, facts)
-    if (conflict) return { state: 'blocked', problem: conflict }
-    if (!files) {
-      return {
-        state: 'todo',
-        reason: facts.reachable ? 'certificates are not issued yet' : 'does not answer',
-      }
-    }
+/** Load balancer units that the cluster needs, but that the user runs for another purpose. */
+const listConflictingUnits = (ctx: StepContext, machine: string, facts: MachineFacts): string[] => {
+  const spec = ctx.cluster.machines.find(({ name }) => name === machine)
+  if (!spec) return []
 
-    const spec = ctx.cluster.machines.find((candidate) => candidate.name === machine)
-    // The load balancers of an adopted cluster are handed over by an earlier step.
-    const isHandedOver = (unit: string): boolean =>
-      ctx.adopted?.machines.get(machine)?.[entryConfigs[unit] ?? ''] !== undefined
+  // The load balancers of an adopted cluster are handed over by an earlier step.
+  const isHandedOver = (unit: string): boolean =>
+    ctx.adopted?.machines.get(machine)?.[entryConfigs[unit] ?? ''] !== undefined
 
-    const occupied = spec
-      ? occupiedUnits(ctx.cluster, spec, facts).filter((unit) => !isHandedOver(unit))
-      : []
-    if (occupied.length > 0) {
-      return {
-        state: 'blocked',
-        problem: problem('service-in-use', { units: occupied.join(' and ') }, { machine }),
-      }
-    }
-
-    let complete: ManagedFile[]
-    try {
-      complete = withPasswords(ctx, facts, files)
-    } catch (error) {
-      if (error instanceof ProblemError) {
-        return { state: 'blocked', problem: { ...error.problem, machine } }
-      }
-      throw error
-    }
-
-    const compared = await differentFiles(ctx, facts, complete)
-    const differs = compared.filter(({ action }) => action === 'write').map(({ file }) => file)
-    const removed = unusedPullFiles(facts, files).map((of) => ({
-      difference: { of, action: 'delete' as const, lines: [] },
-    }))
-    const found = [...compared, ...removed]
-
-    const seen: StepStatus =
-      differs.length > 0
-        ? {
-            state: 'todo',
-            reason: filesReason(differs, facts),
-            interrupts: interruptsOf(ctx, differs, facts),
-          }
-        : await remainingWork(ctx, facts, files)
-
-    if (seen.state !== 'todo') return { ...seen, ...effectsOf(found) }
-
-    const pending = [...(await readPending(ctx.fleet.machine(machine), facts)).keys()]
-    return {
-      ...seen,
-      interrupts: [...(seen.interrupts ?? []), ...pending.flatMap(interruptedByProgram)],
-      ...effectsOf(found),
-    }
-  },
-  run: async (ctx, machine) => {
-    // While other machines were changed, somebody may have edited this one.
-    if (await ctx.inService()) ctx.forget(machine)
-    await enableUnits(ctx, machine)
-
-    const [facts, desired] = await Promise.all([ctx.facts(machine), filesOf(ctx, machine)])
-    if (!desired) {
-      throw problemError(
-        'unexpected-step-error',
-        { reason: 'no certificates were issued' },
-        { machine },
-      )
-    }
-
-    const target = ctx.fleet.machine(machine)
-    const complete = withPasswords(ctx, facts, desired)
-    const unused = unusedPullFiles(facts, desired)
-    const found = await differentFiles(ctx, facts, complete)
-    const replaced = found.filter(({ action }) => action === 'write')
-    const differs = replaced.map(({ file }) => file)
-    const files = complete.filter(
-      (file) => !found.some((one) => one.file === file && one.action === 'keep'),
-    )
-
-    const actions = toNotify(ctx, differs, facts)
-    const wasCut = facts.files[pendingPath] !== undefined
-    for (const [unit, action] of await readPending(target, facts)) {
-      if (actions.get(unit) !== 'restart') actions.set(unit, action)
-    }
-    dropFollowers(actions)
-
-    const previous =
-      actions.size > 0 ? previousOf(replaced, wasCut ? await readPrevious(target) : []) : []
-
-    await setAsideFiles(ctx, machine, replaced)
-    await keepOwnersFiles(ctx, machine, ownersFiles(differs, facts))
-
-    const recorded = files.filter((file) => !isCredential(file))
-    const all = [...files.filter(isCredential), ...withRecords(recorded)]
-    const written = await target.write([previousFile(previous), pendingFile(actions), ...all])
-
-    // An interrupted run may have written any of the files without notifying their units.
-    const changed = wasCut ? files.map(({ path }) => path) : written
-    const reread = changed.some(isUnitFile) ? ['systemctl daemon-reload'] : []
-    const sysctl = changed.filter(isSysctlFile).map((path) => `sysctl -q -e -p ${path}`)
-    const tell = actions.size > 0 ? [...reread, ...sysctl] : [...reread, ...sysctl, nothingPending]
-    if (tell.length > 0) await target.sh(`set -e\n${tell.join('\n')}\n`, { timeoutMs: 30_000 })
-    if (actions.size === 0 && !wasCut && !hasPreviousFiles(facts) && unused.length === 0) {
-      return ctx.learn(machine, {
-        files: Object.fromEntries(all.map((f) => [f.path, sha256(f.content)])),
-      })
-    }
-
-    const later = new Map(
-      [...actions].filter(([unit]) => isOfEntry(unit) && leavesVirtualIp(ctx, facts)),
-    )
-    const onLoopback = hasProxyOnLoopback(ctx, machine)
-    if (onLoopback && actions.has(apiSocket)) {
-      await (later.has(apiSocket) ? startInterimProxy(ctx, machine) : stopInterimProxy(ctx, facts))
-    }
-
-    await notifyUnits(
-      ctx,
-      machine,
-      new Map([...actions].filter(([unit]) => !later.has(unit))),
-      previous,
-      wasCut,
-    )
-
-    if (!onLoopback && hadProxyOnLoopback(previous)) await startInterimProxy(ctx, machine)
-    if (outdatedUnits(ctx, facts).includes('kubelet.service')) await waitForNode(ctx, machine)
-    if (later.size > 0) {
-      await target.write([
-        previousFile(previous.filter(({ unit = '' }) => isOfEntry(unit))),
-        pendingFile(later),
-      ])
-    } else if (actions.size > 0) {
-      await target.sh(nothingPending)
-    }
-
-    // Not while a program still runs with a configuration that refers to them.
-    if (later.size === 0 && hasPreviousFiles(facts)) {
-      await target.sh(removePreviousFiles, { timeoutMs: 30_000 })
-    }
-    await removePullFiles(ctx, machine, unused)
-    ctx.forget(machine)
-  },
+  return occupiedUnits(ctx.cluster, spec, facts).filter((unit) => !isHandedOver(unit))
 }
 
-const keepOwnersFiles = async (
+const observeConfiguration: StepWork['observe'] = async (ctx, machine) => {
+  const [facts, desiredFiles] = await Promise.all([
+    ctx.facts(machine),
+    listDesiredFiles(ctx, machine),
+  ])
+  const conflict = await registryConflict(ctx, facts)
+  if (conflict) return { state: 'blocked', problem: conflict }
+
+  if (!desiredFiles) {
+    const reason = facts.reachable ? 'certificates are not issued yet' : 'does not respond'
+    return { state: 'todo', reason }
+  }
+
+  const conflictingUnits = listConflictingUnits(ctx, machine, facts)
+  if (conflictingUnits.length > 0) {
+    const units = conflictingUnits.join(' and ')
+    return { state: 'blocked', problem: problem('service-in-use', { units }, { machine }) }
+  }
+
+  let filesWithPasswords: ManagedFile[]
+  try {
+    filesWithPasswords = withPasswords(ctx, facts, desiredFiles)
+  } catch (error) {
+    if (!(error instanceof ProblemError)) throw error
+    return { state: 'blocked', problem: { ...error.problem, machine } }
+  }
+
+  const comparisons = await differentFiles(ctx, facts, filesWithPasswords)
+  const changedFiles = comparisons
+    .filter(({ action }) => action === 'write')
+    .map(({ file }) => file)
+  const deletions = unusedPullFiles(facts, desiredFiles).map((path) => ({
+    difference: { of: path, action: 'delete' as const, lines: [] },
+  }))
+  const effects = effectsOf([...comparisons, ...deletions])
+
+  const status: StepStatus =
+    changedFiles.length > 0
+      ? {
+          state: 'todo',
+          reason: describeChangedFiles(changedFiles, facts),
+          interrupts: listInterruptions(ctx, changedFiles, facts),
+        }
+      : await observeRemainingWork(ctx, facts, desiredFiles)
+  if (status.state !== 'todo') return { ...status, ...effects }
+
+  const pendingActions = await readPending(ctx.fleet.machine(machine), facts)
+  const pendingInterrupts = [...pendingActions.keys()].flatMap(interruptedByProgram)
+
+  return { ...status, interrupts: [...(status.interrupts ?? []), ...pendingInterrupts], ...effects }
+}
+
+const backUpUserFiles = async (
   ctx: StepContext,
   machine: string,
   paths: readonly string[],
 ): Promise<void> => {
   if (ctx.fleet.isLab || paths.length === 0) return
+
   await ctx.fleet.machine(machine).sh(keepCopies(paths), { timeoutMs: 30_000 })
+
   const text = `replaced ${paths.join(', ')}; the previous files are kept with the suffix .before-quorate`
   ctx.emit({ type: 'note', level: 'warning', text, machine })
+}
+
+/** The restarts and reloads that put new files into effect. */
+interface Activation {
+  actions: ReadonlyMap<string, UnitAction>
+  /** The files to restore if a unit does not become healthy. */
+  rollbackFiles: readonly PreviousFile[]
+  /** An earlier run was interrupted before it had notified all units. */
+  isResuming: boolean
+}
+
+const planActivation = async (
+  ctx: StepContext,
+  machine: string,
+  facts: MachineFacts,
+  replacements: readonly DifferentFile[],
+): Promise<Activation> => {
+  const target = ctx.fleet.machine(machine)
+  const isResuming = facts.files[pendingPath] !== undefined
+  const changedFiles = replacements.map(({ file }) => file)
+
+  const actions = planUnitActions(ctx, changedFiles, facts)
+  for (const [unit, action] of await readPending(target, facts)) {
+    if (actions.get(unit) !== 'restart') actions.set(unit, action)
+  }
+  dropDependentUnits(actions)
+  if (actions.size === 0) return { actions, rollbackFiles: [], isResuming }
+
+  const earlierFiles = isResuming ? await readPrevious(target) : []
+  return { actions, rollbackFiles: previousOf(replacements, earlierFiles), isResuming }
+}
+
+/**
+ * Writes the files and their records, and loads changed unit files and sysctl settings. Returns the
+ * files and records that the machine now has.
+ */
+const writeFiles = async (
+  ctx: StepContext,
+  machine: string,
+  files: readonly ManagedFile[],
+  { actions, rollbackFiles, isResuming }: Activation,
+): Promise<FileSpec[]> => {
+  const target = ctx.fleet.machine(machine)
+  const configFiles = files.filter((file) => !isCredential(file))
+  const filesWithRecords = [...files.filter(isCredential), ...withRecords(configFiles)]
+  const writtenPaths = await target.write([
+    previousFile(rollbackFiles),
+    pendingFile(actions),
+    ...filesWithRecords,
+  ])
+
+  // An interrupted run may have written any of the files without notifying their units.
+  const changedPaths = isResuming ? files.map(({ path }) => path) : writtenPaths
+  const commands: string[] = []
+  if (changedPaths.some(isUnitFile)) commands.push('systemctl daemon-reload')
+  for (const path of changedPaths.filter(isSysctlFile)) commands.push(`sysctl -q -e -p ${path}`)
+  if (actions.size === 0) commands.push(nothingPending)
+
+  if (commands.length > 0) {
+    await target.sh(`set -e\n${commands.join('\n')}\n`, { timeoutMs: 30_000 })
+  }
+
+  return filesWithRecords
+}
+
+/**
+ * Restarts or reloads the units. If the cluster is giving up its virtual IP, the load balancer
+ * units stay pending until clients have moved.
+ */
+const activateFiles = async (
+  ctx: StepContext,
+  machine: string,
+  facts: MachineFacts,
+  { actions, rollbackFiles, isResuming }: Activation,
+): Promise<void> => {
+  const target = ctx.fleet.machine(machine)
+  const postponedActions = new Map(
+    [...actions].filter(([unit]) => isOfEntry(unit) && leavesVirtualIp(ctx, facts)),
+  )
+  const immediateActions = new Map([...actions].filter(([unit]) => !postponedActions.has(unit)))
+
+  const isOnLoopback = hasProxyOnLoopback(ctx, machine)
+  if (isOnLoopback && postponedActions.has(apiSocket)) await startInterimProxy(ctx, machine)
+  if (isOnLoopback && immediateActions.has(apiSocket)) await stopInterimProxy(ctx, facts)
+
+  await notifyUnits(ctx, machine, immediateActions, rollbackFiles, isResuming)
+
+  if (!isOnLoopback && hadProxyOnLoopback(rollbackFiles)) await startInterimProxy(ctx, machine)
+  if (listOutdatedUnits(ctx, facts).includes('kubelet.service')) await waitForNode(ctx, machine)
+
+  if (postponedActions.size > 0) {
+    const balancerFiles = rollbackFiles.filter(({ unit = '' }) => isOfEntry(unit))
+    await target.write([previousFile(balancerFiles), pendingFile(postponedActions)])
+    return
+  }
+
+  if (actions.size > 0) await target.sh(nothingPending)
+
+  // The files of earlier quorate versions can go now that no running configuration refers to them.
+  if (hasPreviousFiles(facts)) await target.sh(removePreviousFiles, { timeoutMs: 30_000 })
+}
+
+const applyConfiguration: StepWork['run'] = async (ctx, machine) => {
+  // While other machines were changed, somebody may have edited this one.
+  if (await ctx.inService()) ctx.forget(machine)
+  await enableUnits(ctx, machine)
+
+  const [facts, desiredFiles] = await Promise.all([
+    ctx.facts(machine),
+    listDesiredFiles(ctx, machine),
+  ])
+  if (!desiredFiles) {
+    throw problemError(
+      'unexpected-step-error',
+      { reason: 'no certificates were issued' },
+      { machine },
+    )
+  }
+
+  const filesWithPasswords = withPasswords(ctx, facts, desiredFiles)
+  const unusedPaths = unusedPullFiles(facts, desiredFiles)
+  const comparisons = await differentFiles(ctx, facts, filesWithPasswords)
+  const replacements = comparisons.filter(({ action }) => action === 'write')
+  const activation = await planActivation(ctx, machine, facts, replacements)
+
+  const changedFiles = replacements.map(({ file }) => file)
+  await setAsideFiles(ctx, machine, replacements)
+  await backUpUserFiles(ctx, machine, ownersFiles(changedFiles, facts))
+
+  const keptFiles = comparisons.filter(({ action }) => action === 'keep').map(({ file }) => file)
+  const filesToWrite = filesWithPasswords.filter((file) => !keptFiles.includes(file))
+  const writtenFiles = await writeFiles(ctx, machine, filesToWrite, activation)
+
+  const needsActivation = activation.actions.size > 0 || activation.isResuming
+  const needsCleanUp = hasPreviousFiles(facts) || unusedPaths.length > 0
+  if (!needsActivation && !needsCleanUp) {
+    const digests = writtenFiles.map(({ path, content }) => [path, sha256(content)])
+    return ctx.learn(machine, { files: Object.fromEntries(digests) })
+  }
+
+  await activateFiles(ctx, machine, facts, activation)
+  await removePullFiles(ctx, machine, unusedPaths)
+  ctx.forget(machine)
+}
+
+/**
+ * Writes all of a machine's files in one round trip, except those whose manual edits are kept. Then
+ * restarts or reloads the running units that read a changed file, in sequence if users would be
+ * affected.
+ */
+export const configureMachine: StepWork = {
+  observe: observeConfiguration,
+  run: applyConfiguration,
 }

@@ -5,26 +5,27 @@ import { reportPods } from '../drain/report-pods.js'
 import type { StepContext } from './context.js'
 import type { StepStatus } from './step.js'
 
+/** Emits a warning that lists `names`, unless there are none. */
 export const warnAbout = (
   { emit }: StepContext,
   machine: string,
-  pods: readonly string[],
-  what: string,
+  names: readonly string[],
+  message: string,
 ): void => {
-  if (pods.length > 0) {
-    emit({ type: 'note', level: 'warning', text: `${what}: ${pods.join(', ')}`, machine })
-  }
+  if (names.length === 0) return
+
+  emit({ type: 'note', level: 'warning', text: `${message}: ${names.join(', ')}`, machine })
 }
 
 /**
- * Adds what the drain of a node would lose to the state of its step. The step is blocked if the
+ * Adds the losses that draining a node would cause to a step's status. The step is blocked if the
  * node can never be drained.
  */
 export const withLosses = async (
   ctx: StepContext,
   node: string,
   departure: Departure,
-  seen: StepStatus,
+  status: StepStatus,
 ): Promise<StepStatus> => {
   const { losses, obstacles } = await assessDrain(ctx, node, {
     ...departure,
@@ -33,13 +34,14 @@ export const withLosses = async (
   const [problem] = obstacles
 
   return {
-    ...(problem ? { state: 'blocked', problem } : seen),
+    ...(problem ? { state: 'blocked', problem } : status),
     ...(losses.length > 0 ? { losses } : {}),
   }
 }
 
 /**
- * Drains a node as the step `step`, and names the pods that stay. Throws the errors of `drainNode`.
+ * Drains a node, reports the progress under the step ID `step`, and warns about pods that stay.
+ * Throws the errors of `drainNode`.
  */
 export const movePods = async (
   ctx: StepContext,
@@ -47,42 +49,40 @@ export const movePods = async (
   step: string,
   options: DrainOptions,
 ): Promise<Drained> => {
-  const drained = await drainNode(ctx, node, {
+  const result = await drainNode(ctx, node, {
     acceptLoss: ctx.acceptLoss,
     onProgress: reportPods(ctx.emit, step, node),
-    onWait: (what) =>
+    onWait: (condition) =>
       ctx.emit({
         type: 'note',
         level: 'info',
-        text: `waits for ${what}, so that no application stops`,
+        text: `waits for ${condition}, so that no application stops`,
         machine: node,
       }),
     ...options,
   })
 
-  warnAbout(ctx, node, drained.left, 'these pods cannot move, and stay on the machine')
+  warnAbout(ctx, node, result.left, 'these pods cannot move, and stay on the machine')
   warnAbout(
     ctx,
     node,
-    drained.returned,
+    result.returned,
     'these pods returned to the machine, because they tolerate a cordon or name its node',
   )
 
   warnAbout(
     ctx,
     node,
-    drained.held,
+    result.held,
     'these pods have not moved, because the kubelet does not report',
   )
 
-  return drained
+  return result
 }
 
-/** The last thing before a drained node stops. */
-export const stopDaemonPods = async (ctx: StepContext, node: string): Promise<void> =>
-  warnAbout(
-    ctx,
-    node,
-    await endDaemonPods(ctx, node),
-    'these pods of DaemonSets did not end in time, and stop with the machine',
-  )
+/** Terminates the DaemonSet pods. This is the last action before a drained node stops. */
+export const stopDaemonPods = async (ctx: StepContext, node: string): Promise<void> => {
+  const remainingPods = await endDaemonPods(ctx, node)
+  const message = 'these DaemonSet pods did not terminate in time, and stop with the machine'
+  warnAbout(ctx, node, remainingPods, message)
+}

@@ -7,8 +7,8 @@ import { type Cluster, type MachineSpec, nodes } from '../model/cluster.js'
 import type { StepContext } from './context.js'
 
 /**
- * Whether the node has another pod subnet than its machine. That happens if a backup is restored on
- * a machine with another address.
+ * Whether the Node's pod subnet differs from its machine's. That happens if a backup is restored on
+ * a machine with a different address.
  */
 export const hasMoved = (
   cluster: Cluster,
@@ -19,36 +19,36 @@ export const hasMoved = (
   node?.spec?.podCIDR !== undefined &&
   node.spec.podCIDR !== podCidrOf(cluster, machine)
 
-/**
- * A ConfigMap holds the next node until it exists, so that a killed command loses no setting of the
- * owner.
- */
-const notes = '/api/v1/namespaces/kube-system/configmaps'
-const noteLabel = 'quorate.dev/moved-node'
-const noteName = (node: string): string => `quorate-moved-node-${node}`
+const configMapsPath = '/api/v1/namespaces/kube-system/configmaps'
+const recordLabel = 'quorate.dev/moved-node'
+const getRecordName = (node: string): string => `quorate-moved-node-${node}`
 
-const noteOf = (next: KubernetesObject): KubernetesObject => ({
+/**
+ * A ConfigMap that stores the replacement Node until it exists, so that a killed command loses none
+ * of the user's settings.
+ */
+const buildMoveRecord = (replacement: KubernetesObject): KubernetesObject => ({
   apiVersion: 'v1',
   kind: 'ConfigMap',
   metadata: {
-    name: noteName(next.metadata.name),
+    name: getRecordName(replacement.metadata.name),
     namespace: 'kube-system',
-    labels: { [noteLabel]: '' },
+    labels: { [recordLabel]: '' },
   },
-  data: { node: JSON.stringify(next) },
+  data: { node: JSON.stringify(replacement) },
 })
 
-/** The next nodes of replacements that were begun. */
-export const unfinishedMoves = async (client: Pick<KubernetesClient, 'list'>): Promise<Node[]> =>
-  (await client.list(notes, { labelSelector: noteLabel })).items.map(
-    ({ data }) => JSON.parse((data as { node: string }).node) as Node,
-  )
+/** The replacement Nodes of moves that were started but not finished. */
+export const unfinishedMoves = async (client: Pick<KubernetesClient, 'list'>): Promise<Node[]> => {
+  const { items: records } = await client.list(configMapsPath, { labelSelector: recordLabel })
+  return records.map(({ data }) => JSON.parse((data as { node: string }).node) as Node)
+}
 
 /**
  * A complete copy, with the status. A kubelet rejects pods for good, even those of the control
  * plane, if it sees its node without the resources or labels that they need.
  */
-const copyOf = ({ metadata, ...rest }: Node): Node => {
+const copyNode = ({ metadata, ...rest }: Node): Node => {
   const { name, labels, annotations, finalizers, managedFields } = metadata as Node['metadata'] & {
     finalizers?: string[]
   }
@@ -61,61 +61,60 @@ const copyOf = ({ metadata, ...rest }: Node): Node => {
   } as Node
 }
 
-const replace = async (client: KubernetesClient, next: Node): Promise<void> => {
-  const path = nodePath(next.metadata.name)
-  const present = await client.find<Node>(path)
-  if (present?.spec?.podCIDR !== undefined && present.spec.podCIDR !== next.spec?.podCIDR) {
-    // Finalizers would keep the node, and let their programs clean up after a machine that stays.
+const replaceNode = async (client: KubernetesClient, replacement: Node): Promise<void> => {
+  const path = nodePath(replacement.metadata.name)
+  const liveNode = await client.find<Node>(path)
+
+  if (!liveNode) {
+    await client.create(replacement)
+  } else if (liveNode.spec?.podCIDR === undefined) {
+    // A kubelet has registered the Node in the meantime. An empty pod subnet can still be set.
+    await client.patch(path, replacement)
+  } else if (liveNode.spec.podCIDR !== replacement.spec?.podCIDR) {
+    // Finalizers would keep the Node, and their controllers would clean up after a machine that
+    // stays.
     await client.patch(path, { metadata: { finalizers: null } })
     await client.delete(path)
-    await client.create(next)
-  } else if (!present) {
-    await client.create(next)
-  }
-  // A kubelet has registered it in between. An empty pod subnet can be set.
-  else if (present.spec?.podCIDR === undefined) {
-    await client.patch(path, next)
+    await client.create(replacement)
   }
 
-  // Otherwise all fields would count as quorate's, because it has created the node.
-  await client.patch(path, { metadata: { managedFields: next.metadata.managedFields } })
+  // Otherwise quorate would own all fields, because it has created the Node.
+  await client.patch(path, { metadata: { managedFields: replacement.metadata.managedFields } })
+}
+
+const finishMove = async (ctx: StepContext, replacement: Node): Promise<void> => {
+  const { cluster } = ctx
+  const { name } = replacement.metadata
+  const machine = nodes(cluster).find((node) => node.name === name)
+
+  if (machine) {
+    const podCIDR = podCidrOf(cluster, machine)
+    const spec = { ...replacement.spec, podCIDR, podCIDRs: podCidrsOf(cluster, machine) }
+    await queryApiServer(ctx, (client) => replaceNode(client, { ...replacement, spec }))
+
+    const text = `has another address than before, so its pods now use ${podCIDR}`
+    ctx.emit({ type: 'note', level: 'info', text, machine: name })
+  }
+
+  await queryApiServer(ctx, (client) => client.delete(`${configMapsPath}/${getRecordName(name)}`))
 }
 
 /**
- * Creates each node that has moved again, because Kubernetes cannot change its pod subnet. The
- * subnets of all machines follow from their addresses, so they cannot overlap. The settings of the
- * owner stay, and so do the pods, which refer to their node by name.
+ * Recreates each Node whose pod subnet has moved, because Kubernetes cannot change that field.
+ * Subnets are derived from machine addresses, so they cannot overlap. The user's settings stay, and
+ * so do the pods, which refer to their node by name.
  */
 export const replaceMovedNodes = async (
   ctx: StepContext,
-  seen: ReadonlyMap<string, Node>,
+  liveNodes: ReadonlyMap<string, Node>,
 ): Promise<void> => {
-  const { cluster } = ctx
-  for (const machine of nodes(cluster)) {
-    const node = seen.get(machine.name)
-    if (hasMoved(cluster, machine, node)) {
-      await queryApiServer(ctx, (client) => client.apply(noteOf(copyOf(node))))
+  for (const machine of nodes(ctx.cluster)) {
+    const node = liveNodes.get(machine.name)
+    if (hasMoved(ctx.cluster, machine, node)) {
+      await queryApiServer(ctx, (client) => client.apply(buildMoveRecord(copyNode(node))))
     }
   }
 
-  const moves = (await queryApiServer(ctx, unfinishedMoves)).map(async (next) => {
-    const { name } = next.metadata
-    const machine = nodes(cluster).find((node) => node.name === name)
-    if (machine) {
-      const podCIDR = podCidrOf(cluster, machine)
-      const spec = { ...next.spec, podCIDR, podCIDRs: podCidrsOf(cluster, machine) }
-      await queryApiServer(ctx, (client) => replace(client, { ...next, spec }))
-
-      ctx.emit({
-        type: 'note',
-        level: 'info',
-        text: `has another address than before, so its pods now use ${podCIDR}`,
-        machine: name,
-      })
-    }
-
-    await queryApiServer(ctx, (client) => client.delete(`${notes}/${noteName(name)}`))
-  })
-
-  await Promise.all(moves)
+  const replacements = await queryApiServer(ctx, unfinishedMoves)
+  await Promise.all(replacements.map((replacement) => finishMove(ctx, replacement)))
 }

@@ -7,43 +7,46 @@ export interface NewerVersion {
 }
 
 const { compare } = new Intl.Collator('en', { numeric: true })
-export const isNewer = (version: string, than: string): boolean => compare(version, than) > 0
+export const isNewer = (version: string, other: string): boolean => compare(version, other) > 0
 
 /**
- * Those of the named programs that are newer in the bundle than on the machine. An older bundle
- * replaces nothing.
+ * The named binaries that are newer in the bundle than on the machine. An older bundle replaces
+ * nothing.
  */
 export const newerPrograms = (
   names: readonly string[],
   { versions }: Pick<MachineFacts, 'versions'>,
-  bundle: Readonly<Record<string, string>>,
-): NewerVersion[] =>
-  names.flatMap((name) => {
-    const [from, to] = [versions[name], bundle[name]]
-    return from && to && isNewer(to, from) ? [{ name, from, to }] : []
-  })
-
-/**
- * What an update of these programs changes on a machine. Their service has the name of the first
- * one, and may still run the previous program.
- */
-export const programUpdate = (
-  programs: readonly [string, ...string[]],
-  facts: Pick<MachineFacts, 'versions' | 'outdated'>,
-  bundle: Readonly<Record<string, string>>,
-): { versions: NewerVersion[]; unfinished: string[] } => {
-  const [service] = programs
-  const versions = newerPrograms(programs, facts, bundle)
-  return {
-    versions,
-    unfinished:
-      versions.length === 0 && facts.outdated?.includes(`${service}.service`) ? [service] : [],
+  bundleVersions: Readonly<Record<string, string>>,
+): NewerVersion[] => {
+  const updates: NewerVersion[] = []
+  for (const name of names) {
+    const from = versions[name]
+    const to = bundleVersions[name]
+    if (from && to && isNewer(to, from)) updates.push({ name, from, to })
   }
+
+  return updates
 }
 
 /**
- * `haproxy 2.6.12-1 becomes 2.6.12-2, the update of keepalived is not complete`. Empty if there is
- * nothing to do.
+ * What an update of these binaries changes on a machine. Their service is named after the first
+ * binary. The update is unfinished while that service still runs the previous one.
+ */
+export const programUpdate = (
+  binaries: readonly [string, ...string[]],
+  facts: Pick<MachineFacts, 'versions' | 'outdated'>,
+  bundleVersions: Readonly<Record<string, string>>,
+): { versions: NewerVersion[]; unfinished: string[] } => {
+  const [service] = binaries
+  const versions = newerPrograms(binaries, facts, bundleVersions)
+  const isUnfinished = versions.length === 0 && facts.outdated?.includes(`${service}.service`)
+
+  return { versions, unfinished: isUnfinished ? [service] : [] }
+}
+
+/**
+ * For example `haproxy 2.6.12-1 becomes 2.6.12-2, the update of keepalived is not complete`. Empty
+ * if there is nothing to do.
  */
 export const updateText = (
   versions: readonly NewerVersion[],

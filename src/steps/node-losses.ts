@@ -18,20 +18,21 @@ import { probeNamespace } from '../render/probe.js'
 import { corednsName } from './coredns/deployment.js'
 import { declaredLabels } from './node-settings.js'
 
-/**
- * Why a pod of a node ends, if it does. `all`: the pods of the node. `template`: that of its
- * DaemonSet, because in the pod itself, the name of the node replaces the affinity.
- */
-type Threat = (
-  pod: Pod,
-  around: { all: readonly Pod[]; template: Pod | undefined },
-) => string | undefined
+interface PodContext {
+  /** All pods on the same node. */
+  nodePods: readonly Pod[]
+  /** The pod template of its DaemonSet. In the pod itself, the node name replaces the affinity. */
+  template: Pod | undefined
+}
 
-const isSelected = (node: Node, { spec }: Pod): boolean =>
+/** Returns why a change to a node terminates one of its pods, or undefined if the pod stays. */
+type EvictionRule = (pod: Pod, context: PodContext) => string | undefined
+
+const isNodeSelected = (node: Node, { spec }: Pod): boolean =>
   selects({ matchLabels: spec?.nodeSelector ?? {} }, node.metadata.labels) &&
   selectsNode(spec?.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution, node)
 
-const daemonTemplates = async (client: NodeClient): Promise<Map<string, Pod>> => {
+const readDaemonSetTemplates = async (client: NodeClient): Promise<Map<string, Pod>> => {
   const { items } = await client.list('/apis/apps/v1/daemonsets')
   return new Map(
     items.map(({ metadata, spec }) => [
@@ -41,65 +42,69 @@ const daemonTemplates = async (client: NodeClient): Promise<Map<string, Pod>> =>
   )
 }
 
-const isStatic = ({ metadata }: Pod): boolean =>
+const isMirrorPod = ({ metadata }: Pod): boolean =>
   metadata.annotations?.['kubernetes.io/config.mirror'] !== undefined
 
 /** A toleration with tolerationSeconds only delays the eviction. */
-const staysWith = (pod: Pod, taint: Taint): boolean => {
+const toleratesForever = (pod: Pod, taint: Taint): boolean => {
   const tolerations = (pod.spec?.tolerations ?? []).filter(
     (toleration) => !('tolerationSeconds' in toleration),
   )
   return tolerates({ ...pod, spec: { tolerations } }, taint)
 }
 
-const taintThreats = (machine: MachineSpec, node: Node): Threat[] =>
-  taintsInFile(machine)
-    .filter(
-      (taint) =>
-        taint.effect === 'NoExecute' &&
-        !node.spec?.taints?.some((candidate) => taintText(candidate) === taintText(taint)),
-    )
-    .map(
-      (taint) => (pod) =>
-        staysWith(pod, taint) ? undefined : `it does not tolerate the taint ${taintText(taint)}`,
-    )
-
-/**
- * Only a DaemonSet ends a pod whose node no longer matches. A new label can exclude a node, too.
- */
-const labelThreats = (desired: Record<string, string>, node: Node): Threat[] => {
-  const { labels: present = {} } = node.metadata
-  const declared = declaredLabels(node)
-  const labels = {
-    ...Object.fromEntries(Object.entries(present).filter(([key]) => !declared.includes(key))),
-    ...desired,
-  }
-  const changed = Object.keys({ ...present, ...labels }).filter(
-    (key) => labels[key] !== present[key],
+const buildTaintRules = (machine: MachineSpec, node: Node): EvictionRule[] => {
+  const liveTaints = (node.spec?.taints ?? []).map(taintText)
+  const newTaints = taintsInFile(machine).filter(
+    (taint) => taint.effect === 'NoExecute' && !liveTaints.includes(taintText(taint)),
   )
-  if (changed.length === 0) return []
 
-  const next = { ...node, metadata: { ...node.metadata, labels } }
-  const cause = `it no longer selects the node after the change of the label ${changed.join(', ')}`
-  return [
-    (_, { template }) =>
-      template && isSelected(node, template) && !isSelected(next, template) ? cause : undefined,
-  ]
+  return newTaints.map((taint) => {
+    const cause = `it does not tolerate the taint ${taintText(taint)}`
+    return (pod) => (toleratesForever(pod, taint) ? undefined : cause)
+  })
 }
 
-const capacityThreats = (cluster: Cluster, machine: MachineSpec, node: Node): Threat[] => {
-  const { config, flags } = kubeletPartOf(cluster, machine)
-  const most = Number(flags['max-pods'] ?? config.maxPods) || 110
-  const now = Number((node.status as { capacity?: { pods?: string } } | undefined)?.capacity?.pods)
+/**
+ * Only a DaemonSet deletes a pod whose node no longer matches. Adding a label can exclude a node,
+ * too.
+ */
+const buildLabelRules = (desiredLabels: Record<string, string>, node: Node): EvictionRule[] => {
+  const { labels: liveLabels = {} } = node.metadata
+  const declaredKeys = declaredLabels(node)
+  const otherLabels = Object.entries(liveLabels).filter(([key]) => !declaredKeys.includes(key))
+  const labels = { ...Object.fromEntries(otherLabels), ...desiredLabels }
 
-  return most < now
-    ? [
-        (_, { all }) =>
-          all.length > most
-            ? `the node has ${all.length} pods, and maxPods becomes ${most}`
-            : undefined,
-      ]
-    : []
+  const allKeys = Object.keys({ ...liveLabels, ...labels })
+  const changedKeys = allKeys.filter((key) => labels[key] !== liveLabels[key])
+  if (changedKeys.length === 0) return []
+
+  const changedNode = { ...node, metadata: { ...node.metadata, labels } }
+  const rule: EvictionRule = (_, { template }) => {
+    if (!template || !isNodeSelected(node, template)) return undefined
+    if (isNodeSelected(changedNode, template)) return undefined
+
+    return `it no longer selects the node after the change of the label ${changedKeys.join(', ')}`
+  }
+
+  return [rule]
+}
+
+const kubeletDefaultMaxPods = 110
+
+const buildCapacityRules = (cluster: Cluster, machine: MachineSpec, node: Node): EvictionRule[] => {
+  const { config, flags } = kubeletPartOf(cluster, machine)
+  const maxPods = Number(flags['max-pods'] ?? config.maxPods) || kubeletDefaultMaxPods
+  const status = node.status as { capacity?: { pods?: string } } | undefined
+  const isShrinking = maxPods < Number(status?.capacity?.pods)
+  if (!isShrinking) return []
+
+  const rule: EvictionRule = (_, { nodePods }) => {
+    if (nodePods.length <= maxPods) return undefined
+    return `the node has ${nodePods.length} pods, and maxPods becomes ${maxPods}`
+  }
+
+  return [rule]
 }
 
 /** A node with the labels that quorate will declare for it. */
@@ -109,8 +114,60 @@ export interface NodeChange {
   labels: Record<string, string>
 }
 
+interface Eviction {
+  pod: Pod
+  node: string
+  cause: string
+}
+
+const predictEvictions = (
+  node: string,
+  rules: readonly EvictionRule[],
+  pods: readonly Pod[],
+  templates: ReadonlyMap<string, Pod>,
+): Eviction[] => {
+  const nodePods = pods.filter((pod) => pod.spec?.nodeName === node)
+  const evictions: Eviction[] = []
+
+  for (const pod of nodePods) {
+    if (isMirrorPod(pod) || pod.metadata.namespace === probeNamespace) continue
+
+    const template = templates.get(applicationOf(pod))
+    const cause = rules.map((rule) => rule(pod, { nodePods, template })).find(Boolean)
+    if (cause) evictions.push({ pod, node, cause })
+  }
+
+  return evictions
+}
+
 /**
- * The applications whose pods end because of the new taints, labels or kubelet settings of their
+ * One loss for each application and node. CoreDNS counts only if none of its running pods stays.
+ */
+const toLosses = (evictions: readonly Eviction[], pods: readonly Pod[]): Loss[] => {
+  const dnsSurvives = pods.some(
+    (pod) =>
+      applicationOf(pod) === corednsName &&
+      pod.status?.phase === 'Running' &&
+      !evictions.some((eviction) => eviction.pod === pod),
+  )
+
+  const losses = new Map<string, Loss>()
+  for (const { pod, node, cause } of evictions) {
+    const application = applicationOf(pod)
+    if (application === corednsName && dnsSurvives) continue
+
+    losses.set(`${application} ${node}`, {
+      loses: controllerOf(pod) ? 'replica' : 'pod',
+      application,
+      problem: problem('node-setting-ends-pods', { application, node, cause }, { machine: node }),
+    })
+  }
+
+  return [...losses.values()]
+}
+
+/**
+ * Predicts which applications lose pods because of new taints, labels or kubelet settings on their
  * nodes.
  */
 export const nodeLosses = async (
@@ -118,60 +175,24 @@ export const nodeLosses = async (
   cluster: Cluster,
   changes: readonly NodeChange[],
 ): Promise<Loss[]> => {
-  const threatened = changes
+  const affectedNodes = changes
     .map(({ machine, node, labels }) => ({
       name: machine.name,
-      threats: [
-        ...taintThreats(machine, node),
-        ...labelThreats(labels, node),
-        ...capacityThreats(cluster, machine, node),
+      rules: [
+        ...buildTaintRules(machine, node),
+        ...buildLabelRules(labels, node),
+        ...buildCapacityRules(cluster, machine, node),
       ],
     }))
-    .filter(({ threats }) => threats.length > 0)
+    .filter(({ rules }) => rules.length > 0)
+  if (affectedNodes.length === 0) return []
 
-  if (threatened.length === 0) return []
-
-  const pods = (await client.list<Pod>('/api/v1/pods')).items.filter(
-    (pod) => !isFinished(pod) && !isLeaving(pod),
-  )
-  const templates = await daemonTemplates(client)
-
-  const ending = threatened.flatMap(({ name, threats }) => {
-    const all = pods.filter((pod) => pod.spec?.nodeName === name)
-    return all.flatMap((pod) => {
-      const cause = threats
-        .map((threat) => threat(pod, { all, template: templates.get(applicationOf(pod)) }))
-        .find(Boolean)
-      return cause && !isStatic(pod) && pod.metadata.namespace !== probeNamespace
-        ? [{ pod, node: name, cause }]
-        : []
-    })
-  })
-
-  const dnsGoesOn = pods.some(
-    (pod) =>
-      applicationOf(pod) === corednsName &&
-      pod.status?.phase === 'Running' &&
-      !ending.some((one) => one.pod === pod),
+  const { items } = await client.list<Pod>('/api/v1/pods')
+  const pods = items.filter((pod) => !isFinished(pod) && !isLeaving(pod))
+  const templates = await readDaemonSetTemplates(client)
+  const evictions = affectedNodes.flatMap(({ name, rules }) =>
+    predictEvictions(name, rules, pods, templates),
   )
 
-  const losses = new Map<string, Loss>()
-  for (const { pod, node, cause } of ending) {
-    const application = applicationOf(pod)
-    if (application === corednsName && dnsGoesOn) continue
-
-    const refusal = problem(
-      'node-setting-ends-pods',
-      { application, node, cause },
-      { machine: node },
-    )
-
-    losses.set(`${application} ${node}`, {
-      loses: controllerOf(pod) ? 'replica' : 'pod',
-      application,
-      problem: refusal,
-    })
-  }
-
-  return [...losses.values()]
+  return toLosses(evictions, pods)
 }

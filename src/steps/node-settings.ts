@@ -6,74 +6,75 @@ import { taintText } from '../model/node.js'
 import { controlPlaneTaint, taintsOf } from '../render/kubeadm.js'
 import { addedTaints, taintsOfNewNode } from './node-taints.js'
 
-interface FieldsOfManager {
+interface ManagedFieldsEntry {
   manager?: string
   operation?: string
-  fieldsV1?: { 'f:metadata'?: Partial<Record<`f:${Field}`, Record<string, unknown>>> }
+  fieldsV1?: { 'f:metadata'?: Partial<Record<`f:${MetadataField}`, Record<string, unknown>>> }
 }
 
-type Field = 'labels' | 'annotations'
+type MetadataField = 'labels' | 'annotations'
 
-const keysSetBy = (
-  field: Field,
+const listManagedKeys = (
+  field: MetadataField,
   { metadata }: KubernetesObject,
-  isSetter: (one: FieldsOfManager) => boolean,
+  matchesEntry: (entry: ManagedFieldsEntry) => boolean,
 ): string[] =>
-  ((metadata.managedFields ?? []) as FieldsOfManager[])
-    .filter(isSetter)
+  ((metadata.managedFields ?? []) as ManagedFieldsEntry[])
+    .filter(matchesEntry)
     .flatMap(({ fieldsV1 }) => Object.keys(fieldsV1?.['f:metadata']?.[`f:${field}`] ?? {}))
     .map((key) => key.replace('f:', ''))
 
-const isDeclaration = ({ manager, operation }: FieldsOfManager): boolean =>
+const isAppliedByQuorate = ({ manager, operation }: ManagedFieldsEntry): boolean =>
   manager === fieldManager && operation === 'Apply'
 
-/** Labels that quorate has declared. Those of users do not count. */
+/** The keys of the labels that quorate has applied, without those that users have set. */
 export const declaredLabels = (node: KubernetesObject): string[] =>
-  keysSetBy('labels', node, isDeclaration)
+  listManagedKeys('labels', node, isAppliedByQuorate)
 
 export const declaredAnnotations = (node: KubernetesObject): string[] =>
-  keysSetBy('annotations', node, isDeclaration)
+  listManagedKeys('annotations', node, isAppliedByQuorate)
 
 /**
- * People use kubectl. Network plugins and other programs describe the host in their annotations,
- * and write them again on the next one. The second replacement of a machine finds the annotations
- * that quorate has copied in the first one.
+ * Users set annotations with kubectl. Network plugins and other controllers describe the host in
+ * theirs, and write them again on the new host. quorate's own updates count too: they are the user
+ * annotations that it copied in an earlier replacement.
  */
-const isOfUsers = ({ manager = '', operation }: FieldsOfManager): boolean =>
+const isSetByUser = ({ manager = '', operation }: ManagedFieldsEntry): boolean =>
   manager.startsWith('kubectl') || (manager === fieldManager && operation === 'Update')
 
 /** Taints and annotations of Kubernetes and quorate describe the state of a host. */
-const ofHost = /^(node\.kubernetes\.io|node\.cloudprovider\.kubernetes\.io|quorate\.dev)\//
+const hostStateKey = /^(node\.kubernetes\.io|node\.cloudprovider\.kubernetes\.io|quorate\.dev)\//
 
 /**
- * The node for the next host of a machine, with the labels, annotations and taints that users have
- * set. It is created before the kubelet starts, so that they exist when the first pod is scheduled.
- * Undefined if there are none.
+ * The Node for a machine's replacement host, with the labels, annotations and taints that users
+ * have set. It is created before the kubelet starts, so that they exist when the first pod is
+ * scheduled. Undefined if there are none.
  */
 export const nodeOfNextHost = (
   cluster: Cluster,
   machine: MachineSpec,
-  before: Node,
+  previousNode: Node,
 ): KubernetesObject | undefined => {
-  const others = keysSetBy(
+  const systemLabelKeys = listManagedKeys(
     'labels',
-    before,
-    (one) => isDeclaration(one) || one.manager === 'kubelet',
+    previousNode,
+    (entry) => isAppliedByQuorate(entry) || entry.manager === 'kubelet',
   )
 
-  const labels = Object.entries(before.metadata.labels ?? {}).filter(
-    ([key]) => !others.includes(key),
-  )
-  const own = keysSetBy('annotations', before, isOfUsers)
-  const annotations = Object.entries(before.metadata.annotations ?? {}).filter(
-    ([key]) => own.includes(key) && !ofHost.test(key),
+  const labels = Object.entries(previousNode.metadata.labels ?? {}).filter(
+    ([key]) => !systemLabelKeys.includes(key),
   )
 
-  const taints = (before.spec?.taints ?? []).filter(
+  const userAnnotationKeys = listManagedKeys('annotations', previousNode, isSetByUser)
+  const annotations = Object.entries(previousNode.metadata.annotations ?? {}).filter(
+    ([key]) => userAnnotationKeys.includes(key) && !hostStateKey.test(key),
+  )
+
+  const taints = (previousNode.spec?.taints ?? []).filter(
     (taint) =>
-      !ofHost.test(taint.key) &&
+      !hostStateKey.test(taint.key) &&
       taint.key !== controlPlaneTaint.key &&
-      !addedTaints(before).includes(taintText(taint)),
+      !addedTaints(previousNode).includes(taintText(taint)),
   )
   if (labels.length + annotations.length + taints.length === 0) return undefined
 

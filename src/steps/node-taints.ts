@@ -16,40 +16,43 @@ export const addedTaints = (node: Node | undefined): string[] =>
 export const taintsOfNewNode = (cluster: Cluster): Taint[] =>
   hasCloud(cluster) ? [uninitializedTaint] : []
 
-const isSamePlace = (one: Taint, other: Taint): boolean =>
-  one.key === other.key && one.effect === other.effect
+const hasSameKeyAndEffect = (taint: Taint, other: Taint): boolean =>
+  taint.key === other.key && taint.effect === other.effect
 
 /**
- * All taints that a node should have, and the value of the annotation. Those of people and
- * controllers stay, also if the file repeats them.
+ * All taints that a node should have, and the value of `taintsAnnotation` (`added`). Taints from
+ * users and controllers stay theirs, even if the cluster file repeats them.
  */
 export const desiredTaints = (
   cluster: Cluster,
   machine: MachineSpec,
-  have: Node | undefined,
+  liveNode: Node | undefined,
 ): { taints: Taint[]; added: string } => {
-  const inFile = taintsInFile(machine)
-  const own = [...taintsOf(cluster, machine), ...inFile]
-  const present = have ? (have.spec?.taints ?? []) : taintsOfNewNode(cluster)
+  const fileTaints = taintsInFile(machine)
+  const quorateTaints = [...taintsOf(cluster, machine), ...fileTaints]
+  const liveTaints = liveNode ? (liveNode.spec?.taints ?? []) : taintsOfNewNode(cluster)
 
-  const isAdded = (taint: Taint): boolean =>
-    addedTaints(have).includes(taintText(taint)) ||
+  const isAddedByQuorate = (taint: Taint): boolean =>
+    addedTaints(liveNode).includes(taintText(taint)) ||
     (taint.key === controlPlaneTaint.key && machine.roles.includes('control-plane'))
 
-  // Only the cloud controller removes this taint. It is listed so that it also goes when the
-  // cluster no longer has a cloud.
-  const ofCloud = taintsOfNewNode(cluster).map(taintText)
-  const kept = present.filter((taint) => {
-    const successor = own.find((one) => isSamePlace(one, taint))
+  // Normally only the cloud controller removes this taint. The annotation lists it so that it is
+  // also removed when the cluster no longer has a cloud provider.
+  const cloudTaints = taintsOfNewNode(cluster).map(taintText)
+  const keptTaints = liveTaints.filter((taint) => {
+    const successor = quorateTaints.find((candidate) => hasSameKeyAndEffect(candidate, taint))
     if (successor) return taintText(successor) === taintText(taint)
-    return !isAdded(taint) || ofCloud.includes(taintText(taint))
+    return !isAddedByQuorate(taint) || cloudTaints.includes(taintText(taint))
   })
 
-  const ofOthers = kept.filter((taint) => !isAdded(taint)).map(taintText)
+  const newTaints = quorateTaints.filter(
+    (taint) => !keptTaints.some((other) => hasSameKeyAndEffect(taint, other)),
+  )
+  const foreignTaints = keptTaints.filter((taint) => !isAddedByQuorate(taint)).map(taintText)
+  const addedFromFile = fileTaints.map(taintText).filter((text) => !foreignTaints.includes(text))
+
   return {
-    taints: [...kept, ...own.filter((one) => !kept.some((taint) => isSamePlace(one, taint)))],
-    added: [...ofCloud, ...inFile.map(taintText).filter((text) => !ofOthers.includes(text))]
-      .sort()
-      .join(),
+    taints: [...keptTaints, ...newTaints],
+    added: [...cloudTaints, ...addedFromFile].sort().join(),
   }
 }

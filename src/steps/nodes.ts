@@ -17,37 +17,53 @@ import { nameOf } from './edits/object-record.js'
 import { flannelAnnotations } from './flannel-address.js'
 import { removalReason } from './leave.js'
 import { hasMoved, replaceMovedNodes, unfinishedMoves } from './moved-nodes.js'
-import { nodeLosses } from './node-losses.js'
+import { type NodeChange, nodeLosses } from './node-losses.js'
 import { declaredLabels } from './node-settings.js'
 import { desiredTaints, taintsAnnotation } from './node-taints.js'
 import { rebootReason } from './reboot.js'
-import type { StepWork } from './step.js'
+import type { StepStatus, StepWork } from './step.js'
 
-const excludedLabel = 'node.kubernetes.io/exclude-from-external-load-balancers'
+const excludeFromBalancersLabel = 'node.kubernetes.io/exclude-from-external-load-balancers'
 
-/**
- * `have` is the node as it is now. A declaration replaces the whole list of taints, so it includes
- * those of users and of Kubernetes.
- */
-const nodeOf = (
+const buildControlPlaneLabels = (
   { cluster }: StepContext,
   machine: MachineSpec,
-  ofPlugin: Record<string, string>,
-  have?: Node,
-): Node => {
-  const isControlPlane = machine.roles.includes('control-plane')
-  const own = taintsOf(cluster, machine)
+  liveNode: Node | undefined,
+): Record<string, string> => {
+  if (!machine.roles.includes('control-plane')) return {}
 
-  // The owner of an adopted cluster may have removed the label, so that a control plane announces
+  // MetalLB respects the exclusion label, too. If pods run on control planes, these must also
+  // announce addresses.
+  const runsWorkloads = taintsOf(cluster, machine).length === 0
+
+  // In an adopted cluster, the user may have removed the label, so that a control plane announces
   // addresses.
-  const announces =
-    own.length === 0 ||
-    (cluster.keep &&
-      have?.metadata.labels?.[controlPlaneTaint.key] === '' &&
-      !(excludedLabel in have.metadata.labels))
+  const liveLabels = liveNode?.metadata.labels ?? {}
+  const wasRemovedByUser =
+    cluster.keep &&
+    liveLabels[controlPlaneTaint.key] === '' &&
+    !(excludeFromBalancersLabel in liveLabels)
 
-  const { taints, added } = desiredTaints(cluster, machine, have)
-  const annotations = { ...ofPlugin, ...(added ? { [taintsAnnotation]: added } : {}) }
+  const roleLabel = { 'node-role.kubernetes.io/control-plane': '' }
+  return runsWorkloads || wasRemovedByUser
+    ? roleLabel
+    : { ...roleLabel, [excludeFromBalancersLabel]: '' }
+}
+
+/**
+ * The Node that quorate applies for a machine. Applying replaces the whole list of taints, so it
+ * includes those that users and Kubernetes have set on `liveNode`.
+ */
+const buildNode = (
+  ctx: StepContext,
+  machine: MachineSpec,
+  pluginAnnotations: Record<string, string>,
+  liveNode?: Node,
+): Node => {
+  const { cluster } = ctx
+  const { taints, added } = desiredTaints(cluster, machine, liveNode)
+  const annotations = { ...pluginAnnotations, ...(added ? { [taintsAnnotation]: added } : {}) }
+
   return {
     apiVersion: 'v1',
     kind: 'Node',
@@ -59,14 +75,7 @@ const nodeOf = (
         // kubelet sets this label some seconds later. Until then, pods that require it would see
         // only one node.
         'kubernetes.io/os': 'linux',
-        ...(isControlPlane
-          ? {
-              'node-role.kubernetes.io/control-plane': '',
-              // MetalLB respects this label, too. If pods run on control planes, these must also
-              // announce addresses.
-              ...(announces ? {} : { [excludedLabel]: '' }),
-            }
-          : {}),
+        ...buildControlPlaneLabels(ctx, machine, liveNode),
         ...(machine.zone ? { 'topology.kubernetes.io/zone': machine.zone } : {}),
         ...machine.labels,
       },
@@ -75,7 +84,7 @@ const nodeOf = (
       ...(cluster.network.plugin.kind === 'routed'
         ? { podCIDR: podCidrOf(cluster, machine), podCIDRs: podCidrsOf(cluster, machine) }
         : {}),
-      ...(taints.length > 0 || have?.spec?.taints ? { taints } : {}),
+      ...(taints.length > 0 || liveNode?.spec?.taints ? { taints } : {}),
     },
   }
 }
@@ -84,38 +93,47 @@ const nodeOf = (
  * Reasons for a cordon that an interrupted command may have left: the removal of a machine that
  * stays after all, or a reboot.
  */
-const leftReasons: readonly string[] = [removalReason, rebootReason]
+const staleCordonReasons: readonly string[] = [removalReason, rebootReason]
 
-const isLeftClosed = (node: Node | undefined): boolean =>
-  node !== undefined && (leftReasons.includes(cordonedFor(node) ?? '') || keepsDaemonPodsAway(node))
+const hasStaleCordon = (node: Node | undefined): boolean =>
+  node !== undefined &&
+  (staleCordonReasons.includes(cordonedFor(node) ?? '') || keepsDaemonPodsAway(node))
 
-/** What quorate declares of a node, one setting on each line. `of` has the values. */
-const settingsText = (desired: Node, have: Node, of: Node): string => {
-  const lines = (field: 'labels' | 'annotations', keys: readonly string[]): string[] =>
-    [...new Set([...Object.keys(desired.metadata[field] ?? {}), ...keys])].flatMap((key) => {
-      const value = of.metadata[field]?.[key]
-      return value === undefined ? [] : [`${field.slice(0, -1)} ${key}=${value}`]
-    })
+/** The values that `source` has for the settings that quorate manages, one on each line. */
+const formatSettings = (desired: Node, liveNode: Node, source: Node): string => {
+  const formatField = (field: 'labels' | 'annotations', extraKeys: readonly string[]): string[] => {
+    const keys = new Set([...Object.keys(desired.metadata[field] ?? {}), ...extraKeys])
+    const values = source.metadata[field] ?? {}
+    const kind = field === 'labels' ? 'label' : 'annotation'
+
+    return [...keys]
+      .filter((key) => values[key] !== undefined)
+      .map((key) => `${kind} ${key}=${values[key]}`)
+  }
 
   return [
-    ...lines('labels', declaredLabels(have)),
-    ...lines('annotations', [taintsAnnotation]),
-    ...(of.spec?.taints ?? []).map((taint) => `taint ${taintText(taint)}`),
-    ...(desired.spec?.podCIDR ? [`podCIDR ${of.spec?.podCIDR}`] : []),
+    ...formatField('labels', declaredLabels(liveNode)),
+    ...formatField('annotations', [taintsAnnotation]),
+    ...(source.spec?.taints ?? []).map((taint) => `taint ${taintText(taint)}`),
+    ...(desired.spec?.podCIDR ? [`podCIDR ${source.spec?.podCIDR}`] : []),
     '',
   ].join('\n')
 }
 
-const differenceOf = (desired: Node, have: Node | undefined): Difference | undefined => {
-  const of = nameOf(desired)
-  if (!have) return { of, action: 'create', lines: [] }
-  const [now, next] = [settingsText(desired, have, have), settingsText(desired, have, desired)]
-  return now === next ? undefined : { of, action: 'update', lines: diffLines(now, next) }
+const diffNode = (desired: Node, liveNode: Node | undefined): Difference | undefined => {
+  const name = nameOf(desired)
+  if (!liveNode) return { of: name, action: 'create', lines: [] }
+
+  const liveText = formatSettings(desired, liveNode, liveNode)
+  const desiredText = formatSettings(desired, liveNode, desired)
+  if (liveText === desiredText) return undefined
+
+  return { of: name, action: 'update', lines: diffLines(liveText, desiredText) }
 }
 
 /**
- * The resource version keeps the declaration from overwriting a taint that has changed since the
- * node was read.
+ * Applies a machine's Node. The resource version keeps this from overwriting a taint that has
+ * changed since the Node was read.
  */
 const declareNode = (
   ctx: StepContext,
@@ -123,122 +141,136 @@ const declareNode = (
   annotations: Record<string, string>,
 ): Promise<void> =>
   queryApiServer(ctx, async (client) => {
-    const have = await client.find<Node>(nodePath(machine.name))
-    const desired = nodeOf(ctx, machine, annotations, have)
-    if (differenceOf(desired, have)) {
-      await client.apply(desired, { deadlineMs: 15_000, ifVersion: have?.metadata.resourceVersion })
+    const liveNode = await client.find<Node>(nodePath(machine.name))
+    const desired = buildNode(ctx, machine, annotations, liveNode)
+    if (diffNode(desired, liveNode)) {
+      await client.apply(desired, {
+        deadlineMs: 15_000,
+        ifVersion: liveNode?.metadata.resourceVersion,
+      })
     }
   })
 
-const lossesOf = (
+const predictLosses = (
   ctx: StepContext,
   client: NodeClient,
-  seen: ReadonlyMap<string, Node>,
-): Promise<Loss[]> =>
-  nodeLosses(
-    client,
-    ctx.cluster,
-    nodes(ctx.cluster).flatMap((machine) => {
-      const node = seen.get(machine.name)
-      return node ? [{ machine, node, labels: nodeOf(ctx, machine, {}).metadata.labels ?? {} }] : []
-    }),
-  )
+  liveNodes: ReadonlyMap<string, Node>,
+): Promise<Loss[]> => {
+  const changes: NodeChange[] = []
+  for (const machine of nodes(ctx.cluster)) {
+    const node = liveNodes.get(machine.name)
+    if (!node) continue
+
+    const labels = buildNode(ctx, machine, {}).metadata.labels ?? {}
+    changes.push({ machine, node, labels })
+  }
+
+  return nodeLosses(client, ctx.cluster, changes)
+}
 
 const readNodes = async (client: {
   list: (path: string) => Promise<{ items: KubernetesObject[] }>
-}): Promise<Map<string, Node>> =>
-  new Map(
-    (await client.list('/api/v1/nodes')).items.map((item) => [item.metadata.name, item as Node]),
-  )
+}): Promise<Map<string, Node>> => {
+  const { items } = await client.list('/api/v1/nodes')
+  return new Map(items.map((node) => [node.metadata.name, node as Node]))
+}
+
+/** The names of the Nodes that must be recreated with a different pod subnet. */
+const listMovedNodes = async (
+  { cluster }: StepContext,
+  client: NodeClient,
+  liveNodes: ReadonlyMap<string, Node>,
+): Promise<string[]> => {
+  const movedNames = nodes(cluster)
+    .filter((machine) => hasMoved(cluster, machine, liveNodes.get(machine.name)))
+    .map(({ name }) => name)
+  const unfinishedNames = (await unfinishedMoves(client)).map(({ metadata }) => metadata.name)
+
+  return [...new Set([...movedNames, ...unfinishedNames])]
+}
+
+const compareNodes = (ctx: StepContext, liveNodes: ReadonlyMap<string, Node>): StepStatus => {
+  const getAnnotations = flannelAnnotations(ctx.cluster, liveNodes)
+  const outdatedNames: string[] = []
+  const comparisons: { difference: Difference }[] = []
+
+  for (const machine of nodes(ctx.cluster)) {
+    const liveNode = liveNodes.get(machine.name)
+    const desired = buildNode(ctx, machine, getAnnotations(machine), liveNode)
+    const difference = diffNode(desired, liveNode)
+
+    if (difference) comparisons.push({ difference })
+    if (difference || hasStaleCordon(liveNode)) outdatedNames.push(machine.name)
+  }
+  if (outdatedNames.length === 0) return { state: 'done' }
+
+  const reason = `${outdatedNames.join(', ')} not as declared`
+  return { state: 'todo', reason, ...effectsOf(comparisons) }
+}
 
 /**
- * Node objects are declared before kubelets register them. So pod subnet, labels and taints exist
- * when the first pod is scheduled, and no controller has to assign a subnet later. Labels and
- * taints of users stay.
+ * Applies the Node objects before kubelets register them. So the pod subnet, labels and taints
+ * exist when the first pod is scheduled, and no controller has to assign a subnet later. Labels and
+ * taints that users have set stay.
  */
 export const declareNodes: StepWork = {
   observe: (ctx) =>
     queryApi(ctx, async (client) => {
-      const seen = await readNodes(client)
-      const moved = new Set([
-        ...nodes(ctx.cluster).flatMap((node) =>
-          hasMoved(ctx.cluster, node, seen.get(node.name)) ? [node.name] : [],
-        ),
-        ...(await unfinishedMoves(client)).map(({ metadata }) => metadata.name),
-      ])
+      const liveNodes = await readNodes(client)
+      const movedNames = await listMovedNodes(ctx, client, liveNodes)
+      const losses = await predictLosses(ctx, client, liveNodes)
+      const lossEffects = losses.length > 0 ? { losses } : {}
 
-      const losses = await lossesOf(ctx, client, seen)
-      const lost = losses.length > 0 ? { losses } : {}
-      if (moved.size > 0) {
-        return {
-          state: 'todo',
-          reason: `${[...moved].join(', ')} created again, with another pod subnet`,
-          ...lost,
-        }
+      if (movedNames.length > 0) {
+        const reason = `${movedNames.join(', ')} created again, with another pod subnet`
+        return { state: 'todo', reason, ...lossEffects }
       }
 
-      const annotationsOf = flannelAnnotations(ctx.cluster, seen)
-      const found = nodes(ctx.cluster).map((machine) => {
-        const have = seen.get(machine.name)
-        return {
-          name: machine.name,
-          difference: differenceOf(nodeOf(ctx, machine, annotationsOf(machine), have), have),
-        }
-      })
-
-      const differs = found.filter(
-        ({ name, difference }) => difference || isLeftClosed(seen.get(name)),
-      )
-      if (differs.length === 0) return { state: 'done', ...lost }
-
-      return {
-        state: 'todo',
-        reason: `${differs.map(({ name }) => name).join(', ')} not as declared`,
-        ...effectsOf(differs.flatMap(({ difference }) => (difference ? [{ difference }] : []))),
-        ...lost,
-      }
+      return { ...compareNodes(ctx, liveNodes), ...lossEffects }
     }),
   run: async (ctx) => {
     await requireApi(ctx)
     await replaceMovedNodes(ctx, await queryApiServer(ctx, readNodes))
 
-    const seen = await queryApiServer(ctx, readNodes)
-    const [loss] = ctx.acceptLoss
-      ? []
-      : await queryApiServer(ctx, (client) => lossesOf(ctx, client, seen))
-    if (loss) throw new ProblemError(loss.problem)
+    const liveNodes = await queryApiServer(ctx, readNodes)
+    if (!ctx.acceptLoss) {
+      const [loss] = await queryApiServer(ctx, (client) => predictLosses(ctx, client, liveNodes))
+      if (loss) throw new ProblemError(loss.problem)
+    }
 
-    const annotationsOf = flannelAnnotations(ctx.cluster, seen)
+    const getAnnotations = flannelAnnotations(ctx.cluster, liveNodes)
     await mapFewAtOnce(nodes(ctx.cluster), 32, (machine) =>
-      declareNode(ctx, machine, annotationsOf(machine)),
+      declareNode(ctx, machine, getAnnotations(machine)),
     )
 
-    const closed = nodes(ctx.cluster).filter(({ name }) => isLeftClosed(seen.get(name)))
-    for (const { name } of closed) {
+    const cordonedNodes = nodes(ctx.cluster).filter(({ name }) =>
+      hasStaleCordon(liveNodes.get(name)),
+    )
+    for (const { name } of cordonedNodes) {
       await admitDaemonPods(ctx, name)
-      for (const reason of leftReasons) await uncordon(ctx, name, reason)
+      for (const reason of staleCordonReasons) await uncordon(ctx, name, reason)
     }
   },
 }
 
 /**
- * A node that joins a running cluster can get pods before all nodes are declared. So `start` starts
- * its kubelet only after its declaration.
+ * Applies a machine's Node before `start` starts its kubelet. Otherwise a node that joins a running
+ * cluster could get pods before it has its labels and taints.
  */
 export const withDeclaredNode = (start: StepWork): StepWork => ({
   observe: start.observe,
   run: async (ctx, name) => {
     const machine = pick(ctx.cluster.machines, name)
-    const joins =
+    const isJoiningWithSettings =
       (machine.labels || machine.taints) &&
       (await ctx.facts(name)).units['kubelet.service'] !== 'active'
 
     // Without an API server, no pod is scheduled, and this machine may be the one that brings it
     // back.
-    if (joins && (await ctx.inService()) && (await ctx.api(2000))) {
-      const seen = await queryApiServer(ctx, readNodes)
-      if (!hasMoved(ctx.cluster, machine, seen.get(name))) {
-        await declareNode(ctx, machine, flannelAnnotations(ctx.cluster, seen)(machine))
+    if (isJoiningWithSettings && (await ctx.inService()) && (await ctx.api(2000))) {
+      const liveNodes = await queryApiServer(ctx, readNodes)
+      if (!hasMoved(ctx.cluster, machine, liveNodes.get(name))) {
+        await declareNode(ctx, machine, flannelAnnotations(ctx.cluster, liveNodes)(machine))
       }
     }
 

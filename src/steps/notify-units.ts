@@ -23,68 +23,79 @@ import {
 } from './pending.js'
 import { entryUnits, type UnitAction } from './units.js'
 
-/** Units with a process that stays. For the others, the result of systemctl is sufficient. */
+/** Units with a long-running process. For the others, the result of systemctl is sufficient. */
 const daemons = [...entryUnits, apiSocket, 'kubelet.service', 'containerd.service', 'etcd.service']
 
 const queryUnit = (
   target: Machine,
   unit: string,
-  verb: 'workers' | 'await' | 'log',
-  before = '',
+  command: 'workers' | 'await' | 'log',
+  previousWorkers = '',
 ): Promise<CommandResult> =>
-  target.sh(guestScript('edits/unit-health.sh', { unit, verb, before }), {
+  target.sh(guestScript('edits/unit-health.sh', { unit, verb: command, before: previousWorkers }), {
     timeoutMs: 180_000,
-    allowFailure: verb !== 'await',
+    allowFailure: command !== 'await',
   })
 
 /** The last lines of the log of a unit, without secrets. */
-export const logOf = async (target: Machine, unit: string): Promise<string> =>
-  hideSecrets((await queryUnit(target, unit, 'log')).stdout.trim()).join('\n')
+export const logOf = async (target: Machine, unit: string): Promise<string> => {
+  const { stdout } = await queryUnit(target, unit, 'log')
+  return hideSecrets(stdout.trim()).join('\n')
+}
 
 /**
- * Runs `signal` and waits for the unit. Returns why it is not healthy. Throws if the machine does
- * not respond.
+ * Runs `notify` and waits for the unit. Returns why it is unhealthy, or undefined if it is healthy.
+ * Throws if the machine is unreachable.
  */
-const whyUnhealthy = async (
+const notifyAndWait = async (
   target: Machine,
   unit: string,
   action: UnitAction,
-  signal: () => Promise<unknown>,
+  notify: () => Promise<unknown>,
 ): Promise<string | undefined> => {
   const replacesWorkers =
     action === 'reload' && (unit === 'haproxy.service' || unit === 'nginx.service')
-  const before = replacesWorkers ? (await queryUnit(target, unit, 'workers')).stdout.trim() : ''
+  const previousWorkers = replacesWorkers
+    ? (await queryUnit(target, unit, 'workers')).stdout.trim()
+    : ''
 
   try {
-    await signal()
-    if (daemons.includes(unit)) await queryUnit(target, unit, 'await', before)
+    await notify()
+    if (daemons.includes(unit)) await queryUnit(target, unit, 'await', previousWorkers)
     return undefined
   } catch (error) {
-    const ofUnit: string[] = [problemCodes['command-failed'], problemCodes['command-timed-out']]
-    if (!(error instanceof ProblemError && ofUnit.includes(error.problem.code))) throw error
+    const unitFailureCodes: string[] = [
+      problemCodes['command-failed'],
+      problemCodes['command-timed-out'],
+    ]
+    const isUnitFailure =
+      error instanceof ProblemError && unitFailureCodes.includes(error.problem.code)
+    if (!isUnitFailure) throw error
+
     return error.summary.split('\n')[0]
   }
 }
 
-/** Gives the units that have read the new files the previous ones. Returns why that failed. */
+/**
+ * Restores the previous files, and notifies the units that had read the new ones. Returns one line
+ * for each unit that does not recover.
+ */
 export const rollBack = async (
   target: Machine,
   files: readonly PreviousFile[],
-  told: readonly [string, UnitAction][],
+  notifiedUnits: readonly [string, UnitAction][],
 ): Promise<string[]> => {
   await restorePrevious(target, files)
-  const sysctl = files.filter(
-    ({ path, live }) => path.startsWith('/etc/sysctl.d/') && live !== undefined,
-  )
-  await target.sh(
-    ['systemctl daemon-reload', ...sysctl.map(({ path }) => `sysctl -q -e -p ${path}`)].join('\n'),
-    { timeoutMs: 30_000 },
-  )
+
+  const sysctlCommands = files
+    .filter(({ path, live }) => path.startsWith('/etc/sysctl.d/') && live !== undefined)
+    .map(({ path }) => `sysctl -q -e -p ${path}`)
+  await target.sh(['systemctl daemon-reload', ...sysctlCommands].join('\n'), { timeoutMs: 30_000 })
 
   const failures: string[] = []
-  for (const [unit, action] of told) {
+  for (const [unit, action] of notifiedUnits) {
     const script = `systemctl ${action === 'reload' ? 'reload-or-restart' : action} ${unit}`
-    const reason = await whyUnhealthy(target, unit, action, () =>
+    const reason = await notifyAndWait(target, unit, action, () =>
       target.sh(script, { timeoutMs: 60_000 }),
     )
     if (reason !== undefined) failures.push(`${unit}: ${reason}`)
@@ -94,44 +105,53 @@ export const rollBack = async (
 }
 
 /**
- * Notifies the units in sequence. If one does not become healthy with its new files, the machine
- * gets the `previous` ones back, and configuration-taken-back or take-back-failed is thrown.
- * `resumes`: an interrupted run may have notified any of the units.
+ * A failed reload costs haproxy the socket that it got from systemd. No later reload succeeds, so
+ * its rollback needs a restart.
+ */
+const toRollbackActions = (
+  actions: readonly [string, UnitAction][],
+  failedUnit: string,
+): [string, UnitAction][] =>
+  actions.map(([unit, action]) => {
+    const needsRestart = unit === failedUnit && unit === 'haproxy.service'
+    return [unit, needsRestart ? 'restart' : action]
+  })
+
+/**
+ * Restarts or reloads the units in sequence. If a unit does not become healthy with its new files,
+ * restores the `previous` files and throws configuration-taken-back or take-back-failed. With
+ * `isResuming`, an interrupted run may already have notified any of the units.
  */
 export const notifyUnits = async (
   ctx: StepContext,
   machine: string,
   actions: ReadonlyMap<string, UnitAction>,
   previous: readonly PreviousFile[],
-  resumes = false,
+  isResuming = false,
 ): Promise<void> => {
   const target = ctx.fleet.machine(machine)
   const hasNewFiles = (unit: string): boolean => previous.some((file) => file.unit === unit)
-  const all = [...actions]
+  const queue = [...actions]
 
-  for (const [i, [unit, action]] of all.entries()) {
+  for (const [i, [unit, action]] of queue.entries()) {
     if (!hasNewFiles(unit)) {
       await notifyUnit(ctx, machine, unit, action)
       continue
     }
 
     if (unit === 'etcd.service') await prepareToStop(ctx, machine)
-    const reason = await whyUnhealthy(target, unit, action, () =>
+    const reason = await notifyAndWait(target, unit, action, () =>
       signalUnit(ctx, machine, unit, action),
     )
     if (reason === undefined) continue
 
     const log = await logOf(target, unit)
-    const told = all
-      .filter(([other], at) => (resumes || at <= i) && hasNewFiles(other))
-      // A reload that fails costs haproxy the socket that it has from systemd, and then no later
-      // reload succeeds.
-      .map(([other, how]): [string, UnitAction] => [
-        other,
-        other === unit && unit === 'haproxy.service' ? 'restart' : how,
-      ])
-
-    const failures = await rollBack(target, previous, told).catch((error) => [describeError(error)])
+    const attemptedActions = isResuming ? queue : queue.slice(0, i + 1)
+    const affectedActions = attemptedActions.filter(([name]) => hasNewFiles(name))
+    const rollbackActions = toRollbackActions(affectedActions, unit)
+    const failures = await rollBack(target, previous, rollbackActions).catch((error) => [
+      describeError(error),
+    ])
     ctx.forget(machine)
 
     const data = { unit, reason, log, files: previous.map(({ path }) => path).join(', ') }
@@ -143,11 +163,13 @@ export const notifyUnits = async (
       )
     }
 
-    // The other units may have new certificates to read.
-    const left = all.slice(i + 1)
-    await (left.length > 0
-      ? target.write([pendingFile(new Map(left)), previousFile([])])
-      : target.sh(nothingPending))
+    // The remaining units stay pending, because they may have new certificates to read.
+    const remainingActions = new Map(queue.slice(i + 1))
+    if (remainingActions.size > 0) {
+      await target.write([pendingFile(remainingActions), previousFile([])])
+    } else {
+      await target.sh(nothingPending)
+    }
 
     throw problemError('configuration-taken-back', data, { machine })
   }
@@ -159,13 +181,9 @@ export const notifyPending = async (ctx: StepContext, machine: string): Promise<
   if (facts.files[pendingPath] === undefined) return
 
   const target = ctx.fleet.machine(machine)
-  await notifyUnits(
-    ctx,
-    machine,
-    await readPending(target, facts),
-    await readPrevious(target),
-    true,
-  )
+  const actions = await readPending(target, facts)
+  const previous = await readPrevious(target)
 
+  await notifyUnits(ctx, machine, actions, previous, true)
   await target.sh(nothingPending)
 }

@@ -6,18 +6,27 @@ import type { StepContext } from './context.js'
 import { managerOn } from './packaged-programs.js'
 import type { StepWork } from './step.js'
 
-/** `sign` is what shows that the manager serves the owner of the host. */
-export const inOtherUse = ({ title }: VirtualIpManager, sign: string, machine: string): Problem =>
-  problem('virtual-ip-manager-in-use', { manager: title, sign }, { machine })
+/** `evidence` is what shows that the user runs the virtual IP manager for another purpose. */
+export const inOtherUse = (
+  { title }: VirtualIpManager,
+  evidence: string,
+  machine: string,
+): Problem => problem('virtual-ip-manager-in-use', { manager: title, sign: evidence }, { machine })
+
+/** A manager that still has its package's configuration. `freeScript` stops it. */
+interface IdleManager {
+  title: string
+  freeScript: string
+}
 
 /**
- * Undefined if the manager is free, or belongs to the cluster. `free` is the script that ends an
- * idle one.
+ * Finds out whether the machine's virtual IP manager is idle or serves another purpose. Undefined
+ * if it is free, or belongs to the cluster.
  */
-const findUse = async (
+const inspectManager = async (
   ctx: StepContext,
   machine: string,
-): Promise<{ problem: Problem } | { title: string; free: string } | undefined> => {
+): Promise<{ problem: Problem } | IdleManager | undefined> => {
   const manager = managerOn(ctx.cluster, pick(ctx.cluster.machines, machine))
   const scripts = manager?.packages.otherUse
   if (!scripts || !(await ctx.facts(machine)).reachable) return undefined
@@ -25,37 +34,39 @@ const findUse = async (
   const { stdout } = await ctx.fleet
     .machine(machine)
     .sh(guestScript(scripts.find), { timeoutMs: 30_000 })
-  const [, sign] = /^other-use (.*)$/m.exec(stdout) ?? []
-  if (sign) return { problem: inOtherUse(manager, sign, machine) }
+  const [, evidence] = /^other-use (.*)$/m.exec(stdout) ?? []
+  if (evidence) return { problem: inOtherUse(manager, evidence, machine) }
 
-  return stdout.trim() === 'idle' ? { title: manager.title, free: scripts.free } : undefined
+  return stdout.trim() === 'idle' ? { title: manager.title, freeScript: scripts.free } : undefined
 }
 
 /**
- * Installs nothing on a balancer whose manager of the virtual IP serves the owner of the host.
- * Preflight finds this only on new hosts, not on a member that becomes a balancer or gets another
- * manager.
+ * Blocks the upload to a balancer whose virtual IP manager the user runs for another purpose.
+ * Preflight detects this only on new hosts, not on a cluster member that becomes a balancer or
+ * switches managers.
  */
 export const withFreeManager = (upload: StepWork): StepWork => ({
   observe: async (ctx, machine) => {
-    const [use, seen] = await Promise.all([findUse(ctx, machine), upload.observe(ctx, machine)])
-    if (use && 'problem' in use) return { state: 'blocked', problem: use.problem }
+    const [usage, status] = await Promise.all([
+      inspectManager(ctx, machine),
+      upload.observe(ctx, machine),
+    ])
+    if (usage && 'problem' in usage) return { state: 'blocked', problem: usage.problem }
 
-    return use && seen.state === 'done'
-      ? { state: 'todo', reason: `${use.title} has the configuration from its package` }
-      : seen
+    return usage && status.state === 'done'
+      ? { state: 'todo', reason: `${usage.title} has the configuration from its package` }
+      : status
   },
   run: async (ctx, machine) => {
-    const use = await findUse(ctx, machine)
-    if (use && 'problem' in use) throw new ProblemError(use.problem)
+    const usage = await inspectManager(ctx, machine)
+    if (usage && 'problem' in usage) throw new ProblemError(usage.problem)
 
     // The upload records the state of the host, so it comes first.
-    if (!use || (await upload.observe(ctx, machine)).state !== 'done') {
-      await upload.run(ctx, machine)
-    }
-    if (!use) return
+    const canSkipUpload = usage && (await upload.observe(ctx, machine)).state === 'done'
+    if (!canSkipUpload) await upload.run(ctx, machine)
+    if (!usage) return
 
-    await ctx.fleet.machine(machine).sh(guestScript(use.free), { timeoutMs: 180_000 })
+    await ctx.fleet.machine(machine).sh(guestScript(usage.freeScript), { timeoutMs: 180_000 })
     ctx.forget(machine)
   },
 })

@@ -12,9 +12,9 @@ import { stampPath } from './stamp.js'
 import { runsForCluster, type UnitAction } from './units.js'
 
 /**
- * List of running units that must be notified of changed files. Written before the files, removed
- * after the last notification. Without it, after a kill in between, a program would keep its old
- * configuration, and no later run would detect a difference.
+ * Lists the running units that must be notified of changed files. It is written before the files,
+ * and removed after the last notification. Otherwise, if quorate were killed in between, a service
+ * would keep its old configuration, and no later run would detect a difference.
  */
 export const pendingPath = stampPath('pending-units')
 
@@ -24,33 +24,33 @@ export const pendingFile = (actions: ReadonlyMap<string, UnitAction>): FileSpec 
   mode: 0o600,
 })
 
-/** Shell text that records that all units were notified. */
+/** A shell command that records that all units were notified. */
 export const nothingPending = `rm -f ${pendingPath} ${previousPath}`
 
-export const parsePending = (text: string): Map<string, UnitAction> =>
-  new Map(
-    text
-      .split('\n')
-      .filter(Boolean)
-      .map((line) => {
-        const [unit = '', action] = line.split(' ')
-        return [unit, action === 'reload' ? 'reload' : 'restart']
-      }),
-  )
+export const parsePending = (text: string): Map<string, UnitAction> => {
+  const actions = new Map<string, UnitAction>()
+  for (const line of text.split('\n').filter(Boolean)) {
+    const [unit = '', action] = line.split(' ')
+    actions.set(unit, action === 'reload' ? 'reload' : 'restart')
+  }
 
-/** The units that an earlier run has not notified. One that has ended since then cannot reload. */
+  return actions
+}
+
+/** The units that an earlier run has not notified. */
 export const readPending = async (
   target: Machine,
   { files, units }: MachineFacts,
 ): Promise<Map<string, UnitAction>> => {
-  const listed =
-    files[pendingPath] === undefined
-      ? []
-      : [...parsePending((await target.read(pendingPath)) ?? '')]
+  if (files[pendingPath] === undefined) return new Map()
 
-  return new Map(
-    listed.map(([unit, action]) => [unit, units[unit] === 'active' ? action : 'restart']),
-  )
+  const actions = parsePending((await target.read(pendingPath)) ?? '')
+  for (const unit of actions.keys()) {
+    // A unit that has stopped in the meantime cannot reload.
+    if (units[unit] !== 'active') actions.set(unit, 'restart')
+  }
+
+  return actions
 }
 
 /**
@@ -62,14 +62,14 @@ export const leavesVirtualIp = ({ cluster }: StepContext, facts: MachineFacts): 
   managers.some(({ units }) => units.some((unit) => runsForCluster(unit, facts)))
 
 /**
- * Address of the API for the kubelet of a worker without its own load balancer. Undefined on other
+ * The API URL that the kubelet uses on a worker without its own load balancer. Undefined on other
  * machines.
  */
-const apiOfWorker = ({ cluster }: StepContext, machine: string): string | undefined => {
+const findWorkerApiUrl = ({ cluster }: StepContext, machine: string): string | undefined => {
   const spec = cluster.machines.find((candidate) => candidate.name === machine)
-  return !spec || spec.roles.includes('control-plane') || proxyPlace(cluster, spec)
-    ? undefined
-    : kubeletServerUrl(cluster, spec)
+  if (!spec || spec.roles.includes('control-plane') || proxyPlace(cluster, spec)) return undefined
+
+  return kubeletServerUrl(cluster, spec)
 }
 
 /** Restarts or reloads one unit. */
@@ -83,16 +83,17 @@ export const notifyUnit = async (
   await signalUnit(ctx, machine, unit, action)
 }
 
-/** The same without preparing the other etcd members. */
+/** Like `notifyUnit`, but does not prepare the other etcd members. */
 export const signalUnit = async (
   ctx: StepContext,
   machine: string,
   unit: string,
   action: UnitAction,
 ): Promise<void> => {
-  const api = unit === 'kubelet.service' ? apiOfWorker(ctx, machine) : undefined
+  const api = unit === 'kubelet.service' ? findWorkerApiUrl(ctx, machine) : undefined
   const script = api
     ? guestScript('steps/restart-kubelet.sh', { api, action })
     : `systemctl ${action} ${unit}`
+
   await ctx.fleet.machine(machine).sh(script, { timeoutMs: api ? 120_000 : 60_000 })
 }

@@ -14,17 +14,17 @@ import { stampPath } from './stamp.js'
 import type { StepWork } from './step.js'
 
 /**
- * Directory for uploaded programs until they are installed. It is on the same file system as the
- * installed programs, so that they can be renamed.
+ * Holds uploaded binaries until they are installed. It is on the same file system as the installed
+ * binaries, so that installing is a rename.
  */
 export const uploadDir = `${libexec}/next`
-/** Last file of an upload. It becomes the stamp `bundle` when the programs are installed. */
+/** The last file of an upload. It becomes the `bundle` stamp when the binaries are installed. */
 export const uploadStamp = `${uploadDir}/bundle`
 
 /**
- * The part of the bundle that a machine needs. `control-plane` = everything, `worker` = everything
- * except the images of the control plane, `etcd` = the programs of etcd, `none` = only Debian
- * packages. Each part includes those after it.
+ * The part of the bundle that a machine needs: everything (`control-plane`), everything except the
+ * control plane images (`worker`), the etcd binaries (`etcd`), or only Debian packages (`none`).
+ * Each part includes those after it.
  */
 export type BundlePart = 'control-plane' | 'worker' | 'etcd' | 'none'
 export const parts: readonly BundlePart[] = ['control-plane', 'worker', 'etcd', 'none']
@@ -39,28 +39,33 @@ export const bundlePartOf = ({ roles }: MachineSpec): BundlePart => {
 export const isNode = (part: BundlePart): boolean => part === 'control-plane' || part === 'worker'
 
 /**
- * Content of the stamp. It includes the part, because a machine may need more files when its roles
- * change, or when it no longer `keeps` any.
+ * The content of the `bundle` stamp. It includes the part and `keepsBinaries`, because a machine
+ * may need more files when either changes.
  */
-export const bundleStamp = (digest: string, part: BundlePart, keeps = false): string =>
-  `${digest}${part === 'control-plane' ? '' : ` ${part}`}${keeps ? ' kept' : ''}\n`
+export const bundleStamp = (digest: string, part: BundlePart, keepsBinaries = false): string => {
+  const fields = [digest]
+  if (part !== 'control-plane') fields.push(part)
+  if (keepsBinaries) fields.push('kept')
+
+  return `${fields.join(' ')}\n`
+}
 
 /**
- * Whether a machine has this program from the previous owner of an adopted cluster, so that the
- * bundle's is not installed.
+ * Whether a machine of an adopted cluster keeps its own copy of this binary instead of the
+ * bundle's.
  */
 export const keepsProgram = ({ keep }: MachineSpec, name: string): boolean =>
-  keep !== undefined && [...nodePrograms, 'ctr'].includes(name)
+  keep !== undefined && [...nodeBinaries, 'ctr'].includes(name)
 
 /**
- * Content of the stamp after the update of a single component. The next `apply` installs what else
- * differs from the bundle, which the versions of the programs show.
+ * The content of the `bundle` stamp after a single component was updated. The next `apply` compares
+ * binary versions, and installs whatever else differs from the bundle.
  */
 export const mixedStamp = 'programs of several bundles\n'
 
 /**
- * The stamps with which a program on a machine is that of the cluster's bundle if it has the same
- * version.
+ * The stamps under which an installed binary is the same build as the bundle's, provided that their
+ * versions match.
  */
 export const stampsWithSameBuilds = async (
   { kubernetesVersion }: Cluster,
@@ -80,27 +85,32 @@ const hasSameBuilds = async (
   machine: string,
   { files }: MachineFacts,
 ): Promise<boolean> => {
-  const installed = files[stampPath('bundle')]
-  if (installed === undefined) return false
+  const installedDigest = files[stampPath('bundle')]
+  if (installedDigest === undefined) return false
 
-  return (await stampsWithSameBuilds(cluster, pick(cluster.machines, machine))).some(
-    (stamp) => installed === sha256(stamp),
-  )
+  const stamps = await stampsWithSameBuilds(cluster, pick(cluster.machines, machine))
+  return stamps.some((stamp) => installedDigest === sha256(stamp))
 }
 
 /** Whether the stamp on a machine covers everything that it needs from the bundle. */
-const isEnough = (ctx: StepContext, machine: string, digest: string | undefined): boolean => {
+const isStampSufficient = (
+  ctx: StepContext,
+  machine: string,
+  digest: string | undefined,
+): boolean => {
   const spec = pick(ctx.cluster.machines, machine)
-  const needed = parts.indexOf(bundlePartOf(spec))
-  return parts
-    .slice(0, needed + 1)
-    .some((part) => digest === sha256(bundleStamp(ctx.bundleDigest, part, spec.keep !== undefined)))
+  const sufficientParts = parts.slice(0, parts.indexOf(bundlePartOf(spec)) + 1)
+  const keepsBinaries = spec.keep !== undefined
+
+  return sufficientParts.some(
+    (part) => digest === sha256(bundleStamp(ctx.bundleDigest, part, keepsBinaries)),
+  )
 }
 
 const isInstalled = (ctx: StepContext, machine: string, { files }: MachineFacts): boolean =>
-  isEnough(ctx, machine, files[stampPath('bundle')])
+  isStampSufficient(ctx, machine, files[stampPath('bundle')])
 
-/** Uploads packages, programs and images to the machine. Does not affect running programs. */
+/** Uploads packages, binaries and images to the machine. Does not affect running services. */
 export const uploadPrograms: StepWork = {
   observe: async (ctx, machine) => {
     const facts = await ctx.facts(machine)
@@ -111,16 +121,17 @@ export const uploadPrograms: StepWork = {
     if (facts.files[installingMark] !== undefined) {
       return { state: 'todo', reason: 'an installation of Debian packages was interrupted' }
     }
-    if (isInstalled(ctx, machine, facts) || isEnough(ctx, machine, facts.files[uploadStamp])) {
+    if (
+      isInstalled(ctx, machine, facts) ||
+      isStampSufficient(ctx, machine, facts.files[uploadStamp])
+    ) {
       return { state: 'done' }
     }
 
-    const [has, needs] = [facts.processor, supportedProcessors.join(' or ')]
-    if (has && !supportedProcessors.includes(has)) {
-      return {
-        state: 'blocked',
-        problem: problem('processor-type-differs', { has, needs }, { machine }),
-      }
+    const architecture = facts.processor
+    if (architecture && !supportedProcessors.includes(architecture)) {
+      const data = { has: architecture, needs: supportedProcessors.join(' or ') }
+      return { state: 'blocked', problem: problem('processor-type-differs', data, { machine }) }
     }
 
     return {
@@ -132,13 +143,14 @@ export const uploadPrograms: StepWork = {
   },
   run: async (ctx, machine) => {
     if (!ctx.upload) throw problemError('programs-missing', {}, { machine })
+
     await ctx.upload(machine)
     ctx.forget(machine)
   },
 }
 
 /**
- * Names of the programs whose versions differ from the bundle. Empty for a session that installs
+ * Names of the binaries whose versions differ from the bundle. Empty for a session that installs
  * nothing.
  */
 export const changedPrograms = (
@@ -149,13 +161,13 @@ export const changedPrograms = (
     .filter(([name, version]) => versions[name] !== undefined && versions[name] !== version)
     .map(([name]) => name)
 
-const apiPrograms = ['kube-apiserver', 'kubelet']
+const apiServerBinaries = ['kube-apiserver', 'kubelet']
 
 /**
- * Programs that start containers. If a new version fails, no pod can start on its node, so it must
+ * Binaries that start containers. If a new version fails, no pod can start on its node, so it must
  * not fail on all nodes at once.
  */
-const nodePrograms = [
+const nodeBinaries = [
   'kubelet',
   'containerd',
   'containerd-shim-runc-v2',
@@ -168,62 +180,64 @@ const nodePrograms = [
 ]
 
 /**
- * Names of the programs that a bundle replaces. If no version differs, they were built in another
- * way, and all are replaced.
+ * The names of the binaries that a bundle replaces. A bundle with the same versions but different
+ * builds replaces all of them.
  */
-const replacedPrograms = (
+const listReplacedBinaries = (
   ctx: StepContext,
   facts: MachineFacts,
   isSameBuild: boolean,
 ): string[] => {
-  const changed = changedPrograms(ctx, facts)
-  return changed.length > 0 || isSameBuild
-    ? changed
-    : Object.keys(ctx.bundleVersions).filter((name) => facts.versions[name] !== undefined)
+  const changedNames = changedPrograms(ctx, facts)
+  if (changedNames.length > 0 || isSameBuild) return changedNames
+
+  return Object.keys(ctx.bundleVersions).filter((name) => facts.versions[name] !== undefined)
 }
 
 /**
- * The new versions on a machine. Programs of one project have the same version, so only the first
- * is named.
+ * Describes the version changes on a machine. Binaries of one project have the same version, so
+ * only the first is named.
  */
-const newVersions = (ctx: StepContext, machine: string, facts: MachineFacts): string => {
+const describeNewVersions = (ctx: StepContext, machine: string, facts: MachineFacts): string => {
   const part = bundlePartOf(pick(ctx.cluster.machines, machine))
   const names = changedPrograms(ctx, facts).filter(
     (name) => isNode(part) || (part === 'etcd' && name === 'etcd'),
   )
-  const change = (name: string): string =>
+  const describeChange = (name: string): string =>
     `${facts.versions[name]} becomes ${ctx.bundleVersions[name]}`
 
-  const first = names.filter(
-    (name, i) => names.findIndex((other) => change(other) === change(name)) === i,
+  const distinctNames = names.filter(
+    (name, i) => names.findIndex((other) => describeChange(other) === describeChange(name)) === i,
   )
-  return first.map((name) => `${name} ${change(name)}`).join(', ')
+  return distinctNames.map((name) => `${name} ${describeChange(name)}`).join(', ')
 }
 
-/** Services that are interrupted when the programs of a machine are replaced and restarted. */
-const interruptedOn = (
+/** Services that are interrupted when a machine's binaries are replaced and restarted. */
+const listInterruptions = (
   ctx: StepContext,
   machine: string,
   facts: MachineFacts,
-  replaced: readonly string[],
+  replacedBinaries: readonly string[],
 ): Interrupted[] => {
   const { roles } = pick(ctx.cluster.machines, machine)
   const restarts = (unit: string, names: readonly string[]): boolean =>
-    facts.units[unit] === 'active' && names.some((name) => replaced.includes(name))
+    facts.units[unit] === 'active' && names.some((name) => replacedBinaries.includes(name))
 
   const isControlPlane = roles.includes('control-plane')
-  const found: Interrupted[] = []
-  if (restarts('etcd.service', ['etcd'])) found.push('etcd')
+  const interrupts: Interrupted[] = []
+  if (restarts('etcd.service', ['etcd'])) interrupts.push('etcd')
 
   // A new version of the kubelet restarts all static pods, including etcd.
-  if (isControlPlane && restarts('kubelet.service', apiPrograms)) {
-    found.push('api-server', ...(roles.includes('etcd') ? (['etcd'] as const) : []))
+  if (isControlPlane && restarts('kubelet.service', apiServerBinaries)) {
+    interrupts.push('api-server')
+    if (roles.includes('etcd')) interrupts.push('etcd')
   }
-  if (restarts('kubelet.service', nodePrograms)) found.push('kubelet')
-  return [...new Set(found)]
+  if (restarts('kubelet.service', nodeBinaries)) interrupts.push('kubelet')
+
+  return [...new Set(interrupts)]
 }
 
-/** Installs the uploaded programs. Later steps on the same machine restart the services. */
+/** Installs the uploaded binaries. Later steps on the same machine restart the services. */
 export const installPrograms: StepWork = {
   observe: async (ctx, machine) => {
     const facts = await ctx.facts(machine)
@@ -231,13 +245,18 @@ export const installPrograms: StepWork = {
 
     const isSameBuild = await hasSameBuilds(ctx, machine, facts)
     const reason =
-      newVersions(ctx, machine, facts) ||
-      (isSameBuild ? 'no program changes its version' : 'not installed yet')
+      describeNewVersions(ctx, machine, facts) ||
+      (isSameBuild ? 'no binary changes its version' : 'not installed yet')
 
     return {
       state: 'todo',
       reason,
-      interrupts: interruptedOn(ctx, machine, facts, replacedPrograms(ctx, facts, isSameBuild)),
+      interrupts: listInterruptions(
+        ctx,
+        machine,
+        facts,
+        listReplacedBinaries(ctx, facts, isSameBuild),
+      ),
     }
   },
   run: async (ctx, machine) => {

@@ -9,59 +9,70 @@ import { proxyDir } from '../render/proxy.js'
 import { registriesDir } from '../render/registries.js'
 import type { StepContext } from './context.js'
 
-/** All files in these directories are quorate's, and the facts of a machine list them. */
+/**
+ * The directories with image pull settings. quorate owns all files in them, and the machine facts
+ * list them.
+ */
 export const pullDirectories = [registriesDir, proxyDir]
 
-const warned = new WeakMap<StepContext, Set<string>>()
+const warnedFields = new WeakMap<StepContext, Set<string>>()
 
 const warnOnce = (ctx: StepContext, { data }: Problem): void => {
-  const fields = warned.get(ctx) ?? new Set()
+  const fields = warnedFields.get(ctx) ?? new Set()
   if (!fields.has(String(data.field))) {
     ctx.emit({ type: 'warned', problem: problem('password-kept', data, { severity: 'warning' }) })
   }
-  warned.set(ctx, fields.add(String(data.field)))
+  warnedFields.set(ctx, fields.add(String(data.field)))
+}
+
+/** The file that results from filling in a template's passwords, if one has to be written. */
+const fillTemplate = (
+  ctx: StepContext,
+  facts: MachineFacts,
+  { path, content, filled }: ManagedFile,
+): ManagedFile | undefined => {
+  if (!filled) return undefined
+
+  try {
+    return { ...filled, content: filled.content(), mode: 0o600, isSecret: true }
+  } catch (error) {
+    const isCurrent =
+      facts.files[path] === sha256(content) && facts.files[filled.path] !== undefined
+    if (!(error instanceof ProblemError && isCurrent)) throw error
+
+    warnOnce(ctx, error.problem)
+    return undefined
+  }
 }
 
 /**
- * Adds the files that templates become with their passwords. Without a password, a machine keeps
- * the file that it has, if the template is the same. Otherwise this throws secret-missing.
+ * Adds a file with the passwords filled in for each template. If a password is unavailable, the
+ * machine keeps its current file as long as the template is unchanged. Otherwise this throws
+ * secret-missing.
  */
 export const withPasswords = (
   ctx: StepContext,
   facts: MachineFacts,
   files: readonly ManagedFile[],
-): ManagedFile[] => [
-  ...files,
-  ...files.flatMap(({ path, content, filled }): ManagedFile[] => {
-    if (!filled) return []
+): ManagedFile[] => {
+  const filledFiles = files.flatMap((file) => fillTemplate(ctx, facts, file) ?? [])
+  return [...files, ...filledFiles]
+}
 
-    try {
-      return [{ ...filled, content: filled.content(), mode: 0o600, isSecret: true }]
-    } catch (error) {
-      const isCurrent =
-        facts.files[path] === sha256(content) && facts.files[filled.path] !== undefined
-      if (!(error instanceof ProblemError && isCurrent)) throw error
+const isPullFile = (path: string): boolean =>
+  path === registriesScriptPath ||
+  pullDirectories.some((directory) => path.startsWith(`${directory}/`))
 
-      warnOnce(ctx, error.problem)
-      return []
-    }
-  }),
-]
+/** The files of registries and proxies that were removed from the cluster file. */
+export const unusedPullFiles = (facts: MachineFacts, files: readonly ManagedFile[]): string[] => {
+  const isDesired = (path: string): boolean =>
+    files.some((file) => file.path === path || file.filled?.path === path)
 
-/** The files of registries and proxies that the cluster file no longer has. */
-export const unusedPullFiles = (facts: MachineFacts, files: readonly ManagedFile[]): string[] =>
-  Object.keys(facts.files)
-    .filter(
-      (path) =>
-        path === registriesScriptPath ||
-        pullDirectories.some((directory) => path.startsWith(`${directory}/`)),
-    )
-    .filter(
-      (path) =>
-        facts.files[path] !== undefined &&
-        !files.some((file) => file.path === path || file.filled?.path === path),
-    )
+  return Object.keys(facts.files)
+    .filter(isPullFile)
+    .filter((path) => facts.files[path] !== undefined && !isDesired(path))
     .sort()
+}
 
 export const removePullFiles = async (
   ctx: StepContext,
@@ -77,33 +88,33 @@ export const removePullFiles = async (
   await ctx.fleet.machine(machine).sh(script, { timeoutMs: 30_000 })
 }
 
-/** Why the containerd of a host cannot get its first registry. */
+/**
+ * Before a host gets its first registry, looks for mirrors or image verifiers that the user has
+ * configured in containerd, and reports them as a conflict.
+ */
 export const registryConflict = async (
   ctx: StepContext,
   { machine, reachable, files }: MachineFacts,
 ): Promise<Problem | undefined> => {
-  const isFirst =
+  const isFirstRegistry =
     Object.keys(ctx.cluster.registries ?? {}).length > 0 &&
     files[registriesScriptPath] === undefined
-  if (
-    !isFirst ||
-    !reachable ||
-    ctx.fleet.isLab ||
-    !nodes(ctx.cluster).some(({ name, keep }) => name === machine && !keep)
-  ) {
-    return undefined
-  }
+  if (!isFirstRegistry || !reachable || ctx.fleet.isLab) return undefined
+
+  const usesBundledContainerd = nodes(ctx.cluster).some(
+    ({ name, keep }) => name === machine && !keep,
+  )
+  if (!usesBundledContainerd) return undefined
 
   const { stdout } = await ctx.fleet
     .machine(machine)
     .sh(guestScript('observe/registry-conflicts.sh', {}), { timeoutMs: 30_000 })
   const [, kind, path] = /^(mirrors|verifiers) (.+)$/m.exec(stdout) ?? []
+  if (!path) return undefined
 
-  return path
-    ? problem(
-        kind === 'mirrors' ? 'owner-has-mirrors' : 'owner-verifies-images',
-        { path },
-        { machine },
-      )
-    : undefined
+  return problem(
+    kind === 'mirrors' ? 'owner-has-mirrors' : 'owner-verifies-images',
+    { path },
+    { machine },
+  )
 }

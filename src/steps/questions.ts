@@ -17,8 +17,8 @@ import { adoptedStamp, stampPath } from './stamp.js'
 import { entryConfigPaths, managedUnits } from './units.js'
 
 /**
- * All facts that steps need from a machine, collected in one round trip. `files` are the paths that
- * quorate manages there.
+ * The query for all facts that steps need from a machine, collected in one round trip. `files` are
+ * the paths that quorate manages there.
  */
 export const questionsAbout = (files: readonly string[]): MachineQuestions => ({
   files: [

@@ -25,12 +25,12 @@ export const rebootReason = cordonReasons.reboot
 
 const queryTimeoutMs = 3000
 /** Large servers test their memory for several minutes at startup. */
-const bootMs = 900_000
-const registerMs = 180_000
-const servicesMs = 90_000
-const daemonsMs = 180_000
+const bootTimeoutMs = 900_000
+const nodeReadyTimeoutMs = 180_000
+const servicesTimeoutMs = 90_000
+const daemonSetsTimeoutMs = 180_000
 
-const refusedExit = 75
+const refusedExitCode = 75
 
 export interface Reboots {
   /**
@@ -45,89 +45,95 @@ export interface Reboots {
 const isNode = ({ cluster }: StepContext, machine: string): boolean =>
   nodes(cluster).some((node) => node.name === machine)
 
-const orAborted = <T>(work: Promise<T>, signal?: AbortSignal): Promise<T | undefined> =>
+const raceWithAbort = <T>(work: Promise<T>, signal?: AbortSignal): Promise<T | undefined> =>
   signal ? unlessAborted(work, signal) : work
 
-/** Like `until`, but the signal also ends an attempt that waits for a machine. */
-const wait = (
+/** Like `until`, but the signal also cancels an attempt that waits for a machine. */
+const waitUntil = (
   { signal, clock }: StepContext & Pick<ApiAccess, 'clock'>,
-  patience: RetryOptions,
+  retryOptions: RetryOptions,
   attempt: () => Promise<boolean>,
-  late: (cause: unknown) => never,
+  onTimeout: (cause: unknown) => never,
 ): Promise<true> =>
   until(
-    { ...patience, signal, clock },
-    async () => (await orAborted(attempt(), signal)) || undefined,
-    late,
+    { ...retryOptions, signal, clock },
+    async () => (await raceWithAbort(attempt(), signal)) || undefined,
+    onTimeout,
   )
 
 /** Hands over everything that other machines can take over. Returns the pods that stay. */
 const handOver = async (ctx: StepContext, machine: string): Promise<string[]> => {
   await requireOthers(ctx, machine)
-  const drained = isNode(ctx, machine)
-    ? await movePods(ctx, machine, `reboot/machine/${machine}`, { how: 'reboot' })
-    : undefined
-  if (drained) await stopDaemonPods(ctx, machine)
+
+  let remainingPods: string[] = []
+  if (isNode(ctx, machine)) {
+    const drainResult = await movePods(ctx, machine, `reboot/machine/${machine}`, { how: 'reboot' })
+    remainingPods = drainResult.left
+    await stopDaemonPods(ctx, machine)
+  }
+
   await prepareToStopAfterApiServer(ctx, machine)
   ctx.signal?.throwIfAborted()
 
-  return drained?.left ?? []
+  return remainingPods
 }
 
 /** Kubernetes deletes the pods of a node that is away for longer than they tolerate. */
-const reportDeleted = async (
+const reportDeletedPods = async (
   ctx: StepContext,
   machine: string,
-  left: readonly string[],
+  remainingPods: readonly string[],
 ): Promise<void> => {
-  if (left.length === 0) return
+  if (remainingPods.length === 0) return
 
-  const present = (await queryApiServer(ctx, (client) => podsOn(client, machine)))
-    .filter((pod) => !isLeaving(pod))
-    .map(podName)
-  const deleted = left.filter((name) => !present.includes(name))
+  const pods = await queryApiServer(ctx, (client) => podsOn(client, machine))
+  const survivingPods = pods.filter((pod) => !isLeaving(pod)).map(podName)
+  const deletedPods = remainingPods.filter((name) => !survivingPods.includes(name))
 
   warnAbout(
     ctx,
     machine,
-    deleted,
+    deletedPods,
     'Kubernetes deleted these pods during the reboot; only those with a controller start again',
   )
 }
 
-const takePodsAgain = async (ctx: StepContext, machine: string): Promise<void> => {
+const acceptPodsAgain = async (ctx: StepContext, machine: string): Promise<void> => {
   await admitDaemonPods(ctx, machine)
   await uncordon(ctx, machine, rebootReason)
 }
 
-/** Such as the network plugin or a storage driver, which the pods of the next machine need. */
+/**
+ * Waits for DaemonSets such as the network plugin or a storage driver, which the pods drained from
+ * the next machine will need. A timeout is only a warning.
+ */
 const waitForDaemonSets = async (
   ctx: StepContext & Pick<ApiAccess, 'clock'>,
   machine: string,
-  desired: readonly string[],
+  daemonSets: readonly string[],
 ): Promise<void> => {
-  let missing = desired
+  if (daemonSets.length === 0) return
+
+  let missing = daemonSets
 
   const areBack = async (): Promise<true | undefined> => {
     const ready = await readyDaemonSetsOn(ctx, machine)
-    missing = desired.filter((name) => !ready.includes(name))
+    missing = daemonSets.filter((name) => !ready.includes(name))
     return missing.length === 0 || undefined
   }
 
-  const isLate = (): true => true
-  if (desired.length > 0) {
-    await until(
-      { everyMs: 500, withinMs: daemonsMs, signal: ctx.signal, clock: ctx.clock },
-      areBack,
-      isLate,
-    )
-  }
+  const { signal, clock } = ctx
+  await until<boolean>(
+    { everyMs: 500, withinMs: daemonSetsTimeoutMs, signal, clock },
+    areBack,
+    () => false,
+  )
 
   warnAbout(
     ctx,
     machine,
     missing,
-    `${daemonsMs / 1000} s after the reboot, these DaemonSets have no ready pod there`,
+    `${daemonSetsTimeoutMs / 1000} s after the reboot, these DaemonSets have no ready pod there`,
   )
 }
 
@@ -142,22 +148,23 @@ const hasReported = async (ctx: StepContext, machine: string): Promise<boolean> 
 
 /** Without the rules of kube-proxy, pods that start on the node reach no Service. */
 const hasServiceRules = async ({ fleet }: StepContext, machine: string): Promise<boolean> => {
-  const rules = [
+  const script = [
     `nft list map ip kube-proxy service-ips | grep -q 'goto service-'`,
     'nft list chain ip nat KUBE-SERVICES | grep -q KUBE-SVC-',
     `grep -q '^TCP' /proc/net/ip_vs`,
   ].join(' || ')
 
-  return (
-    (await fleet.machine(machine).sh(rules, { timeoutMs: 10_000, allowFailure: true })).exit === 0
-  )
+  const { exit } = await fleet
+    .machine(machine)
+    .sh(script, { timeoutMs: 10_000, allowFailure: true })
+  return exit === 0
 }
 
 /**
  * False if the cluster serves its Services in another way. Other nodes count, because an
  * interrupted reboot has removed the machine's rules.
  */
-const anyHasServiceRules = async (ctx: StepContext): Promise<boolean> => {
+const anyNodeHasServiceRules = async (ctx: StepContext): Promise<boolean> => {
   for (const { name } of nodes(ctx.cluster)) {
     if (await hasServiceRules(ctx, name).catch(fallBackTo(false))) return true
   }
@@ -165,165 +172,205 @@ const anyHasServiceRules = async (ctx: StepContext): Promise<boolean> => {
 }
 
 /**
- * Rules outlive a kube-proxy that cannot start, but not a reboot. Throws
- * services-missing-after-reboot, which keeps the next machine running.
+ * Waits for the Service rules, which outlive a kube-proxy that cannot start, but not a reboot.
+ * Throws services-missing-after-reboot, so that the next machine is not rebooted.
  */
 const waitForServices = (ctx: StepContext, machine: string): Promise<true> =>
-  wait(
+  waitUntil(
     ctx,
-    { everyMs: 300, withinMs: servicesMs, passing: () => true },
+    { everyMs: 300, withinMs: servicesTimeoutMs, passing: () => true },
     () => hasServiceRules(ctx, machine),
     (cause) => {
       throw problemError(
         'services-missing-after-reboot',
-        { seconds: servicesMs / 1000 },
+        { seconds: servicesTimeoutMs / 1000 },
         { machine, cause },
       )
     },
   )
 
-/**
- * The step for the phase in plan/reboot-phases.ts. It is a single step for each machine, so that an
- * interruption leaves no machine halfway. After a kill, it continues from the current state and
- * does not reboot a machine twice.
- */
-export const rebootWork = ({ before, powerOn }: Reboots): StepWork => {
-  const stateOf = async (
-    ctx: StepContext,
-    machine: string,
-  ): Promise<'as-before' | 'away' | 'rebooted'> => {
-    const now = await bootIdOf(ctx.fleet.machine(machine), queryTimeoutMs)
-    return now === undefined ? 'away' : now === before[machine] ? 'as-before' : 'rebooted'
+const waitForKubelet = (ctx: StepContext, machine: string): Promise<true> =>
+  waitUntil(
+    ctx,
+    // If this machine has the only API server, it can take minutes until it responds.
+    { everyMs: 300, withinMs: nodeReadyTimeoutMs, passing: () => true },
+    () => hasReported(ctx, machine),
+    (cause) => {
+      throw problemError(
+        'node-not-ready-after-reboot',
+        { seconds: nodeReadyTimeoutMs / 1000 },
+        { machine, cause },
+      )
+    },
+  )
+
+type BootState = 'not-rebooted' | 'unreachable' | 'rebooted'
+
+const readBootState = async (
+  ctx: StepContext,
+  machine: string,
+  request: Reboots,
+): Promise<BootState> => {
+  const bootId = await bootIdOf(ctx.fleet.machine(machine), queryTimeoutMs)
+  if (bootId === undefined) return 'unreachable'
+
+  return bootId === request.before[machine] ? 'not-rebooted' : 'rebooted'
+}
+
+const observeRebootedMachine = async (ctx: StepContext, machine: string): Promise<StepStatus> => {
+  if (!isNode(ctx, machine)) return { state: 'done' }
+  if (!(await hasReported(ctx, machine))) {
+    return { state: 'todo', reason: 'its kubelet has not reported since the reboot' }
   }
 
-  const observe: StepWork['observe'] = async (ctx, machine) => {
-    const state = await stateOf(ctx, machine)
-    if (state !== 'rebooted') {
-      const spec = ctx.cluster.machines.find((candidate) => candidate.name === machine)
-      const why = state === 'away' ? 'does not respond' : 'not rebooted yet'
-      const seen: StepStatus = {
-        state: 'todo',
-        reason: why,
-        interrupts: spec ? providedBy(spec) : [],
-      }
+  const node = await readNode(ctx, machine)
+  const acceptsPods = cordonedFor(node) !== rebootReason && !keepsDaemonPodsAway(node)
 
-      return state === 'as-before' && isNode(ctx, machine)
-        ? withLosses(ctx, machine, { how: 'reboot' }, seen)
-        : seen
+  return acceptsPods ? { state: 'done' } : { state: 'todo', reason: 'accepts no pods yet' }
+}
+
+const observeReboot = async (
+  ctx: StepContext,
+  machine: string,
+  request: Reboots,
+): Promise<StepStatus> => {
+  const bootState = await readBootState(ctx, machine, request)
+  if (bootState === 'rebooted') return observeRebootedMachine(ctx, machine)
+
+  const spec = ctx.cluster.machines.find(({ name }) => name === machine)
+  const interrupts = spec ? providedBy(spec) : []
+  if (bootState === 'unreachable') return { state: 'todo', reason: 'does not respond', interrupts }
+
+  const status: StepStatus = { state: 'todo', reason: 'not rebooted yet', interrupts }
+  return isNode(ctx, machine) ? withLosses(ctx, machine, { how: 'reboot' }, status) : status
+}
+
+/** What ran on a node before its reboot, and is expected there afterwards. */
+interface ExpectedWorkloads {
+  daemonSets: string[]
+  remainingPods: string[]
+}
+
+const prepareReboot = async (ctx: StepContext, machine: string): Promise<ExpectedWorkloads> => {
+  try {
+    const daemonSets = isNode(ctx, machine) ? await readyDaemonSetsOn(ctx, machine) : []
+    return { daemonSets, remainingPods: await handOver(ctx, machine) }
+  } catch (error) {
+    // The machine keeps running, so it accepts pods again. This must work even after the signal has
+    // aborted.
+    const { signal: _, ...uncancellableCtx } = ctx
+    if (isNode(ctx, machine)) {
+      await acceptPodsAgain(uncancellableCtx, machine).catch(fallBackTo(undefined))
     }
 
-    if (!isNode(ctx, machine)) return { state: 'done' }
-    if (!(await hasReported(ctx, machine))) {
-      return { state: 'todo', reason: 'its kubelet has not reported since the reboot' }
-    }
-
-    const node = await readNode(ctx, machine)
-    const isOpen = cordonedFor(node) !== rebootReason && !keepsDaemonPodsAway(node)
-    return isOpen ? { state: 'done' } : { state: 'todo', reason: 'accepts no pods yet' }
-  }
-
-  /**
-   * Returns false if the answer is missing. Then the request can be repeated: a machine that has
-   * rebooted ignores it.
-   */
-  const request = async (ctx: StepContext, machine: string): Promise<boolean> => {
-    const isOld = `[ "$(cat /proc/sys/kernel/random/boot_id)" = "${before[machine]}" ]`
-    const units = getVipManager(ctx.cluster)?.units.join(' ') ?? ''
-    const script = `${isOld} || exit 0\n${stopServing({ etcd: true })}${guestScript('steps/reboot.sh', { refused: refusedExit, units })}`
-    const response = await ctx.fleet
-      .machine(machine)
-      .sh(script, { timeoutMs: stopServingMs, allowFailure: true })
-      .catch(fallBackTo(undefined))
-    if (response?.exit !== refusedExit) return response?.exit === 0
-
-    if (isNode(ctx, machine)) await takePodsAgain(ctx, machine)
-    throw problemError(
-      'reboot-refused',
-      { reason: response.stderr.trim().slice(-300) },
-      { machine },
-    )
-  }
-
-  const reboot: StepWork['run'] = async (ctx, machine) => {
-    const report = (done: number, note: string): void =>
-      ctx.emit({
-        type: 'step.progress',
-        step: `reboot/machine/${machine}`,
-        machine,
-        done,
-        total: 3,
-        unit: 'parts',
-        note,
-      })
-
-    let requested = true
-    const needsServices =
-      isNode(ctx, machine) && (await orAborted(anyHasServiceRules(ctx), ctx.signal))
-    let [left, daemonSets] = [[] as string[], [] as string[]]
-
-    if ((await stateOf(ctx, machine)) === 'as-before') {
-      report(0, 'other machines take over')
-      try {
-        if (isNode(ctx, machine)) daemonSets = await readyDaemonSetsOn(ctx, machine)
-        left = await handOver(ctx, machine)
-      } catch (error) {
-        // The machine keeps running, so it accepts pods again. This must work even after the signal
-        // has aborted.
-        const { signal: _, ...anyway } = ctx
-        if (isNode(ctx, machine)) await takePodsAgain(anyway, machine).catch(fallBackTo(undefined))
-        throw error
-      }
-
-      report(1, 'reboots')
-      // The connection may close before the command returns, or before it arrives.
-      requested = await request(ctx, machine)
-    }
-
-    const isBack = async (): Promise<boolean> => {
-      await powerOn?.(machine)
-      const state = await stateOf(ctx, machine)
-      if (state === 'as-before' && !requested && !ctx.signal?.aborted) {
-        requested = await request(ctx, machine)
-      }
-
-      return state === 'rebooted'
-    }
-
-    report(
-      1,
-      `waits for its return until ${new Date(Date.now() + bootMs).toISOString().slice(11, 16)} UTC`,
-    )
-    await wait(ctx, { everyMs: 200, withinMs: bootMs }, isBack, () => {
-      throw problemError('machine-not-rebooted', { minutes: bootMs / 60_000 }, { machine })
-    })
-    ctx.forget(machine)
-    ctx.forgetApi()
-
-    if (!isNode(ctx, machine)) return
-
-    report(2, 'starts its programs')
-    await wait(
-      ctx,
-      // If this machine has the only API server, it can take minutes until it answers.
-      { everyMs: 300, withinMs: registerMs, passing: () => true },
-      () => hasReported(ctx, machine),
-      (cause) => {
-        throw problemError(
-          'node-not-ready-after-reboot',
-          { seconds: registerMs / 1000 },
-          { machine, cause },
-        )
-      },
-    )
-
-    if (needsServices) await waitForServices(ctx, machine)
-    await takePodsAgain(ctx, machine)
-    await waitForDaemonSets(ctx, machine, daemonSets)
-    await reportDeleted(ctx, machine, left)
-  }
-
-  return {
-    observe,
-    run: (ctx, machine) => reboot(ctx, machine).finally(() => endTurn(ctx, machine)),
+    throw error
   }
 }
+
+/**
+ * Stops the machine's services and reboots it. Returns false if the machine did not confirm. The
+ * command can then be repeated, because a machine that has rebooted ignores it.
+ */
+const sendRebootCommand = async (
+  ctx: StepContext,
+  machine: string,
+  request: Reboots,
+): Promise<boolean> => {
+  const sameBootTest = `[ "$(cat /proc/sys/kernel/random/boot_id)" = "${request.before[machine]}" ]`
+  const units = getVipManager(ctx.cluster)?.units.join(' ') ?? ''
+  const script = [
+    `${sameBootTest} || exit 0\n`,
+    stopServing({ etcd: true }),
+    guestScript('steps/reboot.sh', { refused: refusedExitCode, units }),
+  ].join('')
+
+  const result = await ctx.fleet
+    .machine(machine)
+    .sh(script, { timeoutMs: stopServingMs, allowFailure: true })
+    .catch(fallBackTo(undefined))
+
+  if (result?.exit === refusedExitCode) {
+    if (isNode(ctx, machine)) await acceptPodsAgain(ctx, machine)
+    throw problemError('reboot-refused', { reason: result.stderr.trim().slice(-300) }, { machine })
+  }
+
+  return result?.exit === 0
+}
+
+/** Waits for a new boot ID, and repeats the reboot command while it is unconfirmed. */
+const waitForBoot = async (
+  ctx: StepContext,
+  machine: string,
+  request: Reboots,
+  wasConfirmed: boolean,
+): Promise<void> => {
+  let isConfirmed = wasConfirmed
+
+  const hasRebooted = async (): Promise<boolean> => {
+    await request.powerOn?.(machine)
+
+    const bootState = await readBootState(ctx, machine, request)
+    if (bootState === 'not-rebooted' && !isConfirmed && !ctx.signal?.aborted) {
+      isConfirmed = await sendRebootCommand(ctx, machine, request)
+    }
+
+    return bootState === 'rebooted'
+  }
+
+  await waitUntil(ctx, { everyMs: 200, withinMs: bootTimeoutMs }, hasRebooted, () => {
+    throw problemError('machine-not-rebooted', { minutes: bootTimeoutMs / 60_000 }, { machine })
+  })
+}
+
+const runReboot = async (ctx: StepContext, machine: string, request: Reboots): Promise<void> => {
+  const reportProgress = (done: number, note: string): void =>
+    ctx.emit({
+      type: 'step.progress',
+      step: `reboot/machine/${machine}`,
+      machine,
+      done,
+      total: 3,
+      unit: 'parts',
+      note,
+    })
+
+  const needsServices =
+    isNode(ctx, machine) && (await raceWithAbort(anyNodeHasServiceRules(ctx), ctx.signal))
+  let workloads: ExpectedWorkloads = { daemonSets: [], remainingPods: [] }
+  let isConfirmed = true
+
+  if ((await readBootState(ctx, machine, request)) === 'not-rebooted') {
+    reportProgress(0, 'other machines take over')
+    workloads = await prepareReboot(ctx, machine)
+
+    reportProgress(1, 'reboots')
+    // The connection may close before the command returns, or before it arrives.
+    isConfirmed = await sendRebootCommand(ctx, machine, request)
+  }
+
+  const deadline = new Date(Date.now() + bootTimeoutMs).toISOString().slice(11, 16)
+  reportProgress(1, `waits for its return until ${deadline} UTC`)
+  await waitForBoot(ctx, machine, request, isConfirmed)
+  ctx.forget(machine)
+  ctx.forgetApi()
+
+  if (!isNode(ctx, machine)) return
+
+  reportProgress(2, 'starts its services')
+  await waitForKubelet(ctx, machine)
+  if (needsServices) await waitForServices(ctx, machine)
+
+  await acceptPodsAgain(ctx, machine)
+  await waitForDaemonSets(ctx, machine, workloads.daemonSets)
+  await reportDeletedPods(ctx, machine, workloads.remainingPods)
+}
+
+/**
+ * Drains, reboots and uncordons a machine, for the phase in plan/reboot-phases.ts. This is a single
+ * step, so that an interruption leaves no machine halfway. After a kill, it continues from the
+ * current state and does not reboot a machine twice.
+ */
+export const rebootWork = (request: Reboots): StepWork => ({
+  observe: (ctx, machine) => observeReboot(ctx, machine, request),
+  run: (ctx, machine) => runReboot(ctx, machine, request).finally(() => endTurn(ctx, machine)),
+})

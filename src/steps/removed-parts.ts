@@ -23,42 +23,37 @@ import { providedBy } from './units.js'
 
 const versionsPath = '/usr/local/share/quorate/versions'
 
-const partOf = ({ cluster }: StepContext, machine: string): BundlePart =>
+const getMachinePart = ({ cluster }: StepContext, machine: string): BundlePart =>
   bundlePartOf(pick(cluster.machines, machine))
 
 /**
- * Names of the programs that a machine needs and lacks. Empty before the first installation, and
- * for a session that installs nothing.
+ * The names of the required binaries that a machine is missing. Empty before the first
+ * installation, and for a session that installs nothing.
  */
-const absentPrograms = (ctx: StepContext, { machine, files }: MachineFacts): string[] => {
+const listMissingBinaries = (ctx: StepContext, { machine, files }: MachineFacts): string[] => {
   if (files[stampPath('bundle')] === undefined) return []
 
-  const part = partOf(ctx, machine)
+  const part = getMachinePart(ctx, machine)
+  const isRequired = (name: string): boolean =>
+    isNode(part) || (part === 'etcd' && name.startsWith('etcd'))
+
   return installedPrograms()
     .filter((path) => files[path] === undefined)
     .map((path) => basename(path))
     .filter((name) => !keepsProgram(pick(ctx.cluster.machines, machine), name))
-    .filter(
-      (name) =>
-        name in ctx.bundleVersions &&
-        (isNode(part) || (part === 'etcd' && name.startsWith('etcd'))),
-    )
+    .filter((name) => name in ctx.bundleVersions && isRequired(name))
 }
 
-/** Those that the machine still lists as installed. */
-const removedPrograms = (ctx: StepContext, facts: MachineFacts): string[] =>
-  absentPrograms(ctx, facts).filter((name) => name in facts.versions)
+/** The missing binaries that the machine still lists as installed. */
+const listDeletedBinaries = (ctx: StepContext, facts: MachineFacts): string[] =>
+  listMissingBinaries(ctx, facts).filter((name) => name in facts.versions)
 
-/** Images of the installed bundle that a node lacks. Empty if containerd does not answer. */
-const removedImages = async (ctx: StepContext, facts: MachineFacts): Promise<string[]> => {
-  const part = partOf(ctx, facts.machine)
-  if (
-    !isNode(part) ||
-    facts.units['containerd.service'] !== 'active' ||
-    Object.keys(ctx.bundleVersions).length === 0
-  ) {
-    return []
-  }
+/** The bundle's images that a node is missing. Empty if containerd does not respond. */
+const listDeletedImages = async (ctx: StepContext, facts: MachineFacts): Promise<string[]> => {
+  const part = getMachinePart(ctx, facts.machine)
+  const runsContainerd = isNode(part) && facts.units['containerd.service'] === 'active'
+  if (!runsContainerd) return []
+  if (Object.keys(ctx.bundleVersions).length === 0) return []
 
   const { exit, stdout } = await ctx.fleet
     .machine(facts.machine)
@@ -68,43 +63,52 @@ const removedImages = async (ctx: StepContext, facts: MachineFacts): Promise<str
     })
   if (exit !== 0) return []
 
-  const present = stdout.split('\n')
-  return select(await readPins(ctx.cluster.kubernetesVersion), wantedBy(ctx.cluster))
-    .images.filter(
+  const storedImages = stdout.split('\n')
+  const pins = await readPins(ctx.cluster.kubernetesVersion)
+  const { images } = select(pins, wantedBy(ctx.cluster))
+
+  return images
+    .filter(
       ({ program }) => part === 'control-plane' || !staticPods.some((name) => name === program),
     )
     .filter(({ program }) => program !== 'kube-proxy' || !ctx.cluster.keep?.kubeProxy)
     .map(({ reference }) => reference)
-    .filter((reference) => !present.includes(reference))
+    .filter((reference) => !storedImages.includes(reference))
 }
 
-const removedParts = async (ctx: StepContext, machine: string): Promise<string[]> => {
+const listDeletedParts = async (ctx: StepContext, machine: string): Promise<string[]> => {
   const facts = await ctx.facts(machine)
-  return [...removedPrograms(ctx, facts), ...(await removedImages(ctx, facts))]
+  return [...listDeletedBinaries(ctx, facts), ...(await listDeletedImages(ctx, facts))]
 }
 
-/** Like `uploadPrograms`, and also uploads the programs and images that somebody has removed. */
+/** Like `uploadBinaries`, and also uploads the binaries and images that somebody has deleted. */
 const uploadParts: StepWork = {
   observe: async (ctx, machine) => {
-    const seen = await uploadPrograms.observe(ctx, machine)
-    const removed = seen.state === 'done' ? await removedParts(ctx, machine) : []
-    return removed.length > 0 ? { state: 'todo', reason: `missing: ${removed.join(', ')}` } : seen
+    const status = await uploadPrograms.observe(ctx, machine)
+    if (status.state !== 'done') return status
+
+    const deletedNames = await listDeletedParts(ctx, machine)
+    if (deletedNames.length === 0) return status
+
+    return { state: 'todo', reason: `missing: ${deletedNames.join(', ')}` }
   },
   run: async (ctx, machine) => {
     if (!ctx.upload) throw problemError('programs-missing', {}, { machine })
 
     const facts = await ctx.facts(machine)
-    const removed = removedPrograms(ctx, facts)
+    const deletedNames = listDeletedBinaries(ctx, facts)
 
-    // With this stamp, an upload sends the images that are absent and the programs that are not
+    // With this stamp, an upload sends the images that are absent and the binaries that are not
     // listed. The stamp comes first, so that the next run continues an interrupted one.
-    if (removed.length > 0 || (await uploadPrograms.observe(ctx, machine)).state === 'done') {
-      const listed = Object.entries(facts.versions).filter(([name]) => !removed.includes(name))
+    if (deletedNames.length > 0 || (await uploadPrograms.observe(ctx, machine)).state === 'done') {
+      const remainingVersions = Object.entries(facts.versions).filter(
+        ([name]) => !deletedNames.includes(name),
+      )
       await ctx.fleet.machine(machine).write([
         { path: stampPath('bundle'), content: mixedStamp, mode: 0o600 },
         {
           path: versionsPath,
-          content: listed.map(([name, version]) => `${name} ${version}\n`).join(''),
+          content: remainingVersions.map(([name, version]) => `${name} ${version}\n`).join(''),
         },
       ])
     }
@@ -115,40 +119,43 @@ const uploadParts: StepWork = {
 
 export const uploadBundle = withFreeManager(uploadParts)
 
-/** A service that outlived its program restarts when the program is back. */
-const interruptedByReturn = (ctx: StepContext, facts: MachineFacts): Interrupted[] => {
+/** A service that kept running after its binary was deleted restarts when it is reinstalled. */
+const listReinstallInterruptions = (ctx: StepContext, facts: MachineFacts): Interrupted[] => {
   const restarts = (name: string): boolean =>
-    facts.units[`${name}.service`] === 'active' && absentPrograms(ctx, facts).includes(name)
+    facts.units[`${name}.service`] === 'active' && listMissingBinaries(ctx, facts).includes(name)
 
   const spec = pick(ctx.cluster.machines, facts.machine)
-  const ofStaticPods = providedBy(spec).filter(
-    (service) => service === 'api-server' || service === 'etcd',
-  )
+  const interrupts: Interrupted[] = []
 
-  return [
-    ...(restarts('etcd') ? (['etcd'] as const) : []),
-    ...(restarts('kubelet') && spec.roles.includes('control-plane') ? ofStaticPods : []),
-    ...(restarts('kubelet') || restarts('containerd') ? (['kubelet'] as const) : []),
-  ]
+  if (restarts('etcd')) interrupts.push('etcd')
+  if (restarts('kubelet') && spec.roles.includes('control-plane')) {
+    const staticPodServices = providedBy(spec).filter(
+      (service) => service === 'api-server' || service === 'etcd',
+    )
+    interrupts.push(...staticPodServices)
+  }
+  if (restarts('kubelet') || restarts('containerd')) interrupts.push('kubelet')
+
+  return interrupts
 }
 
-/** Like `installPrograms`, and also installs the programs that somebody has removed. */
+/** Like `installBinaries`, and also reinstalls the binaries that somebody has deleted. */
 export const installBundle: StepWork = {
   observe: async (ctx, machine) => {
-    const [seen, facts] = await Promise.all([
+    const [status, facts] = await Promise.all([
       installPrograms.observe(ctx, machine),
       ctx.facts(machine),
     ])
-    const interrupts = interruptedByReturn(ctx, facts)
+    const interrupts = listReinstallInterruptions(ctx, facts)
 
-    if (seen.state === 'todo') {
-      return { ...seen, interrupts: [...new Set([...(seen.interrupts ?? []), ...interrupts])] }
+    if (status.state === 'todo') {
+      return { ...status, interrupts: [...new Set([...(status.interrupts ?? []), ...interrupts])] }
     }
 
-    const removed = removedPrograms(ctx, facts)
-    return seen.state === 'done' && removed.length > 0
-      ? { state: 'todo', reason: `missing: ${removed.join(', ')}`, interrupts }
-      : seen
+    const deletedNames = listDeletedBinaries(ctx, facts)
+    return status.state === 'done' && deletedNames.length > 0
+      ? { state: 'todo', reason: `missing: ${deletedNames.join(', ')}`, interrupts }
+      : status
   },
   run: installPrograms.run,
 }

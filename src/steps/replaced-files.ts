@@ -5,28 +5,29 @@ import { networkScriptPath } from '../render/routes.js'
 import { entryConfigPaths } from './units.js'
 
 /**
- * Files of the host's owner that are about to be replaced. In configuration files, quorate's own
- * have a mark in the first line. Units have no mark; they belong to the owner until quorate has
- * configured the machine.
+ * The user's own files that are about to be replaced. quorate marks its configuration files in the
+ * first line. Unit files have no mark, and belong to the user until quorate has configured the
+ * machine.
  */
 export const ownersFiles = (
-  differs: readonly ManagedFile[],
+  changedFiles: readonly ManagedFile[],
   { files, written }: MachineFacts,
 ): string[] => {
-  const isNew = files[networkScriptPath] === undefined
-  return differs
+  const isNewMachine = files[networkScriptPath] === undefined
+
+  const belongsToUser = (path: string): boolean => {
+    if (entryConfigPaths.includes(path)) return !written.includes(path)
+    return path === containerdUnitPath && isNewMachine
+  }
+
+  return changedFiles
     .map(({ path }) => path)
-    .filter((path) => files[path] !== undefined)
-    .filter((path) =>
-      entryConfigPaths.includes(path)
-        ? !written.includes(path)
-        : path === containerdUnitPath && isNew,
-    )
+    .filter((path) => files[path] !== undefined && belongsToUser(path))
 }
 
 /**
- * Shell text that keeps a copy of each file next to it. An existing copy stays, because a later one
- * would contain quorate's file. So a copy gets its name only when it is complete.
+ * A shell script that keeps a copy of each file next to it. An existing copy stays, because a later
+ * one would contain quorate's file. So a copy gets its name only when it is complete.
  */
 export const keepCopies = (paths: readonly string[]): string => `set -e
 for path in ${paths.join(' ')}; do

@@ -8,37 +8,32 @@ import { problemCodes } from '../model/problem-codes.js'
 import type { StepContext } from './context.js'
 
 /**
- * A snapshot contains the alarms of the cluster that it was made of, and the restored one would
- * reject writes because of them. After NOSPACE, it is also as large as the database was, so its
- * space is reclaimed.
+ * Disarms the etcd alarms that came with a snapshot, because the restored cluster would reject
+ * writes. After NOSPACE, the database is also as large as it was, so its space is reclaimed.
  */
 export const endRestoredAlarms = async (ctx: StepContext): Promise<void> => {
-  const [first] = ctx.etcd
-  if (!first) return
+  const [firstMember] = ctx.etcd
+  if (!firstMember) return
 
-  const alarms = await retry(ctx, first.machine, 'reading the alarms', async () =>
+  const alarms = await retry(ctx, firstMember.machine, 'reading the alarms', async () =>
     (await agreedMembers(ctx))?.client.alarms({ deadlineMs: 10_000 }),
   )
   if (alarms.length === 0) return
 
-  ctx.emit({
-    type: 'note',
-    level: 'info',
-    text: `ending the alarm ${[...new Set(alarms.map(({ alarm }) => alarm))].join(' and ')} of the backup`,
-  })
+  const alarmNames = [...new Set(alarms.map(({ alarm }) => alarm))]
+  const text = `disarming the alarm ${alarmNames.join(' and ')} of the backup`
+  ctx.emit({ type: 'note', level: 'info', text })
 
-  await retry(ctx, first.machine, 'ending the alarms', () =>
+  await retry(ctx, firstMember.machine, 'disarming the alarms', () =>
     disarmPreviousMembers(ctx).then(() => true),
   )
   if (!alarms.some(({ alarm }) => alarm === 'NOSPACE')) return
 
   await reclaimSpace(ctx).catch((error: unknown) => {
-    if (
-      !(error instanceof ProblemError) ||
-      error.problem.code !== problemCodes['etcd-still-full']
-    ) {
-      throw error
-    }
+    const isStillFull =
+      error instanceof ProblemError && error.problem.code === problemCodes['etcd-still-full']
+    if (!isStillFull) throw error
+
     // The API is needed to delete objects, so the restore continues.
     ctx.emit({ type: 'warned', problem: { ...error.problem, severity: 'warning' } })
   })

@@ -5,7 +5,7 @@ import { controlPlanes, nodes } from '../model/cluster.js'
 import { requireApi } from './ask-api.js'
 import type { StepContext } from './context.js'
 
-const leases = ['kube-controller-manager', 'kube-scheduler'].map(
+const leaderLeasePaths = ['kube-controller-manager', 'kube-scheduler'].map(
   (name) => `/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/${name}`,
 )
 
@@ -14,20 +14,22 @@ interface Lease {
 }
 
 /**
- * The leases are from the time of the backup. Without this, the candidates would wait until they
- * expire.
+ * The leader election leases date from the backup. Unless they are deleted, the candidates wait
+ * until they expire.
  */
 const deleteStaleLeases = async (client: KubernetesClient): Promise<void> => {
-  const isStale = async (lease: string): Promise<boolean> => {
-    const { renewTime = '', leaseDurationSeconds = 15 } =
-      (await client.find<Lease>(lease))?.spec ?? {}
-    return Date.now() - Date.parse(renewTime) > leaseDurationSeconds * 1000
+  const deleteIfStale = async (path: string): Promise<void> => {
+    const lease = await client.find<Lease>(path)
+    const { renewTime = '', leaseDurationSeconds = 15 } = lease?.spec ?? {}
+    const ageMs = Date.now() - Date.parse(renewTime)
+
+    if (ageMs > leaseDurationSeconds * 1000) await client.delete(path)
   }
 
-  await Promise.all(leases.map(async (lease) => (await isStale(lease)) && client.delete(lease)))
+  await Promise.all(leaderLeasePaths.map(deleteIfStale))
 }
 
-/** Nodes that were declared from a cluster file, and not joined by hand. */
+/** Whether quorate applied this Node from a cluster file. False for a node joined by hand. */
 export const isDeclared = ({ metadata }: KubernetesObject): boolean => {
   const { managedFields = [] } = metadata as {
     managedFields?: { manager?: string; operation?: string }[]
@@ -38,53 +40,62 @@ export const isDeclared = ({ metadata }: KubernetesObject): boolean => {
 }
 
 /**
- * Tokens with which machines can join. Some of them may have been deleted after the backup, because
- * somebody else knew them.
+ * Bootstrap tokens let machines join. The backup may contain tokens that were deleted later because
+ * they had leaked.
  */
 const deleteBootstrapTokens = async (client: KubernetesClient): Promise<void> => {
-  const secrets = '/api/v1/namespaces/kube-system/secrets'
-  const { items } = await client.list(secrets, {
+  const secretsPath = '/api/v1/namespaces/kube-system/secrets'
+  const { items } = await client.list(secretsPath, {
     fieldSelector: 'type=bootstrap.kubernetes.io/token',
   })
-  await Promise.all(items.map(({ metadata }) => client.delete(`${secrets}/${metadata.name}`)))
+  await Promise.all(items.map(({ metadata }) => client.delete(`${secretsPath}/${metadata.name}`)))
 }
 
 /**
- * Adapts the restored cluster to its machines. Deletes nodes that are in the backup but no longer
- * in the cluster. Restarts the kubelets of workers, because they would continue to run pods that
- * are not in the restored data (kubernetes issue 131115). The kubelets of control planes have just
- * been restarted. What quorate cannot correct is reported.
+ * Deletes quorate's Nodes that are no longer in the cluster file, and warns about nodes joined by
+ * hand.
  */
-export const followRestore = async (
-  ctx: StepContext,
-  absent: readonly string[] = [],
+const deleteRemovedNodes = async (
+  { cluster, emit }: StepContext,
+  client: KubernetesClient,
 ): Promise<void> => {
-  const client = await requireApi(ctx)
-  const { cluster, fleet, emit } = ctx
-  await Promise.all([deleteStaleLeases(client), deleteBootstrapTokens(client)])
+  const desiredNames = nodes(cluster).map(({ name }) => name)
+  const { items } = await client.list('/api/v1/nodes')
+  const extraNodes = items.filter((node) => !desiredNames.includes(node.metadata.name))
 
-  const own = nodes(cluster).map((node) => node.name)
-  const others = (await client.list('/api/v1/nodes')).items.filter(
-    (item) => !own.includes(item.metadata.name),
-  )
-  await Promise.all(
-    others.filter(isDeclared).map((other) => client.delete(nodePath(other.metadata.name))),
-  )
+  const removedNodes = extraNodes.filter(isDeclared)
+  await Promise.all(removedNodes.map((node) => client.delete(nodePath(node.metadata.name))))
 
-  const joined = others.filter((other) => !isDeclared(other)).map((other) => other.metadata.name)
-  if (joined.length > 0) {
-    const text = `${joined.join(', ')} joined without quorate: restart kubelet there, because it may run pods that are not in the backup`
+  const unmanagedNames = extraNodes
+    .filter((node) => !isDeclared(node))
+    .map((node) => node.metadata.name)
+  if (unmanagedNames.length > 0) {
+    const text = `${unmanagedNames.join(', ')} joined without quorate: restart kubelet there, because it may run pods that are not in the backup`
     emit({ type: 'note', level: 'warning', text })
   }
+}
 
+const warnAboutAttachedVolumes = async (
+  { emit }: StepContext,
+  client: KubernetesClient,
+): Promise<void> => {
   const { items: attachments } = await client.list('/apis/storage.k8s.io/v1/volumeattachments')
-  if (attachments.length > 0) {
-    const text = `${attachments.length} volumes count as attached as at the time of the backup. If a pod cannot mount its volume, detach it where it really is`
-    emit({ type: 'note', level: 'warning', text })
-  }
+  if (attachments.length === 0) return
 
+  const text = `${attachments.length} volumes count as attached as at the time of the backup. If a pod cannot mount its volume, detach it where it really is`
+  emit({ type: 'note', level: 'warning', text })
+}
+
+/**
+ * A kubelet would keep running pods that are not in the restored data (kubernetes issue 131115).
+ * The control plane kubelets have just been restarted.
+ */
+const restartWorkerKubelets = async (
+  { cluster, fleet }: StepContext,
+  absentMachines: readonly string[],
+): Promise<void> => {
   const workers = nodes(cluster).filter(
-    (node) => !controlPlanes(cluster).includes(node) && !absent.includes(node.name),
+    (node) => !controlPlanes(cluster).includes(node) && !absentMachines.includes(node.name),
   )
 
   await Promise.all(
@@ -92,4 +103,20 @@ export const followRestore = async (
       fleet.machine(name).exec(['systemctl', 'restart', 'kubelet.service'], { timeoutMs: 60_000 }),
     ),
   )
+}
+
+/**
+ * Brings a restored cluster in line with its current machines, and warns about what quorate cannot
+ * correct.
+ */
+export const followRestore = async (
+  ctx: StepContext,
+  absentMachines: readonly string[] = [],
+): Promise<void> => {
+  const client = await requireApi(ctx)
+
+  await Promise.all([deleteStaleLeases(client), deleteBootstrapTokens(client)])
+  await deleteRemovedNodes(ctx, client)
+  await warnAboutAttachedVolumes(ctx, client)
+  await restartWorkerKubelets(ctx, absentMachines)
 }

@@ -1,7 +1,7 @@
 /**
- * With the owner's network plugin, Kubernetes gives each node the next free pod subnet. A node that
- * is not in a backup could get another one after the restore than its bridge and the routes of the
- * others have, and its pods would lose their network.
+ * With a user-provided network plugin, Kubernetes gives each node the next free pod subnet. After a
+ * restore, a node that is not in the backup could get a subnet that matches neither its bridge nor
+ * the other nodes' routes, and its pods would lose their network.
  */
 
 import { describeError } from '../base/reason.js'
@@ -11,22 +11,28 @@ import { etcdMachines, nodes } from '../model/cluster.js'
 import { restoreStaging } from '../render/etcd.js'
 import type { StepContext } from './context.js'
 
-/** Beside the uploaded snapshot, so that it outlives an interrupted command. */
-const path = `${restoreStaging}/pod-subnets.json`
+/** Stored beside the uploaded snapshot, so that it outlives an interrupted command. */
+const subnetsPath = `${restoreStaging}/pod-subnets.json`
 
-/** With dual stack, a node has two, which are separated by a comma. */
-const subnetsOf = (all: readonly Node[]): Record<string, string> =>
-  Object.fromEntries(
-    all.flatMap(({ metadata, spec }) =>
-      spec?.podCIDR ? [[metadata.name, spec.podCIDRs?.join() ?? spec.podCIDR]] : [],
-    ),
-  )
+/** With dual stack, a node has two subnets, which are separated by a comma. */
+const getSubnetsByNode = (liveNodes: readonly Node[]): Record<string, string> => {
+  const subnets: Record<string, string> = {}
+  for (const { metadata, spec } of liveNodes) {
+    if (spec?.podCIDR) subnets[metadata.name] = spec.podCIDRs?.join() ?? spec.podCIDR
+  }
 
-/** Before the restore. The API may be down, which is often the reason for it. */
+  return subnets
+}
+
+/**
+ * Saves the pod subnets on a machine before the restore. The API may be down, which is often the
+ * reason for restoring.
+ */
 export const notePodSubnets = async (ctx: StepContext, machine: string): Promise<void> => {
   if (ctx.cluster.network.plugin.kind === 'routed') return
 
-  const listed = await (await ctx.api(2000))
+  const client = await ctx.api(2000)
+  const nodeList = await client
     ?.list<Node>('/api/v1/nodes', { deadlineMs: 10_000 })
     .catch((error: unknown) => {
       ctx.emit({
@@ -36,36 +42,36 @@ export const notePodSubnets = async (ctx: StepContext, machine: string): Promise
         machine,
       })
     })
+  if (!nodeList) return
 
-  if (listed) {
-    await ctx.fleet
-      .machine(machine)
-      .write([{ path, content: JSON.stringify(subnetsOf(listed.items)), mode: 0o600 }])
-  }
+  const content = JSON.stringify(getSubnetsByNode(nodeList.items))
+  await ctx.fleet.machine(machine).write([{ path: subnetsPath, content, mode: 0o600 }])
 }
 
 /**
- * As soon as the restored API answers. The controller manager then still waits for the lease in the
- * backup to expire.
+ * Gives the nodes their saved pod subnets. Call it as soon as the restored API responds, while the
+ * controller manager still waits for the backup's lease to expire.
  */
 export const keepPodSubnets = async (
   ctx: StepContext,
-  absent: readonly string[],
+  absentMachines: readonly string[],
 ): Promise<void> => {
   const { cluster, fleet } = ctx
-  const holder = etcdMachines(cluster).find(({ name }) => !absent.includes(name))
-  const text =
-    holder && cluster.network.plugin.kind !== 'routed'
-      ? await fleet.machine(holder.name).read(path)
-      : undefined
+  const etcdMachine = etcdMachines(cluster).find(({ name }) => !absentMachines.includes(name))
+  if (!etcdMachine || cluster.network.plugin.kind === 'routed') return
+
+  const text = await fleet.machine(etcdMachine.name).read(subnetsPath)
   if (text === undefined) return
 
-  const before = JSON.parse(text) as Record<string, string>
+  const savedSubnets = JSON.parse(text) as Record<string, string>
   await queryApiServer(ctx, async (client) => {
-    const now = subnetsOf((await client.list<Node>('/api/v1/nodes')).items)
+    const { items } = await client.list<Node>('/api/v1/nodes')
+    const liveSubnets = getSubnetsByNode(items)
+    const takenCidrs = Object.values(liveSubnets).flatMap((subnets) => subnets.split(','))
+
     for (const { name } of nodes(cluster)) {
-      const subnets = before[name]
-      if (subnets === undefined || subnets === now[name]) continue
+      const subnets = savedSubnets[name]
+      if (subnets === undefined || subnets === liveSubnets[name]) continue
 
       const podCIDRs = subnets.split(',')
       const node = {
@@ -75,10 +81,8 @@ export const keepPodSubnets = async (
         spec: { podCIDR: podCIDRs[0], podCIDRs },
       }
 
-      const isTaken = Object.values(now).some((others) =>
-        others.split(',').some((other) => podCIDRs.includes(other)),
-      )
-      if (now[name] === undefined && !isTaken) {
+      const isTaken = podCIDRs.some((cidr) => takenCidrs.includes(cidr))
+      if (liveSubnets[name] === undefined && !isTaken) {
         await client.apply(node, { manager: 'quorate-restore' })
       } else {
         const text = `it loses the pod subnet ${subnets}. If its pods have no network then, run: quorate machine reboot ${name}`

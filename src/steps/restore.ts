@@ -17,11 +17,11 @@ export interface RestoredData {
   /** Path of the etcd snapshot on this computer. */
   path: string
   sha256: string
-  /** ID of this restore, for names of directories. */
+  /** ID of this restore, used in directory names. */
   id: string
   /** Number that is added to the revision of the snapshot. */
   raise: number
-  /** Files of the control planes that flags of the API server name. */
+  /** The control plane files that API server flags refer to. */
   files: readonly { path: string; content: string; replaces: boolean }[]
 }
 
@@ -31,36 +31,24 @@ export interface RestoredData {
  */
 export type OnRestoreStage = (stage: 'stop' | 'begin' | 'follow' | 'done') => Promise<void>
 
-/** The steps for `restoreStages` in plan/restore-phases.ts. */
+/**
+ * The steps that upload a snapshot and replace the etcd data with it, for `restoreStages` in
+ * plan/restore-phases.ts.
+ */
 export const restoreWork = (
   data: RestoredData,
-  reached: OnRestoreStage,
+  onStage: OnRestoreStage,
 ): Record<string, StepWork> => {
-  const stopped = new Set<string>()
-  let begun: Promise<void> | undefined
+  const stoppedMachines = new Set<string>()
+  let stopNotification: Promise<void> | undefined
+
   return {
     'restore/upload': {
       observe: async () => ({
         state: 'todo',
         reason: 'the data of the backup is not on this machine',
       }),
-      run: async (ctx, machine) => {
-        const { fleet, emit, signal } = ctx
-        const step = `restore/upload/${machine}`
-        const { size: total } = await stat(data.path)
-        const onProgress = (done: number): void =>
-          emit({ type: 'step.progress', step, machine, done, total, unit: 'bytes' })
-
-        const target = fleet.machine(machine)
-        await requireRoom(target, data.path)
-        await notePodSubnets(ctx, machine)
-
-        await target.upload(data.path, `${restoreStaging}/incoming.db`, {
-          mode: 0o600,
-          onProgress,
-          ...(signal ? { signal } : {}),
-        })
-      },
+      run: (ctx, machine) => uploadSnapshot(ctx, machine, data.path),
     },
     'restore/stop': {
       observe: async () => ({
@@ -68,23 +56,51 @@ export const restoreWork = (
         reason: 'the data of the backup replaces the current data',
       }),
       run: async (ctx, machine) => {
-        // All machines stop at the same time. Two records could reach the hosts in another order
-        // than this computer.
-        begun ??= reached('stop')
-        await begun
-        await stop(ctx, machine, data)
-        stopped.add(machine)
-        if (stopped.size === serving(ctx.cluster).length) await reached('begin')
+        // All machines stop at the same time, but the stage is recorded only once. Two records
+        // could reach the hosts and this computer in different orders.
+        stopNotification ??= onStage('stop')
+        await stopNotification
+
+        await stopAndReplaceData(ctx, machine, data)
+        stoppedMachines.add(machine)
+        if (stoppedMachines.size === serving(ctx.cluster).length) await onStage('begin')
       },
     },
   }
 }
 
-const mib = async (path: string): Promise<number> => Math.ceil((await stat(path)).size / 1024 ** 2)
+const uploadSnapshot = async (
+  ctx: StepContext,
+  machine: string,
+  snapshot: string,
+): Promise<void> => {
+  const { fleet, emit, signal } = ctx
+  const step = `restore/upload/${machine}`
+  const { size: total } = await stat(snapshot)
+  const onProgress = (done: number): void =>
+    emit({ type: 'step.progress', step, machine, done, total, unit: 'bytes' })
+
+  const target = fleet.machine(machine)
+  await requireDiskSpace(target, snapshot)
+  await notePodSubnets(ctx, machine)
+
+  await target.upload(snapshot, `${restoreStaging}/incoming.db`, {
+    mode: 0o600,
+    onProgress,
+    ...(signal ? { signal } : {}),
+  })
+}
+
+const readSizeMiB = async (path: string): Promise<number> =>
+  Math.ceil((await stat(path)).size / 1024 ** 2)
 
 /** Throws machine-disk-too-small while the cluster still serves. */
-const requireRoom = async (machine: Machine, snapshot: string): Promise<void> => {
-  const parameters = { staging: restoreStaging, data_dir: etcdDataDir, mib: await mib(snapshot) }
+const requireDiskSpace = async (machine: Machine, snapshot: string): Promise<void> => {
+  const parameters = {
+    staging: restoreStaging,
+    data_dir: etcdDataDir,
+    mib: await readSizeMiB(snapshot),
+  }
   const { stdout } = await machine.sh(guestScript('etcd/room.sh', parameters), {
     timeoutMs: 30_000,
   })
@@ -98,7 +114,7 @@ const requireRoom = async (machine: Machine, snapshot: string): Promise<void> =>
   }
 }
 
-const stop = async (
+const stopAndReplaceData = async (
   ctx: StepContext,
   machine: string,
   { path, sha256, id, raise, files }: RestoredData,
@@ -113,42 +129,49 @@ const stop = async (
     stamp: memberStamp,
   }
 
-  const functions = [guestScript('faults/functions.sh'), guestScript('steps/stop-control-plane.sh')]
+  const shellFunctions = [
+    guestScript('faults/functions.sh'),
+    guestScript('steps/stop-control-plane.sh'),
+  ]
   const target = ctx.fleet.machine(machine)
   const timeoutMs = 60_000 + storeDeadlineMs((await stat(path)).size)
-  await target.sh([...functions, guestScript('etcd/restore.sh', parameters)].join('\n'), {
+  await target.sh([...shellFunctions, guestScript('etcd/restore.sh', parameters)].join('\n'), {
     timeoutMs,
   })
+
   if (controlPlanes(ctx.cluster).some((candidate) => candidate.name === machine)) {
     await writeFlagFiles(target, files, id)
   }
   ctx.forget(machine)
 }
 
-/** A replaced file is kept beside the new one. */
+/** Writes the files that API server flags refer to. A replaced file is kept beside the new one. */
 const writeFlagFiles = async (
   machine: Machine,
   files: RestoredData['files'],
   id: string,
 ): Promise<void> => {
   for (const { path, content, replaces } of files) {
-    const present = await machine.read(path)
-    if (present === content || (present !== undefined && !replaces)) continue
+    const liveContent = await machine.read(path)
+    if (liveContent === content) continue
 
-    const kept =
-      present === undefined
-        ? []
-        : [{ path: `${path}.before-restore-${id}`, content: present, mode: 0o600 }]
-    await machine.write([...kept, { path, content, mode: 0o600 }])
+    const file = { path, content, mode: 0o600 }
+    if (liveContent === undefined) {
+      await machine.write([file])
+    } else if (replaces) {
+      const copy = { path: `${path}.before-restore-${id}`, content: liveContent, mode: 0o600 }
+      await machine.write([copy, file])
+    }
   }
 }
 
 /**
- * The steps for `followStages` in plan/restore-phases.ts, without the machines that are `absent`.
+ * The steps that run once the restored cluster has started, for `followStages` in
+ * plan/restore-phases.ts. They skip `absentMachines`.
  */
 export const followWork = (
-  reached: OnRestoreStage,
-  absent: readonly string[] = [],
+  onStage: OnRestoreStage,
+  absentMachines: readonly string[] = [],
 ): Record<string, StepWork> => ({
   'restore/alarms': {
     observe: async () => ({ state: 'todo', reason: 'a backup contains the alarms of its time' }),
@@ -157,19 +180,19 @@ export const followWork = (
   'restore/serve': {
     observe: async () => ({ state: 'todo', reason: 'the restored cluster was just started' }),
     run: async (ctx) => {
-      await keepPodSubnets(ctx, absent)
-      await reached('follow')
+      await keepPodSubnets(ctx, absentMachines)
+      await onStage('follow')
     },
   },
   'restore/follow': {
     observe: async () => ({ state: 'todo', reason: 'nodes still use the previous data' }),
     run: async (ctx) => {
-      await followRestore(ctx, absent)
-      const staged = etcdMachines(ctx.cluster).map(({ name }) =>
+      await followRestore(ctx, absentMachines)
+      const removals = etcdMachines(ctx.cluster).map(({ name }) =>
         ctx.fleet.machine(name).exec(['rm', '-rf', restoreStaging]),
       )
-      await Promise.all(staged)
-      await reached('done')
+      await Promise.all(removals)
+      await onStage('done')
     },
   },
 })

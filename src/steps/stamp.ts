@@ -13,16 +13,16 @@ export interface Stamp {
 
 const stampDir = '/var/lib/quorate/stamps'
 
-/** The stamp for `what` with these `inputs`. It is invalid after any change of an input. */
-export const stampOf = (what: string, ...inputs: string[]): Stamp => {
+export const stampPath = (name: string): string => `${stampDir}/${name}`
+
+/** Builds the stamp `name`. It no longer matches once any of the `inputs` changes. */
+export const stampOf = (name: string, ...inputs: string[]): Stamp => {
   const content = `${sha256(inputs.join('\0'))}\n`
-  return { file: { path: `${stampDir}/${what}`, content, mode: 0o600 }, digest: sha256(content) }
+  return { file: { path: stampPath(name), content, mode: 0o600 }, digest: sha256(content) }
 }
 
-export const stampPath = (what: string): string => `${stampDir}/${what}`
-
 /**
- * Exists on a machine that ran a cluster of kubeadm before, from the moment when its owner's files
- * are set aside. guest/leave/ knows it too.
+ * Marks a machine that was adopted from a kubeadm cluster, from the moment when the user's files
+ * are set aside. The scripts in guest/leave/ use this path too.
  */
 export const adoptedStamp = stampPath('adopted')

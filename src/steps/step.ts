@@ -2,15 +2,12 @@ import type { Effects, Interrupted, Lane, Risk } from '../model/plan.js'
 import type { Problem } from '../model/problem.js'
 import type { StepContext } from './context.js'
 
-/** Observed state of a step: done, missing, or blocked. */
-export type StepStatus = Effects & State
+/** What observing a step finds: it is done, still to do, or blocked by a problem. */
+export type StepStatus = Effects & StepState
 
-type State =
+type StepState =
   | { state: 'done' }
-  /**
-   * `interrupts`: functions that this machine provides now and that the step interrupts for a
-   * moment.
-   */
+  /** `interrupts` lists the services of this machine that the step briefly interrupts. */
   | { state: 'todo'; reason: string; interrupts?: readonly Interrupted[] }
   | { state: 'blocked'; problem: Problem }
 
@@ -20,6 +17,7 @@ export interface Step {
   stage: string
   title: string
   machine?: string
+  /** The IDs of the steps that must finish first. */
   needs: readonly string[]
   lane: Lane
   risk: Risk
@@ -29,7 +27,10 @@ export interface Step {
   run(): Promise<void>
 }
 
-/** The work of a phase on one machine. `machine` is '' for a phase of the whole cluster. */
+/**
+ * Implements a phase: `observe` compares a machine with its desired state, and `run` gets it there.
+ * `machine` is '' for a cluster-wide phase.
+ */
 export interface StepWork {
   observe(ctx: StepContext, machine: string): Promise<StepStatus>
   run(ctx: StepContext, machine: string): Promise<void>

@@ -12,25 +12,26 @@ interface Lease extends KubernetesObject {
 }
 
 /**
- * The kubelet renews the lease of its node in a quarter of its duration (kubelet:
- * nodeLeaseRenewIntervalFraction).
+ * Watches a node's lease for a renewal. The kubelet renews it after a quarter of its duration
+ * (kubelet: nodeLeaseRenewIntervalFraction).
  */
 export const renewsLease = async (ctx: StepContext, node: string): Promise<boolean> => {
   const path = `/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/${node}`
-  const read = async (): Promise<Lease['spec']> =>
+  const readLease = async (): Promise<Lease['spec']> =>
     (await queryApiServer(ctx, (client) => client.find<Lease>(path)))?.spec
 
-  const { renewTime: before, leaseDurationSeconds = 0 } = (await read()) ?? {}
-  if (before === undefined) return false
+  const { renewTime: firstRenewTime, leaseDurationSeconds = 0 } = (await readLease()) ?? {}
+  if (firstRenewTime === undefined) return false
 
-  // The kubelet may still run with an earlier timing.
+  // The kubelet may still use a previously configured lease duration.
   const withinMs = Math.max(ctx.timing.node.leaseDurationMs, 1000 * leaseDurationSeconds) / 2
-  const patience = { everyMs: 500, withinMs, signal: ctx.signal }
-  return until(
-    patience,
-    async () => (await read())?.renewTime !== before || undefined,
-    () => false,
-  )
+  const retryOptions = { everyMs: 500, withinMs, signal: ctx.signal }
+  const isRenewed = async (): Promise<true | undefined> => {
+    const lease = await readLease()
+    return lease?.renewTime === firstRenewTime ? undefined : true
+  }
+
+  return until<boolean>(retryOptions, isRenewed, () => false)
 }
 
 /** Whether clients reach the API at a virtual IP that no machine of the cluster has. */
@@ -39,21 +40,26 @@ const hasVirtualIpElsewhere = async (ctx: StepContext): Promise<boolean> => {
     ...balancers(ctx.cluster).map((balancer) => balancer.name),
     ...ctx.previousBalancers,
   ]
-  const facts = await Promise.all(names.map((name) => ctx.facts(name).catch(fallBackTo(undefined))))
-
-  // A machine that does not respond may have it.
-  if (facts.some((one) => one === undefined || holdsEntry(ctx.cluster, one))) return false
-
-  return (
-    (await ctx.endpoint?.readyz({ deadlineMs: 3000, fresh: true }).catch(fallBackTo(undefined))) !==
-    undefined
+  const balancerFacts = await Promise.all(
+    names.map((name) => ctx.facts(name).catch(fallBackTo(undefined))),
   )
+
+  // An unreachable balancer may hold the virtual IP.
+  const mayBeOnBalancer = balancerFacts.some(
+    (facts) => facts === undefined || holdsEntry(ctx.cluster, facts),
+  )
+  if (mayBeOnBalancer) return false
+
+  const response = await ctx.endpoint
+    ?.readyz({ deadlineMs: 3000, fresh: true })
+    .catch(fallBackTo(undefined))
+  return response !== undefined
 }
 
 /**
- * What shows that a removed machine still works for the cluster although quorate cannot log in.
- * Undefined if nothing does. Never connects to its address, which may belong to somebody else by
- * now. `hasNode`: the cluster has a node that belongs to this machine.
+ * Describes the evidence, if any, that a removed machine still serves the cluster although quorate
+ * cannot log in. Never connects to its address, which may belong to somebody else by now. `hasNode`
+ * says whether the cluster has a Node for this machine.
  */
 export const signOfLife = async (
   ctx: StepContext,
@@ -63,6 +69,9 @@ export const signOfLife = async (
   if (hasNode && (await renewsLease(ctx, machineOfHost(machine.name)))) {
     return 'its kubelet reports to the API'
   }
-  const mayHold = machine.roles.includes('balancer') && hasVirtualIp(ctx.cluster)
-  return mayHold && (await hasVirtualIpElsewhere(ctx)) ? 'it has the virtual IP' : undefined
+
+  const mayHoldVirtualIp = machine.roles.includes('balancer') && hasVirtualIp(ctx.cluster)
+  return mayHoldVirtualIp && (await hasVirtualIpElsewhere(ctx))
+    ? 'it has the virtual IP'
+    : undefined
 }

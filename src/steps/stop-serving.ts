@@ -2,11 +2,11 @@ import { guestScript } from '../machine/guest-script.js'
 import { drainSeconds } from '../render/api-server-end.js'
 import { managers } from '../virtual-ip/managers.js'
 
-const managerLines = managers
+const vipManagerLines = managers
   .map(({ changes, units }) => [changes.config, ...units].join(' '))
   .join('\n')
 
-const api = 'kube-apiserver,kube-controller-manager,kube-scheduler'
+const controlPlaneComponents = 'kube-apiserver,kube-controller-manager,kube-scheduler'
 
 /**
  * Shell script that stops the services of a machine (guest/steps/stop-serving.sh). `etcd` must be
@@ -15,9 +15,13 @@ const api = 'kube-apiserver,kube-controller-manager,kube-scheduler'
 export const stopServing = ({ etcd }: { etcd: boolean }): string =>
   guestScript(
     'steps/stop-serving.sh',
-    { programs: etcd ? `${api} etcd` : api, patience: drainSeconds, managers: managerLines },
+    {
+      programs: etcd ? `${controlPlaneComponents} etcd` : controlPlaneComponents,
+      patience: drainSeconds,
+      managers: vipManagerLines,
+    },
     'faults/functions.sh',
   )
 
-/** Time for two groups of programs, which can each use the whole time limit. */
+/** Allows for two groups of components, which can each use the whole grace period. */
 export const stopServingMs = 2.5 * drainSeconds * 1000

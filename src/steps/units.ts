@@ -25,10 +25,7 @@ export const entryConfigs: Readonly<Record<string, string>> = {
 export const entryUnits = Object.keys(entryConfigs)
 export const entryConfigPaths = Object.values(entryConfigs)
 
-/**
- * Whether this unit runs with a configuration from quorate. Otherwise it belongs to the owner of
- * the host.
- */
+/** Whether this unit runs with a configuration from quorate. Otherwise it belongs to the user. */
 export const runsForCluster = (
   unit: string,
   { units, written }: Pick<MachineFacts, 'units' | 'written'>,
@@ -53,8 +50,8 @@ export const managedUnits = [
 ]
 
 /**
- * Load balancer units of one machine, in the order of their start: the proxy must listen before its
- * first check.
+ * A machine's load balancer units in start order: the proxy must listen before its first health
+ * check.
  */
 export const entryUnitsOf = (cluster: Cluster, machine: MachineSpec): string[] => {
   if (!proxyPlace(cluster, machine)) return []
@@ -65,25 +62,29 @@ export const entryUnitsOf = (cluster: Cluster, machine: MachineSpec): string[] =
 export const activeUnits = (units: readonly string[]): Record<string, string> =>
   Object.fromEntries(units.map((unit) => [unit, 'active']))
 
-/** Running units of a previous balancer of this cluster. */
+/**
+ * Load balancer units that still run for this cluster, although the machine no longer needs them.
+ */
 export const leftoverUnits = (
   cluster: Cluster,
   machine: MachineSpec,
   facts: Pick<MachineFacts, 'units' | 'written'>,
 ): string[] => {
-  const desired = entryUnitsOf(cluster, machine)
-  return entryUnits.filter((unit) => !desired.includes(unit) && runsForCluster(unit, facts))
+  const desiredUnits = entryUnitsOf(cluster, machine)
+  return entryUnits.filter((unit) => !desiredUnits.includes(unit) && runsForCluster(unit, facts))
 }
 
 /**
- * Their packages start them without a purpose, so `Packages.otherUse` decides whether they serve
- * the owner.
+ * Units that their packages start on installation. That they run means nothing, so
+ * `Packages.otherUse` decides whether the user depends on them.
  */
-const mayRunIdle = managers.flatMap(({ packages, units }) => (packages.otherUse ? units : []))
+const possiblyIdleUnits = managers.flatMap(({ packages, units }) =>
+  packages.otherUse ? units : [],
+)
 
 /**
- * Units that this cluster needs but that already serve the owner of the host. Their configuration
- * must not be replaced. A missing one can be written.
+ * Units that this cluster needs, but that the user already runs for another purpose. Their
+ * configuration must not be replaced. A unit without a configuration file does not count.
  */
 export const occupiedUnits = (
   cluster: Cluster,
@@ -92,7 +93,7 @@ export const occupiedUnits = (
 ): string[] =>
   entryUnitsOf(cluster, machine).filter(
     (unit) =>
-      !mayRunIdle.includes(unit) &&
+      !possiblyIdleUnits.includes(unit) &&
       facts.units[unit] === 'active' &&
       facts.files[entryConfigs[unit] ?? ''] !== undefined &&
       !runsForCluster(unit, facts),
@@ -102,10 +103,10 @@ export type UnitAction = 'restart' | 'reload'
 
 /** One action for each unit whose files changed. A restart includes a reload. */
 export const unitActions = (
-  changed: readonly Pick<ManagedFile, 'unit' | 'action'>[],
+  changedFiles: readonly Pick<ManagedFile, 'unit' | 'action'>[],
 ): Map<string, UnitAction> => {
   const actions = new Map<string, UnitAction>()
-  for (const { unit, action = 'restart' } of changed) {
+  for (const { unit, action = 'restart' } of changedFiles) {
     if (unit && actions.get(unit) !== 'restart') actions.set(unit, action)
   }
 
@@ -115,16 +116,19 @@ export const unitActions = (
 /** Whether clients reach the API through this unit. */
 export const isOfEntry = (unit: string): boolean => entryUnits.includes(unit) || unit === apiSocket
 
-/** Everything that a machine provides to users. */
-export const providedBy = ({ roles }: Pick<MachineSpec, 'roles'>): Interrupted[] => [
-  ...(roles.includes('balancer') ? (['entry'] as const) : []),
-  ...(roles.includes('etcd') ? (['etcd'] as const) : []),
-  ...(roles.includes('control-plane') ? (['api-server'] as const) : []),
-  ...(roles.includes('worker') ? (['pods'] as const) : []),
-]
+/** The services that a machine provides to users. */
+export const providedBy = ({ roles }: Pick<MachineSpec, 'roles'>): Interrupted[] => {
+  const services: Interrupted[] = []
+  if (roles.includes('balancer')) services.push('entry')
+  if (roles.includes('etcd')) services.push('etcd')
+  if (roles.includes('control-plane')) services.push('api-server')
+  if (roles.includes('worker')) services.push('pods')
+
+  return services
+}
 
 /**
- * API functions that a restart of the unit interrupts for a moment. Containers continue while
+ * The services that a restart of the unit briefly interrupts. Containers keep running while the
  * kubelet and containerd restart.
  */
 export const interruptedBy = (unit: string): Interrupted[] => {
@@ -133,7 +137,7 @@ export const interruptedBy = (unit: string): Interrupted[] => {
 }
 
 /**
- * Services that are interrupted when a unit starts with another version of its program. Includes
+ * Services that are interrupted when a unit starts with another version of its binary. Includes
  * kubelet and containerd, so that a version that fails does not affect all nodes at once.
  */
 export const interruptedByProgram = (unit: string): Interrupted[] =>

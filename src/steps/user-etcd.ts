@@ -14,7 +14,7 @@ export const minimumEtcdVersion = '3.5.24'
 
 const queryTimeoutMs = 4000
 
-/** Compares the numbers of versions such as "3.5.24". Below 0 = a is older. */
+/** Compares versions such as "3.5.24" numerically. The result is negative if `a` is older. */
 export const compareVersions = (a: string, b: string): number => {
   const [left, right] = [a, b].map((text) => text.replace(/^v/, '').split(/[.-]/).map(Number))
   for (const i of [0, 1, 2]) {
@@ -25,115 +25,132 @@ export const compareVersions = (a: string, b: string): number => {
   return 0
 }
 
-/** Whether nothing has answered. A rejected certificate is an answer. */
-const isSilence = (error: unknown): boolean =>
+/** Whether the endpoint did not respond at all. Rejecting a certificate is a response. */
+const isUnreachable = (error: unknown): boolean =>
   error instanceof TransportError && (error.phase === 'dial' || error.timedOut)
 
+const block = (...problemArguments: Parameters<typeof problem>): StepStatus => ({
+  state: 'blocked',
+  problem: problem(...problemArguments),
+})
+
+const blockWithoutQuorum = (endpoint: string, reason: string, members: number): StepStatus =>
+  block('external-etcd-without-quorum', {
+    endpoint,
+    why: reason,
+    members,
+    quorum: quorumSize(members),
+  })
+
+type Endpoint = StepContext['etcd'][number]
+type EndpointStatus = Awaited<ReturnType<Endpoint['client']['status']>>
+
+/** Returns an endpoint's status and its own view of the member list, or else the error. */
+const queryEndpoint = async (
+  { machine, client }: Endpoint,
+  options: { deadlineMs: number; connectMs: number; signal?: AbortSignal },
+) => {
+  try {
+    const [status, members] = await Promise.all([
+      client.status(options),
+      client.memberList({ ...options, linearizable: false }),
+    ])
+
+    return { machine, client, status, members }
+  } catch (error) {
+    return { machine, error }
+  }
+}
+
+const blockIfUnusable = (
+  endpoint: string,
+  { version, alarms, leaderId }: EndpointStatus,
+  memberCount: number,
+): StepStatus | undefined => {
+  if (compareVersions(version, minimumEtcdVersion) < 0) {
+    return block('external-etcd-too-old', { endpoint, version, minimum: minimumEtcdVersion })
+  }
+
+  const [alarm] = alarms
+  if (alarm) {
+    return block('external-etcd-alarm', { endpoint, alarm: alarm.alarm, member: alarm.memberId })
+  }
+
+  if (leaderId === '0') return blockWithoutQuorum(endpoint, 'it has no leader', memberCount)
+
+  return undefined
+}
+
 /**
- * Queries each endpoint over TLS with the user's certificate. API servers need only a quorum, so
- * the repair of a cluster does not wait for a member that is down. But the first build and a change
- * of the endpoints do, because an address without an answer can be wrong.
+ * Queries each endpoint over TLS with the user's certificate. API servers need only a quorum, so a
+ * cluster repair does not wait for a member that is down. The first build and a change of the
+ * endpoints do, because an unreachable address may be wrong.
  */
-const examineUserEtcd = async (
+const validateUserEtcd = async (
   ctx: Pick<StepContext, 'etcd' | 'signal' | 'usesSameEtcd'>,
 ): Promise<StepStatus> => {
-  // The longer limit for the connection lets the deadline of the call end a handshake without an
-  // answer, so that it counts as silence.
+  // With the longer connect timeout, it is the call's deadline that aborts a stalled handshake, so
+  // the endpoint counts as unreachable.
   const options = {
     deadlineMs: queryTimeoutMs,
     connectMs: 2 * queryTimeoutMs,
     ...(ctx.signal ? { signal: ctx.signal } : {}),
   }
 
-  const asked = await Promise.all(
-    ctx.etcd.map(async ({ machine, client }) => {
-      try {
-        const [status, members] = await Promise.all([
-          client.status(options),
-          client.memberList({ ...options, linearizable: false }),
-        ])
+  const results = await Promise.all(ctx.etcd.map((endpoint) => queryEndpoint(endpoint, options)))
+  const responses = results.filter((result) => result.status !== undefined)
+  const failures = results.filter((result) => result.status === undefined)
 
-        return { machine, client, status, members }
-      } catch (error) {
-        return { machine, error }
-      }
-    }),
-  )
-
-  const seen = asked.flatMap((one) => (one.status ? [one] : []))
-  const failed = asked.flatMap((one) => (one.status ? [] : [one]))
-  const mayMiss = ctx.usesSameEtcd && seen.length > 0
-  const needed = failed.find(({ error }) => !mayMiss || !isSilence(error))
-  if (needed) {
-    return blocked('external-etcd-unreachable', {
-      endpoint: needed.machine,
-      reason: describeError(needed.error),
+  const toleratesUnreachable = ctx.usesSameEtcd && responses.length > 0
+  const fatalFailure = failures.find(({ error }) => !toleratesUnreachable || !isUnreachable(error))
+  if (fatalFailure) {
+    return block('external-etcd-unreachable', {
+      endpoint: fatalFailure.machine,
+      reason: describeError(fatalFailure.error),
     })
   }
 
-  for (const { machine, status, members } of seen) {
-    if (compareVersions(status.version, minimumEtcdVersion) < 0) {
-      return blocked('external-etcd-too-old', {
-        endpoint: machine,
-        version: status.version,
-        minimum: minimumEtcdVersion,
-      })
-    }
-
-    const alarm = status.alarms[0]
-    if (alarm) {
-      return blocked('external-etcd-alarm', {
-        endpoint: machine,
-        alarm: alarm.alarm,
-        member: alarm.memberId,
-      })
-    }
-
-    if (status.leaderId === '0') return withoutQuorum(machine, 'it has no leader', members.length)
+  for (const { machine, status, members } of responses) {
+    const blockedStatus = blockIfUnusable(machine, status, members.length)
+    if (blockedStatus) return blockedStatus
   }
 
-  const clusters = new Set(seen.map((one) => one.status.clusterId))
-  const [first] = seen
-  if (first && clusters.size > 1) {
-    return blocked('external-etcd-without-quorum', {
-      endpoint: first.machine,
-      why: `the endpoints belong to ${clusters.size} different clusters`,
+  const [firstResponse] = responses
+  if (!firstResponse) return { state: 'done' }
+
+  const clusterIds = new Set(responses.map(({ status }) => status.clusterId))
+  if (clusterIds.size > 1) {
+    return block('external-etcd-without-quorum', {
+      endpoint: firstResponse.machine,
+      why: `the endpoints belong to ${clusterIds.size} different clusters`,
       members: 0,
       quorum: 0,
     })
   }
 
-  if (!first || failed.length === 0) return { state: 'done' }
+  if (failures.length === 0) return { state: 'done' }
 
-  // A member reports its last leader until the next election. Only a quorum can answer this
-  // request.
-  const agreed = await Promise.any(seen.map(({ client }) => client.memberList(options))).catch(
-    fallBackTo(undefined),
-  )
-  if (!agreed) {
-    return withoutQuorum(first.machine, 'it does not reach the other members', first.members.length)
+  // A member reports its last leader until the next election. Only a quorum can serve this
+  // linearizable read.
+  const quorumReads = responses.map(({ client }) => client.memberList(options))
+  const agreedMembers = await Promise.any(quorumReads).catch(fallBackTo(undefined))
+  if (!agreedMembers) {
+    const { machine, members } = firstResponse
+    return blockWithoutQuorum(machine, 'it does not reach the other members', members.length)
   }
 
-  const silent = failed.map(({ machine, error }) => `${machine} (${describeError(error)})`)
-  return { state: 'todo', reason: `no answer from ${silent.join(', ')}` }
+  const descriptions = failures.map(({ machine, error }) => `${machine} (${describeError(error)})`)
+  return { state: 'todo', reason: `no response from ${descriptions.join(', ')}` }
 }
-
-const blocked = (...about: Parameters<typeof problem>): StepStatus => ({
-  state: 'blocked',
-  problem: problem(...about),
-})
-
-const withoutQuorum = (endpoint: string, why: string, members: number): StepStatus =>
-  blocked('external-etcd-without-quorum', { endpoint, why, members, quorum: quorumSize(members) })
 
 /** Checks the user's own etcd before any change. */
 export const checkUserEtcd: StepWork = {
   observe: async (ctx) =>
     ctx.etcd.length === 0
       ? { state: 'todo', reason: 'certificates are not issued yet' }
-      : examineUserEtcd(ctx),
+      : validateUserEtcd(ctx),
   run: async (ctx) => {
-    const seen = await examineUserEtcd(ctx)
-    if (seen.state === 'blocked') throw new ProblemError(seen.problem)
+    const status = await validateUserEtcd(ctx)
+    if (status.state === 'blocked') throw new ProblemError(status.problem)
   },
 }

@@ -12,30 +12,30 @@ const forgetBalancers = (ctx: StepContext): void => {
   for (const name of [...balancerNames(ctx), ...ctx.previousBalancers]) ctx.forget(name)
 }
 
-const seenOf = (tasks: readonly (Task | undefined)[]): StepStatus => {
+const toStepStatus = (tasks: readonly (Task | undefined)[]): StepStatus => {
   const reasons = tasks.flatMap((task) => task?.reason ?? [])
   return reasons.length === 0 ? { state: 'done' } : { state: 'todo', reason: reasons.join('; ') }
 }
 
-const runAll = async (ctx: StepContext, tasks: readonly (Task | undefined)[]): Promise<void> => {
+const runTasks = async (ctx: StepContext, tasks: readonly (Task | undefined)[]): Promise<void> => {
   for (const task of tasks) await task?.run().finally(() => forgetBalancers(ctx))
 }
 
-const presentOn = async (
+const findManagersOnMachines = async (
   ctx: StepContext,
   names: readonly string[],
 ): Promise<VirtualIpManager[]> => {
-  const found = await responding(ctx, names)
-  return managers.filter(({ changes }) => found.some(({ facts }) => changes.isOn(facts)))
+  const hosts = await responding(ctx, names)
+  return managers.filter(({ changes }) => hosts.some(({ facts }) => changes.isOn(facts)))
 }
 
 /** Managers that are still on a balancer, although the cluster file names another one. */
 export const previousManagers = async (ctx: StepContext): Promise<VirtualIpManager[]> =>
-  (await presentOn(ctx, balancerNames(ctx))).filter(
+  (await findManagersOnMachines(ctx, balancerNames(ctx))).filter(
     (manager) => manager !== getVipManager(ctx.cluster),
   )
 
-/** The reason why no balancer may leave a manager while only this number of balancers stay. */
+/** The problem that keeps balancers from leaving, if fewer would stay than the manager needs. */
 export const tooFewStay = (
   { title, changes: { leastStaying: least } }: VirtualIpManager,
   staying: number,
@@ -44,78 +44,82 @@ export const tooFewStay = (
     ? problem('too-few-balancers-stay', { manager: title, staying, least })
     : undefined
 
-const introduction = async (ctx: StepContext): Promise<(Task | undefined)[]> => {
+const planIntroduction = async (ctx: StepContext): Promise<(Task | undefined)[]> => {
   const manager = getVipManager(ctx.cluster)
-  return manager && (await ctx.inService())
-    ? [await manager.changes.introduce?.(siteOf(ctx, manager))]
-    : []
+  if (!manager || !(await ctx.inService())) return []
+
+  return [await manager.changes.introduce?.(siteOf(ctx, manager))]
 }
 
 /** Tells the running load balancers the addresses of new ones before those start. */
 export const introduceBalancers: StepWork = {
-  observe: async (ctx) => seenOf(await introduction(ctx)),
-  run: async (ctx) => runAll(ctx, await introduction(ctx)),
+  observe: async (ctx) => toStepStatus(await planIntroduction(ctx)),
+  run: async (ctx) => runTasks(ctx, await planIntroduction(ctx)),
 }
 
-const releases = async (ctx: StepContext): Promise<(Task | undefined)[]> => {
-  const previous = await responding(ctx, ctx.previousBalancers)
+const planReleases = async (ctx: StepContext): Promise<(Task | undefined)[]> => {
+  const previousHosts = await responding(ctx, ctx.previousBalancers)
+  const runningManagers = await findManagersOnMachines(ctx, ctx.previousBalancers)
+
   return Promise.all(
-    (await presentOn(ctx, ctx.previousBalancers)).map((manager) =>
-      manager.changes.release(siteOf(ctx, manager), previous),
-    ),
+    runningManagers.map((manager) => manager.changes.release(siteOf(ctx, manager), previousHosts)),
   )
 }
 
 /**
- * Stops the manager of the virtual IP on machines that lose the role, before the others forget
- * them.
+ * Stops the virtual IP manager on machines that lose the balancer role, before the others drop them
+ * as peers.
  */
 export const releaseVirtualIp: StepWork = {
   observe: async (ctx) => {
-    const present = await presentOn(ctx, ctx.previousBalancers)
-    const [refusal] = present.flatMap(
+    const runningManagers = await findManagersOnMachines(ctx, ctx.previousBalancers)
+    const [refusal] = runningManagers.flatMap(
       (manager) => tooFewStay(manager, balancers(ctx.cluster).length) ?? [],
     )
     if (refusal) return { state: 'blocked', problem: refusal }
 
-    const seen = seenOf(await releases(ctx))
-    return seen.state === 'todo' ? { ...seen, interrupts: ['entry'] } : seen
+    const status = toStepStatus(await planReleases(ctx))
+    return status.state === 'todo' ? { ...status, interrupts: ['entry'] } : status
   },
-  run: async (ctx) => runAll(ctx, await releases(ctx)),
+  run: async (ctx) => runTasks(ctx, await planReleases(ctx)),
 }
 
-/** The new manager has the virtual IP before the previous one lets go. */
+/** Switches managers. The new one acquires the virtual IP before the previous one releases it. */
 const handOver = async (
   ctx: StepContext,
   from: VirtualIpManager,
   to: VirtualIpManager,
 ): Promise<void> => {
-  const previous = siteOf(ctx, from)
-  const left = async () =>
-    (await previous.balancers()).filter(({ facts }) => from.changes.isOn(facts))
+  const previousSite = siteOf(ctx, from)
+  const listPreviousHosts = async () =>
+    (await previousSite.balancers()).filter(({ facts }) => from.changes.isOn(facts))
 
-  const names = (await left()).map(({ name }) => name)
+  const names = (await listPreviousHosts()).map(({ name }) => name)
   const keeping = await to.changes.claim(siteOf(ctx, to), async (host) => {
-    if (names.includes(host.name)) await from.changes.stepAside(previous, host)
+    if (names.includes(host.name)) await from.changes.stepAside(previousSite, host)
   })
   forgetBalancers(ctx)
-  await from.changes.retire(previous, await left(), keeping)
+
+  await from.changes.retire(previousSite, await listPreviousHosts(), keeping)
   forgetBalancers(ctx)
 }
 
 /**
- * What needs all balancers: a manager replaces another one, and gets its members and its addresses.
+ * The virtual IP changes that involve all balancers: replacing one manager with another, and
+ * updating the manager's members and addresses.
  */
 export const settleVirtualIp: StepWork = {
   observe: async (ctx) => {
     const manager = getVipManager(ctx.cluster)
     if (!manager) return { state: 'done' }
 
-    const all = await responding(ctx, balancerNames(ctx))
-    const present = all.filter(({ facts }) => manager.changes.isOn(facts))
-    const effects = effectsOf(
-      (await Promise.all(present.map(({ facts }) => differentManagersFiles(ctx, facts)))).flat(),
+    const hosts = await responding(ctx, balancerNames(ctx))
+    const managerHosts = hosts.filter(({ facts }) => manager.changes.isOn(facts))
+    const comparisons = await Promise.all(
+      managerHosts.map(({ facts }) => differentManagersFiles(ctx, facts)),
     )
+    const effects = effectsOf(comparisons.flat())
+
     const [previous] = await previousManagers(ctx)
     if (previous) {
       return {
@@ -126,13 +130,19 @@ export const settleVirtualIp: StepWork = {
       }
     }
 
-    const seen = seenOf([await manager.changes.settle(siteOf(ctx, manager))])
-    const silent = balancerNames(ctx).filter((name) => !all.some((one) => one.name === name))
-    if (seen.state === 'done' && silent.length > 0 && manager.changes.start) {
-      return { state: 'todo', reason: `${silent.join(' and ')} not joined yet`, ...effects }
+    const status = toStepStatus([await manager.changes.settle(siteOf(ctx, manager))])
+    const unreachableNames = balancerNames(ctx).filter(
+      (name) => !hosts.some((host) => host.name === name),
+    )
+    if (status.state === 'done' && unreachableNames.length > 0 && manager.changes.start) {
+      return {
+        state: 'todo',
+        reason: `${unreachableNames.join(' and ')} not joined yet`,
+        ...effects,
+      }
     }
 
-    return { ...seen, ...effects }
+    return { ...status, ...effects }
   },
   run: async (ctx) => {
     const manager = getVipManager(ctx.cluster)
@@ -140,6 +150,6 @@ export const settleVirtualIp: StepWork = {
 
     forgetBalancers(ctx)
     for (const previous of await previousManagers(ctx)) await handOver(ctx, previous, manager)
-    await runAll(ctx, [await manager.changes.settle(siteOf(ctx, manager))])
+    await runTasks(ctx, [await manager.changes.settle(siteOf(ctx, manager))])
   },
 }

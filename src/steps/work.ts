@@ -26,7 +26,7 @@ import { checkUserEtcd } from './user-etcd.js'
 import { introduceBalancers, releaseVirtualIp, settleVirtualIp } from './virtual-ip.js'
 import { startWorker } from './worker.js'
 
-/** The work for every phase id in plan/phases.ts. A test verifies that both match. */
+/** Maps every phase ID in plan/phases.ts to its implementation. A test verifies that both match. */
 export const stepWork: Readonly<Record<string, StepWork>> = {
   'machines/reach': reachMachine,
   'machines/renew': renewExpired,
@@ -66,16 +66,16 @@ export const stepWork: Readonly<Record<string, StepWork>> = {
 }
 
 /**
- * Converts slots to runnable steps. `own` returns work that only the caller has, such as creating
- * machines or waiting for checks.
+ * Converts the slots of a plan to runnable steps. `findCallerWork` returns work that only the
+ * caller can provide, such as creating machines or waiting for checks.
  */
 export const bindSteps = (
   slots: readonly Slot[],
   ctx: StepContext,
-  own: (slot: Slot) => StepWork | undefined = () => undefined,
+  findCallerWork: (slot: Slot) => StepWork | undefined = () => undefined,
 ): Step[] =>
   slots.map((slot) => {
-    const work = own(slot) ?? stepWork[slot.phase]
+    const work = findCallerWork(slot) ?? stepWork[slot.phase]
     if (!work) throw new Error(`phase ${slot.phase} has no work`)
 
     const machine = slot.machine ?? ''

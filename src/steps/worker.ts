@@ -2,8 +2,8 @@ import type { StepWork } from './step.js'
 import { activeUnits } from './units.js'
 
 /**
- * A worker's kubelet already has its settings and certificate, so it starts without a token and an
- * API server.
+ * Starts containerd and the kubelet on a worker. The kubelet already has its configuration and
+ * certificate, so it needs neither a bootstrap token nor a running API server.
  */
 export const startWorker: StepWork = {
   observe: async (ctx, machine) => {

@@ -3,7 +3,7 @@ import { isReady, type KubernetesObject } from '../../client/kubernetes-object.j
 import type { NodeClient } from '../../drain/access.js'
 import { applicationOf, isLeaving, type Pod, podsOn } from '../../drain/pods.js'
 
-type Count =
+type StatusCounter =
   | 'observedGeneration'
   | 'readyReplicas'
   | 'updatedReplicas'
@@ -13,24 +13,26 @@ type Count =
 
 interface Workload extends KubernetesObject {
   spec: { replicas?: number; selector: { matchLabels?: Record<string, string> }; template: unknown }
-  status?: Partial<Record<Count, number>>
+  status?: Partial<Record<StatusCounter, number>>
 }
 
-/**
- * A workload with ready pods on a node. `name` is `Kind namespace/name`, `template` the digest of
- * that of its pods.
- */
+/** A workload with ready pods on a node. */
 export interface Application {
+  /** `Kind namespace/name`. */
   name: string
+  /** The API path of the workload. */
   path: string
+  /** The digest of its pod template. */
   template: string
+  /** The number of ready pods on the node. */
   readyHere: number
+  /** The number of ready pods in the cluster. */
   ready: number
 }
 
-const templateOf = ({ spec }: Workload): string => sha256(JSON.stringify(spec.template))
+const hashPodTemplate = ({ spec }: Workload): string => sha256(JSON.stringify(spec.template))
 
-const wantedBy = ({ spec, status }: Workload): number =>
+const getDesiredReplicas = ({ spec, status }: Workload): number =>
   spec.replicas ?? status?.desiredNumberScheduled ?? 0
 
 const isRollingOut = (workload: Workload): boolean => {
@@ -42,11 +44,11 @@ const isRollingOut = (workload: Workload): boolean => {
 
   return (
     observedGeneration < Number(workload.metadata.generation) ||
-    (updatedReplicas ?? updatedNumberScheduled) < wantedBy(workload)
+    (updatedReplicas ?? updatedNumberScheduled) < getDesiredReplicas(workload)
   )
 }
 
-const readyByApplication = (pods: readonly Pod[]): Map<string, number> => {
+const countReadyPods = (pods: readonly Pod[]): Map<string, number> => {
   const counts = new Map<string, number>()
   const names = pods.filter((pod) => isReady(pod) && !isLeaving(pod)).map(applicationOf)
   for (const name of names) counts.set(name, (counts.get(name) ?? 0) + 1)
@@ -54,55 +56,60 @@ const readyByApplication = (pods: readonly Pod[]): Map<string, number> => {
 }
 
 /**
- * The Deployments, StatefulSets and DaemonSets that serve from a node. One that is rolling out
- * loses pods for its own reasons.
+ * The Deployments, StatefulSets and DaemonSets with ready pods on a node. Skips workloads that are
+ * rolling out, because they lose pods for their own reasons.
  */
 export const applicationsOn = async (client: NodeClient, node: string): Promise<Application[]> => {
-  const found: Application[] = []
-  for (const [name, readyHere] of readyByApplication(await podsOn(client, node))) {
-    const [, kind, namespace, own] =
+  const applications: Application[] = []
+  for (const [name, readyHere] of countReadyPods(await podsOn(client, node))) {
+    const [, kind, namespace, workloadName] =
       /^(Deployment|StatefulSet|DaemonSet) (.+)\/(.+)$/.exec(name) ?? []
     if (!kind) continue
 
-    const path = `/apis/apps/v1/namespaces/${namespace}/${kind.toLowerCase()}s/${own}`
+    const path = `/apis/apps/v1/namespaces/${namespace}/${kind.toLowerCase()}s/${workloadName}`
     const workload = await client.find<Workload>(path)
     if (!workload || isRollingOut(workload)) continue
 
     const ready = workload.status?.readyReplicas ?? workload.status?.numberReady ?? 0
-    found.push({ name, path, template: templateOf(workload), readyHere, ready })
+    applications.push({ name, path, template: hashPodTemplate(workload), readyHere, ready })
   }
 
-  return found
+  return applications
 }
 
 /**
- * One line for each that has lost a pod on the node without a replacement. One that somebody has
- * scaled down, changed or deleted has lost nothing.
+ * One line for each application that has lost a pod on the node without a replacement. A workload
+ * that somebody has scaled down, changed or deleted does not count.
  */
 export const harmedApplications = async (
   client: NodeClient,
   node: string,
-  before: readonly Application[],
+  baseline: readonly Application[],
 ): Promise<string[]> => {
-  const here = readyByApplication(await podsOn(client, node))
+  const readyOnNode = countReadyPods(await podsOn(client, node))
   const lines: string[] = []
-  for (const { name, path, template, readyHere, ready } of before) {
-    if ((here.get(name) ?? 0) >= readyHere) continue
 
-    const now = await client.find<Workload>(path)
-    if (!now || templateOf(now) !== template) continue
+  for (const { name, path, template, readyHere, ready } of baseline) {
+    if ((readyOnNode.get(name) ?? 0) >= readyHere) continue
 
-    // The status of the workload is older than that of its pods, by much if the controller manager
-    // has just restarted.
-    const labelSelector = Object.entries(now.spec.selector.matchLabels ?? {})
+    const workload = await client.find<Workload>(path)
+    if (!workload || hashPodTemplate(workload) !== template) continue
+
+    // Count the pods, because the workload's status lags behind them, especially if the controller
+    // manager has just restarted.
+    const labelSelector = Object.entries(workload.spec.selector.matchLabels ?? {})
       .map((pair) => pair.join('='))
       .join()
-    const { items } = await client.list<Pod>(`/api/v1/namespaces/${now.metadata.namespace}/pods`, {
-      labelSelector,
-    })
-    const readyNow = readyByApplication(items).get(name) ?? 0
-    if (readyNow < Math.min(wantedBy(now), ready)) {
-      lines.push(`${name} has ${readyNow} of ${wantedBy(now)} pods ready`)
+    const { items } = await client.list<Pod>(
+      `/api/v1/namespaces/${workload.metadata.namespace}/pods`,
+      {
+        labelSelector,
+      },
+    )
+
+    const readyCount = countReadyPods(items).get(name) ?? 0
+    if (readyCount < Math.min(getDesiredReplicas(workload), ready)) {
+      lines.push(`${name} has ${readyCount} of ${getDesiredReplicas(workload)} pods ready`)
     }
   }
 

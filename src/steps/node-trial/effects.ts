@@ -7,7 +7,7 @@ import type { StepContext } from '../context.js'
 import { type Application, applicationsOn, harmedApplications } from './applications.js'
 import { type Failures, newPod, podFailures } from './new-pod.js'
 
-/** What a node can do before a change, as JSON. A member is absent if it was not tested. */
+/** What works on a node before a change. Stored as JSON. A field is absent if it was not tested. */
 export interface NodeBaseline {
   /** What would fail at the next boot. */
   boot?: string[] | undefined
@@ -16,44 +16,48 @@ export interface NodeBaseline {
   applications?: Application[] | undefined
 }
 
-/** Much longer after the change, so that a slow node is not taken for a broken one. */
-const [beforeMs, afterMs] = [30_000, 120_000]
+const baselinePodTimeoutMs = 30_000
+/** Much longer than before the change, so that a slow node is not mistaken for a broken one. */
+const testPodTimeoutMs = 120_000
 /** Applications can need minutes to start on another node. */
-const applicationsMs = 180_000
+const applicationsTimeoutMs = 180_000
 
-/** Looks until the result is final or the time is over, and returns the last result. */
-const lasting = <Result>(
+/** Polls until the result is final or the timeout expires, and returns the last result. */
+const pollUntilFinal = <Result>(
   { signal }: StepContext,
   withinMs: number,
-  look: () => Promise<Result>,
+  poll: () => Promise<Result>,
   isFinal: (result: Result) => boolean,
 ): Promise<Result> => {
-  let last: Result
+  let lastResult: Result
 
   const attempt = async (): Promise<Result | undefined> => {
-    last = await look()
-    return isFinal(last) ? last : undefined
+    lastResult = await poll()
+    return isFinal(lastResult) ? lastResult : undefined
   }
 
-  return until({ everyMs: 400, withinMs, signal }, attempt, () => last)
+  return until({ everyMs: 400, withinMs, signal }, attempt, () => lastResult)
 }
 
-const untested = (
+const warnUntested = (
   { emit, signal }: StepContext,
   machine: string,
-  what: string,
+  subject: string,
   reason: string | undefined,
 ): undefined => {
   signal?.throwIfAborted()
   emit({
     type: 'note',
     level: 'warning',
-    text: `the effect of the change on ${what} is not tested: ${reason}`,
+    text: `the effect of the change on ${subject} is not tested: ${reason}`,
     machine,
   })
 }
 
-const bootFailures = async (ctx: StepContext, machine: string): Promise<string[] | undefined> => {
+const findBootFailures = async (
+  ctx: StepContext,
+  machine: string,
+): Promise<string[] | undefined> => {
   const { cluster, fleet } = ctx
   const { boot, error } = await observeStartup(
     fleet.machine(machine),
@@ -62,43 +66,43 @@ const bootFailures = async (ctx: StepContext, machine: string): Promise<string[]
     { deadlineMs: 30_000 },
   )
 
-  return boot ?? untested(ctx, machine, 'a reboot', error)
+  return boot ?? warnUntested(ctx, machine, 'a reboot', error)
 }
 
-/** The messages of programs contain the time and the id of their process. */
+/** Makes log messages comparable, which contain timestamps and process IDs. */
 const withoutNumbers = (finding: string): string => finding.replace(/\d+/g, '')
 
-const tryPod = (
+const runTestPod = (
   ctx: StepContext,
   machine: string,
   withinMs: number,
   isFinal: (failures: Failures) => boolean,
 ): Promise<Failures> => {
   const pod = newPod(ctx, machine)
-  return lasting(ctx, withinMs, pod.look, isFinal).finally(pod.remove)
+  return pollUntilFinal(ctx, withinMs, pod.poll, isFinal).finally(pod.remove)
 }
 
-const unreachedTargets = async (
+const findUnreachableTargets = async (
   ctx: StepContext,
   machine: string,
 ): Promise<string[] | undefined> => {
   const { noRoom, refused, notStarted } = podFailures
-  const failures = await tryPod(
+  const failures = await runTestPod(
     ctx,
     machine,
-    beforeMs,
-    (found) => found.size === 0 || found.has(noRoom) || found.has(refused),
+    baselinePodTimeoutMs,
+    (result) => result.size === 0 || result.has(noRoom) || result.has(refused),
   )
 
   const cause = failures.get(noRoom) ?? failures.get(refused) ?? failures.get(notStarted)
   return cause
-    ? untested(ctx, machine, 'new pods', `even before the change, ${cause}`)
+    ? warnUntested(ctx, machine, 'new pods', `even before the change, ${cause}`)
     : [...failures.keys()]
 }
 
 /**
- * Changes nothing but for a test pod, and that only `withPod`. Warns of what cannot be tested: the
- * change may be its repair.
+ * Tests a node before a change. Changes nothing, except that `withPod` starts a test pod. What
+ * cannot be tested is only a warning, because the change may be what repairs it.
  */
 export const baselineOf = async (
   ctx: StepContext,
@@ -107,37 +111,35 @@ export const baselineOf = async (
 ): Promise<NodeBaseline> => {
   const findApplications = (): Promise<Application[] | undefined> =>
     queryApiServer(ctx, (client) => applicationsOn(client, machine)).catch((error: unknown) =>
-      untested(ctx, machine, 'applications', describeError(error)),
+      warnUntested(ctx, machine, 'applications', describeError(error)),
     )
 
   const [boot, unreached, applications] = await Promise.all([
-    bootFailures(ctx, machine),
-    withPod ? unreachedTargets(ctx, machine) : undefined,
+    findBootFailures(ctx, machine),
+    withPod ? findUnreachableTargets(ctx, machine) : undefined,
     ctx.acceptLoss ? undefined : findApplications(),
   ])
 
   return { boot, unreached, applications }
 }
 
-/** Would the machine survive its next restart? */
+/** What would now fail at the machine's next boot, and did not in the baseline. */
 export const harmToBoot = async (
   ctx: StepContext,
   machine: string,
   { boot }: NodeBaseline,
 ): Promise<string[]> => {
-  const known = boot?.map(withoutNumbers)
-  return (
-    (known &&
-      (await bootFailures(ctx, machine))?.filter(
-        (finding) => !known.includes(withoutNumbers(finding)),
-      )) ??
-    []
-  )
+  if (!boot) return []
+
+  const knownFindings = boot.map(withoutNumbers)
+  const findings = (await findBootFailures(ctx, machine)) ?? []
+
+  return findings.filter((finding) => !knownFindings.includes(withoutNumbers(finding)))
 }
 
 /**
- * Does a new pod start there, resolve names and reach Services? A node whose pods may end may also
- * become full.
+ * Tests whether a new pod still starts on the node, resolves names and reaches Services. If the
+ * user accepts losing pods, a full node is tolerated too.
  */
 export const harmToNewPods = async (
   ctx: StepContext,
@@ -146,14 +148,15 @@ export const harmToNewPods = async (
 ): Promise<string[]> => {
   if (!unreached) return []
 
-  const known = [...unreached, ...(ctx.acceptLoss ? [podFailures.noRoom] : [])]
-  const news = (failures: Failures): string[] =>
-    [...failures].flatMap(([key, words]) => (known.includes(key) ? [] : [words]))
+  const toleratedKeys = ctx.acceptLoss ? [...unreached, podFailures.noRoom] : unreached
+  const listNewFailures = (failures: Failures): string[] =>
+    [...failures].filter(([key]) => !toleratedKeys.includes(key)).map(([, message]) => message)
+  const hasPassed = (failures: Failures): boolean => listNewFailures(failures).length === 0
 
-  return news(await tryPod(ctx, machine, afterMs, (failures) => news(failures).length === 0))
+  return listNewFailures(await runTestPod(ctx, machine, testPodTimeoutMs, hasPassed))
 }
 
-/** Are its applications ready again? */
+/** Waits for the node's applications to be ready again, and describes those that are not. */
 export const harmToApplications = async (
   ctx: StepContext,
   machine: string,
@@ -161,19 +164,19 @@ export const harmToApplications = async (
 ): Promise<string[]> => {
   if (ctx.acceptLoss || applications.length === 0) return []
 
-  const look = (): Promise<string[]> =>
+  const poll = (): Promise<string[]> =>
     queryApiServer(
       ctx,
       (client) => harmedApplications(client, machine, applications),
-      (error) => [`the API does not answer${error ? `: ${describeError(error)}` : ''}`],
+      (error) => [`the API does not respond${error ? `: ${describeError(error)}` : ''}`],
     )
 
-  return lasting(ctx, applicationsMs, look, (lines) => lines.length === 0)
+  return pollUntilFinal(ctx, applicationsTimeoutMs, poll, (lines) => lines.length === 0)
 }
 
 /**
- * What is worse on a node than at its baseline, in words. Stops at the first kind of harm, because
- * the others would only take long to follow.
+ * Describes what is worse on a node than in its baseline. Stops at the first test that fails,
+ * because the later ones would only fail too, and slowly.
  */
 export const harmSince = async (
   ctx: StepContext,
@@ -181,8 +184,8 @@ export const harmSince = async (
   baseline: NodeBaseline,
 ): Promise<string[]> => {
   for (const find of [harmToBoot, harmToNewPods, harmToApplications]) {
-    const harm = await find(ctx, machine, baseline)
-    if (harm.length > 0) return harm
+    const regressions = await find(ctx, machine, baseline)
+    if (regressions.length > 0) return regressions
   }
 
   return []

@@ -1,4 +1,5 @@
 import { describeError } from '../../base/reason.js'
+import type { KubernetesClient } from '../../client/kubernetes.js'
 import { ApiError } from '../../client/kubernetes-error.js'
 import type { KubernetesObject } from '../../client/kubernetes-object.js'
 import { queryApiServer } from '../../drain/access.js'
@@ -10,7 +11,7 @@ import { isByPolicy } from '../../observe/restrictions.js'
 import { probeNamespace, probePodSpec } from '../../render/probe.js'
 import type { StepContext } from '../context.js'
 
-/** What does not work, in words, by a key that stays the same from one look to the next. */
+/** Failure messages, by a key that stays the same from one poll to the next. */
 export type Failures = ReadonlyMap<string, string>
 
 /**
@@ -24,10 +25,10 @@ export const podFailures = {
 } as const
 
 /**
- * It fits on any node. If quorate is killed, it ends by itself, and then keeps no node from being
- * drained.
+ * The test pod fits on any node. If quorate is killed, the pod terminates by itself, so that it
+ * does not block a drain.
  */
-const podFor = ({ cluster }: StepContext, machine: string): KubernetesObject => {
+const buildManifest = ({ cluster }: StepContext, machine: string): KubernetesObject => {
   const { containers, ...spec } = probePodSpec(cluster) as { containers: object[] }
   return {
     apiVersion: 'v1',
@@ -50,71 +51,73 @@ const podFor = ({ cluster }: StepContext, machine: string): KubernetesObject => 
 
 export interface NewPod {
   /** Starts the pod unless it runs, and tests its connections. */
-  look(): Promise<Failures>
+  poll(): Promise<Failures>
   remove(): Promise<void>
 }
 
-/** A test pod on one node. Pods that were started before a change prove nothing about it. */
+/** Reports why the pod is not ready, or else the targets that it does not reach. */
+const inspectPod = async (
+  ctx: StepContext,
+  client: KubernetesClient,
+  pod: Pod,
+): Promise<Failures> => {
+  const facts = podFactsOf(pod)
+
+  if (!facts.ready || !facts.ip) {
+    const { reason, message } = (pod.status ?? {}) as { reason?: string; message?: string }
+    const event = await lastEvent(client, pod, 'FailedCreatePodSandBox')
+    const key = reason === 'OutOfpods' ? podFailures.noRoom : podFailures.notStarted
+    const cause = message ?? event ?? facts.reason ?? facts.phase
+
+    return new Map([[key, `a new pod does not start: ${cause}`]])
+  }
+
+  const results = await queryProbes(client, ctx.cluster, { deadlineMs: 8000 }, facts)
+  const failures = new Map<string, string>()
+  for (const { ok, target, detail } of results) {
+    if (!ok) failures.set(target, `a new pod does not reach ${target}: ${detail}`)
+  }
+
+  return failures
+}
+
+const toCreationFailure = (error: unknown): Failures => {
+  const isRefused = error instanceof ApiError && isByPolicy(error)
+  const key = isRefused ? podFailures.refused : podFailures.notStarted
+  const cause = error instanceof ApiError ? error.text : describeError(error)
+
+  return new Map([[key, `a new pod cannot be created: ${cause}`]])
+}
+
+/** A test pod on one node. Pods that started before a change say nothing about its effect. */
 export const newPod = (ctx: StepContext, machine: string): NewPod => {
-  const desired = podFor(ctx, machine)
-  const path = `/api/v1/namespaces/${probeNamespace}/pods/${desired.metadata.name}`
+  const manifest = buildManifest(ctx, machine)
+  const path = `/api/v1/namespaces/${probeNamespace}/pods/${manifest.metadata.name}`
   let isStarted = false
 
-  const look = (): Promise<Failures> =>
+  const poll = (): Promise<Failures> =>
     queryApiServer(ctx, async (client): Promise<Failures> => {
       if (!isStarted) await client.delete(path, { graceMs: 0 })
-      const pod = (await client.find<Pod>(path)) ?? ((await client.create(desired)) as Pod)
-      isStarted = true
+      const pod = (await client.find<Pod>(path)) ?? ((await client.create(manifest)) as Pod)
+      // The next poll replaces a pod that has terminated.
+      isStarted = !isFinished(pod)
 
-      const { reason, message } = (pod.status ?? {}) as { reason?: string; message?: string }
-      const facts = podFactsOf(pod)
-      if (isFinished(pod)) isStarted = false
-
-      if (!facts.ready || !facts.ip) {
-        const event = await lastEvent(client, pod, 'FailedCreatePodSandBox')
-        const key = reason === 'OutOfpods' ? podFailures.noRoom : podFailures.notStarted
-        return new Map([
-          [key, `a new pod does not start: ${message ?? event ?? facts.reason ?? facts.phase}`],
-        ])
-      }
-
-      const failed = (await queryProbes(client, ctx.cluster, { deadlineMs: 8000 }, facts)).filter(
-        ({ ok }) => !ok,
-      )
-
-      return new Map(
-        failed.map(({ target, detail }) => [
-          target,
-          `a new pod does not reach ${target}: ${detail}`,
-        ]),
-      )
+      return inspectPod(ctx, client, pod)
     }).catch((error: unknown) => {
       ctx.signal?.throwIfAborted()
-      const key =
-        error instanceof ApiError && isByPolicy(error)
-          ? podFailures.refused
-          : podFailures.notStarted
-
-      return new Map([
-        [
-          key,
-          `a new pod cannot be created: ${error instanceof ApiError ? error.text : describeError(error)}`,
-        ],
-      ])
+      return toCreationFailure(error)
     })
 
   const remove = async (): Promise<void> => {
-    const { signal: _, ...anyway } = ctx
-    await queryApiServer(anyway, (client) => client.delete(path, { graceMs: 0 })).catch(
-      (error: unknown) =>
-        ctx.emit({
-          type: 'note',
-          level: 'warning',
-          text: `the pod ${probeNamespace}/${desired.metadata.name} is left: ${describeError(error)}`,
-          machine,
-        }),
-    )
+    const { signal: _, ...uncancellableCtx } = ctx
+
+    try {
+      await queryApiServer(uncancellableCtx, (client) => client.delete(path, { graceMs: 0 }))
+    } catch (error) {
+      const text = `the pod ${probeNamespace}/${manifest.metadata.name} is left: ${describeError(error)}`
+      ctx.emit({ type: 'note', level: 'warning', text, machine })
+    }
   }
 
-  return { look, remove }
+  return { poll, remove }
 }

@@ -1,27 +1,42 @@
 import type { StepContext } from '../context.js'
 import type { StepWork } from '../step.js'
 
-/** A node that does not work has nothing to lose. */
+/** Whether the kubelet runs and the API responds. Otherwise a change has nothing to break. */
 export const works = async (ctx: StepContext, machine: string): Promise<boolean> =>
   (await ctx.facts(machine)).units['kubelet.service'] === 'active' &&
   (await ctx.api(5000)) !== undefined
 
-export const isOpen = async (ctx: StepContext, machine: string, path: string): Promise<boolean> =>
-  path in (await ctx.facts(machine)).files
+/** A smoke test is pending as long as its record exists on the machine. */
+export const isOpen = async (
+  ctx: StepContext,
+  machine: string,
+  recordPath: string,
+): Promise<boolean> => recordPath in (await ctx.facts(machine)).files
 
-export const close = async (ctx: StepContext, machine: string, path: string): Promise<void> => {
-  await ctx.fleet.machine(machine).sh(`rm -f ${path}`)
+export const close = async (
+  ctx: StepContext,
+  machine: string,
+  recordPath: string,
+): Promise<void> => {
+  await ctx.fleet.machine(machine).sh(`rm -f ${recordPath}`)
   ctx.forget(machine)
 }
 
 export const notEvaluated = 'the effect of its last change is not tested yet'
 
-/** A step is not done while its trial is open, and the next node waits for it. */
+/** Keeps a step from being done while its smoke test is pending, so that the next node waits. */
 export const untilEvaluated =
-  (work: StepWork, path: string): StepWork['observe'] =>
+  (work: StepWork, recordPath: string): StepWork['observe'] =>
   async (ctx, machine) => {
-    const seen = await work.observe(ctx, machine)
-    if (seen.state === 'blocked' || !(await isOpen(ctx, machine, path))) return seen
-    const interrupts = [...((seen.state === 'todo' && seen.interrupts) || []), 'kubelet' as const]
-    return { reason: notEvaluated, ...seen, state: 'todo', interrupts }
+    const status = await work.observe(ctx, machine)
+    if (status.state === 'blocked') return status
+    if (!(await isOpen(ctx, machine, recordPath))) return status
+
+    const stepInterrupts = status.state === 'todo' ? (status.interrupts ?? []) : []
+    return {
+      reason: notEvaluated,
+      ...status,
+      state: 'todo',
+      interrupts: [...stepInterrupts, 'kubelet'],
+    }
   }

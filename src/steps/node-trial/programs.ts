@@ -16,27 +16,34 @@ import {
 import { close, isOpen, untilEvaluated, works } from './open.js'
 import { programsTrialPath as path } from './record.js'
 
-// New programs reach a node in several steps, and are never rolled back. So the trial begins in the
-// first step, and the last one can only stop the change.
+// The smoke test for new binaries. They reach a node in several steps, and are never rolled back.
+// So the first step records the baseline, and the last one can only stop the rollout.
 
-const openTrial = async (ctx: StepContext, machine: string): Promise<NodeBaseline | undefined> => {
-  const record = (await isOpen(ctx, machine, path)) && (await ctx.fleet.machine(machine).read(path))
+const readBaseline = async (
+  ctx: StepContext,
+  machine: string,
+): Promise<NodeBaseline | undefined> => {
+  if (!(await isOpen(ctx, machine, path))) return undefined
+
+  const record = await ctx.fleet.machine(machine).read(path)
   return record ? (JSON.parse(record) as NodeBaseline) : undefined
 }
 
-const stopIf = (harm: readonly string[], machine: string): void => {
-  if (harm.length > 0) {
-    throw problemError('node-worse-with-programs', { reason: harm.join('; ') }, { machine })
+const requireNoRegressions = (regressions: readonly string[], machine: string): void => {
+  if (regressions.length > 0) {
+    throw problemError('node-worse-with-programs', { reason: regressions.join('; ') }, { machine })
   }
 }
 
-/** Records what a node can do before `work` interrupts its kubelet, unless an earlier step has. */
+/** Records a node's baseline before `work` interrupts its kubelet, unless an earlier step has. */
 export const beginsTrial = (work: StepWork): StepWork => ({
   observe: work.observe,
   run: async (ctx, machine) => {
-    const seen = await work.observe(ctx, machine)
-    const isAtRisk = seen.state === 'todo' && seen.interrupts?.includes('kubelet')
-    if (isAtRisk && !(await isOpen(ctx, machine, path)) && (await works(ctx, machine))) {
+    const status = await work.observe(ctx, machine)
+    const isAtRisk = status.state === 'todo' && status.interrupts?.includes('kubelet')
+    const needsBaseline = isAtRisk && !(await isOpen(ctx, machine, path))
+
+    if (needsBaseline && (await works(ctx, machine))) {
       const baseline = await baselineOf(ctx, machine, { withPod: true })
       ctx.signal?.throwIfAborted()
       await ctx.fleet
@@ -50,61 +57,58 @@ export const beginsTrial = (work: StepWork): StepWork => ({
 })
 
 /**
- * Evaluates the node after `work`. Throws node-worse-with-programs, and then the next run evaluates
- * it again.
+ * Compares the node with its baseline after `work`. Throws node-worse-with-programs on a
+ * regression, and the next run then tests the node again.
  */
 export const endsTrial = (work: StepWork): StepWork => ({
   observe: untilEvaluated(work, path),
   run: async (ctx, machine) => {
-    if (
-      !(await isOpen(ctx, machine, path)) ||
-      (await work.observe(ctx, machine)).state !== 'done'
-    ) {
-      await work.run(ctx, machine)
-    }
+    const isPending = await isOpen(ctx, machine, path)
+    const isOnlyTestLeft = isPending && (await work.observe(ctx, machine)).state === 'done'
+    if (!isOnlyTestLeft) await work.run(ctx, machine)
 
-    const baseline = await openTrial(ctx, machine)
+    const baseline = await readBaseline(ctx, machine)
     if (!baseline) return
 
-    stopIf(await harmSince(ctx, machine, baseline), machine)
+    requireNoRegressions(await harmSince(ctx, machine, baseline), machine)
     await close(ctx, machine, path)
   },
 })
 
-/** For a step that is the last one only on nodes without the role `worker`. */
+/** Like `withBinarySmokeTest`, for a step that comes last only on nodes that are not workers. */
 export const endsTrialOfOthers = (work: StepWork): StepWork => {
-  const judging = endsTrial(work)
-  const workOn = (ctx: StepContext, machine: string): StepWork =>
-    pick(ctx.cluster.machines, machine).roles.includes('worker') ? work : judging
+  const testedWork = endsTrial(work)
+  const selectWork = (ctx: StepContext, machine: string): StepWork =>
+    pick(ctx.cluster.machines, machine).roles.includes('worker') ? work : testedWork
 
   return {
-    observe: (ctx, machine) => workOn(ctx, machine).observe(ctx, machine),
-    run: (ctx, machine) => workOn(ctx, machine).run(ctx, machine),
+    observe: (ctx, machine) => selectWork(ctx, machine).observe(ctx, machine),
+    run: (ctx, machine) => selectWork(ctx, machine).run(ctx, machine),
   }
 }
 
 /**
- * Like `endsTrial`, but a worker on which new pods fail is cordoned instead of opened by
- * `uncordon`. Its applications may need it open.
+ * Like `withBinarySmokeTest`, but a worker on which new pods fail is cordoned instead of
+ * uncordoned. Applications are tested after the uncordon, because they may need the node.
  */
 export const endsTrialOfWorker = (uncordon: StepWork): StepWork => ({
   observe: untilEvaluated(uncordon, path),
   run: async (ctx, machine) => {
-    const baseline = await openTrial(ctx, machine)
+    const baseline = await readBaseline(ctx, machine)
     if (!baseline) return uncordon.run(ctx, machine)
 
-    const ofBoot = await harmToBoot(ctx, machine, baseline)
-    const ofPods = await harmToNewPods(ctx, machine, baseline)
-    if (ofPods.length > 0) {
+    const bootRegressions = await harmToBoot(ctx, machine, baseline)
+    const podRegressions = await harmToNewPods(ctx, machine, baseline)
+    if (podRegressions.length > 0) {
       await markDrained(ctx, machine)
       await cordon(ctx, machine, cordonReasons.upgrade)
     } else {
       await uncordon.run(ctx, machine)
     }
 
-    stopIf([...ofBoot, ...ofPods], machine)
+    requireNoRegressions([...bootRegressions, ...podRegressions], machine)
 
-    stopIf(await harmToApplications(ctx, machine, baseline), machine)
+    requireNoRegressions(await harmToApplications(ctx, machine, baseline), machine)
     await close(ctx, machine, path)
   },
 })

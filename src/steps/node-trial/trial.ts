@@ -19,15 +19,15 @@ import type { OpenTrial } from './record.js'
 const nodeUnits = ['containerd.service', 'kubelet.service']
 
 /**
- * The configuration of containerd and the kubelet that these differences replace. An empty file is
- * damage, and nothing to go back to.
+ * Reads the containerd and kubelet configuration files that these differences replace. Skips empty
+ * files, which are damaged and not worth restoring.
  */
-const replacedFiles = async (
+const readFilesToReplace = async (
   ctx: StepContext,
   machine: string,
   differences: readonly Difference[],
 ): Promise<PreviousFile[]> => {
-  const managed = ((await ctx.desired(machine)) ?? [])
+  const managedFiles = ((await ctx.desired(machine)) ?? [])
     .filter(
       (file) =>
         nodeUnits.includes(file.unit ?? '') &&
@@ -36,35 +36,35 @@ const replacedFiles = async (
     )
     .map(({ content: _, ...file }) => file)
 
-  const ofKubeadm = kubeletFiles.map((path) => ({ path, mode: 0o600, unit: 'kubelet.service' }))
-  const files = differences.flatMap(({ of, action }) =>
-    action === 'update' ? ([...managed, ...ofKubeadm].find(({ path }) => path === of) ?? []) : [],
-  )
+  const kubeadmFiles = kubeletFiles.map((path) => ({ path, mode: 0o600, unit: 'kubelet.service' }))
+  const candidates = [...managedFiles, ...kubeadmFiles]
+  const files = differences
+    .filter(({ action }) => action === 'update')
+    .map((difference) => candidates.find(({ path }) => path === difference.of))
+    .filter((file) => file !== undefined)
 
-  const read = await Promise.all(
+  const filesWithContent = await Promise.all(
     files.map(async (file) => ({
       ...file,
       ...(await readVersions(ctx.fleet.machine(machine), file.path)),
     })),
   )
 
-  return read.filter(({ live }) => live?.replaceAll('\0', '').trim())
+  return filesWithContent.filter(({ live }) => live?.replaceAll('\0', '').trim())
 }
 
-const isAsBefore = async (
+const hasPreviousContent = async (
   ctx: StepContext,
   machine: string,
   previous: readonly PreviousFile[],
-): Promise<boolean> =>
-  (
-    await Promise.all(
-      previous.map(
-        async ({ path, live }) => (await ctx.fleet.machine(machine).read(path)) === live,
-      ),
-    )
-  ).every(Boolean)
+): Promise<boolean> => {
+  const contents = await Promise.all(
+    previous.map(({ path }) => ctx.fleet.machine(machine).read(path)),
+  )
+  return previous.every(({ live }, i) => contents[i] === live)
+}
 
-const giveUp = async (
+const rollBackAndFail = async (
   ctx: StepContext,
   machine: string,
   path: string,
@@ -93,78 +93,103 @@ const giveUp = async (
     units.map((name) => [name, 'restart']),
   ).catch((error: unknown) => [describeError(error)])
 
-  if (await isAsBefore(ctx, machine, previous)) await close(ctx, machine, path)
+  if (await hasPreviousContent(ctx, machine, previous)) await close(ctx, machine, path)
 
-  const left = failures.length > 0 ? failures : await harmSince(ctx, machine, baseline)
-  if (left.length > 0) {
-    throw problemError('take-back-failed', { ...data, failures: left.join('; ') }, { machine })
+  const remainingFailures = failures.length > 0 ? failures : await harmSince(ctx, machine, baseline)
+  if (remainingFailures.length > 0) {
+    throw problemError(
+      'take-back-failed',
+      { ...data, failures: remainingFailures.join('; ') },
+      { machine },
+    )
   }
 
   throw problemError('configuration-taken-back', data, { machine })
 }
 
+const readPendingRecord = async (
+  ctx: StepContext,
+  machine: string,
+  path: string,
+): Promise<OpenTrial | undefined> => {
+  if (!(await isOpen(ctx, machine, path))) return undefined
+
+  const text = await ctx.fleet.machine(machine).read(path)
+  return text ? (JSON.parse(text) as OpenTrial) : undefined
+}
+
+/** A key that is equal for machines with the same roles and the same changed lines in `files`. */
+const buildChangeKey = (
+  ctx: StepContext,
+  machine: string,
+  differences: readonly Difference[],
+  files: readonly PreviousFile[],
+): string => {
+  const changedLines = differences
+    .filter((difference) => files.some((file) => file.path === difference.of))
+    .flatMap((difference) => difference.lines)
+    .filter((line) => /^[+-]/.test(line))
+
+  return JSON.stringify([pick(ctx.cluster.machines, machine).roles, changedLines])
+}
+
 /**
- * Evaluates a new configuration of the kubelet or containerd by its effect. If a node is worse off
- * after `work`, it gets its previous files back, and configuration-taken-back or take-back-failed
- * stops the change. A new pod is tried only until it has worked on one node with the same roles and
- * changes. `path` is that of the record on each machine.
+ * Smoke-tests a node after `work` has changed its kubelet or containerd configuration. On a
+ * regression, the previous files are restored, and configuration-taken-back or take-back-failed
+ * stops the rollout.
+ *
+ * The test pod is skipped once it has passed on a node with the same roles and changes. `path` is
+ * where each machine stores the record of its pending test.
  */
 export const onTrial = (work: StepWork, path: string): StepWork => {
-  const proven = new Set<string>()
+  const verifiedChanges = new Set<string>()
+
   return {
     observe: untilEvaluated(work, path),
     run: async (ctx, machine) => {
       const target = ctx.fleet.machine(machine)
       const { state, differences = [] } = await work.observe(ctx, machine)
-      const replaced = await replacedFiles(ctx, machine, differences)
-      const record = (await isOpen(ctx, machine, path)) && (await target.read(path))
-      const open = record ? (JSON.parse(record) as OpenTrial) : undefined
-      if (!open && (replaced.length === 0 || !(await works(ctx, machine)))) {
-        return work.run(ctx, machine)
-      }
+      const files = await readFilesToReplace(ctx, machine, differences)
+      const pendingRecord = await readPendingRecord(ctx, machine, path)
+      const needsTest = pendingRecord || (files.length > 0 && (await works(ctx, machine)))
+      if (!needsTest) return work.run(ctx, machine)
 
-      const lines = differences
-        .filter(({ of }) => replaced.some((file) => file.path === of))
-        .flatMap((difference) => difference.lines)
-      const change = JSON.stringify([
-        pick(ctx.cluster.machines, machine).roles,
-        lines.filter((line) => /^[+-]/.test(line)),
-      ])
-      const earlier = open?.previous ?? []
+      const change = buildChangeKey(ctx, machine, differences, files)
+      const withPod = !verifiedChanges.has(change)
+      const baseline = pendingRecord?.baseline ?? (await baselineOf(ctx, machine, { withPod }))
 
-      const trial: OpenTrial = {
-        previous: [
-          ...earlier,
-          ...replaced.filter((file) => !earlier.some((known) => known.path === file.path)),
-        ],
-        baseline:
-          open?.baseline ?? (await baselineOf(ctx, machine, { withPod: !proven.has(change) })),
-      }
+      const savedFiles = pendingRecord?.previous ?? []
+      const unsavedFiles = files.filter(
+        (file) => !savedFiles.some((other) => other.path === file.path),
+      )
+      const record: OpenTrial = { previous: [...savedFiles, ...unsavedFiles], baseline }
 
       ctx.signal?.throwIfAborted()
-      await target.write([{ path, content: JSON.stringify(trial), mode: 0o600 }])
+      await target.write([{ path, content: JSON.stringify(record), mode: 0o600 }])
 
       if (state !== 'done') {
         await work.run(ctx, machine).catch(async (error: unknown) => {
-          // The work takes back a configuration with which a program does not start.
-          if (await isAsBefore(ctx, machine, trial.previous).catch(fallBackTo(false))) {
+          // `work` itself rolls back a configuration with which a service does not start.
+          if (await hasPreviousContent(ctx, machine, record.previous).catch(fallBackTo(false))) {
             await close(ctx, machine, path)
           }
           throw error
         })
       }
 
-      const harm = await harmSince(ctx, machine, trial.baseline)
-      if (harm.length > 0) await giveUp(ctx, machine, path, trial, harm.join('; '))
+      const regressions = await harmSince(ctx, machine, record.baseline)
+      if (regressions.length > 0)
+        await rollBackAndFail(ctx, machine, path, record, regressions.join('; '))
+
       await close(ctx, machine, path)
-      if (trial.baseline.unreached?.length === 0) proven.add(change)
+      if (record.baseline.unreached?.length === 0) verifiedChanges.add(change)
     },
   }
 }
 
 /**
- * For a change after which the previous files may not work. It ends an open trial, so that no later
- * run goes back to them.
+ * Wraps a change after which the previous files may no longer work. Discards a pending smoke test,
+ * so that no later run rolls back to them.
  */
 export const withoutTrial = (work: StepWork, path: string): StepWork => ({
   observe: work.observe,

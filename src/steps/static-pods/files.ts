@@ -25,7 +25,7 @@ export const skippedPhases = [
   'show-join-command',
 ].join(',')
 
-/** In the order in which they depend on each other. */
+/** The control plane components, in dependency order. */
 export const staticPods = [
   'etcd',
   'kube-apiserver',
@@ -35,11 +35,11 @@ export const staticPods = [
 
 export type StaticPod = (typeof staticPods)[number]
 
-export const manifestOf = (program: StaticPod): string =>
-  `/etc/kubernetes/manifests/${program}.yaml`
+export const manifestOf = (component: StaticPod): string =>
+  `/etc/kubernetes/manifests/${component}.yaml`
 
 export const programOf = (path: string): StaticPod | undefined =>
-  staticPods.find((program) => manifestOf(program) === path)
+  staticPods.find((component) => manifestOf(component) === path)
 
 export const kubeletFiles = [
   kubeletConfigPath,
@@ -51,7 +51,7 @@ export const hasMember = ({ cluster }: StepContext, machine: string): boolean =>
   controlPlanes(cluster).some((candidate) => candidate.name === machine && hasEtcdPod(candidate))
 
 export const manifestsOf = (ctx: StepContext, machine: string): string[] =>
-  staticPods.filter((program) => program !== 'etcd' || hasMember(ctx, machine)).map(manifestOf)
+  staticPods.filter((component) => component !== 'etcd' || hasMember(ctx, machine)).map(manifestOf)
 
 /** The files that kubeadm writes on a control plane. */
 export const kubeadmOutputs = (ctx: StepContext, machine: string): string[] => [
@@ -72,15 +72,17 @@ export const looksUnedited = (
   paths: readonly string[],
   { files }: Pick<MachineFacts, 'files'>,
 ): boolean => {
-  const present = paths.filter((path) => files[path] !== undefined)
-  const recorded = present.filter((path) => files[recordPath(path)] !== undefined)
-  if (recorded.length > 0) return recorded.every((path) => files[path] === files[recordPath(path)])
+  const existingPaths = paths.filter((path) => files[path] !== undefined)
+  const recordedPaths = existingPaths.filter((path) => files[recordPath(path)] !== undefined)
+  if (recordedPaths.length > 0) {
+    return recordedPaths.every((path) => files[path] === files[recordPath(path)])
+  }
 
-  const lines = present.filter(programOf).map((path) => `${files[path]}  ${path}\n`)
+  const lines = existingPaths.filter(programOf).map((path) => `${files[path]}  ${path}\n`)
   return files[digestsPath] === undefined || files[digestsPath] === sha256(lines.join(''))
 }
 
-/** Content of the stamp while the static pods restart. */
+/** The content of the `control-plane` stamp while the static pods restart. */
 export const unfinished = 'unfinished\n'
 
 /** Whether a restart of the static pods of a machine was interrupted, or has failed. */

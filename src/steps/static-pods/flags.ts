@@ -7,8 +7,8 @@ import { fieldFor, type Output } from './inspect.js'
 import { commandOf, imageOf } from './manifest.js'
 
 /**
- * Asks each program whose flags change whether it can parse them. Only the running version can be
- * asked, so one with a new image is not.
+ * Has each component whose flags change parse them, and returns the first rejection. Only the
+ * running version is available for that, so a component with a new image is skipped.
  */
 export const rejectedFlag = async (
   machine: Machine,
@@ -17,25 +17,25 @@ export const rejectedFlag = async (
   for (const { path, action, live, desired } of outputs) {
     if (action !== 'write' || live === undefined || imageOf(live) !== imageOf(desired)) continue
 
-    const [program, { field }] = [programOf(path), fieldFor(path, live, desired)]
+    const component = programOf(path)
+    const { field } = fieldFor(path, live, desired)
+    if (!component || component === 'etcd' || !field) continue
+
+    // The kubelet expands $(NAME), and the script takes one flag on each line.
     const flags = commandOf(desired).slice(1)
+    if (flags.some((flag) => /\n|\$\(/.test(flag))) continue
 
-    // The kubelet replaces $(NAME), and the script separates flags by lines.
-    if (!program || program === 'etcd' || !field || flags.some((flag) => /\n|\$\(/.test(flag))) {
-      continue
-    }
+    const parameters = { program: component, flags: flags.join('\n') }
+    const script = guestScript('steps/try-flags.sh', parameters, 'faults/functions.sh')
+    const { stdout } = await machine.sh(script)
 
-    const { stdout } = await machine.sh(
-      guestScript(
-        'steps/try-flags.sh',
-        { program, flags: flags.join('\n') },
-        'faults/functions.sh',
-      ),
-    )
-
-    const complaint = hideSecrets(stdout.trim()).join(' ')
-    if (complaint !== '') {
-      return problem('flag-rejected', { program, complaint, field }, { machine: machine.name })
+    const errorMessage = hideSecrets(stdout.trim()).join(' ')
+    if (errorMessage !== '') {
+      return problem(
+        'flag-rejected',
+        { program: component, complaint: errorMessage, field },
+        { machine: machine.name },
+      )
     }
   }
 

@@ -23,18 +23,21 @@ import { changedSettings, isFlag, lostSettings } from './manifest.js'
 /** A file that kubeadm writes: its three versions, and what happens to it. */
 export interface Output extends Versions, Comparison {
   path: string
-  /** A person changed it, and the wanted version has the same change. */
+  /** The file was edited by hand, and the desired version contains the same change. */
   isExpressed?: true
 }
 
-type Texts = (version: keyof Versions, path: string) => string | undefined
+type ContentLookup = (version: keyof Versions, path: string) => string | undefined
 
-/** Without `inputs`, the dry run uses the configuration and the patches that the machine has. */
-const render = async (
+/**
+ * Returns the live, last written and desired content of `paths`. Without `inputs`, the dry run uses
+ * the configuration and the patches that are on the machine.
+ */
+const dryRunKubeadm = async (
   machine: Machine,
   paths: readonly string[],
   inputs?: readonly FileSpec[],
-): Promise<Texts> => {
+): Promise<ContentLookup> => {
   const parameters = {
     config: kubeadmConfigPath,
     patches: kubeadmPatchesDir,
@@ -60,48 +63,55 @@ const render = async (
     )
   }
 
-  const lines = stdout.split('\n').map((line) => line.split(' '))
+  const rows = stdout.split('\n').map((line) => line.split(' '))
   return (version, path) => {
-    const found = lines.find((words) => words[0] === version && words[1] === path)
-    return found && Buffer.from(found[2] ?? '', 'base64').toString('utf8')
+    const row = rows.find((columns) => columns[0] === version && columns[1] === path)
+    return row && Buffer.from(row[2] ?? '', 'base64').toString('utf8')
   }
 }
 
-const fields: Partial<Record<StaticPod, string>> = {
+const extraArgsFields: Partial<Record<StaticPod, string>> = {
   etcd: 'spec.etcd.extraArgs',
   'kube-apiserver': 'spec.controlPlane.extraArgs.apiServer',
   'kube-controller-manager': 'spec.controlPlane.extraArgs.controllerManager',
   'kube-scheduler': 'spec.controlPlane.extraArgs.scheduler',
 }
 
-/** The field of the cluster file for an edit that changes flags. */
+/** The cluster file field that can express a manual edit of flags or kubelet settings. */
 export const fieldFor = (path: string, from: string, to: string): { field?: string } => {
   if (kubeletFields[path]) return { field: kubeletFields[path] }
-  const program = programOf(path)
-  const field = program && fields[program]
+
+  const component = programOf(path)
+  const field = component && extraArgsFields[component]
   return field && changedSettings(from, to).some(isFlag) ? { field } : {}
 }
 
 /**
  * Like `compare`, but an edit is not lost if the cluster file or a patch now has the same settings.
  */
-const evaluate = (path: string, versions: Versions, overwrite: boolean | undefined): Output => {
+const compareOutput = (
+  path: string,
+  versions: Versions,
+  overwrite: boolean | undefined,
+): Output => {
   const { written, live = '', desired } = versions
-  const { edit, ...rest } = compare(path, versions, {
+  const { edit, ...comparison } = compare(path, versions, {
     overwrite,
     ...fieldFor(path, written ?? desired, live),
   })
-  const isExpressed =
-    edit && !edit.kept && written !== undefined && lostSettings(written, live, desired).length === 0
+  const output = { path, ...versions, ...comparison }
+  if (!edit) return output
 
-  return { path, ...versions, ...rest, ...(isExpressed ? { isExpressed } : edit ? { edit } : {}) }
+  const isExpressed =
+    !edit.kept && written !== undefined && lostSettings(written, live, desired).length === 0
+  return isExpressed ? { ...output, isExpressed } : { ...output, edit }
 }
 
 /**
- * An edit without the text that was last written. It cannot be kept, because it is unknown whether
- * quorate has something new.
+ * Compares an edited file that has no record of what was last written. The edit cannot be kept,
+ * because it is unknown whether quorate's version has changed.
  */
-const evaluateUnrecorded = (
+const compareUnrecordedEdit = (
   path: string,
   live: string,
   desired: string,
@@ -117,9 +127,58 @@ const evaluateUnrecorded = (
   }
 }
 
+/** Whether a file has content, but no record of what quorate last wrote. */
+const isUnrecorded = (getContent: ContentLookup, path: string): boolean =>
+  getContent('written', path) === undefined && Boolean(getContent('live', path)?.trim())
+
+/** What is known about the kubeadm files of one machine. */
+interface Evidence {
+  getContent: ContentLookup
+  /** From a dry run with the configuration that is still on the machine. */
+  getPreviousContent: ContentLookup | undefined
+  /** The static pods were last started with the desired configuration. */
+  isCurrent: boolean
+  /** False after an unfinished restart, which may have written any manifest without its digest. */
+  areDigestsReliable: boolean
+}
+
+/** Decides what happens to one file. Undefined if kubeadm would not write it. */
+const inspectOutput = (
+  path: string,
+  { getContent, getPreviousContent, isCurrent, areDigestsReliable }: Evidence,
+  overwrite: boolean | undefined,
+): Output | undefined => {
+  const live = getContent('live', path)
+  const desired = getContent('desired', path)
+  if (desired === undefined) return undefined
+
+  const compareWith = (written: string | undefined): Output =>
+    compareOutput(path, { written, live, desired }, overwrite)
+
+  if (live === undefined || live === desired || !isUnrecorded(getContent, path)) {
+    return compareWith(getContent('written', path))
+  }
+
+  // There is no record, so infer what was last written.
+  const digests = getContent('live', digestsPath) ?? ''
+  const digest = new RegExp(`^(\\w+)  ${path}$`, 'm').exec(digests)?.[1]
+  const matchingContent = [live, desired].find((text) => sha256(text) === digest)
+  if (matchingContent !== undefined) return compareWith(matchingContent)
+  if (isCurrent) return compareWith(desired)
+
+  const previous = getPreviousContent?.('desired', path)
+  const isEdited =
+    digest === undefined
+      ? previous !== undefined && changedSettings(previous, live).length > 0
+      : areDigestsReliable
+  if (isEdited) return compareUnrecordedEdit(path, live, desired, previous)
+
+  return compareWith(previous === undefined ? undefined : live)
+}
+
 /**
- * Compares the files that kubeadm has written with those that it would write now. `isCurrent`: the
- * static pods were last started with the wanted configuration. Changes nothing. Throws
+ * Compares the files that kubeadm has written with those that it would write now. `isCurrent` says
+ * that the static pods were last started with the desired configuration. Changes nothing. Throws
  * kubeadm-failed.
  *
  * Earlier versions of quorate recorded only the digests of the manifests, or nothing. Until the
@@ -134,55 +193,29 @@ export const inspectOutputs = async (
   const [facts, desired = []] = await Promise.all([ctx.facts(machine), ctx.desired(machine)])
   const target = ctx.fleet.machine(machine)
   const paths = kubeadmOutputs(ctx, machine)
-  const isNew = ({ path, content }: FileSpec): boolean =>
-    ![path, recordPath(path)].some((one) => facts.files[one] === sha256(content))
 
-  const inputs = desired.filter(
-    (file) => isKubeadmInput(file.path) && (isNew(file) || file.path.includes(optionalPatchMark)),
+  const isNew = ({ path, content }: FileSpec): boolean => {
+    const digest = sha256(content)
+    return facts.files[path] !== digest && facts.files[recordPath(path)] !== digest
+  }
+
+  const inputs = desired
+    .filter((file) => isKubeadmInput(file.path))
+    .filter((file) => isNew(file) || file.path.includes(optionalPatchMark))
+  const getContent = await dryRunKubeadm(target, paths, inputs)
+
+  const areDigestsReliable = !isRestartUnfinished(facts)
+  const hasUnrecordedChange = paths.some(
+    (path) =>
+      isUnrecorded(getContent, path) && getContent('live', path) !== getContent('desired', path),
   )
-  const now = await render(target, paths, inputs)
-  const isUnrecorded = (path: string): boolean =>
-    now('written', path) === undefined && Boolean(now('live', path)?.trim())
 
-  // A restart that did not end may have written any manifest without its digest.
-  const isSettled = !isRestartUnfinished(facts)
-  const differs = paths.some(
-    (path) => isUnrecorded(path) && now('live', path) !== now('desired', path),
-  )
+  // An adopted machine has no quorate configuration that a dry run could use.
+  const isAdopted = ctx.adopted?.machines.has(machine)
+  const needsPreviousContent =
+    hasUnrecordedChange && areDigestsReliable && inputs.some(isNew) && !isAdopted
+  const getPreviousContent = needsPreviousContent ? await dryRunKubeadm(target, paths) : undefined
 
-  // An adopted machine has no configuration of quorate that a dry run could use.
-  const before =
-    differs && isSettled && inputs.some(isNew) && !ctx.adopted?.machines.has(machine)
-      ? await render(target, paths)
-      : undefined
-
-  return paths.flatMap((path): Output[] => {
-    const [live, desired, previous] = [
-      now('live', path),
-      now('desired', path),
-      before?.('desired', path),
-    ]
-    if (desired === undefined) return []
-
-    const withWritten = (written: string | undefined): Output[] => [
-      evaluate(path, { written, live, desired }, ctx.overwrite),
-    ]
-
-    if (live === undefined || live === desired || !isUnrecorded(path)) {
-      return withWritten(now('written', path))
-    }
-
-    const digest = new RegExp(`^(\\w+)  ${path}$`, 'm').exec(now('live', digestsPath) ?? '')?.[1]
-    const known = [live, desired].find((text) => sha256(text) === digest)
-    if (known !== undefined || isCurrent) return withWritten(known ?? desired)
-
-    const isEdited =
-      digest === undefined
-        ? previous !== undefined && changedSettings(previous, live).length > 0
-        : isSettled
-
-    return isEdited
-      ? [evaluateUnrecorded(path, live, desired, previous)]
-      : withWritten(previous === undefined ? undefined : live)
-  })
+  const evidence = { getContent, getPreviousContent, isCurrent, areDigestsReliable }
+  return paths.flatMap((path) => inspectOutput(path, evidence, ctx.overwrite) ?? [])
 }

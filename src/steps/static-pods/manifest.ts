@@ -19,8 +19,8 @@ interface Pod {
   spec?: { containers?: Container[]; volumes?: { name?: string; hostPath?: { path?: string } }[] }
 }
 
-/** A person can leave any text in the file. */
-const parsed = (text: string): unknown => {
+/** Returns invalid YAML as plain text, because a manual edit can leave anything in the file. */
+const parseLeniently = (text: string): unknown => {
   try {
     return parse(text, { logLevel: 'error' })
   } catch (error) {
@@ -29,27 +29,27 @@ const parsed = (text: string): unknown => {
   }
 }
 
-const podOf = (text: string): Pod => (parsed(text) ?? {}) as Pod
-const containerOf = (text: string): Container => podOf(text).spec?.containers?.[0] ?? {}
-const listOf = <T>(value: T[] | undefined): T[] => (Array.isArray(value) ? value : [])
+const parsePod = (text: string): Pod => (parseLeniently(text) ?? {}) as Pod
+const parseContainer = (text: string): Container => parsePod(text).spec?.containers?.[0] ?? {}
+const toArray = <T>(value: T[] | undefined): T[] => (Array.isArray(value) ? value : [])
 
-export const imageOf = (manifest: string): string | undefined => containerOf(manifest).image
+export const imageOf = (manifest: string): string | undefined => parseContainer(manifest).image
 
 export const annotationOf = (manifest: string, name: string): string | undefined =>
-  podOf(manifest).metadata?.annotations?.[name]
+  parsePod(manifest).metadata?.annotations?.[name]
 
 export const hostPathOf = (manifest: string, volume: string): string | undefined =>
-  listOf(podOf(manifest).spec?.volumes).find(({ name }) => name === volume)?.hostPath?.path
+  toArray(parsePod(manifest).spec?.volumes).find(({ name }) => name === volume)?.hostPath?.path
 
-/** The program of a static pod, followed by its flags. */
+/** The binary of a static pod, followed by its flags. */
 export const commandOf = (manifest: string): string[] => {
-  const { command, args } = containerOf(manifest)
-  return [...listOf(command), ...listOf(args)].map(String)
+  const { command, args } = parseContainer(manifest)
+  return [...toArray(command), ...toArray(args)].map(String)
 }
 
 /**
- * Such as `1.37`. Earlier versions of quorate gave the image of etcd a tag that is not its version,
- * and an annotation that is.
+ * The component's minor version, such as `1.37`. Earlier versions of quorate put the etcd version
+ * in an annotation, and not in the image tag.
  */
 export const minorOf = (manifest: string): string | undefined => {
   const version =
@@ -62,29 +62,30 @@ export const probeUrl = (
   manifest: string,
   probe: 'livenessProbe' | 'readinessProbe',
 ): string | undefined => {
-  const container = containerOf(manifest)
+  const container = parseContainer(manifest)
   const { host = '127.0.0.1', port, path = '/', scheme = 'HTTP' } = container[probe]?.httpGet ?? {}
-  const number = listOf(container.ports).find(({ name }) => name === port)?.containerPort ?? port
-  const url = `${String(scheme).toLowerCase()}://${host}:${number}${path}`
+  const portNumber =
+    toArray(container.ports).find(({ name }) => name === port)?.containerPort ?? port
+  const url = `${String(scheme).toLowerCase()}://${host}:${portNumber}${path}`
 
-  return typeof number === 'number' && !/\s/.test(url) ? url : undefined
+  return typeof portNumber === 'number' && !/\s/.test(url) ? url : undefined
 }
 
-const nameIn = (item: unknown, index: number): string => {
+const getItemKey = (item: unknown, index: number): string => {
   if (typeof item === 'string' && item.startsWith('--')) return item.split('=')[0] ?? item
   return String((item as { name?: unknown } | null)?.name ?? index)
 }
 
 /**
- * Each value of a document by its path. Flags and items with a name are found by that name, so
- * their order does not count.
+ * Maps the path of each value in a YAML document to that value. Flags and named list items are
+ * keyed by name, so their order does not matter.
  */
-const settingsOf = (text: string): Map<string, string> => {
+const flattenSettings = (text: string): Map<string, string> => {
   const settings = new Map<string, string>()
 
   const visit = (value: unknown, path: string): void => {
     if (Array.isArray(value)) {
-      for (const [i, item] of value.entries()) visit(item, `${path}/${nameIn(item, i)}`)
+      for (const [i, item] of value.entries()) visit(item, `${path}/${getItemKey(item, i)}`)
     } else if (value !== null && typeof value === 'object') {
       for (const [key, item] of Object.entries(value)) visit(item, `${path}/${key}`)
     } else {
@@ -92,25 +93,23 @@ const settingsOf = (text: string): Map<string, string> => {
     }
   }
 
-  visit(parsed(text), '')
+  visit(parseLeniently(text), '')
   return settings
 }
 
 /** Paths of the settings that differ between two documents. */
 export const changedSettings = (from: string, to: string): string[] => {
-  const [before, after] = [settingsOf(from), settingsOf(to)]
-  return [...new Set([...before.keys(), ...after.keys()])].filter(
-    (path) => before.get(path) !== after.get(path),
-  )
+  const before = flattenSettings(from)
+  const after = flattenSettings(to)
+  const paths = new Set([...before.keys(), ...after.keys()])
+
+  return [...paths].filter((path) => before.get(path) !== after.get(path))
 }
 
-/**
- * Paths of the settings that a person changed, and that the wanted version does not have in the
- * same way.
- */
+/** Paths of the manually edited settings that the desired version would overwrite. */
 export const lostSettings = (written: string, live: string, desired: string): string[] => {
-  const differing = new Set(changedSettings(live, desired))
-  return changedSettings(written, live).filter((path) => differing.has(path))
+  const differingPaths = new Set(changedSettings(live, desired))
+  return changedSettings(written, live).filter((path) => differingPaths.has(path))
 }
 
 export const isFlag = (setting: string): boolean => /\/(command|args)\/--[^/]+$/.test(setting)

@@ -8,17 +8,17 @@ import { optionalPatchMark } from '../../render/part-files.js'
 import type { StepContext } from '../context.js'
 import { diffLines } from '../edits/compare.js'
 import { looksUnedited } from './files.js'
-import { inspectOutputs } from './inspect.js'
+import { inspectOutputs, type Output } from './inspect.js'
 import { lostSettings } from './manifest.js'
 
 /**
  * quorate's own patches. kubeadm also applies every other file in their directory whose name begins
- * with that of a program.
+ * with a component name.
  */
-const ownPatch =
+const quoratePatchName =
   /^(etcd|kube-apiserver|kube-controller-manager)(-files)?\+strategic\.yaml$|^kube-apiserver\+json\.yaml$/
 
-const ownersPatches = async (ctx: StepContext, machine: string): Promise<string[]> => {
+const listUserPatches = async (ctx: StepContext, machine: string): Promise<string[]> => {
   const { stdout } = await ctx.fleet
     .machine(machine)
     .exec(['ls', kubeadmPatchesDir], { allowFailure: true })
@@ -27,48 +27,71 @@ const ownersPatches = async (ctx: StepContext, machine: string): Promise<string[
     .split('\n')
     .filter(
       (name) =>
-        /\.(yaml|json)$/.test(name) && !ownPatch.test(name) && !name.includes(optionalPatchMark),
+        /\.(yaml|json)$/.test(name) &&
+        !quoratePatchName.test(name) &&
+        !name.includes(optionalPatchMark),
     )
 }
 
-const editsOn = async (
+/** Whether the desired version may be missing a setting that was edited by hand. */
+const mayLoseSettings = ({ written, live = '', desired }: Output): boolean =>
+  written === undefined || lostSettings(written, live, desired).length > 0
+
+const isPatchForManifest = (patchName: string, manifestPath: string): boolean => {
+  const component = /([\w-]+)\.yaml$/.exec(manifestPath)?.[1]
+  return component !== undefined && patchName.startsWith(component)
+}
+
+const findEditsOnPeer = async (
   ctx: StepContext,
-  other: string,
+  peer: string,
   paths: readonly string[],
-  has: readonly string[],
+  existingPatches: readonly string[],
 ): Promise<Edit[]> => {
-  const facts = await ctx.facts(other)
+  const facts = await ctx.facts(peer)
   if (!facts.reachable || !paths.some((path) => facts.files[path] !== undefined)) return []
 
-  const outputs = looksUnedited(paths, facts) ? [] : await inspectOutputs(ctx, other, false)
-  const edits = outputs.flatMap(({ path, edit, written, live = '', desired }) =>
-    edit &&
-    paths.includes(path) &&
-    (written === undefined || lostSettings(written, live, desired).length > 0)
-      ? [edit]
-      : [],
+  const outputs = looksUnedited(paths, facts) ? [] : await inspectOutputs(ctx, peer, false)
+  const manifestEdits: Edit[] = []
+  for (const output of outputs) {
+    if (!output.edit || !paths.includes(output.path)) continue
+    if (mayLoseSettings(output)) manifestEdits.push(output.edit)
+  }
+
+  const peerPatches = await listUserPatches(ctx, peer)
+  const missingPatches = peerPatches
+    .filter((name) => !existingPatches.includes(name))
+    .filter((name) => paths.some((path) => isPatchForManifest(name, path)))
+
+  const patchEdits = await Promise.all(
+    missingPatches.map(async (name) => {
+      const path = `${kubeadmPatchesDir}/${name}`
+      const content = await ctx.fleet.machine(peer).read(path)
+      return { of: path, lines: diffLines('', content ?? '') }
+    }),
   )
 
-  const isLacking = (name: string): boolean =>
-    !has.includes(name) &&
-    paths.some((path) => name.startsWith(/([\w-]+)\.yaml$/.exec(path)?.[1] ?? '/'))
-
-  const patches = (await ownersPatches(ctx, other)).filter(isLacking).map(async (name) => {
-    const of = `${kubeadmPatchesDir}/${name}`
-    return { of, lines: diffLines('', (await ctx.fleet.machine(other).read(of)) ?? '') }
-  })
-
-  return [...edits, ...(await Promise.all(patches))].map((edit) => ({
+  return [...manifestEdits, ...patchEdits].map((edit) => ({
     ...edit,
-    of: `${edit.of} on ${other}`,
+    of: `${edit.of} on ${peer}`,
     kept: false,
   }))
 }
 
+/** An unreachable machine must not prevent a repair. Its own steps report it. */
+const tolerateUnreachable = (error: unknown): Edit[] => {
+  const isUnreachable =
+    error instanceof ProblemError && error.problem.code === problemCodes['machine-unreachable']
+  if (!isUnreachable) throw error
+
+  discardError(error)
+  return []
+}
+
 /**
- * What a person changed on the other control planes, and what these manifests would lack when they
- * are created on this machine. An API server without the others' flag for encryption cannot read
- * Secrets, and stores new ones as plain text.
+ * The manual edits on the other control planes that these manifests would be missing when they are
+ * created on this machine. For example, an API server without its peers' encryption flag cannot
+ * read Secrets, and stores new ones as plain text.
  */
 export const editsOfOthers = async (
   ctx: StepContext,
@@ -77,23 +100,14 @@ export const editsOfOthers = async (
 ): Promise<Edit[]> => {
   if (paths.length === 0 || !(await ctx.inService())) return []
 
-  const has = (await ctx.facts(machine)).reachable ? await ownersPatches(ctx, machine) : []
-  const others = controlPlanes(ctx.cluster).filter(({ name }) => name !== machine)
+  const { reachable } = await ctx.facts(machine)
+  const existingPatches = reachable ? await listUserPatches(ctx, machine) : []
+  const peers = controlPlanes(ctx.cluster).filter(({ name }) => name !== machine)
 
-  // A machine that does not respond must not prevent a repair. Its own steps report it.
-  const unlessSilent = (error: unknown): Edit[] => {
-    if (
-      error instanceof ProblemError &&
-      error.problem.code === problemCodes['machine-unreachable']
-    ) {
-      discardError(error)
-      return []
-    }
-
-    throw error
-  }
-
-  return (
-    await Promise.all(others.map(({ name }) => editsOn(ctx, name, paths, has).catch(unlessSilent)))
-  ).flat()
+  const editsByPeer = await Promise.all(
+    peers.map(({ name }) =>
+      findEditsOnPeer(ctx, name, paths, existingPatches).catch(tolerateUnreachable),
+    ),
+  )
+  return editsByPeer.flat()
 }

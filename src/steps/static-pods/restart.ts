@@ -13,83 +13,80 @@ import { programOf, type StaticPod } from './files.js'
 import type { Output } from './inspect.js'
 import { annotationOf, commandOf, minorOf, probeUrl } from './manifest.js'
 
-/** guest/steps/stop-control-plane.sh and guest/leave/ know these names too. */
-const trial = '/var/lib/quorate/restart'
-const unit = 'quorate-restart.service'
+/** guest/steps/stop-control-plane.sh and guest/leave/ use these names too. */
+const restartDir = '/var/lib/quorate/restart'
+const restartUnit = 'quorate-restart.service'
 
-/** The script has its own limits, which grow with the data of etcd. */
-const longestMs = 3_600_000
+/** The script has its own timeouts, which grow with the size of the etcd data. */
+const restartTimeoutMs = 3_600_000
 
-const encryptionOf = (manifest: string): string =>
+const getEncryptionSettings = (manifest: string): string =>
   (commandOf(manifest).find((flag) => flag.startsWith('--encryption-provider-config=')) ?? '') +
   (annotationOf(manifest, encryptionAnnotation) ?? '')
 
 /**
- * From when on the new manifest of a program stays, because it may have stored data that the
- * previous one cannot read.
+ * The point after which a component's new manifest is no longer rolled back, because it may have
+ * stored data that the previous one cannot read. Undefined if a rollback is always safe.
  */
 export const staysOnce = (
-  program: StaticPod,
+  component: StaticPod,
   live: string,
   desired: string,
 ): 'answered' | 'ready' | undefined => {
-  if (program === 'kube-apiserver' && ![encryptionOf(live), ''].includes(encryptionOf(desired))) {
-    return 'answered'
+  if (component === 'kube-apiserver') {
+    const encryption = getEncryptionSettings(desired)
+    if (encryption !== '' && encryption !== getEncryptionSettings(live)) return 'answered'
   }
 
-  return (program === 'etcd' || program === 'kube-apiserver') && minorOf(live) !== minorOf(desired)
-    ? 'ready'
-    : undefined
+  const storesData = component === 'etcd' || component === 'kube-apiserver'
+  return storesData && minorOf(live) !== minorOf(desired) ? 'ready' : undefined
 }
 
-/** Only the API server must be ready. The other programs may need it for that, or other members. */
-const healthUrl = (program: StaticPod, manifest: string): string | undefined =>
-  probeUrl(manifest, program === 'kube-apiserver' ? 'readinessProbe' : 'livenessProbe')
+/**
+ * Only the API server must be ready. The other components only have to be live, because their
+ * readiness may depend on the API server or on other etcd members.
+ */
+const getHealthUrl = (component: StaticPod, manifest: string): string | undefined =>
+  probeUrl(manifest, component === 'kube-apiserver' ? 'readinessProbe' : 'livenessProbe')
 
-/** Of /proc/PID/cmdline. Undefined if the kubelet replaces variables in it. */
-const commandDigest = (manifest: string): string | undefined => {
+/** The expected digest of /proc/PID/cmdline. Undefined if the kubelet expands variables in it. */
+const hashCommandLine = (manifest: string): string | undefined => {
   const line = commandOf(manifest)
-    .map((word) => `${word}\0`)
+    .map((argument) => `${argument}\0`)
     .join('')
   return line === '' || line.includes('$') ? undefined : sha256(line)
 }
 
-/** The lines of `programs` in guest/steps/restart-static-pods.sh. */
-const programLines = (outputs: readonly Output[], awaitsApi: boolean): string => {
-  const pods = outputs.flatMap(({ path, action, live = '', desired }) => {
-    const program = programOf(path)
-    if (!program) return []
+/**
+ * The `programs` parameter of guest/steps/restart-static-pods.sh: one row for each component, with
+ * `-` for an empty column.
+ */
+const formatComponentTable = (outputs: readonly Output[], awaitsApi: boolean): string => {
+  const rows = [`kubelet ${kubeletConfigPath} - - - - -`]
 
-    const next = action === 'write' ? desired : live
-    const url = awaitsApi || program !== 'kube-apiserver' ? healthUrl(program, next) : undefined
-    const stays = live === '' ? undefined : staysOnce(program, live, next)
+  for (const { path, action, live = '', desired } of outputs) {
+    const component = programOf(path)
+    if (!component) continue
 
-    return [
-      [
-        program,
-        path,
-        url,
-        commandDigest(next),
-        healthUrl(program, live || next),
-        commandDigest(live),
-        stays,
-      ],
+    const manifest = action === 'write' ? desired : live
+    const awaitsHealth = awaitsApi || component !== 'kube-apiserver'
+    const url = awaitsHealth ? getHealthUrl(component, manifest) : undefined
+    const rollbackUrl = getHealthUrl(component, live || manifest)
+    const pointOfNoReturn = live === '' ? undefined : staysOnce(component, live, manifest)
+
+    const columns = [
+      component,
+      path,
+      url,
+      hashCommandLine(manifest),
+      rollbackUrl,
+      hashCommandLine(live),
+      pointOfNoReturn,
     ]
-  })
+    rows.push(columns.map((column) => column ?? '-').join(' '))
+  }
 
-  const kubelet = [
-    'kubelet',
-    kubeletConfigPath,
-    undefined,
-    undefined,
-    undefined,
-    undefined,
-    undefined,
-  ]
-
-  return [kubelet, ...pods]
-    .map((fields) => fields.map((field) => field ?? '-').join(' '))
-    .join('\n')
+  return rows.join('\n')
 }
 
 /**
@@ -97,50 +94,54 @@ const programLines = (outputs: readonly Output[], awaitsApi: boolean): string =>
  * once, and then waits a minute for watches that never end. A single control plane would serve
  * nobody meanwhile.
  */
-const requestPatience = (outputs: readonly Output[]): number => {
-  const flags = commandOf(
-    outputs.find(({ path }) => programOf(path) === 'kube-apiserver')?.live ?? '',
-  )
-  return flags.length === 0 || flags.some((flag) => flag.startsWith('--shutdown-'))
-    ? drainSeconds
-    : 3
+const getRequestGraceSeconds = (outputs: readonly Output[]): number => {
+  const apiServer = outputs.find(({ path }) => programOf(path) === 'kube-apiserver')
+  const flags = commandOf(apiServer?.live ?? '')
+  const closesPortAtOnce = flags.length > 0 && !flags.some((flag) => flag.startsWith('--shutdown-'))
+
+  return closesPortAtOnce ? 3 : drainSeconds
 }
 
-const problemIn = (output: string, machine: string): Problem | undefined => {
-  const said = (name: string): string | undefined =>
+const toPrintable = (text: string): string => hideSecrets(text.replace(/\p{Cc}/gu, ' ')).join(' ')
+
+/** Reads the restart script's `name value` lines. Undefined if no component has failed. */
+const parseRestartProblem = (output: string, machine: string): Problem | undefined => {
+  const readField = (name: string): string | undefined =>
     new RegExp(`^${name} (.*)$`, 'm').exec(output)?.[1]?.trim()
 
-  if (said('program') === undefined) return undefined
+  const failedComponent = readField('program')
+  if (failedComponent === undefined) return undefined
 
-  const printable = (text: string): string => hideSecrets(text.replace(/\p{Cc}/gu, ' ')).join(' ')
-  const reason = [`${said('program')} ${said('reason')}`, printable(said('complaint') ?? '')]
-    .filter(Boolean)
-    .join(': ')
-  const [afterwards, stays] = [said('taken-back'), said('stays')]
-  if (afterwards === undefined) return problem('control-plane-not-started', { reason }, { machine })
-  if (afterwards !== 'healthy') {
-    return problem(
-      'control-plane-stays-down',
-      { reason, afterwards: printable(afterwards) },
-      { machine },
-    )
+  const summary = `${failedComponent} ${readField('reason')}`
+  const errorMessage = toPrintable(readField('complaint') ?? '')
+  const reason = errorMessage ? `${summary}: ${errorMessage}` : summary
+
+  const rollbackResult = readField('taken-back')
+  if (rollbackResult === undefined) {
+    return problem('control-plane-not-started', { reason }, { machine })
+  }
+  if (rollbackResult !== 'healthy') {
+    const data = { reason, afterwards: toPrintable(rollbackResult) }
+    return problem('control-plane-stays-down', data, { machine })
   }
 
-  if (stays) {
-    return problem(
-      'manifests-partly-taken-back',
-      { reason, stays: stays.replace(' ', ' and ') },
-      { machine },
-    )
+  const keptComponents = readField('stays')
+  if (keptComponents) {
+    const data = { reason, stays: keptComponents.replace(' ', ' and ') }
+    return problem('manifests-partly-taken-back', data, { machine })
   }
 
   return problem('manifests-taken-back', { reason }, { machine })
 }
 
-const waitForRestart = async (machine: Machine, begins: boolean): Promise<string> => {
-  const script = guestScript('steps/await-restart.sh', { trial, unit, begins: begins ? 'yes' : '' })
+const waitForRestart = async (machine: Machine, startsRestart: boolean): Promise<string> => {
+  const script = guestScript('steps/await-restart.sh', {
+    trial: restartDir,
+    unit: restartUnit,
+    begins: startsRestart ? 'yes' : '',
+  })
   const { exit, stdout, stderr } = await machine.sh(script, {
-    timeoutMs: longestMs,
+    timeoutMs: restartTimeoutMs,
     allowFailure: true,
   })
   if (exit !== 0) {
@@ -151,9 +152,10 @@ const waitForRestart = async (machine: Machine, begins: boolean): Promise<string
     )
   }
 
-  if (begins || stdout.startsWith('continued')) {
-    await machine.sh(`rm -f ${trial}/run && rm -rf ${trial}`, { timeoutMs: 30_000 })
+  if (startsRestart || stdout.startsWith('continued')) {
+    await machine.sh(`rm -f ${restartDir}/run && rm -rf ${restartDir}`, { timeoutMs: 30_000 })
   }
+
   return stdout
 }
 
@@ -165,33 +167,38 @@ export const completeRestart = async (
   machine: Machine,
 ): Promise<{ failure?: Problem | undefined } | undefined> => {
   const output = await waitForRestart(machine, false)
-  return output.startsWith('continued') ? { failure: problemIn(output, machine.name) } : undefined
+  return output.startsWith('continued')
+    ? { failure: parseRestartProblem(output, machine.name) }
+    : undefined
+}
+
+interface RestartOptions {
+  units: readonly string[]
+  /** If false, the API server only has to run, and need not become ready. */
+  awaitsApi: boolean
+  restartsApiWithEtcd: boolean
 }
 
 /**
- * Writes the outputs that change, and restarts their programs and the kubelet. Returns why they did
- * not become healthy. The machine then has put the previous files back by itself, also if this
- * command has ended. Without `awaitsApi`, the API server only has to run.
+ * Writes the changed kubeadm files, and restarts their components and the kubelet. Returns a
+ * problem if they did not become healthy. The machine has then restored the previous files by
+ * itself, even if quorate has exited in the meantime.
  */
 export const restartStaticPods = async (
   machine: Machine,
   outputs: readonly Output[],
-  {
-    units,
-    awaitsApi,
-    restartsApiWithEtcd,
-  }: { units: readonly string[]; awaitsApi: boolean; restartsApiWithEtcd: boolean },
+  { units, awaitsApi, restartsApiWithEtcd }: RestartOptions,
 ): Promise<Problem | undefined> => {
-  const changed = outputs.filter(({ action }) => action === 'write')
+  const changedOutputs = outputs.filter(({ action }) => action === 'write')
   const parameters = {
-    trial,
-    changed: changed.map(({ path }) => path).join(' '),
+    trial: restartDir,
+    changed: changedOutputs.map(({ path }) => path).join(' '),
     records: recordPath(''),
-    programs: programLines(outputs, awaitsApi),
+    programs: formatComponentTable(outputs, awaitsApi),
     units: units.join(' '),
     with_etcd: restartsApiWithEtcd ? 'kube-apiserver' : '',
     patience: drainSeconds,
-    request_patience: requestPatience(outputs),
+    request_patience: getRequestGraceSeconds(outputs),
     data_dir: etcdDataDir,
   }
 
@@ -200,9 +207,13 @@ export const restartStaticPods = async (
     return content === undefined ? [] : [recordOf({ path, content })]
   })
 
-  const staged = changed.flatMap(({ path, desired }) =>
+  const stagedFiles = changedOutputs.flatMap(({ path, desired }) =>
     [path, recordPath(path)].map(
-      (one): FileSpec => ({ path: `${trial}/new${one}`, content: desired, mode: 0o600 }),
+      (destination): FileSpec => ({
+        path: `${restartDir}/new${destination}`,
+        content: desired,
+        mode: 0o600,
+      }),
     ),
   )
 
@@ -215,9 +226,9 @@ export const restartStaticPods = async (
 
   await machine.write([
     ...records,
-    ...staged,
-    { path: `${trial}/run`, content: script, mode: 0o600 },
+    ...stagedFiles,
+    { path: `${restartDir}/run`, content: script, mode: 0o600 },
   ])
 
-  return problemIn(await waitForRestart(machine, true), machine.name)
+  return parseRestartProblem(await waitForRestart(machine, true), machine.name)
 }

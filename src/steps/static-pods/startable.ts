@@ -5,43 +5,48 @@ import { programOf } from './files.js'
 import type { Output } from './inspect.js'
 import { commandOf } from './manifest.js'
 
-const keysIn = (manifest: string): string[] =>
+const listPkiPaths = (manifest: string): string[] =>
   commandOf(manifest).flatMap(
     (flag) => flag.match(/\/etc\/kubernetes\/pki\/[\w./-]+\.(?:crt|key|pub)\b/g) ?? [],
   )
 
+/** The certificates and keys that both the live and the desired manifest refer to. */
+const listSharedPkiPaths = ({ path, live, desired }: Output): string[] => {
+  if (!programOf(path) || live === undefined) return []
+
+  return listPkiPaths(live).filter((pkiPath) => listPkiPaths(desired).includes(pkiPath))
+}
+
 /**
- * Throws restart-not-survived if an API server runs on the machine, and something would fail with
- * both the new and the previous files. Taking the change back would not help then. Call it when the
- * earlier steps have restored what quorate manages.
+ * Throws restart-not-survived if an API server runs on the machine, and something would fail to
+ * start with both the new and the previous files. A rollback would not help then. Call it after the
+ * earlier steps have restored the files that quorate manages.
  */
 export const requireStartable = async (
   machine: Machine,
   outputs: readonly Output[],
 ): Promise<void> => {
-  const changed = outputs.filter(({ action }) => action === 'write')
-  const keys = changed.flatMap(({ path, live, desired }) =>
-    programOf(path) && live !== undefined
-      ? keysIn(live).filter((key) => keysIn(desired).includes(key))
-      : [],
-  )
+  const changedOutputs = outputs.filter(({ action }) => action === 'write')
+  const pkiPaths = changedOutputs.flatMap(listSharedPkiPaths)
 
-  // New files of the kubelet may be the repair.
-  const ofKubelet = changed.every(({ path }) => programOf(path))
+  // The kubelet is not inspected if its files change, because the new ones may repair it.
+  const changesOnlyManifests = changedOutputs.every(({ path }) => programOf(path))
+  const kubeletScripts = changesOnlyManifests
     ? ['observe/kubelet-flags.sh', 'observe/startup-kubelet.sh']
     : []
 
   const { stdout } = await machine.sh(
     guestScript(
       'steps/startable.sh',
-      { keys: keys.join(' ') },
-      ...ofKubelet,
+      { keys: pkiPaths.join(' ') },
+      ...kubeletScripts,
       'faults/functions.sh',
     ),
   )
 
   const reasons = new Set(stdout.match(/(?<=^boot ).*/gm))
-  if (/^serves$/m.test(stdout) && reasons.size > 0) {
+  const isServing = /^serves$/m.test(stdout)
+  if (isServing && reasons.size > 0) {
     throw problemError(
       'restart-not-survived',
       { reason: [...reasons].join(', ') },

@@ -10,15 +10,15 @@ import { recordPath } from '../edits/last-written.js'
 import { manifestOf } from './files.js'
 
 /**
- * Removes the patches and files of settings that the cluster file no longer has. `desired` are all
- * files of the machine.
+ * Removes the kubeadm patches and files of settings that are no longer in the cluster file.
+ * `desiredFiles` must list all of the machine's files.
  */
 export const removeUnusedParts = async (
   machine: Machine,
-  desired: readonly FileSpec[],
+  desiredFiles: readonly FileSpec[],
 ): Promise<void> => {
   const parameters = {
-    wanted: desired.map(({ path }) => path).join('\n'),
+    wanted: desiredFiles.map(({ path }) => path).join('\n'),
     patches: kubeadmPatchesDir,
     mark: optionalPatchMark,
     files: partsDir,
@@ -31,17 +31,17 @@ export const removeUnusedParts = async (
   await machine.sh(guestScript('steps/remove-unused-parts.sh', parameters), { timeoutMs: 30_000 })
 }
 
-/** The patches of settings that a machine has, and that are not among `known`. */
+/** Reads the patches for optional settings that are on a machine, but not among `knownFiles`. */
 export const previousPatches = async (
   machine: Machine,
-  known: readonly FileSpec[],
+  knownFiles: readonly FileSpec[],
 ): Promise<FileSpec[]> => {
   const { stdout } = await machine.exec(['ls', kubeadmPatchesDir], { allowFailure: true })
   const paths = stdout
     .split('\n')
     .filter((name) => name.includes(optionalPatchMark))
     .map((name) => `${kubeadmPatchesDir}/${name}`)
-    .filter((path) => !known.some((file) => file.path === path))
+    .filter((path) => !knownFiles.some((file) => file.path === path))
 
   return Promise.all(
     paths.map(async (path) => ({ path, content: (await machine.read(path)) ?? '' })),
