@@ -1,77 +1,69 @@
 import type { ProblemName } from '../model/problem-codes.js'
-import type { Live } from '../observe/live.js'
-import type { Part } from '../observe/parts.js'
-import { type Check, checkFailed, checkPassed, checkUnknown, defineCheck } from './claim.js'
+import {
+  type Check,
+  checkFailed,
+  checkPassed,
+  checkUnknown,
+  defineCheck,
+  type Evaluation,
+} from './claim.js'
 import { withOwnFiles } from './requirements.js'
 
-const most = 3
+const maxShownFailures = 3
+
+const expectNoFailures = (failures: string[] | undefined, problemName: ProblemName): Evaluation => {
+  if (!failures) return checkUnknown('the API was not queried')
+  if (failures.length === 0) return checkPassed('nothing found')
+
+  const evidence = failures.slice(0, maxShownFailures)
+  const omittedCount = failures.length - maxShownFailures
+  if (omittedCount > 0) evidence.push(`and ${omittedCount} more`)
+
+  return checkFailed(problemName, evidence.join('; '))
+}
 
 /**
- * A check that holds if its part has found nothing. No change waits for it: it may be the owner's
- * to repair, or the change repairs it.
+ * Checks for failures that occur although the API servers are ready. No change waits for them:
+ * either the user has to repair them, or the change itself does.
  */
-const nothingFound = (
-  id: string,
-  claim: string,
-  part: Part,
-  found: (live: Live) => string[] | undefined,
-  problem: ProblemName,
-): Check =>
-  defineCheck({
-    id,
-    claim,
-    needs: [part],
-    advice: true,
-    judge: (_cluster, _observed, live) => {
-      const findings = found(live)
-      if (!findings) return checkUnknown('the API was not queried')
-      if (findings.length === 0) return checkPassed('nothing found')
-
-      const more = findings.length > most ? [`and ${findings.length - most} more`] : []
-      return checkFailed(problem, [...findings.slice(0, most), ...more].join('; '))
-    },
-  })
-
 export const apiWorkChecks: readonly Check[] = [
-  nothingFound(
-    'cluster/writes',
-    'no failed webhook blocks new objects',
-    'writes',
-    (live) => live.blockedWrites,
-    'writes-blocked',
-  ),
-  nothingFound(
-    'cluster/extensions',
-    'every aggregated API is available',
-    'extensions',
-    (live) => live.deadExtensions,
-    'aggregated-api-down',
-  ),
-  nothingFound(
-    'cluster/controllers',
-    'the scheduler and the controllers have the permissions for their work',
-    'permissions',
-    (live) => live.missingPermissions,
-    'controller-not-permitted',
-  ),
-  {
-    ...nothingFound(
-      'cluster/objects',
-      'all objects that quorate has created exist',
-      'objects',
-      (live) => live.deletedObjects,
-      'objects-deleted',
-    ),
+  defineCheck({
+    id: 'cluster/writes',
+    claim: 'no failed webhook blocks new objects',
+    needs: ['writes'],
+    advice: true,
+    judge: (_cluster, _observed, live) => expectNoFailures(live.blockedWrites, 'writes-blocked'),
+  }),
+  defineCheck({
+    id: 'cluster/extensions',
+    claim: 'every aggregated API is available',
+    needs: ['extensions'],
+    advice: true,
+    judge: (_cluster, _observed, live) =>
+      expectNoFailures(live.deadExtensions, 'aggregated-api-down'),
+  }),
+  defineCheck({
+    id: 'cluster/controllers',
+    claim: 'the scheduler and the controllers have the permissions for their work',
+    needs: ['permissions'],
+    advice: true,
+    judge: (_cluster, _observed, live) =>
+      expectNoFailures(live.missingPermissions, 'controller-not-permitted'),
+  }),
+  defineCheck({
+    id: 'cluster/objects',
+    claim: 'all objects that quorate has created exist',
+    needs: ['objects'],
+    advice: true,
     requires: [withOwnFiles],
-  },
-  {
-    ...nothingFound(
-      'cluster/addons',
-      'the add-ons are ready',
-      'addons',
-      (live) => live.unreadyAddons,
-      'addon-down',
-    ),
+    judge: (_cluster, _observed, live) => expectNoFailures(live.deletedObjects, 'objects-deleted'),
+  }),
+  defineCheck({
+    id: 'cluster/addons',
+    claim: 'the add-ons are ready',
+    needs: ['addons'],
+    advice: true,
     applies: ({ addons }) => addons !== undefined,
-  },
+    judge: (_cluster, _observed, live) => expectNoFailures(live.unreadyAddons, 'addon-down'),
+  }),
 ]

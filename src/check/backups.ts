@@ -1,73 +1,72 @@
-import { type Check, checkFailed, checkPassed, checkUnknown, defineCheck } from './claim.js'
+import {
+  type Check,
+  checkFailed,
+  checkPassed,
+  checkUnknown,
+  defineCheck,
+  type Evaluation,
+} from './claim.js'
 
 const hourMs = 3_600_000
-/** Difference between the clocks of two computers that is no problem for backups. */
-const toleranceMs = 600_000
+/** How far a backup's timestamp may be ahead of the local clock. */
+const maxClockSkewMs = 600_000
 
-/** `25 min`, `3 h`, `5 days`. */
-const spanOf = (ms: number): string => {
+/** For example `25 min`, `3 h` or `5 days`. */
+const formatAge = (ms: number): string => {
   if (ms < hourMs) return `${Math.max(0, Math.round(ms / 60_000))} min`
-  return ms < 72 * hourMs ? `${Math.round(ms / hourMs)} h` : `${Math.round(ms / hourMs / 24)} days`
+  if (ms < 72 * hourMs) return `${Math.round(ms / hourMs)} h`
+  return `${Math.round(ms / hourMs / 24)} days`
 }
 
-const recent = defineCheck({
+const warnOverdue = (machine: string, evidence: string): Evaluation =>
+  checkFailed('backup-overdue', evidence, { machine, severity: 'warning' })
+
+const recentBackupCheck = defineCheck({
   id: 'backup/recent',
   claim: 'the newest scheduled backup is recent',
   needs: ['backups'],
   advice: true,
   applies: (cluster) => cluster.backup !== undefined,
   judge: ({ backup }, observed, { backups = [] }) => {
-    const seen = backups.filter(
-      (candidate) => candidate.sinceMs !== undefined && candidate.outcome !== undefined,
+    const reports = backups.filter(
+      ({ sinceMs, outcome }) => sinceMs !== undefined && outcome !== undefined,
     )
-    const [first] = seen
-    if (!first || !backup) return checkUnknown('no control plane responds')
+    const [firstReport] = reports
+    if (!firstReport || !backup) return checkUnknown('no control plane responds')
 
+    // A timestamp in the future comes from a wrong clock, so it does not count as the newest
+    // backup.
     const nowMs = Date.parse(observed.at)
-    // A backup from a machine with a wrong clock says nothing about the others.
-    const newestMs = Math.max(
-      ...seen.map(({ newestMs: ms = 0 }) => (ms > nowMs + toleranceMs ? 0 : ms)),
-    )
-    const early = seen.find((one) => (one.newestMs ?? 0) > nowMs + toleranceMs)
+    const isInFuture = (timeMs: number): boolean => timeMs > nowMs + maxClockSkewMs
+    const backupTimes = reports.map((report) => report.newestMs ?? 0)
+    const newestMs = Math.max(...backupTimes.map((timeMs) => (isInFuture(timeMs) ? 0 : timeMs)))
+    const age =
+      newestMs > 0 ? `the newest is ${formatAge(nowMs - newestMs)} old` : 'there is none yet'
 
-    // One backup may fail, and the machines check only every hour.
-    const limitMs = (2 * backup.everyHours + 1) * hourMs
-    const failed = seen.find((one) => one.outcome !== 'ok')
-    const age = newestMs > 0 ? `the newest is ${spanOf(nowMs - newestMs)} old` : 'there is none yet'
-    const isLate =
-      nowMs -
-        Math.max(newestMs, newestMs > 0 ? 0 : Math.max(...seen.map((one) => one.sinceMs ?? 0))) >
-      limitMs
-
-    if (early) {
-      return checkFailed(
-        'backup-overdue',
-        `${age}; another one has a time in the future, ${new Date(early.newestMs ?? 0).toISOString()}`,
-        {
-          machine: early.machine,
-          severity: 'warning',
-        },
+    const futureReport = reports.find((report) => isInFuture(report.newestMs ?? 0))
+    if (futureReport) {
+      const time = new Date(futureReport.newestMs ?? 0).toISOString()
+      return warnOverdue(
+        futureReport.machine,
+        `${age}; another one has a time in the future, ${time}`,
       )
     }
 
-    if (failed) {
-      return checkFailed('backup-overdue', `${age}; ${failed.outcome}`, {
-        machine: failed.machine,
-        severity: 'warning',
-      })
-    }
+    const failure = reports.find((report) => report.outcome !== 'ok')
+    if (failure) return warnOverdue(failure.machine, `${age}; ${failure.outcome}`)
 
-    if (isLate) {
-      return checkFailed('backup-overdue', age, { machine: first.machine, severity: 'warning' })
-    }
+    // One backup may fail, and the machines check only hourly whether the next is due.
+    const maxAgeMs = (2 * backup.everyHours + 1) * hourMs
+    const configuredAtMs = Math.max(...reports.map((report) => report.sinceMs ?? 0))
+    const waitingSinceMs = newestMs > 0 ? newestMs : Math.max(newestMs, configuredAtMs)
+    if (nowMs - waitingSinceMs > maxAgeMs) return warnOverdue(firstReport.machine, age)
+    if (newestMs === 0) return checkPassed(age)
 
-    const provenMs = Math.max(...seen.map((one) => one.provenMs ?? 0))
-    return checkPassed(
-      newestMs === 0
-        ? age
-        : `${age}, ${provenMs === 0 ? 'none was restored as a test' : `last test restore ${spanOf(nowMs - provenMs)} ago`}`,
-    )
+    const testRestoreMs = Math.max(...reports.map((report) => report.provenMs ?? 0))
+    if (testRestoreMs === 0) return checkPassed(`${age}, none was restored as a test`)
+
+    return checkPassed(`${age}, last test restore ${formatAge(nowMs - testRestoreMs)} ago`)
   },
 })
 
-export const backupChecks: readonly Check[] = [recent]
+export const backupChecks: readonly Check[] = [recentBackupCheck]

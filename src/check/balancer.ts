@@ -6,54 +6,112 @@ import { apiEndpoints, proxyPlace } from '../render/endpoint.js'
 import { nginxNeedsNonlocalBind } from '../render/nginx.js'
 import {
   type Check,
-  checkFailed,
   defineCheck,
   evaluateAll,
   type Finding,
   fine,
+  formatFindingNames,
   listed,
   notSeen,
   wrong,
 } from './claim.js'
+import { groupMachinesByValue, reportDisagreement, type ValueGroup } from './disagreement.js'
 import { withBackendStates, withBalancerLogins, withOwnConfiguration } from './requirements.js'
 
-const proxies = (cluster: Cluster): MachineSpec[] =>
+type Backend = BalancerFacts['backends'][number]
+
+const listProxyMachines = (cluster: Cluster): MachineSpec[] =>
   cluster.machines.filter((machine) => proxyPlace(cluster, machine) !== undefined)
 
-const hasProxy = (cluster: Cluster): boolean => proxies(cluster).length > 0
+const hasProxy = (cluster: Cluster): boolean => listProxyMachines(cluster).length > 0
 
 /** Open-source nginx does not report the state of its backends. */
 const reportsBackends = (cluster: Cluster): boolean =>
   hasProxy(cluster) && proxyIn(cluster) === 'haproxy'
 
-const perProxy = (
+const inspectProxies = (
   cluster: Cluster,
   observed: Observed,
-  look: (facts: BalancerFacts) => Finding | Finding[],
+  inspect: (facts: BalancerFacts) => Finding | Finding[],
 ): Finding[] =>
-  proxies(cluster).flatMap(({ name }) => {
+  listProxyMachines(cluster).flatMap(({ name }) => {
     const facts = observed.balancers.find((balancer) => balancer.machine === name)
     if (!facts) return notSeen(name)
-    return facts.reachable === false ? notSeen(name, facts.error ?? 'not reachable') : look(facts)
+    return facts.reachable === false
+      ? notSeen(name, facts.error ?? 'not reachable')
+      : inspect(facts)
   })
 
-const running = defineCheck({
+const inspectProcess = ({ machine, running: isRunning, error }: BalancerFacts): Finding =>
+  isRunning ? fine(machine) : wrong(machine, error ?? 'the proxy does not run')
+
+const runningCheck = defineCheck({
   id: 'balancer/running',
   claim: 'the proxy runs on every balancer',
   needs: ['balancers'],
   applies: hasProxy,
   requires: [withBalancerLogins],
-  judge: (cluster, observed) =>
-    evaluateAll(
-      perProxy(cluster, observed, (one) =>
-        one.running ? fine(one.machine) : wrong(one.machine, one.error ?? 'the proxy does not run'),
-      ),
-      'balancer-not-running',
-      (all) => listed(all.map((one) => one.name)),
-    ),
+  judge: (cluster, observed) => {
+    const findings = inspectProxies(cluster, observed, inspectProcess)
+    return evaluateAll(findings, 'balancer-not-running', formatFindingNames)
+  },
 })
 
-const backends = defineCheck({
+const isRelevantBackend = (cluster: Cluster, { status, server }: Backend): boolean => {
+  // Backends without a health check receive traffic only if all checks fail. Their status says
+  // nothing about the servers.
+  if (status === 'no check') return false
+  if (status === 'UP' || cluster.hosted !== undefined || !server) return true
+
+  // A server that is down gets no traffic, so it matters only if the cluster relies on it.
+  return apiEndpoints(cluster).some(({ name }) => name === server)
+}
+
+/**
+ * One row for each server that is down. haproxy lists a server both in the backend that checks it
+ * and in the backend that sends it traffic. The row of the health check has the reason.
+ */
+const listDownServers = (rows: readonly Backend[]): Backend[] => {
+  const downRows = rows.filter(({ status }) => status !== 'UP')
+  const rowsByServer = groupBy(downRows, ({ server }) => server)
+
+  return [...rowsByServer.values()]
+    .map((serverRows) => serverRows.find((row) => row.checkStatus) ?? serverRows[0])
+    .filter((row) => row !== undefined)
+}
+
+const inspectBackends = (
+  cluster: Cluster,
+  facts: BalancerFacts,
+  desiredCount: number,
+): Finding | Finding[] => {
+  if (!facts.running) return inspectProcess(facts)
+
+  const rows = facts.backends.filter((row) => isRelevantBackend(cluster, row))
+  const downServers = listDownServers(rows)
+
+  // With a hosted control plane, the balancer checks every node of the host cluster. Nodes without
+  // an API server are down.
+  const maxDown = cluster.hosted ? Math.max(0, apiEndpoints(cluster).length - desiredCount) : 0
+  if (downServers.length > maxDown) {
+    return downServers.map(({ server, status, checkStatus }) => {
+      const reason = checkStatus ? ` (${checkStatus})` : ''
+      return wrong(facts.machine, `${server} is ${status}${reason}`, { machine: server })
+    })
+  }
+
+  if (rows.length === 0) return notSeen(facts.machine, 'haproxy reports no backends')
+
+  // In an observed cluster, `doctor` reports the servers that the proxy does not know.
+  const upCount = new Set(rows.map(({ server }) => server)).size - downServers.length
+  if (upCount < desiredCount && !cluster.observed) {
+    return wrong(facts.machine, `uses ${upCount} API servers, the file has ${desiredCount}`)
+  }
+
+  return fine(facts.machine)
+}
+
+const backendsCheck = defineCheck({
   id: 'balancer/backends',
   claim: 'every balancer reports every API server as up',
   needs: ['balancers'],
@@ -61,117 +119,66 @@ const backends = defineCheck({
   applies: reportsBackends,
   requires: [withBalancerLogins, withBackendStates],
   judge: (cluster, observed) => {
-    const desired = cluster.hosted?.service.type === 'LoadBalancer' ? 1 : apiServerCount(cluster)
-
-    // A server that is down gets no traffic. It is no failure if the cluster does not count on it.
-    const isOwn = (server = ''): boolean =>
-      cluster.hosted !== undefined ||
-      !server ||
-      apiEndpoints(cluster).some(({ name }) => name === server)
-
-    const findings = perProxy(cluster, observed, (one) => {
-      if (!one.running) return wrong(one.machine, one.error ?? 'the proxy does not run')
-
-      // Backends without a check receive traffic only if all checks fail. Their state contains no
-      // information about the servers.
-      const checked = one.backends.filter(
-        (b) => b.status !== 'no check' && (b.status === 'UP' || isOwn(b.server)),
-      )
-
-      // A server is listed in the backend that checks it and in the backend that sends traffic to
-      // it. The first row contains the reason for its state.
-      const rows = checked.filter((b) => b.status !== 'UP')
-      const names = [...new Set(rows.map((b) => b.server))]
-      const down = names.flatMap(
-        (name) =>
-          rows.find((b) => b.server === name && b.checkStatus) ??
-          rows.find((b) => b.server === name) ??
-          [],
-      )
-
-      // With a hosted control plane, the balancer checks every node of the host cluster. Nodes
-      // without an API server are down.
-      const spare = cluster.hosted ? Math.max(0, apiEndpoints(cluster).length - desired) : 0
-      if (down.length > spare) {
-        return down.map((b) =>
-          wrong(
-            one.machine,
-            `${b.server} is ${b.status}${b.checkStatus ? ` (${b.checkStatus})` : ''}`,
-            { machine: b.server },
-          ),
-        )
-      }
-
-      if (checked.length === 0) return notSeen(one.machine, 'haproxy reports no backends')
-
-      const up = new Set(checked.map((b) => b.server)).size - down.length
-      // A server that the proxy does not know is a finding of `doctor`.
-      return up < desired && !cluster.observed
-        ? wrong(one.machine, `uses ${up} API servers, the file has ${desired}`)
-        : fine(one.machine)
-    })
-
-    return evaluateAll(
-      findings,
-      'balancer-backend-down',
-      (all) =>
-        `${cluster.observed ? 'all' : `${desired} of ${desired}`} up on ${listed(all.map((one) => one.name))}`,
+    const desiredCount =
+      cluster.hosted?.service.type === 'LoadBalancer' ? 1 : apiServerCount(cluster)
+    const findings = inspectProxies(cluster, observed, (facts) =>
+      inspectBackends(cluster, facts, desiredCount),
     )
+
+    const servers = cluster.observed ? 'all' : `${desiredCount} of ${desiredCount}`
+    const evidence = `${servers} up on ${formatFindingNames(findings)}`
+    return evaluateAll(findings, 'balancer-backend-down', evidence)
   },
 })
 
 /**
- * Beside an API server, nginx listens only on the virtual IP, so its file differs from that of
- * other balancers.
+ * On a machine with an API server, nginx listens only on the virtual IP, so its configuration
+ * differs from that of other balancers.
  */
-const listensAlone = (cluster: Cluster, name: string): boolean =>
+const listensOnlyOnVirtualIp = (cluster: Cluster, name: string): boolean =>
   cluster.machines.some(
     (machine) => machine.name === name && nginxNeedsNonlocalBind(cluster, machine),
   )
 
-/** The machines by the digest of their configuration. */
-const bySum = (balancers: readonly BalancerFacts[]): Map<string, string[]> => {
-  const sums = new Map<string, string[]>()
-  for (const { configSum, machine } of balancers) {
-    if (configSum) sums.set(configSum, [...(sums.get(configSum) ?? []), machine])
-  }
-  return sums
+const groupByConfigDigest = (balancers: readonly BalancerFacts[]): ValueGroup[] => {
+  const withDigest = balancers.filter(({ configSum }) => configSum)
+  return groupMachinesByValue(withDigest, ({ configSum }) => configSum ?? '')
 }
 
-const sameConfig = defineCheck({
+const formatDigest = ({ value }: ValueGroup): string => value.slice(0, 12)
+
+const sameConfigCheck = defineCheck({
   id: 'balancer/same-config',
   claim: 'all balancers have the same proxy configuration',
   needs: ['balancers'],
   steady: true,
-  // A change keeps an edit. Any other difference ends with the steps that write the files.
+  // A change preserves manual edits. Its steps remove any other difference when they write the
+  // files.
   userRepairs: () => true,
-  applies: (cluster) => proxies(cluster).length > 1,
+  applies: (cluster) => listProxyMachines(cluster).length > 1,
   requires: [withOwnConfiguration],
   judge: (cluster, observed) => {
-    const findings = perProxy(cluster, observed, (one) =>
-      one.configSum ? fine(one.machine) : notSeen(one.machine, 'its configuration was not read'),
+    const comparableSets = groupBy(observed.balancers, ({ machine }) =>
+      listensOnlyOnVirtualIp(cluster, machine),
     )
-    const groups = [
-      ...groupBy(observed.balancers, ({ machine }) => listensAlone(cluster, machine)).values(),
-    ].map(bySum)
-    const sums = groups.find(({ size }) => size > 1)
-    if (sums) {
-      const sorted = [...sums].sort((a, b) => a[1].length - b[1].length)
-      const odd = sorted[0]?.[1][0]
-      return checkFailed(
-        'balancer-configurations-differ',
-        sorted.map(([sum, names]) => `${listed(names)} ${sum.slice(0, 12)}`).join('; '),
-        odd ? { machine: odd } : {},
-      )
+    const groupsPerSet = [...comparableSets.values()].map(groupByConfigDigest)
+
+    const conflict = groupsPerSet.find((groups) => groups.length > 1)
+    if (conflict) {
+      const details = conflict.map((group) => `${listed(group.machines)} ${formatDigest(group)}`)
+      return reportDisagreement('balancer-configurations-differ', conflict, details.join('; '))
     }
 
+    const findings = inspectProxies(cluster, observed, ({ machine, configSum }) =>
+      configSum ? fine(machine) : notSeen(machine, 'its configuration was not read'),
+    )
     return evaluateAll(
       findings,
       'balancer-configurations-differ',
-      () =>
-        `sha256 ${groups.flatMap((same) => [...same.keys()].map((sum) => sum.slice(0, 12))).join(' and ')}`,
+      () => `sha256 ${groupsPerSet.flat().map(formatDigest).join(' and ')}`,
     )
   },
 })
 
-export const balancerChecks: readonly Check[] = [running, backends, sameConfig]
+/** Checks of the proxies (haproxy or nginx) in front of the API servers. */
+export const balancerChecks: readonly Check[] = [runningCheck, backendsCheck, sameConfigCheck]

@@ -6,24 +6,36 @@ export interface Cause {
   explains: CheckResult[]
 }
 
-const rankOf = ({ verdict, problem }: CheckResult): number =>
-  verdict === 'Unknown' ? 2 : problem?.severity === 'warning' ? 1 : 0
+/** Errors sort first, then warnings, then unknown results. */
+const getRank = ({ verdict, problem }: CheckResult): number => {
+  if (verdict === 'Unknown') return 2
+  return problem?.severity === 'warning' ? 1 : 0
+}
+
+const findCause = (causes: readonly Cause[], result: CheckResult): Cause | undefined => {
+  const { verdict, machines = [] } = result
+  if (machines.length === 0) return verdict === 'Unknown' ? causes[0] : undefined
+
+  // The result is explained only if each of its machines already has a cause.
+  const machineCauses = machines.map((name) =>
+    causes.find((cause) => cause.result.machines?.includes(name)),
+  )
+  return machineCauses.every(Boolean) ? machineCauses[0] : undefined
+}
 
 /**
- * Checks are ordered from the machines to what users see. So the first failure on a machine
- * explains the later results there, and why checks without a machine could not run.
+ * Groups the results that did not pass by their likely root cause. Checks are ordered from the
+ * machines up to what users see, so the first failure on a machine explains the later results
+ * there. The first failure overall explains the Unknown results that name no machine.
  */
-export const causesOf = (checks: readonly CheckResult[]): Cause[] => {
+export const causesOf = (results: readonly CheckResult[]): Cause[] => {
+  const failures = results
+    .filter(({ verdict }) => verdict !== 'True')
+    .sort((a, b) => getRank(a) - getRank(b))
+
   const causes: Cause[] = []
-  for (const result of checks
-    .filter((check) => check.verdict !== 'True')
-    .sort((a, b) => rankOf(a) - rankOf(b))) {
-    const { verdict, machines = [] } = result
-    const [first, ...more] = machines.map((name) =>
-      causes.find((candidate) => candidate.result.machines?.includes(name)),
-    )
-    const cause =
-      machines.length > 0 ? more.every(Boolean) && first : verdict === 'Unknown' && causes[0]
+  for (const result of failures) {
+    const cause = findCause(causes, result)
     if (cause) cause.explains.push(result)
     else causes.push({ result, explains: [] })
   }

@@ -1,8 +1,7 @@
 import { lifetimes } from '../config/lifetimes.js'
 import { endpointAddresses } from '../features/dual-stack/model.js'
-import { type Cluster, endpointNames, nodes } from '../model/cluster.js'
-import type { ProblemName } from '../model/problem-codes.js'
-import type { Live } from '../observe/live.js'
+import { type Cluster, endpointNames, type MachineSpec, nodes } from '../model/cluster.js'
+import type { CertificateFileFacts, Live } from '../observe/live.js'
 import { type ApiEndpoint, apiEndpoints } from '../render/endpoint.js'
 import {
   type Check,
@@ -18,19 +17,24 @@ import {
 
 const dayMs = 86_400_000
 
+const toDays = (ms: number): number => Math.floor(ms / dayMs)
+
+const describeExpiry = (remainingMs: number): string =>
+  remainingMs < 0 ? 'has expired' : `expires in ${toDays(remainingMs)} days`
+
 /**
- * With a hosted control plane, only nodes of the host cluster with an API server have a
- * certificate. Another check checks that there are enough of them.
+ * With a hosted control plane, only the host cluster's nodes that run an API server present a
+ * certificate. Another check verifies that there are enough of them.
  */
-const serversOf = (cluster: Cluster, { certificates = [] }: Live): ApiEndpoint[] =>
+const listApiServers = (cluster: Cluster, { certificates = [] }: Live): ApiEndpoint[] =>
   apiEndpoints(cluster).filter(
     ({ name }) =>
       !cluster.hosted || certificates.some((certificate) => certificate.machine === name),
   )
 
-const valid = defineCheck({
+const expiryCheck = defineCheck({
   id: 'certificates/valid',
-  claim: `the certificate of every API server is valid for ${Math.floor(lifetimes.warnMs / dayMs)} days or more, or as long as its CA`,
+  claim: `the certificate of every API server is valid for ${toDays(lifetimes.warnMs)} days or more, or as long as its CA`,
   needs: ['certificates'],
   after: ['control-plane/ready', 'hosted/reached'],
   steady: true,
@@ -38,33 +42,32 @@ const valid = defineCheck({
     if (!live.certificates) return checkUnknown('no certificate was read')
 
     const nowMs = Date.parse(observed.at)
-    const findings = serversOf(cluster, live).map(({ name }): Finding => {
-      const seen = live.certificates?.find((certificate) => certificate.machine === name)
-      if (!seen || !Number.isFinite(seen.notAfterMs - nowMs)) {
+    const findings = listApiServers(cluster, live).map(({ name }): Finding => {
+      const certificate = live.certificates?.find(({ machine }) => machine === name)
+      if (!certificate || !Number.isFinite(certificate.notAfterMs - nowMs)) {
         return notSeen(name, 'showed no certificate')
       }
 
-      const leftMs = seen.notAfterMs - nowMs
-      const days = Math.floor(leftMs / dayMs)
+      // A certificate that expires with its CA passes until then. Otherwise a CA could not be
+      // replaced in its last days, because that requires a healthy cluster.
+      const minRemainingMs = certificate.endsWithAuthority ? 0 : lifetimes.warnMs
+      const remainingMs = certificate.notAfterMs - nowMs
+      if (remainingMs < minRemainingMs) return wrong(name, describeExpiry(remainingMs))
 
-      // Otherwise a CA could not be replaced in its last days, because that requires a healthy
-      // cluster.
-      return leftMs >= (seen.endsWithAuthority ? 0 : lifetimes.warnMs)
-        ? fine(name, `${days} days`)
-        : wrong(name, days < 0 ? 'has expired' : `expires in ${days} days`)
+      return fine(name, `${toDays(remainingMs)} days`)
     })
 
-    const expired = live.certificates.some((certificate) => certificate.notAfterMs < nowMs)
+    const hasExpired = live.certificates.some((certificate) => certificate.notAfterMs < nowMs)
     return evaluateAll(
       findings,
       'certificate-expiring',
-      (all) => `${all.map((one) => one.text)[0]} or more left`,
-      expired ? 'error' : 'warning',
+      `${findings[0]?.text} or more left`,
+      hasExpired ? 'error' : 'warning',
     )
   },
 })
 
-const names = defineCheck({
+const namesCheck = defineCheck({
   id: 'certificates/names',
   claim: 'the certificate of every API server is valid for the endpoint and for its own address',
   needs: ['certificates'],
@@ -74,93 +77,98 @@ const names = defineCheck({
     if (!live.certificates) return checkUnknown('no certificate was read')
 
     const { name: endpointName } = cluster.endpoint
-    // If kubeadm's endpoint is a name, the certificates lack the address behind it.
-    const desired =
+    // If kubeadm's endpoint is a name, the certificates do not include the address behind it.
+    const requiredNames =
       cluster.observed && endpointName
         ? [endpointName]
         : [...new Set([...endpointAddresses(cluster), ...endpointNames(cluster)])]
 
-    const findings = serversOf(cluster, live).map(({ name, address }): Finding => {
-      const seen = live.certificates?.find((certificate) => certificate.machine === name)
-      if (!seen) return notSeen(name, 'showed no certificate')
-      const absent = [...desired, address].filter((one) => !seen.names.includes(one))
-      return absent.length > 0 ? wrong(name, `lacks ${listed(absent)}`) : fine(name)
+    const findings = listApiServers(cluster, live).map(({ name, address }): Finding => {
+      const certificate = live.certificates?.find(({ machine }) => machine === name)
+      if (!certificate) return notSeen(name, 'showed no certificate')
+
+      const missingNames = [...requiredNames, address].filter(
+        (altName) => !certificate.names.includes(altName),
+      )
+      return missingNames.length > 0 ? wrong(name, `lacks ${listed(missingNames)}`) : fine(name)
     })
 
     return evaluateAll(
       findings,
       'certificate-name-missing',
-      `${listed(desired)} in all ${findings.length}`,
+      `${listed(requiredNames)} in all ${findings.length}`,
     )
   },
 })
 
-const daysOf = (ms: number): number => Math.floor(ms / dayMs)
-
 /**
- * For files on machines. No change waits for them, because a change renews certificates and a CA
- * needs a command of its own.
+ * Reports on the certificate file of a node that expires first, among its CA or leaf certificates.
  */
-const filesLast = (
-  draft: Pick<Check, 'id' | 'claim'>,
-  areCAs: boolean,
-  problemName: ProblemName,
-  limitMs: number,
-): Check =>
-  defineCheck({
-    ...draft,
-    needs: ['certificate-files'],
-    advice: true,
-    judge: (cluster, observed, { certificateFiles = [] }) => {
-      const nowMs = Date.parse(observed.at)
-      const findings = nodes(cluster).map(({ name, keep }): Finding => {
-        // With kubeadm's defaults, kubelet signs this certificate itself and never renews it, and
-        // nobody verifies it.
-        const isUsed = (path: string): boolean =>
-          !(cluster.observed || keep) || !path.endsWith('/kubelet.crt')
+const inspectFiles = (
+  cluster: Cluster,
+  { name, keep }: MachineSpec,
+  { files, kind, nowMs }: { files: CertificateFileFacts[]; kind: 'ca' | 'leaf'; nowMs: number },
+): Finding => {
+  const isCA = kind === 'ca'
 
-        const own = certificateFiles.filter(
-          (file) => file.machine === name && file.isAuthority === areCAs && isUsed(file.path),
-        )
-        const [first] = own.sort((a, b) => a.notAfterMs - b.notAfterMs)
-        if (!first || !Number.isFinite(first.notAfterMs - nowMs)) {
-          return notSeen(name, 'showed no certificate')
-        }
+  // With kubeadm's defaults, the kubelet signs its serving certificate itself and never renews it,
+  // and nobody verifies it.
+  const hasKubeadmKubelet = Boolean(cluster.observed || keep)
+  const isUnused = (path: string): boolean => hasKubeadmKubelet && path.endsWith('/kubelet.crt')
 
-        const leftMs = first.notAfterMs - nowMs
-        const endsWithCa =
-          !areCAs &&
-          certificateFiles.some((file) => file.isAuthority && file.notAfterMs === first.notAfterMs)
-        if (leftMs >= (endsWithCa ? 0 : limitMs)) return fine(name)
+  const [earliest] = files
+    .filter((file) => file.machine === name && file.isAuthority === isCA && !isUnused(file.path))
+    .sort((a, b) => a.notAfterMs - b.notAfterMs)
+  if (!earliest || !Number.isFinite(earliest.notAfterMs - nowMs)) {
+    return notSeen(name, 'showed no certificate')
+  }
 
-        return wrong(
-          name,
-          `${first.path} ${leftMs < 0 ? 'has expired' : `expires in ${daysOf(leftMs)} days`}`,
-        )
-      })
+  const expiresWithCA =
+    !isCA && files.some((file) => file.isAuthority && file.notAfterMs === earliest.notAfterMs)
+  const warnMs = isCA ? lifetimes.warnAuthorityMs : lifetimes.warnMs
+  const minRemainingMs = expiresWithCA ? 0 : warnMs
+  const remainingMs = earliest.notAfterMs - nowMs
+  if (remainingMs >= minRemainingMs) return fine(name)
 
-      return evaluateAll(findings, problemName, (all) => `on ${all.length} nodes`, 'warning')
-    },
-  })
+  return wrong(name, `${earliest.path} ${describeExpiry(remainingMs)}`)
+}
 
-const files = filesLast(
-  {
-    id: 'certificates/files',
-    claim: `all certificates on the nodes are valid for ${daysOf(lifetimes.warnMs)} days or more, or as long as their CA`,
+/** No change waits for this check, because a change renews the certificates. */
+const leafFilesCheck = defineCheck({
+  id: 'certificates/files',
+  claim: `all certificates on the nodes are valid for ${toDays(lifetimes.warnMs)} days or more, or as long as their CA`,
+  needs: ['certificate-files'],
+  advice: true,
+  judge: (cluster, observed, { certificateFiles: files = [] }) => {
+    const nowMs = Date.parse(observed.at)
+    const findings = nodes(cluster).map((node) =>
+      inspectFiles(cluster, node, { files, kind: 'leaf', nowMs }),
+    )
+
+    return evaluateAll(findings, 'certificate-expiring', `on ${findings.length} nodes`, 'warning')
   },
-  false,
-  'certificate-expiring',
-  lifetimes.warnMs,
-)
+})
 
-const cas = filesLast(
-  {
-    id: 'certificates/authorities',
-    claim: `the certificate authorities are valid for ${daysOf(lifetimes.warnAuthorityMs)} days or more`,
+/** No change waits for this check, because a separate command replaces a CA. */
+const caFilesCheck = defineCheck({
+  id: 'certificates/authorities',
+  claim: `the certificate authorities are valid for ${toDays(lifetimes.warnAuthorityMs)} days or more`,
+  needs: ['certificate-files'],
+  advice: true,
+  judge: (cluster, observed, { certificateFiles: files = [] }) => {
+    const nowMs = Date.parse(observed.at)
+    const findings = nodes(cluster).map((node) =>
+      inspectFiles(cluster, node, { files, kind: 'ca', nowMs }),
+    )
+
+    return evaluateAll(findings, 'authority-expiring', `on ${findings.length} nodes`, 'warning')
   },
-  true,
-  'authority-expiring',
-  lifetimes.warnAuthorityMs,
-)
+})
 
-export const certificateChecks: readonly Check[] = [valid, names, files, cas]
+/** Checks of the certificates that the API servers present, and of those on the nodes' disks. */
+export const certificateChecks: readonly Check[] = [
+  expiryCheck,
+  namesCheck,
+  leafFilesCheck,
+  caFilesCheck,
+]

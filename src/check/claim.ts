@@ -9,56 +9,56 @@ import type { Live } from '../observe/live.js'
 import type { Part } from '../observe/parts.js'
 import { fencedWorkers } from './fenced.js'
 
-/**
- * `machine`: the first place to investigate. `machines`: all that the failure is about; default:
- * only `machine`.
- */
-interface Details {
+interface FailureDetails {
+  /** The machine to investigate first. */
   machine?: string
+  /** All machines that the failure affects. Default: only `machine`. */
   machines?: readonly string[]
   severity?: Problem['severity']
   data?: Problem['data']
 }
 
-/** Result of evaluating a check. */
+/** A verdict and its evidence. `defineCheck` turns it into the `CheckResult` that users see. */
 export type Evaluation =
   | { verdict: 'True'; evidence: string; notes?: string[] }
-  | ({ verdict: 'False' | 'Unknown'; evidence: string; problemName: ProblemName } & Details)
+  | ({ verdict: 'False' | 'Unknown'; evidence: string; problemName: ProblemName } & FailureDetails)
 
-/** A statement about the live cluster. It is true, false, or unknown if it could not be checked. */
+/**
+ * A health check of the live cluster. It is a pure function of the facts that src/observe collects
+ * in parts (`Part`). Like a Kubernetes condition, its verdict is True, False or Unknown.
+ */
 export interface Check {
-  /** Area and name, separated by a slash. */
+  /** Area and name, such as `etcd/members`. */
   id: string
-  /** The statement, as text for users. */
+  /** What is true if the check passes, as text for users. */
   claim: string
-  /** The facts that it needs. If one of them could not be collected, the check is Unknown. */
+  /** Required facts. If any of them could not be collected, the verdict is Unknown. */
   needs: readonly Part[]
   /**
-   * Facts that can excuse a failure. They are collected too, but the check is evaluated without
-   * them if necessary.
+   * Optional facts, which can show that a failure is tolerable. They are collected too, but the
+   * check is evaluated without them if necessary.
    */
   uses: readonly Part[]
-  /**
-   * While waiting: claims that must hold before this one is checked, because it cannot hold
-   * earlier.
-   */
+  /** IDs of the checks that must pass before this one can. A wait does not poll it until then. */
   after: readonly string[]
-  /** Once true, it stays true without further checks while the other checks are awaited. */
+  /** Once the check has passed, a wait does not poll it again. */
   steady: boolean
   /** Reported by `check` and `status`, but no change, upgrade or drill waits for it. */
   advice: boolean
   /**
-   * Whether only the user can repair a failure. A change does not wait for it if it existed before.
+   * Whether only the user can repair a failure. A change does not wait for such a check if it was
+   * already failing before the change.
    */
   userRepairs(cluster: Cluster): boolean
   /** Whether the cluster has the component at all. Otherwise the check is not mentioned. */
   applies(cluster: Cluster): boolean
-  /** What its test needs. Without that, it is shown as not applicable. */
+  /** Preconditions. If one is not met, the check is shown as not applicable. */
   requires: readonly Condition[]
   evaluate(cluster: Cluster, observed: Observed, live?: Live): CheckResult
 }
 
-interface Draft {
+/** The argument of `defineCheck`. `Check` documents the fields. */
+interface CheckDefinition {
   id: string
   claim: string
   needs: readonly Part[]
@@ -80,19 +80,18 @@ export const withNote = (evaluation: Evaluation, note: string | undefined): Eval
     ? { ...evaluation, notes: [...(evaluation.notes ?? []), note] }
     : evaluation
 
-/** The check is false. */
 export const checkFailed = (
   problemName: ProblemName,
   evidence: string,
-  rest: Details = {},
+  details: FailureDetails = {},
 ): Evaluation => ({
   verdict: 'False',
   evidence,
   problemName,
-  ...rest,
+  ...details,
 })
 
-/** check-not-observed: the check could not be checked. This never counts as true. */
+/** The facts are not sufficient for a verdict. This never counts as a pass. */
 export const checkUnknown = (
   evidence: string,
   machine?: string,
@@ -105,37 +104,30 @@ export const checkUnknown = (
   ...(machines ? { machines } : {}),
 })
 
-const resultOf = (draft: Draft, evaluation: Evaluation): CheckResult => {
-  const { id, claim } = draft
+const toCheckResult = (definition: CheckDefinition, evaluation: Evaluation): CheckResult => {
   const { verdict, evidence } = evaluation
+  const identity = { id: definition.id, claim: definition.claim }
+  const result = { ...identity, verdict, evidence }
   if (evaluation.verdict === 'True') {
-    return {
-      id,
-      claim,
-      verdict,
-      evidence,
-      ...(evaluation.notes ? { notes: evaluation.notes } : {}),
-    }
+    return evaluation.notes ? { ...result, notes: evaluation.notes } : result
   }
 
-  const { machine, machines = machine ? [machine] : [], problemName, severity, data } = evaluation
+  const { machine, problemName, severity, data } = evaluation
+  const machines = evaluation.machines ?? (machine ? [machine] : [])
+  const location = machine ? { machine } : {}
+  const problemData = { ...identity, evidence, ...location, ...data }
+  const problemOptions = severity ? { ...location, severity } : location
+
   return {
-    id,
-    claim,
-    verdict,
-    evidence,
-    problem: problem(
-      problemName,
-      { id, claim, evidence, ...(machine ? { machine } : {}), ...data },
-      { ...(machine ? { machine } : {}), ...(severity ? { severity } : {}) },
-    ),
-    ...(machine ? { machine } : {}),
+    ...result,
+    problem: problem(problemName, problemData, problemOptions),
+    ...location,
     ...(machines.length > 0 ? { machines: [...machines] } : {}),
   }
 }
 
-/** Parts with facts of workers. */
-const ofWorkers: readonly Part[] = [
+/** The parts that contain facts about workers. */
+const workerParts: readonly Part[] = [
   'machines',
   'balancers',
   'entries',
@@ -147,26 +139,25 @@ const ofWorkers: readonly Part[] = [
   'startup',
 ]
 
-const judgesWorkers = ({ needs }: Draft): boolean => needs.some((part) => ofWorkers.includes(part))
+const coversWorkers = ({ needs }: CheckDefinition): boolean =>
+  needs.some((part) => workerParts.includes(part))
 
-const evaluateInService = (
-  draft: Draft,
+const evaluateWithoutFencedWorkers = (
+  definition: CheckDefinition,
   cluster: Cluster,
   observed: Observed,
   live: Live,
 ): Evaluation => {
-  const fenced = judgesWorkers(draft) ? fencedWorkers(cluster, observed) : []
-  if (fenced.length === 0) return draft.judge(cluster, observed, live)
+  const fenced = coversWorkers(definition) ? fencedWorkers(cluster, observed) : []
+  if (fenced.length === 0) return definition.judge(cluster, observed, live)
 
   const machines = cluster.machines.filter(({ name }) => !fenced.includes(name))
-  return withNote(
-    draft.judge({ ...cluster, machines }, observed, live),
-    `fenced, and not checked: ${listed(fenced)}`,
-  )
+  const evaluation = definition.judge({ ...cluster, machines }, observed, live)
+  return withNote(evaluation, `fenced, and not checked: ${listed(fenced)}`)
 }
 
-/** Parts that commands on the machines collect. */
-const overSsh: readonly Part[] = [
+/** The parts that are collected by running commands on the machines. */
+const sshParts: readonly Part[] = [
   'machines',
   'etcd-disks',
   'balancers',
@@ -174,132 +165,153 @@ const overSsh: readonly Part[] = [
   'node-services',
 ]
 
+/** A check that needs SSH skips the machines that quorate cannot log in to. */
 const evaluateWithLogins = (
-  draft: Draft,
+  definition: CheckDefinition,
   cluster: Cluster,
   observed: Observed,
   live: Live,
 ): Evaluation => {
-  const closed = cluster.machines.flatMap(({ name }) => (hasLogin(cluster, name) ? [] : [name]))
-  if (closed.length === 0 || !draft.needs.some((part) => overSsh.includes(part))) {
-    return evaluateInService(draft, cluster, observed, live)
+  const withoutLogin = cluster.machines
+    .map(({ name }) => name)
+    .filter((name) => !hasLogin(cluster, name))
+  const needsSsh = definition.needs.some((part) => sshParts.includes(part))
+  if (withoutLogin.length === 0 || !needsSsh) {
+    return evaluateWithoutFencedWorkers(definition, cluster, observed, live)
   }
 
-  return withNote(
-    evaluateInService(draft, withLogins(cluster), observed, live),
-    `no login, and checked only through the API: ${listed(closed)}`,
-  )
+  const evaluation = evaluateWithoutFencedWorkers(definition, withLogins(cluster), observed, live)
+  return withNote(evaluation, `no login, and checked only through the API: ${listed(withoutLogin)}`)
+}
+
+/** A check that covers workers also reads the Nodes, to learn which workers are fenced. */
+const listOptionalParts = (definition: CheckDefinition): Part[] => {
+  const parts = [...(definition.uses ?? [])]
+  if (coversWorkers(definition) && !definition.needs.includes('nodes')) parts.push('nodes')
+  return parts
 }
 
 /**
- * Creates a check. If `judge` throws because of unexpected facts, the check is Unknown and the
- * check continues.
+ * Creates a check from its definition. If the definition's `evaluate` throws because of unexpected
+ * facts, the verdict is Unknown and the other checks still run.
  */
-export const defineCheck = (draft: Draft): Check => ({
-  id: draft.id,
-  claim: draft.claim,
-  needs: draft.needs,
-  uses: [
-    ...(draft.uses ?? []),
-    ...(judgesWorkers(draft) && !draft.needs.includes('nodes') ? (['nodes'] as const) : []),
-  ],
-  after: draft.after ?? [],
-  steady: draft.steady ?? false,
-  advice: draft.advice ?? false,
-  userRepairs: draft.userRepairs ?? (() => false),
-  applies: draft.applies ?? (() => true),
-  requires: draft.requires ?? [],
+export const defineCheck = (definition: CheckDefinition): Check => ({
+  id: definition.id,
+  claim: definition.claim,
+  needs: definition.needs,
+  uses: listOptionalParts(definition),
+  after: definition.after ?? [],
+  steady: definition.steady ?? false,
+  advice: definition.advice ?? false,
+  userRepairs: definition.userRepairs ?? (() => false),
+  applies: definition.applies ?? (() => true),
+  requires: definition.requires ?? [],
   evaluate: (cluster, observed, live = {}) => {
-    const blind = draft.needs
+    const collectionError = definition.needs
       .map((part) => observed.unseen?.[part])
       .find((reason) => reason !== undefined)
-    if (blind !== undefined) return resultOf(draft, checkUnknown(blind))
+    if (collectionError !== undefined)
+      return toCheckResult(definition, checkUnknown(collectionError))
 
     try {
-      return resultOf(draft, evaluateWithLogins(draft, cluster, observed, live))
+      return toCheckResult(definition, evaluateWithLogins(definition, cluster, observed, live))
     } catch (error) {
-      return resultOf(draft, checkUnknown(`the facts could not be read: ${describeError(error)}`))
+      return toCheckResult(
+        definition,
+        checkUnknown(`the facts could not be read: ${describeError(error)}`),
+      )
     }
   },
 })
 
-/** State of one of several things that must all be correct. */
+/** The state of one item, such as a machine or an etcd member, in a check that covers several. */
 export type Finding = {
   name: string
-  state: 'fine' | 'wrong' | 'unseen'
+  state: 'ok' | 'failed' | 'unknown'
   text: string
   machine?: string
   data?: Problem['data']
 }
 
-export const fine = (name: string, text = ''): Finding => ({ name, state: 'fine', text })
+export const fine = (name: string, text = ''): Finding => ({ name, state: 'ok', text })
 
 export const wrong = (
   name: string,
   text: string,
-  rest: { machine?: string; data?: Problem['data'] } = {},
+  details: { machine?: string; data?: Problem['data'] } = {},
 ): Finding => ({
   name,
-  state: 'wrong',
+  state: 'failed',
   text,
-  ...rest,
+  ...details,
 })
 
 export const notSeen = (name: string, text = 'not checked'): Finding => ({
   name,
-  state: 'unseen',
+  state: 'unknown',
   text,
 })
 
 /**
- * `stateOf('etcd', 'connection refused')`: "etcd is not running (connection refused)". Then nothing
- * listens on the port.
+ * For example "etcd is not running (connection refused)". A refused connection means that nothing
+ * listens on the port; any other reason is reported as "not ready".
  */
-export const stateOf = (program: string, reason: string): string =>
-  `${program} is not ${reason === 'connection refused' ? 'running' : 'ready'} (${reason})`
+export const stateOf = (component: string, reason: string): string =>
+  `${component} is not ${reason === 'connection refused' ? 'running' : 'ready'} (${reason})`
 
-const most = 4
+const maxShownFindings = 4
 
-const joined = (findings: readonly Finding[]): string => {
-  const shown = findings
-    .slice(0, most)
-    .map((finding) => (finding.text ? `${finding.name}: ${finding.text}` : finding.name))
-  return findings.length > most
-    ? `${shown.join('; ')}; and ${findings.length - most} more`
-    : shown.join('; ')
+const formatFindings = (findings: readonly Finding[]): string => {
+  const summary = findings
+    .slice(0, maxShownFindings)
+    .map(({ name, text }) => (text ? `${name}: ${text}` : name))
+    .join('; ')
+
+  const omittedCount = findings.length - maxShownFindings
+  return omittedCount > 0 ? `${summary}; and ${omittedCount} more` : summary
 }
 
-const machineOf = (finding: Finding): string => finding.machine ?? finding.name
-const machinesOf = (findings: readonly Finding[]): string[] => [...new Set(findings.map(machineOf))]
+const getMachine = (finding: Finding): string => finding.machine ?? finding.name
+
+const listMachines = (findings: readonly Finding[]): string[] => [
+  ...new Set(findings.map(getMachine)),
+]
 
 /**
- * All fine = True, any wrong = False, otherwise any unseen = Unknown. No findings at all = Unknown.
+ * Combines findings into one verdict: False if any has failed, otherwise Unknown if any is unknown
+ * or there are none, otherwise True.
  */
 export const evaluateAll = (
   findings: readonly Finding[],
   problemName: ProblemName,
-  whenFine: string | ((fine: readonly Finding[]) => string),
+  passEvidence: string | ((findings: readonly Finding[]) => string),
   severity?: Problem['severity'],
 ): Evaluation => {
-  const bad = findings.filter((finding) => finding.state === 'wrong')
-  const [first] = bad
-  if (first) {
-    const where = { machine: machineOf(first), machines: machinesOf(bad) }
-    return checkFailed(problemName, joined(bad), {
-      ...where,
+  if (findings.length === 0) return checkUnknown('nothing was observed')
+
+  const failures = findings.filter((finding) => finding.state === 'failed')
+  const [firstFailure] = failures
+  if (firstFailure) {
+    return checkFailed(problemName, formatFindings(failures), {
+      machine: getMachine(firstFailure),
+      machines: listMachines(failures),
       ...(severity ? { severity } : {}),
-      data: { name: first.name, ...first.data },
+      data: { name: firstFailure.name, ...firstFailure.data },
     })
   }
 
-  const blind = findings.filter((finding) => finding.state === 'unseen')
-  const [hidden] = blind
-  if (hidden) return checkUnknown(joined(blind), machineOf(hidden), machinesOf(blind))
-  if (findings.length === 0) return checkUnknown('nothing was observed')
+  const unknowns = findings.filter((finding) => finding.state === 'unknown')
+  const [firstUnknown] = unknowns
+  if (firstUnknown) {
+    return checkUnknown(formatFindings(unknowns), getMachine(firstUnknown), listMachines(unknowns))
+  }
 
-  return checkPassed(typeof whenFine === 'string' ? whenFine : whenFine(findings))
+  return checkPassed(typeof passEvidence === 'string' ? passEvidence : passEvidence(findings))
 }
 
-/** "a, b and c" */
+export const formatFindingNames = (findings: readonly Finding[]): string =>
+  listed(findings.map(({ name }) => name))
+
+/** Formats names as "a, b and c", and an empty list as "none". */
 export const listed = (names: readonly string[]): string =>
   names.length < 2 ? (names[0] ?? 'none') : `${names.slice(0, -1).join(', ')} and ${names.at(-1)}`

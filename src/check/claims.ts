@@ -22,7 +22,7 @@ import { startupChecks } from './startup.js'
 import { entryClaims } from './virtual-ip.js'
 import { workloadChecks } from './workload.js'
 
-const ordered: readonly Check[] = [
+const orderedChecks: readonly Check[] = [
   ...machineChecks,
   ...etcdChecks,
   ...controlPlaneChecks,
@@ -44,24 +44,43 @@ const ordered: readonly Check[] = [
 ]
 
 /**
- * Everything that `check` examines, from machines to the user's view. Those of a feature come last,
- * unless they have a place above.
+ * All health checks, ordered from the machines up to what users see. The checks of features come
+ * last, unless they are listed above.
  */
-export const checks: readonly Check[] = [...new Set([...ordered, ...featureChecks])]
+export const checks: readonly Check[] = [...new Set([...orderedChecks, ...featureChecks])]
 
 export const listChecks = (cluster: Cluster): Check[] =>
   checks.filter((check) => check.applies(cluster) && !lackOf(check.requires, cluster))
 
 /**
- * The checks about components of this cluster whose test lacks something. Only an observed cluster
- * has any.
+ * Selects checks by ID (`etcd/members`) or by area (`etcd`). Without selectors, returns them all.
  */
-export const notApplicableTo = (cluster: Cluster): NotApplicable[] =>
-  checks.flatMap(({ id, claim, applies, requires }) => {
-    const evidence = applies(cluster) ? lackOf(requires, cluster) : undefined
-    return evidence ? [{ id, claim, verdict: 'NotApplicable', evidence }] : []
-  })
+export const selectChecks = (candidates: Check[], selectors?: readonly string[]): Check[] => {
+  if (!selectors) return candidates
 
-/** The checks that must hold before a cluster counts as up. */
+  return candidates.filter(({ id }) =>
+    selectors.some((selector) => id === selector || id.startsWith(`${selector}/`)),
+  )
+}
+
+/**
+ * The checks that concern a component of this cluster, but whose preconditions are not met. Only an
+ * observed cluster has any.
+ */
+export const notApplicableTo = (cluster: Cluster): NotApplicable[] => {
+  const results: NotApplicable[] = []
+  for (const check of checks) {
+    if (!check.applies(cluster)) continue
+
+    const evidence = lackOf(check.requires, cluster)
+    if (evidence) {
+      results.push({ id: check.id, claim: check.claim, verdict: 'NotApplicable', evidence })
+    }
+  }
+
+  return results
+}
+
+/** The checks that must pass before a cluster counts as up. */
 export const listRequiredChecks = (cluster: Cluster): Check[] =>
   listChecks(cluster).filter((check) => !check.advice)

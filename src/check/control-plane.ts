@@ -5,7 +5,7 @@ import {
   defineCheck,
   evaluateAll,
   fine,
-  listed,
+  formatFindingNames,
   notSeen,
   stateOf,
   wrong,
@@ -13,13 +13,13 @@ import {
 import { withClusterFile } from './requirements.js'
 
 /** Hosted control planes have their own checks. */
-const onMachines = (cluster: Cluster): boolean => cluster.hosted === undefined
+const runsOnMachines = (cluster: Cluster): boolean => cluster.hosted === undefined
 
-const ready = defineCheck({
+const readyCheck = defineCheck({
   id: 'control-plane/ready',
-  claim: 'every API server answers /readyz at its own address',
+  claim: 'every API server responds to /readyz at its own address',
   needs: ['api-servers'],
-  applies: onMachines,
+  applies: runsOnMachines,
   judge: (cluster, observed) => {
     const findings = controlPlanes(cluster).map(({ name }) => {
       const facts = observed.apiServers.find((server) => server.machine === name)
@@ -30,21 +30,17 @@ const ready = defineCheck({
         : wrong(name, stateOf('API server', reasonNotReady(facts.failed)))
     })
 
-    return evaluateAll(
-      findings,
-      'api-server-not-ready',
-      (all) => `${listed(all.map((one) => one.name))} ready`,
-    )
+    return evaluateAll(findings, 'api-server-not-ready', `${formatFindingNames(findings)} ready`)
   },
 })
 
-const versions = defineCheck({
+const versionsCheck = defineCheck({
   id: 'control-plane/versions',
   claim: 'every API server runs the version in the file',
   needs: ['api-servers'],
   after: ['control-plane/ready'],
   steady: true,
-  applies: onMachines,
+  applies: runsOnMachines,
   requires: [withClusterFile],
   judge: (cluster, observed) => {
     const findings = controlPlanes(cluster).map(({ name }) => {
@@ -60,4 +56,4 @@ const versions = defineCheck({
   },
 })
 
-export const controlPlaneChecks: readonly Check[] = [ready, versions]
+export const controlPlaneChecks: readonly Check[] = [readyCheck, versionsCheck]

@@ -1,6 +1,6 @@
 import { type Cluster, controlPlanes, nodes } from '../model/cluster.js'
 import { hasCoredns } from '../model/node.js'
-import type { PodFacts } from '../model/observed.js'
+import type { Observed, PodFacts } from '../model/observed.js'
 import {
   desiredDnsReplicas,
   dnsLabels,
@@ -14,13 +14,16 @@ import {
   checkPassed,
   checkUnknown,
   defineCheck,
+  type Evaluation,
   listed,
   withNote,
 } from './claim.js'
-import { replicasOf } from './replicas.js'
+import { type Replicas, replicasOf } from './replicas.js'
 import { withOwnConfiguration } from './requirements.js'
 
-/** The owner's pods may have the same label, to serve behind the same Service. */
+/**
+ * Also matches the name, because the user's own pods may carry the label to join the same Service.
+ */
 const isCoreDns = ({ namespace, name, labels }: PodFacts): boolean =>
   namespace === 'kube-system' &&
   labels['k8s-app'] === 'kube-dns' &&
@@ -32,19 +35,54 @@ const describeFallback = (
   dnsNodes: readonly string[],
   readyReplicas: number,
 ): string | undefined => {
-  const fallbacks = dnsNodes.filter((node) =>
+  const controlPlaneNodes = dnsNodes.filter((node) =>
     controlPlanes(cluster).some(({ name }) => name === node),
   )
-  if (fallbacks.length === 0 || !prefersDnsOnWorkers(cluster)) return undefined
+  if (controlPlaneNodes.length === 0 || !prefersDnsOnWorkers(cluster)) return undefined
 
-  const risk = `CoreDNS runs on ${listed(fallbacks)}, so DNS queries would fail while all control planes are down`
+  const risk = `CoreDNS runs on ${listed(controlPlaneNodes)}, so DNS queries would fail while all control planes are down`
   // quorate never moves the only replica, because DNS would be down meanwhile.
   return readyReplicas > 1
     ? `${risk}. Once a worker can take it, applying the cluster file moves it back`
     : risk
 }
 
-const replicas = defineCheck({
+const describeSingleNode = (cluster: Cluster, dnsNodes: readonly string[]): string | undefined => {
+  const couldSpread = nodes(cluster).length > 1 && desiredDnsReplicas(cluster) > 1
+  return dnsNodes.length === 1 && couldSpread
+    ? `CoreDNS runs only on ${listed(dnsNodes)}`
+    : undefined
+}
+
+/** `scale` is the replica count of the live Deployment, if it was read. */
+const getDnsReplicas = (cluster: Cluster, observed: Observed, scale?: number): Replicas => {
+  // Replicas beyond those in the cluster file are up to the user or an autoscaler.
+  const configuredCount = cluster.observed ? (scale ?? 1) : desiredDnsReplicas(cluster)
+
+  return replicasOf(cluster, observed, {
+    pods: observed.pods.filter(isCoreDns),
+    declaredReplicas: Math.min(configuredCount, scale ?? configuredCount),
+    eligibleMachines: nodes(cluster),
+    toleratedTaints: [
+      'CriticalAddonsOnly',
+      'node-role.kubernetes.io/control-plane',
+      ...dnsTolerations(cluster).map(({ key }) => key),
+    ],
+    mayShareNode: dnsMayShareNode(cluster),
+  })
+}
+
+const reportUnreadyReplicas = ({ ready, desired, unreadyPods }: Replicas): Evaluation => {
+  const [firstPod] = unreadyPods
+  const reason = firstPod ? `; ${firstPod.name}: ${firstPod.reason ?? firstPod.phase}` : ''
+
+  const machines = [...new Set(unreadyPods.flatMap((pod) => pod.node ?? []))]
+  const details = machines[0] ? { machine: machines[0], machines } : {}
+
+  return checkFailed('coredns-replicas-missing', `${ready} of ${desired} ready${reason}`, details)
+}
+
+const replicasCheck = defineCheck({
   id: 'dns/replicas',
   claim: 'all CoreDNS replicas are ready, on at least two machines',
   needs: ['pods'],
@@ -56,41 +94,14 @@ const replicas = defineCheck({
       return checkFailed('coredns-replicas-missing', 'the Deployment coredns is scaled to 0')
     }
 
-    // Replicas beyond those of the file are the business of the owner or an autoscaler.
-    const declared = Math.min(
-      cluster.observed ? (dnsScale ?? 1) : desiredDnsReplicas(cluster),
-      dnsScale ?? Number.POSITIVE_INFINITY,
-    )
+    const status = getDnsReplicas(cluster, observed, dnsScale)
+    const { desired, ready, machines, isSpread } = status
+    if (ready < desired) return reportUnreadyReplicas(status)
 
-    const tolerated = [
-      'CriticalAddonsOnly',
-      'node-role.kubernetes.io/control-plane',
-      ...dnsTolerations(cluster).map(({ key }) => key),
-    ]
-
-    const mayShareNode = dnsMayShareNode(cluster)
-    const deployed = {
-      pods: observed.pods.filter(isCoreDns),
-      declared,
-      places: nodes(cluster),
-      tolerated,
-      mayShareNode,
-    }
-
-    const { desired, ready, machines, isSpread, late } = replicasOf(cluster, observed, deployed)
-    if (ready < desired) {
-      const why = late[0] ? `; ${late[0].name}: ${late[0].reason ?? late[0].phase}` : ''
-      const where = [...new Set(late.flatMap((pod) => pod.node ?? []))]
-      return checkFailed(
-        'coredns-replicas-missing',
-        `${ready} of ${desired} ready${why}`,
-        where[0] ? { machine: where[0], machines: where } : {},
-      )
-    }
-
-    // kubeadm leaves both replicas on the first node. That is a finding of `doctor`, and no
-    // failure.
-    if (!isSpread && !cluster.observed && !mayShareNode) {
+    // kubeadm leaves both replicas on the first node. In an observed cluster, `doctor` reports
+    // that, and this check passes.
+    const mustSpread = !cluster.observed && !dnsMayShareNode(cluster)
+    if (mustSpread && !isSpread) {
       return checkFailed(
         'coredns-replicas-missing',
         `all replicas run on ${listed(machines)}`,
@@ -98,18 +109,13 @@ const replicas = defineCheck({
       )
     }
 
-    const isAlone =
-      machines.length === 1 && nodes(cluster).length > 1 && desiredDnsReplicas(cluster) > 1
-    const passed = withNote(
-      checkPassed(`${ready} on ${listed(machines)}`),
-      isAlone ? `CoreDNS runs only on ${listed(machines)}` : undefined,
-    )
-
-    return withNote(passed, describeFallback(cluster, machines, ready))
+    let evaluation = checkPassed(`${ready} on ${listed(machines)}`)
+    evaluation = withNote(evaluation, describeSingleNode(cluster, machines))
+    return withNote(evaluation, describeFallback(cluster, machines, ready))
   },
 })
 
-const budget = defineCheck({
+const budgetCheck = defineCheck({
   id: 'dns/budget',
   claim: 'a PodDisruptionBudget keeps CoreDNS running while machines are drained',
   needs: ['budgets'],
@@ -123,14 +129,11 @@ const budget = defineCheck({
       const labels = Object.entries(budget.matchLabels)
       return labels.length > 0 && labels.every(([key, value]) => dnsLabels[key] === value)
     })
+    if (match) return checkPassed(match.name)
 
-    return match
-      ? checkPassed(match.name)
-      : checkFailed(
-          'coredns-disruption-budget-missing',
-          `none of ${live.budgets.length} budgets in kube-system selects CoreDNS`,
-        )
+    const evidence = `none of ${live.budgets.length} budgets in kube-system selects CoreDNS`
+    return checkFailed('coredns-disruption-budget-missing', evidence)
   },
 })
 
-export const dnsChecks: readonly Check[] = [replicas, budget]
+export const dnsChecks: readonly Check[] = [replicasCheck, budgetCheck]

@@ -1,40 +1,41 @@
 import { type Check, checkFailed, checkPassed, checkUnknown, defineCheck, listed } from './claim.js'
 
-const leads = defineCheck({
+/** Verifies that the endpoint's DNS name resolves, and that all its addresses serve the API. */
+const endpointNameCheck = defineCheck({
   id: 'endpoint/name',
   claim: 'the server in the kubeconfig leads to the API',
   needs: ['endpoint-name'],
   advice: true,
   applies: ({ endpoint }) => endpoint.name !== undefined,
-  judge: ({ endpoint: { name = '' } }, _observed, { endpointName: seen }) => {
-    if (seen?.isLab) {
+  judge: ({ endpoint: { name = '' } }, _observed, { endpointName: lookup }) => {
+    if (lookup?.isLab) {
       return checkPassed(`a lab uses a relay on this computer, so ${name} was not resolved`)
     }
 
     const details = { severity: 'warning' as const, data: { name } }
-    if (seen?.error) {
+    if (lookup?.error) {
       return checkFailed(
         'endpoint-name-leads-elsewhere',
-        `${name} does not resolve: ${seen.error}`,
+        `${name} does not resolve: ${lookup.error}`,
         details,
       )
     }
 
-    if (!seen?.addresses.length) return checkUnknown(`${name} was not resolved`)
+    if (!lookup?.addresses.length) return checkUnknown(`${name} was not resolved`)
 
-    const faults = seen.addresses.flatMap(({ address, fault }) =>
-      fault === '' ? [] : [`${address} (${fault})`],
-    )
-    if (faults.length > 0) {
+    const failedAddresses = lookup.addresses
+      .filter(({ fault }) => fault !== '')
+      .map(({ address, fault }) => `${address} (${fault})`)
+    if (failedAddresses.length > 0) {
       return checkFailed(
         'endpoint-name-leads-elsewhere',
-        `${name} leads to ${listed(faults)}`,
+        `${name} leads to ${listed(failedAddresses)}`,
         details,
       )
     }
 
-    return checkPassed(`${name} leads to ${listed(seen.addresses.map(({ address }) => address))}`)
+    return checkPassed(`${name} leads to ${listed(lookup.addresses.map(({ address }) => address))}`)
   },
 })
 
-export const endpointNameChecks: readonly Check[] = [leads]
+export const endpointNameChecks: readonly Check[] = [endpointNameCheck]

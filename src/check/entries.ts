@@ -1,4 +1,5 @@
-import { type Cluster, controlPlanes, nodes } from '../model/cluster.js'
+import { type Cluster, controlPlanes, type MachineSpec, nodes } from '../model/cluster.js'
+import type { EntryResponse } from '../observe/live.js'
 import { apiAddressesOfPods } from '../render/endpoint.js'
 import {
   type Check,
@@ -7,6 +8,7 @@ import {
   evaluateAll,
   type Finding,
   fine,
+  formatFindingNames,
   listed,
   notSeen,
   wrong,
@@ -17,47 +19,48 @@ import { withClusterFile, withOwnConfiguration } from './requirements.js'
  * The user operates the balancer, or each node has its own. With a virtual IP, the balancers are
  * checked instead.
  */
-const ownWays = (cluster: Cluster): boolean =>
+const hasExternalOrLocalBalancer = (cluster: Cluster): boolean =>
   cluster.balancer === 'external' || cluster.balancer === 'node-local'
 
-const everyTime = defineCheck({
+const inspectRoute = (
+  cluster: Cluster,
+  { name, roles }: MachineSpec,
+  route: EntryResponse | undefined,
+): Finding => {
+  if (!route || !(route.tries > 0)) return notSeen(name, route?.error ?? 'was not queried')
+  if (!(route.failed >= 0)) return notSeen(name, 'no result')
+  if (route.failed === 0) return fine(name)
+
+  const text = `${route.failed} of ${route.tries} connections failed (${route.error ?? 'no response'})`
+  const isBehindBalancer = cluster.balancer === 'external' && roles.includes('control-plane')
+  if (isBehindBalancer && route.failed < route.tries && !route.servers.includes(name)) {
+    return wrong(name, `${text}; it never reached itself, so the balancer does not hairpin`)
+  }
+
+  return wrong(name, text)
+}
+
+const fromNodesCheck = defineCheck({
   id: 'endpoint/from-nodes',
   claim: 'every node reaches the API through its proxy or load balancer, at each attempt',
   needs: ['entries'],
   after: ['control-plane/ready', 'hosted/reached'],
-  applies: ownWays,
+  applies: hasExternalOrLocalBalancer,
   requires: [withOwnConfiguration],
   judge: (cluster, _observed, { entries }) => {
     if (!entries) return checkUnknown('the nodes were not queried')
 
-    const findings = nodes(cluster).map(({ name, roles }): Finding => {
-      const seen = entries.find((entry) => entry.node === name)
-      if (!seen || !(seen.tries > 0)) return notSeen(name, seen?.error ?? 'was not queried')
-      if (!(seen.failed >= 0)) return notSeen(name, 'no result')
-      if (seen.failed === 0) return fine(name)
-
-      const text = `${seen.failed} of ${seen.tries} connections failed (${seen.error ?? 'no answer'})`
-      const hairpin =
-        cluster.balancer === 'external' &&
-        roles.includes('control-plane') &&
-        seen.failed < seen.tries &&
-        !seen.servers.includes(name)
-
-      return wrong(
-        name,
-        hairpin ? `${text}; it never reached itself, so the balancer does not hairpin` : text,
-      )
+    const findings = nodes(cluster).map((machine) => {
+      const route = entries.find(({ node }) => node === machine.name)
+      return inspectRoute(cluster, machine, route)
     })
 
-    return evaluateAll(
-      findings,
-      'node-cannot-reach-api',
-      (all) => `${listed(all.map((one) => one.name))}, ${entries[0]?.tries} connections each`,
-    )
+    const evidence = `${formatFindingNames(findings)}, ${entries[0]?.tries} connections each`
+    return evaluateAll(findings, 'node-cannot-reach-api', evidence)
   },
 })
 
-const everyServer = defineCheck({
+const allServersCheck = defineCheck({
   id: 'endpoint/all-servers',
   claim: 'the balancer uses exactly the API servers in the file',
   needs: ['entries'],
@@ -67,67 +70,77 @@ const everyServer = defineCheck({
   judge: (cluster, _observed, { entries }) => {
     if (!entries) return checkUnknown('the nodes were not queried')
 
-    const asked = entries.filter((entry) => entry.tries > entry.failed)
-    if (asked.length < nodes(cluster).length) {
-      return checkUnknown(
-        `${listed(asked.map((one) => one.node))} of ${nodes(cluster).length} nodes got a connection`,
-      )
+    const workingRoutes = entries.filter((route) => route.tries > route.failed)
+    const nodeCount = nodes(cluster).length
+    if (workingRoutes.length < nodeCount) {
+      const connectedNodes = listed(workingRoutes.map(({ node }) => node))
+      return checkUnknown(`${connectedNodes} of ${nodeCount} nodes got a connection`)
     }
 
-    const seen = new Set(asked.flatMap((one) => one.servers))
-    const known = controlPlanes(cluster).map((machine) => machine.name)
-    const findings = [
-      ...known.map((name) => (seen.has(name) ? fine(name) : wrong(name, 'got no connection'))),
-      ...[...seen]
-        .filter((name) => !known.includes(name))
-        .map((name) =>
-          wrong(name, 'gets connections, but is not in the file', { machine: known[0] ?? name }),
-        ),
-    ]
-
-    return evaluateAll(findings, 'balancer-omits-api-server', (all) =>
-      listed(all.map((one) => one.name)),
+    const reachedServers = new Set(workingRoutes.flatMap(({ servers }) => servers))
+    const desiredServers = controlPlanes(cluster).map(({ name }) => name)
+    const findings = desiredServers.map((name) =>
+      reachedServers.has(name) ? fine(name) : wrong(name, 'got no connection'),
     )
+
+    for (const name of reachedServers) {
+      if (desiredServers.includes(name)) continue
+
+      const machine = desiredServers[0] ?? name
+      findings.push(wrong(name, 'gets connections, but is not in the file', { machine }))
+    }
+
+    return evaluateAll(findings, 'balancer-omits-api-server', formatFindingNames)
   },
 })
 
-const fromPods = defineCheck({
+/** The addresses that should be behind the `kubernetes` Service. */
+const listDesiredAddresses = (cluster: Cluster, actualAddresses: string[]): readonly string[] => {
+  if (!cluster.observed) return apiAddressesOfPods(cluster)
+
+  // With kubeadm, each API server adds the address that it advertises. That can be the endpoint.
+  const advertisesEndpoint =
+    actualAddresses.length > 0 &&
+    actualAddresses.every((address) => address === cluster.endpoint.address)
+  return advertisesEndpoint ? actualAddresses : controlPlanes(cluster).map(({ address }) => address)
+}
+
+/**
+ * Attributes the failure to the control plane with this address, or else to the first control plane
+ * or the host cluster.
+ */
+const reportAddress = (cluster: Cluster, address: string, text: string): Finding => {
+  const machines = controlPlanes(cluster)
+  const owner =
+    machines.find((machine) => machine.address === address) ?? machines[0] ?? cluster.hosted?.host
+
+  return wrong(address, text, { machine: owner?.name ?? address })
+}
+
+const fromPodsCheck = defineCheck({
   id: 'endpoint/from-pods',
   claim: 'the Service kubernetes leads only to the API',
   needs: ['api-addresses'],
-  judge: (cluster, _observed, live) => {
-    const seen = live.apiAddresses
-    if (!seen) return checkUnknown('the Service was not read')
+  judge: (cluster, _observed, { apiAddresses }) => {
+    if (!apiAddresses) return checkUnknown('the Service was not read')
 
-    const planes = controlPlanes(cluster)
-    // With kubeadm, each API server adds the address that it advertises. That can be the endpoint.
-    const advertised =
-      seen.length > 0 && seen.every((one) => one === cluster.endpoint.address)
-        ? seen
-        : planes.map((machine) => machine.address)
-    const desired = cluster.observed ? advertised : apiAddressesOfPods(cluster)
+    const desiredAddresses = listDesiredAddresses(cluster, apiAddresses)
+    const findings = desiredAddresses.map((address) =>
+      apiAddresses.includes(address)
+        ? fine(address)
+        : reportAddress(cluster, address, 'is not behind the Service'),
+    )
 
-    const machineOf = (address: string): string =>
-      (planes.find((machine) => machine.address === address) ?? planes[0] ?? cluster.hosted?.host)
-        ?.name ?? address
+    for (const address of apiAddresses) {
+      if (desiredAddresses.includes(address)) continue
 
-    const findings = [
-      ...desired.map((one) =>
-        seen.includes(one)
-          ? fine(one)
-          : wrong(one, 'is not behind the Service', { machine: machineOf(one) }),
-      ),
-      ...seen
-        .filter((one) => !desired.includes(one))
-        .map((one) =>
-          wrong(one, `is behind the Service, which should lead to ${listed(desired)}`, {
-            machine: machineOf(one),
-          }),
-        ),
-    ]
+      const text = `is behind the Service, which should lead to ${listed(desiredAddresses)}`
+      findings.push(reportAddress(cluster, address, text))
+    }
 
-    return evaluateAll(findings, 'kubernetes-service-differs', seen.join(', '))
+    return evaluateAll(findings, 'kubernetes-service-differs', apiAddresses.join(', '))
   },
 })
 
-export const wayChecks: readonly Check[] = [everyTime, everyServer, fromPods]
+/** Checks of the routes by which nodes and pods reach the API servers. */
+export const wayChecks: readonly Check[] = [fromNodesCheck, allServersCheck, fromPodsCheck]

@@ -12,46 +12,49 @@ import {
   evaluateAll,
   type Finding,
   fine,
+  formatFindingNames,
   listed,
   notSeen,
   stateOf,
   withNote,
   wrong,
 } from './claim.js'
+import { groupMachinesByValue, reportDisagreement } from './disagreement.js'
 
 /**
- * Names of this cluster's members in the facts: machines in the file, or endpoints of the user's
- * own etcd.
+ * The names under which the members appear in the facts: machine names, or host:port for an
+ * external etcd.
  */
-const expected = (cluster: Cluster): string[] =>
+const listExpectedMembers = (cluster: Cluster): string[] =>
   cluster.etcd.external
-    ? cluster.etcd.external.endpoints.map((text) => new URL(text).host)
+    ? cluster.etcd.external.endpoints.map((url) => new URL(url).host)
     : etcdMachines(cluster).map((machine) => machine.name)
 
-/** quorate does not change the user's own etcd. */
-const isUsers = (cluster: Cluster): boolean => cluster.etcd.external !== undefined
+/** quorate does not change an external etcd, so only the user can repair it. */
+const hasExternalEtcd = (cluster: Cluster): boolean => cluster.etcd.external !== undefined
 
-const factsOf = (observed: Observed, name: string): EtcdFacts | undefined =>
-  observed.etcd.find((one) => one.machine === name)
+const findMemberFacts = (observed: Observed, name: string): EtcdFacts | undefined =>
+  observed.etcd.find((facts) => facts.machine === name)
 
-const answering = (observed: Observed): EtcdFacts[] => observed.etcd.filter((one) => one.reachable)
+const listReachableMembers = (observed: Observed): EtcdFacts[] =>
+  observed.etcd.filter((facts) => facts.reachable)
 
-/** Returns a finding for each expected member. A member that does not respond is `unseen`. */
-const perMember = (
+/** Returns a finding for each expected member. It is unknown if the member does not respond. */
+const inspectMembers = (
   cluster: Cluster,
   observed: Observed,
-  look: (facts: EtcdFacts) => Finding,
+  inspect: (facts: EtcdFacts) => Finding,
 ): Finding[] =>
-  expected(cluster).map((name) => {
-    const facts = factsOf(observed, name)
+  listExpectedMembers(cluster).map((name) => {
+    const facts = findMemberFacts(observed, name)
     if (!facts) return notSeen(name)
 
     return facts.reachable
-      ? look(facts)
-      : notSeen(name, `does not answer (${facts.error ?? 'no reason'})`)
+      ? inspect(facts)
+      : notSeen(name, `does not respond (${facts.error ?? 'no reason'})`)
   })
 
-const hostOf = (url: string): string => {
+const parseHostname = (url: string): string => {
   try {
     return new URL(url).hostname
   } catch (error) {
@@ -60,236 +63,228 @@ const hostOf = (url: string): string => {
   }
 }
 
-/** Compares the member list of one member with the file. */
-const listFinding = (
+/** Compares the member list that one member reports with the cluster file. */
+const inspectMemberList = (
   cluster: Cluster,
   facts: EtcdFacts,
-  responding: readonly string[],
+  reachableExtraIds: readonly string[],
 ): Finding => {
   const { machine, members } = facts
   if (!members || members.length === 0 || !facts.clusterId) {
     return notSeen(machine, 'member list unknown')
   }
+
   if (cluster.etcd.external) {
-    const idle = members.find((member) => member.name === '' && !member.isLearner)
-    return idle ? wrong(machine, `lists member ${idle.id}, which never started`) : fine(machine)
+    const unstartedMember = members.find((member) => member.name === '' && !member.isLearner)
+    return unstartedMember
+      ? wrong(machine, `lists member ${unstartedMember.id}, which never started`)
+      : fine(machine)
   }
 
-  const desired = new Map(etcdMachines(cluster).map((m) => [m.address, m.name]))
-  const seen = new Set<string>()
-  const others: string[] = []
+  const namesByAddress = new Map(etcdMachines(cluster).map((spec) => [spec.address, spec.name]))
+  const listedAddresses = new Set<string>()
+  const extraMembers: string[] = []
 
   for (const member of members) {
-    const host = member.peerUrls.map(hostOf).find((one) => desired.has(one))
+    const host = member.peerUrls.map(parseHostname).find((address) => namesByAddress.has(address))
     if (!host) {
-      const other = `${member.name || member.id} (${member.peerUrls.join(', ')})`
-      // A voter that is down takes away the reserve of the quorum.
-      if (!member.isLearner && !responding.includes(member.id)) {
-        return wrong(machine, `lists member ${other}, which is not in the file and does not answer`)
+      const label = `${member.name || member.id} (${member.peerUrls.join(', ')})`
+      // A voting member that is down uses up etcd's failure tolerance.
+      if (!member.isLearner && !reachableExtraIds.includes(member.id)) {
+        return wrong(
+          machine,
+          `lists member ${label}, which is not in the file and does not respond`,
+        )
       }
 
-      others.push(`the ${member.isLearner ? 'learner' : 'member'} ${other}`)
+      extraMembers.push(`the ${member.isLearner ? 'learner' : 'member'} ${label}`)
       continue
     }
 
     if (member.name === undefined) return notSeen(machine, 'started members unknown')
-    if (member.name === '') return wrong(machine, `lists ${desired.get(host)}, which never started`)
-    if (seen.has(host)) return wrong(machine, `lists ${desired.get(host)} twice`)
+    if (member.name === '')
+      return wrong(machine, `lists ${namesByAddress.get(host)}, which never started`)
+    if (listedAddresses.has(host)) return wrong(machine, `lists ${namesByAddress.get(host)} twice`)
 
-    seen.add(host)
+    listedAddresses.add(host)
   }
 
-  const absent = [...desired].filter(([address]) => !seen.has(address)).map(([, name]) => name)
-  if (absent.length > 0) return wrong(machine, `does not list ${listed(absent)}`)
+  const missingNames = [...namesByAddress]
+    .filter(([address]) => !listedAddresses.has(address))
+    .map(([, name]) => name)
+  if (missingNames.length > 0) return wrong(machine, `does not list ${listed(missingNames)}`)
 
-  return fine(
-    machine,
-    others.length > 0 ? `etcd also has ${listed(others)}, which the file does not name` : '',
-  )
+  if (extraMembers.length === 0) return fine(machine)
+
+  return fine(machine, `etcd also has ${listed(extraMembers)}, which the file does not name`)
 }
 
-/** If one member responds, the network works, so a member without a response does not serve. */
-const evaluateSilent = (
+const describeImpact = (spareVotes: number): string => {
+  if (spareVotes < 0) return 'Without a majority of its members, etcd accepts no changes'
+  if (spareVotes === 0) return 'The cluster works, but the next failure stops it'
+  return 'The cluster works'
+}
+
+/** Another member has responded, so the network works and these members are really down. */
+const reportUnreachableMembers = (
   cluster: Cluster,
-  silent: readonly EtcdFacts[],
-  voting: number,
+  unreachable: readonly EtcdFacts[],
+  voterCount: number,
 ): Evaluation => {
-  const spare = voting - quorumSize(expected(cluster).length)
-  const effect =
-    spare < 0
-      ? 'Without a majority of its members, etcd accepts no changes'
-      : `The cluster works${spare === 0 ? ', but the next failure stops it' : ''}`
-  const next = cluster.etcd.external
+  const spareVotes = voterCount - quorumSize(listExpectedMembers(cluster).length)
+  const hint = cluster.etcd.external
     ? { apply: 'start it; quorate does not change your own etcd' }
     : {}
-  const findings = silent.map(({ machine, error = 'no answer' }) =>
-    wrong(machine, stateOf('etcd', error), { data: { effect, ...next } }),
-  )
+  const data = { effect: describeImpact(spareVotes), ...hint }
 
+  const findings = unreachable.map(({ machine, error = 'no response' }) =>
+    wrong(machine, stateOf('etcd', error), { data }),
+  )
   const evaluation = evaluateAll(findings, 'etcd-member-not-running', '')
-  // Without a majority, the other members do not serve either.
-  return spare < 0 && evaluation.verdict !== 'True'
-    ? { ...evaluation, machines: expected(cluster) }
-    : evaluation
+
+  // Without a quorum, the other members cannot serve requests either.
+  if (spareVotes < 0 && evaluation.verdict !== 'True') {
+    return { ...evaluation, machines: listExpectedMembers(cluster) }
+  }
+
+  return evaluation
 }
 
-const members = defineCheck({
+const membersCheck = defineCheck({
   id: 'etcd/members',
   claim: 'every etcd member in the file belongs to the same etcd cluster',
   needs: ['etcd'],
-  userRepairs: isUsers,
+  userRepairs: hasExternalEtcd,
   judge: (cluster, observed, { otherMembers = [] }) => {
-    const awake = answering(observed)
-    if (awake.length === 0) return checkUnknown('no etcd member answers')
+    const reachable = listReachableMembers(observed)
+    if (reachable.length === 0) return checkUnknown('no etcd member responds')
 
-    const ids = new Map<string, string[]>()
-    for (const one of awake) {
-      if (one.clusterId) ids.set(one.clusterId, [...(ids.get(one.clusterId) ?? []), one.machine])
+    const withClusterId = reachable.filter(({ clusterId }) => clusterId)
+    const groups = groupMachinesByValue(withClusterId, ({ clusterId }) => clusterId ?? '')
+    if (groups.length > 1) {
+      const details = groups.map(({ value, machines }) => `${listed(machines)} in cluster ${value}`)
+      return reportDisagreement('etcd-members-differ', groups, details.join('; '))
     }
 
-    if (ids.size > 1) {
-      const groups = [...ids].sort((a, b) => a[1].length - b[1].length)
-      const odd = groups[0]?.[1][0]
-      return checkFailed(
-        'etcd-members-differ',
-        groups.map(([id, names]) => `${listed(names)} in cluster ${id}`).join('; '),
-        odd ? { machine: odd } : {},
-      )
+    const unreachable = listExpectedMembers(cluster)
+      .flatMap((name) => findMemberFacts(observed, name) ?? [])
+      .filter((facts) => !facts.reachable)
+    if (unreachable.length > 0) {
+      const voters = reachable.filter(({ isLearner }) => !isLearner)
+      return reportUnreachableMembers(cluster, unreachable, voters.length)
     }
 
-    const silent = expected(cluster)
-      .flatMap((name) => factsOf(observed, name) ?? [])
-      .filter((one) => !one.reachable)
-    if (silent.length > 0) {
-      return evaluateSilent(cluster, silent, awake.filter((one) => !one.isLearner).length)
-    }
-
-    const findings = perMember(cluster, observed, (facts) =>
-      listFinding(cluster, facts, otherMembers),
+    const findings = inspectMembers(cluster, observed, (facts) =>
+      inspectMemberList(cluster, facts, otherMembers),
     )
-    const evidence = `${listed(findings.map((finding) => finding.name))} in cluster ${[...ids.keys()][0]}`
+    const evidence = `${formatFindingNames(findings)} in cluster ${groups[0]?.value}`
 
     return withNote(evaluateAll(findings, 'etcd-members-differ', evidence), findings[0]?.text)
   },
 })
 
-const oneLeader = defineCheck({
+const knowsLeader = ({ leaderId, raftTerm }: EtcdFacts): boolean =>
+  leaderId !== undefined && raftTerm !== undefined
+
+const leaderCheck = defineCheck({
   id: 'etcd/one-leader',
   claim: 'all etcd members agree on a leader',
   needs: ['etcd'],
-  userRepairs: isUsers,
+  userRepairs: hasExternalEtcd,
   judge: (cluster, observed) => {
-    const awake = answering(observed)
-    const lost = awake.filter((one) => one.memberId !== undefined && one.leaderId === undefined)
-    if (lost[0]) {
-      return checkFailed(
-        'etcd-without-agreed-leader',
-        `${listed(lost.map((one) => one.machine))}: no leader`,
-        { machine: lost[0].machine },
-      )
-    }
-
-    const views = new Map<string, string[]>()
-    const nameOf = (id: string | undefined) =>
-      awake.find((one) => one.memberId === id)?.machine ?? id
-
-    for (const { leaderId, raftTerm, machine } of awake) {
-      if (leaderId === undefined || raftTerm === undefined) continue
-      const view = `${nameOf(leaderId)}, term ${raftTerm}`
-      views.set(view, [...(views.get(view) ?? []), machine])
-    }
-
-    if (views.size > 1) {
-      const sorted = [...views].sort((a, b) => a[1].length - b[1].length)
-      return checkFailed(
-        'etcd-without-agreed-leader',
-        sorted.map(([view, names]) => `${listed(names)} name ${view}`).join('; '),
-        sorted[0]?.[1][0] ? { machine: sorted[0][1][0] } : {},
-      )
-    }
-
-    const findings = perMember(cluster, observed, (one) =>
-      one.leaderId === undefined || one.raftTerm === undefined
-        ? notSeen(one.machine, 'leader unknown')
-        : fine(one.machine),
+    const reachable = listReachableMembers(observed)
+    const leaderless = reachable.filter(
+      ({ memberId, leaderId }) => memberId !== undefined && leaderId === undefined,
     )
+    if (leaderless[0]) {
+      const evidence = `${listed(leaderless.map(({ machine }) => machine))}: no leader`
+      return checkFailed('etcd-without-agreed-leader', evidence, { machine: leaderless[0].machine })
+    }
 
-    return evaluateAll(
-      findings,
-      'etcd-without-agreed-leader',
-      (all) => `${listed(all.map((f) => f.name))} name ${[...views.keys()][0]}`,
+    const groups = groupMachinesByValue(reachable.filter(knowsLeader), ({ leaderId, raftTerm }) => {
+      const leader = reachable.find(({ memberId }) => memberId === leaderId)
+      return `${leader?.machine ?? leaderId}, term ${raftTerm}`
+    })
+    if (groups.length > 1) {
+      const details = groups.map(({ value, machines }) => `${listed(machines)} name ${value}`)
+      return reportDisagreement('etcd-without-agreed-leader', groups, details.join('; '))
+    }
+
+    const findings = inspectMembers(cluster, observed, (facts) =>
+      knowsLeader(facts) ? fine(facts.machine) : notSeen(facts.machine, 'leader unknown'),
     )
+    const evidence = `${formatFindingNames(findings)} name ${groups[0]?.value}`
+    return evaluateAll(findings, 'etcd-without-agreed-leader', evidence)
   },
 })
 
-const noLearner = defineCheck({
+const votingCheck = defineCheck({
   id: 'etcd/voting',
   claim: 'every etcd member votes; no learner remains',
   needs: ['etcd'],
-  userRepairs: isUsers,
+  userRepairs: hasExternalEtcd,
   judge: (cluster, observed) => {
     const addresses = etcdMachines(cluster).map((machine) => machine.address)
-    // `etcd/members` reports others. A machine that never became a voter can leave the cluster only
-    // if its learner does not prevent that.
+    // Learners that are not in the cluster file are left to `etcd/members`. Failing on them here
+    // would block the removal of a machine that never became a voter.
     const isExpected = ({ peerUrls }: EtcdMemberFacts): boolean =>
-      peerUrls.some((url) => addresses.includes(hostOf(url)))
+      peerUrls.some((url) => addresses.includes(parseHostname(url)))
 
-    const findings = perMember(cluster, observed, (one) => {
-      if (one.isLearner === undefined) return notSeen(one.machine, 'voting state unknown')
-      if (one.isLearner) return wrong(one.machine, 'is a learner')
+    const findings = inspectMembers(cluster, observed, (facts) => {
+      if (facts.isLearner === undefined) return notSeen(facts.machine, 'voting state unknown')
+      if (facts.isLearner) return wrong(facts.machine, 'is a learner')
 
-      const learner = one.members?.find((member) => member.isLearner && isExpected(member))
-      if (!one.members?.every((member) => typeof member.isLearner === 'boolean')) {
-        return notSeen(one.machine, 'voting members unknown')
+      const learner = facts.members?.find((member) => member.isLearner && isExpected(member))
+      if (!facts.members?.every((member) => typeof member.isLearner === 'boolean')) {
+        return notSeen(facts.machine, 'voting members unknown')
       }
 
       return learner
-        ? wrong(one.machine, `lists the learner ${learner.name || learner.id}`)
-        : fine(one.machine)
+        ? wrong(facts.machine, `lists the learner ${learner.name || learner.id}`)
+        : fine(facts.machine)
     })
 
     return evaluateAll(
       findings,
       'etcd-member-is-learner',
-      (all) => `${all.length} of ${all.length} vote`,
+      `${findings.length} of ${findings.length} vote`,
     )
   },
 })
 
-const noAlarm = defineCheck({
+const alarmCheck = defineCheck({
   id: 'etcd/no-alarm',
   claim: 'no etcd alarm is active',
   needs: ['etcd'],
-  userRepairs: isUsers,
+  userRepairs: hasExternalEtcd,
   judge: (cluster, observed) => {
-    const holderOf = (id: string): string =>
-      observed.etcd.find((one) => one.memberId === id)?.machine ?? `the member ${id}`
+    const getMemberName = (id: string): string =>
+      observed.etcd.find((facts) => facts.memberId === id)?.machine ?? `the member ${id}`
 
-    const findings = perMember(cluster, observed, (one) =>
-      one.alarms ? fine(one.machine) : notSeen(one.machine, 'alarms unknown'),
+    const findings = inspectMembers(cluster, observed, (facts) =>
+      facts.alarms ? fine(facts.machine) : notSeen(facts.machine, 'alarms unknown'),
     )
 
+    // Several members can report the same alarm, so the description serves as a unique key.
     const alarms = new Map(
       observed.etcd
-        .flatMap((one) => one.alarms ?? [])
-        .map((one) => [`${one.alarm} ${holderOf(one.memberId)}`, one]),
+        .flatMap((facts) => facts.alarms ?? [])
+        .map((entry) => [`${entry.alarm} on ${getMemberName(entry.memberId)}`, entry]),
     )
 
-    // Corrupt data is more urgent: etcd then rejects reads too.
-    const [first] = [...alarms.values()].sort((a, b) => a.alarm.localeCompare(b.alarm))
-    if (!first) return evaluateAll(findings, 'etcd-alarm', 'none')
+    // CORRUPT sorts before NOSPACE. It is more urgent, because etcd then rejects reads too.
+    const [mostUrgent] = [...alarms.values()].sort((a, b) => a.alarm.localeCompare(b.alarm))
+    if (!mostUrgent) return evaluateAll(findings, 'etcd-alarm', 'none')
 
-    const name = first.alarm === 'CORRUPT' ? 'etcd-data-corrupt' : 'etcd-alarm'
-    return checkFailed(
-      name,
-      [...alarms.keys()].map((text) => text.replace(' ', ' on ')).join('; '),
-      { machine: holderOf(first.memberId) },
-    )
+    const problemName = mostUrgent.alarm === 'CORRUPT' ? 'etcd-data-corrupt' : 'etcd-alarm'
+    const evidence = [...alarms.keys()].join('; ')
+    return checkFailed(problemName, evidence, { machine: getMemberName(mostUrgent.memberId) })
   },
 })
 
 /**
- * The members that quorate runs compare their hashes after each compaction (render/etcd.ts), which
+ * For databases that are too large to hash on demand. Relies on the CORRUPT alarm instead: the
+ * members that quorate runs compare their hashes after each compaction (render/etcd.ts), which
  * interrupts nothing.
  */
 const evaluateWithoutHashes = (cluster: Cluster, observed: Observed): Evaluation => {
@@ -300,87 +295,75 @@ const evaluateWithoutHashes = (cluster: Cluster, observed: Observed): Evaluation
   const evidence = cluster.etcd.external
     ? 'no alarm CORRUPT'
     : 'etcd compares them after each compaction, and has no alarm CORRUPT'
-  const findings = perMember(cluster, observed, ({ machine }) => fine(machine))
+  const findings = inspectMembers(cluster, observed, ({ machine }) => fine(machine))
   const limit = `quorate does not compare databases above ${mostHashedBytes / 1024 ** 2} MiB, because that would delay writes`
 
-  return evaluateAll(findings, 'etcd-data-differs', () => `${evidence}; ${limit}`)
+  return evaluateAll(findings, 'etcd-data-differs', `${evidence}; ${limit}`)
 }
 
-const equalHash = defineCheck({
+const hashCheck = defineCheck({
   id: 'etcd/equal-hash',
   claim: 'all etcd members have the same data (equal hash at one revision)',
   needs: ['etcd-hash'],
   after: ['etcd/members', 'etcd/one-leader'],
   // Each comparison reads all data.
   steady: true,
-  userRepairs: isUsers,
+  userRepairs: hasExternalEtcd,
   judge: (cluster, observed) => {
     if (observed.etcd.some(isTooLargeToHash)) return evaluateWithoutHashes(cluster, observed)
 
-    const findings = perMember(cluster, observed, (one) =>
-      one.hash === undefined ? notSeen(one.machine, 'returned no hash') : fine(one.machine),
+    const findings = inspectMembers(cluster, observed, (facts) =>
+      facts.hash === undefined ? notSeen(facts.machine, 'returned no hash') : fine(facts.machine),
     )
-    const hashed = answering(observed).filter((one) => one.hash !== undefined)
+    const withHash = listReachableMembers(observed).filter(({ hash }) => hash !== undefined)
 
     // Hashes are comparable only if they cover the same range of revisions.
-    const spans = new Set(hashed.map((one) => `${one.hashRevision}/${one.compactRevision}`))
-    const hashes = new Map<string, string[]>()
-    for (const one of hashed) {
-      hashes.set(one.hash ?? '', [...(hashes.get(one.hash ?? '') ?? []), one.machine])
-    }
-
-    if (spans.size === 1 && hashes.size > 1) {
-      const sorted = [...hashes].sort((a, b) => a[1].length - b[1].length)
-      const odd = sorted[0]?.[1][0]
-      return checkFailed(
-        'etcd-data-differs',
-        `${sorted.map(([hash, names]) => `${listed(names)} ${hash}`).join('; ')} at revision ${hashed[0]?.hashRevision}`,
-        odd ? { machine: odd } : {},
-      )
-    }
-
-    if (spans.size > 1) {
+    const revisionRanges = new Set(
+      withHash.map((facts) => `${facts.hashRevision}/${facts.compactRevision}`),
+    )
+    if (revisionRanges.size > 1) {
       return checkUnknown('the history was compacted during the comparison; run the check again')
     }
 
-    return evaluateAll(
-      findings,
-      'etcd-data-differs',
-      () => `${hashed[0]?.hash} at revision ${hashed[0]?.hashRevision} on all ${hashed.length}`,
-    )
+    const revision = withHash[0]?.hashRevision
+    const groups = groupMachinesByValue(withHash, ({ hash }) => hash ?? '')
+    if (groups.length > 1) {
+      const details = groups.map(({ value, machines }) => `${listed(machines)} ${value}`).join('; ')
+      return reportDisagreement('etcd-data-differs', groups, `${details} at revision ${revision}`)
+    }
+
+    const evidence = `${withHash[0]?.hash} at revision ${revision} on all ${withHash.length}`
+    return evaluateAll(findings, 'etcd-data-differs', evidence)
   },
 })
 
 /** etcd's default, if a member does not report its quota. */
 const defaultQuotaBytes = 2 * 1024 ** 3
-const mib = (bytes: number): number => Math.round(bytes / 1024 ** 2)
+const toMiB = (bytes: number): number => Math.round(bytes / 1024 ** 2)
 
-const space = defineCheck({
+const quotaCheck = defineCheck({
   id: 'etcd/space',
   claim: 'every etcd database is below 80 % of its quota',
   needs: ['etcd'],
   userRepairs: () => true,
   judge: (cluster, observed) => {
-    const findings = perMember(cluster, observed, (one) => {
-      if (one.dbSizeBytes === undefined) return notSeen(one.machine, 'database size unknown')
+    const findings = inspectMembers(cluster, observed, (facts) => {
+      if (facts.dbSizeBytes === undefined) return notSeen(facts.machine, 'database size unknown')
 
-      const quota = one.dbQuotaBytes ?? defaultQuotaBytes
-      const text = `${mib(one.dbSizeBytes)} of ${mib(quota)} MiB`
-      return one.dbSizeBytes > quota * fullShare
-        ? wrong(one.machine, text)
-        : fine(one.machine, text)
+      const quota = facts.dbQuotaBytes ?? defaultQuotaBytes
+      const text = `${toMiB(facts.dbSizeBytes)} of ${toMiB(quota)} MiB`
+      return facts.dbSizeBytes > quota * fullShare
+        ? wrong(facts.machine, text)
+        : fine(facts.machine, text)
     })
 
-    return evaluateAll(
-      findings,
-      'etcd-nearly-full',
-      (all) =>
-        `at most ${mib(Math.max(...answering(observed).map((one) => one.dbSizeBytes ?? 0)))} MiB on ${all.length} members`,
-    )
+    const sizes = listReachableMembers(observed).map(({ dbSizeBytes }) => dbSizeBytes ?? 0)
+    const evidence = `at most ${toMiB(Math.max(...sizes))} MiB on ${findings.length} members`
+    return evaluateAll(findings, 'etcd-nearly-full', evidence)
   },
 })
 
-const slowDisk = defineCheck({
+const diskSpeedCheck = defineCheck({
   id: 'etcd/disk-speed',
   claim: 'the disk of every etcd member stores changes within a second',
   needs: ['etcd-disks'],
@@ -388,22 +371,29 @@ const slowDisk = defineCheck({
   applies: (cluster) => !cluster.etcd.external,
   judge: (cluster, _observed, { etcdDisks = [] }) => {
     const findings = etcdMachines(cluster).map(({ name }) => {
-      const seen = etcdDisks.find((disk) => disk.machine === name)
-      if (!seen || !(seen.slow >= 0)) return notSeen(name, 'its log was not read')
+      const disk = etcdDisks.find(({ machine }) => machine === name)
+      if (!disk || !(disk.slow >= 0)) return notSeen(name, 'its log was not read')
 
-      // A single one can be a pause of the whole machine.
-      const text = `${seen.slow} changes took longer in the last 10 minutes, one of them ${(seen.longestMs / 1000).toFixed(1)} s`
-      return seen.slow > 2 ? wrong(name, text) : fine(name)
+      // An isolated slow write can come from a pause of the whole machine.
+      if (disk.slow <= 2) return fine(name)
+
+      const longestSeconds = (disk.longestMs / 1000).toFixed(1)
+      return wrong(
+        name,
+        `${disk.slow} changes took longer in the last 10 minutes, one of them ${longestSeconds} s`,
+      )
     })
 
-    return evaluateAll(findings, 'etcd-disk-slow', (all) => `on ${all.length} members`, 'warning')
+    return evaluateAll(findings, 'etcd-disk-slow', `on ${findings.length} members`, 'warning')
   },
 })
 
-/** Free space that a member needs for its log, beside the copy of its database. */
+/**
+ * Free space that a member needs for its write-ahead log, in addition to the copy of its database.
+ */
 const logBytes = 512 * 1024 ** 2
 
-const diskSpace = defineCheck({
+const diskSpaceCheck = defineCheck({
   id: 'etcd/disk-space',
   claim: 'every etcd member has room for a second copy of its database',
   needs: ['machines', 'etcd'],
@@ -412,27 +402,28 @@ const diskSpace = defineCheck({
   judge: (cluster, observed) => {
     const findings = etcdMachines(cluster).map(({ name }) => {
       const machine = observed.machines.find((candidate) => candidate.machine === name)
-      const free = machine?.etcdDiskFreeBytes ?? machine?.diskFreeBytes
-      const size = factsOf(observed, name)?.dbSizeBytes
-      if (!machine?.reachable || free === undefined || size === undefined) {
+      const freeBytes = machine?.etcdDiskFreeBytes ?? machine?.diskFreeBytes
+      const databaseBytes = findMemberFacts(observed, name)?.dbSizeBytes
+      if (!machine?.reachable || freeBytes === undefined || databaseBytes === undefined) {
         return notSeen(name, 'free space unknown')
       }
 
-      const text = `${mib(free)} MiB free, ${mib(size + logBytes)} MiB needed`
-      return free < size + logBytes ? wrong(name, text) : fine(name, text)
+      const text = `${toMiB(freeBytes)} MiB free, ${toMiB(databaseBytes + logBytes)} MiB needed`
+      return freeBytes < databaseBytes + logBytes ? wrong(name, text) : fine(name, text)
     })
 
-    return evaluateAll(findings, 'etcd-disk-nearly-full', (all) => `on ${all.length} members`)
+    return evaluateAll(findings, 'etcd-disk-nearly-full', `on ${findings.length} members`)
   },
 })
 
+/** Checks of etcd's membership, leadership, data consistency and storage. */
 export const etcdChecks: readonly Check[] = [
-  members,
-  oneLeader,
-  noLearner,
-  noAlarm,
-  equalHash,
-  space,
-  diskSpace,
-  slowDisk,
+  membersCheck,
+  leaderCheck,
+  votingCheck,
+  alarmCheck,
+  hashCheck,
+  quotaCheck,
+  diskSpaceCheck,
+  diskSpeedCheck,
 ]

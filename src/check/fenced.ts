@@ -2,9 +2,9 @@ import { type Cluster, workers } from '../model/cluster.js'
 import type { Observed } from '../model/observed.js'
 
 /**
- * The workers that the operator has taken out of service. Claims do not judge them. A machine with
- * another role still counts, because the cluster misses that role, and so do the workers if none is
- * left.
+ * The workers that the user has taken out of service, which checks skip. A fenced machine with a
+ * second role is still checked, because the cluster needs that role. If all workers are fenced,
+ * none is skipped.
  */
 export const fencedWorkers = (cluster: Cluster, observed: Observed): string[] => {
   const fenced = workers(cluster).filter(

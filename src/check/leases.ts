@@ -5,7 +5,6 @@ import {
   evaluateAll,
   type Finding,
   fine,
-  listed,
   notSeen,
   wrong,
 } from './claim.js'
@@ -14,75 +13,77 @@ import {
  * Lease holders are named `<host name>_<uuid>` (client-go leader election in every Kubernetes
  * component).
  */
-const hostOf = (lease: LeaseFacts): string => lease.holder.split('_')[0] ?? ''
+const getHolderHostname = (lease: LeaseFacts): string => lease.holder.split('_')[0] ?? ''
 
 /**
- * A host need not have the name of its machine, and clones can share one. Undefined if the name
- * does not identify a machine.
+ * A hostname can differ from the machine name, and cloned hosts can share one. Returns undefined if
+ * the holder's hostname does not identify a machine.
  */
-const machineOf = (lease: LeaseFacts, { machines }: Observed): MachineFacts | undefined => {
-  const named = machines.filter(({ hostname }) => hostname === hostOf(lease))
-  return named.length === 1 ? named[0] : machines.find(({ machine }) => machine === hostOf(lease))
+const findHolderMachine = (lease: LeaseFacts, { machines }: Observed): MachineFacts | undefined => {
+  const hostnameMatches = machines.filter(({ hostname }) => hostname === getHolderHostname(lease))
+  return hostnameMatches.length === 1
+    ? hostnameMatches[0]
+    : machines.find(({ machine }) => machine === getHolderHostname(lease))
 }
 
 /**
  * The holder writes the renewal time from its own clock. The difference to this computer's clock is
  * subtracted if it is known.
  */
-const ageOf = (lease: LeaseFacts, observed: Observed): number =>
-  lease.renewAgeMs + (machineOf(lease, observed)?.clockSkewMs ?? 0)
+const getLeaseAgeMs = (lease: LeaseFacts, observed: Observed): number =>
+  lease.renewAgeMs + (findHolderMachine(lease, observed)?.clockSkewMs ?? 0)
 
-/** Time for a program to restart and to ask for the lease. */
+/** Time for a component to restart and try to acquire the lease. */
 const restartMs = 5000
 
 /**
- * For how much longer the expired leases may only wait for their next holder; 0 if none does. A
- * program that has just started lets a whole lease pass before it takes over, so after its restart
- * on the only control plane nobody leads for a moment.
+ * How much longer a leader election can still explain the expired leases; 0 if it cannot. A
+ * component that has just started waits a full lease duration before it takes over, so after a
+ * restart on the only control plane there is briefly no leader.
  */
 export const electionLeftMs = (observed: Observed): number => {
-  const expired = observed.leases.filter((lease) => ageOf(lease, observed) >= lease.durationMs)
-  return Math.max(
-    0,
-    ...expired.map((lease) => 2 * lease.durationMs + restartMs - ageOf(lease, observed)),
-  )
+  const remainingTimes = observed.leases
+    .filter((lease) => getLeaseAgeMs(lease, observed) >= lease.durationMs)
+    .map((lease) => 2 * lease.durationMs + restartMs - getLeaseAgeMs(lease, observed))
+
+  return Math.max(0, ...remainingTimes)
 }
 
-const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`
+const formatSeconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`
 
-const fresh = (component: string, subject: string): Check =>
+const inspectLease = (component: string, observed: Observed): Finding => {
+  if (observed.leases.length === 0) return notSeen(component, 'no lease was seen')
+
+  // Other leases exist, so a missing one was never created: the component never had a leader.
+  const lease = observed.leases.find(({ name }) => name === component)
+  if (!lease) return wrong(component, 'the lease does not exist')
+  if (!lease.holder) return wrong(component, 'the lease has no holder')
+
+  const hasValidTimes = lease.durationMs > 0 && Number.isFinite(lease.renewAgeMs)
+  if (!hasValidTimes) return notSeen(component, 'the lease has no valid times')
+
+  const ageMs = getLeaseAgeMs(lease, observed)
+  const machine = findHolderMachine(lease, observed)?.machine
+  const holder = machine ?? getHolderHostname(lease)
+  const age = formatSeconds(Math.max(0, ageMs))
+  const text = `${holder} renewed ${age} ago, valid for ${formatSeconds(lease.durationMs)}`
+  if (ageMs < lease.durationMs) return fine(component, text)
+
+  return wrong(component, text, machine ? { machine } : {})
+}
+
+const defineLeaseCheck = (component: string, displayName: string): Check =>
   defineCheck({
     id: `leases/${component.replace('kube-', '')}`,
-    claim: `one ${subject} leads and keeps renewing its lease`,
+    claim: `one ${displayName} leads and keeps renewing its lease`,
     needs: ['leases'],
     judge: (_cluster, observed) => {
-      const lease = observed.leases.find((candidate) => candidate.name === component)
-      const finding = ((): Finding => {
-        if (!lease) {
-          // Other leases exist, so this one was never created: the component never had a leader.
-          return observed.leases.length > 0
-            ? wrong(component, 'the lease does not exist')
-            : notSeen(component, 'no lease was seen')
-        }
-
-        if (!lease.holder) return wrong(component, 'the lease has no holder')
-        if (!(lease.durationMs > 0) || !Number.isFinite(lease.renewAgeMs)) {
-          return notSeen(component, 'the lease has no valid times')
-        }
-
-        const age = ageOf(lease, observed)
-        const machine = machineOf(lease, observed)?.machine
-        const text = `${machine ?? hostOf(lease)} renewed ${seconds(Math.max(0, age))} ago, valid for ${seconds(lease.durationMs)}`
-        return age < lease.durationMs
-          ? fine(component, text)
-          : wrong(component, text, machine ? { machine } : {})
-      })()
-
-      return evaluateAll([finding], 'lease-expired', (all) => listed(all.map((one) => one.text)))
+      const finding = inspectLease(component, observed)
+      return evaluateAll([finding], 'lease-expired', finding.text)
     },
   })
 
 export const leaseChecks: readonly Check[] = [
-  fresh('kube-controller-manager', 'controller manager'),
-  fresh('kube-scheduler', 'scheduler'),
+  defineLeaseCheck('kube-controller-manager', 'controller manager'),
+  defineLeaseCheck('kube-scheduler', 'scheduler'),
 ]

@@ -19,128 +19,131 @@ import {
   withNote,
   wrong,
 } from './claim.js'
-import { isActive, isStranded, replicasOf } from './replicas.js'
+import { isActive, isStranded, type Replicas, replicasOf } from './replicas.js'
 
-const hasPool = (cluster: Cluster): boolean => cluster.loadBalancer !== undefined
+const hasAddressPool = (cluster: Cluster): boolean => cluster.loadBalancer !== undefined
 
-const isWeb = (pod: PodFacts): boolean =>
+const isTestServerPod = (pod: PodFacts): boolean =>
   pod.namespace === probeNamespace && pod.labels['app.kubernetes.io/name'] === webName
 
-const isPart =
-  (component: string) =>
-  (pod: PodFacts): boolean =>
-    pod.namespace === metallbNamespace && pod.labels.component === component
+const filterMetallbPods = (pods: readonly PodFacts[], component: string): PodFacts[] =>
+  pods.filter((pod) => pod.namespace === metallbNamespace && pod.labels.component === component)
 
-/** At least one of these pods is ready. */
-const someReady = (name: string, pods: readonly PodFacts[], none: string): Finding => {
+const expectReadyPod = (name: string, pods: readonly PodFacts[], textIfNone: string): Finding => {
   if (pods.some((pod) => pod.ready)) return fine(name)
 
-  const [late] = pods
-  return wrong(
-    name,
-    late ? `${late.name}: ${late.reason || late.phase}` : none,
-    late?.node ? { machine: late.node } : {},
-  )
+  const [pod] = pods
+  if (!pod) return wrong(name, textIfNone)
+
+  const details = pod.node ? { machine: pod.node } : {}
+  return wrong(name, `${pod.name}: ${pod.reason || pod.phase}`, details)
+}
+
+/** Returns a finding for each node that should run a speaker. Speakers tolerate no taints. */
+const inspectSpeakers = (
+  cluster: Cluster,
+  observed: Observed,
+  pods: readonly PodFacts[],
+): Finding[] => {
+  const speakers = filterMetallbPods(pods, 'speaker')
+  const isTainted = (name: string): boolean =>
+    observed.nodes.some((node) => node.name === name && (node.taints || node.fenced))
+
+  return probedMachines(cluster)
+    .filter(({ name }) => !isTainted(name))
+    .map(({ name }) => {
+      const nodeSpeakers = speakers.filter((pod) => pod.node === name)
+      return expectReadyPod(name, nodeSpeakers, 'no speaker yet')
+    })
+}
+
+const inspectTestServer = (status: Replicas): Finding => {
+  if (status.isSpread && status.ready >= status.desired) return fine('web')
+
+  const machine = status.unreadyPods[0]?.node ?? status.machines[0]
+  const text = `${status.ready} of ${status.desired} ready, on ${listed(status.machines)}`
+  return wrong('web', text, machine ? { machine } : {})
 }
 
 /**
  * MetalLB cannot start before a cloud controller, which the user installs when the cluster is up.
  */
-const awaitsCloud = (cluster: Cluster, observed: Observed): boolean =>
+const awaitsCloudController = (cluster: Cluster, observed: Observed): boolean =>
   probedMachines(cluster).every(({ name }) =>
     observed.nodes.some(
       (node) => node.name === name && node.taints?.includes(uninitializedTaint.key),
     ),
   )
 
-const waiting = withNote(
+const skippedUntilCloudReady = withNote(
   checkPassed('not tested'),
   'MetalLB does not run until your cloud controller manager has initialised a worker',
 )
 
-const running = defineCheck({
+const runningCheck = defineCheck({
   id: 'load-balancer/running',
   claim:
     'MetalLB is ready, and so are the two pods of its test server, on different machines if possible',
   needs: ['pods'],
-  applies: hasPool,
+  applies: hasAddressPool,
   judge: (cluster, observed) => {
     if (observed.pods.length === 0) return checkUnknown('no pod was seen')
-    if (awaitsCloud(cluster, observed)) return waiting
+    if (awaitsCloudController(cluster, observed)) return skippedUntilCloudReady
 
-    const places = probedMachines(cluster)
     const pods = observed.pods.filter(isActive)
-    const web = replicasOf(cluster, observed, { pods: pods.filter(isWeb), declared: 2, places })
-    const controllers = pods.filter(isPart('controller'))
-    const isLost =
+    const testServer = replicasOf(cluster, observed, {
+      pods: pods.filter(isTestServerPod),
+      declaredReplicas: 2,
+      eligibleMachines: probedMachines(cluster),
+    })
+
+    const controllers = filterMetallbPods(pods, 'controller')
+    const isControllerStranded =
       controllers.length > 0 && controllers.every((pod) => isStranded(cluster, observed, pod))
+    const controllerFinding = isControllerStranded
+      ? fine('controller')
+      : expectReadyPod('controller', controllers, 'there is no controller')
 
-    // Speakers tolerate no taint.
-    const speaking = places.filter(
-      ({ name }) =>
-        !observed.nodes.some((node) => node.name === name && (node.taints || node.fenced)),
-    )
-    const speakersOn = (node: string): PodFacts[] =>
-      pods.filter((pod) => isPart('speaker')(pod) && pod.node === node)
-
-    const where = web.late[0]?.node ?? web.machines[0]
+    const speakerFindings = inspectSpeakers(cluster, observed, pods)
     const evaluation = evaluateAll(
-      [
-        isLost
-          ? fine('controller')
-          : someReady('controller', controllers, 'there is no controller'),
-        ...speaking.map(({ name }) => someReady(name, speakersOn(name), 'no speaker yet')),
-        web.isSpread && web.ready >= web.desired
-          ? fine('web')
-          : wrong(
-              'web',
-              `${web.ready} of ${web.desired} ready, on ${listed(web.machines)}`,
-              where ? { machine: where } : {},
-            ),
-      ],
+      [controllerFinding, ...speakerFindings, inspectTestServer(testServer)],
       'metallb-not-ready',
-      () => `${speaking.length} speakers; web server on ${listed(web.machines)}`,
+      `${speakerFindings.length} speakers; web server on ${listed(testServer.machines)}`,
     )
+    if (!isControllerStranded) return evaluation
 
-    return withNote(
-      evaluation,
-      isLost ? `the controller of MetalLB is lost on ${controllers[0]?.node}` : undefined,
-    )
+    return withNote(evaluation, `the controller of MetalLB is lost on ${controllers[0]?.node}`)
   },
 })
 
-const reached = defineCheck({
+const reachableCheck = defineCheck({
   id: 'load-balancer/reached',
   claim: 'a Service of type LoadBalancer is reached from outside at an address of the pool',
   needs: ['web'],
   uses: ['nodes'],
   after: ['load-balancer/running'],
-  applies: hasPool,
+  applies: hasAddressPool,
   judge: (cluster, observed, { web, testPolicy }) => {
-    if (awaitsCloud(cluster, observed)) return waiting
+    if (awaitsCloudController(cluster, observed)) return skippedUntilCloudReady
     if (!web) return checkUnknown('the Service was not requested')
 
-    const where = web.address
-      ? `${web.address}${web.announcer ? ` (announced by ${web.announcer})` : ''}`
-      : 'the web server'
-    const data = { address: web.address ?? 'none' }
+    const announcement = web.announcer ? ` (announced by ${web.announcer})` : ''
+    const target = web.address ? `${web.address}${announcement}` : 'the web server'
+    if (web.ok) return checkPassed(`${target}: ${web.detail} responded`)
 
-    if (!web.ok && testPolicy && isTimeout(web.detail)) {
+    if (testPolicy && isTimeout(web.detail)) {
       return withNote(
-        checkPassed(`${where}: not tested`),
+        checkPassed(`${target}: not tested`),
         `test pods are not reached: the NetworkPolicy ${testPolicy} may forbid it`,
       )
     }
 
-    if (!web.ok) {
-      return checkFailed('load-balancer-address-unreachable', `${where}: ${web.detail}`, {
-        data,
-        ...(web.announcer ? { machine: web.announcer } : {}),
-      })
-    }
-
-    return checkPassed(`${where}: ${web.detail} answered`)
+    return checkFailed('load-balancer-address-unreachable', `${target}: ${web.detail}`, {
+      data: { address: web.address ?? 'none' },
+      ...(web.announcer ? { machine: web.announcer } : {}),
+    })
   },
 })
 
-export const loadBalancerChecks: readonly Check[] = [running, reached]
+/** Checks of MetalLB, which serves the Services of type LoadBalancer. */
+export const loadBalancerChecks: readonly Check[] = [runningCheck, reachableCheck]

@@ -7,111 +7,114 @@ import {
   evaluateAll,
   type Finding,
   fine,
-  listed,
   notSeen,
   wrong,
 } from './claim.js'
 
-const perMachine = (
+const inspectMachines = (
   cluster: Cluster,
   observed: Observed,
-  look: (facts: MachineFacts) => Finding,
+  inspect: (facts: MachineFacts) => Finding,
 ): Finding[] =>
   cluster.machines.map(({ name }) => {
-    const facts = observed.machines.find((machine) => machine.machine === name)
+    const facts = observed.machines.find(({ machine }) => machine === name)
     if (!facts) return notSeen(name)
-    return facts.reachable ? look(facts) : notSeen(name, facts.error ?? 'does not answer')
+    return facts.reachable ? inspect(facts) : notSeen(name, facts.error ?? 'does not respond')
   })
 
-const reachable = defineCheck({
+const reachableCheck = defineCheck({
   id: 'machines/reachable',
   claim: 'every machine in the file responds',
   needs: ['machines'],
   steady: true,
   judge: (cluster, observed) => {
     const findings = cluster.machines.map(({ name }) => {
-      const facts = observed.machines.find((machine) => machine.machine === name)
+      const facts = observed.machines.find(({ machine }) => machine === name)
       if (!facts) return notSeen(name)
 
       return facts.reachable
         ? fine(name)
-        : wrong(name, `does not answer over SSH (${facts.error ?? 'no reason'})`)
+        : wrong(name, `does not respond over SSH (${facts.error ?? 'no reason'})`)
     })
 
-    return evaluateAll(findings, 'machine-not-answering', (all) => `${all.length} of ${all.length}`)
+    return evaluateAll(
+      findings,
+      'machine-not-answering',
+      `${findings.length} of ${findings.length}`,
+    )
   },
 })
 
 /** Leases, certificates and logs contain times from the machines' own clocks. */
-const largestSkewMs = 500
+const maxSkewMs = 500
 
-const clocks = defineCheck({
+const clocksCheck = defineCheck({
   id: 'machines/clocks',
-  claim: `the clocks of the machines differ by less than ${largestSkewMs} ms`,
+  claim: `the clocks of the machines differ by less than ${maxSkewMs} ms`,
   needs: ['machines'],
   steady: true,
   userRepairs: () => true,
   judge: (cluster, observed) => {
-    const findings = perMachine(cluster, observed, (one) =>
-      Number.isFinite(one.clockSkewMs) ? fine(one.machine) : notSeen(one.machine, 'has no clock'),
+    const findings = inspectMachines(cluster, observed, (facts) =>
+      Number.isFinite(facts.clockSkewMs)
+        ? fine(facts.machine)
+        : notSeen(facts.machine, 'has no clock'),
     )
-    const known = observed.machines
+
+    const machinesBySkew = observed.machines
       .filter((machine) => machine.reachable)
       .sort((a, b) => a.clockSkewMs - b.clockSkewMs)
-    const [slow, fast] = [known[0], known.at(-1)]
-    const spread = slow && fast ? fast.clockSkewMs - slow.clockSkewMs : 0
-    if (slow && fast && spread >= largestSkewMs) {
+    const slowest = machinesBySkew[0]
+    const fastest = machinesBySkew.at(-1)
+    const spreadMs = slowest && fastest ? fastest.clockSkewMs - slowest.clockSkewMs : 0
+
+    if (slowest && fastest && spreadMs >= maxSkewMs) {
       // The clock that differs more from this computer's clock is more likely the wrong one.
-      const odd = Math.abs(fast.clockSkewMs) > Math.abs(slow.clockSkewMs) ? fast : slow
-      return checkFailed(
-        'clocks-differ',
-        `${fast.machine} is ${spread} ms ahead of ${slow.machine}`,
-        {
-          machine: odd.machine,
-          severity: 'warning',
-        },
-      )
+      const outlier =
+        Math.abs(fastest.clockSkewMs) > Math.abs(slowest.clockSkewMs) ? fastest : slowest
+      const evidence = `${fastest.machine} is ${spreadMs} ms ahead of ${slowest.machine}`
+      return checkFailed('clocks-differ', evidence, {
+        machine: outlier.machine,
+        severity: 'warning',
+      })
     }
 
-    return evaluateAll(findings, 'clocks-differ', `within ${spread} ms`)
+    return evaluateAll(findings, 'clocks-differ', `within ${spreadMs} ms`)
   },
 })
 
-const leastFreeBytes = 2 * 1024 ** 3
-const gib = (bytes: number): string => `${(bytes / 1024 ** 3).toFixed(1)} GiB`
+const minFreeBytes = 2 * 1024 ** 3
+const formatGiB = (bytes: number): string => `${(bytes / 1024 ** 3).toFixed(1)} GiB`
 
-const disk = defineCheck({
+const describeFullestDisk = ({ machines }: Observed): string => {
+  const reachableMachines = machines.filter((facts) => facts.reachable)
+  const freeBytes = Math.min(...reachableMachines.map((facts) => facts.diskFreeBytes))
+  const [fullest] = reachableMachines.sort((a, b) => a.diskFreeBytes - b.diskFreeBytes)
+
+  return `${formatGiB(freeBytes)} free on ${fullest?.machine ?? 'none'}`
+}
+
+const diskCheck = defineCheck({
   id: 'machines/disk',
-  claim: `every machine has ${gib(leastFreeBytes)} or more free disk space`,
+  claim: `every machine has ${formatGiB(minFreeBytes)} or more free disk space`,
   needs: ['machines'],
   steady: true,
   userRepairs: () => true,
   judge: (cluster, observed) => {
-    const findings = perMachine(cluster, observed, (one) => {
+    const findings = inspectMachines(cluster, observed, (facts) => {
       // 0 can mean a full disk. If the memory is 0 too, the machine reported nothing.
-      if (!(one.diskFreeBytes >= 0) || (one.diskFreeBytes === 0 && one.memoryBytes === 0)) {
-        return notSeen(one.machine, 'free space unknown')
+      const isEmptyReport = facts.diskFreeBytes === 0 && facts.memoryBytes === 0
+      if (!(facts.diskFreeBytes >= 0) || isEmptyReport) {
+        return notSeen(facts.machine, 'free space unknown')
       }
 
-      return one.diskFreeBytes < leastFreeBytes
-        ? wrong(one.machine, `${gib(one.diskFreeBytes)} free`)
-        : fine(one.machine)
+      return facts.diskFreeBytes < minFreeBytes
+        ? wrong(facts.machine, `${formatGiB(facts.diskFreeBytes)} free`)
+        : fine(facts.machine)
     })
 
-    const known = observed.machines.filter((machine) => machine.reachable)
-    return evaluateAll(
-      findings,
-      'disk-nearly-full',
-      () =>
-        `${gib(Math.min(...known.map((one) => one.diskFreeBytes)))} free on ${listed(leastOf(known))}`,
-    )
+    return evaluateAll(findings, 'disk-nearly-full', () => describeFullestDisk(observed))
   },
 })
 
-const leastOf = (known: readonly MachineFacts[]): string[] =>
-  [...known]
-    .sort((a, b) => a.diskFreeBytes - b.diskFreeBytes)
-    .slice(0, 1)
-    .map((one) => one.machine)
-
-export const machineChecks: readonly Check[] = [reachable, clocks, disk]
+export const machineChecks: readonly Check[] = [reachableCheck, clocksCheck, diskCheck]

@@ -7,25 +7,29 @@ import {
   evaluateAll,
   type Finding,
   fine,
+  formatFindingNames,
   listed,
   notSeen,
   wrong,
 } from './claim.js'
 import { withBalancerLogins, withClusterFile, withOwnConfiguration } from './requirements.js'
 
-/** `look` returns undefined if the facts lack what it needs. */
+/**
+ * Returns a finding for each balancer. It is unknown if the balancer is unreachable, or if
+ * `inspect` returns undefined because a fact is missing.
+ */
 export const perBalancer = (
   cluster: Cluster,
   observed: Observed,
-  look: (facts: BalancerFacts) => Finding | undefined,
+  inspect: (facts: BalancerFacts) => Finding | undefined,
 ): Finding[] =>
   balancers(cluster).map(({ name }) => {
     const facts = observed.balancers.find((balancer) => balancer.machine === name)
-    const found = facts && facts.reachable !== false ? look(facts) : undefined
-    return found ?? notSeen(name, `the state of ${getVipManager(cluster)?.title} is unknown`)
+    const finding = facts && facts.reachable !== false ? inspect(facts) : undefined
+    return finding ?? notSeen(name, `the state of ${getVipManager(cluster)?.title} is unknown`)
   })
 
-/** The parameters of the remedies. */
+/** Values for the placeholders in problem hints: journalctl's unit flags and the repair command. */
 export const commandsOf = (cluster: Cluster): { units: string; repair: string } => {
   const { units = [], checks } = getVipManager(cluster) ?? {}
   return {
@@ -34,13 +38,11 @@ export const commandsOf = (cluster: Cluster): { units: string; repair: string } 
   }
 }
 
-const names = (all: readonly Finding[]): string => listed(all.map(({ name }) => name))
-
 /**
- * Blames only balancers whose vote does not count now. Guards rely on that: stopping one of them
- * cannot end the quorum.
+ * Reports only those balancers as failed whose vote does not count at present. Guards rely on that:
+ * stopping such a balancer cannot break the quorum.
  */
-const quorum = defineCheck({
+const quorumCheck = defineCheck({
   id: 'virtual-ip/quorum',
   claim: 'every balancer is part of the majority that decides on the virtual IP',
   needs: ['balancers'],
@@ -49,10 +51,11 @@ const quorum = defineCheck({
   judge: (cluster, observed) => {
     const count = balancers(cluster).length
     const findings = perBalancer(cluster, observed, ({ machine, vote }) => {
-      if (!vote || vote.quorate) return vote && fine(machine)
-      return wrong(machine, vote.error ?? `no quorum, sees only ${listed(vote.seen ?? [])}`, {
-        data: commandsOf(cluster),
-      })
+      if (!vote) return undefined
+      if (vote.quorate) return fine(machine)
+
+      const text = vote.error ?? `no quorum, sees only ${listed(vote.seen ?? [])}`
+      return wrong(machine, text, { data: commandsOf(cluster) })
     })
 
     return evaluateAll(
@@ -63,54 +66,53 @@ const quorum = defineCheck({
   },
 })
 
-const members = defineCheck({
+const membersCheck = defineCheck({
   id: 'virtual-ip/members',
   claim: 'every balancer counts the votes of exactly the balancers in the file',
   needs: ['balancers'],
   applies: decidesByMajority,
   requires: [withClusterFile],
   judge: (cluster, observed) => {
-    const desired = balancers(cluster).map(({ name }) => name)
-    const findings = perBalancer(
-      cluster,
-      observed,
-      ({ machine, vote: { members, expected } = {} }) => {
-        if (!members) return undefined
-        if (members.toSorted().join() !== desired.toSorted().join()) {
-          return wrong(machine, `its members are ${listed(members)}`)
-        }
+    const desiredMembers = balancers(cluster).map(({ name }) => name)
+    const findings = perBalancer(cluster, observed, ({ machine, vote = {} }) => {
+      const { members, expected } = vote
+      if (!members) return undefined
+      if (members.toSorted().join() !== desiredMembers.toSorted().join()) {
+        return wrong(machine, `its members are ${listed(members)}`)
+      }
 
-        return expected === desired.length
-          ? fine(machine)
-          : wrong(machine, `expects ${expected} votes instead of ${desired.length}`)
-      },
-    )
+      return expected === desiredMembers.length
+        ? fine(machine)
+        : wrong(machine, `expects ${expected} votes instead of ${desiredMembers.length}`)
+    })
 
-    return evaluateAll(findings, 'balancer-members-differ', names)
+    return evaluateAll(findings, 'balancer-members-differ', formatFindingNames)
   },
 })
 
-const unrestricted = defineCheck({
+const unrestrictedCheck = defineCheck({
   id: 'virtual-ip/unrestricted',
   claim: 'no standby, maintenance mode or constraint restricts the virtual IP',
   needs: ['balancers'],
-  // `virtual-ip/standby` also fails for those that keep a balancer from taking over.
+  // If a restriction keeps a balancer from taking over, `virtual-ip/standby` fails too.
   advice: true,
   applies: decidesByMajority,
   requires: [withOwnConfiguration],
   judge: (cluster, observed) => {
     const findings = perBalancer(cluster, observed, ({ machine, restrictions }) => {
-      const [first] = restrictions ?? []
-      return first
-        ? wrong(machine, first.what, { data: { repair: first.undo } })
-        : restrictions && fine(machine)
+      if (!restrictions) return undefined
+
+      const [restriction] = restrictions
+      if (!restriction) return fine(machine)
+
+      return wrong(machine, restriction.what, { data: { repair: restriction.undo } })
     })
 
-    return evaluateAll(findings, 'virtual-ip-restricted', names)
+    return evaluateAll(findings, 'virtual-ip-restricted', formatFindingNames)
   },
 })
 
-const encrypted = defineCheck({
+const encryptedCheck = defineCheck({
   id: 'virtual-ip/encrypted',
   claim: 'the votes of the balancers are authenticated and encrypted',
   needs: ['balancers'],
@@ -123,8 +125,14 @@ const encrypted = defineCheck({
       return encrypted ? fine(machine) : wrong(machine, 'runs without a cipher or a hash')
     })
 
-    return evaluateAll(findings, 'balancer-votes-unencrypted', names)
+    return evaluateAll(findings, 'balancer-votes-unencrypted', formatFindingNames)
   },
 })
 
-export const majorityChecks: readonly Check[] = [quorum, members, unrestricted, encrypted]
+/** Checks for clusters whose balancers choose the holder of the virtual IP by majority vote. */
+export const majorityChecks: readonly Check[] = [
+  quorumCheck,
+  membersCheck,
+  unrestrictedCheck,
+  encryptedCheck,
+]

@@ -16,106 +16,104 @@ import {
 } from './claim.js'
 import { withClusterFile } from './requirements.js'
 
-const perNode = (
+const inspectNodes = (
   machines: readonly MachineSpec[],
   observed: Observed,
-  look: (facts: NodeFacts, machine: MachineSpec) => Finding,
+  inspect: (facts: NodeFacts, machine: MachineSpec) => Finding,
 ): Finding[] =>
   machines.map((machine) => {
     const facts = observed.nodes.find((node) => node.name === machine.name)
-    return facts ? look(facts, machine) : wrong(machine.name, 'is not registered as a node')
+    return facts ? inspect(facts, machine) : wrong(machine.name, 'is not registered as a node')
   })
 
-const awaitsCloud = ({ taints }: NodeFacts): boolean =>
+const isUninitialised = ({ taints }: NodeFacts): boolean =>
   taints?.includes(uninitializedTaint.key) === true
 
 /** Says which nodes still have the taint of the cloud controller. */
-const cloudNote = (observed: Observed): string | undefined => {
-  const waiting = observed.nodes.filter(awaitsCloud).map(({ name }) => name)
-  return waiting.length > 0
-    ? `no ordinary pod runs on ${listed(waiting)} until your cloud controller manager has initialised them`
+const describeUninitialisedNodes = (observed: Observed): string | undefined => {
+  const names = observed.nodes.filter(isUninitialised).map(({ name }) => name)
+  return names.length > 0
+    ? `no ordinary pod runs on ${listed(names)} until your cloud controller manager has initialised them`
     : undefined
 }
 
-const ready = defineCheck({
+const readyCheck = defineCheck({
   id: 'nodes/ready',
   claim: 'every machine that runs pods is a Ready node',
   needs: ['nodes'],
-  judge: (cluster, observed) =>
-    withNote(
-      evaluateAll(
-        perNode(nodes(cluster), observed, (one) =>
-          one.ready
-            ? fine(one.name)
-            : wrong(one.name, `node is not Ready (${one.reason || 'no reason'})`),
-        ),
-        'node-not-ready',
-        (all) => `${all.length} of ${all.length} Ready`,
-      ),
-      cloudNote(observed),
-    ),
+  judge: (cluster, observed) => {
+    const findings = inspectNodes(nodes(cluster), observed, (node) => {
+      if (node.ready) return fine(node.name)
+      return wrong(node.name, `node is not Ready (${node.reason || 'no reason'})`)
+    })
+
+    const evidence = `${findings.length} of ${findings.length} Ready`
+    const evaluation = evaluateAll(findings, 'node-not-ready', evidence)
+    return withNote(evaluation, describeUninitialisedNodes(observed))
+  },
 })
 
 /** Only advice, because the controller can be installed only after the cluster is up. */
-const initialised = defineCheck({
+const cloudCheck = defineCheck({
   id: 'nodes/cloud',
   claim: 'the cloud controller manager has initialised every node',
   needs: ['nodes'],
   advice: true,
   applies: hasCloud,
-  judge: (cluster, observed) =>
-    evaluateAll(
-      perNode(nodes(cluster), observed, (one) => {
-        if (awaitsCloud(one)) return wrong(one.name, 'waits for the cloud controller manager')
-        return one.providerId ? fine(one.name) : wrong(one.name, 'has no provider ID')
-      }),
-      'node-not-initialised',
-      (all) => `${all.length} of ${all.length} nodes`,
-    ),
+  judge: (cluster, observed) => {
+    const findings = inspectNodes(nodes(cluster), observed, (node) => {
+      if (isUninitialised(node)) return wrong(node.name, 'waits for the cloud controller manager')
+      return node.providerId ? fine(node.name) : wrong(node.name, 'has no provider ID')
+    })
+
+    const evidence = `${findings.length} of ${findings.length} nodes`
+    return evaluateAll(findings, 'node-not-initialised', evidence)
+  },
 })
 
-const zoned = (cluster: Cluster): MachineSpec[] => nodes(cluster).filter((node) => node.zone)
+const listZonedNodes = (cluster: Cluster): MachineSpec[] =>
+  nodes(cluster).filter((node) => node.zone)
 
-const zones = defineCheck({
+const zonesCheck = defineCheck({
   id: 'nodes/zones',
   claim: 'every node has the zone in the file',
   needs: ['nodes'],
   steady: true,
-  applies: (cluster) => zoned(cluster).length > 0,
+  applies: (cluster) => listZonedNodes(cluster).length > 0,
   requires: [withClusterFile],
-  judge: (cluster, observed) =>
-    evaluateAll(
-      perNode(zoned(cluster), observed, (one, { zone = '' }) =>
-        one.zone === zone
-          ? fine(one.name)
-          : wrong(one.name, `zone ${one.zone ?? 'missing'} instead of ${zone}`),
-      ),
-      'node-zone-differs',
-      () => listed([...new Set(zoned(cluster).map((m) => m.zone ?? ''))].sort()),
-    ),
+  judge: (cluster, observed) => {
+    const machines = listZonedNodes(cluster)
+    const findings = inspectNodes(machines, observed, (node, { zone = '' }) => {
+      if (node.zone === zone) return fine(node.name)
+      return wrong(node.name, `zone ${node.zone ?? 'missing'} instead of ${zone}`)
+    })
+
+    const zoneNames = [...new Set(machines.map(({ zone }) => zone ?? ''))].sort()
+    return evaluateAll(findings, 'node-zone-differs', listed(zoneNames))
+  },
 })
 
-const podSubnets = defineCheck({
+const podSubnetsCheck = defineCheck({
   id: 'nodes/pod-subnets',
   claim: 'every node has the pod subnet to which the routes point',
   needs: ['nodes'],
   steady: true,
   applies: (cluster) => cluster.network.plugin.kind === 'routed',
-  judge: (cluster, observed) =>
-    evaluateAll(
-      perNode(nodes(cluster), observed, (one, machine) => {
-        const desired = podCidrsOf(cluster, machine).join(' and ')
-        const found = [one.podCidr ?? 'missing', one.ipv6PodCidr ?? []].flat().join(' and ')
-        return found === desired
-          ? fine(one.name)
-          : wrong(one.name, `pod subnet ${found}, routes lead to ${desired}`)
-      }),
-      'node-pod-subnet-differs',
-      () => `${nodes(cluster).length} subnets of ${cluster.network.podSubnet}`,
-    ),
+  judge: (cluster, observed) => {
+    const findings = inspectNodes(nodes(cluster), observed, (node, machine) => {
+      const desiredCidrs = podCidrsOf(cluster, machine).join(' and ')
+      const actualCidrs = [node.podCidr ?? 'missing', node.ipv6PodCidr ?? []].flat().join(' and ')
+      if (actualCidrs === desiredCidrs) return fine(node.name)
+
+      return wrong(node.name, `pod subnet ${actualCidrs}, routes lead to ${desiredCidrs}`)
+    })
+
+    const evidence = `${findings.length} subnets of ${cluster.network.podSubnet}`
+    return evaluateAll(findings, 'node-pod-subnet-differs', evidence)
+  },
 })
 
-const versions = defineCheck({
+const versionsCheck = defineCheck({
   id: 'nodes/versions',
   claim: 'kubelet and kube-proxy of every node run the version in the file',
   needs: ['nodes', 'pods'],
@@ -123,64 +121,68 @@ const versions = defineCheck({
   steady: true,
   requires: [withClusterFile],
   judge: (cluster, observed) => {
-    const { kubernetesVersion: desired } = cluster
-    const proxies = observed.pods.filter(
+    const { kubernetesVersion: desiredVersion } = cluster
+    const proxyPods = observed.pods.filter(
       (pod) => pod.namespace === 'kube-system' && pod.labels['k8s-app'] === 'kube-proxy',
     )
 
-    const findings = perNode(nodes(cluster), observed, ({ name, kubeletVersion }) => {
-      const { keep } = cluster.machines.find((machine) => machine.name === name) ?? {}
-      const isKept =
-        keep &&
-        parseVersion(kubeletVersion).minor === parseVersion(keep.kubeletVersion ?? desired).minor
-      if (kubeletVersion !== desired && !isKept) {
-        return wrong(
-          name,
-          `kubelet runs ${kubeletVersion || 'an unknown version'} instead of ${desired}`,
+    const findings = inspectNodes(
+      nodes(cluster),
+      observed,
+      ({ name, kubeletVersion }, { keep }) => {
+        // On a machine with `keep`, only the kubelet's minor version has to match.
+        const isKeptVersion =
+          keep &&
+          parseVersion(kubeletVersion).minor ===
+            parseVersion(keep.kubeletVersion ?? desiredVersion).minor
+        if (kubeletVersion !== desiredVersion && !isKeptVersion) {
+          return wrong(
+            name,
+            `kubelet runs ${kubeletVersion || 'an unknown version'} instead of ${desiredVersion}`,
+          )
+        }
+
+        const hasCurrentProxy = proxyPods.some(
+          (pod) =>
+            pod.node === name &&
+            pod.ready &&
+            pod.images.some((image) => image.endsWith(`:${desiredVersion}`)),
         )
-      }
 
-      const isCurrent = proxies.some(
-        (pod) =>
-          pod.node === name &&
-          pod.ready &&
-          pod.images.some((image) => image.endsWith(`:${desired}`)),
-      )
-
-      return isCurrent || !hasKubeProxy(cluster)
-        ? fine(name)
-        : wrong(name, `kube-proxy ${desired} is not ready`)
-    })
+        return hasCurrentProxy || !hasKubeProxy(cluster)
+          ? fine(name)
+          : wrong(name, `kube-proxy ${desiredVersion} is not ready`)
+      },
+    )
 
     return evaluateAll(
       findings,
       'node-version-differs',
-      hasKubeProxy(cluster) ? desired : `${desired}; kube-proxy is not enabled`,
+      hasKubeProxy(cluster) ? desiredVersion : `${desiredVersion}; kube-proxy is not enabled`,
     )
   },
 })
 
-const pressure = defineCheck({
+const pressureCheck = defineCheck({
   id: 'nodes/pressure',
   claim: 'no node lacks disk space, memory or process IDs',
   needs: ['nodes'],
   advice: true,
-  judge: (cluster, observed) =>
-    evaluateAll(
-      perNode(nodes(cluster), observed, (one) => {
-        if (!one.pressure) return notSeen(one.name)
-        return one.pressure.length > 0 ? wrong(one.name, listed(one.pressure)) : fine(one.name)
-      }),
-      'node-under-pressure',
-      (all) => `on ${all.length} nodes`,
-    ),
+  judge: (cluster, observed) => {
+    const findings = inspectNodes(nodes(cluster), observed, (node) => {
+      if (!node.pressure) return notSeen(node.name)
+      return node.pressure.length > 0 ? wrong(node.name, listed(node.pressure)) : fine(node.name)
+    })
+
+    return evaluateAll(findings, 'node-under-pressure', `on ${findings.length} nodes`)
+  },
 })
 
 export const nodeChecks: readonly Check[] = [
-  ready,
-  initialised,
-  zones,
-  podSubnets,
-  versions,
-  pressure,
+  readyCheck,
+  cloudCheck,
+  zonesCheck,
+  podSubnetsCheck,
+  versionsCheck,
+  pressureCheck,
 ]

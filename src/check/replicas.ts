@@ -8,21 +8,24 @@ import type { NodeFacts, Observed, PodFacts } from '../model/observed.js'
 export const isActive = ({ phase, reason }: PodFacts): boolean =>
   phase !== 'Succeeded' && phase !== 'Failed' && reason !== 'Terminating'
 
-/** Whether a pod is lost on a node for which the cluster file is not responsible. */
-export const isStranded = (cluster: Cluster, observed: Observed, pod: PodFacts): boolean =>
-  pod.node !== undefined &&
-  !cluster.machines.some(({ name }) => name === pod.node) &&
-  (!pod.ready || observed.nodes.some((node) => node.name === pod.node && !node.ready))
+const isInClusterFile = (cluster: Cluster, nodeName: string): boolean =>
+  cluster.machines.some(({ name }) => name === nodeName)
 
-/** The pods of a Deployment with one replica on each node. */
-interface Deployed {
+/** Whether a pod is down on a node that the cluster file does not manage. */
+export const isStranded = (cluster: Cluster, observed: Observed, pod: PodFacts): boolean => {
+  if (pod.node === undefined || isInClusterFile(cluster, pod.node)) return false
+  return !pod.ready || observed.nodes.some((node) => node.name === pod.node && !node.ready)
+}
+
+/** A Deployment that spreads its replicas over the nodes. */
+interface SpreadDeployment {
   pods: readonly PodFacts[]
-  declared: number
-  /** The machines on which they can run, unless these are cordoned or tainted. */
-  places: readonly MachineSpec[]
-  /** Keys of taints. */
-  tolerated?: readonly string[]
-  /** The scheduler puts all replicas on the nodes that are left, even if that is a single one. */
+  declaredReplicas: number
+  /** The machines that can run the pods, unless they are cordoned or tainted. */
+  eligibleMachines: readonly MachineSpec[]
+  /** The keys of the taints that the pods tolerate. */
+  toleratedTaints?: readonly string[]
+  /** The scheduler puts all replicas on the remaining nodes, even if only one remains. */
   mayShareNode?: boolean
 }
 
@@ -32,47 +35,58 @@ export interface Replicas {
   ready: number
   /** Nodes with a ready replica, sorted. */
   machines: string[]
-  /** Whether those are as many as possible, up to two. */
+  /** Whether the ready replicas are on at least two nodes, as far as that is possible. */
   isSpread: boolean
   /** Replicas that should be ready and are not. */
-  late: PodFacts[]
+  unreadyPods: PodFacts[]
+}
+
+const listSchedulableNodes = (
+  observed: Observed,
+  { eligibleMachines, toleratedTaints = [] }: SpreadDeployment,
+): string[] => {
+  const rejectsPods = ({ unschedulable, fenced, taints = [] }: NodeFacts): boolean =>
+    unschedulable || fenced === true || taints.some((key) => !toleratedTaints.includes(key))
+
+  return eligibleMachines
+    .map(({ name }) => name)
+    .filter((name) => !observed.nodes.some((node) => node.name === name && rejectsPods(node)))
 }
 
 /**
- * Expects no replica that has no place because the owner has cordoned or tainted nodes, and none
- * that is stranded.
+ * Compares a Deployment's ready replicas with the number that can be expected. That number excludes
+ * stranded replicas, and replicas that cannot be scheduled because the user has cordoned or tainted
+ * nodes.
  */
 export const replicasOf = (
   cluster: Cluster,
   observed: Observed,
-  { pods, declared, places, tolerated = [], mayShareNode }: Deployed,
+  deployment: SpreadDeployment,
 ): Replicas => {
-  const active = pods.filter(isActive)
-  const counted = active.filter((pod) => !isStranded(cluster, observed, pod))
-  const ready = counted.filter((pod) => pod.ready)
-  const machines = [...new Set(ready.flatMap((pod) => pod.node ?? []))].sort()
-  const isClosed = ({ unschedulable, fenced, taints = [] }: NodeFacts): boolean =>
-    unschedulable || fenced === true || taints.some((key) => !tolerated.includes(key))
+  const { pods, declaredReplicas, eligibleMachines, mayShareNode } = deployment
+  const activePods = pods.filter(isActive)
+  const expectedPods = activePods.filter((pod) => !isStranded(cluster, observed, pod))
+  const strandedCount = activePods.length - expectedPods.length
+  const readyPods = expectedPods.filter((pod) => pod.ready)
 
-  const open = places.filter(
-    ({ name }) => !observed.nodes.some((node) => node.name === name && isClosed(node)),
-  )
-  const usable = new Set([...open.map(({ name }) => name), ...machines]).size
-  const isLost = (node: NodeFacts): boolean =>
-    node.ready === false && !cluster.machines.some(({ name }) => name === node.name)
+  const machines = [...new Set(readyPods.flatMap((pod) => pod.node ?? []))].sort()
+  const schedulableNodes = listSchedulableNodes(observed, deployment)
+  const usableNodeCount = new Set([...schedulableNodes, ...machines]).size
 
-  // The scheduler counts a node without a replica in the spread, so then each other node gets only
-  // one.
-  const hasClosedNodes = open.length < places.length || observed.nodes.some(isLost)
-  const room = hasClosedNodes && !(mayShareNode && open.length > 0) ? usable : declared
-  const desired = Math.max(1, Math.min(declared - (active.length - counted.length), room))
-  const late = counted.filter((pod) => !pod.ready)
+  // An unavailable node still counts in the topology spread, with zero replicas. That limits every
+  // other node to one replica.
+  const hasUnavailableNodes =
+    schedulableNodes.length < eligibleMachines.length ||
+    observed.nodes.some((node) => node.ready === false && !isInClusterFile(cluster, node.name))
+  const canShareNode = mayShareNode && schedulableNodes.length > 0
+  const capacity = hasUnavailableNodes && !canShareNode ? usableNodeCount : declaredReplicas
+  const desired = Math.max(1, Math.min(declaredReplicas - strandedCount, capacity))
 
   return {
     desired,
-    ready: ready.length,
+    ready: readyPods.length,
     machines,
-    isSpread: machines.length >= Math.min(2, desired, usable),
-    late,
+    isSpread: machines.length >= Math.min(2, desired, usableNodeCount),
+    unreadyPods: expectedPods.filter((pod) => !pod.ready),
   }
 }

@@ -1,11 +1,14 @@
 import { balancers } from '../model/cluster.js'
 import { type Condition, hasLogin, managed } from '../model/condition.js'
 
+// Preconditions for `Check.requires`. Each has the reason that users see if a check is not
+// applicable to an observed cluster.
+
 export const withClusterFile = managed('there is no cluster file to compare with')
 export const withTestPods = managed("it needs quorate's test pods")
 export const withOwnFiles = managed('it needs the files, units and objects that quorate installs')
-/** For mistakes of configuration, which do not make a cluster unhealthy. */
-export const withOwnConfiguration = managed('quorate doctor examines this configuration')
+/** For checks that find configuration mistakes, which do not make an observed cluster unhealthy. */
+export const withOwnConfiguration = managed('quorate doctor inspects this configuration')
 
 export const withBalancerLogins: Condition = {
   holds: (cluster) => balancers(cluster).every(({ name }) => hasLogin(cluster, name)),

@@ -5,20 +5,23 @@ import type { Observed } from '../model/observed.js'
 import { lookAtParts, type ObserveOptions } from '../observe/cluster-facts.js'
 import type { Part } from '../observe/parts.js'
 import type { Check } from './claim.js'
-import { listChecks, listRequiredChecks } from './claims.js'
+import { listChecks, listRequiredChecks, selectChecks } from './claims.js'
 import { electionLeftMs } from './leases.js'
 
-/** The hash request also returns the status, so one of the two requests is sufficient. */
-export const partsFor = (desired: readonly Check[]): Part[] => {
-  const needed = new Set(desired.flatMap((one) => [...one.needs, ...one.uses]))
-  if (needed.has('etcd-hash')) needed.delete('etcd')
-  return [...needed]
+/**
+ * The parts to collect for these checks. `etcd-hash` includes the member status, so it replaces
+ * `etcd`.
+ */
+export const partsFor = (checks: readonly Check[]): Part[] => {
+  const parts = new Set(checks.flatMap((check) => [...check.needs, ...check.uses]))
+  if (parts.has('etcd-hash')) parts.delete('etcd')
+  return [...parts]
 }
 
 export interface ExamineOptions extends ObserveOptions {
   /** Selects checks whose id starts with one of these. */
   only?: readonly string[]
-  /** Default true. False = only checks that must hold before a cluster counts as up. */
+  /** Default: true. If false, only the checks that must pass before a cluster counts as up. */
   withAdvice?: boolean
 }
 
@@ -32,102 +35,101 @@ export interface Examined {
  * components do not throw; only the reason of the caller's signal is thrown.
  */
 export const examineCluster = async (ctx: ExamineOptions): Promise<Examined> => {
-  const desired = (ctx.withAdvice === false ? listRequiredChecks : listChecks)(ctx.cluster).filter(
-    (one) =>
-      !ctx.only || ctx.only.some((prefix) => one.id === prefix || one.id.startsWith(`${prefix}/`)),
-  )
-  const parts = partsFor(desired)
+  const candidates =
+    ctx.withAdvice === false ? listRequiredChecks(ctx.cluster) : listChecks(ctx.cluster)
+  const checks = selectChecks(candidates, ctx.only)
 
-  // Leases need the clocks of the machines, and an unknown holder of the virtual IP is searched on
-  // all machines.
-  const { observed, live } = await lookAtParts(
-    ctx,
-    desired.length > 0 ? [...new Set<Part>(['machines', ...parts])] : [],
-  )
+  // Machine facts are always included: lease ages need the machines' clocks, and any machine could
+  // hold the virtual IP.
+  const parts = checks.length > 0 ? [...new Set<Part>(['machines', ...partsFor(checks)])] : []
+  const { observed, live } = await lookAtParts(ctx, parts)
 
-  return { observed, results: desired.map((one) => one.evaluate(ctx.cluster, observed, live)) }
+  return { observed, results: checks.map((check) => check.evaluate(ctx.cluster, observed, live)) }
 }
 
-/** Returns only the results of `examineCluster`. */
+/** Returns only the results of `observeAndCheck`. */
 export const checkCluster = async (ctx: ExamineOptions): Promise<CheckResult[]> =>
   (await examineCluster(ctx)).results
 
-/**
- * Pause between the checks of `confirmCluster`: longer than a garbage collection or the start of
- * many pods.
- */
-const pauseMs = 1000
-const mostLooks = 4
+/** The pause between attempts. It outlasts a garbage collection or the start of many pods. */
+const recheckPauseMs = 1000
+const maxAttempts = 4
 
-const openOf = (results: readonly CheckResult[]): CheckResult[] =>
+/** The results that are False or Unknown. */
+const listFailures = (results: readonly CheckResult[]): CheckResult[] =>
   results.filter(({ verdict }) => verdict !== 'True')
 
-/** Checks the checks that do not hold again, and keeps the other results. */
-const checkOpenAgain = async (
+/** Repeats the checks that did not pass, and keeps the other results. */
+const recheckFailures = async (
   ctx: ExamineOptions,
   results: readonly CheckResult[],
 ): Promise<CheckResult[]> => {
-  const again = await checkCluster({ ...ctx, only: openOf(results).map(({ id }) => id) })
-  return results.map((result) => again.find(({ id }) => id === result.id) ?? result)
+  const newResults = await checkCluster({ ...ctx, only: listFailures(results).map(({ id }) => id) })
+  return results.map((result) => newResults.find(({ id }) => id === result.id) ?? result)
 }
 
-/** What fails, without ages and durations. */
-const pictureOf = (results: readonly CheckResult[]): string =>
-  openOf(results)
+/** Identifies a set of failures, ignoring numbers such as ages and durations. */
+const fingerprintFailures = (results: readonly CheckResult[]): string =>
+  listFailures(results)
     .map(({ id, evidence }) => `${id} ${evidence.replace(/(?<![\w.-])\d+(\.\d+)?(?![\d.])/g, '')}`)
     .join('\n')
 
 /**
- * Like `checkCluster`, but checks the checks that do not hold again, one second later and with the
- * same deadline, until the same things fail twice in a row. The last result counts. A real failure
- * looks the same each time. On busy machines, other responses are late each time, also because of
- * the load of the first check. It also waits for an election that can still be in progress. Throws
- * only the reason of the caller's signal.
+ * Like `checkCluster`, but filters out transient failures. Repeats the failing checks after a
+ * second, with the same deadline, until the same failures occur twice in a row, and returns the
+ * last results. It also waits for a leader election that may still be in progress.
+ *
+ * A real failure looks the same each time. On busy machines, different responses are late each
+ * time, partly because of the load of the first attempt.
+ *
+ * Throws only the reason of the caller's signal.
  */
 export const confirmCluster = async (ctx: ExamineOptions): Promise<CheckResult[]> => {
   let { results, observed } = await examineCluster(ctx)
   const electedAtMs = performance.now() + electionLeftMs(observed)
   const awaitsLeader = (): boolean =>
-    performance.now() < electedAtMs && openOf(results).some(({ id }) => id.startsWith('leases/'))
+    performance.now() < electedAtMs &&
+    listFailures(results).some(({ id }) => id.startsWith('leases/'))
 
-  let before = ''
-  for (
-    let looks = 1;
-    awaitsLeader() ||
-    (looks < mostLooks && openOf(results).length > 0 && pictureOf(results) !== before);
-    looks++
-  ) {
-    before = pictureOf(results)
-    await setTimeout(pauseMs, undefined, ctx.signal ? { signal: ctx.signal } : {}).catch(
+  let previousFingerprint = ''
+  for (let attempt = 1; listFailures(results).length > 0; attempt++) {
+    const fingerprint = fingerprintFailures(results)
+    const isFinal = attempt >= maxAttempts || fingerprint === previousFingerprint
+    if (isFinal && !awaitsLeader()) break
+
+    previousFingerprint = fingerprint
+    await setTimeout(recheckPauseMs, undefined, ctx.signal ? { signal: ctx.signal } : {}).catch(
       (error: unknown) => {
         throw ctx.signal?.reason ?? error
       },
     )
 
-    results = await checkOpenAgain(ctx, results)
+    results = await recheckFailures(ctx, results)
   }
 
   return results
 }
 
-const calmMs = { pause: 5000, most: 60_000 }
+const settlePauseMs = 5000
+const settleTimeoutMs = 60_000
 
 /**
- * Like `checkCluster`, for a cluster whose programs have just restarted, so that its machines may
- * be too busy to respond in time. Checks the open checks again until the same ones stay open while
- * all machines respond, for at most a minute.
+ * Like `checkCluster`, for a cluster whose components have just restarted, so that its machines may
+ * be too busy to respond in time. Repeats the failing checks for at most a minute, until the same
+ * ones keep failing although all machines respond.
  */
 export const checkWhenCalm = async (ctx: ExamineOptions): Promise<CheckResult[]> => {
   let results = await checkCluster(ctx)
-  for (
-    let waitedMs = 0;
-    openOf(results).length > 0 && waitedMs < calmMs.most;
-    waitedMs += calmMs.pause
-  ) {
-    const open = openOf(results).map(({ id }) => id)
-    await pause(calmMs.pause, ctx.signal)
-    results = await checkOpenAgain(ctx, results)
-    if (openOf(results).length === open.length && !open.includes('machines/reachable')) break
+
+  for (let waitedMs = 0; waitedMs < settleTimeoutMs; waitedMs += settlePauseMs) {
+    const failingIds = listFailures(results).map(({ id }) => id)
+    if (failingIds.length === 0) break
+
+    await pause(settlePauseMs, ctx.signal)
+    results = await recheckFailures(ctx, results)
+
+    const isUnchanged = listFailures(results).length === failingIds.length
+    if (isUnchanged && !failingIds.includes('machines/reachable')) break
   }
 
   return results

@@ -14,63 +14,62 @@ import {
   wrong,
 } from './claim.js'
 
-const passes = (result: string): boolean => ['ok', 'no-route', 'off'].includes(result)
+const isAcceptable = (result: string): boolean => ['ok', 'no-route', 'off'].includes(result)
 
-const findingOf = (
+const inspectNode = (
   name: string,
-  seen: NodeServices | undefined,
+  facts: NodeServices | undefined,
   dnsPolicy: string | undefined,
 ): Finding => {
-  const { proxy, service, dns, error } = seen ?? {}
+  const { proxy, service, dns, error } = facts ?? {}
   if (!proxy || !service || !dns) return notSeen(name, error)
 
-  const failures = [
-    ...(passes(proxy) ? [] : [`kube-proxy ${proxy}`]),
-    ...(passes(service) ? [] : [`the Service kubernetes is not reached (${service})`]),
-    ...(passes(dns) || (dnsPolicy && isTimeout(dns)) ? [] : [`DNS does not answer (${dns})`]),
-  ]
+  const mayBeBlockedByPolicy = dnsPolicy && isTimeout(dns)
+  const failures: string[] = []
+  if (!isAcceptable(proxy)) failures.push(`kube-proxy ${proxy}`)
+  if (!isAcceptable(service)) failures.push(`the Service kubernetes is not reached (${service})`)
+  if (!isAcceptable(dns) && !mayBeBlockedByPolicy) failures.push(`DNS does not respond (${dns})`)
   if (failures.length > 0) return wrong(name, failures.join(', '))
+
   if (service === 'no-route') {
     return fine(name, 'Services were not tested from hosts without a default route')
   }
 
+  if (dns === 'ok' || dns === 'off') return fine(name)
+
   return fine(
     name,
-    dns === 'ok' || dns === 'off'
-      ? ''
-      : `DNS was not tested from the nodes: the NetworkPolicy ${dnsPolicy} may forbid it`,
+    `DNS was not tested from the nodes: the NetworkPolicy ${dnsPolicy} may forbid it`,
   )
 }
 
-/** Covers the nodes without a test pod, and a kube-proxy whose old rules still work. */
-const reached = defineCheck({
+/**
+ * Tests Services from the nodes themselves. Unlike the test pods, this covers every node, and it
+ * detects a failed kube-proxy whose old rules still work.
+ */
+const servicesCheck = defineCheck({
   id: 'nodes/services',
   claim: 'every node runs kube-proxy, and reaches a Service and DNS',
   needs: ['node-services'],
   after: ['nodes/ready', 'dns/replicas'],
   judge: (cluster, _observed, { nodeServices = [], dnsPolicy }) => {
-    const findings = nodes(cluster).map(({ name }) =>
-      findingOf(
-        name,
-        nodeServices.find(({ node }) => node === name),
-        dnsPolicy,
-      ),
-    )
+    const findings = nodes(cluster).map(({ name }) => {
+      const facts = nodeServices.find(({ node }) => node === name)
+      return inspectNode(name, facts, dnsPolicy)
+    })
 
-    const off = [
-      ...(hasKubeProxy(cluster) ? [] : ['kube-proxy']),
-      ...(hasCoredns(cluster) ? [] : ['DNS']),
-    ]
-    const untested = off.length > 0 ? `; not enabled, and not tested: ${listed(off)}` : ''
+    const disabledAddons: string[] = []
+    if (!hasKubeProxy(cluster)) disabledAddons.push('kube-proxy')
+    if (!hasCoredns(cluster)) disabledAddons.push('DNS')
 
-    const evaluation = evaluateAll(
-      findings,
-      'node-cannot-reach-services',
-      (all) => `${all.length} of ${all.length} nodes${untested}`,
-    )
+    let evidence = `${findings.length} of ${findings.length} nodes`
+    if (disabledAddons.length > 0) {
+      evidence += `; not enabled, and not tested: ${listed(disabledAddons)}`
+    }
 
+    const evaluation = evaluateAll(findings, 'node-cannot-reach-services', evidence)
     return withNote(evaluation, findings.find(({ text }) => text)?.text)
   },
 })
 
-export const serviceChecks: readonly Check[] = [reached]
+export const serviceChecks: readonly Check[] = [servicesCheck]

@@ -13,57 +13,60 @@ import {
 } from './claim.js'
 import { withOwnFiles } from './requirements.js'
 
-const findingsOf = (cluster: Cluster, { startup = [] }: Live, kind: 'boot' | 'stale'): Finding[] =>
+const inspectMachines = (
+  cluster: Cluster,
+  { startup = [] }: Live,
+  kind: 'boot' | 'stale',
+): Finding[] =>
   cluster.machines.map(({ name }) => {
     const facts = startup.find(({ machine }) => machine === name)
-    const found = facts?.[kind]
-    if (!found) return notSeen(name, facts?.error)
-    return found.length > 0 ? wrong(name, found.join(', ')) : fine(name)
+    const failures = facts?.[kind]
+    if (!failures) return notSeen(name, facts?.error)
+    return failures.length > 0 ? wrong(name, failures.join(', ')) : fine(name)
   })
 
-const abruptNote = ({ startup = [] }: Live): string | undefined => {
-  const names = startup.flatMap(({ machine, isAbrupt }) => (isAbrupt ? [machine] : []))
+const describeUngracefulShutdown = ({ startup = [] }: Live): string | undefined => {
+  const names = startup.filter(({ isAbrupt }) => isAbrupt).map(({ machine }) => machine)
   if (names.length === 0) return undefined
 
-  const needs =
+  const hint =
     'the kubelet needs systemd-logind and a shutdownGracePeriod. Until then, use quorate machine reboot'
-  return `no graceful node shutdown on ${listed(names)}, so a reboot fails requests to its pods: ${needs}`
+  return `no graceful node shutdown on ${listed(names)}, so a reboot fails requests to its pods: ${hint}`
 }
 
-const startup = defineCheck({
+const startupCheck = defineCheck({
   id: 'machines/startup',
   claim: 'every machine has the units, files and images that it needs after a reboot',
   needs: ['startup'],
   advice: true,
   requires: [withOwnFiles],
-  judge: (cluster, _observed, live) =>
-    withNote(
-      evaluateAll(
-        findingsOf(cluster, live, 'boot'),
-        'machine-would-not-start',
-        (all) => `on ${all.length} machines`,
-      ),
-      abruptNote(live),
-    ),
+  judge: (cluster, _observed, live) => {
+    const findings = inspectMachines(cluster, live, 'boot')
+    const evidence = `on ${findings.length} machines`
+    const evaluation = evaluateAll(findings, 'machine-would-not-start', evidence)
+
+    return withNote(evaluation, describeUngracefulShutdown(live))
+  },
 })
 
-const current = defineCheck({
+const upToDateCheck = defineCheck({
   id: 'machines/current',
-  claim: 'the programs of every machine run what their files say',
+  claim: 'the running components of every machine match their files on disk',
   needs: ['startup', 'machines'],
   advice: true,
   requires: [withOwnFiles],
   judge: (cluster, observed, live) => {
-    const findings = findingsOf(cluster, live, 'stale').map((finding) => {
-      const { outdated = [] } =
-        observed.machines.find(({ machine }) => machine === finding.name) ?? {}
-      return finding.state === 'fine' && outdated[0]
-        ? wrong(finding.name, `${outdated[0]} runs a program that was replaced`)
-        : finding
+    const findings = inspectMachines(cluster, live, 'stale').map((finding) => {
+      const facts = observed.machines.find(({ machine }) => machine === finding.name)
+      const outdatedUnit = facts?.outdated?.[0]
+      if (finding.state !== 'ok' || !outdatedUnit) return finding
+
+      return wrong(finding.name, `${outdatedUnit} runs a binary that was replaced`)
     })
 
-    return evaluateAll(findings, 'program-differs-from-files', (all) => `on ${all.length} machines`)
+    return evaluateAll(findings, 'program-differs-from-files', `on ${findings.length} machines`)
   },
 })
 
-export const startupChecks: readonly Check[] = [startup, current]
+/** Checks that a machine would come back from a reboot as it runs now. */
+export const startupChecks: readonly Check[] = [startupCheck, upToDateCheck]

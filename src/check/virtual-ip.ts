@@ -10,6 +10,7 @@ import {
   type Evaluation,
   evaluateAll,
   fine,
+  formatFindingNames,
   listed,
   wrong,
 } from './claim.js'
@@ -22,7 +23,7 @@ const evaluateHolders = (
   address: string,
   holders: readonly string[],
 ): Evaluation => {
-  const known = balancers(cluster).map((balancer) => balancer.name)
+  const balancerNames = balancers(cluster).map((balancer) => balancer.name)
   const data = { address, units: commandsOf(cluster).units }
   if (holders.length > 1) {
     return checkFailed('virtual-ip-duplicated', `${listed(holders)} hold ${address}`, {
@@ -32,7 +33,7 @@ const evaluateHolders = (
   }
 
   const [holder] = holders
-  if (holder && !known.includes(holder)) {
+  if (holder && !balancerNames.includes(holder)) {
     return checkFailed('virtual-ip-on-wrong-machine', `${holder} holds ${address}`, {
       machine: holder,
       data: { address },
@@ -40,20 +41,21 @@ const evaluateHolders = (
   }
 
   // An unreachable machine may hold the address too, or instead.
-  const hidden = known.filter((name) => {
+  const unreachableNames = balancerNames.filter((name) => {
     const facts = observed.balancers.find((balancer) => balancer.machine === name)
     return !facts || facts.reachable === false
   })
-  if (hidden.length > 0) {
+  if (unreachableNames.length > 0) {
+    const holderNote = holder ? `; ${holder} holds ${address}` : ''
     return checkUnknown(
-      `${listed(hidden)} not reachable${holder ? `; ${holder} holds ${address}` : ''}`,
-      hidden[0],
+      `${listed(unreachableNames)} not reachable${holderNote}`,
+      unreachableNames[0],
     )
   }
 
   if (!holder) {
     return checkFailed('virtual-ip-unassigned', `no machine holds ${address}`, {
-      machine: known[0] ?? '',
+      machine: balancerNames[0] ?? '',
       data,
     })
   }
@@ -61,7 +63,7 @@ const evaluateHolders = (
   return checkPassed(`${holder} holds ${address}`)
 }
 
-const oneHolder = defineCheck({
+const singleHolderCheck = defineCheck({
   id: 'virtual-ip/one-holder',
   claim: 'exactly one machine holds the virtual IP, and it is a balancer',
   needs: ['balancers'],
@@ -71,35 +73,33 @@ const oneHolder = defineCheck({
     evaluateHolders(cluster, observed, cluster.endpoint.address, observed.virtualIpHolders),
 })
 
-const otherAddresses = (cluster: Cluster): string[] => endpointAddresses(cluster).slice(1)
+const listSecondaryAddresses = (cluster: Cluster): string[] => endpointAddresses(cluster).slice(1)
 
 /**
- * Separate from the endpoint: while balancers change one after another, none may have a new address
- * yet.
+ * Separate from the check of the primary address, because during a rolling change of the balancers
+ * a newly added address may not have a holder yet.
  */
-const othersHeld = defineCheck({
+const secondaryAddressesCheck = defineCheck({
   id: 'virtual-ip/other-addresses',
   claim: 'exactly one balancer holds each further address of the API',
   needs: ['balancers'],
-  applies: (cluster) => hasVirtualIp(cluster) && otherAddresses(cluster).length > 0,
+  applies: (cluster) => hasVirtualIp(cluster) && listSecondaryAddresses(cluster).length > 0,
   judge: (cluster, observed) => {
     const { otherHolders = {} } = observed
-    const all = otherAddresses(cluster).map((address) => {
+    const evaluations = listSecondaryAddresses(cluster).map((address) => {
       const holders = otherHolders[address]
       return holders
         ? evaluateHolders(cluster, observed, address, holders)
         : checkUnknown(`${address} was not searched`)
     })
 
-    return (
-      all.find((one) => one.verdict !== 'True') ??
-      checkPassed(all.map((one) => one.evidence).join('; '))
-    )
+    const failure = evaluations.find(({ verdict }) => verdict !== 'True')
+    return failure ?? checkPassed(evaluations.map(({ evidence }) => evidence).join('; '))
   },
 })
 
 /** Nobody notices a standby that does not work, until the holder fails. */
-const standby = defineCheck({
+const standbyCheck = defineCheck({
   id: 'virtual-ip/standby',
   claim: 'every balancer has or can take over the virtual IP',
   needs: ['balancers'],
@@ -108,42 +108,42 @@ const standby = defineCheck({
   judge: (cluster, observed) => {
     const findings = perBalancer(cluster, observed, ({ machine, standby, restrictions }) => {
       if (!standby) return undefined
-      const repair =
-        restrictions?.find(({ what }) => what === standby)?.undo ?? commandsOf(cluster).repair
-      return standby === 'ready' ? fine(machine) : wrong(machine, standby, { data: { repair } })
+      if (standby === 'ready') return fine(machine)
+
+      const cause = restrictions?.find((restriction) => restriction.what === standby)
+      const repair = cause?.undo ?? commandsOf(cluster).repair
+      return wrong(machine, standby, { data: { repair } })
     })
 
-    return evaluateAll(findings, 'balancer-cannot-take-over', (all) =>
-      listed(all.map((one) => one.name)),
-    )
+    return evaluateAll(findings, 'balancer-cannot-take-over', formatFindingNames)
   },
 })
 
-const responses = defineCheck({
+const endpointCheck = defineCheck({
   id: 'endpoint/answers',
-  claim: 'the API answers /readyz through the endpoint',
+  claim: 'the API responds to /readyz through the endpoint',
   needs: ['endpoint'],
   judge: (cluster, { endpoint }) => {
-    const where = hasOnlyName(cluster)
+    const target = hasOnlyName(cluster)
       ? 'the nearest API server, without the name'
       : `${cluster.endpoint.address}:${cluster.endpoint.port}`
-    if (!endpoint) return checkUnknown(`${where} was not queried`)
+    if (!endpoint) return checkUnknown(`${target} was not queried`)
     if (!endpoint.ready) {
-      return checkFailed('endpoint-unreachable', `${where}: ${endpoint.error ?? 'not ready'}`, {
-        data: { endpoint: where },
+      return checkFailed('endpoint-unreachable', `${target}: ${endpoint.error ?? 'not ready'}`, {
+        data: { endpoint: target },
       })
     }
 
-    return checkPassed(
-      `${where}${endpoint.latencyMs === undefined ? '' : ` in ${endpoint.latencyMs} ms`}`,
-    )
+    const latency = endpoint.latencyMs === undefined ? '' : ` in ${endpoint.latencyMs} ms`
+    return checkPassed(`${target}${latency}`)
   },
 })
 
+/** Checks of the virtual IP, and of the API endpoint whether or not it is a virtual IP. */
 export const entryClaims: readonly Check[] = [
   ...majorityChecks,
-  oneHolder,
-  othersHeld,
-  standby,
-  responses,
+  singleHolderCheck,
+  secondaryAddressesCheck,
+  standbyCheck,
+  endpointCheck,
 ]

@@ -9,7 +9,7 @@ import {
   type Sight,
 } from '../observe/parts.js'
 import type { Check } from './claim.js'
-import { listRequiredChecks } from './claims.js'
+import { listRequiredChecks, selectChecks } from './claims.js'
 
 export interface WaitOptions {
   /** Give up after this long. */
@@ -19,7 +19,7 @@ export interface WaitOptions {
    * a result that the wait has not seen yet.
    */
   longestMs?: number
-  /** Called for each new result, and for new evidence of a check that does not hold yet. */
+  /** Called for each new result, and for new evidence of a check that does not pass yet. */
   onChange?: (result: CheckResult) => void
   /** Base interval between checks; default 200. Facts that cost more are collected less often. */
   everyMs?: number
@@ -33,8 +33,11 @@ export interface WaitResult {
   ms: number
 }
 
-/** Interval of each part, in base intervals. Parts that use SSH start a process on both ends. */
-const spacing: Readonly<Record<Part, number>> = {
+/**
+ * How often each part is polled, in multiples of `everyMs`. Parts that use SSH are expensive,
+ * because they start a process on both ends.
+ */
+const pollIntervals: Readonly<Record<Part, number>> = {
   'api-servers': 1,
   endpoint: 1,
   nodes: 1,
@@ -65,8 +68,8 @@ const spacing: Readonly<Record<Part, number>> = {
   ...ofFeatureParts('spacing'),
 }
 
-/** All checks must have held within this time before the last one did. */
-const freshMs = 1500
+/** When the last check passes, results older than this must be confirmed. */
+const maxResultAgeMs = 1500
 
 const defaults: Required<Omit<WaitOptions, 'deadlineMs'>> = {
   longestMs: 0,
@@ -75,158 +78,165 @@ const defaults: Required<Omit<WaitOptions, 'deadlineMs'>> = {
   accepts: ({ verdict }) => verdict === 'True',
 }
 
-/** The state of one wait. Each part is collected at most once at a time. */
-class Waiting {
+/** Polls the facts for one `waitForChecks` call. Each part has at most one request in flight. */
+class CheckPoller {
   readonly #results = new Map<string, CheckResult>()
-  readonly #heldAtMs = new Map<string, number>()
-  readonly #sights = new Map<Part, Sight>()
-  readonly #nextAtMs = new Map<Part, number>()
-  readonly #running = new Set<Part>()
-  readonly #seen = new Set<string>()
+  readonly #passedAtMs = new Map<string, number>()
+  readonly #observations = new Map<Part, Sight>()
+  readonly #nextPollAtMs = new Map<Part, number>()
+  readonly #partsInFlight = new Set<Part>()
+  readonly #seenFingerprints = new Set<string>()
   #progressAtMs = 0
   #wake: () => void = () => {}
   #failure: unknown
 
   constructor(
-    private readonly claims: readonly Check[],
-    private readonly look: (part: Part) => Promise<Sight>,
+    private readonly checks: readonly Check[],
+    private readonly collect: (part: Part) => Promise<Sight>,
     private readonly ctx: PartContext,
     private readonly options: Required<WaitOptions>,
   ) {}
 
   get results(): CheckResult[] {
-    return this.claims.flatMap((check) => this.#results.get(check.id) ?? [])
+    return this.checks.flatMap((check) => this.#results.get(check.id) ?? [])
   }
 
-  #holds(id: string): boolean {
+  #passes(id: string): boolean {
     const result = this.#results.get(id)
-    return result ? this.options.accepts(result) : !this.claims.some((check) => check.id === id)
+    if (result) return this.options.accepts(result)
+
+    // A prerequisite that is not part of this wait blocks nothing.
+    return !this.checks.some((check) => check.id === id)
   }
 
-  #pending(): Check[] {
-    return this.claims.filter((check) => !this.#holds(check.id))
+  #listPending(): Check[] {
+    return this.checks.filter((check) => !this.#passes(check.id))
   }
 
-  /** A check that held early may be false again by now. All checks must hold at the same time. */
-  #stale(allHeldMs: number): Check[] {
-    return this.claims.filter(
-      (check) => !check.steady && (this.#heldAtMs.get(check.id) ?? 0) < allHeldMs - freshMs,
+  /** A check that passed early may be failing again by now, and all must pass at the same time. */
+  #listStale(allPassedAtMs: number): Check[] {
+    return this.checks.filter(
+      (check) =>
+        !check.steady && (this.#passedAtMs.get(check.id) ?? 0) < allPassedAtMs - maxResultAgeMs,
     )
   }
 
-  async run(): Promise<boolean> {
+  /** Progress extends the deadline, up to `longestMs` after the start. */
+  #getEndMs(startedMs: number): number {
     const { deadlineMs, longestMs } = this.options
+    const extendedEndMs = Math.min(this.#progressAtMs + deadlineMs, startedMs + longestMs)
+    return Math.max(startedMs + deadlineMs, extendedEndMs)
+  }
+
+  /** Returns whether all checks passed before the deadline. */
+  async run(): Promise<boolean> {
     const startedMs = performance.now()
-    let allHeldMs: number | undefined
+    let allPassedAtMs: number | undefined
 
     for (;;) {
       const nowMs = performance.now()
       if (this.#failure !== undefined) throw this.#failure
       if (this.ctx.signal?.aborted) throw this.ctx.signal.reason
 
-      const pending = this.#pending()
-      if (pending.length > 0) allHeldMs = undefined
-      else allHeldMs ??= nowMs
+      const pending = this.#listPending()
+      if (pending.length > 0) allPassedAtMs = undefined
+      else allPassedAtMs ??= nowMs
 
-      const desired =
-        allHeldMs === undefined
-          ? pending.filter((one) => one.after.every((id) => this.#holds(id)))
-          : this.#stale(allHeldMs)
-      if (pending.length === 0 && desired.length === 0) return true
+      const checksToPoll =
+        allPassedAtMs === undefined
+          ? pending.filter((check) => check.after.every((id) => this.#passes(id)))
+          : this.#listStale(allPassedAtMs)
+      if (pending.length === 0 && checksToPoll.length === 0) return true
 
-      const endMs = Math.max(
-        startedMs + deadlineMs,
-        Math.min(this.#progressAtMs + deadlineMs, startedMs + longestMs),
-      )
+      const endMs = this.#getEndMs(startedMs)
       if (nowMs >= endMs) return false
 
-      const waitMs = this.#start(
-        new Set(desired.flatMap((one) => [...one.needs, ...one.uses])),
-        nowMs,
-      )
+      const parts = new Set(checksToPoll.flatMap((check) => [...check.needs, ...check.uses]))
+      const waitMs = this.#pollDueParts(parts, nowMs)
       await this.#sleep(Math.min(waitMs, endMs - nowMs))
     }
   }
 
-  /** Starts the parts that are due. Returns the time until the next one is due. */
-  #start(parts: ReadonlySet<Part>, nowMs: number): number {
+  /** Starts collecting the parts that are due. Returns the time until the next one is due. */
+  #pollDueParts(parts: ReadonlySet<Part>, nowMs: number): number {
     let nextMs = this.options.everyMs
     for (const part of parts) {
-      if (this.#running.has(part)) continue
-      const inMs = (this.#nextAtMs.get(part) ?? 0) - nowMs
-      if (inMs > 0) nextMs = Math.min(nextMs, inMs)
-      else this.#lookAt(part)
+      if (this.#partsInFlight.has(part)) continue
+
+      const dueInMs = (this.#nextPollAtMs.get(part) ?? 0) - nowMs
+      if (dueInMs > 0) nextMs = Math.min(nextMs, dueInMs)
+      else this.#poll(part)
     }
 
     return Math.max(5, nextMs)
   }
 
-  #lookAt(part: Part): void {
-    this.#running.add(part)
+  #poll(part: Part): void {
+    this.#partsInFlight.add(part)
     const startedMs = performance.now()
-    this.look(part)
-      .then((sight) => {
-        this.#sights.set(part, sight)
-        this.#judge(part)
+
+    this.collect(part)
+      .then((observation) => {
+        this.#observations.set(part, observation)
+        this.#evaluateChecks(part)
       })
       .catch((error: unknown) => {
         this.#failure = error
       })
       .finally(() => {
         const endedMs = performance.now()
-        this.#running.delete(part)
+        this.#partsInFlight.delete(part)
 
         // Collecting takes longer on a busy computer. The pause grows with it, so that checks do
         // not add to the load.
-        this.#nextAtMs.set(
-          part,
-          Math.max(
-            startedMs + spacing[part] * this.options.everyMs,
-            endedMs + (endedMs - startedMs) / 2,
-          ),
-        )
+        const afterIntervalMs = startedMs + pollIntervals[part] * this.options.everyMs
+        const afterBackoffMs = endedMs + (endedMs - startedMs) / 2
+        this.#nextPollAtMs.set(part, Math.max(afterIntervalMs, afterBackoffMs))
 
         this.#wake()
       })
   }
 
   /** Evaluates the checks that need this part, once all parts that they need are available. */
-  #judge(part: Part): void {
+  #evaluateChecks(part: Part): void {
     const seenAtMs = performance.now()
-    for (const check of this.claims) {
+    for (const check of this.checks) {
       const isNeeded = check.needs.includes(part)
       if (!isNeeded && !check.uses.includes(part)) continue
 
-      const sights = check.needs.map((need) => this.#sights.get(need))
-      if (sights.some((sight) => sight === undefined)) continue
+      if (!check.needs.every((name) => this.#observations.has(name))) continue
 
-      const { observed, live } = join(
-        this.ctx.cluster,
-        [...sights, ...check.uses.map((used) => this.#sights.get(used))].flatMap(
-          (one) => one ?? [],
-        ),
-      )
-
-      const result = check.evaluate(this.ctx.cluster, observed, live)
-      const before = this.#results.get(check.id)
+      const result = this.#evaluate(check)
+      const previous = this.#results.get(check.id)
       this.#results.set(check.id, result)
-      if (!this.options.accepts(result)) this.#heldAtMs.delete(check.id)
-      else if (isNeeded) this.#heldAtMs.set(check.id, seenAtMs)
+      if (!this.options.accepts(result)) this.#passedAtMs.delete(check.id)
+      else if (isNeeded) this.#passedAtMs.set(check.id, seenAtMs)
 
-      const changed =
-        before?.verdict !== result.verdict ||
-        (result.verdict !== 'True' && before.evidence !== result.evidence)
-      if (changed) this.options.onChange(result)
+      const hasChanged =
+        previous?.verdict !== result.verdict ||
+        (result.verdict !== 'True' && previous.evidence !== result.evidence)
+      if (hasChanged) this.options.onChange(result)
       this.#noteProgress(result, seenAtMs)
     }
   }
 
-  /** A program that fails again and again repeats its results. Only their durations differ. */
+  #evaluate(check: Check): CheckResult {
+    const parts = [...check.needs, ...check.uses]
+    const observations = parts.flatMap((part) => this.#observations.get(part) ?? [])
+    const { observed, live } = join(this.ctx.cluster, observations)
+
+    return check.evaluate(this.ctx.cluster, observed, live)
+  }
+
+  /**
+   * Only a new result is progress. A component in a crash loop repeats its results with different
+   * durations, so durations are ignored.
+   */
   #noteProgress({ id, verdict, evidence }: CheckResult, atMs: number): void {
-    const state =
+    const fingerprint =
       verdict === 'True' ? id : `${id} ${evidence.replace(/[\d.,]+ ?(ms|s|min)\b/g, '')}`
-    if (!this.#seen.has(state)) this.#progressAtMs = atMs
-    this.#seen.add(state)
+    if (!this.#seenFingerprints.has(fingerprint)) this.#progressAtMs = atMs
+    this.#seenFingerprints.add(fingerprint)
   }
 
   #sleep(ms: number): Promise<void> {
@@ -241,8 +251,23 @@ class Waiting {
 }
 
 /**
+ * The Unknown result of a check that the wait never reached, for example because a prerequisite did
+ * not pass.
+ */
+const reportNotChecked = (check: Check, { cluster }: ObserveOptions): CheckResult => {
+  const reason =
+    check.after.length > 0
+      ? `not checked before ${check.after.join(' and ')} passes`
+      : 'not checked in time'
+
+  const unseen = Object.fromEntries(check.needs.map((part) => [part, reason]))
+  const { observed } = join(cluster, [])
+  return check.evaluate(cluster, { ...observed, unseen }, {})
+}
+
+/**
  * Waits until all checks pass at the same time, or until the deadline. Collects only the parts that
- * open checks need, each with its own interval, so a slow part does not delay the others. Throws
+ * pending checks need, each with its own interval, so a slow part does not delay the others. Throws
  * only the reason of the caller's signal.
  */
 export const waitForChecks = async (
@@ -250,50 +275,27 @@ export const waitForChecks = async (
   options: WaitOptions,
 ): Promise<WaitResult> => {
   const startedMs = performance.now()
-  const checks = listRequiredChecks(ctx.cluster).filter(
-    (check) =>
-      !ctx.only ||
-      ctx.only.some((prefix) => check.id === prefix || check.id.startsWith(`${prefix}/`)),
-  )
+  const checks = selectChecks(listRequiredChecks(ctx.cluster), ctx.only)
 
   const connections = ctx.connections ?? openConnections(ctx)
-  const over = new AbortController()
-  const signal = ctx.signal ? AbortSignal.any([ctx.signal, over.signal]) : over.signal
+  const abortController = new AbortController()
+  const signal = ctx.signal
+    ? AbortSignal.any([ctx.signal, abortController.signal])
+    : abortController.signal
 
   try {
-    const part = contextOf({ deadlineMs: 1500, ...ctx, signal }, connections)
-    const waiting = new Waiting(checks, (one) => lookAt(one, part), part, {
-      ...defaults,
-      ...options,
-    })
-    const ok = await waiting.run()
+    const partContext = contextOf({ deadlineMs: 1500, ...ctx, signal }, connections)
+    const collect = (part: Part): Promise<Sight> => lookAt(part, partContext)
+    const poller = new CheckPoller(checks, collect, partContext, { ...defaults, ...options })
+    const ok = await poller.run()
 
-    // Checks that were never evaluated, because they wait for another one, are reported as not
-    // checked.
-    const evaluated = new Map(waiting.results.map((result) => [result.id, result]))
-    const results = checks.map(
-      (check) =>
-        evaluated.get(check.id) ??
-        check.evaluate(
-          ctx.cluster,
-          { ...join(ctx.cluster, []).observed, unseen: notReached(check) },
-          {},
-        ),
-    )
+    const resultsById = new Map(poller.results.map((result) => [result.id, result]))
+    const results = checks.map((check) => resultsById.get(check.id) ?? reportNotChecked(check, ctx))
 
     return { ok, results, ms: performance.now() - startedMs }
   } finally {
-    // Ends requests that still run.
-    over.abort(new Error('waiting is over'))
+    // Cancels the requests that are still in flight.
+    abortController.abort(new Error('waiting is over'))
     if (!ctx.connections) connections.close()
   }
-}
-
-const notReached = (check: Check): Record<string, string> => {
-  const reason =
-    check.after.length > 0
-      ? `not checked before ${check.after.join(' and ')} passes`
-      : 'not checked in time'
-
-  return Object.fromEntries(check.needs.map((part) => [part, reason]))
 }

@@ -10,6 +10,7 @@ import {
   checkPassed,
   checkUnknown,
   defineCheck,
+  type Evaluation,
   evaluateAll,
   fine,
   listed,
@@ -22,8 +23,8 @@ import { withTestPods } from './requirements.js'
 
 const controlPlaneTaint = 'node-role.kubernetes.io/control-plane'
 
-/** The nodes that must run a probe pod, and why others need not. */
-const probedNow = (
+/** The nodes that must run a probe pod. `note` explains why others are exempt. */
+const selectProbedNodes = (
   cluster: Cluster,
   observed: Observed,
   { probeRefusal }: Live,
@@ -31,7 +32,7 @@ const probedNow = (
   const hasPod = (name: string): boolean =>
     observed.pods.some((pod) => isProbe(pod) && isActive(pod) && pod.node === name)
 
-  const evicts = ({ name, roles }: MachineSpec): boolean => {
+  const repelsProbe = ({ name, roles }: MachineSpec): boolean => {
     const node = observed.nodes.find((candidate) => candidate.name === name)
     const isDedicated =
       !roles.includes('worker') &&
@@ -42,24 +43,26 @@ const probedNow = (
     return Boolean(node?.reserved || node?.fenced || isDedicated)
   }
 
-  const open = probedMachines(cluster).flatMap((machine) => (evicts(machine) ? [] : [machine.name]))
-  if (open.length === 0) {
+  const eligibleNodes = probedMachines(cluster)
+    .filter((machine) => !repelsProbe(machine))
+    .map(({ name }) => name)
+  if (eligibleNodes.length === 0) {
     return {
       names: [],
       note: 'pods were not tested: the taints of all nodes keep the test pod away',
     }
   }
 
-  const refused = probeRefusal ? open.filter((name) => !hasPod(name)) : []
-  if (refused.length === 0) return { names: open }
+  const refusedNodes = probeRefusal ? eligibleNodes.filter((name) => !hasPod(name)) : []
+  if (refusedNodes.length === 0) return { names: eligibleNodes }
 
   return {
-    names: open.filter(hasPod),
-    note: `a policy refuses the test pod of ${listed(refused)}: ${probeRefusal}`,
+    names: eligibleNodes.filter(hasPod),
+    note: `a policy refuses the test pod of ${listed(refusedNodes)}: ${probeRefusal}`,
   }
 }
 
-const ready = defineCheck({
+const readyCheck = defineCheck({
   id: 'workload/ready',
   claim: 'a test pod is ready on every worker',
   needs: ['pods', 'nodes'],
@@ -68,100 +71,92 @@ const ready = defineCheck({
     if (observed.pods.length === 0) return checkUnknown('no pod was seen')
 
     const pods = observed.pods.filter(isProbe)
-    const { names, note } = probedNow(cluster, observed, live)
+    const { names, note } = selectProbedNodes(cluster, observed, live)
     if (names.length === 0) return withNote(checkPassed('not tested'), note)
 
     const findings = names.map((name) => {
-      const here = pods.filter((pod) => pod.node === name)
-      if (here.some((pod) => pod.ready)) return fine(name)
+      const nodePods = pods.filter((pod) => pod.node === name)
+      if (nodePods.some((pod) => pod.ready)) return fine(name)
 
-      const late = here.find(isActive) ?? here[0]
-      return wrong(
-        name,
-        late ? `${late.name}: ${late.reason || late.phase || 'not ready'}` : 'no probe pod yet',
-      )
+      const unreadyPod = nodePods.find(isActive) ?? nodePods[0]
+      if (!unreadyPod) return wrong(name, 'no probe pod yet')
+
+      const reason = unreadyPod.reason || unreadyPod.phase || 'not ready'
+      return wrong(name, `${unreadyPod.name}: ${reason}`)
     })
 
     return withNote(evaluateAll(findings, 'probe-pod-not-ready', listed(names)), note)
   },
 })
 
-const reaches = (
-  what: ProbeResponse['what'],
-  id: string,
-  claim: string,
-  problem: ProblemName,
-  applies?: (cluster: Cluster) => boolean,
-): Check =>
-  defineCheck({
-    id,
-    claim,
-    needs: ['probes', 'nodes'],
-    uses: ['pods'],
-    // Before DNS works, this check cannot succeed, and the resolver of the probe would block for 5
-    // s.
-    after: ['workload/ready', 'dns/replicas'],
-    ...(applies ? { applies } : {}),
-    requires: [withTestPods],
-    judge: (cluster, observed, live) => {
-      const { probes, testPolicy } = live
-      if (!probes) return checkUnknown('the probe pods were not queried')
+/** Returns the evaluation function for the probe pods' connections to one kind of target. */
+const evaluateConnections =
+  (targetKind: ProbeResponse['what'], problemName: ProblemName) =>
+  (cluster: Cluster, observed: Observed, live: Live): Evaluation => {
+    const { probes, testPolicy } = live
+    if (!probes) return checkUnknown('the probe pods were not queried')
 
-      const { names, note } = probedNow(cluster, observed, live)
-      if (names.length === 0) return withNote(checkPassed('not tested'), note)
-      if (what === 'pod' && names.length === 1) {
-        return withNote(checkPassed('no other worker runs a test pod'), note)
-      }
+    const { names, note } = selectProbedNodes(cluster, observed, live)
+    if (names.length === 0) return withNote(checkPassed('not tested'), note)
+    if (targetKind === 'pod' && names.length === 1) {
+      return withNote(checkPassed('no other worker runs a test pod'), note)
+    }
 
-      const asked = probes.filter((probe) => probe.what === what && names.includes(probe.node))
-      const isForbidden = ({ ok, detail }: ProbeResponse): boolean =>
-        !ok && testPolicy !== undefined && isTimeout(detail)
+    const responses = probes.filter(
+      (probe) => probe.what === targetKind && names.includes(probe.node),
+    )
+    const mayBeBlocked = ({ ok, detail }: ProbeResponse): boolean =>
+      !ok && testPolicy !== undefined && isTimeout(detail)
 
-      const findings = names.map((name) => {
-        const responses = asked.filter((one) => one.node === name)
-        const bad = responses.find((response) => !response.ok && !isForbidden(response))
-        if (bad) return wrong(name, `${bad.target}: ${bad.detail}`)
-        return responses.length > 0 ? fine(name) : notSeen(name, 'its probe pod was not queried')
-      })
+    const findings = names.map((name) => {
+      const nodeResponses = responses.filter(({ node }) => node === name)
+      if (nodeResponses.length === 0) return notSeen(name, 'its probe pod was not queried')
 
-      if (asked.some(isForbidden)) {
-        return withNote(
-          evaluateAll(findings, problem, 'not tested'),
-          `test pods are not reached: the NetworkPolicy ${testPolicy} may forbid it`,
-        )
-      }
+      const failure = nodeResponses.find((response) => !response.ok && !mayBeBlocked(response))
+      return failure ? wrong(name, `${failure.target}: ${failure.detail}`) : fine(name)
+    })
 
+    if (responses.some(mayBeBlocked)) {
       return withNote(
-        evaluateAll(
-          findings,
-          problem,
-          `${listed(names)} reach ${listed([...new Set(asked.map((one) => one.target))])}`,
-        ),
-        note,
+        evaluateAll(findings, problemName, 'not tested'),
+        `test pods are not reached: the NetworkPolicy ${testPolicy} may forbid it`,
       )
-    },
-  })
+    }
 
+    const targets = [...new Set(responses.map(({ target }) => target))]
+    const evidence = `${listed(names)} reach ${listed(targets)}`
+    return withNote(evaluateAll(findings, problemName, evidence), note)
+  }
+
+const connectionCheckDefaults = {
+  needs: ['probes', 'nodes'],
+  uses: ['pods'],
+  // These checks cannot pass before DNS works, and the probe's resolver would block for 5 s.
+  after: ['workload/ready', 'dns/replicas'],
+  requires: [withTestPods],
+} as const
+
+/** Checks the pod network as a workload sees it, from the probe pod that runs on every worker. */
 export const workloadChecks: readonly Check[] = [
-  ready,
-  reaches(
-    'name',
-    'workload/names',
-    'a pod on every worker resolves and reaches kubernetes.default',
-    'pod-cannot-reach-api',
-    hasCoredns,
-  ),
-  reaches(
-    'pod',
-    'workload/pods',
-    'a pod on every worker reaches a pod on another one',
-    'pod-cannot-reach-pod',
-    (cluster) => probedMachines(cluster).length > 1,
-  ),
-  reaches(
-    'service',
-    'workload/service',
-    'a pod on every worker reaches a Service',
-    'pod-cannot-reach-service',
-  ),
+  readyCheck,
+  defineCheck({
+    ...connectionCheckDefaults,
+    id: 'workload/names',
+    claim: 'a pod on every worker resolves and reaches kubernetes.default',
+    applies: hasCoredns,
+    judge: evaluateConnections('name', 'pod-cannot-reach-api'),
+  }),
+  defineCheck({
+    ...connectionCheckDefaults,
+    id: 'workload/pods',
+    claim: 'a pod on every worker reaches a pod on another one',
+    applies: (cluster) => probedMachines(cluster).length > 1,
+    judge: evaluateConnections('pod', 'pod-cannot-reach-pod'),
+  }),
+  defineCheck({
+    ...connectionCheckDefaults,
+    id: 'workload/service',
+    claim: 'a pod on every worker reaches a Service',
+    judge: evaluateConnections('service', 'pod-cannot-reach-service'),
+  }),
 ]

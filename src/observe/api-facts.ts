@@ -3,7 +3,7 @@ import { fallBackTo } from '../base/trace.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
 import type { ApiServerFacts, Observed } from '../model/observed.js'
 
-interface Asked {
+interface ApiQueryOptions {
   deadlineMs: number
   signal?: AbortSignal
   /** Also request the version of ready servers: one more request each. */
@@ -15,45 +15,48 @@ interface Asked {
 const observeServer = async (
   machine: string,
   client: KubernetesClient,
-  { deadlineMs, signal, version, fresh = false }: Asked,
+  { deadlineMs, signal, version, fresh = false }: ApiQueryOptions,
 ): Promise<ApiServerFacts> => {
   const options = { deadlineMs, ...(signal ? { signal } : {}) }
-  const head = { machine, endpoint: client.endpoint }
+  const identity = { machine, endpoint: client.endpoint }
+
   try {
-    const ready = await client.readyz({ ...options, fresh })
-    const release =
-      version && ready.ready
+    const readiness = await client.readyz({ ...options, fresh })
+    const serverVersion =
+      version && readiness.ready
         ? await client.version(options).catch(fallBackTo(undefined))
         : undefined
 
     return {
-      ...head,
-      ready: ready.ready,
-      failed: ready.failed,
-      latencyMs: Math.round(ready.ms * 10) / 10,
-      ...(release ? { version: release } : {}),
+      ...identity,
+      ready: readiness.ready,
+      failed: readiness.failed,
+      latencyMs: Math.round(readiness.ms * 10) / 10,
+      ...(serverVersion ? { version: serverVersion } : {}),
     }
   } catch (error) {
     if (signal?.aborted) throw signal.reason
-    return { ...head, ready: false, failed: [describeError(error)] }
+    return { ...identity, ready: false, failed: [describeError(error)] }
   }
 }
 
 /**
- * Short reason from the failed checks of an API server. A server that starts fails dozens of checks
- * at first.
+ * Condenses the failed /readyz checks of an API server into a short reason. Omits the startup
+ * checks, of which a starting server fails dozens.
  */
-export const reasonNotReady = (failed: readonly string[]): string => {
-  const others = failed.filter((name) => !/^(poststarthook\/|informer-sync$)/.test(name))
-  return others.join(', ') || (failed.length > 0 ? 'starting' : 'no reason')
+export const reasonNotReady = (failedChecks: readonly string[]): string => {
+  const significantChecks = failedChecks.filter(
+    (name) => !/^(poststarthook\/|informer-sync$)/.test(name),
+  )
+  return significantChecks.join(', ') || (failedChecks.length > 0 ? 'starting' : 'no reason')
 }
 
 /** Queries each API server at its own address, in parallel. */
 export const observeApiServers = (
   servers: ReadonlyMap<string, KubernetesClient>,
-  asked: Asked,
+  options: ApiQueryOptions,
 ): Promise<ApiServerFacts[]> =>
-  Promise.all([...servers].map(([machine, client]) => observeServer(machine, client, asked)))
+  Promise.all([...servers].map(([machine, client]) => observeServer(machine, client, options)))
 
 /**
  * Queries the endpoint like a new client. An existing connection would hide that the virtual IP is
@@ -61,9 +64,9 @@ export const observeApiServers = (
  */
 export const observeEndpoint = async (
   client: KubernetesClient,
-  asked: Asked,
+  options: ApiQueryOptions,
 ): Promise<NonNullable<Observed['endpoint']>> => {
-  const facts = await observeServer('', client, { ...asked, fresh: true })
+  const facts = await observeServer('', client, { ...options, fresh: true })
   return {
     ready: facts.ready,
     ...(facts.ready ? {} : { error: reasonNotReady(facts.failed) }),

@@ -12,10 +12,10 @@ import { probePodSpec } from '../render/probe.js'
 import { refusalOf } from './restrictions.js'
 
 /**
- * Among many requests to a busy server, one is often late. It is sent once more, with twice the
- * time.
+ * Retries a request once, with twice the deadline. Among many requests to a busy server, one is
+ * often late.
  */
-const patiently = <Options extends CallOptions, T>(
+const retryOnTimeout = <Options extends CallOptions, T>(
   call: Options,
   request: (options: Options) => Promise<T>,
 ): Promise<T> =>
@@ -26,11 +26,11 @@ const patiently = <Options extends CallOptions, T>(
   })
 
 /** Longer than the default timeout of a webhook, whose failure the API server may then ignore. */
-const admissionMs = 12_000
+const admissionTimeoutMs = 12_000
 
 /**
- * Why the API server cannot create ordinary objects. Uses dry runs. A refusal by a policy that
- * works is not listed.
+ * Creates ordinary objects as a dry run, and lists the errors. A rejection by a working admission
+ * policy is not an error.
  */
 export const blockedWrites = async (
   client: KubernetesClient,
@@ -44,13 +44,13 @@ export const blockedWrites = async (
     ['/api/v1/namespaces/default/pods', { kind: 'Pod', spec: probePodSpec(cluster) }],
   ] as const
 
-  const responses = samples.map(async ([path, object]) => {
+  const failures = samples.map(async ([path, object]) => {
     try {
       const refusal = await refusalOf(
         client,
         path,
         { apiVersion: 'v1', metadata, ...object },
-        { ...call, deadlineMs: admissionMs },
+        { ...call, deadlineMs: admissionTimeoutMs },
       )
 
       return refusal && refusal.status >= 500 ? [`${object.kind}: ${refusal.text}`] : []
@@ -59,11 +59,11 @@ export const blockedWrites = async (
         throw error
       }
       discardError(error)
-      return [`${object.kind}: not admitted within ${admissionMs / 1000} s`]
+      return [`${object.kind}: not admitted within ${admissionTimeoutMs / 1000} s`]
     }
   })
 
-  return (await Promise.all(responses)).flat()
+  return (await Promise.all(failures)).flat()
 }
 
 interface ApiService extends KubernetesObject {
@@ -75,68 +75,82 @@ interface ApiService extends KubernetesObject {
 export const deadExtensions = async (
   client: KubernetesClient,
   call: CallOptions,
-): Promise<string[]> =>
-  (
-    await client.list<ApiService>('/apis/apiregistration.k8s.io/v1/apiservices', call)
-  ).items.flatMap(({ metadata, spec, status }) => {
-    const available = status?.conditions?.find(({ type }) => type === 'Available')
-    return spec?.service && available?.status === 'False'
-      ? [`${metadata.name}: ${available.message}`]
-      : []
-  })
+): Promise<string[]> => {
+  const { items } = await client.list<ApiService>(
+    '/apis/apiregistration.k8s.io/v1/apiservices',
+    call,
+  )
 
-const controller = (name: string): string => `system:serviceaccount:kube-system:${name}-controller`
+  const failures: string[] = []
+  for (const { metadata, spec, status } of items) {
+    const condition = status?.conditions?.find(({ type }) => type === 'Available')
+    if (spec?.service && condition?.status === 'False') {
+      failures.push(`${metadata.name}: ${condition.message}`)
+    }
+  }
+
+  return failures
+}
+
+const getControllerUser = (name: string): string =>
+  `system:serviceaccount:kube-system:${name}-controller`
 
 /**
- * One permission for each part of the work. The lease needs other ones, so a component without
- * these still leads.
+ * One representative permission for each controller. Leader election uses other permissions, so a
+ * component can hold its lease and still be unable to work.
  */
-const permissions = [
+const requiredPermissions = [
   ['system:kube-scheduler', { verb: 'create', resource: 'pods', subresource: 'binding' }],
   ['system:kube-controller-manager', { verb: 'watch', resource: 'pods' }],
-  [controller('deployment'), { verb: 'create', group: 'apps', resource: 'replicasets' }],
-  [controller('replicaset'), { verb: 'create', resource: 'pods' }],
+  [getControllerUser('deployment'), { verb: 'create', group: 'apps', resource: 'replicasets' }],
+  [getControllerUser('replicaset'), { verb: 'create', resource: 'pods' }],
   [
-    controller('endpointslice'),
+    getControllerUser('endpointslice'),
     { verb: 'create', group: 'discovery.k8s.io', resource: 'endpointslices' },
   ],
-  [controller('node'), { verb: 'patch', resource: 'nodes' }],
+  [getControllerUser('node'), { verb: 'patch', resource: 'nodes' }],
 ] as const
 
-/** What the scheduler and the controllers may not do, although they must. */
+/** Lists the permissions that the scheduler and the controllers need but do not have. */
 export const missingPermissions = async (
   client: KubernetesClient,
   call: CallOptions,
 ): Promise<string[]> => {
-  const responses = await mapFewAtOnce(permissions, 2, async ([user, resourceAttributes]) => {
-    const body = {
-      apiVersion: 'authorization.k8s.io/v1',
-      kind: 'SubjectAccessReview',
-      spec: { user, resourceAttributes },
-    }
+  const failures = await mapFewAtOnce(
+    requiredPermissions,
+    2,
+    async ([user, resourceAttributes]) => {
+      const body = {
+        apiVersion: 'authorization.k8s.io/v1',
+        kind: 'SubjectAccessReview',
+        spec: { user, resourceAttributes },
+      }
 
-    const path = '/apis/authorization.k8s.io/v1/subjectaccessreviews'
-    const response = await patiently(call, (options) =>
-      client.raw('POST', path, { ...options, body, repeatable: true }),
-    )
+      const path = '/apis/authorization.k8s.io/v1/subjectaccessreviews'
+      const response = await retryOnTimeout(call, (options) =>
+        client.raw('POST', path, { ...options, body, repeatable: true }),
+      )
 
-    const { status } = jsonOf<{ status?: { allowed?: boolean } }>(
-      response,
-      client.endpoint,
-      `POST ${path}`,
-    )
+      const { status } = jsonOf<{ status?: { allowed?: boolean } }>(
+        response,
+        client.endpoint,
+        `POST ${path}`,
+      )
 
-    const subresource =
-      'subresource' in resourceAttributes ? `/${resourceAttributes.subresource}` : ''
-    return status?.allowed
-      ? []
-      : [`${user} may not ${resourceAttributes.verb} ${resourceAttributes.resource}${subresource}`]
-  })
+      const subresource =
+        'subresource' in resourceAttributes ? `/${resourceAttributes.subresource}` : ''
+      return status?.allowed
+        ? []
+        : [
+            `${user} may not ${resourceAttributes.verb} ${resourceAttributes.resource}${subresource}`,
+          ]
+    },
+  )
 
-  return responses.flat()
+  return failures.flat()
 }
 
-/** Those of these objects that do not exist, as `Kind namespace/name`. */
+/** Lists the given objects that do not exist in the cluster, as `Kind namespace/name`. */
 export const missingObjects = async (
   client: KubernetesClient,
   objects: readonly KubernetesObject[],
@@ -146,9 +160,9 @@ export const missingObjects = async (
     accept: 'application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1,application/json',
   }
 
-  const responses = await mapFewAtOnce(objects, 4, async (object) => {
+  const failures = await mapFewAtOnce(objects, 4, async (object) => {
     try {
-      await patiently({ ...call, headers }, async (options) =>
+      await retryOnTimeout({ ...call, headers }, async (options) =>
         client.get(await client.pathOf(object, options), options),
       )
       return []
@@ -159,10 +173,10 @@ export const missingObjects = async (
     }
   })
 
-  return responses.flat()
+  return failures.flat()
 }
 
-/** The objects of quorate that do not exist. */
+/** Lists the objects that quorate installs and that are missing from the cluster. */
 export const deletedObjects = (
   client: KubernetesClient,
   cluster: Cluster,

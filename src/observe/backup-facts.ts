@@ -16,15 +16,17 @@ export const observeBackups = async (
     })
     .catch(fallBackTo(undefined))
 
-  const value = (key: string): string | undefined =>
+  const readField = (key: string): string | undefined =>
     new RegExp(`^${key} (.*)$`, 'm').exec(result?.stdout ?? '')?.[1]
 
-  const [since, newest, proven, outcome] = ['since', 'newest', 'proven', 'outcome'].map(value)
+  const [since, newest, testRestore, outcome] = ['since', 'newest', 'proven', 'outcome'].map(
+    readField,
+  )
   return {
     machine: machine.name,
     ...(since ? { sinceMs: Number(since) * 1000 } : {}),
     ...(newest ? { newestMs: Number(newest) * 1000 } : {}),
-    ...(proven ? { provenMs: Number(proven) * 1000 } : {}),
+    ...(testRestore ? { provenMs: Number(testRestore) * 1000 } : {}),
     ...(outcome ? { outcome } : {}),
   }
 }

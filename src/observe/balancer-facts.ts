@@ -17,7 +17,7 @@ export interface BalancerSight {
   holds: string[]
 }
 
-/** The facts of the proxy, with those of the manager of the virtual IP in the middle. */
+/** The script that prints the proxy's facts. It embeds the script of the virtual IP manager. */
 export const balancerScript = (cluster: Cluster, machine: string): string => {
   const kind = proxyIn(cluster)
   const manager = getVipManager(cluster)
@@ -40,36 +40,43 @@ export const balancerScript = (cluster: Cluster, machine: string): string => {
 }
 
 /** The proxy of an observed cluster may have further backends, and other names for the servers. */
-const ofApiServers = (sight: BalancerSight, { observed }: Cluster): BalancerSight => {
-  if (!observed) return sight
+const withApiBackendsOnly = (observation: BalancerSight, { observed }: Cluster): BalancerSight => {
+  if (!observed) return observation
 
-  const { name, servers = {} } = observed.machines[sight.facts.machine]?.proxy?.backend ?? {}
-  const backends = sight.facts.backends.flatMap((row) =>
-    row.backend === name ? [{ ...row, server: servers[row.server] ?? row.server }] : [],
-  )
+  const { name, servers = {} } = observed.machines[observation.facts.machine]?.proxy?.backend ?? {}
+  const backends = observation.facts.backends
+    .filter((row) => row.backend === name)
+    .map((row) => ({ ...row, server: servers[row.server] ?? row.server }))
 
-  return { ...sight, facts: { ...sight.facts, backends } }
+  return { ...observation, facts: { ...observation.facts, backends } }
 }
 
-/** Parses the output of the script. */
+/** Parses the script's output: lines of the form `TAG VALUE`, then haproxy's statistics. */
 export const parseBalancer = (
   cluster: Cluster,
   machine: string,
   text: string,
   virtualIps: readonly string[],
 ): BalancerSight => {
-  const at = text.indexOf('\nstat\n')
-  const head = (at === -1 ? text : text.slice(0, at)).split('\n')
-  const backends = at === -1 ? [] : backendsOf(text.slice(at + 6))
-  const lines = (tag: string): string[] =>
-    head.flatMap((line) => (line.startsWith(`${tag} `) ? [line.slice(tag.length).trim()] : []))
+  const statsMarker = '\nstat\n'
+  const statsIndex = text.indexOf(statsMarker)
+  const taggedLines = (statsIndex === -1 ? text : text.slice(0, statsIndex)).split('\n')
+  const backends = statsIndex === -1 ? [] : backendsOf(text.slice(statsIndex + statsMarker.length))
+  const getValues = (tag: string): string[] =>
+    taggedLines
+      .filter((line) => line.startsWith(`${tag} `))
+      .map((line) => line.slice(tag.length).trim())
 
-  const [unit] = lines('unit')
-  const running = unit === 'active'
-  const configSum = lines('config')[0]?.split(' ')[0]
-  const [cutOff] = lines('cut-off')
-  const families = [addressesOf(lines('ip')[0] ?? ''), addressesOf(lines('ip6')[0] ?? '', 'inet6')]
-  const holds = virtualIps.filter((address) =>
+  const [unitState] = getValues('unit')
+  const running = unitState === 'active'
+  const configSum = getValues('config')[0]?.split(' ')[0]
+  const [cutOff] = getValues('cut-off')
+
+  const families = [
+    addressesOf(getValues('ip')[0] ?? ''),
+    addressesOf(getValues('ip6')[0] ?? '', 'inet6'),
+  ]
+  const heldAddresses = virtualIps.filter((address) =>
     families.some((addresses) => carries(addresses, address)),
   )
 
@@ -77,13 +84,19 @@ export const parseBalancer = (
     facts: {
       machine,
       running,
-      ...(running ? {} : { error: unit ? `the proxy is ${unit}` : 'systemd does not answer' }),
+      ...(running
+        ? {}
+        : { error: unitState ? `the proxy is ${unitState}` : 'systemd does not respond' }),
       backends,
-      ...getVipManager(cluster)?.facts.parse(lines, { cluster, machine, holds: holds.length > 0 }),
+      ...getVipManager(cluster)?.facts.parse(getValues, {
+        cluster,
+        machine,
+        holds: heldAddresses.length > 0,
+      }),
       ...(cutOff ? { standby: `is cut off: ${cutOff}` } : {}),
       ...(configSum ? { configSum } : {}),
     },
-    holds,
+    holds: heldAddresses,
   }
 }
 
@@ -94,7 +107,7 @@ export const observeBalancer = async (
   virtualIps: readonly string[],
   options: { timeoutMs: number; signal?: AbortSignal },
 ): Promise<BalancerSight> => {
-  const silent = (error: string): BalancerSight => ({
+  const toUnreachable = (error: string): BalancerSight => ({
     facts: { machine: machine.name, reachable: false, running: false, error, backends: [] },
     holds: [],
   })
@@ -107,12 +120,15 @@ export const observeBalancer = async (
       allowFailure: true,
     })
     if (result.stdout.startsWith('unit ')) {
-      return ofApiServers(parseBalancer(cluster, machine.name, result.stdout, virtualIps), cluster)
+      return withApiBackendsOnly(
+        parseBalancer(cluster, machine.name, result.stdout, virtualIps),
+        cluster,
+      )
     }
 
-    return silent(result.stderr.trim().split('\n').at(-1) || `exit status ${result.exit}`)
+    return toUnreachable(result.stderr.trim().split('\n').at(-1) || `exit status ${result.exit}`)
   } catch (error) {
     if (options.signal?.aborted) throw options.signal.reason
-    return silent(describeError(error))
+    return toUnreachable(describeError(error))
   }
 }

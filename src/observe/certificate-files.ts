@@ -11,24 +11,25 @@ export interface CertificateFile {
   pem: string
 }
 
-/** Reads the certificates that programs on a machine use. */
+/** Reads the certificates that the components on a machine use. */
 export const certificateFilesOn = async (
   machine: Machine,
   { deadlineMs = 20_000, signal }: { deadlineMs?: number; signal?: AbortSignal } = {},
 ): Promise<CertificateFile[]> => {
   const options = { timeoutMs: deadlineMs, ...(signal ? { signal } : {}) }
   const { stdout } = await machine.sh(guestScript('observe/certificates.sh'), options)
+
   return stdout
     .split(/^file /m)
     .slice(1)
-    .flatMap((part) => {
-      const [path = ''] = part.split('\n')
-      const [pem] = pemBlocks(part)
+    .flatMap((section) => {
+      const [path = ''] = section.split('\n')
+      const [pem] = pemBlocks(section)
       return pem === undefined ? [] : [{ path, pem }]
     })
 }
 
-/** How long each of them is valid. */
+/** Reads the expiry time of each certificate file on a machine. */
 export const certificateFactsOf = async (
   machine: Machine,
   call: { deadlineMs: number; signal?: AbortSignal },

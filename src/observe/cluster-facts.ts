@@ -36,44 +36,44 @@ export const emptyObserved = (cluster: string): Observed => ({
   pods: [],
 })
 
-/** One signal ends many calls at once, so Node's warning about a listener leak does not apply. */
-const widely = (signal: AbortSignal): AbortSignal => {
-  const own = AbortSignal.any([signal])
-  setMaxListeners(0, own)
-  return own
+/** One signal aborts many calls at once, so Node's warning about a listener leak does not apply. */
+const withoutListenerLimit = (signal: AbortSignal): AbortSignal => {
+  const derivedSignal = AbortSignal.any([signal])
+  setMaxListeners(0, derivedSignal)
+  return derivedSignal
 }
 
-/** This computer asks all machines at once, so in a large cluster each answer waits for others. */
-const queueMs = ({ machines }: Cluster): number => Math.max(0, machines.length - 10) * 100
+/** All machines are queried at once, so in a large cluster the responses queue up locally. */
+const getQueueDelayMs = ({ machines }: Cluster): number => Math.max(0, machines.length - 10) * 100
 
 export const contextOf = (options: ObserveOptions, connections: Connections): PartContext => ({
   cluster: options.cluster,
   fleet: options.fleet,
   connections,
   authorities: options.adminTls.ca,
-  deadlineMs: (options.deadlineMs ?? 2000) + queueMs(options.cluster),
-  ...(options.signal ? { signal: widely(options.signal) } : {}),
+  deadlineMs: (options.deadlineMs ?? 2000) + getQueueDelayMs(options.cluster),
+  ...(options.signal ? { signal: withoutListenerLimit(options.signal) } : {}),
   ...(options.files ? { files: options.files } : {}),
 })
 
 const observedFields = new Set([...Object.keys(emptyObserved('')), 'otherHolders', 'endpoint'])
-const isObserved = (field: string): boolean => observedFields.has(field)
+const isObservedField = (field: string): boolean => observedFields.has(field)
 
 /**
  * Combines the results of all parts. If a part could not be observed, the others are not affected.
  */
 export const join = (
   cluster: Cluster,
-  sights: readonly Sight[],
+  observations: readonly Sight[],
 ): { observed: Observed; live: Live } => {
   const observed = emptyObserved(cluster.name)
   const live: Live = {}
   const unseen: Record<string, string> = {}
 
-  for (const { unseen: missing, ...facts } of sights) {
-    Object.assign(unseen, missing)
+  for (const { unseen: partErrors, ...facts } of observations) {
+    Object.assign(unseen, partErrors)
     for (const [field, value] of Object.entries(facts)) {
-      Object.assign(isObserved(field) ? observed : live, { [field]: value })
+      Object.assign(isObservedField(field) ? observed : live, { [field]: value })
     }
   }
 
@@ -87,24 +87,23 @@ export const join = (
  */
 export const lookAtParts = async (
   options: ObserveOptions,
-  desired: readonly Part[],
+  parts: readonly Part[],
 ): Promise<{ observed: Observed; live: Live }> => {
   const connections = options.connections ?? openConnections(options)
   try {
     const ctx = contextOf(options, connections)
-    const seen = join(options.cluster, await Promise.all(desired.map((part) => lookAt(part, ctx))))
+    const observations = await Promise.all(parts.map((part) => lookAt(part, ctx)))
+    const { observed, live } = join(options.cluster, observations)
+
     if (hasVirtualIp(options.cluster)) {
-      // Another machine may have the address by mistake or by an attack, so all machines are
-      // searched.
-      const otherHolders = seen.observed.machines
-        .filter((machine) => carries(machine.addresses, options.cluster.endpoint.address))
-        .map((machine) => machine.machine)
-      seen.observed.virtualIpHolders = [
-        ...new Set([...seen.observed.virtualIpHolders, ...otherHolders]),
-      ]
+      // A machine that is not a balancer may hold the address, by mistake or in an attack.
+      const holders = observed.machines
+        .filter(({ addresses }) => carries(addresses, options.cluster.endpoint.address))
+        .map(({ machine }) => machine)
+      observed.virtualIpHolders = [...new Set([...observed.virtualIpHolders, ...holders])]
     }
 
-    return seen
+    return { observed, live }
   } finally {
     if (!options.connections) connections.close()
   }

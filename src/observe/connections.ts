@@ -45,7 +45,7 @@ export interface ConnectionOptions {
   host?: Connections
 }
 
-const etcdTargets = (cluster: Cluster): { machine: string; host: string; port: number }[] => {
+const listEtcdTargets = (cluster: Cluster): { machine: string; host: string; port: number }[] => {
   if (!cluster.etcd.external) {
     return etcdMachines(cluster).map(({ name, address }) => {
       const url = cluster.observed?.machines[name]?.etcd?.clientUrl
@@ -57,8 +57,8 @@ const etcdTargets = (cluster: Cluster): { machine: string; host: string; port: n
     })
   }
 
-  return cluster.etcd.external.endpoints.map((text) => {
-    const url = new URL(text)
+  return cluster.etcd.external.endpoints.map((endpoint) => {
+    const url = new URL(endpoint)
     return { machine: url.host, host: url.hostname, port: Number(url.port) || etcdClientPort }
   })
 }
@@ -67,18 +67,20 @@ const etcdTargets = (cluster: Cluster): { machine: string; host: string; port: n
 const dialAny =
   (dial: Dial, endpoints: readonly ApiEntry[]): Dial =>
   async (_host, _port, options) => {
-    const stop = new AbortController()
-    const signal = options.signal ? AbortSignal.any([options.signal, stop.signal]) : stop.signal
-    let won = false
+    const abortController = new AbortController()
+    const signal = options.signal
+      ? AbortSignal.any([options.signal, abortController.signal])
+      : abortController.signal
+    let hasWinner = false
 
     const attempts = endpoints.map(async ({ address, port }) => {
       const connection = await dial(address, port, { ...options, signal })
-      if (won) {
+      if (hasWinner) {
         connection.destroy()
         throw new Error('another endpoint was faster')
       }
 
-      won = true
+      hasWinner = true
       return connection
     })
 
@@ -87,35 +89,38 @@ const dialAny =
     } catch (error) {
       throw error instanceof AggregateError ? error.errors[0] : error
     } finally {
-      stop.abort(new Error('another endpoint was faster'))
+      abortController.abort(new Error('another endpoint was faster'))
     }
   }
 
 /**
- * Connects to the API as a client outside the nodes does, whatever host and port it is asked for.
+ * Returns a dial function that connects to the API like a client outside the cluster. It ignores
+ * its host and port arguments.
  */
 export const dialEndpoint = (cluster: Cluster, dial: Dial): Dial => {
-  const entries = outsideEntries(cluster)
-  const [only] = entries
-  return only && entries.length === 1
-    ? (_host, _port, options) => dial(only.address, only.port, options)
-    : dialAny(dial, entries)
+  const endpoints = outsideEntries(cluster)
+  const [endpoint] = endpoints
+  if (!endpoint || endpoints.length > 1) return dialAny(dial, endpoints)
+
+  return (_host, _port, options) => dial(endpoint.address, endpoint.port, options)
 }
 
 /** A lost packet makes a handshake much longer than this. */
-const longestRoundTripMs = 300
+const maxRoundTripMs = 300
 
 /**
- * Measures the link by the fastest handshake of TCP. A request on a new connection takes three
- * round trips.
+ * Wraps `dial` to estimate the network latency from the fastest TCP handshake. `linkMs` is three
+ * round trips, which is what a request on a new connection takes.
  */
-const measuring = (fleet: ConnectionOptions['fleet']): { dial: Dial; linkMs: () => number } => {
+const createMeasuringDial = (
+  fleet: ConnectionOptions['fleet'],
+): { dial: Dial; linkMs: () => number } => {
   let fastestMs: number | undefined
   return {
     dial: async (host, port, options) => {
       const startedMs = performance.now()
       const connection = await fleet.dial(host, port, options)
-      fastestMs = Math.min(fastestMs ?? longestRoundTripMs, performance.now() - startedMs)
+      fastestMs = Math.min(fastestMs ?? maxRoundTripMs, performance.now() - startedMs)
       return connection
     },
     linkMs: () => 3 * (fastestMs ?? 0),
@@ -130,13 +135,13 @@ export const openConnections = ({
   etcdTls,
   host,
 }: ConnectionOptions): Connections => {
-  const { dial, linkMs } = measuring(fleet)
+  const { dial, linkMs } = createMeasuringDial(fleet)
   const apiServers = new Map(
-    apiEndpoints(cluster).map((m) => [
-      m.name,
+    apiEndpoints(cluster).map((server) => [
+      server.name,
       new KubernetesClient({
-        host: m.address,
-        port: m.port,
+        host: server.address,
+        port: server.port,
         tls: adminTls,
         dial,
         deadlineMs: 2000,
@@ -153,10 +158,10 @@ export const openConnections = ({
     deadlineMs: 2000,
   })
 
-  const toEtcd = { ...(etcdTls ? { tls: etcdTls } : {}), dial, deadlineMs: 2000 }
-  const etcd = etcdTargets(cluster).map(({ machine, host, port }) => ({
+  const etcdOptions = { ...(etcdTls ? { tls: etcdTls } : {}), dial, deadlineMs: 2000 }
+  const etcd = listEtcdTargets(cluster).map(({ machine, host, port }) => ({
     machine,
-    client: new EtcdClient({ host, port, ...toEtcd }),
+    client: new EtcdClient({ host, port, ...etcdOptions }),
   }))
 
   return {
@@ -168,7 +173,11 @@ export const openConnections = ({
     etcd,
     etcdAt: (url) => {
       const { hostname, port } = new URL(url)
-      return new EtcdClient({ host: hostname, port: Number(port) || etcdClientPort, ...toEtcd })
+      return new EtcdClient({
+        host: hostname,
+        port: Number(port) || etcdClientPort,
+        ...etcdOptions,
+      })
     },
     ...(host ? { host: host.anyServer } : {}),
     close: () => {

@@ -6,7 +6,7 @@ import { apiEndpoints, userEndpointPort } from '../render/endpoint.js'
 import { observeEndpoint } from './api-facts.js'
 import type { Connections } from './connections.js'
 
-/** Where the name of the endpoint leads from this computer. */
+/** What the endpoint's DNS name resolves to on this computer. */
 export interface NameFacts {
   /** A lab has no name server, and its kubeconfig has no name. */
   isLab?: true
@@ -17,8 +17,9 @@ export interface NameFacts {
 }
 
 /**
- * Addresses of the cluster itself have their own checks. Any other, such as that of a cloud
- * balancer, must prove that it leads to this API.
+ * Resolves the endpoint's DNS name and verifies that each address, such as that of a cloud load
+ * balancer, serves this cluster's API. Skips the cluster's own addresses, which have their own
+ * checks.
  */
 export const observeName = async (
   cluster: Cluster,
@@ -27,13 +28,14 @@ export const observeName = async (
   resolve: Resolve = resolveHere,
 ): Promise<NameFacts> => {
   const { name = '' } = cluster.endpoint
-  const own = [...entriesOf(cluster), ...apiEndpoints(cluster)]
+  const clusterEndpoints = [...entriesOf(cluster), ...apiEndpoints(cluster)]
 
-  const query = async (address: string): Promise<NameFacts['addresses'][number]> => {
-    const entry = { address, port: userEndpointPort(cluster) }
-    if (own.some((one) => sameEntry(one, entry))) return { address, fault: '' }
+  const testAddress = async (address: string): Promise<NameFacts['addresses'][number]> => {
+    const endpoint = { address, port: userEndpointPort(cluster) }
+    if (clusterEndpoints.some((clusterEndpoint) => sameEntry(clusterEndpoint, endpoint)))
+      return { address, fault: '' }
 
-    const client = connections.apiAt(entry, name)
+    const client = connections.apiAt(endpoint, name)
     const { ready, error = 'not ready' } = await observeEndpoint(client, call).finally(() =>
       client.close(),
     )
@@ -42,7 +44,8 @@ export const observeName = async (
   }
 
   try {
-    return { addresses: await Promise.all((await resolve(name)).map(query)) }
+    const addresses = await resolve(name)
+    return { addresses: await Promise.all(addresses.map(testAddress)) }
   } catch (error) {
     call.signal?.throwIfAborted()
     return { addresses: [], error: describeError(error) }

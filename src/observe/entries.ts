@@ -11,9 +11,9 @@ import type { EntryResponse } from './live.js'
  * Number of connections after which a balancer with round robin or least connections has used every
  * server.
  */
-const triesFor = (cluster: Cluster): number => 2 * apiServerCount(cluster) + 2
-const tryMs = 3000
-const ca = '/etc/kubernetes/pki/ca.crt'
+const getAttemptCount = (cluster: Cluster): number => 2 * apiServerCount(cluster) + 2
+const attemptTimeoutMs = 3000
+const caFile = '/etc/kubernetes/pki/ca.crt'
 
 /** The first certificate in a Certificate message of TLS 1.2 or 1.3 (RFC 8446, section 4.4.2). */
 const extractLeaf = (message: Buffer): Buffer => {
@@ -40,33 +40,31 @@ const findServerCertificate = (output: string): string | Buffer | undefined => {
 export const parseEntry = (
   node: string,
   text: string,
-  machineOf: (serial: string) => string | undefined,
+  findMachineBySerial: (serial: string) => string | undefined,
 ): EntryResponse => {
-  const tries = text.split(/^try /m).slice(1)
+  const attempts = text.split(/^try /m).slice(1)
   const servers = new Set<string>()
   const failures: string[] = []
 
-  for (const one of tries) {
-    const [status = '', ...words] = (one.split('\n')[0] ?? '').split(' ')
-    const certificate = findServerCertificate(one)
+  for (const attempt of attempts) {
+    const [status = '', ...errorWords] = (attempt.split('\n')[0] ?? '').split(' ')
+    const certificate = findServerCertificate(attempt)
     const server = certificate
-      ? machineOf(new X509Certificate(certificate).serialNumber)
+      ? findMachineBySerial(new X509Certificate(certificate).serialNumber)
       : undefined
 
     if (status === '200') {
       servers.add(server ?? 'an unknown server')
+    } else if (status === '000') {
+      failures.push(errorWords.join(' ') || 'no response')
     } else {
-      failures.push(
-        status === '000'
-          ? words.join(' ') || 'no answer'
-          : `HTTP ${status}${server ? ` of ${server}` : ''}`,
-      )
+      failures.push(server ? `HTTP ${status} of ${server}` : `HTTP ${status}`)
     }
   }
 
   return {
     node,
-    tries: tries.length,
+    tries: attempts.length,
     failed: failures.length,
     servers: [...servers].sort(),
     ...(failures[0] ? { error: failures[0] } : {}),
@@ -74,39 +72,38 @@ export const parseEntry = (
 }
 
 /**
- * Tests how every node reaches the API: through its own proxy, or through the balancer. Omits
- * machines that do not respond.
+ * Tests how every node reaches the API: through its own proxy, or through the balancer. A machine
+ * that does not respond is reported with zero tries.
  */
 export const queryEntries = async (
   cluster: Cluster,
-  machine: (name: string) => Machine,
-  machineOf: (serial: string) => string | undefined,
+  getMachine: (name: string) => Machine,
+  findMachineBySerial: (serial: string) => string | undefined,
   options: { signal?: AbortSignal },
 ): Promise<EntryResponse[]> => {
-  const tries = triesFor(cluster)
-  const seen = await Promise.all(
-    nodes(cluster).map(async ({ name }): Promise<EntryResponse | undefined> => {
+  const tries = getAttemptCount(cluster)
+
+  return await Promise.all(
+    nodes(cluster).map(async ({ name }): Promise<EntryResponse> => {
       try {
         const script = guestScript('observe/api-answers.sh', {
           url: nodeEndpointUrl(cluster),
-          ca,
+          ca: caFile,
           tries,
-          timeout: tryMs / 1000,
+          timeout: attemptTimeoutMs / 1000,
         })
 
-        const result = await machine(name).sh(script, {
-          timeoutMs: tries * tryMs + 5000,
+        const result = await getMachine(name).sh(script, {
+          timeoutMs: tries * attemptTimeoutMs + 5000,
           allowFailure: true,
           ...options,
         })
 
-        return parseEntry(name, result.stdout, machineOf)
+        return parseEntry(name, result.stdout, findMachineBySerial)
       } catch (error) {
         if (options.signal?.aborted) throw options.signal.reason
         return { node: name, tries: 0, failed: 0, servers: [], error: describeError(error) }
       }
     }),
   )
-
-  return seen.flatMap((one) => one ?? [])
 }

@@ -3,35 +3,40 @@ import { guestScript } from '../machine/guest-script.js'
 import type { Machine } from '../machine/machine.js'
 import type { EtcdDiskFacts } from './live.js'
 
-const units: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000 }
+const msPerUnit: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000 }
 
-/** Milliseconds of a duration in the format of Go, for example `1m2.5s`. */
-const durationOf = (text: string): number =>
+/** Parses a Go duration such as `1m2.5s`. */
+const parseGoDurationMs = (text: string): number =>
   [...text.matchAll(/([\d.]+)(ms|m|s)/g)].reduce(
-    (sum, [, value, unit = '']) => sum + Number(value) * (units[unit] ?? 0),
+    (sum, [, value, unit = '']) => sum + Number(value) * (msPerUnit[unit] ?? 0),
     0,
   )
 
 /**
- * Reads from the log of the etcd member on a machine how often its disk was slow. Empty if the log
- * cannot be read.
+ * Counts the slow disk writes in the log of a machine's etcd member. Returns an empty list if the
+ * log cannot be read.
  */
 export const observeEtcdDisk = async (
   machine: Pick<Machine, 'name' | 'sh'>,
   { deadlineMs, signal }: { deadlineMs: number; signal?: AbortSignal },
-  logs = '/var/log/pods',
-  limited = '/run/quorate-disk-limited',
+  logDirectory = '/var/log/pods',
+  limitMarkerPath = '/run/quorate-disk-limited',
 ): Promise<EtcdDiskFacts[]> => {
   const options = { timeoutMs: deadlineMs, ...(signal ? { signal } : {}) }
   const result = await machine
-    .sh(guestScript('observe/slow-writes.sh', { logs, limited }), options)
+    .sh(
+      guestScript('observe/slow-writes.sh', { logs: logDirectory, limited: limitMarkerPath }),
+      options,
+    )
     .catch(fallBackTo(undefined))
   if (!result) return []
 
-  const took = result.stdout
+  const durationsMs = result.stdout
     .split('\n')
     .filter((line) => /^[\d.]+(ms|m|s)/.test(line))
-    .map(durationOf)
+    .map(parseGoDurationMs)
 
-  return [{ machine: machine.name, slow: took.length, longestMs: Math.max(0, ...took) }]
+  return [
+    { machine: machine.name, slow: durationsMs.length, longestMs: Math.max(0, ...durationsMs) },
+  ]
 }

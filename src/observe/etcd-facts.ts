@@ -4,7 +4,7 @@ import { areComparable, hashStores } from '../etcd/hashes.js'
 import { isTooLargeToHash } from '../etcd/whole-store.js'
 import type { EtcdFacts, EtcdMemberFacts } from '../model/observed.js'
 
-interface Asked {
+interface EtcdQueryOptions {
   deadlineMs: number
   signal?: AbortSignal
   /**
@@ -15,7 +15,7 @@ interface Asked {
 }
 
 /** Omits values that the member did not report, and an unknown leader. */
-const factsOf = (machine: string, endpoint: string, status: EtcdStatus): EtcdFacts => ({
+const toEtcdFacts = (machine: string, endpoint: string, status: EtcdStatus): EtcdFacts => ({
   machine,
   endpoint,
   reachable: true,
@@ -37,7 +37,7 @@ const factsOf = (machine: string, endpoint: string, status: EtcdStatus): EtcdFac
 const observeMember = async (
   machine: string,
   client: EtcdClient,
-  { deadlineMs, signal }: Asked,
+  { deadlineMs, signal }: EtcdQueryOptions,
 ): Promise<EtcdFacts> => {
   const options = { deadlineMs, ...(signal ? { signal } : {}) }
   try {
@@ -47,12 +47,14 @@ const observeMember = async (
       client.memberList({ ...options, linearizable: false }),
     ])
 
-    return { ...factsOf(machine, client.endpoint, status), members }
+    return { ...toEtcdFacts(machine, client.endpoint, status), members }
   } catch (error) {
     if (signal?.aborted) throw signal.reason
     return { machine, endpoint: client.endpoint, reachable: false, error: describeError(error) }
   }
 }
+
+const isReachableVoter = ({ reachable, isLearner }: EtcdFacts): boolean => reachable && !isLearner
 
 /** A compaction during the comparison makes it useless. It is rare, so the next one succeeds. */
 const hashAttempts = 2
@@ -63,59 +65,53 @@ const hashAttempts = 2
  */
 export const observeEtcd = async (
   members: readonly { machine: string; client: EtcdClient }[],
-  asked: Asked,
+  options: EtcdQueryOptions,
   attempt = 1,
 ): Promise<EtcdFacts[]> => {
   const facts = await Promise.all(
-    members.map(({ machine, client }) => observeMember(machine, client, asked)),
+    members.map(({ machine, client }) => observeMember(machine, client, options)),
   )
-  const revisions = facts.flatMap((one) =>
-    one.reachable && !one.isLearner && one.revision !== undefined ? [one.revision] : [],
-  )
-  if (!asked.hash || revisions.length === 0 || facts.some(isTooLargeToHash)) return facts
+  const revisions = facts.filter(isReachableVoter).flatMap(({ revision }) => revision ?? [])
+  if (!options.hash || revisions.length === 0 || facts.some(isTooLargeToHash)) return facts
 
-  const hashed = members.filter((_, i) => facts[i]?.reachable && !facts[i]?.isLearner)
-  const hashes = await hashStores(hashed, Math.min(...revisions), asked)
-  if ((hashes.length < hashed.length || !areComparable(hashes)) && attempt < hashAttempts) {
-    return observeEtcd(members, asked, attempt + 1)
-  }
+  const voters = members.filter((_, i) => facts[i] && isReachableVoter(facts[i]))
+  const hashes = await hashStores(voters, Math.min(...revisions), options)
+  const needsRetry = hashes.length < voters.length || !areComparable(hashes)
+  if (needsRetry && attempt < hashAttempts) return observeEtcd(members, options, attempt + 1)
 
-  return facts.map((one) => {
-    const found = hashes.find(({ machine }) => machine === one.machine)
-    return found
-      ? {
-          ...one,
-          hash: found.hash,
-          hashRevision: found.revision,
-          compactRevision: found.compactRevision,
-        }
-      : one
+  return facts.map((member) => {
+    const storeHash = hashes.find(({ machine }) => machine === member.machine)
+    if (!storeHash) return member
+
+    const { hash, revision, compactRevision } = storeHash
+    return { ...member, hash, hashRevision: revision, compactRevision }
   })
 }
 
 /**
- * Ids of the voting members that respond, among those that `known` lists and that are none of
- * `known` themselves.
+ * Finds the voting members that are in etcd's member list but not among `knownMembers`, and returns
+ * the IDs of those that respond.
  */
 export const respondingOthers = async (
-  known: readonly EtcdFacts[],
-  open: (url: string) => EtcdClient,
-  asked: Asked,
+  knownMembers: readonly EtcdFacts[],
+  openClient: (url: string) => EtcdClient,
+  options: EtcdQueryOptions,
 ): Promise<string[]> => {
-  const listed = known.find((one) => one.members)?.members ?? []
+  const memberList = knownMembers.find((facts) => facts.members)?.members ?? []
 
   const isKnown = ({ id, clientUrls }: EtcdMemberFacts): boolean =>
-    known.some(
+    knownMembers.some(
       ({ memberId, endpoint }) =>
         memberId === id || clientUrls.some((url) => url.endsWith(`//${endpoint}`)),
     )
 
-  const responses = listed
+  const responses = memberList
     .filter((member) => !member.isLearner && !isKnown(member))
     .map(async ({ id, name, clientUrls: [url] }) => {
       if (!url) return []
-      const client = open(url)
-      const { memberId } = await observeMember(name, client, asked).finally(() => client.close())
+
+      const client = openClient(url)
+      const { memberId } = await observeMember(name, client, options).finally(() => client.close())
       return memberId === id ? [id] : []
     })
 

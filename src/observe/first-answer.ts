@@ -3,14 +3,14 @@ import { discardError, fallBackTo } from '../base/trace.js'
 import { until } from '../base/until.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
 
-/** If a server has not answered within this time, it is asked whether it is ready. */
-const timeoutMs = 150
+/** If a server has not responded within this time, its /readyz is queried. */
+const slowResponseMs = 150
+const firstReadyzTimeoutMs = 250
 /**
- * Deadline of that question, and the pause between two. A server that was ready once is busy and
- * gets more time.
+ * A server that was ready once is only busy, and gets more time. This is also the pause between two
+ * /readyz requests.
  */
-const firstReadyMs = 250
-const laterReadyMs = 1000
+const laterReadyzTimeoutMs = 1000
 
 const isReady = async (
   client: KubernetesClient,
@@ -26,14 +26,15 @@ const isReady = async (
 }
 
 /**
- * Returns the first response of several servers. They are queried in sequence: the next one as soon
- * as the previous one has failed, or is late and not ready. So a dead or frozen server costs little
- * time, and a healthy cluster gets a single request, even for a long list. The server that
- * responded is the first one next time. `nextAfterMs` 0 queries all at once. Throws the last error
- * if none responds.
+ * Sends requests to any of several API servers, with failover.
+ *
+ * The servers are tried in sequence: the next one as soon as the previous one has failed, or is
+ * slow and not ready. So a dead or frozen server costs little time, and a healthy cluster gets a
+ * single request, even for a long list. The server that responded is tried first next time.
  */
 export class FirstResponse {
-  #preferred = 0
+  #preferredIndex = 0
+
   /**
    * `linkMs`: what the network adds to a request on a new connection. A distant server must not
    * count as late.
@@ -43,24 +44,28 @@ export class FirstResponse {
     private readonly linkMs: () => number = () => 0,
   ) {}
 
+  /**
+   * Returns the first successful response, or throws the last error. With `nextAfterMs` 0, all
+   * servers are queried at once.
+   */
   ask<T>(
-    question: (client: KubernetesClient, signal: AbortSignal) => Promise<T>,
+    request: (client: KubernetesClient, signal: AbortSignal) => Promise<T>,
     signal?: AbortSignal,
-    nextAfterMs = timeoutMs,
+    nextAfterMs = slowResponseMs,
   ): Promise<T> {
-    const count = this.servers.length
-    const stop = new AbortController()
-    setMaxListeners(0, stop.signal)
+    const serverCount = this.servers.length
+    const abortController = new AbortController()
+    setMaxListeners(0, abortController.signal)
 
     return new Promise<T>((resolve, reject) => {
-      let started = 0
-      let failed = 0
+      let startedCount = 0
+      let failedCount = 0
       let timer: NodeJS.Timeout | undefined
 
       const finish = () => {
         clearTimeout(timer)
         signal?.removeEventListener('abort', onAbort)
-        stop.abort(new Error('another server has answered'))
+        abortController.abort(new Error('another server has responded'))
       }
 
       const onAbort = () => {
@@ -68,54 +73,53 @@ export class FirstResponse {
         reject(signal?.reason)
       }
 
-      const next = () => {
+      const tryNextServer = () => {
         clearTimeout(timer)
-        if (started >= count || stop.signal.aborted) return
+        if (startedCount >= serverCount || abortController.signal.aborted) return
 
-        const index = (this.#preferred + started++) % count
+        const index = (this.#preferredIndex + startedCount++) % serverCount
         const client = this.servers[index]
         if (!client) return
 
-        const turn = started
-        const isCurrent = (): boolean => started === turn && !stop.signal.aborted
+        const attempt = startedCount
+        const isCurrent = (): boolean => startedCount === attempt && !abortController.signal.aborted
 
-        const nextUnlessReady = async (deadlineMs: number): Promise<void> => {
+        const failOverUnlessReady = async (deadlineMs: number): Promise<void> => {
           const ready =
-            nextAfterMs > 0 && (await isReady(client, deadlineMs + this.linkMs(), stop.signal))
+            nextAfterMs > 0 &&
+            (await isReady(client, deadlineMs + this.linkMs(), abortController.signal))
           if (!isCurrent()) return
 
-          if (ready) timer = setTimeout(nextUnlessReady, laterReadyMs, laterReadyMs)
-          else next()
+          if (ready)
+            timer = setTimeout(failOverUnlessReady, laterReadyzTimeoutMs, laterReadyzTimeoutMs)
+          else tryNextServer()
         }
 
-        // The link is known only when a connection has been made.
-        const allowForLink = (): void => {
-          timer = setTimeout(nextUnlessReady, this.linkMs(), firstReadyMs)
+        // The latency is known only after a connection has been established.
+        const waitForLinkLatency = (): void => {
+          timer = setTimeout(failOverUnlessReady, this.linkMs(), firstReadyzTimeoutMs)
         }
 
-        if (started < count) {
-          timer = setTimeout(
-            nextAfterMs > 0 ? allowForLink : nextUnlessReady,
-            nextAfterMs,
-            firstReadyMs,
-          )
+        if (startedCount < serverCount) {
+          const onSlowResponse = nextAfterMs > 0 ? waitForLinkLatency : failOverUnlessReady
+          timer = setTimeout(onSlowResponse, nextAfterMs, firstReadyzTimeoutMs)
         }
 
-        question(client, stop.signal).then(
+        request(client, abortController.signal).then(
           (response) => {
-            if (stop.signal.aborted) return
-            this.#preferred = index
+            if (abortController.signal.aborted) return
+            this.#preferredIndex = index
             finish()
             resolve(response)
           },
           (error: unknown) => {
-            if (stop.signal.aborted) return
+            if (abortController.signal.aborted) return
 
-            if (++failed === count) {
+            if (++failedCount === serverCount) {
               finish()
               reject(error)
             } else {
-              next()
+              tryNextServer()
             }
           },
         )
@@ -123,14 +127,15 @@ export class FirstResponse {
 
       if (signal?.aborted) {
         reject(signal.reason)
-      } else if (count === 0) {
+      } else if (serverCount === 0) {
         reject(new Error('there is no API server'))
       } else {
         signal?.addEventListener('abort', onAbort, { once: true })
-        next()
+        tryNextServer()
       }
     })
   }
+
   /**
    * Returns the first server that is ready. Queries all of them at once, repeatedly for `withinMs`.
    * Undefined if none is ready. `askMs` is the deadline of one request.
@@ -139,20 +144,19 @@ export class FirstResponse {
     withinMs: number,
     { askMs = 1000, signal }: { askMs?: number; signal?: AbortSignal | undefined } = {},
   ) {
-    const readyz = async (
+    const requireReady = async (
       client: KubernetesClient,
-      stop: AbortSignal,
+      abortSignal: AbortSignal,
     ): Promise<KubernetesClient> => {
-      if (!(await client.readyz({ deadlineMs: askMs, signal: stop })).ready) {
-        throw new Error('not ready')
-      }
+      const { ready } = await client.readyz({ deadlineMs: askMs, signal: abortSignal })
+      if (!ready) throw new Error('not ready')
       return client
     }
 
-    const once = (): Promise<KubernetesClient | undefined> =>
-      this.ask(readyz, signal, 0).catch(fallBackTo(undefined))
+    const findReadyServer = (): Promise<KubernetesClient | undefined> =>
+      this.ask(requireReady, signal, 0).catch(fallBackTo(undefined))
 
-    return until({ everyMs: 200, withinMs, signal }, once, () => undefined).catch(
+    return until({ everyMs: 200, withinMs, signal }, findReadyServer, () => undefined).catch(
       fallBackTo(undefined),
     )
   }

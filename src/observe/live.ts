@@ -13,24 +13,21 @@ export interface Live {
   certificateFiles?: CertificateFileFacts[]
   /** State of the scheduled backups, as each control plane sees it. */
   backups?: BackupFacts[]
-  /**
-   * Changes that the disks of etcd members stored late. Without the members whose log could not be
-   * read.
-   */
+  /** Slow disk writes of the etcd members. Omits members whose log could not be read. */
   etcdDisks?: EtcdDiskFacts[]
   /** Results of the probe pods. */
   probes?: ProbeResponse[]
-  /** Why a policy of the owner refuses new probe pods. Asked only if one is missing. */
+  /** Why an admission policy rejects new probe pods. Queried only if a probe pod is missing. */
   probeRefusal?: string
-  /** A NetworkPolicy in the namespace of the test pods. Asked only if a connection timed out. */
+  /** A NetworkPolicy in the namespace of the test pods. Queried only if a connection timed out. */
   testPolicy?: string
   /** The same in the namespace of CoreDNS. */
   dnsPolicy?: string
-  /** The replicas that the Deployment of CoreDNS asks for. */
+  /** The desired replica count of the CoreDNS Deployment. */
   dnsScale?: number
   nodeServices?: NodeServices[]
   startup?: StartupFacts[]
-  /** The findings of observe/api-work.ts. */
+  /** The findings of observe/api-health.ts. */
   blockedWrites?: string[]
   deadExtensions?: string[]
   unreadyAddons?: string[]
@@ -50,7 +47,7 @@ export interface StartupFacts {
   machine: string
   /** What would fail at its next boot. */
   boot?: string[]
-  /** Programs that do not run what their files say. */
+  /** Components whose running state differs from their files on disk. */
   stale?: string[]
   /** A shutdown would not wait for its pods. */
   isAbrupt?: true
@@ -125,7 +122,7 @@ export interface BudgetFacts {
 export interface ServedCertificate {
   machine: string
   notAfterMs: number
-  /** Its CA ends at the same time, so another certificate would not be valid longer. */
+  /** Its CA expires at the same time, so renewing it would not extend its validity. */
   endsWithAuthority: boolean
   /** DNS names and IP addresses for which it is valid. */
   names: string[]

@@ -6,7 +6,7 @@ import { type Cluster, entryAddresses } from '../model/cluster.js'
 import type { MachineFacts } from '../model/observed.js'
 import { type MachineQuestions, machineScript } from './machine-script.js'
 
-const nothing = (machine: string, observedAtMs: number): MachineFacts => ({
+const createEmptyFacts = (machine: string, observedAtMs: number): MachineFacts => ({
   machine,
   observedAtMs,
   reachable: false,
@@ -26,7 +26,7 @@ const nothing = (machine: string, observedAtMs: number): MachineFacts => ({
 
 /** The facts of a machine that has not responded. */
 export const unreachableFacts = (machine: string, error: string): MachineFacts => ({
-  ...nothing(machine, Date.now()),
+  ...createEmptyFacts(machine, Date.now()),
   error,
 })
 
@@ -48,20 +48,20 @@ export const addressesOf = (
     return {}
   }
 
-  const seen: Record<string, string[]> = {}
+  const addressesByInterface: Record<string, string[]> = {}
   for (const { ifname, addr_info = [] } of Array.isArray(links) ? links : []) {
-    const found = addr_info
-      .filter((one) => one.family === family && one.local)
-      .map((one) => `${one.local}/${one.prefixlen}`)
-    if (ifname && found.length > 0) seen[ifname] = found
+    const cidrs = addr_info
+      .filter((info) => info.family === family && info.local)
+      .map((info) => `${info.local}/${info.prefixlen}`)
+    if (ifname && cidrs.length > 0) addressesByInterface[ifname] = cidrs
   }
 
-  return seen
+  return addressesByInterface
 }
 
 /** Whether any interface of the machine has this address. */
 export const carries = (addresses: Record<string, string[]>, address: string): boolean =>
-  Object.values(addresses).some((list) => list.some((one) => one.split('/')[0] === address))
+  Object.values(addresses).some((list) => list.some((cidr) => cidr.split('/')[0] === address))
 
 /** Whether the machine has a virtual IP of the cluster. */
 export const holdsEntry = (
@@ -70,22 +70,76 @@ export const holdsEntry = (
 ): boolean => entryAddresses(cluster).some((address) => carries(addresses, address))
 
 /**
- * The machine's clock was read between the request and the response, so the difference is between
- * these two values. Returns the one closest to 0, which is certain: a slow response can hide a
- * difference, but never invent one.
+ * The machine's clock was read between the request and the response, which bounds its skew. Returns
+ * the value closest to 0 within those bounds, so that a slow response can hide a skew but never
+ * invent one.
  */
-const certainSkew = (mostMs: number, leastMs: number): number =>
-  Math.max(leastMs, Math.min(mostMs, 0))
+const getCertainSkewMs = (upperBoundMs: number, lowerBoundMs: number): number =>
+  Math.max(lowerBoundMs, Math.min(upperBoundMs, 0))
 
 /** Number of elements in a kernel list such as "0-3,6". */
-const countOf = (list: string): number =>
+const countCpus = (list: string): number =>
   list.split(',').reduce((count, range) => {
     const [first = Number.NaN, last = first] = range.split('-').map(Number)
     return count + (Number.isNaN(last - first) ? 0 : last - first + 1)
   }, 0)
 
+/** Stores the value of one `TAG VALUE` line in `facts`. */
+const recordFact = (facts: MachineFacts, tag: string, value: string): void => {
+  switch (tag) {
+    case 'hostname':
+    case 'kernel':
+    case 'os':
+    case 'container':
+      facts[tag] = value
+      break
+    case 'processor':
+      facts.processor = processorName(value)
+      break
+    case 'family':
+      facts.family = 'rhel'
+      break
+    case 'resolv':
+      facts.resolvConf = value
+      break
+    case 'online':
+      facts.cpus = countCpus(value)
+      break
+    case 'memory':
+      facts.memoryBytes = (Number(value) || 0) * 1024
+      break
+    case 'disk':
+      facts.diskFreeBytes = Number(value) || 0
+      break
+    case 'etcd-disk':
+      facts.etcdDiskFreeBytes = Number(value) || 0
+      break
+    case 'ip':
+      facts.addresses = addressesOf(value)
+      break
+    case 'written':
+    case 'outdated':
+    case 'disabled':
+      facts[tag] = [...(facts[tag] ?? []), value]
+      break
+    case 'present':
+      facts.files[value] = 'present'
+      break
+    case 'large': {
+      const [, size, path] = /^(\d+) (.*)$/.exec(value) ?? []
+      if (size && path) facts.files[path] = `size-${size}`
+      break
+    }
+    case 'version': {
+      const [, name, version] = /^(\S+?)[\s:=]+(\S+)/.exec(value) ?? []
+      if (name && version) facts.versions[name] = version
+      break
+    }
+  }
+}
+
 /**
- * Parses the output of `machineScript`, which ran between `startedMs` and `endedMs` of this
+ * Parses the output of `buildMachineScript`, which ran between `startedMs` and `endedMs` of this
  * computer's clock. Ignores unknown lines.
  */
 export const parseMachineFacts = (
@@ -94,15 +148,15 @@ export const parseMachineFacts = (
   startedMs: number,
   endedMs: number,
 ): MachineFacts => {
-  const facts: MachineFacts = { ...nothing(machine, endedMs), reachable: true }
-  const clocks: number[] = []
+  const facts: MachineFacts = { ...createEmptyFacts(machine, endedMs), reachable: true }
+  const clockReadingsMs: number[] = []
   let unit = ''
   let state = ''
 
   for (const line of text.split('\n')) {
-    const at = line.indexOf(' ')
-    const tag = at === -1 ? line : line.slice(0, at)
-    const value = at === -1 ? '' : line.slice(at + 1).trim()
+    const spaceIndex = line.indexOf(' ')
+    const tag = spaceIndex === -1 ? line : line.slice(0, spaceIndex)
+    const value = spaceIndex === -1 ? '' : line.slice(spaceIndex + 1).trim()
 
     // systemctl prints the two properties of a unit in any order.
     if (tag.startsWith('Id=')) unit = tag.slice('Id='.length)
@@ -114,57 +168,23 @@ export const parseMachineFacts = (
     }
 
     if (tag === 'clock') {
-      clocks.push(Number(value) / 1e6)
-    } else if (tag === 'hostname') {
-      facts.hostname = value
-    } else if (tag === 'kernel') {
-      facts.kernel = value
-    } else if (tag === 'processor') {
-      facts.processor = processorName(value)
-    } else if (tag === 'os') {
-      facts.os = value
-    } else if (tag === 'container') {
-      facts.container = value
-    } else if (tag === 'family') {
-      facts.family = 'rhel'
-    } else if (tag === 'resolv') {
-      facts.resolvConf = value
-    } else if (tag === 'online') {
-      facts.cpus = countOf(value)
-    } else if (tag === 'memory') {
-      facts.memoryBytes = (Number(value) || 0) * 1024
-    } else if (tag === 'disk') {
-      facts.diskFreeBytes = Number(value) || 0
-    } else if (tag === 'etcd-disk') {
-      facts.etcdDiskFreeBytes = Number(value) || 0
-    } else if (tag === 'ip') {
-      facts.addresses = addressesOf(value)
-    } else if (tag === 'written') {
-      facts.written.push(value)
-    } else if (tag === 'outdated') {
-      facts.outdated = [...(facts.outdated ?? []), value]
-    } else if (tag === 'disabled') {
-      facts.disabled = [...(facts.disabled ?? []), value]
-    } else if (tag === 'present') {
-      facts.files[value] = 'present'
+      clockReadingsMs.push(Number(value) / 1e6)
     } else if (tag.length >= 64) {
-      const [, sum, path] = /^\\?([0-9a-f]{64}) [ *](.*)$/.exec(line) ?? []
-      if (sum && path) facts.files[path] = sum
-    } else if (tag === 'large') {
-      const [, size, path] = /^(\d+) (.*)$/.exec(value) ?? []
-      if (size && path) facts.files[path] = `size-${size}`
-    } else if (tag === 'version') {
-      const [, name, version] = /^(\S+?)[\s:=]+(\S+)/.exec(value) ?? []
-      if (name && version) facts.versions[name] = version
+      // A line of sha256sum, which has the digest in place of a tag.
+      const [, digest, path] = /^\\?([0-9a-f]{64}) [ *](.*)$/.exec(line) ?? []
+      if (digest && path) facts.files[path] = digest
+    } else {
+      recordFact(facts, tag, value)
     }
   }
 
-  const [first, last] = [clocks[0], clocks.at(-1)]
-  // Compares the middle of both periods: sh and ssh take about as long before the first reading as
-  // after the last one.
+  // The first reading was taken after `startedMs`, and the last one before `endedMs`.
+  const first = clockReadingsMs[0]
+  const last = clockReadingsMs.at(-1)
   if (first !== undefined && last !== undefined) {
-    facts.clockSkewMs = Math.round(certainSkew(first - startedMs, last - endedMs))
+    facts.clockSkewMs = Math.round(getCertainSkewMs(first - startedMs, last - endedMs))
   }
+
   return facts
 }
 
@@ -174,12 +194,12 @@ export const parseMachineFacts = (
  */
 export const observeMachine = async (
   machine: Machine,
-  questions: MachineQuestions,
+  query: MachineQuestions,
   options: { timeoutMs?: number; signal?: AbortSignal } = {},
 ): Promise<MachineFacts> => {
   const startedMs = Date.now()
   try {
-    const result = await machine.sh(machineScript(questions), {
+    const result = await machine.sh(machineScript(query), {
       timeoutMs: options.timeoutMs ?? 10_000,
       allowFailure: true,
       ...(options.signal ? { signal: options.signal } : {}),
@@ -188,7 +208,7 @@ export const observeMachine = async (
     const endedMs = Date.now()
     if (!result.stdout.startsWith('clock ')) {
       const reason = result.stderr.trim().split('\n').at(-1) || `exit status ${result.exit}`
-      return { ...nothing(machine.name, endedMs), error: reason }
+      return { ...createEmptyFacts(machine.name, endedMs), error: reason }
     }
 
     return parseMachineFacts(machine.name, result.stdout, startedMs, endedMs)

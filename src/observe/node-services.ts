@@ -8,20 +8,23 @@ import { dnsServiceIp, kubernetesServiceIp } from '../render/subnet.js'
 import type { NodeServices } from './live.js'
 
 /** The sum of the time limits in the script. */
-const longestTestMs = 3500
+const scriptTimeoutMs = 3500
 
-const scriptOf = (cluster: Cluster): string => {
+const buildScript = (cluster: Cluster): string => {
   const { serviceSubnet, dnsDomain } = cluster.network
-  const off = [...(hasKubeProxy(cluster) ? [] : ['proxy']), ...(hasCoredns(cluster) ? [] : ['dns'])]
-  const words = [
+  const skippedTests: string[] = []
+  if (!hasKubeProxy(cluster)) skippedTests.push('proxy')
+  if (!hasCoredns(cluster)) skippedTests.push('dns')
+
+  const args = [
     guestFile('observe/services.pl'),
     kubernetesServiceIp(serviceSubnet),
     dnsServiceIp(serviceSubnet),
     dnsDomain,
-    ...off,
+    ...skippedTests,
   ]
 
-  return `# guest/observe/services.pl\nexec perl -e ${words.map(shellQuote).join(' ')}\n`
+  return `# guest/observe/services.pl\nexec perl -e ${args.map(shellQuote).join(' ')}\n`
 }
 
 /**
@@ -34,8 +37,8 @@ export const queryNodeServices = async (
   { deadlineMs, signal }: { deadlineMs: number; signal?: AbortSignal },
 ): Promise<NodeServices> => {
   try {
-    const { stdout } = await machine.sh(scriptOf(cluster), {
-      timeoutMs: deadlineMs + longestTestMs,
+    const { stdout } = await machine.sh(buildScript(cluster), {
+      timeoutMs: deadlineMs + scriptTimeoutMs,
       ...(signal ? { signal } : {}),
     })
     const results = [...stdout.matchAll(/^(proxy|service|dns) (.+)$/gm)].map(([, name, result]) => [

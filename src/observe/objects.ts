@@ -24,31 +24,37 @@ interface NodeObject extends KubernetesObject {
 }
 
 /** Taints that Kubernetes and quorate set for a node in trouble or in maintenance. */
-const passingTaint = /^(node\.kubernetes\.io|quorate\.dev)\//
+const transientTaint = /^(node\.kubernetes\.io|quorate\.dev)\//
 
-const lack = /^((Disk|Memory|PID)Pressure|NetworkUnavailable)$/
+const pressureCondition = /^((Disk|Memory|PID)Pressure|NetworkUnavailable)$/
 
-/** Converts Kubernetes objects to facts. Missing fields stay missing. */
+const getNodeNotReadyReason = (readyCondition: Condition | undefined): string => {
+  if (!readyCondition) return 'its kubelet has not reported yet'
+  if (readyCondition.status === 'True') return ''
+
+  return [readyCondition.reason, readyCondition.message].filter(Boolean).join(': ')
+}
+
+/** Extracts the facts that checks need from a Node. Missing fields stay missing. */
 export const nodeFactsOf = (object: KubernetesObject): NodeFacts => {
   const { metadata, spec = {}, status = {} } = object as NodeObject
-  const ready = status.conditions?.find((condition) => condition.type === 'Ready')
+  const readyCondition = status.conditions?.find((condition) => condition.type === 'Ready')
   const zone = metadata.labels?.['topology.kubernetes.io/zone']
   const internalIp = status.addresses?.find((address) => address.type === 'InternalIP')?.address
-  const lasting = (spec.taints ?? []).filter(
-    ({ key, effect }) => effect !== 'PreferNoSchedule' && !passingTaint.test(key),
+
+  const permanentTaints = (spec.taints ?? []).filter(
+    ({ key, effect }) => effect !== 'PreferNoSchedule' && !transientTaint.test(key),
   )
-  const pressure = (status.conditions ?? []).flatMap(({ type = '', status }) =>
-    status === 'True' && lack.test(type) ? [type] : [],
-  )
+  const isFenced = spec.taints?.some(({ key }) => key === 'node.kubernetes.io/out-of-service')
+  const pressure = (status.conditions ?? [])
+    .filter((condition) => condition.status === 'True')
+    .map(({ type = '' }) => type)
+    .filter((type) => pressureCondition.test(type))
 
   return {
     name: metadata.name,
-    ready: ready?.status === 'True',
-    reason: ready
-      ? ready.status === 'True'
-        ? ''
-        : [ready.reason, ready.message].filter(Boolean).join(': ')
-      : 'its kubelet has not reported yet',
+    ready: readyCondition?.status === 'True',
+    reason: getNodeNotReadyReason(readyCondition),
     ...(zone ? { zone } : {}),
     ...(spec.podCIDR ? { podCidr: spec.podCIDR } : {}),
     ...(spec.podCIDRs?.[1]?.includes(':') ? { ipv6PodCidr: spec.podCIDRs[1] } : {}),
@@ -56,11 +62,9 @@ export const nodeFactsOf = (object: KubernetesObject): NodeFacts => {
     ...(internalIp ? { internalIp } : {}),
     ...(spec.providerID ? { providerId: spec.providerID } : {}),
     unschedulable: spec.unschedulable === true,
-    ...(lasting.some(({ effect }) => effect === 'NoExecute') ? { reserved: true } : {}),
-    ...(lasting.length > 0 ? { taints: lasting.map(({ key }) => key) } : {}),
-    ...(spec.taints?.some(({ key }) => key === 'node.kubernetes.io/out-of-service')
-      ? { fenced: true }
-      : {}),
+    ...(permanentTaints.some(({ effect }) => effect === 'NoExecute') ? { reserved: true } : {}),
+    ...(permanentTaints.length > 0 ? { taints: permanentTaints.map(({ key }) => key) } : {}),
+    ...(isFenced ? { fenced: true } : {}),
     pressure,
   }
 }
@@ -83,25 +87,29 @@ interface PodObject extends KubernetesObject {
   }
 }
 
-const whyNotReady = (status: NonNullable<PodObject['status']>): string => {
+const getPodNotReadyReason = (status: NonNullable<PodObject['status']>): string => {
   const containers = [...(status.initContainerStatuses ?? []), ...(status.containerStatuses ?? [])]
-  const stuck = containers
+  const containerReason = containers
     .map((container) => container.state?.waiting?.reason ?? container.state?.terminated?.reason)
     .find(Boolean)
-  const untrue = status.conditions?.find(
+  const failedCondition = status.conditions?.find(
     (condition) => condition.status !== 'True' && condition.reason,
   )
 
-  return stuck ?? status.reason ?? untrue?.reason ?? ''
+  return containerReason ?? status.reason ?? failedCondition?.reason ?? ''
 }
 
 export const podFactsOf = (object: KubernetesObject): PodFacts => {
   const { metadata, spec = {}, status = {} } = object as PodObject
+
   // A pod that is being deleted may still appear to be ready, but it must not count.
-  const leaving = metadata.deletionTimestamp !== undefined
-  const ready = !leaving && isReady({ status })
+  const isTerminating = metadata.deletionTimestamp !== undefined
+  const ready = !isTerminating && isReady({ status })
   const ipv6 = status.podIPs?.find(({ ip }) => ip.includes(':'))?.ip
-  const reason = leaving ? 'Terminating' : ready ? '' : whyNotReady(status)
+
+  let reason = ''
+  if (isTerminating) reason = 'Terminating'
+  else if (!ready) reason = getPodNotReadyReason(status)
 
   return {
     namespace: metadata.namespace ?? '',
@@ -113,7 +121,7 @@ export const podFactsOf = (object: KubernetesObject): PodFacts => {
     ...(status.podIP ? { ip: status.podIP } : {}),
     ...(ipv6 ? { ipv6 } : {}),
     restarts: (status.containerStatuses ?? []).reduce(
-      (sum, one) => sum + (one.restartCount ?? 0),
+      (sum, container) => sum + (container.restartCount ?? 0),
       0,
     ),
     images: (spec.containers ?? []).flatMap((container) => container.image ?? []),
@@ -133,11 +141,11 @@ interface LeaseObject extends KubernetesObject {
 /** `nowMs` is this computer's clock. `renewTime` is from the clock of the holder. */
 export const leaseFactsOf = (object: KubernetesObject, nowMs: number): LeaseFacts => {
   const { metadata, spec = {} } = object as LeaseObject
-  const renewed = Date.parse(spec.renewTime ?? '')
+  const renewedAtMs = Date.parse(spec.renewTime ?? '')
   return {
     name: metadata.name,
     holder: spec.holderIdentity ?? '',
-    renewAgeMs: Number.isNaN(renewed) ? Number.MAX_SAFE_INTEGER : nowMs - renewed,
+    renewAgeMs: Number.isNaN(renewedAtMs) ? Number.MAX_SAFE_INTEGER : nowMs - renewedAtMs,
     durationMs: (spec.leaseDurationSeconds ?? 0) * 1000,
     transitions: spec.leaseTransitions ?? 0,
   }

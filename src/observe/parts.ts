@@ -5,7 +5,7 @@ import { pemBlocks } from '../base/pem.js'
 import { describeError } from '../base/reason.js'
 import { fallBackTo } from '../base/trace.js'
 import type { CallOptions } from '../client/http.js'
-import type { KubernetesClient } from '../client/kubernetes.js'
+import type { KubernetesClient, KubernetesObject } from '../client/kubernetes.js'
 import { unreadyAddons } from '../features/addons/observe.js'
 import { metallbNamespace } from '../features/addons/render/metallb.js'
 import { endpointAddresses } from '../features/dual-stack/model.js'
@@ -27,7 +27,7 @@ import { observeName } from './endpoint-name.js'
 import { queryEntries } from './entries.js'
 import { observeEtcdDisk } from './etcd-disk.js'
 import { observeEtcd, respondingOthers } from './etcd-facts.js'
-import type { Live, ServedCertificate } from './live.js'
+import type { Live } from './live.js'
 import { observeMachine } from './machine-facts.js'
 import { queryNodeServices } from './node-services.js'
 import { leaseFactsOf, nodeFactsOf, podFactsOf } from './objects.js'
@@ -38,8 +38,8 @@ import { observeStartup } from './startup.js'
 import { queryWeb } from './web.js'
 
 /**
- * Parts that can be observed separately. A check lists the parts that it needs, so that waiting
- * observes nothing else.
+ * A group of facts that is collected as a unit. Each check lists the parts that it needs, so that
+ * nothing else is polled while waiting for it.
  */
 export type Part =
   | 'machines'
@@ -83,7 +83,7 @@ export interface PartContext {
   files?: readonly string[]
 }
 
-/** The fields of one part. */
+/** The facts that collecting one part yields. */
 export type Sight = Partial<Omit<Observed, 'v' | 'cluster' | 'at'>> & Live
 
 /** A part that a feature defines. */
@@ -95,20 +95,25 @@ export interface FeaturePart {
   watchEveryMs: number
 }
 
-/** One member of each such part, for the tables that have a row for every part. */
-export const ofFeatureParts = <Member extends keyof FeaturePart>(
-  member: Member,
-): Record<keyof typeof featureParts, FeaturePart[Member]> =>
+/** Picks one field of every feature part, for the tables that have a row for each part. */
+export const ofFeatureParts = <Field extends keyof FeaturePart>(
+  field: Field,
+): Record<keyof typeof featureParts, FeaturePart[Field]> =>
   Object.fromEntries(
-    Object.entries<FeaturePart>(featureParts).map(([name, part]) => [name, part[member]]),
+    Object.entries<FeaturePart>(featureParts).map(([name, part]) => [name, part[field]]),
   ) as never
 
-const callOf = ({ deadlineMs, signal }: PartContext) => ({
+const toCallOptions = ({ deadlineMs, signal }: PartContext) => ({
   deadlineMs,
   ...(signal ? { signal } : {}),
 })
 
-const unitsOf = (cluster: Cluster): string[] => [
+const toRunOptions = ({ deadlineMs, signal }: PartContext) => ({
+  timeoutMs: deadlineMs,
+  ...(signal ? { signal } : {}),
+})
+
+const listUnits = (cluster: Cluster): string[] => [
   'containerd.service',
   'kubelet.service',
   'etcd.service',
@@ -117,210 +122,296 @@ const unitsOf = (cluster: Cluster): string[] => [
 ]
 
 /** Queries the first API server that responds. Related requests go to the same server. */
-const query = <T>(
+const queryAny = <T>(
   ctx: PartContext,
-  path: string,
-  read: (items: Parameters<typeof nodeFactsOf>[0][]) => T,
-  labelSelector?: string,
+  request: (client: KubernetesClient, call: CallOptions) => Promise<T>,
 ): Promise<T> =>
   ctx.connections.anyServer.ask(
-    async (client, signal) =>
-      read(
-        (
-          await client.list(path, {
-            deadlineMs: ctx.deadlineMs,
-            signal,
-            ...(labelSelector ? { labelSelector } : {}),
-          })
-        ).items,
-      ),
+    (client, signal) => request(client, { deadlineMs: ctx.deadlineMs, signal }),
     ctx.signal,
   )
 
+/** Lists objects on any API server, and converts them to facts. */
+const queryList = <T>(
+  ctx: PartContext,
+  path: string,
+  convert: (items: KubernetesObject[]) => T,
+  labelSelector?: string,
+): Promise<T> =>
+  queryAny(ctx, async (client, call) => {
+    const { items } = await client.list(path, labelSelector ? { ...call, labelSelector } : call)
+    return convert(items)
+  })
+
 /** The certificate of each API server at its own address. */
-const serverCertificates = async (
+const fetchServerCertificates = async (
   ctx: PartContext,
 ): Promise<{ machine: string; peer: PeerCertificate }[]> => {
-  const seen = await Promise.all(
+  const certificates = await Promise.all(
     [...ctx.connections.apiServers].map(async ([machine, client]) => {
-      const peer = await client.showCertificate(callOf(ctx))
+      const peer = await client.showCertificate(toCallOptions(ctx))
       return peer ? [{ machine, peer }] : []
     }),
   )
 
-  return seen.flat()
+  return certificates.flat()
 }
 
-const servedCertificates = async (ctx: PartContext): Promise<ServedCertificate[]> => {
-  const ends = pemBlocks(ctx.authorities).map((block) => new X509Certificate(block).validTo)
-  return (await serverCertificates(ctx)).map(({ machine, peer }) => {
-    const names = alternativeNames(peer.subjectaltname)
-    return {
-      machine,
-      notAfterMs: Date.parse(peer.valid_to),
-      endsWithAuthority: ends.includes(peer.valid_to),
-      names,
-    }
-  })
-}
-
-const etcdSight = async (ctx: PartContext, hash: boolean): Promise<Sight> => {
-  const etcd = await observeEtcd(ctx.connections.etcd, { ...callOf(ctx), hash })
-  if (ctx.cluster.etcd.external) return { etcd }
-
-  return {
-    etcd,
-    otherMembers: await respondingOthers(etcd, (url) => ctx.connections.etcdAt(url), callOf(ctx)),
-  }
-}
-
-const queryAny = <T>(
-  ctx: PartContext,
-  question: (client: KubernetesClient, call: CallOptions) => Promise<T>,
-): Promise<T> =>
-  ctx.connections.anyServer.ask(
-    (client, signal) => question(client, { deadlineMs: ctx.deadlineMs, signal }),
-    ctx.signal,
-  )
-
-/** Asks for something that would excuse a failure. Without an answer, the failure stands. */
-const excuse = async (
+/** Queries a fact that would make a failure tolerable. If the query fails, the failure stands. */
+const queryExplanation = async (
   ctx: PartContext,
   field: 'probeRefusal' | 'testPolicy' | 'dnsPolicy',
-  question: (client: KubernetesClient, call: CallOptions) => Promise<string | undefined>,
+  request: (client: KubernetesClient, call: CallOptions) => Promise<string | undefined>,
 ): Promise<Sight> => {
-  const response = await queryAny(ctx, question).catch(fallBackTo(undefined))
+  const response = await queryAny(ctx, request).catch(fallBackTo(undefined))
   return response ? { [field]: response } : {}
 }
 
 /** Looks for a NetworkPolicy if one of these failures is a timeout. */
-const policyBehind = async (
+const findBlockingPolicy = async (
   ctx: PartContext,
   field: 'testPolicy' | 'dnsPolicy',
   failures: readonly string[],
 ): Promise<Sight> => {
+  if (!failures.some(isTimeout)) return {}
+
   const namespace = field === 'testPolicy' ? probeNamespace : 'kube-system'
-  return failures.some(isTimeout)
-    ? excuse(ctx, field, (client, call) => networkPolicyIn(client, namespace, call))
-    : {}
+  return queryExplanation(ctx, field, (client, call) => networkPolicyIn(client, namespace, call))
 }
 
-/** Observes each part. Throws only if nothing of the part could be observed. */
+const collectMachines = async (ctx: PartContext): Promise<Sight> => {
+  const query = { files: ctx.files ?? [], units: listUnits(ctx.cluster) }
+  const requests = withLogins(ctx.cluster).machines.map(({ name }) =>
+    observeMachine(ctx.fleet.machine(name), query, toRunOptions(ctx)),
+  )
+
+  return { machines: await Promise.all(requests) }
+}
+
+const collectEtcd = async (ctx: PartContext, { hash }: { hash: boolean }): Promise<Sight> => {
+  const etcd = await observeEtcd(ctx.connections.etcd, { ...toCallOptions(ctx), hash })
+  if (ctx.cluster.etcd.external) return { etcd }
+
+  const openClient = (url: string) => ctx.connections.etcdAt(url)
+  return { etcd, otherMembers: await respondingOthers(etcd, openClient, toCallOptions(ctx)) }
+}
+
+const collectEtcdDisks = async (ctx: PartContext): Promise<Sight> => {
+  const requests = etcdMachines(withLogins(ctx.cluster)).map(({ name }) =>
+    observeEtcdDisk(ctx.fleet.machine(name), toCallOptions(ctx)),
+  )
+
+  return { etcdDisks: (await Promise.all(requests)).flat() }
+}
+
+const collectApiServers = async (ctx: PartContext): Promise<Sight> => {
+  const options = { ...toCallOptions(ctx), version: true }
+  return { apiServers: await observeApiServers(ctx.connections.apiServers, options) }
+}
+
+const collectEndpointName = async (ctx: PartContext): Promise<Sight> => {
+  if (ctx.fleet.isLab) return { endpointName: { isLab: true, addresses: [] } }
+  return { endpointName: await observeName(ctx.cluster, ctx.connections, toCallOptions(ctx)) }
+}
+
+const collectBalancers = async (ctx: PartContext): Promise<Sight> => {
+  const { cluster, fleet } = ctx
+  const virtualIps = hasVirtualIp(cluster) ? endpointAddresses(cluster) : []
+  const proxyMachines = withLogins(cluster).machines.filter(
+    (machine) => proxyPlace(cluster, machine) !== undefined,
+  )
+  const observations = await Promise.all(
+    proxyMachines.map(({ name }) =>
+      observeBalancer(fleet.machine(name), cluster, virtualIps, toRunOptions(ctx)),
+    ),
+  )
+
+  const listHolders = (ip: string): string[] =>
+    observations.filter(({ holds }) => holds.includes(ip)).map(({ facts }) => facts.machine)
+
+  const secondaryIps = virtualIps.filter((ip) => ip !== cluster.endpoint.address)
+  const otherHolders = Object.fromEntries(secondaryIps.map((ip) => [ip, listHolders(ip)]))
+
+  return {
+    balancers: observations.map(({ facts }) => facts),
+    virtualIpHolders: listHolders(cluster.endpoint.address),
+    ...(secondaryIps.length > 0 ? { otherHolders } : {}),
+  }
+}
+
+const collectLeases = (ctx: PartContext): Promise<Sight> =>
+  queryList(ctx, '/apis/coordination.k8s.io/v1/namespaces/kube-system/leases', (items) => {
+    const nowMs = Date.now()
+    return { leases: items.map((item) => leaseFactsOf(item, nowMs)) }
+  })
+
+const collectPods = async (ctx: PartContext): Promise<Sight> => {
+  const namespaces = ['kube-system', probeNamespace]
+  if (ctx.cluster.loadBalancer) namespaces.push(metallbNamespace)
+
+  const requests = namespaces.map((namespace) =>
+    queryList(ctx, `/api/v1/namespaces/${namespace}/pods`, (items) => items.map(podFactsOf)),
+  )
+  const pods = (await Promise.all(requests)).flat()
+  if (ctx.cluster.observed) return { pods }
+
+  const readyProbes = pods.filter((pod) => isProbe(pod) && pod.ready)
+  const probedNodes = new Set(readyProbes.map(({ node }) => node))
+  if (probedMachines(ctx.cluster).every(({ name }) => probedNodes.has(name))) return { pods }
+
+  const explanation = await queryExplanation(ctx, 'probeRefusal', (client, call) =>
+    testPodRefusal(client, ctx.cluster, call),
+  )
+  return { pods, ...explanation }
+}
+
+const collectStartup = async (ctx: PartContext): Promise<Sight> => {
+  const requests = ctx.cluster.machines.map((machine) =>
+    observeStartup(ctx.fleet.machine(machine.name), ctx.cluster, machine, toCallOptions(ctx)),
+  )
+
+  return { startup: await Promise.all(requests) }
+}
+
+const collectBlockedWrites = async (ctx: PartContext): Promise<Sight> => {
+  // The dry runs have a long deadline, so they are sent only to a server that is ready.
+  const client = await ctx.connections.anyServer.ready(0, {
+    askMs: ctx.deadlineMs,
+    signal: ctx.signal,
+  })
+  if (!client) throw new Error('no API server is ready')
+
+  return { blockedWrites: await blockedWrites(client, ctx.cluster, toCallOptions(ctx)) }
+}
+
+const collectDnsScale = async (ctx: PartContext): Promise<Sight> => {
+  const path = '/apis/apps/v1/namespaces/kube-system/deployments/coredns/scale'
+  const scale = await queryAny(ctx, (client, call) =>
+    client.find<{ spec?: { replicas?: number } }>(path, call),
+  )
+
+  return scale ? { dnsScale: scale.spec?.replicas ?? 0 } : {}
+}
+
+const collectNodeServices = async (ctx: PartContext): Promise<Sight> => {
+  const requests = nodes(withLogins(ctx.cluster)).map(({ name }) =>
+    queryNodeServices(ctx.fleet.machine(name), ctx.cluster, toCallOptions(ctx)),
+  )
+  const nodeServices = await Promise.all(requests)
+
+  const dnsResults = nodeServices.flatMap(({ dns }) => dns ?? [])
+  const explanation = await findBlockingPolicy(ctx, 'dnsPolicy', dnsResults)
+  return { nodeServices, ...explanation }
+}
+
+const listSliceAddresses = (slices: KubernetesObject[]): string[] =>
+  slices
+    .flatMap((slice) => (slice.endpoints ?? []) as { addresses?: string[] }[])
+    .flatMap((endpoint) => endpoint.addresses ?? [])
+
+const collectApiAddresses = async (ctx: PartContext): Promise<Sight> => {
+  const path = '/apis/discovery.k8s.io/v1/namespaces/default/endpointslices'
+  const labelSelector = 'kubernetes.io/service-name=kubernetes'
+  return { apiAddresses: await queryList(ctx, path, listSliceAddresses, labelSelector) }
+}
+
+const collectBudgets = (ctx: PartContext): Promise<Sight> =>
+  queryList(ctx, '/apis/policy/v1/namespaces/kube-system/poddisruptionbudgets', (items) => ({
+    budgets: items.map((item) => {
+      const spec = item.spec as { selector?: { matchLabels?: Record<string, string> } } | undefined
+      return { name: item.metadata.name, matchLabels: spec?.selector?.matchLabels ?? {} }
+    }),
+  }))
+
+const collectCertificates = async (ctx: PartContext): Promise<Sight> => {
+  const caExpiries = pemBlocks(ctx.authorities).map((block) => new X509Certificate(block).validTo)
+  const certificates = await fetchServerCertificates(ctx)
+
+  return {
+    certificates: certificates.map(({ machine, peer }) => ({
+      machine,
+      notAfterMs: Date.parse(peer.valid_to),
+      endsWithAuthority: caExpiries.includes(peer.valid_to),
+      names: alternativeNames(peer.subjectaltname),
+    })),
+  }
+}
+
+const collectCertificateFiles = async (ctx: PartContext): Promise<Sight> => {
+  const requests = nodes(withLogins(ctx.cluster)).map(({ name }) =>
+    certificateFactsOf(ctx.fleet.machine(name), toCallOptions(ctx)).catch(fallBackTo([])),
+  )
+
+  return { certificateFiles: (await Promise.all(requests)).flat() }
+}
+
+const collectBackups = async (ctx: PartContext): Promise<Sight> => {
+  const requests = controlPlanes(ctx.cluster).map(({ name }) =>
+    observeBackups(ctx.fleet.machine(name), toCallOptions(ctx)),
+  )
+
+  return { backups: await Promise.all(requests) }
+}
+
+const collectProbes = async (ctx: PartContext): Promise<Sight> => {
+  // Fails over late: connections inside the cluster take time, and a second API server would only
+  // test the same pods again.
+  const probes = await ctx.connections.anyServer.ask(
+    (client, signal) => queryProbes(client, ctx.cluster, { deadlineMs: ctx.deadlineMs, signal }),
+    ctx.signal,
+    ctx.deadlineMs,
+  )
+
+  const failures = probes.filter(({ ok }) => !ok).map(({ detail }) => detail)
+  const explanation = await findBlockingPolicy(ctx, 'testPolicy', failures)
+  return { probes, ...explanation }
+}
+
+const collectApiRoutes = async (ctx: PartContext): Promise<Sight> => {
+  const certificates = await fetchServerCertificates(ctx)
+  const machinesBySerial = new Map(
+    certificates.map(({ machine, peer }) => [peer.serialNumber, machine]),
+  )
+
+  const routes = await queryEntries(
+    ctx.cluster,
+    (name) => ctx.fleet.machine(name),
+    (serial) => machinesBySerial.get(serial),
+    ctx.signal ? { signal: ctx.signal } : {},
+  )
+  return { entries: routes }
+}
+
+const collectWeb = async (ctx: PartContext): Promise<Sight> => {
+  const dial: Fleet['dial'] = (host, port, options) => ctx.fleet.dial(host, port, options)
+  const web = await ctx.connections.anyServer.ask(
+    (client, signal) => queryWeb(client, dial, { deadlineMs: ctx.deadlineMs, signal }),
+    ctx.signal,
+    ctx.deadlineMs,
+  )
+
+  const explanation = await findBlockingPolicy(ctx, 'testPolicy', web.ok ? [] : [web.detail])
+  return { web, ...explanation }
+}
+
+/** The function that collects each part. It throws only if it could collect nothing at all. */
 export const parts: Readonly<Record<Part, (ctx: PartContext) => Promise<Sight>>> = {
   ...ofFeatureParts('look'),
-  machines: async (ctx) => ({
-    machines: await Promise.all(
-      withLogins(ctx.cluster).machines.map((machine) =>
-        observeMachine(
-          ctx.fleet.machine(machine.name),
-          { files: ctx.files ?? [], units: unitsOf(ctx.cluster) },
-          { timeoutMs: ctx.deadlineMs, ...(ctx.signal ? { signal: ctx.signal } : {}) },
-        ),
-      ),
-    ),
-  }),
-  etcd: (ctx) => etcdSight(ctx, false),
-  'etcd-hash': (ctx) => etcdSight(ctx, true),
-  'etcd-disks': async (ctx) => ({
-    etcdDisks: (
-      await Promise.all(
-        etcdMachines(withLogins(ctx.cluster)).map(({ name }) =>
-          observeEtcdDisk(ctx.fleet.machine(name), callOf(ctx)),
-        ),
-      )
-    ).flat(),
-  }),
-  'api-servers': async (ctx) => ({
-    apiServers: await observeApiServers(ctx.connections.apiServers, {
-      ...callOf(ctx),
-      version: true,
-    }),
-  }),
+  machines: collectMachines,
+  etcd: (ctx) => collectEtcd(ctx, { hash: false }),
+  'etcd-hash': (ctx) => collectEtcd(ctx, { hash: true }),
+  'etcd-disks': collectEtcdDisks,
+  'api-servers': collectApiServers,
   endpoint: async (ctx) => ({
-    endpoint: await observeEndpoint(ctx.connections.endpoint, callOf(ctx)),
+    endpoint: await observeEndpoint(ctx.connections.endpoint, toCallOptions(ctx)),
   }),
-  'endpoint-name': async (ctx) => ({
-    endpointName: ctx.fleet.isLab
-      ? { isLab: true, addresses: [] }
-      : await observeName(ctx.cluster, ctx.connections, callOf(ctx)),
-  }),
-  balancers: async (ctx) => {
-    const { address } = ctx.cluster.endpoint
-    const virtualIps = hasVirtualIp(ctx.cluster) ? endpointAddresses(ctx.cluster) : []
-    const sights = await Promise.all(
-      withLogins(ctx.cluster)
-        .machines.filter((machine) => proxyPlace(ctx.cluster, machine) !== undefined)
-        .map((machine) =>
-          observeBalancer(ctx.fleet.machine(machine.name), ctx.cluster, virtualIps, {
-            timeoutMs: ctx.deadlineMs,
-            ...(ctx.signal ? { signal: ctx.signal } : {}),
-          }),
-        ),
-    )
-
-    const holdersOf = (one: string): string[] =>
-      sights.filter(({ holds }) => holds.includes(one)).map(({ facts }) => facts.machine)
-
-    const more = virtualIps.filter((ip) => ip !== address)
-    return {
-      balancers: sights.map((sight) => sight.facts),
-      virtualIpHolders: holdersOf(address),
-      ...(more.length > 0
-        ? { otherHolders: Object.fromEntries(more.map((one) => [one, holdersOf(one)])) }
-        : {}),
-    }
-  },
-  leases: async (ctx) => ({
-    leases: await query(
-      ctx,
-      '/apis/coordination.k8s.io/v1/namespaces/kube-system/leases',
-      (items) => {
-        const nowMs = Date.now()
-        return items.map((item) => leaseFactsOf(item, nowMs))
-      },
-    ),
-  }),
-  nodes: async (ctx) => ({
-    nodes: await query(ctx, '/api/v1/nodes', (items) => items.map(nodeFactsOf)),
-  }),
-  pods: async (ctx) => {
-    const lists = await Promise.all(
-      ['kube-system', probeNamespace, ...(ctx.cluster.loadBalancer ? [metallbNamespace] : [])].map(
-        (namespace) =>
-          query(ctx, `/api/v1/namespaces/${namespace}/pods`, (items) => items.map(podFactsOf)),
-      ),
-    )
-
-    const pods = lists.flat()
-    const probed = new Set(pods.filter((pod) => isProbe(pod) && pod.ready).map(({ node }) => node))
-    if (ctx.cluster.observed || probedMachines(ctx.cluster).every(({ name }) => probed.has(name))) {
-      return { pods }
-    }
-
-    return {
-      pods,
-      ...(await excuse(ctx, 'probeRefusal', (client, call) =>
-        testPodRefusal(client, ctx.cluster, call),
-      )),
-    }
-  },
-  startup: async (ctx) => ({
-    startup: await Promise.all(
-      ctx.cluster.machines.map((machine) =>
-        observeStartup(ctx.fleet.machine(machine.name), ctx.cluster, machine, callOf(ctx)),
-      ),
-    ),
-  }),
-  writes: async (ctx) => {
-    // Only a server that is ready gets the long deadline of admission.
-    const client = await ctx.connections.anyServer.ready(0, {
-      askMs: ctx.deadlineMs,
-      signal: ctx.signal,
-    })
-    if (!client) throw new Error('no API server is ready')
-
-    return { blockedWrites: await blockedWrites(client, ctx.cluster, callOf(ctx)) }
-  },
+  'endpoint-name': collectEndpointName,
+  balancers: collectBalancers,
+  leases: collectLeases,
+  nodes: (ctx) => queryList(ctx, '/api/v1/nodes', (items) => ({ nodes: items.map(nodeFactsOf) })),
+  pods: collectPods,
+  startup: collectStartup,
+  writes: collectBlockedWrites,
   extensions: async (ctx) => ({ deadExtensions: await queryAny(ctx, deadExtensions) }),
   addons: async (ctx) => ({
     unreadyAddons: await queryAny(ctx, (client, call) => unreadyAddons(client, ctx.cluster, call)),
@@ -331,126 +422,28 @@ export const parts: Readonly<Record<Part, (ctx: PartContext) => Promise<Sight>>>
       deletedObjects(client, ctx.cluster, call),
     ),
   }),
-  'dns-scale': async (ctx) => {
-    const path = '/apis/apps/v1/namespaces/kube-system/deployments/coredns/scale'
-    const scale = await ctx.connections.anyServer.ask(
-      (client, signal) =>
-        client.find<{ spec?: { replicas?: number } }>(path, { deadlineMs: ctx.deadlineMs, signal }),
-      ctx.signal,
-    )
-
-    return scale ? { dnsScale: scale.spec?.replicas ?? 0 } : {}
-  },
-  'node-services': async (ctx) => {
-    const asked = nodes(withLogins(ctx.cluster)).map(({ name }) =>
-      queryNodeServices(ctx.fleet.machine(name), ctx.cluster, callOf(ctx)),
-    )
-    const nodeServices = await Promise.all(asked)
-
-    return {
-      nodeServices,
-      ...(await policyBehind(
-        ctx,
-        'dnsPolicy',
-        nodeServices.flatMap(({ dns }) => dns ?? []),
-      )),
-    }
-  },
-  'api-addresses': async (ctx) => ({
-    apiAddresses: await query(
-      ctx,
-      '/apis/discovery.k8s.io/v1/namespaces/default/endpointslices',
-      (items) => {
-        const endpoints = items.flatMap(
-          (slice) => (slice.endpoints ?? []) as { addresses?: string[] }[],
-        )
-        return endpoints.flatMap((endpoint) => endpoint.addresses ?? [])
-      },
-      'kubernetes.io/service-name=kubernetes',
-    ),
-  }),
-  budgets: async (ctx) => ({
-    budgets: await query(
-      ctx,
-      '/apis/policy/v1/namespaces/kube-system/poddisruptionbudgets',
-      (items) =>
-        items.map((item) => {
-          const spec = item.spec as
-            | { selector?: { matchLabels?: Record<string, string> } }
-            | undefined
-          return { name: item.metadata.name, matchLabels: spec?.selector?.matchLabels ?? {} }
-        }),
-    ),
-  }),
-  certificates: async (ctx) => ({ certificates: await servedCertificates(ctx) }),
-  'certificate-files': async (ctx) => {
-    const read = nodes(withLogins(ctx.cluster)).map(({ name }) =>
-      certificateFactsOf(ctx.fleet.machine(name), callOf(ctx)).catch(fallBackTo([])),
-    )
-    return { certificateFiles: (await Promise.all(read)).flat() }
-  },
-  backups: async (ctx) => ({
-    backups: await Promise.all(
-      controlPlanes(ctx.cluster).map(({ name }) =>
-        observeBackups(ctx.fleet.machine(name), callOf(ctx)),
-      ),
-    ),
-  }),
-  probes: async (ctx) => {
-    // Connections inside the cluster take time, and a second server would only test the same pods
-    // again.
-    const probes = await ctx.connections.anyServer.ask(
-      (client, signal) => queryProbes(client, ctx.cluster, { deadlineMs: ctx.deadlineMs, signal }),
-      ctx.signal,
-      ctx.deadlineMs,
-    )
-
-    return {
-      probes,
-      ...(await policyBehind(
-        ctx,
-        'testPolicy',
-        probes.flatMap(({ ok, detail }) => (ok ? [] : [detail])),
-      )),
-    }
-  },
-  entries: async (ctx) => {
-    const machineOf = new Map(
-      (await serverCertificates(ctx)).map(({ machine, peer }) => [peer.serialNumber, machine]),
-    )
-    const machine = (name: string) => ctx.fleet.machine(name)
-
-    return {
-      entries: await queryEntries(
-        ctx.cluster,
-        machine,
-        (serial) => machineOf.get(serial),
-        ctx.signal ? { signal: ctx.signal } : {},
-      ),
-    }
-  },
-  web: async (ctx) => {
-    const web = await ctx.connections.anyServer.ask(
-      (client, signal) =>
-        queryWeb(client, (host, port, options) => ctx.fleet.dial(host, port, options), {
-          deadlineMs: ctx.deadlineMs,
-          signal,
-        }),
-      ctx.signal,
-      ctx.deadlineMs,
-    )
-
-    return { web, ...(await policyBehind(ctx, 'testPolicy', web.ok ? [] : [web.detail])) }
-  },
+  'dns-scale': collectDnsScale,
+  'node-services': collectNodeServices,
+  'api-addresses': collectApiAddresses,
+  budgets: collectBudgets,
+  certificates: collectCertificates,
+  'certificate-files': collectCertificateFiles,
+  backups: collectBackups,
+  probes: collectProbes,
+  entries: collectApiRoutes,
+  web: collectWeb,
 }
 
 /**
- * `entries` makes many attempts on each node in sequence. A hash ends when its member stops
- * responding, however large the store is.
+ * `entries` needs longer, because it makes many attempts on each node in sequence. `etcd-hash` has
+ * practically no limit: a store can be large, and hashing is aborted when its member stops
+ * responding.
  */
-const longestLookMs = (part: Part, { machines }: Cluster): number => {
+const getPartTimeoutMs = (part: Part, { machines }: Cluster): number => {
   if (part === 'etcd-hash') return 3_600_000
-  return (part === 'entries' ? 45_000 : 15_000) + Math.max(0, machines.length - 10) * 1000
+
+  const baseMs = part === 'entries' ? 45_000 : 15_000
+  return baseMs + Math.max(0, machines.length - 10) * 1000
 }
 
 /**
@@ -460,13 +453,13 @@ const longestLookMs = (part: Part, { machines }: Cluster): number => {
 export const lookAt = async (part: Part, ctx: PartContext): Promise<Sight> => {
   // Every request has its own deadline. This one limits the whole part if a deadline is missing.
   let timer: NodeJS.Timeout | undefined
-  const late = new Promise<never>((_, reject) => {
-    const limitMs = longestLookMs(part, ctx.cluster)
+  const timeout = new Promise<never>((_, reject) => {
+    const limitMs = getPartTimeoutMs(part, ctx.cluster)
     timer = setTimeout(() => reject(new Error(`not seen within ${limitMs / 1000} s`)), limitMs)
   })
 
   try {
-    return await Promise.race([parts[part](ctx), late])
+    return await Promise.race([parts[part](ctx), timeout])
   } catch (error) {
     if (ctx.signal?.aborted) throw ctx.signal.reason
     return { unseen: { [part]: describeError(error) } }

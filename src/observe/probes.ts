@@ -18,32 +18,31 @@ export const isProbe = (pod: PodFacts): boolean =>
 export const probedMachines = (cluster: Cluster): MachineSpec[] =>
   workers(cluster).length > 0 ? workers(cluster) : nodes(cluster)
 
-interface Dial {
+interface ConnectionTest {
   what: ProbeResponse['what']
   target: string
   host: string
   port: number
   request: string
-  /** Whether the response is correct. */
-  right(response: string): boolean
+  isExpected(response: string): boolean
 }
 
 /** Makes the pod open a connection and returns the response (GET /dial of agnhost's netexec). */
-const dialFrom = async (
+const runConnectionTest = async (
   client: KubernetesClient,
   pod: PodFacts,
-  dial: Dial,
+  test: ConnectionTest,
   options: CallOptions,
 ): Promise<ProbeResponse> => {
   const query = new URLSearchParams({
-    host: dial.host,
-    port: String(dial.port),
-    request: dial.request,
+    host: test.host,
+    port: String(test.port),
+    request: test.request,
     protocol: 'http',
     tries: '1',
   })
 
-  const head = { node: pod.node ?? '', what: dial.what, target: dial.target }
+  const identity = { node: pod.node ?? '', what: test.what, target: test.target }
   try {
     const response = await client.proxyPod(
       { namespace: pod.namespace, name: pod.name, port: probePort },
@@ -53,7 +52,7 @@ const dialFrom = async (
 
     const text = response.body.toString('utf8').trim()
     if (response.status !== 200) {
-      return { ...head, ok: false, detail: text.slice(0, 200) || `HTTP ${response.status}` }
+      return { ...identity, ok: false, detail: text.slice(0, 200) || `HTTP ${response.status}` }
     }
 
     const { responses = [], errors = [] } = JSON.parse(text) as {
@@ -63,13 +62,13 @@ const dialFrom = async (
     const body = (responses[0] ?? '').trim()
 
     return {
-      ...head,
-      ok: dial.right(body),
-      detail: (body || errors[0] || 'no answer').slice(0, 200),
+      ...identity,
+      ok: test.isExpected(body),
+      detail: (body || errors[0] || 'no response').slice(0, 200),
     }
   } catch (error) {
     if (options.signal?.aborted) throw options.signal.reason
-    return { ...head, ok: false, detail: describeError(error) }
+    return { ...identity, ok: false, detail: describeError(error) }
   }
 }
 
@@ -77,96 +76,98 @@ const dialFrom = async (
  * Targets of every probe pod: a DNS name of the cluster, and in each address family the probe on
  * the next node and the Service of all probes.
  */
-const dialsOf = (
-  next: PodFacts | undefined,
-  names: ReadonlySet<string>,
+const listConnectionTests = (
+  nextPod: PodFacts | undefined,
+  podNames: ReadonlySet<string>,
   services: readonly string[],
-): Dial[] => [
+): ConnectionTest[] => [
   {
     what: 'name',
     target: 'kubernetes.default',
     host: 'kubernetes.default',
     port: 443,
     request: 'readyz',
-    // Plain HTTP to the TLS port: the error response of the API server proves that the name was
+    // Plain HTTP to the TLS port: the error response of the API server shows that the name was
     // resolved and the server was reached.
-    right: (response) => /HTTPS server/i.test(response),
+    isExpected: (response) => /HTTPS server/i.test(response),
   },
-  ...[next?.ip ?? [], next?.ipv6 ?? []].flat().map(
-    (host): Dial => ({
+  ...[nextPod?.ip ?? [], nextPod?.ipv6 ?? []].flat().map(
+    (host): ConnectionTest => ({
       what: 'pod',
-      target: `${next?.node} (${host})`,
+      target: `${nextPod?.node} (${host})`,
       host,
       port: probePort,
       request: 'hostname',
-      right: (response) => response === next?.name,
+      isExpected: (response) => response === nextPod?.name,
     }),
   ),
   ...services.map(
-    (host): Dial => ({
+    (host): ConnectionTest => ({
       what: 'service',
       target: `${probeName}.${probeNamespace}${host.includes(':') ? ' (IPv6)' : ''}`,
       host,
       port: 80,
       request: 'hostname',
-      right: (response) => names.has(response),
+      isExpected: (response) => podNames.has(response),
     }),
   ),
 ]
 
 /**
- * The Service of the probes is reached by its addresses without CoreDNS, and with dual stack, where
- * its name would work with either family.
+ * How to address the probe Service. Its cluster IPs are used if there is no CoreDNS, and with dual
+ * stack, where the name would work as long as either family does.
  */
-const serviceHosts = async (
+const listServiceHosts = async (
   client: KubernetesClient,
   cluster: Cluster,
   options: CallOptions,
 ): Promise<string[]> => {
-  const path = `/api/v1/namespaces/${probeNamespace}/services/${probeName}`
-  const isByName = hasCoredns(cluster) && !isDualStack(cluster)
-  const found = isByName
-    ? undefined
-    : await client.find<{ spec: { clusterIP: string; clusterIPs?: string[] } }>(path, options)
+  const serviceName = `${probeName}.${probeNamespace}`
+  if (hasCoredns(cluster) && !isDualStack(cluster)) return [serviceName]
 
-  return found
-    ? (found.spec.clusterIPs ?? [found.spec.clusterIP])
-    : [`${probeName}.${probeNamespace}`]
+  const path = `/api/v1/namespaces/${probeNamespace}/services/${probeName}`
+  const service = await client.find<{ spec: { clusterIP: string; clusterIPs?: string[] } }>(
+    path,
+    options,
+  )
+  if (!service) return [serviceName]
+
+  return service.spec.clusterIPs ?? [service.spec.clusterIP]
 }
 
 /** Each request in progress needs a connection of its own to the API server. */
-const mostAtOnce = 48
+const maxConcurrentTests = 48
 
 /**
  * Tests the connections of the ready probe pods on the machines of the cluster, in parallel and
- * through the API server. Omits pods that are not ready; another check reports them. With `only`,
- * tests that pod instead, which runs the same program.
+ * through the API server. Omits pods that are not ready; another check reports them. With
+ * `onlyPod`, tests that pod instead, which runs the same binary.
  */
 export const queryProbes = async (
   client: KubernetesClient,
   cluster: Cluster,
   options: CallOptions,
-  only?: PodFacts,
+  onlyPod?: PodFacts,
 ): Promise<ProbeResponse[]> => {
   const list = await client.list(`/api/v1/namespaces/${probeNamespace}/pods`, options)
-  const all = list.items.map(podFactsOf).filter(isProbe)
-  const pods = (only ? [only] : all).filter(
+  const probePods = list.items.map(podFactsOf).filter(isProbe)
+  const pods = (onlyPod ? [onlyPod] : probePods).filter(
     (pod) => pod.ready && pod.ip && cluster.machines.some(({ name }) => name === pod.node),
   )
-
   pods.sort((a, b) => (a.node ?? '').localeCompare(b.node ?? ''))
-  // The Service also leads to the pods of other nodes.
-  const names = new Set(all.map((pod) => pod.name))
-  const services = await serviceHosts(client, cluster, options)
 
-  const dials = pods.flatMap((pod, index) => {
-    const next = pods[(index + 1) % pods.length]
-    return dialsOf(next === pod ? undefined : next, names, services)
-      .filter(({ what }) => what !== 'name' || hasCoredns(cluster))
-      .map((dial) => ({ pod, dial }))
+  // The Service also leads to the pods of other nodes.
+  const podNames = new Set(probePods.map((pod) => pod.name))
+  const services = await listServiceHosts(client, cluster, options)
+
+  const tests = pods.flatMap((pod, index) => {
+    const nextPod = pods[(index + 1) % pods.length]
+    return listConnectionTests(nextPod === pod ? undefined : nextPod, podNames, services)
+      .filter((test) => test.what !== 'name' || hasCoredns(cluster))
+      .map((test) => ({ pod, dial: test }))
   })
 
-  return await mapFewAtOnce(dials, mostAtOnce, ({ pod, dial }) =>
-    dialFrom(client, pod, dial, options),
+  return await mapFewAtOnce(tests, maxConcurrentTests, ({ pod, dial: test }) =>
+    runConnectionTest(client, pod, test, options),
   )
 }

@@ -26,15 +26,15 @@ export const refusalOf = async (
 }
 
 /**
- * The words of ResourceQuota, LimitRange, PodSecurity, webhooks and admission policies when they
- * work as their owner wants.
+ * The messages with which ResourceQuota, LimitRange, PodSecurity, webhooks and admission policies
+ * deliberately reject an object.
  */
-const byPolicy =
+const policyRejection =
   /(exceeded|failed) quota|(minimum|maximum) \S+ usage|limit to request ratio|violates PodSecurity|denied (the )?request/
 
-export const isByPolicy = ({ text }: ApiError): boolean => byPolicy.test(text)
+export const isByPolicy = ({ text }: ApiError): boolean => policyRejection.test(text)
 
-/** Why a policy of the owner refuses quorate's test pods. Undefined if none does. */
+/** Why an admission policy rejects quorate's test pods. Undefined if none does. */
 export const testPodRefusal = async (
   client: KubernetesClient,
   cluster: Cluster,
@@ -48,12 +48,12 @@ export const testPodRefusal = async (
   }
 
   const refusal = await refusalOf(client, `/api/v1/namespaces/${probeNamespace}/pods`, pod, call)
-  return refusal && isByPolicy(refusal)
-    ? refusal.text.replace(/^pods "\S+" is forbidden: /, '')
-    : undefined
+  if (!refusal || !isByPolicy(refusal)) return undefined
+
+  return refusal.text.replace(/^pods "\S+" is forbidden: /, '')
 }
 
-/** A NetworkPolicy drops packets without an answer. */
+/** A NetworkPolicy drops packets, so a connection that it blocks fails with a timeout. */
 export const isTimeout = (detail: string): boolean =>
   /timeout|timed out|no answer within/.test(detail)
 

@@ -27,7 +27,7 @@ export const setAsideOn = async (
     timeoutMs: 30_000,
   })
 
-  const found = [...stdout.matchAll(/^(etcd|files|original) (\d+) (\d+) (\/.*)$/gm)].map(
+  const items = [...stdout.matchAll(/^(etcd|files|original) (\d+) (\d+) (\/.*)$/gm)].map(
     ([, kind, kib, seconds, path = '']) => ({
       machine: machine.name,
       path,
@@ -37,5 +37,5 @@ export const setAsideOn = async (
     }),
   )
 
-  return found.sort((a, b) => a.since.localeCompare(b.since) || a.path.localeCompare(b.path))
+  return items.sort((a, b) => a.since.localeCompare(b.since) || a.path.localeCompare(b.path))
 }

@@ -19,17 +19,14 @@ import type { StartupFacts } from './live.js'
 const isNode = ({ roles }: MachineSpec): boolean =>
   roles.includes('control-plane') || roles.includes('worker')
 
-const staticPodsOf = (machine: MachineSpec): string[] =>
-  machine.roles.includes('control-plane')
-    ? [
-        ...(hasEtcdPod(machine) ? ['etcd'] : []),
-        'kube-apiserver',
-        'kube-controller-manager',
-        'kube-scheduler',
-      ]
-    : []
+const listStaticPods = (machine: MachineSpec): string[] => {
+  if (!machine.roles.includes('control-plane')) return []
 
-const manifestOf = (name: string): string => `/etc/kubernetes/manifests/${name}.yaml`
+  const components = ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler']
+  return hasEtcdPod(machine) ? ['etcd', ...components] : components
+}
+
+const getManifestPath = (name: string): string => `/etc/kubernetes/manifests/${name}.yaml`
 
 const etcdDirectories = ['/var/lib/etcd', '/var/lib/etcd/member', '/var/lib/etcd/member/wal']
 
@@ -40,15 +37,15 @@ const nodeDirectories = [
   '/opt/cni/bin',
 ]
 
-const ownNodeFiles = [
+const managedNodeFiles = [
   ...['kubelet', 'containerd', 'containerd-shim-runc-v2', 'runc'].map(
     (name) => `/usr/local/bin/${name}`,
   ),
   ...['/var/lib/kubelet/pki/kubelet.crt', '/var/lib/kubelet/pki/kubelet.key'],
 ]
 
-const nodeFiles = ({ keep }: MachineSpec): string[] => [
-  ...(keep ? [keep.kubelet] : ownNodeFiles),
+const listNodeFiles = ({ keep }: MachineSpec): string[] => [
+  ...(keep ? [keep.kubelet] : managedNodeFiles),
   kubeletConfigPath,
   kubeletKubeconfig,
   caPath,
@@ -66,12 +63,12 @@ const controlPlaneFiles = [
   ].map((name) => `${pkiDir}/${name}`),
 ]
 
-const scriptOf = (cluster: Cluster, machine: MachineSpec): string => {
+const buildScript = (cluster: Cluster, machine: MachineSpec): string => {
   const hasEtcdUnit = machine.roles.includes('etcd') && !hasEtcdPod(machine)
   const proxy = proxyPlace(cluster, machine) ? [proxyIn(cluster)] : []
   const manager = proxy.length > 0 ? getVipManager(cluster) : undefined
 
-  const enabled = [
+  const enabledServices = [
     ...(isNode(machine) ? ['kubelet'] : []),
     ...(hasEtcdUnit ? ['etcd'] : []),
     ...proxy,
@@ -79,7 +76,7 @@ const scriptOf = (cluster: Cluster, machine: MachineSpec): string => {
 
   const files = [
     sysctlPath,
-    ...(isNode(machine) ? nodeFiles(machine) : []),
+    ...(isNode(machine) ? listNodeFiles(machine) : []),
     ...(machine.roles.includes('control-plane') ? controlPlaneFiles : []),
     ...(hasEtcdUnit ? ['/usr/local/bin/etcd', etcdConfigPath] : []),
     ...(manager?.facts.startup.files ?? []),
@@ -98,12 +95,15 @@ const scriptOf = (cluster: Cluster, machine: MachineSpec): string => {
       ? guestScript('observe/startup-kubelet.sh', {}, 'observe/kubelet-flags.sh')
       : '',
     guestScript('observe/startup.sh', {
-      enabled: [...enabled.map((name) => `${name}.service`), ...(manager?.units ?? [])].join(' '),
+      enabled: [
+        ...enabledServices.map((name) => `${name}.service`),
+        ...(manager?.units ?? []),
+      ].join(' '),
       validator: manager?.facts.startup.validator ?? '',
       wanted: [networkUnit, ...(isNode(machine) ? ['containerd.service'] : [])].join(' '),
       files: files.join(' '),
       readers: [
-        ...staticPodsOf(machine).map(manifestOf),
+        ...listStaticPods(machine).map(getManifestPath),
         ...(hasEtcdUnit ? [etcdConfigPath] : []),
       ].join(' '),
     }),
@@ -115,22 +115,22 @@ interface Manifest {
   spec?: { containers?: { image?: string; command?: unknown[]; args?: unknown[] }[] }
 }
 
-const decoded = (base64: string): string => Buffer.from(base64, 'base64').toString('utf8')
+const decodeBase64 = (base64: string): string => Buffer.from(base64, 'base64').toString('utf8')
 
 /** Undefined if the text is not YAML. */
-const yamlOf = <T>(base64: string): T | undefined => {
+const parseEncodedYaml = <T>(base64: string): T | undefined => {
   try {
-    return parse(decoded(base64), { uniqueKeys: false, logLevel: 'error' }) ?? undefined
+    return parse(decodeBase64(base64), { uniqueKeys: false, logLevel: 'error' }) ?? undefined
   } catch (error) {
     discardError(error)
     return undefined
   }
 }
 
-/** The kubelet replaces `$(NAME)` in arguments. */
-const runs = (process: readonly string[], desired: readonly string[]): boolean =>
-  process.length === desired.length &&
-  desired.every((word, index) => word === process[index] || word.includes('$('))
+/** An argument with `$(NAME)` matches anything, because the kubelet expands it. */
+const matchesCommand = (argv: readonly string[], desiredArgv: readonly string[]): boolean =>
+  argv.length === desiredArgv.length &&
+  desiredArgv.every((argument, index) => argument === argv[index] || argument.includes('$('))
 
 interface NetworkPlugin {
   type?: string
@@ -138,124 +138,152 @@ interface NetworkPlugin {
 }
 
 /**
- * containerd uses the first file of its directory. Only for quorate's own pod network: other
- * plugins install their files when they start.
+ * Finds the plugins that the CNI configuration needs but that are not installed. containerd uses
+ * the first file in the configuration directory. Only for quorate's own pod network: other plugins
+ * install their files when they start.
  */
-const networkFindings = (networks: readonly string[], installed: readonly string[]): string[] =>
+const findMissingCniPlugins = (
+  networks: readonly string[],
+  installedPlugins: readonly string[],
+): string[] =>
   networks.flatMap((line) => {
     const [content = '', ...path] = line.split(' ')
-    const network = yamlOf<NetworkPlugin & { plugins?: NetworkPlugin[] }>(content)
+    const network = parseEncodedYaml<NetworkPlugin & { plugins?: NetworkPlugin[] }>(content)
     const plugins = Array.isArray(network?.plugins) ? network.plugins : [network]
-    const needed = [
+    const requiredPlugins = [
       'loopback',
       ...plugins.flatMap((plugin) => [plugin?.type ?? [], plugin?.ipam?.type ?? []].flat()),
     ]
-    const missing = needed.filter((name) => !installed.includes(name))
+    const missingPlugins = requiredPlugins.filter((name) => !installedPlugins.includes(name))
 
-    return missing.length > 0
-      ? [`new pods use ${path.join(' ')}, but /opt/cni/bin lacks ${missing.join(', ')}`]
+    return missingPlugins.length > 0
+      ? [`new pods use ${path.join(' ')}, but /opt/cni/bin lacks ${missingPlugins.join(', ')}`]
       : []
   })
 
 /**
- * The renewal of certificates ends them, and waits up to two minutes for their return
+ * Certificate renewal stops these components, and waits up to two minutes for them to return
  * (guest/steps/reload-kubeconfigs.sh).
  */
 const restartedByRenewal = ['kube-controller-manager', 'kube-scheduler']
 
-/** Parses the output of the script. Static pods of the owner are not evaluated. */
+/** The values of the script's `TAG VALUE` lines with this tag. */
+const getValues = (lines: readonly string[], tag: string): string[] =>
+  lines.filter((line) => line.startsWith(`${tag} `)).map((line) => line.slice(tag.length + 1))
+
+const isInvalidKubeletConfig = (base64: string): boolean =>
+  base64 !== '' && parseEncodedYaml<{ kind?: string }>(base64)?.kind !== 'KubeletConfiguration'
+
+/**
+ * Compares the static pod manifests with the running processes. `boot` and `stale` are as in
+ * `StartupFacts`, and `images` are those that the pods need.
+ */
+const inspectStaticPods = (
+  machine: MachineSpec,
+  lines: readonly string[],
+): { boot: string[]; stale: string[]; images: string[] } => {
+  const processes = getValues(lines, 'process').map((line) =>
+    decodeBase64(line).split('\0').slice(0, -1),
+  )
+  const manifests = getValues(lines, 'manifest').map((line) => {
+    const [content = '', ...path] = line.split(' ')
+    return { path: path.join(' '), pod: parseEncodedYaml<Manifest>(content) }
+  })
+
+  const boot: string[] = []
+  const stale: string[] = []
+  const images: string[] = []
+
+  for (const name of listStaticPods(machine)) {
+    const path = getManifestPath(name)
+    for (const { path: otherPath, pod } of manifests) {
+      const isSamePod = pod?.metadata?.name === name && pod.metadata.namespace === 'kube-system'
+      if (isSamePod && otherPath !== path) {
+        stale.push(`${otherPath} also declares ${name}, and the kubelet may run either`)
+      }
+    }
+
+    const manifest = manifests.find((candidate) => candidate.path === path)
+    const container = manifest?.pod?.spec?.containers?.[0]
+    if (!container?.image) {
+      boot.push(`${path} is ${manifest ? 'not valid' : 'missing'}`)
+      continue
+    }
+
+    // containerd normalizes other image names, so they cannot be compared as text.
+    if (container.image.startsWith('registry.k8s.io/') && !container.image.includes('@')) {
+      images.push(container.image)
+    }
+
+    const desiredArgv = [container.command ?? [], container.args ?? []].flat().map(String)
+    if (processes.some((argv) => matchesCommand(argv, desiredArgv))) continue
+
+    const isRunning = processes.some(([binary]) => binary?.split('/').at(-1) === name)
+    const isRestarting = lines.includes('renewing') && restartedByRenewal.includes(name)
+    if (isRunning) stale.push(`${name} runs with other arguments than ${path}`)
+    else if (!isRestarting) stale.push(`${name} is not running`)
+  }
+
+  return { boot, stale, images }
+}
+
+const findMissingImages = (
+  cluster: Cluster,
+  requiredImages: readonly string[],
+  presentImages: readonly string[],
+): string[] => {
+  // An empty list means that containerd did not respond.
+  if (presentImages.length === 0) return []
+
+  const failures = requiredImages
+    .filter((image) => !presentImages.includes(image))
+    .map((image) => `the image ${image} is missing`)
+  if (hasKubeProxy(cluster) && !presentImages.some((image) => image.includes('/kube-proxy:'))) {
+    failures.push(`the image of kube-proxy ${cluster.kubernetesVersion} is missing`)
+  }
+
+  return failures
+}
+
+/** Parses the output of the script. The user's own static pods are not evaluated. */
 export const parseStartup = (
   cluster: Cluster,
   machine: MachineSpec,
   text: string,
 ): StartupFacts => {
   const lines = text.split('\n')
-  const tagged = (tag: string): string[] =>
-    lines.flatMap((line) => (line.startsWith(`${tag} `) ? [line.slice(tag.length + 1)] : []))
+  if (!lines.includes('end')) return { machine: machine.name, error: 'the response is incomplete' }
 
-  if (!lines.includes('end')) return { machine: machine.name, error: 'the answer is incomplete' }
-
-  const [boot, stale, images] = [tagged('boot'), tagged('stale'), tagged('image')]
-  const processes = tagged('process').map((line) => decoded(line).split('\0').slice(0, -1))
-  const manifests = tagged('manifest').map((line) => {
-    const [content = '', ...path] = line.split(' ')
-    return { path: path.join(' '), pod: yamlOf<Manifest>(content) }
-  })
-
+  const boot = getValues(lines, 'boot')
   if (cluster.network.plugin.kind === 'routed') {
-    boot.push(...networkFindings(tagged('network'), tagged('plugin')))
+    boot.push(...findMissingCniPlugins(getValues(lines, 'network'), getValues(lines, 'plugin')))
   }
-
-  const needed = isNode(machine) && !machine.keep ? [pauseImage] : []
-  if (
-    tagged('kubelet').some(
-      (content) => content && yamlOf<{ kind?: string }>(content)?.kind !== 'KubeletConfiguration',
-    )
-  ) {
+  if (getValues(lines, 'kubelet').some(isInvalidKubeletConfig)) {
     boot.push(`${kubeletConfigPath} is not valid`)
   }
 
-  for (const name of staticPodsOf(machine)) {
-    const path = manifestOf(name)
-    const own = manifests.find((manifest) => manifest.path === path)
-    const container = own?.pod?.spec?.containers?.[0]
+  const staticPods = inspectStaticPods(machine, lines)
+  boot.push(...staticPods.boot)
 
-    for (const { path: other, pod } of manifests) {
-      if (
-        other !== path &&
-        pod?.metadata?.name === name &&
-        pod.metadata.namespace === 'kube-system'
-      ) {
-        stale.push(`${other} also declares ${name}, and the kubelet may run either`)
-      }
-    }
-
-    if (!container?.image) {
-      boot.push(`${path} is ${own ? 'not valid' : 'missing'}`)
-      continue
-    }
-
-    // containerd completes other names.
-    if (container.image.startsWith('registry.k8s.io/') && !container.image.includes('@')) {
-      needed.push(container.image)
-    }
-
-    const desired = [container.command ?? [], container.args ?? []].flat().map(String)
-    if (processes.some((process) => runs(process, desired))) continue
-
-    const isRunning = processes.some(([program]) => program?.split('/').at(-1) === name)
-    if (!isRunning && lines.includes('renewing') && restartedByRenewal.includes(name)) continue
-
-    stale.push(
-      isRunning ? `${name} runs with other arguments than ${path}` : `${name} is not running`,
-    )
-  }
-
-  // Without any image, containerd has not answered.
-  if (images.length > 0) {
-    boot.push(
-      ...needed
-        .filter((image) => !images.includes(image))
-        .map((image) => `the image ${image} is missing`),
-    )
-
-    if (hasKubeProxy(cluster) && !images.some((image) => image.includes('/kube-proxy:'))) {
-      boot.push(`the image of kube-proxy ${cluster.kubernetesVersion} is missing`)
-    }
-  }
+  const needsPauseImage = isNode(machine) && !machine.keep
+  const requiredImages = needsPauseImage ? [pauseImage, ...staticPods.images] : staticPods.images
+  boot.push(...findMissingImages(cluster, requiredImages, getValues(lines, 'image')))
 
   return {
     machine: machine.name,
     boot: [...new Set(boot)],
-    stale,
+    stale: [...getValues(lines, 'stale'), ...staticPods.stale],
     ...(lines.includes('abrupt') ? { isAbrupt: true } : {}),
   }
 }
 
-/** The script starts the validators of several programs. */
-const validatorsMs = 8000
+/** Extra time for the script, which runs the configuration validators of several components. */
+const validatorTimeoutMs = 8000
 
-/** Inspects one machine in one round trip. Throws only the reason of the caller's signal. */
+/**
+ * Finds out what would fail at a machine's next boot, and which of its running components differ
+ * from their files. Throws only the reason of the caller's signal.
+ */
 export const observeStartup = async (
   target: Pick<Machine, 'sh'>,
   cluster: Cluster,
@@ -264,11 +292,11 @@ export const observeStartup = async (
 ): Promise<StartupFacts> => {
   const call = { timeoutMs: deadlineMs, ...(signal ? { signal } : {}) }
   try {
-    // A machine that is off must not cost the time of the validators.
+    // An empty script goes first, so that a machine that is off fails within the short timeout.
     await target.sh('# answers?\n', call)
-    const { stdout } = await target.sh(scriptOf(cluster, machine), {
+    const { stdout } = await target.sh(buildScript(cluster, machine), {
       ...call,
-      timeoutMs: deadlineMs + validatorsMs,
+      timeoutMs: deadlineMs + validatorTimeoutMs,
     })
 
     return parseStartup(cluster, machine, stdout)

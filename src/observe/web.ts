@@ -9,27 +9,27 @@ import { webName } from '../render/web.js'
 import type { WebResponse } from './live.js'
 
 /** Sends a GET request like any client on the machines' network. Returns the body. */
-const fetchFrom = async (
+const httpGet = async (
   dial: Dial,
   host: string,
   { deadlineMs = 2000, signal }: CallOptions,
 ): Promise<string> => {
   const socket = await dial(host, 80, { timeoutMs: deadlineMs, ...(signal ? { signal } : {}) })
-  const late = setTimeout(
+  const timer = setTimeout(
     () => socket.destroy(new Error(`no answer within ${deadlineMs} ms`)),
     deadlineMs,
   )
 
   try {
     let text = ''
-    const whole = new Promise<void>((resolve, reject) => {
+    const completion = new Promise<void>((resolve, reject) => {
       // Waits for the end of the response, not of the connection, which a device in between may
       // keep open longer.
       socket.on('data', (chunk: Buffer) => {
         text += chunk.toString('utf8')
-        const length = Number(/^content-length: *(\d+)/im.exec(text)?.[1] ?? Number.NaN)
-        const at = text.indexOf('\r\n\r\n')
-        if (at !== -1 && text.length >= at + 4 + length) resolve()
+        const contentLength = Number(/^content-length: *(\d+)/im.exec(text)?.[1] ?? Number.NaN)
+        const headerEnd = text.indexOf('\r\n\r\n')
+        if (headerEnd !== -1 && text.length >= headerEnd + 4 + contentLength) resolve()
       })
 
       socket.once('end', resolve)
@@ -40,16 +40,16 @@ const fetchFrom = async (
     // A connection of a lab may be paused at first.
     socket.resume()
     socket.write(`GET / HTTP/1.0\r\nHost: ${host}\r\n\r\n`)
-    await whole
+    await completion
 
-    const [head = '', body = ''] = text.split('\r\n\r\n')
-    if (!/^HTTP\/1\.\d 200/.test(head)) {
-      throw new Error(head.split('\r\n')[0] || 'the connection was closed without an answer')
+    const [headers = '', body = ''] = text.split('\r\n\r\n')
+    if (!/^HTTP\/1\.\d 200/.test(headers)) {
+      throw new Error(headers.split('\r\n')[0] || 'the connection was closed without a response')
     }
 
     return body.trim()
   } finally {
-    clearTimeout(late)
+    clearTimeout(timer)
     socket.destroy()
   }
 }
@@ -63,7 +63,7 @@ interface Announcement {
  * The node that announces the Service. The record of a dead node stays until its speaker restarts,
  * so the newest record counts.
  */
-const announcerOf = (items: readonly unknown[]): string | undefined =>
+const findAnnouncingNode = (items: readonly unknown[]): string | undefined =>
   (items as Announcement[])
     .filter(
       ({ status }) => status?.serviceName === webName && status.serviceNamespace === probeNamespace,
@@ -91,17 +91,17 @@ export const queryWeb = async (
   const address = status?.loadBalancer?.ingress?.[0]?.ip
   if (!address) return { ok: false, detail: 'no address of the pool was handed out yet' }
 
-  const list = await client
+  const announcements = await client
     .list(`/apis/metallb.io/v1beta1/namespaces/${metallbNamespace}/servicel2statuses`, options)
     .catch(fallBackTo({ items: [] as unknown[] }))
-  const announcer = announcerOf(list.items)
-  const head = { address, ...(announcer ? { announcer } : {}) }
+  const announcer = findAnnouncingNode(announcements.items)
+  const location = { address, ...(announcer ? { announcer } : {}) }
 
   try {
-    const body = await fetchFrom(dial, address, options)
-    return { ...head, ok: body.startsWith(`${webName}-`), detail: body.slice(0, 100) }
+    const body = await httpGet(dial, address, options)
+    return { ...location, ok: body.startsWith(`${webName}-`), detail: body.slice(0, 100) }
   } catch (error) {
     if (options.signal?.aborted) throw options.signal.reason
-    return { ...head, ok: false, detail: describeError(error) }
+    return { ...location, ok: false, detail: describeError(error) }
   }
 }

@@ -14,9 +14,9 @@ export interface CisResult {
   id: string
   title: string
   status: CisStatus
-  /** Of a deviation, or why the control does not apply. */
+  /** Why quorate deviates from the control, or why the control does not apply. */
   reason?: string
-  /** Of a failure: the field of the cluster file that helps, if there is one, and what to do. */
+  /** For a failure: the cluster file field that fixes it, if there is one, and what to do. */
   field?: string
   remedy?: string
   evidence: Evidence[]
@@ -42,8 +42,8 @@ export const controls: readonly Control[] = [
   .flat()
   .sort((a, b) => a.id.localeCompare(b.id, 'en', { numeric: true }))
 
-/** A control has the first of these that a source has. */
-const statuses: readonly CisStatus[] = [
+/** If the sources of a control differ, the status that comes first here wins. */
+const statusPrecedence: readonly CisStatus[] = [
   'fail',
   'unknown',
   'deviation',
@@ -52,20 +52,24 @@ const statuses: readonly CisStatus[] = [
   'not-applicable',
 ]
 
-const evidenceOf = ({ test, deviation }: Control, facts: CisFacts): Evidence[] => {
+const collectEvidence = ({ test, deviation }: Control, facts: CisFacts): Evidence[] => {
   const conditions = deviation?.onlyIf?.run(facts)
 
-  const isOnPurpose = (source: string): boolean =>
-    deviation !== undefined &&
-    (conditions?.some((condition) => condition.source === source && condition.status === 'pass') ??
-      true)
+  const isIntentional = (source: string): boolean => {
+    if (!deviation) return false
+    if (!conditions) return true
+    return conditions.some(
+      (condition) => condition.source === source && condition.status === 'pass',
+    )
+  }
 
-  return (test?.run(facts) ?? []).map((one) =>
-    one.status === 'fail' && isOnPurpose(one.source) ? { ...one, status: 'deviation' } : one,
-  )
+  return (test?.run(facts) ?? []).map((evidence) => {
+    const isDeviation = evidence.status === 'fail' && isIntentional(evidence.source)
+    return isDeviation ? { ...evidence, status: 'deviation' } : evidence
+  })
 }
 
-const helpFor = (
+const getRemediation = (
   { test, profile }: Control,
   cluster: Cluster,
 ): Pick<CisResult, 'field' | 'remedy'> => {
@@ -86,38 +90,44 @@ const helpFor = (
   return test?.remedy ? { remedy: test.remedy } : {}
 }
 
-const resultOf = (control: Control, facts: CisFacts): CisResult => {
-  const { id, title, test, deviation } = control
-  const evidence = evidenceOf(control, facts)
-  const withoutEvidence = test ? 'not-applicable' : deviation ? 'deviation' : 'manual'
-  const status =
-    statuses.find((candidate) => evidence.some((seen) => seen.status === candidate)) ??
-    withoutEvidence
+const getStatus = ({ test, deviation }: Control, evidence: readonly Evidence[]): CisStatus => {
+  const sourceStatuses = evidence.map(({ status }) => status)
+  const worstStatus = statusPrecedence.find((status) => sourceStatuses.includes(status))
+  if (worstStatus) return worstStatus
+  if (test) return 'not-applicable'
 
-  const reason =
-    status === 'deviation'
-      ? deviation?.reason
-      : status === 'not-applicable'
-        ? test?.absent
-        : undefined
+  return deviation ? 'deviation' : 'manual'
+}
+
+const getReason = ({ test, deviation }: Control, status: CisStatus): string | undefined => {
+  if (status === 'deviation') return deviation?.reason
+  if (status === 'not-applicable') return test?.absent
+  return undefined
+}
+
+const evaluateControl = (control: Control, facts: CisFacts): CisResult => {
+  const { id, title } = control
+  const evidence = collectEvidence(control, facts)
+  const status = getStatus(control, evidence)
+  const reason = getReason(control, status)
 
   return {
     id,
     title,
     status,
     ...(reason ? { reason } : {}),
-    ...(status === 'fail' ? helpFor(control, facts.cluster) : {}),
+    ...(status === 'fail' ? getRemediation(control, facts.cluster) : {}),
     evidence,
   }
 }
 
 /**
- * Evaluates all controls. Only the facts decide a status: the profile in the cluster file proves
- * nothing.
+ * Evaluates all controls of the CIS Kubernetes Benchmark. A status depends only on what was
+ * observed, never on the security profile that the cluster file declares.
  */
 export const evaluateCis = (facts: CisFacts): CisReport => {
-  const results = controls.map((control) => resultOf(control, facts))
-  const counts = statuses.map((status) => [
+  const results = controls.map((control) => evaluateControl(control, facts))
+  const counts = statusPrecedence.map((status) => [
     status,
     results.filter((result) => result.status === status).length,
   ])

@@ -1,7 +1,7 @@
 import { describeError } from '../../base/reason.js'
 import type { CisFacts, Response } from '../../observe/cis/facts.js'
 
-/** `manual`: only the owner can judge it. `deviation`: not met on purpose. */
+/** `manual`: only the user can assess the control. `deviation`: it is intentionally not met. */
 export type CisStatus = 'pass' | 'fail' | 'deviation' | 'manual' | 'not-applicable' | 'unknown'
 
 export interface Evidence {
@@ -16,28 +16,37 @@ export interface Test {
   run(facts: CisFacts): Evidence[]
   /** Why the control does not apply if there is no evidence. */
   absent?: string
-  /** The field of the cluster file that decides it. */
+  /** The cluster file field that determines the result. */
   field?: string
-  /** What to do if no field decides it. */
+  /** How to fix a failure if no field does. */
   remedy?: string
 }
 
+/** A recommendation of the CIS Kubernetes Benchmark, and how quorate tests it. */
 export interface Control {
   /** Its number in the benchmark. */
   id: string
   title: string
-  /** Absent for a control that only the owner can judge. */
+  /** Absent for a control that only the user can assess. */
   test?: Test
   /** Whether the hardened profile is needed to meet it. */
   profile?: true
-  /** A failure is on purpose, but only on the sources that pass `onlyIf`. */
+  /** Marks a failure as intentional. With `onlyIf`, only on the sources that pass that test. */
   deviation?: { reason: string; onlyIf?: Test }
 }
 
 /** Whether the control is met, and what was seen. */
-export type Evaluation = readonly [met: boolean | 'manual', seen: string]
+export type Evaluation = readonly [met: boolean | 'manual', evidence: string]
 
-/** Evaluates each answer. A missing answer is unknown, and so is one for which `judge` throws. */
+const toStatus = (met: boolean | 'manual'): CisStatus => {
+  if (met === 'manual') return met
+  return met ? 'pass' : 'fail'
+}
+
+/**
+ * Evaluates the response of each source. The status is unknown if the source did not respond or
+ * `evaluate` throws. A source for which `evaluate` returns undefined is left out.
+ */
 export const evaluateEach = <T>(
   responses: readonly Response<T>[],
   evaluate: (value: T, source: string) => Evaluation | undefined,
@@ -47,16 +56,17 @@ export const evaluateEach = <T>(
     if ('error' in response) return [{ source, status: 'unknown', seen: response.error }]
 
     try {
-      const evaluated = evaluate(response.value, source)
-      if (!evaluated) return []
-      const [met, seen] = evaluated
-      return [{ source, status: met === 'manual' ? met : met ? 'pass' : 'fail', seen }]
+      const evaluation = evaluate(response.value, source)
+      if (!evaluation) return []
+
+      const [met, evidence] = evaluation
+      return [{ source, status: toStatus(met), seen: evidence }]
     } catch (error) {
       return [{ source, status: 'unknown', seen: describeError(error) }]
     }
   })
 
-/** The value of an answer that a judgement also needs. Throws its error. */
+/** For a test that also needs a second source: throws if that source did not respond. */
 export const required = <T>(response: Response<T>): T => {
   if ('error' in response) throw new Error(`${response.source}: ${response.error}`)
   return response.value

@@ -2,7 +2,7 @@ import type { Cluster, MachineSpec } from '../../model/cluster.js'
 import type { FileMode } from '../../observe/cis/facts.js'
 import { type Control, evaluateEach, type Test } from './control.js'
 
-/** Some files on some machines. */
+/** Selects the files that a control covers, and the machines on which to look for them. */
 export interface Files {
   /** For titles, such as "The scheduler's manifest". */
   name: string
@@ -16,60 +16,59 @@ export const files = (name: string, on: Files['on'], pattern: RegExp): Files => 
   matches: ({ path, isFolder }) => !isFolder && pattern.test(path),
 })
 
-/** More good files than this are counted. Each bad one is named. */
-const mostNamed = 3
+/** Above this number, compliant files are only counted. Violations are always listed. */
+const maxListedFiles = 3
 
-const testOf = (
-  which: Files,
-  isGood: (file: FileMode) => boolean,
-  show: (file: FileMode) => string,
-  command: string,
+const buildFileTest = (
+  selector: Files,
+  isCompliant: (file: FileMode) => boolean,
+  describe: (file: FileMode) => string,
+  fixCommand: string,
 ): Test => ({
   run: (facts) => {
-    const names = which.on(facts.cluster).map(({ name }) => name)
+    const names = selector.on(facts.cluster).map(({ name }) => name)
     const responses = facts.files.filter(({ source }) => names.includes(source))
-    return evaluateEach(responses, (all) => {
-      const found = all.filter(which.matches)
-      if (found.length === 0) return undefined
 
-      const bad = found.filter((file) => !isGood(file))
-      if (bad.length === 0 && found.length > mostNamed) {
-        return [true, `${found.length} files: ${[...new Set(found.map(show))].sort().join(', ')}`]
-      }
+    return evaluateEach(responses, (machineFiles) => {
+      const matches = machineFiles.filter(selector.matches)
+      if (matches.length === 0) return undefined
 
-      return [
-        bad.length === 0,
-        (bad.length > 0 ? bad : found).map((file) => `${file.path} ${show(file)}`).join(', '),
-      ]
+      const formatFile = (file: FileMode): string => `${file.path} ${describe(file)}`
+      const violations = matches.filter((file) => !isCompliant(file))
+      if (violations.length > 0) return [false, violations.map(formatFile).join(', ')]
+      if (matches.length <= maxListedFiles) return [true, matches.map(formatFile).join(', ')]
+
+      const distinctValues = [...new Set(matches.map(describe))].sort()
+      return [true, `${matches.length} files: ${distinctValues.join(', ')}`]
     })
   },
   absent: 'no machine of the cluster has such a file',
-  remedy: `run on the machine: ${command} FILE`,
+  remedy: `run on the machine: ${fixCommand} FILE`,
 })
 
-const octal = (mode: number): string => mode.toString(8).padStart(4, '0')
+const formatMode = (mode: number): string => mode.toString(8).padStart(4, '0')
 
-export const modeControl = (id: string, which: Files, most: number): Control => ({
+export const modeControl = (id: string, selector: Files, maxMode: number): Control => ({
   id,
-  title: `${which.name}: no rights beyond ${octal(most)}`,
-  test: testOf(
-    which,
-    ({ mode }) => (mode & 0o777 & ~most) === 0,
-    ({ mode }) => octal(mode),
-    `chmod ${octal(most)}`,
+  title: `${selector.name}: no rights beyond ${formatMode(maxMode)}`,
+  test: buildFileTest(
+    selector,
+    ({ mode }) => (mode & 0o777 & ~maxMode) === 0,
+    ({ mode }) => formatMode(mode),
+    `chmod ${formatMode(maxMode)}`,
   ),
 })
 
-export const ownedBy = (which: Files, desired: string): Test =>
-  testOf(
-    which,
-    ({ owner }) => owner === desired,
+export const ownedBy = (selector: Files, desiredOwner: string): Test =>
+  buildFileTest(
+    selector,
+    ({ owner }) => owner === desiredOwner,
     ({ owner }) => owner,
-    `chown ${desired}`,
+    `chown ${desiredOwner}`,
   )
 
-export const ownerControl = (id: string, which: Files, user = 'root'): Control => ({
+export const ownerControl = (id: string, selector: Files, user = 'root'): Control => ({
   id,
-  title: `${which.name}: owned by ${user}`,
-  test: ownedBy(which, `${user}:${user}`),
+  title: `${selector.name}: owned by ${user}`,
+  test: ownedBy(selector, `${user}:${user}`),
 })

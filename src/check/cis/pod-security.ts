@@ -2,17 +2,18 @@ import type { Program } from '../../observe/cis/facts.js'
 import { evaluateEach, required, type Test } from './control.js'
 import { documentOf, has } from './settings.js'
 
+/** The Pod Security Standards, from the weakest to the strictest. */
 const levels = ['privileged', 'baseline', 'restricted']
 
-interface Configuration {
+interface PodSecurityConfig {
   defaults?: { enforce?: string }
   exemptions?: { namespaces?: string[]; usernames?: string[]; runtimeClasses?: string[] }
 }
 
-const configurationOf = (running: Program): Configuration => {
-  type Plugin = { name: string; path?: string; configuration?: Configuration }
+const parsePodSecurityConfig = (apiServer: Program): PodSecurityConfig => {
+  type Plugin = { name: string; path?: string; configuration?: PodSecurityConfig }
   const { plugins = [] } =
-    documentOf<{ plugins?: Plugin[] }>(running, 'admission-control-config-file') ?? {}
+    documentOf<{ plugins?: Plugin[] }>(apiServer, 'admission-control-config-file') ?? {}
   const { configuration, path } = plugins.find(({ name }) => name === 'PodSecurity') ?? {}
   if (path && !configuration) {
     throw new Error(`the settings of Pod Security are in ${path}, which quorate does not read`)
@@ -22,46 +23,41 @@ const configurationOf = (running: Program): Configuration => {
 }
 
 /**
- * Passes if new namespaces have this level. With `everywhere`, so must all others but kube-system,
- * whose pods need the host.
+ * Passes if Pod Security admission enforces at least this level by default. With `everywhere`, it
+ * must also do so in every existing namespace except kube-system, whose pods need host access.
  */
 export const podSecurity = (
   level: 'baseline' | 'restricted',
   { everywhere }: { everywhere: boolean },
 ): Test => ({
   run: ({ programs, namespaces }) =>
-    evaluateEach(programs['kube-apiserver'], (running) => {
-      if (has('PodSecurity')(running.flags['disable-admission-plugins'])) {
+    evaluateEach(programs['kube-apiserver'], (apiServer) => {
+      if (has('PodSecurity')(apiServer.flags['disable-admission-plugins'])) {
         return [false, 'the plugin PodSecurity is disabled']
       }
 
-      const { defaults: { enforce: usual = 'privileged' } = {}, exemptions = {} } =
-        configurationOf(running)
-      const suffices = (enforced: string): boolean =>
-        levels.indexOf(enforced) >= levels.indexOf(level)
+      const { defaults = {}, exemptions = {} } = parsePodSecurityConfig(apiServer)
+      const { enforce: defaultLevel = 'privileged' } = defaults
+      const isStrictEnough = (enforcedLevel: string): boolean =>
+        levels.indexOf(enforcedLevel) >= levels.indexOf(level)
 
-      const seen = `the default level is ${usual}`
-      if (!suffices(usual) || !everywhere) return [suffices(usual), seen]
+      const evidence = `the default level is ${defaultLevel}`
+      if (!isStrictEnough(defaultLevel)) return [false, evidence]
+      if (!everywhere) return [true, evidence]
 
-      const weaker = required(namespaces)
-        .filter(
-          ({ name, enforce = usual }) =>
-            name !== 'kube-system' && (exemptions.namespaces?.includes(name) || !suffices(enforce)),
-        )
-        .map(({ name }) => name)
+      const weakerNamespaces = required(namespaces).filter(({ name, enforce = defaultLevel }) => {
+        if (name === 'kube-system') return false
+        return exemptions.namespaces?.includes(name) || !isStrictEnough(enforce)
+      })
 
       const exceptions = [
-        ...weaker,
+        ...weakerNamespaces.map(({ name }) => name),
         ...(exemptions.usernames ?? []),
         ...(exemptions.runtimeClasses ?? []),
       ]
+      if (exceptions.length > 0) return [false, `${evidence}, but not for ${exceptions.join(', ')}`]
 
-      return [
-        exceptions.length === 0,
-        exceptions.length > 0
-          ? `${seen}, but not for ${exceptions.join(', ')}`
-          : `${seen}; kube-system is not counted`,
-      ]
+      return [true, `${evidence}; kube-system is not counted`]
     }),
   field: 'spec.controlPlane.files.apiServer.admission-control-config-file',
 })

@@ -1,40 +1,45 @@
 import { pemBlocks } from '../../base/pem.js'
 import { evaluateEach, type Test } from './control.js'
 
-/** aesgcm is not among them: its key must be replaced after 200,000 writes. */
-const goodProviders = ['aescbc', 'secretbox', 'kms']
+/** aesgcm is not accepted: its key must be replaced after 200,000 writes. */
+const acceptedProviders = ['aescbc', 'secretbox', 'kms']
 
 export const encryptedSecrets: Test = {
   run: ({ secrets }) =>
     evaluateEach([secrets], (counts) => {
-      const found = Object.entries(counts)
-      if (found.length === 0) throw new Error('etcd has no Secret')
+      const providerCounts = Object.entries(counts)
+      if (providerCounts.length === 0) throw new Error('etcd has no Secret')
 
-      const parts = found.map(
+      const descriptions = providerCounts.map(
         ([provider, count]) =>
           `${count} ${provider === 'identity' ? 'in plain text' : `encrypted with ${provider}`}`,
       )
 
       return [
-        found.every(([provider]) => goodProviders.includes(provider)),
-        `Secrets: ${parts.join(', ')}`,
+        providerCounts.every(([provider]) => acceptedProviders.includes(provider)),
+        `Secrets: ${descriptions.join(', ')}`,
       ]
     }),
   remedy:
     'write all Secrets again. With the key of the hardened profile, quorate secrets rotate-key does that',
 }
 
+/** The certificates of a PEM bundle, without whitespace so that they can be compared. */
+const listCertificates = (pem: string): string[] =>
+  pemBlocks(pem, 'CERTIFICATE').map((block) => block.replace(/\s/g, ''))
+
 export const separateEtcdCa: Test = {
   run: ({ programs, ca }) =>
     evaluateEach(programs.etcd, ({ flags, files }) => {
-      const [path, text] = [flags['trusted-ca-file'], files['trusted-ca-file']]
+      const path = flags['trusted-ca-file']
       if (!path) return [false, 'no --trusted-ca-file']
-      if (text === undefined) throw new Error(`${path} could not be read`)
 
-      const content = (pem: string): string[] =>
-        pemBlocks(pem, 'CERTIFICATE').map((block) => block.replace(/\s/g, ''))
+      const trustedPem = files['trusted-ca-file']
+      if (trustedPem === undefined) throw new Error(`${path} could not be read`)
 
-      const isShared = content(text).some((one) => content(ca).includes(one))
+      const isShared = listCertificates(trustedPem).some((certificate) =>
+        listCertificates(ca).includes(certificate),
+      )
       return [
         !isShared,
         `${path} ${isShared ? 'contains' : 'does not contain'} the CA of Kubernetes`,

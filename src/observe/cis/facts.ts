@@ -10,19 +10,21 @@ export type ProgramName =
   | 'kube-proxy'
 
 /**
- * What one source has answered, or why it has not. A source is a machine, a pod of a hosted control
+ * The value read from one source, or the error. A source is a machine, a pod of a hosted control
  * plane, `etcd` or `API`.
  */
 export type Response<T> = { source: string; value: T } | { source: string; error: string }
 
+/** The configuration of a running component. */
 export interface Program {
   /**
-   * Without dashes. The settings of an etcd with a configuration file have the names of its flags.
+   * By name, without leading dashes. The settings in an etcd configuration file appear under the
+   * names of the equivalent flags.
    */
   flags: Record<string, string>
   /**
-   * The texts of the files without secrets that flags name, by flag. Absent if it could not be
-   * read.
+   * The content of the files that flags point to, by flag. Omits files that contain secrets or
+   * could not be read.
    */
   files: Record<string, string>
 }
@@ -42,27 +44,28 @@ export interface Binding {
   subjects: string[]
 }
 
+/** The evidence from which check/cis evaluates the CIS Kubernetes Benchmark. */
 export interface CisFacts {
   cluster: Cluster
-  /** The certificate authorities of Kubernetes, PEM. */
+  /** The Kubernetes CA certificates, PEM. */
   ca: string
-  /** An answer for each place where the program should run. */
+  /** One result for each machine or pod where the component should run. */
   programs: Record<ProgramName, Response<Program>[]>
   files: Response<FileMode[]>[]
   /** The configuration that each kubelet has in its memory, with defaults and flags. */
   kubelets: Response<Record<string, unknown>>[]
   /** The number of Secrets in etcd for each provider. `identity` means plain text. */
   secrets: Response<Record<string, number>>
-  /** `enforce` is the label of Pod Security. */
+  /** `enforce` is the value of the Pod Security label. */
   namespaces: Response<{ name: string; enforce: string | undefined }[]>
   /** The bindings of cluster-admin. */
   administrators: Response<Binding[]>
-  /** Their names. */
+  /** The names of all DaemonSets. */
   daemonSets: Response<string[]>
 }
 
-export const answerOf = <T>(source: string, asked: Promise<T>): Promise<Response<T>> =>
-  asked.then(
+export const answerOf = <T>(source: string, request: Promise<T>): Promise<Response<T>> =>
+  request.then(
     (value) => ({ source, value }),
     (error: unknown) => ({ source, error: describeError(error) }),
   )

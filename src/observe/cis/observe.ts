@@ -35,15 +35,23 @@ type RoleBinding = KubernetesObject & {
 }
 
 const deadlineMs = 10_000
-const atOnce = 16
+const concurrency = 16
 
-const list = async <T>(api: FirstResponse, path: string, stop: AbortSignal): Promise<T[]> =>
-  (await api.ask((client, signal) => client.list<T>(path, { deadlineMs, signal }), stop)).items
+const listObjects = async <T>(
+  api: FirstResponse,
+  path: string,
+  abortSignal: AbortSignal,
+): Promise<T[]> =>
+  (await api.ask((client, signal) => client.list<T>(path, { deadlineMs, signal }), abortSignal))
+    .items
 
-const hostedPrograms = (pods: Response<Pod[]>, component: HostedComponent): Response<Program>[] => {
+const listHostedInstances = (
+  pods: Response<Pod[]>,
+  component: HostedComponent,
+): Response<Program>[] => {
   if ('error' in pods) return [pods]
 
-  const running = pods.value
+  const instances = pods.value
     .filter(
       ({ metadata, status }) =>
         metadata.labels?.['app.kubernetes.io/name'] === component && status?.phase === 'Running',
@@ -53,8 +61,8 @@ const hostedPrograms = (pods: Response<Pod[]>, component: HostedComponent): Resp
       return { source: metadata.name, value: { flags: flagsOf([...command, ...args]), files: {} } }
     })
 
-  return running.length > 0
-    ? running
+  return instances.length > 0
+    ? instances
     : [{ source: pods.source, error: `${component} does not run` }]
 }
 
@@ -66,131 +74,132 @@ const observeMachines = async ({
 }: CisSources): Promise<Pick<CisFacts, 'programs' | 'files'>> => {
   const options = { timeoutMs: deadlineMs, signal }
   const members = etcdMachines(cluster)
-  const seen = await mapFewAtOnce(
+  const machineResults = await mapFewAtOnce(
     [...new Set([...nodes(cluster), ...members])],
-    atOnce,
+    concurrency,
     async (spec) => {
-      const programs = await answerOf(spec.name, programsOn(machine(spec.name), options))
-      if ('error' in programs) return { spec, programs, files: programs }
+      const components = await answerOf(spec.name, programsOn(machine(spec.name), options))
+      if ('error' in components) return { spec, components, files: components }
 
-      const etcdData = members.includes(spec) ? programs.value.etcd?.flags['data-dir'] : undefined
+      const etcdData = members.includes(spec) ? components.value.etcd?.flags['data-dir'] : undefined
       return {
         spec,
-        programs,
+        components,
         files: await answerOf(spec.name, fileModesOn(machine(spec.name), etcdData, options)),
       }
     },
   )
 
-  const on = (
+  const listInstances = (
     machines: readonly MachineSpec[],
     name: ProgramName,
     { isOptional = false } = {},
   ): Response<Program>[] =>
-    seen.flatMap(({ spec, programs }): Response<Program>[] => {
+    machineResults.flatMap(({ spec, components }): Response<Program>[] => {
       if (!machines.includes(spec)) return []
-      if ('error' in programs) return [programs]
+      if ('error' in components) return [components]
 
-      const value = programs.value[name]
-      return value
-        ? [{ source: spec.name, value }]
-        : isOptional
-          ? []
-          : [{ source: spec.name, error: `${name} does not run` }]
+      const value = components.value[name]
+      if (value) return [{ source: spec.name, value }]
+
+      return isOptional ? [] : [{ source: spec.name, error: `${name} does not run` }]
     })
 
   const pods =
     host &&
     (await answerOf(
       'host cluster',
-      list<Pod>(host, `/api/v1/namespaces/${hostedNamespace(cluster.name)}/pods`, signal),
+      listObjects<Pod>(host, `/api/v1/namespaces/${hostedNamespace(cluster.name)}/pods`, signal),
     ))
 
-  const component = (name: HostedComponent): Response<Program>[] =>
-    pods ? hostedPrograms(pods, name) : on(controlPlanes(cluster), name)
+  const listControlPlaneInstances = (name: HostedComponent): Response<Program>[] =>
+    pods ? listHostedInstances(pods, name) : listInstances(controlPlanes(cluster), name)
 
   return {
     programs: {
-      'kube-apiserver': component('kube-apiserver'),
-      'kube-controller-manager': component('kube-controller-manager'),
-      'kube-scheduler': component('kube-scheduler'),
-      etcd: on(members, 'etcd'),
-      kubelet: on(nodes(cluster), 'kubelet'),
-      'kube-proxy': on(nodes(cluster), 'kube-proxy', { isOptional: true }),
+      'kube-apiserver': listControlPlaneInstances('kube-apiserver'),
+      'kube-controller-manager': listControlPlaneInstances('kube-controller-manager'),
+      'kube-scheduler': listControlPlaneInstances('kube-scheduler'),
+      etcd: listInstances(members, 'etcd'),
+      kubelet: listInstances(nodes(cluster), 'kubelet'),
+      'kube-proxy': listInstances(nodes(cluster), 'kube-proxy', { isOptional: true }),
     },
-    files: seen.map(({ files }) => files),
+    files: machineResults.map(({ files }) => files),
   }
+}
+
+const readKubeletConfig = async (
+  api: FirstResponse,
+  node: string,
+  abortSignal: AbortSignal,
+): Promise<Record<string, unknown>> => {
+  const path = `/api/v1/nodes/${node}/proxy/configz`
+  const { kubeletconfig } = await api.ask(
+    (client, signal) =>
+      client.get<{ kubeletconfig: Record<string, unknown> }>(path, { deadlineMs, signal }),
+    abortSignal,
+  )
+
+  return kubeletconfig
+}
+
+const listNamespaces = async (api: FirstResponse, signal: AbortSignal) => {
+  const namespaces = await listObjects<KubernetesObject>(api, '/api/v1/namespaces', signal)
+  return namespaces.map(({ metadata: { name, labels } }) => ({
+    name,
+    enforce: labels?.['pod-security.kubernetes.io/enforce'],
+  }))
+}
+
+const listAdminBindings = async (api: FirstResponse, signal: AbortSignal) => {
+  const path = '/apis/rbac.authorization.k8s.io/v1/clusterrolebindings'
+  const bindings = await listObjects<RoleBinding>(api, path, signal)
+
+  return bindings
+    .filter(({ roleRef }) => roleRef.name === 'cluster-admin')
+    .map(({ metadata, subjects = [] }) => ({
+      name: metadata.name,
+      subjects: subjects.map(({ kind, name, namespace }) =>
+        namespace ? `${kind} ${namespace}/${name}` : `${kind} ${name}`,
+      ),
+    }))
+}
+
+const listDaemonSetNames = async (api: FirstResponse, signal: AbortSignal): Promise<string[]> => {
+  const daemonSets = await listObjects<KubernetesObject>(api, '/apis/apps/v1/daemonsets', signal)
+  return daemonSets.map(({ metadata }) => metadata.name)
 }
 
 const observeApi = async (
   sources: CisSources,
 ): Promise<Pick<CisFacts, 'kubelets' | 'namespaces' | 'administrators' | 'daemonSets'>> => {
-  const { anyServer: api } = sources.connections
+  const { cluster, connections, signal } = sources
+  const api = connections.anyServer
 
-  const configOf = async (node: string): Promise<Record<string, unknown>> => {
-    const path = `/api/v1/nodes/${node}/proxy/configz`
-    const asked = api.ask(
-      (client, signal) =>
-        client.get<{ kubeletconfig: Record<string, unknown> }>(path, { deadlineMs, signal }),
-      sources.signal,
-    )
-
-    return (await asked).kubeletconfig
-  }
-
-  const namespaces = list<KubernetesObject>(api, '/api/v1/namespaces', sources.signal).then(
-    (items) =>
-      items.map(({ metadata: { name, labels } }) => ({
-        name,
-        enforce: labels?.['pod-security.kubernetes.io/enforce'],
-      })),
-  )
-
-  const administrators = list<RoleBinding>(
-    api,
-    '/apis/rbac.authorization.k8s.io/v1/clusterrolebindings',
-    sources.signal,
-  ).then((items) =>
-    items
-      .filter(({ roleRef }) => roleRef.name === 'cluster-admin')
-      .map(({ metadata, subjects = [] }) => ({
-        name: metadata.name,
-        subjects: subjects.map(
-          ({ kind, name, namespace }) => `${kind} ${namespace ? `${namespace}/` : ''}${name}`,
-        ),
-      })),
-  )
-
-  const daemonSets = list<KubernetesObject>(api, '/apis/apps/v1/daemonsets', sources.signal).then(
-    (items) => items.map(({ metadata }) => metadata.name),
-  )
-
-  const responses = await Promise.all([
-    mapFewAtOnce(nodes(sources.cluster), atOnce, ({ name }) => answerOf(name, configOf(name))),
-    answerOf('API', namespaces),
-    answerOf('API', administrators),
-    answerOf('API', daemonSets),
+  const [namespaces, administrators, daemonSets, kubelets] = await Promise.all([
+    answerOf('API', listNamespaces(api, signal)),
+    answerOf('API', listAdminBindings(api, signal)),
+    answerOf('API', listDaemonSetNames(api, signal)),
+    mapFewAtOnce(nodes(cluster), concurrency, ({ name }) =>
+      answerOf(name, readKubeletConfig(api, name, signal)),
+    ),
   ])
 
-  return {
-    kubelets: responses[0],
-    namespaces: responses[1],
-    administrators: responses[2],
-    daemonSets: responses[3],
-  }
+  return { kubelets, namespaces, administrators, daemonSets }
 }
 
 /**
- * Collects the evidence for the CIS benchmark. Changes nothing. A source that fails becomes an
- * answer with its error.
+ * Collects the evidence for the CIS benchmark. Changes nothing. If a source fails, its error is
+ * recorded in the facts.
  */
 export const observeCis = async (sources: CisSources): Promise<CisFacts> => {
   const { cluster, ca, connections, signal } = sources
   const [machines, api] = await Promise.all([observeMachines(sources), observeApi(sources)])
-  const [running] = machines.programs['kube-apiserver'].flatMap((response) =>
+
+  const [apiServerFlags] = machines.programs['kube-apiserver'].flatMap((response) =>
     'value' in response ? [response.value.flags] : [],
   )
-  const prefix = running?.['etcd-prefix'] ?? cluster.etcd.external?.prefix ?? '/registry'
+  const prefix = apiServerFlags?.['etcd-prefix'] ?? cluster.etcd.external?.prefix ?? '/registry'
   const members = connections.etcd.map(({ client }) => client)
   const secrets = await answerOf('etcd', storedSecrets(members, prefix, { deadlineMs, signal }))
 

@@ -4,8 +4,8 @@ import { guestScript } from '../../machine/guest-script.js'
 import type { Machine, RunOptions } from '../../machine/machine.js'
 import type { Program, ProgramName } from './facts.js'
 
-/** A repeated flag of these adds to the list. Any other replaces the earlier value. */
-const lists = [
+/** Repeating one of these flags appends to its list. For any other flag, the last value wins. */
+const listFlags = [
   'authorization-mode',
   'disable-admission-plugins',
   'enable-admission-plugins',
@@ -16,37 +16,37 @@ const lists = [
 /** The flags of a command line. A flag without a value is `true`. */
 export const flagsOf = (argv: readonly string[]): Record<string, string> => {
   const flags: Record<string, string> = {}
-  for (const [i, word] of argv.entries()) {
-    const [, spelt, attached] = /^--?([\w-]+)(?:=(.*))?$/s.exec(word) ?? []
-    if (spelt === undefined) continue
+  for (const [i, argument] of argv.entries()) {
+    const [, rawName, inlineValue] = /^--?([\w-]+)(?:=(.*))?$/s.exec(argument) ?? []
+    if (rawName === undefined) continue
 
-    const name = spelt.replaceAll('_', '-')
+    const name = rawName.replaceAll('_', '-')
     const next = argv[i + 1]
-    const value = attached ?? (next === undefined || next.startsWith('-') ? 'true' : next)
-    flags[name] = lists.includes(name) && flags[name] ? `${flags[name]},${value}` : value
+    const isBareFlag = next === undefined || next.startsWith('-')
+    const value = inlineValue ?? (isBareFlag ? 'true' : next)
+    flags[name] = listFlags.includes(name) && flags[name] ? `${flags[name]},${value}` : value
   }
 
   return flags
 }
 
 /** With a configuration file, etcd ignores its flags. */
-const etcdFlagsOf = (text: string): Record<string, string> => {
+const parseEtcdConfigAsFlags = (text: string): Record<string, string> => {
   const {
     'client-transport-security': client,
     'peer-transport-security': peer,
-    ...others
+    ...topLevel
   } = parse(text)
 
-  const peers = Object.entries(peer ?? {}).map(([name, value]) => [`peer-${name}`, value])
-  return Object.fromEntries(
-    [...Object.entries({ ...others, ...client }), ...peers].map(([name, value]) => [
-      name,
-      String(value),
-    ]),
-  )
+  const peerSettings = Object.entries(peer ?? {}).map(([name, value]) => [`peer-${name}`, value])
+  const settings = [...Object.entries({ ...topLevel, ...client }), ...peerSettings]
+  return Object.fromEntries(settings.map(([name, value]) => [name, String(value)]))
 }
 
-/** The file with the keys of Secrets is not among them: it stays on its machine. */
+/**
+ * The flags whose files are read. The encryption configuration is left out, so that its keys stay
+ * on the machine.
+ */
 const filesToRead: Partial<Record<string, readonly string[]>> = {
   'kube-apiserver': [
     'authentication-config',
@@ -58,49 +58,49 @@ const filesToRead: Partial<Record<string, readonly string[]>> = {
 }
 
 /**
- * The programs of Kubernetes that run on a machine, with the files as each of them sees them.
- * Throws the errors of the machine.
+ * Reads the flags and files of the Kubernetes components that run on a machine. Files are read
+ * through /proc, as each process sees them. Throws the machine's errors.
  */
 export const programsOn = async (
   machine: Pick<Machine, 'sh' | 'exec'>,
   options: RunOptions,
 ): Promise<Partial<Record<ProgramName, Program>>> => {
   const { stdout } = await machine.sh(guestScript('observe/programs.sh'), options)
-  const programs: Record<string, Program> = {}
-  for (const [, pid, encoded = ''] of stdout.matchAll(/^(\d+) (\S+)$/gm)) {
-    const [command = '', ...argv] = Buffer.from(encoded, 'base64')
+  const components: Record<string, Program> = {}
+
+  for (const [, pid, encodedArgv = ''] of stdout.matchAll(/^(\d+) (\S+)$/gm)) {
+    const [command = '', ...argv] = Buffer.from(encodedArgv, 'base64')
       .toString()
       .replace(/\0$/, '')
       .split('\0')
     const name = posix.basename(command)
     let flags = flagsOf(argv)
-    if (programs[name] || flags.version) continue
+    if (components[name] || flags.version) continue
 
-    const read = async (path: string | undefined): Promise<string | undefined> => {
-      const result = path
-        ? await machine.exec(['cat', `/proc/${pid}/root/${path}`], {
-            ...options,
-            allowFailure: true,
-          })
-        : undefined
+    const readFile = async (path: string | undefined): Promise<string | undefined> => {
+      if (!path) return undefined
 
-      return result?.exit === 0 ? result.stdout : undefined
+      const result = await machine.exec(['cat', `/proc/${pid}/root/${path}`], {
+        ...options,
+        allowFailure: true,
+      })
+      return result.exit === 0 ? result.stdout : undefined
     }
 
     if (name === 'etcd' && flags['config-file']) {
-      const text = await read(flags['config-file'])
+      const text = await readFile(flags['config-file'])
       if (text === undefined) throw new Error(`${flags['config-file']} of etcd cannot be read`)
-      flags = etcdFlagsOf(text)
+      flags = parseEtcdConfigAsFlags(text)
     }
 
-    const texts = await Promise.all(
-      (filesToRead[name] ?? []).map(async (flag) => [flag, await read(flags[flag])]),
+    const fileContents = await Promise.all(
+      (filesToRead[name] ?? []).map(async (flag) => [flag, await readFile(flags[flag])]),
     )
-    programs[name] = {
+    components[name] = {
       flags,
-      files: Object.fromEntries(texts.filter(([, text]) => text !== undefined)),
+      files: Object.fromEntries(fileContents.filter(([, text]) => text !== undefined)),
     }
   }
 
-  return programs
+  return components
 }

@@ -6,10 +6,10 @@ import type { CallOptions } from '../../client/http.js'
 const pageSize = 50
 
 /** An encrypted value begins with k8s:enc:PROVIDER:. */
-const providerOf = (value: Buffer): string =>
+const parseEncryptionProvider = (value: Buffer): string =>
   /^k8s:enc:([a-z]+):/.exec(value.toString('latin1', 0, 32))?.[1] ?? 'identity'
 
-const countOn = async (
+const countOnMember = async (
   client: EtcdClient,
   prefix: string,
   options: CallOptions,
@@ -17,34 +17,34 @@ const countOn = async (
   const directory = posix.join('/', prefix, 'secrets')
   const counts: Record<string, number> = {}
 
-  // `0` follows `/`.
-  const page = { ...options, rangeEnd: `${directory}0`, limit: pageSize, serializable: true }
-  for (let from = `${directory}/`; ; ) {
-    const { kvs, more } = await client.range(from, page)
-    for (const provider of kvs.map(({ value }) => providerOf(value))) {
+  // `0` follows `/` in ASCII, so the range covers exactly the keys in this directory.
+  const pageOptions = { ...options, rangeEnd: `${directory}0`, limit: pageSize, serializable: true }
+  for (let startKey = `${directory}/`; ; ) {
+    const { kvs, more } = await client.range(startKey, pageOptions)
+    for (const provider of kvs.map(({ value }) => parseEncryptionProvider(value))) {
       counts[provider] = (counts[provider] ?? 0) + 1
     }
     if (!more) return counts
 
-    from = `${kvs.at(-1)?.key}\0`
+    startKey = `${kvs.at(-1)?.key}\0`
   }
 }
 
 /**
- * Counts all Secrets by how they are stored, on the first member that answers. Keeps none of their
- * content.
+ * Counts the Secrets in etcd by encryption provider, on the first member that responds. Keeps none
+ * of their content.
  */
 export const storedSecrets = async (
   members: readonly EtcdClient[],
   prefix: string,
   options: CallOptions,
 ): Promise<Record<string, number>> => {
-  const answering = members.map((client) =>
+  const attempts = members.map((client) =>
     client.range(prefix, { ...options, countOnly: true, serializable: true }).then(() => client),
   )
-  const client = await Promise.any(answering).catch((error: AggregateError) => {
+  const client = await Promise.any(attempts).catch((error: AggregateError) => {
     throw error.errors[0] ?? new Error('there is no member')
   })
 
-  return countOn(client, prefix, options)
+  return countOnMember(client, prefix, options)
 }

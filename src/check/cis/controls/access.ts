@@ -2,6 +2,7 @@ import { tokenIssuers } from '../api-access.js'
 import { type Control, evaluateEach } from '../control.js'
 import { flagsOf, isSet } from '../settings.js'
 
+/** CIS sections 3 and 5.1: authentication, audit logging, RBAC and service accounts. */
 export const access: readonly Control[] = [
   { id: '3.1.1', title: 'People log in without client certificates', test: tokenIssuers },
   { id: '3.1.2', title: 'People log in without tokens of service accounts' },

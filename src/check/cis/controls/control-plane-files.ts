@@ -2,19 +2,19 @@ import { controlPlanes, etcdMachines, nodes } from '../../../model/cluster.js'
 import type { Control } from '../control.js'
 import { type Files, files, modeControl, ownedBy, ownerControl } from '../files.js'
 
-const manifest = (program: string): Files =>
+const selectManifest = (component: string): Files =>
   files(
-    `Manifest of ${program}`,
+    `Manifest of ${component}`,
     controlPlanes,
-    new RegExp(`^/etc/kubernetes/manifests/${program}\\.yaml$`),
+    new RegExp(`^/etc/kubernetes/manifests/${component}\\.yaml$`),
   )
 
-const kubeconfig = (name: string, pattern: string): Files =>
+const selectKubeconfig = (name: string, pattern: string): Files =>
   files(`Kubeconfig of ${name}`, controlPlanes, new RegExp(`^/etc/kubernetes/${pattern}\\.conf$`))
 
-const all: Files['on'] = ({ machines }) => [...machines]
+const listAllMachines: Files['on'] = ({ machines }) => [...machines]
 
-const network = files('Configuration of the network plugin', nodes, /^\/etc\/cni\/net\.d\//)
+const cniConfig = files('Configuration of the network plugin', nodes, /^\/etc\/cni\/net\.d\//)
 
 const etcdData: Files = {
   name: 'Data directory of etcd',
@@ -22,27 +22,28 @@ const etcdData: Files = {
   matches: ({ isEtcdData }) => isEtcdData,
 }
 
-const admin = kubeconfig('administrators', '(super-)?admin')
-const scheduler = kubeconfig('the scheduler', 'scheduler')
-const controllers = kubeconfig('the controller manager', 'controller-manager')
+const adminKubeconfig = selectKubeconfig('administrators', '(super-)?admin')
+const schedulerKubeconfig = selectKubeconfig('the scheduler', 'scheduler')
+const controllerManagerKubeconfig = selectKubeconfig('the controller manager', 'controller-manager')
 
 const pki: Files = {
   name: 'Everything in /etc/kubernetes/pki',
-  on: all,
+  on: listAllMachines,
   matches: ({ path }) => `${path}/`.startsWith('/etc/kubernetes/pki/'),
 }
 
+/** CIS section 1.1: permissions and ownership of the control plane's files. */
 export const controlPlaneFiles: readonly Control[] = [
-  modeControl('1.1.1', manifest('kube-apiserver'), 0o600),
-  ownerControl('1.1.2', manifest('kube-apiserver')),
-  modeControl('1.1.3', manifest('kube-controller-manager'), 0o600),
-  ownerControl('1.1.4', manifest('kube-controller-manager')),
-  modeControl('1.1.5', manifest('kube-scheduler'), 0o600),
-  ownerControl('1.1.6', manifest('kube-scheduler')),
-  modeControl('1.1.7', manifest('etcd'), 0o600),
-  ownerControl('1.1.8', manifest('etcd')),
-  { ...modeControl('1.1.9', network, 0o600), profile: true },
-  ownerControl('1.1.10', network),
+  modeControl('1.1.1', selectManifest('kube-apiserver'), 0o600),
+  ownerControl('1.1.2', selectManifest('kube-apiserver')),
+  modeControl('1.1.3', selectManifest('kube-controller-manager'), 0o600),
+  ownerControl('1.1.4', selectManifest('kube-controller-manager')),
+  modeControl('1.1.5', selectManifest('kube-scheduler'), 0o600),
+  ownerControl('1.1.6', selectManifest('kube-scheduler')),
+  modeControl('1.1.7', selectManifest('etcd'), 0o600),
+  ownerControl('1.1.8', selectManifest('etcd')),
+  { ...modeControl('1.1.9', cniConfig, 0o600), profile: true },
+  ownerControl('1.1.10', cniConfig),
   modeControl('1.1.11', etcdData, 0o700),
   {
     ...ownerControl('1.1.12', etcdData, 'etcd'),
@@ -51,13 +52,13 @@ export const controlPlaneFiles: readonly Control[] = [
       onlyIf: ownedBy(etcdData, 'root:root'),
     },
   },
-  modeControl('1.1.13', admin, 0o600),
-  ownerControl('1.1.14', admin),
-  modeControl('1.1.15', scheduler, 0o600),
-  ownerControl('1.1.16', scheduler),
-  modeControl('1.1.17', controllers, 0o600),
-  ownerControl('1.1.18', controllers),
+  modeControl('1.1.13', adminKubeconfig, 0o600),
+  ownerControl('1.1.14', adminKubeconfig),
+  modeControl('1.1.15', schedulerKubeconfig, 0o600),
+  ownerControl('1.1.16', schedulerKubeconfig),
+  modeControl('1.1.17', controllerManagerKubeconfig, 0o600),
+  ownerControl('1.1.18', controllerManagerKubeconfig),
   ownerControl('1.1.19', pki),
-  modeControl('1.1.20', files('Certificates', all, /\/pki\/.*\.crt$/), 0o644),
-  modeControl('1.1.21', files('Private keys', all, /\/pki\/.*\.key$/), 0o600),
+  modeControl('1.1.20', files('Certificates', listAllMachines, /\/pki\/.*\.crt$/), 0o644),
+  modeControl('1.1.21', files('Private keys', listAllMachines, /\/pki\/.*\.key$/), 0o600),
 ]

@@ -2,34 +2,39 @@ import type { Control } from '../control.js'
 import { flagsOf, isSet, isTrue, not } from '../settings.js'
 import { separateEtcdCa } from '../stored.js'
 
-const flag = flagsOf('etcd')
+const testFlags = flagsOf('etcd')
 
+/** CIS section 2: etcd. */
 export const etcd: readonly Control[] = [
-  { id: '2.1', title: 'etcd serves clients with TLS', test: flag(isSet, 'cert-file', 'key-file') },
+  {
+    id: '2.1',
+    title: 'etcd serves clients with TLS',
+    test: testFlags(isSet, 'cert-file', 'key-file'),
+  },
   {
     id: '2.2',
     title: 'Clients of etcd need a certificate',
-    test: flag(isTrue, 'client-cert-auth'),
+    test: testFlags(isTrue, 'client-cert-auth'),
   },
   {
     id: '2.3',
     title: 'etcd does not sign its own certificate for clients',
-    test: flag(not(isTrue), 'auto-tls'),
+    test: testFlags(not(isTrue), 'auto-tls'),
   },
   {
     id: '2.4',
     title: 'Members of etcd talk with TLS',
-    test: flag(isSet, 'peer-cert-file', 'peer-key-file'),
+    test: testFlags(isSet, 'peer-cert-file', 'peer-key-file'),
   },
   {
     id: '2.5',
     title: 'Members of etcd need a certificate',
-    test: flag(isTrue, 'peer-client-cert-auth'),
+    test: testFlags(isTrue, 'peer-client-cert-auth'),
   },
   {
     id: '2.6',
     title: 'etcd does not sign its own certificate for members',
-    test: flag(not(isTrue), 'peer-auto-tls'),
+    test: testFlags(not(isTrue), 'peer-auto-tls'),
   },
   { id: '2.7', title: 'etcd does not trust the CA of Kubernetes', test: separateEtcdCa },
 ]

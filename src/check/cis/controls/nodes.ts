@@ -16,14 +16,25 @@ import {
   strongCiphers,
 } from '../settings.js'
 
-const unit = files('Unit of the kubelet', nodes, /\/kubelet\.service(\.d\/.*\.conf)?$/)
-const proxy = files('Kubeconfig of kube-proxy', nodes, /^\/var\/lib\/kube-proxy\/kubeconfig\.conf$/)
-const kubeconfig = files('Kubeconfig of the kubelet', nodes, /^\/etc\/kubernetes\/kubelet\.conf$/)
-const ca = files('CA that the kubelet trusts', nodes, /^\/etc\/kubernetes\/pki\/ca\.crt$/)
-const config = files('Configuration of the kubelet', nodes, /^\/var\/lib\/kubelet\/config\.yaml$/)
-const profile = true
+const kubeletUnit = files('Unit of the kubelet', nodes, /\/kubelet\.service(\.d\/.*\.conf)?$/)
+const proxyKubeconfig = files(
+  'Kubeconfig of kube-proxy',
+  nodes,
+  /^\/var\/lib\/kube-proxy\/kubeconfig\.conf$/,
+)
+const kubeletKubeconfig = files(
+  'Kubeconfig of the kubelet',
+  nodes,
+  /^\/etc\/kubernetes\/kubelet\.conf$/,
+)
+const clientCA = files('CA that the kubelet trusts', nodes, /^\/etc\/kubernetes\/pki\/ca\.crt$/)
+const kubeletConfig = files(
+  'Configuration of the kubelet',
+  nodes,
+  /^\/var\/lib\/kubelet\/config\.yaml$/,
+)
 
-const isRouted: Test = {
+const routedPluginTest: Test = {
   run: ({ cluster, kubelets }) =>
     evaluateEach(kubelets, () => [
       cluster.network.plugin.kind === 'routed',
@@ -32,26 +43,27 @@ const isRouted: Test = {
 }
 
 /** With a configuration file, kube-proxy ignores the flag. */
-const proxyMetrics = program('kube-proxy', 'metricsBindAddress', (running) => {
-  const file = documentOf<{ metricsBindAddress?: string }>(running, 'config')
-  const address = file ? file.metricsBindAddress : running.flags['metrics-bind-address']
+const proxyMetricsTest = program('kube-proxy', 'metricsBindAddress', (kubeProxy) => {
+  const file = documentOf<{ metricsBindAddress?: string }>(kubeProxy, 'config')
+  const address = file ? file.metricsBindAddress : kubeProxy.flags['metrics-bind-address']
   return [
     !address || isLoopback(address),
     `metricsBindAddress: ${address || 'not set, so 127.0.0.1:10249'}`,
   ]
 })
 
+/** CIS section 4: the files of a node, the kubelet and kube-proxy. */
 export const nodeControls: readonly Control[] = [
-  { ...modeControl('4.1.1', unit, 0o600), profile },
-  ownerControl('4.1.2', unit),
-  modeControl('4.1.3', proxy, 0o600),
-  ownerControl('4.1.4', proxy),
-  modeControl('4.1.5', kubeconfig, 0o600),
-  ownerControl('4.1.6', kubeconfig),
-  modeControl('4.1.7', ca, 0o644),
-  ownerControl('4.1.8', ca),
-  { ...modeControl('4.1.9', config, 0o600), profile },
-  ownerControl('4.1.10', config),
+  { ...modeControl('4.1.1', kubeletUnit, 0o600), profile: true },
+  ownerControl('4.1.2', kubeletUnit),
+  modeControl('4.1.3', proxyKubeconfig, 0o600),
+  ownerControl('4.1.4', proxyKubeconfig),
+  modeControl('4.1.5', kubeletKubeconfig, 0o600),
+  ownerControl('4.1.6', kubeletKubeconfig),
+  modeControl('4.1.7', clientCA, 0o644),
+  ownerControl('4.1.8', clientCA),
+  { ...modeControl('4.1.9', kubeletConfig, 0o600), profile: true },
+  ownerControl('4.1.10', kubeletConfig),
   {
     id: '4.2.1',
     title: 'The kubelet rejects anonymous requests',
@@ -69,21 +81,21 @@ export const nodeControls: readonly Control[] = [
   },
   {
     id: '4.2.4',
-    title: 'The kubelet has no port without a login',
+    title: 'The kubelet has no unauthenticated port',
     test: kubelet(not(atLeast(1)), 'readOnlyPort'),
   },
   {
     id: '4.2.5',
-    title: 'Idle streams of the kubelet end',
+    title: 'The kubelet closes idle streams',
     test: kubelet((value) => value !== '0s', 'streamingConnectionIdleTimeout'),
   },
   {
     id: '4.2.6',
-    title: 'The kubelet creates its chains of iptables',
+    title: 'The kubelet creates its iptables chains',
     test: kubelet(isTrue, 'makeIPTablesUtilChains'),
     deviation: {
       reason: 'With the plugin routed, all rules are in nftables, and nothing uses these chains.',
-      onlyIf: isRouted,
+      onlyIf: routedPluginTest,
     },
   },
   {
@@ -123,19 +135,19 @@ export const nodeControls: readonly Control[] = [
     id: '4.2.12',
     title: 'The kubelet offers no weak cipher',
     test: kubelet(strongCiphers, 'tlsCipherSuites'),
-    profile,
+    profile: true,
   },
   {
     id: '4.2.13',
     title: 'The processes of a pod have a limit',
     test: kubelet(atLeast(1), 'podPidsLimit'),
-    profile,
+    profile: true,
   },
   {
     id: '4.2.14',
     title: 'Containers get a seccomp filter by default',
     test: kubelet(isTrue, 'seccompDefault'),
-    profile,
+    profile: true,
   },
-  { id: '4.3.1', title: 'kube-proxy serves metrics only on loopback', test: proxyMetrics },
+  { id: '4.3.1', title: 'kube-proxy serves metrics only on loopback', test: proxyMetricsTest },
 ]

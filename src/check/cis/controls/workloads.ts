@@ -3,7 +3,7 @@ import { podSecurity } from '../pod-security.js'
 
 const baselineByDefault = podSecurity('baseline', { everywhere: false })
 
-const reasons = {
+const deviationReasons = {
   baseline:
     'These exceptions are for add-ons that need the host, for workloads that are older than the profile, or your own.',
   restricted:
@@ -11,29 +11,36 @@ const reasons = {
 }
 
 /** A rule that a level of the Pod Security Standards enforces. */
-const enforced = (id: string, title: string, level: keyof typeof reasons): Control => ({
+const podSecurityControl = (
+  id: string,
+  title: string,
+  level: keyof typeof deviationReasons,
+): Control => ({
   id,
   title,
   test: podSecurity(level, { everywhere: true }),
   profile: true,
-  deviation: { reason: reasons[level], onlyIf: baselineByDefault },
+  deviation: { reason: deviationReasons[level], onlyIf: baselineByDefault },
 })
 
 /**
- * Only a connection would prove that a policy works. So the one certain result is that nothing
- * could enforce it.
+ * Only a test connection could verify that a NetworkPolicy works. So this test fails if nothing
+ * could enforce one, and otherwise leaves the decision to the user.
  */
-const policyEnforcer: Test = {
+const networkPolicyTest: Test = {
   run: ({ cluster: { network }, daemonSets }) =>
-    evaluateEach([daemonSets], (names) => [
-      network.plugin.kind !== 'routed' ||
-      names.some((name) => /network-?polic|kube-router|calico|cilium/.test(name))
-        ? 'manual'
-        : false,
-      `plugin ${network.plugin.kind}; DaemonSets: ${names.join(', ') || 'none'}`,
-    ]),
+    evaluateEach([daemonSets], (names) => {
+      const hasPolicyAgent = names.some((name) =>
+        /network-?polic|kube-router|calico|cilium/.test(name),
+      )
+      const mayEnforce = network.plugin.kind !== 'routed' || hasPolicyAgent
+      const evidence = `plugin ${network.plugin.kind}; DaemonSets: ${names.join(', ') || 'none'}`
+
+      return [mayEnforce ? 'manual' : false, evidence]
+    }),
 }
 
+/** CIS sections 5.2 to 5.6: Pod Security, network policies, Secrets and general policies. */
 export const workloads: readonly Control[] = [
   {
     id: '5.2.1',
@@ -41,25 +48,25 @@ export const workloads: readonly Control[] = [
     test: baselineByDefault,
     profile: true,
   },
-  enforced('5.2.2', 'No privileged containers', 'baseline'),
-  enforced('5.2.3', 'Pods do not see the processes of the host', 'baseline'),
-  enforced('5.2.4', 'Pods do not share memory with the host', 'baseline'),
-  enforced('5.2.5', 'Pods do not use the network of the host', 'baseline'),
-  enforced('5.2.6', 'Processes in containers cannot gain rights', 'restricted'),
-  enforced('5.2.7', 'Containers do not run as root', 'restricted'),
-  enforced('5.2.8', 'Containers have no raw sockets', 'restricted'),
-  enforced('5.2.9', 'Containers drop their capabilities', 'restricted'),
+  podSecurityControl('5.2.2', 'No privileged containers', 'baseline'),
+  podSecurityControl('5.2.3', 'Pods do not see the processes of the host', 'baseline'),
+  podSecurityControl('5.2.4', 'Pods do not share memory with the host', 'baseline'),
+  podSecurityControl('5.2.5', 'Pods do not use the network of the host', 'baseline'),
+  podSecurityControl('5.2.6', 'Processes in containers cannot gain rights', 'restricted'),
+  podSecurityControl('5.2.7', 'Containers do not run as root', 'restricted'),
+  podSecurityControl('5.2.8', 'Containers have no raw sockets', 'restricted'),
+  podSecurityControl('5.2.9', 'Containers drop their capabilities', 'restricted'),
   {
     id: '5.2.10',
     title: 'No host processes on Windows',
     test: { run: () => [], absent: 'all nodes run Linux' },
   },
-  enforced('5.2.11', 'Pods mount no directories of the host', 'baseline'),
-  enforced('5.2.12', 'Pods open no ports of the host', 'baseline'),
+  podSecurityControl('5.2.11', 'Pods mount no directories of the host', 'baseline'),
+  podSecurityControl('5.2.12', 'Pods open no ports of the host', 'baseline'),
   {
     id: '5.3.1',
     title: 'The network enforces NetworkPolicies',
-    test: policyEnforcer,
+    test: networkPolicyTest,
     deviation: {
       reason:
         'The plugin routed only routes. Without spec.addons.networkPolicies, a NetworkPolicy has no effect.',
