@@ -210,8 +210,9 @@ export const defineCheck = (definition: CheckDefinition): Check => ({
     const collectionError = definition.needs
       .map((part) => observed.unseen?.[part])
       .find((reason) => reason !== undefined)
-    if (collectionError !== undefined)
+    if (collectionError !== undefined) {
       return toCheckResult(definition, checkUnknown(collectionError))
+    }
 
     try {
       return toCheckResult(definition, evaluateWithLogins(definition, cluster, observed, live))

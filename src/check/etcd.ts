@@ -102,8 +102,9 @@ const inspectMemberList = (
     }
 
     if (member.name === undefined) return notSeen(machine, 'started members unknown')
-    if (member.name === '')
+    if (member.name === '') {
       return wrong(machine, `lists ${namesByAddress.get(host)}, which never started`)
+    }
     if (listedAddresses.has(host)) return wrong(machine, `lists ${namesByAddress.get(host)} twice`)
 
     listedAddresses.add(host)

@@ -32,8 +32,9 @@ export const observeName = async (
 
   const testAddress = async (address: string): Promise<NameFacts['addresses'][number]> => {
     const endpoint = { address, port: userEndpointPort(cluster) }
-    if (clusterEndpoints.some((clusterEndpoint) => sameEntry(clusterEndpoint, endpoint)))
+    if (clusterEndpoints.some((clusterEndpoint) => sameEntry(clusterEndpoint, endpoint))) {
       return { address, fault: '' }
+    }
 
     const client = connections.apiAt(endpoint, name)
     const { ready, error = 'not ready' } = await observeEndpoint(client, call).finally(() =>

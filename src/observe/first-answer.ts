@@ -90,9 +90,9 @@ export class FirstResponse {
             (await isReady(client, deadlineMs + this.linkMs(), abortController.signal))
           if (!isCurrent()) return
 
-          if (ready)
+          if (ready) {
             timer = setTimeout(failOverUnlessReady, laterReadyzTimeoutMs, laterReadyzTimeoutMs)
-          else tryNextServer()
+          } else tryNextServer()
         }
 
         // The latency is known only after a connection has been established.
