@@ -6,44 +6,44 @@ export interface Located {
 }
 
 /**
- * Builds the lines of a correction. Lines of another file than that of the finding are named with
- * their file.
+ * Returns builders for the lines of a correction. A line outside the finding's own file is named
+ * together with its file.
  */
-export const editsOf = ({ at: home }: Located) => {
-  const name = ({ at }: Located): string =>
-    at.file === home.file ? `line ${at.line}` : `line ${at.line} of ${at.file}`
+export const editsOf = ({ at: findingPosition }: Located) => {
+  const describeLine = ({ at }: Located): string =>
+    at.file === findingPosition.file ? `line ${at.line}` : `line ${at.line} of ${at.file}`
 
   return {
-    addAfter: (where: Located, ...lines: string[]): string[] => [
-      `# Add after ${name(where)}:`,
+    addAfter: (target: Located, ...lines: string[]): string[] => [
+      `# Add after ${describeLine(target)}:`,
       ...lines,
     ],
-    addBefore: (where: Located, ...lines: string[]): string[] => [
-      `# Add before ${name(where)}:`,
+    addBefore: (target: Located, ...lines: string[]): string[] => [
+      `# Add before ${describeLine(target)}:`,
       ...lines,
     ],
-    replace: (where: Located, ...lines: string[]): string[] => [
-      `# Replace ${name(where)}:`,
+    replace: (target: Located, ...lines: string[]): string[] => [
+      `# Replace ${describeLine(target)}:`,
       ...lines,
     ],
-    remove: (where: Located): string[] => [`# Remove ${name(where)}.`],
-    /** Unlike two replacements of a line, two of these do not undo each other. */
-    removeWords: (where: Located, words: readonly string[]): string[] => [
-      `# Remove from ${name(where)}: ${words.join(', ')}`,
+    remove: (target: Located): string[] => [`# Remove ${describeLine(target)}.`],
+    /** Two word removals on the same line can be combined, whereas two replacements conflict. */
+    removeWords: (target: Located, words: readonly string[]): string[] => [
+      `# Remove from ${describeLine(target)}: ${words.join(', ')}`,
     ],
   }
 }
 
-/** Lists all that is added after one line under one heading. */
+/** Merges all additions after the same line under a single heading. */
 export const joinAdditions = (correction: readonly string[]): string[] => {
   const steps: string[][] = []
   let step: string[] | undefined
   for (const line of correction) {
-    const earlier = line.startsWith('# Add after ')
+    const existingStep = line.startsWith('# Add after ')
       ? steps.find(([heading]) => heading === line)
       : undefined
-    if (earlier) {
-      step = earlier
+    if (existingStep) {
+      step = existingStep
     } else if (step && !line.startsWith('#')) {
       step.push(line)
     } else {
@@ -55,7 +55,7 @@ export const joinAdditions = (correction: readonly string[]): string[] => {
   return steps.flat()
 }
 
-/** Begins a correction that is safe only if something holds that the files do not show. */
+/** Opens a correction whose safety depends on a condition that the files do not show. */
 export const firstConfirm = (command: string, outcome: string, otherwise: string): string =>
   `# First confirm that \`${command}\` ${outcome}. Otherwise ${otherwise}.`
 
@@ -69,39 +69,42 @@ export interface Step extends Located {
   lines: string[]
 }
 
-const heading =
+const headingPattern =
   /^# (Add after|Add before|Replace|Remove|Remove from) line (\d+)(?: of (.+?))?(?:[:.]|: (.+))$/
 
-const gap = /\b(ADDRESS|ENDPOINT|FOLDER|NAME|NUMBER|PATH|PORT)\d?\b/
+const placeholderPattern = /\b(ADDRESS|ENDPOINT|FOLDER|NAME|NUMBER|PATH|PORT)\d?\b/
 
 /**
- * Reads the edits of `editsOf` from a correction for a file, so that a patch has exactly what the
- * user reads. `isAll` is false if it also has a test, advice, a command, or a word for the user to
- * replace.
+ * Parses a correction built with `createEdits` back into edits, so that a patch contains exactly
+ * what the user reads. `isAutomatic` is false if the correction also contains a test, advice, a
+ * command, or a placeholder for the user to fill in.
  */
 export const stepsOf = (
   correction: readonly string[],
   file: string,
-): { steps: Step[]; isAll: boolean } => {
+): { steps: Step[]; isAutomatic: boolean } => {
   const steps: Step[] = []
-  let [open, isAll] = [undefined as Step | undefined, true]
+  let currentStep: Step | undefined
+  let isAutomatic = true
+
   for (const text of correction) {
-    const [, verb, line, other = file, words] = heading.exec(text) ?? []
+    const [, verb, line, stepFile = file, words] = headingPattern.exec(text) ?? []
     if (verb) {
-      open = {
+      currentStep = {
         verb: verb as Step['verb'],
-        at: { file: other, line: Number(line) },
+        at: { file: stepFile, line: Number(line) },
         lines: words?.split(', ') ?? [],
       }
 
-      steps.push(open)
-    } else if (open && !open.verb.startsWith('Remove') && !text.startsWith('#')) {
-      open.lines.push(text)
-      isAll &&= !gap.test(text)
+      steps.push(currentStep)
+    } else if (currentStep && !currentStep.verb.startsWith('Remove') && !text.startsWith('#')) {
+      currentStep.lines.push(text)
+      isAutomatic &&= !placeholderPattern.test(text)
     } else {
-      ;[open, isAll] = [undefined, false]
+      currentStep = undefined
+      isAutomatic = false
     }
   }
 
-  return { steps, isAll: isAll && steps.length > 0 }
+  return { steps, isAutomatic: isAutomatic && steps.length > 0 }
 }

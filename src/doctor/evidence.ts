@@ -5,37 +5,39 @@ import type { SourceFile } from './program.js'
 import { apiProxiesIn } from './proxy/api-proxies.js'
 import type { OpenSite } from './site.js'
 
-const ofKubernetes = /kube(adm|let|ctl|-apiserver|spray)|kubernetes|k8s|k3s|k0s|rke2|talos/i
-const ofOthers = /patroni|postgres|mysql|mariadb|redis|apisix|vitess|milvus|openstack/i
+const kubernetesKeywords = /kube(adm|let|ctl|-apiserver|spray)|kubernetes|k8s|k3s|k0s|rke2|talos/i
+const otherServiceKeywords = /patroni|postgres|mysql|mariadb|redis|apisix|vitess|milvus|openstack/i
 
-const directoriesOf = (path: string): string[] => {
+const listParentDirectories = (path: string): string[] => {
   const directory = posix.dirname(path)
-  return directory === path ? [] : [directory, ...directoriesOf(directory)]
+  return directory === path ? [] : [directory, ...listParentDirectories(directory)]
 }
 
 /**
- * Returns whether a file serves Kubernetes. If it does not say so itself, the nearest directory
- * decides in which more files speak of Kubernetes than of other services, or the reverse. If none
- * does, a file counts that the user has named.
+ * Returns a predicate for whether a file belongs to a Kubernetes setup. If the file itself does not
+ * show that, its neighbours vote: the nearest directory with a majority for Kubernetes or for other
+ * services decides. Without a majority, only files that the user named explicitly count.
  */
-const purposesIn = (site: OpenSite): ((file: SourceFile) => boolean) => {
-  const proxies = new Set(apiProxiesIn(site).map(({ proxy }) => proxy.at.file))
+const createPurposeClassifier = (site: OpenSite): ((file: SourceFile) => boolean) => {
+  const proxyFiles = new Set(apiProxiesIn(site).map(({ proxy }) => proxy.at.file))
   const votes = new Map<string, number>()
-  const writtenFiles = new Map(
+  const originalFiles = new Map(
     site.files.map(({ path, text, origin }) => [origin?.path ?? path, origin?.text ?? text]),
   )
 
-  for (const [path, text] of writtenFiles) {
-    const says = (pattern: RegExp): boolean => pattern.test(path) || pattern.test(text)
-    const vote = Number(says(ofKubernetes) || proxies.has(path)) - Number(says(ofOthers))
-    for (const place of [path, ...directoriesOf(path), '']) {
-      votes.set(place, (votes.get(place) ?? 0) + vote)
+  for (const [path, text] of originalFiles) {
+    const mentions = (pattern: RegExp): boolean => pattern.test(path) || pattern.test(text)
+    const vote =
+      Number(mentions(kubernetesKeywords) || proxyFiles.has(path)) -
+      Number(mentions(otherServiceKeywords))
+    for (const scope of [path, ...listParentDirectories(path), '']) {
+      votes.set(scope, (votes.get(scope) ?? 0) + vote)
     }
   }
 
   return (file) => {
     if (
-      proxies.has(file.path) ||
+      proxyFiles.has(file.path) ||
       nameOfKubernetes.test(file.text) ||
       site.examined.get(file)?.has('certificates')
     ) {
@@ -43,20 +45,23 @@ const purposesIn = (site: OpenSite): ((file: SourceFile) => boolean) => {
     }
 
     const path = file.origin?.path ?? file.path
-    const vote = [path, ...directoriesOf(path), ''].map((place) => votes.get(place)).find(Boolean)
+    const vote = [path, ...listParentDirectories(path), '']
+      .map((scope) => votes.get(scope))
+      .find(Boolean)
     return vote === undefined ? !file.isFound : vote > 0
   }
 }
 
 /**
- * Returns why an error in a file may be none, as a sentence. A file with which a program does not
- * start is wrong whatever it is for.
+ * Returns a function that explains, in a sentence, why an error may be a false positive. A file
+ * that prevents a component from starting is wrong whatever its purpose.
  */
 export const doubtsIn = (
   site: OpenSite,
 ): ((mistake: Mistake, file: SourceFile) => string | undefined) => {
   const { api, hosts } = site.discovery
-  const servesKubernetes = api || hosts.some(({ live }) => live) ? () => true : purposesIn(site)
+  const servesKubernetes =
+    api || hosts.some(({ live }) => live) ? () => true : createPurposeClassifier(site)
   return ({ at, harm }, file) => {
     if (at && file.origin?.conditional?.has(at.line)) {
       return 'The template writes this line only in some cases.'

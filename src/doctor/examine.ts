@@ -19,7 +19,7 @@ export interface ExaminedFile {
   programs: string[]
 }
 
-/** Contains no secret and no control character. */
+/** The result of `quorate doctor`. It contains no secrets or control characters. */
 export interface Diagnosis {
   /** The most serious first. */
   findings: Finding[]
@@ -33,64 +33,68 @@ export interface Diagnosis {
 }
 
 export interface Evaluated {
-  /** As its rule has reported it, with the passwords of the file. */
+  /** The mistake as its rule reported it, with passwords not yet redacted. */
   mistake: Mistake
   finding: Finding
   isSilenced: boolean
 }
 
-/** A diagnosis, and what a patch needs besides. */
+/** A diagnosis, plus the data needed to build a patch. */
 export interface Examination {
   diagnosis: Diagnosis
   /** The most serious first. */
-  judged: Evaluated[]
+  mistakes: Evaluated[]
   fileAt(host: string | undefined, path: string): SourceFile | undefined
   hide: Redaction
 }
 
-const harms = [undefined, 'cuts-normal-use', 'exposes-data', 'cannot-start']
-const compare = <T>(a: T, b: T): number => (a < b ? -1 : a > b ? 1 : 0)
+const harmsByRank = [undefined, 'cuts-normal-use', 'exposes-data', 'cannot-start']
+
+const compare = <T>(a: T, b: T): number => {
+  if (a < b) return -1
+  return a > b ? 1 : 0
+}
 
 const bySeriousness = (a: Finding, b: Finding): number =>
   compare(a.doubt !== undefined, b.doubt !== undefined) ||
-  compare(harms.indexOf(b.harm), harms.indexOf(a.harm)) ||
+  compare(harmsByRank.indexOf(b.harm), harmsByRank.indexOf(a.harm)) ||
   compare(longestOutageMs(b), longestOutageMs(a)) ||
   compare(a.at?.file ?? '', b.at?.file ?? '') ||
   compare(a.host ?? '', b.host ?? '') ||
   compare(a.at?.line ?? 0, b.at?.line ?? 0)
 
-const longestText = 2000
+const maxTextLength = 2000
 
-const shown = (text: string): string =>
-  printable(withOuterPaths(text.length > longestText ? `${text.slice(0, longestText)}...` : text))
+const toDisplayText = (text: string): string =>
+  printable(
+    withOuterPaths(text.length > maxTextLength ? `${text.slice(0, maxTextLength)}...` : text),
+  )
 
-const presented = (
+const toFinding = (
   rule: string,
   mistake: Mistake,
   source: string | undefined,
-  hide: Redaction,
+  redaction: Redaction,
 ): Finding => {
-  const { host, at, harm, outages, doubt } = mistake
+  const { host, at, harm, doubt } = mistake
+  // JSON has no Infinity.
+  const outages = mistake.outages?.map((outage) =>
+    isEndless(outage.span) ? { ...outage, span: 'until repaired' as const } : outage,
+  )
+
   return {
     rule,
     severity: severityOf(mistake),
-    ...(host ? { host: shown(host) } : {}),
-    ...(at ? { at: { file: shown(at.file), line: at.line } } : {}),
-    ...(source === undefined ? {} : { source: shown(hide.line(source.trim())) }),
-    message: shown(hide.sentence(mistake.message)),
-    consequence: shown(hide.sentence(mistake.consequence)),
-    ...(doubt ? { doubt: shown(doubt) } : {}),
+    ...(host ? { host: toDisplayText(host) } : {}),
+    ...(at ? { at: { file: toDisplayText(at.file), line: at.line } } : {}),
+    ...(source === undefined ? {} : { source: toDisplayText(redaction.line(source.trim())) }),
+    message: toDisplayText(redaction.sentence(mistake.message)),
+    consequence: toDisplayText(redaction.sentence(mistake.consequence)),
+    ...(doubt ? { doubt: toDisplayText(doubt) } : {}),
     ...(harm ? { harm } : {}),
-    // JSON has no Infinity.
-    ...(outages
-      ? {
-          outages: outages.map((outage) =>
-            isEndless(outage.span) ? { ...outage, span: 'until repaired' as const } : outage,
-          ),
-        }
-      : {}),
+    ...(outages ? { outages } : {}),
     correction: mistake.correction.map((line) =>
-      shown(/^\s*#/.test(line) ? hide.sentence(line) : hide.line(line)),
+      toDisplayText(/^\s*#/.test(line) ? redaction.sentence(line) : redaction.line(line)),
     ),
   }
 }
@@ -98,34 +102,37 @@ const presented = (
 const isEndless = (span: { highMs: number } | string): boolean =>
   typeof span === 'string' || !Number.isFinite(span.highMs)
 
-const uniqueBy = <T>(list: readonly T[]): T[] => [
-  ...new Map(list.map((one) => [JSON.stringify(one), one])).values(),
+const deduplicate = <T>(list: readonly T[]): T[] => [
+  ...new Map(list.map((item) => [JSON.stringify(item), item])).values(),
 ]
 
-const once = <Key, Value>(make: (key: Key) => Value): ((key: Key) => Value) => {
-  const made = new Map<Key, Value>()
-  return (key) => (made.has(key) ? made : made.set(key, make(key))).get(key) as Value
+const memoize = <Key, Value>(compute: (key: Key) => Value): ((key: Key) => Value) => {
+  const cache = new Map<Key, Value>()
+  return (key) => {
+    if (!cache.has(key)) cache.set(key, compute(key))
+    return cache.get(key) as Value
+  }
 }
 
 /** A file with several configurations counts once. */
-const examinedFiles = (
-  all: readonly [SourceFile, ReadonlySet<string> | undefined][],
+const listExaminedFiles = (
+  analyzersByFile: readonly [SourceFile, ReadonlySet<string> | undefined][],
 ): ExaminedFile[] => {
-  const byPlace = groupBy(
-    all.filter(([, names]) => names),
+  const byLocation = groupBy(
+    analyzersByFile.filter(([, names]) => names),
     ([{ host, path }]) =>
-      JSON.stringify({ ...(host ? { host: shown(host) } : {}), file: shown(path) }),
+      JSON.stringify({ ...(host ? { host: toDisplayText(host) } : {}), file: toDisplayText(path) }),
   )
 
-  return [...byPlace].map(([place, same]) => ({
-    ...JSON.parse(place),
-    programs: [...new Set(same.flatMap(([, names = []]) => [...names]))],
+  return [...byLocation].map(([location, group]) => ({
+    ...JSON.parse(location),
+    programs: [...new Set(group.flatMap(([, names = []]) => [...names]))],
   }))
 }
 
 /**
- * Applies all rules to a survey. `ignore` has the patterns of `--ignore`. A rule that fails is
- * named as not examined.
+ * Runs all rules against the discovered files and cluster. `ignore` holds the `--ignore` patterns.
+ * A rule that throws is listed as not examined.
  */
 export const examination = (
   discovery: Discovery,
@@ -133,14 +140,14 @@ export const examination = (
   apiBackends: readonly string[] = [],
 ): Examination => {
   const site = openSite(unpacked(discovery), apiBackends)
-  for (const program of programs) site.read(program)
+  for (const analyzer of programs) site.read(analyzer)
 
-  const failed: Unexamined[] = []
+  const failedRules: Unexamined[] = []
   const mistakes = rules.flatMap((rule) => {
     try {
       return [...rule.check(site)].map((mistake) => ({ rule: rule.id, mistake }))
     } catch (error) {
-      failed.push({
+      failedRules.push({
         what: `rule ${rule.id}`,
         reason: `quorate failed to apply it: ${describeError(error)}`,
       })
@@ -149,58 +156,68 @@ export const examination = (
     }
   })
 
-  const hide = redactionFor([
+  const redaction = redactionFor([
     ...new Set([...site.recognised].map((file) => (file.origin ?? file).text)),
   ])
   const files = new Map(site.files.map((file) => [`${file.host ?? ''}\0${file.path}`, file]))
   const fileAt = (host: string | undefined, path: string): SourceFile | undefined =>
     files.get(`${host ?? ''}\0${path}`)
 
-  const commentsOf = once(ignoredIn)
-  const doubtOf = doubtsIn(site)
-  const judged = mistakes
-    .map(({ rule, mistake: reported }): Evaluated => {
-      const file = reported.at && fileAt(reported.host, reported.at.file)
+  const getIgnorePatterns = memoize(ignoredIn)
+  const findDoubt = doubtsIn(site)
+  const evaluated = mistakes
+    .map(({ rule, mistake: reportedMistake }): Evaluated => {
+      const file = reportedMistake.at && fileAt(reportedMistake.host, reportedMistake.at.file)
       const mistake =
-        file && severityOf(reported) === 'error'
-          ? { ...reported, doubt: doubtOf(reported, file) }
-          : reported
-      const written = file?.origin ?? file
-      const at = mistake.at && { file: written?.path ?? mistake.at.file, line: mistake.at.line }
+        file && severityOf(reportedMistake) === 'error'
+          ? { ...reportedMistake, doubt: findDoubt(reportedMistake, file) }
+          : reportedMistake
+      const originalFile = file?.origin ?? file
+      const at = mistake.at && {
+        file: originalFile?.path ?? mistake.at.file,
+        line: mistake.at.line,
+      }
 
       return {
         mistake,
-        finding: presented(rule, mistake, written && at && linesOf(written)[at.line - 1], hide),
-        isSilenced: [...ignore, ...commentsOf(written?.text ?? '')].some((pattern) =>
+        finding: toFinding(
+          rule,
+          mistake,
+          originalFile && at && linesOf(originalFile)[at.line - 1],
+          redaction,
+        ),
+        isSilenced: [...ignore, ...getIgnorePatterns(originalFile?.text ?? '')].some((pattern) =>
           silences(pattern, { rule, host: mistake.host, at }),
         ),
       }
     })
     .sort((a, b) => bySeriousness(a.finding, b.finding))
 
-  const those = (isSilenced: boolean): Finding[] =>
-    uniqueBy(judged.filter((one) => one.isSilenced === isSilenced).map((one) => one.finding))
+  const listFindings = (isSilenced: boolean): Finding[] =>
+    deduplicate(
+      evaluated.filter((entry) => entry.isSilenced === isSilenced).map((entry) => entry.finding),
+    )
 
   const gaps = gapsIn(site)
   const { unexamined, unrelated } = leftOverIn(site)
   const diagnosis: Diagnosis = {
-    findings: those(false),
-    silenced: those(true),
+    findings: listFindings(false),
+    silenced: listFindings(true),
     ...(discovery.api ? { isLive: true } : {}),
-    examined: examinedFiles(
+    examined: listExaminedFiles(
       site.files.filter((file) => !gaps.has(file)).map((file) => [file, site.examined.get(file)]),
     ),
-    unexamined: uniqueBy(
-      [...gaps.values(), ...failed, ...site.unexamined, ...unexamined].map((one) => ({
-        ...one,
-        what: shown(one.what),
-        reason: shown(hide.sentence(one.reason)),
+    unexamined: deduplicate(
+      [...gaps.values(), ...failedRules, ...site.unexamined, ...unexamined].map((entry) => ({
+        ...entry,
+        what: toDisplayText(entry.what),
+        reason: toDisplayText(redaction.sentence(entry.reason)),
       })),
     ),
     ...(unrelated > 0 ? { unrelated } : {}),
   }
 
-  return { diagnosis, judged, fileAt, hide }
+  return { diagnosis, mistakes: evaluated, fileAt, hide: redaction }
 }
 
 export const examine = (discovery: Discovery, ignore: readonly string[] = []): Diagnosis =>

@@ -8,12 +8,12 @@ export interface Position {
 
 /** What one failure does to the API. */
 export interface Outage {
-  /** The fault of `quorate drill` that shows it, such as `proxy-freeze`. */
+  /** The `quorate drill` fault that demonstrates it, such as `proxy-freeze`. */
   fault: string
   span: Span | 'until repaired'
 }
 
-/** Damage that needs no failure. */
+/** Damage that occurs even if nothing fails. */
 export type Harm = 'cannot-start' | 'cuts-normal-use' | 'exposes-data'
 
 /**
@@ -28,11 +28,11 @@ export interface Mistake {
   /** What users experience: "If lb-1 hangs, the API is down until somebody logs in." */
   consequence: string
   harm?: Harm | undefined
-  /** Only outages of the API that a single failure causes, because they decide the severity. */
+  /** Only API outages that a single failure causes, because they decide the severity. */
   outages?: readonly Outage[] | undefined
-  /** Replaces the severity that harm and outages give. */
+  /** Overrides the severity derived from `harm` and `outages`. */
   severity?: Severity | undefined
-  /** Why it may be no mistake, as a sentence. It is then a warning. */
+  /** A sentence on why this may be a false positive. Downgrades the finding to a warning. */
   doubt?: string | undefined
   /** The corrected lines, or commands. Advice in words is a comment: `# ...`. */
   correction: readonly string[]
@@ -63,23 +63,24 @@ export const longestOutageMs = ({ outages = [] }: Mistake): number =>
   )
 
 /**
- * An error if a program cannot start, normal use is cut off, data is open to the network, or one
- * failure stops the API for 15 s or more.
+ * A mistake is an error if a component cannot start, normal use is cut off, data is exposed to the
+ * network, or a single failure stops the API for 15 s or more.
  */
-export const severityOf = (mistake: Mistake): Severity =>
-  mistake.doubt
-    ? 'warning'
-    : (mistake.severity ??
-      (mistake.harm !== undefined || longestOutageMs(mistake) >= seriousOutageMs
-        ? 'error'
-        : 'warning'))
+export const severityOf = (mistake: Mistake): Severity => {
+  if (mistake.doubt) return 'warning'
+  if (mistake.severity) return mistake.severity
 
-const inSeconds = (ms: number): number =>
+  const isSerious = mistake.harm !== undefined || longestOutageMs(mistake) >= seriousOutageMs
+  return isSerious ? 'error' : 'warning'
+}
+
+const toRoundedSeconds = (ms: number): number =>
   ms < 10_000 ? Math.round(ms / 100) / 10 : Math.round(ms / 1000)
 
 /** For the text of a consequence: "20 to 30 s", "up to 5 s", "15 s". */
 export const spanText = ({ lowMs, highMs }: Span): string => {
-  const [low, high] = [inSeconds(lowMs), inSeconds(highMs)]
+  const low = toRoundedSeconds(lowMs)
+  const high = toRoundedSeconds(highMs)
   if (low === high) return `${high} s`
   return low === 0 ? `up to ${high} s` : `${low} to ${high} s`
 }

@@ -1,4 +1,7 @@
-/** Beyond these, doctor refuses a file or the whole input instead of working for a long time. */
+/**
+ * Input limits. doctor rejects a file, or the whole input, that exceeds them, so that it never runs
+ * for long.
+ */
 export const limits = {
   fileBytes: 1024 * 1024,
   lineCharacters: 64 * 1024,
@@ -18,7 +21,7 @@ export const limits = {
 
 export const tooLarge = `it is larger than ${limits.fileBytes / 2 ** 20} MiB`
 
-/** Ends the parsing of one file, which is then named as not examined. */
+/** Aborts the parsing of one file, which is then listed as not examined. */
 export class BeyondLimit extends Error {}
 
 export const checkNesting = (depth: number): void => {

@@ -2,15 +2,15 @@ import type { Discovery } from '../model/survey.js'
 import type { Mistake, Position } from './finding.js'
 
 /**
- * Of a configuration that is a part of another file, or a template that was filled in. Its lines
- * have the numbers that they have there.
+ * The source of an embedded configuration or a rendered template. Line numbers are the same as in
+ * that source.
  */
 export interface Origin {
   path: string
   text: string
   /** Where the part begins. */
   line: number
-  /** Why the program may get a longer or another text, as a sentence. */
+  /** A sentence on why the real configuration may be longer or different. */
   doubt?: string | undefined
   /** Lines that a template writes only in some cases. */
   conditional?: ReadonlySet<number>
@@ -27,7 +27,7 @@ export interface SourceFile {
   path: string
   /** As it is on the disk, also with CRLF or a byte order mark, unless it has an `origin`. */
   text: string
-  /** It was found in a directory. The user has not named it. */
+  /** True if the file was found in a directory instead of being named by the user. */
   isFound?: true
   origin?: Origin
 }
@@ -35,7 +35,7 @@ export interface SourceFile {
 /** The other files of the same host, while one file is parsed. */
 export interface Siblings {
   files: readonly SourceFile[]
-  /** The names of backends and upstreams that serve the API, as the user says. */
+  /** The names of backends and upstreams that serve the API, as given by the user. */
   apiBackends: readonly string[]
   /**
    * The files that a path or pattern (`*`, `?`) in `from` names, in order. `/etc/x/a.conf` also
@@ -43,30 +43,30 @@ export interface Siblings {
    */
   find(pattern: string, from: SourceFile): SourceFile[]
   /**
-   * Like `find`, for files that become a part of this one: the same program does not examine them
-   * alone. If nothing matches, that is named as not examined. Ends the parsing if there are too
+   * Like `find`, for files that become a part of this one: the same reader does not parse them
+   * separately. If nothing matches, that is listed as not examined. Aborts parsing if there are too
    * many includes; the parser counts their depth with `checkNesting`.
    */
   include(pattern: string, from: SourceFile, line: number): SourceFile[]
   /** Makes a file that the parser found by itself a part of this one, such as a drop-in. */
   merge(part: SourceFile): void
   /**
-   * Names what the parser does not understand. `reason` is a phrase such as "the directive foo is
+   * Reports what the parser does not understand. `reason` is a phrase such as "the directive foo is
    * unknown".
    */
   skip(file: SourceFile, line: number | undefined, reason: string): void
 }
 
 /**
- * Reads the files of one program. Several readers may recognise the same file, such as the unit of
- * etcd.
+ * Reads the files of one component. Several readers may recognise the same file, such as the unit
+ * of etcd.
  */
 export interface Reader<Config> {
   name: string
-  /** By content and name. Must be quick, because it sees every file. */
+  /** Decides by content and file name. Must be quick, because it sees every file. */
   recognises(file: SourceFile): boolean
   /**
-   * Undefined if there is nothing to examine; `skip` says why. A syntax error is a part of the
+   * Undefined if there is nothing to check; `skip` says why. A syntax error is a part of the
    * result, so that a rule reports it.
    */
   parse(file: SourceFile, siblings: Siblings): Config | undefined
@@ -77,17 +77,17 @@ export interface Parsed<Config> {
   config: Config
 }
 
-/** Everything that rules can look at. */
+/** The input of all rules: the discovered hosts and cluster, and their parsed configurations. */
 export interface Site {
   discovery: Discovery
-  /** The configurations of a program on all hosts. Each file is parsed once. */
+  /** The configurations of a component on all hosts. Each file is parsed once. */
   read<Config>(reader: Reader<Config>): readonly Parsed<Config>[]
 }
 
 export interface Rule {
   /**
-   * `program/mistake`, such as `haproxy/no-readiness`. Users silence findings with it, so it never
-   * changes.
+   * `component/mistake`, such as `haproxy/no-readiness`. Users silence findings with it, so it
+   * never changes.
    */
   id: string
   /** One line without a full stop. */
@@ -100,7 +100,7 @@ export interface Rule {
   check(site: Site): Iterable<Mistake>
 }
 
-/** An entry of `programs`: `{ ...reader, rules }`. */
+/** The reader and rules for one component, such as haproxy: `{ ...reader, rules }`. */
 export interface Program extends Reader<unknown> {
   rules: readonly Rule[]
   /**
@@ -110,7 +110,7 @@ export interface Program extends Reader<unknown> {
   gaps?(site: Site): Iterable<{ file: SourceFile; reason: string }>
 }
 
-/** Host and position for a mistake: `{ ...placeOf(file, 12), message, ... }`. */
+/** Host and position for a mistake: `{ ...locateLine(file, 12), message, ... }`. */
 export const placeOf = (
   file: SourceFile,
   line: number,

@@ -13,7 +13,7 @@ import type { Program, Rule } from './program.js'
 import { namesRule } from './silence.js'
 import { systemd } from './systemd/rules.js'
 
-/** The programs whose files doctor reads. */
+/** One analyzer for each component whose files doctor reads. */
 export const programs: readonly Program[] = [
   haproxy,
   nginx,
@@ -27,26 +27,26 @@ export const programs: readonly Program[] = [
 ]
 
 /**
- * All rules: those in the directory of each program, and those of live/, which need a running
+ * All rules: those in the directory of each component, and those of live/, which need a running
  * cluster instead of a file.
  */
 export const rules: readonly Rule[] = [
-  ...programs.flatMap((program) => program.rules),
+  ...programs.flatMap((analyzer) => analyzer.rules),
   ...liveRules,
 ]
 
-/** The rules that `RULE` or `PROGRAM/*` names. Throws if there is none. */
+/** The rules that `RULE` or `COMPONENT/*` names. Throws if there is none. */
 export const rulesNamed = (pattern: string): Rule[] => {
-  const found = rules.filter(({ id }) => namesRule(pattern, id))
-  if (found.length > 0) return found
+  const matches = rules.filter(({ id }) => namesRule(pattern, id))
+  if (matches.length > 0) return matches
 
-  const near = nearestWord(
+  const suggestion = nearestWord(
     pattern,
     rules.map(({ id }) => id),
   )
 
   throw problemError('unknown-doctor-rule', {
     rule: pattern,
-    guess: near ? `did you mean ${near}? ` : '',
+    guess: suggestion ? `did you mean ${suggestion}? ` : '',
   })
 }

@@ -17,58 +17,57 @@ import { limits, tooLarge } from './limits.js'
 import { printable } from './printable.js'
 
 interface Entry {
-  /** As the user would type it. */
+  /** The path as the user would type it. */
   path: string
   absolute: string
   stats: Stats
-  /** The file that a link names. */
+  /** The resolved path, if this is a symbolic link. */
   target?: string
   isFound?: true
 }
 
-const whyNot = (error: unknown): string =>
+const describeFileError = (error: unknown): string =>
   getSystemErrorMap().get((error as { errno?: number }).errno ?? 0)?.[1] ?? describeError(error)
 
-const beyond = (limit: string): Error => problemError('doctor-input-too-large', { limit })
+const createLimitError = (limit: string): Error => problemError('doctor-input-too-large', { limit })
 
 /**
- * Lists the files below the given paths without reading one, so that too many are refused at once.
+ * Lists the files below the given paths without reading any, so that too many are refused at once.
  */
 const listFiles = (
-  given: readonly Entry[],
+  roots: readonly Entry[],
   skip: (path: string, reason: string) => void,
 ): Entry[] => {
-  const trees = given
+  const realRoots = roots
     .filter(({ stats }) => stats.isDirectory() || stats.isFile())
     .map(({ absolute }) => realpathSync(absolute))
   const files = new Map<string, Entry>()
-  let count = 0
+  let entryCount = 0
 
-  const namesIn = (absolute: string): Dirent[] => {
+  const readDirectory = (absolute: string): Dirent[] => {
     const directory = opendirSync(absolute)
-    const names: Dirent[] = []
+    const entries: Dirent[] = []
     try {
-      for (
-        let one = directory.readSync();
-        one && ++count <= limits.entries;
-        one = directory.readSync()
-      ) {
-        names.push(one)
+      let entry = directory.readSync()
+      while (entry && ++entryCount <= limits.entries) {
+        entries.push(entry)
+        entry = directory.readSync()
       }
     } finally {
       directory.closeSync()
     }
 
-    return names.sort((a, b) => (a.name < b.name ? -1 : 1))
+    return entries.sort((a, b) => (a.name < b.name ? -1 : 1))
   }
 
-  const visit = (parent: Entry, name: Dirent, depth: number): void => {
-    const [path, absolute] = [join(parent.path, name.name), join(parent.absolute, name.name)]
-    if (['.git', 'node_modules'].includes(name.name)) return
+  const visit = (parent: Entry, child: Dirent, depth: number): void => {
+    const path = join(parent.path, child.name)
+    const absolute = join(parent.absolute, child.name)
+    if (['.git', 'node_modules'].includes(child.name)) return
 
-    const target = name.isSymbolicLink() ? realpathSync(absolute) : undefined
+    const target = child.isSymbolicLink() ? realpathSync(absolute) : undefined
     // In a copy of another host's files, an absolute link would lead to the files of this computer.
-    if (target && !isInsideAny(target, trees)) {
+    if (target && !isInsideAny(target, realRoots)) {
       return void skip(path, 'it is a link that leads out of the given paths')
     }
 
@@ -86,38 +85,38 @@ const listFiles = (
     }
   }
 
-  const orSkip = (path: string, work: () => void): void => {
+  const skipOnError = (path: string, work: () => void): void => {
     try {
       work()
     } catch (error) {
-      skip(path, `it cannot be read: ${whyNot(error)}`)
+      skip(path, `it cannot be read: ${describeFileError(error)}`)
     }
   }
 
   const walk = (directory: Entry, depth: number): void => {
     if (depth > limits.folderDepth) {
-      return void skip(directory.path, `it is more than ${limits.folderDepth} folders deep`)
+      return void skip(directory.path, `it is more than ${limits.folderDepth} directories deep`)
     }
 
-    for (const name of namesIn(directory.absolute)) {
-      if (count <= limits.entries) {
-        orSkip(join(directory.path, name.name), () => visit(directory, name, depth))
+    for (const child of readDirectory(directory.absolute)) {
+      if (entryCount <= limits.entries) {
+        skipOnError(join(directory.path, child.name), () => visit(directory, child, depth))
       }
     }
   }
 
-  for (const entry of given) {
-    if (entry.stats.isDirectory()) orSkip(entry.path, () => walk(entry, 0))
+  for (const entry of roots) {
+    if (entry.stats.isDirectory()) skipOnError(entry.path, () => walk(entry, 0))
     else files.set(entry.absolute, entry)
   }
 
-  if (count > limits.entries) throw beyond(`${limits.entries} files and directories`)
+  if (entryCount > limits.entries) throw createLimitError(`${limits.entries} files and directories`)
 
   return [...files.values()]
 }
 
 /** A pipe, as in `<(ssh HOST cat FILE)`, has no size, so one byte more than the limit is read. */
-const bytesOf = async (
+const readBytes = async (
   { absolute, stats }: Entry,
   signal: AbortSignal | undefined,
 ): Promise<Buffer> =>
@@ -125,17 +124,17 @@ const bytesOf = async (
     ? readFileSync(absolute)
     : Buffer.concat(await createReadStream(absolute, { end: limits.fileBytes, signal }).toArray())
 
-const noText = 'it is not a text file'
+const notTextReason = 'it is not a text file'
 
-const ofOtherKind =
+const ignoredExtensions =
   /\.(png|jpe?g|gif|svg|webp|ico|pdf|docx|pptx|xlsx|mp4|zip|tar|t?gz|xz|bz2|deb|rpm|iso|jar|woff2?|ttf)$/i
 
-const whyNoText = (bytes: Buffer): string | undefined => {
+const findEncodingProblem = (bytes: Buffer): string | undefined => {
   if (bytes.length > limits.fileBytes) return tooLarge
   if (['fffe', 'feff'].includes(bytes.toString('hex', 0, 2))) {
     return 'it is in UTF-16; save it as UTF-8'
   }
-  if (bytes.includes(0)) return noText
+  if (bytes.includes(0)) return notTextReason
 
   return bytes.includes('\r') && !bytes.includes('\n')
     ? 'its lines end with CR alone; save it with LF'
@@ -143,8 +142,8 @@ const whyNoText = (bytes: Buffer): string | undefined => {
 }
 
 /**
- * Reads files and directories. Throws if a path does not exist or the whole is beyond the limits;
- * names single files that it leaves out.
+ * Reads the files and directories given to doctor, grouped by host. Throws if a path does not exist
+ * or the input exceeds the limits. Skipped files are listed in `unexamined`.
  */
 export const readPaths = async (
   paths: readonly string[],
@@ -152,8 +151,8 @@ export const readPaths = async (
   signal?: AbortSignal,
 ): Promise<Discovery> => {
   const unexamined: Discovery['unexamined'] = []
-  const skip = (what: string, reason: string): void => void unexamined.push({ what, reason })
-  const given = paths.map((path): Entry => {
+  const skip = (path: string, reason: string): void => void unexamined.push({ what: path, reason })
+  const roots = paths.map((path): Entry => {
     try {
       return {
         path: normalize(path),
@@ -163,48 +162,48 @@ export const readPaths = async (
     } catch (cause) {
       throw problemError(
         'doctor-path-unreadable',
-        { path: printable(path), reason: whyNot(cause) },
+        { path: printable(path), reason: describeFileError(cause) },
         { cause },
       )
     }
   })
 
-  const all = listFiles(given, skip)
-  const listed = all.filter(({ path, isFound }) => !(isFound && ofOtherKind.test(path)))
-  let unrelated = all.length - listed.length
-  const totalBytes = listed.reduce(
+  const allFiles = listFiles(roots, skip)
+  const candidates = allFiles.filter(
+    ({ path, isFound }) => !(isFound && ignoredExtensions.test(path)),
+  )
+  let unrelated = allFiles.length - candidates.length
+  const totalBytes = candidates.reduce(
     (sum, { stats }) => sum + (stats.size > limits.fileBytes ? 0 : stats.size),
     0,
   )
-  if (totalBytes > limits.totalBytes) throw beyond(`${limits.totalBytes / 2 ** 20} MiB`)
+  if (totalBytes > limits.totalBytes) throw createLimitError(`${limits.totalBytes / 2 ** 20} MiB`)
 
-  const names = hostsOfPaths(
-    listed.map(({ absolute }) => absolute),
-    given.map(({ absolute, stats }) => (stats.isDirectory() ? absolute : dirname(absolute))),
+  const hostNames = hostsOfPaths(
+    candidates.map(({ absolute }) => absolute),
+    roots.map(({ absolute, stats }) => (stats.isDirectory() ? absolute : dirname(absolute))),
   )
 
-  // A file with a link on the same host, as in sites-enabled, is read once: under the name that
-  // includes use.
-  const linked = new Set(
-    listed.flatMap(({ target }, i) => (target ? [`${names[i]}\0${target}`] : [])),
+  // A file that is symlinked on the same host, as in sites-enabled, is read only through the link,
+  // because that is the name that includes use.
+  const linkTargets = new Set(
+    candidates.flatMap(({ target }, i) => (target ? [`${hostNames[i]}\0${target}`] : [])),
   )
   const hosts = new Map<string, DiscoveredHost>()
 
-  for (const [i, entry] of listed.entries()) {
-    const name = names[i] ?? ''
+  for (const [i, entry] of candidates.entries()) {
+    const name = hostNames[i] ?? ''
     try {
-      if (
-        linked.size > 0 &&
+      const isReadThroughLink =
+        linkTargets.size > 0 &&
         !entry.target &&
         entry.stats.isFile() &&
-        linked.has(`${name}\0${realpathSync(entry.absolute)}`)
-      ) {
-        continue
-      }
+        linkTargets.has(`${name}\0${realpathSync(entry.absolute)}`)
+      if (isReadThroughLink) continue
 
-      const bytes = entry.stats.size > limits.fileBytes ? undefined : await bytesOf(entry, signal)
-      const reason = bytes && whyNoText(bytes)
-      if (reason === noText && entry.isFound) {
+      const bytes = entry.stats.size > limits.fileBytes ? undefined : await readBytes(entry, signal)
+      const reason = bytes && findEncodingProblem(bytes)
+      if (reason === notTextReason && entry.isFound) {
         unrelated++
       } else if (!bytes || reason) {
         skip(entry.path, reason ?? tooLarge)
@@ -219,7 +218,7 @@ export const readPaths = async (
       }
     } catch (error) {
       signal?.throwIfAborted()
-      skip(entry.path, `it cannot be read: ${whyNot(error)}`)
+      skip(entry.path, `it cannot be read: ${describeFileError(error)}`)
     }
   }
 

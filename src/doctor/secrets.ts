@@ -1,18 +1,18 @@
 import { hiddenValue } from '../model/survey.js'
 
 const value = String.raw`("[^"\n]+"|'[^'\n]+'|[^\s"']\S*)`
-const gap = String.raw`(?:[ \t]|\\\r?\n)+`
+const whitespace = String.raw`(?:[ \t]|\\\r?\n)+`
 
 const secretName =
   '(?:pass(?:word|wd|phrase)?|pwd|secret|(?<!cluster[-_])token|certificate[-_]?key|key-data|(?:api|access|secret|private)[-_]?key)'
 
-/** In each, the first group is what announces a secret, and the second one the secret. */
+/** In each pattern, group 1 is the text before a secret, and group 2 is the secret. */
 const patterns = [
-  String.raw`(\bauth_pass${gap})("[^"\n]+"|[^\s}]+)`,
-  String.raw`(\bstats${gap}auth${gap}[^\s:]{0,200}:)((?:\\ |\S)+)`,
-  String.raw`(\buser${gap}\S{1,200}${gap}(?:groups${gap}\S{1,200}${gap})?(?:insecure-)?password${gap})${value}`,
+  String.raw`(\bauth_pass${whitespace})("[^"\n]+"|[^\s}]+)`,
+  String.raw`(\bstats${whitespace}auth${whitespace}[^\s:]{0,200}:)((?:\\ |\S)+)`,
+  String.raw`(\buser${whitespace}\S{1,200}${whitespace}(?:groups${whitespace}\S{1,200}${whitespace})?(?:insecure-)?password${whitespace})${value}`,
   String.raw`((?<!proxy_|grpc_|fastcgi_|uwsgi_|by)${secretName}["']?[ \t]{0,20}[:=][ \t]{0,20})${value}`,
-  `(--[a-z-]{0,40}${secretName}${gap})(?!-)${value}`,
+  `(--[a-z-]{0,40}${secretName}${whitespace})(?!-)${value}`,
   String.raw`(://[^\s:/@]{0,200}:)([^\s/]{1,200})(?=@)`,
   String.raw`(\b(?:Bearer|Basic)\\?[ \t]{1,20})([\w+/=.~-]{8,})`,
   String.raw`(\bX-[\w-]{0,40}(?:key|token|secret|auth):?\\?[ \t]{1,20})${value}`,
@@ -25,25 +25,28 @@ const patterns = [
   String.raw`(^|[\s"'=])([a-z0-9]{6}\.[a-z0-9]{16}(?![\w.:-])|eyJ[\w-]{10,}\.[\w.-]+|(?!/)[a-z0-9+/]{60,}={0,2})`,
 ].map((source) => new RegExp(source, 'gi'))
 
-const unquoted = (text: string): string => text.replace(/^["']|["',;]{1,2}$/g, '')
+const stripQuotes = (text: string): string => text.replace(/^["']|["',;]{1,2}$/g, '')
 
-/** Such a password also occurs in other text, where hiding it would reveal it. */
+/**
+ * A password that is an ordinary word also occurs in normal text, where redacting it would give it
+ * away.
+ */
 const isOrdinaryWord = (text: string): boolean =>
   /^([A-Za-z][a-z]*|[A-Z]+|.{0,4}|[a-z]+(-[a-z]+)+)$/.test(text)
 
 export interface Redaction {
-  /** For a line of configuration: hides every value in the place of a secret. */
+  /** Redacts a configuration line: hides every value in a position where a secret belongs. */
   line(text: string): string
-  /** For a sentence: hides only what is a secret in one of the files. */
+  /** Redacts a message: hides only values that are secrets in one of the files. */
   sentence(text: string): string
 }
 
-/** Hides the passwords, tokens and keys of these files in whatever quotes them. */
+/** Collects the passwords, tokens and keys in these files, to redact any text that quotes them. */
 export const redactionFor = (texts: readonly string[]): Redaction => {
   const secrets = new Set<string>()
   for (const text of texts) {
     for (const pattern of patterns) {
-      for (const match of text.matchAll(pattern)) secrets.add(unquoted(match[2] ?? ''))
+      for (const match of text.matchAll(pattern)) secrets.add(stripQuotes(match[2] ?? ''))
     }
   }
 
@@ -51,7 +54,7 @@ export const redactionFor = (texts: readonly string[]): Redaction => {
   const hideWord = (word: string, isQuoted: boolean): string =>
     secrets.has(word) && (isQuoted || !isOrdinaryWord(word)) ? hiddenValue : word
 
-  const hideKnown = (text: string): string =>
+  const hideKnownSecrets = (text: string): string =>
     text
       .replace(/"([^"]{1,200})"/g, (_, word: string) => `"${hideWord(word, true)}"`)
       .replace(/\S+/g, (word) => hideWord(word, false))
@@ -59,12 +62,12 @@ export const redactionFor = (texts: readonly string[]): Redaction => {
         word.endsWith('.') ? `${hideWord(word.slice(0, -1), false)}.` : hideWord(word, false),
       )
 
-  const hide = (text: string, isSecret: (found: string) => boolean): string =>
-    hideKnown(
+  const hide = (text: string, isSecret: (candidate: string) => boolean): string =>
+    hideKnownSecrets(
       patterns.reduce(
-        (rest, pattern) =>
-          rest.replace(pattern, (all, before: string, found: string) =>
-            isSecret(found) ? before + hiddenValue : all,
+        (redactedText, pattern) =>
+          redactedText.replace(pattern, (match, prefix: string, candidate: string) =>
+            isSecret(candidate) ? prefix + hiddenValue : match,
           ),
         text,
       ),
@@ -75,7 +78,9 @@ export const redactionFor = (texts: readonly string[]): Redaction => {
     sentence: (text) =>
       hide(
         text,
-        (found) => secrets.has(unquoted(found)) || secrets.has(unquoted(found.replace(/\.$/, ''))),
+        (candidate) =>
+          secrets.has(stripQuotes(candidate)) ||
+          secrets.has(stripQuotes(candidate.replace(/\.$/, ''))),
       ),
   }
 }

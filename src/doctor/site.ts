@@ -14,14 +14,14 @@ export interface Unexamined {
 /** A site, and what its readers have done so far. */
 export interface OpenSite extends Site {
   files: readonly SourceFile[]
-  /** The programs that examined a file. */
+  /** For each file, the names of the readers that parsed or used it. */
   examined: ReadonlyMap<SourceFile, ReadonlySet<string>>
-  /** Files that a reader recognised or used, whether or not it could examine them. */
+  /** Files that a reader recognised or used, whether or not it could parse them. */
   recognised: ReadonlySet<SourceFile>
   unexamined: readonly Unexamined[]
 }
 
-interface Attempt<Config> {
+interface ParseAttempt<Config> {
   file: SourceFile
   config: Config | undefined
   included: Set<SourceFile>
@@ -33,40 +33,40 @@ interface Attempt<Config> {
 export const nameOf = ({ host, path }: Pick<SourceFile, 'host' | 'path'>): string =>
   host === undefined || `/${path}`.includes(`/${host}/`) ? path : `${host}:${path}`
 
-const attempt = <Config>(
+const tryParse = <Config>(
   reader: Reader<Config>,
   file: SourceFile,
-  given: Pick<Siblings, 'files' | 'apiBackends'>,
-): Attempt<Config> => {
-  const { files } = given
+  context: Pick<Siblings, 'files' | 'apiBackends'>,
+): ParseAttempt<Config> => {
+  const { files } = context
   const included = new Set<SourceFile>()
   const skipped: Unexamined[] = []
   const used = new Set<SourceFile>()
-  let includes = 0
+  let includeCount = 0
 
   const siblings: Siblings = {
-    ...given,
+    ...context,
     find: (pattern, from) => {
-      const found = findFiles(files, pattern, from)
-      for (const one of found) used.add(one)
-      return found
+      const matches = findFiles(files, pattern, from)
+      for (const match of matches) used.add(match)
+      return matches
     },
     merge: (part) => void included.add(part),
-    skip: (where, line, reason) =>
+    skip: (skippedFile, line, reason) =>
       void skipped.push({
-        what: `${nameOf(where)}${line === undefined ? '' : `:${line}`}`,
+        what: `${nameOf(skippedFile)}${line === undefined ? '' : `:${line}`}`,
         reason,
       }),
     include: (pattern, from, line) => {
-      const found = findFiles(files, pattern, from)
-      includes += Math.max(1, found.length)
-      if (includes > limits.includes) {
+      const matches = findFiles(files, pattern, from)
+      includeCount += Math.max(1, matches.length)
+      if (includeCount > limits.includes) {
         throw new BeyondLimit(`it includes more than ${limits.includes} files`)
       }
 
-      if (found.length === 0) siblings.skip(from, line, `${pattern} is not among the given files`)
-      for (const one of found) if (one !== file) included.add(one)
-      return found
+      if (matches.length === 0) siblings.skip(from, line, `${pattern} is not among the given files`)
+      for (const match of matches) if (match !== file) included.add(match)
+      return matches
     },
   }
 
@@ -88,20 +88,19 @@ const attempt = <Config>(
   }
 }
 
-/**
- * Drops the files that are a part of another one. Of files that include each other, the last one
- * stays.
- */
-const outermost = <Config>(attempts: readonly Attempt<Config>[]): Attempt<Config>[] => {
-  const kept = new Set(attempts)
-  const including = attempts.filter(({ included }) => included.size > 0)
+/** Drops the files that another file includes. If files include each other, the last one stays. */
+const withoutIncludedFiles = <Config>(
+  attempts: readonly ParseAttempt<Config>[],
+): ParseAttempt<Config>[] => {
+  const remaining = new Set(attempts)
+  const includers = attempts.filter(({ included }) => included.size > 0)
   for (const attempt of attempts) {
-    if (including.some((other) => kept.has(other) && other.included.has(attempt.file))) {
-      kept.delete(attempt)
+    if (includers.some((other) => remaining.has(other) && other.included.has(attempt.file))) {
+      remaining.delete(attempt)
     }
   }
 
-  return [...kept]
+  return [...remaining]
 }
 
 export const beyondLimits = ({ text }: SourceFile): string | undefined => {
@@ -116,27 +115,27 @@ export const beyondLimits = ({ text }: SourceFile): string | undefined => {
   return undefined
 }
 
-const copyEnding =
+const copySuffix =
   /(\.(sample|example|default|dist|bak|backup|old|orig|save|dpkg-\w+|ucf-\w+|rpm(new|save))[\d._-]*|~)$/
 
 /**
- * Samples and backups beside their original, which the program does not read unless a pattern
+ * Samples and backups beside their original, which the component does not read unless a pattern
  * includes them.
  */
-const copiesAmong = (files: readonly SourceFile[]): SourceFile[] => {
+const findCopies = (files: readonly SourceFile[]): SourceFile[] => {
   const paths = new Set(files.map(({ path }) => path))
   return files.filter(
-    ({ path }) => copyEnding.test(path) && paths.has(path.replace(copyEnding, '')),
+    ({ path }) => copySuffix.test(path) && paths.has(path.replace(copySuffix, '')),
   )
 }
 
 /**
- * Gives access to the parsed files of a survey. A host with an empty name holds the files whose
+ * Gives access to the parsed files of a discovery. A host with an empty name holds the files whose
  * host is unknown.
  */
 export const openSite = (discovery: Discovery, apiBackends: readonly string[] = []): OpenSite => {
   const unexamined: Unexamined[] = [...discovery.unexamined]
-  const hosts = discovery.hosts.map(({ name, files }) =>
+  const filesByHost = discovery.hosts.map(({ name, files }) =>
     files
       .map((file): SourceFile => ({ ...file, host: name || undefined }))
       .filter((file) => {
@@ -147,7 +146,7 @@ export const openSite = (discovery: Discovery, apiBackends: readonly string[] = 
   )
 
   const examined = new Map<SourceFile, Set<string>>()
-  const copies = new Set(hosts.flatMap(copiesAmong))
+  const copies = new Set(filesByHost.flatMap(findCopies))
   for (const copy of copies) {
     unexamined.push({
       what: nameOf(copy),
@@ -159,22 +158,22 @@ export const openSite = (discovery: Discovery, apiBackends: readonly string[] = 
   const cache = new Map<string, readonly Parsed<unknown>[]>()
 
   const parseAll = <Config>(reader: Reader<Config>): Parsed<Config>[] =>
-    hosts
+    filesByHost
       .flatMap((files) =>
-        outermost(
+        withoutIncludedFiles(
           files
             .filter((file) => !copies.has(file) && reader.recognises(file))
-            .map((file) => attempt(reader, file, { files, apiBackends })),
+            .map((file) => tryParse(reader, file, { files, apiBackends })),
         ),
       )
       .flatMap(({ file, config, included, used, skipped }) => {
-        for (const one of skipped) unexamined.push(one)
+        for (const entry of skipped) unexamined.push(entry)
         if (skipped.length > 0) recognised.add(file)
         if (config === undefined) return []
 
-        for (const one of [file, ...included, ...used]) {
-          recognised.add(one)
-          examined.set(one, (examined.get(one) ?? new Set()).add(reader.name))
+        for (const usedFile of [file, ...included, ...used]) {
+          recognised.add(usedFile)
+          examined.set(usedFile, (examined.get(usedFile) ?? new Set()).add(reader.name))
         }
 
         return [{ file, config }]
@@ -182,7 +181,7 @@ export const openSite = (discovery: Discovery, apiBackends: readonly string[] = 
 
   return {
     discovery,
-    files: hosts.flat(),
+    files: filesByHost.flat(),
     examined,
     recognised,
     unexamined,

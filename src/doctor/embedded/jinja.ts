@@ -1,67 +1,74 @@
 import type { Origin } from '../program.js'
 
-const statement = /\{%[-+]?\s{0,20}(\w+).{0,500}?%\}/g
+const statementPattern = /\{%[-+]?\s{0,20}(\w+).{0,500}?%\}/g
 
-/** A word that the readers take for a placeholder, and that YAML accepts anywhere. */
-const gapFor = (expression: string): string =>
+/** Returns a placeholder that the readers recognise and that is valid anywhere in YAML. */
+const toPlaceholder = (expression: string): string =>
   `<${/[A-Za-z_]\w*/.exec(expression)?.[0] ?? 'value'}>`
 
 /**
  * Puts each comment, statement and expression on one line, without changing the numbers of the
  * other lines.
  */
-const flattened = (text: string): string =>
-  text.replace(/\{#.{0,2000}?#\}|\{%.{0,500}?%\}|\{\{.{0,500}?\}\}/gs, (found) => {
-    const breaks = '\n{% set %}'.repeat(found.split('\n').length - 1)
-    return `${found.startsWith('{#') ? '{% set %}' : found.replace(/\r?\n/g, ' ')}${breaks}`
+const flattenTags = (text: string): string =>
+  text.replace(/\{#.{0,2000}?#\}|\{%.{0,500}?%\}|\{\{.{0,500}?\}\}/gs, (tag) => {
+    const paddingLines = '\n{% set %}'.repeat(tag.split('\n').length - 1)
+    return `${tag.startsWith('{#') ? '{% set %}' : tag.replace(/\r?\n/g, ' ')}${paddingLines}`
   })
 
+type BlockKind = 'for' | 'if' | 'hidden'
+
+/** The kind of block that a Jinja keyword opens, if any. */
+const getBlockKind = (keyword: string): BlockKind | undefined => {
+  if (keyword === 'if' || keyword === 'for') return keyword
+  return /^(else|elif|macro|block|raw)$/.test(keyword) ? 'hidden' : undefined
+}
+
 /**
- * One text that a template of Jinja can produce: with a placeholder for each value, each loop once,
- * and the first branch of each condition. The other lines become comments.
+ * Renders one possible output of a Jinja template: a placeholder for each value, one iteration of
+ * each loop, and the first branch of each condition. All other lines become comments.
  */
 export const filledIn = (template: string): Pick<Origin, 'text' | 'conditional' | 'hiddenFrom'> => {
-  const open: ('for' | 'if' | 'hidden')[] = []
+  const openBlocks: BlockKind[] = []
   const conditional = new Set<number>()
-  let [hiddenFrom, conditions, hidden] = [undefined as number | undefined, 0, 0]
+  let hiddenFrom: number | undefined
+  let conditionDepth = 0
+  let hiddenDepth = 0
 
-  const count = (kind: (typeof open)[number] | undefined, by: number): void => {
-    if (kind === 'if') conditions += by
-    if (kind === 'hidden') hidden += by
+  const adjustDepth = (kind: BlockKind | undefined, delta: number): void => {
+    if (kind === 'if') conditionDepth += delta
+    if (kind === 'hidden') hiddenDepth += delta
   }
 
-  const follow = (keyword: string): void => {
-    if (/^(end\w+|else|elif)$/.test(keyword)) count(open.pop(), -1)
-    const kind =
-      keyword === 'if' || keyword === 'for'
-        ? keyword
-        : /^(else|elif|macro|block|raw)$/.test(keyword)
-          ? 'hidden'
-          : undefined
-    if (kind) open.push(kind)
-    count(kind, 1)
+  const trackBlock = (keyword: string): void => {
+    if (/^(end\w+|else|elif)$/.test(keyword)) adjustDepth(openBlocks.pop(), -1)
+
+    const kind = getBlockKind(keyword)
+    if (kind) openBlocks.push(kind)
+    adjustDepth(kind, 1)
   }
 
-  const lines = flattened(template)
+  const lines = flattenTags(template)
     .split('\n')
     .map((text, index) => {
-      const keywords = [...text.matchAll(statement)].map(([, keyword = '']) => keyword)
-      const [wasHidden, wasConditional] = [hidden > 0, conditions > 0]
-      keywords.forEach(follow)
+      const keywords = [...text.matchAll(statementPattern)].map(([, keyword = '']) => keyword)
+      const wasHidden = hiddenDepth > 0
+      const wasConditional = conditionDepth > 0
+      keywords.forEach(trackBlock)
 
-      const rest = text.replace(statement, '').trim()
-      const inserts = keywords.includes('include') || /^\{\{[^{}]*\}\}$/.test(rest)
-      if (inserts || (wasHidden && rest !== '')) hiddenFrom ??= index + 1
-      if (inserts || wasHidden || (keywords.length > 0 && rest === '')) return '#'
+      const content = text.replace(statementPattern, '').trim()
+      const insertsText = keywords.includes('include') || /^\{\{[^{}]*\}\}$/.test(content)
+      if (insertsText || (wasHidden && content !== '')) hiddenFrom ??= index + 1
+      if (insertsText || wasHidden || (keywords.length > 0 && content === '')) return '#'
 
-      if (wasConditional || conditions > 0) conditional.add(index + 1)
-      const decided = keywords.every((keyword) => keyword === 'set')
-        ? text.replace(statement, '')
+      if (wasConditional || conditionDepth > 0) conditional.add(index + 1)
+      const withoutStatements = keywords.every((keyword) => keyword === 'set')
+        ? text.replace(statementPattern, '')
         : text.replace(/\{%.*%\}/, '<value>')
 
-      return decided.replace(
+      return withoutStatements.replace(
         /\{\{(?!-? *(?:if|else|end|range|with)\b)(.{0,500}?)\}\}/g,
-        (_, expression: string) => gapFor(expression),
+        (_, expression: string) => toPlaceholder(expression),
       )
     })
 

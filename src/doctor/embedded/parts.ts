@@ -7,43 +7,43 @@ export interface Part {
   /** The number of its first line in the outermost file. */
   line: number
   lines: readonly string[]
-  /** A page can leave lines out. */
+  /** True for a code block in documentation, which may omit lines. */
   isExcerpt: boolean
 }
 
-/** `end` is the index of the first line after it. */
-type Found = Pick<Part, 'name' | 'lines'> & { end: number }
+/** `end` is the index of the first line after the block. */
+type Block = Pick<Part, 'name' | 'lines'> & { end: number }
 
-const indentOf = (line: string): number => line.search(/\S/)
+const getIndent = (line: string): number => line.search(/\S/)
 
-const dedented = (lines: readonly string[]): string[] => {
-  const least = lines.reduce(
-    (min, line) => (indentOf(line) < 0 ? min : Math.min(min, indentOf(line))),
+const dedent = (lines: readonly string[]): string[] => {
+  const minIndent = lines.reduce(
+    (min, line) => (getIndent(line) < 0 ? min : Math.min(min, getIndent(line))),
     Number.POSITIVE_INFINITY,
   )
 
-  return lines.map((line) => line.slice(Math.min(least, line.length)))
+  return lines.map((line) => line.slice(Math.min(minIndent, line.length)))
 }
 
-/** The word that a line has if it ends a here-document, also one within the quotes of `sh -c`. */
-const endWordOf = (line: string): string => line.trim().replace(/["');]{1,3}$/, '')
+/** Reads a line as a here-document delimiter, ignoring the closing quotes of `sh -c`. */
+const getDelimiter = (line: string): string => line.trim().replace(/["');]{1,3}$/, '')
 
-const hereDocumentAt = (
+const parseHereDocument = (
   lines: readonly string[],
   index: number,
-  lastEnds: ReadonlyMap<string, number>,
-): Found | undefined => {
-  const start = lines[index] ?? ''
-  const [, quote, word = ''] =
-    /(?<!<)<<[-~]?[ \t]{0,9}(['"\\]?)([A-Za-z_][\w-]{0,80})/.exec(start) ?? []
-  if ((lastEnds.get(word) ?? -1) <= index) return undefined
+  lastIndexByDelimiter: ReadonlyMap<string, number>,
+): Block | undefined => {
+  const openingLine = lines[index] ?? ''
+  const [, quote, delimiter = ''] =
+    /(?<!<)<<[-~]?[ \t]{0,9}(['"\\]?)([A-Za-z_][\w-]{0,80})/.exec(openingLine) ?? []
+  if ((lastIndexByDelimiter.get(delimiter) ?? -1) <= index) return undefined
 
   let end = index + 1
-  while (endWordOf(lines[end] ?? '') !== word) end++
+  while (getDelimiter(lines[end] ?? '') !== delimiter) end++
 
-  const body = dedented(lines.slice(index + 1, end))
+  const body = dedent(lines.slice(index + 1, end))
   const targets = [
-    ...start.matchAll(/(?:>|\btee[ \t]+(?:-a[ \t]+)?)[ \t]{0,9}["']?([^\s"'<>|;&]{1,300})/g),
+    ...openingLine.matchAll(/(?:>|\btee[ \t]+(?:-a[ \t]+)?)[ \t]{0,9}["']?([^\s"'<>|;&]{1,300})/g),
   ]
   const name = targets.map(([, path]) => path).find((path) => path !== '/dev/null')
 
@@ -55,20 +55,20 @@ const hereDocumentAt = (
 }
 
 /**
- * A literal block of YAML, such as a file in a ConfigMap. It needs no parser, so it is also found
- * in a template.
+ * Reads a YAML literal block, such as a file in a ConfigMap. No YAML parser is used, so this also
+ * works in a template.
  */
-const literalBlockAt = (lines: readonly string[], index: number): Found | undefined => {
-  const [, lead, key] =
+const parseLiteralBlock = (lines: readonly string[], index: number): Block | undefined => {
+  const [, prefix, key] =
     /^( *(?:- +)?)(?:["']?([\w./-]{1,200})["']?: +|(?<=- ))\|[-+]?\s*$/.exec(lines[index] ?? '') ??
     []
-  if (lead === undefined) return undefined
+  if (prefix === undefined) return undefined
 
-  const depth = key === undefined ? lead.indexOf('-') : lead.length
+  const depth = key === undefined ? prefix.indexOf('-') : prefix.length
   let end = index + 1
   while (
     end < lines.length &&
-    (indentOf(lines[end] ?? '') < 0 || indentOf(lines[end] ?? '') > depth)
+    (getIndent(lines[end] ?? '') < 0 || getIndent(lines[end] ?? '') > depth)
   ) {
     end++
   }
@@ -76,35 +76,35 @@ const literalBlockAt = (lines: readonly string[], index: number): Found | undefi
   return {
     name: key?.includes('.') ? key : undefined,
     end,
-    lines: dedented(lines.slice(index + 1, end)),
+    lines: dedent(lines.slice(index + 1, end)),
   }
 }
 
-const fenceAt = (lines: readonly string[], index: number): Found | undefined => {
-  const mark = /^\s*(`{3,}|~{3,})[^`]*$/.exec(lines[index] ?? '')?.[1]
-  if (!mark) return undefined
+const parseFencedBlock = (lines: readonly string[], index: number): Block | undefined => {
+  const marker = /^\s*(`{3,}|~{3,})[^`]*$/.exec(lines[index] ?? '')?.[1]
+  if (!marker) return undefined
 
   let end = index + 1
-  while (end < lines.length && !lines[end]?.trimStart().startsWith(mark)) end++
-  return { name: undefined, end: end + 1, lines: dedented(lines.slice(index + 1, end)) }
+  while (end < lines.length && !lines[end]?.trimStart().startsWith(marker)) end++
+  return { name: undefined, end: end + 1, lines: dedent(lines.slice(index + 1, end)) }
 }
 
-const prompt = /^(\[?[\w.-]{1,60}@[^#$]{1,120}[#$]|\$) /
+const promptPattern = /^(\[?[\w.-]{1,60}@[^#$]{1,120}[#$]|\$) /
 
-const showsFile =
+const viewCommandPattern =
   /^(?:[^#$]{0,200}[#$] ?)?(?:sudo )?(?:cat|vim?|nano|more|less) +([\w./~-]{1,300})\s*$/
 
-const command = /^(sudo|systemctl|chmod|mkdir|yum|dnf|apt|apt-get|kubectl|kubeadm) /
+const commandPattern = /^(sudo|systemctl|chmod|mkdir|yum|dnf|apt|apt-get|kubectl|kubeadm) /
 
-/** What stands between the commands and the here-documents of a fenced block. */
-const excerptsOf = ({ line, lines }: Part, hereDocuments: ReadonlySet<number>): Part[] => {
+/** Returns the text between the shell commands and here-documents of a fenced block. */
+const splitIntoExcerpts = ({ line, lines }: Part, hereDocuments: ReadonlySet<number>): Part[] => {
   const parts: (Part & { lines: string[] })[] = [
     { name: undefined, line, lines: [], isExcerpt: true },
   ]
 
   for (const [index, text] of lines.entries()) {
-    const name = showsFile.exec(text)?.[1]
-    if (name || hereDocuments.has(index) || prompt.test(text) || command.test(text)) {
+    const name = viewCommandPattern.exec(text)?.[1]
+    if (name || hereDocuments.has(index) || promptPattern.test(text) || commandPattern.test(text)) {
       parts.push({ name, line: line + index + 1, lines: [], isExcerpt: true })
     } else {
       parts.at(-1)?.lines.push(text)
@@ -115,42 +115,44 @@ const excerptsOf = ({ line, lines }: Part, hereDocuments: ReadonlySet<number>): 
 }
 
 /**
- * The parts within a part, at all depths, with the indexes of the lines that its own here-documents
- * take. Throws BeyondLimit.
+ * Finds the parts nested in `outer` at any depth, and the line indexes that its top-level
+ * here-documents occupy. Throws InputLimitError.
  */
-const within = (
+const findNestedParts = (
   outer: Part,
-  isPage: boolean,
+  isMarkdown: boolean,
   depth: number,
 ): { parts: Part[]; hereDocuments: Set<number> } => {
   checkNesting(depth)
   const { lines } = outer
-  const lastEnds = new Map(lines.map((line, index) => [endWordOf(line), index]))
-  lastEnds.delete('')
+  const lastIndexByDelimiter = new Map(lines.map((line, index) => [getDelimiter(line), index]))
+  lastIndexByDelimiter.delete('')
 
-  const [parts, hereDocuments] = [[] as Part[], new Set<number>()]
+  const parts: Part[] = []
+  const hereDocuments = new Set<number>()
   for (let index = 0; index < lines.length; index++) {
-    const fence = isPage ? fenceAt(lines, index) : undefined
-    const hereDocument = fence ? undefined : hereDocumentAt(lines, index, lastEnds)
-    const found = fence ?? hereDocument ?? literalBlockAt(lines, index)
-    if (!found) continue
+    const fence = isMarkdown ? parseFencedBlock(lines, index) : undefined
+    const hereDocument = fence ? undefined : parseHereDocument(lines, index, lastIndexByDelimiter)
+    const block = fence ?? hereDocument ?? parseLiteralBlock(lines, index)
+    if (!block) continue
 
     const part = {
-      name: found.name,
+      name: block.name,
       line: outer.line + index + 1,
-      lines: found.lines,
+      lines: block.lines,
       isExcerpt: false,
     }
 
-    const inner = within(part, false, depth + 1)
-    const own = fence
-      ? excerptsOf(part, inner.hereDocuments)
-      : inner.hereDocuments.size > 0
-        ? []
-        : [part]
+    const inner = findNestedParts(part, false, depth + 1)
+    if (fence) {
+      for (const excerpt of splitIntoExcerpts(part, inner.hereDocuments)) parts.push(excerpt)
+    } else if (inner.hereDocuments.size === 0) {
+      parts.push(part)
+    }
+    for (const innerPart of inner.parts) parts.push(innerPart)
 
-    for (const one of [...own, ...inner.parts]) parts.push(one)
-    for (; index < found.end; index++) if (hereDocument) hereDocuments.add(index)
+    // Continue after the block.
+    for (; index < block.end; index++) if (hereDocument) hereDocuments.add(index)
     index--
   }
 
@@ -158,9 +160,12 @@ const within = (
 }
 
 /**
- * The here-documents and the literal blocks of YAML in a file, and the fenced blocks if it is
- * Markdown. Throws BeyondLimit.
+ * Finds the here-documents and YAML literal blocks in a file, and the fenced blocks if it is
+ * Markdown. Throws InputLimitError.
  */
 export const partsIn = (path: string, lines: readonly string[]): Part[] =>
-  within({ name: path, line: 1, lines, isExcerpt: false }, /\.(md|mdx|markdown)$/i.test(path), 0)
-    .parts
+  findNestedParts(
+    { name: path, line: 1, lines, isExcerpt: false },
+    /\.(md|mdx|markdown)$/i.test(path),
+    0,
+  ).parts

@@ -11,19 +11,19 @@ import { filledIn } from './jinja.js'
 import { type Part, partsIn } from './parts.js'
 
 /**
- * The path of a part is `OUTER/<LINE>/NAME`. This leaves only the outer file of each such path in a
- * text.
+ * An embedded file has the path `OUTER/<LINE>/NAME`. Shortens all such paths in a text to `OUTER`.
  */
 export const withOuterPaths = (text: string): string =>
   text.replace(/\/<\d+>\/[\w./-]{0,400}\w/g, '')
 
-/** The readers of haproxy, nginx and keepalived understand templates themselves. */
-const needsValues = (file: SourceFile): boolean =>
+/** The haproxy, nginx and keepalived readers handle templates themselves. */
+const needsRendering = (file: SourceFile): boolean =>
   [etcdReader, kubernetesReader, systemdReader].some((reader) => reader.recognises(file))
 
-const isKnown = (file: SourceFile): boolean => programs.some((program) => program.recognises(file))
+const isRecognised = (file: SourceFile): boolean =>
+  programs.some((analyzer) => analyzer.recognises(file))
 
-const withValues = (file: SourceFile): SourceFile => {
+const renderIfTemplate = (file: SourceFile): SourceFile => {
   if (!isTemplate(file) || isProse(file)) return file
 
   const { text, ...branches } = filledIn(file.text)
@@ -36,76 +36,78 @@ const withValues = (file: SourceFile): SourceFile => {
     doubt: 'The template can produce another text.',
   }
 
-  const filled = { ...file, text, origin }
-  return needsValues(filled) && !isTemplate(filled) ? filled : file
+  const renderedFile = { ...file, text, origin }
+  return needsRendering(renderedFile) && !isTemplate(renderedFile) ? renderedFile : file
 }
 
-const nameFor = ({ name, lines }: Part): string => {
-  const written = name?.replace(/[^\w./-]+/g, '').replace(/^[./]+|\.\.+|[./-]+$/g, '')
+const getPartName = ({ name, lines }: Part): string => {
+  const sanitisedName = name?.replace(/[^\w./-]+/g, '').replace(/^[./]+|\.\.+|[./-]+$/g, '')
   return (
-    written || (lines.some((line) => /^(apiVersion|services):/.test(line)) ? 'part.yaml' : 'part')
+    sanitisedName ||
+    (lines.some((line) => /^(apiVersion|services):/.test(line)) ? 'part.yaml' : 'part')
   )
 }
 
 /**
- * The configurations within a file, and the other files that it writes, which they may use. Throws
- * BeyondLimit.
+ * Extracts the configurations embedded in a file, and the shell scripts that they may use. Throws
+ * InputLimitError.
  */
-const embeddedIn = (outer: SourceFile): SourceFile[] => {
-  const all = partsIn(outer.path, linesOf(outer)).map((part) => {
+const extractEmbeddedFiles = (outer: SourceFile): SourceFile[] => {
+  const candidates = partsIn(outer.path, linesOf(outer)).map((part) => {
     const file = {
-      path: `${outer.path}/<${part.line}>/${nameFor(part)}`,
+      path: `${outer.path}/<${part.line}>/${getPartName(part)}`,
       text: `${part.lines.join('\n')}\n`,
     }
 
-    return { part, file, isConfiguration: isKnown(withValues(file)) }
+    return { part, file, isConfiguration: isRecognised(renderIfTemplate(file)) }
   })
 
-  const desired = all.filter(
+  const relevantParts = candidates.filter(
     ({ part, isConfiguration }) => isConfiguration || part.name?.endsWith('.sh'),
   )
-  if (!desired.some(({ isConfiguration }) => isConfiguration)) return []
-  if (desired.length > limits.embedded) {
+  if (!relevantParts.some(({ isConfiguration }) => isConfiguration)) return []
+  if (relevantParts.length > limits.embedded) {
     throw new BeyondLimit(`it contains more than ${limits.embedded} files`)
   }
 
-  return desired.map(({ part: { line, isExcerpt }, file: { path, text }, isConfiguration }) => ({
-    path,
-    text: isConfiguration ? '\n'.repeat(line - 1) + text : text,
-    isFound: true,
-    origin: {
-      path: outer.path,
-      text: outer.text,
-      line,
-      doubt: isExcerpt ? 'The block can be an excerpt.' : undefined,
-    },
-  }))
+  return relevantParts.map(
+    ({ part: { line, isExcerpt }, file: { path, text }, isConfiguration }) => ({
+      path,
+      text: isConfiguration ? '\n'.repeat(line - 1) + text : text,
+      isFound: true,
+      origin: {
+        path: outer.path,
+        text: outer.text,
+        line,
+        doubt: isExcerpt ? 'The block can be an excerpt.' : undefined,
+      },
+    }),
+  )
 }
 
 /**
- * Replaces scripts, manifests and pages by the configurations in them, and fills templates in. The
- * files of live hosts stay as they are.
+ * Replaces scripts, manifests and documentation pages with the configurations embedded in them, and
+ * renders templates. Files from live hosts are left unchanged.
  */
 export const unpacked = (discovery: Discovery): Discovery => {
   const unexamined = [...discovery.unexamined]
-  let room: number = limits.totalBytes
+  let remainingBytes: number = limits.totalBytes
 
-  const filesOf = (file: SourceFile, host: string): SourceFile[] => {
+  const unpackFile = (file: SourceFile, host: string): SourceFile[] => {
     if (beyondLimits(file)) return [file]
 
     try {
-      const parts = embeddedIn(file)
-      room -= parts.reduce((sum, { text }) => sum + text.length, 0)
-      if (parts.length > 0 && room < 0) {
+      const parts = extractEmbeddedFiles(file)
+      remainingBytes -= parts.reduce((sum, { text }) => sum + text.length, 0)
+      if (parts.length > 0 && remainingBytes < 0) {
         throw new BeyondLimit(
           `the embedded files are larger than ${limits.totalBytes / 2 ** 20} MiB in all`,
         )
       }
 
-      return [
-        ...(parts.length === 0 || (/\.ya?ml$/.test(file.path) && needsValues(file)) ? [file] : []),
-        ...parts,
-      ].map(withValues)
+      const keepsOuterFile =
+        parts.length === 0 || (/\.ya?ml$/.test(file.path) && needsRendering(file))
+      return (keepsOuterFile ? [file, ...parts] : parts).map(renderIfTemplate)
     } catch (error) {
       if (!(error instanceof BeyondLimit)) throw error
 
@@ -119,7 +121,9 @@ export const unpacked = (discovery: Discovery): Discovery => {
   }
 
   const hosts = discovery.hosts.map((host) =>
-    host.live ? host : { ...host, files: host.files.flatMap((file) => filesOf(file, host.name)) },
+    host.live
+      ? host
+      : { ...host, files: host.files.flatMap((file) => unpackFile(file, host.name)) },
   )
   return { ...discovery, hosts, unexamined }
 }

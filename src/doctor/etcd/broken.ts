@@ -15,7 +15,7 @@ import type { Rule } from '../program.js'
 import { lacks, membersOf, peersIn, urlsIn, valueIn } from './member.js'
 import type { Member } from './reader.js'
 
-const stops = (
+const buildStartupMistake = (
   setting: Pick<Setting, 'file' | 'line'>,
   message: string,
   ...correction: string[]
@@ -27,14 +27,14 @@ const stops = (
   correction,
 })
 
-const urlLists = /^(listen-(peer|client|metrics)|initial-advertise-peer|advertise-client)-urls$/
+const urlListFlags = /^(listen-(peer|client|metrics)|initial-advertise-peer|advertise-client)-urls$/
 
-const numbers =
+const numericFlags =
   /^(heartbeat-interval|election-timeout|snapshot-count|quota-backend-bytes|max-(snapshots|wals|request-bytes|txn-ops))$/
 
-const withoutZeros = (text: string): string => text.replace(/(?<=[./])0+(?=\d)/g, '')
+const withoutLeadingZeros = (text: string): string => text.replace(/(?<=[./])0+(?=\d)/g, '')
 
-/** The defaults of etcd, but only in place of a value that is unsuitable. */
+/** Replaces unsuitable timing values with etcd's defaults, and keeps the others. */
 const repairTiming = (heartbeatMs: number, electionMs: number): Record<string, string> => {
   const keepsHeartbeat = heartbeatMs > 0 && heartbeatMs < 100
   const keepsElection = electionMs >= 500 && electionMs <= 3000
@@ -45,8 +45,9 @@ const repairTiming = (heartbeatMs: number, electionMs: number): Record<string, s
   }
 }
 
-/** What is wrong with one URL, and the right one. */
-const faultOf = (text: string, name: string): [fault: string, right: string] | undefined => {
+type ValueProblem = [description: string, correctedValue: string]
+
+const validateUrl = (text: string, name: string): ValueProblem | undefined => {
   if (/^unixs?:/.test(text)) return undefined
 
   const url = urlOf(text)
@@ -69,10 +70,10 @@ const faultOf = (text: string, name: string): [fault: string, right: string] | u
   if (!name.startsWith('listen') || isAddress(url.host) || url.host === 'localhost') {
     return undefined
   }
-  if (isAddress(withoutZeros(`.${url.host}`).slice(1))) {
-    return [`has the address ${url.host}, and a leading zero is invalid`, withoutZeros(text)]
+  if (isAddress(withoutLeadingZeros(`.${url.host}`).slice(1))) {
+    return [`has the address ${url.host}, and a leading zero is invalid`, withoutLeadingZeros(text)]
   }
-  // Such names are marks for a script to replace.
+  // Such names are placeholders for a script to replace.
   if (/:\/\/.*[A-Z_]|\b(ip\d*|your|address|host(name)?)\b/.test(text)) return undefined
 
   return [
@@ -81,109 +82,113 @@ const faultOf = (text: string, name: string): [fault: string, right: string] | u
   ]
 }
 
-/** What is wrong with a value, and the right one. */
-const valueFault = (name: string, value: string): [fault: string, right: string] | undefined => {
-  const matters =
-    urlLists.test(name) ||
-    numbers.test(name) ||
-    switches.test(name) ||
-    /^initial-cluster(-state)?$/.test(name)
-  if (!matters || value === '' || isPlaceholder(value)) return undefined
-  if (name === 'initial-cluster-state') {
-    return /^(new|existing)$/.test(value)
-      ? undefined
-      : [
-          `is "${value}", but must be new or existing`,
-          /^(ex|old|join)/i.test(value) ? 'existing' : 'new',
-        ]
+const validateClusterState = (value: string): ValueProblem | undefined => {
+  if (/^(new|existing)$/.test(value)) return undefined
+
+  const correctedValue = /^(ex|old|join)/i.test(value) ? 'existing' : 'new'
+  return [`is "${value}", but must be new or existing`, correctedValue]
+}
+
+const validateNumber = (value: string): ValueProblem | undefined => {
+  if (/^-?(\d[\d_]*|0x[\da-f]+)$/i.test(value)) return undefined
+
+  const correctedValue = /^\d+ms$/.test(value) ? value.slice(0, -2) : 'NUMBER'
+  return [`is "${value}", but must be a number without a unit`, correctedValue]
+}
+
+const validateBoolean = (value: string): ValueProblem | undefined => {
+  if (booleanOf(value) !== undefined) return undefined
+
+  const correctedValue = /^(no?|off|f|dis)/i.test(value) ? 'false' : 'true'
+  return [`is "${value}", but must be true or false`, correctedValue]
+}
+
+const validateInitialCluster = (value: string): ValueProblem | undefined => {
+  const malformedPeer = peersIn(value).find((peer) => !peer.url)
+  if (malformedPeer) {
+    return [
+      `has "${malformedPeer.name}", which is not of the form NAME=URL`,
+      'NAME=https://ADDRESS:2380,...',
+    ]
   }
 
-  if (numbers.test(name)) {
-    return /^-?(\d[\d_]*|0x[\da-f]+)$/i.test(value)
-      ? undefined
-      : [
-          `is "${value}", but must be a number without a unit`,
-          /^\d+ms$/.test(value) ? value.slice(0, -2) : 'NUMBER',
-        ]
-  }
+  const peers = peersIn(value).map((peer) => ({
+    ...peer,
+    problem: validateUrl(peer.url?.text ?? '', 'initial-cluster'),
+  }))
+  const firstProblem = peers.find(({ problem }) => problem)?.problem
+  if (!firstProblem) return undefined
 
-  if (switches.test(name)) {
-    return booleanOf(value) === undefined
-      ? [
-          `is "${value}", but must be true or false`,
-          /^(no?|off|f|dis)/i.test(value) ? 'false' : 'true',
-        ]
-      : undefined
-  }
+  const correctedPeers = peers.map((peer) => `${peer.name}=${peer.problem?.[1] ?? peer.url?.text}`)
+  return [firstProblem[0], correctedPeers.join()]
+}
 
-  if (name === 'initial-cluster') {
-    const nameless = peersIn(value).find((peer) => !peer.url)
-    if (nameless) {
-      return [
-        `has "${nameless.name}", which is not of the form NAME=URL`,
-        'NAME=https://ADDRESS:2380,...',
-      ]
-    }
-
-    const faults = peersIn(value).map((peer) => ({
-      ...peer,
-      fault: faultOf(peer.url?.text ?? '', name),
-    }))
-    const first = faults.find(({ fault }) => fault)?.fault
-
-    return (
-      first && [
-        first[0],
-        faults.map((peer) => `${peer.name}=${peer.fault?.[1] ?? peer.url?.text}`).join(),
-      ]
-    )
-  }
-
+const validateUrlList = (name: string, value: string): ValueProblem | undefined => {
   const urls = value
     .split(',')
-    .map((text) => ({ text: text.trim(), fault: faultOf(text.trim(), name) }))
-  const first = urls.find(({ fault }) => fault)?.fault
-  const right = urls.map(({ text, fault }) => fault?.[1] ?? text).filter(Boolean)
+    .map((text) => ({ text: text.trim(), problem: validateUrl(text.trim(), name) }))
+  const firstProblem = urls.find(({ problem }) => problem)?.problem
+  if (!firstProblem) return undefined
 
-  return first && [first[0], right.join()]
+  const correctedUrls = urls.map(({ text, problem }) => problem?.[1] ?? text).filter(Boolean)
+  return [firstProblem[0], correctedUrls.join()]
+}
+
+const validateValue = (name: string, value: string): ValueProblem | undefined => {
+  const hasKnownFormat =
+    urlListFlags.test(name) ||
+    numericFlags.test(name) ||
+    switches.test(name) ||
+    /^initial-cluster(-state)?$/.test(name)
+  if (!hasKnownFormat || value === '' || isPlaceholder(value)) return undefined
+
+  if (name === 'initial-cluster-state') return validateClusterState(value)
+  if (numericFlags.test(name)) return validateNumber(value)
+  if (switches.test(name)) return validateBoolean(value)
+  if (name === 'initial-cluster') return validateInitialCluster(value)
+  return validateUrlList(name, value)
 }
 
 /** A variable whose line has nothing else, apart from a comment. */
-const isOwnLine = ({ file, line }: Setting): boolean =>
+const isAloneOnLine = ({ file, line }: Setting): boolean =>
   /^ETCD_\w+=(?!["'][^"']*$).*[^\\]$/.test(linesOf(file)[line - 1]?.trim() ?? '')
 
-/** One finding for all lines of a file, each with the value that is right in all respects. */
-const typographicMistakes = (member: Member): Mistake[] => {
+/** Reports all affected lines in one finding. The suggested values also fix any other problem. */
+const findTypographicMistakes = (member: Member): Mistake[] => {
   const settings = member.typographic.flatMap((name) => {
     const setting = member.flags.get(name)
     return setting
-      ? { name, setting, right: valueFault(name, setting.value)?.[1] ?? setting.value }
+      ? { name, setting, correctedValue: validateValue(name, setting.value)?.[1] ?? setting.value }
       : []
   })
 
-  const home = settings[0]?.setting
-  if (!home) return []
+  const firstSetting = settings[0]?.setting
+  if (!firstSetting) return []
 
-  const correction = settings.flatMap(({ name, setting, right }) =>
-    isOwnLine(setting)
-      ? replaceLine(home, setting, written(member, name, right))
-      : ['# Set:', written(member, name, right)],
+  const correction = settings.flatMap(({ name, setting, correctedValue }) =>
+    isAloneOnLine(setting)
+      ? replaceLine(firstSetting, setting, written(member, name, correctedValue))
+      : ['# Set:', written(member, name, correctedValue)],
   )
 
   const names = settings.map(({ name }) => name).join(', ')
   return [
-    stops(home, `Typographic quotes or punctuation stay in the value of ${names}.`, ...correction),
+    buildStartupMistake(
+      firstSetting,
+      `Typographic quotes or punctuation stay in the value of ${names}.`,
+      ...correction,
+    ),
   ]
 }
 
-function* combinationMistakes(member: Member): Iterable<Mistake> {
+function* findConflictingSettings(member: Member): Iterable<Mistake> {
   const { flags } = member
-  const clients = flags.get('listen-client-urls')
-  if (clients && member.form !== 'yaml' && lacks(member, 'advertise-client-urls')) {
-    yield stops(
-      clients,
+  const clientUrls = flags.get('listen-client-urls')
+  if (clientUrls && member.form !== 'yaml' && lacks(member, 'advertise-client-urls')) {
+    yield buildStartupMistake(
+      clientUrls,
       'listen-client-urls needs advertise-client-urls.',
-      written(member, 'advertise-client-urls', clients.value),
+      written(member, 'advertise-client-urls', clientUrls.value),
     )
   }
 
@@ -192,7 +197,9 @@ function* combinationMistakes(member: Member): Iterable<Mistake> {
     ['listen-peer-urls', 'peer-'],
   ] as const) {
     const setting = flags.get(name)
-    const missing = [`${prefix}cert-file`, `${prefix}key-file`].filter((one) => lacks(member, one))
+    const missing = [`${prefix}cert-file`, `${prefix}key-file`].filter((flag) =>
+      lacks(member, flag),
+    )
     const isAutomatic =
       flags.has(`${prefix}auto-tls`) && booleanOf(flags.get(`${prefix}auto-tls`)?.value) !== false
     if (
@@ -201,38 +208,36 @@ function* combinationMistakes(member: Member): Iterable<Mistake> {
       !isAutomatic &&
       urlsIn(member, name).some(({ scheme }) => scheme === 'https')
     ) {
-      yield stops(
+      yield buildStartupMistake(
         setting,
         `${name} uses https without ${missing.join(' and ')}.`,
-        ...missing.map((one) => written(member, one, 'PATH')),
+        ...missing.map((flag) => written(member, flag, 'PATH')),
       )
     }
   }
 
-  const peers = new Set(
+  const peerAddresses = new Set(
     urlsIn(member, 'listen-peer-urls').map(({ host, port }) => `${host}:${port}`),
   )
-  const shared = urlsIn(member, 'listen-client-urls').find(({ host, port }) =>
-    peers.has(`${host}:${port}`),
+  const sharedUrl = urlsIn(member, 'listen-client-urls').find(({ host, port }) =>
+    peerAddresses.has(`${host}:${port}`),
   )
-  if (clients && shared && !flags.has('socket-reuse-port')) {
-    yield stops(
-      clients,
-      `Clients and peers both have ${shared.host}:${shared.port}.`,
+  if (clientUrls && sharedUrl && !flags.has('socket-reuse-port')) {
+    yield buildStartupMistake(
+      clientUrls,
+      `Clients and peers both have ${sharedUrl.host}:${sharedUrl.port}.`,
       '# Use port 2379 for clients and port 2380 for peers.',
     )
   }
 
-  const msOf = (name: string, usual: number): number =>
-    lacks(member, name) ? usual : Number(valueIn(member, name))
+  const getMilliseconds = (name: string, defaultMs: number): number =>
+    lacks(member, name) ? defaultMs : Number(valueIn(member, name))
 
-  const [heartbeatMs, electionMs] = [
-    msOf('heartbeat-interval', 100),
-    msOf('election-timeout', 1000),
-  ]
+  const heartbeatMs = getMilliseconds('heartbeat-interval', 100)
+  const electionMs = getMilliseconds('election-timeout', 1000)
   const timing = flags.get('election-timeout') ?? flags.get('heartbeat-interval')
   if (timing && (electionMs < 5 * heartbeatMs || electionMs > 50_000)) {
-    yield stops(
+    yield buildStartupMistake(
       timing,
       `election-timeout is ${electionMs} ms, but must be between five times heartbeat-interval and 50000 ms.`,
       ...setFlags(member, timing, repairTiming(heartbeatMs, electionMs)),
@@ -245,22 +250,27 @@ export const broken: Rule = {
   title: 'etcd rejects a setting',
   explanation: `etcd exits at once if a value is invalid: a URL without scheme or port, a name or a leading zero in an address to listen on,
 typographic quotes, a state other than new or existing, https without a certificate, or an election timeout below five
-heartbeats. It also exits if a word of its command belongs to no flag.`,
+heartbeats. It also exits if a command-line argument belongs to no flag.`,
   *check(site) {
     for (const member of membersOf(site)) {
       if (member.syntaxError) yield yamlMistake(member.syntaxError)
       yield* strayMistakes(member)
-      yield* typographicMistakes(member)
+      yield* findTypographicMistakes(member)
 
       for (const [name, setting] of member.flags) {
-        const [fault, right = ''] =
-          (member.typographic.includes(name) ? undefined : valueFault(name, setting.value)) ?? []
-        if (fault) {
-          yield stops(setting, `${name} ${fault}.`, ...setFlags(member, setting, { [name]: right }))
+        if (member.typographic.includes(name)) continue
+
+        const [problem, correctedValue = ''] = validateValue(name, setting.value) ?? []
+        if (problem) {
+          yield buildStartupMistake(
+            setting,
+            `${name} ${problem}.`,
+            ...setFlags(member, setting, { [name]: correctedValue }),
+          )
         }
       }
 
-      yield* combinationMistakes(member)
+      yield* findConflictingSettings(member)
     }
   },
 }
@@ -268,16 +278,16 @@ heartbeats. It also exits if a word of its command belongs to no flag.`,
 export const commentInValue: Rule = {
   id: 'etcd/comment-in-value',
   title: 'A comment becomes a part of a value',
-  explanation: `In an environment file, systemd knows comments only at the start of a line. Text after a value is added to the value.`,
+  explanation: `In an environment file, systemd recognises comments only at the start of a line. Text after a value is added to the value.`,
   *check(site) {
     for (const member of membersOf(site)) {
       for (const [name, setting] of member.flags) {
         if (!setting.comment || member.typographic.includes(name)) continue
 
         // Directly after a URL, the comment is a valid fragment.
-        const isUrl = urlLists.test(name) || name === 'initial-cluster'
+        const isUrl = urlListFlags.test(name) || name === 'initial-cluster'
         const isFatal =
-          numbers.test(name) ||
+          numericFlags.test(name) ||
           switches.test(name) ||
           name === 'initial-cluster-state' ||
           (isUrl && setting.comment === 'after text')
@@ -287,11 +297,11 @@ export const commentInValue: Rule = {
           message: `systemd adds the comment to the value of ${name}.`,
           consequence: isFatal
             ? 'etcd exits at its start.'
-            : 'etcd gets another value than the one that you see.',
+            : 'etcd gets a different value from the one that you see.',
           harm: isFatal ? 'cannot-start' : undefined,
           correction: [
             '# Put the comment on a line of its own.',
-            ...(isOwnLine(setting)
+            ...(isAloneOnLine(setting)
               ? replaceLine(setting, setting, written(member, name, setting.value))
               : [written(member, name, setting.value)]),
           ],
@@ -308,15 +318,15 @@ export const setTwice: Rule = {
 same value. This is a warning because the files do not show the version.`,
   *check(site) {
     for (const member of membersOf(site)) {
-      if (member.doubled.length === 0) continue
+      if (member.flagsSetTwice.length === 0) continue
 
       yield {
         ...placeOfSetting(member),
-        message: `Both a flag and a variable set ${member.doubled.join(', ')}.`,
+        message: `Both a flag and a variable set ${member.flagsSetTwice.join(', ')}.`,
         consequence: 'etcd 3.4 and later exit at their start.',
         correction: [
           '# First compare both values in `systemctl cat etcd` and its environment file. If they are equal:',
-          `# Remove ${member.doubled.map((name) => `--${name}`).join(', ')} from the command.`,
+          `# Remove ${member.flagsSetTwice.map((name) => `--${name}`).join(', ')} from the command.`,
         ],
       }
     }

@@ -9,21 +9,22 @@ interface Container {
   command: readonly Setting[]
   /** `NAME=VALUE`. */
   variables: readonly Setting[]
-  /** `[ADDRESS:]PORT:PORT`, or undefined on the network of the host. */
+  /** `[ADDRESS:]PORT:PORT`, or undefined with host networking. */
   ports: readonly string[] | undefined
 }
 
-const isEtcdImage = (word: string): boolean =>
-  /^(?![/-])([\w.:-]+\/)*etcd(-\w+)?(:[^/]+|@sha256:\w+)?$/.test(word)
+const isEtcdImage = (arg: string): boolean =>
+  /^(?![/-])([\w.:-]+\/)*etcd(-\w+)?(:[^/]+|@sha256:\w+)?$/.test(arg)
 
 /**
- * An image can add settings, so none is known to be absent. Where etcd listens counts only if the
- * host has the same port.
+ * An image can add settings, so the result is never complete. Listen URLs are kept only if their
+ * ports are published unchanged on the host.
  */
-const startOf = ({ image, command, variables, ports }: Container): Invocation | undefined => {
-  const [first] = command
-  const words = first && posix.basename(first.value) === 'etcd' ? command.slice(1) : command
-  if (words[0] && !words[0].value.startsWith('-')) return undefined
+const toInvocation = ({ image, command, variables, ports }: Container): Invocation | undefined => {
+  const [executable] = command
+  const args =
+    executable && posix.basename(executable.value) === 'etcd' ? command.slice(1) : command
+  if (args[0] && !args[0].value.startsWith('-')) return undefined
 
   const isPublished = (port: string): boolean =>
     (ports ?? []).some(
@@ -32,14 +33,14 @@ const startOf = ({ image, command, variables, ports }: Container): Invocation | 
         `:${candidate}`.replace('/tcp', '').endsWith(`:${port}:${port}`),
     )
 
-  const counts = ([name, { value }]: [string, Setting]): boolean =>
+  const isRelevant = ([name, { value }]: [string, Setting]): boolean =>
     !ports ||
     !/^(etcd_)?listen.(client|peer)/i.test(name) ||
     [...value.matchAll(/:(\d+)(?=,|$)/g)].every(([, port = '']) => isPublished(port))
 
-  const environment = variables.flatMap((word): [string, Setting][] => {
-    const [, name, value = ''] = /^(\w+)=(.*)$/s.exec(word.value) ?? []
-    return name ? [[name, { ...word, value }]] : []
+  const environment = variables.flatMap((arg): [string, Setting][] => {
+    const [, name, value = ''] = /^(\w+)=(.*)$/s.exec(arg.value) ?? []
+    return name ? [[name, { ...arg, value }]] : []
   })
 
   return {
@@ -47,36 +48,46 @@ const startOf = ({ image, command, variables, ports }: Container): Invocation | 
     file: image.file,
     line: image.line,
     form: 'unit',
-    flags: new Map([...flagsOf(words).flags].filter(counts)),
+    flags: new Map([...flagsOf(args).flags].filter(isRelevant)),
     strays: [],
-    environment: new Map(environment.filter(counts)),
+    environment: new Map(environment.filter(isRelevant)),
     isComplete: false,
   }
 }
 
-/** etcd in the words of `docker run`, `podman run` or `nerdctl run`. */
-export const startInRun = (words: readonly Setting[]): Invocation | undefined => {
-  const takesName = /^(--(name|hostname|net|network|user|volume|label|pod)|-[huvl])$/
-  const at = words.findIndex(
-    ({ value }, i) => isEtcdImage(value) && !takesName.test(words[i - 1]?.value ?? ''),
+/** Finds etcd in the arguments of `docker run`, `podman run` or `nerdctl run`. */
+export const startInRun = (args: readonly Setting[]): Invocation | undefined => {
+  const optionsTakingName = /^(--(name|hostname|net|network|user|volume|label|pod)|-[huvl])$/
+  const imageIndex = args.findIndex(
+    ({ value }, i) => isEtcdImage(value) && !optionsTakingName.test(args[i - 1]?.value ?? ''),
   )
-  const [image, options] = [words[at], words.slice(0, at)]
+  const image = args[imageIndex]
+  const options = args.slice(0, imageIndex)
   if (!image || !options.some(({ value }) => value === 'run')) return undefined
 
-  const valuesOf = (...names: string[]): Setting[] =>
-    options.flatMap((word, i) => {
-      const name = names.find((candidate) => word.value.startsWith(`${candidate}=`))
-      if (name) return { ...word, value: word.value.slice(name.length + 1) }
-      return names.includes(word.value) ? (options[i + 1] ?? []) : []
+  const getOptionValues = (...names: string[]): Setting[] =>
+    options.flatMap((arg, i) => {
+      const name = names.find((candidate) => arg.value.startsWith(`${candidate}=`))
+      if (name) return { ...arg, value: arg.value.slice(name.length + 1) }
+      return names.includes(arg.value) ? (options[i + 1] ?? []) : []
     })
 
-  if (valuesOf('--entrypoint').some(({ value }) => posix.basename(value) !== 'etcd')) {
+  if (getOptionValues('--entrypoint').some(({ value }) => posix.basename(value) !== 'etcd')) {
     return undefined
   }
 
-  const isOnHost = valuesOf('--net', '--network').some(({ value }) => value === 'host')
-  const ports = isOnHost ? undefined : valuesOf('-p', '--publish').map(({ value }) => value)
-  return startOf({ image, command: words.slice(at + 1), variables: valuesOf('-e', '--env'), ports })
+  const usesHostNetwork = getOptionValues('--net', '--network').some(
+    ({ value }) => value === 'host',
+  )
+  const ports = usesHostNetwork
+    ? undefined
+    : getOptionValues('-p', '--publish').map(({ value }) => value)
+  return toInvocation({
+    image,
+    command: args.slice(imageIndex + 1),
+    variables: getOptionValues('-e', '--env'),
+    ports,
+  })
 }
 
 export const isCompose = ({ text }: SourceFile): boolean =>
@@ -88,12 +99,12 @@ export const startsInCompose = (document: YamlValue): Invocation[] =>
     const image = service.get('image').setting
     if (!image || !isEtcdImage(image.value)) return []
 
-    const listOf = (key: string): Setting[] => {
+    const getList = (key: string): Setting[] => {
       const { setting, items } = service.get(key)
       return setting ? wordsOf(setting) : items.flatMap((item) => item.setting ?? [])
     }
 
-    const named = service
+    const mappedVariables = service
       .get('environment')
       .entries.flatMap(([name, { setting }]) =>
         setting ? { ...setting, value: `${name}=${setting.value}` } : [],
@@ -102,13 +113,13 @@ export const startsInCompose = (document: YamlValue): Invocation[] =>
     const ports =
       service.get('network_mode').text === 'host'
         ? undefined
-        : listOf('ports').map(({ value }) => value)
+        : getList('ports').map(({ value }) => value)
 
     return (
-      startOf({
+      toInvocation({
         image,
-        command: [...listOf('entrypoint'), ...listOf('command')],
-        variables: [...listOf('environment'), ...named],
+        command: [...getList('entrypoint'), ...getList('command')],
+        variables: [...getList('environment'), ...mappedVariables],
         ports,
       }) ?? []
     )

@@ -20,24 +20,25 @@ export interface Peer {
   url: Url | undefined
 }
 
-/** The entries of initial-cluster. A member with several URLs has several. */
+/** Parses the value of initial-cluster. A member with several URLs has one entry for each. */
 export const peersIn = (list: string | undefined): Peer[] =>
   (list ?? '')
     .split(',')
     .filter(Boolean)
     .map((entry) => {
-      const at = entry.indexOf('=')
-      return at < 0
+      const separator = entry.indexOf('=')
+      return separator < 0
         ? { name: entry, url: undefined }
-        : { name: entry.slice(0, at), url: urlOf(entry.slice(at + 1)) }
+        : { name: entry.slice(0, separator), url: urlOf(entry.slice(separator + 1)) }
     })
 
 export const peersOf = (member: Member): Peer[] => peersIn(valueIn(member, 'initial-cluster'))
 
-/** Its initial-cluster is the whole cluster, not a step of its growth. */
+/** True if the member bootstraps the cluster, so that its initial-cluster lists all members. */
 export const isFounder = (member: Member): boolean =>
-  !member.isOfKubeadm && (member.flags.get('initial-cluster-state')?.value ?? 'new') !== 'existing'
+  !member.isManagedByKubeadm &&
+  (member.flags.get('initial-cluster-state')?.value ?? 'new') !== 'existing'
 
-/** It has data, so that etcd ignores the settings that begin with `initial`. */
+/** A running member has data, so etcd ignores its `initial-*` settings. */
 export const isRunning = ({ discovery }: Site, { file }: Member): boolean =>
   discovery.hosts.some((host) => host.name === file.host && processOf(host, 'etcd'))

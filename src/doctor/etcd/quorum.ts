@@ -6,66 +6,88 @@ import { isFounder, membersOf, peersIn, peersOf, urlsIn, valueIn } from './membe
 import type { Member } from './reader.js'
 
 /** `isCertain` is false if members may have joined that the files do not show. */
-const sizeOf = (
+const estimateClusterSize = (
   site: Site,
   member: Member,
-  all: readonly Member[],
+  allMembers: readonly Member[],
 ): { count: number; isCertain: boolean } | undefined => {
   const { etcd, hosts } = site.discovery
   if (etcd?.length && hosts.some(({ name, live }) => live && name === member.file.host)) {
     return { count: etcd.length, isCertain: true }
   }
 
-  const urlsOf = (one: Member): (string | undefined)[] => [
-    ...new Map(peersOf(one).map(({ name, url }) => [name, url?.text])).values(),
+  const listPeerUrls = (otherMember: Member): (string | undefined)[] => [
+    ...new Map(peersOf(otherMember).map(({ name, url }) => [name, url?.text])).values(),
   ]
 
   if (!isFounder(member)) {
-    const count = new Set(all.flatMap(urlsOf)).size
+    const count = new Set(allMembers.flatMap(listPeerUrls)).size
     return count > 0 ? { count, isCertain: false } : undefined
   }
 
-  const list = member.flags.get('initial-cluster')
-  if (list) {
+  const initialCluster = member.flags.get('initial-cluster')
+  if (initialCluster) {
     // A placeholder can stand for a name or an address, or for further entries.
-    const peers = peersIn(list.value)
+    const peers = peersIn(initialCluster.value)
     if (
       peers.length === 0 ||
-      list.value.endsWith(',') ||
-      !list.value.split(',').every((entry) => /^[^=]+=\w+:\/\/[^=]+:\d+$/.test(entry))
+      initialCluster.value.endsWith(',') ||
+      !initialCluster.value.split(',').every((entry) => /^[^=]+=\w+:\/\/[^=]+:\d+$/.test(entry))
     ) {
       return undefined
     }
 
-    const own = urlsOf(member)
-    const grown = all.filter(
-      (one) => !isFounder(one) && urlsOf(one).some((url) => own.includes(url)),
+    const founderUrls = listPeerUrls(member)
+    const laterMembers = allMembers.filter(
+      (otherMember) =>
+        !isFounder(otherMember) &&
+        listPeerUrls(otherMember).some((url) => founderUrls.includes(url)),
     )
 
     return {
-      count: grown.reduce(
-        (most, one) => Math.max(most, urlsOf(one).length),
+      count: laterMembers.reduce(
+        (max, otherMember) => Math.max(max, listPeerUrls(otherMember).length),
         new Set(peers.map(({ name }) => name)).size,
       ),
       isCertain: true,
     }
   }
 
-  if (
-    [...member.flags.keys()].some(
-      (name) => name.startsWith('discovery') && name !== 'discovery-fallback',
-    )
-  ) {
-    return undefined
-  }
+  const usesDiscovery = [...member.flags.keys()].some(
+    (name) => name.startsWith('discovery') && name !== 'discovery-fallback',
+  )
+  if (usesDiscovery) return undefined
 
-  // The unit that belongs to an environment file adds no list if the file is meant for no peers.
+  // If an environment file has no peer settings, assume that its unit adds no initial-cluster.
   const isAlone =
     member.form === 'environment' &&
     valueIn(member, 'listen-client-urls') &&
     ![...member.flags.keys()].some((name) => name.includes('peer'))
 
   return member.isComplete || isAlone ? { count: 1, isCertain: true } : undefined
+}
+
+/** The correction that grows the cluster to three members. */
+const suggestThreeMembers = (member: Member): string[] => {
+  if (member.isManagedByKubeadm) {
+    return [
+      '# Join control planes until there are three.',
+      'kubeadm join ENDPOINT --control-plane ...',
+    ]
+  }
+
+  const scheme = urlsIn(member, 'listen-peer-urls')[0]?.scheme ?? 'https'
+  const entries = peersOf(member).flatMap(({ name, url }) =>
+    url && !isLoopback(url.host) ? `${name}=${url.text}` : [],
+  )
+  const initialCluster = [0, 1, 2]
+    .map((i) => entries[i] ?? `NAME${i + 1}=${scheme}://ADDRESS${i + 1}:2380`)
+    .join()
+
+  return [
+    '# First count the members with `etcdctl member list`. Add each new one to a running cluster with `etcdctl member add --learner`, and promote it when it runs: a voting member that does not run can stop the cluster. For a new cluster:',
+    written(member, 'initial-cluster', initialCluster),
+  ]
 }
 
 export const quorum: Rule = {
@@ -75,15 +97,15 @@ export const quorum: Rule = {
 writes of the API; two fail twice as often as one. Three members survive one loss, four also only one, and five two.
 
 The files of kubeadm, and of members that joined later, list only the members of that time. For those, the finding is a
-warning, unless doctor can ask the cluster. If one member is intended, silence the finding and keep a tested backup.`,
+warning, unless doctor can query the cluster. If one member is intended, silence the finding and keep a tested backup.`,
   *check(site) {
-    const all = membersOf(site)
-    for (const member of all) {
-      const size = sizeOf(site, member, all)
+    const allMembers = membersOf(site)
+    for (const member of allMembers) {
+      const size = estimateClusterSize(site, member, allMembers)
       if (!size) continue
 
       const { count, isCertain } = size
-      const place = placeOfSetting(
+      const location = placeOfSetting(
         member.flags.get('initial-cluster') ?? member.flags.get('listen-client-urls') ?? member,
       )
       const hosts = new Set(peersOf(member).map(({ url }) => url?.host))
@@ -92,38 +114,20 @@ warning, unless doctor can ask the cluster. If one member is intended, silence t
         { fault: 'etcd-leader-freeze', span: 'until repaired' as const },
       ]
 
-      const scheme = urlsIn(member, 'listen-peer-urls')[0]?.scheme ?? 'https'
-      const entries = peersOf(member).flatMap(({ name, url }) =>
-        url && !isLoopback(url.host) ? `${name}=${url.text}` : [],
-      )
-      const three = [0, 1, 2]
-        .map((i) => entries[i] ?? `NAME${i + 1}=${scheme}://ADDRESS${i + 1}:2380`)
-        .join()
-
-      const correction = member.isOfKubeadm
-        ? [
-            '# Join control planes until there are three.',
-            'kubeadm join ENDPOINT --control-plane ...',
-          ]
-        : [
-            '# First count the members with `etcdctl member list`. Add each new one to a running cluster with `etcdctl member add --learner`, and promote it when it runs: a voting member that does not run can stop the cluster. For a new cluster:',
-            written(member, 'initial-cluster', three),
-          ]
-
-      const members = count === 1 ? 'one member' : `${count} members`
+      const memberCountText = count === 1 ? 'one member' : `${count} members`
       const loss = count === 1 ? 'its machine fails' : 'either machine fails'
       if (count < 3 && isCertain) {
         yield {
-          ...place,
-          message: `etcd has ${members}.`,
+          ...location,
+          message: `etcd has ${memberCountText}.`,
           consequence: `If ${loss}, the API is down until that member is back.`,
           outages,
-          correction,
+          correction: suggestThreeMembers(member),
         }
       } else if (count < 3) {
         yield {
-          ...place,
-          message: `The given files show ${members} of etcd; others may have joined later.`,
+          ...location,
+          message: `The given files show ${memberCountText} of etcd; others may have joined later.`,
           consequence: `If there are no others and ${loss}, the API is down until that member is back.`,
           correction: [
             '# Count them with etcdctl member list, or give doctor the files of all members.',
@@ -136,7 +140,7 @@ warning, unless doctor can ask the cluster. If one member is intended, silence t
         new Set(peersOf(member).map(({ url }) => url?.port)).size === count
       ) {
         yield {
-          ...place,
+          ...location,
           message: `All ${count} members are on one machine.`,
           consequence: 'If that machine fails, the API is down until it is back.',
           outages: outages.slice(0, 1),
@@ -144,8 +148,8 @@ warning, unless doctor can ask the cluster. If one member is intended, silence t
         }
       } else if (count % 2 === 0 && isCertain) {
         yield {
-          ...place,
-          message: `etcd has ${members}, which survive no more losses than ${count - 1}.`,
+          ...location,
+          message: `etcd has ${memberCountText}, which survive no more losses than ${count - 1}.`,
           consequence: 'If the network splits into two equal halves, neither can serve.',
           correction: [`# Use ${count - 1} or ${count + 1} members.`],
         }

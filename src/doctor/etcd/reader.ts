@@ -19,17 +19,17 @@ import { containerPrograms, systemdReader } from '../systemd/reader.js'
 import { isCompose, startInRun, startsInCompose } from './container.js'
 
 /**
- * `flags` also has the settings from variables and from a configuration file, by the names of the
- * flags.
+ * The configuration of an etcd member. `flags` also holds the settings from environment variables
+ * and the configuration file, keyed by flag name.
  */
 export interface Member extends Invocation {
   flags: Map<string, Variable>
   /** Flags that a variable sets too. */
-  doubled: string[]
+  flagsSetTwice: string[]
   /** kubeadm lists only the members that existed when this one joined. */
-  isOfKubeadm: boolean
+  isManagedByKubeadm: boolean
   syntaxError?: Setting
-  /** Settings with typographic quotes or punctuation. `flags` has them as they are meant. */
+  /** Settings with typographic quotes or punctuation. `flags` has them in corrected form. */
   typographic: string[]
 }
 
@@ -49,21 +49,21 @@ const isPod = (file: SourceFile): boolean =>
   /etcd["']?(\s|,|$)/.test(file.text) && mentionsKind(file, 'Pod')
 
 // Installers use the same names in lower case for their own variables.
-const isVariables = (file: SourceFile): boolean =>
+const isEtcdEnvironmentFile = (file: SourceFile): boolean =>
   file.text.includes('ETCD_') && variablePattern.test(file.text) && isEnvironmentFile(file)
 
 const isConfig = (file: SourceFile): boolean =>
   yamlPattern.test(file.text) && !/\bapiVersion\b/.test(file.text)
 
-const memberOf = (start: Invocation): Member => {
-  const flags = new Map(start.flags)
-  const doubled: string[] = []
-  for (const [variable, setting] of start.environment) {
+const toMember = (invocation: Invocation): Member => {
+  const flags = new Map(invocation.flags)
+  const flagsSetTwice: string[] = []
+  for (const [variable, setting] of invocation.environment) {
     if (!variable.startsWith('ETCD_') || setting.value === '') continue
 
     const name = variable.slice(5).toLowerCase().replaceAll('_', '-')
     if (flags.has(name)) {
-      doubled.push(name)
+      flagsSetTwice.push(name)
     } else {
       flags.set(
         name,
@@ -72,24 +72,27 @@ const memberOf = (start: Invocation): Member => {
     }
   }
 
-  const typographic = [...flags].flatMap(([name, setting]) => {
-    if (!/[“”‘’＂，：]/.test(setting.value)) return []
-    flags.set(name, { ...setting, value: setting.value.replace(/[“”‘’＂]/g, '').normalize('NFKC') })
-    return name
-  })
+  const typographic: string[] = []
+  for (const [name, setting] of flags) {
+    if (!/[“”‘’＂，：]/.test(setting.value)) continue
 
-  const isComplete = start.isComplete && !start.file.origin?.hiddenFrom
+    flags.set(name, { ...setting, value: setting.value.replace(/[“”‘’＂]/g, '').normalize('NFKC') })
+    typographic.push(name)
+  }
+
+  const isComplete = invocation.isComplete && !invocation.file.origin?.hiddenFrom
   return {
-    ...start,
+    ...invocation,
     isComplete,
     flags,
-    doubled,
+    flagsSetTwice,
     typographic,
-    isOfKubeadm: start.form === 'pod' && start.file.text.includes('/etc/kubernetes/pki/etcd'),
+    isManagedByKubeadm:
+      invocation.form === 'pod' && invocation.file.text.includes('/etc/kubernetes/pki/etcd'),
   }
 }
 
-const bare = (file: SourceFile, form: Member['form']): Invocation => ({
+const createEmptyInvocation = (file: SourceFile, form: Member['form']): Invocation => ({
   program: 'etcd',
   file,
   line: 1,
@@ -100,45 +103,48 @@ const bare = (file: SourceFile, form: Member['form']): Invocation => ({
   isComplete: form === 'yaml',
 })
 
-const sections: Record<string, string> = {
+const flagPrefixBySection: Record<string, string> = {
   'client-transport-security': '',
   'peer-transport-security': 'peer-',
 }
 
-const settingsOf = (value: YamlValue, prefix = ''): [string, Setting][] =>
+const listSettings = (value: YamlValue, prefix = ''): [string, Setting][] =>
   value.entries.flatMap(([key, { setting }]): [string, Setting][] =>
     setting?.value ? [[prefix + key, setting]] : [],
   )
 
-const read = (file: SourceFile, siblings: Siblings): Member | undefined => {
-  if (isUnit(file)) {
-    const unit = systemdReader.parse(file, siblings)
-    if (unit?.start && containerPrograms.test(unit.start.program)) {
-      const start = startInRun(unit.start.words)
-      return start
-        ? memberOf(start)
-        : void siblings.skip(file, unit.start.line, 'the flags of this container are not read')
-    }
+const runsAsProxy = ({ strays }: Pick<Invocation, 'strays'>): boolean =>
+  /^(gateway|grpc-proxy)$/.test(strays[0]?.value ?? '')
 
-    if (
-      unit?.start?.program !== 'etcd' ||
-      /^(gateway|grpc-proxy)$/.test(unit.start.strays[0]?.value ?? '')
-    ) {
-      return undefined
-    }
+const readFromUnit = (file: SourceFile, siblings: Siblings): Member | undefined => {
+  const unit = systemdReader.parse(file, siblings)
+  if (unit?.start && containerPrograms.test(unit.start.program)) {
+    const invocation = startInRun(unit.start.words)
+    if (invocation) return toMember(invocation)
 
-    for (const part of unit.parts) siblings.merge(part)
-    return memberOf(unit.start)
+    siblings.skip(file, unit.start.line, 'the flags of this container are not read')
+    return undefined
   }
 
+  if (unit?.start?.program !== 'etcd' || runsAsProxy(unit.start)) return undefined
+
+  for (const part of unit.parts) siblings.merge(part)
+  return toMember(unit.start)
+}
+
+const readMember = (file: SourceFile, siblings: Siblings): Member | undefined => {
+  if (isUnit(file)) return readFromUnit(file, siblings)
   if (isTemplate(file)) return void siblings.skip(file, undefined, templateReason)
-  if (isVariables(file)) {
-    return memberOf({ ...bare(file, 'environment'), environment: readEnvironmentFile(file) })
+  if (isEtcdEnvironmentFile(file)) {
+    return toMember({
+      ...createEmptyInvocation(file, 'environment'),
+      environment: readEnvironmentFile(file),
+    })
   }
 
   const yaml = readYaml(file, siblings)
   if (yaml && isCompose(file)) {
-    const [member, ...others] = yaml.documents.flatMap(startsInCompose).map(memberOf)
+    const [member, ...others] = yaml.documents.flatMap(startsInCompose).map(toMember)
     if (others.length === 0 && member?.flags.get('initial-cluster')?.value.includes(',')) {
       return member
     }
@@ -154,20 +160,22 @@ const read = (file: SourceFile, siblings: Siblings): Member | undefined => {
     const container = yaml?.documents
       .flatMap((document) => containersOf(file, document))
       .find(({ program }) => program === 'etcd')
-    return container && !/^(gateway|grpc-proxy)$/.test(container.strays[0]?.value ?? '')
-      ? memberOf(container)
-      : undefined
+    return container && !runsAsProxy(container) ? toMember(container) : undefined
   }
 
   if (yaml?.error) {
-    return { ...memberOf(bare(file, 'yaml')), isComplete: false, syntaxError: yaml.error }
+    return {
+      ...toMember(createEmptyInvocation(file, 'yaml')),
+      isComplete: false,
+      syntaxError: yaml.error,
+    }
   }
 
   const document = yaml?.documents[0]
   if (!document) return undefined
 
-  const nested = Object.entries(sections).flatMap(([key, prefix]) =>
-    settingsOf(document.get(key), prefix),
+  const tlsSettings = Object.entries(flagPrefixBySection).flatMap(([key, prefix]) =>
+    listSettings(document.get(key), prefix),
   )
   const hasList = document.entries.some(
     ([key, value]) => new RegExp(`^${mainSettings}$`).test(key) && value.items.length > 0,
@@ -176,27 +184,34 @@ const read = (file: SourceFile, siblings: Siblings): Member | undefined => {
     return void siblings.skip(
       file,
       undefined,
-      'it has lists where etcd takes text, so it is for another program',
+      'it has lists where etcd takes text, so it is for another tool',
     )
   }
 
-  return memberOf({ ...bare(file, 'yaml'), flags: new Map([...settingsOf(document), ...nested]) })
+  return toMember({
+    ...createEmptyInvocation(file, 'yaml'),
+    flags: new Map([...listSettings(document), ...tlsSettings]),
+  })
 }
 
 /**
- * One member: from its unit with the environment files, from an environment file alone, from its
- * YAML file, or from its static pod.
+ * Reads an etcd member from its systemd unit and environment files, an environment file alone, its
+ * YAML configuration, or its static pod.
  */
 export const etcdReader: Reader<Member> = {
   name: 'etcd',
   recognises: (file) =>
     !isProse(file) &&
-    (isUnit(file) || isVariables(file) || isConfig(file) || isPod(file) || isCompose(file)),
+    (isUnit(file) ||
+      isEtcdEnvironmentFile(file) ||
+      isConfig(file) ||
+      isPod(file) ||
+      isCompose(file)),
   parse: (file, siblings) => {
-    const member = read(file, siblings)
+    const member = readMember(file, siblings)
     if (!member) return undefined
 
-    // With a configuration file, etcd ignores all other settings. The file is examined by itself.
+    // With a configuration file, etcd ignores all other settings. That file is read separately.
     const config = member.flags.get('config-file')
     if (config) {
       if (siblings.find(config.value, file).length === 0) {
@@ -206,12 +221,12 @@ export const etcdReader: Reader<Member> = {
     }
 
     if (/^(on|true|readonly)$/.test(member.flags.get('proxy')?.value ?? '')) {
-      return void siblings.skip(file, undefined, 'it is a proxy of etcd, not a member')
+      return void siblings.skip(file, undefined, 'it is an etcd proxy, not a member')
     }
 
-    for (const [name, { value, file: where, line }] of member.flags) {
+    for (const [name, { value, file: settingFile, line }] of member.flags) {
       if (/^name$|-urls$|^initial-cluster$/.test(name) && isPlaceholder(value)) {
-        siblings.skip(where, line, `${name} has a variable or a placeholder`)
+        siblings.skip(settingFile, line, `${name} has a variable or a placeholder`)
       }
     }
 

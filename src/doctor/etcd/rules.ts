@@ -13,70 +13,70 @@ import { etcdReader, type Member } from './reader.js'
 import { networkDisk } from './storage.js'
 
 const listeners = [
-  { name: 'listen-client-urls', prefix: '', who: 'clients' },
-  { name: 'listen-peer-urls', prefix: 'peer-', who: 'peers' },
+  { name: 'listen-client-urls', prefix: '', audience: 'clients' },
+  { name: 'listen-peer-urls', prefix: 'peer-', audience: 'peers' },
 ] as const
 
-const tlsLines = (
+const buildTlsCorrection = (
   member: Member,
-  home: Setting,
+  anchor: Setting,
   prefix: string,
   settings: Record<string, string>,
 ): string[] => {
-  const missing = Object.entries(settings).filter(
+  const missingSettings = Object.entries(settings).filter(
     ([name, value]) => value === 'true' || !member.flags.has(prefix + name),
   )
 
   return member.form === 'yaml'
     ? [
         `# In ${prefix || 'client-'}transport-security:`,
-        ...missing.map(([name, value]) => `${name}: ${value}`),
+        ...missingSettings.map(([name, value]) => `${name}: ${value}`),
       ]
     : setFlags(
         member,
-        home,
-        Object.fromEntries(missing.map(([name, value]) => [prefix + name, value])),
+        anchor,
+        Object.fromEntries(missingSettings.map(([name, value]) => [prefix + name, value])),
       )
 }
 
-/** A placeholder for the address of a machine is on the network too. */
+/** A placeholder for a machine's address counts as a network address. */
 const hasPlainUrl = ({ value }: Setting): boolean =>
   value.split(',').some((url) => /^\s*http:\/\/(?!localhost|127\.|\[::1\])[^:]/.test(url))
 
-const verifying = { 'trusted-ca-file': '/etc/etcd/pki/ca.crt', 'client-cert-auth': 'true' }
+const clientAuthSettings = { 'trusted-ca-file': '/etc/etcd/pki/ca.crt', 'client-cert-auth': 'true' }
 
 const plainHttp: Rule = {
   id: 'etcd/plain-http',
   title: 'etcd is open to the network without TLS',
-  explanation: `etcd holds all Secrets of the cluster, and the permissions of Kubernetes do not apply to it. Use TLS with client certificates
+  explanation: `etcd holds all Secrets of the cluster, and Kubernetes permissions do not apply to it. Use TLS with client certificates
 for clients and for peers. Plain HTTP on loopback is not reported.`,
   *check(site) {
     for (const member of membersOf(site)) {
-      for (const { name, prefix, who } of listeners) {
+      for (const { name, prefix, audience } of listeners) {
         const setting = member.flags.get(name)
         if (!setting || !hasPlainUrl(setting)) continue
 
         const file = `/etc/etcd/pki/${prefix ? 'peer' : 'server'}`
         yield {
           ...placeOfSetting(setting),
-          message: `etcd serves ${who} on the network without TLS.`,
+          message: `etcd serves ${audience} on the network without TLS.`,
           consequence: prefix
             ? 'Anybody on this network can read what the members replicate, Secrets included, and pose as a member.'
             : 'Anybody who reaches this port can read all Secrets and change the cluster.',
           harm: 'exposes-data',
           correction: [
             firstConfirm(
-              `openssl verify -CAfile ${verifying['trusted-ca-file']} ${file}.crt`,
+              `openssl verify -CAfile ${clientAuthSettings['trusted-ca-file']} ${file}.crt`,
               `prints OK on every member, and that all ${prefix ? 'members' : 'API servers'} have certificates too`,
               'these lines stop etcd and the API',
             ),
             ...setFlags(member, setting, {
               [name]: setting.value.replaceAll('http://', 'https://'),
             }),
-            ...tlsLines(member, setting, prefix, {
+            ...buildTlsCorrection(member, setting, prefix, {
               'cert-file': `${file}.crt`,
               'key-file': `${file}.key`,
-              ...verifying,
+              ...clientAuthSettings,
             }),
             prefix
               ? '# Also change the advertised URLs; in a running cluster, with etcdctl member update.'
@@ -90,18 +90,18 @@ for clients and for peers. Plain HTTP on loopback is not reported.`,
 
 const anyClient: Rule = {
   id: 'etcd/any-client',
-  title: 'etcd asks its clients for no certificate',
+  title: 'etcd does not require client certificates',
   explanation: `TLS alone only encrypts. etcd verifies clients if it has trusted-ca-file. This is a warning because the files do not show
 whether etcd's own users and passwords are switched on; the API server cannot use those passwords.`,
   *check(site) {
     for (const member of membersOf(site)) {
       const setting = member.flags.get('listen-client-urls')
-      const isOpen = urlsIn(member, 'listen-client-urls').some(
+      const isExposed = urlsIn(member, 'listen-client-urls').some(
         ({ scheme, host }) => scheme === 'https' && !isLoopback(host),
       )
       if (
         !setting ||
-        !isOpen ||
+        !isExposed ||
         !lacks(member, 'trusted-ca-file') ||
         member.flags.has('ca-file') ||
         booleanOf(valueIn(member, 'client-cert-auth'))
@@ -116,11 +116,11 @@ whether etcd's own users and passwords are switched on; the API server cannot us
           "Unless etcd's own authentication is on, anybody who reaches this port can read all Secrets.",
         correction: [
           firstConfirm(
-            `openssl verify -CAfile ${verifying['trusted-ca-file']} CERTIFICATE`,
+            `openssl verify -CAfile ${clientAuthSettings['trusted-ca-file']} CERTIFICATE`,
             'prints OK for the --etcd-certfile of every API server',
             'these lines stop the API',
           ),
-          ...tlsLines(member, setting, '', verifying),
+          ...buildTlsCorrection(member, setting, '', clientAuthSettings),
         ],
       }
     }
@@ -165,7 +165,7 @@ const noLoopback: Rule = {
 
 const slowElection: Rule = {
   id: 'etcd/slow-election',
-  title: 'The election of a leader takes long',
+  title: 'Leader election is slow',
   explanation: `When the leader fails, the others wait for one to two election timeouts, and nothing is written meanwhile. The timeout should
 be about ten times the round trip between members, and the default of 1000 ms fits one region.`,
   *check(site) {
@@ -179,7 +179,7 @@ be about ten times the round trip between members, and the default of 1000 ms fi
       yield {
         ...placeOfSetting(setting),
         message: `The election timeout is ${electionMs} ms.`,
-        consequence: `If the leader of etcd fails, the API is down for ${spanText(span)}.`,
+        consequence: `If the etcd leader fails, the API is down for ${spanText(span)}.`,
         outages: ['etcd-leader-kill', 'etcd-leader-freeze'].map((fault) => ({ fault, span })),
         correction: [
           firstConfirm(
@@ -204,17 +204,19 @@ const unsafeData: Rule = {
 memory or in a temporary directory lose confirmed writes when the machine restarts.`,
   *check(site) {
     for (const member of membersOf(site)) {
-      const [force, noSync, directory] = ['force-new-cluster', 'unsafe-no-fsync', 'data-dir'].map(
-        (name) => member.flags.get(name),
-      )
-      if (force && booleanOf(force.value)) {
+      const [forceNewCluster, noSync, directory] = [
+        'force-new-cluster',
+        'unsafe-no-fsync',
+        'data-dir',
+      ].map((name) => member.flags.get(name))
+      if (forceNewCluster && booleanOf(forceNewCluster.value)) {
         yield {
-          ...placeOfSetting(force),
+          ...placeOfSetting(forceNewCluster),
           message: 'force-new-cluster is still set.',
           consequence:
             'At its next restart, this member drops all others and goes on alone, with data that diverges from theirs.',
           harm: 'cuts-normal-use',
-          correction: removeSwitch(force, 'force-new-cluster'),
+          correction: removeSwitch(forceNewCluster, 'force-new-cluster'),
         }
       }
 

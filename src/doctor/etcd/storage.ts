@@ -5,27 +5,30 @@ import type { Rule, SourceFile } from '../program.js'
 import { membersOf, valueIn } from './member.js'
 
 /** The type of the file system that holds a directory, according to an fstab. */
-const fileSystemOf = (fstab: SourceFile, directory: string): string | undefined =>
+const findFileSystemType = (fstab: SourceFile, directory: string): string | undefined =>
   linesOf(fstab)
     .map((line) => line.trim().split(/\s+/))
-    .flatMap(([source = '', point, type]) =>
-      point && !source.startsWith('#') ? { point: point.replace(/\/?$/, '/'), type } : [],
+    .flatMap(([source = '', mountPoint, type]) =>
+      mountPoint && !source.startsWith('#')
+        ? { mountPoint: mountPoint.replace(/\/?$/, '/'), type }
+        : [],
     )
-    .filter(({ point }) => `${directory}/`.startsWith(point))
-    .sort((a, b) => b.point.length - a.point.length)[0]?.type
+    .filter(({ mountPoint }) => `${directory}/`.startsWith(mountPoint))
+    .sort((a, b) => b.mountPoint.length - a.mountPoint.length)[0]?.type
 
 export const networkDisk: Rule = {
   id: 'etcd/network-disk',
-  title: 'The data of etcd is on a file server',
-  explanation: `etcd replicates its data itself, and waits for its disk at every write. A file server adds delay, and a part that all members
+  title: 'The etcd data directory is on a file server',
+  explanation: `etcd replicates its data itself, and waits for its disk at every write. A file server adds delay, and a component that all members
 may depend on. Use a local disk. doctor sees this only if the fstab of the host is among the files.`,
   *check(site) {
     for (const member of membersOf(site)) {
-      const [setting, directory] = [member.flags.get('data-dir'), valueIn(member, 'data-dir')]
+      const setting = member.flags.get('data-dir')
+      const directory = valueIn(member, 'data-dir')
       const files =
         site.discovery.hosts.find(({ name }) => name === (member.file.host ?? ''))?.files ?? []
       const fstab = files.find(({ path }) => /(^|\/)fstab$/.test(path))
-      const type = fstab && directory && fileSystemOf(fstab, directory)
+      const type = fstab && directory && findFileSystemType(fstab, directory)
       if (!setting || !type || !/^(nfs4?|cifs|smb3|ceph|(fuse\.)?(glusterfs|sshfs))$/.test(type)) {
         continue
       }

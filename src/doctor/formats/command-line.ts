@@ -3,7 +3,10 @@ import type { SourceFile } from '../program.js'
 import type { Variable } from './environment-file.js'
 import { isPlaceholder, type Setting } from './setting.js'
 
-/** One start of a program, from a unit, a pod, an environment file or kubeadm's extraArgs. */
+/**
+ * How a component is started, according to a unit, a pod, an environment file or kubeadm's
+ * extraArgs.
+ */
 export interface Invocation {
   program: string
   file: SourceFile
@@ -11,121 +14,131 @@ export interface Invocation {
   form: 'unit' | 'pod' | 'environment' | 'yaml' | 'kubeadm'
   /** By name without dashes. */
   flags: Map<string, Setting>
-  /** Words that belong to no flag. */
+  /** Arguments that belong to no flag. */
   strays: Setting[]
   environment: ReadonlyMap<string, Variable>
-  /** All settings are known, so that one that is absent has its default. */
+  /** True if all settings are known, so that an absent setting has its default value. */
   isComplete: boolean
 }
 
-/** Splits at white space outside of quotes. A word has the line on which it begins. */
+/** Splits at white space outside of quotes. Each argument records the line on which it begins. */
 export const wordsOf = ({ value, file, line }: Setting): Setting[] => {
-  const words: Setting[] = []
-  let [word, quote, at] = [undefined as Setting | undefined, '', line]
+  const args: Setting[] = []
+  let arg: Setting | undefined
+  let quote = ''
+  let currentLine = line
   for (let i = 0; i < value.length; i++) {
     let character = value.charAt(i)
     if (character === '\\' && value[i + 1] === '\n') {
-      at++
+      currentLine++
       i++
       continue
     }
 
-    if (character === '\n') at++
+    if (character === '\n') currentLine++
     if (!quote && /[ \t\n\r]/.test(character)) {
-      word = undefined
+      arg = undefined
       continue
     }
 
-    if (!word) {
-      word = { value: '', file, line: at }
-      words.push(word)
+    if (!arg) {
+      arg = { value: '', file, line: currentLine }
+      args.push(arg)
     }
 
-    if (character === '\\') character = value.charAt(++i)
-    else if (character === quote) [quote, character] = ['', '']
-    else if (!quote && /["']/.test(character)) [quote, character] = [character, '']
+    if (character === '\\') {
+      character = value.charAt(++i)
+    } else if (character === quote) {
+      quote = ''
+      character = ''
+    } else if (!quote && /["']/.test(character)) {
+      quote = character
+      character = ''
+    }
 
-    word.value += character
+    arg.value += character
   }
 
-  return words
+  return args
 }
 
-/** Flags that take no value from the next word. */
+/** Flags that take no value from the next argument. */
 export const switches =
   /^(((peer-)?(client-cert-auth|auto-tls))|force-new-cluster|unsafe-no-fsync|strict-reconfig-check|pre-vote|debug|enable-(v2|pprof|grpc-gateway)|leader-elect|anonymous-auth|allow-privileged)$/
 
 /**
- * Reads `--name=value`, `--name value` and `-name`. A word that is still a variable can stand for
+ * Reads `--name=value`, `--name value` and `-name`. An unexpanded variable can stand for
  * any flags.
  */
 export const flagsOf = (
-  words: readonly Setting[],
+  args: readonly Setting[],
 ): Pick<Invocation, 'flags' | 'strays' | 'isComplete'> => {
   const result = { flags: new Map<string, Setting>(), strays: [] as Setting[], isComplete: true }
-  for (let i = 0; i < words.length; i++) {
-    const [word, next] = [words[i], words[i + 1]]
-    if (!word?.value) continue
+  for (let i = 0; i < args.length; i++) {
+    const arg = args[i]
+    const next = args[i + 1]
+    if (!arg?.value) continue
 
-    const [, written, value] = /^--?([A-Za-z][\w.-]*)(?:=(.*))?$/s.exec(word.value) ?? []
-    const name = written?.replaceAll('_', '-')
+    const [, rawName, value] = /^--?([A-Za-z][\w.-]*)(?:=(.*))?$/s.exec(arg.value) ?? []
+    const name = rawName?.replaceAll('_', '-')
     if (name === undefined) {
-      if (isPlaceholder(word.value) || /[<$]/.test(words[i - 1]?.value ?? '')) {
+      if (isPlaceholder(arg.value) || /[<$]/.test(args[i - 1]?.value ?? '')) {
         result.isComplete = false
       } else {
-        result.strays.push(word)
+        result.strays.push(arg)
       }
     } else if (value !== undefined) {
-      result.flags.set(name, { ...word, value })
+      result.flags.set(name, { ...arg, value })
     } else if (!next || switches.test(name) || /^[-–—]/.test(next.value)) {
-      result.flags.set(name, { ...word, value: 'true' })
+      result.flags.set(name, { ...arg, value: 'true' })
     } else {
-      result.flags.set(name, { ...word, value: words[++i]?.value ?? '' })
+      result.flags.set(name, { ...arg, value: args[++i]?.value ?? '' })
     }
   }
 
   return result
 }
 
-const shell = /^(ba|da|a)?sh$/
-const server = /^(etcd|kube(let|-apiserver|-controller-manager|-scheduler|-proxy))$/
+const shellPattern = /^(ba|da|a)?sh$/
+const componentPattern = /^(etcd|kube(let|-apiserver|-controller-manager|-scheduler|-proxy))$/
 
 /**
- * The program and its flags. Looks through `sh -c`, `env` and `hyperkube`; what else a script does
- * is unknown.
+ * Finds the binary and its flags, unwrapping `sh -c`, `env` and `hyperkube`. Anything else that a
+ * script does is unknown.
  */
 export const commandOf = (
-  words: readonly Setting[],
+  args: readonly Setting[],
 ): Pick<Invocation, 'program' | 'flags' | 'strays' | 'isComplete'> => {
-  const nameOf = (word: Setting | undefined): string => posix.basename(word?.value ?? '')
-  const first = nameOf(words[0])
-  if (first === 'hyperkube') {
-    const part = nameOf(words[1])
-    return { program: part.startsWith('kube') ? part : `kube-${part}`, ...flagsOf(words.slice(2)) }
+  const getBaseName = (arg: Setting | undefined): string => posix.basename(arg?.value ?? '')
+  const executable = getBaseName(args[0])
+  if (executable === 'hyperkube') {
+    const subcommand = getBaseName(args[1])
+    return {
+      program: subcommand.startsWith('kube') ? subcommand : `kube-${subcommand}`,
+      ...flagsOf(args.slice(2)),
+    }
   }
 
-  const inner = shell.test(first)
-    ? words.slice(2, 3).flatMap(wordsOf)
-    : first === 'env'
-      ? words.slice(1)
-      : []
+  let wrappedArgs: Setting[] = []
+  if (shellPattern.test(executable)) wrappedArgs = args.slice(2, 3).flatMap(wordsOf)
+  else if (executable === 'env') wrappedArgs = args.slice(1)
 
-  const start = inner.findLastIndex(
-    (word, i) =>
-      server.test(nameOf(word)) &&
-      (i === 0 || /^exec$|^\w+=|[;&]$/.test(inner[i - 1]?.value ?? '')),
+  const componentIndex = wrappedArgs.findLastIndex(
+    (arg, i) =>
+      componentPattern.test(getBaseName(arg)) &&
+      (i === 0 || /^exec$|^\w+=|[;&]$/.test(wrappedArgs[i - 1]?.value ?? '')),
   )
-  if (start < 0) return { program: first, ...flagsOf(words.slice(1)) }
+  if (componentIndex < 0) return { program: executable, ...flagsOf(args.slice(1)) }
 
   return {
-    program: nameOf(inner[start]),
-    flags: flagsOf(inner.slice(start + 1)).flags,
+    program: getBaseName(wrappedArgs[componentIndex]),
+    flags: flagsOf(wrappedArgs.slice(componentIndex + 1)).flags,
     strays: [],
     isComplete: false,
   }
 }
 
-/** A corrected setting in the notation of its file. */
+/** Formats a corrected setting in the syntax of its file. */
 export const written = (
   { form, program, flags }: Invocation,
   name: string,

@@ -6,22 +6,24 @@ export interface Variable extends Setting {
   comment?: 'after quotes' | 'after text'
 }
 
-const assignment = /^\s*(export\s+)?([A-Za-z_]\w*)\s*=[ \t]*/
+const assignmentPattern = /^\s*(export\s+)?([A-Za-z_]\w*)\s*=[ \t]*/
 
-/** Begins with an assignment, apart from comments and section titles. */
+/** True if the first line other than comments and section headers is an assignment. */
 export const isEnvironmentFile = (file: SourceFile): boolean =>
   !isProse(file) &&
-  assignment.test(linesOf(file).find((line) => !/^\s*([#;]|\[(?!Unit|Service)|$)/.test(line)) ?? '')
+  assignmentPattern.test(
+    linesOf(file).find((line) => !/^\s*([#;]|\[(?!Unit|Service)|$)/.test(line)) ?? '',
+  )
 
 /**
- * The variables of an EnvironmentFile of systemd. A value keeps a line feed for each of its lines,
- * which `joined` removes.
+ * Parses a systemd EnvironmentFile. A multi-line value keeps its line breaks; see
+ * `joinContinuedLines`.
  */
 export const readEnvironmentFile = (file: SourceFile): Map<string, Variable> => {
   const variables = new Map<string, Variable>()
   const lines = linesOf(file)
   for (let i = 0; i < lines.length; i++) {
-    const [head, exported, name] = assignment.exec(lines[i] ?? '') ?? []
+    const [head, exportKeyword, name] = assignmentPattern.exec(lines[i] ?? '') ?? []
     if (head === undefined || name === undefined) continue
 
     const line = i + 1
@@ -30,37 +32,43 @@ export const readEnvironmentFile = (file: SourceFile): Map<string, Variable> => 
     const parts: string[] = []
 
     if (quote) {
-      const end = quote === '"' ? /(?<!\\)"/ : /'/
-      for (rest = rest.slice(1); !end.test(rest) && i + 1 < lines.length; rest = lines[++i] ?? '') {
+      const closingQuote = quote === '"' ? /(?<!\\)"/ : /'/
+      for (
+        rest = rest.slice(1);
+        !closingQuote.test(rest) && i + 1 < lines.length;
+        rest = lines[++i] ?? ''
+      ) {
         parts.push(`${rest}\n`)
       }
 
-      const at = end.test(rest) ? rest.search(end) : rest.length
-      parts.push(rest.slice(0, at))
-      rest = rest.slice(at + 1)
+      const quoteIndex = closingQuote.test(rest) ? rest.search(closingQuote) : rest.length
+      parts.push(rest.slice(0, quoteIndex))
+      rest = rest.slice(quoteIndex + 1)
     } else {
       for (; rest.endsWith('\\') && i + 1 < lines.length; rest = lines[++i] ?? '') {
         parts.push(`${rest}\n`)
       }
     }
 
-    const comment = rest.search(quote ? /(^|\s)#/ : /\s#/)
-    const tail = (comment < 0 ? rest : rest.slice(0, comment)).trimEnd()
+    const commentIndex = rest.search(quote ? /(^|\s)#/ : /\s#/)
+    const tail = (commentIndex < 0 ? rest : rest.slice(0, commentIndex)).trimEnd()
     const value =
       parts.join('').replaceAll('\\"', '"') +
       (quote ? tail.trimStart().replace(/^(["'])(.*)\1$/, '$2') : tail)
 
-    // A file with `export` is for a shell, which knows such comments.
+    // A file with `export` is for a shell, which supports trailing comments.
     variables.set(name, {
       value,
       file,
       line,
-      ...(comment < 0 || exported ? {} : { comment: quote ? 'after quotes' : 'after text' }),
+      ...(commentIndex < 0 || exportKeyword
+        ? {}
+        : { comment: quote ? 'after quotes' : 'after text' }),
     })
   }
 
   return variables
 }
 
-/** The value as the program gets it. */
+/** Returns the value as the process receives it. */
 export const joined = (value: string): string => value.replaceAll('\\\n', '')

@@ -7,7 +7,10 @@ export interface Container extends Invocation {
   spec: YamlValue
 }
 
-/** The containers of a pod on the network of its host, as static pods of a control plane are. */
+/**
+ * Lists the containers of a Pod or DaemonSet with `hostNetwork`, such as a control plane static
+ * pod.
+ */
 export const containersOf = (file: SourceFile, document: YamlValue): Container[] => {
   const kind = document.get('kind').text
   const pod = kind === 'DaemonSet' ? document.get('spec', 'template', 'spec') : document.get('spec')
@@ -36,14 +39,14 @@ export const containersOf = (file: SourceFile, document: YamlValue): Container[]
       }),
     )
 
-    const started = commandOf([...(command.length > 0 ? command : [image]), ...args])
-    // The entry point of an image can add flags, and take other words.
+    const invocation = commandOf([...(command.length > 0 ? command : [image]), ...args])
+    // An image's entrypoint can add flags and accept positional arguments.
     const isComplete =
-      started.isComplete && command.length > 0 && spec.get('envFrom').items.length === 0
+      invocation.isComplete && command.length > 0 && spec.get('envFrom').items.length === 0
 
     return {
-      ...started,
-      strays: command.length > 0 ? started.strays : [],
+      ...invocation,
+      strays: command.length > 0 ? invocation.strays : [],
       isComplete,
       file,
       line: command[0]?.line ?? spec.line,

@@ -2,119 +2,120 @@ import { editsOf } from '../correction.js'
 import { type Invocation, written } from './command-line.js'
 import { linesOf, type Setting } from './setting.js'
 
-type Place = Pick<Setting, 'file' | 'line'>
+type SourceLine = Pick<Setting, 'file' | 'line'>
 
-const located = ({ file, line }: Place) => ({ at: { file: file.path, line } })
-const textOf = ({ file, line }: Place): string => linesOf(file)[line - 1]?.trim() ?? ''
+const toLocated = ({ file, line }: SourceLine) => ({ at: { file: file.path, line } })
+const getLineText = ({ file, line }: SourceLine): string => linesOf(file)[line - 1]?.trim() ?? ''
 
-/** The name as a flag, a variable or a key, and what stands between it and its value. */
-const patternOf = (name: string): string =>
+/** Matches the name as a flag, variable or key, with the separator before its value. */
+const buildNamePattern = (name: string): string =>
   `((?:^|[\\s"'{[,]|--|ETCD_)${name.replace(/\W/g, '[-_]')}["']?(?:[ \\t]*[=:][ \\t]*|[ \\t]+)["']?)`
 
 /**
- * The line of a setting with another value. Undefined if the value is not written there as it is.
+ * Returns the setting's line with a new value, or undefined if the old value does not appear there
+ * literally.
  */
 export const lineWith = (setting: Setting, name: string, value: string): string | undefined => {
   const pattern = new RegExp(
-    `${patternOf(name)}${setting.value.replace(/[^\w\s]/g, '\\$&')}(?=$|[\\s"'\\\\,}])`,
+    `${buildNamePattern(name)}${setting.value.replace(/[^\w\s]/g, '\\$&')}(?=$|[\\s"'\\\\,}])`,
     'i',
   )
 
-  return pattern.test(textOf(setting))
-    ? textOf(setting).replace(pattern, (_, before: string) => before + value)
+  return pattern.test(getLineText(setting))
+    ? getLineText(setting).replace(pattern, (_, before: string) => before + value)
     : undefined
 }
 
-export const replaceLine = (home: Place, where: Place, line: string): string[] =>
-  editsOf(located(home)).replace(located(where), line)
+export const replaceLine = (findingLine: SourceLine, target: SourceLine, line: string): string[] =>
+  editsOf(toLocated(findingLine)).replace(toLocated(target), line)
 
 /**
- * A setting after whose line another one can be added in the same way: on a line of its own that
- * ends like this.
+ * Finds a setting that has a line to itself, so that more settings can be added after it. `end` is
+ * the suffix that the new lines need.
  */
-const anchorOf = (
-  start: Invocation,
-  home: Place,
+const findAnchor = (
+  invocation: Invocation,
+  findingLine: SourceLine,
 ): { setting: Setting; end: string } | undefined => {
-  const setting = [...start.flags.values()].find(
-    ({ file, line }) => file === home.file && line === home.line,
+  const setting = [...invocation.flags.values()].find(
+    ({ file, line }) => file === findingLine.file && line === findingLine.line,
   )
-  const text = setting ? textOf(setting) : ''
-  if (!setting || start.form === 'kubeadm') return undefined
+  const text = setting ? getLineText(setting) : ''
+  if (!setting || invocation.form === 'kubeadm') return undefined
   if (/^ETCD_\w+=("[^"]*"|[^"\\\s]*)$/.test(text)) return { setting, end: '' }
-  if (start.form === 'unit') {
+  if (invocation.form === 'unit') {
     return /^--\S+( \S+)? ?\\$/.test(text) ? { setting, end: ' \\' } : undefined
   }
 
-  return (start.form === 'pod' ? /^- --\S+$/ : /^[\w-]+: \S+$/).test(text)
+  return (invocation.form === 'pod' ? /^- --\S+$/ : /^[\w-]+: \S+$/).test(text)
     ? { setting, end: '' }
     : undefined
 }
 
 /**
- * The lines of a correction that give a program these settings. Where no line can be named, they
- * are in the notation of the file.
+ * Builds a correction that sets these flags. Those that cannot be tied to a line are listed under
+ * "# Set:" in the syntax of the file.
  */
 export const setFlags = (
-  start: Invocation,
-  home: Place,
+  invocation: Invocation,
+  findingLine: SourceLine,
   values: Readonly<Record<string, string>>,
 ): string[] => {
-  const [anchor, changed] = [
-    anchorOf(start, home),
-    new Map<string, { setting: Setting; line: string }>(),
-  ]
-  const [added, loose] = [[] as string[], [] as string[]]
+  const anchor = findAnchor(invocation, findingLine)
+  const changedLines = new Map<string, { setting: Setting; line: string }>()
+  const addedLines: string[] = []
+  const unanchoredLines: string[] = []
 
   for (const [name, value] of Object.entries(values)) {
-    const setting = start.flags.get(name)
+    const setting = invocation.flags.get(name)
     if (setting?.value === value && Object.keys(values).length > 1) continue
 
     const key = `${setting?.line} ${setting?.file.path}`
-    const earlier = changed.get(key)
+    const earlierChange = changedLines.get(key)
 
     // Several settings can share a line.
     const line =
       setting &&
       lineWith(
-        earlier ? { ...setting, file: { path: '', text: earlier.line }, line: 1 } : setting,
+        earlierChange
+          ? { ...setting, file: { path: '', text: earlierChange.line }, line: 1 }
+          : setting,
         name,
         value,
       )
 
     if (setting && line) {
-      changed.set(key, { setting, line })
+      changedLines.set(key, { setting, line })
     } else if (setting || !anchor) {
-      loose.push(written(start, name, value))
+      unanchoredLines.push(written(invocation, name, value))
     } else {
-      added.push(
-        written(
-          'isVariable' in anchor.setting ? { ...start, form: 'environment' } : start,
-          name,
-          value,
-        ) + anchor.end,
-      )
+      const target: Invocation =
+        'isVariable' in anchor.setting ? { ...invocation, form: 'environment' } : invocation
+      addedLines.push(written(target, name, value) + anchor.end)
     }
   }
 
   return [
-    ...[...changed.values()].flatMap(({ setting, line }) => replaceLine(home, setting, line)),
-    ...(anchor && added.length > 0
-      ? editsOf(located(home)).addAfter(located(anchor.setting), ...added)
+    ...[...changedLines.values()].flatMap(({ setting, line }) =>
+      replaceLine(findingLine, setting, line),
+    ),
+    ...(anchor && addedLines.length > 0
+      ? editsOf(toLocated(findingLine)).addAfter(toLocated(anchor.setting), ...addedLines)
       : []),
-    ...(loose.length > 0 ? ['# Set:', ...loose] : []),
+    ...(unanchoredLines.length > 0 ? ['# Set:', ...unanchoredLines] : []),
   ]
 }
 
-/** The lines of a correction that remove a switch, and nothing else of its line. */
+/** Builds a correction that removes a boolean flag and keeps the rest of its line. */
 export const removeSwitch = (setting: Setting, name: string): string[] => {
-  const [text, edits] = [textOf(setting), editsOf(located(setting))]
-  const word = new RegExp(`(?<=\\s)--?${name}(=\\S+)?(?=\\s|$)`).exec(text)?.[0]
+  const text = getLineText(setting)
+  const edits = editsOf(toLocated(setting))
+  const argument = new RegExp(`(?<=\\s)--?${name}(=\\S+)?(?=\\s|$)`).exec(text)?.[0]
   if (/^(ETCD_\w+=\S+|- \S+|[\w-]+: \w+|--\S+ \\)$/.test(text)) {
-    return edits.remove(located(setting))
+    return edits.remove(toLocated(setting))
   }
 
-  return word
-    ? edits.removeWords(located(setting), [word])
+  return argument
+    ? edits.removeWords(toLocated(setting), [argument])
     : [`# Remove ${name}, and keep the rest of its line.`]
 }

@@ -13,13 +13,16 @@ export const placeOfSetting = ({
   line,
 }: Pick<Setting, 'file' | 'line'>): Pick<Mistake, 'host' | 'at'> => placeOf(file, line)
 
-/** Jinja, Go, ERB and Terraform, whose conditions and loops can change the whole structure. */
+/**
+ * Detects Jinja, Go, ERB and Terraform templates, whose conditions and loops can change the whole
+ * structure.
+ */
 export const isTemplate = ({ text }: SourceFile): boolean =>
   /^(?![ \t]*#).*(\{\{|\{%|<%|%\{)/m.test(text)
 
-export const templateReason = 'it is a template; examine the file that is made from it'
+export const templateReason = 'it is a template; run doctor on the rendered file'
 
-/** A variable, a specifier of systemd, or a mark that a person or a script has to replace. */
+/** Detects a variable, a systemd specifier, or a marker that a person or script must replace. */
 export const isPlaceholder = (value: string): boolean =>
   /[$<>{}%`*]|__|##|@\w+@|\.\.\.|\[[A-Za-z_ -]+\]|(\b|_)[xX]{1,3}\.[xX]|\.[xX]{1,3}\b|\b[A-Z][A-Z\d]*[_-][A-Z\d]|^(?!EXIST|TRUE|FALSE)[A-Z]{4,}\d*$/.test(
     value,
@@ -29,21 +32,21 @@ export const isPlaceholder = (value: string): boolean =>
 export const known = (setting: Setting | undefined): Setting | undefined =>
   setting && !isPlaceholder(setting.value) ? setting : undefined
 
-/** As Go's strconv.ParseBool. */
+/** Accepts the same values as Go's strconv.ParseBool. */
 export const booleanOf = (value: string | undefined): boolean | undefined => {
   if (/^(1|t|T|true|TRUE|True)$/.test(value ?? '')) return true
   return /^(0|f|F|false|FALSE|False)$/.test(value ?? '') ? false : undefined
 }
 
-const split = new WeakMap<SourceFile, string[]>()
+const lineCache = new WeakMap<SourceFile, string[]>()
 
 /** The lines without a byte order mark and carriage returns. */
 export const linesOf = (file: SourceFile): readonly string[] => {
-  const lines = split.get(file) ?? file.text.replace(/^\uFEFF/, '').split(/\r?\n/)
-  split.set(file, lines)
+  const lines = lineCache.get(file) ?? file.text.replace(/^\uFEFF/, '').split(/\r?\n/)
+  lineCache.set(file, lines)
   return lines
 }
 
-/** Scripts and pages that only contain a configuration. */
+/** Scripts and documentation may embed a configuration, but are not one themselves. */
 export const isProse = ({ path, text }: SourceFile): boolean =>
   /\.(md|rst|adoc|html|sh|bash|py|go|tf)$/.test(path) || text.startsWith('#!/')

@@ -27,7 +27,7 @@ export const urlOf = (text: string): Url | undefined => {
 }
 
 export const urlsOf = (list: string | undefined): Url[] =>
-  list ? list.split(',').flatMap((one) => urlOf(one.trim()) ?? []) : []
+  list ? list.split(',').flatMap((entry) => urlOf(entry.trim()) ?? []) : []
 
 export const isAddress = (host: string): boolean => isIP(host) !== 0
 

@@ -16,8 +16,8 @@ import type { Siblings, SourceFile } from '../program.js'
 import { isTemplate, linesOf, placeOfSetting, type Setting, templateReason } from './setting.js'
 
 /**
- * A place in a document. Aliases are followed only when they are read, so they cannot multiply the
- * work.
+ * A YAML node with its line number. Aliases are followed only when they are read, so they cannot
+ * multiply the work.
  */
 export class YamlValue {
   private readonly node: unknown
@@ -33,8 +33,8 @@ export class YamlValue {
     this.node = isAlias(node) ? source.targets.get(node) : node
   }
 
-  private child(node: unknown, at: unknown): YamlValue {
-    const offset = (at as Node | null)?.range?.[0]
+  private child(node: unknown, positionNode: unknown): YamlValue {
+    const offset = (positionNode as Node | null)?.range?.[0]
     return new YamlValue(
       node,
       this.source,
@@ -43,18 +43,20 @@ export class YamlValue {
   }
 
   /**
-   * The last entry of that name, or that of a merged mapping. A missing one has the line of its
-   * parent.
+   * Looks up a path of keys, also in merged mappings (`<<`). The last duplicate key wins. A missing
+   * key yields an empty value on its parent's line.
    */
   get(...path: string[]): YamlValue {
     return path.reduce<YamlValue>(
       (parent, name) =>
-        parent.own(name) ?? parent.own('<<')?.own(name) ?? parent.child(undefined, null),
+        parent.getEntry(name) ??
+        parent.getEntry('<<')?.getEntry(name) ??
+        parent.child(undefined, null),
       this,
     )
   }
 
-  private own(name: string): YamlValue | undefined {
+  private getEntry(name: string): YamlValue | undefined {
     const pair = isMap(this.node)
       ? this.node.items.findLast(({ key }) => isScalar(key) && key.value === name)
       : undefined
@@ -72,8 +74,8 @@ export class YamlValue {
   }
 
   /**
-   * As it is written, except that null is undefined and the booleans of YAML 1.1, which Go reads,
-   * are `true` or `false`.
+   * The scalar as written. Null becomes undefined, and YAML 1.1 booleans, which Go accepts, become
+   * `true` or `false`.
    */
   get text(): string | undefined {
     if (!isScalar(this.node)) return undefined
@@ -81,8 +83,9 @@ export class YamlValue {
     const text = String(this.node.value ?? '')
     if (this.node.type !== 'PLAIN') return text
     if (/^(~|null|)$/i.test(text)) return undefined
-
-    return /^(true|yes|on)$/i.test(text) ? 'true' : /^(false|no|off)$/i.test(text) ? 'false' : text
+    if (/^(true|yes|on)$/i.test(text)) return 'true'
+    if (/^(false|no|off)$/i.test(text)) return 'false'
+    return text
   }
 
   get setting(): Setting | undefined {
@@ -94,34 +97,35 @@ export class YamlValue {
 
 export interface YamlFile {
   documents: YamlValue[]
-  /** What is wrong. There are documents despite it if it only adds text after a value. */
+  /** The syntax error. `documents` is still filled if the only error is text after a value. */
   error?: Setting
 }
 
 /**
- * Estimates the depth from indentation and brackets, because the parser needs long for a deep
+ * Estimates the depth from indentation and brackets, because the parser is slow on a deep
  * document.
  */
 const checkDepth = (file: SourceFile): void => {
   const indents: number[] = []
-  let brackets = 0
+  let bracketDepth = 0
   for (const line of linesOf(file)) {
-    const lead = /^ *(?:[-?:] +)*/.exec(line)?.[0] ?? ''
+    const prefix = /^ *(?:[-?:] +)*/.exec(line)?.[0] ?? ''
     if (/^\s*(#|$)/.test(line)) continue
 
-    while ((indents.at(-1) ?? -1) >= lead.length) indents.pop()
-    indents.push(lead.length)
-    checkNesting(indents.length + (lead.match(/\S/g)?.length ?? 0))
+    while ((indents.at(-1) ?? -1) >= prefix.length) indents.pop()
+    indents.push(prefix.length)
+    checkNesting(indents.length + (prefix.match(/\S/g)?.length ?? 0))
     for (const [bracket] of line.matchAll(/[[\]{}]/g)) {
-      brackets = Math.max(0, brackets + ('[{'.includes(bracket) ? 1 : -1))
-      checkNesting(brackets)
+      bracketDepth = Math.max(0, bracketDepth + ('[{'.includes(bracket) ? 1 : -1))
+      checkNesting(bracketDepth)
     }
   }
 }
 
-/** What each alias stands for, in one pass. */
-const targetsIn = (document: Document): Map<Node, Node | undefined> => {
-  const [anchors, targets] = [new Map<string, Node>(), new Map<Node, Node | undefined>()]
+/** Maps each alias to its anchored node, in one pass. */
+const resolveAliases = (document: Document): Map<Node, Node | undefined> => {
+  const anchors = new Map<string, Node>()
+  const targets = new Map<Node, Node | undefined>()
   visit(document, {
     Node: (_, node) => {
       if (isAlias(node)) targets.set(node, anchors.get(node.source))
@@ -135,7 +139,7 @@ const targetsIn = (document: Document): Map<Node, Node | undefined> => {
   return targets
 }
 
-const faults: Partial<Record<YAMLError['code'], string>> = {
+const errorDescriptions: Partial<Record<YAMLError['code'], string>> = {
   TAB_AS_INDENT: 'a tab indents the line',
   BLOCK_AS_IMPLICIT_KEY: 'the indentation is wrong, or a value without quotes contains ": "',
   BAD_INDENT: 'the indentation is wrong',
@@ -167,85 +171,82 @@ const closesBracket = (rest: string): boolean => {
 }
 
 /**
- * What Go's parser rejects too. Undefined if it may accept the text, or if a script or a reader
- * still has to fill in the place.
+ * Describes an error that Go's parser also rejects. Returns undefined if Go may accept the text, or
+ * if placeholders are still to be filled in.
  */
-const faultOf = (
+const describeYamlError = (
   file: SourceFile,
-  first: YAMLError,
-  all: readonly YAMLError[],
+  firstError: YAMLError,
+  errors: readonly YAMLError[],
   lines: LineCounter,
 ): string | undefined => {
-  const [from = 1, to = 1] = first.pos.map((offset) => lines.linePos(offset).line)
-  const near = linesOf(file).slice(Math.max(0, from - 2), to + 1)
-  if (
-    near.some((line) => /^[^#]*([$<`]|%[s(A-Z]|@\w+@|__\w+__)/.test(line)) ||
-    /^[ \t-]*(\.\.\.|…)/m.test(file.text)
-  ) {
-    return undefined
-  }
+  const [from = 1, to = 1] = firstError.pos.map((offset) => lines.linePos(offset).line)
+  const nearbyLines = linesOf(file).slice(Math.max(0, from - 2), to + 1)
+  const isNearPlaceholder = nearbyLines.some((line) =>
+    /^[^#]*([$<`]|%[s(A-Z]|@\w+@|__\w+__)/.test(line),
+  )
+  if (isNearPlaceholder || /^[ \t-]*(\.\.\.|…)/m.test(file.text)) return undefined
 
-  const open = all.find((error) => isOpenQuote(error) || isOpenBracket(error))
-  if (!open || open.pos[0] > first.pos[1] + 1) return faults[first.code]
+  const unclosedError = errors.find((error) => isOpenQuote(error) || isOpenBracket(error))
+  if (!unclosedError || unclosedError.pos[0] > firstError.pos[1] + 1)
+    return errorDescriptions[firstError.code]
 
-  const rest = file.text.slice(open.pos[0])
-  if (isOpenBracket(open)) return closesBracket(rest) ? undefined : 'a bracket is not closed'
+  const rest = file.text.slice(unclosedError.pos[0])
+  if (isOpenBracket(unclosedError))
+    return closesBracket(rest) ? undefined : 'a bracket is not closed'
 
-  const end = rest.indexOf(open.message.includes('"') ? '"' : "'")
+  const end = rest.indexOf(unclosedError.message.includes('"') ? '"' : "'")
   return end < 0 || /^[^\\]["']\w/.test(rest.slice(end - 1, end + 2))
     ? 'a quote is not closed'
     : undefined
 }
 
-/** The parser reports a quote or bracket where it gives up, not where that opens. */
-const startOf = ({ text }: SourceFile, error: YAMLError): number => {
-  const marks = isOpenQuote(error)
-    ? [error.message.includes('"') ? '"' : "'"]
-    : isOpenBracket(error)
-      ? ['[', '{']
-      : []
+/** The parser reports an unclosed quote or bracket where it gives up. This finds where it opens. */
+const findErrorOffset = ({ text }: SourceFile, error: YAMLError): number => {
+  const findLast = (...characters: string[]): number =>
+    Math.max(0, ...characters.map((character) => text.lastIndexOf(character, error.pos[0] - 1)))
 
-  return marks.length > 0
-    ? Math.max(0, ...marks.map((mark) => text.lastIndexOf(mark, error.pos[0] - 1)))
-    : error.pos[0]
+  if (isOpenQuote(error)) return findLast(error.message.includes('"') ? '"' : "'")
+  if (isOpenBracket(error)) return findLast('[', '{')
+  return error.pos[0]
 }
 
-const parsed = new WeakMap<SourceFile, YamlFile>()
+const parseCache = new WeakMap<SourceFile, YamlFile>()
 
 /** The value of `error` is empty if the file may be valid. */
 const parse = (file: SourceFile): YamlFile => {
   checkDepth(file)
   const lines = new LineCounter()
-  const all = parseAllDocuments(file.text, {
+  const parsedDocuments = parseAllDocuments(file.text, {
     lineCounter: lines,
     uniqueKeys: false,
     prettyErrors: false,
     schema: 'failsafe',
   })
 
-  const lineAt = (offset = 0): number => lines.linePos(offset).line
-  const errors = all
+  const getLineNumber = (offset = 0): number => lines.linePos(offset).line
+  const errors = parsedDocuments
     .flatMap((document) => document.errors)
     .filter((error) => !isCommentWithoutSpace(error))
     .sort((a, b) => a.pos[0] - b.pos[0])
-  const [first] = errors
+  const [firstError] = errors
 
-  const error = first && {
-    value: faultOf(file, first, errors, lines) ?? '',
+  const error = firstError && {
+    value: describeYamlError(file, firstError, errors, lines) ?? '',
     file,
-    line: lineAt(startOf(file, first)),
+    line: getLineNumber(findErrorOffset(file, firstError)),
   }
 
   const isReadable = errors.every(({ message }) =>
     /^Unexpected \S+ (token )?at node end/.test(message),
   )
 
-  const documents = (isReadable ? all : []).map(
+  const documents = (isReadable ? parsedDocuments : []).map(
     (document) =>
       new YamlValue(
         document.contents,
-        { file, targets: targetsIn(document), lines },
-        lineAt(document.contents?.range[0]),
+        { file, targets: resolveAliases(document), lines },
+        getLineNumber(document.contents?.range[0]),
       ),
   )
 
@@ -255,7 +256,7 @@ const parse = (file: SourceFile): YamlFile => {
 export const yamlMistake = (error: Setting): Mistake => ({
   ...placeOfSetting(error),
   message: `This is not valid YAML: ${error.value}.`,
-  consequence: 'The program that reads this file rejects it.',
+  consequence: 'The component that reads this file rejects it.',
   harm: 'cannot-start',
   correction: [
     '# Write KEY: VALUE, indent the keys of one level with the same spaces, and begin a remark with #.',
@@ -263,14 +264,14 @@ export const yamlMistake = (error: Setting): Mistake => ({
 })
 
 /**
- * The documents of a YAML or JSON file. Undefined, with a note, for a template and for what may or
- * may not be valid.
+ * Parses a YAML or JSON file. A template, or a file whose validity is uncertain, is reported as
+ * skipped and yields undefined.
  */
 export const readYaml = (file: SourceFile, siblings: Siblings): YamlFile | undefined => {
   if (isTemplate(file)) return void siblings.skip(file, undefined, templateReason)
 
-  const result = parsed.get(file) ?? parse(file)
-  parsed.set(file, result)
+  const result = parseCache.get(file) ?? parse(file)
+  parseCache.set(file, result)
   if (result.error?.value === '') {
     return void siblings.skip(file, result.error.line, 'doctor cannot read this line as YAML')
   }

@@ -21,7 +21,7 @@ import { endpointOf, optionsOn, type Server, serversOf } from './servers.js'
 export interface Backend {
   section: Section
   frontends: Section[]
-  /** Without those that are disabled. */
+  /** Excludes disabled servers. */
   servers: Server[]
 }
 
@@ -29,7 +29,7 @@ export interface Backend {
 export interface ApiBackend extends Backend {
   config: HaproxyConfig
   checks: ReadonlyMap<Server, HealthCheck | undefined>
-  /** The timeout that closes a quiet connection first. */
+  /** The timeout that closes an idle connection first. */
   idle: Line | undefined
   /** False if a template or a condition can change its settings. Such frontends are left out. */
   isCertain: boolean
@@ -54,40 +54,43 @@ export const listenersOf = (frontend: Section): ProxyListener[] =>
 export const endsTls = (frontend: Section): boolean =>
   ownLines(frontend, 'bind').some(({ words }) => words.includes('ssl'))
 
-/** The backends that get connections. In a file without frontends, those are all. */
+/** Lists the backends that receive connections. In a file without frontends, all of them count. */
 export const backendsOf = (config: HaproxyConfig): Backend[] => {
   const sections = config.sections.filter(
     (section) => !setting(section, 'disabled') || setting(section, 'enabled'),
   )
-  const users = new Map<string, Set<Section>>()
+  const frontendsByBackend = new Map<string, Set<Section>>()
   for (const frontend of sections.filter(isFrontend)) {
     for (const [, name = ''] of routesOf(frontend).map(({ words }) => words)) {
-      users.set(name, (users.get(name) ?? new Set()).add(frontend))
+      frontendsByBackend.set(name, (frontendsByBackend.get(name) ?? new Set()).add(frontend))
     }
   }
 
   const mayUseAll =
     !sections.some(isFrontend) ||
-    [...users.keys()].some((name) => name.includes('%') || hasPlaceholder(name))
+    [...frontendsByBackend.keys()].some((name) => name.includes('%') || hasPlaceholder(name))
   const names = new Set(sections.filter(isBackend).map(({ name }) => name))
-  const hasWrongName = [...users.keys()].some((name) => !names.has(name))
+  const hasUnknownName = [...frontendsByBackend.keys()].some((name) => !names.has(name))
 
   return sections
     .filter(isBackend)
     .map((section) => ({
       section,
       frontends: [
-        ...new Set([...(isFrontend(section) ? [section] : []), ...(users.get(section.name) ?? [])]),
+        ...new Set([
+          ...(isFrontend(section) ? [section] : []),
+          ...(frontendsByBackend.get(section.name) ?? []),
+        ]),
       ],
       servers: serversOf(section).filter(({ options }) => !options.has('disabled')),
     }))
-    .filter(({ frontends }) => frontends.length > 0 || mayUseAll || hasWrongName)
+    .filter(({ frontends }) => frontends.length > 0 || mayUseAll || hasUnknownName)
 }
 
 export const cluesOf = ({ section, frontends, servers }: Backend): Clues => {
   const listenPorts = frontends.flatMap(listenersOf).map(({ port }) => port)
   return {
-    // A frontend that chooses among backends says nothing about one of them.
+    // The name of a frontend with several backends says nothing about any single backend.
     names: [section, ...frontends.filter((frontend) => routesOf(frontend).length === 1)].map(
       ({ name }) => name,
     ),
@@ -101,8 +104,8 @@ export const cluesOf = ({ section, frontends, servers }: Backend): Clues => {
   }
 }
 
-/** The check of a server, which can be that of the server that it tracks. */
-const checkOf = (
+/** Returns the server's own health check, or that of the server that it tracks. */
+const resolveCheck = (
   config: HaproxyConfig,
   section: Section,
   server: Server,
@@ -110,37 +113,47 @@ const checkOf = (
   const tracked = server.options.get('track')?.value?.split('/')
   if (!tracked) return healthCheckOf(section, server)
 
-  const owner =
+  const trackedSection =
     tracked.length > 1
       ? config.sections.find((candidate) => isBackend(candidate) && candidate.name === tracked[0])
       : section
-  const other = owner && serversOf(owner).find(({ name }) => name === tracked.at(-1))
+  const trackedServer =
+    trackedSection && serversOf(trackedSection).find(({ name }) => name === tracked.at(-1))
 
-  return other && healthCheckOf(owner, other)
+  return trackedServer && healthCheckOf(trackedSection, trackedServer)
 }
 
-/** In mode tcp, `timeout tunnel` replaces the two others. */
-const idleOf = ({ section, frontends }: Backend): { ms: number; line: Line | undefined } => {
-  const of = (owner: Section, name: string) => ({
+/** In mode tcp, `timeout tunnel` overrides the client and server timeouts. */
+const findIdleTimeout = ({
+  section,
+  frontends,
+}: Backend): { ms: number; line: Line | undefined } => {
+  const getTimeout = (owner: Section, name: string) => ({
     ms: timeoutMs(owner, name),
     line: setting(owner, 'timeout', name),
   })
 
-  if (of(section, 'tunnel').ms !== Number.POSITIVE_INFINITY && modeOf(section) === 'tcp') {
-    return of(section, 'tunnel')
+  if (getTimeout(section, 'tunnel').ms !== Number.POSITIVE_INFINITY && modeOf(section) === 'tcp') {
+    return getTimeout(section, 'tunnel')
   }
 
-  return [...frontends.map((frontend) => of(frontend, 'client')), of(section, 'server')].reduce(
-    (least, one) => (one.ms < least.ms || Number.isNaN(least.ms) ? one : least),
+  return [
+    ...frontends.map((frontend) => getTimeout(frontend, 'client')),
+    getTimeout(section, 'server'),
+  ].reduce((shortest, timeout) =>
+    timeout.ms < shortest.ms || Number.isNaN(shortest.ms) ? timeout : shortest,
   )
 }
 
-const monitorOf = (config: HaproxyConfig): ApiProxy['monitor'] => {
-  for (const frontend of config.sections.filter(
+const findMonitorEndpoint = (config: HaproxyConfig): ApiProxy['monitor'] => {
+  const candidates = config.sections.filter(
     (section) =>
       isFrontend(section) && modeOf(section) === 'http' && !setting(section, 'monitor', 'fail'),
-  )) {
-    const [path, listener] = [setting(frontend, 'monitor-uri')?.words[1], listenersOf(frontend)[0]]
+  )
+
+  for (const frontend of candidates) {
+    const path = setting(frontend, 'monitor-uri')?.words[1]
+    const listener = listenersOf(frontend)[0]
     if (path && listener?.address && listener.port) {
       return { address: listener.address, port: listener.port, path }
     }
@@ -148,6 +161,12 @@ const monitorOf = (config: HaproxyConfig): ApiProxy['monitor'] => {
 
   return undefined
 }
+
+/** The raw options of a `server` line, without those that are specific to that server. */
+const listSharedOptions = (line: Line): string[] =>
+  optionsOn(line)
+    .filter(({ name }) => !/^(backup|id|cookie|addr|track)$/.test(name))
+    .flatMap(({ index, value }) => line.raw.slice(index, index + (value === undefined ? 1 : 2)))
 
 const summarise = (
   config: HaproxyConfig,
@@ -159,10 +178,8 @@ const summarise = (
   const statsSocket = ownLines(global, 'stats', 'socket')
     .map(({ words }) => words[2]?.replace(/^unix@/, ''))
     .find((path) => path?.startsWith('/'))
-  const [monitor, check] = [
-    monitorOf(config),
-    [...checks.values()].find((one) => one !== undefined),
-  ]
+  const monitor = findMonitorEndpoint(config)
+  const check = [...checks.values()].find((candidate) => candidate !== undefined)
 
   const retries = Number.parseInt(setting(section, 'retries')?.words[1] ?? '3', 10)
   const redispatch = optionLine(section, 'redispatch')
@@ -176,13 +193,7 @@ const summarise = (
       address,
       port,
       backup: options.has('backup'),
-      ...optionsOf(
-        optionsOn(line).flatMap(({ name, index, value }) =>
-          /^(backup|id|cookie|addr|track)$/.test(name)
-            ? []
-            : line.raw.slice(index, index + (value === undefined ? 1 : 2)),
-        ),
-      ),
+      ...optionsOf(listSharedOptions(line)),
       at: line.at,
     })),
     listsAllServers:
@@ -202,7 +213,7 @@ const summarise = (
       rise: check.rise,
     },
     connectMs: timeoutMs(section, 'connect'),
-    idleMs: idleOf(backend).ms,
+    idleMs: findIdleTimeout(backend).ms,
     retries,
     redispatch: redispatch !== undefined && redispatch.words[2] !== '0' && retries !== 0,
     closesSessions:
@@ -216,34 +227,34 @@ const summarise = (
   }
 }
 
-const found = new WeakMap<HaproxyConfig, ApiBackend[]>()
+const cache = new WeakMap<HaproxyConfig, ApiBackend[]>()
 
 /** The backends of a configuration that serve the Kubernetes API. */
 export const apiBackendsOf = (config: HaproxyConfig): ApiBackend[] => {
   const backends =
-    found.get(config) ??
-    servingApi(backendsOf(config), cluesOf, config.apiNames).map((whole) => {
+    cache.get(config) ??
+    servingApi(backendsOf(config), cluesOf, config.apiNames).map((candidate) => {
       const backend = {
-        ...whole,
-        frontends: whole.frontends.filter(
-          (frontend) => frontend === whole.section || isCertain(frontend),
+        ...candidate,
+        frontends: candidate.frontends.filter(
+          (frontend) => frontend === candidate.section || isCertain(frontend),
         ),
       }
 
       const checks = new Map(
-        backend.servers.map((server) => [server, checkOf(config, backend.section, server)]),
+        backend.servers.map((server) => [server, resolveCheck(config, backend.section, server)]),
       )
 
       return {
         ...backend,
         config,
         checks,
-        idle: idleOf(backend).line,
+        idle: findIdleTimeout(backend).line,
         isCertain: isCertain(backend.section),
         summary: summarise(config, backend, checks),
       }
     })
 
-  found.set(config, backends)
+  cache.set(config, backends)
   return backends
 }

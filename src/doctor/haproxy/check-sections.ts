@@ -16,15 +16,23 @@ import { serversOf } from './servers.js'
 export const isCertain = (section: Section): boolean =>
   ancestry(section).every(({ uncertain }) => !uncertain)
 
-/** The items whose name an earlier item has. */
-const repeated = <Item extends { name: string }>(items: readonly Item[]): Item[] => {
-  const seen = new Set<string>()
-  return items.filter(({ name }) => !hasPlaceholder(name) && seen.size === seen.add(name).size)
+/** Returns the items that reuse the name of an earlier item. */
+const findDuplicates = <Item extends { name: string }>(items: readonly Item[]): Item[] => {
+  const names = new Set<string>()
+  const duplicates: Item[] = []
+
+  for (const item of items) {
+    if (hasPlaceholder(item.name)) continue
+    if (names.has(item.name)) duplicates.push(item)
+    names.add(item.name)
+  }
+
+  return duplicates
 }
 
 function* checkServers(section: Section, config: HaproxyConfig): Generator<Refusal> {
   const servers = serversOf(section).filter(({ line }) => line.words[0] === 'server')
-  for (const { name, line, options } of repeated(servers)) {
+  for (const { name, line, options } of findDuplicates(servers)) {
     if (!options.has('id') && !section.repeats) {
       yield {
         at: line.at,
@@ -36,18 +44,18 @@ function* checkServers(section: Section, config: HaproxyConfig): Generator<Refus
 
   if (config.isFragment) return
 
-  const verifies = ownLines({ lines: config.global }, 'ssl-server-verify', 'none').length === 0
+  const verifiesByDefault =
+    ownLines({ lines: config.global }, 'ssl-server-verify', 'none').length === 0
   const connect =
     setting(section, 'http-check', 'connect') ?? setting(section, 'tcp-check', 'connect')
+  const literalServers = servers.filter(({ line }) => !line.words.slice(3).some(hasPlaceholder))
 
-  for (const { name, line, options, portText, address } of servers.filter(
-    ({ line }) => !line.words.slice(3).some(hasPlaceholder),
-  )) {
+  for (const { name, line, options, portText, address } of literalServers) {
     const usesTls =
       options.has('ssl') ||
       options.has('check-ssl') ||
       (options.has('check') && connect?.words.includes('ssl'))
-    if (usesTls && verifies && !options.has('verify') && !options.has('ca-file')) {
+    if (usesTls && verifiesByDefault && !options.has('verify') && !options.has('ca-file')) {
       yield {
         at: line.at,
         message: `The server ${name} uses TLS without ca-file or verify none`,
@@ -56,14 +64,9 @@ function* checkServers(section: Section, config: HaproxyConfig): Generator<Refus
     }
 
     const isAddress = /^[\d.]+$/.test(address)
-    if (
-      isAddress &&
-      portText === undefined &&
-      options.has('check') &&
-      !options.has('port') &&
-      !options.has('addr') &&
-      !connect
-    ) {
+    const hasCheckTarget =
+      portText !== undefined || options.has('port') || options.has('addr') || connect !== undefined
+    if (isAddress && options.has('check') && !hasCheckTarget) {
       yield {
         at: line.at,
         message: `The server ${name} has no port to check`,
@@ -74,19 +77,21 @@ function* checkServers(section: Section, config: HaproxyConfig): Generator<Refus
 }
 
 /**
- * What haproxy refuses after it has read all lines. `isElsewhere` tells whether a backend may be in
- * another file.
+ * Finds the errors that haproxy reports after it has read all lines. `isElsewhere` tells whether a
+ * backend may be in another file.
  */
 export function* checkSections(
   config: HaproxyConfig,
   isElsewhere: (backend: string) => boolean,
 ): Generator<Refusal> {
-  const certain = config.sections.filter(isCertain)
-  const always = certain.filter(({ isOptional }) => !isOptional)
-  for (const { kind, name, at } of new Set([
-    ...repeated(always.filter(isBackend)),
-    ...repeated(always.filter(isFrontend)),
-  ])) {
+  const certainSections = config.sections.filter(isCertain)
+  const unconditionalSections = certainSections.filter(({ isOptional }) => !isOptional)
+  const duplicates = new Set([
+    ...findDuplicates(unconditionalSections.filter(isBackend)),
+    ...findDuplicates(unconditionalSections.filter(isFrontend)),
+  ])
+
+  for (const { kind, name, at } of duplicates) {
     yield {
       at,
       message: `Two sections are named ${name}`,
@@ -98,19 +103,16 @@ export function* checkSections(
     config.sections.filter(isBackend).map((backend) => [backend.name, backend]),
   )
   const namesAreKnown =
-    ![...backends.keys()].some(hasPlaceholder) && certain.length === config.sections.length
+    ![...backends.keys()].some(hasPlaceholder) && certainSections.length === config.sections.length
 
-  for (const frontend of certain.filter((one) => isFrontend(one) && !setting(one, 'disabled'))) {
+  for (const frontend of certainSections.filter(
+    (section) => isFrontend(section) && !setting(section, 'disabled'),
+  )) {
     for (const { words, at } of routesOf(frontend)) {
       const name = words[1] ?? ''
       const backend = backends.get(name)
-      if (
-        !backend &&
-        namesAreKnown &&
-        !hasPlaceholder(name) &&
-        !name.includes('%') &&
-        !isElsewhere(name)
-      ) {
+      const isDynamicName = hasPlaceholder(name) || name.includes('%')
+      if (!backend && namesAreKnown && !isDynamicName && !isElsewhere(name)) {
         yield {
           at,
           message: `There is no backend named ${name}`,
@@ -134,7 +136,9 @@ export function* checkSections(
     }
   }
 
-  for (const backend of certain.filter((one) => isBackend(one) && !setting(one, 'disabled'))) {
+  for (const backend of certainSections.filter(
+    (section) => isBackend(section) && !setting(section, 'disabled'),
+  )) {
     yield* checkServers(backend, config)
   }
 }

@@ -3,52 +3,52 @@ import { checkNesting } from '../limits.js'
 type Truth = boolean | 'unknown'
 
 /**
- * Only numbers and variables that the file sets can be decided. The others depend on the build or
- * the environment of haproxy.
+ * Only numbers and variables set in the file can be evaluated. Other conditions depend on haproxy's
+ * build or environment.
  */
 const evaluate = (words: readonly string[], environment: ReadonlyMap<string, string>): Truth => {
   const text = words.join('')
   if (/^-?\d*$/.test(text)) return Number(text) !== 0
-  const [, not, name] = /^(!?)defined\((\w+)\)$/.exec(text) ?? []
-  return name !== undefined && environment.has(name) ? not === '' : 'unknown'
+  const [, negation, name] = /^(!?)defined\((\w+)\)$/.exec(text) ?? []
+  return name !== undefined && environment.has(name) ? negation === '' : 'unknown'
 }
 
-/** Follows `.if`, `.elif`, `.else` and `.endif` (manual, section 2.4). */
+/** Tracks `.if`, `.elif`, `.else` and `.endif` (manual, section 2.4). */
 export class Conditions {
-  private readonly open: { line: number; now: Truth; taken: Truth }[] = []
+  private readonly openBlocks: { line: number; isActive: Truth; taken: Truth }[] = []
 
   /** Whether haproxy reads the current line. */
   get active(): Truth {
-    if (this.open.some(({ now }) => now === false)) return false
-    return this.open.every(({ now }) => now === true) || 'unknown'
+    if (this.openBlocks.some(({ isActive }) => isActive === false)) return false
+    return this.openBlocks.every(({ isActive }) => isActive === true) || 'unknown'
   }
 
   get unclosedLine(): number | undefined {
-    return this.open.at(-1)?.line
+    return this.openBlocks.at(-1)?.line
   }
 
-  /** Reads a line that starts with a dot. False if it has no `.if`. */
+  /** Reads a line that starts with a dot. Returns false if there is no matching `.if`. */
   read(
     [keyword, ...rest]: readonly string[],
     line: number,
     environment: ReadonlyMap<string, string>,
   ): boolean {
     if (keyword === '.if') {
-      const now = evaluate(rest, environment)
-      checkNesting(this.open.push({ line, now, taken: now }))
+      const isActive = evaluate(rest, environment)
+      checkNesting(this.openBlocks.push({ line, isActive, taken: isActive }))
       return true
     }
 
-    if (keyword === '.endif') return this.open.pop() !== undefined
+    if (keyword === '.endif') return this.openBlocks.pop() !== undefined
     if (keyword !== '.elif' && keyword !== '.else') return true
 
-    const block = this.open.at(-1)
+    const block = this.openBlocks.at(-1)
     if (!block) return false
 
-    const holds = keyword === '.else' || evaluate(rest, environment)
-    if (block.taken === true || holds === false) block.now = false
-    else block.now = block.taken === false ? holds : 'unknown'
-    if (holds !== false && block.taken !== true) block.taken = holds
+    const condition = keyword === '.else' || evaluate(rest, environment)
+    if (block.taken === true || condition === false) block.isActive = false
+    else block.isActive = block.taken === false ? condition : 'unknown'
+    if (condition !== false && block.taken !== true) block.taken = condition
 
     return true
   }

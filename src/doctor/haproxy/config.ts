@@ -6,7 +6,7 @@ export interface Line extends Words {
   at: Position
 }
 
-/** A section `defaults`, `frontend`, `backend` or `listen`. */
+/** A `defaults`, `frontend`, `backend` or `listen` section. */
 export interface Section {
   kind: string
   name: string
@@ -25,30 +25,30 @@ export interface HaproxyConfig {
   global: Line[]
   sections: Section[]
   refusals: Refusal[]
-  /** The backends that serve the API, as the user says. */
+  /** The backends that serve the API, as given by the user. */
   apiNames?: readonly string[]
   /** The file has neither `global` nor `defaults`, so another file may supply settings. */
   isFragment: boolean
 }
 
 /** The lines of a section that start with these words. */
-export const ownLines = (section: Pick<Section, 'lines'>, ...start: string[]): Line[] =>
-  section.lines.filter(({ words }) => start.every((word, i) => words[i] === word))
+export const ownLines = (section: Pick<Section, 'lines'>, ...prefix: string[]): Line[] =>
+  section.lines.filter(({ words }) => prefix.every((word, i) => words[i] === word))
 
-/** A section after the sections `defaults` from which it inherits. */
+/** Returns the `defaults` sections that a section inherits from, followed by the section itself. */
 export const ancestry = (section: Section): Section[] =>
   section.defaults ? [...ancestry(section.defaults), section] : [section]
 
-/** The last line that applies to a section and fits, also from its defaults. */
+/** Finds the last matching line in a section, falling back to its defaults. */
 export const lastLine = (
   section: Section,
-  fits: (words: readonly string[]) => boolean,
+  matches: (words: readonly string[]) => boolean,
 ): Line | undefined =>
-  section.lines.findLast(({ words }) => fits(words)) ??
-  (section.defaults && lastLine(section.defaults, fits))
+  section.lines.findLast(({ words }) => matches(words)) ??
+  (section.defaults && lastLine(section.defaults, matches))
 
-export const setting = (section: Section, ...start: string[]): Line | undefined =>
-  lastLine(section, (words) => start.every((word, i) => words[i] === word))
+export const setting = (section: Section, ...prefix: string[]): Line | undefined =>
+  lastLine(section, (words) => prefix.every((word, i) => words[i] === word))
 
 /** The line that switches an option on, unless `no option` or `default option` follows it. */
 export const optionLine = (section: Section, name: string): Line | undefined => {

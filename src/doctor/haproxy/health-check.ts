@@ -11,17 +11,17 @@ export const selectsCheck = (words: readonly string[]): boolean =>
   words[0] === 'option' && checkOption.test(words[1] ?? '')
 
 export interface HealthCheck extends ProxyCheck {
-  /** The server and backend that run the check. They differ from those that use it with `track`. */
+  /** The server and backend that run the check, as opposed to those that only `track` it. */
   server: Server
   section: Section
-  /** The line that selects the kind. */
+  /** The line that selects the kind of check. */
   option: Line | undefined
   /** The line with the path of an HTTP check. */
   request: Line | undefined
   method: string
   expect: Line | undefined
   usesTls: boolean
-  /** The check goes to the port of the API server. */
+  /** The check goes to the API server's own port. */
   isDirect: boolean
   /** The check presents a certificate or a token. */
   authenticates: boolean
@@ -35,19 +35,19 @@ export const timeoutMs = (section: Section, name: string): number => {
 }
 
 /** A section with its own rules for a check does not inherit any. */
-const ruleLines = (section: Section, keyword: string): Line[] =>
+const findRuleLines = (section: Section, keyword: string): Line[] =>
   ancestry(section)
-    .map((one) => ownLines(one, keyword))
+    .map((ancestor) => ownLines(ancestor, keyword))
     .findLast((lines) => lines.length > 0) ?? []
 
-const after = (line: Line | undefined, word: string): string | undefined =>
+const getWordAfter = (line: Line | undefined, word: string): string | undefined =>
   line?.words.includes(word) ? line.words[line.words.indexOf(word) + 1] : undefined
 
 const getTiming = (section: Section, { options }: Server): Omit<ProxyCheck, 'kind'> => {
-  const time = (name: string, fallback: number): number =>
+  const getTime = (name: string, fallback: number): number =>
     options.has(name) ? timeMs(options.get(name)?.value) : fallback
 
-  const intervalMs = time('inter', 2000)
+  const intervalMs = getTime('inter', 2000)
   // Without `timeout check`, the interval is the limit of the whole check. With it, `timeout
   // connect` also limits the handshake.
   const limitMs = Number.isFinite(timeoutMs(section, 'check'))
@@ -56,15 +56,19 @@ const getTiming = (section: Section, { options }: Server): Omit<ProxyCheck, 'kin
 
   return {
     intervalMs,
-    fastIntervalMs: time('fastinter', intervalMs),
-    downIntervalMs: time('downinter', intervalMs),
+    fastIntervalMs: getTime('fastinter', intervalMs),
+    downIntervalMs: getTime('downinter', intervalMs),
     timeoutMs: Math.min(intervalMs, limitMs),
     fall: Number.parseInt(options.get('fall')?.value ?? '3', 10),
     rise: Number.parseInt(options.get('rise')?.value ?? '2', 10),
   }
 }
 
-const kindOf = (name: string, rules: readonly Line[], usesTls: boolean): ProxyCheck['kind'] => {
+const classifyCheck = (
+  name: string,
+  rules: readonly Line[],
+  usesTls: boolean,
+): ProxyCheck['kind'] => {
   if (name === 'httpchk') return 'http'
   if (name === 'ssl-hello-chk') return 'hello'
   if (name !== 'tcp-check' || rules.some(({ words }) => words[1]?.startsWith('send'))) {
@@ -74,42 +78,44 @@ const kindOf = (name: string, rules: readonly Line[], usesTls: boolean): ProxyCh
   return usesTls ? 'handshake' : 'connect'
 }
 
-/** The check that a server runs itself. */
+/** Returns the health check configured for a server, without following `track`. */
 export const healthCheckOf = (section: Section, server: Server): HealthCheck | undefined => {
   const { options } = server
   if (!options.has('check')) return undefined
 
   const option = lastLine(section, selectsCheck)
   const name = option?.words[1] ?? 'tcp-check'
-  const rules = ruleLines(section, name === 'httpchk' ? 'http-check' : 'tcp-check')
-  const rule = (action: string): Line | undefined =>
+  const rules = findRuleLines(section, name === 'httpchk' ? 'http-check' : 'tcp-check')
+  const findRule = (action: string): Line | undefined =>
     rules.findLast(({ words }) => words[1] === action)
 
-  const [connect, send] = [rule('connect'), rule('send')]
-  const port = after(connect, 'port') ?? options.get('port')?.value
-  const byServer =
+  const connect = findRule('connect')
+  const send = findRule('send')
+  const port = getWordAfter(connect, 'port') ?? options.get('port')?.value
+  const serverEnablesTls =
     options.has('check-ssl') || (options.has('ssl') && !options.has('port') && !options.has('addr'))
   const usesTls =
     connect && !connect.words.includes('default')
       ? connect.words.includes('ssl') || options.has('check-ssl')
-      : byServer
+      : serverEnablesTls
   const kind =
     options.has('agent-check') || options.has('healthcheck')
       ? 'custom'
-      : kindOf(name, rules, usesTls)
+      : classifyCheck(name, rules, usesTls)
 
-  const given = option?.words.slice(2) ?? []
-  const uri = after(send, 'uri') ?? after(send, 'uri-lf')
+  const optionArgs = option?.words.slice(2) ?? []
+  const uri = getWordAfter(send, 'uri') ?? getWordAfter(send, 'uri-lf')
   return {
     ...getTiming(section, server),
     kind,
-    ...(kind === 'http' && { path: uri ?? given[1] ?? given[0] ?? '/' }),
-    method: after(send, 'meth') ?? (given.length > 1 ? (given[0] ?? '') : 'OPTIONS'),
+    ...(kind === 'http' && { path: uri ?? optionArgs[1] ?? optionArgs[0] ?? '/' }),
+    method:
+      getWordAfter(send, 'meth') ?? (optionArgs.length > 1 ? (optionArgs[0] ?? '') : 'OPTIONS'),
     server,
     section,
     option,
     request: uri ? send : option,
-    expect: rule('expect'),
+    expect: findRule('expect'),
     usesTls,
     isDirect:
       (port === undefined || port === server.portText) &&

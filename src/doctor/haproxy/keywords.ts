@@ -1,14 +1,15 @@
-/** The keywords of haproxy 1.5 to 3.4. */
-const set = (words: string): ReadonlySet<string> => new Set(words.trim().split(/\s+/))
+// The keywords of haproxy 1.5 to 3.4.
 
-export const proxySections = set('defaults frontend backend listen')
+const toSet = (words: string): ReadonlySet<string> => new Set(words.trim().split(/\s+/))
+
+export const proxySections = toSet('defaults frontend backend listen')
 
 export const otherSections =
-  set(`global acme cache crt-store fcgi-app healthcheck http-errors log-forward log-profile mailers namespace_list
+  toSet(`global acme cache crt-store fcgi-app healthcheck http-errors log-forward log-profile mailers namespace_list
   peers program resolvers ring traces userlist`)
 
 export const proxyKeywords =
-  set(`acl backlog balance be-unpublished bind capture clitcpka-cnt clitcpka-idle clitcpka-intvl compression cookie
+  toSet(`acl backlog balance be-unpublished bind capture clitcpka-cnt clitcpka-idle clitcpka-intvl compression cookie
   crt declare default default-server default_backend description disabled dispatch dynamic-cookie-key email-alert enabled error-log-format
   errorfile errorfiles errorloc errorloc302 errorloc303 external-check filter filter-sequence force-be-switch force-persist fullconn guid
   hash-balance-factor hash-preserve-affinity hash-type http-after-response http-check http-error http-request http-response http-reuse
@@ -18,7 +19,7 @@ export const proxyKeywords =
   tcp-request tcp-response timeout transparent unique-id-format unique-id-header use-fcgi-app use-server use_backend`)
 
 export const options =
-  set(`abortonclose accept-invalid-http-request accept-invalid-http-response accept-unsafe-violations-in-http-request
+  toSet(`abortonclose accept-invalid-http-request accept-invalid-http-response accept-unsafe-violations-in-http-request
   accept-unsafe-violations-in-http-response allbackups checkcache clitcpka contstats disable-h2-upgrade dontlog-normal dontlognull
   external-check forceclose forwarded forwardfor h1-case-adjust-bogus-client h1-case-adjust-bogus-server http-buffer-request
   http-drop-request-trailers http-drop-response-trailers http-ignore-probes http-keep-alive http-no-delay http-pretend-keepalive
@@ -27,32 +28,32 @@ export const options =
   nolinger originalto persist pgsql-check prefer-last-server redis-check redispatch smtpchk socket-stats splice-auto splice-request
   splice-response spop-check srvtcpka ssl-hello-chk tcp-check tcp-smart-accept tcp-smart-connect tcpka tcplog transparent use-small-buffers`)
 
-export const timeouts = set(
+export const timeouts = toSet(
   'check client client-fin client-hs connect http-keep-alive http-request queue server server-fin tarpit tunnel',
 )
 
-export const modes = set('tcp http health log spop haterm cli')
+export const modes = toSet('tcp http health log spop haterm cli')
 
-export const algorithms = set(
+export const algorithms = toSet(
   'roundrobin static-rr leastconn first source uri url_param hdr random rdp-cookie hash log-hash sticky',
 )
 
 /** Options of `server` and `default-server` that take a value. */
 export const serverValues =
-  set(`addr agent-addr agent-inter agent-port agent-send alpn ca-file cc check-alpn check-pool-conn-name check-proto
+  toSet(`addr agent-addr agent-inter agent-port agent-send alpn ca-file cc check-alpn check-pool-conn-name check-proto
   check-sni ciphers ciphersuites client-sigalgs cookie crl-file crt curves downinter error-limit fall fastinter from guid hash-key healthcheck id
   idle-ping init-addr init-state inter interface ktls log-bufsize log-proto max-reuse maxconn maxqueue minconn name namespace npn observe on-error
   on-marked-down on-marked-up pool-conn-name pool-low-conn pool-max-conn pool-purge-delay port proto proxy-v2-options quic-cc-algo redir
   resolve-net resolve-opts resolve-prefer resolvers rise set-proxy-v2-tlv-fmt shard sigalgs slowstart sni socks4 source ssl-max-ver ssl-min-ver
   tcp-md5sig tcp-ut track usesrc verify verifyhost weight ws`)
 
-/** Options of servers without a value. Many have an opposite with `no-`. */
+/** Server options without a value. Many have an opposite with `no-`. */
 export const serverFlags =
-  set(`agent-check allow-0rtt backup check check-reuse-pool check-send-proxy check-sni-auto check-ssl check-via-socks4
+  toSet(`agent-check allow-0rtt backup check check-reuse-pool check-send-proxy check-sni-auto check-ssl check-via-socks4
   disabled enabled force-sslv3 force-tlsv10 force-tlsv11 force-tlsv12 force-tlsv13 non-stick renegotiate send-proxy send-proxy-v2
   send-proxy-v2-ssl send-proxy-v2-ssl-cn sni-auto ssl ssl-reuse sslv3 stick strict-maxconn tfo tls-tickets tlsv10 tlsv11 tlsv12 tlsv13`)
 
-/** Previous names, with what replaces them since haproxy 2.1. */
+/** Keywords removed in haproxy 2.1, with their replacements. */
 export const renamed: ReadonlyMap<string, readonly string[]> = new Map([
   ['contimeout', ['timeout', 'connect']],
   ['clitimeout', ['timeout', 'client']],

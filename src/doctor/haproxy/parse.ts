@@ -11,10 +11,10 @@ import { otherSections, proxySections, removedIn, renamed } from './keywords.js'
 import { Branches, withInlineStatements } from './template.js'
 import { splitWords } from './words.js'
 
-const mostRefusals = 20
+const maxSyntaxErrors = 20
 
 /** Lines that no rule about the API depends on. */
-const isUnimportant =
+const irrelevantLinePattern =
   /^(log|stats|maxconn|errorfile|description|acl|balance|capture|compression|option (\w*log\w*|forwardfor|http-\S+))\b/
 
 /** Reads files one after the other, as haproxy does with several `-f`. */
@@ -27,9 +27,9 @@ class Parser {
   private current: Section | 'global' | 'other' | undefined
   private readonly branches = new Branches()
   /** The branch of a template in which the current section begins. */
-  private opening = 0
-  private doubts = 0
-  private indents = false
+  private sectionBranch = 0
+  private uncertainLineCount = 0
+  private usesIndentation = false
 
   private readonly skip: (line: number, reason: string) => void
 
@@ -39,20 +39,20 @@ class Parser {
 
   read(file: SourceFile): void {
     const texts = file.text.split('\n').map(withInlineStatements)
-    const at = (line: number) => ({ file: file.path, line })
+    const toPosition = (line: number) => ({ file: file.path, line })
     if (file.text.startsWith('\uFEFF')) {
       this.refuse(
-        { at: at(1) },
+        { at: toPosition(1) },
         'The file starts with a byte order mark',
         '# Save the file as UTF-8 without it.',
       )
     }
 
     for (const [index, text] of texts.entries()) {
-      checkCount(this.config.refusals.length + this.doubts, 'unknown lines')
+      checkCount(this.config.refusals.length + this.uncertainLineCount, 'unknown lines')
       if (!/^\s*(#|$)/.test(text)) {
         this.readLine(text, {
-          at: at(index + 1),
+          at: toPosition(index + 1),
           ...splitWords(text.replace(/^\uFEFF/, ''), this.environment),
         })
       }
@@ -61,7 +61,7 @@ class Parser {
     const { unclosedLine } = this.conditions
     if (unclosedLine) {
       this.refuse(
-        { at: at(unclosedLine) },
+        { at: toPosition(unclosedLine) },
         '.if has no .endif',
         '# Add .endif where the block ends.',
       )
@@ -69,7 +69,7 @@ class Parser {
 
     if (texts.at(-1) !== '' && !hasPlaceholder(file.text)) {
       this.refuse(
-        { at: at(texts.length) },
+        { at: toPosition(texts.length) },
         'The last line has no line break',
         '# Add a line break at the end of the file.',
         '2.3',
@@ -86,8 +86,8 @@ class Parser {
     this.config.refusals.push({ at, message, correction, since })
   }
 
-  private doubt(line: Line, reason: string): void {
-    this.doubts++
+  private markUncertain(line: Line, reason: string): void {
+    this.uncertainLineCount++
     if (typeof this.current !== 'object') {
       this.skip(line.at.line, reason)
     } else if (!this.current.uncertain) {
@@ -99,26 +99,24 @@ class Parser {
   private readLine(text: string, line: Line): void {
     const keyword = line.words[0] ?? ''
     const statement = templateStatement(text.split(' #', 1)[0] ?? '')
-    const branches = statement !== undefined && this.branches.read(text)
+    const hasBranchStatement = statement !== undefined && this.branches.read(text)
     checkNesting(this.branches.depth)
     if (statement === 'loop' && typeof this.current === 'object') this.current.repeats = true
 
-    // A line with nothing but a statement decides the lines after it.
-    if (statement === 'other' && !(branches && /^\s*(\{%|\{\{|<%|%\{)[^{<]*[}>]\s*$/.test(text))) {
-      this.doubt(line, 'a template decides this line')
+    // A branch statement that is alone on its line affects only the lines that follow.
+    const isBareBranch = hasBranchStatement && /^\s*(\{%|\{\{|<%|%\{)[^{<]*[}>]\s*$/.test(text)
+    if (statement === 'other' && !isBareBranch) {
+      this.markUncertain(line, 'a template decides this line')
     }
     if (statement || line.words.length === 0) return
 
-    if (
-      this.branches.current !== this.opening &&
-      typeof this.current === 'object' &&
-      !proxySections.has(keyword) &&
-      !otherSections.has(keyword)
-    ) {
+    const opensSection = proxySections.has(keyword) || otherSections.has(keyword)
+    const isInOtherBranch = this.branches.current !== this.sectionBranch
+    if (isInOtherBranch && typeof this.current === 'object' && !opensSection) {
       if (keyword === 'server') {
         this.current.repeats = true
-      } else if (!isUnimportant.test(line.words.join(' '))) {
-        this.doubt(line, 'a template decides this line')
+      } else if (!irrelevantLinePattern.test(line.words.join(' '))) {
+        this.markUncertain(line, 'a template decides this line')
       }
     }
 
@@ -126,12 +124,15 @@ class Parser {
       if (!this.conditions.read(line.words, line.at.line, this.environment)) {
         this.refuse(line, `${keyword} has no .if`, '# Remove the line.')
       }
-    } else if (this.conditions.active === false) {
       return
-    } else if (proxySections.has(keyword) || otherSections.has(keyword)) {
-      this.open(line)
+    }
+
+    if (this.conditions.active === false) return
+
+    if (opensSection) {
+      this.openSection(line)
     } else if (this.conditions.active === 'unknown') {
-      this.doubt(line, 'a condition depends on the build or environment of haproxy')
+      this.markUncertain(line, 'a condition depends on the build or environment of haproxy')
     } else if (line.fault && !hasPlaceholder(text)) {
       this.refuse(line, line.fault, `# Correct the quoting in line ${line.at.line}.`)
     } else if (this.current === undefined) {
@@ -143,18 +144,18 @@ class Parser {
     }
   }
 
-  private open(line: Line): void {
+  private openSection(line: Line): void {
     const [kind = '', name = '', ...rest] = line.words
-    this.opening = this.branches.current
+    this.sectionBranch = this.branches.current
     if (kind === 'global' || kind === 'defaults') this.config.isFragment = false
     if (!proxySections.has(kind)) {
       this.current = kind === 'global' ? kind : 'other'
       return
     }
 
-    const from = name === 'from' ? rest[0] : rest[0] === 'from' && rest[1]
-    const inherited = kind === 'defaults' ? undefined : this.defaults
-    const defaults = from ? this.namedDefaults.get(from) : inherited
+    const defaultsName = name === 'from' ? rest[0] : rest[0] === 'from' && rest[1]
+    const implicitDefaults = kind === 'defaults' ? undefined : this.defaults
+    const defaults = defaultsName ? this.namedDefaults.get(defaultsName) : implicitDefaults
 
     const section: Section = {
       kind,
@@ -164,18 +165,19 @@ class Parser {
       defaults,
       uncertain: false,
       repeats: false,
-      isOptional: this.opening > 0,
+      isOptional: this.sectionBranch > 0,
     }
 
     checkNesting(ancestry(section).length)
     this.current = section
-    if (from && !defaults) this.doubt(line, `the defaults ${from} are not in this file`)
+    if (defaultsName && !defaults)
+      this.markUncertain(line, `the defaults ${defaultsName} are not in this file`)
     if (this.conditions.active === 'unknown') {
-      this.doubt(line, 'a condition depends on the build or environment of haproxy')
+      this.markUncertain(line, 'a condition depends on the build or environment of haproxy')
     }
 
     if (kind === 'defaults') {
-      if (section.isOptional) this.doubt(line, 'a template decides this line')
+      if (section.isOptional) this.markUncertain(line, 'a template decides this line')
       this.defaults = section
       this.namedDefaults.set(name, section)
       return
@@ -194,13 +196,10 @@ class Parser {
     const [keyword = '', name = '', value = ''] = line.words
     this.config.global.push(line)
 
-    // Variables can be made of each other, which doubles their length.
-    if (
-      value.length < 1000 &&
-      (keyword === 'setenv' || (keyword === 'presetenv' && !this.environment.has(name)))
-    ) {
-      this.environment.set(name, value)
-    }
+    const setsVariable =
+      keyword === 'setenv' || (keyword === 'presetenv' && !this.environment.has(name))
+    // Limit the length, because variables that refer to each other can double it on every line.
+    if (setsVariable && value.length < 1000) this.environment.set(name, value)
 
     if (keyword === 'nbproc') {
       this.refuse(
@@ -214,7 +213,7 @@ class Parser {
     if (['mode', 'timeout', 'option', 'retries', 'bind', 'server', 'balance'].includes(keyword)) {
       this.refuse(
         line,
-        `${keyword} cannot be in the section global`,
+        `${keyword} cannot be in the global section`,
         `# Move line ${line.at.line} to the section of a proxy or to defaults.`,
       )
     }
@@ -222,18 +221,23 @@ class Parser {
 
   private readProxy(line: Line, section: Section, isIndented: boolean): void {
     const keyword = line.words[0] ?? ''
-    const [since, now] = [removedIn(keyword), renamed.get(keyword)]
-    const current = now
-      ? { ...line, words: [...now, ...line.words.slice(1)], raw: [...now, ...line.raw.slice(1)] }
+    const since = removedIn(keyword)
+    const replacement = renamed.get(keyword)
+    const updatedLine = replacement
+      ? {
+          ...line,
+          words: [...replacement, ...line.words.slice(1)],
+          raw: [...replacement, ...line.raw.slice(1)],
+        }
       : line
 
-    checkCount(section.lines.push(current), 'lines in one section')
-    this.indents ||= isIndented
+    checkCount(section.lines.push(updatedLine), 'lines in one section')
+    this.usesIndentation ||= isIndented
     if (since) {
       this.refuse(
         line,
         `${keyword} no longer exists`,
-        now ? current.raw.join(' ') : `# Replace or remove line ${line.at.line}.`,
+        replacement ? updatedLine.raw.join(' ') : `# Replace or remove line ${line.at.line}.`,
         since,
       )
 
@@ -242,10 +246,10 @@ class Parser {
 
     const verdict = checkLine(line, section.kind)
     if (verdict && 'unknown' in verdict) {
-      this.doubts++
+      this.uncertainLineCount++
       this.skip(line.at.line, `the keyword ${verdict.unknown} is unknown`)
-      // It probably starts a section of a later version.
-      if (this.indents && !isIndented && verdict.unknown === keyword) this.current = 'other'
+      // The keyword probably opens a type of section from a later haproxy version.
+      if (this.usesIndentation && !isIndented && verdict.unknown === keyword) this.current = 'other'
     } else if (verdict) {
       this.config.refusals.push({ at: line.at, ...verdict })
     } else if (
@@ -257,25 +261,26 @@ class Parser {
   }
 }
 
-const header =
+const headerPattern =
   /^[ \t]*(?:(?:frontend|backend|listen)[ \t]+[^\s;]|(?:global|defaults)(?:[ \t]*\r?$|[ \t]+[#\w]))/m
 
-const directive =
+const directivePattern =
   /^[ \t]*(?:bind|server|mode|timeout|default_backend|maxconn|log|option|stats|daemon)\b[^;{#\n]*(?:$|#|\{[{ ])/m
 
 /** A manual, a script or a manifest that quotes a configuration does not start with a section. */
 const recognises = ({ path, text }: SourceFile): boolean => {
-  const plain = text.replace(/^\uFEFF/, '')
-  if (!header.test(plain) || !directive.test(plain)) return false
+  const content = text.replace(/^\uFEFF/, '')
+  if (!headerPattern.test(content) || !directivePattern.test(content)) return false
 
-  const first =
-    plain.split('\n').find((line) => !/^\s*(#|$|\.[a-z])/.test(line) && !templateStatement(line)) ??
-    ''
-  const keyword = first.trim().split(/\s/, 1)[0] ?? ''
+  const firstLine =
+    content
+      .split('\n')
+      .find((line) => !/^\s*(#|$|\.[a-z])/.test(line) && !templateStatement(line)) ?? ''
+  const keyword = firstLine.trim().split(/\s/, 1)[0] ?? ''
 
   if (
     /\.(md|rst|adoc|html|sh|ya?ml)$/.test(path) ||
-    first.split('#', 1)[0]?.trimEnd().endsWith(';')
+    firstLine.split('#', 1)[0]?.trimEnd().endsWith(';')
   ) {
     return false
   }
@@ -288,7 +293,7 @@ const recognises = ({ path, text }: SourceFile): boolean => {
 }
 
 /** The haproxy.cfg that is read before a file in a directory such as `conf.d`. */
-const mainFileOf = (file: SourceFile, siblings: Siblings): SourceFile | undefined => {
+const findMainFile = (file: SourceFile, siblings: Siblings): SourceFile | undefined => {
   const directory = posix.dirname(file.path)
   return directory.endsWith('.d')
     ? siblings.files.find(({ path }) => path === posix.join(directory, '../haproxy.cfg'))
@@ -296,27 +301,27 @@ const mainFileOf = (file: SourceFile, siblings: Siblings): SourceFile | undefine
 }
 
 const parse = (file: SourceFile, siblings: Siblings): HaproxyConfig | undefined => {
-  let isOwn = false
-  const parser = new Parser((line, reason) => isOwn && siblings.skip(file, line, reason))
-  const main = mainFileOf(file, siblings)
-  if (main) parser.read(main)
-  isOwn = true
+  let reportsSkips = false
+  const parser = new Parser((line, reason) => reportsSkips && siblings.skip(file, line, reason))
+  const mainFile = findMainFile(file, siblings)
+  if (mainFile) parser.read(mainFile)
+  reportsSkips = true
   parser.read(file)
 
   const { config } = parser
-  const parts = siblings.files.filter(
+  const dropInFiles = siblings.files.filter(
     (other) => other !== file && posix.dirname(other.path).endsWith('.d'),
   )
-  const isPart = config.isFragment || main !== undefined || !config.sections.some(isBackend)
+  const isPart = config.isFragment || mainFile !== undefined || !config.sections.some(isBackend)
 
   const isElsewhere = (name: string): boolean =>
-    isPart || parts.some(({ text }) => text.includes(name))
+    isPart || dropInFiles.some(({ text }) => text.includes(name))
 
   const refusals = [...config.refusals, ...checkSections(config, isElsewhere)].filter(
     ({ at }) => at.file === file.path,
   )
-  if (refusals.length > mostRefusals) {
-    siblings.skip(file, undefined, `only the first ${mostRefusals} mistakes of syntax are reported`)
+  if (refusals.length > maxSyntaxErrors) {
+    siblings.skip(file, undefined, `only the first ${maxSyntaxErrors} syntax errors are reported`)
   }
 
   const sections = config.sections.filter(
@@ -327,7 +332,7 @@ const parse = (file: SourceFile, siblings: Siblings): HaproxyConfig | undefined 
     ...config,
     apiNames: siblings.apiBackends,
     sections,
-    refusals: refusals.slice(0, mostRefusals),
+    refusals: refusals.slice(0, maxSyntaxErrors),
   }
 }
 

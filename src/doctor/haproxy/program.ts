@@ -28,11 +28,11 @@ export const haproxy: Program = {
   *gaps(site) {
     for (const { file, config } of site.read(haproxyReader)) {
       const backends = apiBackendsOf(config)
-      const hidden = backends.find(({ isCertain }) => !isCertain)
-      if (hidden) {
+      const uncertainBackend = backends.find(({ isCertain }) => !isCertain)
+      if (uncertainBackend) {
         yield {
           file,
-          reason: `a template or a condition hides settings of ${hidden.section.name}, so they were not evaluated`,
+          reason: `a template or a condition hides settings of ${uncertainBackend.section.name}, so they were not evaluated`,
         }
       } else if (backends.length === 0) {
         yield { file, reason: noApi }

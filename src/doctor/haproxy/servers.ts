@@ -2,7 +2,7 @@ import { type Endpoint, splitEndpoint } from '../proxy/endpoint.js'
 import type { Line, Section } from './config.js'
 import { serverValues } from './keywords.js'
 
-/** An option on a line `server` or `default-server`. `index` is its place among the words. */
+/** An option on a `server` or `default-server` line. `index` is its position in `line.words`. */
 export interface ServerOption {
   name: string
   value: string | undefined
@@ -13,11 +13,11 @@ export interface ServerOption {
 export interface Server extends Endpoint {
   name: string
   line: Line
-  /** With those of `default-server`. An option that `no-` has switched off is absent. */
+  /** Includes the `default-server` options. An option disabled with `no-` is absent. */
   options: ReadonlyMap<string, ServerOption>
 }
 
-const firstOption: ReadonlyMap<string, number> = new Map([
+const firstOptionIndex: ReadonlyMap<string, number> = new Map([
   ['default-server', 1],
   ['server', 3],
   ['server-template', 4],
@@ -26,11 +26,9 @@ const firstOption: ReadonlyMap<string, number> = new Map([
 /** Empty for lines that are not about servers. */
 export const optionsOn = (line: Line): ServerOption[] => {
   const options: ServerOption[] = []
-  for (
-    let index = firstOption.get(line.words[0] ?? '') ?? line.words.length;
-    index < line.words.length;
-    index++
-  ) {
+  const firstIndex = firstOptionIndex.get(line.words[0] ?? '') ?? line.words.length
+
+  for (let index = firstIndex; index < line.words.length; index++) {
     const name = line.words[index]?.split('(', 1)[0] ?? ''
     options.push({
       name,
@@ -43,15 +41,15 @@ export const optionsOn = (line: Line): ServerOption[] => {
   return options
 }
 
-/** Without the prefix of the address family, such as `ipv4@`. */
+/** Parses `ADDRESS:PORT`, ignoring an address family prefix such as `ipv4@`. */
 export const endpointOf = (text: string): Endpoint =>
   splitEndpoint(text.replace(/^(ipv|tcp)[46]?@/, ''))
 
 const withOptions = (
-  before: ReadonlyMap<string, ServerOption>,
+  inheritedOptions: ReadonlyMap<string, ServerOption>,
   line: Line,
 ): Map<string, ServerOption> => {
-  const options = new Map(before)
+  const options = new Map(inheritedOptions)
   for (const option of optionsOn(line)) {
     if (option.name === 'enabled') options.delete('disabled')
     else if (option.name.startsWith('no-')) options.delete(option.name.slice(3))
@@ -61,26 +59,26 @@ const withOptions = (
   return options
 }
 
-interface Servers {
+interface SectionServers {
   servers: Server[]
   /** The options of `default-server` at the end of the section. */
   defaults: Server['options']
 }
 
-const known = new WeakMap<Section, Servers>()
+const cache = new WeakMap<Section, SectionServers>()
 
-const read = (section: Section): Servers => {
-  const cached = known.get(section)
+const readServers = (section: Section): SectionServers => {
+  const cached = cache.get(section)
   if (cached) return cached
 
-  const result: Servers = {
+  const result: SectionServers = {
     servers: [],
-    defaults: section.defaults ? read(section.defaults).defaults : new Map(),
+    defaults: section.defaults ? readServers(section.defaults).defaults : new Map(),
   }
 
   for (const line of section.lines) {
     const [keyword = '', name = ''] = line.words
-    const address = line.words[(firstOption.get(keyword) ?? 0) - 1]
+    const address = line.words[(firstOptionIndex.get(keyword) ?? 0) - 1]
     if (keyword === 'default-server') {
       result.defaults = withOptions(result.defaults, line)
     } else if (address !== undefined) {
@@ -93,9 +91,9 @@ const read = (section: Section): Servers => {
     }
   }
 
-  known.set(section, result)
+  cache.set(section, result)
   return result
 }
 
 /** The servers of a backend. `default-server` applies only to the servers after it. */
-export const serversOf = (section: Section): Server[] => read(section).servers
+export const serversOf = (section: Section): Server[] => readServers(section).servers

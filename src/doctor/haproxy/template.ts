@@ -1,27 +1,28 @@
-const opens = /(?:\{%|\{\{|%\{|<%)[-~+]? *(if|unless|with|for|range|else|elif|elsif|end)|\.each\b/g
+const statementPattern =
+  /(?:\{%|\{\{|%\{|<%)[-~+]? *(if|unless|with|for|range|else|elif|elsif|end)|\.each\b/g
 
-/** Follows the conditions and loops of a template of Jinja, ERB, Go or Terraform. */
+/** Tracks the conditions and loops of a Jinja, ERB, Go or Terraform template. */
 export class Branches {
   /** For each open block, the number of its branch, or 0 for a loop. */
-  private readonly open: number[] = []
+  private readonly openBlocks: number[] = []
   private count = 0
 
   get depth(): number {
-    return this.open.length
+    return this.openBlocks.length
   }
 
-  /** Identifies the innermost condition around the current line. 0 outside of all. */
+  /** Identifies the innermost condition around the current line, or 0 if there is none. */
   get current(): number {
-    return this.open.findLast((branch) => branch > 0) ?? 0
+    return this.openBlocks.findLast((branch) => branch > 0) ?? 0
   }
 
-  /** Reads the statements of a line. False if it has none of these. */
+  /** Reads the statements of a line. Returns false if it has no condition or loop. */
   read(text: string): boolean {
-    const keywords = [...text.matchAll(opens)].map(([, keyword = 'for']) => keyword)
+    const keywords = [...text.matchAll(statementPattern)].map(([, keyword = 'for']) => keyword)
     for (const keyword of keywords) {
-      if (keyword.startsWith('e')) this.open.pop()
+      if (keyword.startsWith('e')) this.openBlocks.pop()
       if (keyword !== 'end') {
-        this.open.push(keyword === 'for' || keyword === 'range' ? 0 : ++this.count)
+        this.openBlocks.push(keyword === 'for' || keyword === 'range' ? 0 : ++this.count)
       }
     }
 
@@ -29,10 +30,7 @@ export class Branches {
   }
 }
 
-/**
- * A line that begins with a keyword and has a whole condition or loop of Jinja in it, with a
- * placeholder for that.
- */
+/** Replaces a complete Jinja condition or loop within a directive's line with a placeholder. */
 export const withInlineStatements = (text: string): string =>
   /^\s*[a-z].*\{%[-+]? *end\w+ *[-+]?%\}/.test(text) && /\{%[-+]? *(if|for)\b/.test(text)
     ? text.replace(/\{%.*%\}/, ' {{ options }}')

@@ -21,10 +21,10 @@ const escapes: Record<string, string> = {
   r: '\r',
 }
 
-const variable = /\$(?:\{([\w.]+)(\[\*\])?(?:-([^}]{0,400}))?\}|([A-Za-z_]\w*))/y
+const variablePattern = /\$(?:\{([\w.]+)(\[\*\])?(?:-([^}]{0,400}))?\}|([A-Za-z_]\w*))/y
 
-/** The text that the backslash at `start` stands for, and how many characters it takes. */
-const unescaped = (text: string, start: number): [string, number] | undefined => {
+/** Decodes the escape sequence at `start`. Returns its value and its length in the source. */
+const readEscape = (text: string, start: number): [string, number] | undefined => {
   const next = text[start + 1] ?? ''
   if (next !== 'x') return escapes[next] === undefined ? ['\\', 1] : [escapes[next], 2]
 
@@ -34,23 +34,23 @@ const unescaped = (text: string, start: number): [string, number] | undefined =>
     : undefined
 }
 
-const expanded = (
+const expandVariable = (
   text: string,
   start: number,
   environment: ReadonlyMap<string, string>,
 ): [string, number] => {
-  variable.lastIndex = start
-  const found = variable.exec(text)
-  if (!found) return ['$', 1]
+  variablePattern.lastIndex = start
+  const match = variablePattern.exec(text)
+  if (!match) return ['$', 1]
 
-  const [whole, braced, splits, fallback, bare] = found
-  return [
-    (splits ? undefined : (environment.get(braced ?? bare ?? '') ?? fallback)) ?? whole,
-    whole.length,
-  ]
+  const [reference, bracedName, splitsWords, fallback, bareName] = match
+  if (splitsWords) return [reference, reference.length]
+
+  const value = environment.get(bracedName ?? bareName ?? '') ?? fallback ?? reference
+  return [value, reference.length]
 }
 
-const piece = (
+const readPiece = (
   text: string,
   start: number,
   quote: string,
@@ -58,8 +58,8 @@ const piece = (
 ): [string, number] | undefined => {
   const character = text[start] ?? ''
   if (quote === "'") return [character, 1]
-  if (character === '\\') return unescaped(text, start)
-  if (character === '$' && quote) return expanded(text, start, environment)
+  if (character === '\\') return readEscape(text, start)
+  if (character === '$' && quote) return expandVariable(text, start, environment)
 
   const end = '{<%$'.includes(character) ? placeholderEnd(text, start) : undefined
   return end === undefined ? [character, 1] : [text.slice(start, end), end - start]
@@ -72,34 +72,40 @@ const piece = (
 export const splitWords = (line: string, environment: ReadonlyMap<string, string>): Words => {
   const text = line.split('\r', 1)[0] ?? ''
   const result: Words = { words: [], raw: [] }
-  let [word, start, quote, i] = ['', 0, '', 0]
+  let word = ''
+  let start = 0
+  let quote = ''
+  let i = 0
 
-  const finish = (): void => {
+  const finishWord = (): void => {
     if (i > start) {
       result.words.push(word)
       result.raw.push(text.slice(start, i))
     }
 
-    ;[word, start] = ['', i + 1]
+    word = ''
+    start = i + 1
   }
 
   while (i < text.length && (quote || text[i] !== '#')) {
     const character = text[i] ?? ''
     if (!quote && ' \t\v\f'.includes(character)) {
-      finish()
+      finishWord()
     } else if (quote ? character === quote : `"'`.includes(character)) {
       quote = quote ? '' : character
     } else {
-      const next = piece(text, i, quote, environment)
+      const next = readPiece(text, i, quote, environment)
       if (!next) return { ...result, fault: '\\x needs two hexadecimal digits' }
-      word += next[0]
-      i += next[1] - 1
+
+      const [value, length] = next
+      word += value
+      i += length - 1
     }
 
     i++
   }
 
-  finish()
+  finishWord()
   return quote ? { ...result, fault: 'A quote is not closed' } : result
 }
 
@@ -117,7 +123,7 @@ const unitsMs: Record<string, number> = {
  * unit: `1h30m` is an hour.
  */
 export const timeMs = (text: string | undefined): number => {
-  const found = /^(\d+)(?:$|(us|ms|s|m|h|d))/.exec(text ?? '')
-  const ms = found ? Math.ceil(Number(found[1]) * (unitsMs[found[2] ?? 'ms'] ?? 1)) : Number.NaN
+  const match = /^(\d+)(?:$|(us|ms|s|m|h|d))/.exec(text ?? '')
+  const ms = match ? Math.ceil(Number(match[1]) * (unitsMs[match[2] ?? 'ms'] ?? 1)) : Number.NaN
   return ms < 2 ** 31 ? ms : Number.NaN
 }

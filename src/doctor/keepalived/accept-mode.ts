@@ -18,12 +18,14 @@ export const findDroppingLines = ({ instance, config }: Balancer): Block[] => {
   return causes.filter((line) => line !== undefined)
 }
 
-/** Belongs to every correction that lowers priority 255. */
-export const keepAcceptingPackets = (balancer: Balancer, home: Located): string[] => {
+/**
+ * Keeps the holder accepting packets. Every correction that lowers priority 255 must include this.
+ */
+export const keepAcceptingPackets = (balancer: Balancer, findingLine: Located): string[] => {
   const causes = findDroppingLines(balancer)
   if (balancer.instance.priority !== 255 || causes.length === 0) return []
 
-  const removals = causes.flatMap(editsAt(home).remove)
+  const removals = causes.flatMap(editsAt(findingLine).remove)
   if (!balancer.instance.strict || !lastOf(balancer.instance.block.children, 'authentication')) {
     return removals
   }

@@ -8,21 +8,21 @@ import { allOf, type Block, lastOf } from './blocks.js'
 import type { Instance } from './instance.js'
 import { isLeftover, type Keepalived, keepalivedReader } from './reader.js'
 
-/** One VRRP instance on one machine, with what surrounds it. */
+/** One VRRP instance on one machine, with its context. */
 export interface Balancer {
-  /** For sentences: the machine, or "this balancer". */
+  /** For messages: the machine, or "this balancer". */
   name: string
   file: SourceFile
   config: Keepalived
   instance: Instance
   live: LiveHost | undefined
-  /** The proxies for the API among the files of its host. */
+  /** The API proxies configured on the same host. */
   proxies: ApiProxy[]
   /** The instances on other machines with one of its addresses. */
   peers: Balancer[]
   /** False if the address seems to serve something other than the Kubernetes API. */
   servesApi: boolean
-  /** Something shows that the address is that of the API. */
+  /** True if there is positive evidence that the address is the API endpoint. */
   isKnownAsApi: boolean
 }
 
@@ -39,8 +39,8 @@ const otherServices =
   /mysql|maria|galera|redis|postgre|pgsql|pgpool|patroni|mongo|rabbit|ldap|pi-?hole|adguard|dns|\bnamed\b|unbound|dhcp|nfs|drbd|samba|smtpd|postfix|squid|varnish|tomcat|httpd|apache|zabbix|harbor|minio|asterisk|vpn|ipsec|conntrack|firewall|gateway|router\b|[\W_](wan|lan|gw)[\W_]/i
 
 /**
- * Most files do not say what their address is for. They count as the API's unless they look like a
- * router or another service.
+ * Most files do not say what their virtual IP is for. It is assumed to serve the API unless the
+ * file looks like that of a router or another service.
  */
 const servesApi = (
   site: Site,
@@ -49,21 +49,23 @@ const servesApi = (
   const endpoint = site.discovery.endpoint?.address
   if (endpoint !== undefined) return instance.addresses.includes(endpoint)
 
-  const bound = proxies.flatMap(({ listeners }) => listeners.map(({ address }) => address ?? ''))
+  const boundAddresses = proxies.flatMap(({ listeners }) =>
+    listeners.map(({ address }) => address ?? ''),
+  )
   const isBound = ({ addresses }: Instance): boolean =>
-    addresses.some((address) => bound.includes(address))
+    addresses.some((address) => boundAddresses.includes(address))
 
   if (isBound(instance) || config.instances.some(isBound)) return isBound(instance)
 
-  const textOf = ({ block, tracked }: Instance): string =>
+  const getInstanceText = ({ block, tracked }: Instance): string =>
     [block, ...block.children].map(({ words }) => words.join(' ')).join('\n') +
     tracked.map(({ check }) => `\n${check?.name} ${check?.text}`)
 
-  const own = textOf(instance)
-  if (nameOfKubernetes.test(own)) return true
+  const instanceText = getInstanceText(instance)
+  if (nameOfKubernetes.test(instanceText)) return true
   if (
-    otherServices.test(own) ||
-    config.instances.some((other) => nameOfKubernetes.test(textOf(other)))
+    otherServices.test(instanceText) ||
+    config.instances.some((other) => nameOfKubernetes.test(getInstanceText(other)))
   ) {
     return false
   }
@@ -75,7 +77,7 @@ const servesApi = (
       lastOf(instance.block.children, keyword),
     ) ||
     config.instances.length > 2 ||
-    new Set(config.instances.map((one) => one.interface)).size > 1 ||
+    new Set(config.instances.map((other) => other.interface)).size > 1 ||
     instance.addresses.some((address) => /\.(1|254)$|^fe80:/i.test(address))
 
   const forwardsOthers =
@@ -89,15 +91,15 @@ const servesApi = (
   )
 }
 
-const haveOtherSettings = ({ instance: a }: Balancer, { instance: b }: Balancer): boolean =>
+const haveDifferentSettings = ({ instance: a }: Balancer, { instance: b }: Balancer): boolean =>
   a.priority !== b.priority || a.source !== b.source
 
-const directoryOf = ({ file }: Balancer): string => posix.dirname(file.origin?.path ?? file.path)
+const getDirectory = ({ file }: Balancer): string => posix.dirname(file.origin?.path ?? file.path)
 
 /**
- * Two files of one host are versions of each other, unless they differ as two balancers do and the
- * host is only a directory. Without hosts, files of one directory are peers unless one is a copy or
- * an example.
+ * Two files on the same host count as versions of one configuration, unless the host was only
+ * inferred from a directory and their settings differ like those of two balancers. Files without a
+ * host count as peers, unless one is a copy or an example.
  */
 export const onTwoMachines = (a: Balancer, b: Balancer): boolean => {
   if (a.file === b.file) return a.config !== b.config
@@ -106,27 +108,27 @@ export const onTwoMachines = (a: Balancer, b: Balancer): boolean => {
 
   return (
     a.file.host === undefined ||
-    (!a.live && directoryOf(a) === directoryOf(b) && haveOtherSettings(a, b))
+    (!a.live && getDirectory(a) === getDirectory(b) && haveDifferentSettings(a, b))
   )
 }
 
 /**
- * Undefined if something shows that two instances with one address belong to one cluster: their
- * place, their names, or their settings.
+ * Two instances with the same address may belong to different clusters. Returns that doubt, unless
+ * their location, file names or settings show that they belong together.
  */
 export const doubtAboutPair = (a: Balancer, b: Balancer): string | undefined => {
-  const [one, other] = [a, b].map(({ file }) =>
+  const [pathA, pathB] = [a, b].map(({ file }) =>
     (file.origin?.path ?? file.path).replace(
       /master|backup|slave|primary|secondary|standby|(?<![\d.])\d+(?![\d.]?\d)/gi,
       '',
     ),
   )
 
-  const isNamedAlike = one === other && a.file.origin?.path !== (b.file.origin?.path ?? '')
+  const isNamedAlike = pathA === pathB && a.file.origin?.path !== (b.file.origin?.path ?? '')
   const isNear =
-    directoryOf(a) === directoryOf(b) ||
-    posix.dirname(directoryOf(a)) === posix.dirname(directoryOf(b))
-  if (a.file === b.file || a.live || isNamedAlike || (isNear && haveOtherSettings(a, b))) {
+    getDirectory(a) === getDirectory(b) ||
+    posix.dirname(getDirectory(a)) === posix.dirname(getDirectory(b))
+  if (a.file === b.file || a.live || isNamedAlike || (isNear && haveDifferentSettings(a, b))) {
     return undefined
   }
 
@@ -134,7 +136,7 @@ export const doubtAboutPair = (a: Balancer, b: Balancer): string | undefined => 
 }
 
 /** Comparisons take quadratic time. */
-const mostInstances = 500
+const maxInstances = 500
 
 const cache = new WeakMap<Site, Balancer[]>()
 
@@ -146,26 +148,29 @@ export const balancersOf = (site: Site): Balancer[] => {
   const cached = cache.get(site)
   if (cached) return cached
 
-  const parsed = site.read(keepalivedReader)
+  const parsedFiles = site.read(keepalivedReader)
   const proxies = new Map(
-    [...new Set(parsed.map(({ file }) => file.host))].map((host) => [host, proxiesOn(site, host)]),
+    [...new Set(parsedFiles.map(({ file }) => file.host))].map((host) => [
+      host,
+      proxiesOn(site, host),
+    ]),
   )
 
-  const all = parsed
+  const balancers = parsedFiles
     .flatMap(({ file, config: configs }) =>
       configs.flatMap((config) => config.instances.map((instance) => ({ file, config, instance }))),
     )
-    .slice(0, mostInstances)
-    .map((found): Balancer => {
-      const { file, config } = found
+    .slice(0, maxInstances)
+    .map((source): Balancer => {
+      const { file, config } = source
 
       const isBeside = ({ at }: ApiProxy): boolean =>
-        parsed.length === 1 ||
+        parsedFiles.length === 1 ||
         posix.dirname(at.file) === posix.dirname(file.path) ||
         at.file.startsWith(`${file.origin?.path}/`)
 
       const balancer = {
-        ...found,
+        ...source,
         name: config.machine ?? file.host ?? 'this balancer',
         live: site.discovery.hosts.find(({ name }) => name === file.host)?.live,
         proxies: (proxies.get(file.host) ?? []).filter(
@@ -182,27 +187,27 @@ export const balancersOf = (site: Site): Balancer[] => {
       return { ...balancer, servesApi: servesApi(site, balancer), isKnownAsApi }
     })
 
-  for (const one of all) {
-    const addresses = new Set(one.instance.addresses)
-    one.peers = all.filter(
+  for (const balancer of balancers) {
+    const addresses = new Set(balancer.instance.addresses)
+    balancer.peers = balancers.filter(
       (other) =>
-        onTwoMachines(one, other) &&
+        onTwoMachines(balancer, other) &&
         other.instance.addresses.some((address) => addresses.has(address)),
     )
   }
 
-  cache.set(site, all)
-  return all
+  cache.set(site, balancers)
+  return balancers
 }
 
 export const apiBalancersOf = (site: Site): Balancer[] =>
   balancersOf(site).filter((balancer) => balancer.servesApi)
 
-/** For sentences about an outage. */
+/** Describes an outage of the virtual IP, for use in a message. */
 export const isDown = ({ isKnownAsApi }: Balancer): string =>
-  isKnownAsApi ? 'the API is down' : 'nothing answers there'
+  isKnownAsApi ? 'the API is down' : 'nothing responds there'
 
-/** For sentences about another machine. */
+/** Names another balancer, for use in a message. */
 export const otherName = ({ config, file }: Balancer): string =>
   config.machine ??
   (file.origin ? `line ${file.origin.line} of ${file.path}` : (file.host ?? file.path))
@@ -215,11 +220,14 @@ export const takeoverTimesOf = (
   { instance, peers }: Balancer,
   advertMs = instance.advertMs,
 ): VrrpTimes => {
-  const known = peers.flatMap((peer) => peer.instance.priority ?? [])
-  const priority = known.length > 0 ? Math.max(...known) : Math.min(instance.priority ?? 100, 100)
+  const peerPriorities = peers.flatMap((peer) => peer.instance.priority ?? [])
+  const priority =
+    peerPriorities.length > 0
+      ? Math.max(...peerPriorities)
+      : Math.min(instance.priority ?? 100, 100)
   return {
     advertMs,
     version: instance.version,
-    priorities: { highest: known.length > 0 ? priority : 254, lowest: priority },
+    priorities: { highest: peerPriorities.length > 0 ? priority : 254, lowest: priority },
   }
 }

@@ -1,44 +1,47 @@
 import { checkNesting } from '../limits.js'
 import type { Line } from './lines.js'
 
-/** A line with the lines of its block. */
+/** A configuration line and, if it opens a block, the lines inside that block. */
 export interface Block extends Line {
   children: Block[]
 }
 
-/** `list`: values until the next closing brace. `nested`: any blocks, by their braces. */
+/**
+ * A `list` holds values up to the next closing brace. `nested` holds arbitrary blocks, delimited by
+ * braces. A map gives the grammar of each keyword that opens a block.
+ */
 type Grammar = 'list' | 'nested' | ReadonlyMap<string, Grammar>
 
-const blocks = (kind: Grammar, names: string): [string, Grammar][] =>
+const toGrammarEntries = (kind: Grammar, names: string): [string, Grammar][] =>
   names.split(' ').map((name) => [name, kind])
 
-const tracks = 'track_interface track_script track_file track_process track_bfd'
+const trackKeywords = 'track_interface track_script track_file track_process track_bfd'
 
-const topLevel = new Map<string, Grammar>([
-  ['global_defs', new Map(blocks('list', 'notification_email'))],
+const topLevelGrammar = new Map<string, Grammar>([
+  ['global_defs', new Map(toGrammarEntries('list', 'notification_email'))],
   ['vrrp_script', new Map()],
-  ['vrrp_sync_group', new Map(blocks('list', `group ${tracks}`))],
+  ['vrrp_sync_group', new Map(toGrammarEntries('list', `group ${trackKeywords}`))],
   [
     'vrrp_instance',
     new Map([
-      ...blocks(
+      ...toGrammarEntries(
         'list',
-        `unicast_peer virtual_ipaddress virtual_ipaddress_excluded virtual_routes virtual_rules ${tracks}`,
+        `unicast_peer virtual_ipaddress virtual_ipaddress_excluded virtual_routes virtual_rules ${trackKeywords}`,
       ),
-      ...blocks(new Map(), 'authentication auth_hmac'),
+      ...toGrammarEntries(new Map(), 'authentication auth_hmac'),
     ]),
   ],
-  ...blocks(
+  ...toGrammarEntries(
     'nested',
     'virtual_server virtual_server_group vrrp_track_process vrrp_track_file track_file track_group garp_group',
   ),
-  ...blocks(
+  ...toGrammarEntries(
     'nested',
     'static_ipaddress static_routes static_rules bfd_instance SSL linkbeat_interfaces interface_up_down_delays',
   ),
 ])
 
-export const beginsTopLevelBlock = (keyword: string): boolean => topLevel.has(keyword)
+export const beginsTopLevelBlock = (keyword: string): boolean => topLevelGrammar.has(keyword)
 
 /**
  * Groups lines as keepalived does: by keywords, not by braces. It ignores the opening brace of an
@@ -46,48 +49,50 @@ export const beginsTopLevelBlock = (keyword: string): boolean => topLevel.has(ke
  * blocks.
  */
 export const readBlocks = (lines: readonly Line[]): Block[] => {
-  let next = 0
+  let nextIndex = 0
 
   const read = (grammar: Grammar, depth: number): Block[] => {
     checkNesting(depth)
     const children: Block[] = []
-    if (lines[next]?.words[0] === '{') next++
+    if (lines[nextIndex]?.words[0] === '{') nextIndex++
 
-    for (let line = lines[next++]; line; line = lines[next++]) {
+    for (let line = lines[nextIndex++]; line; line = lines[nextIndex++]) {
       const keyword = line.words[0] ?? ''
       if (keyword === '}' && depth > 0) break
       if (keyword === '{' || keyword === '}') continue
 
-      const opens = grammar === 'nested' && lines[next]?.words[0] === '{' ? 'nested' : undefined
-      const inner = typeof grammar === 'string' ? opens : grammar.get(keyword)
-      children.push({ ...line, children: inner ? read(inner, depth + 1) : [] })
+      const braceGrammar =
+        grammar === 'nested' && lines[nextIndex]?.words[0] === '{' ? 'nested' : undefined
+      const childGrammar = typeof grammar === 'string' ? braceGrammar : grammar.get(keyword)
+      children.push({ ...line, children: childGrammar ? read(childGrammar, depth + 1) : [] })
     }
 
     return children
   }
 
-  return read(topLevel, 0)
+  return read(topLevelGrammar, 0)
 }
 
-export const allOf = (within: readonly Block[], keyword: string): Block[] =>
-  within.filter(({ words }) => words[0] === keyword)
+export const allOf = (blocks: readonly Block[], keyword: string): Block[] =>
+  blocks.filter(({ words }) => words[0] === keyword)
 
 /** If a keyword is repeated, the last one counts. */
-export const lastOf = (within: readonly Block[], keyword: string): Block | undefined =>
-  allOf(within, keyword).at(-1)
+export const lastOf = (blocks: readonly Block[], keyword: string): Block | undefined =>
+  allOf(blocks, keyword).at(-1)
 
 /** The lines of all blocks with this keyword. */
-export const entriesOf = (within: readonly Block[], keyword: string): Block[] =>
-  allOf(within, keyword).flatMap(({ children }) => children)
+export const entriesOf = (blocks: readonly Block[], keyword: string): Block[] =>
+  allOf(blocks, keyword).flatMap(({ children }) => children)
 
 /** Undefined if the value is a placeholder. Like keepalived, it ignores what follows the number. */
 export const numberOf = (
-  within: readonly Block[],
+  blocks: readonly Block[],
   keyword: string,
-  absent: number,
+  defaultValue: number,
 ): number | undefined => {
-  const found = lastOf(within, keyword)
-  if (!found) return absent
-  const value = /^[-+]?(\d+\.?\d*|\.\d+)(?![\d.]*\$)/.exec(found.words[1] ?? '')?.[0]
+  const line = lastOf(blocks, keyword)
+  if (!line) return defaultValue
+
+  const value = /^[-+]?(\d+\.?\d*|\.\d+)(?![\d.]*\$)/.exec(line.words[1] ?? '')?.[0]
   return value === undefined ? undefined : Number(value)
 }

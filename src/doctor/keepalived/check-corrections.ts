@@ -8,7 +8,7 @@ import { findCheckUrl } from './check-url.js'
 import type { Definition } from './checks.js'
 import { editsAt, findExceededLimits } from './edits.js'
 
-const confirm = (command: string): string =>
+const confirmCommand = (command: string): string =>
   firstConfirm(
     command,
     'succeeds on every balancer, also on a standby',
@@ -17,14 +17,17 @@ const confirm = (command: string): string =>
 
 const confirmCheck = ({ text, block }: Definition): string => {
   const [command = ''] = text.split('\n')
-  return confirm(
+  return confirmCommand(
     block.words[0] === 'vrrp_script'
       ? `timeout 1 ${command}`
       : command.replace(/^process/, 'pgrep -x'),
   )
 }
 
-/** A request that notices a stopped and a hanging proxy. Any response counts, also status 401. */
+/**
+ * Builds a request that detects both a stopped and a hanging proxy. Any response counts as success,
+ * even status 401.
+ */
 const buildRequest = (
   site: Site,
   balancer: Balancer,
@@ -32,18 +35,18 @@ const buildRequest = (
 ): { command: string; preparation: string[] } => {
   const url = findCheckUrl(site, balancer, check)
   const command = `/usr/bin/curl -sk -o /dev/null --max-time 1 ${url ?? 'https://127.0.0.1:PORT/livez'}`
-  if (url) return { command, preparation: [confirm(command)] }
+  if (url) return { command, preparation: [confirmCommand(command)] }
 
   const target = check ? `the process that ${check.name} watches` : 'the proxy'
   const hint = `# PORT is where ${target} listens on 127.0.0.1; \`ss -ltnp\` shows it. If there is none, add a listener.`
-  return { command, preparation: [confirm(command), hint] }
+  return { command, preparation: [confirmCommand(command), hint] }
 }
 
 /** Lowers the settings of a `vrrp_script` that exceed their limit. */
 export const speedUpScript = (
-  home: Located,
+  findingLine: Located,
   { block }: Definition,
-  moreLimits: { timeout?: number } = {},
+  extraLimits: { timeout?: number } = {},
 ): string[] => {
   const interval = numberOf(block.children, 'interval', 1)
   const timeout = numberOf(block.children, 'timeout', 0)
@@ -53,17 +56,20 @@ export const speedUpScript = (
     fall: numberOf(block.children, 'fall', 1),
   }
 
-  return editsAt(home).set(
+  return editsAt(findingLine).set(
     block,
-    findExceededLimits({ interval: 2, ...moreLimits, fall: 2 }, current),
+    findExceededLimits({ interval: 2, ...extraLimits, fall: 2 }, current),
   )
 }
 
-/** For a script that is new or was unused. By default, one slow response moves the virtual IP. */
-export const tuneNewScript = (home: Located, check: Definition): string[] => {
-  const edits = speedUpScript(home, check)
+/**
+ * Tunes a new or previously unused script. With the default `fall`, one slow response would move
+ * the virtual IP.
+ */
+export const tuneNewScript = (findingLine: Located, check: Definition): string[] => {
+  const edits = speedUpScript(findingLine, check)
   if (lastOf(check.block.children, 'fall')) return edits
-  return [...edits, ...editsAt(home).add(check.block, 'fall 2')]
+  return [...edits, ...editsAt(findingLine).add(check.block, 'fall 2')]
 }
 
 const runsScripts = (blocks: readonly Block[]): boolean =>
@@ -73,40 +79,49 @@ const runsScripts = (blocks: readonly Block[]): boolean =>
   )
 
 /**
- * Without these, `keepalived -t` refuses a script. If the file runs others, they would apply to
- * those too.
+ * Adds the security settings without which `keepalived -t` rejects a script. Skipped if the file
+ * runs other scripts, because the settings would affect those too.
  */
-const securityFor = ({ config }: Balancer, home: Located, first: Block): string[] => {
-  const has = (keyword: string): boolean =>
+const addScriptSecurity = (
+  { config }: Balancer,
+  findingLine: Located,
+  firstInstance: Block,
+): string[] => {
+  const hasGlobal = (keyword: string): boolean =>
     lastOf(entriesOf(config.top, 'global_defs'), keyword.split(' ')[0] ?? '') !== undefined
 
-  const lines = ['enable_script_security', 'script_user nobody'].filter((line) => !has(line))
+  const lines = ['enable_script_security', 'script_user nobody'].filter((line) => !hasGlobal(line))
   if (lines.length === 0 || runsScripts(config.top)) return []
 
   const [globals] = allOf(config.top, 'global_defs')
   return globals
-    ? editsAt(home).add(globals, ...lines)
-    : editsAt(home).addBefore(first, 'global_defs {', ...lines.map((line) => `  ${line}`), '}')
+    ? editsAt(findingLine).add(globals, ...lines)
+    : editsAt(findingLine).addBefore(
+        firstInstance,
+        'global_defs {',
+        ...lines.map((line) => `  ${line}`),
+        '}',
+      )
 }
 
-/** Lets the instance track a new script with a request. */
+/** Builds a correction that adds a script with an HTTP request and makes the instance track it. */
 export const addRequest = (
   site: Site,
   balancer: Balancer,
-  home: Located,
+  findingLine: Located,
   check?: Definition,
 ): string[] => {
   const { config, instance } = balancer
-  const edits = editsAt(home)
-  const first = config.instances[0]?.block ?? instance.block
+  const edits = editsAt(findingLine)
+  const firstInstance = config.instances[0]?.block ?? instance.block
   const name = config.definitions.has('track_script proxy') ? 'proxy_responds' : 'proxy'
   const { command, preparation } = buildRequest(site, balancer, check)
 
   return [
     ...preparation,
-    ...securityFor(balancer, home, first),
+    ...addScriptSecurity(balancer, findingLine, firstInstance),
     ...edits.addBefore(
-      first,
+      firstInstance,
       `vrrp_script ${name} {`,
       `  script "${command}"`,
       '  interval 2',
@@ -114,36 +129,40 @@ export const addRequest = (
       '  rise 2',
       '}',
     ),
-    ...track(balancer, home, name),
+    ...track(balancer, findingLine, name),
   ]
 }
 
-export const track = ({ instance: { block } }: Balancer, home: Located, name: string): string[] =>
-  editsAt(home).add(block, 'track_script {', `  ${name}`, '}')
+export const track = (
+  { instance: { block } }: Balancer,
+  findingLine: Located,
+  name: string,
+): string[] => editsAt(findingLine).add(block, 'track_script {', `  ${name}`, '}')
 
 /** Makes a `vrrp_script` send a request. */
 export const replaceByRequest = (
   site: Site,
   balancer: Balancer,
-  home: Located,
+  findingLine: Located,
   check: Definition,
 ): string[] => {
   const { command, preparation } = buildRequest(site, balancer, check)
   return [
     ...preparation,
-    ...editsAt(home).set(check.block, { script: `"${command}"` }),
-    ...tuneNewScript(home, check),
+    ...editsAt(findingLine).set(check.block, { script: `"${command}"` }),
+    ...tuneNewScript(findingLine, check),
   ]
 }
 
 /**
- * Begins a correction that lets a check release the address. A script that always fails does no
- * harm while it is ignored or has a weight, and afterwards takes the address from all balancers.
+ * Opens a correction that lets a check release the virtual IP. A script that always fails is
+ * harmless while it is ignored or weighted, but after the correction it would remove the address
+ * from all balancers.
  */
 export const beforeRelyingOn = (
   site: Site,
   balancer: Balancer,
-  home: Located,
+  findingLine: Located,
   check: Definition | undefined,
 ): string[] => {
   if (!check) return []
@@ -163,29 +182,30 @@ export const beforeRelyingOn = (
   )
   if (!refusal) return [confirmCheck(check)]
 
-  const [test = '', ...edits] = replaceByRequest(site, balancer, home, check)
+  const [confirmation = '', ...edits] = replaceByRequest(site, balancer, findingLine, check)
   return [
-    test,
+    confirmation,
     `# ${refusal.reason}, and the present script of ${check.name} fails with status 401.`,
     ...edits,
   ]
 }
 
 /**
- * Makes a failure of each check of an instance release the address. The caller tests `confirmed`.
+ * Builds a correction after which any failed check releases the virtual IP. The caller has already
+ * asked the user to test `confirmedCheck`.
  */
 export const withoutWeights = (
   { instance }: Balancer,
-  home: Located,
-  confirmed: Definition | undefined,
+  findingLine: Located,
+  confirmedCheck: Definition | undefined,
 ): string[] =>
   instance.tracked.flatMap(({ entry, check }) => {
     if (!check?.weight) return []
 
     const edits =
       entry.words[1] === 'weight'
-        ? editsAt(home).replace(entry, `${entry.words[0]} weight 0`)
-        : editsAt(home).set(check.block, { weight: 0 })
+        ? editsAt(findingLine).replace(entry, `${entry.words[0]} weight 0`)
+        : editsAt(findingLine).set(check.block, { weight: 0 })
 
-    return check.block === confirmed?.block ? edits : [confirmCheck(check), ...edits]
+    return check.block === confirmedCheck?.block ? edits : [confirmCheck(check), ...edits]
   })

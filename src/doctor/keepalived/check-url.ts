@@ -8,7 +8,7 @@ import type { Definition } from './checks.js'
 /** A port after a colon, in a path of /dev/tcp, or after the host as `nc` takes it. */
 const addressWithPort = /(?<![\w.-])(localhost|\d{1,3}(?:\.\d{1,3}){3})[:/ ](\d{2,5})\b/g
 
-const onlyValue = <Value>(values: readonly Value[]): Value | undefined =>
+const getUniqueValue = <Value>(values: readonly Value[]): Value | undefined =>
   new Set(values).size === 1 ? values[0] : undefined
 
 /** A standby cannot test its own proxy at the virtual IP, so such a listener is of no use. */
@@ -37,12 +37,12 @@ const findProxyUrl = (balancer: Balancer, { monitor, listeners }: ApiProxy): str
 
 /** Proxies in a directory without keepalived, such as another role of the same playbook. */
 const findUnassignedProxies = (site: Site): ApiProxy[] => {
-  const assigned = new Set(
+  const assignedFiles = new Set(
     balancersOf(site).flatMap(({ proxies }) => proxies.map(({ at }) => at.file)),
   )
-  const unassigned = apiProxiesIn(site).filter(({ proxy }) => !assigned.has(proxy.at.file))
+  const unassigned = apiProxiesIn(site).filter(({ proxy }) => !assignedFiles.has(proxy.at.file))
 
-  // A specific address belongs to one machine, which may be another one.
+  // Keep only wildcard listeners: a specific address may belong to a different machine.
   return unassigned
     .map(({ proxy }) => ({
       ...proxy,
@@ -59,7 +59,7 @@ const findCommonUrl = (balancer: Balancer, proxies: readonly ApiProxy[]): string
     urlByFile.set(proxy.at.file, urlByFile.get(proxy.at.file) ?? findProxyUrl(balancer, proxy))
   }
 
-  return onlyValue([...urlByFile.values()])
+  return getUniqueValue([...urlByFile.values()])
 }
 
 /**
@@ -74,18 +74,18 @@ export const findCheckUrl = (
   if (!check) return findCommonUrl(balancer, balancer.proxies)
 
   const code = check.text.replace(/^[ \t]*#.*$/gm, '')
-  const programs = ['haproxy', 'nginx'].filter((program) => code.includes(program))
-  if (programs.length > 1) return undefined
+  const proxyNames = ['haproxy', 'nginx'].filter((name) => code.includes(name))
+  if (proxyNames.length > 1) return undefined
 
-  if (programs.length === 1) {
+  if (proxyNames.length === 1) {
     const areProxiesKnown = balancer.live !== undefined || balancer.proxies.length > 0
     const candidates = areProxiesKnown ? balancer.proxies : findUnassignedProxies(site)
-    const watched = candidates.filter(({ program }) => programs.includes(program))
-    return findCommonUrl(balancer, watched)
+    const watchedProxies = candidates.filter(({ program }) => proxyNames.includes(program))
+    return findCommonUrl(balancer, watchedProxies)
   }
 
   const matches = [...code.matchAll(addressWithPort)]
-  const endpoint = onlyValue(
+  const endpoint = getUniqueValue(
     matches.flatMap(
       ([, address, port]) => findLocalEndpoint(balancer, address, Number(port)) ?? [],
     ),

@@ -17,32 +17,32 @@ export interface Definition extends VrrpCheck, Pick<ScriptBehaviour, 'stopsKeepa
 /** An entry of `track_script` or `track_process`. */
 export interface Tracked {
   entry: Block
-  /** With the weight of the entry. Undefined if there is none of this name. */
+  /** The definition, with the entry's weight applied. Undefined if no check has this name. */
   check: Definition | undefined
   /** Why keepalived does not use it. */
   ignored?: 'not-defined' | 'defined-later' | 'owner' | 'sync-group'
 }
 
-const scriptOf = (block: Block, siblings: Siblings): Definition => {
+const parseScriptCheck = (block: Block, siblings: Siblings): Definition => {
   const line = lastOf(block.children, 'script')
   const command = line?.words.slice(1).join(' ').replace(/^'|'$/g, '') ?? ''
-  const program = scriptPathOf(command)
-  const given =
-    program === undefined || /[*?]/.test(program)
+  const scriptPath = scriptPathOf(command)
+  const scriptFile =
+    scriptPath === undefined || /[*?]/.test(scriptPath)
       ? undefined
-      : siblings.find(program, block.file)[0]
-  const { kind, stopsKeepalived, limitMs } = behaviourOf(given?.text ?? command)
+      : siblings.find(scriptPath, block.file)[0]
+  const { kind, stopsKeepalived, limitMs } = behaviourOf(scriptFile?.text ?? command)
   if (line && kind === 'unknown') {
     siblings.skip(
       line.file,
       line.line,
-      given
+      scriptFile
         ? 'it is not clear what the script checks'
         : 'the check script is not among the given files',
     )
   }
 
-  const numbers = [
+  const defaults = [
     ['interval', 1],
     ['timeout', 0],
     ['fall', 1],
@@ -50,15 +50,17 @@ const scriptOf = (block: Block, siblings: Siblings): Definition => {
     ['weight', 0],
   ] as const
 
-  const values = numbers.map(([keyword, absent]) => numberOf(block.children, keyword, absent))
+  const values = defaults.map(([keyword, defaultValue]) =>
+    numberOf(block.children, keyword, defaultValue),
+  )
   const [interval, timeout, fall, rise, weight = 0] = values
   const intervalMs = Math.max(0, interval ?? 0) * 1000 || 1000
 
   return {
     name: block.words[1] ?? '',
     block,
-    text: `${command}\n${given?.text ?? ''}`,
-    program,
+    text: `${command}\n${scriptFile?.text ?? ''}`,
+    program: scriptPath,
     exact: !values.includes(undefined),
     kind,
     stopsKeepalived,
@@ -73,8 +75,8 @@ const scriptOf = (block: Block, siblings: Siblings): Definition => {
   }
 }
 
-/** The kernel reports the end of a process at once. */
-const processOf = (block: Block): Definition => ({
+/** Has no interval or timeout, because the kernel reports a process exit immediately. */
+const parseProcessCheck = (block: Block): Definition => ({
   name: block.words[1] ?? '',
   block,
   text: lastOf(block.children, 'process')?.words.join(' ') ?? '',
@@ -89,16 +91,16 @@ const processOf = (block: Block): Definition => ({
   weight: numberOf(block.children, 'weight', 0) ?? 0,
 })
 
-/** By `track_script NAME` and `track_process NAME`. */
+/** Keyed by `track_script NAME` and `track_process NAME`. */
 export type Definitions = ReadonlyMap<string, Definition>
 
 export const definitionsOf = (top: readonly Block[], siblings: Siblings): Definitions =>
   new Map([
     ...allOf(top, 'vrrp_script').map(
-      (block) => [`track_script ${block.words[1]}`, scriptOf(block, siblings)] as const,
+      (block) => [`track_script ${block.words[1]}`, parseScriptCheck(block, siblings)] as const,
     ),
     ...allOf(top, 'vrrp_track_process').map(
-      (block) => [`track_process ${block.words[1]}`, processOf(block)] as const,
+      (block) => [`track_process ${block.words[1]}`, parseProcessCheck(block)] as const,
     ),
   ])
 
@@ -113,15 +115,15 @@ export const trackedBy = (
 ): Tracked[] =>
   ['track_script', 'track_process'].flatMap((keyword) =>
     entriesOf(owner.children, keyword).map((entry): Tracked => {
-      const defined = definitions.get(`${keyword} ${entry.words[0]}`)
-      if (!defined) return { entry, check: undefined, ignored: 'not-defined' }
+      const definition = definitions.get(`${keyword} ${entry.words[0]}`)
+      if (!definition) return { entry, check: undefined, ignored: 'not-defined' }
 
       const check =
         entry.words[1] === 'weight'
-          ? { ...defined, weight: Number.parseInt(entry.words[2] ?? '', 10) || 0 }
-          : defined
+          ? { ...definition, weight: Number.parseInt(entry.words[2] ?? '', 10) || 0 }
+          : definition
 
-      return (order.get(defined.block) ?? 0) > (order.get(owner) ?? 0)
+      return (order.get(definition.block) ?? 0) > (order.get(owner) ?? 0)
         ? { entry, check, ignored: 'defined-later' }
         : { entry, check }
     }),

@@ -3,25 +3,25 @@ import { linesOf } from '../formats/setting.js'
 import { type Block, lastOf } from './blocks.js'
 import { type Line, withoutComment } from './lines.js'
 
-const located = ({ file, line }: Line): Located => ({ at: { file: file.path, line } })
+const toLocated = ({ file, line }: Line): Located => ({ at: { file: file.path, line } })
 
-const codeOf = ({ file, line }: Line, offset = 0): string =>
+const getCode = ({ file, line }: Line, offset = 0): string =>
   withoutComment(linesOf(file)[line - 1 + offset] ?? '')
 
-/** It shares its line with no other statement, and no condition or definition is in it. */
-const isAlone = (statement: Line): boolean => {
-  const code = codeOf(statement).replace(/"[^"]*"|\{\{.*?\}\}/g, '')
+/** True if the statement shares its line with no other statement, condition or definition. */
+const isAloneOnLine = (statement: Line): boolean => {
+  const code = getCode(statement).replace(/"[^"]*"|\{\{.*?\}\}/g, '')
   return code.startsWith(statement.words[0] ?? '') && !/[{}]./.test(code) && !code.endsWith('}')
 }
 
-/** The line after which the lines of a block begin. */
-const openingOf = (block: Block): Line | undefined => {
-  if (!isAlone(block)) return undefined
-  if (codeOf(block).endsWith('{')) return block
-  return codeOf(block, 1) === '{' ? { ...block, line: block.line + 1 } : undefined
+/** Finds the line with the block's opening brace, if lines can be added after it. */
+const findOpeningBrace = (block: Block): Line | undefined => {
+  if (!isAloneOnLine(block)) return undefined
+  if (getCode(block).endsWith('{')) return block
+  return getCode(block, 1) === '{' ? { ...block, line: block.line + 1 } : undefined
 }
 
-/** The limits that the current values exceed. A value that a variable hides exceeds none. */
+/** Returns the limits that the current values exceed. Unknown values are ignored. */
 export const findExceededLimits = (
   limits: Readonly<Record<string, number>>,
   current: Readonly<Record<string, number | undefined>>,
@@ -31,44 +31,49 @@ export const findExceededLimits = (
   )
 
 /**
- * Builds the lines of a correction for a finding at `home`. Where an edit of whole lines would
- * change more, it is advice in words.
+ * Returns builders for the lines of a keepalived correction. Where editing a whole line would
+ * affect other statements, they produce written advice instead.
  */
-export const editsAt = (home: Located) => {
-  const edits = editsOf(home)
+export const editsAt = (findingLine: Located) => {
+  const edits = editsOf(findingLine)
 
-  const advice = (verb: string, { words, line }: Line, lines: readonly string[]): string[] => [
-    `# ${verb} ${words[0]} of line ${line}:`,
-    ...lines,
-  ]
+  const formatAdvice = (
+    prefix: string,
+    { words, line }: Line,
+    lines: readonly string[],
+  ): string[] => [`# ${prefix} ${words[0]} of line ${line}:`, ...lines]
 
   const replace = (statement: Line, text: string): string[] =>
-    isAlone(statement)
-      ? edits.replace(located(statement), text)
-      : advice('Instead of', statement, [text])
+    isAloneOnLine(statement)
+      ? edits.replace(toLocated(statement), text)
+      : formatAdvice('Instead of', statement, [text])
 
   const add = (block: Block, ...lines: string[]): string[] => {
-    const opening = openingOf(block)
+    const opening = findOpeningBrace(block)
     return opening
-      ? edits.addAfter(located(opening), ...lines)
-      : advice('In the block', block, lines)
+      ? edits.addAfter(toLocated(opening), ...lines)
+      : formatAdvice('In the block', block, lines)
   }
 
   return {
     replace,
     add,
     addBefore: (block: Block, ...lines: string[]): string[] =>
-      isAlone(block) ? edits.addBefore(located(block), ...lines) : advice('Before', block, lines),
+      isAloneOnLine(block)
+        ? edits.addBefore(toLocated(block), ...lines)
+        : formatAdvice('Before', block, lines),
     remove: (statement: Line): string[] =>
-      isAlone(statement)
-        ? edits.remove(located(statement))
+      isAloneOnLine(statement)
+        ? edits.remove(toLocated(statement))
         : [`# Remove ${statement.words[0]} from line ${statement.line}.`],
     /** Gives a block these values, unless it has them. */
     set: (block: Block, values: Readonly<Record<string, string | number>>): string[] =>
       Object.entries(values).flatMap(([keyword, value]) => {
-        const [own, text] = [lastOf(block.children, keyword), `${keyword} ${value}`.trim()]
-        if (!own) return add(block, text)
-        return own.words.join(' ') === text ? [] : replace(own, text)
+        const existingLine = lastOf(block.children, keyword)
+        const text = `${keyword} ${value}`.trim()
+        if (!existingLine) return add(block, text)
+
+        return existingLine.words.join(' ') === text ? [] : replace(existingLine, text)
       }),
   }
 }

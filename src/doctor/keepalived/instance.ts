@@ -9,7 +9,7 @@ export interface Instance extends VrrpInstance {
   /** The lines of `virtual_ipaddress`. */
   addressLines: Block[]
   tracked: Tracked[]
-  /** It also depends on a file or a BFD session, which other programs control. */
+  /** It also depends on a file or a BFD session, which other processes control. */
   tracksMore: boolean
   /** `unicast_src_ip`. */
   source: string | undefined
@@ -42,16 +42,19 @@ export const addressIn = ({ words }: Block): string => words[0]?.split('/')[0] ?
  */
 export const isPlaceholder = (word: string): boolean => /[$<>%@[\]]|^_|^[A-Z][A-Z\d_-]+$/.test(word)
 
-/** An invalid number leaves the default, also `100;`. */
-const wholeNumber = (line: Block | undefined, absent: number | undefined): number | undefined => {
+/** Reads a number from 1 to 255. An invalid number, including `100;`, yields the default. */
+const parseByteValue = (
+  line: Block | undefined,
+  defaultValue: number | undefined,
+): number | undefined => {
   const word = line?.words[1]
-  if (word === undefined) return absent
+  if (word === undefined) return defaultValue
   if (!/^\d+[;,]?$/.test(word)) return undefined
-  return Number(word) >= 1 && Number(word) <= 255 ? Number(word) : absent
+  return Number(word) >= 1 && Number(word) <= 255 ? Number(word) : defaultValue
 }
 
-const authenticationOf = (within: readonly Block[]): string | undefined => {
-  const lines = entriesOf(within, 'authentication')
+const readAuthentication = (settings: readonly Block[]): string | undefined => {
+  const lines = entriesOf(settings, 'authentication')
   const [type = '', password = ''] = ['auth_type', 'auth_pass'].map(
     (keyword) => lastOf(lines, keyword)?.words[1] ?? '',
   )
@@ -62,62 +65,74 @@ const authenticationOf = (within: readonly Block[]): string | undefined => {
     : ''
 }
 
+/** Why keepalived ignores the weighted checks of an instance, if it does. */
+const findReasonToIgnoreWeights = (
+  priority: number | undefined,
+  group: Block | undefined,
+): Tracked['ignored'] => {
+  if (priority === 255) return 'owner'
+  if (!group) return undefined
+
+  const members = entriesOf(group.children, 'group').flatMap(({ words }) => words)
+  const allowsWeights = ['sync_group_tracking_weight', 'global_tracking'].some((keyword) =>
+    lastOf(group.children, keyword),
+  )
+  return members.length > 1 && !allowsWeights ? 'sync-group' : undefined
+}
+
 export const instanceOf = (
   block: Block,
-  { globals, group, tracked: trackedOf, branches }: Surroundings,
+  { globals, group, tracked: listTracked, branches }: Surroundings,
 ): Instance => {
-  const within = block.children
-  const wordOf = (keyword: string): string | undefined => lastOf(within, keyword)?.words[1]
-  const addressLines = entriesOf(within, 'virtual_ipaddress')
+  const settings = block.children
+  const getValue = (keyword: string): string | undefined => lastOf(settings, keyword)?.words[1]
+  const addressLines = entriesOf(settings, 'virtual_ipaddress')
   const addresses = addressLines.map(addressIn).filter(isAddress)
   const isVersion3 =
-    (wordOf('version') ?? lastOf(globals, 'vrrp_version')?.words[1]) === '3' ||
+    (getValue('version') ?? lastOf(globals, 'vrrp_version')?.words[1]) === '3' ||
     addresses[0]?.includes(':') === true
-  const advert = Math.max(0, numberOf(within, 'advert_int', 1) ?? 1) || 1
-  const hasBranches = branches && within.filter(({ words }) => words[0] === 'priority').length > 1
+  const advertSeconds = Math.max(0, numberOf(settings, 'advert_int', 1) ?? 1) || 1
+  const hasBranches = branches && settings.filter(({ words }) => words[0] === 'priority').length > 1
 
-  const priority = hasBranches ? undefined : wholeNumber(lastOf(within, 'priority'), 100)
-  const inGroup =
-    group !== undefined &&
-    entriesOf(group.children, 'group').flatMap(({ words }) => words).length > 1
-  const groupWeighs = ['sync_group_tracking_weight', 'global_tracking'].some((keyword) =>
-    lastOf(group?.children ?? [], keyword),
+  const priority = hasBranches ? undefined : parseByteValue(lastOf(settings, 'priority'), 100)
+  const ignoreReason = findReasonToIgnoreWeights(priority, group)
+  const instanceChecks = listTracked(block).map(
+    (entry): Tracked =>
+      ignoreReason && !entry.ignored && entry.check?.weight
+        ? { ...entry, ignored: ignoreReason }
+        : entry,
   )
-  const dropsWeights =
-    priority === 255 ? 'owner' : inGroup && !groupWeighs ? 'sync-group' : undefined
+  const tracked = [...instanceChecks, ...(group ? listTracked(group) : [])]
 
-  const own = trackedOf(block).map(
-    (one): Tracked =>
-      dropsWeights && !one.ignored && one.check?.weight ? { ...one, ignored: dropsWeights } : one,
-  )
-  const tracked = [...own, ...(group ? trackedOf(group) : [])]
-  const strictMode = lastOf(within, 'strict_mode')
+  const strictMode = lastOf(settings, 'strict_mode')
   const strict = strictMode
     ? !/^(off|false|no)$/.test(strictMode.words[1] ?? '')
     : lastOf(globals, 'vrrp_strict') !== undefined
 
-  const startsAsMaster = within.some(({ words }) => words[0] === 'state' && words[1] !== 'BACKUP')
-  const peers = entriesOf(within, 'unicast_peer').map(addressIn)
+  const startsAsMaster = settings.some(({ words }) => words[0] === 'state' && words[1] !== 'BACKUP')
+  const peers = entriesOf(settings, 'unicast_peer').map(addressIn)
   return {
     name: block.words[1] ?? '',
     at: { file: block.file.path, line: block.line },
     addresses,
-    routerId: wholeNumber(lastOf(within, 'virtual_router_id'), undefined),
+    routerId: parseByteValue(lastOf(settings, 'virtual_router_id'), undefined),
     version: isVersion3 ? 3 : 2,
-    advertMs: Math.round(isVersion3 ? advert * 1000 : Math.max(1, Math.round(advert)) * 1000),
+    advertMs: Math.round(
+      isVersion3 ? advertSeconds * 1000 : Math.max(1, Math.round(advertSeconds)) * 1000,
+    ),
     priority,
-    preempts: !lastOf(within, 'nopreempt') || startsAsMaster || priority === 255,
-    interface: wordOf('interface'),
+    preempts: !lastOf(settings, 'nopreempt') || startsAsMaster || priority === 255,
+    interface: getValue('interface'),
     peers,
     checks: tracked.flatMap(({ check, ignored }) => (check && !ignored ? [check] : [])),
     block,
     addressLines,
     tracked,
-    tracksMore: [within, group?.children ?? []].some(
+    tracksMore: [settings, group?.children ?? []].some(
       (lines) => lastOf(lines, 'track_file') ?? lastOf(lines, 'track_bfd'),
     ),
-    source: wordOf('unicast_src_ip') ?? wordOf('mcast_src_ip'),
-    authentication: isVersion3 || strict ? '' : authenticationOf(within),
+    source: getValue('unicast_src_ip') ?? getValue('mcast_src_ip'),
+    authentication: isVersion3 || strict ? '' : readAuthentication(settings),
     strict,
   }
 }

@@ -16,37 +16,23 @@ export const keepalivedOf = (files: readonly DiscoveredFile[], host = ''): Keepa
 export const vrrpInstancesOf = (files: readonly DiscoveredFile[], host = ''): VrrpInstance[] =>
   keepalivedOf(files, host)
     .flatMap(({ instances }) => instances)
-    .map(
-      ({
-        name,
-        at,
-        addresses,
-        routerId,
-        version,
-        advertMs,
-        priority,
-        preempts,
-        peers,
-        checks,
-        ...instance
-      }) => ({
-        name,
-        at,
-        addresses,
-        routerId,
-        version,
-        advertMs,
-        priority,
-        preempts,
-        interface: instance.interface,
-        peers,
-        checks: checks.map(({ kind, intervalMs, timeoutMs, fall, rise, weight }) => ({
-          kind,
-          intervalMs,
-          timeoutMs,
-          fall,
-          rise,
-          weight,
-        })),
-      }),
-    )
+    .map((instance) => ({
+      name: instance.name,
+      at: instance.at,
+      addresses: instance.addresses,
+      routerId: instance.routerId,
+      version: instance.version,
+      advertMs: instance.advertMs,
+      priority: instance.priority,
+      preempts: instance.preempts,
+      interface: instance.interface,
+      peers: instance.peers,
+      checks: instance.checks.map(({ kind, intervalMs, timeoutMs, fall, rise, weight }) => ({
+        kind,
+        intervalMs,
+        timeoutMs,
+        fall,
+        rise,
+        weight,
+      })),
+    }))

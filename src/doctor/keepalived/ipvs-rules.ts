@@ -32,18 +32,18 @@ export const servicesOf = (
       ),
   )
 
-const checkOf = ({ children }: Block): Block | undefined =>
+const findCheck = ({ children }: Block): Block | undefined =>
   children.find(({ words }) => /_(CHECK|GET)$/.test(words[0] ?? ''))
 
 const quickRetry = { connect_timeout: 2, retry: 1, delay_before_retry: 1 }
 
 /** The settings that apply to the check of a server. NaN if a variable hides one. */
 const readTiming = (service: Block, server: Block): typeof quickRetry & { delay_loop: number } => {
-  const check = checkOf(server)
+  const check = findCheck(server)
   const isTcp = check?.words[0] === 'TCP_CHECK'
   const lines = [...service.children, ...server.children, ...(check?.children ?? [])]
-  const read = (keyword: string, absent: number): number =>
-    numberOf(lines, keyword, absent) ?? Number.NaN
+  const read = (keyword: string, defaultValue: number): number =>
+    numberOf(lines, keyword, defaultValue) ?? Number.NaN
 
   return {
     delay_loop: read('delay_loop', 60),
@@ -53,24 +53,28 @@ const readTiming = (service: Block, server: Block): typeof quickRetry & { delay_
   }
 }
 
-const speedUpChecks = (home: Located, service: Block, servers: readonly Block[]): string[] => {
-  const edits = editsAt(home)
+const speedUpChecks = (
+  findingLine: Located,
+  service: Block,
+  servers: readonly Block[],
+): string[] => {
+  const edits = editsAt(findingLine)
 
-  const lowerDelay = (block: Block, absent: number): string[] =>
+  const lowerDelay = (block: Block, defaultValue: number): string[] =>
     edits.set(
       block,
       findExceededLimits(
         { delay_loop: 2 },
-        { delay_loop: numberOf(block.children, 'delay_loop', absent) },
+        { delay_loop: numberOf(block.children, 'delay_loop', defaultValue) },
       ),
     )
 
   const serverEdits = servers.flatMap((server) => {
-    const check = checkOf(server)
+    const check = findCheck(server)
     if (!check) return []
 
-    const lowered = findExceededLimits(quickRetry, readTiming(service, server))
-    return [...lowerDelay(server, 0), ...lowerDelay(check, 0), ...edits.set(check, lowered)]
+    const loweredSettings = findExceededLimits(quickRetry, readTiming(service, server))
+    return [...lowerDelay(server, 0), ...lowerDelay(check, 0), ...edits.set(check, loweredSettings)]
   })
 
   return [...lowerDelay(service, 60), ...serverEdits]
@@ -79,7 +83,7 @@ const speedUpChecks = (home: Located, service: Block, servers: readonly Block[])
 /** The check goes to another port or address than the traffic, for example to a proxy. */
 const isCheckedElsewhere = (server: Block): boolean => {
   const [, address, port] = server.words
-  const lines = checkOf(server)?.children ?? []
+  const lines = findCheck(server)?.children ?? []
   const checkedAddress = lastOf(lines, 'connect_ip')?.words[1] ?? address
   const checkedPort = lastOf(lines, 'connect_port')?.words[1] ?? port
 
@@ -88,13 +92,13 @@ const isCheckedElsewhere = (server: Block): boolean => {
 
 const formatQuickRetry = (current: readonly Record<string, number>[]): string[] =>
   Object.entries(quickRetry).map(([keyword, limit]) => {
-    const lower = current
+    const lowerValues = current
       .flatMap((timing) => timing[keyword] ?? [])
       .filter((value) => value < limit)
-    return `  ${keyword} ${Math.min(limit, ...lower)}`
+    return `  ${keyword} ${Math.min(limit, ...lowerValues)}`
   })
 
-const readinessCheck = (
+const suggestReadinessCheck = (
   service: Block,
   servers: readonly Block[],
   refusal: AnonymousRefusal | undefined,
@@ -120,30 +124,23 @@ const oneServer: Rule = {
   *check(site) {
     const services = servicesOf(site)
     for (const { service, servers, partial, isTemplate } of services) {
-      const [only] = servers
-      const target = only?.words[1] ?? ''
-      if (
-        !only ||
-        servers.length > 1 ||
-        partial ||
-        isTemplate ||
-        !/^(?!127\.)[\d.]+$/.test(target)
-      ) {
-        continue
-      }
+      const [onlyServer] = servers
+      const target = onlyServer?.words[1] ?? ''
+      if (!onlyServer || servers.length > 1 || partial || isTemplate) continue
+
+      const isRemoteAddress = /^(?!127\.)[\d.]+$/.test(target)
+      if (!isRemoteAddress) continue
+
       // Each balancer may forward to its own machine.
-      if (
-        services.some(
-          (other) =>
-            other.service.words[1] === service.words[1] &&
-            other.servers.some(({ words }) => words[1] !== target),
-        )
-      ) {
-        continue
-      }
+      const hasOtherTargets = services.some(
+        (other) =>
+          other.service.words[1] === service.words[1] &&
+          other.servers.some(({ words }) => words[1] !== target),
+      )
+      if (hasOtherTargets) continue
 
       yield {
-        ...at(only),
+        ...at(onlyServer),
         message: `${target} is the only real_server of the API.`,
         consequence: `If ${target} fails, the API is down until it is repaired.`,
         outages: [{ fault: 'control-plane-power', span: 'until repaired' }],
@@ -155,7 +152,7 @@ const oneServer: Rule = {
 
 const noReadiness: Rule = {
   id: 'keepalived/no-readiness',
-  title: 'A virtual server does not ask whether an API server is ready',
+  title: 'A virtual server does not check whether an API server is ready',
   explanation:
     'An API server that hangs or has lost etcd still accepts connections, so TCP_CHECK succeeds. /readyz fails. k3s, RKE2, k0s, Talos and ' +
     'any API server with --anonymous-auth=false respond to an anonymous check with status 401. There, write `status_code 200 401`, and ' +
@@ -164,11 +161,11 @@ const noReadiness: Rule = {
   *check(site) {
     for (const { service, servers, partial, isTemplate } of servicesOf(site)) {
       const server = servers.find((candidate) =>
-        [undefined, 'TCP_CHECK', 'PING_CHECK'].includes(checkOf(candidate)?.words[0]),
+        [undefined, 'TCP_CHECK', 'PING_CHECK'].includes(findCheck(candidate)?.words[0]),
       )
       if (!server || partial || (servers.length < 2 && !isTemplate)) continue
 
-      const check = checkOf(server)
+      const check = findCheck(server)
       const refusal = anonymousRefusalOf(site, {
         names: [server.file.text],
         addresses: servers.map(({ words }) => words[1] ?? ''),
@@ -189,7 +186,7 @@ const noReadiness: Rule = {
           span: 'until repaired',
         })),
         severity: refusal && check?.words[0] === 'TCP_CHECK' ? 'warning' : undefined,
-        correction: readinessCheck(service, servers, refusal),
+        correction: suggestReadinessCheck(service, servers, refusal),
       }
     }
   },
@@ -204,7 +201,7 @@ const slowServerCheck: Rule = {
   *check(site) {
     for (const { service, servers } of servicesOf(site)) {
       const [server] = servers
-      const check = server && checkOf(server)
+      const check = server && findCheck(server)
       if (
         !check ||
         servers.length < 2 ||
@@ -215,22 +212,23 @@ const slowServerCheck: Rule = {
 
       const timing = readTiming(service, server)
       const retries = timing.retry
-      const attempts = (retries + 1) * timing.connect_timeout + retries * timing.delay_before_retry
+      const attemptSeconds =
+        (retries + 1) * timing.connect_timeout + retries * timing.delay_before_retry
 
       const outage = span(
-        attempts * 1000,
-        (attempts + timing.delay_loop) * 1000,
-        `${retries + 1} checks without an answer`,
+        attemptSeconds * 1000,
+        (attemptSeconds + timing.delay_loop) * 1000,
+        `${retries + 1} checks without a response`,
       )
       if (!(outage.highMs >= seriousOutageMs)) continue
 
-      const home = at(lastOf(service.children, 'delay_loop') ?? service)
+      const findingLine = at(lastOf(service.children, 'delay_loop') ?? service)
       yield {
-        ...home,
+        ...findingLine,
         message: `An API server is checked every ${timing.delay_loop} s, and ${retries + 1} attempts must fail.`,
         consequence: `If a control plane fails, its share of the new connections fails for ${spanText(outage)}.`,
         outages: [{ fault: 'control-plane-power', span: outage }],
-        correction: speedUpChecks(home, service, servers),
+        correction: speedUpChecks(findingLine, service, servers),
       }
     }
   },
@@ -251,7 +249,7 @@ const persistence: Rule = {
         ...at(line),
         message: 'All connections of a client go to the same API server.',
         consequence:
-          'If that server fails or hangs, each retry of its clients goes there again, although others could answer.',
+          'If that server fails or hangs, each retry of its clients goes there again, although others could respond.',
         correction: allOf(service.children, 'persistence_timeout').flatMap(
           editsAt(at(line)).remove,
         ),

@@ -22,7 +22,7 @@ export interface Lines {
 export const placeholder = '$?'
 
 /** keepalived's MAXBUF. Definitions cannot make a line longer. */
-const longestLine = 1024
+const maxLineLength = 1024
 
 /** `#` and `!` begin a comment anywhere outside double quotes, also within a word. */
 export const withoutComment = (text: string): string => {
@@ -45,7 +45,7 @@ const templateValue = /\{\{.{0,300}?\}\}|<%=.{0,300}?%>|#\{[^{}]{0,300}\}/g
  * Splits at braces outside quotes, then into words. A script keeps its arguments: `"a b"` is one
  * word.
  */
-const split = (text: string): string[][] => {
+const tokenize = (text: string): string[][] => {
   const lines: string[][] = [[]]
   for (const [word, quoted] of text.matchAll(/"([^"]*)"?|[{}]|[^\s"{}]+/g)) {
     if (word === '{' || word === '}') lines.push([word], [])
@@ -56,53 +56,59 @@ const split = (text: string): string[][] => {
 }
 
 /**
- * Does what keepalived does before it looks at keywords (keepalived.conf(5), "Configuration file
- * syntax"): comments, conditions, definitions and includes. `name` is the host name that conditions
- * compare with. Throws BeyondLimit.
+ * Preprocesses a file as keepalived does (keepalived.conf(5), "Configuration file syntax"):
+ * comments, conditions, definitions and includes. Conditions are compared with `hostName`. Throws
+ * InputLimitError.
  */
 export const readLines = (
-  main: SourceFile,
+  mainFile: SourceFile,
   siblings: Siblings,
-  name: string | undefined,
+  hostName: string | undefined,
 ): Lines => {
   const result: Lines = { lines: [], names: new Set(), partial: false, branches: false }
   const definitions = new Map<string, string>()
   let budget = 4 * limits.fileBytes
 
-  const unknownLines = (file: SourceFile, line: number, reason: string): void => {
+  const markPartial = (file: SourceFile, line: number, reason: string): void => {
     result.partial = true
     siblings.skip(file, line, reason)
   }
 
-  const take = (whole: string, file: SourceFile, line: number, depth: number): void => {
+  const processLine = (lineText: string, file: SourceFile, line: number, depth: number): void => {
     checkNesting(depth)
-    budget -= whole.length + 16
+    budget -= lineText.length + 16
     if (budget < 0) throw new BeyondLimit('its includes and definitions expand to too many lines')
 
-    const [condition = '', not, named] = /^@(\^?)(\S+)\s*/.exec(whole) ?? []
+    const [condition = '', negation, conditionHost] = /^@(\^?)(\S+)\s*/.exec(lineText) ?? []
     // `@NAME@` is a placeholder of autoconf and of many installation scripts.
-    if (named?.endsWith('@')) return void unknownLines(file, line, 'a template inserts lines here')
+    if (conditionHost?.endsWith('@'))
+      return void markPartial(file, line, 'a template inserts lines here')
 
-    if (named !== undefined && not === '') result.names.add(named)
-    if (named !== undefined && (named === name) === (not === '^')) return
+    if (conditionHost !== undefined) {
+      const isNegated = negation === '^'
+      if (!isNegated) result.names.add(conditionHost)
 
-    const text = whole.slice(condition.length)
-    const [, defined, value = ''] = /^\$([A-Za-z_]\w*)\s*=\s*(.*)$/s.exec(text) ?? []
-    if (defined) return void definitions.set(defined, value)
-    if (/^~(SEQ|LST)/.test(text)) {
-      return void unknownLines(file, line, `${text.slice(0, 4)} is not expanded`)
+      const applies = isNegated ? conditionHost !== hostName : conditionHost === hostName
+      if (!applies) return
     }
 
-    const used = [...text.matchAll(/\$\{(\w+)\}|\$(\w+)/g)].find((match) =>
+    const text = lineText.slice(condition.length)
+    const [, definedName, value = ''] = /^\$([A-Za-z_]\w*)\s*=\s*(.*)$/s.exec(text) ?? []
+    if (definedName) return void definitions.set(definedName, value)
+    if (/^~(SEQ|LST)/.test(text)) {
+      return void markPartial(file, line, `${text.slice(0, 4)} is not expanded`)
+    }
+
+    const reference = [...text.matchAll(/\$\{(\w+)\}|\$(\w+)/g)].find((match) =>
       definitions.has(match[1] ?? match[2] ?? ''),
     )
-    if (used) {
+    if (reference) {
       const expanded =
-        text.slice(0, used.index) +
-        definitions.get(used[1] ?? used[2] ?? '') +
-        text.slice(used.index + used[0].length)
-      for (const one of expanded.split('\n')) {
-        take(one.slice(0, longestLine).trim(), file, line, depth + 1)
+        text.slice(0, reference.index) +
+        definitions.get(reference[1] ?? reference[2] ?? '') +
+        text.slice(reference.index + reference[0].length)
+      for (const expandedLine of expanded.split('\n')) {
+        processLine(expandedLine.slice(0, maxLineLength).trim(), file, line, depth + 1)
       }
 
       return
@@ -110,25 +116,25 @@ export const readLines = (
 
     const pattern = /^include[rmwba]?\s+(.+)$/.exec(text)?.[1]
     if (pattern !== undefined) {
-      const found = siblings.include(pattern, file, line)
-      if (found.length === 0) result.partial = true
-      for (const one of found) read(one, depth + 1)
+      const includedFiles = siblings.include(pattern, file, line)
+      if (includedFiles.length === 0) result.partial = true
+      for (const includedFile of includedFiles) processFile(includedFile, depth + 1)
       return
     }
 
-    for (const words of split(text.replace(/\$\{[^{}]{0,300}\}/g, () => placeholder))) {
+    for (const words of tokenize(text.replace(/\$\{[^{}]{0,300}\}/g, () => placeholder))) {
       result.lines.push({ words, file, line })
     }
   }
 
-  const read = (file: SourceFile, depth: number): void => {
+  const processFile = (file: SourceFile, depth: number): void => {
     const lines = file.text.split('\n').map((raw) => {
-      const plain = raw.slice(0, longestLine).replace(templateStatement, () => {
+      const withoutStatements = raw.slice(0, maxLineLength).replace(templateStatement, () => {
         result.branches = true
         return ''
       })
 
-      return withoutComment(plain.replace(templateValue, () => placeholder))
+      return withoutComment(withoutStatements.replace(templateValue, () => placeholder))
     })
 
     for (let i = 0; i < lines.length; i++) {
@@ -138,15 +144,14 @@ export const readLines = (
       // Only a definition continues on the next line.
       const isDefinition = /^(@\S+\s+)?\$\w+\s*=/.test(parts[0] ?? '')
       while (isDefinition && lines[i]?.endsWith('\\')) parts.push(lines[++i] ?? '')
-      take(
-        isDefinition ? parts.map((part) => part.replace(/\\$/, '')).join('\n') : (parts[0] ?? ''),
-        file,
-        line,
-        depth,
-      )
+
+      const text = isDefinition
+        ? parts.map((part) => part.replace(/\\$/, '')).join('\n')
+        : (parts[0] ?? '')
+      processLine(text, file, line, depth)
     }
   }
 
-  read(main, 0)
+  processFile(mainFile, 0)
   return result
 }

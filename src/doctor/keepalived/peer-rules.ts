@@ -13,78 +13,97 @@ const twoHolders = {
     'Both machines hold the virtual IP. Connections break whenever a neighbour learns the other hardware address.',
 }
 
-const ownAddresses = ({ instance, live }: Balancer): string[] =>
+const listMachineAddresses = ({ instance, live }: Balancer): string[] =>
   instance.source === undefined
-    ? Object.values(live?.addresses ?? {}).flatMap((all) =>
-        all.map((one) => one.split('/')[0] ?? ''),
+    ? Object.values(live?.addresses ?? {}).flatMap((subnets) =>
+        subnets.map((subnet) => subnet.split('/')[0] ?? ''),
       )
     : [instance.source]
 
-const addressesOf = ({ instance }: Balancer): string => instance.addresses.toSorted().join(' ')
+const formatVirtualIps = ({ instance }: Balancer): string => instance.addresses.toSorted().join(' ')
 
-const hasPlainAddresses = ({ instance }: Balancer): boolean =>
+const hasLiteralAddresses = ({ instance }: Balancer): boolean =>
   instance.addresses.length === instance.addressLines.length
 
-/** Why `one` rejects the adverts of `other`. */
-function* differences(one: Balancer, other: Balancer): Iterable<Difference> {
-  const [a, b, name] = [one.instance, other.instance, otherName(other)]
+/** Finds the settings that make `balancer` reject the adverts of `other`. */
+function* findDifferences(balancer: Balancer, other: Balancer): Iterable<Difference> {
+  const instance = balancer.instance
+  const peerInstance = other.instance
+  const name = otherName(other)
 
-  const set = (keyword: string, value: number, betterValue = value): string[] => [
+  const suggestValue = (keyword: string, value: number, betterValue = value): string[] => [
     `# First compare \`grep -r ${keyword} /etc/keepalived\` on all balancers of this address, and give all of them one value.`,
     ...(betterValue === value
-      ? editsAt(lineOf(one, keyword)).set(a.block, { [keyword]: value })
+      ? editsAt(lineOf(balancer, keyword)).set(instance.block, { [keyword]: value })
       : [`# On ${name}, set:`, `${keyword} ${betterValue}`]),
   ]
 
-  if (a.routerId !== undefined && b.routerId !== undefined && a.routerId !== b.routerId) {
+  if (
+    instance.routerId !== undefined &&
+    peerInstance.routerId !== undefined &&
+    instance.routerId !== peerInstance.routerId
+  ) {
     yield {
-      ...lineOf(one, 'virtual_router_id'),
-      message: `The router ID is ${a.routerId} here and ${b.routerId} on ${name}.`,
-      correction: set('virtual_router_id', b.routerId),
+      ...lineOf(balancer, 'virtual_router_id'),
+      message: `The router ID is ${instance.routerId} here and ${peerInstance.routerId} on ${name}.`,
+      correction: suggestValue('virtual_router_id', peerInstance.routerId),
     }
   }
 
-  if (a.version !== b.version) {
+  if (instance.version !== peerInstance.version) {
     yield {
-      ...lineOf(one, 'version'),
-      message: `The VRRP version is ${a.version} here and ${b.version} on ${name}.`,
-      correction: set('version', b.version, Math.max(a.version, b.version)),
+      ...lineOf(balancer, 'version'),
+      message: `The VRRP version is ${instance.version} here and ${peerInstance.version} on ${name}.`,
+      correction: suggestValue(
+        'version',
+        peerInstance.version,
+        Math.max(instance.version, peerInstance.version),
+      ),
     }
   } else if (
-    a.authentication !== undefined &&
-    b.authentication !== undefined &&
-    a.authentication !== b.authentication
+    instance.authentication !== undefined &&
+    peerInstance.authentication !== undefined &&
+    instance.authentication !== peerInstance.authentication
   ) {
     yield {
-      ...lineOf(one, 'authentication'),
+      ...lineOf(balancer, 'authentication'),
       message: `The authentication differs from that on ${name}.`,
       correction: [`# Copy the block authentication from ${name}, or remove it on both.`],
     }
   }
 
-  const areNumbers = [a, b].every(({ block }) =>
+  const areNumbers = [instance, peerInstance].every(({ block }) =>
     /^[\d.]+$/.test(lastOf(block.children, 'advert_int')?.words[1] ?? '1'),
   )
-  if (a.version === 2 && b.version === 2 && areNumbers && a.advertMs !== b.advertMs) {
+  if (
+    instance.version === 2 &&
+    peerInstance.version === 2 &&
+    areNumbers &&
+    instance.advertMs !== peerInstance.advertMs
+  ) {
     yield {
-      ...lineOf(one, 'advert_int'),
-      message: `Adverts are ${a.advertMs / 1000} s apart here and ${b.advertMs / 1000} s on ${name}; VRRP version 2 rejects that.`,
-      correction: set('advert_int', b.advertMs / 1000, Math.min(a.advertMs, b.advertMs) / 1000),
+      ...lineOf(balancer, 'advert_int'),
+      message: `Adverts are ${instance.advertMs / 1000} s apart here and ${peerInstance.advertMs / 1000} s on ${name}; VRRP version 2 rejects that.`,
+      correction: suggestValue(
+        'advert_int',
+        peerInstance.advertMs / 1000,
+        Math.min(instance.advertMs, peerInstance.advertMs) / 1000,
+      ),
     }
   }
 
   if (
-    hasPlainAddresses(one) &&
-    hasPlainAddresses(other) &&
-    addressesOf(one) !== addressesOf(other)
+    hasLiteralAddresses(balancer) &&
+    hasLiteralAddresses(other) &&
+    formatVirtualIps(balancer) !== formatVirtualIps(other)
   ) {
     yield {
-      ...lineOf(one, 'virtual_ipaddress'),
-      message: `The addresses are ${addressesOf(one)} here and ${addressesOf(other)} on ${name}.`,
+      ...lineOf(balancer, 'virtual_ipaddress'),
+      message: `The addresses are ${formatVirtualIps(balancer)} here and ${formatVirtualIps(other)} on ${name}.`,
       correction: [
         '# First find out with `ss -tn` on both which addresses clients use, and give both the same list:',
         'virtual_ipaddress {',
-        ...b.addressLines.map(({ words }) => `  ${words.join(' ')}`),
+        ...peerInstance.addressLines.map(({ words }) => `  ${words.join(' ')}`),
         '}',
       ],
     }
@@ -92,40 +111,42 @@ function* differences(one: Balancer, other: Balancer): Iterable<Difference> {
 }
 
 /**
- * Instances that share no address, but are meant as a pair: the only ones of two hosts, with one
- * name and ID, in one network.
+ * Finds instances that share no address but were meant as a pair: on different hosts, without other
+ * peers, and with the same name, router ID and network.
  */
-const mistypedPeers = (one: Balancer, all: readonly Balancer[]): Balancer[] => {
-  const keyOf = ({ instance }: Balancer): string =>
+const findMistypedPeers = (balancer: Balancer, balancers: readonly Balancer[]): Balancer[] => {
+  const getPairKey = ({ instance }: Balancer): string =>
     `${instance.name} ${instance.routerId} ${instance.addresses[0]?.replace(/\d+$/, '')}`
 
-  const isLone = ({ peers, file, instance }: Balancer): boolean =>
+  const isUnpaired = ({ peers, file, instance }: Balancer): boolean =>
     peers.length === 0 && file.host !== undefined && instance.addresses.length > 0
 
-  return isLone(one)
-    ? all.filter(
+  return isUnpaired(balancer)
+    ? balancers.filter(
         (other) =>
-          isLone(other) && other.file.host !== one.file.host && keyOf(other) === keyOf(one),
+          isUnpaired(other) &&
+          other.file.host !== balancer.file.host &&
+          getPairKey(other) === getPairKey(balancer),
       )
     : []
 }
 
 const peerMismatch: Rule = {
   id: 'keepalived/peer-mismatch',
-  title: 'Balancers reject the adverts of each other',
+  title: "Balancers reject each other's adverts",
   explanation:
     'The balancers of one virtual IP must agree in router ID, VRRP version, authentication and addresses, and with version 2 in the ' +
     'interval of adverts. Otherwise each of them concludes that it is alone.',
   *check(site) {
-    const all = balancersOf(site)
-    for (const [i, one] of all.entries()) {
-      const first = [...one.peers, ...mistypedPeers(one, all)].find(
-        (other) => all.indexOf(other) < i,
+    const balancers = balancersOf(site)
+    for (const [i, balancer] of balancers.entries()) {
+      const earlierPeer = [...balancer.peers, ...findMistypedPeers(balancer, balancers)].find(
+        (other) => balancers.indexOf(other) < i,
       )
-      if (!first || one.config.partial || first.config.partial) continue
+      if (!earlierPeer || balancer.config.partial || earlierPeer.config.partial) continue
 
-      for (const difference of differences(one, first)) {
-        yield { ...difference, ...twoHolders, doubt: doubtAboutPair(one, first) }
+      for (const difference of findDifferences(balancer, earlierPeer)) {
+        yield { ...difference, ...twoHolders, doubt: doubtAboutPair(balancer, earlierPeer) }
       }
     }
   },
@@ -139,50 +160,51 @@ const unicastPeers: Rule = {
     'unicast_src_ip must be the address of the machine itself. A file that is copied between machines is wrong in both.',
   *check(site) {
     for (const balancer of balancersOf(site)) {
-      const { peers: listed, source, block } = balancer.instance
-      if (balancer.config.partial || !listed.every(isAddress)) continue
+      const { peers: listedAddresses, source, block } = balancer.instance
+      if (balancer.config.partial || !listedAddresses.every(isAddress)) continue
 
-      const place = lineOf(balancer, 'unicast_peer')
-      const known = balancer.peers.filter(
-        (peer) => ownAddresses(peer).length > 0 && ownAddresses(peer).every(isAddress),
+      const location = lineOf(balancer, 'unicast_peer')
+      const knownPeers = balancer.peers.filter(
+        (peer) =>
+          listMachineAddresses(peer).length > 0 && listMachineAddresses(peer).every(isAddress),
       )
 
       const correction = [
         '# First read the address of each other balancer with `ip -brief address` there, and list all of them:',
         'unicast_peer {',
-        ...(known.length > 0
-          ? known.map((peer) => `  ${peer.live?.address ?? peer.instance.source}`)
+        ...(knownPeers.length > 0
+          ? knownPeers.map((peer) => `  ${peer.live?.address ?? peer.instance.source}`)
           : ['  # the address of each other balancer']),
         '}',
       ]
 
-      const twin = balancer.peers.find(
+      const sameSourcePeer = balancer.peers.find(
         (peer) =>
           source !== undefined &&
-          listed.length > 0 &&
+          listedAddresses.length > 0 &&
           isAddress(source) &&
           peer.instance.source === source,
       )
 
-      const missing = known.find(
-        (peer) => !ownAddresses(peer).some((address) => listed.includes(address)),
+      const missingPeer = knownPeers.find(
+        (peer) => !listMachineAddresses(peer).some((address) => listedAddresses.includes(address)),
       )
-      const unicast = balancer.peers.find((peer) => peer.instance.peers.length > 0)
+      const unicastPeer = balancer.peers.find((peer) => peer.instance.peers.length > 0)
 
-      // Loose files with the same source may be two copies from one machine.
-      if (twin && balancer.file.host !== undefined) {
+      // Files without a host that have the same source may be two copies from one machine.
+      if (sameSourcePeer && balancer.file.host !== undefined) {
         yield {
           ...lineOf(balancer, 'unicast_src_ip'),
-          message: `${otherName(twin)} also has the source address ${source}.`,
+          message: `${otherName(sameSourcePeer)} also has the source address ${source}.`,
           ...twoHolders,
-          doubt: doubtAboutPair(balancer, twin),
+          doubt: doubtAboutPair(balancer, sameSourcePeer),
           correction: [
             '# Name the address of this machine in unicast_src_ip, and those of the others in unicast_peer.',
           ],
         }
       } else if (
-        listed.length > 0 &&
-        listed.every((address) => ownAddresses(balancer).includes(address))
+        listedAddresses.length > 0 &&
+        listedAddresses.every((address) => listMachineAddresses(balancer).includes(address))
       ) {
         yield {
           ...at(entriesOf(block.children, 'unicast_peer')[0] ?? block),
@@ -190,21 +212,21 @@ const unicastPeers: Rule = {
           ...twoHolders,
           correction,
         }
-      } else if (listed.length > 0 && missing && !twin) {
+      } else if (listedAddresses.length > 0 && missingPeer && !sameSourcePeer) {
         yield {
-          ...place,
-          message: `The unicast peers do not include ${otherName(missing)}.`,
+          ...location,
+          message: `The unicast peers do not include ${otherName(missingPeer)}.`,
           ...twoHolders,
           correction,
-          doubt: doubtAboutPair(balancer, missing),
+          doubt: doubtAboutPair(balancer, missingPeer),
         }
-      } else if (listed.length === 0 && unicast) {
+      } else if (listedAddresses.length === 0 && unicastPeer) {
         yield {
-          ...place,
-          message: `This instance uses multicast, but ${otherName(unicast)} uses unicast.`,
+          ...location,
+          message: `This instance uses multicast, but ${otherName(unicastPeer)} uses unicast.`,
           ...twoHolders,
           correction,
-          doubt: doubtAboutPair(balancer, unicast),
+          doubt: doubtAboutPair(balancer, unicastPeer),
         }
       }
     }

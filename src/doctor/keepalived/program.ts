@@ -23,15 +23,17 @@ export const keepalived: Program = {
     ...ipvsRules,
   ],
   *gaps(site) {
-    const serving = new Set([
-      ...balancersOf(site).flatMap(({ servesApi, file }) => (servesApi ? file : [])),
+    const apiFiles = new Set([
+      ...balancersOf(site)
+        .filter(({ servesApi }) => servesApi)
+        .map(({ file }) => file),
       ...servicesOf(site).map(({ service }) => service.file),
     ])
 
     for (const { file, config } of site.read(keepalivedReader)) {
       if (config.some(({ partial }) => partial)) {
         yield { file, reason: 'a template or a missing file hides a part of it' }
-      } else if (!serving.has(file)) {
+      } else if (!apiFiles.has(file)) {
         yield {
           file,
           reason:

@@ -10,14 +10,14 @@ import { apiBalancersOf, at, type Balancer, balancersOf, proxiesOn } from './bal
 import { lastOf } from './blocks.js'
 
 /** Lets a proxy listen on the virtual IP too, also while another machine has it. */
-const listenThere = (
+const suggestListener = (
   { program }: ApiProxy,
   listener: ProxyListener,
   address: string,
-  verb: 'addAfter' | 'replace',
+  edit: 'addAfter' | 'replace',
 ): string[] =>
   program === 'haproxy'
-    ? editsOf(listener)[verb](
+    ? editsOf(listener)[edit](
         listener,
         `bind ${address}:${listener.port}${listener.options ?? ''} transparent`,
       )
@@ -27,19 +27,23 @@ const listenThere = (
           'prints 1 on every balancer',
           'nginx does not start on a standby',
         ),
-        ...editsOf(listener)[verb](
+        ...editsOf(listener)[edit](
           listener,
           `listen ${address}:${listener.port}${listener.options ?? ''};`,
         ),
       ]
 
-const network = (address: string): string => address.replace(/\d+$/, '')
-const isPlain = ({ address = '' }: ProxyListener): boolean => parseAddress(address) !== undefined
+const getNetworkPrefix = (address: string): string => address.replace(/\d+$/, '')
+const hasIpv4Address = ({ address = '' }: ProxyListener): boolean =>
+  parseAddress(address) !== undefined
 
 /** The first instance of each configuration stands for its machine. */
-const machinesOf = (site: Site): (Balancer & { virtualIps: string[] })[] =>
+const listMachines = (site: Site): (Balancer & { virtualIps: string[] })[] =>
   apiBalancersOf(site)
-    .filter((balancer, i, all) => all.findIndex(({ config }) => config === balancer.config) === i)
+    .filter(
+      (balancer, i, balancers) =>
+        balancers.findIndex(({ config }) => config === balancer.config) === i,
+    )
     .map((balancer) => ({
       ...balancer,
       virtualIps: balancer.config.instances.flatMap(({ addresses }) => addresses),
@@ -52,52 +56,46 @@ const notListening: Rule = {
     'Clients connect to the virtual IP, so the proxy must listen on it or on all addresses. If the file names the address of one ' +
     'machine and is copied to another, the proxy there does not start, or serves nobody.',
   *check(site) {
-    for (const { name, file, proxies, virtualIps, config } of machinesOf(site)) {
+    for (const { name, file, proxies, virtualIps, config } of listMachines(site)) {
       const listeners = proxies.flatMap((proxy) =>
         proxy.listeners.map((listener) => ({ proxy, listener })),
       )
-      const first = listeners.find(({ listener }) => !listener.address?.startsWith('127.'))
+      const external = listeners.find(({ listener }) => !listener.address?.startsWith('127.'))
 
-      const isKnown =
+      const areAddressesKnown =
         !config.partial &&
         config.instances.every(
           (instance) => instance.addresses.length === instance.addressLines.length,
         )
 
       const [virtualIp] = virtualIps
-      if (
-        !first ||
-        !virtualIp ||
-        !isKnown ||
-        listeners.some(
-          ({ listener }) => !isPlain(listener) || virtualIps.includes(listener.address ?? ''),
-        )
-      ) {
-        continue
-      }
+      if (!external || !virtualIp || !areAddressesKnown) continue
 
-      const { address = '' } = first.listener
-      // IPVS forwards to the proxy. Loose files of two networks do not belong together.
-      if (
-        lastOf(config.top, 'virtual_server') ||
-        (file.host === undefined && network(address) !== network(virtualIp))
-      ) {
+      const mayListenOnVirtualIp = listeners.some(
+        ({ listener }) => !hasIpv4Address(listener) || virtualIps.includes(listener.address ?? ''),
+      )
+      if (mayListenOnVirtualIp) continue
+
+      const { address = '' } = external.listener
+      // IPVS forwards the virtual IP to the proxy.
+      if (lastOf(config.top, 'virtual_server')) continue
+      // Files without a host do not belong together if their networks differ.
+      if (file.host === undefined && getNetworkPrefix(address) !== getNetworkPrefix(virtualIp))
         continue
-      }
 
       yield {
         host: file.host,
-        at: first.listener.at,
-        message: `${first.proxy.program} listens on ${address}, but the virtual IP is ${virtualIp}.`,
+        at: external.listener.at,
+        message: `${external.proxy.program} listens on ${address}, but the virtual IP is ${virtualIp}.`,
         consequence: `While ${name} holds the virtual IP, connections to the API are refused.`,
         harm: 'cuts-normal-use',
-        correction: listenThere(first.proxy, first.listener, virtualIp, 'addAfter'),
+        correction: suggestListener(external.proxy, external.listener, virtualIp, 'addAfter'),
       }
     }
   },
 }
 
-/** Undefined if nothing shows the setting. */
+/** Reads net.ipv4.ip_nonlocal_bind. Undefined if neither a live host nor a file shows it. */
 const allowsNonlocal = (host: DiscoveredHost | undefined): boolean | undefined => {
   if (host?.live) return host.live.nonlocalBind
 
@@ -114,21 +112,23 @@ const nonlocalBind: Rule = {
     'A standby does not have the virtual IP, so a proxy that listens on it does not start there, unless net.ipv4.ip_nonlocal_bind is 1 ' +
     'or haproxy binds with transparent. Without a host or its sysctl files, this is a warning.',
   *check(site) {
-    for (const { name, file, proxies, virtualIps, instance, live } of machinesOf(site)) {
-      const allowed = allowsNonlocal(
+    for (const { name, file, proxies, virtualIps, instance, live } of listMachines(site)) {
+      const isAllowed = allowsNonlocal(
         site.discovery.hosts.find((host) => host.name === (file.host ?? '')),
       )
       const startsProxy = ['notify', 'notify_master'].some((keyword) =>
         lastOf(instance.block.children, keyword),
       )
 
-      for (const proxy of allowed ? [] : proxies) {
-        for (const listener of proxy.listeners.filter(
-          (candidate) => isPlain(candidate) && !candidate.transparent,
-        )) {
+      if (isAllowed) continue
+
+      for (const proxy of proxies) {
+        for (const listener of proxy.listeners) {
+          if (!hasIpv4Address(listener) || listener.transparent) continue
+
           const { address = '' } = listener
           const isVirtual = virtualIps.includes(address)
-          const isOfPeer =
+          const belongsToPeer =
             instance.peers.includes(address) &&
             address !== instance.source &&
             instance.source !== undefined
@@ -138,20 +138,20 @@ const nonlocalBind: Rule = {
             !address.startsWith('127.') &&
             !Object.values(live.addresses)
               .flat()
-              .some((one) => one.startsWith(`${address}/`))
-          if (isVirtual ? startsProxy : !isOfPeer && !isAbsent) continue
+              .some((subnet) => subnet.startsWith(`${address}/`))
+          if (isVirtual ? startsProxy : !belongsToPeer && !isAbsent) continue
 
-          const isCertain = allowed === false || !isVirtual
+          const isCertain = isAllowed === false || !isVirtual
           yield {
             host: file.host,
             at: listener.at,
             message: `${proxy.program} listens on ${address}, which ${isVirtual ? 'a standby does not have' : 'is not an address of this machine'}.`,
-            consequence: `${allowed === false ? 'The' : 'Unless net.ipv4.ip_nonlocal_bind is 1, the'} proxy does not start on ${name}${isVirtual ? ' while another machine holds the virtual IP' : ''}.`,
+            consequence: `${isAllowed === false ? 'The' : 'Unless net.ipv4.ip_nonlocal_bind is 1, the'} proxy does not start on ${name}${isVirtual ? ' while another machine holds the virtual IP' : ''}.`,
             harm: isCertain ? 'cannot-start' : undefined,
             correction:
               isVirtual && proxy.program === 'nginx'
                 ? ['# In /etc/sysctl.d/90-virtual-ip.conf:', 'net.ipv4.ip_nonlocal_bind = 1']
-                : listenThere(
+                : suggestListener(
                     proxy,
                     listener,
                     isVirtual ? address : (virtualIps[0] ?? 'ADDRESS'),
@@ -164,13 +164,13 @@ const nonlocalBind: Rule = {
   },
 }
 
-const loop: Rule = {
+const proxyLoop: Rule = {
   id: 'keepalived/proxy-loop',
   title: 'The proxy forwards to the virtual IP',
   explanation:
     'The servers of the proxy must be the API servers. A connection to the virtual IP and the port of the proxy returns to the proxy.',
   *check(site) {
-    for (const { file, proxies, virtualIps } of machinesOf(site)) {
+    for (const { file, proxies, virtualIps } of listMachines(site)) {
       for (const { servers, listeners, program } of proxies) {
         for (const server of servers) {
           if (
@@ -193,23 +193,23 @@ const loop: Rule = {
   },
 }
 
-/** A file that doctor cannot read as such may still move the address. */
-const virtualIpElsewhere = ({ discovery }: Site): boolean =>
+/** A file that doctor does not recognise as a configuration may still set up a virtual IP. */
+const mentionsVirtualIp = ({ discovery }: Site): boolean =>
   discovery.hosts.some(
     ({ live, files }) =>
       !live && files.some(({ text }) => /keepalived|vrrp_instance|kube-vip|IPaddr2/i.test(text)),
   )
 
-const serves = ({ listeners }: ApiProxy): boolean =>
+const listensOnNetwork = ({ listeners }: ApiProxy): boolean =>
   listeners.some(({ address }) => address !== undefined && !isLoopback(address))
 
-const secondBalancer = [
+const secondBalancerAdvice = [
   '# Run the same proxy on a second machine, and keepalived with a virtual IP on both.',
 ]
 
-/** The directories of a repository are no hosts, and one file can be for several. */
-const inRepository = (site: Site): Mistake[] =>
-  (virtualIpElsewhere(site) ? [] : apiProxiesIn(site))
+/** In a repository, directories are not hosts, and one file may be deployed to several machines. */
+const checkRepository = (site: Site): Mistake[] =>
+  (mentionsVirtualIp(site) ? [] : apiProxiesIn(site))
     .filter(({ proxy }) => !proxy.listeners.every(({ address }) => address && isLoopback(address)))
     .slice(0, 1)
     .map(({ file, proxy }) => ({
@@ -218,7 +218,7 @@ const inRepository = (site: Site): Mistake[] =>
       message: 'No file of this repository moves the address of the proxy to another machine.',
       consequence:
         'Unless something else does, the API is down for as long as the machine of the proxy is.',
-      correction: secondBalancer,
+      correction: secondBalancerAdvice,
     }))
 
 const oneBalancer: Rule = {
@@ -228,15 +228,12 @@ const oneBalancer: Rule = {
     'Several API servers behind one proxy are as available as that proxy. This rule needs the hosts of a cluster, a directory for each ' +
     'of them, or a repository with a README, where it is a warning. It cannot see whether two balancers are virtual machines on one computer.',
   *check(site) {
-    if (
-      site.discovery.hosts.some(({ files }) =>
-        files.some(
-          ({ path, isFound }) => isFound && /(^|\/)readme[^/]*$/i.test(path.replace(/\/<.*/, '')),
-        ),
-      )
-    ) {
-      return yield* inRepository(site)
-    }
+    const isRepository = site.discovery.hosts.some(({ files }) =>
+      files.some(
+        ({ path, isFound }) => isFound && /(^|\/)readme[^/]*$/i.test(path.replace(/\/<.*/, '')),
+      ),
+    )
+    if (isRepository) return yield* checkRepository(site)
 
     const hosts = site.discovery.hosts.filter(({ name }) => name !== '')
     const { unreached = [], unexamined } = site.discovery
@@ -262,28 +259,28 @@ const oneBalancer: Rule = {
       }
     }
 
-    if (balancersOf(site).length > 0 || virtualIpElsewhere(site)) return
+    if (balancersOf(site).length > 0 || mentionsVirtualIp(site)) return
 
-    const [only, ...others] = hosts.flatMap((host) =>
+    const [onlyBalancer, ...others] = hosts.flatMap((host) =>
       proxiesOn(site, host.name)
-        .filter(serves)
+        .filter(listensOnNetwork)
         .slice(0, 1)
         .map((proxy) => ({ host, proxy })),
     )
-    if (!only || others.length > 0 || only.proxy.servers.length < 2) return
+    if (!onlyBalancer || others.length > 0 || onlyBalancer.proxy.servers.length < 2) return
 
     yield {
-      host: only.host.name,
-      at: only.proxy.at,
-      message: `${only.host.name} is the only host with a proxy for the API, and there is no virtual IP.`,
-      consequence: `If ${only.host.name} fails, the API is down until it is repaired.`,
+      host: onlyBalancer.host.name,
+      at: onlyBalancer.proxy.at,
+      message: `${onlyBalancer.host.name} is the only host with a proxy for the API, and there is no virtual IP.`,
+      consequence: `If ${onlyBalancer.host.name} fails, the API is down until it is repaired.`,
       outages: ['holder-power', 'proxy-stop', 'proxy-freeze'].map((fault) => ({
         fault,
         span: 'until repaired',
       })),
-      correction: secondBalancer,
+      correction: secondBalancerAdvice,
     }
   },
 }
 
-export const proxyRules: readonly Rule[] = [notListening, nonlocalBind, loop, oneBalancer]
+export const proxyRules: readonly Rule[] = [notListening, nonlocalBind, proxyLoop, oneBalancer]

@@ -18,13 +18,13 @@ export interface Keepalived {
   fragment: boolean
 }
 
-const keywords = (text: string): Set<string> => new Set(text.split(/\s+/))
+const toSet = (text: string): Set<string> => new Set(text.split(/\s+/))
 
-const known: ReadonlyMap<string, ReadonlySet<string>> = new Map([
-  ['vrrp_script', keywords('script interval timeout weight rise fall user init_fail')],
+const keywordsByBlock: ReadonlyMap<string, ReadonlySet<string>> = new Map([
+  ['vrrp_script', toSet('script interval timeout weight rise fall user init_fail')],
   [
     'vrrp_instance',
-    keywords(`use_vmac use_vmac_addr vmac_xmit_base use_ipvlan unicast_peer unicast_fault_no_peer check_unicast_src old_unicast_checksum
+    toSet(`use_vmac use_vmac_addr vmac_xmit_base use_ipvlan unicast_peer unicast_fault_no_peer check_unicast_src old_unicast_checksum
       native_ipv6 state interface vrf dont_track_primary track_interface track_script track_file track_process track_bfd mcast_src_ip
       unicast_src_ip mcast_dst_ip track_src_ip virtual_router_id unicast_ttl version priority advert_int virtual_ipaddress
       virtual_ipaddress_excluded no_virtual_ipaddress promote_secondaries linkbeat_use_polling v3_checksum_as_v2 virtual_routes
@@ -36,27 +36,29 @@ const known: ReadonlyMap<string, ReadonlySet<string>> = new Map([
   ],
 ])
 
-const plainTopLevel = keywords(
+const simpleTopLevelKeywords = toSet(
   'child_wait_time instance linkbeat_use_polling namespace_with_ipsets net_namespace net_namespace_ipvs use_pid_dir',
 )
 
-const unknownLines = (top: readonly Block[]): Block[] =>
+const findUnknownLines = (top: readonly Block[]): Block[] =>
   top.flatMap((block) => {
     const keyword = block.words[0] ?? ''
-    if (!beginsTopLevelBlock(keyword)) return plainTopLevel.has(keyword) ? [] : [block]
-    return block.children.filter(({ words }) => known.get(keyword)?.has(words[0] ?? '') === false)
+    if (!beginsTopLevelBlock(keyword)) return simpleTopLevelKeywords.has(keyword) ? [] : [block]
+    return block.children.filter(
+      ({ words }) => keywordsByBlock.get(keyword)?.has(words[0] ?? '') === false,
+    )
   })
 
-const configOf = (
+const parseConfig = (
   file: SourceFile,
   siblings: Siblings,
   { lines, partial, branches }: Lines,
   machine: string | undefined,
 ): Keepalived => {
   const top = readBlocks(lines)
-  const unknown = unknownLines(top)
-  for (const line of unknown) {
-    siblings.skip(line.file, line.line, 'the keyword is not one of keepalived at this place')
+  const unknownLines = findUnknownLines(top)
+  for (const line of unknownLines) {
+    siblings.skip(line.file, line.line, 'keepalived does not accept this keyword here')
   }
 
   const definitions = definitionsOf(top, siblings)
@@ -70,17 +72,24 @@ const configOf = (
   )
 
   const globals = entriesOf(top, 'global_defs')
-  const tracked = (owner: Block) => trackedBy(owner, definitions, order)
+  const listTracked = (owner: Block) => trackedBy(owner, definitions, order)
   return {
     machine,
     top,
     definitions,
     instances: allOf(top, 'vrrp_instance').map((block) =>
-      instanceOf(block, { globals, group: groups.get(block.words[1] ?? ''), tracked, branches }),
+      instanceOf(block, {
+        globals,
+        group: groups.get(block.words[1] ?? ''),
+        tracked: listTracked,
+        branches,
+      }),
     ),
     partial:
       partial ||
-      unknown.some(({ words: [first = ''] }) => isPlaceholder(first) || first.startsWith('..')),
+      unknownLines.some(
+        ({ words: [first = ''] }) => isPlaceholder(first) || first.startsWith('..'),
+      ),
     fragment: !/keepalived/i.test(posix.basename(file.path)) && globals.length === 0,
   }
 }
@@ -89,8 +98,8 @@ const configOf = (
 export const isLeftover = (path: string): boolean =>
   /(\.(bak|old|orig|sample|example|save|before-quorate|dpkg-\w+|rpm\w+)|~)$/.test(path)
 
-/** More machines than this are not compared. */
-const mostMachines = 8
+/** The maximum number of machines that are compared for one file. */
+const maxMachines = 8
 
 /**
  * A file with conditions gives one configuration for each machine that it names, unless its host is
@@ -110,27 +119,38 @@ export const keepalivedReader: Reader<Keepalived[]> = {
     )
     if (isLeftover(file.path) && (hasMain || file.host !== undefined)) return undefined
 
-    const told = new Set<string>()
-    const once: Siblings = {
+    const reportedLines = new Set<string>()
+    const deduplicatingSiblings: Siblings = {
       ...siblings,
-      skip: (where, line, reason) => {
-        if (told.size < told.add(`${where.path}:${line}`).size) siblings.skip(where, line, reason)
+      skip: (skippedFile, line, reason) => {
+        const location = `${skippedFile.path}:${line}`
+        if (reportedLines.has(location)) return
+
+        reportedLines.add(location)
+        siblings.skip(skippedFile, line, reason)
       },
     }
 
     const host = file.host?.split('.')[0]
-    const lines = readLines(file, once, host)
+    const lines = readLines(file, deduplicatingSiblings, host)
     if (lines.names.size === 0 || lines.names.has(host ?? '')) {
-      return [configOf(file, once, lines, undefined)]
+      return [parseConfig(file, deduplicatingSiblings, lines, undefined)]
     }
 
-    const named = [...lines.names]
-      .slice(0, mostMachines)
-      .map((name) => configOf(file, once, readLines(file, once, name), name))
+    const machineConfigs = [...lines.names]
+      .slice(0, maxMachines)
+      .map((name) =>
+        parseConfig(
+          file,
+          deduplicatingSiblings,
+          readLines(file, deduplicatingSiblings, name),
+          name,
+        ),
+      )
 
     // `@^lb-1` describes the other machine of a pair.
-    return named.length === 1 && file.text.includes('@^')
-      ? [...named, configOf(file, once, lines, 'the other machine')]
-      : named
+    return machineConfigs.length === 1 && file.text.includes('@^')
+      ? [...machineConfigs, parseConfig(file, deduplicatingSiblings, lines, 'the other machine')]
+      : machineConfigs
   },
 }

@@ -8,29 +8,39 @@ import { editsAt } from './edits.js'
 import { addressIn, isAddress, isPlaceholder } from './instance.js'
 import { keepalivedReader } from './reader.js'
 
-type Flaw = Omit<Mistake, 'consequence' | 'harm'>
+type StartupProblem = Omit<Mistake, 'consequence' | 'harm'>
 
 const withoutSemicolon = ({ words }: Block): string => words.join(' ').replace(/[;,]$/, '')
 
-/** The conditions under which keepalived ends at its start, or runs without the address. */
-function* flawsOf(balancer: Balancer): Iterable<Flaw> {
+/** The conditions under which keepalived exits at startup, or runs without the address. */
+function* findStartupProblems(balancer: Balancer): Iterable<StartupProblem> {
   const { instance, config } = balancer
   const lines = instance.block.children
-  const isWhole = !config.partial && !lines.some(({ words }) => isPlaceholder(words[0] ?? ''))
-  const id = lastOf(lines, 'virtual_router_id')
-  if (instance.routerId === undefined && (id ? /^-?\d+[;,]?$/.test(id.words[1] ?? '') : isWhole)) {
+  const isComplete = !config.partial && !lines.some(({ words }) => isPlaceholder(words[0] ?? ''))
+  const routerIdLine = lastOf(lines, 'virtual_router_id')
+  if (
+    instance.routerId === undefined &&
+    (routerIdLine ? /^-?\d+[;,]?$/.test(routerIdLine.words[1] ?? '') : isComplete)
+  ) {
     yield {
       ...lineOf(balancer, 'virtual_router_id'),
       message: `The instance ${instance.name} has no virtual_router_id from 1 to 255.`,
       correction: [
         '# The same number on every balancer, which no other VRRP router on the network uses.',
-        id?.words[1]?.endsWith(';') ? withoutSemicolon(id) : 'virtual_router_id 61',
+        routerIdLine?.words[1]?.endsWith(';')
+          ? withoutSemicolon(routerIdLine)
+          : 'virtual_router_id 61',
       ],
     }
   }
 
-  const device = lastOf(lines, 'interface')
-  if (!device && isWhole && !lastOf(lines, 'unicast_src_ip') && !lastOf(lines, 'use_vmac')) {
+  const interfaceLine = lastOf(lines, 'interface')
+  if (
+    !interfaceLine &&
+    isComplete &&
+    !lastOf(lines, 'unicast_src_ip') &&
+    !lastOf(lines, 'use_vmac')
+  ) {
     yield {
       ...at(instance.block),
       message: `The instance ${instance.name} names no interface.`,
@@ -38,29 +48,30 @@ function* flawsOf(balancer: Balancer): Iterable<Flaw> {
     }
   }
 
-  if (device?.words[1]?.endsWith(';')) {
+  if (interfaceLine?.words[1]?.endsWith(';')) {
     yield {
-      ...at(device),
+      ...at(interfaceLine),
       message: 'The semicolon becomes a part of the name of the interface.',
-      correction: editsAt(at(device)).replace(device, withoutSemicolon(device)),
+      correction: editsAt(at(interfaceLine)).replace(
+        interfaceLine,
+        withoutSemicolon(interfaceLine),
+      ),
     }
   }
 
-  const [first] = instance.addressLines
-  // Templates of installation scripts have words such as 10.0.0.x, so only digits count as a failed
-  // address.
-  if (
-    first &&
-    instance.addressLines.every(
-      (line) => /^\d+(\.\d+){2,}[;,]?$/.test(addressIn(line)) && !isAddress(addressIn(line)),
-    )
-  ) {
+  const [firstAddress] = instance.addressLines
+  // Installation scripts have placeholders such as 10.0.0.x, so only numeric values count as
+  // invalid.
+  const areAllInvalid = instance.addressLines.every(
+    (line) => /^\d+(\.\d+){2,}[;,]?$/.test(addressIn(line)) && !isAddress(addressIn(line)),
+  )
+  if (firstAddress && areAllInvalid) {
     yield {
-      ...at(first),
-      message: `${first.words[0]} is not an IP address.`,
+      ...at(firstAddress),
+      message: `${firstAddress.words[0]} is not an IP address.`,
       correction: [
-        isAddress(addressIn(first).slice(0, -1)) && /[;,]$/.test(addressIn(first))
-          ? withoutSemicolon(first)
+        isAddress(addressIn(firstAddress).slice(0, -1)) && /[;,]$/.test(addressIn(firstAddress))
+          ? withoutSemicolon(firstAddress)
           : '# Write the virtual IP as four numbers from 0 to 255.',
       ],
     }
@@ -74,28 +85,30 @@ function* flawsOf(balancer: Balancer): Iterable<Flaw> {
     }
   }
 
-  const twin = config.instances.find(
+  const duplicate = config.instances.find(
     (other) =>
       other.routerId === instance.routerId &&
       other.interface === instance.interface &&
       other.name !== instance.name,
   )
 
-  const sharesFamily = twin?.addresses[0]?.includes(':') === instance.addresses[0]?.includes(':')
-  const isPlain = [instance, twin].every(
-    (one) => one?.peers.length === 0 && !lastOf(one.block.children, 'mcast_dst_ip'),
+  const sharesFamily =
+    duplicate?.addresses[0]?.includes(':') === instance.addresses[0]?.includes(':')
+  const useDefaultMulticast = [instance, duplicate].every(
+    (candidate) =>
+      candidate?.peers.length === 0 && !lastOf(candidate.block.children, 'mcast_dst_ip'),
   )
   if (
-    twin &&
+    duplicate &&
     sharesFamily &&
-    isPlain &&
+    useDefaultMulticast &&
     instance.routerId !== undefined &&
     !isPlaceholder(instance.interface ?? '') &&
-    twin.at.line < instance.at.line
+    duplicate.at.line < instance.at.line
   ) {
     yield {
       ...lineOf(balancer, 'virtual_router_id'),
-      message: `The instances ${twin.name} and ${instance.name} have the same virtual_router_id on one interface.`,
+      message: `The instances ${duplicate.name} and ${instance.name} have the same virtual_router_id on one interface.`,
       correction: [`virtual_router_id ${(instance.routerId % 255) + 1}`],
     }
   }
@@ -108,7 +121,7 @@ const broken: Rule = {
     'keepalived skips most mistakes with a line in its log, but an instance needs a router ID, an interface and a valid address. A ' +
     'semicolon is a part of the value before it. A missing or extra brace moves the following lines into another block.',
   *check(site) {
-    const effect = (name: string) => ({
+    const describeEffect = (name: string) => ({
       harm: 'cannot-start' as const,
       consequence: `keepalived on ${name} never takes the virtual IP.`,
     })
@@ -116,27 +129,32 @@ const broken: Rule = {
     for (const { file, config: configs } of site.read(keepalivedReader)) {
       for (const { top, partial, instances } of configs) {
         const name = file.host ?? 'this balancer'
-        const lost = top
+        const nestedInstances = top
           .filter(({ words }) => beginsTopLevelBlock(words[0] ?? ''))
           .flatMap((outer) =>
             allOf(outer.children, 'vrrp_instance').map((inner) => ({ outer, inner })),
           )
 
-        for (const { outer, inner } of partial || /\{[%{]|<%/.test(file.text) ? [] : lost) {
+        const mayHideBraces = partial || /\{[%{]|<%/.test(file.text)
+        for (const { outer, inner } of mayHideBraces ? [] : nestedInstances) {
           yield {
             ...at(inner),
             message: `The block ${outer.words[0]} of line ${outer.line} is not closed before this instance.`,
-            ...effect(name),
+            ...describeEffect(name),
             correction: ['}', `${inner.words.join(' ')} {`],
           }
         }
 
-        const stray = lastOf(top, 'virtual_ipaddress')
-        if (stray && !partial && instances.some(({ addressLines }) => addressLines.length === 0)) {
+        const strayBlock = lastOf(top, 'virtual_ipaddress')
+        if (
+          strayBlock &&
+          !partial &&
+          instances.some(({ addressLines }) => addressLines.length === 0)
+        ) {
           yield {
-            ...at(stray),
+            ...at(strayBlock),
             message: 'This block is outside the instance, because an earlier brace has closed it.',
-            ...effect(name),
+            ...describeEffect(name),
             correction: [
               '# Remove the extra closing brace, or correct the unknown keyword whose block it ends.',
             ],
@@ -146,7 +164,8 @@ const broken: Rule = {
     }
 
     for (const balancer of balancersOf(site)) {
-      for (const flaw of flawsOf(balancer)) yield { ...flaw, ...effect(balancer.name) }
+      for (const problem of findStartupProblems(balancer))
+        yield { ...problem, ...describeEffect(balancer.name) }
     }
   },
 }
@@ -189,11 +208,11 @@ const wrongInterface: Rule = {
       for (const line of balancer.instance.addressLines) {
         const { instance, live } = balancer
         const address = addressIn(line)
-        const named = line.words.includes('dev')
+        const interfaceName = line.words.includes('dev')
           ? line.words[line.words.indexOf('dev') + 1]
           : instance.interface
 
-        const fitting = Object.entries(live?.addresses ?? {})
+        const matchingInterfaces = Object.entries(live?.addresses ?? {})
           .filter(([, subnets]) =>
             subnets.some(
               (subnet) => !subnet.startsWith(`${address}/`) && contains(subnet, address),
@@ -202,13 +221,13 @@ const wrongInterface: Rule = {
           .map(([name]) => name)
 
         if (
-          fitting.length > 0 &&
-          !fitting.includes(named ?? '') &&
+          matchingInterfaces.length > 0 &&
+          !matchingInterfaces.includes(interfaceName ?? '') &&
           !lastOf(instance.block.children, 'use_vmac')
         ) {
           yield {
             ...at(line),
-            message: `${address} is in the network of ${fitting[0]}, but keepalived puts it on ${named}.`,
+            message: `${address} is in the network of ${matchingInterfaces[0]}, but keepalived puts it on ${interfaceName}.`,
             consequence: `If the virtual IP moves to ${balancer.name}, clients miss that until their ARP entry expires, after 15 to 60 s on Linux.`,
             outages: [
               {
@@ -220,7 +239,7 @@ const wrongInterface: Rule = {
                 },
               },
             ],
-            correction: [`${line.words[0]} dev ${fitting[0]}`],
+            correction: [`${line.words[0]} dev ${matchingInterfaces[0]}`],
           }
         }
 
@@ -230,13 +249,13 @@ const wrongInterface: Rule = {
           !live &&
           subnet &&
           subnet.length < 31 &&
-          named === instance.interface &&
+          interfaceName === instance.interface &&
           parseAddress(source) &&
           !contains(line.words[0] ?? '', source)
         ) {
           yield {
             ...at(line),
-            message: `${line.words[0]} is not in the network of ${source}, the address of this machine on ${named}.`,
+            message: `${line.words[0]} is not in the network of ${source}, the address of this machine on ${interfaceName}.`,
             consequence:
               'Clients reach the virtual IP only if that network is on the same link, or is routed to it.',
             correction: [

@@ -1,8 +1,8 @@
 import type { Position } from '../finding.js'
 
 /**
- * What a check looks at. `process`: only whether a process runs or a port accepts connections.
- * `request`: whether something answers. `unknown`: the script is not given, or not understood.
+ * What a check tests. `process`: only whether a process runs or a port accepts connections.
+ * `request`: whether something responds. `unknown`: the script is not given, or not understood.
  */
 export type CheckKind = 'process' | 'request' | 'unknown'
 
@@ -10,7 +10,7 @@ export type CheckKind = 'process' | 'request' | 'unknown'
 export interface VrrpCheck {
   kind: CheckKind
   intervalMs: number
-  /** After this time, a check of a proxy that hangs fails. */
+  /** How long the check waits for a hanging proxy before it fails. */
   timeoutMs: number
   fall: number
   rise: number
@@ -18,7 +18,7 @@ export interface VrrpCheck {
   weight: number
 }
 
-/** One `vrrp_instance`. A member is undefined if a placeholder hides it. */
+/** One `vrrp_instance`. A field is undefined if a placeholder hides it. */
 export interface VrrpInstance {
   name: string
   at: Position

@@ -11,8 +11,8 @@ import { editsAt } from './edits.js'
 import { checksOf } from './tracking-rules.js'
 
 /**
- * Detection and takeover. A stopped proxy fails each check at once, a hanging one at its time
- * limit.
+ * Estimates the time to detect a failed proxy and move the virtual IP. A stopped proxy fails each
+ * check immediately; a hanging one fails it at the timeout.
  */
 export const outageOf = (
   balancer: Balancer,
@@ -36,7 +36,7 @@ export const outageOf = (
   )
 }
 
-const fastest = (spans: readonly Span[]): Span | undefined =>
+const findShortest = (spans: readonly Span[]): Span | undefined =>
   spans.toSorted((a, b) => a.highMs - b.highMs)[0]
 
 const slowDetection: Rule = {
@@ -51,51 +51,44 @@ const slowDetection: Rule = {
       const [check] = checks.toSorted((a, b) => a.intervalMs * a.fall - b.intervalMs * b.fall)
       if (!check || checks.some(({ exact }) => !exact)) continue
 
-      const outagesWith = (advertMs?: number) => ({
+      const estimateOutages = (advertMs?: number) => ({
         stopped: outageOf(balancer, check, 'stopped', advertMs),
-        hanging: fastest(
+        hanging: findShortest(
           checks
             .filter(({ kind }) => kind === 'request')
-            .map((one) => outageOf(balancer, one, 'hanging', advertMs)),
+            .map((requestCheck) => outageOf(balancer, requestCheck, 'hanging', advertMs)),
         ),
       })
 
       // Adverts that are too slow by themselves have their own finding.
-      const own = outagesWith(
+      const checkOutages = estimateOutages(
         missedAdvertsMs(takeoverTimesOf(balancer)).highMs >= seriousOutageMs ? 1000 : undefined,
       )
 
-      // Only some versions of keepalived skip runs, so the shortest time of a hanging proxy
-      // decides.
-      if (
-        Math.max(own.stopped.highMs, (own.hanging?.lowMs ?? 0) + check.intervalMs) < seriousOutageMs
-      ) {
-        continue
-      }
+      // Only some keepalived versions skip runs, so use the lower bound for a hanging proxy.
+      const hangingMs = (checkOutages.hanging?.lowMs ?? 0) + check.intervalMs
+      if (Math.max(checkOutages.stopped.highMs, hangingMs) < seriousOutageMs) continue
 
-      const { stopped, hanging } = outagesWith()
-      const once =
+      const { stopped, hanging } = estimateOutages()
+      const opening =
         balancer.instance.checks.length === 0 ? 'Once keepalived uses the check: if' : 'If'
       const { children } = check.block
 
-      const home = at(
-        (check.fall * 1000 > check.intervalMs
-          ? lastOf(children, 'fall')
-          : lastOf(children, 'interval')) ?? check.block,
-      )
+      const dominantSetting = check.fall * 1000 > check.intervalMs ? 'fall' : 'interval'
+      const findingLine = at(lastOf(children, dominantSetting) ?? check.block)
 
       yield {
-        ...home,
+        ...findingLine,
         message: `The check ${check.name} runs every ${check.intervalMs / 1000} s and must fail ${check.fall === 1 ? 'once' : `${check.fall} times`}.`,
-        consequence: `${once} the proxy on ${balancer.name} stops while it holds the virtual IP, ${isDown(balancer)} for ${spanText(stopped)}${hanging ? `; if it hangs, for ${spanText(hanging)}` : ''}.`,
+        consequence: `${opening} the proxy on ${balancer.name} stops while it holds the virtual IP, ${isDown(balancer)} for ${spanText(stopped)}${hanging ? `; if it hangs, for ${spanText(hanging)}` : ''}.`,
         outages: [
           { fault: 'proxy-stop', span: stopped },
           ...(hanging ? [{ fault: 'proxy-freeze', span: hanging }] : []),
         ],
         correction: [
-          ...beforeRelyingOn(site, balancer, home, check),
-          ...speedUpScript(home, check, { timeout: 1 }),
-          ...withoutWeights(balancer, home, check),
+          ...beforeRelyingOn(site, balancer, findingLine, check),
+          ...speedUpScript(findingLine, check, { timeout: 1 }),
+          ...withoutWeights(balancer, findingLine, check),
         ],
       }
     }
@@ -112,9 +105,9 @@ const slowAdvert: Rule = {
       if (balancer.instance.advertMs <= 1000) continue
 
       const span = missedAdvertsMs(takeoverTimesOf(balancer))
-      const home = lineOf(balancer, 'advert_int')
+      const findingLine = lineOf(balancer, 'advert_int')
       yield {
-        ...home,
+        ...findingLine,
         message: `Adverts are ${balancer.instance.advertMs / 1000} s apart, and a standby waits for three of them.`,
         consequence: `If ${balancer.name} fails while it holds the virtual IP, ${isDown(balancer)} for ${spanText(span)}.`,
         outages: ['holder-power', 'holder-freeze', 'holder-isolated'].map((fault) => ({
@@ -127,7 +120,7 @@ const slowAdvert: Rule = {
             'shows the new value on all balancers, and only then reload them together',
             'they reject the adverts of each other, and both hold the virtual IP',
           ),
-          ...editsAt(home).set(balancer.instance.block, { advert_int: 1 }),
+          ...editsAt(findingLine).set(balancer.instance.block, { advert_int: 1 }),
         ],
       }
     }

@@ -23,7 +23,7 @@ export const staysAfterStop = (balancer: Balancer): Pick<Mistake, 'consequence' 
 const forwardsItself = ({ config }: Balancer): boolean =>
   allOf(config.top, 'virtual_server').length > 0
 
-const isBlind = ({ instance, config }: Balancer): boolean =>
+const hasNoActiveCheck = ({ instance, config }: Balancer): boolean =>
   instance.checks.length === 0 && !instance.tracksMore && !config.partial
 
 const noTracking: Rule = {
@@ -31,14 +31,14 @@ const noTracking: Rule = {
   title: 'The virtual IP does not depend on any service',
   explanation:
     'Without track_script or track_process, the address moves only if the machine or keepalived fails. If just the proxy fails, ' +
-    'the address stays where nothing answers. A vrrp_script has no effect until an instance tracks it. This is only a warning if the ' +
+    'the address stays where nothing responds. A vrrp_script has no effect until an instance tracks it. This is only a warning if the ' +
     'file defines no script, and neither its path, its text nor a proxy beside it shows that the address is for Kubernetes.',
   *check(site) {
     for (const balancer of apiBalancersOf(site)) {
       const { instance, config } = balancer
       const usesIpvs = forwardsItself(balancer) && balancer.proxies.length === 0
       if (
-        !isBlind(balancer) ||
+        !hasNoActiveCheck(balancer) ||
         instance.tracked.length > 0 ||
         instance.addressLines.length === 0 ||
         usesIpvs
@@ -46,39 +46,43 @@ const noTracking: Rule = {
         continue
       }
 
-      const unused = [...config.definitions.values()].find(
+      const unusedScript = [...config.definitions.values()].find(
         ({ block }) => block.words[0] === 'vrrp_script',
       )
-      const home = at(instance.block)
+      const findingLine = at(instance.block)
       const isUsable =
-        unused && config.top.indexOf(unused.block) < config.top.indexOf(instance.block)
+        unusedScript && config.top.indexOf(unusedScript.block) < config.top.indexOf(instance.block)
 
       yield {
-        ...home,
-        message: `The instance ${instance.name} tracks no check${unused ? `, although the script ${unused.name} is defined` : ''}.`,
+        ...findingLine,
+        message: `The instance ${instance.name} tracks no check${unusedScript ? `, although the script ${unusedScript.name} is defined` : ''}.`,
         ...staysAfterStop(balancer),
         // An address that only has to survive the loss of its machine needs no check.
-        ...(unused || balancer.isKnownAsApi || nameOfKubernetes.test(balancer.file.path)
+        ...(unusedScript || balancer.isKnownAsApi || nameOfKubernetes.test(balancer.file.path)
           ? {}
           : { outages: [] }),
         correction: isUsable
           ? [
-              ...(unused.kind === 'process'
-                ? replaceByRequest(site, balancer, home, unused)
-                : beforeRelyingOn(site, balancer, home, unused)),
-              ...(unused.kind === 'process' ? [] : tuneNewScript(home, unused)),
-              ...(unused.weight === 0 ? [] : editsAt(home).set(unused.block, { weight: 0 })),
-              ...track(balancer, home, unused.name),
+              ...(unusedScript.kind === 'process'
+                ? replaceByRequest(site, balancer, findingLine, unusedScript)
+                : beforeRelyingOn(site, balancer, findingLine, unusedScript)),
+              ...(unusedScript.kind === 'process' ? [] : tuneNewScript(findingLine, unusedScript)),
+              ...(unusedScript.weight === 0
+                ? []
+                : editsAt(findingLine).set(unusedScript.block, { weight: 0 })),
+              ...track(balancer, findingLine, unusedScript.name),
             ]
-          : addRequest(site, balancer, home),
+          : addRequest(site, balancer, findingLine),
       }
     }
   },
 }
 
-/** What an ignored check costs, if the instance has no other. */
-const withoutCheck = (balancer: Balancer): Pick<Mistake, 'consequence' | 'outages'> =>
-  isBlind(balancer)
+/** An ignored check causes an outage only if the instance has no other check. */
+const describeIgnoredCheckImpact = (
+  balancer: Balancer,
+): Pick<Mistake, 'consequence' | 'outages'> =>
+  hasNoActiveCheck(balancer)
     ? staysAfterStop(balancer)
     : { consequence: 'A failure that only this check would notice does not move the virtual IP.' }
 
@@ -90,26 +94,28 @@ const ownerPriority: Rule = {
     'check with a weight there, and does not even run it.',
   *check(site) {
     for (const balancer of apiBalancersOf(site)) {
-      const dropped = balancer.instance.tracked.find(({ ignored }) => ignored === 'owner')?.check
-      if (!dropped) continue
+      const ignoredScript = balancer.instance.tracked.find(
+        ({ ignored }) => ignored === 'owner',
+      )?.check
+      if (!ignoredScript) continue
 
-      const home = lineOf(balancer, 'priority')
+      const findingLine = lineOf(balancer, 'priority')
       yield {
-        ...home,
-        message: `With priority 255, keepalived ignores the check ${dropped.name}, because it has a weight.`,
-        ...withoutCheck(balancer),
+        ...findingLine,
+        message: `With priority 255, keepalived ignores the check ${ignoredScript.name}, because it has a weight.`,
+        ...describeIgnoredCheckImpact(balancer),
         correction: [
-          ...beforeRelyingOn(site, balancer, home, dropped),
-          ...editsAt(home).set(balancer.instance.block, { priority: 254 }),
-          ...keepAcceptingPackets(balancer, home),
-          ...withoutWeights(balancer, home, dropped),
+          ...beforeRelyingOn(site, balancer, findingLine, ignoredScript),
+          ...editsAt(findingLine).set(balancer.instance.block, { priority: 254 }),
+          ...keepAcceptingPackets(balancer, findingLine),
+          ...withoutWeights(balancer, findingLine, ignoredScript),
         ],
       }
     }
   },
 }
 
-const whyIgnored = (
+const explainIgnoredCheck = (
   { config }: Balancer,
   { entry, ignored }: Tracked,
 ): Pick<Mistake, 'message' | 'correction'> | undefined => {
@@ -129,20 +135,20 @@ const whyIgnored = (
     }
   }
 
-  const defined = [...config.definitions.values()].map((one) => one.name)
+  const definedNames = [...config.definitions.values()].map((definition) => definition.name)
   if (
     ignored !== 'not-defined' ||
     config.partial ||
-    (config.fragment && defined.length === 0) ||
-    [name, ...defined].some((one) => /[$<]/.test(one))
+    (config.fragment && definedNames.length === 0) ||
+    [name, ...definedNames].some((checkName) => /[$<]/.test(checkName))
   ) {
     return undefined
   }
 
   return {
     message: `No check has the name ${name}, so keepalived ignores this line.`,
-    correction: defined[0]
-      ? edits.replace(entry, defined[0])
+    correction: definedNames[0]
+      ? edits.replace(entry, definedNames[0])
       : [`# Define vrrp_script ${name} before the instance.`],
   }
 }
@@ -152,50 +158,48 @@ const ignoredCheck: Rule = {
   title: 'keepalived ignores a tracked check',
   explanation:
     'keepalived logs one line and starts without a check if its name is not defined before the instance, if it has a weight in a sync ' +
-    'group, or if its program is missing or not executable.',
+    'group, or if its script is missing or not executable.',
   *check(site) {
     for (const balancer of apiBalancersOf(site)) {
       for (const tracked of balancer.instance.tracked) {
-        const why = whyIgnored(balancer, tracked)
-        const first = beforeRelyingOn(
+        const explanation = explainIgnoredCheck(balancer, tracked)
+        const confirmation = beforeRelyingOn(
           site,
           balancer,
           at(tracked.entry),
           tracked.check ?? [...balancer.config.definitions.values()][0],
         )
 
-        if (why) {
+        if (explanation) {
           yield {
             ...at(tracked.entry),
-            ...why,
-            correction: [...first, ...why.correction],
-            ...withoutCheck(balancer),
+            ...explanation,
+            correction: [...confirmation, ...explanation.correction],
+            ...describeIgnoredCheckImpact(balancer),
           }
         }
 
-        const program = tracked.check?.program ?? ''
-        const found = balancer.live?.scripts[program]
-        if (
-          tracked.ignored ||
-          !tracked.check ||
-          found === undefined ||
-          (found !== null && (found.mode & 0o111) !== 0)
-        ) {
-          continue
-        }
+        const scriptPath = tracked.check?.program ?? ''
+        const scriptFile = balancer.live?.scripts[scriptPath]
+        if (tracked.ignored || !tracked.check || scriptFile === undefined) continue
+
+        const isExecutable = scriptFile !== null && (scriptFile.mode & 0o111) !== 0
+        if (isExecutable) continue
 
         // A file that an interpreter reads need not be executable.
-        if (!tracked.check.text.startsWith(program) || !program.startsWith('/')) continue
+        if (!tracked.check.text.startsWith(scriptPath) || !scriptPath.startsWith('/')) continue
 
         yield {
           ...at(lastOf(tracked.check.block.children, 'script') ?? tracked.entry),
-          message: `${program} ${found ? 'is not executable' : 'does not exist'}, so keepalived disables the check.`,
+          message: `${scriptPath} ${scriptFile ? 'is not executable' : 'does not exist'}, so keepalived disables the check.`,
           ...(balancer.instance.checks.length === 1
             ? staysAfterStop(balancer)
-            : withoutCheck(balancer)),
+            : describeIgnoredCheckImpact(balancer)),
           correction: [
-            ...first,
-            found ? `chmod 755 ${program}` : `# Install ${program}, and restart keepalived.`,
+            ...confirmation,
+            scriptFile
+              ? `chmod 755 ${scriptPath}`
+              : `# Install ${scriptPath}, and restart keepalived.`,
           ],
         }
       }
@@ -203,7 +207,7 @@ const ignoredCheck: Rule = {
   },
 }
 
-/** The checks of an instance, also those that count once another finding is corrected. */
+/** Lists an instance's checks, including those that keepalived currently ignores. */
 export const checksOf = ({ instance }: Balancer): Definition[] =>
   instance.tracked.flatMap(({ check }) => check ?? [])
 
@@ -217,31 +221,36 @@ const processCheck: Rule = {
   *check(site) {
     for (const balancer of apiBalancersOf(site)) {
       const checks = checksOf(balancer)
-      const [first] = checks
-      if (!first || checks.some(({ kind }) => kind !== 'process') || balancer.instance.tracksMore) {
+      const [firstCheck] = checks
+      if (
+        !firstCheck ||
+        checks.some(({ kind }) => kind !== 'process') ||
+        balancer.instance.tracksMore
+      ) {
         continue
       }
       if (balancer.config.partial && checks.length < balancer.instance.tracked.length) continue
 
-      const home = at(lastOf(first.block.children, 'script') ?? first.block)
+      const findingLine = at(lastOf(firstCheck.block.children, 'script') ?? firstCheck.block)
       yield {
-        ...home,
-        message: `The check ${first.name} sends no request, so it succeeds while the proxy hangs.`,
+        ...findingLine,
+        message: `The check ${firstCheck.name} sends no request, so it succeeds while the proxy hangs.`,
         consequence: `If the proxy on ${balancer.name} hangs while it holds the virtual IP, ${isDown(balancer)} until somebody logs in.`,
         outages: balancer.isKnownAsApi ? [{ fault: 'proxy-freeze', span: 'until repaired' }] : [],
         correction:
-          first.block.words[0] === 'vrrp_script'
-            ? replaceByRequest(site, balancer, home, first)
-            : addRequest(site, balancer, home, first),
+          firstCheck.block.words[0] === 'vrrp_script'
+            ? replaceByRequest(site, balancer, findingLine, firstCheck)
+            : addRequest(site, balancer, findingLine, firstCheck),
       }
     }
   },
 }
 
 /**
- * A request that the proxy answers itself. One for an API server fails when the machine is cut off.
+ * True if the local proxy responds to the request itself. Unlike a request to an API server, this
+ * succeeds even when the machine is cut off.
  */
-const asksOnlyProxy = ({ kind, text }: Definition): boolean => {
+const queriesOnlyProxy = ({ kind, text }: Definition): boolean => {
   const urls = text.match(/\bhttps?:\/\/[^\s/"']*/g) ?? []
   return (
     kind === 'request' &&
@@ -260,9 +269,9 @@ const deafHolder: Rule = {
   *check(site) {
     for (const balancer of apiBalancersOf(site)) {
       const checks = checksOf(balancer)
-      const [first] = checks
+      const [firstCheck] = checks
       if (
-        !first ||
+        !firstCheck ||
         !balancer.isKnownAsApi ||
         balancer.peers.length === 0 ||
         balancer.instance.tracksMore ||
@@ -272,14 +281,14 @@ const deafHolder: Rule = {
       }
 
       if (
-        !checks.some(asksOnlyProxy) ||
-        !checks.every((check) => check.kind === 'process' || asksOnlyProxy(check))
+        !checks.some(queriesOnlyProxy) ||
+        !checks.every((check) => check.kind === 'process' || queriesOnlyProxy(check))
       ) {
         continue
       }
 
       yield {
-        ...at(first.block),
+        ...at(firstCheck.block),
         message: `No check of the instance ${balancer.instance.name} depends on another machine.`,
         consequence: `If ${balancer.name} holds the virtual IP and receives no packets, the API is down until somebody logs in.`,
         outages: ['holder-deaf', 'holder-without-servers'].map((fault) => ({

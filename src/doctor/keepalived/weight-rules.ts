@@ -5,8 +5,8 @@ import { beforeRelyingOn, withoutWeights } from './check-corrections.js'
 import { isPlaceholder } from './instance.js'
 import { checksOf, staysAfterStop } from './tracking-rules.js'
 
-/** A failure only changes the priority. */
-const onlyWeighs = (balancer: Balancer): boolean =>
+/** True if a failed check only changes the priority and never releases the virtual IP. */
+const hasOnlyWeightedChecks = (balancer: Balancer): boolean =>
   balancer.instance.checks.length > 0 &&
   !balancer.instance.tracksMore &&
   checksOf(balancer).every(
@@ -16,36 +16,40 @@ const onlyWeighs = (balancer: Balancer): boolean =>
       !isPlaceholder(lastOf(block.children, 'weight')?.words[1] ?? ''),
   )
 
-const priorityOf = ({ instance }: Balancer, works: boolean): number =>
-  Math.min(
-    254,
-    (instance.priority ?? Number.NaN) +
-      instance.checks.reduce((sum, { weight }) => sum + (weight > 0 === works ? weight : 0), 0),
-  )
+/** A positive weight applies while its check passes, and a negative weight while it fails. */
+const getEffectivePriority = ({ instance }: Balancer, checksPass: boolean): number => {
+  const adjustment = instance.checks
+    .filter(({ weight }) => (checksPass ? weight > 0 : weight < 0))
+    .reduce((sum, { weight }) => sum + weight, 0)
 
-const withoutWeight = (site: Site, balancer: Balancer) => {
+  return Math.min(254, (instance.priority ?? Number.NaN) + adjustment)
+}
+
+const locateAndCorrectWeight = (site: Site, balancer: Balancer) => {
   const [check] = checksOf(balancer)
   const entry = balancer.instance.tracked.find(({ entry }) => entry.words[1] === 'weight')?.entry
-  const home = at(entry ?? lastOf(check?.block.children ?? [], 'weight') ?? balancer.instance.block)
+  const findingLine = at(
+    entry ?? lastOf(check?.block.children ?? [], 'weight') ?? balancer.instance.block,
+  )
 
   return {
-    ...home,
+    ...findingLine,
     correction: [
-      ...beforeRelyingOn(site, balancer, home, check),
-      ...withoutWeights(balancer, home, check),
+      ...beforeRelyingOn(site, balancer, findingLine, check),
+      ...withoutWeights(balancer, findingLine, check),
     ],
   }
 }
 
 /** A script that is not given may stop keepalived itself, as those of many guides do. */
-const staysDespiteCheck = (balancer: Balancer): ReturnType<typeof staysAfterStop> => {
-  const stays = staysAfterStop(balancer)
+const describeImpact = (balancer: Balancer): ReturnType<typeof staysAfterStop> => {
+  const impact = staysAfterStop(balancer)
   const isCertain = checksOf(balancer).every(({ kind }) => kind !== 'unknown')
   return isCertain
-    ? stays
+    ? impact
     : {
-        ...stays,
-        consequence: `${stays.consequence.slice(0, -1)}, unless the script stops keepalived itself.`,
+        ...impact,
+        consequence: `${impact.consequence.slice(0, -1)}, unless the script stops keepalived itself.`,
       }
 }
 
@@ -57,21 +61,23 @@ const weightTooSmall: Rule = {
     'equal is not enough. With weight 0, a failure always releases the address.',
   *check(site) {
     for (const balancer of apiBalancersOf(site)) {
-      const [best] = balancer.peers.toSorted((a, b) => priorityOf(b, true) - priorityOf(a, true))
-      const failed = Math.max(1, priorityOf(balancer, false))
+      const [bestPeer] = balancer.peers.toSorted(
+        (a, b) => getEffectivePriority(b, true) - getEffectivePriority(a, true),
+      )
+      const failedPriority = Math.max(1, getEffectivePriority(balancer, false))
       if (
-        !best ||
-        !onlyWeighs(balancer) ||
-        !balancer.peers.every((peer) => failed >= priorityOf(peer, true))
+        !bestPeer ||
+        !hasOnlyWeightedChecks(balancer) ||
+        !balancer.peers.every((peer) => failedPriority >= getEffectivePriority(peer, true))
       ) {
         continue
       }
 
       yield {
-        ...withoutWeight(site, balancer),
-        message: `After a failed check the priority is ${failed}, which is not below the ${priorityOf(best, true)} of ${otherName(best)}.`,
-        ...staysDespiteCheck(balancer),
-        doubt: doubtAboutPair(balancer, best),
+        ...locateAndCorrectWeight(site, balancer),
+        message: `After a failed check the priority is ${failedPriority}, which is not below the ${getEffectivePriority(bestPeer, true)} of ${otherName(bestPeer)}.`,
+        ...describeImpact(balancer),
+        doubt: doubtAboutPair(balancer, bestPeer),
       }
     }
   },
@@ -86,13 +92,14 @@ const weightWithoutPreemption: Rule = {
   *check(site) {
     for (const balancer of apiBalancersOf(site)) {
       const standbys = balancer.peers.length > 0 ? balancer.peers : [balancer]
-      if (!onlyWeighs(balancer) || standbys.some(({ instance }) => instance.preempts)) continue
+      if (!hasOnlyWeightedChecks(balancer) || standbys.some(({ instance }) => instance.preempts))
+        continue
 
       yield {
-        ...withoutWeight(site, balancer),
+        ...locateAndCorrectWeight(site, balancer),
         message:
           'A failed check only lowers the priority, and with nopreempt a standby does not take over for that.',
-        ...staysDespiteCheck(balancer),
+        ...describeImpact(balancer),
       }
     }
   },

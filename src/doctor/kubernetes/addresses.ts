@@ -25,9 +25,9 @@ export const virtualIpsOf = (site: Site): Set<string | undefined> =>
       ),
   ])
 
-/** The addresses of single control planes, each with the file that names it. */
+/** The addresses of individual control planes, each with the file that names it. */
 export const controlPlaneAddresses = (site: Site): Map<string, SourceFile> => {
-  const virtual = virtualIpsOf(site)
+  const virtualIps = virtualIpsOf(site)
   const settings = [
     ...documentsOf(site, 'InitConfiguration').map(
       ({ document }) => document.get('localAPIEndpoint', 'advertiseAddress').setting,
@@ -39,22 +39,25 @@ export const controlPlaneAddresses = (site: Site): Map<string, SourceFile> => {
     ...startsOf(site, 'kube-apiserver').map(({ flags }) => flags.get('advertise-address')),
   ].flatMap((setting) => known(setting) ?? [])
 
-  const own = settings.filter(
-    ({ value }) => value && !isLoopback(value) && !isWildcard(value) && !virtual.has(value),
+  const machineAddresses = settings.filter(
+    ({ value }) => value && !isLoopback(value) && !isWildcard(value) && !virtualIps.has(value),
   )
 
   // An address that several hosts advertise is a shared one.
-  const hostOf = new Map(own.map(({ value, file }) => [value, file.host]))
-  const shared = new Set(
-    own
+  const hostByAddress = new Map(machineAddresses.map(({ value, file }) => [value, file.host]))
+  const sharedAddresses = new Set(
+    machineAddresses
       .filter(
-        ({ value, file }) => file.host && hostOf.get(value) && hostOf.get(value) !== file.host,
+        ({ value, file }) =>
+          file.host && hostByAddress.get(value) && hostByAddress.get(value) !== file.host,
       )
       .map(({ value }) => value),
   )
 
   return new Map(
-    own.filter(({ value }) => !shared.has(value)).map(({ value, file }) => [value, file]),
+    machineAddresses
+      .filter(({ value }) => !sharedAddresses.has(value))
+      .map(({ value, file }) => [value, file]),
   )
 }
 

@@ -9,8 +9,8 @@ export interface AnonymousRefusal {
   /** A sentence without its full stop. */
   reason: string
   /**
-   * A setting says so. Otherwise it is the default of a distribution, or a setting that may be of
-   * another cluster.
+   * True if a setting confirms it. False if it is only a distribution's default, or a setting that
+   * may belong to another cluster.
    */
   isCertain: boolean
 }
@@ -22,8 +22,8 @@ export interface Target {
 }
 
 /**
- * They start the API server with --anonymous-auth=false. `ports` are those of their other services
- * on a control plane.
+ * Distributions that start the API server with --anonymous-auth=false. `ports` belong to their
+ * other control plane services, and help to identify them.
  */
 const distributions = [
   { name: 'RKE2', pattern: /rke2/i, ports: ['9345'] },
@@ -40,52 +40,52 @@ interface Evidence {
   configurations: { isEnabled: boolean; paths: string[] }[]
   /** ADDRESS:PORT of all servers of haproxy, nginx and IPVS. */
   endpoints: Set<string>
-  /** Programs, versions and operating systems of a live cluster. */
+  /** Process names, versions and operating systems of a live cluster. */
   liveNames: string[]
 }
 
-const valuesOf = (flags: ReadonlyMap<string, { value: string }>): Flags =>
+const toFlagValues = (flags: ReadonlyMap<string, { value: string }>): Flags =>
   Object.fromEntries([...flags].map(([name, { value }]) => [name, value]))
 
-const endpointsIn = (text: string): string[] =>
+const findServerEndpoints = (text: string): string[] =>
   [
     ...text.matchAll(
       /\b(?:real_)?server[ \t]+(?:\S{1,253}[ \t]+)??([\w.-]{1,253})[: \t](\d{1,5})\b(?![.:])/g,
     ),
   ].map(([, address, port]) => `${address}:${port}`)
 
-const gather = (site: Site): Evidence => {
+const gatherEvidence = (site: Site): Evidence => {
   const { hosts, api } = site.discovery
   const processes = hosts.flatMap(({ live }) => live?.processes ?? [])
-  const inPods = staticPodsOf(site.discovery, 'kube-apiserver').map(({ spec }) => {
+  const podApiServers = staticPodsOf(site.discovery, 'kube-apiserver').map(({ spec }) => {
     const { command = [], args = [] } = spec?.containers?.[0] ?? {}
-    const words = [...command, ...args].map((value: string) => ({
+    const commandLine = [...command, ...args].map((value: string) => ({
       value,
       file: { path: '', text: '' },
       line: 0,
     }))
 
-    return { flags: valuesOf(flagsOf(words).flags), isComplete: command.length > 0 }
+    return { flags: toFlagValues(flagsOf(commandLine).flags), isComplete: command.length > 0 }
   })
 
   const apiServers = [
     ...startsOf(site, 'kube-apiserver').map(({ flags, isComplete }) => ({
-      flags: valuesOf(flags),
+      flags: toFlagValues(flags),
       isComplete,
     })),
     ...processes
       .filter(({ program }) => program === 'kube-apiserver')
       .map(({ flags }) => ({ flags, isComplete: true })),
-    ...inPods,
+    ...podApiServers,
   ]
 
-  const isUnused =
+  const isConfigUnused =
     apiServers.length > 0 &&
     apiServers.every(({ flags, isComplete }) => isComplete && !flags['authentication-config'])
 
   return {
     apiServers,
-    configurations: (isUnused ? [] : documentsOf(site, 'AuthenticationConfiguration'))
+    configurations: (isConfigUnused ? [] : documentsOf(site, 'AuthenticationConfiguration'))
       .map(({ document }) => document.get('anonymous'))
       .filter(({ entries }) => entries.length > 0)
       .map((anonymous) => ({
@@ -95,7 +95,7 @@ const gather = (site: Site): Evidence => {
           .items.map((condition) => condition.get('path').text ?? ''),
       })),
     endpoints: new Set(
-      hosts.flatMap(({ files }) => files.flatMap(({ text }) => endpointsIn(text))),
+      hosts.flatMap(({ files }) => files.flatMap(({ text }) => findServerEndpoints(text))),
     ),
     liveNames: [
       ...processes.map(({ program }) => program),
@@ -105,10 +105,10 @@ const gather = (site: Site): Evidence => {
   }
 }
 
-const gathered = new WeakMap<Site, Evidence>()
+const evidenceCache = new WeakMap<Site, Evidence>()
 
 /** With the authorizer AlwaysAllow, the API server switches anonymous requests off by itself. */
-const closingFlag = (flags: Flags): string | undefined => {
+const findDisablingFlag = (flags: Flags): string | undefined => {
   if (booleanOf(flags['anonymous-auth']) === false) return '--anonymous-auth=false'
 
   const allowsAll =
@@ -118,16 +118,16 @@ const closingFlag = (flags: Flags): string | undefined => {
 }
 
 /**
- * Undefined if nothing shows that the API servers refuse an anonymous request for this path. They
- * can still do so.
+ * Looks for evidence that the API servers reject anonymous requests for a path. Finding none does
+ * not mean that they accept them.
  */
 export const anonymousRefusalOf = (
   site: Site,
   { names, addresses }: Target,
   path = '/readyz',
 ): AnonymousRefusal | undefined => {
-  const evidence = gathered.get(site) ?? gather(site)
-  gathered.set(site, evidence)
+  const evidence = evidenceCache.get(site) ?? gatherEvidence(site)
+  evidenceCache.set(site, evidence)
 
   const { apiServers, configurations, endpoints, liveNames } = evidence
 
@@ -137,27 +137,28 @@ export const anonymousRefusalOf = (
       (address) => address === flags['advertise-address'] || !/^(?!127\.)[\d.]+$/.test(address),
     )
 
-  const own = apiServers.filter(isTarget)
-  const isCertain = own.length > 0 || apiServers.length === 0
-  const [flag] = (isCertain ? own : apiServers).flatMap(({ flags }) => closingFlag(flags) ?? [])
+  const targetServers = apiServers.filter(isTarget)
+  const isCertain = targetServers.length > 0 || apiServers.length === 0
+  const [flag] = (isCertain ? targetServers : apiServers).flatMap(
+    ({ flags }) => findDisablingFlag(flags) ?? [],
+  )
   if (flag) return { reason: `An API server runs with ${flag}`, isCertain }
 
-  const bare = path.split('?', 1)[0] ?? ''
-  if (
-    configurations.some(
-      ({ isEnabled, paths }) => !isEnabled || (paths.length > 0 && !paths.includes(bare)),
-    )
-  ) {
+  const pathWithoutQuery = path.split('?', 1)[0] ?? ''
+  const isPathDenied = configurations.some(
+    ({ isEnabled, paths }) => !isEnabled || (paths.length > 0 && !paths.includes(pathWithoutQuery)),
+  )
+  if (isPathDenied) {
     return {
-      reason: `The AuthenticationConfiguration does not allow anonymous requests for ${bare}`,
+      reason: `The AuthenticationConfiguration does not allow anonymous requests for ${pathWithoutQuery}`,
       isCertain,
     }
   }
 
-  const allows = ({ flags, isComplete }: Evidence['apiServers'][number]): boolean =>
+  const allowsAnonymous = ({ flags, isComplete }: Evidence['apiServers'][number]): boolean =>
     booleanOf(flags['anonymous-auth']) ?? (isComplete && !flags['authentication-config'])
 
-  if (configurations.length > 0 || own.some(allows)) return undefined
+  if (configurations.length > 0 || targetServers.some(allowsAnonymous)) return undefined
 
   const distribution =
     distributions.find(({ pattern }) =>

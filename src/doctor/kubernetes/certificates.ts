@@ -7,7 +7,7 @@ import type { Program, Reader, Rule, Site, SourceFile } from '../program.js'
 import { controlPlaneAddresses, isLive } from './addresses.js'
 import { documentsOf, startsOf } from './reader.js'
 
-/** The public files of kubeadm's directory pki, as the base64 of their blocks. */
+/** Reads the public files in kubeadm's pki directory, as the base64 bodies of their PEM blocks. */
 const reader: Reader<string[]> = {
   name: 'certificates',
   recognises: ({ path }) =>
@@ -21,7 +21,7 @@ const reader: Reader<string[]> = {
 }
 
 /** The shared addresses that the kubeadm files and kubeconfigs of a host name. */
-const endpointsOn = (site: Site, { host }: SourceFile): string[] => {
+const listEndpointsOnHost = (site: Site, { host }: SourceFile): string[] => {
   const settings = [
     ...documentsOf(site, 'ClusterConfiguration').map(
       ({ document }) => document.get('controlPlaneEndpoint').setting,
@@ -37,7 +37,7 @@ const endpointsOn = (site: Site, { host }: SourceFile): string[] => {
   return [...new Set(hosts)].filter((name) => !isLoopback(name))
 }
 
-const certificateOf = (body: string | undefined): X509Certificate | undefined => {
+const parseCertificate = (body: string | undefined): X509Certificate | undefined => {
   try {
     return new X509Certificate(Buffer.from(body ?? '', 'base64'))
   } catch (error) {
@@ -48,29 +48,30 @@ const certificateOf = (body: string | undefined): X509Certificate | undefined =>
 
 const missingName: Rule = {
   id: 'certificates/missing-name',
-  title: 'The certificate of an API server lacks the endpoint',
+  title: 'The certificate of an API server is missing the endpoint',
   explanation: `A proxy passes TLS through, so every API server needs the shared address or name in its certificate. doctor compares
 pki/apiserver.crt with controlPlaneEndpoint, admin.conf and kubelet.conf of the same host.`,
   *check(site) {
-    const machines = controlPlaneAddresses(site)
+    const machineAddresses = controlPlaneAddresses(site)
     // Another certificate or another name can serve the endpoint.
-    const hasOthers =
+    const usesSni =
       startsOf(site, 'kube-apiserver').some(({ flags }) => flags.has('tls-sni-cert-key')) ||
       documentsOf(site, 'Config').some(({ file }) => file.text.includes('tls-server-name'))
 
-    for (const { file, config } of hasOthers ? [] : site.read(reader)) {
+    for (const { file, config } of usesSni ? [] : site.read(reader)) {
       const certificate =
-        file.path.endsWith('apiserver.crt') && !isLive(site, file) && certificateOf(config[0])
+        file.path.endsWith('apiserver.crt') && !isLive(site, file) && parseCertificate(config[0])
       if (!certificate) continue
 
-      for (const name of endpointsOn(site, file).filter(
-        (endpoint) => !machines.has(endpoint) && /^[\w.:-]+$/.test(endpoint),
-      )) {
-        if (
-          !(isAddress(name)
-            ? certificate.checkIP(name)
-            : certificate.checkHost(name, { subject: 'never' }))
-        ) {
+      const endpoints = listEndpointsOnHost(site, file).filter(
+        (endpoint) => !machineAddresses.has(endpoint) && /^[\w.:-]+$/.test(endpoint),
+      )
+
+      for (const name of endpoints) {
+        const matchedName = isAddress(name)
+          ? certificate.checkIP(name)
+          : certificate.checkHost(name, { subject: 'never' })
+        if (!matchedName) {
           yield {
             host: file.host,
             at: { file: file.path, line: 1 },
@@ -89,27 +90,27 @@ pki/apiserver.crt with controlPlaneEndpoint, admin.conf and kubelet.conf of the 
   },
 }
 
-const differ: Rule = {
+const hostsDiffer: Rule = {
   id: 'certificates/hosts-differ',
   title: 'Control planes have different CAs or keys',
   explanation: `All control planes need the same certificate authorities and the same key for service accounts. kubeadm init on each machine
 creates separate clusters; use it once, and kubeadm join --control-plane for the others. doctor compares the public files in
 pki of hosts that name the same endpoint.`,
   *check(site) {
-    const firsts = new Map<string, { file: SourceFile; config: string[] }>()
+    const referenceFiles = new Map<string, { file: SourceFile; config: string[] }>()
 
     // A renewed CA keeps its key.
-    const keysOf = (blocks: readonly string[]): string[] =>
+    const getPublicKeys = (blocks: readonly string[]): string[] =>
       blocks.map(
         (body) =>
-          certificateOf(body)
+          parseCertificate(body)
             ?.publicKey.export({ type: 'spki', format: 'der' })
             .toString('base64') ?? body,
       )
 
     for (const { file, config } of site.read(reader)) {
       const name = file.path.slice(file.path.lastIndexOf('pki/'))
-      const [endpoint] = endpointsOn(site, file)
+      const [endpoint] = listEndpointsOnHost(site, file)
       if (
         !endpoint ||
         !file.host ||
@@ -119,16 +120,17 @@ pki of hosts that name the same endpoint.`,
         continue
       }
 
-      const first = firsts.get(`${endpoint} ${name}`) ?? { file, config }
-      firsts.set(`${endpoint} ${name}`, first)
+      const reference = referenceFiles.get(`${endpoint} ${name}`) ?? { file, config }
+      referenceFiles.set(`${endpoint} ${name}`, reference)
 
-      const keys = new Set(keysOf(first.config))
-      if (first.file.host === file.host || keysOf(config).some((key) => keys.has(key))) continue
+      const keys = new Set(getPublicKeys(reference.config))
+      if (reference.file.host === file.host || getPublicKeys(config).some((key) => keys.has(key)))
+        continue
 
       yield {
         host: file.host,
         at: { file: file.path, line: 1 },
-        message: `${name} differs from that of ${first.file.host}, although both serve ${endpoint}.`,
+        message: `${name} differs from that of ${reference.file.host}, although both serve ${endpoint}.`,
         consequence:
           'Credentials that one control plane issued fail on the other, so a share of all requests fails.',
         harm: 'cuts-normal-use',
@@ -141,4 +143,4 @@ pki of hosts that name the same endpoint.`,
   },
 }
 
-export const certificates: Program = { ...reader, rules: [missingName, differ] }
+export const certificates: Program = { ...reader, rules: [missingName, hostsDiffer] }

@@ -9,23 +9,23 @@ import type { Rule } from '../program.js'
 import { etcdServers } from './etcd-servers.js'
 import { documentsOf, kubernetesReader, startsOf } from './reader.js'
 
-const flagOf = ({ flags }: Invocation, name: string): string | undefined =>
+const getFlagValue = ({ flags }: Invocation, name: string): string | undefined =>
   known(flags.get(name))?.value
 
 const broken: Rule = {
   id: 'kubernetes/broken',
   title: 'A component cannot start',
-  explanation: `The file is not valid YAML, or a word of the command belongs to no flag. Flags that were copied from a web page often begin
-with a typographic dash. A switch takes its value only after an equals sign.`,
+  explanation: `The file is not valid YAML, or a command-line argument belongs to no flag. Flags that were copied from a web page often begin
+with a typographic dash. A boolean flag takes its value only after an equals sign.`,
   *check(site) {
     for (const { config } of site.read(kubernetesReader)) {
       if (config.syntaxError) yield yamlMistake(config.syntaxError)
     }
-    for (const start of startsOf(site)) yield* strayMistakes(start)
+    for (const invocation of startsOf(site)) yield* strayMistakes(invocation)
   },
 }
 
-const moveChecks =
+const moveChecksAdvice =
   '# First move the health checks and the clients that `ss -tn sport = :8080` shows, also those of balancers, to the TLS port. Otherwise they fail and stop the API.'
 
 const insecurePort: Rule = {
@@ -34,18 +34,19 @@ const insecurePort: Rule = {
   explanation: `The insecure port of old API servers has no TLS, no authentication and no authorization. Since Kubernetes 1.20 it cannot be
 opened, and since 1.24 the API server rejects the flag.`,
   *check(site) {
-    for (const start of startsOf(site, 'kube-apiserver')) {
-      const address = known(start.flags.get('insecure-bind-address') ?? start.flags.get('address'))
-      const port = start.flags.get('insecure-port') ?? start.flags.get('port')
-      if (
-        !address ||
-        isLoopback(address.value) ||
-        (port
-          ? !(Number(port.value) > 0)
-          : !start.isComplete && start.form !== 'environment' && address.file === start.file)
-      ) {
-        continue
-      }
+    for (const invocation of startsOf(site, 'kube-apiserver')) {
+      const address = known(
+        invocation.flags.get('insecure-bind-address') ?? invocation.flags.get('address'),
+      )
+      const port = invocation.flags.get('insecure-port') ?? invocation.flags.get('port')
+      if (!address || isLoopback(address.value)) continue
+
+      const mayBeSetElsewhere =
+        !invocation.isComplete &&
+        invocation.form !== 'environment' &&
+        address.file === invocation.file
+      const isOpen = port ? Number(port.value) > 0 : !mayBeSetElsewhere
+      if (!isOpen) continue
 
       yield {
         ...placeOfSetting(address),
@@ -54,7 +55,7 @@ opened, and since 1.24 the API server rejects the flag.`,
           'Anybody who reaches this port is an administrator of the cluster. A current API server does not start with this flag.',
         harm: 'exposes-data',
         correction: [
-          moveChecks,
+          moveChecksAdvice,
           '# Remove the flags for the insecure port, and give every client a kubeconfig for port 6443.',
         ],
       }
@@ -71,45 +72,38 @@ const confirmKubeletClient = firstConfirm(
 const openKubelet: Rule = {
   id: 'kubernetes/open-kubelet',
   title: 'The kubelet serves anybody',
-  explanation: `The API of the kubelet runs commands in containers. Without a configuration file, it accepts anonymous requests and allows all
+  explanation: `The kubelet API runs commands in containers. Without a configuration file, it accepts anonymous requests and allows all
 of them. With one, both are off unless the file switches them on.`,
   *check(site) {
     const consequence =
       'Anybody who reaches port 10250 can run commands in every pod of this node, and read its Secrets.'
-    const common = {
+    const sharedFields = {
       message: 'The kubelet allows anonymous requests.',
       consequence,
       harm: 'exposes-data',
     } as const
 
-    for (const start of startsOf(site, 'kubelet')) {
-      const usual = (name: string, value: string): string | undefined =>
-        start.flags.get(name)?.value ??
-        (start.isComplete && !start.flags.has('config') ? value : undefined)
+    for (const invocation of startsOf(site, 'kubelet')) {
+      const getEffectiveValue = (name: string, defaultValue: string): string | undefined =>
+        invocation.flags.get(name)?.value ??
+        (invocation.isComplete && !invocation.flags.has('config') ? defaultValue : undefined)
 
-      if (
-        !booleanOf(usual('anonymous-auth', 'true')) ||
-        usual('authorization-mode', 'AlwaysAllow') !== 'AlwaysAllow'
-      ) {
-        continue
-      }
-
-      if (
-        isLoopback(start.flags.get('address')?.value ?? '') ||
-        booleanOf(flagOf(start, 'enable-server')) === false
-      ) {
-        continue
-      }
+      if (!booleanOf(getEffectiveValue('anonymous-auth', 'true'))) continue
+      if (getEffectiveValue('authorization-mode', 'AlwaysAllow') !== 'AlwaysAllow') continue
+      if (isLoopback(invocation.flags.get('address')?.value ?? '')) continue
+      if (booleanOf(getFlagValue(invocation, 'enable-server')) === false) continue
 
       const correction = [
         confirmKubeletClient,
-        written(start, 'anonymous-auth', 'false'),
-        written(start, 'authorization-mode', 'Webhook'),
+        written(invocation, 'anonymous-auth', 'false'),
+        written(invocation, 'authorization-mode', 'Webhook'),
       ]
 
       yield {
-        ...placeOfSetting(start.flags.get('anonymous-auth') ?? start.flags.get('address') ?? start),
-        ...common,
+        ...placeOfSetting(
+          invocation.flags.get('anonymous-auth') ?? invocation.flags.get('address') ?? invocation,
+        ),
+        ...sharedFields,
         correction,
       }
     }
@@ -124,7 +118,7 @@ of them. With one, both are off unless the file switches them on.`,
       ) {
         yield {
           ...placeOfSetting(mode),
-          ...common,
+          ...sharedFields,
           correction: [
             confirmKubeletClient,
             'authentication: { anonymous: { enabled: false } }',
@@ -146,24 +140,24 @@ const removedFlag: Rule = {
   title: 'A flag no longer exists',
   explanation: `Components exit if they get a flag that they do not know. This is a warning because the files do not show the version.`,
   *check(site) {
-    for (const start of startsOf(site)) {
-      for (const name of removedFlags[start.program] ?? []) {
-        const setting = start.flags.get(name)
+    for (const invocation of startsOf(site)) {
+      for (const name of removedFlags[invocation.program] ?? []) {
+        const setting = invocation.flags.get(name)
         if (!setting) continue
 
         yield {
           ...placeOfSetting(setting),
-          message: `${start.program} no longer has --${name}.`,
+          message: `${invocation.program} no longer has --${name}.`,
           consequence: 'With a current version of Kubernetes, it exits at its start.',
           correction: [
-            ...(name.startsWith('insecure-') && setting.value !== '0' ? [moveChecks] : []),
+            ...(name.startsWith('insecure-') && setting.value !== '0' ? [moveChecksAdvice] : []),
             firstConfirm(
-              `${start.program} --help`,
+              `${invocation.program} --help`,
               `no longer lists --${name}`,
               'wait until its upgrade',
             ),
             name === 'api-servers'
-              ? written(start, 'kubeconfig', '/etc/kubernetes/kubelet.conf')
+              ? written(invocation, 'kubeconfig', '/etc/kubernetes/kubelet.conf')
               : `# Remove --${name}.`,
           ],
         }
@@ -178,14 +172,12 @@ const advertiseAddress: Rule = {
   explanation: `Pods reach the API through the Service kubernetes. Each API server adds its own advertised address to it and renews a lease for
 that entry. The reconciler master-count keeps dead servers in the list instead, or lets servers overwrite each other.`,
   *check(site) {
-    const firstHosts = new Map<string, string | undefined>()
-    for (const start of startsOf(site, 'kube-apiserver')) {
-      const [address, reconciler] = [
-        known(start.flags.get('advertise-address')),
-        start.flags.get('endpoint-reconciler-type'),
-      ]
-      const first = address && firstHosts.get(address.value)
-      if (address && !first) firstHosts.set(address.value, start.file.host)
+    const firstHostByAddress = new Map<string, string | undefined>()
+    for (const invocation of startsOf(site, 'kube-apiserver')) {
+      const address = known(invocation.flags.get('advertise-address'))
+      const reconciler = invocation.flags.get('endpoint-reconciler-type')
+      const firstHost = address && firstHostByAddress.get(address.value)
+      if (address && !firstHost) firstHostByAddress.set(address.value, invocation.file.host)
 
       if (reconciler?.value === 'master-count') {
         yield {
@@ -193,40 +185,40 @@ that entry. The reconciler master-count keeps dead servers in the list instead, 
           message: 'The API servers use the reconciler master-count.',
           consequence:
             'If a control plane fails, its share of the requests from pods fails until it is back.',
-          correction: setFlags(start, reconciler, { 'endpoint-reconciler-type': 'lease' }),
+          correction: setFlags(invocation, reconciler, { 'endpoint-reconciler-type': 'lease' }),
         }
       }
 
       if (!address || reconciler?.value === 'none' || address.value === '0.0.0.0') continue
 
-      const isShared = first && start.file.host && first !== start.file.host
+      const isShared = firstHost && invocation.file.host && firstHost !== invocation.file.host
       if (isLoopback(address.value) || isShared) {
         yield {
           ...placeOfSetting(address),
           message: isShared
-            ? `The API server of ${first} advertises the same address.`
+            ? `The API server of ${firstHost} advertises the same address.`
             : 'The API server advertises loopback.',
           consequence: isShared
-            ? 'Pods have one way to the API, and a server that stops removes that entry for all.'
+            ? 'Pods have one route to the API, and a server that stops removes that entry for all.'
             : 'Pods cannot reach this API server through the Service kubernetes.',
-          correction: [written(start, 'advertise-address', 'ADDRESS-OF-THIS-MACHINE')],
+          correction: [written(invocation, 'advertise-address', 'ADDRESS-OF-THIS-MACHINE')],
         }
       }
     }
   },
 }
 
-const secondsOf = (value: string | undefined): number => {
-  const [, minutes = 0, seconds = 0] = /^(?=.)(?:(\d+)m)?(?:([\d.]+)s)?$/.exec(value ?? '') ?? [
-    0,
-    Number.NaN,
-  ]
+const parseSeconds = (value: string | undefined): number => {
+  const match = /^(?=.)(?:(\d+)m)?(?:([\d.]+)s)?$/.exec(value ?? '')
+  if (!match) return Number.NaN
 
+  const [, minutes = 0, seconds = 0] = match
   return Number(minutes) * 60 + Number(seconds)
 }
 
 /**
- * Keeps the lease, and shortens only what does not fit into it. Undefined if that is impossible.
+ * Shortens the renew deadline and retry period, where needed, to fit the lease duration. Returns
+ * undefined if the lease is too short for that.
  */
 const fitIntoLease = (
   lease: number,
@@ -248,37 +240,37 @@ const fitIntoLease = (
 
 const leaderElection: Rule = {
   id: 'kubernetes/leader-election',
-  title: 'The election of controller-manager or scheduler is off or invalid',
+  title: 'Leader election of controller-manager or scheduler is off or invalid',
   explanation: `All API servers serve at once, but only one controller-manager and one scheduler may act. Each holds a lease. The lease must
 last longer than the renew deadline, and that longer than 1.2 retry periods.`,
   *check(site) {
-    for (const start of startsOf(site, 'kube-controller-manager', 'kube-scheduler')) {
-      const elects = start.flags.get('leader-elect')
-      if (elects && booleanOf(elects.value) === false) {
+    for (const invocation of startsOf(site, 'kube-controller-manager', 'kube-scheduler')) {
+      const leaderElect = invocation.flags.get('leader-elect')
+      if (leaderElect && booleanOf(leaderElect.value) === false) {
         yield {
-          ...placeOfSetting(elects),
-          message: `${start.program} runs without an election.`,
+          ...placeOfSetting(leaderElect),
+          message: `${invocation.program} runs without an election.`,
           consequence:
             'With several control planes, all of them act at once, and create or place pods twice.',
-          correction: setFlags(start, elects, { 'leader-elect': 'true' }),
+          correction: setFlags(invocation, leaderElect, { 'leader-elect': 'true' }),
         }
 
         continue
       }
 
-      const usual = {
+      const defaults = {
         'leader-elect-lease-duration': '15s',
         'leader-elect-renew-deadline': '10s',
         'leader-elect-retry-period': '2s',
       }
 
       const hasDefaults =
-        (start.isComplete || start.form === 'kubeadm' || start.form === 'yaml') &&
-        !start.flags.has('config')
-      const [lease = 0, renew = 0, retry = 0] = Object.entries(usual).map(([name, value]) =>
-        secondsOf(start.flags.get(name)?.value ?? (hasDefaults ? value : undefined)),
+        (invocation.isComplete || invocation.form === 'kubeadm' || invocation.form === 'yaml') &&
+        !invocation.flags.has('config')
+      const [lease = 0, renew = 0, retry = 0] = Object.entries(defaults).map(([name, value]) =>
+        parseSeconds(invocation.flags.get(name)?.value ?? (hasDefaults ? value : undefined)),
       )
-      const [setting] = Object.keys(usual).flatMap((name) => start.flags.get(name) ?? [])
+      const [setting] = Object.keys(defaults).flatMap((name) => invocation.flags.get(name) ?? [])
       if (setting && (lease <= renew || renew <= 1.2 * retry)) {
         yield {
           ...placeOfSetting(setting),
@@ -286,9 +278,9 @@ last longer than the renew deadline, and that longer than 1.2 retry periods.`,
             lease <= renew
               ? `The lease of ${lease} s is not longer than the renew deadline of ${renew} s.`
               : `The renew deadline of ${renew} s is too short for a retry period of ${retry} s.`,
-          consequence: `${start.program} exits at its start.`,
+          consequence: `${invocation.program} exits at its start.`,
           harm: 'cannot-start',
-          correction: setFlags(start, setting, fitIntoLease(lease, renew, retry) ?? usual),
+          correction: setFlags(invocation, setting, fitIntoLease(lease, renew, retry) ?? defaults),
         }
       }
     }

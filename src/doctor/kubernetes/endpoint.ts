@@ -21,51 +21,48 @@ const noEndpoint: Rule = {
   explanation: `kubeadm writes controlPlaneEndpoint into certificates and into the kubeconfig of every node. Without it, it uses the address of
 the first control plane and refuses to add another one. Set a name from the first day, even with one control plane.`,
   *check(site) {
-    const machines = controlPlaneAddresses(site)
-    const virtual = virtualIpsOf(site)
-    const names = [
+    const machineAddresses = controlPlaneAddresses(site)
+    const virtualIps = virtualIpsOf(site)
+    const machineNames = [
       ...['InitConfiguration', 'JoinConfiguration']
         .flatMap((kind) => documentsOf(site, kind))
         .map(({ document }) => document.get('nodeRegistration', 'name').text),
       ...apiProxiesIn(site).flatMap(({ proxy }) =>
         proxy.servers.length > 1 ? proxy.servers.map(({ address }) => address) : [],
       ),
-    ].flatMap((name) => (name && !isLoopback(name) && !virtual.has(name) ? name.toLowerCase() : []))
+    ].flatMap((name) =>
+      name && !isLoopback(name) && !virtualIps.has(name) ? name.toLowerCase() : [],
+    )
 
     for (const { file, document } of documentsOf(site, 'ClusterConfiguration')) {
       const endpoint = document.get('controlPlaneEndpoint')
-      const common = { outages: controlPlaneLost, correction: [endpointAdvice, endpointLine] }
+      const sharedFields = { outages: controlPlaneLost, correction: [endpointAdvice, endpointLine] }
 
-      // The file for a member of a separate etcd, or for a list of images, creates no control
-      // plane.
+      // A file for an external etcd member, or only for listing images, creates no control plane.
       const isForCluster = document.entries.some(([key]) =>
         /^(networking|apiServer|controllerManager|controlPlaneEndpoint)$/.test(key),
       )
       const url = urlOf(known(endpoint.setting)?.value ?? '/')
       const isForEtcd = document.get('etcd', 'local', 'peerCertSANs').items.length > 0
       if (!endpoint.text && (isForCluster || !isForEtcd) && !file.origin?.hiddenFrom) {
+        const hasEmptyKey = document.entries.some(([key]) => key === 'controlPlaneEndpoint')
         yield {
-          ...placeOf(
-            file,
-            document.entries.some(([key]) => key === 'controlPlaneEndpoint')
-              ? endpoint.line
-              : document.get('kind').line,
-          ),
+          ...placeOf(file, hasEmptyKey ? endpoint.line : document.get('kind').line),
           message: 'The cluster has no controlPlaneEndpoint.',
           consequence:
             'No second control plane can join. If the only one fails, the API is down until it is back.',
-          ...common,
+          ...sharedFields,
           doubt: isForCluster
             ? undefined
             : 'The file can be meant only for a list of images, or kubeadm can get the endpoint as a flag.',
         }
-      } else if (url?.host && (machines.has(url.host) || names.includes(url.host))) {
+      } else if (url?.host && (machineAddresses.has(url.host) || machineNames.includes(url.host))) {
         yield {
           ...placeOf(file, endpoint.line),
           message: `${url.host} is one control plane, not a shared address.`,
           consequence:
             'If that machine fails, every client of this address has no API until it is back, however many others run.',
-          ...common,
+          ...sharedFields,
         }
       }
     }
@@ -77,15 +74,15 @@ const joinsOneServer: Rule = {
   title: 'Nodes join through one control plane',
   explanation: `apiServerEndpoint should be the controlPlaneEndpoint of the cluster, so that a node can join while any control plane runs.`,
   *check(site) {
-    const machines = controlPlaneAddresses(site)
+    const machineAddresses = controlPlaneAddresses(site)
     for (const { document } of documentsOf(site, 'JoinConfiguration')) {
       const setting = document.get('discovery', 'bootstrapToken', 'apiServerEndpoint').setting
-      if (!setting || !machines.has(urlOf(setting.value)?.host ?? '')) continue
+      if (!setting || !machineAddresses.has(urlOf(setting.value)?.host ?? '')) continue
 
       yield {
         ...placeOfSetting(setting),
         message: `${setting.value} is one control plane.`,
-        consequence: 'While that machine is down, no node can join, also not its replacement.',
+        consequence: 'While that machine is down, no node can join, not even its replacement.',
         correction: [
           confirmEndpoint('ENDPOINT:6443', 'no node can join'),
           `apiServerEndpoint: ${documentsOf(site, 'ClusterConfiguration')[0]?.document.get('controlPlaneEndpoint').text || 'ENDPOINT:6443'}`,
@@ -141,18 +138,13 @@ of a cache on the node.`,
 
     const [subnet = ''] = subnets
     const range = subnets.size === 1 ? parseCidr(subnet) : undefined
-    for (const { document } of range ? documentsOf(site, 'KubeletConfiguration') : []) {
+    if (!range) return
+
+    for (const { document } of documentsOf(site, 'KubeletConfiguration')) {
       const setting = document.get('clusterDNS').items[0]?.setting
       const address = parseAddress(setting?.value ?? '')
-      if (
-        !setting ||
-        !range ||
-        address === undefined ||
-        within(address, range) ||
-        setting.value.startsWith('169.254.')
-      ) {
-        continue
-      }
+      if (!setting || address === undefined) continue
+      if (within(address, range) || setting.value.startsWith('169.254.')) continue
 
       yield {
         ...placeOfSetting(setting),
@@ -178,35 +170,35 @@ const oneServer: Rule = {
   explanation: `A client uses only the server in its kubeconfig. doctor knows the addresses of single control planes from their manifests, units
 and kubeadm files, so give it those too. A component may use the API server on its own machine, as kubeadm arranges it.`,
   *check(site) {
-    const machines = controlPlaneAddresses(site)
+    const machineAddresses = controlPlaneAddresses(site)
     const endpoints = documentsOf(site, 'ClusterConfiguration').flatMap(
       ({ document }) => document.get('controlPlaneEndpoint').text || [],
     )
     const endpoint =
-      endpoints.find((candidate) => !machines.has(urlOf(candidate)?.host ?? '')) ?? 'ENDPOINT:6443'
+      endpoints.find((candidate) => !machineAddresses.has(urlOf(candidate)?.host ?? '')) ??
+      'ENDPOINT:6443'
 
     for (const { file, document } of documentsOf(site, 'Config')) {
-      for (const cluster of isLive(site, file) ? [] : document.get('clusters').items) {
+      if (isLive(site, file)) continue
+
+      for (const cluster of document.get('clusters').items) {
         const setting = cluster.get('cluster', 'server').setting
         const host = urlOf(setting?.value ?? '')?.host ?? ''
-        const owner = machines.get(host)
-        if (!setting || !owner) continue
+        const sourceFile = machineAddresses.get(host)
+        if (!setting || !sourceFile) continue
 
         const mayBeLocal =
-          owner.host === file.host || owner.host === undefined || file.host === undefined
-        if (
-          mayBeLocal &&
-          /kubelet|scheduler|controller|proxy|bootstrap|super-admin/.test(
-            file.path.split('/').slice(-2).join(),
-          )
-        ) {
-          continue
-        }
+          sourceFile.host === file.host || sourceFile.host === undefined || file.host === undefined
+        const pathSuffix = file.path.split('/').slice(-2).join()
+        const mayUseLocalServer = /kubelet|scheduler|controller|proxy|bootstrap|super-admin/.test(
+          pathSuffix,
+        )
+        if (mayBeLocal && mayUseLocalServer) continue
 
         yield {
           ...placeOfSetting(setting),
-          message: `${host} is ${owner.host ?? 'one control plane'}, not a shared address.`,
-          consequence: `If ${owner.host ?? 'that machine'} fails, this client has no API until it is back.`,
+          message: `${host} is ${sourceFile.host ?? 'one control plane'}, not a shared address.`,
+          consequence: `If ${sourceFile.host ?? 'that machine'} fails, this client has no API until it is back.`,
           outages: mayBeLocal ? undefined : controlPlaneLost,
           correction: [
             confirmEndpoint(endpoint, 'this client loses the API'),
@@ -221,12 +213,12 @@ and kubeadm files, so give it those too. A component may use the API server on i
 const unverified: Rule = {
   id: 'kubeconfig/unverified',
   title: 'A client does not verify the API server',
-  explanation: `insecure-skip-tls-verify is often a workaround for a certificate that lacks the virtual IP. Add the address to the certificate
+  explanation: `insecure-skip-tls-verify is often a workaround for a certificate that is missing the virtual IP. Add the address to the certificate
 instead. A server with http:// has no protection at all.`,
   *check(site) {
     for (const { document } of documentsOf(site, 'Config')) {
       for (const cluster of document.get('clusters').items) {
-        const [server, skips] = ['server', 'insecure-skip-tls-verify'].map(
+        const [server, skipVerify] = ['server', 'insecure-skip-tls-verify'].map(
           (key) => cluster.get('cluster', key).setting,
         )
         const url = urlOf(known(server)?.value ?? '/')
@@ -244,9 +236,9 @@ instead. A server with http:// has no protection at all.`,
               `server: https://${url.host}:6443`,
             ],
           }
-        } else if (skips?.value === 'true') {
+        } else if (skipVerify?.value === 'true') {
           yield {
-            ...placeOfSetting(skips),
+            ...placeOfSetting(skipVerify),
             message: 'The client accepts any certificate.',
             consequence: 'A machine that takes over the address gets its requests and its token.',
             correction: [

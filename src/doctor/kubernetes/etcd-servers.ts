@@ -3,7 +3,7 @@ import { membersOf, urlsIn } from '../etcd/member.js'
 import { written } from '../formats/command-line.js'
 import { known, placeOfSetting } from '../formats/setting.js'
 import { isAddress, isLoopback, isPlainOnNetwork, urlsOf } from '../formats/url.js'
-import type { Rule } from '../program.js'
+import type { Rule, Site } from '../program.js'
 import { controlPlaneLost } from './addresses.js'
 import { documentsOf, startsOf } from './reader.js'
 
@@ -14,9 +14,34 @@ const confirmMembers = (urls: string): string =>
     'this line stops it',
   )
 
+/** The etcd endpoints of each API server, from its flags or from kubeadm's configuration. */
+const findEndpointLists = (site: Site) => {
+  const fromFlags = startsOf(site, 'kube-apiserver').map((invocation) => ({
+    setting: known(invocation.flags.get('etcd-servers')),
+    advertiseAddress: invocation.flags.get('advertise-address')?.value,
+    formatLine: (urls: string) => written(invocation, 'etcd-servers', urls),
+  }))
+
+  const fromKubeadm = documentsOf(site, 'ClusterConfiguration').map(({ document }) => {
+    const endpoints = document
+      .get('etcd', 'external', 'endpoints')
+      .items.flatMap(({ setting }) => setting ?? [])
+    const setting =
+      endpoints[0] && known({ ...endpoints[0], value: endpoints.map(({ value }) => value).join() })
+
+    return {
+      setting,
+      advertiseAddress: undefined,
+      formatLine: (urls: string) => `endpoints: [${urls.replaceAll(',', ', ')}]`,
+    }
+  })
+
+  return [...fromFlags, ...fromKubeadm]
+}
+
 export const etcdServers: Rule = {
   id: 'kubernetes/etcd-servers',
-  title: 'An API server has the wrong members of etcd',
+  title: 'An API server has the wrong etcd members',
   explanation: `An API server uses either the member on its own machine, as with kubeadm, or all members. With one member on another machine,
 it fails when either machine does. Each URL needs the scheme and the port on which that member listens for clients.`,
   *check(site) {
@@ -25,29 +50,9 @@ it fails when either machine does. Each URL needs the scheme and the port on whi
       ['listen-client-urls', 'advertise-client-urls'].flatMap((name) => urlsIn(member, name)),
     )
 
-    const lists = [
-      ...startsOf(site, 'kube-apiserver').map((start) => ({
-        setting: known(start.flags.get('etcd-servers')),
-        own: start.flags.get('advertise-address')?.value,
-        line: (urls: string) => written(start, 'etcd-servers', urls),
-      })),
-      ...documentsOf(site, 'ClusterConfiguration').map(({ document }) => {
-        const endpoints = document
-          .get('etcd', 'external', 'endpoints')
-          .items.flatMap(({ setting }) => setting ?? [])
-        const setting =
-          endpoints[0] &&
-          known({ ...endpoints[0], value: endpoints.map(({ value }) => value).join() })
+    const lists = findEndpointLists(site)
 
-        return {
-          setting,
-          own: undefined,
-          line: (urls: string) => `endpoints: [${urls.replaceAll(',', ', ')}]`,
-        }
-      }),
-    ]
-
-    const advertised = [
+    const advertisedUrls = [
       ...new Set(
         members.flatMap((member) =>
           urlsIn(member, 'advertise-client-urls')
@@ -57,62 +62,71 @@ it fails when either machine does. Each URL needs the scheme and the port on whi
       ),
     ]
 
-    const right =
-      advertised.length >= 3
-        ? advertised.join()
-        : [1, 2, 3].map((n) => `https://ETCD${n}:2379`).join()
-    const given = lists.flatMap(({ setting }) => setting?.value ?? [])
+    const suggestedUrls =
+      advertisedUrls.length >= 3
+        ? advertisedUrls.join()
+        : [1, 2, 3].map((index) => `https://ETCD${index}:2379`).join()
+    const configuredValues = lists.flatMap(({ setting }) => setting?.value ?? [])
 
-    for (const { setting, own, line } of lists) {
+    for (const { setting, advertiseAddress, formatLine } of lists) {
       const urls = urlsOf(setting?.value)
-      const [first] = urls
-      if (!setting || !first) continue
+      const [firstUrl] = urls
+      if (!setting || !firstUrl) continue
 
-      const place = { ...placeOfSetting(setting), correction: [confirmMembers(right), line(right)] }
-      const wrong = urls.filter((url) => {
-        const there = listeners.filter(
+      const sharedFields = {
+        ...placeOfSetting(setting),
+        correction: [confirmMembers(suggestedUrls), formatLine(suggestedUrls)],
+      }
+      const unreachableUrls = urls.filter((url) => {
+        const hostListeners = listeners.filter(
           ({ host }) => host === url.host && isAddress(host) && !isLoopback(host),
         )
         return (
-          there.length > 0 &&
-          !there.some(({ port, scheme }) => port === url.port && scheme === (url.scheme || scheme))
+          hostListeners.length > 0 &&
+          !hostListeners.some(
+            ({ port, scheme }) => port === url.port && scheme === (url.scheme || scheme),
+          )
         )
       })
 
       const isLocal =
-        isLoopback(first.host) || first.host === own || first.scheme.startsWith('unix')
+        isLoopback(firstUrl.host) ||
+        firstUrl.host === advertiseAddress ||
+        firstUrl.scheme.startsWith('unix')
       const isMember = members.some(
         (member) =>
           member.file.host !== setting.file.host &&
-          urlsIn(member, 'advertise-client-urls').some(({ text }) => text === first.text),
+          urlsIn(member, 'advertise-client-urls').some(({ text }) => text === firstUrl.text),
       )
 
-      if (wrong.length === urls.length) {
+      if (unreachableUrls.length === urls.length) {
         yield {
-          ...place,
-          message: `etcd does not listen on ${first.text}.`,
+          ...sharedFields,
+          message: `etcd does not listen on ${firstUrl.text}.`,
           consequence: 'The API server finds no etcd and exits.',
           harm: 'cannot-start',
         }
-      } else if (wrong[0]) {
+      } else if (unreachableUrls[0]) {
         yield {
-          ...place,
-          message: `etcd does not listen on ${wrong[0].text}.`,
+          ...sharedFields,
+          message: `etcd does not listen on ${unreachableUrls[0].text}.`,
           consequence: 'The API server cannot use this member when the others fail.',
         }
       } else if (urls.length === 1 && !isLocal) {
-        const isOnly =
-          isMember && given.length > 1 && given.every((value) => value === setting.value)
-        yield isOnly
+        const isUsedByAll =
+          isMember &&
+          configuredValues.length > 1 &&
+          configuredValues.every((value) => value === setting.value)
+        yield isUsedByAll
           ? {
-              ...place,
-              message: `All API servers use only ${first.text}.`,
+              ...sharedFields,
+              message: `All API servers use only ${firstUrl.text}.`,
               consequence: 'If that member fails, the API is down until it is back.',
               outages: controlPlaneLost,
             }
           : {
-              ...place,
-              message: `The API server uses only ${first.text}.`,
+              ...sharedFields,
+              message: `The API server uses only ${firstUrl.text}.`,
               consequence:
                 'Unless that is a balancer, this API server fails whenever that member does.',
             }
@@ -127,7 +141,7 @@ it fails when either machine does. Each URL needs the scheme and the port on whi
           harm: 'exposes-data',
           correction: [
             confirmMembers(setting.value.replaceAll('http://', 'https://')),
-            line(setting.value.replaceAll('http://', 'https://')),
+            formatLine(setting.value.replaceAll('http://', 'https://')),
             '# Also give it the CA of etcd and a client certificate.',
           ],
         }

@@ -6,29 +6,27 @@ import { booleanOf, placeOfSetting } from '../formats/setting.js'
 import type { Rule, Site } from '../program.js'
 import { kubernetesReader } from './reader.js'
 
-const isOn = ({ environment }: Container, name: string): boolean =>
+const isEnabled = ({ environment }: Container, name: string): boolean =>
   booleanOf(environment.get(name)?.value) === true
 
-const servingApi = (site: Site): Container[] =>
+const listControlPlaneKubeVips = (site: Site): Container[] =>
   site
     .read(kubernetesReader)
-    .flatMap(({ config }) => config.kubeVips.filter((vip) => isOn(vip, 'cp_enable')))
+    .flatMap(({ config }) => config.kubeVips.filter((vip) => isEnabled(vip, 'cp_enable')))
 
 const slowLease: Rule = {
   id: 'kube-vip/slow-lease',
   title: 'The virtual IP moves only after a long lease',
-  explanation: `With ARP, the holder of a lease has the virtual IP. If its machine fails, the others wait until the lease ends. Without
+  explanation: `With ARP, the holder of a lease has the virtual IP. If its machine fails, the others wait until the lease expires. Without
 vip_leaseduration, the time depends on the version of kube-vip and can be 15 s; that is a warning.`,
   *check(site) {
-    for (const container of servingApi(site).filter(
-      (one) => isOn(one, 'vip_arp') && isOn(one, 'vip_leaderelection'),
-    )) {
+    for (const container of listControlPlaneKubeVips(site)) {
+      if (!isEnabled(container, 'vip_arp') || !isEnabled(container, 'vip_leaderelection')) continue
+
       const { environment } = container
       const lease = environment.get('vip_leaseduration')
-      const [durationMs, retryMs] = [
-        Number(lease?.value ?? 15) * 1000,
-        Number(environment.get('vip_retryperiod')?.value ?? 2) * 1000,
-      ]
+      const durationMs = Number(lease?.value ?? 15) * 1000
+      const retryMs = Number(environment.get('vip_retryperiod')?.value ?? 2) * 1000
       const span = leaseTakeoverMs({ lease: { durationMs, retryMs } })
       if (!(span.highMs >= seriousOutageMs)) continue
 
@@ -54,9 +52,9 @@ vip_leaseduration, the time depends on the version of kube-vip and can be 15 s; 
 const alwaysPulls: Rule = {
   id: 'kube-vip/always-pulls',
   title: 'The virtual IP depends on a registry',
-  explanation: `With imagePullPolicy Always, the kubelet asks the registry before every start of the container.`,
+  explanation: `With imagePullPolicy Always, the kubelet queries the registry before every start of the container.`,
   *check(site) {
-    for (const { spec } of servingApi(site)) {
+    for (const { spec } of listControlPlaneKubeVips(site)) {
       const { setting } = spec.get('imagePullPolicy')
       if (setting?.value !== 'Always') continue
 

@@ -6,7 +6,7 @@ import { mentionsKind, readYaml, type YamlValue } from '../formats/yaml.js'
 import type { Reader, Siblings, Site, SourceFile } from '../program.js'
 import { systemdReader } from '../systemd/reader.js'
 
-/** What one file says about the components of Kubernetes. */
+/** What one file says about the Kubernetes components. */
 export interface KubernetesFile {
   starts: Invocation[]
   kubeVips: Container[]
@@ -15,17 +15,18 @@ export interface KubernetesFile {
   syntaxError?: Setting
 }
 
-const component = /^kube(let|-apiserver|-controller-manager|-scheduler|-proxy)$/
+const componentPattern = /^kube(let|-apiserver|-controller-manager|-scheduler|-proxy)$/
 
 const kinds =
   'ClusterConfiguration|InitConfiguration|JoinConfiguration|KubeletConfiguration|AuthenticationConfiguration'
 
-const namesComponent = ({ text }: SourceFile): boolean =>
+const mentionsComponent = ({ text }: SourceFile): boolean =>
   /kube(let|-apiserver|-controller-manager|-scheduler|-proxy|-vip)\b|hyperkube/.test(text)
 
-const isUnit = (file: SourceFile): boolean => namesComponent(file) && systemdReader.recognises(file)
+const isUnit = (file: SourceFile): boolean =>
+  mentionsComponent(file) && systemdReader.recognises(file)
 
-const isVariables = (file: SourceFile): boolean =>
+const isKubeEnvironmentFile = (file: SourceFile): boolean =>
   /^KUBE(LET)?_\w+ *= *["']?[\s\\]{0,80}--/m.test(file.text) && isEnvironmentFile(file)
 
 const isKubeconfig = (file: SourceFile): boolean =>
@@ -34,16 +35,18 @@ const isKubeconfig = (file: SourceFile): boolean =>
 const isYaml = (file: SourceFile): boolean =>
   mentionsKind(file, kinds) ||
   isKubeconfig(file) ||
-  (namesComponent(file) && file.text.includes('hostNetwork') && mentionsKind(file, 'Pod|DaemonSet'))
+  (mentionsComponent(file) &&
+    file.text.includes('hostNetwork') &&
+    mentionsKind(file, 'Pod|DaemonSet'))
 
-const variablePrograms: [RegExp, string][] = [
+const componentsByVariable: [RegExp, string][] = [
   [/^KUBE_(API|ETCD)/, 'kube-apiserver'],
   [/^KUBE_CONTROLLER/, 'kube-controller-manager'],
   [/^KUBE_SCHEDULER/, 'kube-scheduler'],
   [/^KUBELET_/, 'kubelet'],
 ]
 
-const partial = (
+const createPartialInvocation = (
   program: string,
   file: SourceFile,
   line: number,
@@ -61,78 +64,84 @@ const partial = (
 })
 
 /** An environment file without its unit, such as KUBE_APISERVER_OPTS="--etcd-servers=...". */
-const startsInVariables = (file: SourceFile): Invocation[] => {
+const readEnvironmentInvocations = (file: SourceFile): Invocation[] => {
   const variables = [...readEnvironmentFile(file)]
-  return variablePrograms.flatMap(([pattern, program]) => {
-    const words = variables.flatMap(([name, variable]) =>
+  return componentsByVariable.flatMap(([pattern, program]) => {
+    const args = variables.flatMap(([name, variable]) =>
       pattern.test(name) ? wordsOf(variable) : [],
     )
-    return words[0]
-      ? partial(program, file, words[0].line, 'environment', flagsOf(words).flags)
+    return args[0]
+      ? createPartialInvocation(program, file, args[0].line, 'environment', flagsOf(args).flags)
       : []
   })
 }
 
-const sections = {
+const componentsBySection = {
   apiServer: 'kube-apiserver',
   controllerManager: 'kube-controller-manager',
   scheduler: 'kube-scheduler',
 }
 
 /** extraArgs is a mapping up to v1beta3, and a list since v1beta4. */
-const startsInKubeadm = (file: SourceFile, document: YamlValue): Invocation[] =>
-  Object.entries(sections).map(([key, program]) => {
-    const extra = document.get(key, 'extraArgs')
+const readKubeadmInvocations = (file: SourceFile, document: YamlValue): Invocation[] =>
+  Object.entries(componentsBySection).map(([key, program]) => {
+    const extraArgs = document.get(key, 'extraArgs')
     const pairs = [
-      ...extra.entries,
-      ...extra.items.map((item) => [item.get('name').text ?? '', item.get('value')] as const),
+      ...extraArgs.entries,
+      ...extraArgs.items.map((item) => [item.get('name').text ?? '', item.get('value')] as const),
     ]
     const flags = new Map(
       pairs.flatMap(([name, { setting }]) => (setting ? [[name, setting] as const] : [])),
     )
 
-    return partial(program, file, extra.line, extra.entries.length > 0 ? 'yaml' : 'kubeadm', flags)
+    return createPartialInvocation(
+      program,
+      file,
+      extraArgs.line,
+      extraArgs.entries.length > 0 ? 'yaml' : 'kubeadm',
+      flags,
+    )
   })
 
-const isDesired = (document: YamlValue): boolean =>
+const isRelevantDocument = (document: YamlValue): boolean =>
   document.get('kind').text === 'Config'
     ? document.get('clusters').items.length > 0
     : /^(kubeadm|kubelet\.config|apiserver(\.config)?)\.k8s\.io\//.test(
         document.get('apiVersion').text ?? '',
       )
 
-/** The unit of the packages, which a drop-in completes. */
+/** The packaged kubelet unit, which has no flags until a drop-in adds them. */
 export const isBareKubelet = ({ program, form, flags }: Invocation): boolean =>
   program === 'kubelet' && form === 'unit' && flags.size === 0
 
 const read = (file: SourceFile, siblings: Siblings): KubernetesFile | undefined => {
-  const nothing = { starts: [], kubeVips: [], documents: [] }
+  const emptyFile = { starts: [], kubeVips: [], documents: [] }
   if (isUnit(file)) {
     const unit = systemdReader.parse(file, siblings)
-    if (!unit?.start || !component.test(unit.start.program)) return undefined
+    if (!unit?.start || !componentPattern.test(unit.start.program)) return undefined
 
     for (const part of unit.parts) siblings.merge(part)
     const isComplete =
       unit.start.isComplete && !isBareKubelet(unit.start) && !file.origin?.hiddenFrom
-    return { ...nothing, starts: [{ ...unit.start, isComplete }] }
+    return { ...emptyFile, starts: [{ ...unit.start, isComplete }] }
   }
 
   if (isTemplate(file)) return void siblings.skip(file, undefined, templateReason)
-  if (isVariables(file)) return { ...nothing, starts: startsInVariables(file) }
+  if (isKubeEnvironmentFile(file)) return { ...emptyFile, starts: readEnvironmentInvocations(file) }
 
   const yaml = readYaml(file, siblings)
   if (!yaml) return undefined
 
   const containers = yaml.documents.flatMap((document) => containersOf(file, document))
-  const documents = yaml.documents.filter(isDesired)
+  const documents = yaml.documents.filter(isRelevantDocument)
   const clusters = documents.filter(
     (document) => document.get('kind').text === 'ClusterConfiguration',
   )
 
   return {
     starts: [
-      ...containers.filter(({ program }) => component.test(program)),
-      ...clusters.flatMap((cluster) => startsInKubeadm(file, cluster)),
+      ...containers.filter(({ program }) => componentPattern.test(program)),
+      ...clusters.flatMap((cluster) => readKubeadmInvocations(file, cluster)),
     ],
     kubeVips: containers.filter(({ program }) => program === 'kube-vip'),
     documents,
@@ -140,24 +149,29 @@ const read = (file: SourceFile, siblings: Siblings): KubernetesFile | undefined 
   }
 }
 
+/**
+ * Reads the units, environment files, manifests and configuration files of Kubernetes components.
+ */
 export const kubernetesReader: Reader<KubernetesFile> = {
   name: 'kubernetes',
-  recognises: (file) => !isProse(file) && (isYaml(file) || isUnit(file) || isVariables(file)),
+  recognises: (file) =>
+    !isProse(file) && (isYaml(file) || isUnit(file) || isKubeEnvironmentFile(file)),
   parse: (file, siblings) => {
-    const found = read(file, siblings)
-    return found &&
-      (found.syntaxError ||
-        found.starts.length + found.kubeVips.length + found.documents.length > 0)
-      ? found
-      : undefined
+    const config = read(file, siblings)
+    if (!config) return undefined
+
+    const hasContent = config.starts.length + config.kubeVips.length + config.documents.length > 0
+    return config.syntaxError || hasContent ? config : undefined
   },
 }
 
-export const startsOf = (site: Site, ...programs: string[]): Invocation[] =>
+export const startsOf = (site: Site, ...components: string[]): Invocation[] =>
   site
     .read(kubernetesReader)
     .flatMap(({ config }) =>
-      config.starts.filter(({ program }) => programs.length === 0 || programs.includes(program)),
+      config.starts.filter(
+        ({ program }) => components.length === 0 || components.includes(program),
+      ),
     )
 
 export const documentsOf = (

@@ -6,14 +6,14 @@ import { apiProxiesOf } from '../proxy/api-proxies.js'
 import type { ApiProxy } from '../proxy/summary.js'
 import type { Known } from './topology.js'
 
-/** The instance of keepalived on a host that has the address of the endpoint. */
+/** Finds the keepalived instance on a host that manages the endpoint's address. */
 export const instanceOn = (
   { endpoint }: Known,
   { files }: DiscoveredHost,
 ): VrrpInstance | undefined =>
   vrrpInstancesOf(files).find(({ addresses }) => addresses.includes(endpoint?.address ?? ''))
 
-/** The program on a host that moves the address of the endpoint. */
+/** Finds the component on a host that moves the endpoint's address between machines. */
 export const moverOn = (
   discovery: Known,
   host: DiscoveredHost,
@@ -22,16 +22,20 @@ export const moverOn = (
   return pacemakerHasEndpoint(discovery, host) ? 'pacemaker' : undefined
 }
 
-/** The proxy on a host for the endpoint. A host can have further ones, for other clusters. */
+/** Finds the proxy on a host that serves the endpoint. The host may also proxy other clusters. */
 export const proxyOn = ({ endpoint }: Known, { files }: DiscoveredHost): ApiProxy | undefined => {
-  const all = apiProxiesOf(files)
+  const proxies = apiProxiesOf(files)
 
-  const at = (address: string | undefined): ApiProxy | undefined =>
-    all.find(({ listeners }) =>
+  const findListeningOn = (address: string | undefined): ApiProxy | undefined =>
+    proxies.find(({ listeners }) =>
       listeners.some(
         (listener) => listener.address === address && listener.port === endpoint?.port,
       ),
     )
 
-  return at(endpoint?.address) ?? at('*') ?? (all.length === 1 ? all[0] : undefined)
+  return (
+    findListeningOn(endpoint?.address) ??
+    findListeningOn('*') ??
+    (proxies.length === 1 ? proxies[0] : undefined)
+  )
 }

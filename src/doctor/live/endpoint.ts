@@ -3,9 +3,9 @@ import type { Rule } from '../program.js'
 import { moverOn, proxyOn } from './balancers.js'
 import { addressesOf, nodeAddressOf } from './topology.js'
 
-const holderLost = [{ fault: 'holder-power', span: 'until repaired' as const }]
+const holderLossOutages = [{ fault: 'holder-power', span: 'until repaired' as const }]
 
-const adviceFor = {
+const adviceByManager = {
   keepalived: {
     several: [
       '# Allow the IP protocol 112 between the load balancers, and look whether their adverts arrive:',
@@ -35,14 +35,14 @@ majority. Doctor reads the hosts within a few seconds, so run it again to rule o
       (host) => host.live && (moverOn(discovery, host) || programOf(host, 'kube-vip')?.manifest),
     )
     const holders = balancers.filter((host) => hasAddress(host, address))
-    const [first, second] = holders
+    const [firstHolder, secondHolder] = holders
 
-    // With BGP, every host of kube-vip has the address.
-    const movers = balancers.map((host) => moverOn(discovery, host))
-    const [mover] = movers
-    if (!mover || movers.includes(undefined)) return
+    // With BGP, every kube-vip host has the address.
+    const managers = balancers.map((host) => moverOn(discovery, host))
+    const [manager] = managers
+    if (!manager || managers.includes(undefined)) return
 
-    const advice = adviceFor[mover]
+    const advice = adviceByManager[manager]
     const mayBeElsewhere =
       discovery.unreached?.some(
         ({ roles }) => roles.includes('balancer') || roles.includes('control-plane'),
@@ -50,7 +50,7 @@ majority. Doctor reads the hosts within a few seconds, so run it again to rule o
       balancers.length < 2 ||
       discovery.hosts.some(({ live }) => live?.neighbours[address])
 
-    if (second) {
+    if (secondHolder) {
       yield {
         message: `${holders.map(({ name }) => name).join(' and ')} have the virtual IP ${address} at the same time.`,
         consequence:
@@ -58,15 +58,15 @@ majority. Doctor reads the hosts within a few seconds, so run it again to rule o
         harm: 'cuts-normal-use',
         correction: advice.several,
       }
-    } else if (first && !processOf(first, moverOn(discovery, first) ?? mover)) {
+    } else if (firstHolder && !processOf(firstHolder, moverOn(discovery, firstHolder) ?? manager)) {
       yield {
-        host: first.name,
-        message: `${first.name} has the virtual IP ${address}, but its ${mover} does not run.`,
-        consequence: `If the proxy on ${first.name} fails, the address stays there, and the API is down until somebody logs in.`,
+        host: firstHolder.name,
+        message: `${firstHolder.name} has the virtual IP ${address}, but its ${manager} does not run.`,
+        consequence: `If the proxy on ${firstHolder.name} fails, the address stays there, and the API is down until somebody logs in.`,
         outages: [{ fault: 'proxy-stop', span: 'until repaired' }],
-        correction: [`systemctl restart ${mover}`],
+        correction: [`systemctl restart ${manager}`],
       }
-    } else if (!first && !mayBeElsewhere) {
+    } else if (!firstHolder && !mayBeElsewhere) {
       yield {
         message: `None of ${balancers.map(({ name }) => name).join(', ')} has the virtual IP ${address}.`,
         consequence: 'The API is down now for every client of the endpoint.',
@@ -80,16 +80,17 @@ majority. Doctor reads the hosts within a few seconds, so run it again to rule o
 export const oneLoadBalancer: Rule = {
   id: 'cluster/one-load-balancer',
   title: 'The endpoint is the address of one load balancer',
-  explanation: `The endpoint of the cluster is the own address of a host with haproxy or nginx, and nothing moves it to another host. Several
-control planes do not help if the one machine before them fails.`,
+  explanation: `The endpoint of the cluster is the primary address of a host with haproxy or nginx, and nothing moves it to another host. Several
+control planes do not help if the one machine in front of them fails.`,
   *check({ discovery }) {
     const { endpoint } = discovery
     if (!endpoint || addressesOf(discovery, endpoint.host).length !== 1) return
 
-    // Programs such as Pacemaker add their address after the host's own.
+    // Tools such as Pacemaker add a virtual IP after the interface's primary address.
     const host = discovery.hosts.find(({ live }) =>
       Object.values(live?.addresses ?? {}).some(
-        ([own]) => own?.startsWith(`${endpoint.address}/`) && !own.endsWith('/32'),
+        ([primaryAddress]) =>
+          primaryAddress?.startsWith(`${endpoint.address}/`) && !primaryAddress.endsWith('/32'),
       ),
     )
 
@@ -98,9 +99,9 @@ control planes do not help if the one machine before them fails.`,
     if (host && listens && !moverOn(discovery, host)) {
       yield {
         host: host.name,
-        message: `The endpoint ${endpoint.host} is the own address of ${host.name}.`,
+        message: `The endpoint ${endpoint.host} is the primary address of ${host.name}.`,
         consequence: `If ${host.name} fails, the API is down until it is back.`,
-        outages: holderLost,
+        outages: holderLossOutages,
         correction: [
           '# Add a second load balancer, and let keepalived move the address of the endpoint between them.',
         ],
@@ -118,9 +119,9 @@ node reach another one.`,
     const address = discovery.endpoint?.address
     if (!discovery.hosts.some((host) => moverOn(discovery, host))) return
 
-    for (const node of discovery.api?.nodes?.filter(
-      (candidate) => nodeAddressOf(candidate) === address,
-    ) ?? []) {
+    for (const node of discovery.api?.nodes ?? []) {
+      if (nodeAddressOf(node) !== address) continue
+
       const { name } = node.metadata
       yield {
         host: name,

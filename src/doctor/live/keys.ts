@@ -3,37 +3,38 @@ import { sameKey } from '../../pki/same-key.js'
 import type { Rule } from '../program.js'
 import { yamlIn } from './topology.js'
 
-const pathOf = (host: DiscoveredHost, flag: string): string =>
+const getFlagPath = (host: DiscoveredHost, flag: string): string =>
   programOf(host, 'kube-apiserver')?.paths[flag] ?? ''
 
-const digestOf = (host: DiscoveredHost, flag: string): string | undefined =>
-  host.live?.digests[pathOf(host, flag)]
+const getFileDigest = (host: DiscoveredHost, flag: string): string | undefined =>
+  host.live?.digests[getFlagPath(host, flag)]
 
 const differs = (flag: string, a: DiscoveredHost, b: DiscoveredHost): boolean => {
-  const [one, other] = [digestOf(a, flag), digestOf(b, flag)]
-  return one !== undefined && other !== undefined && one !== other
+  const digestA = getFileDigest(a, flag)
+  const digestB = getFileDigest(b, flag)
+  return digestA !== undefined && digestB !== undefined && digestA !== digestB
 }
 
 const shareNoCa = (flag: string) => (a: DiscoveredHost, b: DiscoveredHost) => {
-  const [one = [], other = []] = [a, b].map((host) =>
+  const [certificatesA = [], certificatesB = []] = [a, b].map((host) =>
     (host.live?.certificates ?? [])
-      .filter(({ path }) => path === pathOf(host, flag))
+      .filter(({ path }) => path === getFlagPath(host, flag))
       .map(({ pem }) => pem),
   )
 
   return (
-    one.length > 0 &&
-    other.length > 0 &&
-    !one.some((key) => other.some((theirs) => sameKey(key, theirs)))
+    certificatesA.length > 0 &&
+    certificatesB.length > 0 &&
+    !certificatesA.some((pemA) => certificatesB.some((pemB) => sameKey(pemA, pemB)))
   )
 }
 
-/** While a key is replaced, API servers sign with different keys and accept both. */
+/** During key rotation, API servers sign with different keys and accept both. */
 const rejectsTokens = (a: DiscoveredHost, b: DiscoveredHost): boolean => {
   const hasOneFile = (host: DiscoveredHost): boolean =>
-    programOf(host, 'kube-apiserver')?.argv.filter((word) =>
-      word.startsWith('--service-account-key-file'),
-    ).length === 1 && host.live?.publicKeys[pathOf(host, 'service-account-key-file')] === 1
+    programOf(host, 'kube-apiserver')?.argv.filter((argument) =>
+      argument.startsWith('--service-account-key-file'),
+    ).length === 1 && host.live?.publicKeys[getFlagPath(host, 'service-account-key-file')] === 1
 
   return (
     differs('service-account-signing-key-file', a, b) &&
@@ -43,11 +44,11 @@ const rejectsTokens = (a: DiscoveredHost, b: DiscoveredHost): boolean => {
 }
 
 /**
- * The providers of each resource, with the digests of their keys. The first one writes. Undefined
- * if the file was not read.
+ * The encryption providers of each resource, with the digests of their keys. The first one writes.
+ * Undefined if the file was not read.
  */
-const providersOn = (host: DiscoveredHost): string[][] | undefined => {
-  const path = pathOf(host, 'encryption-provider-config')
+const listEncryptionProviders = (host: DiscoveredHost): string[][] | undefined => {
+  const path = getFlagPath(host, 'encryption-provider-config')
   if (!path) return []
 
   const resources = yamlIn(textOf(host, path))?.resources
@@ -58,45 +59,49 @@ const providersOn = (host: DiscoveredHost): string[][] | undefined => {
     providers
       .flatMap(Object.entries<Provider>)
       .flatMap(
-        ([kind, one]) =>
-          one?.keys?.map(({ name, secret }) => `${kind} ${name} ${secret}`) ??
-          `${kind} ${one?.name ?? ''}`.trim(),
+        ([kind, provider]) =>
+          provider?.keys?.map(({ name, secret }) => `${kind} ${name} ${secret}`) ??
+          `${kind} ${provider?.name ?? ''}`.trim(),
       ),
   )
 }
 
 const cannotDecrypt = (writer: DiscoveredHost, reader: DiscoveredHost): boolean => {
-  const [written, read] = [providersOn(writer), providersOn(reader)?.flat()]
+  const writerProviders = listEncryptionProviders(writer)
+  const readerProviders = listEncryptionProviders(reader)?.flat()
   return (
-    read !== undefined &&
-    (written ?? []).some(
-      ([first]) => first !== undefined && first !== 'identity' && !read.includes(first),
+    readerProviders !== undefined &&
+    (writerProviders ?? []).some(
+      ([writeProvider]) =>
+        writeProvider !== undefined &&
+        writeProvider !== 'identity' &&
+        !readerProviders.includes(writeProvider),
     )
   )
 }
 
-const kinds = [
+const keyKinds = [
   {
     flag: 'client-ca-file',
-    what: 'certificate authority',
+    label: 'certificate authority',
     effect: 'rejects the certificates of clients',
     conflict: shareNoCa('client-ca-file'),
   },
   {
     flag: 'requestheader-client-ca-file',
-    what: 'CA for the front proxy',
+    label: 'CA for the front proxy',
     effect: 'cannot reach extensions such as metrics-server',
     conflict: shareNoCa('requestheader-client-ca-file'),
   },
   {
     flag: 'service-account-signing-key-file',
-    what: 'key for service accounts',
+    label: 'key for service accounts',
     effect: 'rejects the tokens of pods that the other has issued',
     conflict: rejectsTokens,
   },
   {
     flag: 'encryption-provider-config',
-    what: 'key for Secrets',
+    label: 'key for Secrets',
     effect: 'cannot read the Secrets that the other has written',
     conflict: cannotDecrypt,
   },
@@ -110,19 +115,21 @@ keys for Secrets. Otherwise requests fail depending on the server that the load 
 control plane was set up without a copy of these files. Doctor compares digests and public keys only.`,
   *check({ discovery }) {
     const hosts = discovery.hosts.filter((host) => programOf(host, 'kube-apiserver'))
-    for (const { flag, what, effect, conflict } of kinds) {
-      const against = (host: DiscoveredHost): DiscoveredHost[] =>
+    for (const { flag, label, effect, conflict } of keyKinds) {
+      const listConflictingHosts = (host: DiscoveredHost): DiscoveredHost[] =>
         hosts.filter((other) => conflict(host, other) || conflict(other, host))
 
-      // The host that disagrees with most others is the odd one. Of two, the first is more likely
+      // The host that disagrees with most others is the outlier. Of two, the first is more likely
       // the original.
-      const odd = hosts.toReversed().sort((a, b) => against(b).length - against(a).length)[0]
-      const [other] = odd ? against(odd) : []
-      if (!odd || !other) continue
+      const outlier = hosts
+        .toReversed()
+        .sort((a, b) => listConflictingHosts(b).length - listConflictingHosts(a).length)[0]
+      const [other] = outlier ? listConflictingHosts(outlier) : []
+      if (!outlier || !other) continue
 
       yield {
-        host: odd.name,
-        message: `${odd.name} has another ${what} than ${against(odd)
+        host: outlier.name,
+        message: `${outlier.name} has a different ${label} from ${listConflictingHosts(outlier)
           .map(({ name }) => name)
           .join(', ')} (--${flag}).`,
         consequence: `One API server ${effect}, so requests fail depending on the server that they reach.`,
@@ -133,7 +140,7 @@ control plane was set up without a copy of these files. Doctor compares digests 
                 '# List the keys of all control planes on each of them, in the same order. A key that you remove takes its Secrets with it.',
               ]
             : [
-                `# Copy ${pathOf(other, flag)} and the other half of its key pair from ${other.name}, and restart the control plane of ${odd.name}.`,
+                `# Copy ${getFlagPath(other, flag)} and the other half of its key pair from ${other.name}, and restart the control plane of ${outlier.name}.`,
               ],
       }
     }

@@ -3,29 +3,30 @@ import type { Discovery } from '../../model/survey.js'
 import type { Rule } from '../program.js'
 import { addressesOf, type Known, yamlIn } from './topology.js'
 
-/** kubeadm's ClusterConfiguration. It says what kubeadm was once told, and not what runs. */
+/** The ClusterConfiguration stored in kubeadm-config. It may differ from what actually runs. */
 export const kubeadmConfigOf = ({ api }: Known): ReturnType<typeof yamlIn> =>
   yamlIn(api?.configMaps['kubeadm-config']?.ClusterConfiguration)
 
 export const recordedEndpointOf = (discovery: Known): ReturnType<typeof hostAndPort> =>
   hostAndPort(kubeadmConfigOf(discovery)?.controlPlaneEndpoint, 6443)
 
-/** In words. Undefined if the record leads to the endpoint in use. */
+/** Describes how kubeadm's recorded endpoint differs from the one in use, if it does. */
 export const endpointDisagreement = (discovery: Discovery): string | undefined => {
-  const [recorded, used] = [recordedEndpointOf(discovery), discovery.endpoint]
-  if (!recorded || !used) return undefined
+  const recordedEndpoint = recordedEndpointOf(discovery)
+  const actualEndpoint = discovery.endpoint
+  if (!recordedEndpoint || !actualEndpoint) return undefined
 
   const isSameHost =
-    recorded.host === used.host ||
-    addressesOf(discovery, recorded.host).includes(used.address ?? '')
-  if (isSameHost && recorded.port === used.port) return undefined
+    recordedEndpoint.host === actualEndpoint.host ||
+    addressesOf(discovery, recordedEndpoint.host).includes(actualEndpoint.address ?? '')
+  if (isSameHost && recordedEndpoint.port === actualEndpoint.port) return undefined
 
-  return `The ConfigMap kubeadm-config has the controlPlaneEndpoint ${recorded.host}:${recorded.port}, but the cluster uses ${used.host}:${used.port}.`
+  return `The ConfigMap kubeadm-config has the controlPlaneEndpoint ${recordedEndpoint.host}:${recordedEndpoint.port}, but the cluster uses ${actualEndpoint.host}:${actualEndpoint.port}.`
 }
 
 export const outdatedEndpointRecord: Rule = {
   id: 'cluster/outdated-endpoint-record',
-  title: 'kubeadm has recorded another endpoint than the one in use',
+  title: 'kubeadm has recorded a different endpoint from the one in use',
   explanation: `When the kubeconfigs of a cluster get a new endpoint, kubeadm's own record stays as it was. kubeadm reads it when a control
 plane joins, and in an upgrade.`,
   *check({ discovery }) {

@@ -12,79 +12,80 @@ import {
   yamlIn,
 } from './topology.js'
 
-/** The endpoint for corrections, unless it is one API server itself. */
-const entryOf = (discovery: Discovery): { host: string; port: number | string } =>
+/**
+ * The endpoint to suggest in corrections, or a placeholder if the cluster's endpoint is a single
+ * API server.
+ */
+const getSuggestedEndpoint = (discovery: Discovery): { host: string; port: number | string } =>
   discovery.endpoint && !onlyServerAt(discovery, discovery.endpoint)
     ? discovery.endpoint
     : { host: 'VIRTUAL-IP', port: 6443 }
 
-const confirmEntry = (discovery: Discovery): string =>
+const confirmEndpoint = (discovery: Discovery): string =>
   firstConfirm(
-    `kubectl --server ${urlOf(discovery)} get --raw /readyz`,
+    `kubectl --server ${getSuggestedUrl(discovery)} get --raw /readyz`,
     'prints ok on every node',
     'these clients lose the API',
   )
 
-const urlOf = (discovery: Discovery): string =>
-  `https://${entryOf(discovery).host}:${entryOf(discovery).port}`
+const getSuggestedUrl = (discovery: Discovery): string =>
+  `https://${getSuggestedEndpoint(discovery).host}:${getSuggestedEndpoint(discovery).port}`
 
-/** With one API server, there is nothing else to name. */
-const pinnedTo = (
+/** Finds the single API server that an endpoint leads to, if the cluster has others. */
+const findPinnedServer = (
   discovery: Discovery,
-  entry: { host: string; port: number } | undefined,
+  endpoint: { host: string; port: number } | undefined,
   from?: DiscoveredHost,
 ): ApiServerAt | undefined =>
-  entry && apiServersOf(discovery).length > 1 ? onlyServerAt(discovery, entry, from) : undefined
+  endpoint && apiServersOf(discovery).length > 1
+    ? onlyServerAt(discovery, endpoint, from)
+    : undefined
 
 /** A client on a control plane may use the API server beside it: they fail together. */
-const inFile = (
+const findPinInKubeconfig = (
   discovery: Discovery,
   host: DiscoveredHost,
   path: string | undefined,
 ): (Pick<Mistake, 'host' | 'at'> & { server: string }) | undefined => {
   const text = textOf(host, path)
-  const server = pinnedTo(discovery, serverIn(text), host)?.name
+  const server = findPinnedServer(discovery, serverIn(text), host)?.name
   if (!path || !text || !server || server === host.name) return undefined
 
-  return {
-    server,
-    host: host.name,
-    at: {
-      file: path,
-      line:
-        Math.max(
-          0,
-          text.split('\n').findIndex((line) => /\bserver"?:/.test(line)),
-        ) + 1,
-    },
-  }
+  const serverLineIndex = text.split('\n').findIndex((line) => /\bserver"?:/.test(line))
+  return { server, host: host.name, at: { file: path, line: Math.max(0, serverLineIndex) + 1 } }
 }
 
-const losses = {
+const impactByComponent = {
   kubelet: 'this node becomes NotReady, and its pods are evicted after five minutes',
   'kube-proxy': 'Services stop following their pods',
   'kube-controller-manager': 'this controller manager cannot take over',
   'kube-scheduler': 'this scheduler cannot take over',
 } as const
 
-const kubeconfigOf = (host: DiscoveredHost, program: keyof typeof losses): string | undefined => {
-  const { paths = {} } = programOf(host, program) ?? {}
+const findKubeconfigPath = (
+  host: DiscoveredHost,
+  component: keyof typeof impactByComponent,
+): string | undefined => {
+  const { paths = {} } = programOf(host, component) ?? {}
   return paths.kubeconfig ?? yamlIn(textOf(host, paths.config))?.clientConnection?.kubeconfig
 }
 
-function* inApi(discovery: Discovery): Iterable<Mistake> {
+function* findPinnedDaemonSets(discovery: Discovery): Iterable<Mistake> {
   const { configMaps = {}, daemonSets = [] } = discovery.api ?? {}
-  const { host, port } = entryOf(discovery)
-  const proxy = pinnedTo(discovery, serverIn(configMaps['kube-proxy']?.['kubeconfig.conf']))
-  if (proxy && daemonSets.some(({ metadata }) => metadata.name === 'kube-proxy')) {
+  const { host, port } = getSuggestedEndpoint(discovery)
+  const kubeProxyServer = findPinnedServer(
+    discovery,
+    serverIn(configMaps['kube-proxy']?.['kubeconfig.conf']),
+  )
+  if (kubeProxyServer && daemonSets.some(({ metadata }) => metadata.name === 'kube-proxy')) {
     yield {
-      message: `kube-proxy reaches the API only through ${proxy.name}, on all nodes.`,
-      consequence: `If ${proxy.name} fails, ${losses['kube-proxy']} until it is back.`,
+      message: `kube-proxy reaches the API only through ${kubeProxyServer.name}, on all nodes.`,
+      consequence: `If ${kubeProxyServer.name} fails, ${impactByComponent['kube-proxy']} until it is back.`,
       outages: untilRepaired,
       correction: [
-        confirmEntry(discovery),
+        confirmEndpoint(discovery),
         'kubectl -n kube-system edit configmap kube-proxy',
-        `server: ${urlOf(discovery)}`,
+        `server: ${getSuggestedUrl(discovery)}`,
         'kubectl -n kube-system rollout restart daemonset kube-proxy',
       ],
     }
@@ -94,12 +95,12 @@ function* inApi(discovery: Discovery): Iterable<Mistake> {
     const variables: { name: string; value?: string }[] = (
       spec?.template?.spec?.containers ?? []
     ).flatMap(({ env = [] }) => env)
-    const value = (name: string): string | undefined =>
+    const getServiceVariable = (name: string): string | undefined =>
       variables.find((variable) => variable.name === `KUBERNETES_SERVICE_${name}`)?.value
 
-    const server = pinnedTo(
+    const server = findPinnedServer(
       discovery,
-      hostAndPort(value('HOST'), Number(value('PORT') ?? 443)),
+      hostAndPort(getServiceVariable('HOST'), Number(getServiceVariable('PORT') ?? 443)),
     )?.name
     if (server) {
       yield {
@@ -107,7 +108,7 @@ function* inApi(discovery: Discovery): Iterable<Mistake> {
         consequence: `If ${server} fails, its pods lose the API until it is back. With a network plugin, no new pod starts.`,
         outages: untilRepaired,
         correction: [
-          confirmEntry(discovery),
+          confirmEndpoint(discovery),
           `kubectl -n ${metadata.namespace} set env daemonset/${metadata.name} KUBERNETES_SERVICE_HOST=${host} KUBERNETES_SERVICE_PORT=${port}`,
         ],
       }
@@ -125,25 +126,28 @@ with one control plane, or whose workers joined with the address of the first on
 A component on a control plane may use the API server of its own machine.`,
   *check({ discovery }) {
     for (const host of discovery.hosts.filter(({ live }) => live)) {
-      for (const program of Object.keys(losses) as (keyof typeof losses)[]) {
-        const { server, ...place } = inFile(discovery, host, kubeconfigOf(host, program)) ?? {}
+      for (const component of Object.keys(
+        impactByComponent,
+      ) as (keyof typeof impactByComponent)[]) {
+        const { server, ...location } =
+          findPinInKubeconfig(discovery, host, findKubeconfigPath(host, component)) ?? {}
         if (!server) continue
 
         yield {
-          ...place,
-          message: `${program} reaches the API only through ${server}.`,
-          consequence: `If ${server} fails, ${losses[program]}.`,
+          ...location,
+          message: `${component} reaches the API only through ${server}.`,
+          consequence: `If ${server} fails, ${impactByComponent[component]}.`,
           outages: untilRepaired,
           correction: [
-            confirmEntry(discovery),
-            `server: ${urlOf(discovery)}`,
-            `# Then restart ${program}.`,
+            confirmEndpoint(discovery),
+            `server: ${getSuggestedUrl(discovery)}`,
+            `# Then restart ${component}.`,
           ],
         }
       }
     }
 
-    yield* inApi(discovery)
+    yield* findPinnedDaemonSets(discovery)
   },
 }
 
@@ -153,38 +157,35 @@ export const pinnedUser: Rule = {
   explanation: `The kubeconfig of an administrator, the one that was given to doctor, or the one that kubeadm join reads from the ConfigMap
 cluster-info names one control plane. The cluster survives its loss, but whoever uses that kubeconfig does not notice.`,
   *check({ discovery }) {
-    const correction = [confirmEntry(discovery), `server: ${urlOf(discovery)}`]
+    const correction = [confirmEndpoint(discovery), `server: ${getSuggestedUrl(discovery)}`]
 
-    const about = (what: string, server: string): Mistake => ({
-      message: `${what} names only the API server of ${server}.`,
+    const buildMistake = (subject: string, server: string): Mistake => ({
+      message: `${subject} names only the API server of ${server}.`,
       consequence: `If ${server} fails, this kubeconfig and its copies stop working, although other API servers run.`,
       correction,
     })
 
     for (const host of discovery.hosts.filter(({ live }) => live)) {
       for (const path of ['/etc/kubernetes/admin.conf', '/root/.kube/config']) {
-        const { server, ...place } = inFile(discovery, host, path) ?? {}
-        if (server) yield { ...place, ...about("The administrator's kubeconfig", server) }
+        const { server, ...location } = findPinInKubeconfig(discovery, host, path) ?? {}
+        if (server) yield { ...location, ...buildMistake("The administrator's kubeconfig", server) }
       }
     }
 
-    const given = !hasHosts(discovery)
-      ? pinnedTo(discovery, hostAndPort(discovery.api?.server))
+    const userServer = !hasHosts(discovery)
+      ? findPinnedServer(discovery, hostAndPort(discovery.api?.server))
       : undefined
-    if (given) yield about('The given kubeconfig', given.name)
+    if (userServer) yield buildMistake('The given kubeconfig', userServer.name)
 
-    const published = pinnedTo(
+    const clusterInfo = yamlIn(discovery.api?.configMaps['cluster-info']?.kubeconfig)
+    const publishedServer = findPinnedServer(
       discovery,
-      hostAndPort(
-        yamlIn(discovery.api?.configMaps['cluster-info']?.kubeconfig)?.clusters?.[0]?.cluster
-          ?.server,
-      ),
+      hostAndPort(clusterInfo?.clusters?.[0]?.cluster?.server),
     )
-
-    if (published) {
+    if (publishedServer) {
       yield {
-        message: `The ConfigMap cluster-info names only the API server of ${published.name}.`,
-        consequence: `Every node that joins will depend on ${published.name}.`,
+        message: `The ConfigMap cluster-info names only the API server of ${publishedServer.name}.`,
+        consequence: `Every node that joins will depend on ${publishedServer.name}.`,
         correction: correction.toSpliced(
           1,
           0,

@@ -24,8 +24,9 @@ export const dnsOnOneNode: Rule = {
 fails, Kubernetes waits for the grace period of the node and the toleration of the pods before it starts others.`,
   *check({ discovery }) {
     const pods = dnsPodsOf(discovery)
-    const [node, other] = new Set(pods.map(({ spec }) => spec.nodeName))
-    if (node === undefined || other !== undefined || (discovery.api?.nodes?.length ?? 0) < 2) return
+    const [node, secondNode] = new Set(pods.map(({ spec }) => spec.nodeName))
+    if (node === undefined || secondNode !== undefined || (discovery.api?.nodes?.length ?? 0) < 2)
+      return
 
     const [{ metadata }] = pods as [DiscoveredObject]
     const name = metadata.name.startsWith('kube-dns') ? 'kube-dns' : 'coredns'
@@ -53,8 +54,8 @@ fails, Kubernetes waits for the grace period of the node and the toleration of t
   },
 }
 
-const memberNodesOf = (discovery: Discovery): string[] =>
-  discovery.etcd?.filter((one) => !one.isLearner).map(({ machine }) => machine) ??
+const listEtcdNodes = (discovery: Discovery): string[] =>
+  discovery.etcd?.filter((member) => !member.isLearner).map(({ machine }) => machine) ??
   staticPodsOf(discovery, 'etcd').map(({ spec }) => spec.nodeName)
 
 export const quorumInOneZone: Rule = {
@@ -63,16 +64,16 @@ export const quorumInOneZone: Rule = {
   explanation: `etcd needs more than half of its members. If one zone has half of them or more, the API fails with that zone. With two
 zones this is always so; it takes three. Doctor knows zones only from the label topology.kubernetes.io/zone of the nodes.`,
   *check({ discovery }) {
-    const members = memberNodesOf(discovery)
+    const members = listEtcdNodes(discovery)
     if (members.length < 3) return
 
-    const zoneOfMember = (name: string): string | undefined =>
+    const getMemberZone = (name: string): string | undefined =>
       zoneOf(discovery.api?.nodes?.find(({ metadata }) => metadata.name === name))
 
-    for (const [zone, there] of groupBy(members, zoneOfMember)) {
-      if (zone !== undefined && members.length - there.length < quorumSize(members.length)) {
+    for (const [zone, zoneMembers] of groupBy(members, getMemberZone)) {
+      if (zone !== undefined && members.length - zoneMembers.length < quorumSize(members.length)) {
         yield {
-          message: `${there.length} of ${members.length} etcd members are in the zone ${zone}: ${there.toSorted().join(', ')}.`,
+          message: `${zoneMembers.length} of ${members.length} etcd members are in the zone ${zone}: ${zoneMembers.toSorted().join(', ')}.`,
           consequence: `If the zone ${zone} fails, the API is down until it is back.`,
           correction: ['# Spread the members over three zones.'],
         }
@@ -88,34 +89,33 @@ export const tooFewControlPlanes: Rule = {
 but nothing is scheduled, repaired or changed. quorate advise helps to decide whether that is acceptable.`,
   *check({ discovery }) {
     const { api, hosts, unreached = [] } = discovery
-    const [only, other] = apiServersOf(discovery)
-    const unread = unreached.filter(
+    const [firstServer, secondServer] = apiServersOf(discovery)
+    const unreachedCandidates = unreached.filter(
       ({ roles }) =>
         !roles.includes('worker') && !roles.includes('balancer') && !roles.includes('etcd'),
     )
 
-    const counts = [
+    const controlPlaneCounts = [
       api?.nodes?.filter(isControlPlaneNode).length ?? 0,
       api?.apiServers?.length ?? 0,
-      1 + unread.length,
+      1 + unreachedCandidates.length,
     ]
 
     const correction = [
       '# Use three control planes behind one address. quorate adopt and quorate apply can add them.',
     ]
-    const members = !hasHosts({ hosts }) ? memberNodesOf(discovery) : []
+    const members = !hasHosts({ hosts }) ? listEtcdNodes(discovery) : []
 
-    if (only && !other && api?.nodes && Math.max(...counts) === 1) {
+    if (firstServer && !secondServer && api?.nodes && Math.max(...controlPlaneCounts) === 1) {
       yield {
-        host: only.name,
-        message: `${only.name} is the only control plane.`,
-        consequence: `If ${only.name} fails, the API is down until it is back.`,
+        host: firstServer.name,
+        message: `${firstServer.name} is the only control plane.`,
+        consequence: `If ${firstServer.name} fails, the API is down until it is back.`,
         outages: untilRepaired,
         correction,
       }
-    }
-    // With hosts, etcd/quorum reports this at the files of the members.
-    else if (members.length === 2 && Math.max(...counts) === 2) {
+    } else if (members.length === 2 && Math.max(...controlPlaneCounts) === 2) {
+      // If hosts were read, etcd/quorum reports this instead, in the members' files.
       yield {
         message: `etcd has two members: ${members.toSorted().join(', ')}.`,
         consequence: 'If either fails, the API is down until it is back.',

@@ -10,7 +10,7 @@ import type { Rule } from '../program.js'
 import { instanceOn, proxyOn } from './balancers.js'
 
 /** A host can also have a web server or an etcd that the cluster does not use. */
-const serves = (
+const servesCluster = (
   discovery: Discovery,
   host: DiscoveredHost,
   { program }: DiscoveredProcess,
@@ -39,13 +39,13 @@ enabled. The cluster then has less redundancy than its configuration shows.`,
     const members = discovery.hosts.flatMap((host) => pacemakerPeersOf(discovery, host))
     for (const host of discovery.hosts) {
       const { stopped = [], processes = [], units = {} } = host.live ?? {}
-      const naming = discovery.hosts.find((other) =>
+      const referringHost = discovery.hosts.find((other) =>
         instanceOn(discovery, other)?.peers.some((peer) => hasAddress(host, peer)),
       )
-      if (naming && !programOf(host, 'keepalived')) {
+      if (referringHost && !programOf(host, 'keepalived')) {
         yield {
           host: host.name,
-          message: `keepalived neither runs nor is enabled, although ${naming.name} has this host as its peer.`,
+          message: `keepalived neither runs nor is enabled, although ${referringHost.name} has this host as its peer.`,
           consequence: 'This host does not take over the virtual IP.',
           correction: ['systemctl enable --now keepalived'],
         }
@@ -64,9 +64,8 @@ enabled. The cluster then has less redundancy than its configuration shows.`,
         }
       }
 
-      for (const { program, unit, manifest } of stopped.filter((one) =>
-        serves(discovery, host, one),
-      )) {
+      const stoppedComponents = stopped.filter((process) => servesCluster(discovery, host, process))
+      for (const { program, unit, manifest } of stoppedComponents) {
         yield {
           host: host.name,
           message: `${program} does not run, although ${unit ?? manifest} is there.`,
@@ -75,10 +74,11 @@ enabled. The cluster then has less redundancy than its configuration shows.`,
         }
       }
 
-      // pacemaker.service starts Corosync.
-      for (const { program, unit = '' } of processes.filter((process) =>
-        serves(discovery, host, process),
-      )) {
+      const runningComponents = processes.filter((process) =>
+        servesCluster(discovery, host, process),
+      )
+      for (const { program, unit = '' } of runningComponents) {
+        // Corosync need not be enabled, because pacemaker.service starts it.
         if (units[unit]?.enabled === false && program !== 'corosync') {
           yield {
             host: host.name,

@@ -1,4 +1,4 @@
-/** Where the parts of a live cluster are, from hosts and API together. */
+/** Locates the components of a live cluster, combining data from its hosts and its API. */
 
 import { isIP } from 'node:net'
 import { parse } from 'yaml'
@@ -16,7 +16,7 @@ import type { Outage } from '../finding.js'
 
 export type Known = Pick<Discovery, 'hosts' | 'api' | 'etcd' | 'endpoint'>
 
-/** Undefined if the text is not valid YAML; doctor says so if it knows the file. */
+/** Returns undefined for invalid YAML. If doctor recognises the file, a rule reports the error. */
 // biome-ignore lint/suspicious/noExplicitAny: the fields differ by file
 export const yamlIn = (text: string | undefined): any => {
   try {
@@ -55,22 +55,23 @@ export const nodeAddressOf = (node: DiscoveredObject): string | undefined =>
 export const zoneOf = (node: DiscoveredObject | undefined): string | undefined =>
   node?.metadata.labels?.['topology.kubernetes.io/zone']
 
-/** The mirrors of the static pods of a program. */
-export const staticPodsOf = ({ api }: Known, program: DiscoveredProgram): DiscoveredObject[] =>
+/** Lists the mirror pods of a component's static pods. */
+export const staticPodsOf = ({ api }: Known, component: DiscoveredProgram): DiscoveredObject[] =>
   (api?.pods ?? []).filter(
     ({ metadata: { labels, annotations } }) =>
-      labels?.component === program && annotations?.['kubernetes.io/config.mirror'],
+      labels?.component === component && annotations?.['kubernetes.io/config.mirror'],
   )
 
 /** The addresses that a host name stands for, as `from` or else any host resolves it. */
-export const addressesOf = ({ hosts }: Known, host: string, from?: DiscoveredHost): string[] =>
-  isIP(host)
-    ? [host]
-    : ([from, ...hosts].map((one) => one?.live?.resolved[host]).find((found) => found?.length) ??
-      [])
+export const addressesOf = ({ hosts }: Known, host: string, from?: DiscoveredHost): string[] => {
+  if (isIP(host)) return [host]
+
+  const results = [from, ...hosts].map((resolver) => resolver?.live?.resolved[host])
+  return results.find((addresses) => addresses?.length) ?? []
+}
 
 export interface ApiServerAt {
-  /** Of its host or node. */
+  /** The name of its host or node. */
   name: string
   address: string
   port: number
@@ -80,12 +81,13 @@ export const apiServerOn = (host: DiscoveredHost): ApiServerAt | undefined => {
   const flags = programOf(host, 'kube-apiserver')?.flags
   if (!flags || !host.live) return undefined
 
-  const bound = flags['bind-address'] ?? ''
-  const address = hasAddress(host, bound) && !isLoopback(bound) ? bound : host.live.address
+  const bindAddress = flags['bind-address'] ?? ''
+  const address =
+    hasAddress(host, bindAddress) && !isLoopback(bindAddress) ? bindAddress : host.live.address
   return { name: host.name, address, port: Number(flags['secure-port'] ?? 6443) }
 }
 
-/** Those on the hosts that were read, and those in static pods on other nodes. */
+/** Lists the API servers on the hosts that were read, and those in static pods on other nodes. */
 export const apiServersOf = (discovery: Known): ApiServerAt[] => {
   const onHosts = discovery.hosts.flatMap((host) => apiServerOn(host) ?? [])
   const inPods = staticPodsOf(discovery, 'kube-apiserver').flatMap(({ metadata, spec, status }) => {
@@ -110,8 +112,8 @@ export const onlyServerAt = (
   { host, port }: { host: string; port: number },
   from?: DiscoveredHost,
 ): ApiServerAt | undefined => {
-  const [address, other] = addressesOf(discovery, host, from)
-  if (other !== undefined) return undefined
+  const [address, secondAddress] = addressesOf(discovery, host, from)
+  if (secondAddress !== undefined) return undefined
 
   return apiServersOf(discovery).find(
     (server) =>

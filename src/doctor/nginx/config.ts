@@ -11,7 +11,7 @@ export interface Directive {
 }
 
 export interface Block {
-  /** With those of included files. */
+  /** Also contains the directives of included files. */
   directives: Directive[]
   /** A template or a file that was not given can add directives. */
   incomplete: boolean
@@ -21,12 +21,12 @@ export interface Block {
 
 export interface NginxConfig {
   root: Block
-  /** The blocks `stream`, or what a fragment adds to one. */
+  /** The `stream` blocks, or what a fragment adds to one. */
   streams: Block[]
-  /** The file is meant to be included in a block `stream` or `http`, which may supply settings. */
+  /** The file is meant to be included in a `stream` or `http` block, which may supply settings. */
   isFragment: boolean
   refusals: Refusal[]
-  /** The backends that serve the API, as the user says. */
+  /** The backends that serve the API, as given by the user. */
   apiNames?: readonly string[]
 }
 
@@ -37,9 +37,11 @@ export const blocksNamed = (
   block: Block | undefined,
   name: string,
 ): (Directive & { block: Block })[] =>
-  named(block, name).filter((one): one is Directive & { block: Block } => one.block !== undefined)
+  named(block, name).filter(
+    (directive): directive is Directive & { block: Block } => directive.block !== undefined,
+  )
 
-/** All directives, also those in blocks. */
+/** All directives, including nested ones. */
 export const allIn = (block: Block): Directive[] =>
   block.directives.flatMap((directive) => [
     directive,

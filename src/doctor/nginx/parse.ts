@@ -11,7 +11,7 @@ const emptyBlock = (): Block => ({ directives: [], incomplete: false, repeats: f
 const isTemplate = ({ text }: SourceFile): boolean =>
   /\{\{|\{%|<%|%\{|^[ \t]*(\.\.\.|…|\$\{)/m.test(text)
 
-/** Reads a file and those that it includes. Like nginx, it stops at the first mistake of syntax. */
+/** Reads a file and those that it includes. Like nginx, it stops at the first syntax error. */
 class Parser {
   refusal: Refusal | undefined
   private characters = 0
@@ -28,7 +28,7 @@ class Parser {
       throw new BeyondLimit('its includes are larger than 4 MiB')
     }
 
-    const open: Directive[] = []
+    const openBlocks: Directive[] = []
     let words: Token[] = []
 
     const refuse = (line: number, message: string, correction: string): void => {
@@ -38,56 +38,60 @@ class Parser {
     if (file.text.startsWith('\uFEFF')) {
       refuse(1, 'The file starts with a byte order mark', 'Save the file as UTF-8 without it.')
     }
+
     for (const token of tokensOf(file.text)) {
       if (this.refusal) return
 
-      const [current, { kind, line }, [first]] = [open.at(-1)?.block ?? block, token, words]
+      const currentBlock = openBlocks.at(-1)?.block ?? block
+      const { kind, line } = token
+      const [firstWord] = words
       if (kind === 'word') {
         words.push(token)
       } else if (kind === 'fault') {
         refuse(line, token.text, `Correct the quoting in line ${line}.`)
       } else if (kind === 'loop') {
-        current.repeats = true
+        currentBlock.repeats = true
       } else if (kind === 'template') {
-        this.doubt(file, line, current)
-      } else if (kind === '}' && first) {
+        this.markIncomplete(file, line, currentBlock)
+      } else if (kind === '}' && firstWord) {
         break
       } else if (kind === '}') {
-        open.pop() ?? refuse(line, '"}" closes no block', `Remove "}" from line ${line}.`)
-      } else if (!first) {
+        if (!openBlocks.pop()) refuse(line, '"}" closes no block', `Remove "}" from line ${line}.`)
+      } else if (!firstWord) {
         refuse(line, `"${kind}" follows no directive`, `Remove "${kind}" from line ${line}.`)
       } else {
         const directive: Directive = {
-          name: first.text,
+          name: firstWord.text,
           values: words.slice(1).map(({ text }) => text),
-          at: { file: file.path, line: first.line },
+          at: { file: file.path, line: firstWord.line },
           endLine: words.at(-1)?.line ?? line,
           ...(kind === '{' && { block: emptyBlock() }),
         }
 
         words = []
-        this.add(directive, file, [...parents, ...open], current)
-        if (directive.block) checkNesting(parents.length + open.push(directive))
+        this.add(directive, file, [...parents, ...openBlocks], currentBlock)
+        if (directive.block) checkNesting(parents.length + openBlocks.push(directive))
       }
     }
 
-    const [unended, unclosed] = [words.at(-1), open.at(-1)]
-    if (unended) {
+    const unterminatedWord = words.at(-1)
+    const unclosedBlock = openBlocks.at(-1)
+    if (unterminatedWord) {
       refuse(
-        unended.line,
+        unterminatedWord.line,
         'A directive does not end with ";"',
-        `End line ${unended.line} with ";".`,
+        `End line ${unterminatedWord.line} with ";".`,
       )
-    } else if (unclosed) {
+    } else if (unclosedBlock) {
       refuse(
-        unclosed.at.line,
-        `The block ${unclosed.name} is not closed`,
+        unclosedBlock.at.line,
+        `The block ${unclosedBlock.name} is not closed`,
         'Add "}" where the block ends.',
       )
     }
   }
 
-  private doubt(file: SourceFile, line: number, block: Block): void {
+  private markIncomplete(file: SourceFile, line: number, block: Block): void {
     if (!block.incomplete) this.siblings.skip(file, line, 'a template decides this line')
     block.incomplete = true
   }
@@ -113,12 +117,12 @@ class Parser {
     checkNesting(parents.length + 1)
     const files = this.siblings.include(pattern, file, directive.at.line)
     if (files.length === 0) block.incomplete = true
-    for (const included of files) this.read(included, [...parents, undefined], block)
+    for (const includedFile of files) this.read(includedFile, [...parents, undefined], block)
   }
 }
 
 /** A fragment is for `stream` if its servers pass connections on without a `location`. */
-const streamsOf = (root: Block, isFragment: boolean): Block[] => {
+const findStreamBlocks = (root: Block, isFragment: boolean): Block[] => {
   if (!isFragment) return blocksNamed(root, 'stream').map(({ block }) => block)
 
   const servers = blocksNamed(root, 'server').map(({ block }) => block)
@@ -131,17 +135,16 @@ const streamsOf = (root: Block, isFragment: boolean): Block[] => {
       /:1?6443$/.test(named(block, 'server')[0]?.values[0] ?? ''),
   )
 
-  return (
+  const isStreamFragment =
     servers.length > 0
       ? servers.every(isStream)
       : hasApiPort && blocksNamed(root, 'upstream').length === 1
-  )
-    ? [root]
-    : []
+  return isStreamFragment ? [root] : []
 }
 
 const parse = (file: SourceFile, siblings: Siblings): NginxConfig | undefined => {
-  const [root, parser] = [emptyBlock(), new Parser(siblings)]
+  const root = emptyBlock()
+  const parser = new Parser(siblings)
   parser.read(file, [], root)
 
   const { refusal } = parser
@@ -163,7 +166,7 @@ const parse = (file: SourceFile, siblings: Siblings): NginxConfig | undefined =>
 
   const config: NginxConfig = {
     root,
-    streams: streamsOf(root, isFragment),
+    streams: findStreamBlocks(root, isFragment),
     isFragment,
     refusals: [],
     apiNames: siblings.apiBackends,
@@ -172,25 +175,26 @@ const parse = (file: SourceFile, siblings: Siblings): NginxConfig | undefined =>
   return { ...config, refusals: [...checkDirectives(config)].slice(0, 20) }
 }
 
-const blockStart =
+const blockStartPattern =
   /(?:^|[;{}])[ \t]*(?:stream|http|events|server|upstream[ \t]+[^\s;]{1,200})\s{0,200}\{/m
 
-const directive =
+const directivePattern =
   /\b(?:listen|proxy_pass|worker_connections|server|include)[ \t]+[^\s;=][^;\n]{0,200};/
 
 /** A manual, a script or a manifest that quotes a configuration does not start with a directive. */
 const recognises = ({ path, text }: SourceFile): boolean => {
   if (
     /\.(md|rst|adoc|html|sh|ya?ml|json|[cm]?[jt]s)$/.test(path) ||
-    !directive.test(text) ||
-    !blockStart.test(text)
+    !directivePattern.test(text) ||
+    !blockStartPattern.test(text)
   ) {
     return false
   }
 
-  const first = text.split('\n').find((line) => !/^\s*(#|$|\{[{%#]|<%|%\{|\.\.\.)/.test(line)) ?? ''
+  const firstLine =
+    text.split('\n').find((line) => !/^\s*(#|$|\{[{%#]|<%|%\{|\.\.\.)/.test(line)) ?? ''
   return /^\s*(?:(?:stream|http|events|server|upstream \S+)\s*$|[a-z][a-z_\d]*(?:[ \t][^;{|<]*)?[;{])/.test(
-    first.slice(0, 400),
+    firstLine.slice(0, 400),
   )
 }
 

@@ -24,11 +24,11 @@ export const nginx: Program = {
     for (const { file, config } of site.read(nginxReader)) {
       const routes = apiRoutesOf(config)
       if (routes.length === 0 && config.refusals.length === 0) yield { file, reason: noApi }
-      if (
-        routes.some(
-          ({ server, upstream }) => server?.block.incomplete || upstream?.block.incomplete,
-        )
-      ) {
+
+      const isIncomplete = routes.some(
+        ({ server, upstream }) => server?.block.incomplete || upstream?.block.incomplete,
+      )
+      if (isIncomplete) {
         yield { file, reason: 'a template or a missing file hides settings for the API' }
       }
     }

@@ -13,7 +13,7 @@ import { nginxReader } from './parse.js'
 
 type ServedRoute = Route & { server: NonNullable<Route['server']> }
 
-const servedRoutes = (site: Site): { file: SourceFile; route: ServedRoute }[] =>
+const listServedRoutes = (site: Site): { file: SourceFile; route: ServedRoute }[] =>
   site
     .read(nginxReader)
     .flatMap(({ file, config }) =>
@@ -22,44 +22,51 @@ const servedRoutes = (site: Site): { file: SourceFile; route: ServedRoute }[] =>
       ),
     )
 
-/** A rule that looks at one block `server` for the API at a time. */
-const serverRule = (
+/** Defines a rule that checks each `server` block for the API separately. */
+const defineServerRule = (
   rule: Omit<Rule, 'check'>,
   check: (route: ServedRoute) => Mistake | undefined,
-): Rule => ruleForEach('nginx', rule, servedRoutes, ({ route }) => check(route))
+): Rule => ruleForEach('nginx', rule, listServedRoutes, ({ route }) => check(route))
 
-/** Sets a directive in the block `server`, so that other servers keep their value. */
-const withSetting = (
-  home: Located,
+/** Sets a directive in the `server` block, so that other servers keep their value. */
+const suggestSetting = (
+  findingLine: Located,
   { server }: ServedRoute,
   name: string,
   value: string,
 ): string[] => {
-  const [own] = named(server.block, name)
+  const [existingDirective] = named(server.block, name)
   const line = `${name} ${value};`
-  const anchor = own ?? named(server.block, 'proxy_pass')[0] ?? server
+  const anchor = existingDirective ?? named(server.block, 'proxy_pass')[0] ?? server
   const sharesLine = [server, ...server.block.directives].some(
-    (one) => one !== anchor && one.at.line === anchor.at.line,
+    (directive) => directive !== anchor && directive.at.line === anchor.at.line,
   )
   if (sharesLine) return [`# In the block server of line ${server.at.line}, set:`, line]
 
-  return own ? editsOf(home).replace(own, line) : editsOf(home).addAfter(anchor, line)
+  return existingDirective
+    ? editsOf(findingLine).replace(existingDirective, line)
+    : editsOf(findingLine).addAfter(anchor, line)
 }
 
-const withTimeout = (home: Located, route: ServedRoute, name: string, value: string): string[] => {
-  const edits = withSetting(home, route, name, value)
+const suggestTimeout = (
+  findingLine: Located,
+  route: ServedRoute,
+  name: string,
+  value: string,
+): string[] => {
+  const edits = suggestSetting(findingLine, route, name, value)
   const mayOverride = route.mayInherit && !settingOf(route, name)
   return mayOverride ? [confirmNotInherited(`nginx -T | grep ${name}`), ...edits] : edits
 }
 
-const hasSeveral = ({ summary }: Route): boolean =>
+const hasSeveralServers = ({ summary }: Route): boolean =>
   summary.servers.length > 1 || !summary.listsAllServers
 
-/** A proxy with one server on another machine is told to add more. */
-const needsSeveral = (route: Route): boolean =>
-  hasSeveral(route) || !isLoopback(route.summary.servers[0]?.address ?? '')
+/** Also true for a single remote server, because another rule tells the user to add more. */
+const needsFailover = (route: Route): boolean =>
+  hasSeveralServers(route) || !isLoopback(route.summary.servers[0]?.address ?? '')
 
-const unless = ({ mayInherit }: Route): string =>
+const describeInheritance = ({ mayInherit }: Route): string =>
   mayInherit ? ', unless another file sets it' : ''
 
 const broken: Rule = {
@@ -76,25 +83,25 @@ const broken: Rule = {
       ),
 }
 
-const idle = idleRules.map((rule) =>
-  serverRule(rule, (route) => {
-    const verdict = rule.judge(route.summary.idleMs)
+const idleTimeoutRules = idleRules.map((rule) =>
+  defineServerRule(rule, (route) => {
+    const verdict = rule.evaluate(route.summary.idleMs)
     if (!verdict) return undefined
 
     const line = settingOf(route, 'proxy_timeout')
-    const home = line ?? route.server
+    const findingLine = line ?? route.server
     return {
-      at: home.at,
+      at: findingLine.at,
       message: line
         ? `proxy_timeout closes a connection to the API that is idle for ${seconds(route.summary.idleMs)}.`
-        : `The idle timeout, proxy_timeout, has its default of 10 minutes${unless(route)}.`,
+        : `The idle timeout, proxy_timeout, has its default of 10 minutes${describeInheritance(route)}.`,
       ...verdict,
-      correction: withTimeout(home, route, 'proxy_timeout', '1h'),
+      correction: suggestTimeout(findingLine, route, 'proxy_timeout', '1h'),
     }
   }),
 )
 
-const connectTimeout = serverRule(
+const connectTimeout = defineServerRule(
   {
     id: 'connect-timeout',
     title: 'nginx waits long for a connection to an API server',
@@ -104,26 +111,27 @@ const connectTimeout = serverRule(
   },
   (route) => {
     const { connectMs } = route.summary
-    if (!(connectMs >= longConnectMs) || !needsSeveral(route)) return undefined
+    if (!(connectMs >= longConnectMs) || !needsFailover(route)) return undefined
 
     const line = settingOf(route, 'proxy_connect_timeout')
-    const [home, wait] = [line ?? route.server, connectWaitMs(connectMs, 1)]
+    const findingLine = line ?? route.server
+    const wait = connectWaitMs(connectMs, 1)
     return {
-      at: home.at,
+      at: findingLine.at,
       message: line
         ? `proxy_connect_timeout is ${seconds(connectMs)}.`
-        : `proxy_connect_timeout has its default of 60 s${unless(route)}.`,
+        : `proxy_connect_timeout has its default of 60 s${describeInheritance(route)}.`,
       consequence: `If a control plane loses power, each connection that is sent there hangs for ${spanText(wait)}.`,
       outages:
-        (!line && route.mayInherit) || !hasSeveral(route)
+        (!line && route.mayInherit) || !hasSeveralServers(route)
           ? []
           : [{ fault: 'control-plane-power', span: wait }],
-      correction: withTimeout(home, route, 'proxy_connect_timeout', '1s'),
+      correction: suggestTimeout(findingLine, route, 'proxy_connect_timeout', '1s'),
     }
   },
 )
 
-const noRedispatch = serverRule(
+const noRedispatch = defineServerRule(
   {
     id: 'no-redispatch',
     title: 'nginx does not try another API server',
@@ -131,16 +139,19 @@ const noRedispatch = serverRule(
       'By default, nginx repeats a failed connection attempt with the next server. This file switches that off.',
   },
   (route) => {
-    const next = settingOf(route, 'proxy_next_upstream')
-    const line = next?.values[0] === 'off' ? next : settingOf(route, 'proxy_next_upstream_tries')
-    if (route.summary.redispatch || !line || !needsSeveral(route)) return undefined
+    const nextUpstream = settingOf(route, 'proxy_next_upstream')
+    const line =
+      nextUpstream?.values[0] === 'off'
+        ? nextUpstream
+        : settingOf(route, 'proxy_next_upstream_tries')
+    if (route.summary.redispatch || !line || !needsFailover(route)) return undefined
 
     return {
       at: line.at,
       message: `${line.name} ${line.values[0]} keeps nginx from trying another server.`,
       consequence:
         'While an API server is down, some connections fail each time that nginx tries it again.',
-      correction: withSetting(line, route, line.name, line === next ? 'on' : '0'),
+      correction: suggestSetting(line, route, line.name, line === nextUpstream ? 'on' : '0'),
     }
   },
 )
@@ -149,12 +160,12 @@ const httpMode: Rule = {
   id: 'nginx/http-mode',
   title: 'nginx does not pass TLS through to the API server',
   explanation:
-    'kubelets and administrators prove their identity with client certificates, which only work if TLS ends at the API server. Use a ' +
-    'block `stream` without `ssl`. A proxy that ends TLS on purpose can serve only clients with tokens.',
+    'kubelets and administrators prove their identity with client certificates, which only work if TLS terminates at the API server. Use a ' +
+    '`stream` block without `ssl`. A proxy that terminates TLS on purpose can serve only clients with tokens.',
   check: (site) =>
     site.read(nginxReader).flatMap(({ file, config }) => {
-      const all = allIn(config.root)
-      const upstreams = all.filter(
+      const directives = allIn(config.root)
+      const upstreams = directives.filter(
         ({ name, values, block }) =>
           name === 'upstream' &&
           /kube|k8s|k3s|master|api.?server/i.test(values[0] ?? '') &&
@@ -164,12 +175,14 @@ const httpMode: Rule = {
       const urls = new Set(
         upstreams.flatMap(({ values }) => [`https://${values[0]}`, `http://${values[0]}`]),
       )
-      const inHttp = all
+      const httpProxyPasses = directives
         .flatMap(({ block }) => blocksNamed(block, 'location'))
         .flatMap(({ block }) => named(block, 'proxy_pass'))
 
       const lines = [
-        ...inHttp.filter(({ values }) => urls.has(values[0]?.replace(/\/$/, '') ?? '')).slice(0, 1),
+        ...httpProxyPasses
+          .filter(({ values }) => urls.has(values[0]?.replace(/\/$/, '') ?? ''))
+          .slice(0, 1),
         ...apiRoutesOf(config).flatMap((route) =>
           endsTls(route) ? named(route.server?.block, 'listen').slice(0, 1) : [],
         ),
@@ -178,7 +191,7 @@ const httpMode: Rule = {
       return lines.map(({ at }) => ({
         host: file.host,
         at,
-        message: 'nginx ends the TLS connections of the clients of the API.',
+        message: 'nginx terminates the TLS connections of API clients.',
         consequence:
           'Client certificates do not reach the API server, so kubelets and kubeadm cannot use this address.',
         correction: [
@@ -193,7 +206,7 @@ const httpMode: Rule = {
     }),
 }
 
-const insecure: Rule = {
+const insecurePortRule: Rule = {
   ...insecurePort.rule,
   id: 'nginx/insecure-port',
   check: (site) =>
@@ -214,4 +227,11 @@ const insecure: Rule = {
     ),
 }
 
-export const nginxRules = [broken, ...idle, connectTimeout, noRedispatch, httpMode, insecure]
+export const nginxRules = [
+  broken,
+  ...idleTimeoutRules,
+  connectTimeout,
+  noRedispatch,
+  httpMode,
+  insecurePortRule,
+]

@@ -19,16 +19,16 @@ const escapes: Record<string, string> = {
   n: '\n',
 }
 
-const unescaped = (text: string): string =>
-  text.replace(/\\(.)/gs, (whole, next: string) => escapes[next] ?? whole)
+const decodeEscapes = (text: string): string =>
+  text.replace(/\\(.)/gs, (sequence, next: string) => escapes[next] ?? sequence)
 
-const endOfLine = (text: string, start: number): number => {
+const findLineEnd = (text: string, start: number): number => {
   const end = text.indexOf('\n', start)
   return end < 0 ? text.length : end
 }
 
 /** The index after the closing quote, or -1. */
-const endOfQuoted = (text: string, start: number): number => {
+const findQuotedEnd = (text: string, start: number): number => {
   for (let i = start + 1; i < text.length; i++) {
     if (text[i] === '\\') i++
     else if (text[i] === text[start]) return i + 1
@@ -38,7 +38,7 @@ const endOfQuoted = (text: string, start: number): number => {
 }
 
 /** Inside of a word, `#`, `}` and quotes are ordinary characters. */
-const endOfWord = (text: string, start: number): number => {
+const findWordEnd = (text: string, start: number): number => {
   let i = start
   while (i < text.length) {
     const character = text[i] ?? ''
@@ -50,86 +50,91 @@ const endOfWord = (text: string, start: number): number => {
   return i
 }
 
-/** The index of the brace that closes a block of Lua. */
-const endOfLua = (text: string, start: number): number => {
-  const part = /(?:--)?\[(=*)\[|--|["'{}]/g
-  part.lastIndex = start
-  for (let depth = 1, found = part.exec(text); found; found = part.exec(text)) {
-    const [mark, level] = found
-    if (mark === '{') {
+/** The index of the brace that closes a Lua block. */
+const findLuaBlockEnd = (text: string, start: number): number => {
+  const delimiterPattern = /(?:--)?\[(=*)\[|--|["'{}]/g
+  delimiterPattern.lastIndex = start
+  for (
+    let depth = 1, match = delimiterPattern.exec(text);
+    match;
+    match = delimiterPattern.exec(text)
+  ) {
+    const [delimiter, level] = match
+    if (delimiter === '{') {
       depth++
-    } else if (mark === '}' && --depth === 0) {
-      return found.index
-    } else if (mark === '--') {
-      part.lastIndex = endOfLine(text, found.index)
-    } else if (mark !== '}') {
+    } else if (delimiter === '}' && --depth === 0) {
+      return match.index
+    } else if (delimiter === '--') {
+      delimiterPattern.lastIndex = findLineEnd(text, match.index)
+    } else if (delimiter !== '}') {
       const end =
         level === undefined
-          ? endOfQuoted(text, found.index)
-          : text.indexOf(`]${level}]`, found.index)
+          ? findQuotedEnd(text, match.index)
+          : text.indexOf(`]${level}]`, match.index)
       if (end < 0) break
 
-      part.lastIndex = end
+      delimiterPattern.lastIndex = end
     }
   }
 
   return text.length
 }
 
+const tokenKindByStatement = { loop: 'loop', other: 'template', neutral: undefined } as const
+
 /**
- * The token at `start` and the index after it. `first` is the first word of the directive so far.
+ * Returns the kind and text of the token at `start`, and the index after it. `directiveName` is
+ * undefined between directives.
  */
-const tokenAt = (
+const readToken = (
   text: string,
   start: number,
-  first: string | undefined,
+  directiveName: string | undefined,
 ): [Token['kind'] | undefined, string, number] => {
   const character = text[start] ?? ''
   if (' \t\r\n'.includes(character)) return [undefined, '', start + 1]
-  if (character === '#') return [undefined, '', endOfLine(text, start)]
+  if (character === '#') return [undefined, '', findLineEnd(text, start)]
 
-  if (first === undefined && '{<%$.…_@'.includes(character)) {
-    const end = endOfLine(text, start)
-    const statement = templateStatement(text.slice(start, Math.min(end, start + 200)))
-    if (
-      statement &&
-      !(character === '$' && /[;{]\s*$/.test(text.slice(start, Math.min(end, start + 200))))
-    ) {
-      return [
-        ({ loop: 'loop', other: 'template', neutral: undefined } as const)[statement],
-        '',
-        end,
-      ]
-    }
+  if (directiveName === undefined && '{<%$.…_@'.includes(character)) {
+    const end = findLineEnd(text, start)
+    const restOfLine = text.slice(start, Math.min(end, start + 200))
+    const statement = templateStatement(restOfLine)
+    const isNginxVariable = character === '$' && /[;{]\s*$/.test(restOfLine)
+    if (statement && !isNginxVariable) return [tokenKindByStatement[statement], '', end]
   }
 
   if (character === ';' || character === '}') return [character, character, start + 1]
   if (character === '{' && placeholderEnd(text, start) === undefined) {
-    return ['{', character, first?.endsWith('_lua_block') ? endOfLua(text, start + 1) : start + 1]
+    return [
+      '{',
+      character,
+      directiveName?.endsWith('_lua_block') ? findLuaBlockEnd(text, start + 1) : start + 1,
+    ]
   }
   if (character !== '"' && character !== "'") {
-    const end = endOfWord(text, start)
-    return ['word', unescaped(text.slice(start, end)), end]
+    const end = findWordEnd(text, start)
+    return ['word', decodeEscapes(text.slice(start, end)), end]
   }
 
-  const end = endOfQuoted(text, start)
+  const end = findQuotedEnd(text, start)
   if (end < 0) return ['fault', 'A quote is not closed', text.length]
   if (!' \t\r\n;{)'.includes(text[end] ?? ' ')) {
     return ['fault', 'A space or ";" must follow the closing quote', text.length]
   }
 
-  return ['word', unescaped(text.slice(start + 1, end - 1)), end]
+  return ['word', decodeEscapes(text.slice(start + 1, end - 1)), end]
 }
 
 /** Splits a file as nginx does (core/ngx_conf_file.c). */
 export function* tokensOf(text: string): Generator<Token> {
-  let [line, i] = [1, 0]
-  let first: string | undefined
+  let line = 1
+  let i = 0
+  let directiveName: string | undefined
   while (i < text.length) {
-    const [kind, value, end] = tokenAt(text, i, first)
+    const [kind, value, end] = readToken(text, i, directiveName)
     if (kind) {
       yield { kind, text: value, line }
-      first = kind === 'word' ? (first ?? value) : undefined
+      directiveName = kind === 'word' ? (directiveName ?? value) : undefined
     }
 
     for (; i < end; i++) if (text[i] === '\n') line++
@@ -143,14 +148,13 @@ const unitsMs = [604_800_000, 86_400_000, 3_600_000, 60_000, 1000, 1, 1000]
  * without a unit is seconds.
  */
 export const timeMs = (text = ''): number => {
-  const parts =
-    text.length > 40
-      ? null
-      : /^(?=\d)(?:(\d+)w *)?(?:(\d+)d *)?(?:(\d+)h *)?(?:(\d+)m *)?(?:(\d+)s *)?(?:(\d+)ms *)?(\d+)?$/.exec(
-          text,
-        )
+  if (text.length > 40) return Number.NaN
 
-  return parts
-    ? unitsMs.reduce((sum, unit, i) => sum + unit * Number(parts[i + 1] ?? 0), 0)
-    : Number.NaN
+  const parts =
+    /^(?=\d)(?:(\d+)w *)?(?:(\d+)d *)?(?:(\d+)h *)?(?:(\d+)m *)?(?:(\d+)s *)?(?:(\d+)ms *)?(\d+)?$/.exec(
+      text,
+    )
+  if (!parts) return Number.NaN
+
+  return unitsMs.reduce((sum, unit, i) => sum + unit * Number(parts[i + 1] ?? 0), 0)
 }

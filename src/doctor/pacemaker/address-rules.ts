@@ -16,26 +16,26 @@ import {
 import { apiClustersOf, companionsOf, isAuxiliary, isProxy, locationsOf } from './clusters.js'
 import { holderLost } from './quorum-rules.js'
 
-interface Address {
+interface ManagedAddress {
   file: SourceFile
   cib: Cib
   resource: Resource
   companions: Resource[]
 }
 
-const addressesOf = (site: Site): Address[] =>
+const listManagedAddresses = (site: Site): ManagedAddress[] =>
   apiClustersOf(site).flatMap(({ file, config: cib, addresses }) =>
     addresses.map((resource) => ({ file, cib, resource, companions: companionsOf(cib, resource) })),
   )
 
-const servicesOf = ({ companions }: Address): Resource[] =>
+const listServices = ({ companions }: ManagedAddress): Resource[] =>
   companions.filter((companion) => !isAuxiliary(companion))
 
 /**
- * Any program can set an attribute of a node, so it may be a check of the proxy. Those with # are
- * Pacemaker's own.
+ * Any process can set a node attribute, so a rule on one may reflect a proxy check. Attributes that
+ * start with # are built into Pacemaker.
  */
-const followsAttribute = ({ cib, companions }: Address): boolean =>
+const followsAttribute = ({ cib, companions }: ManagedAddress): boolean =>
   companions
     .flatMap((companion) => locationsOf(cib, companion).flatMap(descendants))
     .some(
@@ -52,24 +52,26 @@ const isMonitored = ({ tag }: Resource): boolean =>
   )
 
 const proxyStops = [{ fault: 'proxy-stop', span: 'until repaired' }] as const
-const stays = 'the address stays, and the API is down until somebody logs in.'
+const addressStays = 'the address stays, and the API is down until somebody logs in.'
 
 const proxyNotTracked: Rule = {
   id: 'pacemaker/proxy-not-tracked',
-  title: 'The address does not follow a proxy that answers',
+  title: 'The address does not follow a proxy that responds',
   explanation: `Pacemaker moves an address only if its node fails, or something that a group, a colocation or a location rule ties it to. For a
-service of systemd, it asks only whether the service is active, which a proxy that hangs still is. Doctor does not know what
+systemd service, it checks only whether the service is active, which a proxy that hangs still is. Doctor does not know what
 other agents check, or what sets an attribute of a node, and assumes that they are right.`,
   *check(site) {
-    for (const address of addressesOf(site).filter((candidate) => !followsAttribute(candidate))) {
+    for (const address of listManagedAddresses(site).filter(
+      (candidate) => !followsAttribute(candidate),
+    )) {
       const { file, resource } = address
-      const services = servicesOf(address)
-      const [first] = services
-      if (!first) {
+      const services = listServices(address)
+      const [firstService] = services
+      if (!firstService) {
         yield {
           ...placeOf(file, resource.tag.line),
-          message: `Nothing ties ${resource.address} to the program that serves it.`,
-          consequence: `If that program stops on the holder, ${stays}`,
+          message: `Nothing ties ${resource.address} to the service that serves it.`,
+          consequence: `If that service stops on the holder, ${addressStays}`,
           outages: proxyStops,
           correction: [
             '# Make the proxy a cloned resource with a monitor, and keep the address with it:',
@@ -83,9 +85,9 @@ other agents check, or what sets an attribute of a node, and assumes that they a
         )
       ) {
         yield {
-          ...placeOf(file, first.tag.line),
-          message: `Pacemaker checks only that ${first.id} runs, not that it answers.`,
-          consequence: `If the proxy hangs on the holder, ${stays}`,
+          ...placeOf(file, firstService.tag.line),
+          message: `Pacemaker checks only that ${firstService.id} runs, not that it responds.`,
+          consequence: `If the proxy hangs on the holder, ${addressStays}`,
           outages: [{ fault: 'proxy-freeze', span: 'until repaired' }],
           correction: [
             '# Use an agent whose monitor sends a request, or a location rule on an attribute that such a check sets.',
@@ -100,23 +102,27 @@ const noMonitor: Rule = {
   id: 'pacemaker/no-monitor',
   title: 'Pacemaker does not monitor the address or its proxy',
   explanation:
-    'Without a recurring operation monitor, Pacemaker checks a resource once, and does not notice when it fails later.',
+    'Without a recurring monitor operation, Pacemaker checks a resource once, and does not notice when it fails later.',
   *check(site) {
-    for (const address of addressesOf(site)) {
-      for (const one of [address.resource, ...servicesOf(address).filter(isProxy)].filter(
-        (one) => !isMonitored(one),
-      )) {
-        const isAddress = one === address.resource
+    for (const address of listManagedAddresses(site)) {
+      const resources = [address.resource, ...listServices(address).filter(isProxy)]
+
+      for (const resource of resources) {
+        if (isMonitored(resource)) continue
+
+        const isAddress = resource === address.resource
         if (!isAddress && followsAttribute(address)) continue
 
         yield {
-          ...placeOf(address.file, one.tag.line),
-          message: `${one.id} has no recurring monitor.`,
+          ...placeOf(address.file, resource.tag.line),
+          message: `${resource.id} has no recurring monitor.`,
           consequence: isAddress
             ? 'If the address is removed, as by a restart of the network, Pacemaker does not add it again.'
-            : `If the proxy stops on the holder, ${stays}`,
+            : `If the proxy stops on the holder, ${addressStays}`,
           outages: isAddress ? undefined : proxyStops,
-          correction: [`<op id="${one.id}-monitor" name="monitor" interval="5s" timeout="20s"/>`],
+          correction: [
+            `<op id="${resource.id}-monitor" name="monitor" interval="5s" timeout="20s"/>`,
+          ],
         }
       }
     }
@@ -129,32 +135,37 @@ const movesBack: Rule = {
   explanation: `If the preference for a node is higher than resource-stickiness, which is 0 by default, the address returns to that node as
 soon as it can. A move by hand leaves such a preference behind, with an id that begins with cli-prefer.`,
   *check(site) {
-    for (const { file, cib, resource, companions } of addressesOf(site)) {
-      // A clone runs on the other node too, so it holds nothing back.
-      const moving = companions.filter(
+    for (const { file, cib, resource, companions } of listManagedAddresses(site)) {
+      // A clone runs on the other node too, so it adds no stickiness.
+      const movingResources = companions.filter(
         (companion) =>
           companion === resource || companion.lineage.every(({ name }) => name !== 'clone'),
       )
-      const each = moving.map((one) => scoreOf(optionOf(cib, one, 'resource-stickiness')?.text))
+      const scores = movingResources.map((companion) =>
+        scoreOf(optionOf(cib, companion, 'resource-stickiness')?.text),
+      )
       const stickiness = Math.min(
         infinity,
-        each.reduce((sum, one) => sum + one),
+        scores.reduce((sum, score) => sum + score),
       )
 
-      const liked = locationsOf(cib, resource).filter(
+      const preferences = locationsOf(cib, resource).filter(
         ({ attributes }) => attributes.node && scoreOf(attributes.score) > 0,
       )
-      const [best] = liked.toSorted(
+      const [strongestPreference] = preferences.toSorted(
         (a, b) => scoreOf(b.attributes.score) - scoreOf(a.attributes.score),
       )
-      const least =
-        liked.length < cib.nodes.length
+      const lowestScore =
+        preferences.length < cib.nodes.length
           ? 0
-          : Math.min(...liked.map(({ attributes }) => scoreOf(attributes.score)))
-      if (best && scoreOf(best.attributes.score) - least > stickiness) {
+          : Math.min(...preferences.map(({ attributes }) => scoreOf(attributes.score)))
+      if (
+        strongestPreference &&
+        scoreOf(strongestPreference.attributes.score) - lowestScore > stickiness
+      ) {
         yield {
-          ...placeOf(file, best.line),
-          message: `${resource.address} returns to ${best.attributes.node} whenever that node is back.`,
+          ...placeOf(file, strongestPreference.line),
+          message: `${resource.address} returns to ${strongestPreference.attributes.node} whenever that node is back.`,
           consequence: 'Each failure of that node cuts all connections to the API twice.',
           correction: [
             'crm_attribute --type rsc_defaults --name resource-stickiness --update INFINITY',
@@ -165,14 +176,50 @@ soon as it can. A move by hand leaves such a preference behind, with an id that 
   },
 }
 
+interface ExcludedNode {
+  node: string
+  line: number
+  reason: string
+  undoCommand: string
+}
+
+/** Finds the nodes that cannot take the address because of a ban, standby or maintenance. */
+const findExcludedNodes = (cib: Cib, resource: Resource): ExcludedNode[] => {
+  const excludedNodes: ExcludedNode[] = []
+
+  for (const { attributes, line } of locationsOf(cib, resource)) {
+    const { id = '', node, rsc = resource.id } = attributes
+    if (!id.startsWith('cli-ban-') || !node) continue
+
+    const undoCommand = `crm_resource --clear --resource ${shellQuote(rsc)}`
+    excludedNodes.push({ node, line, reason: 'is banned', undoCommand })
+  }
+
+  for (const tag of cib.nodes) {
+    for (const name of ['standby', 'maintenance']) {
+      const value = valueIn(below(tag, 'instance_attributes'), name)
+      if (!value || !isTrue(value.text)) continue
+
+      excludedNodes.push({
+        node: tag.attributes.uname ?? '',
+        line: value.line,
+        reason: `is in ${name}`,
+        undoCommand: `crm_attribute --name ${name} --delete`,
+      })
+    }
+  }
+
+  return excludedNodes
+}
+
 const leftBehind: Rule = {
   id: 'pacemaker/left-behind',
   title: 'Maintenance mode, a standby or a ban keeps the address from moving',
   explanation: `These settings are meant for the time of a repair, but stay until somebody removes them. The cluster works as before, until
 the address has to move.`,
   *check(site) {
-    for (const { file, cib, resource } of addressesOf(site)) {
-      const ofResource = (name: string): string =>
+    for (const { file, cib, resource } of listManagedAddresses(site)) {
+      const buildSetCommand = (name: string): string =>
         `crm_resource --resource ${shellQuote(resource.id)} --meta --set-parameter ${name}`
 
       const switches = [
@@ -184,12 +231,12 @@ the address has to move.`,
         [
           optionOf(cib, resource, 'maintenance'),
           isTrue,
-          `${ofResource('maintenance')} --parameter-value false`,
+          `${buildSetCommand('maintenance')} --parameter-value false`,
         ],
         [
           optionOf(cib, resource, 'is-managed'),
           isFalse,
-          `${ofResource('is-managed')} --parameter-value true`,
+          `${buildSetCommand('is-managed')} --parameter-value true`,
         ],
       ] as const
 
@@ -206,50 +253,19 @@ the address has to move.`,
         }
       }
 
-      const bans = locationsOf(cib, resource).flatMap(
-        ({ attributes: { id = '', node, rsc = resource.id }, line }) =>
-          id.startsWith('cli-ban-') && node
-            ? [
-                {
-                  node,
-                  line,
-                  why: 'is banned',
-                  undo: `crm_resource --clear --resource ${shellQuote(rsc)}`,
-                },
-              ]
-            : [],
-      )
+      const excludedNodes = findExcludedNodes(cib, resource)
+      const excludedCount = new Set(excludedNodes.map(({ node }) => node)).size
+      const hasNoSpare = cib.nodes.length > 0 && cib.nodes.length - excludedCount < 2
 
-      const resting = cib.nodes.flatMap((tag) =>
-        ['standby', 'maintenance'].flatMap((name) => {
-          const value = valueIn(below(tag, 'instance_attributes'), name)
-          const node = tag.attributes.uname ?? ''
-          return value && isTrue(value.text)
-            ? [
-                {
-                  node,
-                  line: value.line,
-                  why: `is in ${name}`,
-                  undo: `crm_attribute --name ${name} --delete`,
-                },
-              ]
-            : []
-        }),
-      )
-
-      const out = [...bans, ...resting]
-      const hasNoSpare =
-        cib.nodes.length > 0 && cib.nodes.length - new Set(out.map(({ node }) => node)).size < 2
-
-      for (const { node, line, why, undo } of out) {
+      for (const { node, line, reason, undoCommand } of excludedNodes) {
         yield {
           ...placeOf(file, line),
-          message: `${node} ${why}, so it does not take ${resource.address}.`,
+          message: `${node} ${reason}, so it does not take ${resource.address}.`,
           consequence: hasNoSpare
             ? 'If the holder fails, the API is down until somebody logs in.'
             : 'The address has one node less to move to.',
           outages: hasNoSpare ? holderLost : undefined,
-          correction: [`${undo} --node ${shellQuote(node)}`],
+          correction: [`${undoCommand} --node ${shellQuote(node)}`],
         }
       }
     }

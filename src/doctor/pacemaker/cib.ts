@@ -16,9 +16,9 @@ export interface Tag {
 export interface Resource {
   id: string
   tag: Tag
-  /** Itself, then the group and the clone around it. */
+  /** The resource's own tag, followed by its enclosing group and clone. */
   lineage: Tag[]
-  /** Only if it is a virtual IP. */
+  /** Set only for a virtual IP resource. */
   address: string | undefined
 }
 
@@ -30,7 +30,7 @@ export interface Cib {
   resources: Resource[]
 }
 
-/** The tags at the end of a path of names. */
+/** Selects the descendants of a tag along a path of element names. */
 export const below = (tag: Tag, ...path: string[]): Tag[] =>
   path.reduce(
     (tags, name) => tags.flatMap(({ children }) => children.filter((child) => child.name === name)),
@@ -79,8 +79,9 @@ export const infinity = 1_000_000
 export const scoreOf = (text = '0'): number =>
   Math.min(infinity, Number(text.replace('INFINITY', String(infinity))) || 0)
 
-const tagsOf = (text: string): Tag[] => {
-  let [offset, line] = [0, 1]
+const parseTags = (text: string): Tag[] => {
+  let offset = 0
+  let line = 1
 
   const convert = (nodes: readonly unknown[], depth: number): Tag[] =>
     nodes.flatMap((node) => {
@@ -101,24 +102,28 @@ const tagsOf = (text: string): Tag[] => {
   return convert(parseXml(text, { includeOffsets: true }).children, 0)
 }
 
-const resourcesIn = (parent: Tag, around: readonly Tag[], templates: readonly Tag[]): Resource[] =>
-  parent.children.flatMap((own) => {
-    if (['group', 'clone', 'master'].includes(own.name)) {
-      return resourcesIn(own, [own, ...around], templates)
+const collectResources = (
+  parent: Tag,
+  ancestors: readonly Tag[],
+  templates: readonly Tag[],
+): Resource[] =>
+  parent.children.flatMap((child) => {
+    if (['group', 'clone', 'master'].includes(child.name)) {
+      return collectResources(child, [child, ...ancestors], templates)
     }
-    if (own.name !== 'primitive') return []
+    if (child.name !== 'primitive') return []
 
-    const template = templates.find(({ attributes }) => attributes.id === own.attributes.template)
+    const template = templates.find(({ attributes }) => attributes.id === child.attributes.template)
     const tag = {
-      ...own,
-      attributes: { ...template?.attributes, ...own.attributes },
-      children: [...own.children, ...(template?.children ?? [])],
+      ...child,
+      attributes: { ...template?.attributes, ...child.attributes },
+      children: [...child.children, ...(template?.children ?? [])],
     }
 
     const address = /^IPaddr2?$/.test(tag.attributes.type ?? '')
       ? valueIn(below(tag, 'instance_attributes'), 'ip')?.text
       : undefined
-    return [{ id: tag.attributes.id ?? '', tag, lineage: [tag, ...around], address }]
+    return [{ id: tag.attributes.id ?? '', tag, lineage: [tag, ...ancestors], address }]
   })
 
 export const cibReader: Reader<Cib> = {
@@ -132,14 +137,14 @@ export const cibReader: Reader<Cib> = {
     }
 
     try {
-      const [root] = tagsOf(file.text.replace(/^\uFEFF/, ''))
+      const [root] = parseTags(file.text.replace(/^\uFEFF/, ''))
       const configuration =
         root?.name === 'configuration' ? root : root && below(root, 'configuration')[0]
       if (!configuration) {
         return void siblings.skip(
           file,
           undefined,
-          'it has no element configuration; use the output of cibadmin --query',
+          'it has no configuration element; use the output of cibadmin --query',
         )
       }
 
@@ -148,13 +153,13 @@ export const cibReader: Reader<Cib> = {
         version:
           Number(root?.attributes.admin_epoch ?? 0) * 2 ** 32 + Number(root?.attributes.epoch ?? 0),
         nodes: below(configuration, 'nodes', 'node'),
-        resources: below(configuration, 'resources').flatMap((all) =>
-          resourcesIn(all, [], below(all, 'template')),
+        resources: below(configuration, 'resources').flatMap((section) =>
+          collectResources(section, [], below(section, 'template')),
         ),
       }
     } catch (error) {
       if (!(error instanceof XmlError)) throw error
-      // The message of the error quotes the file, which can have passwords.
+      // Omit the error message: it quotes the file, which can contain passwords.
       return void siblings.skip(file, error.line, 'it is not valid XML')
     }
   },

@@ -14,7 +14,7 @@ import {
 } from './cib.js'
 import { type Corosync, corosyncReader, type Value } from './corosync.js'
 
-/** A cluster of Pacemaker that moves the address of the API. */
+/** A Pacemaker cluster that manages the API's virtual IP. */
 export interface ApiCluster extends Parsed<Cib> {
   addresses: Resource[]
   corosync: Parsed<Corosync> | undefined
@@ -28,55 +28,62 @@ const isFenceDevice = ({ tag }: Resource): boolean => tag.attributes.class === '
 const isPing = ({ tag }: Resource): boolean =>
   /^(pingd?|ethmonitor)$/.test(tag.attributes.type ?? '')
 
-/** It says nothing about whether connections to an address are served. */
-export const isAuxiliary = (one: Resource): boolean =>
-  one.address !== undefined || isFenceDevice(one) || isPing(one)
+/** True for resources whose state does not show whether the virtual IP serves connections. */
+export const isAuxiliary = (resource: Resource): boolean =>
+  resource.address !== undefined || isFenceDevice(resource) || isPing(resource)
 
 /**
- * Most files do not say what an address is for. It counts as the API's beside a proxy for the API,
- * or if the cluster runs no other services.
+ * Most files do not say what an address is for. Unless one is identified as the API's, all count if
+ * the host has an API proxy or the cluster runs no other services.
  */
-const apiAddressesOf = (site: Site, { file, config: { resources } }: Parsed<Cib>): Resource[] => {
-  const all = resources.filter(({ address }) => address)
+const findApiAddresses = (site: Site, { file, config: { resources } }: Parsed<Cib>): Resource[] => {
+  const virtualIps = resources.filter(({ address }) => address)
   const endpoint = site.discovery.endpoint?.address
-  if (endpoint !== undefined) return all.filter(({ address }) => address === endpoint)
+  if (endpoint !== undefined) return virtualIps.filter(({ address }) => address === endpoint)
 
-  const bound = apiProxiesIn(site).flatMap(({ proxy }) =>
+  const boundAddresses = apiProxiesIn(site).flatMap(({ proxy }) =>
     proxy.listeners.map(({ address }) => address),
   )
-  const named = all.filter(
+  const apiAddresses = virtualIps.filter(
     ({ id, address }) =>
-      bound.includes(address) || nameOfKubernetes.test(id) || id.startsWith('quorate-'),
+      boundAddresses.includes(address) || nameOfKubernetes.test(id) || id.startsWith('quorate-'),
   )
   const hasApiProxy = proxiesOn(site, file.host).some(({ listeners }) =>
     listeners.some(({ address }) => address === '*'),
   )
 
-  return named.length === 0 &&
-    (hasApiProxy || resources.every((resource) => isAuxiliary(resource) || isProxy(resource)))
-    ? all
-    : named
+  if (apiAddresses.length > 0) return apiAddresses
+
+  const runsNothingElse = resources.every((resource) => isAuxiliary(resource) || isProxy(resource))
+  return hasApiProxy || runsNothingElse ? virtualIps : []
 }
 
 /** Every node has a copy of the configuration. Only the newest counts. */
 export const apiClustersOf = (site: Site): ApiCluster[] => {
-  const seen = new Set<string | undefined>()
-  const corosyncs = site.read(corosyncReader)
+  const coveredAddresses = new Set<string | undefined>()
+  const corosyncFiles = site.read(corosyncReader)
   return site
     .read(cibReader)
     .toSorted((a, b) => b.config.version - a.config.version)
     .flatMap(({ file, config }) => {
-      const addresses = apiAddressesOf(site, { file, config })
-      if (addresses.every(({ address }) => seen.has(address))) return []
+      const addresses = findApiAddresses(site, { file, config })
+      if (addresses.every(({ address }) => coveredAddresses.has(address))) return []
 
-      for (const { address } of addresses) seen.add(address)
-      const names = config.nodes.map(({ attributes }) => attributes.uname)
-      const own = corosyncs.filter((corosync) => corosync.file.host === file.host)
-      const listing = corosyncs.find((corosync) =>
-        corosync.config.members.some(({ name, address }) => names.includes(name ?? address)),
+      for (const { address } of addresses) coveredAddresses.add(address)
+      const nodeNames = config.nodes.map(({ attributes }) => attributes.uname)
+      const sameHostFiles = corosyncFiles.filter((corosync) => corosync.file.host === file.host)
+      const fileListingNodes = corosyncFiles.find((corosync) =>
+        corosync.config.members.some(({ name, address }) => nodeNames.includes(name ?? address)),
       )
 
-      return [{ file, config, addresses, corosync: own.length === 1 ? own[0] : listing }]
+      return [
+        {
+          file,
+          config,
+          addresses,
+          corosync: sameHostFiles.length === 1 ? sameHostFiles[0] : fileListingNodes,
+        },
+      ]
     })
 }
 
@@ -92,50 +99,61 @@ export const canFence = (cib: Cib): boolean =>
     10,
   ) !== 0
 
-const idsOf = ({ lineage }: Resource): (string | undefined)[] =>
+const listLineageIds = ({ lineage }: Resource): (string | undefined)[] =>
   lineage.map(({ attributes }) => attributes.id)
 
 /**
- * Whether a constraint names a resource, its group or its clone: itself, in a set, by a tag or by a
- * pattern.
+ * Whether a constraint names a resource, its group or its clone: directly, in a set, by a tag or by
+ * a pattern.
  */
-const names = ({ configuration }: Cib, constraint: Tag, resource: Resource): boolean => {
+const refersTo = ({ configuration }: Cib, constraint: Tag, resource: Resource): boolean => {
   const { rsc, 'with-rsc': other, 'rsc-pattern': pattern } = constraint.attributes
-  const direct = [
+  const directIds = [
     rsc,
     other,
     ...below(constraint, 'resource_set', 'resource_ref').map(({ attributes }) => attributes.id),
   ]
 
   const tags = below(configuration, 'tags', 'tag').filter(({ attributes }) =>
-    direct.includes(attributes.id),
+    directIds.includes(attributes.id),
   )
-  const all = [...direct, ...tags.flatMap(descendants).map(({ attributes }) => attributes.id)]
+  const referencedIds = [
+    ...directIds,
+    ...tags.flatMap(descendants).map(({ attributes }) => attributes.id),
+  ]
 
-  // A pattern is not run, because it can take any time. Only its first word is compared.
-  const word = pattern === undefined ? undefined : (/^\^?([\w-]*)\w/.exec(pattern)?.[1] ?? '')
-  return idsOf(resource).some(
-    (id) => id !== undefined && (all.includes(id) || (word !== undefined && id.includes(word))),
+  // Running an arbitrary regular expression could take very long, so compare only its first word.
+  const patternPrefix =
+    pattern === undefined ? undefined : (/^\^?([\w-]*)\w/.exec(pattern)?.[1] ?? '')
+  return listLineageIds(resource).some(
+    (id) =>
+      id !== undefined &&
+      (referencedIds.includes(id) || (patternPrefix !== undefined && id.includes(patternPrefix))),
   )
 }
 
 export const locationsOf = (cib: Cib, resource: Resource): Tag[] =>
-  below(cib.configuration, 'constraints', 'rsc_location').filter((one) => names(cib, one, resource))
+  below(cib.configuration, 'constraints', 'rsc_location').filter((constraint) =>
+    refersTo(cib, constraint, resource),
+  )
 
 /** The resource, and those that groups and colocations keep on its node. */
 export const companionsOf = (cib: Cib, resource: Resource): Resource[] => {
-  const bonds = below(cib.configuration, 'constraints', 'rsc_colocation')
+  const colocations = below(cib.configuration, 'constraints', 'rsc_colocation')
     .filter(({ attributes }) => scoreOf(attributes.score ?? '1') > 0)
-    .map((one) => cib.resources.filter((other) => names(cib, one, other)))
-  const found = new Set([resource])
+    .map((constraint) => cib.resources.filter((other) => refersTo(cib, constraint, other)))
+  const companions = new Set([resource])
 
-  for (const one of found) {
-    const group = one.lineage.find(({ name }) => name === 'group')
+  for (const companion of companions) {
+    const group = companion.lineage.find(({ name }) => name === 'group')
     const inGroup = group ? cib.resources.filter(({ lineage }) => lineage.includes(group)) : []
-    for (const other of [...inGroup, ...bonds.filter((bond) => bond.includes(one)).flat()]) {
-      found.add(other)
+    for (const other of [
+      ...inGroup,
+      ...colocations.filter((colocation) => colocation.includes(companion)).flat(),
+    ]) {
+      companions.add(other)
     }
   }
 
-  return [...found]
+  return [...companions]
 }

@@ -3,8 +3,8 @@ import { type Parsed, type Program, placeOf, type Rule, type Site } from '../pro
 import { type Corosync, corosyncReader } from './corosync.js'
 import { pacemakerHasEndpoint } from './hosts.js'
 
-/** A live host can also be in a cluster of Corosync that has nothing to do with the API. */
-const configsOf = ({ discovery, read }: Site): Parsed<Corosync>[] =>
+/** A live host can also be in a Corosync cluster that has nothing to do with the API. */
+const listRelevantConfigs = ({ discovery, read }: Site): Parsed<Corosync>[] =>
   read(corosyncReader).filter(
     ({ file }) =>
       !discovery.endpoint ||
@@ -19,7 +19,7 @@ const syntax: Rule = {
   explanation: `Each line of corosync.conf opens a section, sets one value or closes a section. A comment needs a line of its own. Doctor checks
 only this structure; corosync -t also checks the values.`,
   *check(site) {
-    for (const { file, config } of configsOf(site)) {
+    for (const { file, config } of listRelevantConfigs(site)) {
       if (config.broken) {
         yield {
           ...placeOf(file, config.broken.line),
@@ -36,27 +36,30 @@ only this structure; corosync -t also checks the values.`,
 
 const unencrypted: Rule = {
   id: 'corosync/unencrypted',
-  title: 'The traffic of Corosync is not encrypted',
+  title: 'Corosync traffic is not encrypted',
   explanation: `Corosync 3 neither authenticates nor encrypts its traffic unless its file says so, and the example of Debian's package turns both
 off. Pacemaker sends its whole configuration through it, with the passwords of fence devices, and obeys what it receives.
 Only the transport knet can encrypt.`,
   *check(site) {
-    for (const { file, config } of configsOf(site)) {
-      const totem = (name: string) => config.values.get(`totem.${name}`)
-      const lacks = (name: string): boolean =>
-        totem(name) ? totem(name)?.text === 'none' : totem('secauth')?.text !== 'on'
+    for (const { file, config } of listRelevantConfigs(site)) {
+      const getTotemValue = (name: string) => config.values.get(`totem.${name}`)
+      const isDisabled = (name: string): boolean =>
+        getTotemValue(name)
+          ? getTotemValue(name)?.text === 'none'
+          : getTotemValue('secauth')?.text !== 'on'
 
-      if (config.broken || !lacks('crypto_cipher')) continue
+      if (config.broken || !isDisabled('crypto_cipher')) continue
 
-      const isOpen = lacks('crypto_hash')
+      const isUnauthenticated = isDisabled('crypto_hash')
       yield {
         ...placeOf(
           file,
-          (totem('crypto_cipher') ?? totem('secauth') ?? config.values.get('totem'))?.line ?? 1,
+          (getTotemValue('crypto_cipher') ?? getTotemValue('secauth') ?? config.values.get('totem'))
+            ?.line ?? 1,
         ),
-        message: `The traffic of Corosync is ${isOpen ? 'neither authenticated nor' : 'not'} encrypted.`,
-        consequence: `Whoever is on this network can read the configuration of Pacemaker${isOpen ? ', and can pose as a node to change it' : ''}.`,
-        harm: isOpen ? 'exposes-data' : undefined,
+        message: `Corosync traffic is ${isUnauthenticated ? 'neither authenticated nor' : 'not'} encrypted.`,
+        consequence: `Whoever is on this network can read the configuration of Pacemaker${isUnauthenticated ? ', and can pose as a node to change it' : ''}.`,
+        harm: isUnauthenticated ? 'exposes-data' : undefined,
         correction: [
           firstConfirm(
             'sha256sum /etc/corosync/authkey',
@@ -73,35 +76,36 @@ Only the transport knet can encrypt.`,
   },
 }
 
-const listOf = ({ members }: Corosync): string[] =>
+const describeMembers = ({ members }: Corosync): string[] =>
   members.map(({ name, id, address, votes }) =>
     [name, address, id && `id ${id}`, votes !== 1 && `${votes} votes`].filter(Boolean).join(' '),
   )
 
 const nodesDiffer: Rule = {
   id: 'corosync/nodes-differ',
-  title: 'The nodes of Corosync have different lists of nodes',
+  title: 'Corosync nodes have different node lists',
   explanation: `Each node counts the majority from its own list, and knet accepts traffic only from the nodes in it. Lists differ after a node
 was added or removed on some hosts only.`,
   *check(site) {
-    const all = configsOf(site)
-    for (const { file, config } of all) {
-      const first = all.find((one) =>
-        one.config.members.some(({ address }) =>
-          config.members.some((own) => own.address === address),
+    const files = listRelevantConfigs(site)
+    for (const { file, config } of files) {
+      const reference = files.find((candidate) =>
+        candidate.config.members.some(({ address }) =>
+          config.members.some((member) => member.address === address),
         ),
       )
-      if (!first || first.file.host === file.host) continue
+      if (!reference || reference.file.host === file.host) continue
 
-      const [here, there] = [listOf(config), listOf(first.config)]
-      const odd = [
-        ...here.filter((one) => !there.includes(one)),
-        ...there.filter((one) => !here.includes(one)),
+      const localNodes = describeMembers(config)
+      const referenceNodes = describeMembers(reference.config)
+      const differences = [
+        ...localNodes.filter((node) => !referenceNodes.includes(node)),
+        ...referenceNodes.filter((node) => !localNodes.includes(node)),
       ]
-      if (odd.length > 0) {
+      if (differences.length > 0) {
         yield {
           ...placeOf(file, config.values.get('nodelist')?.line ?? 1),
-          message: `The list of nodes differs from that of ${first.file.host ?? first.file.path} in: ${odd.join('; ')}.`,
+          message: `The list of nodes differs from that of ${reference.file.host ?? reference.file.path} in: ${differences.join('; ')}.`,
           consequence:
             'A node may be unable to join, and the nodes can disagree about who has the majority.',
           correction: ['# Give all nodes the same file, and load it:', 'corosync-cfgtool -R'],

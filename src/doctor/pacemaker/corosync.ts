@@ -9,7 +9,7 @@ export interface Value {
 export interface Member {
   name: string | undefined
   id: string | undefined
-  /** Of its first link: an address or a host name. */
+  /** The address or host name of the node's first link. */
   address: string | undefined
   votes: number
 }
@@ -22,54 +22,57 @@ export interface Corosync {
   broken?: Value
 }
 
-const invisible = 'The line begins with a byte order mark or a non-breaking space.'
+const invisibleCharacterMessage = 'The line begins with a byte order mark or a non-breaking space.'
 
 /**
- * As Corosync 3 does: a line opens a section, sets a value or closes a section, and a comment has a
- * line of its own.
+ * Parses corosync.conf as Corosync 3 does: a line opens a section, sets a value or closes a
+ * section, and a comment has a line of its own.
  */
 export const parseCorosync = (text: string): Corosync => {
   const values = new Map<string, Value>()
   const nodes: Map<string, string>[] = []
-  const open: Value[] = []
-  const pathOf = (name: string): string =>
-    [...open.slice(0, 3).map((one) => one.text), name].join('.')
+  const openSections: Value[] = []
+  const getPath = (name: string): string =>
+    [...openSections.slice(0, 3).map((section) => section.text), name].join('.')
 
-  const read = (content: string, line: number): string | undefined => {
-    const [brace, colon] = [content.indexOf('{'), content.indexOf(':')]
+  const readLine = (content: string, line: number): string | undefined => {
+    const brace = content.indexOf('{')
+    const colon = content.indexOf(':')
     if (brace >= 0) {
       const name = content.slice(0, brace).replace(/:?\s*$/, '')
       if (!name) return 'The section has no name before its brace.'
       if (brace < content.length - 1) return 'Something follows the opening brace.'
 
-      if (pathOf(name) === 'nodelist.node') nodes.push(new Map())
-      values.set(pathOf(name), { text: '', line })
-      open.push({ text: name, line })
+      if (getPath(name) === 'nodelist.node') nodes.push(new Map())
+      values.set(getPath(name), { text: '', line })
+      openSections.push({ text: name, line })
     } else if (colon >= 0) {
-      const [name, value] = [content.slice(0, colon).trim(), content.slice(colon + 1).trim()]
-      if (pathOf('') === 'nodelist.node.') nodes.at(-1)?.set(name, value)
-      values.set(pathOf(name), { text: value, line })
+      const name = content.slice(0, colon).trim()
+      const value = content.slice(colon + 1).trim()
+      if (getPath('') === 'nodelist.node.') nodes.at(-1)?.set(name, value)
+      values.set(getPath(name), { text: value, line })
     } else if (content !== '}') {
-      return 'The line is no section, no value and no closing brace.'
-    } else if (!open.pop()) {
+      return 'The line is not a section, a value or a closing brace.'
+    } else if (!openSections.pop()) {
       return 'The brace closes no section.'
     }
 
     return undefined
   }
 
-  for (const [i, whole] of text.split('\n').entries()) {
-    const content = whole.trim()
-    const isComment = content === '' || content.startsWith('#')
-    const mistake = /^[ \t]*[\uFEFF\u00A0]/.test(whole)
-      ? invisible
-      : isComment
-        ? undefined
-        : read(content, i + 1)
+  for (const [i, rawLine] of text.split('\n').entries()) {
+    if (/^[ \t]*[\uFEFF\u00A0]/.test(rawLine)) {
+      return { values, members: [], broken: { text: invisibleCharacterMessage, line: i + 1 } }
+    }
+
+    const content = rawLine.trim()
+    if (content === '' || content.startsWith('#')) continue
+
+    const mistake = readLine(content, i + 1)
     if (mistake) return { values, members: [], broken: { text: mistake, line: i + 1 } }
   }
 
-  const [unclosed] = open
+  const [unclosed] = openSections
   if (unclosed) {
     return {
       values,
@@ -79,7 +82,7 @@ export const parseCorosync = (text: string): Corosync => {
   }
 
   if (!values.has('totem')) {
-    return { values, members: [], broken: { text: 'The file has no section totem.', line: 1 } }
+    return { values, members: [], broken: { text: 'The file has no totem section.', line: 1 } }
   }
 
   const members = nodes.map((node) => ({

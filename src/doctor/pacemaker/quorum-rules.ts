@@ -10,12 +10,13 @@ import {
 
 export const holderLost = [{ fault: 'holder-power', span: 'until repaired' }] as const
 
-const bothHold =
+const splitBrainConsequence =
   'If the nodes cannot hear each other, several hold the address, and connections to it break.'
 
-const addThird = '# Add a third node, or a quorum device (corosync-qdevice), and remove two_node.'
+const thirdNodeAdvice =
+  '# Add a third node, or a quorum device (corosync-qdevice), and remove two_node.'
 
-const fences = ({ config }: ApiCluster): boolean => wantsFencing(config) && canFence(config)
+const hasFencing = ({ config }: ApiCluster): boolean => wantsFencing(config) && canFence(config)
 
 const ignoresQuorum = ({ config }: ApiCluster): boolean =>
   propertyOf(config, 'no-quorum-policy')?.text.toLowerCase() === 'ignore'
@@ -23,7 +24,7 @@ const ignoresQuorum = ({ config }: ApiCluster): boolean =>
 const twoNodes: Rule = {
   id: 'pacemaker/two-nodes',
   title: 'Two nodes cannot form a majority',
-  explanation: `One of two nodes is no majority, so Pacemaker stops the address when the other node fails. With two_node, Corosync lets each
+  explanation: `One of two nodes is not a majority, so Pacemaker stops the address when the other node fails. With two_node, Corosync lets each
 node continue alone. That relies on fencing: without it, both nodes take the address when the network between them fails.
 This rule needs both corosync.conf and cib.xml.`,
   *check(site) {
@@ -35,22 +36,22 @@ This rule needs both corosync.conf and cib.xml.`,
       if (votes.length !== 2 || config.values.has('quorum.device')) continue
 
       const twoNode = config.values.get('quorum.two_node')
-      const isOn = Number.parseInt(twoNode?.text ?? '0', 10) !== 0
-      if (twoNode && isOn && !fences(cluster)) {
+      const isTwoNodeMode = Number.parseInt(twoNode?.text ?? '0', 10) !== 0
+      if (twoNode && isTwoNodeMode && !hasFencing(cluster)) {
         yield {
           ...placeOf(file, twoNode.line),
           message: 'Each of the two nodes may continue alone, and neither can fence the other.',
-          consequence: bothHold,
-          correction: [addThird],
+          consequence: splitBrainConsequence,
+          correction: [thirdNodeAdvice],
         }
-      } else if (!isOn && !ignoresQuorum(cluster)) {
+      } else if (!isTwoNodeMode && !ignoresQuorum(cluster)) {
         yield {
           ...placeOf(file, config.values.get('nodelist')?.line ?? 1),
           message: 'The cluster has two nodes, and the loss of one can end its majority.',
           consequence:
             'The other node then does not take the address, and the API is down until the first is back.',
           outages: holderLost,
-          correction: [addThird],
+          correction: [thirdNodeAdvice],
         }
       }
     }
@@ -65,17 +66,17 @@ address, while the others do the same. Only two nodes that fence each other are 
   *check(site) {
     for (const cluster of apiClustersOf(site)) {
       const { file, config, corosync } = cluster
-      const count = corosync?.config.members.length || config.nodes.length
-      if (!ignoresQuorum(cluster) || (count <= 2 && fences(cluster))) continue
+      const nodeCount = corosync?.config.members.length || config.nodes.length
+      if (!ignoresQuorum(cluster) || (nodeCount <= 2 && hasFencing(cluster))) continue
 
       yield {
         ...placeOf(file, propertyOf(config, 'no-quorum-policy')?.line ?? 1),
         message: 'Pacemaker runs the address also on nodes that have no majority.',
-        consequence: fences(cluster)
+        consequence: hasFencing(cluster)
           ? 'A node that is cut off can fence the nodes that work.'
-          : bothHold,
+          : splitBrainConsequence,
         correction: [
-          ...(count < 3 ? [addThird] : []),
+          ...(nodeCount < 3 ? [thirdNodeAdvice] : []),
           'crm_attribute --name no-quorum-policy --update stop',
         ],
       }

@@ -1,16 +1,16 @@
 import { groupBy } from '../../base/group-by.js'
 import type { Step } from '../correction.js'
 
-const indentOf = (line: string): string => /^[ \t]*/.exec(line)?.[0] ?? ''
+const getIndent = (line: string): string => /^[ \t]*/.exec(line)?.[0] ?? ''
 const isCode = (line: string): boolean => /^\s*[^\s#!]/.test(line)
 
 /** The comment at the end of a line. In an environment file, it would be a part of the value. */
-const commentOf = (line: string): string =>
+const getTrailingComment = (line: string): string =>
   /^\s*(export )?\w+=/.test(line)
     ? ''
     : (/^(?:[^"'#]|"[^"]*"|'[^']*')*?\S([ \t]+#.*)$/.exec(line)?.[1] ?? '')
 
-const without = (line: string, words: string): string => {
+const removeWords = (line: string, words: string): string => {
   const escaped = words.replace(/[^\w\s]/g, '\\$&').replace(/\s+/g, '[ \\t]+')
   return line.replace(new RegExp(`[ \\t]+${escaped}(?=\\s|$)`), '')
 }
@@ -23,54 +23,58 @@ export const contradicts = (a: Step, b: Step): boolean =>
   JSON.stringify(a) !== JSON.stringify(b)
 
 /**
- * Applies steps that do not contradict each other. New lines get the line ends and the indentation
- * of the text. Equal steps count once.
+ * Applies steps that do not contradict each other. New lines get the line endings and the
+ * indentation of the text. Equal steps count once.
  */
 export const applied = (text: string, steps: readonly Step[]): string => {
-  const mark = text.startsWith('\uFEFF') ? '\uFEFF' : ''
-  const lines = text.slice(mark.length).split(/(?<=\n)/)
-  const byLine = groupBy(
+  const byteOrderMark = text.startsWith('\uFEFF') ? '\uFEFF' : ''
+  const lines = text.slice(byteOrderMark.length).split(/(?<=\n)/)
+  const stepsByLine = groupBy(
     [...new Map(steps.map((step) => [JSON.stringify(step), step])).values()],
     ({ at }) => at.line,
   )
 
-  const edited = (whole: string, index: number, here: readonly Step[]): string => {
-    const [, line = '', end = ''] = /^(.*?)(\r?\n)?$/s.exec(whole) ?? []
-    const own = indentOf(line)
-    const next = indentOf(lines.slice(index + 1, index + 50).find(isCode) ?? '')
-    const inner = next.length > own.length ? next : own
-    const unit = inner.slice(own.length) || (own.includes('\t') ? '\t' : '  ')
+  const editLine = (rawLine: string, index: number, lineSteps: readonly Step[]): string => {
+    const [, line = '', lineEnding = ''] = /^(.*?)(\r?\n)?$/s.exec(rawLine) ?? []
+    const lineIndent = getIndent(line)
+    const nextIndent = getIndent(lines.slice(index + 1, index + 50).find(isCode) ?? '')
+    const innerIndent = nextIndent.length > lineIndent.length ? nextIndent : lineIndent
+    const indentUnit =
+      innerIndent.slice(lineIndent.length) || (lineIndent.includes('\t') ? '\t' : '  ')
 
-    const of = (verb: Step['verb']): string[] =>
-      here.flatMap((step) => (step.verb === verb ? step.lines : []))
+    const getLines = (verb: Step['verb']): string[] =>
+      lineSteps.flatMap((step) => (step.verb === verb ? step.lines : []))
 
-    const at = (indent: string, added: string[]): string[] =>
-      added.map(
-        (one) => indent + one.replace(/^(?: {2})+/, (spaces) => unit.repeat(spaces.length / 2)),
+    const indentLines = (indent: string, newLines: string[]): string[] =>
+      newLines.map(
+        (newLine) =>
+          indent + newLine.replace(/^(?: {2})+/, (spaces) => indentUnit.repeat(spaces.length / 2)),
       )
 
-    const [first, ...more] = at(own, of('Replace'))
-    const kept =
-      first === undefined
-        ? [of('Remove from').reduce(without, line)]
-        : [first + (commentOf(first) ? '' : commentOf(line)), ...more]
+    const [replacement, ...extraLines] = indentLines(lineIndent, getLines('Replace'))
+    const editedLines =
+      replacement === undefined
+        ? [getLines('Remove from').reduce(removeWords, line)]
+        : [
+            replacement + (getTrailingComment(replacement) ? '' : getTrailingComment(line)),
+            ...extraLines,
+          ]
 
-    const all = [
-      ...at(own, of('Add before')),
-      ...(here.some(({ verb }) => verb === 'Remove') ? [] : kept),
-      ...at(inner, of('Add after')),
+    const outputLines = [
+      ...indentLines(lineIndent, getLines('Add before')),
+      ...(lineSteps.some(({ verb }) => verb === 'Remove') ? [] : editedLines),
+      ...indentLines(innerIndent, getLines('Add after')),
     ]
 
-    return all.length === 0 ? '' : all.join(end || (text.includes('\r\n') ? '\r\n' : '\n')) + end
+    return outputLines.length === 0
+      ? ''
+      : outputLines.join(lineEnding || (text.includes('\r\n') ? '\r\n' : '\n')) + lineEnding
   }
 
-  return (
-    mark +
-    lines
-      .map((line, index) => {
-        const here = byLine.get(index + 1)
-        return here ? edited(line, index, here) : line
-      })
-      .join('')
-  )
+  const patchedLines = lines.map((line, index) => {
+    const lineSteps = stepsByLine.get(index + 1)
+    return lineSteps ? editLine(line, index, lineSteps) : line
+  })
+
+  return byteOrderMark + patchedLines.join('')
 }

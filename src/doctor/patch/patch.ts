@@ -11,37 +11,39 @@ import type { SourceFile } from '../program.js'
 import type { Redaction } from '../secrets.js'
 import { applied, contradicts } from './apply.js'
 
+type OmittedCorrection = Pick<Finding, 'rule' | 'at'> & { reason: string }
+
 export interface Patch {
   /** A unified diff. Empty if no correction qualifies. */
   text: string
   /** Where `patch -p1` applies it. */
   folder: string
-  /** The findings whose corrections it lacks. `reason` is a phrase. */
-  left: (Pick<Finding, 'rule' | 'at'> & { reason: string })[]
+  /** The findings whose corrections were left out. `reason` is a phrase. */
+  left: OmittedCorrection[]
 }
 
 /** A file on the disk with the steps for it. */
-interface Target {
+interface PatchTarget {
   text: string
   lines: readonly string[]
   steps: Step[]
 }
 
-const context = 2
+const contextLines = 2
 
 /** Why lines cannot be printed as they are. */
-const whyHidden = (lines: readonly string[], hide: Redaction): string | undefined => {
-  if (lines.some((line) => hide.line(line) !== line)) return 'its hunk would show a password'
+const findReasonToHide = (lines: readonly string[], redaction: Redaction): string | undefined => {
+  if (lines.some((line) => redaction.line(line) !== line)) return 'its hunk would show a password'
   return lines.some((line) => /[^\P{Cc}\t]|\uFFFD/u.test(line))
     ? 'its hunk has control characters, or text that is not UTF-8'
     : undefined
 }
 
-const whyLeft = (
+const findReasonToOmit = (
   step: Step,
   file: SourceFile,
-  target: Target,
-  hide: Redaction,
+  target: PatchTarget,
+  redaction: Redaction,
 ): string | undefined => {
   const { line } = step.at
   const isAsWritten =
@@ -53,25 +55,28 @@ const whyLeft = (
     return 'another correction changes the same line; run doctor again afterwards'
   }
 
-  return whyHidden(
-    [...target.lines.slice(Math.max(0, line - 1 - context), line + context), ...step.lines],
-    hide,
+  return findReasonToHide(
+    [
+      ...target.lines.slice(Math.max(0, line - 1 - contextLines), line + contextLines),
+      ...step.lines,
+    ],
+    redaction,
   )
 }
 
-/** As git writes a name with special characters, which patch also reads. */
-const quoted = (name: string): string =>
-  /^[\w./+@,=-]+$/.test(name)
-    ? name
-    : `"${Buffer.from(name)
-        .toString('latin1')
-        .replace(
-          /[^ -~]|["\\]/g,
-          (byte) => `\\${byte.charCodeAt(0).toString(8).padStart(3, '0')}`,
-        )}"`
+/** Quotes a name with special characters the way git does, which `patch` also understands. */
+const quoteFileName = (name: string): string => {
+  if (/^[\w./+@,=-]+$/.test(name)) return name
 
-const diffOf = (name: string, { text, steps }: Target): string[] => {
-  const { hunks } = structuredPatch('', '', text, applied(text, steps), '', '', { context })
+  const toOctal = (byte: string): string => `\\${byte.charCodeAt(0).toString(8).padStart(3, '0')}`
+  const bytes = Buffer.from(name).toString('latin1')
+  return `"${bytes.replace(/[^ -~]|["\\]/g, toOctal)}"`
+}
+
+const renderDiff = (name: string, { text, steps }: PatchTarget): string[] => {
+  const { hunks } = structuredPatch('', '', text, applied(text, steps), '', '', {
+    context: contextLines,
+  })
   const lines = hunks.flatMap((hunk) => [
     `@@ -${hunk.oldStart},${hunk.oldLines} +${hunk.newStart},${hunk.newLines} @@`,
     ...hunk.lines,
@@ -79,62 +84,73 @@ const diffOf = (name: string, { text, steps }: Target): string[] => {
 
   return hunks.length === 0
     ? []
-    : [`--- ${quoted(`a/${name}`)}`, `+++ ${quoted(`b/${name}`)}`, ...lines]
+    : [`--- ${quoteFileName(`a/${name}`)}`, `+++ ${quoteFileName(`b/${name}`)}`, ...lines]
 }
 
 /**
- * One patch with the corrections that need no test and no decision. A correction is in it whole, or
- * not at all.
+ * Builds one patch from the corrections that need no test or decision by the user. Each correction
+ * is included completely or not at all.
  */
-export const patchOf = ({ judged, fileAt, hide }: Examination, cwd: string): Patch => {
-  const targets = new Map<string, Target>()
+export const patchOf = ({ mistakes, fileAt, hide: redaction }: Examination, cwd: string): Patch => {
+  const targets = new Map<string, PatchTarget>()
 
-  const targetOf = ({ origin, ...file }: SourceFile): Target | undefined => {
+  const getTarget = ({ origin, ...file }: SourceFile): PatchTarget | undefined => {
     const { path, text } = origin ?? file
     // patch does not follow a link. A pipe has no real path.
-    const real = /^\/(dev|proc)\//.test(path) ? undefined : realpathSync(resolve(cwd, path))
-    if (real && !targets.has(real)) {
-      targets.set(real, { text, lines: linesOf({ path, text }), steps: [] })
+    const realPath = /^\/(dev|proc)\//.test(path) ? undefined : realpathSync(resolve(cwd, path))
+    if (realPath && !targets.has(realPath)) {
+      targets.set(realPath, { text, lines: linesOf({ path, text }), steps: [] })
     }
 
-    return real ? targets.get(real) : undefined
+    return realPath ? targets.get(realPath) : undefined
   }
 
-  /** Returns why it is left out. */
-  const add = ({ mistake: { host, at, correction, doubt } }: Evaluated): string | undefined => {
-    const { steps, isAll } = stepsOf(correction, at?.file ?? '')
+  /** Adds a correction to the patch, or returns the reason for leaving it out. */
+  const addCorrection = ({
+    mistake: { host, at, correction, doubt },
+  }: Evaluated): string | undefined => {
+    const { steps, isAutomatic } = stepsOf(correction, at?.file ?? '')
     if (correction[0]?.startsWith('# First')) return 'it begins with a test'
-    if (!isAll || doubt) return 'it needs your decision'
+    if (!isAutomatic || doubt) return 'it needs your decision'
 
-    const placed: [Step, Target][] = []
+    const pendingSteps: [Step, PatchTarget][] = []
     for (const step of steps) {
       const file = fileAt(host, step.at.file)
-      const target = file && targetOf(file)
+      const target = file && getTarget(file)
       const reason =
-        file && target ? whyLeft(step, file, target, hide) : 'its file is not on the disk'
+        file && target
+          ? findReasonToOmit(step, file, target, redaction)
+          : 'its file is not on the disk'
       if (reason || !target) return reason
 
-      placed.push([step, target])
+      pendingSteps.push([step, target])
     }
 
-    for (const [step, target] of placed) target.steps.push(step)
+    for (const [step, target] of pendingSteps) target.steps.push(step)
     return undefined
   }
 
-  const left = judged.flatMap((one) => {
-    const reason = one.isSilenced ? undefined : add(one)
-    return reason ? { rule: one.finding.rule, at: one.finding.at, reason } : []
-  })
-  const changed = [...targets].filter(([, { steps }]) => steps.length > 0)
+  const omitted: OmittedCorrection[] = []
+  for (const entry of mistakes) {
+    if (entry.isSilenced) continue
+
+    const reason = addCorrection(entry)
+    if (reason) omitted.push({ rule: entry.finding.rule, at: entry.finding.at, reason })
+  }
+
+  const changedTargets = [...targets].filter(([, { steps }]) => steps.length > 0)
   let directory = realpathSync(cwd)
 
-  while (!changed.every(([path]) => isInsideAny(path, [directory]))) directory = dirname(directory)
-  const lines = changed.flatMap(([path, target]) => diffOf(relative(directory, path), target))
+  while (!changedTargets.every(([path]) => isInsideAny(path, [directory])))
+    directory = dirname(directory)
+  const lines = changedTargets.flatMap(([path, target]) =>
+    renderDiff(relative(directory, path), target),
+  )
 
-  // The diff can align equal lines in another way than the steps do, and then shows other lines
-  // around them.
+  // Redact again: the diff may align identical lines differently from the steps, and then show
+  // context lines that were not checked.
   const text = lines
-    .map((line) => `${/^(---|\+\+\+) /.test(line) ? line : hide.line(line)}\n`)
+    .map((line) => `${/^(---|\+\+\+) /.test(line) ? line : redaction.line(line)}\n`)
     .join('')
-  return { text, folder: printable(directory), left }
+  return { text, folder: printable(directory), left: omitted }
 }

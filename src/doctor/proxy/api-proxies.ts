@@ -9,11 +9,13 @@ import type { ApiProxy } from './summary.js'
 /** Every haproxy and nginx that serves the Kubernetes API, with its main file. */
 export const apiProxiesIn = (site: Site): { file: SourceFile; proxy: ApiProxy }[] =>
   [
-    ...site.read(haproxyReader).map(({ file, config }) => ({ file, found: apiBackendsOf(config) })),
-    ...site.read(nginxReader).map(({ file, config }) => ({ file, found: apiRoutesOf(config) })),
-  ].flatMap(({ file, found }) => found.map(({ summary }) => ({ file, proxy: summary })))
+    ...site
+      .read(haproxyReader)
+      .map(({ file, config }) => ({ file, backends: apiBackendsOf(config) })),
+    ...site.read(nginxReader).map(({ file, config }) => ({ file, backends: apiRoutesOf(config) })),
+  ].flatMap(({ file, backends }) => backends.map(({ summary }) => ({ file, proxy: summary })))
 
-/** The same for the files of one host. */
+/** Like `listApiProxies`, for the files of one host. */
 export const apiProxiesOf = (files: readonly { path: string; text: string }[]): ApiProxy[] =>
   apiProxiesIn(openSite({ hosts: [{ name: '', files: [...files] }], unexamined: [] })).map(
     ({ proxy }) => proxy,

@@ -15,22 +15,22 @@ export const splitEndpoint = (text: string): Endpoint => {
   return { address, portText, port: /^\d+$/.test(portText ?? '') ? Number(portText) : undefined }
 }
 
-/** The address as `ProxyListener` has it. */
+/** Returns `*` for any wildcard address, and undefined for a placeholder. */
 export const listenAddress = (address: string): string | undefined => {
   if (['', '*', '0.0.0.0', '::', '0'].includes(address)) return '*'
   return hasPlaceholder(address) ? undefined : address
 }
 
-/** Why no program can use an address or port. Undefined if it can. */
+/** Explains why an address or port is invalid, if it is. */
 export const endpointFault = ({ address, port }: Endpoint): string | undefined => {
   if (port !== undefined && port > 65_535) return `${port} is not a port`
+  if (!/^\d+(\.\d+){3,}$/.test(address)) return undefined
 
   // A leading zero means octal (inet_aton).
-  const isWrong = (part: string): boolean =>
-    part.startsWith('0') ? /[89]/.test(part) : Number(part) > 255
+  const isInvalidOctet = (octet: string): boolean =>
+    octet.startsWith('0') ? /[89]/.test(octet) : Number(octet) > 255
 
-  return /^\d+(\.\d+){3,}$/.test(address) &&
-    (address.split('.').length > 4 || address.split('.').some(isWrong))
-    ? `${address} is not an IP address`
-    : undefined
+  const octets = address.split('.')
+  const isInvalid = octets.length > 4 || octets.some(isInvalidOctet)
+  return isInvalid ? `${address} is not an IP address` : undefined
 }

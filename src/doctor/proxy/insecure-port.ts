@@ -1,7 +1,7 @@
 import { firstConfirm } from '../correction.js'
 import type { Mistake } from '../finding.js'
 
-/** The texts of the rule for port 8080 of the API server. */
+/** Texts shared by the haproxy and nginx rules about the API server's insecure port 8080. */
 export const insecurePort = {
   rule: {
     title: 'The proxy publishes the insecure port of the API server',

@@ -1,11 +1,11 @@
 import { BeyondLimit } from '../limits.js'
 
 /**
- * Sections of a haproxy file, lines of one section, and directives of one block of nginx other than
- * a `map` or `geo`.
+ * The maximum number of sections in a haproxy file, lines in a section, and directives in an nginx
+ * block other than `map` or `geo`.
  */
 export const mostParts = 1000
 
-export const checkCount = (count: number, what: string): void => {
-  if (count > mostParts) throw new BeyondLimit(`it has more than ${mostParts} ${what}`)
+export const checkCount = (count: number, itemName: string): void => {
+  if (count > mostParts) throw new BeyondLimit(`it has more than ${mostParts} ${itemName}`)
 }

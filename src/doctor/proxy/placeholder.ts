@@ -1,10 +1,11 @@
-const placeholder =
+const placeholderPattern =
   /\{\{|\{%|<%|%\{|#\{|\$[{(\w]|<[^<>]{1,60}>|__\w{1,60}__|@\w{1,60}@|%[A-Z_]{3,60}%|\.\.\.|…/
 
 /**
- * Whether a text has a variable, or a gap that a template engine or the reader of a guide fills.
+ * Whether a text contains a variable, or a placeholder for a template engine or a person to fill
+ * in.
  */
-export const hasPlaceholder = (text: string): boolean => placeholder.test(text)
+export const hasPlaceholder = (text: string): boolean => placeholderPattern.test(text)
 
 const brackets = [
   ['{{', '}}'],
@@ -21,19 +22,21 @@ const brackets = [
 export const placeholderEnd = (text: string, start: number): number | undefined => {
   const close = brackets.find(([open]) => text.startsWith(open, start))?.[1]
   if (close === undefined) return undefined
+
   const length = text.slice(start, start + 400).indexOf(close, 2)
   return length < 0 ? undefined : start + length + close.length
 }
 
 /**
- * What a statement of Jinja, ERB, Go or Terraform templates does. Inside of a loop, everything but
- * the number of lines is certain.
+ * Classifies a Jinja, ERB, Go or Terraform template statement. A `loop` leaves only the number of
+ * lines uncertain, a `neutral` statement changes nothing, and any `other` can change the content.
  */
 export const templateStatement = (text: string): 'loop' | 'neutral' | 'other' | undefined => {
   if (/^\s*(\{#|\{\{-? ?\/\*|<%#)/.test(text)) return 'neutral'
   if (!/\{%|<%(?!=)|^\s*(\{\{|<%|%\{|\$[{(\w]|\.\.\.|…|<[^<>]{1,60}>|__\w|@\w|%[A-Z])/.test(text)) {
     return undefined
   }
+
   if (/(\{%|\{\{|<%|%\{)[-~+]? ?(if|else|elif|unless|with|include)\b/.test(text)) return 'other'
   if (/(\{%|\{\{|%\{)[-~+]? ?(for|range)\b|\.each/.test(text)) return 'loop'
 

@@ -1,53 +1,55 @@
-/** What tells the purpose of a backend or upstream. */
+/** The properties from which the purpose of a backend or upstream is inferred. */
 export interface Clues {
   /** Its own name and those of its frontends. */
   names: readonly string[]
   serverAddresses: readonly string[]
   serverPorts: readonly (number | undefined)[]
   listenPorts: readonly (number | undefined)[]
-  /** False if the proxy ends TLS or reads HTTP. */
+  /** False if the proxy terminates TLS or reads HTTP. */
   passesThrough: boolean
 }
 
 /** 16443 is the port of MicroK8s. */
 const apiPorts = [6443, 16_443]
-const kubernetes = /kube|k8s|k3s|k0s|rke|openshift|okd|ocp|talos/
-const controlPlane = /api|master|control|(^|[^a-z])cp([^a-z]|$)/
+const kubernetesNames = /kube|k8s|k3s|k0s|rke|openshift|okd|ocp|talos/
+const controlPlaneNames = /api|master|control|(^|[^a-z])cp([^a-z]|$)/
 
-/** Programs that are near Kubernetes in names, or that also use port 6443. */
-const others =
+/** Services whose backends often have Kubernetes-like names, or also use port 6443. */
+const otherServiceNames =
   /ingress|traefik|istio|gateway|dashboard|router|apps|registry|konnectivity|etcd|oauth|keycloak|arcgis|esri|harbor|rancher.?ui/
 
-const named = ({ names }: Clues, ...patterns: RegExp[]): boolean =>
+const hasNameMatching = ({ names }: Clues, ...patterns: RegExp[]): boolean =>
   names.some((name) => patterns.every((pattern) => pattern.test(name.toLowerCase())))
 
 const hasApiPort = (ports: Clues['serverPorts']): boolean =>
   ports.some((port) => port !== undefined && apiPorts.includes(port))
 
-const isCertain = (clues: Clues): boolean => {
+const isCertainlyApi = (clues: Clues): boolean => {
   if (!hasApiPort(clues.serverPorts)) return false
-  if (named(clues, others)) return named(clues, /api.?server|(kube|k8s).?api(?!.?gateway)/)
+  if (hasNameMatching(clues, otherServiceNames))
+    return hasNameMatching(clues, /api.?server|(kube|k8s).?api(?!.?gateway)/)
 
   return (
     clues.passesThrough ||
-    named(clues, kubernetes) ||
-    named(clues, /api.?server|master|control.?plane/)
+    hasNameMatching(clues, kubernetesNames) ||
+    hasNameMatching(clues, /api.?server|master|control.?plane/)
   )
 }
 
-const isLikely = (clues: Clues): boolean => {
-  if (named(clues, others) || clues.serverPorts.length === 0) return false
+const isProbablyApi = (clues: Clues): boolean => {
+  if (hasNameMatching(clues, otherServiceNames) || clues.serverPorts.length === 0) return false
   if (!clues.serverPorts.every((port) => port === undefined || [443, 7443, 8443].includes(port))) {
     return false
   }
-  if (named(clues, /kube.?api.?server/)) return true
+  if (hasNameMatching(clues, /kube.?api.?server/)) return true
   if (!clues.passesThrough) return false
-  if (hasApiPort(clues.listenPorts) || named(clues, kubernetes, /api/)) return true
+  if (hasApiPort(clues.listenPorts) || hasNameMatching(clues, kubernetesNames, /api/)) return true
 
   // Port 443 of a control plane is often an ingress.
   return (
     !clues.serverPorts.includes(443) &&
-    (named(clues, kubernetes, controlPlane) || named(clues, /^apiserver/))
+    (hasNameMatching(clues, kubernetesNames, controlPlaneNames) ||
+      hasNameMatching(clues, /^apiserver/))
   )
 }
 
@@ -57,55 +59,58 @@ const isLikely = (clues: Clues): boolean => {
  */
 export const servingApi = <Backend>(
   backends: readonly Backend[],
-  cluesOf: (backend: Backend) => Clues,
+  getClues: (backend: Backend) => Clues,
   names: readonly string[] = [],
 ): Backend[] => {
-  const certain = backends.filter(
+  const certainBackends = backends.filter(
     (backend) =>
-      isCertain(cluesOf(backend)) || cluesOf(backend).names.some((name) => names.includes(name)),
+      isCertainlyApi(getClues(backend)) ||
+      getClues(backend).names.some((name) => names.includes(name)),
   )
 
-  return certain.length > 0 ? certain : backends.filter((backend) => isLikely(cluesOf(backend)))
+  return certainBackends.length > 0
+    ? certainBackends
+    : backends.filter((backend) => isProbablyApi(getClues(backend)))
 }
 
 export const noApi =
   'no backend was recognised as the Kubernetes API, so only its syntax was checked. If it has one: --api-backend NAME'
 
 /**
- * The backends that lead to the API server's previous port without authentication: by their name,
- * or because they have the API's hosts.
+ * Selects the backends that forward to the API server's legacy unauthenticated port, recognised by
+ * name or by having the same hosts as the API backend.
  */
 export const servingInsecurePort = <Backend>(
   backends: readonly Backend[],
-  cluesOf: (backend: Backend) => Clues,
+  getClues: (backend: Backend) => Clues,
 ): Backend[] => {
-  const hostsOf = ({ serverAddresses }: Clues): string =>
+  const getHostsKey = ({ serverAddresses }: Clues): string =>
     [...new Set(serverAddresses)].sort().join()
 
   const apiHosts = new Set(
-    servingApi(backends, cluesOf).map((backend) => hostsOf(cluesOf(backend))),
+    servingApi(backends, getClues).map((backend) => getHostsKey(getClues(backend))),
   )
 
   // Control planes that also run applications often serve those on port 8080, behind port 80.
   const mayBeApplication = (clues: Clues): boolean =>
-    named(clues, /web|www|app|ui\b|nginx|tomcat|jenkins|rancher/) ||
-    (clues.listenPorts.includes(80) && !named(clues, /api|master/))
+    hasNameMatching(clues, /web|www|app|ui\b|nginx|tomcat|jenkins|rancher/) ||
+    (clues.listenPorts.includes(80) && !hasNameMatching(clues, /api|master/))
 
   return backends.filter((backend) => {
-    const clues = cluesOf(backend)
+    const clues = getClues(backend)
     if (
       clues.serverPorts.length === 0 ||
       clues.serverPorts.some((port) => port !== 8080) ||
-      named(clues, others)
+      hasNameMatching(clues, otherServiceNames)
     ) {
       return false
     }
 
-    if (named(clues, /kube|k8s/, /api|insecure/)) return true
+    if (hasNameMatching(clues, /kube|k8s/, /api|insecure/)) return true
 
     return (
-      apiHosts.has(hostsOf(clues)) &&
-      named(clues, /kube|k8s|api|master|insecure|8080/) &&
+      apiHosts.has(getHostsKey(clues)) &&
+      hasNameMatching(clues, /kube|k8s|api|master|insecure|8080/) &&
       !mayBeApplication(clues)
     )
   })

@@ -2,18 +2,18 @@ import { editsOf, firstConfirm, joinAdditions } from '../correction.js'
 import type { Mistake, Position } from '../finding.js'
 import type { Rule, Site, SourceFile } from '../program.js'
 
-/** A rule of a proxy that looks at one part of a file at a time, such as a backend. */
+/** Defines a proxy rule that checks each part of a file, such as a backend, separately. */
 export const ruleForEach = <Part extends { file: SourceFile }>(
-  program: string,
+  proxyName: string,
   { id, title, explanation }: Omit<Rule, 'check'>,
-  partsOf: (site: Site) => readonly Part[],
+  listParts: (site: Site) => readonly Part[],
   check: (part: Part, site: Site) => Mistake | undefined,
 ): Rule => ({
-  id: `${program}/${id}`,
+  id: `${proxyName}/${id}`,
   title,
   explanation,
   check: (site) =>
-    partsOf(site).flatMap((part) => {
+    listParts(site).flatMap((part) => {
       const mistake = check(part, site)
       return mistake
         ? [{ host: part.file.host, ...mistake, correction: joinAdditions(mistake.correction) }]
@@ -33,7 +33,7 @@ export interface Refusal {
 }
 
 export const refusalMistake = (
-  program: string,
+  proxyName: string,
   { host }: SourceFile,
   refusal: Refusal,
 ): Mistake => ({
@@ -41,8 +41,8 @@ export const refusalMistake = (
   at: refusal.at,
   message: `${refusal.message}.`,
   consequence: refusal.since
-    ? `From version ${refusal.since} on, ${program} does not start with this file.`
-    : `${program} does not start with this file. If it still runs with an earlier one, its next restart fails.`,
+    ? `From version ${refusal.since} on, ${proxyName} does not start with this file.`
+    : `${proxyName} does not start with this file. If it still runs with an earlier one, its next restart fails.`,
   harm: refusal.since ? undefined : 'cannot-start',
   correction: refusal.correction.startsWith('#')
     ? [refusal.correction]

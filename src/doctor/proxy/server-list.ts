@@ -12,17 +12,19 @@ export interface ProxyKind {
   program: ApiProxy['program']
   /** The proxies for the API whose settings are certain. */
   proxies(site: Site): { file: SourceFile; proxy: ApiProxy }[]
-  /** `like` is a server whose options the new one gets. */
-  serverLine(name: string, endpoint: string, like: ProxiedServer): string
+  /** Formats a server line with the options of `template`. */
+  serverLine(name: string, endpoint: string, template: ProxiedServer): string
 }
 
-const endpointOf = ({ address, port }: ProxiedServer): string =>
+const formatEndpoint = ({ address, port }: ProxiedServer): string =>
   port === undefined ? address : `${address}:${port}`
 
-const distinct = (proxy: ApiProxy): string[] => [...new Set(proxy.servers.map(endpointOf))]
+const listDistinctEndpoints = (proxy: ApiProxy): string[] => [
+  ...new Set(proxy.servers.map(formatEndpoint)),
+]
 
-/** A rule that looks at one proxy for the API at a time. */
-const proxyRule = (
+/** Defines a rule that checks each API proxy separately. */
+const defineProxyRule = (
   kind: ProxyKind,
   rule: Omit<Rule, 'check'>,
   check: (proxy: ApiProxy, file: SourceFile, site: Site) => Mistake | undefined,
@@ -30,7 +32,7 @@ const proxyRule = (
   ruleForEach(kind.program, rule, kind.proxies, ({ file, proxy }, site) => check(proxy, file, site))
 
 const oneBackend = (kind: ProxyKind): Rule =>
-  proxyRule(
+  defineProxyRule(
     kind,
     {
       id: 'one-backend',
@@ -41,13 +43,14 @@ const oneBackend = (kind: ProxyKind): Rule =>
     },
     (proxy) => {
       const [server] = proxy.servers
-      if (!server || !proxy.listsAllServers || distinct(proxy).length > 1) return undefined
+      if (!server || !proxy.listsAllServers || listDistinctEndpoints(proxy).length > 1)
+        return undefined
 
       const port = server.port ?? 6443
       const isLocal = isLoopback(server.address)
       return {
         at: server.at,
-        message: `${proxy.backend} has only one API server, ${endpointOf(server)}.`,
+        message: `${proxy.backend} has only one API server, ${formatEndpoint(server)}.`,
         consequence: isLocal
           ? 'If the API server on this host fails, clients must reach another host by other means.'
           : `If ${server.address} fails, the API is down until it is repaired.`,
@@ -62,13 +65,13 @@ const oneBackend = (kind: ProxyKind): Rule =>
             ? [
                 '# Name an upstream in proxy_pass, and define it:',
                 'upstream apiservers {',
-                ...[1, 2, 3].map((n) => `  server ADDRESS-${n}:${port};`),
+                ...[1, 2, 3].map((index) => `  server ADDRESS-${index}:${port};`),
                 '}',
               ]
             : editsOf(server).addAfter(
                 server,
-                ...[2, 3].map((n) =>
-                  kind.serverLine(`control-plane-${n}`, `ADDRESS-${n}:${port}`, server),
+                ...[2, 3].map((index) =>
+                  kind.serverLine(`control-plane-${index}`, `ADDRESS-${index}:${port}`, server),
                 ),
               ),
       }
@@ -76,7 +79,7 @@ const oneBackend = (kind: ProxyKind): Rule =>
   )
 
 const twoBackends = (kind: ProxyKind): Rule =>
-  proxyRule(
+  defineProxyRule(
     kind,
     {
       id: 'two-backends',
@@ -86,24 +89,25 @@ const twoBackends = (kind: ProxyKind): Rule =>
         'twice as often as one. Two API servers are enough if etcd has three members on other machines.',
     },
     (proxy) => {
-      const last = proxy.servers.at(-1)
-      if (!last || !proxy.listsAllServers || distinct(proxy).length !== 2) return undefined
+      const lastServer = proxy.servers.at(-1)
+      if (!lastServer || !proxy.listsAllServers || listDistinctEndpoints(proxy).length !== 2)
+        return undefined
 
       return {
-        at: last.at,
+        at: lastServer.at,
         message: `${proxy.backend} has two API servers.`,
         consequence:
           'If etcd runs only on these two machines, the loss of either one stops the API until it is repaired.',
-        correction: editsOf(last).addAfter(
-          last,
-          kind.serverLine('control-plane-3', `ADDRESS-3:${last.port ?? 6443}`, last),
+        correction: editsOf(lastServer).addAfter(
+          lastServer,
+          kind.serverLine('control-plane-3', `ADDRESS-3:${lastServer.port ?? 6443}`, lastServer),
         ),
       }
     },
   )
 
 const duplicateBackend = (kind: ProxyKind): Rule =>
-  proxyRule(
+  defineProxyRule(
     kind,
     {
       id: 'duplicate-backend',
@@ -112,14 +116,14 @@ const duplicateBackend = (kind: ProxyKind): Rule =>
         'Two lines with the same address are usually a copy that was not edited, so one control plane is missing from the list.',
     },
     (proxy) => {
-      const seen = new Set<string>()
-      for (const server of proxy.servers.filter(
-        ({ backup, address }) => !backup && !hasPlaceholder(address),
-      )) {
-        if (seen.has(endpointOf(server))) {
+      const endpoints = new Set<string>()
+      for (const server of proxy.servers) {
+        if (server.backup || hasPlaceholder(server.address)) continue
+
+        if (endpoints.has(formatEndpoint(server))) {
           return {
             at: server.at,
-            message: `${proxy.backend} lists ${endpointOf(server)} twice.`,
+            message: `${proxy.backend} lists ${formatEndpoint(server)} twice.`,
             consequence:
               'The proxy has fewer API servers than it seems, and a failure of this one affects a larger share of the clients.',
             correction: editsOf(server).replace(
@@ -129,7 +133,7 @@ const duplicateBackend = (kind: ProxyKind): Rule =>
           }
         }
 
-        seen.add(endpointOf(server))
+        endpoints.add(formatEndpoint(server))
       }
 
       return undefined
@@ -137,17 +141,17 @@ const duplicateBackend = (kind: ProxyKind): Rule =>
   )
 
 const loop = (kind: ProxyKind): Rule =>
-  proxyRule(
+  defineProxyRule(
     kind,
     {
       id: 'loop',
       title: 'The proxy forwards to itself',
       explanation:
         'A server has the address and port on which the proxy listens. Either it is the virtual IP, which does not belong in the list, or ' +
-        'it is an API server on the same host, and only one of the two programs can have the port.',
+        'it is an API server on the same host, and only one of the two processes can have the port.',
     },
     (proxy) => {
-      const own = new Set(
+      const listenEndpoints = new Set(
         proxy.listeners.flatMap(({ address, port }) =>
           address && port ? [`${address}:${port}`] : [],
         ),
@@ -155,16 +159,16 @@ const loop = (kind: ProxyKind): Rule =>
 
       const server = proxy.servers.find(
         (candidate) =>
-          own.has(endpointOf(candidate)) ||
-          (isLoopback(candidate.address) && own.has(`*:${candidate.port}`)),
+          listenEndpoints.has(formatEndpoint(candidate)) ||
+          (isLoopback(candidate.address) && listenEndpoints.has(`*:${candidate.port}`)),
       )
       if (!server) return undefined
 
       return {
         at: server.at,
-        message: `The server ${endpointOf(server)} is an address on which ${kind.program} itself listens.`,
+        message: `The server ${formatEndpoint(server)} is an address on which ${kind.program} itself listens.`,
         consequence:
-          'Connections return to the proxy instead of reaching an API server, or one of the two programs cannot open its port.',
+          'Connections return to the proxy instead of reaching an API server, or one of the two processes cannot open its port.',
         harm: 'cuts-normal-use',
         correction: [
           '# First look up with `kubectl get nodes -o wide` whether a control plane has this address. If so, let the proxy listen on port 8443. Otherwise:',
@@ -174,11 +178,11 @@ const loop = (kind: ProxyKind): Rule =>
     },
   )
 
-const flagOf = (text: string, name: string): string | undefined =>
+const readFlag = (text: string, name: string): string | undefined =>
   new RegExp(`^[ \\t-]*["']?--${name}=([^\\s"']+)`, 'm').exec(text)?.[1]
 
 /** The static pods of API servers, by host. */
-const apiServersOf = (site: Site): { host: string; text: string }[] =>
+const listApiServerManifests = (site: Site): { host: string; text: string }[] =>
   site.discovery.hosts.flatMap(({ name, files }) =>
     files
       .filter(({ path }) => name !== '' && /(^|\/)kube-apiserver\.yaml$/.test(path))
@@ -186,7 +190,7 @@ const apiServersOf = (site: Site): { host: string; text: string }[] =>
   )
 
 const portTaken = (kind: ProxyKind): Rule =>
-  proxyRule(
+  defineProxyRule(
     kind,
     {
       id: 'port-taken',
@@ -195,12 +199,15 @@ const portTaken = (kind: ProxyKind): Rule =>
         'By default, an API server listens on port 6443 of all addresses. A proxy on the same host needs another port, such as 8443.',
     },
     (proxy, file, site) => {
-      const beside = apiServersOf(site).find(({ host }) => host === file.host)
-      if (!beside || !['0.0.0.0', '::', undefined].includes(flagOf(beside.text, 'bind-address'))) {
+      const localManifest = listApiServerManifests(site).find(({ host }) => host === file.host)
+      if (
+        !localManifest ||
+        !['0.0.0.0', '::', undefined].includes(readFlag(localManifest.text, 'bind-address'))
+      ) {
         return undefined
       }
 
-      const port = Number(flagOf(beside.text, 'secure-port') ?? 6443)
+      const port = Number(readFlag(localManifest.text, 'secure-port') ?? 6443)
       const listener = proxy.listeners.find(
         (candidate) => candidate.port === port && candidate.address === '*',
       )
@@ -209,7 +216,7 @@ const portTaken = (kind: ProxyKind): Rule =>
       return {
         at: listener.at,
         message: `${kind.program} and the API server of ${file.host} both listen on port ${port} of all addresses.`,
-        consequence: 'The program that starts second cannot start.',
+        consequence: 'The process that starts second cannot start.',
         harm: 'cannot-start',
         correction: [
           firstConfirm('ss -Hltn sport = :8443', 'prints nothing there', 'choose another port'),
@@ -226,15 +233,15 @@ const portTaken = (kind: ProxyKind): Rule =>
   )
 
 /** The addresses of API servers that other files name, with the file's host. */
-const knownElsewhere = (
+const findServersInOtherFiles = (
   kind: ProxyKind,
   proxy: ApiProxy,
   site: Site,
-  listed: ReadonlySet<string>,
+  listedAddresses: ReadonlySet<string>,
 ): { host: string; address: string }[] => {
-  const advertised = apiServersOf(site).map(({ host, text }) => ({
+  const advertised = listApiServerManifests(site).map(({ host, text }) => ({
     host,
-    address: flagOf(text, 'advertise-address') ?? '',
+    address: readFlag(text, 'advertise-address') ?? '',
   }))
 
   const peers = kind
@@ -246,53 +253,53 @@ const knownElsewhere = (
 
   // A list without a common address belongs to another cluster or network.
   return [advertised, ...peers]
-    .filter((list) => list.some(({ address }) => listed.has(address)))
+    .filter((list) => list.some(({ address }) => listedAddresses.has(address)))
     .flat()
 }
 
 const missingBackend = (kind: ProxyKind): Rule =>
-  proxyRule(
+  defineProxyRule(
     kind,
     {
       id: 'missing-backend',
-      title: 'The proxy lacks an API server that another host knows',
+      title: 'The proxy is missing an API server that another host knows',
       explanation:
         'Every balancer must list every control plane. A difference often shows only after the virtual IP has moved.',
     },
     (proxy, file, site) => {
-      const last = proxy.servers.at(-1)
-      const listed = new Set(proxy.servers.map(({ address }) => address))
+      const lastServer = proxy.servers.at(-1)
+      const listedAddresses = new Set(proxy.servers.map(({ address }) => address))
       if (
-        !last ||
+        !lastServer ||
         file.host === undefined ||
         !proxy.listsAllServers ||
-        [...listed].some((one) => !isIP(one) || isLoopback(one))
+        [...listedAddresses].some((address) => !isIP(address) || isLoopback(address))
       ) {
         return undefined
       }
 
-      const missing = knownElsewhere(kind, proxy, site, listed).find(
-        ({ address }) => isIP(address) && !isLoopback(address) && !listed.has(address),
+      const missingServer = findServersInOtherFiles(kind, proxy, site, listedAddresses).find(
+        ({ address }) => isIP(address) && !isLoopback(address) && !listedAddresses.has(address),
       )
-      if (!missing) return undefined
+      if (!missingServer) return undefined
 
       return {
         at: proxy.at,
-        message: `${proxy.backend} lacks the API server ${missing.address}, which the files of ${missing.host} name.`,
+        message: `${proxy.backend} is missing the API server ${missingServer.address}, which the files of ${missingServer.host} name.`,
         consequence:
           'If the listed servers fail, this proxy has no API server, although one still works.',
         correction: [
           firstConfirm(
             'kubectl get nodes -o wide',
-            `lists ${missing.address} as a control plane`,
+            `lists ${missingServer.address} as a control plane`,
             'clients reach another cluster',
           ),
           ...editsOf(proxy).addAfter(
-            last,
+            lastServer,
             kind.serverLine(
-              `api-${missing.address}`,
-              `${missing.address}:${last.port ?? 6443}`,
-              last,
+              `api-${missingServer.address}`,
+              `${missingServer.address}:${lastServer.port ?? 6443}`,
+              lastServer,
             ),
           ),
         ],

@@ -3,7 +3,7 @@ import type { Position } from '../finding.js'
 export type Place = Position
 
 /**
- * `address` is `*` for all addresses of the host. Either member is undefined if a variable hides
+ * `address` is `*` for all addresses of the host. Either field is undefined if a variable hides
  * it.
  */
 export interface ProxyListener {
@@ -11,7 +11,7 @@ export interface ProxyListener {
   port: number | undefined
   /** haproxy's `transparent`: it can listen on an address that the host does not have. */
   transparent: boolean
-  /** The further words of its line, each after a space. */
+  /** The remaining arguments of its line, each preceded by a space. */
   options?: string
   at: Position
 }
@@ -22,7 +22,7 @@ export interface ProxiedServer {
   address: string
   port: number | undefined
   backup: boolean
-  /** The further words of its line that suit another server too, each after a space. */
+  /** The arguments of its line that can be copied to another server, each preceded by a space. */
   options?: string
   at: Position
 }
@@ -67,10 +67,10 @@ export interface ApiProxy {
   closesSessions: boolean
   /** Path of haproxy's first `stats socket` in the file system. */
   statsSocket?: string
-  /** A URL that the proxy answers itself (`monitor-uri`), whatever the state of the API servers. */
+  /** A URL that the proxy serves itself (`monitor-uri`), whatever the state of the API servers. */
   monitor?: { address: string; port: number; path: string } | undefined
 }
 
-/** For the member `options`. */
-export const optionsOf = (words: readonly string[]): { options?: string } =>
-  words.length > 0 ? { options: ` ${words.join(' ')}` } : {}
+/** Builds the `options` field of a listener or server. */
+export const optionsOf = (args: readonly string[]): { options?: string } =>
+  args.length > 0 ? { options: ` ${args.join(' ')}` } : {}

@@ -24,11 +24,11 @@ export const longestWatchMs = 3_600_000
 export const longConnectMs = 30_000
 
 /**
- * The two rules for idle timeouts: the same for both proxies but for the position and the
+ * The idle timeout rules shared by haproxy and nginx. Each proxy adds its own position and
  * correction.
  */
 export const idleRules: readonly (Omit<Rule, 'check'> & {
-  judge(idleMs: number): Pick<Mistake, 'consequence' | 'harm'> | undefined
+  evaluate(idleMs: number): Pick<Mistake, 'consequence' | 'harm'> | undefined
 })[] = [
   {
     id: 'idle-tiny',
@@ -36,7 +36,7 @@ export const idleRules: readonly (Omit<Rule, 'check'> & {
     explanation:
       'Watches, `kubectl logs -f` and `kubectl exec` can be quiet for a long time. Go clients send a ping after 30 s of silence, so a ' +
       'shorter idle timeout closes their connections during normal use. Use an hour or more.',
-    judge: (idleMs) =>
+    evaluate: (idleMs) =>
       idleMs < clientPing.readIdleMs
         ? {
             consequence: `Watches, kubectl logs -f and kubectl exec are cut after ${seconds(idleMs)} without data.`,
@@ -50,7 +50,7 @@ export const idleRules: readonly (Omit<Rule, 'check'> & {
     explanation:
       'A watch lasts up to an hour. Go clients keep a quiet connection open with a ping every 30 s, but clients in other languages and ' +
       'clients that use HTTP/1.1 do not. Use an hour or more.',
-    judge: (idleMs) =>
+    evaluate: (idleMs) =>
       idleMs >= clientPing.readIdleMs && idleMs < longestWatchMs
         ? {
             consequence: `Watches and log streams of clients that send no pings are cut after ${seconds(idleMs)} without data.`,

@@ -13,11 +13,11 @@ export interface Unit {
   /** The entries of [Service], followed by those of the drop-ins. */
   service: Entry[]
   /**
-   * Lines with flags that continue no command, so that systemd ignores them. `start` has them, as
-   * it will after the correction.
+   * Lines with flags that systemd ignores because a line continuation is broken. `start` includes
+   * these flags, as it will after the correction.
    */
   lost: Setting[]
-  /** Only a part of a unit that was not given. */
+  /** True for a drop-in whose main unit was not given. */
   isDropIn: boolean
   /** `words` is the command with its variables replaced. */
   start?: Invocation & { words: Setting[] }
@@ -25,7 +25,7 @@ export interface Unit {
   parts: SourceFile[]
 }
 
-/** The programs whose units the rules are about. */
+/** The binaries whose units the rules are about. */
 export const clusterPrograms = [
   'etcd',
   'kube-apiserver',
@@ -38,30 +38,32 @@ export const clusterPrograms = [
 
 export const containerPrograms = /^(docker|podman|rkt|nerdctl|etcd-wrapper)$/
 
-/** A backslash or a remark at the end of a line that was meant to continue. */
+/** A backslash or a comment at the end of a line that was meant to continue. */
 export const brokenEnd = /(\\[ \t]*(#.*)?|[ \t]#.*)$/
 
 /** systemd.syntax(7): a backslash at the very end continues a line, across comments. */
-const entriesOf = (file: SourceFile): Pick<Unit, 'service' | 'lost'> => {
-  const [service, lost]: [Entry[], Setting[]] = [[], []]
+const parseServiceSection = (file: SourceFile): Pick<Unit, 'service' | 'lost'> => {
+  const service: Entry[] = []
+  const lost: Setting[] = []
   const lines = linesOf(file)
   const isComment = (text: string): boolean => /^\s*[#;]/.test(text)
   const continues = (text: string): boolean => text.endsWith('\\') && !text.endsWith('\\\\')
-  let [section, commandEnd] = ['', 0]
+  let section = ''
+  let commandEnd = 0
 
   for (let i = 0; i < lines.length; i++) {
     const line = i + 1
-    let last = lines[i] ?? ''
-    if (isComment(last)) continue
+    let lastLine = lines[i] ?? ''
+    if (isComment(lastLine)) continue
 
     const parts: string[] = []
-    while (continues(last) && i + 1 < lines.length) {
-      parts.push(last.slice(0, -1))
-      last = lines[++i] ?? ''
-      if (isComment(last)) last = '\\'
+    while (continues(lastLine) && i + 1 < lines.length) {
+      parts.push(lastLine.slice(0, -1))
+      lastLine = lines[++i] ?? ''
+      if (isComment(lastLine)) lastLine = '\\'
     }
 
-    const text = [...parts, last].join(' \n').trim()
+    const text = [...parts, lastLine].join(' \n').trim()
     section = /^\[(.*)\]$/.exec(text)?.[1] ?? section
 
     const [head, key] = /^(\w+)[ \t]*=[ \t]*/.exec(text) ?? []
@@ -87,20 +89,21 @@ const entriesOf = (file: SourceFile): Pick<Unit, 'service' | 'lost'> => {
 
 /** An empty assignment resets the list. */
 export const listOf = ({ service }: Pick<Unit, 'service'>, key: string): Setting[] => {
-  const all = service.filter((entry) => entry.key === key)
-  return all.slice(all.findLastIndex(({ value }) => value === '') + 1)
+  const entries = service.filter((entry) => entry.key === key)
+  return entries.slice(entries.findLastIndex(({ value }) => value === '') + 1)
 }
 
 /**
- * `$NAME` as a word becomes any number of words, `${NAME}` a part of one. Unknown variables stay.
+ * A standalone `$NAME` expands to any number of arguments, and `${NAME}` within one argument.
+ * Unknown variables are left as they are.
  */
-const expanded = (
-  words: readonly Setting[],
+const expandVariables = (
+  args: readonly Setting[],
   environment: ReadonlyMap<string, Variable>,
 ): Setting[] => {
   let size = 0
 
-  const use = (name: string | undefined): Variable | undefined => {
+  const lookUp = (name: string | undefined): Variable | undefined => {
     const variable = environment.get(name ?? '')
     size += variable?.value.length ?? 0
     if (size > limits.fileBytes) {
@@ -110,65 +113,69 @@ const expanded = (
     return variable
   }
 
-  return words.flatMap((word) => {
-    const whole = use(/^\$(\w+)$/.exec(word.value)?.[1])
-    if (whole) return wordsOf(whole)
+  return args.flatMap((arg) => {
+    const splitVariable = lookUp(/^\$(\w+)$/.exec(arg.value)?.[1])
+    if (splitVariable) return wordsOf(splitVariable)
 
-    const only = environment.get(/^(?:--[\w-]+=)?\$\{(\w+)\}$/.exec(word.value)?.[1] ?? '')
+    const soleVariable = environment.get(/^(?:--[\w-]+=)?\$\{(\w+)\}$/.exec(arg.value)?.[1] ?? '')
     return {
-      ...(only ?? word),
-      value: word.value.replace(/\$\{(\w+)\}/g, (all, name: string) =>
-        joined(use(name)?.value ?? all),
+      ...(soleVariable ?? arg),
+      value: arg.value.replace(/\$\{(\w+)\}/g, (reference, name: string) =>
+        joined(lookUp(name)?.value ?? reference),
       ),
     }
   })
 }
 
-const startOf = (unit: Unit, siblings: Siblings): Unit['start'] => {
+const readInvocation = (unit: Unit, siblings: Siblings): Unit['start'] => {
   const [command] = listOf(unit, 'ExecStart')
   if (!command) return undefined
 
-  const words = wordsOf({ ...command, value: command.value.replace(/^[-+!:]+/, '') })
-  const { program } = commandOf(words)
-  const matters =
+  const args = wordsOf({ ...command, value: command.value.replace(/^[-+!:]+/, '') })
+  const { program } = commandOf(args)
+  const needsEnvironmentFiles =
     clusterPrograms.slice(0, -1).includes(program) ||
     (containerPrograms.test(program) && /\betcd\b/.test(command.value))
   const environment = new Map<string, Variable>()
 
-  for (const word of listOf(unit, 'Environment').flatMap(wordsOf)) {
-    const [, name, value = ''] = /^(\w+)=(.*)$/s.exec(word.value) ?? []
-    if (name) environment.set(name, { ...word, value })
+  for (const arg of listOf(unit, 'Environment').flatMap(wordsOf)) {
+    const [, name, value = ''] = /^(\w+)=(.*)$/s.exec(arg.value) ?? []
+    if (name) environment.set(name, { ...arg, value })
   }
 
-  let hasAll = unit.lost.length === 0 && !unit.isDropIn
-  for (const { value, file, line } of matters ? listOf(unit, 'EnvironmentFile') : []) {
+  let hasAllSettings = unit.lost.length === 0 && !unit.isDropIn
+  for (const { value, file, line } of needsEnvironmentFiles
+    ? listOf(unit, 'EnvironmentFile')
+    : []) {
     const path = value.replace(/^-/, '').replace(/%[pN]/g, posix.basename(file.path, '.service'))
-    const found = siblings.find(path, file).filter((one) => one !== file)
-    if (found.length === 0 && !value.startsWith('-')) {
+    const environmentFiles = siblings.find(path, file).filter((candidate) => candidate !== file)
+    if (environmentFiles.length === 0 && !value.startsWith('-')) {
       siblings.skip(file, line, `${path} is not among the given files`)
     }
-    if (found.length === 0 || found.some(isTemplate)) hasAll = false
-    if (unit.parts.push(...found) > limits.includes) {
+    if (environmentFiles.length === 0 || environmentFiles.some(isTemplate)) hasAllSettings = false
+    if (unit.parts.push(...environmentFiles) > limits.includes) {
       throw new BeyondLimit(`it includes more than ${limits.includes} files`)
     }
 
-    for (const one of found) {
-      if (!isTemplate(one)) {
-        for (const [name, variable] of readEnvironmentFile(one)) environment.set(name, variable)
+    for (const environmentFile of environmentFiles) {
+      if (isTemplate(environmentFile)) continue
+
+      for (const [name, variable] of readEnvironmentFile(environmentFile)) {
+        environment.set(name, variable)
       }
     }
   }
 
-  const all = expanded(words, environment)
-  const started = commandOf(all)
+  const expandedArgs = expandVariables(args, environment)
+  const invocation = commandOf(expandedArgs)
 
   // A backslash with a space after it is the cause of lost lines, not a further mistake.
-  const strays = unit.lost.length > 0 ? [] : started.strays
+  const strays = unit.lost.length > 0 ? [] : invocation.strays
   return {
-    ...started,
-    words: all,
+    ...invocation,
+    words: expandedArgs,
     strays,
-    isComplete: hasAll && started.isComplete,
+    isComplete: hasAllSettings && invocation.isComplete,
     file: command.file,
     line: command.line,
     form: 'unit',
@@ -178,6 +185,7 @@ const startOf = (unit: Unit, siblings: Siblings): Unit['start'] => {
 
 const dropInDirectory = /\.service\.d\/[^/]+\.conf$/
 
+/** Reads a systemd service unit together with its drop-ins and environment files. */
 export const systemdReader: Reader<Unit> = {
   name: 'systemd',
   recognises: (file) =>
@@ -211,16 +219,16 @@ export const systemdReader: Reader<Unit> = {
       return void siblings.skip(file, undefined, 'the unit of the same name in /etc replaces it')
     }
 
-    for (const one of dropIns) siblings.merge(one)
-    const all = [file, ...dropIns].map(entriesOf)
+    for (const dropIn of dropIns) siblings.merge(dropIn)
+    const sections = [file, ...dropIns].map(parseServiceSection)
     const unit: Unit = {
-      service: all.flatMap((one) => one.service),
-      lost: all.flatMap((one) => one.lost),
+      service: sections.flatMap((section) => section.service),
+      lost: sections.flatMap((section) => section.lost),
       isDropIn,
       parts: dropIns,
     }
 
-    const start = startOf(unit, siblings)
-    return start ? { ...unit, start } : unit
+    const invocation = readInvocation(unit, siblings)
+    return invocation ? { ...unit, start: invocation } : unit
   },
 }

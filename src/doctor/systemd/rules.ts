@@ -4,8 +4,8 @@ import { linesOf, placeOfSetting } from '../formats/setting.js'
 import { type Program, placeOf, type Rule } from '../program.js'
 import { brokenEnd, clusterPrograms, listOf, systemdReader } from './reader.js'
 
-/** More than any command has lines. */
-const mostLost = 100
+/** No real command has this many lines. */
+const maxLostLines = 100
 
 const lostFlags: Rule = {
   id: 'systemd/lost-flags',
@@ -14,23 +14,23 @@ const lostFlags: Rule = {
 it or an empty line, systemd ignores the remaining flags and only logs a warning.`,
   *check(site) {
     for (const { config } of site.read(systemdReader)) {
-      for (const lost of config.lost.slice(0, mostLost)) {
+      for (const lostLine of config.lost.slice(0, maxLostLines)) {
         if (!config.start || !clusterPrograms.includes(config.start.program)) continue
 
-        const lines = linesOf(lost.file)
-        const before = lines
-          .slice(0, lost.line - 1)
+        const lines = linesOf(lostLine.file)
+        const previousIndex = lines
+          .slice(0, lostLine.line - 1)
           .findLastIndex((line) => !/^\s*([#;]|$)/.test(line))
-        const text = lines[before] ?? ''
-        const isGap = text.endsWith('\\')
+        const text = lines[previousIndex] ?? ''
+        const hasEmptyLine = text.endsWith('\\')
 
         yield {
-          ...placeOf(lost.file, before + 1),
-          message: `${isGap ? 'An empty line follows this one' : 'This line does not end with a backslash'}, so systemd ignores the flags from line ${lost.line} on.`,
+          ...placeOf(lostLine.file, previousIndex + 1),
+          message: `${hasEmptyLine ? 'An empty line follows this one' : 'This line does not end with a backslash'}, so systemd ignores the flags from line ${lostLine.line} on.`,
           consequence: `${config.start.program} cannot start with the settings of this file.`,
           harm: 'cannot-start',
           correction: [
-            isGap
+            hasEmptyLine
               ? '# Remove the empty line.'
               : `${text.trim().replace(brokenEnd, '').trimEnd()} \\`,
           ],
@@ -42,8 +42,8 @@ it or an empty line, systemd ignores the remaining flags and only logs a warning
 
 const noRestart: Rule = {
   id: 'systemd/no-restart',
-  title: 'A program of the cluster is not restarted',
-  explanation: `Without Restart=, systemd leaves a program stopped after a crash. kube-controller-manager and kube-scheduler also exit on
+  title: 'A cluster component is not restarted',
+  explanation: `Without Restart=, systemd leaves a service stopped after a crash. kube-controller-manager and kube-scheduler also exit on
 purpose when they lose their lease. Other machines hide the loss, until the last one fails too.`,
   *check(site) {
     for (const { config } of site.read(systemdReader)) {
@@ -54,61 +54,55 @@ purpose when they lose their lease. Other machines hide the loss, until the last
       }
 
       const restart = listOf(config, 'Restart').at(-1)
-      if (
-        !start ||
-        isDropIn ||
-        !clusterPrograms.includes(start.program) ||
-        (restart && !/^(no|on-success)$/.test(restart.value))
-      ) {
-        continue
-      }
+      if (!start || isDropIn || !clusterPrograms.includes(start.program)) continue
+      if (restart && !/^(no|on-success)$/.test(restart.value)) continue
 
-      const home = placeOf((restart ?? start).file, (restart ?? start).line)
+      const findingLine = placeOf((restart ?? start).file, (restart ?? start).line)
       const policy = restart?.value === 'on-success' ? 'always' : 'on-failure'
-      const pause = listOf(config, 'RestartSec').length > 0 ? [] : ['RestartSec=1']
+      const restartDelay = listOf(config, 'RestartSec').length > 0 ? [] : ['RestartSec=1']
 
       yield {
-        ...home,
+        ...findingLine,
         message: `systemd does not restart ${start.program} after a failure.`,
         consequence: `If ${start.program} crashes, it stays down on this machine until somebody logs in.`,
-        correction: editsOf(home)[restart ? 'replace' : 'addBefore'](
-          home,
+        correction: editsOf(findingLine)[restart ? 'replace' : 'addBefore'](
+          findingLine,
           `Restart=${policy}`,
-          ...pause,
+          ...restartDelay,
         ),
       }
     }
   },
 }
 
-const misspelt: Rule = {
+const misspeltBinary: Rule = {
   id: 'systemd/misspelt-program',
-  title: 'The name of a program is misspelt',
-  explanation: `The unit starts a program whose name differs in one or two letters from that of a control plane component. This is only a
+  title: 'The name of a binary is misspelt',
+  explanation: `The unit starts a binary whose name differs in one or two letters from that of a control plane component. This is only a
 warning, because the file on the machine can have the same name.`,
   *check(site) {
     for (const { config } of site.read(systemdReader)) {
-      const program = config.start?.program ?? ''
-      const meant = /^kube[a-z-]{8,24}$/.test(program)
-        ? nearestWord(program, clusterPrograms)
+      const binary = config.start?.program ?? ''
+      const suggestion = /^kube[a-z-]{8,24}$/.test(binary)
+        ? nearestWord(binary, clusterPrograms)
         : undefined
       if (
         !config.start ||
-        !meant ||
-        meant === program ||
-        Math.abs(meant.length - program.length) > 1
+        !suggestion ||
+        suggestion === binary ||
+        Math.abs(suggestion.length - binary.length) > 1
       ) {
         continue
       }
 
       yield {
         ...placeOfSetting(config.start),
-        message: `The unit starts ${program}, which is no program of Kubernetes.`,
+        message: `The unit starts ${binary}, which is not a Kubernetes binary.`,
         consequence: 'Unless a file has this name, the unit fails at every start.',
-        correction: [`# Replace ${program} with ${meant}.`],
+        correction: [`# Replace ${binary} with ${suggestion}.`],
       }
     }
   },
 }
 
-export const systemd: Program = { ...systemdReader, rules: [lostFlags, noRestart, misspelt] }
+export const systemd: Program = { ...systemdReader, rules: [lostFlags, noRestart, misspeltBinary] }

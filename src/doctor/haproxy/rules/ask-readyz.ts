@@ -12,8 +12,8 @@ import { type Server, serversOf } from '../servers.js'
 import { withoutOptions } from './backend-rule.js'
 
 /**
- * Why the servers of a backend refuse an anonymous request for a path. A check that expects status
- * 401 also shows it.
+ * Finds evidence that a backend's servers reject anonymous requests for a path. A check that
+ * expects status 401 counts as evidence.
  */
 export const refusalBy = (
   site: Site,
@@ -35,17 +35,17 @@ export const refusalBy = (
 
 const certificatePath = '/etc/haproxy/readyz.pem'
 
-const openReadyz =
+const allowReadyzAdvice =
   'allow anonymous requests for /readyz in the AuthenticationConfiguration of the API servers'
 
 /**
  * `crt` is not among the corrected lines, because haproxy does not start while its file is missing.
  */
-const preparation = (refusal: AnonymousRefusal, offersCertificate: boolean): string[] => [
+const describePreparation = (refusal: AnonymousRefusal, offersCertificate: boolean): string[] => [
   `# ${refusal.reason}. First confirm that \`curl -k https://SERVER:6443/readyz\` gets status 401.`,
   offersCertificate
-    ? `# Then save a client certificate of a user without rights, and its key, as ${certificatePath}, and add \`crt ${certificatePath}\` to default-server below. Or, after this change, ${openReadyz}.`
-    : `# After this change, ${openReadyz}. Do not add crt: with ssl, all clients would get that identity.`,
+    ? `# Then save a client certificate of a user without rights, and its key, as ${certificatePath}, and add \`crt ${certificatePath}\` to default-server below. Or, after this change, ${allowReadyzAdvice}.`
+    : `# After this change, ${allowReadyzAdvice}. Do not add crt: with ssl, all clients would get that identity.`,
   '# Until then, the check notices a server that hangs, but not the loss of etcd. Keep 401 in the pattern, so that a refused check never stops the API.',
 ]
 
@@ -62,73 +62,79 @@ const verifiesCertificate = ({ options }: Server): boolean =>
   options.has('ca-file') && options.get('verify')?.value !== 'none'
 
 /**
- * Replaces the check of a section with a request for /readyz. It keeps the credentials that the
- * check has.
+ * Builds a correction that replaces a section's health check with a request for /readyz, keeping
+ * any credentials.
  */
 export const queryReadyz = (
-  home: Located,
+  findingLine: Located,
   section: Section,
   refusal: AnonymousRefusal | undefined,
 ): string[] => {
-  const indirect = serversOf(section).find((server) => isCheckedElsewhere(section, server))
-  if (indirect) {
+  const indirectServer = serversOf(section).find((server) => isCheckedElsewhere(section, server))
+  if (indirectServer) {
     return [
-      `# Give every server a check of its readiness. Keep the port and address at which ${indirect.name} is checked.`,
+      `# Give every server a check of its readiness. Keep the port and address at which ${indirectServer.name} is checked.`,
     ]
   }
 
-  const edits = editsOf(home)
-  const all = (option: string): boolean =>
+  const edits = editsOf(findingLine)
+  const allServersHave = (option: string): boolean =>
     serversOf(section).every(({ options }) => options.has(option))
 
-  const token = ancestry(section)
+  const tokenLine = ancestry(section)
     .flatMap(({ lines }) => lines)
     .findLast((line) => isRequest(line) && /authorization/i.test(line.words.join(' ')))
 
   // `verify none` as a default would also apply to the servers that are verified now.
-  const verified = serversOf(section).find(verifiesCertificate)
-  const tls = `default-server check check-ssl${verified || all('ca-file') ? '' : ' verify none'}`
-  const cleanUp = [
-    ...(verified && !all('ca-file')
-      ? [`# Give every server the ca-file of ${verified.name}. Otherwise haproxy does not start.`]
+  const verifiedServer = serversOf(section).find(verifiesCertificate)
+  const tlsLine = `default-server check check-ssl${verifiedServer || allServersHave('ca-file') ? '' : ' verify none'}`
+  const cleanup = [
+    ...(verifiedServer && !allServersHave('ca-file')
+      ? [
+          `# Give every server the ca-file of ${verifiedServer.name}. Otherwise haproxy does not start.`,
+        ]
       : []),
     ...section.lines
       .filter(
         (line) =>
           (selectsCheck(line.words) || /^(http|tcp)-check$/.test(line.words[0] ?? '')) &&
-          !(token && isRequest(line)),
+          !(tokenLine && isRequest(line)),
       )
       .flatMap(edits.remove),
-    ...withoutOptions(home, section, ['no-check', 'no-check-ssl', 'port', 'addr']),
+    ...withoutOptions(findingLine, section, ['no-check', 'no-check-ssl', 'port', 'addr']),
   ]
 
-  const query = (expected: string, servers: string): string[] => [
+  const addReadyzCheck = (expectation: string, defaultServerLine: string): string[] => [
     ...edits.addAfter(
       section,
       'option httpchk GET /readyz',
-      `http-check expect ${expected}`,
-      servers,
+      `http-check expect ${expectation}`,
+      defaultServerLine,
     ),
-    ...cleanUp,
+    ...cleanup,
   ]
 
-  if (token) {
+  if (tokenLine) {
     return [
-      `# First confirm that the token in line ${token.at.line} is valid, and make that line request GET /readyz. Otherwise these lines stop the API.`,
-      ...edits.addAfter(section, tls),
-      ...cleanUp,
+      `# First confirm that the token in line ${tokenLine.at.line} is valid, and make that line request GET /readyz. Otherwise these lines stop the API.`,
+      ...edits.addAfter(section, tlsLine),
+      ...cleanup,
     ]
   }
 
-  if (all('crt')) {
+  if (allServersHave('crt')) {
     return [
       '# First confirm that `curl -k --cert CRT https://SERVER:6443/readyz` prints ok for each server. With status 401, these lines stop the API.',
-      ...query('status 200', tls),
+      ...addReadyzCheck('status 200', tlsLine),
     ]
   }
 
-  if (!refusal) return [confirmReadyz('haproxy/no-readiness'), ...query('status 200', tls)]
+  if (!refusal)
+    return [confirmReadyz('haproxy/no-readiness'), ...addReadyzCheck('status 200', tlsLine)]
 
   const offersCertificate = !serversOf(section).some(({ options }) => options.has('ssl'))
-  return [...preparation(refusal, offersCertificate), ...query('rstatus 200|401', tls)]
+  return [
+    ...describePreparation(refusal, offersCertificate),
+    ...addReadyzCheck('rstatus 200|401', tlsLine),
+  ]
 }

@@ -14,7 +14,7 @@ export const certainBackends = (site: Site): { file: SourceFile; backend: ApiBac
       .map((backend) => ({ file, backend })),
   )
 
-/** A rule that looks at one backend for the API at a time. */
+/** Defines a rule that checks each API backend separately. */
 export const backendRule = (
   rule: Omit<Rule, 'check'>,
   check: (backend: ApiBackend, site: Site) => Mistake | undefined,
@@ -22,38 +22,38 @@ export const backendRule = (
   ruleForEach('haproxy', rule, certainBackends, ({ backend }, site) => check(backend, site))
 
 /**
- * Gives a section a setting, such as `timeout connect 1s`. It never changes `defaults`, on which
- * other proxies depend.
+ * Builds a correction that gives a section a setting, such as `timeout connect 1s`. It never
+ * changes `defaults`, on which other proxies depend.
  */
 export const withSetting = (
-  home: Located,
+  findingLine: Located,
   section: Section,
   keyword: string,
   value: string,
 ): string[] => {
-  const own = ownLines(section, ...keyword.split(' ')).at(-1)
-  return own
-    ? editsOf(home).replace(own, `${keyword} ${value}`)
-    : editsOf(home).addAfter(section, `${keyword} ${value}`)
+  const existingLine = ownLines(section, ...keyword.split(' ')).at(-1)
+  return existingLine
+    ? editsOf(findingLine).replace(existingLine, `${keyword} ${value}`)
+    : editsOf(findingLine).addAfter(section, `${keyword} ${value}`)
 }
 
 /**
- * Removes options from the servers of a section, so that a `default-server` at its top decides
- * them.
+ * Builds a correction that removes options from a section's servers, so that a `default-server`
+ * line at its top takes effect.
  */
 export const withoutOptions = (
-  home: Located,
+  findingLine: Located,
   { lines }: Pick<Section, 'lines'>,
   names: readonly string[],
   shouldRemove: (option: ServerOption) => boolean = () => true,
 ): string[] =>
   lines.flatMap((line) => {
-    const found = optionsOn(line).filter(
+    const options = optionsOn(line).filter(
       (option) => names.includes(option.name) && shouldRemove(option),
     )
-    const written = found.map(({ index, value }) =>
+    const optionTexts = options.map(({ index, value }) =>
       line.raw.slice(index, index + (value === undefined ? 1 : 2)).join(' '),
     )
 
-    return written.length > 0 ? editsOf(home).removeWords(line, written) : []
+    return optionTexts.length > 0 ? editsOf(findingLine).removeWords(line, optionTexts) : []
   })

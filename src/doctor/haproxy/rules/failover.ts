@@ -15,56 +15,57 @@ import { timeMs } from '../words.js'
 import { backendRule, withoutOptions, withSetting } from './backend-rule.js'
 import { speedUpChecks } from './faster-checks.js'
 
-const silentMs = (check: HealthCheck): Span => ({
+const getDetectionSpan = (check: HealthCheck): Span => ({
   ...backendDetectMs({ backendCheck: check }),
-  because: `${check.fall} health checks without an answer`,
+  because: `${check.fall} health checks without a response`,
 })
 
 /** The check that takes longest to notice a server that does not respond. */
-const slowestCheck = ({ checks }: ApiBackend): HealthCheck | undefined =>
+const findSlowestCheck = ({ checks }: ApiBackend): HealthCheck | undefined =>
   [...checks.values()]
     .filter((check) => check !== undefined)
-    .filter((check) => Number.isFinite(silentMs(check).highMs))
-    .sort((a, b) => silentMs(b).highMs - silentMs(a).highMs)[0]
+    .filter((check) => Number.isFinite(getDetectionSpan(check).highMs))
+    .sort((a, b) => getDetectionSpan(b).highMs - getDetectionSpan(a).highMs)[0]
 
-const hasSeveral = ({ summary }: ApiBackend): boolean =>
+const hasSeveralServers = ({ summary }: ApiBackend): boolean =>
   summary.servers.length > 1 || !summary.listsAllServers
 
 const slowDetection = backendRule(
   {
     id: 'slow-detection',
-    title: 'haproxy needs long to notice a failed API server',
+    title: 'haproxy is slow to notice a failed API server',
     explanation:
       'haproxy uses a server until `fall` checks in a row have failed. Each check of a machine that does not respond also waits for its ' +
       'time limit. The finding is an error if `inter` times `fall` is 15 s or more, and a warning if only those waits add up to 15 s.',
   },
   (backend) => {
-    const check = slowestCheck(backend)
-    if (!check || silentMs(check).highMs < seriousOutageMs) return undefined
+    const check = findSlowestCheck(backend)
+    if (!check || getDetectionSpan(check).highMs < seriousOutageMs) return undefined
 
-    const [silent, failed] = [silentMs(check), backendFailedMs(check)]
+    const unresponsiveSpan = getDetectionSpan(check)
+    const failureSpan = backendFailedMs(check)
     const { options } = check.server
-    const home = (options.get('inter') ?? options.get('fall') ?? check.server).line
+    const findingLine = (options.get('inter') ?? options.get('fall') ?? check.server).line
 
     const outages = [
       ...['control-plane-power', 'control-plane-isolated'].map((fault) => ({
         fault,
-        span: silent,
+        span: unresponsiveSpan,
       })),
-      ...(check.kind === 'http' ? [{ fault: 'apiserver-freeze', span: silent }] : []),
-      ...(backend.summary.redispatch ? [] : [{ fault: 'apiserver-kill', span: failed }]),
+      ...(check.kind === 'http' ? [{ fault: 'apiserver-freeze', span: unresponsiveSpan }] : []),
+      ...(backend.summary.redispatch ? [] : [{ fault: 'apiserver-kill', span: failureSpan }]),
     ]
 
     return {
-      at: home.at,
+      at: findingLine.at,
       message: `haproxy checks every ${seconds(check.intervalMs)} and stops using a server after ${check.fall} failed checks.`,
-      consequence: `If a control plane stops responding, its share of the new connections hangs or fails for ${spanText(silent)}.`,
+      consequence: `If a control plane stops responding, its share of the new connections hangs or fails for ${spanText(unresponsiveSpan)}.`,
       outages: check.intervalMs * check.fall >= seriousOutageMs ? outages : [],
       correction: [
         ...(backend.config.isFragment
           ? [confirmNotInherited('grep -r default-server /etc/haproxy')]
           : []),
-        ...speedUpChecks(home, check.section),
+        ...speedUpChecks(findingLine, check.section),
       ],
     }
   },
@@ -83,28 +84,30 @@ const connectTimeout = backendRule(
     if (!(summary.connectMs >= longConnectMs)) return undefined
 
     const line = setting(section, 'timeout', 'connect')
-    const home = line ?? section
-    const check = slowestCheck(backend)
-    const waited = connectWaitMs(summary.connectMs, 1)
+    const findingLine = line ?? section
+    const check = findSlowestCheck(backend)
+    const connectWait = connectWaitMs(summary.connectMs, 1)
 
-    // Closing the sessions of a server also ends those that still wait for it.
+    // Closing the sessions of a server also closes those that still wait for it.
     const wait =
       summary.closesSessions && check
-        ? { ...waited, highMs: Math.min(waited.highMs, silentMs(check).highMs) }
-        : waited
+        ? { ...connectWait, highMs: Math.min(connectWait.highMs, getDetectionSpan(check).highMs) }
+        : connectWait
     const isUnknown = !line && config.isFragment
 
     return {
-      at: home.at,
+      at: findingLine.at,
       message: Number.isFinite(summary.connectMs)
         ? `timeout connect is ${seconds(summary.connectMs)}.`
         : `${section.name} has no timeout connect${isUnknown ? ', unless another file sets it' : ''}.`,
       consequence: `If a control plane loses power, each connection that is sent there hangs for ${spanText(wait)}.`,
       outages:
-        isUnknown || !hasSeveral(backend) ? [] : [{ fault: 'control-plane-power', span: wait }],
+        isUnknown || !hasSeveralServers(backend)
+          ? []
+          : [{ fault: 'control-plane-power', span: wait }],
       correction: [
         ...(isUnknown ? [confirmNotInherited('grep -r "timeout connect" /etc/haproxy')] : []),
-        ...withSetting(home, section, 'timeout connect', '1s'),
+        ...withSetting(findingLine, section, 'timeout connect', '1s'),
       ],
     }
   },
@@ -116,24 +119,24 @@ const noRedispatch = backendRule(
     title: 'haproxy does not try another API server',
     explanation:
       'Without `option redispatch`, haproxy repeats a failed connection attempt with the same server, and then closes the connection of ' +
-      'the client. With it and at least one retry, clients do not notice a server that has ended.',
+      'the client. With it and at least one retry, clients do not notice a server that has exited.',
   },
   (backend) => {
     const { section, summary } = backend
     if (summary.redispatch || backend.servers.length === 0) return undefined
 
-    const check = slowestCheck(backend)
-    const failed = check && backendFailedMs(check)
+    const check = findSlowestCheck(backend)
+    const failureSpan = check && backendFailedMs(check)
     const edits = editsOf(section)
 
     return {
       at: section.at,
       message: `${section.name} does not repeat a failed connection attempt with another server.`,
-      consequence: `If an API server ends, its share of the new connections fails ${failed ? `for ${spanText(failed)}` : 'until it is back'}.`,
+      consequence: `If an API server exits, its share of the new connections fails ${failureSpan ? `for ${spanText(failureSpan)}` : 'until it is back'}.`,
       // A longer outage belongs to the finding about the check.
       outages:
-        failed && hasSeveral(backend) && failed.highMs < seriousOutageMs
-          ? [{ fault: 'apiserver-kill', span: failed }]
+        failureSpan && hasSeveralServers(backend) && failureSpan.highMs < seriousOutageMs
+          ? [{ fault: 'apiserver-kill', span: failureSpan }]
           : [],
       correction: [
         ...edits.addAfter(section, 'option redispatch 1'),
@@ -174,7 +177,7 @@ const sessionsKept = backendRule(
 )
 
 /** Each kubelet, kube-proxy and controller keeps at least one connection. */
-const fewConnections = 500
+const minConnectionLimit = 500
 
 const throttled = backendRule(
   {
@@ -185,16 +188,18 @@ const throttled = backendRule(
       'restart, when all clients connect at once. The API server has its own protection against overload.',
   },
   ({ section, servers }) => {
-    const limited = servers.find(({ options }) => {
+    const limitedServer = servers.find(({ options }) => {
       const limit = Number(options.get('maxconn')?.value)
-      return limit > 0 && (limit < fewConnections || timeMs(options.get('slowstart')?.value) > 5000)
+      return (
+        limit > 0 && (limit < minConnectionLimit || timeMs(options.get('slowstart')?.value) > 5000)
+      )
     })
-    const option = limited?.options.get('maxconn')
+    const option = limitedServer?.options.get('maxconn')
     if (!option) return undefined
 
     return {
       at: option.line.at,
-      message: `An API server gets at most ${option.value} connections${limited?.options.has('slowstart') ? ', and fewer after a restart' : ''}.`,
+      message: `An API server gets at most ${option.value} connections${limitedServer?.options.has('slowstart') ? ', and fewer after a restart' : ''}.`,
       consequence:
         'After a failure, the clients of all servers connect to those that are left. Clients beyond the limit wait in a queue.',
       correction: [

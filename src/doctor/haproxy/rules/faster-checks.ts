@@ -12,7 +12,7 @@ const limits = [
   { name: 'fall', field: 'fall', limit: 2 },
 ] as const
 
-/** `timeMs` also reads the plain number of `fall`. A variable exceeds no limit. */
+/** `parseHaproxyTime` also reads the plain number of `fall`. A variable exceeds no limit. */
 const exceedsLimit = (option: ServerOption): boolean =>
   limits.some(({ name, limit }) => name === option.name && timeMs(option.value) > limit)
 
@@ -21,18 +21,18 @@ const formatOption = (name: string, value: number): string => {
   return value % 1000 === 0 ? `${name} ${value / 1000}s` : `${name} ${value}ms`
 }
 
-/** Speeds up the slow health checks of a section, and slows down none. */
-export const speedUpChecks = (home: Located, section: Section): string[] => {
+/** Builds a correction that speeds up a section's slow health checks without slowing any down. */
+export const speedUpChecks = (findingLine: Located, section: Section): string[] => {
   const checks = serversOf(section).flatMap((server) => healthCheckOf(section, server) ?? [])
   const defaults: string[] = []
 
   for (const { name, field, limit } of limits) {
     // A new default-server overrides inherited values, but not those that stay in the section.
-    const affected = checks.filter(({ server }) => {
+    const affectedChecks = checks.filter(({ server }) => {
       const option = server.options.get(name)
       return !option || !section.lines.includes(option.line) || exceedsLimit(option)
     })
-    const values = affected.map((check) => check[field])
+    const values = affectedChecks.map((check) => check[field])
 
     if (values.some(Number.isNaN)) continue
 
@@ -42,8 +42,11 @@ export const speedUpChecks = (home: Located, section: Section): string[] => {
   }
 
   const names = limits.map(({ name }) => name)
-  const removals = withoutOptions(home, section, names, exceedsLimit)
+  const removals = withoutOptions(findingLine, section, names, exceedsLimit)
   if (defaults.length === 0) return ['# Lower the variables that set inter and fall.', ...removals]
 
-  return [...editsOf(home).addAfter(section, `default-server ${defaults.join(' ')}`), ...removals]
+  return [
+    ...editsOf(findingLine).addAfter(section, `default-server ${defaults.join(' ')}`),
+    ...removals,
+  ]
 }

@@ -1,9 +1,12 @@
 import { editsOf } from '../../correction.js'
 import { isLoopback } from '../../formats/url.js'
-import type { Rule } from '../../program.js'
+import type { Rule, Site } from '../../program.js'
 import { apiBackendsOf, listenersOf } from '../api-backends.js'
 import { ancestry, isFrontend, modeOf, ownLines, setting } from '../config.js'
 import { haproxyReader } from '../parse.js'
+
+const listApiConfigs = (site: Site) =>
+  site.read(haproxyReader).filter(({ config }) => apiBackendsOf(config).length > 0)
 
 const openAdmin: Rule = {
   id: 'haproxy/open-admin',
@@ -11,35 +14,40 @@ const openAdmin: Rule = {
   explanation:
     '`stats admin if TRUE` without `stats auth` lets every visitor of the statistics page disable servers.',
   *check(site) {
-    for (const { file, config } of site
-      .read(haproxyReader)
-      .filter(({ config }) => apiBackendsOf(config).length > 0)) {
+    for (const { file, config } of listApiConfigs(site)) {
       for (const page of config.sections.filter(isFrontend)) {
-        const [admin] = ownLines(page, 'stats', 'admin', 'if', 'TRUE')
-        const guards = [
+        const [adminLine] = ownLines(page, 'stats', 'admin', 'if', 'TRUE')
+        const accessControls = [
           ['stats', 'auth'],
           ['stats', 'http-request'],
           ['http-request'],
           ['tcp-request'],
         ]
 
-        const isOpen = listenersOf(page).some(({ address }) => address && !isLoopback(address))
-        if (!admin || !isOpen || guards.some((start) => setting(page, ...start))) continue
+        const isExposed = listenersOf(page).some(({ address }) => address && !isLoopback(address))
+        if (!adminLine || !isExposed || accessControls.some((prefix) => setting(page, ...prefix)))
+          continue
 
         yield {
           host: file.host,
-          at: admin.at,
+          at: adminLine.at,
           message: `The statistics page of ${page.name} accepts commands without a password.`,
           consequence: 'Whoever reaches the port can take every API server out of service.',
-          correction: editsOf(admin).remove(admin),
+          correction: editsOf(adminLine).remove(adminLine),
         }
       }
     }
   },
 }
 
-const wellKnown =
+const commonPasswords =
   /^(admin|root|haproxy|stats?|pass(word|wd)?|p@ssw0rd|secret|test|changeme|qwerty|awesomepassword)?(\d{1,2}|1234?5?6?7?8?)?$/i
+
+/** `credentials` is `USER:PASSWORD`. */
+const isGuessable = (credentials: string): boolean => {
+  const [user, password] = credentials.split(':')
+  return password !== undefined && (password === user || commonPasswords.test(password))
+}
 
 const knownPassword: Rule = {
   id: 'haproxy/known-password',
@@ -48,19 +56,15 @@ const knownPassword: Rule = {
     'Guides print a password, and their readers keep it. The page shows the address and the state of every server, and with `stats admin` ' +
     'it can disable them. The rule reports a page on all addresses whose password is common, or the name of its user.',
   *check(site) {
-    for (const { file, config } of site
-      .read(haproxyReader)
-      .filter(({ config }) => apiBackendsOf(config).length > 0)) {
-      for (const page of config.sections.filter(
+    for (const { file, config } of listApiConfigs(site)) {
+      const pages = config.sections.filter(
         (section) => isFrontend(section) && modeOf(section) === 'http',
-      )) {
+      )
+
+      for (const page of pages) {
         const login = ancestry(page)
           .flatMap((section) => ownLines(section, 'stats', 'auth'))
-          .find(({ words: [, , both = ''] }) =>
-            both
-              .split(':')
-              .some((part, i, [user]) => i === 1 && (part === user || wellKnown.test(part))),
-          )
+          .find(({ words }) => isGuessable(words[2] ?? ''))
 
         if (!login || !listenersOf(page).some(({ address }) => address === '*')) continue
 

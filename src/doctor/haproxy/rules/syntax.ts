@@ -2,7 +2,7 @@ import type { Rule } from '../../program.js'
 import { refusalMistake } from '../../proxy/rule.js'
 import { haproxyReader } from '../parse.js'
 
-const refusals = (rule: Omit<Rule, 'check'>, dependsOnVersion: boolean): Rule => ({
+const defineSyntaxRule = (rule: Omit<Rule, 'check'>, dependsOnVersion: boolean): Rule => ({
   ...rule,
   check: (site) =>
     site
@@ -15,7 +15,7 @@ const refusals = (rule: Omit<Rule, 'check'>, dependsOnVersion: boolean): Rule =>
 })
 
 export const syntaxRules = [
-  refusals(
+  defineSyntaxRule(
     {
       id: 'haproxy/broken',
       title: 'haproxy refuses the file',
@@ -25,7 +25,7 @@ export const syntaxRules = [
     },
     false,
   ),
-  refusals(
+  defineSyntaxRule(
     {
       id: 'haproxy/outdated',
       title: 'Current versions of haproxy refuse the file',

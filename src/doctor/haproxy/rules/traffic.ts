@@ -11,15 +11,15 @@ import { timeoutMs } from '../health-check.js'
 import { haproxyReader } from '../parse.js'
 import { backendRule, withoutOptions, withSetting } from './backend-rule.js'
 
-/** Leaves a timeout alone that is long enough, unlimited, or hidden by a variable. */
-const raiseTimeout = (home: Located, section: Section, name: string): string[] =>
+/** Suggests no change for a timeout that is long enough, unlimited, or set by a variable. */
+const raiseTimeout = (findingLine: Located, section: Section, name: string): string[] =>
   timeoutMs(section, name) < longestWatchMs
-    ? withSetting(home, section, `timeout ${name}`, '1h')
+    ? withSetting(findingLine, section, `timeout ${name}`, '1h')
     : []
 
-const idle = idleRules.map((rule) =>
+const idleTimeoutRules = idleRules.map((rule) =>
   backendRule(rule, ({ section, frontends, summary, idle: line }) => {
-    const verdict = rule.judge(summary.idleMs)
+    const verdict = rule.evaluate(summary.idleMs)
     if (!line || !verdict) return undefined
 
     return {
@@ -42,37 +42,40 @@ const httpMode = backendRule(
     id: 'http-mode',
     title: 'haproxy does not pass TLS through to the API server',
     explanation:
-      'kubelets and administrators prove their identity with client certificates, which only work if TLS ends at the API server. Use ' +
-      '`mode tcp` and no `ssl` on `bind` and `server`. A proxy that ends TLS on purpose can serve only clients with tokens.',
+      'kubelets and administrators prove their identity with client certificates, which only work if TLS terminates at the API server. Use ' +
+      '`mode tcp` and no `ssl` on `bind` and `server`. A proxy that terminates TLS on purpose can serve only clients with tokens.',
   },
   ({ section, frontends, servers }) => {
-    const encrypts = servers.find(({ options }) => options.has('ssl'))
-    const inHttp = [section, ...frontends].filter((one) => modeOf(one) === 'http')
-    const ending = frontends.find(endsTls)
-    const home =
-      (ending && ownLines(ending, 'bind')[0]) ??
-      (inHttp[0] && setting(inHttp[0], 'mode')) ??
-      encrypts?.line
+    const tlsServer = servers.find(({ options }) => options.has('ssl'))
+    const httpSections = [section, ...frontends].filter((proxy) => modeOf(proxy) === 'http')
+    const tlsFrontend = frontends.find(endsTls)
+    const findingLine =
+      (tlsFrontend && ownLines(tlsFrontend, 'bind')[0]) ??
+      (httpSections[0] && setting(httpSections[0], 'mode')) ??
+      tlsServer?.line
 
     // A frontend in mode http with a backend in mode tcp does not start.
-    if (!home || (inHttp.length > 0 && modeOf(section) === 'tcp')) return undefined
+    if (!findingLine || (httpSections.length > 0 && modeOf(section) === 'tcp')) return undefined
 
-    const works = encrypts !== undefined && (ending !== undefined || modeOf(section) === 'http')
+    const requestsSucceed =
+      tlsServer !== undefined && (tlsFrontend !== undefined || modeOf(section) === 'http')
     return {
-      at: home.at,
+      at: findingLine.at,
       message: `The TLS connections of clients do not reach the servers of ${section.name} unchanged.`,
-      consequence: works
+      consequence: requestsSucceed
         ? 'Client certificates do not reach the API server, so kubelets and kubeadm cannot use this address.'
         : 'One side speaks TLS and the other does not, so no request reaches the API server.',
-      harm: works ? undefined : 'cuts-normal-use',
+      harm: requestsSucceed ? undefined : 'cuts-normal-use',
       correction: [
-        ...(works || ending ? [confirmNames] : []),
+        ...(requestsSucceed || tlsFrontend ? [confirmNames] : []),
         ...(frontends.some((frontend) => routesOf(frontend).length > 1)
           ? ['# Give the API a frontend of its own, because the other backends need HTTP.']
           : []),
-        ...[...new Set(inHttp)].flatMap((one) => withSetting(home, one, 'mode', 'tcp')),
-        ...(ending ? ['# Remove ssl and crt from bind.'] : []),
-        ...(encrypts ? ['# Replace ssl with check-ssl on the servers.'] : []),
+        ...[...new Set(httpSections)].flatMap((proxy) =>
+          withSetting(findingLine, proxy, 'mode', 'tcp'),
+        ),
+        ...(tlsFrontend ? ['# Remove ssl and crt from bind.'] : []),
+        ...(tlsServer ? ['# Replace ssl with check-ssl on the servers.'] : []),
       ],
     }
   },
@@ -83,19 +86,17 @@ const proxyProtocol = backendRule(
     id: 'proxy-protocol',
     title: 'haproxy sends the PROXY protocol to the API server',
     explanation:
-      'The API server does not know the PROXY protocol. It takes the header for a broken TLS handshake.',
+      'The API server does not support the PROXY protocol. It takes the header for a broken TLS handshake.',
   },
   ({ servers }) => {
-    const all = servers
+    const proxyOptions = servers
       .flatMap(({ options }) => [...options.values()])
       .filter(({ name }) => name.startsWith('send-proxy'))
-    const [option] = all
+    const [option] = proxyOptions
     if (!option) return undefined
 
-    const [sending, names] = [
-      [...new Set(all.map(({ line }) => line))],
-      all.map(({ name }) => name),
-    ]
+    const lines = [...new Set(proxyOptions.map(({ line }) => line))]
+    const names = proxyOptions.map(({ name }) => name)
 
     return {
       at: option.line.at,
@@ -107,13 +108,13 @@ const proxyProtocol = backendRule(
           'gets a response',
           'the server is a proxy that needs the header',
         ),
-        ...withoutOptions(option.line, { lines: sending }, names),
+        ...withoutOptions(option.line, { lines }, names),
       ],
     }
   },
 )
 
-const insecure: Rule = {
+const insecurePortRule: Rule = {
   ...insecurePort.rule,
   id: 'haproxy/insecure-port',
   *check(site) {
@@ -139,4 +140,4 @@ const insecure: Rule = {
   },
 }
 
-export const trafficRules = [...idle, httpMode, proxyProtocol, insecure]
+export const trafficRules = [...idleTimeoutRules, httpMode, proxyProtocol, insecurePortRule]
